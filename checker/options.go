@@ -40,7 +40,9 @@ type Options struct {
 	Failover time.Duration
 	// Restart is how long the cluster may take to serve again after losing its quorum, if that is more than a few
 	// seconds.
-	Restart       time.Duration
+	Restart time.Duration
+	// Start is how long a node may take to serve after its process has started. It is 0 if the system declares no bound.
+	Start         time.Duration
 	MinOps        int         // operations of each type required in a fault type's windows; default 5
 	MinBefore     int         // successes required before the first fault; default MinBefore
 	AllowNoFaults bool        // a run in which no fault was planned may pass
@@ -86,7 +88,7 @@ func (o Options) forProgress() progress.Options {
 	return progress.Options{
 		Model: o.Model, Operations: o.Operations, MaxGap: o.MaxGap, Failover: o.Failover, Restart: o.Restart,
 		MinOps: o.MinOps, MinBefore: o.MinBefore, Members: o.Members, Troubled: o.Troubled,
-		SelfContained: o.SelfContained,
+		SelfContained: o.SelfContained, Start: o.Start,
 	}
 }
 

@@ -37,17 +37,22 @@ func (r *Report) historyScope() *Scope {
 	return s
 }
 
-// faultClasses are the classes whose absence a verdict points out. Each has the background faults that also cover it.
+// faultClasses are the classes whose absence a verdict points out. Each has the background faults that also cover it,
+// and a test for its effect in a fault of another class: a crash point, for example, stops a process on a failing disk.
 var faultClasses = []struct {
 	name       string
 	background []string
+	shown      func(Fault) bool
 }{
-	{"network", []string{"messages", "eclipses"}},
-	{"process", []string{"crashes", "pauses"}},
-	{"disk", []string{"disk"}},
-	{"clock", []string{"clocks"}},
-	{"membership", []string{"membership"}},
+	{"network", []string{"messages", "eclipses"}, func(f Fault) bool { return len(f.Cut) > 0 }},
+	{"process", []string{"crashes", "pauses"}, func(f Fault) bool { return len(f.Halted) > 0 }},
+	{"disk", []string{"disk"}, func(f Fault) bool { return len(f.CrashHits) > 0 }},
+	{"clock", []string{"clocks"}, func(f Fault) bool { return len(f.Clocks) > 0 }},
+	{"membership", []string{"membership"}, func(Fault) bool { return false }},
 }
+
+// firstStart has the effects of a fault that hit a first start, which the checkers know only by its name.
+var firstStart = Fault{Halted: []string{"a node"}, CrashHits: []record.CrashHit{{}}}
 
 // runScope returns the scope of a run, apart from what individual checkers add.
 func (r *Report) runScope(evidence Evidence, options Options) *Scope {
@@ -73,8 +78,11 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	}
 	faults := progress.WithUntestedFaults(evidence, options.forProgress()).Faults
 	for _, class := range faultClasses {
-		injected := func(f Fault) bool { return f.Class == class.name && f.Attempt == Installed && f.Missed == "" }
-		if !slices.ContainsFunc(faults, injected) && len(record.Intersection(class.background, s.Background)) == 0 {
+		injected := func(f Fault) bool {
+			return f.Attempt == Installed && f.Missed == "" && (f.Class == class.name || class.shown(f))
+		}
+		if !slices.ContainsFunc(faults, injected) && len(record.Intersection(class.background, s.Background)) == 0 &&
+			!(class.shown(firstStart) && len(known.Injected) > 0) {
 			s.UntestedClasses = append(s.UntestedClasses, class.name)
 		}
 	}

@@ -71,3 +71,16 @@ func TestOnlyAProvenFaultTestsItsClass(t *testing.T) {
 		require.Equal(t, want, Conclude(e, Findings{}, Options{}).Scope.UntestedClasses, name)
 	}
 }
+
+func TestAFaultTestsEveryClassWhoseEffectItShowed(t *testing.T) {
+	e := sound()
+	e.Faults[0].Class, e.Faults[1].Class = "other", "other"
+	untested := func() []string { return Conclude(e, Findings{}, Options{}).Scope.UntestedClasses }
+	require.Equal(t, []string{"network", "process", "disk", "clock", "membership"}, untested())
+	e.Scope.Injected = []string{"crash-point"}
+	require.Equal(t, []string{"network", "clock", "membership"}, untested(), "it hit a first start")
+	e.Scope.Injected, e.Faults[0].CrashHits = nil, []CrashHit{{Node: "n1", Point: "fsync log"}}
+	require.Equal(t, []string{"network", "process", "clock", "membership"}, untested(), "it only failed a call")
+	e.Faults[0].Halted, e.Faults[1].Cut = []string{"n1"}, []Link{{From: "n1", To: "n2"}}
+	require.Equal(t, []string{"clock", "membership"}, untested())
+}

@@ -1,6 +1,7 @@
 package progress
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,6 +29,10 @@ import (
 func Availability(evidence record.Evidence, options Options) record.Finding {
 	evidence.Timeline = atHistoryResolution(evidence.Timeline, evidence.Ops)
 	a := availability{evidence: evidence, options: options.withDefaults()}
+	recovering := recoveries(evidence, a.options)
+	a.disturbed = evidence
+	a.disturbed.Faults = inStartOrder(evidence.Faults, recovering)
+	a.found.Notes = describeRecoveries(recovering, a.options)
 	healthy := healthySpans(evidence, a.options)
 	a.outages(healthy)
 	if evidence.Timeline.Final > 0 {
@@ -45,10 +50,10 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 	if len(a.found.Broken)+len(a.found.Unknown) == 0 {
 		a.refusals()
 	}
-	if late := lateNotifications(evidence, a.options); late != "" {
+	if late := lateNotifications(a.disturbed, a.options); late != "" {
 		a.found.AddViolation(0, "%s", late)
 	}
-	if held := unexpiredLease(evidence, a.options); held != "" {
+	if held := unexpiredLease(a.disturbed, a.options); held != "" {
 		a.found.AddViolation(0, "%s", held)
 	}
 	if record.Overlapping(evidence.Faults) {
@@ -61,8 +66,7 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 	}
 	a.unexplainedOutages()
 	if len(a.found.Broken) > 0 || a.found.Summary == "" {
-		a.summary("The longest time without success was %.1f s.",
-			stats.LongestOutage(evidence.Ops, record.LoadPhase(evidence)).Length().Seconds())
+		a.summarizeOutages()
 	}
 	whole := record.Span{To: evidence.Timeline.End}
 	if still := evidence.Stalled(whole); still >= minStall && still > whole.Length()/2 {
@@ -76,14 +80,39 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 // availability accumulates the result of the availability check.
 type availability struct {
 	evidence record.Evidence
-	options  Options
-	found    record.Finding
+	// disturbed is the evidence with the recoveries of nodes among its faults.
+	disturbed record.Evidence
+	options   Options
+	found     record.Finding
+	// failing holds the operation types that had an outage while others succeeded.
+	failing []history.F
+}
+
+// summarizeOutages states the longest outage, and that of each operation type that had one of its own.
+func (a *availability) summarizeOutages() {
+	load := record.LoadPhase(a.evidence)
+	all := stats.LongestOutage(a.evidence.Ops, load).Length().Seconds()
+	if len(a.found.Broken) == 0 {
+		a.summary("The longest time without success was %.1f s.", all)
+		return
+	}
+	a.summary("The longest time in which no operation of any type succeeded was %.1f s.", all)
+	for _, kind := range a.failing {
+		longest := slices.MaxFunc(stats.Outages(a.evidence.Ops, kind, load),
+			func(a, b record.Span) int { return cmp.Compare(a.Length(), b.Length()) })
+		a.summary("The longest time without a successful %s was %.1f s.", kind, longest.Length().Seconds())
+	}
 }
 
 // report records a failure within a span. It records an unknown result instead if the machine was stalled during the
 // span, or if an interrupt ended the span before it was long enough to be an outage.
 func (a *availability) report(within record.Span, format string, arguments ...any) {
 	text := fmt.Sprintf(format, arguments...)
+	if size := a.evidence.Scope.MinValueSize; size > 0 && a.onlyReadsSucceeded() {
+		a.found.Unknown = append(a.found.Unknown, fmt.Sprintf("%s However, no write ever succeeded, and every value had "+
+			"at least %d bytes. If the system limits the size of values, lower --value-size.", text, size))
+		return
+	}
 	if excuse := record.StallExcuse(a.evidence, within); excuse != "" {
 		a.found.Unknown = append(a.found.Unknown, text+" However, "+excuse)
 		return
@@ -110,7 +139,9 @@ func (a *availability) outages(healthy []record.Span) {
 			continue
 		}
 		for _, kind := range kinds(a.options) {
-			a.outage(span, kind, string(kind), minSample)
+			if a.outage(span, kind, string(kind), minSample) && !slices.Contains(a.failing, kind) {
+				a.failing = append(a.failing, kind)
+			}
 		}
 	}
 }
@@ -156,6 +187,10 @@ func (a *availability) afterHealing() {
 		case lack.class && lack.Asked < minSample && t.Final > 0:
 			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf(
 				"No %s succeeded after the last fault, and only %d were tried.", lack.Kind, lack.Asked))
+		case lack.Kind == largeValues && !a.everSucceeded(largeValues):
+			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf("No %s ever succeeded, with or without a fault. If the "+
+				"system limits the size of values, declare the limit: set max_value_size in the system file, or "+
+				"Server.MaxValueSize.", lack.Kind))
 		case lack.Unseen && lack.Asked >= minSample:
 			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf(
 				"%s never completed a %s, although other nodes did: %d were sent to it.", lack.Node, lack.Kind, lack.Asked))
@@ -178,6 +213,26 @@ func (a *availability) afterHealing() {
 				"while other nodes kept serving.",
 			node, hist.Time(whole), strings.Join(all, " and "))
 	}
+}
+
+// largeValues is the class of the writes whose values may exceed a limit of the system; see history.Op.Class.
+const largeValues = "large-value write"
+
+func (a *availability) everSucceeded(class string) bool {
+	return slices.ContainsFunc(a.evidence.Ops,
+		func(op history.Op) bool { return op.Class == class && op.Outcome == history.OK })
+}
+
+// onlyReadsSucceeded reports whether the cluster served, but never accepted a value.
+func (a *availability) onlyReadsSucceeded() (served bool) {
+	for i := range a.evidence.Ops {
+		if op := &a.evidence.Ops[i]; op.Outcome == history.OK {
+			if served = true; hist.IsChange(op) && op.F != history.Delete {
+				return false
+			}
+		}
+	}
+	return served
 }
 
 // unexplainedOutages counts the periods in which no operation succeeded although no fault was active. Such a period is
@@ -267,8 +322,8 @@ func healthySpans(evidence record.Evidence, options Options) (spans []record.Spa
 	for i, to := range times[1:] {
 		part := record.Span{From: times[i], To: to}
 		together := record.ActiveDuring(faults, part)
-		lone := len(together) <= 1
-		if slices.ContainsFunc(together, func(f record.Fault) bool { return !keeps[f.Name] }) ||
+		lone := len(together) <= 1 && !slices.ContainsFunc(together, isRecovery)
+		if slices.ContainsFunc(together, func(f record.Fault) bool { return !keeps[f.Name] && !isRecovery(f) }) ||
 			!lone && Serving(options.Members, together) == nil {
 			continue
 		}
@@ -291,7 +346,7 @@ func keepsQuorum(e record.Evidence) map[string]bool {
 }
 
 // withRestarts returns the faults, with those that left no quorum extended by the time that the cluster needs to
-// restart.
+// restart, and the recoveries of nodes.
 func withRestarts(e record.Evidence, options Options) []record.Fault {
 	keeps, faults := keepsQuorum(e), slices.Clone(e.Faults)
 	for i, f := range faults {
@@ -299,7 +354,7 @@ func withRestarts(e record.Evidence, options Options) []record.Fault {
 			faults[i].Cleared += options.Restart
 		}
 	}
-	return faults
+	return inStartOrder(faults, recoveries(e, options))
 }
 
 // invokedWithin counts the operations of one type that were invoked within a span. It also returns the part of the span

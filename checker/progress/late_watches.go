@@ -32,8 +32,8 @@ func lateNotifications(evidence record.Evidence, options Options) string {
 			op := &key.Ops[i]
 			if strings.HasPrefix(op.Error, history.ErrorLate) {
 				waited := record.Span{From: op.Invoke, To: op.Return}
-				if len(record.ActiveDuring(evidence.Faults, record.Span{From: waited.From - reconnectTime, To: waited.To})) == 0 &&
-					record.StallExcuse(evidence, waited) == "" {
+				exposed := record.Span{From: waited.From - reconnectTime, To: waited.To}
+				if len(record.ActiveDuring(evidence.Faults, exposed)) == 0 && record.StallExcuse(evidence, waited) == "" {
 					late(op, "%s", strings.TrimPrefix(op.Error, history.ErrorLate+": "))
 				}
 			}

@@ -25,7 +25,9 @@ type Options struct {
 	Failover time.Duration
 	// Restart is how long the cluster may take to serve again after losing its quorum, if that is more than a few
 	// seconds.
-	Restart   time.Duration
+	Restart time.Duration
+	// Start is how long a node may take to serve after its process has started. It is 0 if the system declares no bound.
+	Start     time.Duration
 	MinOps    int      // operations of each type required in a fault type's windows; default 5
 	MinBefore int      // successes required before the first fault; default MinBefore
 	Members   []string // the members when no fault is active; empty if unknown

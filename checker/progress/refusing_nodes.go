@@ -106,7 +106,7 @@ func (a *availability) missedSuccesses(seconds map[int]second, node string, last
 // affected reports whether a fault may have kept a node from serving within a span, or the node was still recovering.
 func (a *availability) affected(node string, within record.Span) bool {
 	within.From -= recovery + a.options.Failover
-	return slices.ContainsFunc(record.ActiveDuring(a.evidence.Faults, within), func(f record.Fault) bool {
+	return slices.ContainsFunc(record.ActiveDuring(a.disturbed.Faults, within), func(f record.Fault) bool {
 		return f.Unclear || slices.Contains(f.Targets, node) || slices.Contains(f.Down, node) ||
 			slices.ContainsFunc(f.Cut, func(l record.Link) bool {
 				return (l.From == node || l.To == node) && !slices.Contains(Serving(a.options.Members, []record.Fault{f}), node)

@@ -102,6 +102,7 @@ func (w *Work) Expect(class string) {
 type served struct {
 	latest  string          // node of the latest success
 	refuses map[string]bool // nodes whose latest operation failed
+	granted map[string]bool // nodes at which an operation has worked
 	turns   int             // successes at a different node than the last, where that node had not been failing
 	worked  int
 }
@@ -161,14 +162,16 @@ func (w *Work) Follow(op *history.Op) {
 		if w.served == nil {
 			w.served = make(map[history.F]*served)
 		}
-		of = &served{refuses: make(map[string]bool)}
+		of = &served{refuses: make(map[string]bool), granted: make(map[string]bool)}
 		w.served[kind] = of
 	}
-	refused, success := of.refuses[op.Asked], hist.Worked(op)
-	of.refuses[op.Asked] = !success && !strings.HasPrefix(op.Error, history.ErrorMismatch)
+	// Most acquires of a contended lock find it held. That is service too, at a node that has shown that it grants locks.
+	refused, success := of.refuses[op.Asked], hist.Worked(op) || findsHeld(op) && of.granted[op.Asked]
+	of.refuses[op.Asked] = !success && !findsHeld(op) && !strings.HasPrefix(op.Error, history.ErrorMismatch)
 	if !success {
 		return
 	}
+	of.granted[op.Asked] = true
 	if of.worked++; of.latest != op.Asked && !refused { // a node that failed until now may be a new leader
 		of.turns++
 	}
@@ -231,9 +234,10 @@ type Lack struct {
 //
 // Each operation type must have worked Options.MinOps times, and each class of work once. If several nodes served a
 // type concurrently before the first fault, every node must also serve it, except that a node that served no change of
-// any type may be a read-only replica. Nothing is therefore required of followers that reject requests, or of
-// individual nodes in a run with background faults, whose membership may change at any time.
+// any type may be a read-only replica, if the workload has reads. Nothing is therefore required of followers that
+// reject requests, or of individual nodes in a run with background faults, whose membership may change at any time.
 func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
+	readable := slices.ContainsFunc(kinds(options), func(f history.F) bool { return !f.Changes() || f == hist.ReadOnly })
 	for _, kind := range kinds(options) {
 		of := since.of(kind, "")
 		if owed := options.withDefaults().MinOps - of.Worked; owed > 0 {
@@ -245,7 +249,7 @@ func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
 		for _, node := range nodes {
 			of, first := since.of(kind, node), before.of(kind, node)
 			lack := Lack{Kind: kind, Node: node, Owed: 1, Unseen: first.Worked == 0, trials: of}
-			if of.Worked > 0 || lack.Unseen && kind.Changes() && !before.writers[node] {
+			if of.Worked > 0 || lack.Unseen && kind.Changes() && readable && !before.writers[node] {
 				continue
 			}
 			if lack.Unseen {

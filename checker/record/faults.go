@@ -196,3 +196,41 @@ type CrashHit struct {
 	At          time.Duration // when the attempt began
 	Repeat      string        // value of --faults that hits only this point; empty if the fault already does
 }
+
+// noticeTime is how long status requests may take to show that a node is down.
+const noticeTime = time.Second
+
+// ServedAt returns the time by which a node had served again after a restart at since, or Never. A node has served once
+// it has completed an operation, or once it has responded to a status request and the cluster has then acknowledged a
+// change.
+func (e Evidence) ServedAt(node string, since time.Duration) time.Duration {
+	responded := Never
+	for _, o := range e.Observations {
+		switch {
+		case o.Node != node:
+		case o.Error == "": // only changes are recorded, so a node that was never seen down counts as up
+			responded = min(responded, max(o.Time, since))
+		case o.Time <= since+noticeTime:
+			responded = Never
+		}
+	}
+	served := Never
+	for i := range e.Ops {
+		op := &e.Ops[i]
+		if op.Outcome == history.OK && op.Invoke >= since &&
+			(op.Node == node || op.Return >= responded && hist.IsChange(op)) {
+			served = min(served, op.Return)
+		}
+	}
+	return served
+}
+
+// Silent reports whether a node was known not to respond to status requests at some time within a span.
+func (e Evidence) Silent(node string, within Span) (silent bool) {
+	for _, o := range e.Observations {
+		if o.Node == node && o.Time <= within.To && (o.Time <= within.From || !silent) {
+			silent = o.Error != ""
+		}
+	}
+	return silent
+}

@@ -116,9 +116,9 @@ var examples = []example{
 			e.Measurements = []cluster.Measurement{{Link: away[0], Sent: 200, Received: 199}}
 		},
 		lies: map[string]func(install, heal *nemesis.Event){
-			"n1>n2 is recorded as bad (loss), but 200 of 200":   func(i, _ *nemesis.Event) { i.Measurements[0].Received = 200 },
-			"n1>n2 is recorded as whole (loss), but 150 of 200": func(_, h *nemesis.Event) { h.Measurements[0].Received = 150 },
-			"no datagram was sent over the links":               func(i, _ *nemesis.Event) { i.Measurements = nil },
+			"n1>n2 is recorded as degraded (loss), but 200 of 200": func(i, _ *nemesis.Event) { i.Measurements[0].Received = 200 },
+			"n1>n2 is recorded as restored (loss), but 150 of 200": func(_, h *nemesis.Event) { h.Measurements[0].Received = 150 },
+			"no datagram was sent over the links":                  func(i, _ *nemesis.Event) { i.Measurements = nil },
 		},
 	},
 	{
@@ -133,7 +133,7 @@ var examples = []example{
 			e.Measurements = []cluster.Measurement{{Link: away[0], Sent: 420, Received: 240, Took: time.Second}}
 		},
 		lies: map[string]func(install, heal *nemesis.Event){
-			"n1>n2 is recorded as whole (limit), but 110 of 420": func(_, h *nemesis.Event) { h.Measurements[0].Received = 110 },
+			"n1>n2 is recorded as restored (limit), but 110 of 420": func(_, h *nemesis.Event) { h.Measurements[0].Received = 110 },
 		},
 	},
 	{

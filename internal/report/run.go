@@ -77,7 +77,9 @@ type CheckOptions struct {
 	// Failover is the time that the system declares it needs until a new leader serves.
 	Failover time.Duration `json:"failover_ns,omitempty"`
 	// Restart is the time that the system declares it needs to serve again after losing its quorum.
-	Restart  time.Duration `json:"restart_ns,omitempty"`
+	Restart time.Duration `json:"restart_ns,omitempty"`
+	// Start is the time that the system declares a node needs to serve after its process has started.
+	Start    time.Duration `json:"start_ns,omitempty"`
 	Troubled bool          `json:"troubled,omitempty"`
 	// ActionLogs means that the nodes were asked to write action logs, so the logs must exist.
 	ActionLogs bool     `json:"action_logs,omitempty"`
@@ -110,7 +112,7 @@ func (i Info) options() checker.Options {
 	return checker.Options{
 		ReportsRaftState: i.Versions["raftnode"] != "",
 		MinOps:           c.MinOps, MinBefore: c.MinBefore, AllowNoFaults: c.AllowNoFaults, MaxGap: c.MaxGap, Failover: c.Failover,
-		Restart: c.Restart, Troubled: c.Troubled,
+		Restart: c.Restart, Start: c.Start, Troubled: c.Troubled,
 		Simulated: i.Environment == "sim",
 		Members:   c.Members, Client: c.Client, Model: c.Model, Isolation: c.Isolation, Lease: c.Lease,
 		LeaseReads: c.LeaseReads, Operations: c.Operations, SelfContained: c.SelfContained,

@@ -1,0 +1,104 @@
+package progress
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/internal/checkertest"
+	"coup/checker/record"
+	"coup/history"
+)
+
+// slowRestarts returns a run of three nodes in which n1 is killed at 10 s and n2 at 15 s. Both respond again at 40 s,
+// and clients are not served from 15 s until served.
+func slowRestarts(served int) record.Evidence {
+	e := record.Evidence{
+		Ops:      checkertest.WorkingRegister(1000, 100_000),
+		Faults:   []record.Fault{fault("kill", 10_000, 11_000), fault("kill", 15_000, 16_000)},
+		Plan:     []record.Plan{{Fault: "kill", Count: 2, KeepsQuorum: true}},
+		Timeline: record.Timeline{Load: at(1000), Quiet: at(99_000), End: at(100_000)},
+	}
+	for i, node := range []string{"n1", "n2"} {
+		f := &e.Faults[i]
+		f.ID, f.Targets, f.Down, f.Killed = i, []string{node}, []string{node}, []string{node}
+		e.Observations = append(e.Observations, record.Observation{Node: node, Time: f.From, Error: "refused"},
+			record.Observation{Node: node, Time: at(40_000)})
+	}
+	for i := range e.Ops {
+		e.Ops[i].Node, e.Ops[i].Asked = "n3", "n3"
+	}
+	refuse(&e, 15_000, served)
+	return e
+}
+
+func TestADeclaredStartTimeCoversRecoveries(t *testing.T) {
+	check := func(e record.Evidence, start time.Duration) record.Finding {
+		return Availability(e, Options{Members: []string{"n1", "n2", "n3"}, Start: start})
+	}
+	require.NotEmpty(t, check(slowRestarts(40_000), 0).Broken, "nothing is declared")
+	found := check(slowRestarts(40_000), 90*time.Second)
+	require.Empty(t, found.Broken)
+	require.Len(t, found.Notes, 1)
+	require.NotEmpty(t, check(slowRestarts(70_000), 30*time.Second).Broken, "the declared time has passed")
+
+	later := slowRestarts(40_000)
+	refuse(&later, 50_000, 80_000)
+	require.NotEmpty(t, check(later, 90*time.Second).Broken, "the nodes had recovered before this outage")
+}
+
+func TestAnUndeclaredLimitOnValuesIsNoOutage(t *testing.T) {
+	for _, onceAccepted := range []bool{false, true} {
+		e := again()
+		for ms := 61_000; ms < 70_000; ms += 100 {
+			large := failed(write(9, ms, ms+10, 7))
+			large.Class = largeValues
+			e.Ops = append(e.Ops, large)
+		}
+		e.Ops = append(e.Ops, checkertest.WorkingRegister(61_000, 70_000)...)
+		if onceAccepted {
+			e.Ops[0].Class = largeValues
+		}
+		found := Availability(e, Options{})
+		require.Equal(t, onceAccepted, len(found.Broken) > 0, found.Broken)
+		require.Equal(t, !onceAccepted, len(found.Unknown) > 0, found.Unknown)
+	}
+
+	e := twoKills()
+	refuse(&e, 0, 30_000, history.Write, history.CAS)
+	found := Availability(e, Options{})
+	require.Contains(t, found.Summary, "without a successful write was 29.0 s")
+	require.NotContains(t, found.Summary, "without success was")
+	e.Scope.MinValueSize = 100_000
+	found = Availability(e, Options{})
+	require.Empty(t, found.Broken)
+	require.Contains(t, fmt.Sprint(found.Unknown), "--value-size")
+}
+
+// With one contended lock, nearly every acquire finds it held, and few are granted.
+func TestANodeThatGrantedALockMustGrantOneAgain(t *testing.T) {
+	nodes, options := []string{"n1", "n2", "n3"}, Options{Model: "lock", MinOps: 1}
+	play := func(w *Work, refusing string, rounds int) {
+		for round := range rounds {
+			for _, node := range nodes {
+				acquire := history.Op{F: history.Acquire, Asked: node, Outcome: history.Fail, Error: history.ErrorHeld}
+				if node == refusing {
+					acquire.Error = "broken"
+				} else if round == 0 {
+					acquire.Outcome = history.OK
+					w.Take(&history.Op{F: history.Release, Asked: node, Outcome: history.OK})
+				}
+				w.Take(&acquire)
+			}
+		}
+	}
+	for _, c := range []struct{ before, after, lacks string }{{"", "", "[]"}, {"", "n3", "[acquire n3]"},
+		{"n3", "n3", "[acquire n3]"}} {
+		var before, since Work
+		play(&before, c.before, 20)
+		play(&since, c.after, 20)
+		require.Equal(t, c.lacks, fmt.Sprint(Lacks(&before, &since, nodes, options)), c)
+	}
+}

@@ -81,7 +81,6 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	report.addLostWrites(evidence)
 	report.hintAtClient(evidence, options.Client)
 	report.decide()
-	report.nameCrashHits(evidence)
 	return report
 }
 

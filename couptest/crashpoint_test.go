@@ -144,7 +144,10 @@ func TestTheCrashPointSearchFindsWhatRandomKillsMiss(t *testing.T) {
 
 	done, text = simulateCrashes(t, buggy, "crash-point=load", 90*time.Second)
 	require.Equal(t, checker.Violation, done.Verdict, text)
-	require.Contains(t, text, "The last crash points hit before that: n1 at ")
+	verdict, err := report.LoadVerdict(filepath.Dir(done.Report))
+	require.NoError(t, err)
+	require.Contains(t, verdict.DistinctFailures[0].Suspects[0].Text, "n1 ")
+	require.NotEmpty(t, verdict.DistinctFailures[0].Suspects[0].Repeat)
 
 	// The record of the hit is enough to repeat it.
 	info, events, err := report.LoadFaults(filepath.Dir(done.Report))

@@ -62,6 +62,7 @@ func Check(ctx context.Context, dir string) (checker.Report, error) {
 // Check completes run.json and checks the run like the function [Check]. It uses info even if run.json cannot be
 // written.
 func (r *Run) Check(ctx context.Context, info Info) (checker.Report, error) {
+	info.LogSizes = r.logSizes
 	unwritten := r.seal(info)
 	report, err := checkAndWrite(ctx, r.dir, info, r.ReportOnlyFailures)
 	if more, ok := errors.AsType[*UnwrittenError](err); ok {
@@ -97,6 +98,7 @@ func checkAndWrite(ctx context.Context, dir string, info Info, onlyFailures bool
 		options.Recipe = &checker.Recipe{Name: info.Recipe.Name, ElectionTimeout: info.Recipe.ElectionTimeout}
 	}
 	report := checker.Check(ctx, evidence, options)
+	report.DistinctFailures = distinctFailures(dir, info, evidence, report)
 	if onlyFailures && (report.Verdict == checker.Pass || report.Verdict == checker.Inconclusive) {
 		return report, nil
 	}

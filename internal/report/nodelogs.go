@@ -26,10 +26,7 @@ type Line struct {
 // as a line of a stack trace, gets the time of the previous line. untimed lists the nodes whose logs have no
 // recognizable timestamps.
 func Logs(dir string, info Info, from, to time.Duration) (lines []Line, untimed []string, err error) {
-	if soak := filepath.Dir(filepath.Dir(dir)); isFile(filepath.Join(soak, FileWindows)) {
-		dir = soak // a soak's logs span all its windows
-	}
-	root, err := os.OpenRoot(dir)
+	root, err := os.OpenRoot(logsDir(dir))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -38,13 +35,7 @@ func Logs(dir string, info Info, from, to time.Duration) (lines []Line, untimed 
 	if err != nil {
 		return nil, nil, err
 	}
-	clock := info.Clock
-	if clock.IsZero() {
-		clock = info.Started
-	}
-	if clock = clock.Local(); info.UTCOffset != nil {
-		clock = clock.In(time.FixedZone("", *info.UTCOffset))
-	}
+	clock := info.logClock()
 	for _, name := range paths {
 		node := path.Base(path.Dir(name))
 		file, err := root.Open(name)
@@ -63,6 +54,26 @@ func Logs(dir string, info Info, from, to time.Duration) (lines []Line, untimed 
 	}
 	slices.SortStableFunc(lines, func(a, b Line) int { return int(a.At - b.At) })
 	return lines, untimed, nil
+}
+
+// logsDir returns the directory that holds the logs of the run in dir. A soak's logs span all its windows.
+func logsDir(dir string) string {
+	if soak := filepath.Dir(filepath.Dir(dir)); isFile(filepath.Join(soak, FileWindows)) {
+		return soak
+	}
+	return dir
+}
+
+// logClock returns the time at which the run's clock was zero, in the time zone of the run.
+func (i Info) logClock() time.Time {
+	clock := i.Clock
+	if clock.IsZero() {
+		clock = i.Started
+	}
+	if i.UTCOffset != nil {
+		return clock.In(time.FixedZone("", *i.UTCOffset))
+	}
+	return clock.Local()
 }
 
 func isFile(path string) bool {

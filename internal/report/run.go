@@ -53,6 +53,11 @@ type Info struct {
 	Timeline checker.Timeline `json:"timeline"`
 	Problems []string         `json:"problems,omitempty"` // harness errors
 	Findings []checker.Reason `json:"findings,omitempty"` // the runner's own findings, which no other file records
+	// Known lists the failures that were known when the run started.
+	Known []checker.KnownFailure `json:"known_failures,omitempty"`
+	// LogSizes holds, by fault ID and path, the length of each node's log once the fault had been injected. It is empty
+	// if the logs are only collected at the end.
+	LogSizes map[int]map[string]int64 `json:"log_sizes,omitempty"`
 	// Lines is the number of lines that each file had when this was written, to detect truncation.
 	Lines map[string]int  `json:"lines,omitempty"`
 	Seals map[string]Seal `json:"seals,omitempty"` // checksums by file name, once the run has ended
@@ -163,8 +168,9 @@ type Run struct {
 	history      *history.Writer
 	faults       *json.Encoder
 	observations *json.Encoder
-	looks        *json.Encoder  // nil until the first Look
-	lines        map[string]int // written to each file so far
+	looks        *json.Encoder            // nil until the first Look
+	lines        map[string]int           // written to each file so far
+	logSizes     map[int]map[string]int64 // see Info
 }
 
 // Create creates the directory <root>/<name>/<UTC time>, writes run.json into it, and points <root>/latest to it.
@@ -174,7 +180,7 @@ func Create(root string, info Info) (*Run, error) {
 	if err != nil {
 		return nil, fmt.Errorf("results cannot be written to %s (%w): choose another directory with --results", root, err)
 	}
-	r := &Run{dir: dir, lines: map[string]int{}}
+	r := &Run{dir: dir, lines: map[string]int{}, logSizes: map[int]map[string]int64{}}
 	open := func(name string) *os.File {
 		file, failure := r.open(name)
 		err = errors.Join(err, failure)
@@ -241,7 +247,7 @@ func (r *Run) Dir() string { return r.dir }
 
 // Update replaces run.json.
 func (r *Run) Update(info Info) error {
-	info.Schema, info.Lines = schema, r.lines
+	info.Schema, info.Lines, info.LogSizes = schema, r.lines, r.logSizes
 	return WriteJSON(filepath.Join(r.dir, fileInfo), info)
 }
 
@@ -254,6 +260,7 @@ func (r *Run) History(e *history.Event) error {
 // Fault appends a fault event, without buffering.
 func (r *Run) Fault(e nemesis.Event) error {
 	r.lines[fileFaults]++
+	r.markLogs(e)
 	if err := r.faults.Encode(e); err != nil {
 		return fmt.Errorf("writing the faults: %w", err)
 	}

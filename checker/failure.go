@@ -1,0 +1,76 @@
+package checker
+
+import (
+	"slices"
+	"time"
+)
+
+// A Failure is a group of reasons that appear to be symptoms of one bug. Only violations and outages form failures.
+type Failure struct {
+	Title string `json:"title"` // one line for people; it may name nodes and files
+	// Signature identifies the symptom across runs. It does not depend on seeds, nodes, keys, times, addresses or
+	// directories. Different bugs can have the same symptom; Cause may then tell them apart.
+	Signature string `json:"signature"`
+	// Anomaly is the signature without the circumstances, such as "stale value" for "stale value after a restart".
+	Anomaly string `json:"anomaly"`
+	// Cause is the kind of fault that is suspected, such as "power loss" or "torn-write, then power loss". It is
+	// "no fault" if there is no suspect.
+	Cause    string  `json:"cause"`
+	Verdict  Verdict `json:"verdict"` // Violation or Unavailable
+	Checker  string  `json:"checker"`
+	Symptoms int     `json:"symptoms"` // the number of anomalies, including those that no reason lists
+	// At is when the first symptom appeared, since the run began, or 0 if that is unknown.
+	At    time.Duration `json:"at_ns,omitempty"`
+	Nodes []string      `json:"nodes,omitempty"` // the nodes involved in the first symptom, the most affected one first
+	// Proof is the shortest evidence for the failure: a sentence, and then the operations or log lines that show it.
+	Proof []string `json:"proof"`
+	// Reasons are the indexes of the symptoms in [Report.Reasons]. The first is the source of Proof.
+	Reasons  []int     `json:"reasons,omitempty"`
+	Suspects []Suspect `json:"suspects,omitempty"` // most likely first
+	// Data lists copies of the nodes' data as it was before the failing start, relative to the run's directory.
+	Data []string `json:"data,omitempty"`
+	// Known is the link of the entry that lists this failure as known, or empty if there is none.
+	Known string `json:"known,omitempty"`
+	// In is the directory of the run that showed the failure, relative to the directory of a series of runs.
+	In string `json:"in,omitempty"`
+}
+
+// A Suspect is a fault that may have caused a failure. It is inferred from the record of the run, without a rerun.
+type Suspect struct {
+	ID    int           `json:"id"`    // as in faults.jsonl
+	Fault string        `json:"fault"` // its name
+	Cause string        `json:"cause"` // its effect, such as "power loss" or "partition"
+	At    time.Duration `json:"at_ns"` // when its injection began
+	Nodes []string      `json:"nodes,omitempty"`
+	Text  string        `json:"text"` // what it did, in one sentence
+	// FirstStart is true if it hit the first start of the cluster.
+	FirstStart bool `json:"first_start,omitempty"`
+	// Repeat holds, for each crash point that the search hit, a value of --faults that hits only that point. The last
+	// hit comes first.
+	Repeat []string `json:"repeat,omitempty"`
+	// Log quotes lines that the nodes involved logged after the fault, and that no healthy node logged.
+	Log []string `json:"log,omitempty"`
+	// Confirmed is true if a rerun has shown that the failure needs this fault.
+	Confirmed bool `json:"confirmed,omitempty"`
+}
+
+// A KnownFailure is an entry in a list of failures that have already been reported.
+type KnownFailure struct {
+	// Signature must equal the failure's signature.
+	Signature string `json:"signature" toml:"signature"`
+	// Causes, unless empty, must include the failure's cause. A cause that ends in "*" matches any with that prefix.
+	Causes []string `json:"causes,omitempty" toml:"causes"`
+	// Log, unless empty, is a regular expression that must match a line of the proof, or the text or a log line of the
+	// first suspect.
+	Log  string `json:"log,omitempty" toml:"log"`
+	Link string `json:"link" toml:"link"` // where the failure is reported or documented
+}
+
+// FindFailure returns the distinct failure with the given signature.
+func (r Report) FindFailure(signature string) (f Failure, found bool) {
+	i := slices.IndexFunc(r.DistinctFailures, func(f Failure) bool { return f.Signature == signature })
+	if i < 0 {
+		return Failure{}, false
+	}
+	return r.DistinctFailures[i], true
+}

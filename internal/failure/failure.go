@@ -1,0 +1,145 @@
+// Package failure turns the reasons of a verdict into distinct failures.
+//
+// [Group] classifies each violation and outage by its symptom, and gives it a signature that is the same in every run
+// that shows it. It ranks the faults that may have caused it, and quotes the log lines that only followed them. It
+// needs nothing but the record of the run, and knows nothing about the system under test.
+//
+// [Label] matches failures against a list of known ones.
+package failure
+
+import (
+	"cmp"
+	"io/fs"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/history"
+	"coup/nemesis"
+)
+
+// A Run is the record from which failures are derived. Any part may be missing.
+type Run struct {
+	Members []string // the initial nodes
+	Ops     []history.Op
+	Events  []nemesis.Event
+	Logs    Logs
+}
+
+// Logs gives access to the logs of a run's nodes.
+type Logs struct {
+	Dir fs.FS // holds nodes/NODE/*.log; nil if there are no logs
+	// Sizes holds, by fault ID and path in Dir, the length of each log once the fault had been injected.
+	Sizes map[int]map[string]int64
+	// Time returns the time of a line on the run's clock. It locates the faults that have no Sizes, and may be nil.
+	Time func(line string) (at time.Duration, ok bool)
+}
+
+// NoFault is the cause of a failure that has no suspect.
+const NoFault = "no fault"
+
+// Group returns the distinct failures among the reasons of a verdict, the most severe and earliest first.
+func Group(reasons []checker.Reason, run Run) []checker.Failure {
+	var symptoms []*symptom
+	var faults []*fault
+	var nodes []string
+	for i, reason := range reasons {
+		if reason.Verdict != checker.Violation && reason.Verdict != checker.Unavailable {
+			continue
+		}
+		if symptoms == nil {
+			faults, nodes = joinFaults(run.Events), run.nodes()
+		}
+		s := classify(i, reason, nodes)
+		s.suspects = rank(s, faults)
+		symptoms = append(symptoms, s)
+	}
+	addCircumstances(symptoms, run)
+	slices.SortStableFunc(symptoms, func(a, b *symptom) int {
+		return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(a.at, b.at))
+	})
+	var groups [][]*symptom
+	for _, s := range symptoms {
+		i := slices.IndexFunc(groups, func(g []*symptom) bool { return g[0].signature() == s.signature() })
+		if i < 0 {
+			i = slices.IndexFunc(groups, func(g []*symptom) bool { return slices.ContainsFunc(g, s.followsFrom) })
+		}
+		if i < 0 {
+			groups = append(groups, []*symptom{s})
+		} else {
+			groups[i] = append(groups[i], s)
+		}
+	}
+	slices.SortStableFunc(groups, func(a, b []*symptom) int {
+		return cmp.Or(checker.Compare(a[0].Verdict, b[0].Verdict), cmp.Compare(a[0].at, b[0].at))
+	})
+	var failures []checker.Failure
+	for _, group := range groups {
+		failures = append(failures, describe(group, faults, run))
+	}
+	return failures
+}
+
+// nodes returns the names of all nodes that the run mentions.
+func (r Run) nodes() []string {
+	seen := map[string]bool{"": true}
+	var all []string
+	add := func(names ...string) {
+		for _, name := range names {
+			if !seen[name] {
+				seen[name], all = true, append(all, name)
+			}
+		}
+	}
+	add(r.Members...)
+	for _, e := range r.Events {
+		add(e.Targets...)
+	}
+	for i := range r.Ops {
+		add(r.Ops[i].Node)
+	}
+	return all
+}
+
+// mostSuspects is the maximum number of suspects of a failure.
+const mostSuspects = 3
+
+// describe returns the failure for a group of symptoms, of which the first is the primary one.
+func describe(group []*symptom, faults []*fault, run Run) checker.Failure {
+	first, proof := group[0], group[0]
+	f := checker.Failure{Title: first.title(), Signature: first.signature(), Anomaly: first.anomaly, Cause: NoFault,
+		Verdict: first.Verdict, Checker: first.Checker, At: first.At, Nodes: first.nodes}
+	for _, s := range group {
+		f.Symptoms += s.count
+		// The proof must fit the suspects, which are those of the first symptom.
+		if s.signature() == f.Signature && s.role == first.role && s.suspect() == first.suspect() &&
+			len(s.Proof) > 0 && len(s.Proof) < len(proof.Proof) {
+			proof = s
+		}
+	}
+	f.Proof, f.Reasons = proof.evidence(), []int{proof.index}
+	for _, s := range group {
+		if s != proof {
+			f.Reasons = append(f.Reasons, s.index)
+		}
+	}
+	suspects := first.suspects
+	if len(suspects) == 0 {
+		return f
+	}
+	f.Cause = suspects[0].cause
+	if earlier := suspects[0].precursor(faults, first.nodes); earlier != nil {
+		f.Cause = earlier.cause + ", then " + f.Cause
+		rest := slices.DeleteFunc(slices.Clone(suspects[1:]), func(s *fault) bool { return s == earlier })
+		suspects = append([]*fault{suspects[0], earlier}, rest...)
+	}
+	// If the node complains about the very file that was damaged, it does not matter which fault cut the power.
+	if file := suspects[0].damagedFile(first); file != "" {
+		f.Cause = powerLoss + " damaged " + mask(file, nil)
+	}
+	for _, s := range suspects[:min(len(suspects), mostSuspects)] {
+		f.Suspects = append(f.Suspects, s.describe(first))
+	}
+	f.Suspects[0].Log = run.Logs.unusual(suspects[0], first, faults)
+	return f
+}

@@ -1,0 +1,128 @@
+package failure
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"coup/checker"
+)
+
+// Table is the name of the TOML table that holds one known failure.
+const Table = "known_failures"
+
+// placeholderLink is the link of a printed entry, which the user has to replace.
+const placeholderLink = "https://example.com/replace-with-the-bug-report"
+
+// Validate returns an error for the first entry that is incomplete or can never match.
+func Validate(known []checker.KnownFailure) error {
+	for i, k := range known {
+		if err := validate(k); err != nil {
+			return fmt.Errorf("%s, entry %d: %w", Table, i+1, err)
+		}
+	}
+	return nil
+}
+
+func validate(k checker.KnownFailure) error {
+	switch {
+	case strings.TrimSpace(k.Signature) == "":
+		return errors.New("signature is missing: copy it from the verdict of a run that shows the failure")
+	case strings.TrimSpace(k.Link) == "":
+		return errors.New("link is missing: say where the failure is reported or documented")
+	case !isSignature(k.Signature):
+		return fmt.Errorf("no failure can have the signature %q: it may be a title, or come from another release; "+
+			"run `coup check` on a run that shows the failure, and copy the entry that it prints", k.Signature)
+	case slices.Contains(k.Causes, ""):
+		return errors.New("causes has an empty string: remove it")
+	}
+	if _, err := regexp.Compile(k.Log); err != nil {
+		return fmt.Errorf("log is not a regular expression: %w", err)
+	}
+	return nil
+}
+
+// isSignature reports whether a text has the form of a signature.
+func isSignature(text string) bool {
+	if checker, rest, ok := strings.Cut(text, ": "); ok {
+		return rest != "" && (checker != "crash" || !strings.ContainsAny(rest, "0123456789")) &&
+			!strings.ContainsAny(checker, "0123456789") && checker == strings.ToLower(checker)
+	}
+	for _, circumstance := range []string{afterCrash, afterRestart, afterIsolation, afterFirstStart} {
+		text = strings.TrimSuffix(text, " "+circumstance)
+	}
+	return text == lostWrite || text == badMembership ||
+		slices.ContainsFunc(slices.Concat(historyPatterns, outagePatterns), func(p pattern) bool { return p.anomaly == text })
+}
+
+// Matches reports whether an entry describes a failure.
+func Matches(k checker.KnownFailure, f checker.Failure) bool {
+	isCause := func(cause string) bool {
+		prefix, open := strings.CutSuffix(cause, "*")
+		return cause == f.Cause || open && strings.HasPrefix(f.Cause, prefix)
+	}
+	if k.Signature != f.Signature || len(k.Causes) > 0 && !slices.ContainsFunc(k.Causes, isCause) {
+		return false
+	}
+	lines := f.Proof
+	if len(f.Suspects) > 0 {
+		lines = slices.Concat(lines, []string{f.Suspects[0].Text}, f.Suspects[0].Log)
+	}
+	log, err := regexp.Compile(k.Log)
+	return k.Log == "" || err == nil && slices.ContainsFunc(lines, log.MatchString)
+}
+
+// Label sets Known on each failure that an entry describes, and clears it on the others.
+func Label(failures []checker.Failure, known []checker.KnownFailure) {
+	for i, f := range failures {
+		failures[i].Known = ""
+		if j := slices.IndexFunc(known, func(k checker.KnownFailure) bool { return Matches(k, f) }); j >= 0 {
+			failures[i].Known = known[j].Link
+		}
+	}
+}
+
+// NearMiss explains why an entry with the signature of an unknown failure does not match it. It returns "" if no entry
+// has that signature.
+func NearMiss(f checker.Failure, known []checker.KnownFailure) string {
+	for _, k := range known {
+		if k.Signature != f.Signature || f.Known != "" {
+			continue
+		}
+		if k.Log = ""; Matches(k, f) {
+			return fmt.Sprintf("The known failure %s has the same signature, but its log pattern matches no line here.", k.Link)
+		}
+		return fmt.Sprintf("The known failure %s has the same signature, but another cause. If this is the same bug, "+
+			"add %s to its causes.", k.Link, tomlString(f.Cause))
+	}
+	return ""
+}
+
+// Entry returns the TOML that lists a failure as known, for the given causes.
+func Entry(signature string, causes ...string) []string {
+	var list []string
+	for _, cause := range causes {
+		list = append(list, tomlString(cause))
+	}
+	return []string{"[[" + Table + "]]", "signature = " + tomlString(signature),
+		"causes = [" + strings.Join(list, ", ") + "]", "link = " + tomlString(placeholderLink)}
+}
+
+// tomlString quotes a text with the escapes that TOML and terminals both accept.
+func tomlString(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		switch {
+		case r == '"' || r == '\\':
+			b.WriteString(`\` + string(r))
+		case strconv.IsPrint(r):
+			b.WriteRune(r)
+		default:
+			fmt.Fprintf(&b, `\U%08X`, r)
+		}
+	}
+	return `"` + b.String() + `"`
+}

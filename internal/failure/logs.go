@@ -1,0 +1,148 @@
+package failure
+
+import (
+	"bufio"
+	"bytes"
+	"hash/maphash"
+	"io"
+	"io/fs"
+	"math"
+	"path"
+	"slices"
+	"strings"
+
+	"coup/checker"
+	"coup/cluster"
+)
+
+const (
+	mostQuoted     = 4        // lines quoted for a suspect
+	mostCandidates = 1000     // distinct lines considered after a suspect
+	mostLogBytes   = 64 << 20 // read of each log
+	longestLine    = 4096     // bytes considered of each line
+)
+
+// A logLine is the first line of its shape that an involved node logged after a suspect.
+type logLine struct {
+	node, text string
+	shape      uint64
+}
+
+// unusual returns the most telling lines that the nodes of a symptom logged between a suspect and the symptom, and
+// whose like no node logged while it was healthy. A node counts as healthy before the suspect, and throughout if it is
+// not involved.
+func (l Logs) unusual(suspect *fault, s *symptom, faults []*fault) []string {
+	if l.Dir == nil {
+		return nil
+	}
+	involved := s.nodes
+	if len(involved) == 0 {
+		involved = suspect.Targets
+	}
+	var next *fault // the first fault after the symptom
+	if i := slices.IndexFunc(faults, func(f *fault) bool {
+		return f.begun > suspect.begun && (s.firstStart || f.begun > s.at)
+	}); i >= 0 {
+		next = faults[i]
+	}
+	var candidates []logLine
+	seed, healthy, seen := maphash.MakeSeed(), map[uint64]bool{}, map[uint64]bool{}
+	paths, _ := fs.Glob(l.Dir, "nodes/*/*.log")
+	for _, name := range paths {
+		node := path.Base(path.Dir(name))
+		// Other nodes may have failed in the same way. The lines of the proof are never discarded; see below.
+		l.scan(name, suspect, next, func(line []byte, afterSuspect bool) {
+			switch shape := shapeOf(seed, line); {
+			case !afterSuspect || !slices.Contains(involved, node) && !slices.Contains(s.Details, string(line)):
+				healthy[shape] = true
+			case !seen[shape] && len(candidates) < mostCandidates && slices.Contains(involved, node):
+				seen[shape], candidates = true, append(candidates, logLine{node, string(line), shape})
+			}
+		})
+	}
+	candidates = slices.DeleteFunc(candidates, func(c logLine) bool {
+		indented := strings.TrimLeft(c.text, " \t") != c.text || c.text == ""
+		return healthy[c.shape] || indented || slices.Contains(s.Details, c.text) || // the proof has those
+			!errorWords.MatchString(c.text) && !suspect.namesLostFile(c) && s.role != crash
+	})
+	slices.SortStableFunc(candidates, func(a, b logLine) int { return suspect.weight(b) - suspect.weight(a) })
+	var quotes []string
+	for _, c := range candidates[:min(len(candidates), mostQuoted)] {
+		quotes = append(quotes, c.node+": "+strings.ToValidUTF8(c.text[:min(len(c.text), 400)], "�"))
+	}
+	return quotes
+}
+
+// weight ranks a line by how likely it is to explain a failure.
+func (f *fault) weight(line logLine) (weight int) {
+	if f.namesLostFile(line) {
+		weight += 2
+	}
+	if errorWords.MatchString(line.text) {
+		weight++
+	}
+	return weight
+}
+
+func (f *fault) namesLostFile(line logLine) bool {
+	lost := f.lost[line.node]
+	return lost != nil && slices.ContainsFunc(lost.Files.All(), func(file cluster.LostFile) bool {
+		return mentionsFile(line.text, file.Path)
+	})
+}
+
+// scan calls visit for each line of a log until the fault next, which may be nil. If it cannot tell where the suspect
+// was injected, no line counts as after it.
+func (l Logs) scan(name string, suspect, next *fault, visit func(line []byte, afterSuspect bool)) {
+	file, err := l.Dir.Open(name)
+	if err != nil {
+		return
+	}
+	defer file.Close()
+	from, marked := l.Sizes[suspect.ID][name]
+	to, until := int64(math.MaxInt64), checker.Never
+	if next != nil {
+		until = next.begun
+		if size, ok := l.Sizes[next.ID][name]; ok {
+			to = size
+		}
+	}
+	var offset int64
+	if seeker, ok := file.(io.Seeker); ok && from > mostLogBytes/2 { // in a long log, compare with its recent past
+		if offset, err = seeker.Seek(from-mostLogBytes/2, io.SeekStart); err != nil {
+			return
+		}
+	}
+	reader := bufio.NewReaderSize(io.LimitReader(file, mostLogBytes), longestLine)
+	for after, continued := false, false; offset < to; {
+		line, err := reader.ReadSlice('\n')
+		if len(line) == 0 {
+			return
+		}
+		if marked {
+			after = offset >= from
+		} else if l.Time != nil && !continued {
+			if at, ok := l.Time(string(line[:min(len(line), 256)])); ok && at >= until {
+				return
+			} else if ok {
+				after = after || at >= suspect.begun
+			}
+		}
+		if !continued {
+			visit(bytes.TrimRight(line, "\r\n"), after)
+		}
+		offset, continued = offset+int64(len(line)), err == bufio.ErrBufferFull
+	}
+}
+
+// shapeOf hashes the words of a line that have no digits. It is much faster than mask, which matters for long logs.
+func shapeOf(seed maphash.Seed, line []byte) uint64 {
+	var h maphash.Hash
+	h.SetSeed(seed)
+	for word := range bytes.FieldsFuncSeq(line, notWordChars) {
+		if !bytes.ContainsAny(word, "0123456789") {
+			_, _ = h.Write(word)
+		}
+	}
+	return h.Sum64()
+}

@@ -1,0 +1,380 @@
+package failure
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+	"coup/internal/format"
+	"coup/nemesis"
+)
+
+// Causes that many faults share. The cause of any other fault is its name.
+const (
+	powerLoss  = "power loss"
+	kill       = "kill"
+	shutdown   = "shutdown"
+	pause      = "pause"
+	partition  = "partition"
+	crashPoint = "crash point"
+)
+
+// A fault is one injection, from its install event to its heal event.
+type fault struct {
+	nemesis.Event // the install event
+	class, cause  string
+	// begun is when the injection began, injected when it had been proven, and cleared when the fault was gone.
+	begun, injected, cleared time.Duration
+	killed, paused           []string
+	hits                     []*nemesis.CrashPoint // including those during the recovery
+	lost                     map[string]*cluster.LostData
+}
+
+// joinFaults returns the faults that may have had an effect, in the order of their injection.
+func joinFaults(events []nemesis.Event) (faults []*fault) {
+	byID := map[int]*fault{}
+	for _, e := range events {
+		f := byID[e.ID]
+		switch {
+		case e.Result == nemesis.ResultSkipped:
+			continue
+		case e.Phase == nemesis.Install:
+			f = &fault{Event: e, class: nemesis.Recorded(e).Class, begun: e.Start, injected: e.End, cleared: checker.Never,
+				lost: map[string]*cluster.LostData{}}
+			byID[e.ID], faults = f, append(faults, f)
+		case f == nil:
+			continue
+		default:
+			f.cleared = e.End
+		}
+		f.hits = append(f.hits, e.CrashPoint.Hits()...)
+		for _, node := range slices.Sorted(maps.Keys(e.Processes)) {
+			switch p := e.Processes[node]; {
+			case p.State == "dead" && !slices.Contains(f.killed, node):
+				f.killed = append(f.killed, node)
+			case p.State == "paused" && !slices.Contains(f.paused, node):
+				f.paused = append(f.paused, node)
+			}
+			f.lost[node] = cmp.Or(e.Processes[node].Lost, f.lost[node])
+		}
+	}
+	for _, f := range faults {
+		f.cause = f.findCause()
+	}
+	slices.SortStableFunc(faults, func(a, b *fault) int { return cmp.Compare(a.begun, b.begun) })
+	return faults
+}
+
+func (f *fault) findCause() string {
+	switch {
+	case len(f.hits) > 0:
+		return crashPoint + " " + f.hits[len(f.hits)-1].Hit.Point
+	case f.class == nemesis.ClassMembership:
+		return "membership change"
+	case f.class == nemesis.ClassClock:
+		return "clock"
+	case f.class == nemesis.ClassDisk || f.Damage != nil || f.Shown != nil || f.Fault == "torn-write":
+		return f.Fault
+	case slices.ContainsFunc(f.killed, func(node string) bool { return f.lost[node] != nil }):
+		return powerLoss
+	case len(f.killed) > 0 && slices.Contains(nemesis.Recorded(f.Event).Groups, "stop"):
+		return shutdown
+	case len(f.killed) > 0:
+		return kill
+	case len(f.paused) > 0:
+		return pause
+	case f.Degradation != nil:
+		return "degraded network"
+	case f.class == nemesis.ClassNetwork:
+		return partition
+	}
+	return f.Fault
+}
+
+// restarts reports whether the fault makes a node read its files again.
+func (f *fault) restarts() bool {
+	return len(f.killed) > 0 || len(f.hits) > 0 || f.class == nemesis.ClassDisk
+}
+
+// isolates reports whether the fault keeps messages from a running node.
+func (f *fault) isolates() bool {
+	return len(f.paused) > 0 || len(f.Links) > 0 || f.class == nemesis.ClassNetwork
+}
+
+// How closely a fault is connected to the nodes of a symptom.
+const (
+	firstNode  = 1.0 // it targeted the most affected node
+	secondNode = 0.7 // it targeted another node of the symptom, cut a link of one, or had no particular target
+	otherNode  = 0.1
+)
+
+func (f *fault) touch(nodes []string) float64 {
+	involved := func(node string) bool { return slices.Contains(nodes, node) }
+	hit := func(c *nemesis.CrashPoint) bool { return c.Node == nodes[0] }
+	switch {
+	case len(nodes) == 0 || slices.Contains(f.Targets, nodes[0]) || slices.ContainsFunc(f.hits, hit):
+		return firstNode
+	case len(f.Targets) == 0 || slices.ContainsFunc(f.Targets, involved) || f.class == nemesis.ClassMembership:
+		return secondNode
+	case f.class == nemesis.ClassNetwork && !f.isolatesOnlyTargets():
+		return secondNode
+	}
+	return otherNode
+}
+
+// isolatesOnlyTargets reports whether the nodes other than a single target can still reach each other.
+func (f *fault) isolatesOnlyTargets() bool {
+	return len(f.Targets) == 1 && !slices.ContainsFunc(f.Links, func(l cluster.Link) bool {
+		return l.From != f.Targets[0] && l.To != f.Targets[0]
+	})
+}
+
+// nearness is 1 if the fault was active at a time, and falls with the seconds in between.
+func (f *fault) nearness(at time.Duration) float64 {
+	return 1 / (1 + max(0, f.begun-at, at-f.cleared).Seconds())
+}
+
+// rank returns the faults that may have caused a symptom, most likely first.
+func rank(s *symptom, faults []*fault) []*fault {
+	at := s.at
+	candidates := slices.DeleteFunc(slices.Clone(faults), func(f *fault) bool { return f.begun > at })
+	if s.firstStart { // all others hit other clusters
+		for _, f := range slices.Backward(candidates) {
+			if f.CrashPoint.AtFirstStart() && !slices.ContainsFunc(f.hits, func(c *nemesis.CrashPoint) bool {
+				return !strings.Contains(s.Text, fmt.Sprintf("%q", c.Hit.Point))
+			}) && len(f.hits) > 0 {
+				return []*fault{f}
+			}
+		}
+		return nil
+	}
+	for i, f := range slices.Backward(candidates) { // only the last first start made the cluster of the workload
+		if f.CrashPoint.AtFirstStart() {
+			candidates = candidates[i:]
+			break
+		}
+	}
+	if len(candidates) == 0 {
+		return nil
+	}
+	if at == checker.Never {
+		at = candidates[len(candidates)-1].injected
+	}
+	since := min(s.since, at)
+	if s.since == 0 {
+		since = at
+	}
+	scores, restarted := map[*fault]float64{}, false
+	for _, f := range slices.Backward(candidates) {
+		score := f.nearness(since) + f.nearness(at)
+		switch {
+		case s.anomaly == failedOp || s.role == outage || s.role == partial: // the end only reveals it
+			score = 2 * f.nearness(since)
+		case f.cleared >= since:
+			score += 0.3
+		}
+		touch := f.touch(s.nodes)
+		if f.restarts() && touch > otherNode && !restarted { // its effect lasts until the next restart
+			restarted, score = true, score+0.3
+			if s.role == crash {
+				score++
+			}
+		}
+		scores[f] = touch * score
+	}
+	slices.Reverse(candidates) // the latest wins a tie
+	slices.SortStableFunc(candidates, func(a, b *fault) int { return cmp.Compare(scores[b], scores[a]) })
+	best := scores[candidates[0]]
+	return slices.DeleteFunc(candidates, func(f *fault) bool { return scores[f] < best/10 })
+}
+
+// precursor returns the fault just before f, if that may have damaged the files of a node that f then restarted.
+func (f *fault) precursor(faults []*fault, nodes []string) *fault {
+	i := slices.Index(faults, f)
+	if i < 1 || f.cause != powerLoss && f.cause != kill {
+		return nil
+	}
+	earlier := faults[i-1]
+	damages := len(earlier.hits) > 0 || earlier.class == nemesis.ClassDisk || earlier.Fault == "torn-write"
+	shared := slices.ContainsFunc(earlier.Targets, func(node string) bool { return slices.Contains(f.killed, node) })
+	if !damages || !shared || earlier.CrashPoint.AtFirstStart() || earlier.touch(nodes) == otherNode {
+		return nil
+	}
+	return earlier
+}
+
+// lostFiles returns what a power loss did to the files of a node, starting with those that the symptom mentions.
+func (f *fault) lostFiles(node string, s *symptom) (files []cluster.LostFile, mentioned int) {
+	if f.lost[node] == nil {
+		return nil, 0
+	}
+	evidence := strings.Join(s.evidence(), "\n")
+	for _, file := range f.lost[node].Files.All() {
+		if s.role == crash && mentionsFile(evidence, file.Path) {
+			files, mentioned = slices.Insert(files, mentioned, file), mentioned+1
+		} else {
+			files = append(files, file)
+		}
+	}
+	return files, mentioned
+}
+
+// mentionsFile reports whether a text has the name of a file as a word of its own.
+func mentionsFile(text, file string) bool {
+	return slices.ContainsFunc(strings.FieldsFunc(text, func(r rune) bool { return notWordChars(r) && r != '.' }),
+		func(word string) bool { return strings.TrimRight(word, ".") == path.Base(file) })
+}
+
+// damagedFile returns the name of a file that the fault emptied or removed and that the crashed node then mentioned,
+// or "". A file that only lost its end does not count, since that happens to the log of every correct system.
+func (f *fault) damagedFile(s *symptom) string {
+	for _, node := range s.nodes {
+		files, mentioned := f.lostFiles(node, s)
+		for _, file := range files[:mentioned] {
+			if file.Outcome == cluster.FileEmptied || file.Outcome == cluster.FileRemoved {
+				return path.Base(file.Path)
+			}
+		}
+	}
+	return ""
+}
+
+// describe returns the fault as a suspect for a symptom.
+func (f *fault) describe(s *symptom) checker.Suspect {
+	suspect := checker.Suspect{ID: f.ID, Fault: f.Fault, Cause: f.cause, At: f.begun, Nodes: f.Targets,
+		FirstStart: f.CrashPoint.AtFirstStart(), Text: f.action() + f.losses(s) + "."}
+	for _, c := range slices.Backward(f.hits) {
+		if f.Fault == nemesis.CrashPointSearch && !slices.Contains(suspect.Repeat, c.Spell()) {
+			suspect.Repeat = append(suspect.Repeat, c.Spell())
+		}
+	}
+	return suspect
+}
+
+// action describes what the fault did, without the final period.
+func (f *fault) action() string {
+	when := "at " + format.Time(f.begun)
+	if f.CrashPoint.AtFirstStart() {
+		when = "in the first start"
+	} else if f.cleared != checker.Never && len(f.killed) == 0 {
+		when = fmt.Sprintf("from %s to %s", format.Time(f.begun), format.Time(f.cleared))
+	}
+	if len(f.hits) > 0 {
+		var hits []string
+		for _, c := range f.hits[max(0, len(f.hits)-mostHits):] {
+			hits = append(hits, describeHit(c))
+		}
+		text := strings.Join(hits, ", and then ")
+		if more := len(f.hits) - mostHits; more > 0 {
+			text = fmt.Sprintf("After %s, %s", format.Of(more, "earlier hit"), text)
+		}
+		return fmt.Sprintf("%s (%s, %s)", text, f.Fault, when)
+	}
+	was := map[bool]string{false: "was", true: "were"}[len(f.Targets) != 1]
+	who, did := f.names(f.Targets), was+" hit by a fault"
+	switch {
+	case f.Damage != nil:
+		return fmt.Sprintf("The files of %s were damaged %s (%s): %s", who, when, f.Fault, f.Damage.What)
+	case f.Fault == "torn-write":
+		did = "lost power in the middle of a write"
+	case f.cause == powerLoss:
+		who, did = f.names(f.killed), "lost power"
+	case f.cause == kill:
+		did = was + " killed"
+	case f.cause == shutdown:
+		did = was + " shut down"
+	case f.cause == pause && len(f.Links) > 0:
+		did = was + " paused and partitioned from the others"
+	case f.cause == pause:
+		did = was + " paused"
+	case f.cause == partition && f.isolatesOnlyTargets():
+		did = was + " partitioned from other nodes"
+	case f.cause == partition:
+		who, did = "The network", "was partitioned"
+	case f.Degradation != nil:
+		who, did = "The network", "was degraded"
+	case f.class == nemesis.ClassDisk:
+		who, did = "The disk of "+who, "was faulty"
+	case f.class == nemesis.ClassClock:
+		who, did = "The clock of "+who, "was wrong"
+	case f.class == nemesis.ClassMembership:
+		who, did = "The membership", "was changed"
+	}
+	return fmt.Sprintf("%s %s %s (%s)", who, did, when, f.Fault)
+}
+
+// names lists nodes, and says which one was the leader.
+func (f *fault) names(nodes []string) string {
+	switch n := len(nodes); {
+	case n == 0:
+		return "The nodes"
+	case n == 1 && slices.Contains(f.Leaders, nodes[0]):
+		return nodes[0] + ", the leader,"
+	case n == 1:
+		return nodes[0]
+	default:
+		return strings.Join(nodes[:n-1], ", ") + " and " + nodes[n-1]
+	}
+}
+
+// mostHits and mostFiles are how many crash points and files the text of a suspect names.
+const mostHits, mostFiles = 3, 3
+
+// describeHit returns a clause for the hit of a crash point.
+func describeHit(c *nemesis.CrashPoint) string {
+	who := cmp.Or(map[crashpoint.Scope]string{crashpoint.All: "all nodes", crashpoint.Majority: "a majority"}[c.Scope],
+		c.Node)
+	call := "`" + cmp.Or(c.Hit.Seen, c.Hit.Point) + "`"
+	if who != c.Node {
+		call += " on " + c.Node
+	}
+	switch c.Hit.Mode {
+	case crashpoint.Fail:
+		return fmt.Sprintf("%s got an I/O error from %s", who, call)
+	case crashpoint.Hold:
+		return fmt.Sprintf("%s was held at %s", who, call)
+	case crashpoint.Process:
+		return fmt.Sprintf("%s was killed just after %s", who, call)
+	case crashpoint.Before:
+		return fmt.Sprintf("%s lost power just before %s", who, call)
+	case crashpoint.Torn:
+		return fmt.Sprintf("%s lost power during %s", who, call)
+	case crashpoint.Later, crashpoint.Undone:
+		return fmt.Sprintf("%s lost power soon after %s", who, call)
+	}
+	return fmt.Sprintf("%s lost power just after %s", who, call)
+}
+
+// losses describes the data that a power loss discarded on the node that matters most to a symptom. It returns "" or
+// the continuation of a sentence.
+func (f *fault) losses(s *symptom) string {
+	for _, node := range slices.Concat(s.nodes, f.killed) {
+		lost := f.lost[node]
+		if lost == nil {
+			continue
+		}
+		files, _ := f.lostFiles(node, s)
+		if len(files) == 0 && lost.String() == "nothing" {
+			return fmt.Sprintf("; %s had no unsynced data", node)
+		}
+		if len(files) == 0 {
+			return fmt.Sprintf("; %s lost %s", node, lost)
+		}
+		var effects []string
+		for _, file := range files[:min(len(files), mostFiles)] {
+			effects = append(effects, file.String())
+		}
+		if more := len(files) + lost.MoreFiles - len(effects); more > 0 {
+			effects = append(effects, "and "+format.Of(more, "more change")+" did not survive")
+		}
+		return fmt.Sprintf(". Unsynced changes were lost: on %s, %s", node, strings.Join(effects, ", "))
+	}
+	return ""
+}

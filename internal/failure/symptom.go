@@ -1,0 +1,301 @@
+package failure
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"coup/checker"
+	"coup/history"
+)
+
+// A role says whether a symptom may be the consequence of another one.
+type role int
+
+const (
+	crash     role = iota // a node exited or logged a crash
+	primary               // any other anomaly that never counts as a consequence
+	secondary             // an anomaly that usually accompanies a primary one
+	outage                // no progress of the whole cluster
+	partial               // no progress of one node or of some operations
+	summary               // counts or sums up the other reasons of its checker
+)
+
+// A symptom is a classified reason.
+type symptom struct {
+	checker.Reason
+	index        int // in the verdict's reasons
+	role         role
+	anomaly      string
+	circumstance string // completes the signature; may be empty
+	headline     string // the title, without the circumstance
+	count        int
+	nodes        []string // the most affected one first
+	firstStart   bool
+	// since and at enclose the evidence. For a missed write, since is the time of that write. Both are checker.Never
+	// if the time is unknown.
+	since, at time.Duration
+	suspects  []*fault // most likely first
+}
+
+func (s *symptom) signature() string { return strings.TrimSpace(s.anomaly + " " + s.circumstance) }
+
+func (s *symptom) title() string { return strings.TrimSpace(s.headline + " " + s.circumstance) }
+
+// suspect returns the most likely suspect, or nil.
+func (s *symptom) suspect() *fault {
+	if len(s.suspects) == 0 {
+		return nil
+	}
+	return s.suspects[0]
+}
+
+// mostProof is the maximum number of lines of a proof. The reason has the rest.
+const mostProof = 13
+
+func (s *symptom) evidence() []string {
+	return append([]string{s.Text}, s.Details[:min(len(s.Details), mostProof-1)]...)
+}
+
+// followsFrom reports whether s is a consequence of another symptom. It errs toward false, because a known failure
+// covers its consequences.
+func (s *symptom) followsFrom(other *symptom) bool {
+	if s.firstStart || other.firstStart { // each is about a cluster of its own
+		return false
+	}
+	switch s.role {
+	case summary:
+		return other.Checker == s.Checker && other.Verdict == s.Verdict
+	case secondary:
+		return other.role <= secondary && other.role != crash && (s.suspect() == other.suspect() || other.at <= s.at &&
+			other.role == primary)
+	case outage, partial:
+		if other.role == outage {
+			return other.since <= s.at && s.since <= other.at
+		}
+		began := other.at
+		if other.suspect() != nil {
+			began = other.suspect().begun
+		}
+		sameNode := len(s.nodes) == 0 || len(other.nodes) == 0 || slices.Contains(s.nodes, other.nodes[0])
+		return (other.role == crash || other.role == partial) && sameNode && began <= s.at
+	}
+	return false
+}
+
+// Anomalies that several checkers find.
+const (
+	staleValue = "stale value"
+	lostWrite  = "lost write"
+	failedOp   = "failed write took effect"
+	unwritten  = "value that nobody wrote"
+	duplicate  = "write took effect twice"
+
+	badMembership = "membership is not linearizable"
+)
+
+// Circumstances.
+const (
+	afterCrash      = "after a crash"
+	afterRestart    = "after a restart"
+	afterIsolation  = "after a partition or pause"
+	afterFirstStart = "after a crash in the first start"
+)
+
+// A pattern recognizes an anomaly by the sentence that a checker uses for it. The patterns keep signatures short, and
+// the same for all the ways in which one bug shows. Any other sentence is its own signature, after masking.
+type pattern struct {
+	text     *regexp.Regexp
+	role     role
+	anomaly  string
+	headline string
+}
+
+func match(text string, role role, anomaly, headline string) pattern {
+	return pattern{regexp.MustCompile(text), role, anomaly, headline}
+}
+
+// historyPatterns apply to violations in the history of clients. The first match wins.
+var historyPatterns = []pattern{
+	match(`^Further keys that|is not linearizable either|acknowledged elements are missing`, summary, staleValue,
+		"A client saw a stale value"),
+	match(`^(G1a|dirty-update)\b| had failed`, primary, failedOp, "A write that was reported as failed took effect"),
+	match(`^invented\b|no client ever wrote|did not begin until|before its \w+ began`, primary, unwritten,
+		"A client saw a value that nobody had written"),
+	match(`^doubled\b| twice in | \d+ times in |had already dequeued`, primary, duplicate, "A write took effect twice"),
+	match(`^The store's revision decreased|^Revision \d+ of `, secondary, "revisions contradict each other",
+		"The revisions that the nodes reported contradict each other"),
+	match(`^\S+ is not linearizable\.|^[\w-]+-(realtime|process)\b|^(incompatible-order|lost)[ :]|had been acknowledged|`+
+		`fewer elements|reads diverge|as entry \d+ of|had been non-empty|had been at least|no client changed it`,
+		primary, staleValue, "A client saw a stale value"),
+	match(`no ordering of the earlier operations`, secondary, "not linearizable", "The history is not linearizable"),
+}
+
+// outagePatterns apply to the verdict unavailable.
+var outagePatterns = []pattern{
+	match(`^No leader within|^Not all nodes served|^Without a fault, only`, outage, "cluster does not form",
+		"The cluster did not form"),
+	match(`^No operation succeeded|none of \d+ operations succeeded|^No node was the leader`, outage, "outage",
+		"The cluster stopped serving"),
+	match(`stopped serving after`, partial, "node does not recover", "A node stopped serving"),
+	match(`did not settle`, partial, "node does not recover", "The nodes did not converge after all faults were healed"),
+	match(`^No \S+ succeeded|final reads never succeeded|did not all succeed`, partial, "some operations never succeed",
+		"Some operations never succeeded"),
+}
+
+var (
+	timeInText   = regexp.MustCompile(`\b(?:at|from|to|after|by|since) (\d+\.\d+) s\b`)
+	furtherKeys  = regexp.MustCompile(`^Further keys .*?\((\d+)\)`)
+	repetitions  = regexp.MustCompile(`^[\w-]+ \(([\d,]+) `)
+	notWordChars = func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '_' }
+)
+
+// classify derives what it can from a reason alone. nodes lists the names of all nodes.
+func classify(index int, r checker.Reason, nodes []string) *symptom {
+	s := &symptom{Reason: r, index: index, role: primary, count: max(1, r.More)}
+	for _, word := range strings.FieldsFunc(r.Text, notWordChars) {
+		if slices.Contains(nodes, word) && !slices.Contains(s.nodes, word) {
+			s.nodes = append(s.nodes, word)
+		}
+	}
+	s.since, s.at = span(r)
+	for _, counted := range []*regexp.Regexp{furtherKeys, repetitions} {
+		if found := counted.FindStringSubmatch(r.Text); found != nil {
+			n, _ := strconv.Atoi(strings.ReplaceAll(found[1], ",", ""))
+			s.count = max(1, n)
+		}
+	}
+	s.anomaly = r.Checker + ": " + cmp.Or(r.Rule, shorten(mask(firstSentence(r.Text), nodes)))
+	s.headline = shorten(firstSentence(r.Text))
+	patterns := historyPatterns
+	switch {
+	case r.More > 0:
+		s.role = summary
+		return s
+	case r.Checker == checker.NameCrashPoints:
+		s.classifyFirstStart(nodes)
+		return s
+	case r.Checker == checker.NameProcesses && r.Rule == "":
+		s.classifyExit(nodes)
+		return s
+	case r.Verdict == checker.Unavailable:
+		patterns = outagePatterns
+	case r.Checker == checker.NameMembership:
+		s.anomaly, s.headline = badMembership, "The membership is not linearizable"
+		return s
+	case r.Checker == checker.NameRevisions || r.Checker == checker.NameStates:
+		s.role = secondary
+	}
+	if i := slices.IndexFunc(patterns, func(p pattern) bool { return p.text.MatchString(r.Text) }); i >= 0 &&
+		!raftRule.MatchString(r.Rule) {
+		s.role, s.anomaly, s.headline = patterns[i].role, patterns[i].anomaly, patterns[i].headline
+	} else if r.Checker == checker.NameObjects && r.Rule != "" {
+		s.role = secondary // a lost write also forms cycles of transactions
+		s.headline = "Transactions show the anomaly " + r.Rule
+	}
+	if s.role == summary && strings.Contains(r.Text, "elements are missing") {
+		s.count = 0 // it sums up anomalies that other reasons count
+	}
+	if s.anomaly == failedOp && len(s.nodes) > 1 { // the node that gave the wrong response is named last
+		slices.Reverse(s.nodes)
+	}
+	return s
+}
+
+var raftRule = regexp.MustCompile(`^[IL]\d+$`)
+
+// span returns the earliest and the latest time that a reason mentions.
+func span(r checker.Reason) (since, at time.Duration) {
+	var times []time.Duration
+	for _, found := range timeInText.FindAllStringSubmatch(r.Text, -1) {
+		if d, err := time.ParseDuration(found[1] + "s"); err == nil {
+			times = append(times, d)
+		}
+	}
+	if len(times) < 2 && len(r.Proof) > 1 {
+		times = append(times, r.Proof[len(r.Proof)-2].From)
+	}
+	if r.At > 0 {
+		times = append(times, r.At)
+	}
+	switch {
+	case len(times) == 0 && r.Verdict == checker.Unavailable:
+		return 0, checker.Never
+	case len(times) == 0:
+		return checker.Never, checker.Never
+	case r.At > 0:
+		return slices.Min(times), r.At
+	case r.Verdict == checker.Unavailable: // it outlasted the workload
+		return slices.Min(times), checker.Never
+	}
+	return slices.Min(times), slices.Max(times)
+}
+
+func firstSentence(text string) string {
+	first, _, _ := strings.Cut(text, ". ")
+	return strings.TrimSuffix(first, ".")
+}
+
+// addCircumstances divides stale values by what had happened to the nodes. Most bugs of a replicated store show as a
+// stale value, so the anomaly alone would give them all one signature.
+func addCircumstances(symptoms []*symptom, run Run) {
+	onlyStale := map[*fault]bool{} // the suspects after which a missed write was seen again
+	for _, s := range symptoms {
+		if f := s.suspect(); s.anomaly == staleValue && f != nil && !onlyStale[f] {
+			onlyStale[f] = seenAgain(s, run.Ops)
+		}
+	}
+	for _, s := range symptoms {
+		f := s.suspect()
+		if s.anomaly != staleValue || s.role != primary {
+			continue
+		}
+		if len(s.nodes) > 0 {
+			s.headline = fmt.Sprintf("%s returned a stale value", s.nodes[0])
+		}
+		switch {
+		case f == nil || len(s.nodes) > 0 && f.touch(s.nodes) < secondNode:
+		case 2*len(f.killed) > len(run.Members) && s.since <= f.injected && !onlyStale[f]:
+			s.anomaly, s.headline, s.circumstance = lostWrite, "An acknowledged write was lost", afterCrash
+		case f.restarts():
+			s.circumstance = afterRestart
+		case f.isolates():
+			s.circumstance = afterIsolation
+		}
+	}
+}
+
+// seenAgain reports whether the write that a stale read missed cannot have been lost, because a later read of the
+// register returned a different value that had been acknowledged before the stale read began.
+func seenAgain(s *symptom, ops []history.Op) bool {
+	key, _, register := strings.Cut(s.Text, " is not linearizable.")
+	if !register {
+		return false
+	}
+	var stale *history.Op
+	acknowledged := map[history.Value]time.Duration{}
+	for i := range ops {
+		op := &ops[i]
+		switch change, cas := op.In.(history.Change); {
+		case op.Key != key:
+		case op.Return == s.At:
+			stale = op
+		case op.Outcome == history.OK && cas:
+			acknowledged[change.New] = op.Return
+		case op.Outcome == history.OK && op.F == history.Write:
+			acknowledged[op.In] = op.Return
+		}
+	}
+	return stale != nil && stale.F == history.Read && slices.ContainsFunc(ops, func(op history.Op) bool {
+		if op.Key != key || op.F != history.Read || op.Outcome != history.OK || op.Return < s.At || op.Out == stale.Out {
+			return false
+		}
+		at, known := acknowledged[op.Out]
+		return known && at < stale.Invoke && at > acknowledged[stale.Out]
+	})
+}

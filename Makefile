@@ -52,7 +52,7 @@ dist: ## build archives for Linux, macOS and Windows, Debian packages, images an
 module: ## copy the repository to DIR under a fetchable module path, e.g. make module MODULE=example.org/you/coup DIR=../coup-module
 	go run ./internal/release/module -module "$(MODULE)" -out "$(DIR)"
 
-verify: build ## run a short test with common faults, on Docker or else in network namespaces (start here)
+verify: build ## run a short test with common faults, on Docker or else in network namespaces
 	bin/coup verify --env $(ENV)
 
 run: build ## run a test for DURATION, e.g. make run DURATION=10m ENV=netns

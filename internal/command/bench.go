@@ -82,7 +82,7 @@ linearizably. Every write is synced to disk on a majority. These flags measure o
 	flags.IntVar(&f.Clients, "clients", f.Clients, "number of clients, each with one operation in flight")
 	flags.DurationVar(&f.Duration, "duration", f.Duration, "length of the write phase and of the read phase")
 	flags.IntVar(&f.ValueSize, "value-size", f.ValueSize, "size of each value in bytes")
-	flags.StringVar(&f.Binary, "raftnode", "", "path of the raftnode binary (default: next to coup)")
+	flags.StringVar(&f.Binary, "binary", "", "path of the raftnode binary (default: next to coup)")
 	flags.BoolVar(&f.checkers, "checkers", false, "measure how long histories take to check")
 	flags.BoolVar(&f.run, "run", false, "measure how many operations per second a run records and checks")
 	flags.StringSliceVar(&f.disks, "disks", nil, "measure the power-loss file system under these systems; requires --env netns")
@@ -108,7 +108,7 @@ func (f *benchFlags) check(cmd *cobra.Command) error {
 			return cli.Usagef("--%s: must be %s", v.flag, v.want)
 		}
 	}
-	for _, flag := range []string{"nodes", "clients", "value-size", "raftnode"} {
+	for _, flag := range []string{"nodes", "clients", "value-size", "binary"} {
 		if f.env == simulated && !f.run && !f.checkers && cmd.Flags().Changed(flag) {
 			return cli.Usagef("--%s applies only to real nodes: the simulator benchmark has fixed settings", flag)
 		}

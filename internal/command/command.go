@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -86,8 +87,7 @@ func (a *app) execute(args []string) int {
 }
 
 // first lists the commands that help shows first.
-var first = []string{"verify", "run", "check", "replay", "sweep", "runs", "report", "serve", "explain", "faults",
-	"doctor"}
+var first = []string{"init", "run", "report", "replay", "bisect", "check", "doctor"}
 
 // search lists the commands that work only with raftnode.
 var search = []string{"bench", "diagram", "explore", "mutants", "repl", "scenario", "shrink"}
@@ -104,7 +104,7 @@ func (a *app) newRoot() (root *cobra.Command, started *bool) {
 runs client operations while it injects faults such as crashes and network partitions. It then
 checks the recorded history and reports a verdict with the evidence.
 
-To get started, run "coup verify", or test etcd with "coup run --system etcd".
+To get started, run "coup init" in an empty directory, and then "coup run".
 
 Exit codes: 0 pass, 1 violation, 2 inconclusive, 3 unavailable, 254 usage error, 255 harness error
 (coup itself failed).`,
@@ -145,6 +145,11 @@ Exit codes: 0 pass, 1 violation, 2 inconclusive, 3 unavailable, 254 usage error,
 		newPacketAgent(),
 		newHostAgent(),
 	)
+	if a.own == nil { // a program with a system of its own ignores coup.toml
+		root.AddCommand(a.newInit())
+	} else {
+		root.Long = strings.Replace(root.Long, `"coup init" in an empty directory, and then `, "", 1)
+	}
 	root.AddCommand(a.raftlab().Commands()...)
 	root.AddGroup(&cobra.Group{ID: "first", Title: "Common commands:"},
 		&cobra.Group{ID: "more", Title: "Other commands:"},

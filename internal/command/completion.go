@@ -12,6 +12,7 @@ import (
 	"coup/checker"
 	"coup/internal/cli"
 	"coup/internal/runner"
+	"coup/internal/scaffold"
 	"coup/nemesis"
 	"coup/raftlab/commands"
 	"coup/raftlab/sim"
@@ -35,6 +36,8 @@ func (a *app) choices() map[string]func() []string {
 			return names
 		},
 		"workload": cli.WorkloadNames,
+		"language": scaffold.Languages,
+		"protocol": scaffold.Protocols,
 		"model": func() (names []string) {
 			for _, m := range checker.Models() {
 				names = append(names, m.Name)

@@ -31,7 +31,7 @@ type replayFlags struct {
 	spelled []string        // its faults, with their values
 	program *report.Program // the binary that its nodes ran; nil if unknown
 	folder  string          // temporary directory for a copy of that binary; empty if none
-	given   string          // the value of --raftnode; empty if not given
+	given   string          // the value of --binary; empty if not given
 }
 
 func (a *app) newReplay() *cobra.Command {
@@ -64,7 +64,7 @@ Exit codes are the same as for coup run.`,
 func (f *replayFlags) again(dir, environment string) string {
 	line := fmt.Sprintf("%s replay %s --env %s", f.app.program, report.Quote(terminal.RelativePath(dir)), environment)
 	if f.given != "" {
-		line += " --raftnode " + report.Quote(f.given)
+		line += " --binary " + report.Quote(f.given)
 	}
 	if f.app.containers.DiskHelper {
 		line += " --disk-helper"
@@ -80,8 +80,8 @@ func (f *replayFlags) bind(cmd *cobra.Command, name string) {
 		" (default: the run's environment)")
 	f.app.bindDiskHelper(flags)
 	flags.StringVar(&f.options.Results, "results", f.options.Results, "directory that holds runs")
-	flags.StringVar(&f.options.Binary, "raftnode", "",
-		"path of the raftnode binary (default: the one that the run tested)")
+	flags.StringVar(&f.options.Binary, "binary", "",
+		"`path` of the program that the nodes run, such as a build with your fix (default: the one that the run tested)")
 	flags.BoolVar(&f.options.ActionLog, "action-log", false,
 		"record every node's actions in the run directory, for coup diagram")
 }
@@ -123,7 +123,7 @@ func (f *replayFlags) load(cmd *cobra.Command, args []string) (e environment, no
 	if f.dir, err = cli.FindSingleRun(f.options.Results, cli.RunArgument(args)); err != nil {
 		return e, nil, cli.Usage(err)
 	}
-	if cmd.Flags().Changed("raftnode") {
+	if cmd.Flags().Changed("binary") {
 		f.given = f.options.Binary
 	}
 	troubles, err := f.recorded()
@@ -149,12 +149,12 @@ func (f *replayFlags) load(cmd *cobra.Command, args []string) (e environment, no
 	f.options.Store, f.options.Trouble, f.options.Like = "", nil, 0
 	if f.options.Binary == "" && f.program != nil {
 		if f.options.Binary, err = f.program.Again(f.dir, f.temporary); err != nil {
-			return e, nil, cli.Usagef("%s cannot be replayed with its original binary: %w. Use --raftnode to choose which %s to test",
+			return e, nil, cli.Usagef("%s cannot be replayed with its original binary: %w. Use --binary to choose which %s to test",
 				terminal.RelativePath(f.dir), err, f.system.Name())
 		}
 		if f.folder != "" {
 			notes = append(notes,
-				fmt.Sprintf("using the binary saved with the run. %s has changed since; to test it, use --raftnode %s",
+				fmt.Sprintf("using the binary saved with the run. %s has changed since; to test it, use --binary %s",
 					terminal.RelativePath(f.program.Path), report.Quote(terminal.RelativePath(f.program.Path))))
 		}
 	}

@@ -29,7 +29,7 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	// Report an unusable binary before probing Docker. A missing binary is reported later, and only if one is needed.
-	if cmd.Flags().Changed("raftnode") && f.environment != simulated {
+	if cmd.Flags().Changed("binary") && f.environment != simulated {
 		if f.options.Binary, err = f.app.prepareProgram(cmd.Context(), f.system, f.options.Binary); err != nil {
 			return cli.Usage(err)
 		}

@@ -14,7 +14,6 @@ import (
 	"coup/internal/runner"
 	"coup/nemesis"
 	"coup/systems"
-	"coup/systems/builtin"
 	"coup/workload"
 )
 
@@ -25,6 +24,7 @@ type runFlags struct {
 	environment string
 	seed        string
 	system      systems.System // the system that options.System names
+	local       bool           // the system is that of coup.toml, which the user did not name
 	faults      cli.FaultFlags
 	write       string            // page to update with a recipe's results
 	dryRun      bool              // only print the plan
@@ -42,24 +42,22 @@ func (a *app) newRunFlags() *runFlags { return &runFlags{app: a, options: runner
 func (f *runFlags) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run",
-		Short: "Run a workload under faults and check the history",
-		Long: `Start a cluster and run a workload on it while faults are injected and healed. Then heal all faults,
-read every key a final time, check the history, and report a verdict with the evidence.
+		Short: "Test a system under faults",
+		Long: `Start a cluster, and run client operations on it while faults are injected and healed. Then check the
+history and report a verdict. To test your own system, run "coup init" first: without --system, coup
+tests the system in ./coup.toml, or else raftnode, the Raft node that comes with coup.
 
-The workload decides which operations clients perform:
-
-` + workloadsHelp(),
-		Example: `  coup run --duration 10m
-  coup run --env netns --nodes 3 --faults kill-leader,split --seed 42
-  coup run --faults network,-slow,loss=10%,split:2
-  coup run --faults all,disk,clock,messages --overlap
-  coup run --env netns --faults disk,clock,messages,corruption
-  coup run --env netns --reads follower --sessions
-  coup run --faults membership,stop
-  coup run --recipe growth
-  coup run --faults none --rate 1000`,
-		Args: cli.NoArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+A pass means that no violation was found in what was tested, and the verdict lists what was not.
+After a failure, "coup report" shows the evidence, "coup replay" reproduces it, and "coup bisect"
+finds the fewest faults that cause it.`,
+		Example: `  coup run --system coup.toml                                # your system, for a minute
+  coup run --system coup.toml --faults none --duration 20s   # check your client first
+  coup run --system coup.toml --duration 10m                 # more faults, and more tries of each
+  coup run --system etcd --nodes 3                           # a product that comes with coup
+  coup run --system etcd --faults kill-leader,split          # only these faults`,
+		Args:    cli.NoArguments,
+		PreRunE: func(cmd *cobra.Command, _ []string) error { return f.useLocalSystem(cmd) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if strings.HasSuffix(err.Error(), "--recipe") {
@@ -69,6 +67,7 @@ The workload decides which operations clients perform:
 		return flagError(cmd, err)
 	})
 	flags := cmd.Flags()
+	groupFlags(cmd)
 	f.bindCommon(flags, anyOf)
 	o := &f.options
 	f.faults.List = nemesis.Default
@@ -82,8 +81,7 @@ The workload decides which operations clients perform:
 	cli.WriteFlag(flags, &f.write, "with --recipe: update the generated figures in this page")
 	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "number of nodes")
 	flags.DurationVar(&o.Duration, "duration", o.Duration,
-		"length of the workload, including warm-up but not --overtime (default: long enough for every fault of a fixed schedule, and at least "+
-			format.Short(o.Duration)+")")
+		"how long clients work (default: "+format.Short(o.Duration)+", or longer if the faults need it)")
 	flags.Lookup("duration").DefValue = "0s" // hide the default, which the usage text explains
 	flags.DurationVar(&o.Overtime, "overtime", o.Overtime,
 		"extra time allowed for retrying untested faults; four times as much in sim (default: the same as --duration, but at least 1m with the default faults)")
@@ -120,10 +118,10 @@ The workload decides which operations clients perform:
 }
 
 // dryRunUsage is the help text of --dry-run.
-const dryRunUsage = "print the plan without starting anything"
+const dryRunUsage = "print the plan, and why faults are skipped, without starting anything"
 
 // overlapUsage is the help text of --overlap.
-const overlapUsage = "let faults of different classes (network, process, disk, clock, membership) overlap, each class on its own schedule"
+const overlapUsage = "let faults of different classes, such as network and disk, overlap, each on its own schedule"
 
 // bindCommon adds the flags that run, verify and soak share. usable selects the environments that the help lists.
 func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(environment) bool) {
@@ -136,14 +134,14 @@ func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(environment) boo
 	flags.BoolVar(&f.options.ActionLog, "action-log", false,
 		"record every node's actions in the run directory, for coup diagram")
 	flags.StringVar(&f.options.System, "system", f.app.ownName(),
-		"system under test: "+builtin.Usage()+" (see docs/guides/your-system.md)")
+		"system under test: a TOML file that describes yours, or a name from coup systems, such as etcd")
 	flags.StringSliceVar(&f.options.Containers, "containers", nil,
 		"use these running containers as the nodes; they are restored to their original state afterward")
 	flags.StringVar(&f.options.Workload, "workload", "", cli.WorkloadUsage())
 	flags.StringVar(&f.options.Mix, "mix", runner.FullMix,
 		"full adds targeted readers, many keys, varied values and deletes to the workload; basic does not")
-	flags.StringVar(&f.options.Binary, "raftnode", "",
-		"path of the raftnode binary (default: next to coup)")
+	flags.StringVar(&f.options.Binary, "binary", "",
+		"`path` of the program that the nodes run, in place of the system's own (older name: --raftnode)")
 }
 
 // workloadsHelp lists the workloads, one per line.

@@ -128,7 +128,7 @@ func (f *runFlags) simulated(cmd *cobra.Command, troubles []string) error {
 		return fmt.Errorf("--recipe: %s stops, adds and removes real nodes: use --env %s",
 			f.options.Recipe, named(realOf))
 	}
-	for _, flag := range []string{"raftnode", "node-flag", "lose-unsynced", "api", "reads", "sessions", "value-size"} {
+	for _, flag := range []string{"binary", "node-flag", "lose-unsynced", "api", "reads", "sessions", "value-size"} {
 		if cmd.Flags().Changed(flag) {
 			return fmt.Errorf("--%s: sim has no raftnode process: omit the flag, or use --env %s", flag, named(realOf))
 		}

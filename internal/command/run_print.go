@@ -16,15 +16,20 @@ import (
 	"coup/systems/raftnode"
 )
 
-// limits prints what the run will not test: the system's warnings, the skipped faults, and whether kills keep unsynced
-// writes.
+// mostNames is the length up to which a list of faults is printed in full. Longer lists would bury the warnings.
+const mostNames = 8
+
+// limits prints what the run will not test: the skipped faults, and whether kills keep unsynced writes. The system's
+// warnings come last, where they are seen.
 func (f *runFlags) limits(t *terminal.Terminal) {
-	if system, ok := f.system.(*file.System); ok {
-		for _, warning := range system.Warnings() {
-			t.Wrapf("%s %s", t.Paint(terminal.Yellow, "warning:"), warning)
-		}
+	if f.local {
+		t.Wrapf("using ./%s, because --system is not given", f.options.System)
 	}
-	printSkipped(t, f.left)
+	if f.dryRun {
+		printSkipped(t, f.left)
+	} else if len(f.left) > 0 {
+		t.Wrapf("%s", skippedInBrief(f.left))
+	}
 	if !f.options.LoseUnsynced && slices.ContainsFunc(f.drawn, nemesis.Fault.Kills) {
 		text := "a kill is not a power loss here: nodes keep their unsynced writes"
 		if f.options.Environment == dockerName && !f.app.containers.DiskHelper {
@@ -32,6 +37,28 @@ func (f *runFlags) limits(t *terminal.Terminal) {
 		}
 		t.Wrapf("%s", text)
 	}
+	if system, ok := f.system.(*file.System); ok {
+		for _, warning := range system.Warnings() {
+			t.Wrapf("%s %s", t.Paint(terminal.Yellow, "warning:"), warning)
+		}
+	}
+}
+
+// skippedInBrief names or counts the skipped faults in one line.
+func skippedInBrief(left []nemesis.LeftOut) string {
+	var names []string
+	for _, l := range left {
+		names = append(names, l.Fault.Name)
+	}
+	return "skipped: " + inBrief(names) + " (the report has the reasons)"
+}
+
+// inBrief lists the names of faults, or counts them if there are many.
+func inBrief(names []string) string {
+	if len(names) > mostNames {
+		return format.Of(len(names), "fault type")
+	}
+	return strings.Join(names, ", ")
 }
 
 // printPlan prints the fault schedule. For a recipe it omits the times, which only determine the order of the steps.
@@ -54,17 +81,23 @@ func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options) {
 	t.Printf("\nNothing was started. To run this plan:\n  %s\n", o.Repeat)
 }
 
-// printHeader prints the settings of a run, starting with the seed.
+// printHeader prints the settings of a run, starting with the seed. Only a dry run lists many faults by name.
 func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why string) {
 	faults, duration := "no faults", o.Duration.Round(100*time.Millisecond).String()
+	names := inBrief(o.Faults)
+	if dryRun, _ := cmd.Flags().GetBool("dry-run"); dryRun {
+		names = strings.Join(o.Faults, ", ")
+	} else if len(o.Faults) > mostNames && cmd.Flags().Lookup("dry-run") != nil {
+		names += " (--dry-run lists them)"
+	}
 	if o.Recipe != "" {
 		duration = "the length of the recipe"
-		faults = "recipe " + o.Recipe + ": " + strings.Join(o.Faults, ", ")
+		faults = "recipe " + o.Recipe + ": " + names
 	} else if len(o.Faults) > 0 {
-		faults = "faults: " + strings.Join(o.Faults, ", ")
+		faults = "faults: " + names
 	}
 	if o.Adaptive && o.Schedule == nil && len(o.Faults) > 0 {
-		faults = "faults, scheduled adaptively: " + strings.Join(o.Faults, ", ")
+		faults = "faults, scheduled adaptively: " + names
 	}
 	if o.Overlap {
 		faults += "; faults of different classes overlap"

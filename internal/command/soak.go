@@ -52,14 +52,15 @@ the soak immediately.
 Use --resume to continue a killed or interrupted soak on a new cluster. The interrupted window is
 checked and then repeated. With --resume auto, a service manager can restart the same command
 indefinitely: it resumes its latest soak, or starts a new one if that soak has finished.`,
-		Example: `  coup soak --duration 8h
-  coup soak --env netns --duration 10m --max-leadership 10s
+		Example: `  coup soak --system coup.toml --duration 8h
+  coup soak --system raftnode --duration 10m --max-leadership 10s
   coup soak --resume latest
   coup soak --duration 72h --resume auto`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.soak(cmd) },
 	}
 	flags := cmd.Flags()
+	groupFlags(cmd)
 	f.bindCommon(flags, realOf)
 	f.faults.List = nemesis.Default
 	f.faults.Bind(flags)
@@ -136,6 +137,9 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 
 // plan parses the flags of a new soak.
 func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
+	if err := f.useLocalSystem(cmd); err != nil {
+		return e, err
+	}
 	if f.options.ActionLog {
 		return e, cli.Usagef(
 			"--action-log would grow without bound in a soak, and no window checks it: use coup run")

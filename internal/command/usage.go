@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -18,6 +19,9 @@ import (
 // helpWidth is the maximum width of the flags' help text, in columns.
 const helpWidth = 100
 
+// flagAliases maps other names of flags to the names that help shows.
+var flagAliases = map[string]string{"out": "output", "raftnode": "binary"}
+
 // forgiving makes a command tree accept names in any case and flag names with underscores, and suggest corrections in
 // one line.
 func forgiving(root *cobra.Command) {
@@ -25,10 +29,7 @@ func forgiving(root *cobra.Command) {
 	root.DisableSuggestions = true // cobra's suggestions take several lines
 	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		name = strings.ReplaceAll(strings.ToLower(name), "_", "-")
-		if name == "out" {
-			name = "output" // --out is an alias of --output
-		}
-		return pflag.NormalizedName(name)
+		return pflag.NormalizedName(cmp.Or(flagAliases[name], name))
 	})
 	root.SetFlagErrorFunc(flagError)
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages",

@@ -22,14 +22,15 @@ func (a *app) newVerify() *cobra.Command {
 	f.options.Duration = verifyDuration
 	cmd := &cobra.Command{
 		Use:   "verify",
-		Short: "Run a one-minute test with common faults (start here)",
+		Short: "Run a one-minute test with common faults",
 		Long: `Test a cluster of 5 nodes for about a minute: kill, pause and partition its leader, kill all nodes,
 and send concurrent membership changes while the leader fails. Then check that the history is
 linearizable. If a fault was missed, for example because there was no leader, the run takes up to twice
-as long.`,
+as long. Without --system, it tests raftnode, even if ./coup.toml exists.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
+	groupFlags(cmd)
 	f.bindCommon(cmd.Flags(), anyOf)
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, dryRunUsage)
 	cmd.Flags().BoolVar(&f.json, "json", false, cli.JSONUsage)

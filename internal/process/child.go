@@ -49,6 +49,7 @@ func (c Child) Run(stopCtx, killCtx context.Context) (Result, error) {
 	var stderr Tail
 	child := exec.CommandContext(killCtx, c.Program, c.Arguments...)
 	child.Env, child.Stdout, child.Stderr = append(os.Environ(), c.Environment...), &stdout, &stderr
+	child.Env = append(child.Env, ChildVariable+"=1")
 	child.Cancel = func() error { return Interrupt(child.Process) }
 	child.SysProcAttr = OwnGroup() // so that a Ctrl-C reaches it once, through stopCtx
 	endWithParent(child.SysProcAttr)

@@ -37,6 +37,12 @@ func Settings() (all []Setting) {
 	return all
 }
 
+// ReadFile returns the text of one of a product's files.
+func ReadFile(product, name string) (string, error) {
+	text, err := products.ReadFile(path.Join(product, name))
+	return string(text), err
+}
+
 func nameOf(file string) string {
 	product, setting := path.Split(strings.TrimSuffix(file, ".toml"))
 	if product = path.Clean(product); setting == product {

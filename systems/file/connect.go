@@ -58,6 +58,12 @@ func (s *System) Connect(o systems.Settings, nodes func() []cluster.Node) (syste
 }
 
 func (s *System) clientCommand() (command []string, err error) {
+	// The client is started to ask what it supports, which happens before the nodes' programs are built.
+	if name := s.Client[0]; s.Programs[name] != nil && s.made[name] == "" {
+		if err := s.makeProgram(context.Background(), name); err != nil {
+			return nil, err
+		}
+	}
 	path, err := s.program(s.Client[0])
 	if err != nil {
 		return nil, err

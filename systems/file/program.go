@@ -34,42 +34,50 @@ func (s *System) checkPrograms() error {
 // makePrograms builds those of the file's programs that are not in the user's cache, except the one named given. A
 // program is rebuilt if its command changes, or a file that the command names.
 func (s *System) makePrograms(ctx context.Context, given string) error {
-	for name, command := range s.Programs {
+	for name := range s.Programs {
 		if name == given {
 			continue
 		}
-		command = slices.Clone(command)
-		for i, word := range command {
-			command[i] = strings.ReplaceAll(word, itsVersion, s.description.Version)
+		if err := s.makeProgram(ctx, name); err != nil {
+			return err
 		}
-		if s.release != "" {
-			command = append([]string{"unshare", "--mount", shell}, s.inRelease(command)...)
-		}
-		of := slices.Clone(command)
-		for _, word := range command {
-			text, _ := os.ReadFile(s.beside(word))
-			of = append(of, string(text))
-		}
-		path, err := systems.Cached(filepath.Join(systems.CacheName(name, of...), name),
-			func(folder string) (string, error) {
-				systems.ReportProgress(ctx, fmt.Sprintf("building %s (first use only)", name))
-				words := slices.Clone(command)
-				for i, word := range words {
-					words[i] = strings.ReplaceAll(word, itsPath, filepath.Join(folder, name))
-				}
-				made := exec.CommandContext(ctx, words[0], words[1:]...)
-				made.Dir, made.Env = s.folder, append(os.Environ(), "GOBIN="+folder)
-				var said process.Tail
-				made.Stdout, made.Stderr = &said, &said
-				if err := process.RunBuild(made); err != nil {
-					return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, format.LastLine(said.String()))
-				}
-				return name, nil
-			})
-		if err != nil {
-			return fmt.Errorf("program.%s: %w", name, err)
-		}
-		s.made[name] = path
 	}
+	return nil
+}
+
+// makeProgram builds one of the file's programs, unless it is in the user's cache.
+func (s *System) makeProgram(ctx context.Context, name string) error {
+	command := slices.Clone(s.Programs[name])
+	for i, word := range command {
+		command[i] = strings.ReplaceAll(word, itsVersion, s.description.Version)
+	}
+	if s.release != "" {
+		command = append([]string{"unshare", "--mount", shell}, s.inRelease(command)...)
+	}
+	of := slices.Clone(command)
+	for _, word := range command {
+		text, _ := os.ReadFile(s.beside(word))
+		of = append(of, string(text))
+	}
+	path, err := systems.Cached(filepath.Join(systems.CacheName(name, of...), name),
+		func(folder string) (string, error) {
+			systems.ReportProgress(ctx, fmt.Sprintf("building %s (first use only)", name))
+			words := slices.Clone(command)
+			for i, word := range words {
+				words[i] = strings.ReplaceAll(word, itsPath, filepath.Join(folder, name))
+			}
+			made := exec.CommandContext(ctx, words[0], words[1:]...)
+			made.Dir, made.Env = s.folder, append(os.Environ(), "GOBIN="+folder)
+			var said process.Tail
+			made.Stdout, made.Stderr = &said, &said
+			if err := process.RunBuild(made); err != nil {
+				return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, format.LastLine(said.String()))
+			}
+			return name, nil
+		})
+	if err != nil {
+		return fmt.Errorf("program.%s: %w", name, err)
+	}
+	s.made[name] = path
 	return nil
 }

@@ -38,11 +38,11 @@ func checkStatic(path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("there is no raftnode binary at %s: run `make build`, or give its path with --raftnode", path)
+		return fmt.Errorf("there is no raftnode binary at %s: run `make build`, or give its path with --binary", path)
 	case err != nil:
 		return fmt.Errorf("raftnode binary: %w", err)
 	case info.IsDir():
-		return fmt.Errorf("%s is a directory: --raftnode takes the path of the raftnode binary", path)
+		return fmt.Errorf("%s is a directory: --binary takes the path of the raftnode binary", path)
 	case info.Mode()&0o111 == 0 && runtime.GOOS != "windows":
 		return fmt.Errorf("%s is not executable: `chmod +x` it, or run `make build`", path)
 	}

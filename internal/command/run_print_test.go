@@ -1,0 +1,50 @@
+package command
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/internal/scaffold"
+	"coup/internal/terminal"
+	"coup/nemesis"
+	"coup/systems/raftnode"
+)
+
+func TestOnlyADryRunListsManyFaults(t *testing.T) {
+	plan := func(arguments ...string) string {
+		f := testApp().newRunFlags()
+		cmd := f.command()
+		require.NoError(t, cmd.ParseFlags(arguments))
+		all := nemesis.Every()
+		f.options.Faults = nemesis.Names(all[:20])
+		for _, fault := range all[20:40] {
+			f.left = append(f.left, nemesis.LeftOut{Fault: fault, Reason: os.ErrPermission})
+		}
+		var out strings.Builder
+		printer := terminal.New(os.Stdout, "coup")
+		printer.Out = &out
+		printHeader(printer, cmd, f.options, "")
+		f.limits(printer)
+		return out.String()
+	}
+	short := plan()
+	require.Contains(t, short, "faults: 20 fault types (--dry-run lists them)")
+	require.Contains(t, short, "skipped: 20 fault types")
+	require.LessOrEqual(t, strings.Count(short, "\n"), 6, short)
+	long := strings.Join(strings.Fields(plan("--dry-run")), " ")
+	require.Contains(t, long, os.ErrPermission.Error())
+	for _, name := range nemesis.Names(nemesis.Every()[:40]) {
+		require.Contains(t, long, name)
+	}
+}
+
+func TestAProgramWithItsOwnSystemIgnoresTheLocalFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile(scaffold.SystemFile, []byte("not a system file"), 0o644))
+	a := testApp()
+	a.own = raftnode.System{}
+	require.Zero(t, a.execute([]string{"run", "--env", "sim", "--dry-run"}))
+}

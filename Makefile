@@ -97,7 +97,7 @@ explore: build ## explore all schedules of small clusters on the real Raft core;
 # If DURATION is set, nightly runs only the profile.
 PROFILE ?= nightly
 ifeq ($(origin DURATION),file)
-nightly: build ## run store crash tests, fuzzing, all tests under the race detector, the manual's commands, the README's commands on a bare Debian, and hours of runs that must all pass; writes docs/node/mutants.md. With DURATION=30m, run only the cells of PROFILE within that time
+nightly: build ## run store crash tests, fuzzing, all tests under the race detector, the manual's commands, the README's commands on a bare Debian, and hours of runs that must all pass; writes results/mutants.md. With DURATION=30m, run only the cells of PROFILE within that time
 	$(MAKE) manifests
 	.ci/kernels
 	$(MAKE) crash-tests SEEDS=10000
@@ -106,8 +106,8 @@ nightly: build ## run store crash tests, fuzzing, all tests under the race detec
 	$(MAKE) fuzz FUZZTIME=1m
 	$(MAKE) race RACE=./... COUP_WHOLE_SEEDS=12
 	COUP_OUTSIDE=1 go test -count=1 -run Outside ./couptest ./internal/release ./systems/builtin
-	bin/coup sweep --env netns --first 1 --seeds 110 --workers 2 --faults all,disk,clock,messages,amnesia,strangers,outdate-snapshot --keep-going --failed-first --write docs/node/mutants.md
-	bin/coup sweep --env docker --first 1 --seeds 40 --faults all,disk,clock,messages,outdate-snapshot --keep-going --failed-first --write docs/node/mutants.md
+	bin/coup sweep --env netns --first 1 --seeds 110 --workers 2 --faults all,disk,clock,messages,amnesia,strangers,outdate-snapshot --keep-going --failed-first --write results/mutants.md
+	bin/coup sweep --env docker --first 1 --seeds 40 --faults all,disk,clock,messages,outdate-snapshot --keep-going --failed-first --write results/mutants.md
 	.ci/bare $$(date +%j | awk '{print $$1 % 2 ? "bookworm" : "trixie"}')
 	bin/coup batch --profile $(PROFILE) --budget 30m
 else
@@ -213,16 +213,16 @@ mutants: build ## check that each injected bug is caught, and that unmodified ra
 refresh-mutants: ## update the context of mutant patches after comments in the patched code have changed
 	go run ./raftlab/mutants/refresh raftlab/mutants/*.patch checker/testdata/mutants/*.patch
 
-mutants-real: build ## test every externally visible injected bug on real nodes, also with replayed schedules; takes hours; writes docs/node/mutants.md
-	bin/coup mutants --env $(ENV) --write docs/node/mutants.md $(MUTANTS)
-	bin/coup mutants --env $(ENV) --replay --write docs/node/mutants.md $(MUTANTS)
+mutants-real: build ## test every externally visible injected bug on real nodes, also with replayed schedules; takes hours; writes results/mutants.md
+	bin/coup mutants --env $(ENV) --write results/mutants.md $(MUTANTS)
+	bin/coup mutants --env $(ENV) --replay --write results/mutants.md $(MUTANTS)
 
 bench: build ## measure node throughput without faults (also with TLS and many sessions), the simulator and the HTML pages into docs/node/performance.md, and the overhead of the power-loss file system into docs/evidence.md
-	$(MAKE) browser-tests COUP_PAGE="$(CURDIR)/docs/node/performance.md"
+	$(MAKE) browser-tests COUP_PAGE="$(CURDIR)/results/performance.md"
 	bin/coup bench --env netns --nodes 5 --clients 32 --write docs/node/performance.md
 	bin/coup bench --env netns --disks etcd $$(command -v patroni >/dev/null && echo --disks examples/patroni/asynchronous.toml) --clients 8 --duration 4s --write docs/evidence.md
 	cd raftlab/bench && go build -trimpath -o ../../bin/peers .
-	bin/peers --secure --kills 0 --idle 0 --nodes 3 --clients 64 --write docs/node/performance.md
+	bin/peers --secure --kills 0 --idle 0 --nodes 3 --clients 64 --write results/performance.md
 	bin/peers --sessions 10000 --clients 0 --kills 0 --idle 0 --nodes 3 --duration 20s --products raftnode --write docs/node/performance.md
 	bin/coup bench --env sim --write docs/node/performance.md
 	bin/coup bench --checkers --write docs/evidence.md
@@ -242,12 +242,12 @@ peers: build
 bench-snapshot: peers ## measure sending a 1 GiB snapshot to a fourth node under load; writes docs/node/performance.md
 	bin/peers --snapshot 1024 --clients 0 --kills 0 --idle 0 --nodes 3 --duration 20s --products raftnode --write docs/node/performance.md
 
-bench-start: peers ## measure a node's start time with up to 10,000,000 keys; writes docs/node/performance.md
-	bin/peers --starts 100000,1000000,10000000 --value-size 61 --rounds 5 --clients 0 --kills 0 --idle 0 --products raftnode --write docs/node/performance.md
+bench-start: peers ## measure a node's start time with up to 10,000,000 keys; writes results/performance.md
+	bin/peers --starts 100000,1000000,10000000 --value-size 61 --rounds 5 --clients 0 --kills 0 --idle 0 --products raftnode --write results/performance.md
 
-bench-recipes: build ## measure how rolling restarts and growth affect clients, in namespaces and containers; writes docs/node/performance.md
+bench-recipes: build ## measure how rolling restarts and growth affect clients, in namespaces and containers; writes results/performance.md
 	@for env in netns docker ; do for recipe in rolling-restart growth ; do \
-	  bin/coup run --env $$env --recipe $$recipe --write docs/node/performance.md || exit 1 ; \
+	  bin/coup run --env $$env --recipe $$recipe --write results/performance.md || exit 1 ; \
 	done ; done
 
 # The commit of coup that the benchmark compares against.

@@ -33,7 +33,7 @@ jobs:
         if: always()
         run: |
           cat results/runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY"
-          sed -n '/^## False alarms/,$p' docs/node/mutants.md >> "$GITHUB_STEP_SUMMARY"
+          cat results/mutants.md >> "$GITHUB_STEP_SUMMARY"
       - name: Save failures for the next night
         if: always()
         uses: actions/cache/save@v5

@@ -5,9 +5,12 @@ import json
 import time
 import uuid
 
-import rados
-
 import sandbox
+
+try:
+    import rados
+except ImportError as error:
+    sandbox.missing_module(error, "python3-rados")
 
 ADDRESSES = {"n1": "10.0.0.1", "n2": "10.0.0.2", "n3": "10.0.0.3"}
 LEADER = "n1"  # the monitor with the lowest address leads

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that dqlite never elects a leader after a kill during its first start. Needs libdqlite-dev and strace."""
 import argparse
 import os

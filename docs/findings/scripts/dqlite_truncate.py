@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that dqlite cannot restart after a kill while it truncates its log. Needs libdqlite-dev and strace."""
 import argparse
 import os

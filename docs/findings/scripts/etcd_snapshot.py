@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that an etcd member loses committed keys if it loses power just after installing a snapshot."""
 import argparse
 import base64

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that kine acknowledges concurrent puts of one key without storing them. Needs python3-etcd3."""
 import argparse
 import sqlite3

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that LiteFS loses a commit that SQLite acknowledged in WAL mode on a full disk. Needs fuse3."""
 import argparse
 import sqlite3

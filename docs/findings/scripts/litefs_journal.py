@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that LiteFS cannot restart after it was killed during the first transaction of a database. Needs fuse3."""
 import argparse
 from contextlib import closing

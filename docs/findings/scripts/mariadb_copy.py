@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that a Galera node reports Synced before the files that it has copied from another node are durable."""
 import argparse
 

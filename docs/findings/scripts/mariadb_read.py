@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that a MariaDB transaction can read a commit that is not durable yet, and that a power loss then undoes."""
 import argparse
 import time

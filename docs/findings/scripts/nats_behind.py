@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that a NATS stream leader that accepted messages during a partition takes minutes to catch up afterwards."""
 import argparse
 import time

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that a NATS server forgets its Raft vote when its disk fills up while it applies messages."""
 import argparse
 import time

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that an OVSDB follower whose disk was briefly full keeps running, but cannot restart afterward."""
 import argparse
 import shutil

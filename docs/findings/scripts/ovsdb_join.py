@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that an OVSDB server cannot restart after it was killed while it joined a cluster. Needs strace."""
 import argparse
 from contextlib import closing

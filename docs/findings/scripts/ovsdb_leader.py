@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that an OVSDB leader serves a stale read when it resumes after a pause."""
 import argparse
 from contextlib import closing

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that OVSDB commits one transaction twice if the followers receive it but do not respond in time."""
 import argparse
 import time

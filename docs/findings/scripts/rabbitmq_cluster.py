@@ -2,8 +2,12 @@
 import re
 from pathlib import Path
 
-import pika
 import sandbox
+
+try:
+    import pika
+except ImportError as error:
+    sandbox.missing_module(error, "python3-pika")
 
 ADDRESSES = {"n1": "10.0.0.1", "n2": "10.0.0.2", "n3": "10.0.0.3"}
 QUEUES = [f"queue-{number}" for number in range(10)]

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that a power loss soon after a RabbitMQ node has joined a cluster prevents its restart."""
 import argparse
 import os

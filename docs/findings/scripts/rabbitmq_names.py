@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that RabbitMQ loses the confirmed messages of quorum queues that were declared just before a kill."""
 import argparse
 import time

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that RabbitMQ loses new quorum queues and their confirmed messages if all nodes lose power."""
 import argparse
 import time

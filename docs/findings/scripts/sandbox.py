@@ -27,6 +27,12 @@ class SetupError(Exception):
     """The experiment could not be carried out, so it shows nothing about the bug."""
 
 
+def missing_module(error: ImportError, package: str) -> NoReturn:
+    """Exits because a module is not installed. Python's own exit status for that would mean that the bug showed."""
+    print(f"could not run: {error}; install the package {package}", file=sys.stderr)
+    sys.exit(CANNOT_RUN)
+
+
 def program(name: str) -> str:
     """Returns the absolute path of a program. It is meant as the type of a command-line argument."""
     path = shutil.which(name)

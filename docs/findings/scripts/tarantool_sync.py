@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Shows that Tarantool with wal_mode = 'fsync' loses committed rows in a power loss that follows a restart."""
 import argparse
 import re

@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -14,64 +15,107 @@ import (
 	"coup/internal/docgen"
 )
 
-const referencePage = "../../docs/reference/cli.md"
-
 // The command-line reference must match the help texts. With -update, this test regenerates it.
 func TestCommandLineReferenceIsUpToDate(t *testing.T) {
 	root, _ := testApp().newRoot()
-	var contents, sections strings.Builder
-	for _, group := range root.Groups() {
-		fmt.Fprintf(&contents, "%s\n\n| command | purpose |\n|---|---|\n", group.Title)
-		for _, cmd := range root.Commands() {
-			if cmd.GroupID == group.ID && !cmd.Hidden {
-				fmt.Fprintf(&contents, "| [`%s`](#coup-%[1]s) | %s |\n", cmd.Name(), cmd.Short)
-				writeReference(&sections, cmd)
-			}
+	pages := map[string][]*cobra.Command{}
+	for _, cmd := range root.Commands() {
+		page := "../../docs/reference/cli.md"
+		if cmd.GroupID == "search" {
+			page = "../../docs/node/cli.md"
 		}
-		contents.WriteString("\n")
+		if !cmd.Hidden {
+			pages[page] = append(append(pages[page], cmd), cmd.Commands()...)
+		}
 	}
-	want := contents.String() + sections.String()
-	if *update {
-		require.NoError(t, docgen.Write(referencePage, "", "commands", "", want))
-		return
-	}
-	page, err := os.ReadFile(referencePage)
-	require.NoError(t, err)
-	if !strings.Contains(string(page), "begin -->\n"+want+"<!--") {
-		t.Errorf("%s does not match the help texts: run make docs", referencePage)
+	for page, commands := range pages {
+		want := reference(commands)
+		if *update {
+			require.NoError(t, docgen.Write(page, "", "commands", "", want))
+		}
+		text, err := os.ReadFile(page)
+		require.NoError(t, err)
+		if !strings.Contains(string(text), "begin -->\n"+want+"<!--") {
+			t.Errorf("%s is out of date: run make docs", page)
+		}
 	}
 }
 
-// writeReference writes the section for a command and its subcommands.
-func writeReference(b *strings.Builder, cmd *cobra.Command) {
-	fmt.Fprintf(b, "## %s\n\n%s.\n\n```text\n%s\n", cmd.CommandPath(), cmd.Short, cmd.UseLine())
-	if cmd.Long != "" {
-		fmt.Fprintf(b, "\n%s\n", strings.TrimSpace(cmd.Long))
+const flagTableHeader = "| flag | default | description |\n|---|---|---|\n"
+
+// reference returns a section for each command. A flag that is the same in several commands is described once.
+func reference(commands []*cobra.Command) string {
+	var b strings.Builder
+	b.WriteString("| command | purpose |\n|---|---|\n")
+	for _, cmd := range commands {
+		fmt.Fprintf(&b, "| [`%s`](#%s) | %s |\n", cmd.CommandPath(), strings.ReplaceAll(cmd.CommandPath(), " ", "-"), cmd.Short)
 	}
-	if cmd.Example != "" {
-		fmt.Fprintf(b, "\nExamples:\n%s\n", cmd.Example)
-	}
-	b.WriteString("```\n\n")
-	if cmd.HasAvailableLocalFlags() {
-		b.WriteString("| flag | default | description |\n|---|---|---|\n")
-		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if f.Hidden {
-				return
+	shared := sharedFlags(commands)
+	for _, cmd := range commands {
+		fmt.Fprintf(&b, "\n## %s\n\n```text\n%s\n", cmd.CommandPath(), cmd.UseLine())
+		if cmd.Long != "" {
+			fmt.Fprintf(&b, "\n%s\n", strings.TrimSpace(cmd.Long))
+		}
+		if cmd.Example != "" {
+			fmt.Fprintf(&b, "\n%s\n", cmd.Example)
+		}
+		b.WriteString("```\n")
+		var own, names []string
+		for _, f := range visibleFlags(cmd) {
+			if row := flagRow(f); shared[f.Name] == row {
+				names = append(names, "`--"+f.Name+"`")
+			} else {
+				own = append(own, row)
 			}
-			kind, usage := pflag.UnquoteUsage(f)
-			name := strings.TrimSpace("--" + f.Name + " " + kind)
-			if f.Shorthand != "" {
-				name = "-" + f.Shorthand + ", " + name
-			}
-			value := "`" + f.DefValue + "`"
-			if slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
-				value = ""
-			}
-			fmt.Fprintf(b, "| `%s` | %s | %s |\n", name, value, strings.ReplaceAll(usage, "|", `\|`))
-		})
-		b.WriteString("\n")
+		}
+		if len(own) > 0 {
+			b.WriteString("\n" + flagTableHeader + strings.Join(own, ""))
+		}
+		if len(names) > 0 {
+			fmt.Fprintf(&b, "\n[Shared flags](#shared-flags): %s\n", strings.Join(names, ", "))
+		}
 	}
-	for _, sub := range cmd.Commands() {
-		writeReference(b, sub)
+	if len(shared) > 0 {
+		b.WriteString("\n## Shared flags\n\n" + flagTableHeader)
 	}
+	for _, name := range slices.Sorted(maps.Keys(shared)) {
+		b.WriteString(shared[name])
+	}
+	return b.String()
+}
+
+// sharedFlags returns, for each flag name, the row that the most commands have, if there are at least two.
+func sharedFlags(commands []*cobra.Command) map[string]string {
+	shared, count := map[string]string{}, map[string]int{}
+	for _, cmd := range commands {
+		for _, f := range visibleFlags(cmd) {
+			row := flagRow(f)
+			if count[row]++; count[row] > max(1, count[shared[f.Name]]) {
+				shared[f.Name] = row
+			}
+		}
+	}
+	return shared
+}
+
+func visibleFlags(cmd *cobra.Command) (flags []*pflag.Flag) {
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			flags = append(flags, f)
+		}
+	})
+	return flags
+}
+
+func flagRow(f *pflag.Flag) string {
+	kind, usage := pflag.UnquoteUsage(f)
+	name := strings.TrimSpace("--" + f.Name + " " + kind)
+	if f.Shorthand != "" {
+		name = "-" + f.Shorthand + ", " + name
+	}
+	value := "`" + f.DefValue + "`"
+	if slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
+		value = ""
+	}
+	return fmt.Sprintf("| `%s` | %s | %s |\n", name, value, strings.ReplaceAll(usage, "|", `\|`))
 }

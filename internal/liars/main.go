@@ -35,7 +35,7 @@ func main() {
 	}
 	lie := os.Getenv("LIE")
 	if !slices.ContainsFunc(lies, func(l promise) bool { return l.lie == lie }) {
-		fmt.Fprintf(os.Stderr, "LIE=%q: unknown injected bug; docs/evidence.md lists them\n", lie)
+		fmt.Fprintf(os.Stderr, "LIE=%q: unknown injected bug; the table lies in internal/liars/gallery.go lists them\n", lie)
 		os.Exit(254)
 	}
 	coup.Main(system{lie: lie})

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -276,13 +277,13 @@ func TestCell(t *testing.T) {
 
 // markdown returns the tables for docs/evidence.md.
 func markdown() string {
-	rows := [][]string{{"LIE", "the store", "verdict", "workloads", "why no others"}}
+	count := map[string]int{}
 	for _, p := range lies {
-		shown := strings.ReplaceAll(p.workloads, " ", ", ")
-		if p.workloads == every {
-			shown = "all"
-		}
-		rows = append(rows, []string{p.lie, p.does, string(p.verdict), shown, p.others})
+		count[string(p.verdict)]++
+	}
+	rows := [][]string{{"expected verdict", "variants of the store"}}
+	for _, verdict := range slices.Sorted(maps.Keys(count)) {
+		rows = append(rows, []string{verdict, strconv.Itoa(count[verdict])})
 	}
 	where := [][]string{{"command", "environment", "cells"}}
 	for _, p := range places {

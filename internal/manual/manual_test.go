@@ -77,7 +77,7 @@ func pages(t *testing.T) []string {
 			all = append(all, strings.TrimPrefix(path, root+"/"))
 		}
 	}
-	return slices.DeleteFunc(all, regexp.MustCompile(`^docs/(reference/cli\.md|tutorials/)`).MatchString)
+	return slices.DeleteFunc(all, regexp.MustCompile(`^docs/(\w+/cli\.md|tutorials/)`).MatchString)
 }
 
 // commands returns the commands of a page, each on one line and with its comment.

@@ -81,7 +81,6 @@ var rules = []rule{
 	{match: `findings/ovsdb-`, needs: "installed ovsdb"},
 	{match: `findings/ceph-`, needs: "installed ceph && command -v ceph"},
 	{match: `findings/README.md: coup run `, skip: "a search takes 20 minutes"},
-	{match: `findings/README.md: coup batch `, skip: "a campaign takes hours"},
 	{match: `mariadb_\w+.py`, needs: "installed mariadb/snapshot"},
 	{match: `dqlite_\w+.py`, needs: "installed dqlite"},
 	{match: `ovsdb_join.py|dqlite_\w+.py`, needs: "command -v strace"},
@@ -115,6 +114,9 @@ var rules = []rule{
 	{match: `go mod edit`, fixture: "module_beside_checkout", in: "user/mine"},
 
 	// Placeholders, and files that the reader is expected to have.
+	{match: `coup init`, unless: `--ci`, replace: []string{"coup init", "rm -f coup.toml coup_* && coup init"}},
+	{match: `--system coup.toml`, fixture: "[ -e coup.toml ] || coup init"},
+	{match: `^README.md: coup run #.*Redis`, needs: "installed redis"},
 	{match: `(mine|mystore|store|nightly)\.toml`, fixture: "correct_store mine mystore store next"},
 	{match: `coup (systems|run --system) NAME`, replace: []string{"NAME", "redis"}},
 	{match: `coup faults NAME`, replace: []string{"NAME", "split"}},

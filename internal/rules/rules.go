@@ -36,14 +36,15 @@ const (
 )
 
 // OfAnySystem lists the kinds that apply to every system, and OfRaftnode those that apply only to raftnode.
+// Neither includes Verdict, which has a page of its own in the manual.
 var (
-	OfAnySystem = []Kind{Verdict, Checker, Outcome, Error, Anomaly, Level}
+	OfAnySystem = []Kind{Checker, Outcome, Error, Anomaly, Level}
 	OfRaftnode  = []Kind{Safety, Liveness}
 )
 
 // Kinds returns all kinds, in display order.
 func Kinds() []Kind {
-	return slices.Concat(OfAnySystem, OfRaftnode)
+	return slices.Concat([]Kind{Verdict}, OfAnySystem, OfRaftnode)
 }
 
 // All returns all rules, grouped by kind.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"coup/checker/internal/hist"
 	"coup/checker/model"
@@ -49,6 +50,7 @@ const mostInMemory = 50_000
 func CheckStream(ctx context.Context, scan func(yield func([]history.Event) error) error, damage func() []string,
 	options Options) (Report, error) {
 	live, revisions := register.NewLiveFrom(options.Initial), new(raftstate.RevisionChecker)
+	keys := changedOnly{reveals: observes}
 	var head []history.Event // the first events of a register history
 	all, transactions, leveled := 0, false, options.Model != "" || options.Isolation != ""
 	err := register.Scanner(scan).Each(ctx, func(e *history.Event) error {
@@ -67,6 +69,9 @@ func CheckStream(ctx context.Context, scan func(yield func([]history.Event) erro
 			return &history.FormatError{Line: all, What: err.Error()}
 		}
 		revisions.Add(e)
+		if e.Type != history.Invoke {
+			keys.add(&history.Op{F: e.F, Key: e.Key, Out: e.Value, Outcome: e.Type, Error: e.Error})
+		}
 		return nil
 	})
 	if errors.Is(err, errObjects) || err == nil && transactions && !leveled {
@@ -102,17 +107,22 @@ func CheckStream(ctx context.Context, scan func(yield func([]history.Event) erro
 	if err != nil {
 		return Report{}, err
 	}
-	damaged := damage()
+	gaps, notes := keys.ofRegisters()
+	damaged := slices.Concat(damage(), gaps)
 	if ctx.Err() != nil {
 		damaged = append(damaged, "The check was interrupted: only the history until "+hist.Time(live.Judged())+" was checked.")
 	}
 	report := concludeHistory(registers, objects, revisions.Finding(), register.LiveStats(live), damaged)
+	report.Scope.Note(notes...)
 	report.suggestInitial(ops, options)
 	return report, nil
 }
 
 // streams reports whether an event can be checked as it is read, which is possible for registers and transactions.
 func (o Options) streams(e *history.Event) bool {
+	if strings.HasPrefix(e.Error, history.ErrorImpossible) {
+		return false
+	}
 	if e.F == history.Txn {
 		return !o.Search && o.Initial == nil && (o.Model == Transactions || o.Model == "" &&
 			!model.HasMicroOp(e.Value, "add"))
@@ -128,8 +138,8 @@ var errObjects = errors.New("the history cannot be checked as a stream")
 // gap, but the verdict is inconclusive if no operation succeeded or if damage is not empty. damage holds sentences that
 // describe missing parts of the history.
 //
-// Written values need not be unique. Only the options for search budgets and algorithms, Pages, Model, Initial and
-// Isolation apply.
+// Written values need not be unique. Only the options for search budgets and algorithms, Pages, Model, Initial,
+// Isolation and Queue apply.
 func CheckHistory(ctx context.Context, ops []history.Op, damage []string, options Options) Report {
 	evidence := Evidence{Ops: ops}
 	if len(ops) > 0 {
@@ -155,10 +165,20 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 	objects := make(map[string]Finding)
 	for _, m := range Models() {
 		if ops := kinds[m.Name]; m.Name != Register && len(ops) > 0 {
-			objects[m.Name] = model.CheckObjects(m, ops, options.Isolation)
+			objects[m.Name] = requireObservation(model.Check(m, ops, options.guarantees()), m.Name, ops)
 		}
 	}
-	report := concludeHistory(result, objects, Revisions(ops), Summarise(evidence), damage)
+	objects[NameResponses] = impossibleResponses(ops, kinds)
+	keys := changedOnly{reveals: observes}
+	for i := range kinds[Register] {
+		keys.add(&kinds[Register][i])
+	}
+	gaps, notes := keys.ofRegisters()
+	if len(kinds["watch"]) > 0 { // the watchers observe the registers
+		gaps, notes = nil, nil
+	}
+	report := concludeHistory(result, objects, Revisions(ops), Summarise(evidence), slices.Concat(damage, gaps))
+	report.Scope.Note(notes...)
 	report.suggestInitial(ops, options)
 	return report
 }
@@ -182,6 +202,10 @@ func concludeHistory(result *LinearizabilityResult, objects map[string]Finding, 
 			report.conclude(m.Name, summary, reasons)
 		}
 	}
+	if found := objects[NameResponses]; len(found.Broken) > 0 {
+		summary, reasons := record.Conclude(found)
+		report.conclude(NameResponses, summary, reasons)
+	}
 	if !revisions.Skipped {
 		summary, reasons := record.Conclude(revisions)
 		report.conclude(NameRevisions, summary, reasons)
@@ -197,6 +221,9 @@ func concludeHistory(result *LinearizabilityResult, objects map[string]Finding, 
 		report.conclude(NameCoverage, "The history has coverage gaps.", incomplete)
 	}
 	report.Scope = report.historyScope()
+	for _, m := range Models() {
+		report.Scope.Note(objects[m.Name].Notes...)
+	}
 	report.decide()
 	return report
 }

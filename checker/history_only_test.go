@@ -42,7 +42,8 @@ func TestAHistoryByItself(t *testing.T) {
 		"empty":                 {nil, nil, Inconclusive, "No operation succeeded"},
 		"nothing succeeded": {[]history.Op{failed(write(1, 1, 2, 1)), maybeWrite(2, 1, 2)}, nil, Inconclusive,
 			"No operation succeeded"},
-		"a cas that just failed": {[]history.Op{write(1, 1, 2, 1), failed(cas(1, 3, 4, 1, 2))}, nil, Pass, ""},
+		"a cas that just failed": {[]history.Op{write(1, 1, 2, 1), failed(cas(1, 3, 4, 1, 2)), read(1, 5, 6, 1)}, nil,
+			Pass, ""},
 		"a cas refused for no reason": {[]history.Op{write(1, 1, 2, 1), refusedCAS(1, 3, 4, 1, 2)}, nil, Violation,
 			"k is not linearizable. Process 1 failed to change"},
 		"the same value again": {[]history.Op{write(1, 1, 2, 1), write(1, 3, 4, 2), write(1, 5, 6, 1),
@@ -53,13 +54,13 @@ func TestAHistoryByItself(t *testing.T) {
 			Violation, "The revision of k decreased: process 1 received revision 5 by 0.002 s"},
 		"one revision for two": {[]history.Op{revised(write(1, 1, 2, 1), 5), revised(write(2, 1, 4, 2), 5)}, nil,
 			Violation, "Revision 5 of k already existed, but process 2's write"},
-		"one revision on two keys": {[]history.Op{revised(write(1, 1, 2, 1), 5), elsewhere}, nil, Pass, ""},
+		"one revision on two keys": {[]history.Op{revised(write(1, 1, 2, 1), 5), elsewhere, read(1, 50, 60, 1)}, nil, Pass, ""},
 		"a counter that is only read": {[]history.Op{grown, seen, on("b", history.Read, 5, nil, history.Int(0))}, nil, Pass,
 			""},
 		"a text that was added last": {[]history.Op{grown, seen, maybe(on("a", history.Add, 5, history.Text("x"), nil))}, nil,
 			Inconclusive, `a could not be checked: "x" was added, which is not an integer.`},
 		"a counter that says nothing": {[]history.Op{grown, seen, on("a", history.Read, 5, nil, history.Text("many"))}, nil,
-			Inconclusive, `a could not be checked: "many" was read, which is not an integer.`},
+			Violation, "Process 1's read of a through n1 at 0.006 s got a response that no correct system could give"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for i := range c.ops {
@@ -105,7 +106,7 @@ func TestALevelIsOfTransactions(t *testing.T) {
 		want Verdict
 	}{
 		"registers, one stale":       {stale, Violation},
-		"registers":                  {stale[:2], Pass},
+		"registers":                  {[]history.Op{stale[0], stale[2]}, Pass},
 		"an invented element":        {[]history.Op{stale[0], invented}, Violation},
 		"a stale read beside others": {append(stale[:3:3], transaction("t", nil)), Violation},
 	} {

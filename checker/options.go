@@ -3,6 +3,7 @@ package checker
 import (
 	"time"
 
+	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/raftstate"
 	"coup/checker/register"
@@ -30,6 +31,8 @@ type Options struct {
 	Initial history.Value
 	// Isolation is the isolation level that the system guarantees, as named in package txn. Empty means the strictest.
 	Isolation string
+	// Queue is what the system's queues guarantee.
+	Queue QueueGuarantee
 
 	// Operations are the operation types that the workload generated, and that must succeed; empty for all of the model's.
 	Operations []history.F
@@ -74,6 +77,11 @@ const MaxGap = progress.MaxGap
 
 // reportsRaftState reports whether ReportsRaftState is set, under either of its names.
 func (o Options) reportsRaftState() bool { return o.ReportsRaftState || o.Telling }
+
+// guarantees returns the options that package model uses.
+func (o Options) guarantees() model.Guarantees {
+	return model.Guarantees{Isolation: o.Isolation, Queue: o.Queue}
+}
 
 // forRegister returns the options that package register uses.
 func (o Options) forRegister() register.Options {

@@ -22,7 +22,8 @@ func judgeObjects(j judged) *Finding {
 	if err != nil {
 		return &Finding{Unknown: []string{notChecked(err)}}
 	}
-	found := model.CheckRunObjects(m, j.kinds[m.Name], j.options.Isolation, j.evidence, j.options.Troubled)
+	ops := j.kinds[m.Name]
+	found := requireObservation(model.CheckRun(m, ops, j.options.guarantees(), j.evidence, j.options.Troubled), m.Name, ops)
 	return &found
 }
 
@@ -52,6 +53,7 @@ var checkers = []row{
 	},
 	finding(NameObjects, func(j *judged) { j.findings.Objects = judgeObjects(*j) },
 		func(f Findings) *Finding { return f.Objects }),
+	responsesRow,
 	{
 		name:     NameDurability,
 		applies:  func(j judged) bool { return len(j.evidence.Looks) > 0 },

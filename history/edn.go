@@ -99,7 +99,8 @@ func ScanEDN(r io.Reader, yield func([]Event) error) error {
 		return err
 	}
 	s := ednScan{firstPass: seen, yield: yield, keys: keys{kinds: make(map[string]byte), asked: make(map[int]Event),
-		objects: seen.of.others || !seen.named, keyed: seen.of.keyed && seen.of.asked && seen.named}, index: -1, last: -1}
+		objects: seen.of.others || !seen.named, keyed: seen.of.keyed && seen.of.asked && seen.named,
+		pairs: seen.of.pairsAreValues()}, index: -1, last: -1}
 	if seen.answersAlone() {
 		s.ahead = true
 		if err := each(s.event); err != nil {
@@ -179,7 +180,7 @@ type ednScan struct {
 }
 
 func (s *ednScan) event(m element) error {
-	if isNemesis(m.field(":process")) {
+	if isNemesis(m.field(":process")) || s.of.loggedDrain && function(m.field(":f").name()) == Drain {
 		return nil
 	}
 	if !s.named { // Elle's examples omit :f, because all operations are transactions
@@ -310,7 +311,7 @@ func (e element) event(keys *keys) (event Event, err error) {
 	}
 	if held := e.field(ednHeld); held.text == ":absent" {
 		event.Held = Absent{}
-	} else if event.Held, err = held.register(); err != nil {
+	} else if event.Held, err = held.register(false); err != nil {
 		return event, err
 	}
 	if asked, open := keys.asked[event.Process]; open && (event.Type == Fail || event.Type == Info) {
@@ -343,7 +344,7 @@ func (k *keys) event(event Event, e element) (_ Event, err error) {
 		return event, err
 	}
 	if event.F != Read || event.Type == OK { // the value of a read is meaningful only on OK
-		event.Value, err = value.register()
+		event.Value, err = value.register(event.F == CAS)
 	}
 	// Porcupine's test data has a :key field, and represents an absent key as an empty string.
 	if key := e.field(":key"); !key.isNil() {
@@ -363,11 +364,15 @@ type keys struct {
 	tuples, alone  bool            // whether values with and without a key have been seen
 	kinds          map[string]byte // element kind of each key, by name
 	objects, keyed bool            // see the type objects
+	pairs          bool            // a pair is a register's value, and not a tuple
 	asked          map[int]Event   // the latest invocation, by process
 }
 
 // split separates the key from a value that is a jepsen.independent tuple, [key value].
 func (k *keys) split(f F, value element) (key string, of element, err error) {
+	if k.pairs {
+		return "", value, nil
+	}
 	first, second, tuple := value.pair()
 	if f == CAS && tuple {
 		_, _, tuple = second.pair()
@@ -390,22 +395,22 @@ func (k *keys) split(f F, value element) (key string, of element, err error) {
 	return key, second, nil
 }
 
-// register converts the element to a register's value, or to the argument of a cas.
-func (e element) register() (Value, error) {
-	if e.isNil() {
-		return nil, nil
-	}
-	if a, b, ok := e.pair(); ok {
-		old, first := a.scalar()
-		wanted, second := b.scalar()
-		if first && second && wanted != nil {
+// register converts the element to a register's value or, if cas is true, to the argument of a cas.
+func (e element) register(cas bool) (Value, error) {
+	if a, b, pair := e.pair(); pair && cas {
+		old, first := a.register(false)
+		wanted, second := b.register(false)
+		if first == nil && second == nil && wanted != nil {
 			return ChangeOf(old, wanted), nil
 		}
+	} else if !cas && (e.kind == '[' || e.kind == '(') {
+		return e.item(), nil
 	}
 	if held, ok := e.scalar(); ok {
 		return held, nil
 	}
-	return nil, fmt.Errorf("its :value is %s: registers hold integers, strings or nil, and a cas takes [old new]", e)
+	return nil, fmt.Errorf("its :value is %s: registers hold integers, strings, vectors or nil, and a cas takes [old new]",
+		e)
 }
 
 // scalar converts nil, an integer, a string or a keyword to a Value. Strings and keywords both become Text.
@@ -413,8 +418,8 @@ func (e element) scalar() (Value, bool) {
 	if e.isNil() {
 		return nil, true
 	}
-	if n, ok := e.integer(); ok {
-		return Int(n), true
+	if n, ok := e.number(); ok {
+		return n, true
 	}
 	return Text(e.text), e.kind == '"' || e.kind == 0 && strings.HasPrefix(e.text, ":")
 }

@@ -315,17 +315,19 @@ func (r *elements) quoted() string {
 	return raw[1 : len(raw)-1]
 }
 
-// integer returns the element's value if it is an integer.
-func (e element) integer() (int64, bool) {
-	n, ok := whole(strings.TrimRight(e.text, "NM"))
-	return n, ok && e.kind == 0
+// number returns the element's value if it is an integer of any size; see parseInteger.
+func (e element) number() (Value, bool) {
+	if e.kind != 0 {
+		return nil, false
+	}
+	return parseInteger(strings.TrimRight(e.text, "NM"))
 }
 
-// whole parses an integer, which may be written with a zero fraction, as in 5.0.
-func whole(text string) (int64, bool) {
-	text, fraction, _ := strings.Cut(text, ".")
-	n, err := strconv.ParseInt(text, 10, 64)
-	return n, err == nil && strings.Trim(fraction, "0") == ""
+// integer returns the element's value if it is an integer that fits an Int.
+func (e element) integer() (int64, bool) {
+	v, _ := e.number()
+	n, ok := v.(Int)
+	return int64(n), ok
 }
 
 // isNil reports whether the element is nil or missing.

@@ -74,3 +74,7 @@ const ErrorHeld = "held"
 // ErrorLate is the prefix of the Error of an operation that was still waiting for a change long after the node had
 // reported that change to other clients.
 const ErrorLate = "told_late"
+
+// ErrorImpossible is the prefix of the Error of an operation whose response no correct system could give, such as
+// "no such table" after the table was created. It makes the history invalid, whatever the operation's outcome.
+const ErrorImpossible = "impossible_response"

@@ -10,7 +10,18 @@ import (
 
 // objects detects whether a history has operations on objects other than registers, and whether its values are
 // jepsen.independent tuples, [key value].
-type objects struct{ others, keyed, asked bool }
+type objects struct {
+	others, keyed, asked bool
+	// A read takes no argument, so its invocation shows whether pairs are tuples: it has either [key nil] or nil.
+	keyedRead, bareRead bool
+	keyedCAS            bool // a cas has the value [key [old new]]
+	// loggedDrain is true if a drain succeeded without returning a list. Early Jepsen tests record each dequeue of a
+	// drain as an operation of its own.
+	loggedDrain bool
+}
+
+// pairsAreValues reports whether a pair in a history of registers is a value, and not a [key value] tuple.
+func (o *objects) pairsAreValues() bool { return o.bareRead && !o.keyedRead && !o.keyedCAS }
 
 func (o *objects) observe(m element) {
 	f := function(m.field(":f").name())
@@ -18,11 +29,23 @@ func (o *objects) observe(m element) {
 		return
 	}
 	o.others = o.others || !f.OfRegister()
-	if o.keyed && m.field(":type").text == ":invoke" {
-		key, _, pair := m.field(":value").pair()
+	switch value := m.field(":value"); m.field(":type").text {
+	case ":invoke":
+		if !o.keyed && f != Read && f != CAS {
+			return
+		}
+		key, second, pair := value.pair()
 		_, scalar := key.scalar()
-		o.asked = true
-		o.keyed = o.keyed && pair && scalar && !key.isNil()
+		tuple := pair && scalar && !key.isNil()
+		_, _, change := second.pair()
+		o.asked, o.keyed = true, o.keyed && tuple
+		o.keyedRead, o.bareRead = o.keyedRead || f == Read && tuple, o.bareRead || f == Read && value.isNil()
+		o.keyedCAS = o.keyedCAS || f == CAS && tuple && change
+	case ":ok":
+		if _, second, pair := value.pair(); f == Drain && pair && o.keyed {
+			value = second
+		}
+		o.loggedDrain = o.loggedDrain || f == Drain && value.kind == 0 && !value.isNil()
 	}
 }
 
@@ -105,8 +128,11 @@ func (e element) entries() List {
 // token returns a lock's fencing token, which is either a bare number or a field of a map.
 func (e element) token() Value {
 	for _, token := range []element{e.field(":fence"), e.field(":token"), e.field(":fencing-token"), e} {
-		if n, ok := token.integer(); ok {
-			return Int(n)
+		if n, ok := token.number(); ok {
+			return n
+		}
+		if token.kind == '"' && isDecimal(token.text) {
+			return Text(token.text)
 		}
 	}
 	return nil

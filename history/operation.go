@@ -20,6 +20,7 @@ const (
 	Append   F = "append"   // appends an entry to a log
 	Enqueue  F = "enqueue"  // adds an element to the tail of a queue
 	Dequeue  F = "dequeue"  // removes the head of a queue; an OK without a value means that it was empty
+	Drain    F = "drain"    // dequeues until the queue is empty, and returns the elements as a List
 	Acquire  F = "acquire"  // acquires a lock; the value of the OK is its fencing token, if any
 	Release  F = "release"  // releases a lock
 	Generate F = "generate" // generates an ID that no other Generate returns
@@ -57,14 +58,15 @@ const (
 
 // table lists all operations, in the order in which reports show them.
 var table = []Operation{
-	{F: Read, Names: []string{"get", "r"}, takes: nothing, Answers: true, Register: true, Final: true},
-	{F: Write, Names: []string{"put", "set", "w"}, takes: scalar, Changes: true, Register: true},
+	{F: Read, Names: []string{"get", "r", "final-read"}, takes: nothing, Answers: true, Register: true, Final: true},
+	{F: Write, Names: []string{"put", "set", "w"}, takes: scalar | list, Changes: true, Register: true},
 	{F: CAS, takes: change, Changes: true, Register: true},
 	{F: Delete, takes: nothing, Changes: true, Register: true},
-	{F: Add, Names: []string{"increment", "inc"}, takes: scalar | list, Changes: true},
+	{F: Add, Names: []string{"increment", "inc", "incr"}, takes: scalar | list, Changes: true},
 	{F: Append, takes: scalar | list, Changes: true},
 	{F: Enqueue, Names: []string{"push"}, takes: scalar | list, Changes: true},
 	{F: Dequeue, Names: []string{"pop"}, takes: nothing, Answers: true, Changes: true, Final: true},
+	{F: Drain, takes: nothing, Answers: true, Changes: true},
 	{F: Acquire, Names: []string{"lock"}, takes: nothing, Answers: true, Changes: true, Final: true},
 	{F: Release, Names: []string{"unlock"}, takes: nothing | scalar, Changes: true},
 	{F: Generate, takes: nothing, Answers: true, Changes: true, Final: true},

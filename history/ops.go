@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -176,6 +177,9 @@ func (op *Op) end(e *Event) error {
 	op.Completion, op.Outcome, op.Revision, op.Term, op.Error, op.ByLease = e.Index, e.Type, e.Revision,
 		e.Term, e.Error, e.Lease
 	op.Attempts, op.Repeated, op.Held, op.StoreRevision = e.Attempts, e.Repeated, e.Held, e.StoreRevision
+	if op.F == Dequeue && e.Type == Fail && reportsEmpty(e.Error) {
+		op.Outcome, op.Error = OK, ""
+	}
 	if e.Node != "" {
 		op.Node = e.Node
 	}
@@ -183,4 +187,14 @@ func (op *Op) end(e *Event) error {
 		op.Return = e.Time
 	}
 	return nil
+}
+
+// reportsEmpty reports whether the error of a dequeue means that the queue was empty. Jepsen's queue tests record that
+// as a failure, but it is an observation of the queue like any other result.
+func reportsEmpty(reason string) bool {
+	switch strings.ToLower(strings.Trim(reason, `:"`)) {
+	case "empty", "exhausted", "empty-queue", "queue-empty":
+		return true
+	}
+	return false
 }

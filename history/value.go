@@ -1,9 +1,7 @@
 package history
 
 import (
-	"bytes"
 	"encoding/json"
-	"fmt"
 	"strconv"
 	"strings"
 )
@@ -153,38 +151,4 @@ func ChangeOf(old, wanted Value) Value {
 		old = Absent{}
 	}
 	return Change{old, wanted}
-}
-
-// parseValue parses a JSON value. If change is true, an array of two elements becomes the argument of a cas. Any other
-// array becomes a List.
-func parseValue(data []byte, change bool) (Value, error) {
-	if string(data) == "null" {
-		return nil, nil
-	}
-	var number Int
-	if json.Unmarshal(data, &number) == nil {
-		return number, nil
-	}
-	if n, ok := whole(string(data)); ok {
-		return Int(n), nil
-	}
-	var text string
-	if json.Unmarshal(data, &text) == nil {
-		return Text(text), nil
-	}
-	var raw []json.RawMessage
-	if json.Unmarshal(data, &raw) == nil {
-		elements := make([]Value, len(raw))
-		for i, r := range raw {
-			var err error
-			if elements[i], err = parseValue(bytes.TrimSpace(r), false); err != nil {
-				return nil, err
-			}
-		}
-		if change && len(elements) == 2 {
-			return ChangeOf(elements[0], elements[1]), nil
-		}
-		return ListOf(elements...), nil
-	}
-	return nil, fmt.Errorf("value %s is neither null, a number, a string nor a list of these", data)
 }

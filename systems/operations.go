@@ -1,10 +1,12 @@
 package systems
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"coup/history"
+	"coup/internal/plaintext"
 	"coup/workload"
 )
 
@@ -39,6 +41,29 @@ func CheckDeclared(name string, s Settings, declared []string) error {
 	s.ValueSize = 0
 	return RejectRaftnodeOptions(name, s)
 }
+
+// requests lists the words of a declaration that are not operations of a workload.
+var requests = []string{workload.LargeValues, "role", "ready", "scan", "list-members", "add-member", "remove-member",
+	"add-learner", "promote-member"}
+
+// DeclarationWarnings returns a sentence for each word in a client's declaration that coup does not know. Such a word
+// is not an error, because the client may have been written for a later release.
+func DeclarationWarnings(declared []string) (warnings []string) {
+	known := slices.Clone(requests)
+	for _, o := range history.Operations() {
+		known = append(known, fmt.Sprint(o.F))
+	}
+	for _, word := range declared {
+		if !slices.Contains(known, word) {
+			warnings = append(warnings, fmt.Sprintf("The client declares %.60q, which is not an operation and was not tested%s",
+				word, cmp.Or(plaintext.DidYouMean(word, known), ".")))
+		}
+	}
+	return warnings
+}
+
+// Warnings returns a sentence for each part of the Server that is valid but probably a mistake.
+func (s *Server) Warnings() []string { return DeclarationWarnings(s.Operations) }
 
 // DeclaredOperations implements Declarer.
 func (s *Server) DeclaredOperations() []string { return s.Operations }

@@ -33,7 +33,7 @@ type Server struct {
 	// result, as a read does, Ask returns it; nil means that the key is absent.
 	//
 	// Ask must not retry a request. An error means that the outcome is unknown, unless it is wrapped with [Failed] or
-	// is [ErrMismatch].
+	// is [ErrMismatch]. Wrap a response that no correct system could give with [Impossible].
 	Ask  func(ctx context.Context, url string, op workload.Op) (history.Value, error)
 	Port int // port on which a node serves clients; 0 means cluster.ClientPort
 	// Status, if set, returns a node's role and term, and optionally a hash of its state. Leader faults then target the
@@ -51,6 +51,8 @@ type Server struct {
 	// only those are used. Add "delete" if Ask handles history.Delete. Add "large-values" if it stores strings: values
 	// then arrive as history.Text or history.Change (see Strings), and a read returns the stored history.Text.
 	Operations []string
+	// Queue is what the queues of the workload "queue" guarantee. The default is exactly-once delivery in FIFO order.
+	Queue checker.QueueGuarantee
 
 	// Source, if set, builds the program, and Path is ignored.
 	Source Source
@@ -78,6 +80,14 @@ func (f failed) Unwrap() error { return f.error }
 // refused or the server rejected the request before processing it. Wrapping any other error causes false positives.
 func Failed(err error) error { return failed{err} }
 
+type impossible struct{ error }
+
+func (i impossible) Unwrap() error { return i.error }
+
+// Impossible wraps err to declare that the system gave a response that no correct system could give, such as "no such
+// table" after it acknowledged the creation of the table. That is a violation, and not a request to be retried.
+func Impossible(err error) error { return impossible{err} }
+
 // Harmless reports whether an error proves that an operation had no effect.
 func Harmless(err error) bool {
 	return errors.As(err, new(failed)) || errors.Is(err, ErrMismatch) || errors.Is(err, ErrLeft)
@@ -95,7 +105,9 @@ func End(done *history.Event, err error) {
 	default: // the change may have taken effect, or may still do so
 		done.Type = history.Info
 	}
-	done.Error = err.Error()
+	if done.Error = err.Error(); errors.As(err, new(impossible)) {
+		done.Error = history.ErrorImpossible + ": " + done.Error
+	}
 }
 
 // Name implements cluster.Software.
@@ -133,7 +145,7 @@ func (s *Server) Check(o Settings) error {
 	if s.Exits.ReignOver != "" {
 		o.Cluster.MaxReign = 0 // supported: Arguments receives it in the Launch
 	}
-	if err := s.Membership.validate(); err != nil {
+	if err := cmp.Or(s.Membership.validate(), s.Queue.Validate()); err != nil {
 		return err
 	}
 	known := s.Workloads
@@ -163,7 +175,7 @@ func (s *Server) Signs() ExitPatterns {
 
 // Connect implements System.
 func (s *Server) Connect(_ Settings, nodes func() []cluster.Node) (Connection, error) {
-	return serverConnection{s, nodes, &statusObserver{status: s.Status}}, nil
+	return serverConnection{s, nodes, &statusObserver{status: s.Status}, new(history.Unquoter)}, nil
 }
 
 // serverConnection is both the Connection and the workload.Client of a Server, whose clients have no state of their
@@ -172,6 +184,7 @@ type serverConnection struct {
 	server *Server
 	nodes  func() []cluster.Node
 	status *statusObserver
+	values *history.Unquoter
 }
 
 func (a serverConnection) Client() workload.Client { return a }
@@ -192,12 +205,14 @@ func (a serverConnection) Do(ctx context.Context, op workload.Op) history.Event 
 	}
 	var found history.Value
 	if err == nil {
+		a.values.Argument(op.Value)
 		found, err = a.server.Ask(ctx, node.ClientURL, op)
 	}
 	if End(&done, err); err == nil && op.F.Answers() {
 		done.Value = found
+		a.values.Result(&done)
 	}
-	if met := (*url.Error)(nil); errors.As(err, &met) {
+	if met := (*url.Error)(nil); errors.As(err, &met) && !errors.As(err, new(impossible)) {
 		done.Error = Reason(err)
 	}
 	return done

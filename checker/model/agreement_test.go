@@ -12,16 +12,17 @@ import (
 	"coup/history"
 )
 
-// Catches a fast checker that rejects a history which the model's definition allows, or accepts one which it forbids.
-// The checker runs without the help of a search. Where a search is available too, it must also agree.
-func TestModelsAgreeWithPlainJudges(t *testing.T) {
-	rows := []struct {
-		model  string
-		judge  func(*judgement)
-		plain  func([]history.Op) bool
-		draw   func(*rand.Rand) []history.Op
-		unsure int // percent
-	}{
+// A reference pairs a model's checker with its definition, and with a generator of random histories.
+type reference struct {
+	model  string
+	judge  func(*judgement)
+	plain  func([]history.Op) bool
+	draw   func(*rand.Rand) []history.Op
+	unsure int // percent of the histories that the checker may leave undecided
+}
+
+func references() []reference {
+	return []reference{
 		{"set", judgeSet, plainSet.Explains, drawn(drawSet), 0},
 		{"log", judgeLog, plainLog.Explains, drawn(drawLog), 1},
 		{"queue", judgeQueue, plainQueue.Explains, drawn(drawQueue), 3},
@@ -36,6 +37,12 @@ func TestModelsAgreeWithPlainJudges(t *testing.T) {
 		{"bank", judgeBank, plainBank, having(drawn(drawBank), readAll), 0},
 		{"transfers", judgeBank, plainTransfers, drawnTransfers, 0},
 	}
+}
+
+// Catches a fast checker that rejects a history which the model's definition allows, or accepts one which it forbids.
+// The checker runs without the help of a search. Where a search is available too, it must also agree.
+func TestModelsAgreeWithPlainJudges(t *testing.T) {
+	rows := references()
 	named := map[string]bool{Register: true, Transactions: true} // these have their own tests
 	for _, c := range rows {
 		named[c.model] = true
@@ -93,8 +100,8 @@ func bySearch(model string) func(*judgement) {
 
 func judgeBank(j *judgement) {
 	finding := Bank(j.copies())
-	for _, broken := range finding.Broken {
-		j.broken = append(j.broken, accusation{text: broken})
+	for i, broken := range finding.Broken {
+		j.broken = append(j.broken, accusation{finding.At[i], broken})
 	}
 	j.unsure = strings.Join(finding.Unknown, " ")
 }

@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -101,7 +102,9 @@ func bank(ops []history.Op, level string) (finding record.Finding) {
 		judge = judgeOpened
 		for group, all := range totals {
 			total, often := agreed(all)
-			right[group], why[group] = total, fmt.Sprintf(", as %d of %d reads found", often, len(all))
+			one := found[slices.IndexFunc(found, func(r reading) bool { return r.group == group && r.total == total })].op
+			right[group], why[group] = total, fmt.Sprintf(", as %d of %d reads found, such as that of process %d at %s",
+				often, len(all), one.Process, hist.Time(one.Return))
 		}
 	}
 	for _, r := range found {

@@ -1,12 +1,14 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 
 	"coup/checker/internal/hist"
 	"coup/history"
+	"coup/internal/format"
 )
 
 // Jepsen's bank workload transfers amounts between accounts and reads all balances at once. Its histories do not
@@ -69,6 +71,9 @@ func agreed(totals []history.Int) (most history.Int, often int) {
 // mostOpenings limits the number of initial balances that are tried for an account.
 const mostOpenings = 200
 
+// shownOpenings is the number of initial balances for which a violation is spelled out.
+const shownOpenings = 3
+
 // judgeOpened checks an account as a counter with an unknown initial value.
 func judgeOpened(j *judgement) {
 	var first *history.Op
@@ -99,7 +104,11 @@ func judgeOpened(j *judgement) {
 			return
 		}
 	}
-	var best *judgement
+	type refutation struct {
+		opening history.Int
+		broken  []accusation
+	}
+	var all []refutation
 	for _, opening := range slices.Sorted(maps.Keys(openings)) {
 		opened := hist.InitialWrite(history.Add, j.key, opening)
 		trial := judgement{key: j.key, ops: append([]*history.Op{&opened}, j.ops...)}
@@ -108,10 +117,21 @@ func judgeOpened(j *judgement) {
 			j.unsure = trial.unsure
 			return
 		}
-		trial.broken[0].text += fmt.Sprintf(" The first read implies an opening balance of %d.", opening)
-		if best == nil || trial.broken[0].at > best.broken[0].at {
-			best = &trial
-		}
+		all = append(all, refutation{opening, trial.broken})
 	}
-	j.broken = best.broken
+	// The balance that holds longest is the likeliest, but the proof must rule out the others too.
+	slices.SortStableFunc(all, func(a, b refutation) int { return cmp.Compare(b.broken[0].at, a.broken[0].at) })
+	why := fmt.Sprintf(" This assumes an opening balance of %d, from the first read, by process %d at %s.", all[0].opening,
+		first.Process, hist.Time(first.Return))
+	for _, other := range all[1:min(len(all), shownOpenings)] {
+		why += fmt.Sprintf(" If it was %d: %s", other.opening, other.broken[0].text)
+	}
+	if more := len(all) - shownOpenings; more > 0 {
+		why += fmt.Sprintf(" With %s, no ordering of the earlier operations explains the reads either.",
+			format.Of(more, "other possible balance"))
+	}
+	j.broken = all[0].broken
+	for i := range j.broken {
+		j.broken[i].text += why
+	}
 }

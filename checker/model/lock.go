@@ -93,7 +93,7 @@ func (j *judgement) judgeLock(lasts lasting) {
 		if op.F != history.Acquire || op.Outcome != history.OK {
 			continue
 		}
-		if _, number := op.Out.(history.Int); number {
+		if _, number := history.CompareIntegers(op.Out, op.Out); number {
 			tokens = op
 		} else if without == nil {
 			without = op
@@ -167,7 +167,8 @@ func (j *judgement) holds(tokens bool, lasts lasting) (all []*hold) {
 
 func (j *judgement) judgeTokens(holds []*hold) {
 	slices.SortStableFunc(holds, func(a, b *hold) int {
-		return cmp.Compare(a.taken.Out.(history.Int), b.taken.Out.(history.Int))
+		order, _ := history.CompareIntegers(a.taken.Out, b.taken.Out)
+		return order
 	})
 	var order []hist.Ranked
 	ends := make(map[*history.Op]*hold) // by the operation that ended the hold

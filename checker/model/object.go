@@ -219,10 +219,32 @@ func (j *judgement) reversed(order []hist.Ranked) {
 				subject(r.Later), j.key, hist.Time(r.Later.Return), hist.Value(r.Earlier.In), r.Earlier.Process, r.Earlier.F,
 				hist.Via(" by", *r.Earlier), hist.Time(r.Earlier.Return))
 		default:
-			j.accuse(r.Later, "%s in %s comes before %s, whose %s had been acknowledged at %s, before the other began.",
-				hist.Value(r.Later.In), j.key, hist.Value(r.Earlier.In), r.Earlier.F, hist.Time(r.Earlier.Return))
+			j.reportOrder(r.Earlier, r.Later)
 		}
 	}
+}
+
+// reportOrder reports two writes whose elements took effect in the wrong order, and names the read that shows it.
+func (j *judgement) reportOrder(earlier, later *history.Op) {
+	if len(j.broken) < record.MaxReasons { // the others are only counted, and finding the read takes a pass over all reads
+		for _, r := range j.listings() {
+			first, second := slices.Index(r.held, earlier.In), slices.Index(r.held, later.In)
+			if second < 0 || first >= 0 && (first < second || later.F == history.Add) {
+				continue
+			}
+			how := "before"
+			if first < 0 {
+				how = "but not"
+			}
+			j.accuse(r.op, "%s read %s in %s at %s %s %s, whose %s had been acknowledged at %s, before the other began.",
+				subject(r.op), hist.Value(later.In), j.key, hist.Time(r.op.Return), how, hist.Value(earlier.In), earlier.F,
+				hist.Time(earlier.Return))
+			return
+		}
+	}
+	// With equal elements, no single read may show it.
+	j.accuse(later, "The reads of %s put %s before %s, whose %s had been acknowledged at %s, before the other began.",
+		j.key, hist.Value(later.In), hist.Value(earlier.In), earlier.F, hist.Time(earlier.Return))
 }
 
 func subject(op *history.Op) string {

@@ -23,7 +23,7 @@ import (
 //
 // A dequeue of unknown outcome may have removed one element that no other dequeue returned. Queue matches the earliest
 // such dequeue with the earliest such element. If that assignment does not explain the history, no other does.
-func Queue(ops []history.Op) record.Finding { return each(ops, "queues", "queue", judgeQueue) }
+func Queue(ops []history.Op) record.Finding { return checkQueues(ops, conditions{}) }
 
 // A stay is an element's time in a queue, from its enqueue to its dequeue.
 type stay struct {

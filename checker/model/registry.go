@@ -18,6 +18,7 @@ type Model struct {
 	Summary string // its operations and guarantees
 
 	does  []history.F
+	extra []history.F                                   // operations that it also supports, but that no run requires
 	check func([]history.Op, conditions) record.Finding // nil for Register
 	// initial returns the synthetic write that gives an object an initial value. It is nil if objects have none.
 	initial func(object hist.KeyOps, value history.Value) history.Op
@@ -33,6 +34,8 @@ type conditions struct {
 	isolation string        // the level that transactions must satisfy; empty for the strictest
 	lasts     lasting       // nil if the minimum lifetime of locks and sessions is unknown
 	settled   time.Duration // start of the final reads, when all replicas had caught up; 0 if there are none
+	run       bool          // the operations are those of a run, which may not have reached its final reads
+	queue     QueueGuarantee
 }
 
 // unconditional adapts a checker that needs only the operations.
@@ -45,7 +48,8 @@ const Register = "register"
 
 // models lists the models that have an algorithm of their own.
 var models = []Model{
-	{Name: Register, Summary: "read, write, cas, delete: linearizable", does: hist.RegisterOperations},
+	{Name: Register, Summary: "read, write, cas, delete: linearizable", does: hist.RegisterOperations,
+		extra: []history.F{history.Delete}},
 	{
 		Name: "set", Summary: "add, read: linearizable",
 		does: []history.F{history.Add, history.Read}, check: unconditional(Set),
@@ -60,8 +64,8 @@ var models = []Model{
 		initial: initialOperation(history.Add), integers: true,
 	},
 	{
-		Name: "queue", Summary: "enqueue, dequeue: linearizable, first in, first out",
-		does: []history.F{history.Enqueue, history.Dequeue}, check: unconditional(Queue),
+		Name: "queue", Summary: "enqueue, dequeue, drain: linearizable and FIFO, or as --delivery and --ordering say",
+		does: []history.F{history.Enqueue, history.Dequeue}, extra: []history.F{history.Drain}, check: checkQueues,
 	},
 	{
 		Name:    "lock",
@@ -126,21 +130,40 @@ func HasLeases(name string) bool {
 	return m.leases
 }
 
-// CheckObjects checks objects of a model other than Register, in a history without faults or phases. isolation is the
-// level that transactions must satisfy; empty means the strictest.
-func CheckObjects(m Model, ops []history.Op, isolation string) record.Finding {
-	return m.check(ops, conditions{isolation: isolation})
+// Guarantees are what a system declares about its objects. The zero value is the strictest.
+type Guarantees struct {
+	Isolation string // the level that transactions satisfy
+	Queue     QueueGuarantee
 }
 
-// CheckRunObjects is like [CheckObjects], for operations of the run that evidence describes. Unless the run had
-// background faults, it also requires locks and sessions to have a minimum lifetime.
+// Check checks objects of a model other than Register, in a history without faults or phases.
+func Check(m Model, ops []history.Op, g Guarantees) record.Finding {
+	return m.check(ops, conditions{isolation: g.Isolation, queue: g.Queue})
+}
+
+// CheckRun is like [Check], for operations of the run that evidence describes. Unless the run had background faults, it
+// also requires locks and sessions to have a minimum lifetime.
+func CheckRun(m Model, ops []history.Op, g Guarantees, evidence record.Evidence, backgroundFaults bool) record.Finding {
+	c := conditions{isolation: g.Isolation, queue: g.Queue, settled: evidence.Timeline.Final, run: true}
+	if !backgroundFaults {
+		c.lasts = leases(evidence.Faults)
+	}
+	return m.check(ops, c)
+}
+
+// CheckObjects is like [Check], for a system that declares only an isolation level.
+//
+// Deprecated: Use Check.
+func CheckObjects(m Model, ops []history.Op, isolation string) record.Finding {
+	return Check(m, ops, Guarantees{Isolation: isolation})
+}
+
+// CheckRunObjects is like [CheckRun], for a system that declares only an isolation level.
+//
+// Deprecated: Use CheckRun.
 func CheckRunObjects(m Model, ops []history.Op, isolation string, evidence record.Evidence,
 	backgroundFaults bool) record.Finding {
-	var lasts lasting
-	if !backgroundFaults {
-		lasts = leases(evidence.Faults)
-	}
-	return m.check(ops, conditions{isolation: isolation, lasts: lasts, settled: evidence.Timeline.Final})
+	return CheckRun(m, ops, Guarantees{Isolation: isolation}, evidence, backgroundFaults)
 }
 
 // Models returns all models.
@@ -173,7 +196,7 @@ func CanJudge(name string, ops []history.Op) error {
 		return err
 	}
 	for _, op := range ops {
-		if !slices.Contains(m.does, op.F) && (name != Register || !op.F.OfRegister()) {
+		if !slices.Contains(m.does, op.F) && !slices.Contains(m.extra, op.F) {
 			return fmt.Errorf("the %s model does not support the %s operations in this history", name, op.F)
 		}
 	}
@@ -217,15 +240,15 @@ func guess(ops []history.Op) string {
 		return "ephemeral"
 	case does[history.Acquire] || does[history.Release]:
 		return "lock"
-	case does[history.Enqueue] || does[history.Dequeue]:
+	case does[history.Enqueue] || does[history.Dequeue] || does[history.Drain]:
 		return "queue"
-	case does[history.Append] && (does[history.Write] || text):
+	case does[history.Append] && (does[history.Write] || text || number):
 		return "text"
 	case does[history.Append]:
 		return "log"
 	case does[history.Add] && number:
 		return "counter"
-	case does[history.Add] || list:
+	case does[history.Add] || list && !does[history.Write] && !does[history.CAS]:
 		return "set"
 	}
 	for _, m := range models {

@@ -273,8 +273,12 @@ func asOf(op history.Op, end time.Duration) history.Op {
 // needs no search, regardless of the number of unknown outcomes.
 func fromNowhere(ops []history.Op) (first *conflict) {
 	begun := map[history.Value]int{} // index in ops of the earliest write of each value
+	failed := map[history.Value][]*history.Op{}
 	for i := range ops {
 		_, value := hist.Arguments(&ops[i])
+		if ops[i].Outcome == history.Fail {
+			failed[value] = append(failed[value], &ops[i])
+		}
 		if value == nil || ops[i].F == history.Read || ops[i].Outcome == history.Fail {
 			continue
 		}
@@ -301,6 +305,11 @@ func fromNowhere(ops []history.Op) (first *conflict) {
 			continue
 		}
 		first = &conflict{op: op.Index, at: op.Return, ops: []int64{op.Index}, since: history.Never}
+		for _, write := range failed[value] { // while it was in flight, it explained the value
+			if write.Invoke <= op.Return && write.Return > first.at {
+				first.op, first.at, first.ops = write.Index, write.Return, append(first.ops, write.Index)
+			}
+		}
 	}
 	return first
 }

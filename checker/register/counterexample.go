@@ -21,6 +21,15 @@ func asUnconditional(op history.Op) history.Op {
 	return op
 }
 
+// readValue returns the value that a successful read observed, or nil for any other operation. A read of an absent key
+// observes Absent, which a delete writes.
+func readValue(op *history.Op) history.Value {
+	if op.F != history.Read || op.Outcome != history.OK {
+		return nil
+	}
+	return hist.OrAbsent(op.Out)
+}
+
 // A proof is a counterexample that shows that a register is not linearizable.
 type proof struct {
 	ops []history.Op // a small set of operations that contradict each other
@@ -93,7 +102,7 @@ func (q *inquiry) noteNeededValues(op *history.Op) {
 			q.op, q.at = op.Index, op.Return
 		}
 		old, _ := hist.Arguments(op)
-		q.needed[old], q.needed[op.Out], q.needed[op.Held] = true, true, true
+		q.needed[old], q.needed[readValue(op)], q.needed[op.Held] = true, true, true
 	}
 }
 
@@ -234,7 +243,7 @@ func part(ops []history.Op, closed bool, wanted func(history.Op) bool) []history
 			}
 		}
 		old, _ := hist.Arguments(op)
-		for _, value := range []history.Value{op.Out, op.Held, old} {
+		for _, value := range []history.Value{readValue(op), op.Held, old} {
 			for _, i := range by[value] {
 				keep(i)
 			}

@@ -37,7 +37,7 @@ var plainRegister = plain{Initial: nil, Step: func(state any, op *history.Op) (a
 		}
 	}
 	switch {
-	case op.F == history.Write:
+	case op.F == history.Write || op.F == history.Delete:
 		return op.In, true
 	case op.F == history.Read:
 		return state, op.Outcome == history.Info || op.Out == state

@@ -55,6 +55,9 @@ coup infers the model of each object from its operations, unless --model names o
 			if _, err := txn.FindLevel(options.Isolation); options.Isolation != "" && err != nil {
 				return cli.Usagef("--isolation: %w", err)
 			}
+			if err := options.Queue.Validate(); err != nil {
+				return cli.Usagef("--%w", err)
+			}
 			if cmd.Flags().Changed("initial") {
 				options.Initial = history.ParseScalar(initial)
 				if err := checker.CanBegin(options.Model, options.Initial); options.Model != "" && err != nil {
@@ -79,6 +82,7 @@ coup infers the model of each object from its operations, unless --model names o
 			}
 			for _, flag := range [][2]string{{"model", "a run records its workload"},
 				{"isolation", "a run records its isolation level"}, {"initial", "the registers of a run start out absent"},
+				{"delivery", "a run records what its queues guarantee"}, {"ordering", "a run records what its queues guarantee"},
 				{"pages", "a run keeps its visualizations in its own directory"}} {
 				if f := cmd.Flags().Lookup(flag[0]); f.Changed && (f.Value.String() != "" || f.Name == "initial") {
 					return cli.Usagef("--%s applies only to a history file; %s", flag[0], flag[1])
@@ -112,6 +116,10 @@ coup infers the model of each object from its operations, unless --model names o
 	cmd.Flags().StringVar(&initial, "initial", "", "initial value of each register, text, counter or account in FILE (default: empty)")
 	cmd.Flags().StringVar(&options.Isolation, "isolation", "",
 		"isolation level for the transactions in FILE, such as serializable (default: strict-serializable)")
+	cmd.Flags().StringVar(&options.Queue.Delivery, "delivery", "",
+		"delivery guarantee of the queues in FILE: exactly-once (default), at-least-once or at-most-once")
+	cmd.Flags().StringVar(&options.Queue.Ordering, "ordering", "",
+		"ordering guarantee of the queues in FILE: fifo (default), per-producer or none")
 	cmd.Flags().BoolVar(&options.Search, "search", false, "check registers with Porcupine alone, which can be very slow")
 	cmd.Flags().StringVar(&options.Pages, "pages", "",
 		"write visualizations of the violations in FILE to this directory")

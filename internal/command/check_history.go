@@ -45,16 +45,25 @@ type loneHistory struct {
 	timed  bool // its events have timestamps, not just an order
 	leases bool // some reads were served under a lease
 	torn   bool // its last line is truncated
+
+	initial history.Value // see checker.Options.Initial
 }
 
 // scan passes the history's events to handleBatch, in batches.
 func (h *loneHistory) scan(handleBatch func([]history.Event) error) error {
+	var values history.Unquoter
+	values.Argument(h.initial)
 	named := func(events []history.Event) error {
 		for i := range events {
 			e := &events[i]
 			e.Key = cmp.Or(e.Key, register)
 			h.leases = h.leases || e.Lease && e.Type == history.OK
 			h.timed = !e.Untimed
+			if e.Type == history.Invoke {
+				values.Argument(e.Value)
+			} else {
+				values.Result(e)
+			}
 		}
 		return handleBatch(events)
 	}
@@ -98,6 +107,7 @@ func (h *loneHistory) damage() (all []string) {
 
 // check checks the history. If ctx is canceled and the checker does not stop in time, the verdict is inconclusive.
 func (h *loneHistory) check(ctx context.Context, options checker.Options) (checker.Report, error) {
+	h.initial = options.Initial
 	of := *h // a copy, because an abandoned checker may keep modifying it
 	report, err := judgeUntil(ctx,
 		func() (checker.Report, error) { return checker.CheckStream(ctx, of.scan, of.damage, options) })

@@ -12,7 +12,6 @@ import (
 	"coup/internal/runner"
 	"coup/internal/terminal"
 	"coup/nemesis"
-	"coup/systems/file"
 	"coup/systems/raftnode"
 )
 
@@ -37,7 +36,7 @@ func (f *runFlags) limits(t *terminal.Terminal) {
 		}
 		t.Wrapf("%s", text)
 	}
-	if system, ok := f.system.(*file.System); ok {
+	if system, ok := f.system.(interface{ Warnings() []string }); ok {
 		for _, warning := range system.Warnings() {
 			t.Wrapf("%s %s", t.Paint(terminal.Yellow, "warning:"), warning)
 		}

@@ -70,7 +70,7 @@ var gallery = append([]promise{
 	{"asks-n1", "has a client that sends every request to n1", checker.Inconclusive, cuts, "registers set log append",
 		"their reads do not identify a single write"},
 	{"one-tires", "refuses everything on one node after 100 responses", checker.Unavailable, none, every, ""},
-}, partial...)
+}, slices.Concat(partial, misreporting)...)
 
 // processes lists the bugs that need real processes.
 var processes = []promise{

@@ -91,6 +91,7 @@ func inMemory(t *testing.T, c cell, seed uint64) checker.Report {
 	faults, _, err := chosen.On(m.Cluster())
 	require.NoError(t, err)
 	trial := runner.Trial{Options: o, Faults: faults, World: m}
+	trial.Check.Queue = system{lie: c.lie}.QueueGuarantee()
 	return trial.Judge(t.Context(), trial.Play(t.Context()))
 }
 
@@ -116,7 +117,7 @@ var told = map[string]string{
 	"processes": "term-not-raised-by-append", "invariants": "commits-older-term", "liveness": "campaigns-late",
 	"action logs": "demoted-is-forgotten", "durability": "fades, by a soak",
 	"indexes": "no system but raftnode tells them", "harness": "it judges coup", "run": "it judges coup",
-	"recipe": "it measures time", "membership": "the store has fixed members; see the tests of package nemesis",
+	"responses": "garbles", "recipe": "it measures time", "membership": "the store has fixed members; see the tests of package nemesis",
 }
 
 // Catches a workload, an environment, a command or a checker that is never tested against an injected bug.

@@ -16,6 +16,9 @@ func (s *store) queueOrNumber(done *history.Event) {
 		}
 		if len(queue) > 0 {
 			done.Value, s.lists[done.Key] = queue[0], queue[1:]
+			if s.rarely(redelivers) || s.rarely(redeliversAndDrops) {
+				s.lists[done.Key] = append(s.lists[done.Key], done.Value)
+			}
 		}
 	case history.Add:
 		amount, _ := done.Value.(history.Int)

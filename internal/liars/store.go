@@ -14,17 +14,18 @@ import (
 // A store holds the replicated state for all workloads, and executes each request atomically. It is correct unless lie
 // names a bug; gallery describes them.
 type store struct {
-	mu      sync.Mutex
-	lie     string
-	keep    func(entry) error // persists a change; may be nil
-	log     []entry
-	asked   int
-	changes map[string][]change // each register's versions
-	lists   map[string][]history.Value
-	leases  map[string]lease  // locks, and keys tied to a session
-	kept    map[string]string // the data of transactions
-	rest    func()            // completes a half-applied transaction
-	behind  *store            // a delayed copy, for stale reads
+	mu       sync.Mutex
+	lie      string
+	keep     func(entry) error // persists a change; may be nil
+	log      []entry
+	asked    int
+	replayed int                 // how many of the requests came from the log
+	changes  map[string][]change // each register's versions
+	lists    map[string][]history.Value
+	leases   map[string]lease  // locks, and keys tied to a session
+	kept     map[string]string // the data of transactions
+	rest     func()            // completes a half-applied transaction
+	behind   *store            // a delayed copy, for stale reads
 
 	numbers    map[string]history.Int // counters and ID sequences
 	inherited  map[string]bool        // keys that were changed before the restart
@@ -68,9 +69,13 @@ func newStore(lie string, log []entry) *store {
 	if s.inherit(log); lie == "forgets-and-doubts" {
 		log = nil
 	}
+	if lie == redelivers {
+		s.lie = lie // its redeliveries are part of its state
+	}
 	for _, e := range log {
 		s.do(e)
 	}
+	s.replayed = s.asked
 	if s.lie = lie; lie == "stale" {
 		s.behind = newStore("", nil)
 	}
@@ -133,6 +138,7 @@ func (s *store) do(e entry) history.Event {
 		s.register(e, &done)
 	}
 	s.distort(e, &done)
+	s.misreport(&done)
 	return done
 }
 
@@ -156,7 +162,7 @@ func searches(op history.Value) bool {
 // times returns how many times a change takes effect: once, unless a bug drops or repeats it.
 func (s *store) times() int {
 	switch {
-	case s.rarely("drops"):
+	case s.rarely("drops"), s.rarely(redeliversAndDrops):
 		return 0
 	case s.rarely("doubles"):
 		return 2

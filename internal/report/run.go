@@ -92,6 +92,8 @@ type CheckOptions struct {
 	Model      string   `json:"model,omitempty"`     // the workload's model; empty for registers
 	Isolation  string   `json:"isolation,omitempty"` // the guaranteed level; empty for the strictest
 	Client     string   `json:"client,omitempty"`    // the client, if the user wrote it
+	// Queue is what the system's queues guarantee.
+	Queue checker.QueueGuarantee `json:"queue,omitzero"`
 	// Operations are the operation types that the workload generated; empty in older records.
 	Operations []history.F `json:"operations,omitempty"`
 	// Lease is the clock assumption that the system's leases rely on. It is nil if there are no leases.
@@ -119,7 +121,7 @@ func (i Info) options() checker.Options {
 		MinOps:           c.MinOps, MinBefore: c.MinBefore, AllowNoFaults: c.AllowNoFaults, MaxGap: c.MaxGap, Failover: c.Failover,
 		Restart: c.Restart, Start: c.Start, Troubled: c.Troubled,
 		Simulated: i.Environment == "sim",
-		Members:   c.Members, Client: c.Client, Model: c.Model, Isolation: c.Isolation, Lease: c.Lease,
+		Members:   c.Members, Client: c.Client, Model: c.Model, Isolation: c.Isolation, Queue: c.Queue, Lease: c.Lease,
 		LeaseReads: c.LeaseReads, Operations: c.Operations, SelfContained: c.SelfContained,
 	}
 }

@@ -160,6 +160,7 @@ func (s Setup) Info(now time.Time) (report.Info, error) {
 			MaxGap:        maxGap(s.System), Failover: traits(s.System).Failover,
 			Restart: traits(s.System).Restart(s.Options.Nodes), Client: client,
 			Model: s.Options.Model(), Isolation: isolation(s.Options, s.System), Lease: lease,
+			Queue:      systems.QueueGuarantee(s.System),
 			Operations: s.Options.operations(s.capabilities()),
 			LeaseReads: s.Options.leaseReads() > 0, ActionLogs: s.Options.ActionLog && s.Simulate == nil,
 		},

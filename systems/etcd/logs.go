@@ -35,7 +35,7 @@ func (c *connection) logs(ctx context.Context, url string, op workload.Op, done 
 		"success": []object{{"request_put": object{"key": append([]byte(op.Key+"/"), text(int64(element))...)}}},
 	}, &reply)
 	if err == nil && !reply.Succeeded {
-		return systems.Failed(errors.New("the guard keys are missing"))
+		return systems.Impossible(errors.New("the guard keys are missing, although their creation was acknowledged"))
 	}
 	done.StoreRevision = uint64(reply.Header.Revision)
 	return err

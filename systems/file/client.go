@@ -11,7 +11,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -49,6 +48,8 @@ type answer struct {
 	// Mismatch means that a cas failed because the register held an unexpected value, or that an acquire failed because
 	// another client holds the lock.
 	Mismatch bool `json:"mismatch"`
+	// Impossible means that no correct system could have given the response that Error describes.
+	Impossible bool `json:"impossible"`
 	// Of, in the response to role, names the shard or list of shards that the node leads or follows. It is omitted if
 	// one node leads all data.
 	Of any `json:"of"`
@@ -101,6 +102,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 		timeout = time.Until(end) - lateness
 		timeout = max(timeout, time.Until(end)/2)
 	}
+	c.connection.values.Argument(op.Value)
 	var value any = op.Value
 	if change, ok := op.Value.(history.Change); ok {
 		value = []history.Value{change.Old, change.New}
@@ -113,6 +115,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 		err = a.fill(&done)
 	}
 	if c.connection.back(p, err); err == nil {
+		c.connection.values.Result(&done)
 		return done
 	}
 	if !errors.Is(err, errLate) {
@@ -140,7 +143,9 @@ func (a answer) fill(done *history.Event) error {
 	if a.Result == history.Info && !done.F.Changes() {
 		done.Type = history.Fail // a read-only operation cannot have had an effect
 	}
-	if a.Mismatch {
+	if a.Impossible {
+		done.Error = history.ErrorImpossible + ": " + cmp.Or(a.Error, "no reason given")
+	} else if a.Mismatch {
 		why, can := map[history.F]string{history.CAS: history.ErrorMismatch, history.Acquire: history.ErrorHeld}[done.F]
 		if !can || a.Result != history.Fail {
 			return fmt.Errorf("set mismatch on a %s with the result %s: only a failed cas or acquire may set it", done.F,
@@ -151,40 +156,12 @@ func (a answer) fill(done *history.Event) error {
 	if a.Result != history.OK || !done.F.Answers() {
 		return nil
 	}
-	value, err := valueOf(a.Value, done.F == history.Read || done.F == history.Watch)
+	value, err := history.DecodeValue(a.Value)
+	if err != nil {
+		return fmt.Errorf("returned the value %.80s: it must be null, an integer, a string or a list of these", a.Value)
+	}
 	done.Value = value
-	return err
-}
-
-// valueOf decodes a value from a response. If numbers is set, it also decodes a quoted integer as a number, because
-// coup writes only numbers but a store may return them as strings.
-func valueOf(data json.RawMessage, numbers bool) (history.Value, error) {
-	if len(data) == 0 || string(data) == "null" {
-		return nil, nil
-	}
-	var number int64
-	var text string
-	var elements []json.RawMessage
-	switch {
-	case json.Unmarshal(data, &number) == nil:
-		return history.Int(number), nil
-	case json.Unmarshal(data, &text) == nil:
-		if n, err := strconv.ParseInt(text, 10, 64); numbers && err == nil && strconv.FormatInt(n, 10) == text {
-			return history.Int(n), nil
-		}
-		return history.Text(text), nil
-	case json.Unmarshal(data, &elements) == nil:
-		var all []history.Value
-		for _, e := range elements {
-			value, err := valueOf(e, numbers)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, value)
-		}
-		return history.ListOf(all...), nil
-	}
-	return nil, fmt.Errorf("returned the value %.80s: it must be null, an integer, a string or a list of these", data)
+	return nil
 }
 
 // errLate means that a program did not respond in time.

@@ -47,6 +47,8 @@ type description struct {
 	Client      []string           `toml:"client"`      // the client program and its arguments
 	Workloads   []string           `toml:"workloads"`   // the workloads that the client supports; default registers
 	Isolation   string             `toml:"isolation"`   // the isolation level guaranteed; default strict-serializable
+	Delivery    string             `toml:"delivery"`    // how often a queue delivers an element; default exactly-once
+	Ordering    string             `toml:"ordering"`    // the order in which a queue delivers; default fifo
 	Broken      []string           `toml:"broken"`      // log text that means that a node found its own state corrupt
 	Failover    string             `toml:"failover"`    // how long it may take until a new leader serves, such as 10s
 	Stop        stop               `toml:"stop"`        // how to stop a node gracefully

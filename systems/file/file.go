@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker"
 	"coup/cluster"
 	"coup/nemesis"
 	"coup/systems"
@@ -55,6 +56,11 @@ func (s *System) Workloads() []string { return s.description.Workloads }
 
 // Isolation implements systems.Isolating.
 func (s *System) Isolation() string { return s.description.Isolation }
+
+// QueueGuarantee implements systems.Queueing.
+func (s *System) QueueGuarantee() checker.QueueGuarantee {
+	return checker.QueueGuarantee{Delivery: s.Delivery, Ordering: s.Ordering}
+}
 
 // Traits implements cluster.Software.
 func (s *System) Traits() cluster.Traits {

@@ -101,6 +101,9 @@ func (s *System) validate() error {
 	if _, err := txn.FindLevel(s.description.Isolation); s.description.Isolation != "" && err != nil {
 		return fmt.Errorf("isolation: %w", err)
 	}
+	if err := s.QueueGuarantee().Validate(); err != nil {
+		return err
+	}
 	if len(s.description.Workloads) == 0 {
 		return errors.New("workloads: list at least one, or remove the key")
 	}

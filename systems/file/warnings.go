@@ -5,41 +5,78 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
+	"strings"
 
 	"coup/internal/plaintext"
+	"coup/systems"
 )
 
-// Warnings returns a sentence for each part of the system file that is valid but probably a mistake.
-func (s *System) Warnings() (warnings []string) {
+// Warnings returns a sentence for each part of the system file, or of the client's declaration, that is valid but
+// probably a mistake. The declaration is known only after Check.
+func (s *System) Warnings() []string {
 	known := slices.Concat(placeholders, slices.Collect(maps.Keys(s.Service)))
-	check := func(prefix string, environment, files map[string]string, parents ...reflect.Type) {
-		for table, entries := range map[string]map[string]string{"environment": environment, "files": files} {
-			for key := range entries {
-				if slices.ContainsFunc(parents, func(t reflect.Type) bool { return plaintext.HasKey(t, key) }) {
-					warnings = append(warnings, fmt.Sprintf(
-						"In the system file, %s is below [%s%s] and belongs to that table. If it is meant as a setting, move it up.",
-						key, prefix, table))
-				}
-			}
-		}
-		// Configuration files have braces of their own, so an unknown placeholder is not an error here.
-		for name, text := range files {
-			for _, at := range placeholder.FindAllStringSubmatchIndex(text, -1) {
-				word := text[at[2]:at[3]]
-				if !slices.Contains(known, word) && (at[0] == 0 || text[at[0]-1] != '$') {
-					warnings = append(warnings, fmt.Sprintf(
-						"In the system file, {%s} in %sfiles.%q is not a placeholder and is left as it is%s",
-						word, prefix, name, cmp.Or(plaintext.DidYouMean(word, known), ".")))
-				}
-			}
-		}
-	}
-	top := reflect.TypeFor[description]()
-	check("", s.Environment, s.description.Files, top)
-	for name, beside := range s.Service {
-		check("service."+name+".", beside.Environment, beside.Files, top, reflect.TypeFor[service]())
-	}
+	warnings := tableWarnings(reflect.ValueOf(s.description), "", nil, known)
+	warnings = append(warnings, systems.DeclarationWarnings(s.declared)...)
 	slices.Sort(warnings)
 	return slices.Compact(warnings)
+}
+
+// tableWarnings returns the warnings for a table and all tables below it. It walks the description by reflection, so
+// that a new table cannot be forgotten. parents are the types of the enclosing tables.
+func tableWarnings(table reflect.Value, path string, parents []reflect.Type, known []string) (warnings []string) {
+	switch table = reflect.Indirect(table); table.Kind() {
+	case reflect.Struct:
+		parents = append(slices.Clip(parents), table.Type())
+		for field, value := range table.Fields() {
+			name, _, _ := strings.Cut(field.Tag.Get("toml"), ",")
+			warnings = append(warnings, tableWarnings(value, strings.TrimPrefix(path+"."+name, "."), parents, known)...)
+		}
+	case reflect.Map:
+		for key, value := range table.Seq2() {
+			if value.Kind() == reflect.Struct {
+				warnings = append(warnings, tableWarnings(value, path+"."+key.String(), parents, known)...)
+				continue
+			}
+			// The table takes any key, so it also takes a setting that was appended to the file.
+			if slices.ContainsFunc(parents, func(t reflect.Type) bool { return plaintext.HasKey(t, key.String()) }) {
+				warnings = append(warnings, fmt.Sprintf(
+					"In the system file, %s is below [%s] and belongs to that table. If it is meant as a setting, move it up.",
+					key, path))
+			}
+			where := fmt.Sprintf("%s.%q", path, key)
+			if path == "program" {
+				warnings = append(warnings, tableWarnings(value, where, parents, []string{"program", "version"})...)
+			} else {
+				warnings = append(warnings, tableWarnings(value, where, parents, known)...)
+			}
+		}
+	case reflect.Slice:
+		for _, word := range table.Seq2() {
+			warnings = append(warnings, tableWarnings(word, path, parents, known)...)
+		}
+	case reflect.String:
+		warnings = placeholderWarnings(table.String(), path, known)
+	}
+	return warnings
+}
+
+// loosePlaceholder also matches what only resembles a placeholder, such as {Data}, {node_id} and { port }.
+var loosePlaceholder = regexp.MustCompile(`\{ ?([A-Za-z][A-Za-z_-]*) ?\}`)
+
+// placeholderWarnings returns a warning for each mistyped placeholder in the value of the key at path. Configuration
+// files and scripts have braces of their own, so an unknown placeholder is not always an error.
+func placeholderWarnings(text, path string, known []string) (warnings []string) {
+	for _, at := range loosePlaceholder.FindAllStringSubmatchIndex(text, -1) {
+		whole, word := text[at[0]:at[1]], text[at[2]:at[3]]
+		exact, meant := placeholder.MatchString(whole), plaintext.DidYouMean(word, known)
+		switch {
+		case exact && (slices.Contains(known, word) || whole == itsVersion), at[0] > 0 && text[at[0]-1] == '$':
+		case meant != "" || exact && strings.Contains(path, "files."):
+			warnings = append(warnings, fmt.Sprintf("In the system file, %s in %s is not a placeholder and is left as it is%s",
+				whole, path, cmp.Or(meant, ".")))
+		}
+	}
+	return warnings
 }

@@ -23,6 +23,13 @@ func TestLikelyMistakesAreNamed(t *testing.T) {
 		"[files]\nfailover = '10s'":                              "failover is below [files]",
 		"[files]\nconf = 'dir {dta}'":                            `{dta} in files."conf" is not a placeholder and is left as it is; did you mean "data"?`,
 		"[service.db]\nstart = ['d']\nenvironment.image = 'img'": "image is below [service.db.environment]",
+		"[membership.environment]\nremoved_log = 'gone'":         "removed_log is below [membership.environment]",
+		"[membership.files]\nisolation = 'serializable'":         "isolation is below [membership.files]",
+		"[membership.files]\na = 'listen {adress}'":              `{adress} in membership.files."a" is not a placeholder`,
+		"[program]\nneeds = ['cc', '{program}']":                 "needs is below [program]",
+		"[program]\ns = ['cc', '{program}', '{verison}']":        `did you mean "version"?`,
+		"[environment]\nDIR = '{Data}'":                          `{Data} in environment."DIR" is not a placeholder`,
+		"[service.db]\nstart = ['d', '{ port }']":                `{ port } in service.db.start is not a placeholder`,
 		"[files]\nconf = '{data} ${home} {a: 1} {lbrace}x}'":     "",
 	} {
 		s, err := readText(t, "start = ['s']\n"+text)

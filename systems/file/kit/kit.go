@@ -60,6 +60,9 @@ var (
 	ErrRefused = errors.New("refused")
 	// ErrMismatch marks a cas that found a different value, or an acquire that found the lock held by another client.
 	ErrMismatch = errors.New("mismatch")
+	// ErrImpossible marks a response that no correct system could give, such as "no such table" after the table was
+	// created. coup reports it as a violation. Wrap it with a description of the response.
+	ErrImpossible = errors.New("impossible")
 )
 
 // HTTP is an HTTP client that sends each request exactly once, to the given node. It does not follow redirects, and it
@@ -103,6 +106,8 @@ type line struct {
 	Error    string   `json:"error,omitempty"`
 	Mismatch bool     `json:"mismatch,omitempty"`
 	Knows    []string `json:"knows,omitempty"`
+
+	Impossible bool `json:"impossible,omitempty"`
 }
 
 func serve(in io.Reader, out io.Writer, do Do, knows []string) error {
@@ -134,6 +139,8 @@ func outcome(a Answer, err error) line {
 	switch {
 	case err == nil:
 		return line{Result: "ok", Answer: a}
+	case errors.Is(err, ErrImpossible):
+		return line{Result: "info", Error: err.Error(), Impossible: true}
 	case errors.Is(err, ErrMismatch):
 		return line{Result: "fail", Error: err.Error(), Mismatch: true}
 	case errors.Is(err, ErrRefused):

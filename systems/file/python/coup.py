@@ -47,6 +47,10 @@ class Refused(Exception):
     another error ends the connection, too."""
 
 
+class Impossible(Exception):
+    """The system gave a response that no correct system could give. coup reports it as a violation."""
+
+
 def left():
     """Returns how many seconds are left for the present request."""
     return max(0.001, ends - time.monotonic())
@@ -134,19 +138,30 @@ def answer():
     try:
         at = urlsplit(request["url"])
         found = getattr(connect(at.hostname, at.port), op)(*words)
-    except (Refused, *errors) as error:
+    except (Refused, Impossible, *errors) as error:
         refused = isinstance(error, Refused)
         if not refused or error.__cause__:  # what else comes by these connections would be taken for the next answer
             for each in used & connections.keys():
                 with contextlib.suppress(*errors):
                     connections.pop(each).close()
+        if isinstance(error, Impossible):
+            return {"result": "info", "error": str(error), "impossible": True}
         text = str(error) if refused else f"{type(error).__name__}: {error}"
         return {"result": "fail" if refused else "info", "error": text.strip()}
-    if found is False and op == "delete":  # the key was absent
+    if found is False and op == "delete" or found is True and op == "acquire":  # an absent key; a lock without tokens
         found = None
     if found is False or op == "cas" and found in (0, "0", b"0"):
         return {"result": "fail", "error": f"{op}: no", "mismatch": op in ("cas", "acquire")}
     return {"result": "ok", **(found if isinstance(found, dict) else {"value": found})}
+
+
+def plain(value: object) -> object:
+    """Converts a result that JSON lacks: bytes become a string, and a set becomes a list."""
+    if isinstance(value, (bytes, bytearray)):
+        return value.decode(errors="backslashreplace")
+    if isinstance(value, (set, frozenset)):
+        return list(value)
+    raise TypeError(f"a result of type {type(value).__name__} cannot be sent to coup")
 
 
 def serve(connection, *raises):
@@ -156,4 +171,4 @@ def serve(connection, *raises):
     store, errors = connection, (OSError, *raises)
     for line in sys.stdin:
         request = json.loads(line)
-        print(json.dumps(answer()), flush=True)
+        print(json.dumps(answer(), default=plain), flush=True)

@@ -1,0 +1,113 @@
+package checker
+
+import (
+	"fmt"
+	"slices"
+
+	"coup/checker/internal/hist"
+	"coup/checker/model"
+	"coup/checker/txn"
+	"coup/history"
+	"coup/internal/format"
+)
+
+// Acknowledged changes never contradict each other. A history without an observation therefore satisfies every model,
+// whatever the system did with the changes, and must not pass.
+
+// observes reports whether an operation reveals anything about the state of its object.
+func observes(op *history.Op) (reveals bool) {
+	switch {
+	case op.Outcome != history.OK:
+		return hist.IsMismatch(*op)
+	case op.F == history.Txn:
+		txn.Keys(op.Out, func(_ string, changes bool) { reveals = reveals || !changes })
+		txn.Scans(op.Out, func(string) { reveals = true })
+		return reveals
+	}
+	return op.F.Answers() || op.F == history.CAS
+}
+
+// accumulating lists the models whose objects keep every change. Each such object must be observed. The objects of
+// other models come and go, so that some are always left unread when a test ends.
+var accumulating = []string{"set", "log", "counter", "queue", "text"}
+
+// unobserved returns a sentence if a checker cannot pass the operations of a model, because objects were changed and
+// never observed. Otherwise it returns "".
+func unobserved(name string, ops []history.Op) string {
+	reveals := observes
+	if name == "watch" {
+		reveals = func(op *history.Op) bool { return op.F == history.Watch && op.Outcome == history.OK }
+	} else if !slices.ContainsFunc(model.Does(name), history.F.Answers) {
+		return "" // the outcomes are all that the model has
+	}
+	keys := changedOnly{reveals: reveals}
+	for i := range ops {
+		keys.add(&ops[i])
+	}
+	unseen := keys.list()
+	if len(unseen) == 0 || keys.observed && !slices.Contains(accumulating, name) {
+		return ""
+	}
+	return neverObserved(unseen)
+}
+
+func neverObserved(keys []string) string {
+	what := "the objects"
+	if keys[0] != "" {
+		what = hist.List(keys, 5)
+	}
+	return fmt.Sprintf("No client observed the state of %s, so the acknowledged changes could not be checked.", what)
+}
+
+// changedOnly finds the keys that were changed but never observed.
+type changedOnly struct {
+	reveals  func(*history.Op) bool
+	seen     map[string]bool // false for a key that was only changed
+	observed bool            // some key was observed
+}
+
+func (c *changedOnly) add(op *history.Op) {
+	if c.seen == nil {
+		c.seen = make(map[string]bool)
+	}
+	seen, known := c.seen[op.Key]
+	switch {
+	case seen:
+	case c.reveals(op):
+		c.seen[op.Key], c.observed = true, true
+	case !known && op.Outcome == history.OK && op.Process != hist.NoProcess:
+		c.seen[op.Key] = false
+	}
+}
+
+// list returns the keys in sorted order.
+func (c *changedOnly) list() (keys []string) {
+	for key, seen := range c.seen {
+		if !seen {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+// ofRegisters returns the coverage gap, if no register was observed, or else the note for the scope, if some were not.
+func (c *changedOnly) ofRegisters() (gaps, notes []string) {
+	switch unseen := c.list(); {
+	case len(unseen) == 0:
+	case !c.observed:
+		gaps = append(gaps, neverObserved(unseen))
+	default:
+		notes = append(notes, fmt.Sprintf("Writes to %s were not checked, because no client read them: %s.",
+			format.Of(len(unseen), "key"), hist.List(unseen, 5)))
+	}
+	return gaps, notes
+}
+
+// requireObservation adds to the finding for the operations of a model what could not be checked for lack of reads.
+func requireObservation(found Finding, name string, ops []history.Op) Finding {
+	if gap := unobserved(name, ops); gap != "" {
+		found.Unknown = append(found.Unknown, gap)
+	}
+	return found
+}

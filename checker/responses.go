@@ -1,0 +1,97 @@
+package checker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+	"coup/internal/format"
+)
+
+// NameResponses is the checker of responses that no correct system could give, whatever happened before.
+const NameResponses = "responses"
+
+var responsesRow = row{
+	name:     NameResponses,
+	applies:  func(j judged) bool { return len(j.impossible().Broken) > 0 },
+	conclude: func(j judged) (string, []Reason) { return record.Conclude(j.impossible()) },
+}
+
+func (j judged) impossible() Finding {
+	return impossibleResponses(j.evidence.Ops, map[string][]history.Op{j.options.Model: j.evidence.Ops})
+}
+
+// impossibleResponses finds the responses that a client reported as impossible, and the results whose type does not fit
+// their model. kinds holds the operations by model. The other checkers would ignore the former like any failed request,
+// and may take the latter for an empty result.
+func impossibleResponses(ops []history.Op, kinds map[string][]history.Op) (found Finding) {
+	type response struct {
+		op  *history.Op
+		why string
+	}
+	var all []response
+	for i := range ops {
+		if why, is := strings.CutPrefix(ops[i].Error, history.ErrorImpossible); is {
+			all = append(all, response{&ops[i], strings.TrimLeft(why, ": ")})
+		}
+	}
+	for name, ops := range kinds {
+		fractions := name == "counter" && slices.ContainsFunc(ops, func(op history.Op) bool {
+			return op.F == history.Add && !isInteger(op.In)
+		})
+		for i := range ops {
+			if op := &ops[i]; op.Outcome == history.OK && !fractions {
+				if want := wantedResult(name, op); want != "" {
+					all = append(all, response{op, fmt.Sprintf("it returned %s instead of %s", hist.Value(op.Out), want)})
+				}
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b response) int { return int(a.op.Index - b.op.Index) })
+	for _, r := range all {
+		at := r.op.Return
+		if at == Never {
+			at = r.op.Invoke
+		}
+		found.AddViolation(at, "Process %d's %s%s at %s got a response that no correct system could give: %s.",
+			r.op.Process, strings.TrimSuffix(fmt.Sprintf("%s of %s", r.op.F, r.op.Key), " of "), hist.Via(" through", *r.op),
+			hist.Time(at), strings.TrimSuffix(r.why, "."))
+	}
+	found.Summary = fmt.Sprintf("The clients received %s.", format.Of(len(all), "impossible response"))
+	return found
+}
+
+// wantedResult returns the type that the result of a successful operation on an object of a model must have, or "" if
+// it has that type.
+func wantedResult(model string, op *history.Op) string {
+	_, list := op.Out.(history.List)
+	switch {
+	case op.F == history.Generate && op.Out == nil:
+		return "an ID"
+	case op.Out == nil:
+	case op.F == history.Watch || op.F == history.Drain || op.F == history.Txn,
+		op.F == history.Read && (model == "set" || model == "log" || model == "transfers"):
+		if !list {
+			return "a list"
+		}
+		if model == "bank" && slices.ContainsFunc(hist.Elements(op.Out), func(part history.Value) bool {
+			f, _, balance := hist.MicroOp(part)
+			return f == history.Read && balance != nil && !isInteger(balance)
+		}) {
+			return "balances that are integers"
+		}
+	case op.F == history.Read && model == "counter" && !isInteger(op.Out):
+		return "an integer"
+	case op.F == history.Read && model == "text" && list:
+		return "a string"
+	}
+	return ""
+}
+
+func isInteger(v history.Value) bool {
+	_, is := history.CompareIntegers(v, v)
+	return is
+}

@@ -1,0 +1,172 @@
+package history
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync/atomic"
+)
+
+// This file defines what a value means. Every file format and every client kit decodes values through it.
+
+// DecodeValue parses a JSON value: null, an integer, a string or an array of these. An integer may have a zero
+// fraction, as in 5.0. One that does not fit an [Int], such as an unsigned 64-bit ID, becomes the [Text] of its digits.
+// Empty data means null.
+func DecodeValue(data []byte) (Value, error) {
+	if data = bytes.TrimSpace(data); len(data) == 0 {
+		return nil, nil
+	}
+	return parseValue(data, false)
+}
+
+// parseValue parses a JSON value. If change is true, an array of two elements becomes the argument of a cas. Any other
+// array becomes a List.
+func parseValue(data []byte, change bool) (Value, error) {
+	if string(data) == "null" {
+		return nil, nil
+	}
+	if n, ok := parseInteger(string(data)); ok {
+		return n, nil
+	}
+	var text string
+	if json.Unmarshal(data, &text) == nil {
+		return Text(text), nil
+	}
+	var raw []json.RawMessage
+	if json.Unmarshal(data, &raw) == nil {
+		elements := make([]Value, len(raw))
+		for i, r := range raw {
+			var err error
+			if elements[i], err = parseValue(bytes.TrimSpace(r), false); err != nil {
+				return nil, err
+			}
+		}
+		if change && len(elements) == 2 {
+			return ChangeOf(elements[0], elements[1]), nil
+		}
+		return ListOf(elements...), nil
+	}
+	return nil, fmt.Errorf("value %.80s is neither null, an integer, a string nor a list of these", data)
+}
+
+// parseInteger parses an integer of any size, which may have a zero fraction. It returns an Int if the integer fits
+// one, and otherwise the Text of its digits.
+func parseInteger(text string) (Value, bool) {
+	text, fraction, _ := strings.Cut(text, ".")
+	if strings.Trim(fraction, "0") != "" {
+		return nil, false
+	}
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return Int(n), true
+	}
+	if !isDecimal(text) {
+		return nil, false
+	}
+	return Text(text), true
+}
+
+// isDecimal reports whether text is an integer in canonical form: without a plus sign, leading zeros or white space.
+func isDecimal(text string) bool {
+	digits := strings.TrimPrefix(text, "-")
+	return text == "0" || digits != "" && digits[0] != '0' && strings.Trim(digits, "0123456789") == ""
+}
+
+// CompareIntegers compares two integers of any size, each an [Int] or a [Text] of decimal digits. ok is false if either
+// value is something else.
+func CompareIntegers(a, b Value) (order int, ok bool) {
+	x, y := decimal(a), decimal(b)
+	if x == "" || y == "" {
+		return 0, false
+	}
+	sign := 1
+	switch negative := x[0] == '-'; {
+	case negative && y[0] != '-':
+		return -1, true
+	case negative:
+		sign = -1
+	case y[0] == '-':
+		return 1, true
+	}
+	if len(x) != len(y) {
+		return sign * max(-1, min(1, len(x)-len(y))), true
+	}
+	return sign * strings.Compare(x, y), true
+}
+
+// decimal returns the digits of an integer, or "" if v is not one.
+func decimal(v Value) string {
+	switch v := v.(type) {
+	case Int:
+		return strconv.FormatInt(int64(v), 10)
+	case Text:
+		if isDecimal(string(v)) {
+			return string(v)
+		}
+	}
+	return ""
+}
+
+// An Unquoter turns quoted integers in results into numbers, because many stores return "7" when they were given 7. It
+// stops once an argument contains a quoted integer: the clients then write strings, and a string is what they must read.
+//
+// The zero value is ready to use. An Unquoter is safe for concurrent use.
+type Unquoter struct{ strings atomic.Bool }
+
+// Argument records a value that a client is about to send.
+func (u *Unquoter) Argument(v Value) {
+	if change, ok := v.(Change); ok {
+		u.Argument(change.Old)
+		v = change.New
+	}
+	if unquote(v) != v {
+		u.strings.Store(true)
+	}
+}
+
+// Result decodes the values that a completion returned. It leaves a lock's token as it is, so that the release receives
+// what the acquire returned.
+func (u *Unquoter) Result(e *Event) {
+	if u.strings.Load() {
+		return
+	}
+	if e.Held = unquote(e.Held); e.Type == OK && e.F.Answers() && e.F != Acquire {
+		e.Value = unquote(e.Value)
+	}
+}
+
+// unquote replaces each Text in v that is the canonical form of an Int by that Int.
+func unquote(v Value) Value {
+	switch v := v.(type) {
+	case Text:
+		if isDecimal(string(v)) {
+			n, _ := parseInteger(string(v))
+			return n
+		}
+	case List:
+		if !quotesDigit(v.text) {
+			break
+		}
+		elements := v.Elements()
+		for i, e := range elements {
+			elements[i] = unquote(e)
+		}
+		return ListOf(elements...)
+	}
+	return v
+}
+
+// quotesDigit reports whether a quotation mark in text is followed by a digit or a minus sign. Most lists have none,
+// and need not be parsed.
+func quotesDigit(text string) bool {
+	for {
+		at := strings.IndexByte(text, '"')
+		if text = text[at+1:]; at < 0 || text == "" {
+			return false
+		}
+		if text[0] == '-' || text[0] >= '0' && text[0] <= '9' {
+			return true
+		}
+	}
+}

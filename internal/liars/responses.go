@@ -1,0 +1,53 @@
+package main
+
+import (
+	"fmt"
+	"math"
+
+	"coup/checker"
+	"coup/history"
+)
+
+const (
+	redelivers         = "redelivers"
+	redeliversAndDrops = "redelivers-and-drops"
+)
+
+// misreporting are the stores whose responses are unusual or impossible, or reveal nothing.
+var misreporting = []promise{
+	{"unsigned-ids", "is correct, and returns IDs from 2^63", checker.Pass, kills, "unique-ids", "they have no IDs"},
+	{"quotes-tokens", "returns fencing tokens as strings, and repeats them after a restart", checker.Violation, kills,
+		"lock", "they have no tokens"},
+	{"garbles", "returns a number in place of an empty list", checker.Violation, cuts, "set log watch",
+		"they read no lists"},
+	{"denies-its-table", "answers one request in 20 with an error that its client knows to be impossible",
+		checker.Violation, cuts, "registers queue", alike},
+	{redelivers, "is correct, declares at-least-once delivery, and delivers one element in 20 again", checker.Pass,
+		kills + "," + cuts, "queue", "they have no queues"},
+	{redeliversAndDrops, "declares at-least-once delivery, and loses one element in 20", checker.Violation, cuts, "queue",
+		"they have no queues"},
+}
+
+// QueueGuarantee implements systems.Queueing.
+func (s system) QueueGuarantee() (g checker.QueueGuarantee) {
+	if s.lie == redelivers || s.lie == redeliversAndDrops {
+		g.Delivery = checker.AtLeastOnce
+	}
+	return g
+}
+
+// misreport changes the response to a request that the store has executed.
+func (s *store) misreport(done *history.Event) {
+	switch n, number := done.Value.(history.Int); {
+	case s.lie == "unsigned-ids" && number:
+		done.Value = history.Text(fmt.Sprint(uint64(n) + math.MaxInt64))
+	case s.lie == "quotes-tokens" && done.F == history.Acquire && number:
+		l := s.leases[done.Key]
+		l.value = history.Text(fmt.Sprint(s.asked - s.replayed))
+		s.leases[done.Key], done.Value = l, l.value
+	case s.lie == "garbles" && done.Value == history.Value(history.ListOf()):
+		done.Value = history.Int(0)
+	case s.rarely("denies-its-table"):
+		done.Type, done.Error = history.Info, history.ErrorImpossible+": no such table"
+	}
+}

@@ -11,7 +11,7 @@ import (
 func TestCrashPointFaultsAreSpelledAsTheyAreParsed(t *testing.T) {
 	for item, want := range map[string]string{
 		"kill@rename snap/*":                      "kill@rename snap/*",
-		"Kill@fsync DB (new 1st)=lag+ALL+torn:2":  "kill@fsync db (new 1st)=torn+all+lag:2",
+		"Kill@fsync DB (new 1st)=lag+ALL+torn:2":  "kill@fsync DB (new 1st)=torn+all+lag:2",
 		"isolate@log closed old backend=majority": "isolate@log closed old backend=majority",
 		"fail@write *=one":                        "fail@write *",
 		"crash-point":                             "crash-point",

@@ -56,6 +56,10 @@ func (c *counts) add(more counts) {
 	}
 	for name, m := range more.Points {
 		p, known := c.Points[name]
+		if old := strings.ToLower(name); !known && old != name {
+			p, known = c.Points[old] // earlier releases stored file names in lower case
+			delete(c.Points, old)
+		}
 		if !known && len(c.Points) >= maxPoints {
 			continue
 		}

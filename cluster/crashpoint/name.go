@@ -42,8 +42,8 @@ func isWordRune(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) 
 // alone may look like CamelCase, but in that position it is the random part of an ID.
 var randomSuffix = regexp.MustCompile(`(\d[[:alnum:]]*-)[A-Za-z]*(?:[a-z][A-Z]|[A-Z][a-z])[A-Za-z]*\b`)
 
-// generalize replaces variable words by #, and converts the rest to lower case. Punctuation other than keep becomes
-// other. Commas, colons and equals signs never remain, because they have a meaning in --faults.
+// generalize replaces variable words by #. Punctuation other than keep becomes other.
+// Commas, colons and equals signs never remain, because they have a meaning in --faults.
 func generalize(text, keep string, other rune) string {
 	var out strings.Builder
 	for text = randomSuffix.ReplaceAllString(text, "${1}0"); text != ""; {
@@ -59,7 +59,7 @@ func generalize(text, keep string, other rune) string {
 		case isVariable(text[:end]):
 			out.WriteByte('#')
 		default:
-			out.WriteString(strings.ToLower(text[:end]))
+			out.WriteString(text[:end])
 		}
 		text = text[max(end, 1):]
 	}
@@ -96,9 +96,9 @@ func message(line string) string {
 	return quoted.ReplaceAllString(line, " ")
 }
 
-// constantWords returns the words of a text that are neither variable nor part of a date.
+// constantWords returns the words of a text that are neither variable nor part of a date, in lower case.
 func constantWords(text, keep string) []string {
-	return slices.DeleteFunc(strings.Fields(generalize(text, keep, ' ')), func(word string) bool {
+	return slices.DeleteFunc(strings.Fields(strings.ToLower(generalize(text, keep, ' '))), func(word string) bool {
 		return word == "#" || slices.Contains(dateWords, word)
 	})
 }
@@ -142,7 +142,7 @@ func compile(pattern string) *regexp.Regexp {
 		}
 	}
 	text = strings.ReplaceAll(regexp.QuoteMeta(cmp.Or(text, "*")), `\*`, ".*")
-	return regexp.MustCompile(`(^|[ /])` + text + `($| )`)
+	return regexp.MustCompile(`(?i)(^|[ /])` + text + `($| )`)
 }
 
 // Closest returns up to n of the points, those most similar to the pattern first.
@@ -150,7 +150,7 @@ func Closest(pattern string, points []string, n int) []string {
 	wanted := trigrams(strings.ToLower(pattern))
 	score := map[string]float64{}
 	for _, point := range points {
-		has, shared := trigrams(point), 0
+		has, shared := trigrams(strings.ToLower(point)), 0
 		for t := range has {
 			if wanted[t] {
 				shared++

@@ -20,7 +20,7 @@ func TestCallsAreNamedByPatternAndHistory(t *testing.T) {
 		{Call{Op: Write, Path: "snap/tmp123"}, "write snap/# (new 2nd)"},
 		{Call{Op: Write, Path: "snap/tmp123"}, "write snap/#"},
 		{Call{Op: Fsync, Path: "snap/tmp123"}, "fsync snap/# (new 1st)"},
-		{Call{Op: Rename, Path: "snap/tmp123", To: "snap/DB"}, "rename snap/# to snap/db"},
+		{Call{Op: Rename, Path: "snap/tmp123", To: "snap/DB"}, "rename snap/# to snap/DB"},
 		{Call{Op: SyncDir, Path: "snap"}, "syncdir snap (after rename)"},
 		{Call{Op: SyncDir, Path: "snap"}, "syncdir snap"},
 		{Call{Op: Fsync, Path: "snap/DB"}, "fsync snap/db (new 1st)"},
@@ -63,8 +63,8 @@ func TestMatch(t *testing.T) {
 }
 
 func TestClosest(t *testing.T) {
-	points := []string{"write wal/#.wal", "rename snap/# to snap/db", "log ready", "unlink snap/#"}
-	require.Equal(t, []string{"rename snap/# to snap/db", "unlink snap/#"}, Closest("rename snaps/*", points, 2))
+	points := []string{"write wal/#.wal", "rename snap/# to snap/DB", "log ready", "unlink snap/#"}
+	require.Equal(t, []string{"rename snap/# to snap/DB", "unlink snap/#"}, Closest("rename snaps/*", points, 2))
 }
 
 // Any name must survive --faults, a shell's single quotes and the coverage file, and must match itself.

@@ -1,6 +1,7 @@
 package crashpoint
 
 import (
+	"cmp"
 	"bytes"
 	"context"
 	"math/rand/v2"
@@ -182,7 +183,8 @@ func (w *Watcher) armed(point, text string) Mode {
 	if w.hit != nil || w.passing != nil {
 		return ""
 	}
-	if mode := w.plan.Points[point]; mode != "" {
+	// Records of earlier releases have file names in lower case.
+	if mode := cmp.Or(w.plan.Points[point], w.plan.Points[strings.ToLower(point)]); mode != "" {
 		return mode
 	}
 	if w.pattern != nil && OpOf(point) == OpOf(w.plan.Pattern) && w.pattern.MatchString(text) {

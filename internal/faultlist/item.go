@@ -29,7 +29,7 @@ func parseItem(text string) (i item, err error) {
 	rest, weight, hasWeight := cutWeight(text)
 	name, value, hasValue := strings.Cut(rest, "=")
 	name, i.excluded = strings.CutPrefix(name, "-")
-	i.name, i.value, i.weight = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value), 1
+	i.name, i.value, i.weight = normalize(name), strings.TrimSpace(value), 1
 	switch {
 	case hasValue && i.value == "":
 		return i, fmt.Errorf("%q: a value is missing after the = sign", text)
@@ -44,4 +44,13 @@ func parseItem(text string) (i item, err error) {
 		}
 	}
 	return i, nil
+}
+
+// normalize converts a name to lower case, except for the pattern in a name such as "kill@rename CURRENT".
+func normalize(name string) string {
+	name = strings.TrimSpace(name)
+	if head, pattern, found := strings.Cut(name, " "); found && strings.Contains(head, "@") {
+		return strings.ToLower(head) + " " + pattern
+	}
+	return strings.ToLower(name)
 }

@@ -1,8 +1,8 @@
 package crashpoint
 
 import (
-	"cmp"
 	"bytes"
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"os"

@@ -109,7 +109,6 @@ var rules = []rule{
 		add: "--nodes 3 --rounds 1 --duration 1s"},
 	{match: `bin/peers .*etcd`, fixture: "go build -C raftlab/bench -o ../../bin/etcd go.etcd.io/etcd/server/v3",
 		add: "--idle 2s"},
-	{match: `CONTRIBUTING.md: go run \.`, in: "internal/lint/api", replace: []string{"COMMIT", "HEAD"}},
 	{match: `go run ./internal/liars`, add: "--duration 12s --warm-up 1s --interval 3s", exits: violation},
 	{match: `go mod edit`, fixture: "module_beside_checkout", in: "user/mine"},
 

@@ -76,6 +76,7 @@ type Plan struct {
 	Seed uint64
 	// Unsynced says what happens to unsynced data when a node is killed: it is "lost" as on ext4 (the default), it is
 	// "kept", or it is lost under the stricter "posix" rules, where a new file survives only if its directory was synced.
+	// See [Test] for machines on which data cannot be lost.
 	Unsynced string
 	// Results is the directory that keeps run directories. The default is coup-results in [os.TempDir].
 	Results string
@@ -97,21 +98,33 @@ func Possible(ctx context.Context) error {
 
 // Test does one run against real processes or containers, and fails the test unless the verdict is a pass.
 //
-// To run processes, Test starts the test binary again in new namespaces, with the same flags. The code of the test that
-// precedes the call therefore runs twice, and the code that follows it runs once. A test may be parallel, and may call
-// Test several times.
+// A pass logs its scope: the faults that were injected, and what was not tested. If the plan kills nodes and this
+// machine cannot make them lose unsynced data, the run takes place, but instead of passing, the test is marked as
+// skipped when it ends. Set Unsynced to "kept" to accept such a run, or to "lost" to fail it.
+//
+// To run processes, Test executes the test function again in a child process in new namespaces, with the same flags.
+// The code that precedes a call therefore runs twice, and the code that follows the last call runs once. The child's
+// calls may come in another order, as in a loop over a map. The test fails if the child never builds the same plan. A
+// test may be parallel, and may call Test several times.
 func Test(t *testing.T, p Plan) {
 	t.Helper()
 	switch {
+	case len(p.Containers) > 0 && assigned != nil: // the parent process runs it
 	case len(p.Containers) > 0:
 		p.run(t.Context()).assertPass(t)
 	case !netns.Inside():
-		enter(t).assertPass(t)
-	case wanted == nil:
+		runInChild(t, p).assertPass(t)
+	case assigned == nil:
 		p.run(t.Context()).assertPass(t)
-	case wanted.Test == t.Name() && wanted.Number == number(t):
-		p.run(t.Context()).sendToParent(t)
+	case assigned.Test == t.Name():
+		assigned.serve(t, p)
 	}
+}
+
+// An outcome is the result of a call of Test.
+type outcome struct {
+	exactreplay.Outcome
+	Untested string // why a pass would claim more than the run has tested; empty if it would not
 }
 
 // assertPass fails the test unless the verdict is pass.
@@ -121,7 +134,13 @@ func (o outcome) assertPass(t *testing.T) {
 		t.Fatalf("%s (seed %d)", o.Error, o.Seed)
 	}
 	if o.Verdict == checker.Pass {
-		t.Logf("pass after %d operations; report: %s", o.Operations, o.Report)
+		t.Logf("pass after %d operations; report: %s%s", o.Operations, o.Report, describeScope(o.Scope))
+		if o.Untested != "" {
+			t.Cleanup(func() { // skipping now would omit the rest of the test
+				t.Helper()
+				t.Skip(o.Untested)
+			})
+		}
 		return
 	}
 	text := fmt.Sprintf("%s after %d operations\n", o.Verdict, o.Operations)
@@ -129,6 +148,14 @@ func (o outcome) assertPass(t *testing.T) {
 		text += fmt.Sprintf("  %s: %s: %s\n", reason.Verdict, reason.Checker, reason.Text)
 	}
 	t.Errorf("%s  report: %s\n  to repeat the run, set Seed: %d in the plan", text, o.Report, o.Seed)
+}
+
+// describeScope returns the scope of a verdict as lines, each of which follows a line break.
+func describeScope(s *checker.Scope) (text string) {
+	for _, line := range report.ScopeLines(s, true) {
+		text += fmt.Sprintf("\n  %s: %s", line.Label, line.Text)
+	}
+	return text
 }
 
 // run performs one run of the plan.
@@ -139,7 +166,14 @@ func (p Plan) run(ctx context.Context) outcome {
 		return outcome{Outcome: exactreplay.Outcome{Seed: p.Seed, Error: err.Error()}}
 	}
 	defer at.leave()
-	return p.runAt(ctx, at)
+	done := p.runAt(ctx, at)
+	// Without DiskHelper, a plan with containers does not ask for power loss.
+	if p.Unsynced == "" && len(p.Containers) == 0 && done.Scope != nil &&
+		slices.Contains(done.Scope.Notes, runner.NoteUnsyncedKept) {
+		done.Untested = fmt.Sprintf("power loss was not tested, because a killed node loses no data on this machine: %v. "+
+			`To accept that, set Unsynced: "kept" in the plan`, cluster.PowerLossPossible(at.dryRun(ctx, 1, p.System)))
+	}
+	return done
 }
 
 func defaultResults() string { return filepath.Join(os.TempDir(), "coup-results") }
@@ -149,6 +183,7 @@ func (p Plan) runAt(ctx context.Context, at place) outcome {
 	c, err := p.play(ctx, at)
 	done := outcome{Outcome: exactreplay.Outcome{
 		Seed: p.Seed, Verdict: c.Report.Verdict, Operations: c.Report.Stats.Invoked, Reasons: c.Report.Reasons,
+		Scope: c.Report.Scope,
 	}}
 	if err != nil {
 		done.Error = err.Error()
@@ -257,7 +292,7 @@ func (o observer) Fault(e nemesis.Event) {
 func (observer) Leader(runner.Leadership) {}
 func (observer) Progress(runner.Progress) {}
 func (observer) Note(at time.Duration, text string) {
-	if wanted != nil || testing.Verbose() {
+	if assigned != nil || testing.Verbose() {
 		fmt.Printf("%6.1f s  %s\n", at.Seconds(), text)
 	}
 }

@@ -70,7 +70,10 @@ func TestSpecimen(t *testing.T) {
 	}
 	t.Run("flags", func(t *testing.T) {
 		program := fmt.Sprintf("%s-%t-%t-%v", *custom, testing.Short(), testing.Verbose(), flag.Args())
-		couptest.Test(t, missing(program+os.Getenv("http_proxy")))
+		if netns.Inside() {
+			program += os.Getenv("http_proxy")
+		}
+		couptest.Test(t, missing(program))
 	})
 	t.Run("twice", func(t *testing.T) {
 		defer couptest.Test(t, missing("second"))
@@ -115,10 +118,12 @@ func TestEachCallRunsItsOwnPlan(t *testing.T) {
 	for _, program := range []string{"mine-true-false-[rest]", "first", "second", "parent", "child"} {
 		require.Equal(t, 1, strings.Count(quiet, `"./program-`+program+`"`), "%s\n%s", program, quiet)
 	}
-	require.Contains(t, quiet, "nothing was tested")
+	require.Equal(t, 1, strings.Count(quiet, "nothing was tested"), quiet)
 	require.NotContains(t, quiet, "program-never")
 	require.Equal(t, len(specimens), strings.Count(quiet, "a line of the test"), quiet)
-	require.Contains(t, run("-test.v=test2json"), `"./program--false-true-[]"`)
+	verbose := run("-test.v=test2json")
+	require.Contains(t, verbose, `"./program--false-true-[]"`)
+	require.Equal(t, 1, strings.Count(verbose, "nothing was tested"), verbose)
 }
 
 // The example passes in an external module, and fails there when the client returns values that were never written.

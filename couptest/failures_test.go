@@ -71,7 +71,7 @@ func TestARunStartsAtTheRealDate(t *testing.T) {
 
 // Without emptyPools the second run ends the program with a fatal error.
 func TestTimersMayBeKeptInAPool(t *testing.T) {
-	defer tuneRuntime()()
+	emptyPools()
 	timers := sync.Pool{New: func() any { return time.NewTimer(time.Hour) }}
 	for range 2 {
 		simulateOnce(t, singleNode(t, "none"), func(host.Host) (func(), error) {

@@ -9,9 +9,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
@@ -49,23 +50,22 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 	t.Helper()
 	call := number(t) - 1
 	if ordered != nil {
-		if call == ordered.Call && !orderDone.Swap(true) {
-			p.runOrder(t, start)
-		}
+		p.runOrder(t, start, call)
 		return
 	}
-	defer tuneRuntime()()
+	emptyPools() // of timers that were created outside of any bubble
 	p.Seed = cmp.Or(p.Seed, rand.Uint64N(1e9)+1)
 	deadline, cpu := time.Now().Add(cmp.Or(p.Budget, defaultBudget)), process.Time()
 	var runs, operations, inconclusive, leaking int
 	var example string // of an inconclusive run
+	var scope *checker.Scope
 	for ; runs == 0 || time.Now().Before(deadline); p.Seed++ {
 		done, leaked := p.simulateAndKeep(t, start, call, deadline)
 		if done.Error != "" || done.Failed() {
 			t.Error(describeFailure(t, done))
 			return
 		}
-		runs, operations = runs+1, operations+done.Operations
+		runs, operations, scope = runs+1, operations+done.Operations, scope.Merge(done.Scope)
 		if done.Verdict == checker.Inconclusive {
 			inconclusive++
 			example = fmt.Sprintf("; for example, seed %d: %s", done.Seed, strings.TrimSpace(done.Reasons[0].Text+" "+done.Hint))
@@ -80,11 +80,39 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 		summary += fmt.Sprintf("\nIn %s, goroutines outlived the stop function of their node. They were started by %s.",
 			format.Of(leaking, "run"), strings.Join(simulated(func(string) bool { return true }), ", "))
 	}
+	summary += describeScope(scope)
 	if 2*inconclusive > runs {
 		t.Errorf("most runs are inconclusive: %s", summary)
 	} else {
 		t.Log(summary)
 	}
+}
+
+// calls counts the calls of Simulate by each test.
+var calls = struct {
+	sync.Mutex
+	by map[*testing.T]int
+}{by: map[*testing.T]int{}}
+
+// number returns which of the test's calls this is, from 1.
+func number(t *testing.T) int {
+	calls.Lock()
+	defer calls.Unlock()
+	if calls.by[t]++; calls.by[t] == 1 {
+		t.Cleanup(func() {
+			calls.Lock()
+			defer calls.Unlock()
+			delete(calls.by, t)
+		})
+	}
+	return calls.by[t]
+}
+
+// emptyPools empties every sync.Pool, which takes two collections. A timer or channel that was created in one bubble
+// crashes the program when it is used in another.
+func emptyPools() {
+	runtime.GC()
+	runtime.GC()
 }
 
 // describeFailure explains a run that failed, and how to reproduce it.
@@ -103,18 +131,35 @@ func describeFailure(t *testing.T, done exactreplay.Outcome) string {
 		report.Quote(filepath.Dir(done.Report)), tested(), report.Quote(runPattern(t)))
 }
 
-var (
-	// ordered is the run for which "coup sweep" or "coup replay" started this process; nil under plain "go test".
-	ordered   = exactreplay.Ordered()
-	orderDone atomic.Bool // a test has already performed that run
-)
+// ordered is the run for which "coup sweep" or "coup replay" started this process; nil under plain "go test".
+var ordered = exactreplay.Ordered()
 
-// runOrder performs the run that the parent process requested, and reports the outcome to it.
-func (p Plan) runOrder(t *testing.T, start host.Start) {
-	// SetGlobalRandom refuses parallel tests, because they would disturb each other. This process does only one run.
-	cryptotest.SetGlobalRandom(new(testing.T), ordered.Seed)
-	done, _ := p.simulate(t, start, *ordered, time.Time{})
-	text, err := json.Marshal(done)
+// orderResult is the outcome of that run.
+var orderResult struct {
+	sync.Mutex
+	otherCalls int
+	outcome    *exactreplay.Outcome // nil until the run has ended
+}
+
+// runOrder performs the run that the parent process requested, if this call is the one that it names. It reports the
+// outcome to the parent, and again after each later call, because the parent must learn that those were not tested.
+func (p Plan) runOrder(t *testing.T, start host.Start, call int) {
+	r := &orderResult
+	r.Lock()
+	defer r.Unlock()
+	if call != ordered.Call || r.outcome != nil {
+		r.otherCalls++
+	} else {
+		// SetGlobalRandom refuses parallel tests, because they would disturb each other. This process does only one run.
+		cryptotest.SetGlobalRandom(new(testing.T), ordered.Seed)
+		done, _ := p.simulate(t, start, *ordered, time.Time{})
+		r.outcome = &done
+	}
+	if r.outcome == nil {
+		return
+	}
+	r.outcome.OtherCalls = r.otherCalls
+	text, err := json.Marshal(r.outcome)
 	if err == nil {
 		err = os.WriteFile(ordered.OutcomeFile, text, 0o600)
 	}

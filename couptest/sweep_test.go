@@ -42,7 +42,8 @@ func TestSweepOutside(t *testing.T) {
 	again := func(code int, verb string, environment ...string) string {
 		return command(t, code, environment, coup, verb, "--results", results)
 	}
-	sweep(0, "TestRestart")
+	require.NotContains(t, sweep(0, "TestRestart"), "only the first call")
+	require.Contains(t, sweep(0, "TestTwoCalls"), "only the first call is swept")
 
 	sweep(1, "TestRestart", "VOLATILE=1")
 	require.Contains(t, again(1, "replay", "VOLATILE=1"), "the history is identical")

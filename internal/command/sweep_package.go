@@ -98,6 +98,10 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 				broken = err
 				stop()
 			default:
+				if runs == 0 && done.OtherCalls > 0 {
+					t.Wrapf("warning: the test calls Simulate %d times, and only the first call is swept. Give each call "+
+						"its own subtest, and select one with --run.", done.OtherCalls+1)
+				}
 				verdicts[done.Verdict]++
 				trace ^= done.Trace
 				runs, used = runs+1, used+done.Used

@@ -44,3 +44,9 @@ func interruptGroup(p *os.Process) { _ = syscall.Kill(-p.Pid, syscall.SIGINT) }
 
 // killGroup kills the group of a process that was started with OwnGroup.
 func killGroup(p *os.Process) { _ = syscall.Kill(-p.Pid, syscall.SIGKILL) }
+
+// Inherited returns an element of the ExtraFiles with which this process was started. Its children do not inherit it.
+func Inherited(index int) *os.File {
+	syscall.CloseOnExec(3 + index)
+	return os.NewFile(uintptr(3+index), "inherited")
+}

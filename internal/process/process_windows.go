@@ -38,3 +38,6 @@ func interruptGroup(p *os.Process) { _ = Interrupt(p) }
 
 // killGroup kills only the process itself, because Windows cannot kill a group.
 func killGroup(p *os.Process) { _ = p.Kill() }
+
+// Inherited returns nil, because a process cannot be started with ExtraFiles on Windows.
+func Inherited(int) *os.File { return nil }

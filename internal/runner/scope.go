@@ -9,6 +9,9 @@ import (
 	"coup/nemesis"
 )
 
+// NoteUnsyncedKept is in the scope of a run that kills nodes without a power loss.
+const NoteUnsyncedKept = "Killed nodes kept their unsynced writes, so a missing fsync could not be detected."
+
 // scope returns what is known about the scope of the verdict before the run starts.
 func (s Setup) scope() checker.Scope {
 	scope := checker.Scope{Background: s.Options.Trouble, MinValueSize: s.Options.ValueSize}
@@ -17,7 +20,7 @@ func (s Setup) scope() checker.Scope {
 		scope.Skipped = append(scope.Skipped, checker.SkippedFault{Fault: l.Fault.Name, Reason: reason})
 	}
 	if !s.Options.LoseUnsynced && slices.ContainsFunc(s.Faults, nemesis.Fault.Kills) {
-		scope.Note("Killed nodes kept their unsynced writes, so a missing fsync could not be detected.")
+		scope.Note(NoteUnsyncedKept)
 	}
 	if system, ok := s.System.(interface{ Warnings() []string }); ok {
 		scope.Note(system.Warnings()...)

@@ -77,6 +77,11 @@ func TestRestart(t *testing.T) {
 	simulate(t, 1, "kill-all", idle)
 }
 
+func TestTwoCalls(t *testing.T) {
+	simulate(t, 1, "none", idle)
+	simulate(t, 1, "kill-all", idle)
+}
+
 func brokenInvariant() { panic("my invariant") }
 
 func TestPanic(t *testing.T) {

@@ -218,7 +218,8 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	if err := p.System.Check(o.Settings()); err != nil {
 		return none, err
 	}
-	chosen, err := nemesis.Choose(cmp.Or(p.Faults, nemesis.Default), systems.Faults(p.System)...)
+	chosen, err := nemesis.Choose(cmp.Or(p.Faults, nemesis.Builtin(nemesis.Default, systems.Faults(p.System))),
+		systems.Faults(p.System)...)
 	if err != nil {
 		return none, err
 	}

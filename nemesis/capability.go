@@ -29,12 +29,20 @@ const (
 
 // The abilities that faults commonly require.
 var (
-	ToFreeze = requires[cluster.Pauser]("to freeze processes", otherEnvironment)
-	ToStop   = requires[interface {
-		cluster.Stopper
-		cluster.Killer
-	}]("to stop processes with SIGTERM", realEnvironment)
-	ToCut        = requires[cluster.Partitioner]("to partition the network", otherEnvironment)
+	// These are function literals, so that Fault.uses can tell them apart.
+	ToFreeze Ability = func(c cluster.Cluster) error {
+		return requires[cluster.Pauser]("to freeze processes", otherEnvironment)(c)
+	}
+	ToStop Ability = func(c cluster.Cluster) error {
+		return requires[interface {
+			cluster.Stopper
+			cluster.Killer
+		}]("to stop processes with SIGTERM", realEnvironment)(c)
+	}
+	ToCut Ability = func(c cluster.Cluster) error {
+		return requires[cluster.Partitioner]("to partition the network", otherEnvironment)(c)
+	}
+
 	toDegrade    = requires[cluster.Degrader]("to degrade links", otherEnvironment)
 	ToGrow       = requires[cluster.Grower]("to start and remove nodes", realEnvironment)
 	ToFeed       = requires[cluster.ReadOnlyStarter]("to start read-only peers", realEnvironment)

@@ -52,8 +52,8 @@ func (o Own) Fault() (Fault, error) {
 	switch {
 	case !customName.MatchString(o.Name):
 		return Fault{}, fmt.Errorf("%q is not a valid fault name: use lowercase letters, digits and dashes", o.Name)
-	case slices.Contains(words(), o.Name):
-		return Fault{}, fmt.Errorf("%s already exists in coup: choose another name", o.Name)
+	case o.Name == "none":
+		return Fault{}, errors.New("none means a run without faults: choose another name")
 	case o.Side != nil && (o.Begin != nil || o.End != nil || o.Proof != nil):
 		return Fault{}, errors.New("with side, coup creates and verifies the partition: omit begin, end and proof")
 	case o.Side == nil && o.Begin == nil:
@@ -72,7 +72,7 @@ func (o Own) Fault() (Fault, error) {
 		Leaderless: o.On == "", Minimum: 1, Patience: 4 * o.Bound,
 		Uses: []Ability{toCommand}, Do: o.do, Proof: "the output of the system's proof command changes",
 	}
-	if f.Summary == "" {
+	if f.custom = true; f.Summary == "" {
 		f.Summary = "the system file's custom fault " + o.Name
 	}
 	if o.Side != nil {

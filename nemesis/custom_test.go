@@ -146,9 +146,7 @@ func TestCustomFaultsAreSelectedLikeOthers(t *testing.T) {
 	_, err = Parse("light-on=3", own)
 	require.ErrorContains(t, err, "takes no value")
 	for change, wrong := range map[string]func(o *Own){
-		"kill-all already": func(o *Own) { o.Name = "kill-all" },
-		"network already":  func(o *Own) { o.Name = "network" },
-		"none already":     func(o *Own) { o.Name = "none" },
+		"none means":       func(o *Own) { o.Name = "none" },
 		"valid fault name": func(o *Own) { o.Name = "a,b" },
 		"begin is missing": func(o *Own) { o.Begin = nil },
 		"proof is missing": func(o *Own) { o.Proof = nil },
@@ -162,8 +160,7 @@ func TestCustomFaultsAreSelectedLikeOthers(t *testing.T) {
 	require.Equal(t, ClassOperator, Recorded(Event{Fault: "light-on", Outcome: Outcome{Shown: &Shown{}}}).Class)
 }
 
-// Catches a service that is hit without being named, one that stays dead, paused or partitioned, and a name that
-// shadows a built-in fault.
+// Catches a service that is hit without being named, and one that stays dead, paused or partitioned.
 func TestServicesAreHitOnlyByName(t *testing.T) {
 	serviceFaults, err := OfService("registry")
 	require.NoError(t, err)
@@ -198,8 +195,6 @@ func TestServicesAreHitOnlyByName(t *testing.T) {
 		require.Equal(t, "running", nodes.Processes["registry"].State)
 		require.Empty(t, nodes.Cuts)
 	}
-	_, err = OfService("leader")
-	require.ErrorContains(t, err, "kill-leader is a fault of coup")
 }
 
 // coordinated is a cluster whose nodes need a service.

@@ -27,7 +27,7 @@ func (s Selection) Adaptive() bool { return s.adaptive }
 // OnlySearches reports whether the only selected fault is the crash point search of a running cluster. Its coverage
 // grows with the number of hits, so the adaptive schedule suits it better than a fixed interval.
 func (s Selection) OnlySearches() bool {
-	if len(s.faults) != 1 || s.faults[0].Name != CrashPointSearch {
+	if len(s.faults) != 1 || s.faults[0].Name != CrashPointSearch || s.faults[0].custom {
 		return false
 	}
 	_, onlyFirstStart := s.faults[0].FirstStart()

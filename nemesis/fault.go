@@ -60,7 +60,8 @@ type Fault struct {
 	// undoes the part that was done.
 	Do func(ctx context.Context, s *Scene) (Installed, Outcome)
 
-	crash *CrashFault // nil unless it uses crash points
+	crash  *CrashFault // nil unless it uses crash points
+	custom bool        // see Custom
 }
 
 // Value describes the parameter of a fault, as in --faults loss=20%. The zero Value means that there is no parameter.
@@ -170,6 +171,10 @@ func Slots(faults ...Fault) (slots int) {
 }
 
 func (f Fault) inAll() bool { return !f.OnRequest && !f.Failpoints }
+
+// Custom reports whether the system under test defines the fault. Its name then says nothing about it: a custom fault
+// may have the name of a built-in one, which it replaces.
+func (f Fault) Custom() bool { return f.custom }
 
 // Kills reports whether the fault is in the group "kill".
 func (f Fault) Kills() bool { return slices.Contains(f.Groups, "kill") }

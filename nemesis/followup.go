@@ -28,7 +28,7 @@ func killOneOf(candidates []string) Fault {
 
 // Following returns the fault as a follow-up to one that hit the given nodes. Only kill-node aims at them.
 func (f Fault) Following(targets []string) Fault {
-	if f.Name == killNode.Name {
+	if f.Name == killNode.Name && !f.custom {
 		f.Do = killOneOf(targets).Do
 	}
 	return f

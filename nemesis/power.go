@@ -111,7 +111,7 @@ var powerOff = Action{Fault: Fault{
 	Proof: "the processes have exited on request, and their disks report the lost data; after healing, they run with " +
 		"new PIDs",
 }, Hit: func(ctx context.Context, c cluster.Cluster, targets []string) (Installed, Outcome) {
-	d, after, err := endNodes(ctx, c, targets, c.(cluster.Stopper).Stop)
+	d, after, err := stopNodes(ctx, c, targets)
 	if err == nil {
 		err = d.Each(targets, func(id string) error {
 			if err := c.(cluster.Killer).Kill(ctx, id); !errors.Is(err, os.ErrProcessDone) {

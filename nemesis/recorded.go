@@ -15,20 +15,22 @@ type Kind struct {
 
 // KindOf returns the Kind to record for a fault, or nil if the fault can be looked up by name.
 func KindOf(f Fault) *Kind {
-	if _, known := Find(f.Name); known {
+	if _, known := Find(f.Name); known && !f.custom {
 		return nil
 	}
 	return &Kind{Class: cmp.Or(f.Class, ClassOther), Halts: f.Halts, Evidence: f.Evidence}
 }
 
+// Custom reports whether the event is that of a system's custom fault, even if a built-in fault has its name.
+func (e Event) Custom() bool { return e.Kind != nil || e.Shown != nil }
+
 // Recorded returns the fault that an event refers to, as far as it can be reconstructed without the system's
 // definition. Class is empty if nothing is known about the fault.
 func Recorded(e Event) Fault {
-	f, known := Find(e.Fault)
-	if known {
+	if f, known := Find(e.Fault); known && !e.Custom() {
 		return f
 	}
-	f.Name = e.Fault
+	f := Fault{Name: e.Fault, custom: e.Custom()}
 	switch {
 	case e.Kind != nil:
 		f.Class, f.Halts, f.Evidence = e.Kind.Class, e.Kind.Halts, e.Kind.Evidence

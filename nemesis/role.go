@@ -18,7 +18,7 @@ const (
 
 // RoleOf returns the role that the fault of an event targeted.
 func RoleOf(e Event) Role {
-	f, _ := Find(e.Fault)
+	f := Recorded(e)
 	if !f.targeted() {
 		return f.Role
 	}

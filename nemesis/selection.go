@@ -21,14 +21,14 @@ type Selection struct {
 }
 
 // Choose parses the argument of --faults, such as "network,-delay,loss=20%:2"; docs/faults.md has the syntax. own lists
-// the system's custom faults, which are selected like any other. An error is a single line that names the problem and
-// suggests a fix.
+// the system's custom faults, which are selected like any other and replace built-in ones of the same name. An error is
+// a single line that names the problem and suggests a fix.
 func Choose(list string, own ...Fault) (Selection, error) {
-	own = slices.DeleteFunc(slices.Clone(own), func(f Fault) bool { return slices.Contains(Names(every), f.Name) })
+	own = CustomAmong(own)
 	known := map[string]Fault{}
 	entry := func(f Fault) faultlist.Entry {
 		known[f.Name] = f
-		return faultlist.Entry{Name: f.Name, Groups: GroupsOf(f), Background: f.Ambient}
+		return faultlist.Entry{Name: f.Name, Groups: GroupsOf(f), Effects: f.effects(), Background: f.Ambient}
 	}
 	configured := func(c faultlist.Choice) (f Fault, err error) {
 		if f = known[c.Name]; c.Value != "" {
@@ -38,7 +38,7 @@ func Choose(list string, own ...Fault) (Selection, error) {
 		return f, err
 	}
 	catalog := faultlist.Catalog{
-		Groups: Groups(), Custom: Names(own),
+		Groups: Groups(), Custom: Names(own), Adaptive: Default,
 		Variant: func(name string) (e faultlist.Entry, found bool, err error) {
 			f, found, err := findTriggered(name)
 			if _, listed := known[name]; !found || listed {
@@ -53,7 +53,7 @@ func Choose(list string, own ...Fault) (Selection, error) {
 		Words: func() []string { return suggestions(own) },
 	}
 	for _, f := range slices.Concat(every, own, Ambient()) {
-		if !f.Ambient || !slices.Contains(catalog.Custom, f.Name) {
+		if f.custom || !slices.Contains(catalog.Custom, f.Name) {
 			catalog.Entries = append(catalog.Entries, entry(f))
 		}
 	}
@@ -77,6 +77,25 @@ func Choose(list string, own ...Fault) (Selection, error) {
 	return s, nil
 }
 
+// CustomAmong returns those of a system's faults that are not registered with [Know], and marks them as custom.
+func CustomAmong(own []Fault) (custom []Fault) {
+	for _, f := range own {
+		if f.custom || !slices.Contains(Names(every[len(faults):]), f.Name) {
+			f.custom = true
+			custom = append(custom, f)
+		}
+	}
+	return custom
+}
+
+// Builtin returns the item that selects a built-in group, even if one of a system's own faults has its name.
+func Builtin(group string, own []Fault) string {
+	if slices.Contains(Names(own), group) {
+		return faultlist.BuiltinPrefix + group
+	}
+	return group
+}
+
 // ReadFile converts the contents of a TOML faults file to a list for Choose. An error is a single line.
 func ReadFile(text []byte) (list string, err error) { return faultlist.ReadFile(text) }
 
@@ -92,14 +111,14 @@ func adjust(f Fault, value string) (Fault, error) {
 	if err != nil {
 		return Fault{}, fmt.Errorf("%s: %w", f.Name, err)
 	}
-	other.Weight = f.Weight
+	other.Weight, other.custom = f.Weight, f.custom
 	return other, nil
 }
 
 // Spell formats a fault with its value and weight as an item that Choose parses back into the same fault.
 func Spell(f Fault) string {
 	text := f.Name
-	if f.Value.With != nil {
+	if f.Value.With != nil && (!f.custom || f.Value.Now != "") {
 		if plain, ok := Find(text); !ok || IsGroup(text) || f.Value.Now != plain.Value.Now {
 			text += "=" + f.Value.Now
 		}

@@ -24,18 +24,16 @@ var serviceFaults = []struct {
 // service at any time.
 const servicesGroup = "services"
 
-// OfService returns the faults that kill, pause and isolate an auxiliary service. An error is a single line.
+// OfService returns the faults that kill, pause and isolate an auxiliary service. They replace built-in faults
+// with the same names. The error is always nil.
 func OfService(service string) (all []Fault, err error) {
 	for _, a := range serviceFaults {
 		name := a.verb + service
-		if _, known := Find(name); known {
-			return nil, fmt.Errorf("%s is a fault of coup: choose another name", name)
-		}
 		d := a.action
 		f := d.to(func(*Scene) []string { return []string{service} }, Fault{
 			Name: name, Summary: fmt.Sprintf(a.does, service), Minimum: 1, OnRequest: true, Leaderless: true,
 		})
-		f.Groups, f.Instant = []string{servicesGroup}, false
+		f.Groups, f.Instant, f.custom = []string{servicesGroup}, false, true
 		do := f.Do
 		f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
 			if p, cuts := s.Cluster.(cluster.Partitioner); cuts && d.Class == ClassNetwork {

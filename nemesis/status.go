@@ -53,9 +53,9 @@ func (s *Scene) statusWithLeader(ctx context.Context, node string) (Standing, er
 	return s.Status(ctx, node)
 }
 
-// AwaitResponse waits up to StartTime for a node to respond.
+// AwaitResponse waits for a node to respond, for up to StartTime or the time that the system declares.
 func (s *Scene) AwaitResponse(ctx context.Context, node string) error {
-	ctx, cancel := context.WithTimeout(ctx, StartTime)
+	ctx, cancel := context.WithTimeout(ctx, max(StartTime, cluster.TraitsOf(s.Cluster).Start))
 	defer cancel()
 	return Eventually(ctx, ProofPause, func() error {
 		_, err := s.Status(ctx, node)
@@ -67,7 +67,7 @@ func (s *Scene) AwaitResponse(ctx context.Context, node string) error {
 // knew to be committed at the time of the call. Conditions that the system does not report are skipped.
 func (s *Scene) AwaitCaughtUp(ctx context.Context, node string) error {
 	t := cluster.TraitsOf(s.Cluster)
-	ctx, cancel := context.WithTimeout(ctx, StartTime+t.Failover+t.Restart(len(s.Cluster.Nodes())))
+	ctx, cancel := context.WithTimeout(ctx, max(StartTime, t.Start)+t.Failover+t.Restart(len(s.Cluster.Nodes())))
 	defer cancel()
 	var committed uint64
 	for _, id := range IDs(s.Cluster) {

@@ -1,8 +1,11 @@
 package nemesis
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"coup/cluster"
 )
@@ -53,13 +56,17 @@ func inTurn(s *Scene) []string { return Shuffled(IDs(s.Cluster), s.Rand) }
 
 // StopNode stops a node gracefully and verifies that it has exited.
 func StopNode(ctx context.Context, c cluster.Cluster, id string) (*dead, map[string]cluster.ProcessState, error) {
-	var failed error // an unclean exit is an error, even though the process is dead
-	d, after, err := endNodes(ctx, c, []string{id}, func(ctx context.Context, id string) error {
-		failed = c.(cluster.Stopper).Stop(ctx, id)
-		return failed
+	return stopNodes(ctx, c, []string{id})
+}
+
+// stopNodes is StopNode for several nodes at once. A node that had to be killed, or that exited uncleanly, is an error
+// although it is dead.
+func stopNodes(ctx context.Context, c cluster.Cluster, nodes []string) (*dead, map[string]cluster.ProcessState, error) {
+	failures := make([]error, len(nodes))
+	d, after, err := endNodes(ctx, c, nodes, func(ctx context.Context, id string) error {
+		i := slices.Index(nodes, id)
+		failures[i] = c.(cluster.Stopper).Stop(ctx, id)
+		return failures[i]
 	})
-	if err == nil {
-		err = failed
-	}
-	return d, after, err
+	return d, after, cmp.Or(err, errors.Join(failures...))
 }

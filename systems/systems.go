@@ -151,7 +151,7 @@ type Isolating interface {
 
 // A FaultProvider is a system that defines custom faults.
 type FaultProvider interface {
-	// Faults returns the entries to add to the fault table. Their names must differ from those of all other faults.
+	// Faults returns the entries to add to the fault table. Each replaces a built-in fault of the same name.
 	Faults() []nemesis.Fault
 }
 

@@ -40,5 +40,5 @@ func required(plan record.Plan) record.Plan {
 // count them as tested where they had no effect. Likewise, concurrent-reconfig is proven only if it wins a race.
 func IsExcused(p record.Plan, f record.Fault) bool {
 	return p.Optional && f.Attempt == record.Indeterminate &&
-		(f.Class == "disk" || f.Class == "clock" || f.Name == "concurrent-reconfig")
+		(f.Class == "disk" || f.Class == "clock" || f.Name == "concurrent-reconfig" && f.Class != "operator")
 }

@@ -15,6 +15,8 @@ import (
 type FaultFlags struct {
 	List, File string
 	UpgradeTo  string // the value of --upgrade-to; may be empty
+
+	flags *pflag.FlagSet // nil until Bind
 }
 
 // AllFaults is the group of faults that commands with a fixed schedule use when the user names none.
@@ -22,7 +24,7 @@ const AllFaults = "all"
 
 // Bind adds the flags. The default of --faults is List, or AllFaults if List is empty.
 func (f *FaultFlags) Bind(flags *pflag.FlagSet) {
-	f.List = cmp.Or(f.List, AllFaults)
+	f.List, f.flags = cmp.Or(f.List, AllFaults), flags
 	flags.StringVar(&f.List, "faults", f.List,
 		"faults to inject: `names` and groups, such as network,-slow,loss=10%,split:2 (see coup faults)")
 	flags.StringVar(&f.File, "faults-file", "", "read the fault selection from this TOML `file` instead of --faults")
@@ -38,6 +40,9 @@ type FaultChoice struct {
 // Choose parses the flags. own lists the system's custom faults. Any error is a UsageError.
 func (f *FaultFlags) Choose(own ...nemesis.Fault) (c FaultChoice, err error) {
 	flag, list := "--faults", f.List
+	if f.flags != nil && !f.flags.Changed("faults") {
+		list = nemesis.Builtin(list, own)
+	}
 	if f.File != "" {
 		if f.List != AllFaults && f.List != nemesis.Default {
 			return c, Usagef("--faults-file cannot be combined with --faults: use one of them")

@@ -151,10 +151,10 @@ faults.
 // describe them in full, which is the case if no name is a group.
 func chosenFaults(names []string, own []nemesis.Fault) (faults []nemesis.Fault, whole bool, err error) {
 	if len(names) == 0 {
-		own = slices.DeleteFunc(slices.Clone(own), func(f nemesis.Fault) bool {
-			return slices.Contains(faultNames(), f.Name)
-		})
-		return slices.Concat(nemesis.Every(), own, nemesis.Ambient()), false, nil
+		own = nemesis.CustomAmong(own)
+		return slices.DeleteFunc(slices.Concat(nemesis.Every(), own, nemesis.Ambient()), func(f nemesis.Fault) bool {
+			return !f.Custom() && slices.Contains(nemesis.Names(own), f.Name)
+		}), false, nil
 	}
 	whole = true
 	for _, name := range names {

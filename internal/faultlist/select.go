@@ -21,16 +21,19 @@ import (
 
 // An Entry is a fault that a list can select.
 type Entry struct {
-	Name       string
-	Groups     []string // all groups that select it
-	Background bool     // it is not scheduled, and so takes no weight
+	Name   string
+	Groups []string // all groups that select it
+	// Effects are the groups whose kind of effect it has. Excluding one of them from the adaptive group excludes it too.
+	Effects    []string
+	Background bool // it is not scheduled, and so takes no weight
 }
 
 // A Catalog describes what a list can name.
 type Catalog struct {
-	Entries []Entry
-	Groups  []string // the built-in groups
-	Custom  []string // the names of a system's custom faults, which take precedence over synonyms
+	Entries  []Entry
+	Groups   []string // the built-in groups
+	Custom   []string // the names of a system's custom faults, which take precedence over groups and synonyms
+	Adaptive string   // the group from which an exclusion removes every fault with that effect
 	// Variant returns the entry for a name of the form fault@event. found is false for any other name.
 	Variant func(name string) (e Entry, found bool, err error)
 	// Spell returns the canonical item for a choice, or an error if the fault does not accept its value.
@@ -50,8 +53,11 @@ type Choice struct {
 // A Result is the meaning of a list.
 type Result struct {
 	Choices []Choice // in the order of the catalog, followed by variants
-	Words   []string // the canonical names in the list, without exclusions
+	Words   []string // the canonical names in the list, without exclusions and custom faults
 }
+
+// BuiltinPrefix makes a name denote the built-in group, although a custom fault has that name.
+const BuiltinPrefix = "builtin/"
 
 // ErrNothingLeft means that a list other than "none" leaves no fault to inject.
 var ErrNothingLeft = errors.New("every selected fault is also excluded: select more faults, or use none")
@@ -61,16 +67,24 @@ func (c Catalog) Select(list string) (Result, error) {
 	s := selection{Catalog: c, chosen: map[string]Choice{}, excluded: map[string]bool{}}
 	var r Result
 	var none, some bool
+	var ruledOut []string // the excluded groups
 	for text := range strings.SplitSeq(list, ",") {
 		i, err := parseItem(text)
 		if err != nil {
 			return Result{}, err
 		}
-		if !slices.Contains(c.Custom, i.name) {
+		if i.custom = slices.Contains(c.Custom, i.name); !i.custom {
+			if group := strings.TrimPrefix(i.name, BuiltinPrefix); slices.Contains(c.Groups, group) {
+				i.name = group
+			}
 			i.name = Canonical(i.name)
 		}
 		none, some = none || i.name == "none", some || i.name != "none"
-		if !i.excluded {
+		switch {
+		case i.custom:
+		case i.excluded:
+			ruledOut = append(ruledOut, i.name)
+		default:
 			r.Words = append(r.Words, i.name)
 		}
 		if err := s.apply(i); err != nil {
@@ -81,7 +95,10 @@ func (c Catalog) Select(list string) (Result, error) {
 		return Result{}, errors.New("none cannot be combined with anything else")
 	}
 	for _, e := range s.Entries {
-		if choice, ok := s.chosen[e.Name]; ok && !s.excluded[e.Name] {
+		choice, ok := s.chosen[e.Name]
+		leaks := slices.Contains(r.Words, c.Adaptive) && !choice.ByName &&
+			slices.ContainsFunc(e.Effects, func(group string) bool { return slices.Contains(ruledOut, group) })
+		if ok && !s.excluded[e.Name] && !leaks {
 			r.Choices = append(r.Choices, choice)
 		}
 	}
@@ -106,11 +123,11 @@ func (s *selection) apply(i item) error {
 	} else if found && !isFault {
 		s.Entries, isFault = append(slices.Clip(s.Entries), e), true
 	}
-	known, isGroup := i.name == "none", slices.Contains(s.Groups, i.name)
+	known, isGroup := i.name == "none", slices.Contains(s.Groups, i.name) && !i.custom
 	for _, e := range s.Entries {
 		// Some names denote both a fault and a group. They mean the fault if they have a value, and the group otherwise.
 		byName := e.Name == i.name && (i.value != "" || !isGroup)
-		if !byName && (!slices.Contains(e.Groups, i.name) || i.value != "" && isFault) {
+		if !byName && (i.custom || !slices.Contains(e.Groups, i.name) || i.value != "" && isFault) {
 			continue
 		}
 		known = true

@@ -120,7 +120,11 @@ func (v *verifier) doubt(missing bool, format string, arguments ...any) {
 func (v *verifier) missing(format string, arguments ...any)    { v.doubt(true, format, arguments...) }
 func (v *verifier) contradict(format string, arguments ...any) { v.doubt(false, format, arguments...) }
 
+// name returns the name of the built-in fault, or "" for a custom one.
 func (v *verifier) name() string {
+	if v.Custom() {
+		return ""
+	}
 	name, _, _ := strings.Cut(v.Fault, "@")
 	return name
 }

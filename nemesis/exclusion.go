@@ -1,0 +1,38 @@
+package nemesis
+
+import (
+	"reflect"
+	"slices"
+)
+
+// effects returns the groups whose kind of effect the fault has, whether or not it belongs to them. Excluding one of
+// them from Default excludes the fault: a user who rules out clock faults must not get one as a part of another fault.
+// The effects follow from what the fault needs, so a new fault cannot forget to list them.
+func (f Fault) effects() (groups []string) {
+	for _, effect := range []struct {
+		has    bool
+		groups []string
+	}{
+		{f.Class != "", []string{f.Class}},
+		{f.Below != "", []string{string(f.Below)}},
+		{f.uses(ToCut), []string{ClassNetwork, "partition"}},
+		{f.uses(ToKill) || f.Class == ClassDisk && f.Halts, []string{ClassProcess, "kill"}},
+		{f.uses(ToFreeze), []string{ClassProcess}},
+		{f.uses(ToStop), []string{ClassProcess, "stop"}},
+		{f.UsesCrashPoints(), []string{ClassDisk}},
+		{f.Role.Is == RoleLeader, []string{"leader"}},
+		{f.Ambient && f.Name == "clocks", []string{ClassClock}},
+	} {
+		if effect.has {
+			groups = append(groups, effect.groups...)
+		}
+	}
+	return groups
+}
+
+// uses reports whether the fault needs an ability, which must be a function literal of its own: functions are compared
+// by their code.
+func (f Fault) uses(a Ability) bool {
+	return slices.ContainsFunc(f.Uses,
+		func(b Ability) bool { return reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer() })
+}

@@ -50,8 +50,13 @@ type Traits struct {
 	// Services names auxiliary services, such as a coordinator, which start before the nodes and run alongside them. A
 	// fault affects a service only if it names the service.
 	Services []string
-	// Start is how long it may take after the first start until all nodes serve. Zero means 30 seconds.
+	// Start is how long it may take after the first start until all nodes serve, and after a restart until that node
+	// serves. Zero means 30 seconds for the first start, and no allowance for a restart.
 	Start time.Duration
+	// MaxValueSize is the size in bytes of the largest value that the system accepts. Zero means no limit.
+	MaxValueSize int
+	// MaxClockOffset is the error of its clock beyond which a node may stop on purpose. Zero means that it never does.
+	MaxClockOffset time.Duration
 }
 
 // An Attachment identifies existing nodes, which coup tests in place and leaves as it found them. They are either

@@ -59,6 +59,9 @@ type Server struct {
 	// Leads is true if the nodes report the leader. For Failover and PeerWait, see [cluster.Traits].
 	Leads              bool
 	Failover, PeerWait time.Duration
+	// Start, MaxClockOffset and MaxValueSize declare limits of the system; see [cluster.Traits].
+	Start, MaxClockOffset time.Duration
+	MaxValueSize          int
 	// API is the name of the API that the client uses. It is the only value that --api accepts.
 	API string
 	// Grows is true if the type that embeds the Server implements cluster.Administered itself, so that nodes can join.
@@ -115,7 +118,8 @@ func (s *Server) Name() string { return cmp.Or(s.SystemName, s.Called) }
 
 // Traits implements cluster.Software.
 func (s *Server) Traits() cluster.Traits {
-	return cluster.Traits{Port: s.Port, Leader: s.Leads || s.Status != nil, Failover: s.Failover, PeerWait: s.PeerWait}
+	return cluster.Traits{Port: s.Port, Leader: s.Leads || s.Status != nil, Failover: s.Failover, PeerWait: s.PeerWait,
+		Start: s.Start, MaxClockOffset: s.MaxClockOffset, MaxValueSize: s.MaxValueSize}
 }
 
 // Process implements cluster.Software.
@@ -152,7 +156,7 @@ func (s *Server) Check(o Settings) error {
 	if len(known) == 0 {
 		known = []string{workload.Default}
 	}
-	return cmp.Or(CheckWorkload(s.Name(), o, known...), CheckDeclared(s.Name(), o, s.Operations))
+	return cmp.Or(CheckWorkload(s.Name(), o, known...), CheckDeclared(s.Name(), o, s.Operations), CheckLimits(s, o))
 }
 
 // OwnClient implements OwnClient. It returns "" if Ask is nil: a system that embeds the Server then supplies a client

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"coup/checker"
 	"coup/cluster"
@@ -16,6 +17,10 @@ type Rules struct {
 	Patterns systems.ExitPatterns
 	// LimitedLeadership means that leaders are configured to exit after a while.
 	LimitedLeadership bool
+	// MaxClockOffset is the error of its clock beyond which a node may stop on purpose; 0 if none is declared.
+	MaxClockOffset time.Duration
+	// NoClockGuard means that the nodes are known never to stop because of their clock.
+	NoClockGuard bool
 }
 
 // AsConfigured reports whether an exit has the status of a leader that reached its leadership limit.

@@ -29,6 +29,9 @@ type Exit struct {
 	served   bool   // an earlier process of this node had served
 	under    string // the fault that was active or had targeted this process; empty if none
 	damaged  string // an earlier fault that modified the node's disk; empty if none
+	skew     skew   // the clock fault that may explain it
+	// skewing means that a clock fault was active or being injected. Its targets are not known until it is recorded.
+	skewing bool
 }
 
 // EndsRun reports whether the last of a run's exits ends it. Otherwise the node is restarted, which is the only way to
@@ -37,7 +40,7 @@ func (r Rules) EndsRun(all []Exit) bool {
 	e := all[len(all)-1]
 	found, _ := e.diagnose(r)
 	switch {
-	case e.Again != "":
+	case e.Again != "", (e.skewing || e.skew.fault != "") && r.mayGuardClock(e):
 		return false
 	case found.Verdict == checker.Violation || killed(e.Death):
 		return true
@@ -81,6 +84,10 @@ func (e Exit) diagnose(r Rules) (found checker.Reason, denied bool) {
 // Finding returns one finding for all exits of a node, which must not be empty.
 func (r Rules) Finding(all []Exit, l Lives) checker.Reason {
 	answered, _ := l.last(all[0].Node, checker.Never)
+	all = slices.Clone(all)
+	for i := range all {
+		all[i].skew = l.skewAt(all[i])
+	}
 	return r.worst(all, answered)
 }
 
@@ -91,8 +98,9 @@ func (r Rules) worst(all []Exit, answered time.Duration) checker.Reason {
 	for i, e := range all {
 		back := i == len(all)-1 && answered > e.at || i < len(all)-1 && all[i+1].answered
 		found, denied := e.diagnose(r)
+		said := found.Text
 		found.Verdict, found.Text = e.verdict(found, denied, back, e.defective(r.Patterns), FailedStarts(all[:i+1], e.Node))
-		if i == 0 || checker.Compare(found.Verdict, worst.Verdict) <= 0 {
+		if found = r.underSkew(e, said, found); i == 0 || checker.Compare(found.Verdict, worst.Verdict) <= 0 {
 			worst = found
 		}
 	}

@@ -32,6 +32,7 @@ type Lives struct {
 	undamagedLog map[string]int64
 	// reportedLog holds how many bytes of each log belong to first starts whose failure has been reported.
 	reportedLog map[string]int64
+	skews       map[string][]skew // by node, oldest first
 }
 
 // diskRecovery is the progress of a node since its disk failed a call.
@@ -48,7 +49,7 @@ type faultHit struct {
 func newLives() Lives {
 	return Lives{answered: map[string][]time.Duration{}, hit: map[string]faultHit{}, damaged: map[string]string{},
 		refused: map[string]string{}, recovery: map[string]diskRecovery{},
-		undamagedLog: map[string]int64{}, reportedLog: map[string]int64{}}
+		undamagedLog: map[string]int64{}, reportedLog: map[string]int64{}, skews: map[string][]skew{}}
 }
 
 // Rebase rebases all times on a new clock, for the next window of a soak.
@@ -66,6 +67,7 @@ func (l Lives) Rebase(clock time.Time) Lives {
 	for node, hit := range l.hit {
 		l.hit[node] = faultHit{hit.fault, hit.at - passed}
 	}
+	clear(l.skews) // a window ends with its faults healed and its nodes settled
 	l.clock = clock
 	return l
 }
@@ -106,7 +108,7 @@ func (l Lives) Prune(now time.Duration) {
 
 // RecordFault records which nodes a fault targeted, and whether it may have damaged their disks.
 func (l Lives) RecordFault(e nemesis.Event, class string) {
-	if e.Phase != nemesis.Install || e.Result == nemesis.ResultSkipped {
+	if l.recordSkew(e); e.Phase != nemesis.Install || e.Result == nemesis.ResultSkipped {
 		return
 	}
 	// A fault whose only evidence is the node's exit is a plain power loss, and modifies nothing else.
@@ -185,5 +187,7 @@ func (l Lives) Exit(d cluster.Death, c Context) Exit {
 	if e.under == "" && d.Exit == cleanExit { // its parent may have stopped it, and a fault may have prevented the restart
 		e.under = l.after(e.at)
 	}
+	active, _ := nemesis.Find(c.ActiveFault)
+	e.skew, e.skewing = l.skewAt(e), active.Class == nemesis.ClassClock
 	return e
 }

@@ -262,7 +262,8 @@ func (a *adminClients) currentMembers(ctx context.Context) (membership.Request, 
 
 // settle waits until the members are known, records the listing, and checks the history.
 func (a *adminClients) settle(ctx context.Context) error {
-	restart := cluster.TraitsOf(a.nodes).Restart(len(a.nodes.Nodes()))
+	traits := cluster.TraitsOf(a.nodes)
+	restart := max(traits.Restart(len(a.nodes.Nodes())), traits.Start)
 	ctx, cancel := context.WithTimeout(ctx, listingWait+2*a.failover+restart)
 	defer cancel()
 	var wrongSince time.Time

@@ -75,7 +75,8 @@ func (l *loop) exitTime(d cluster.Death) time.Duration {
 
 // exitRules returns the rules that classify the exits of the nodes.
 func (s Setup) exitRules() exits.Rules {
-	return exits.Rules{Patterns: systems.ExitPatternsOf(s.System), LimitedLeadership: s.Options.MaxReign > 0}
+	return exits.Rules{Patterns: systems.ExitPatternsOf(s.System), LimitedLeadership: s.Options.MaxReign > 0,
+		MaxClockOffset: traits(s.System).MaxClockOffset, NoClockGuard: traits(s.System).AdminAPI()}
 }
 
 // checkExits adds a finding for each node that exited unexpectedly. It returns a *NodeFlagError if a node rejected a

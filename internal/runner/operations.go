@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/cluster"
 	"coup/history"
 	"coup/systems"
 	"coup/workload"
@@ -27,12 +28,13 @@ func (o Options) readers() int {
 	return min(o.Nodes+3, o.Concurrency)
 }
 
-// variedSizes returns the function that gives each value its size, or nil if sizes do not vary.
-func (o Options) variedSizes(c workload.Capabilities) func(int64) int {
+// variedSizes returns the function that gives each value its size, or nil if sizes do not vary. Sizes above the
+// limit that the system declares become that limit.
+func (o Options) variedSizes(c workload.Capabilities, t cluster.Traits) func(int64) int {
 	if o.Mix != FullMix || !c.LargeValues || o.ValueSize > 0 {
 		return nil
 	}
-	return workload.ValueSize
+	return func(n int64) int { return min(workload.ValueSize(n), cmp.Or(t.MaxValueSize, workload.MaxValueSize)) }
 }
 
 // operations returns the operation types that the workload generates for a client with these capabilities.
@@ -46,7 +48,7 @@ func (o Options) operations(c workload.Capabilities) []history.F {
 
 // measure records the size of a value that an operation has written, since the history shows only its number.
 func (l *loop) measure(done *history.Op) {
-	size := l.options.variedSizes(l.capabilities)
+	size := l.options.variedSizes(l.capabilities, l.traits)
 	if size == nil || done.Outcome != history.OK {
 		return
 	}
@@ -75,7 +77,7 @@ func (s Setup) clients(nodes systems.Connection) func() workload.Client {
 	if !s.capabilities().LargeValues {
 		return nodes.Client
 	}
-	size := s.Options.variedSizes(s.capabilities())
+	size := s.Options.variedSizes(s.capabilities(), traits(s.System))
 	if size == nil {
 		size = func(int64) int { return s.Options.ValueSize }
 	}

@@ -93,7 +93,7 @@ func (l *loop) load() workload.Load {
 		Seed: o.Seed, Nodes: l.nodes, Rate: o.Rate, Concurrency: o.Concurrency, Keys: o.Keys, KeyPrefix: o.KeyPrefix,
 		Until:      workload.Never, // the loop ends it
 		LeaseReads: o.leaseReads(), LocalReads: o.followerReads(), Scans: l.traits.Scans, Capabilities: l.capabilities,
-		Varied: o.Mix == FullMix, ValueSize: o.variedSizes(l.capabilities), Readers: o.readers(),
+		Varied: o.Mix == FullMix, ValueSize: o.variedSizes(l.capabilities, l.traits), Readers: o.readers(),
 		MovesOn: !l.traits.AdminAPI(), // keeps the simulator's seeds reproducible; it runs only raftnode
 	})
 	l.listener, _ = g.(workload.Listener)

@@ -55,7 +55,7 @@ func (l *loop) checkRecovery(load workload.Load) {
 	l.notify(workload.Recovered)
 	missing := l.missing()
 	begun := l.begin("check recovery")
-	bound := finalBound + 2*l.traits.Failover
+	bound := max(finalBound+2*l.traits.Failover, l.traits.Start) // a node may accept connections while it recovers
 	for limit := l.deadline(bound); len(missing) > 0 && !l.broken() && !limit.over(); {
 		load.Ask(l.wanted(missing))
 		l.drive(load, l.world.Now()+pollInterval)

@@ -158,7 +158,7 @@ func (s Setup) Info(now time.Time) (report.Info, error) {
 			AllowNoFaults: len(s.Faults) == 0, Troubled: len(s.Options.Trouble) > 0, Members: members(s.Options),
 			SelfContained: len(traits(s.System).Services) == 0 && traits(s.System).Attached == nil,
 			MaxGap:        maxGap(s.System), Failover: traits(s.System).Failover,
-			Restart: traits(s.System).Restart(s.Options.Nodes), Client: client,
+			Restart: traits(s.System).Restart(s.Options.Nodes), Start: traits(s.System).Start, Client: client,
 			Model: s.Options.Model(), Isolation: isolation(s.Options, s.System), Lease: lease,
 			Queue:      systems.QueueGuarantee(s.System),
 			Operations: s.Options.operations(s.capabilities()),

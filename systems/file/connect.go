@@ -15,7 +15,7 @@ func (s *System) Check(o systems.Settings) error {
 	plain := o
 	plain.ValueSize = 0 // checked below, against what the client declares
 	if err := cmp.Or(systems.CheckWorkload(s.Name(), o, s.description.Workloads...),
-		systems.RejectRaftnodeOptions(s.Name(), plain)); err != nil {
+		systems.RejectRaftnodeOptions(s.Name(), plain), systems.CheckLimits(s, o)); err != nil {
 		return err
 	}
 	if o.Clients > mostClients {

@@ -36,7 +36,7 @@ type description struct {
 	Nodes       any                `toml:"nodes"`
 	Port        int                `toml:"port"`        // the port on which a node serves clients
 	Ports       []int              `toml:"ports"`       // additional ports, whose URLs the client program receives
-	Ready       string             `toml:"ready"`       // how long the first start may take, such as 90s
+	Ready       string             `toml:"ready"`       // how long a start may take, such as 90s
 	Peer        string             `toml:"peer"`        // the format of one peer in {peers}
 	Separator   string             `toml:"separator"`   // the separator in {peers}
 	Environment map[string]string  `toml:"environment"` // environment variables, with placeholders
@@ -52,6 +52,9 @@ type description struct {
 	Broken      []string           `toml:"broken"`      // log text that means that a node found its own state corrupt
 	Failover    string             `toml:"failover"`    // how long it may take until a new leader serves, such as 10s
 	Stop        stop               `toml:"stop"`        // how to stop a node gracefully
+
+	MaxValueSize   int    `toml:"max_value_size"`   // see cluster.Traits
+	MaxClockOffset string `toml:"max_clock_offset"` // see cluster.Traits; such as 500ms
 }
 
 // stop is the TOML form of cluster.Stop.

@@ -36,6 +36,8 @@ type System struct {
 	declared []string // the client program's response to hello
 	faults   []nemesis.Fault
 	admins   *adminPrograms
+
+	clockOffset time.Duration // parsed from description.MaxClockOffset
 }
 
 var _ systems.System = (*System)(nil)
@@ -65,7 +67,7 @@ func (s *System) QueueGuarantee() checker.QueueGuarantee {
 // Traits implements cluster.Software.
 func (s *System) Traits() cluster.Traits {
 	t := cluster.Traits{Leader: s.leads, Scans: s.scans, Failover: s.failover, Containers: s.containers(), Port: s.Port,
-		Ports: s.Ports, Start: s.ready,
+		Ports: s.Ports, Start: s.ready, MaxValueSize: s.MaxValueSize, MaxClockOffset: s.clockOffset,
 		Services: slices.Sorted(maps.Keys(s.Service)), Nodes: s.nodes}
 	if s.attached() {
 		t.Containers, t.Attached = !s.to.OnMachines(), &s.to

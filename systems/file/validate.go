@@ -117,7 +117,7 @@ func (s *System) validate() error {
 			return fmt.Errorf("files: %q must be a file name without a directory", name)
 		}
 	}
-	return s.validateMembership()
+	return cmp.Or(s.validateLimits(), s.validateMembership())
 }
 
 // duration parses the value of a key as a duration of at most most. An omitted value is 0.

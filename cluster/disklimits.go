@@ -2,7 +2,7 @@ package cluster
 
 import "context"
 
-// A DiskLimiter reports the known ways in which the nodes' disks may lose data that a real disk would keep. A run's
+// A DiskLimiter reports the known ways in which the nodes' disks differ from a real disk. A run's
 // verdict lists these limitations, because one of them may be the cause of a violation after a power loss.
 type DiskLimiter interface {
 	// DiskLimits returns one complete sentence for each limit that applies to the running cluster.

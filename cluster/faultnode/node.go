@@ -70,7 +70,7 @@ func New(o Options, processes func() ([]tree.Process, error), alone func(do func
 		}()
 	}
 	rules := powerfs.Ext4
-	rules.Folders, rules.Through = o.Posix, o.Through
+	rules.POSIX, rules.Through = o.Posix, o.Through
 	var err error
 	n.disk, err = powerfs.New(o.Data, o.Data+".removed", rules, tear)
 	n.watchDisk()
@@ -88,10 +88,14 @@ func (n *Node) Disk() *powerfs.Disk { return n.disk }
 
 // DiskLimits implements cluster.DiskLimiter for one node.
 func (n *Node) DiskLimits(context.Context) []string {
-	if life := n.crash.current.Load(); n.disk == nil || !n.options.Loses || life == nil || life.InterceptsSyncs {
+	if n.disk == nil {
 		return nil
 	}
-	return []string{cluster.SyncfsLimit}
+	limits := n.disk.Limits()
+	if life := n.crash.current.Load(); n.options.Loses && life != nil && !life.InterceptsSyncs {
+		limits = append(limits, cluster.SyncfsLimit)
+	}
+	return limits
 }
 
 // Start starts the node, with no faults on its disk or clock.
@@ -120,7 +124,7 @@ func (n *Node) mount(ctx context.Context) (*pid1.Mount, error) {
 	if n.disk == nil {
 		return nil, nil
 	}
-	if err := n.disk.Keep(ctx); err != nil { // if the node exited without a power loss, its data survives
+	if err := n.disk.Restart(ctx); err != nil {
 		return nil, err
 	}
 	device, err := os.OpenFile(powerfs.Device, os.O_RDWR, 0)

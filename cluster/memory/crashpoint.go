@@ -9,11 +9,13 @@ import (
 
 var _ crashpoint.Cluster = (*Cluster)(nil)
 
-// crashPoints watches the disk of a machine. The cluster's mutex guards power and cut.
+// crashPoints watches the disk of a machine. The cluster's mutex guards the other fields.
 type crashPoints struct {
 	watcher crashpoint.Watcher
 	power   context.Context // canceled when the current process has been killed at a crash point
 	cut     context.CancelFunc
+	// applied means that the loss of a hit has been applied, so that the Kill which follows the hit has nothing to do.
+	applied bool
 }
 
 // CrashPointsPossible implements [crashpoint.Cluster].
@@ -31,6 +33,7 @@ func (m *machine) watchNextProcess(log string) {
 	m.cluster.mu.Lock()
 	defer m.cluster.mu.Unlock()
 	m.crash.power, m.crash.cut = context.WithCancel(context.Background())
+	m.crash.applied = false
 }
 
 var crashOps = map[DiskOp]crashpoint.Op{
@@ -74,5 +77,6 @@ func (m *machine) killAtCrashPoint() {
 		p.disk.commitAll()
 		p.disk.mu.Unlock()
 	}
+	m.crash.applied = true
 	p.terminate(loss.Mode != crashpoint.Process, loss.Chance)
 }

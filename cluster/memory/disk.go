@@ -70,9 +70,15 @@ type inode struct {
 	journaledSize  int64          // the stored size once the journal is committed
 	appends        []appended     // since the size was last stored or journaled
 	emptied        bool           // truncated to nothing and not closed since
+
+	syncs       []*pendingSync // oldest first
+	failed      map[int64]bool // pages that a failed fsync has marked clean, and that have not been written since
+	failedSyncs int            // fsyncs that have done that
 }
 
-func newFile() *inode { return &inode{dirty: map[int64]bool{}, allocated: map[int64]bool{}} }
+func newFile() *inode {
+	return &inode{dirty: map[int64]bool{}, allocated: map[int64]bool{}, failed: map[int64]bool{}}
+}
 
 func newDirectory() *inode {
 	return &inode{entries: map[string]*inode{}, storedEntries: map[string]*inode{}}
@@ -195,6 +201,7 @@ func (d *Disk) OpenFile(name string, flag int, _ fs.FileMode) (host.File, error)
 	case flag&os.O_TRUNC != 0:
 		d.truncate(f.inode, 0)
 	}
+	f.failedSyncs = f.inode.failedSyncs
 	return f, nil
 }
 

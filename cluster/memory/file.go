@@ -28,6 +28,8 @@ type file struct {
 	flag     int
 	position int64
 	closed   bool
+	// failedSyncs is the value of inode.failedSyncs at the open, or at the last fsync of this file.
+	failedSyncs int
 }
 
 func (f *file) readable() bool { return f.flag&os.O_WRONLY == 0 }
@@ -203,16 +205,21 @@ func (f *file) sync() error {
 	}
 	call := f.call(OpSync)
 	err := d.callHook(call)
-	needed := d.needsSync(f.inode)
+	needed, pending := d.needsSync(f.inode), d.beginSync(f.inode)
 	if err == nil {
 		err = d.waitForDevice(call.Path, needed)
 	}
 	if err != nil {
-		clear(f.inode.dirty) // Linux marks the pages clean, so that no later fsync writes them
-		return err
+		f.inode.failSync(pending)
+	} else {
+		d.finishSync(f.inode, pending)
 	}
-	d.persist(f.inode)
-	return nil
+	// Linux reports a failed writeback once to each descriptor that was open, because all of them have lost writes.
+	if err == nil && f.failedSyncs != f.inode.failedSyncs {
+		err = syscall.EIO
+	}
+	f.failedSyncs = f.inode.failedSyncs
+	return err
 }
 
 // waitForDevice takes the time of an fsync and applies the disk's faults to it. d.mu must be held, and is released

@@ -78,6 +78,9 @@ func (d *Disk) record(c change) {
 	}
 	if c.resizes() {
 		c.inode.journaledSize, c.inode.appends = c.size, nil
+		for _, s := range c.inode.syncs {
+			s.resized = true
+		}
 	}
 	d.journal = append(d.journal, c)
 }
@@ -89,7 +92,9 @@ func (d *Disk) write(i *inode, b []byte, offset int64) {
 	}
 	end := offset + int64(len(b))
 	for n := offset / pageSize; n*pageSize < end; n++ {
+		i.beforeWrite(n)
 		i.dirty[n] = true
+		delete(i.failed, n)
 	}
 	if end > i.cached.size {
 		i.appends = append(i.appends, appended{d.clock, end})
@@ -103,6 +108,7 @@ func (d *Disk) truncate(i *inode, size int64) {
 	i.emptied = i.emptied || size == 0
 	cutOff := func(n int64, _ bool) bool { return n*pageSize >= size }
 	maps.DeleteFunc(i.dirty, cutOff)
+	maps.DeleteFunc(i.failed, cutOff)
 	maps.DeleteFunc(i.allocated, cutOff)
 	c := change{inode: i, size: size}
 	if last := size / pageSize; size < i.journaledSize && i.allocated[last] {
@@ -165,24 +171,20 @@ func (d *Disk) needsSync(i *inode) bool {
 		len(d.journal) > 0 && (i.isDir() || d.journal[0].time <= i.changed)
 }
 
-// persist does the work of a successful fsync.
-func (d *Disk) persist(i *inode) {
-	switch {
-	case d.posix:
-		keys, required := keySet{i: true}, map[int]bool{}
-		for _, c := range slices.Backward(d.journal) {
-			if keys.shares(c) {
-				required[c.time] = true
-				keys.add(c)
-			}
-		}
-		d.commit(func(c change) bool { return required[c.time] })
-	case i.isDir() || i.allocates():
-		d.commitAll()
-	default:
-		d.commit(func(c change) bool { return c.time <= i.changed })
+// commitFor commits the changes up to a time that an fsync of i makes durable.
+func (d *Disk) commitFor(i *inode, until int) {
+	if !d.posix {
+		d.commit(func(c change) bool { return c.time <= until })
+		return
 	}
-	i.writeBack()
+	keys, required := keySet{i: true}, map[int]bool{}
+	for _, c := range slices.Backward(d.journal) {
+		if c.time <= until && keys.shares(c) {
+			required[c.time] = true
+			keys.add(c)
+		}
+	}
+	d.commit(func(c change) bool { return required[c.time] })
 }
 
 // writeBack makes the size and the dirty pages of a file durable. Its changes in the journal must be committed first.
@@ -192,6 +194,9 @@ func (i *inode) writeBack() {
 	}
 	clear(i.dirty)
 	i.stored.size, i.journaledSize, i.appends = i.cached.size, i.cached.size, i.appends[:0]
+	for _, s := range i.syncs {
+		s.overtaken = true
+	}
 }
 
 // syncAll makes everything durable, except for pages whose fsync has failed.

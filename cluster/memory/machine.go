@@ -142,6 +142,12 @@ func (m *machine) setPaused(paused bool) error {
 func (m *machine) Kill(context.Context) error {
 	p := m.running()
 	if p == nil {
+		m.cluster.mu.Lock()
+		defer m.cluster.mu.Unlock()
+		if !m.crash.applied {
+			m.losePower(disks.Chance(m.cluster.all.Options.Seed, m.id, m.starts))
+		}
+		m.crash.applied = false
 		return os.ErrProcessDone
 	}
 	killed := make(chan struct{})
@@ -194,16 +200,28 @@ func (p *process) terminate(powerLoss bool, random *rand.Rand) {
 	// the disk, so the network goes first.
 	c.net.kill(m.address)
 	p.disk.detach()
-	if !powerLoss || !c.all.Options.LoseUnsynced {
-		p.disk.syncAll()
+	if m.disk = p.disk; powerLoss {
+		m.losePower(random)
+	} else {
+		m.disk, m.lost = p.disk.afterExit(), &cluster.LostData{}
+		m.disk.faults = m.faults
 	}
-	var lost cluster.LostData
-	m.disk, lost = p.disk.AfterPowerLoss(random)
-	m.disk.faults = m.faults
 	_ = p.log.Close() // it is not buffered
 	p.setPaused(false)
-	m.process, m.lost, m.stopping = nil, &lost, p.shutDown()
+	m.process, m.stopping = nil, p.shutDown()
 	m.faults.Break(cluster.DiskFaults{}) // releases fsyncs that are stalled
+}
+
+// losePower replaces the disk with what a power loss leaves of it. The cluster's mutex must be held.
+func (m *machine) losePower(random *rand.Rand) {
+	if !m.cluster.all.Options.LoseUnsynced {
+		m.disk.syncAll()
+	}
+	left, lost := m.disk.AfterPowerLoss(random)
+	if m.lost != nil { // the node was dead already
+		lost.Add(*m.lost)
+	}
+	left.faults, m.disk, m.lost = m.faults, left, &lost
 }
 
 // Collect implements nodes.Host. Logs are already in the run's directory.
@@ -259,7 +277,8 @@ func (m *machine) SetBack(_ context.Context, files map[string][]byte) error {
 
 // Copy implements nodes.Host.
 func (m *machine) Copy(context.Context) error {
-	m.copied, _ = m.disk.AfterPowerLoss(nil)
+	m.copied = m.disk.afterExit()
+	m.copied.syncAll()
 	data, _ := m.Folders()
 	return disks.Copy(data+".copy", data)
 }

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"coup/cluster"
 	disks "coup/cluster/disk"
 	"coup/host"
 	"coup/internal/durability"
@@ -20,7 +22,7 @@ func TestPowerLossFollowsTheModel(t *testing.T) {
 		stats, err := durability.Run(durability.Config{
 			Rules: rules, Sequences: 1500, Exact: true, Want: rules.Outcomes() &^ durability.LostMode,
 			Skip: []durability.Kind{durability.Allocate, durability.PunchHole, durability.Fdatasync,
-				durability.FdatasyncDir, durability.Link, durability.Chmod},
+				durability.FdatasyncDir, durability.Link, durability.Chmod, durability.OpenDirect},
 			New: func() (durability.FileSystem, error) {
 				return &modelDisk{disk: newDisk(rules == durability.POSIX, disks.NewFaults())}, nil
 			},
@@ -42,9 +44,24 @@ func (m *modelDisk) Apply(op durability.Op) (err error) {
 		flag := map[durability.Kind]int{durability.OpenTrunc: os.O_TRUNC, durability.OpenSync: os.O_SYNC}[op.Kind]
 		m.files[op.Handle], err = m.disk.OpenFile(op.Path, os.O_RDWR|os.O_CREATE|flag, 0o644)
 	case durability.Close:
-		err = f.Close()
+		err, m.files[op.Handle] = f.Close(), nil
 	case durability.Write:
 		_, err = f.WriteAt(op.Data(), op.Offset)
+	case durability.WriteInFsync:
+		op.Kind = durability.Write
+		var written error
+		write := sync.OnceFunc(func() { written = m.Apply(op) })
+		m.disk.atNextSync(write)
+		err = f.Sync()
+		m.disk.atNextSync(nil)
+		write() // an fsync that has nothing to write does not wait
+		err = errors.Join(err, written)
+	case durability.FailedFsync:
+		m.disk.faults.Break(cluster.DiskFaults{SyncFails: true})
+		err = f.Sync()
+		m.disk.faults.Break(cluster.DiskFaults{})
+	case durability.Restart:
+		m.disk, m.files = m.disk.afterExit(), [durability.Handles]host.File{}
 	case durability.Truncate:
 		err = f.Truncate(op.Length)
 	case durability.Fsync:

@@ -5,9 +5,11 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
+	"path"
 	"slices"
 
 	"coup/cluster"
+	disks "coup/cluster/disk"
 )
 
 // AfterPowerLoss returns the disk that a node would find after a power loss now, and a summary of what was lost. If
@@ -16,7 +18,12 @@ import (
 func (d *Disk) AfterPowerLoss(random *rand.Rand) (left *Disk, lost cluster.LostData) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	left = d.clone()
+	left, inodes := d.clone()
+	files := map[*inode]*disks.FileChange{}
+	for _, i := range inodes {
+		files[i] = &disks.FileChange{SizeBefore: i.cached.size, Changed: uint64(i.changed)}
+	}
+	left.root.walk(".", func(name string, i *inode) { files[i].PathBefore = name })
 	if random != nil {
 		left.commitSome(random)
 	}
@@ -31,21 +38,22 @@ func (d *Disk) AfterPowerLoss(random *rand.Rand) (left *Disk, lost cluster.LostD
 			firstLost = min(firstLost, c.time)
 		}
 	}
-	var restore func(i *inode, at entry) *inode
-	restore = func(i *inode, at entry) *inode {
+	var restore func(i *inode, at entry, name string) *inode
+	restore = func(i *inode, at entry, name string) *inode {
+		files[i].Path = name
 		if i.isDir() {
 			dir := newDirectory()
-			for _, name := range slices.Sorted(maps.Keys(i.storedEntries)) {
-				dir.entries[name] = restore(i.storedEntries[name], entry{dir, name})
+			for _, child := range slices.Sorted(maps.Keys(i.storedEntries)) {
+				dir.entries[child] = restore(i.storedEntries[child], entry{dir, child}, path.Join(name, child))
 			}
 			dir.entry, dir.storedEntries = at, maps.Clone(dir.entries)
 			return dir
 		}
 		// Writes that follow a lost change of the size went to blocks that the file does not own after all.
 		if random != nil && !resized[i] {
-			i.writeSome(random, firstLost, d.posix, d.outage)
+			files[i].KeptWrites = i.writeSome(random, firstLost, d.posix, d.outage)
 		}
-		i.countLoss(&lost)
+		files[i].Size, files[i].LostWrites = i.stored.size, i.countLoss(&lost) > 0
 		file := newFile()
 		file.entry, file.stored, file.cached, file.journaledSize = at, i.stored, i.stored.clone(), i.stored.size
 		for n := range i.stored.pages {
@@ -53,7 +61,12 @@ func (d *Disk) AfterPowerLoss(random *rand.Rand) (left *Disk, lost cluster.LostD
 		}
 		return file
 	}
-	left.root, left.journal = restore(left.root, entry{}), nil
+	left.root, left.journal = restore(left.root, entry{}, "."), nil
+	var changes []disks.FileChange
+	for _, f := range files {
+		changes = append(changes, *f)
+	}
+	disks.ListLostFiles(&lost, changes)
 	return left, lost
 }
 
@@ -87,8 +100,9 @@ func (d *Disk) commitSome(random *rand.Rand) {
 // boundary, but not by writes after the time firstLost, because a new size is a change in the journal too.
 //
 // A kill that waits for an fsync always finds unsynced data, which a real kill seldom does. Its chance of cutting an
-// append short is therefore in proportion to the append's length, up to one sector.
-func (i *inode) writeSome(random *rand.Rand, firstLost int, posix bool, when outage) {
+// append short is therefore in proportion to the append's length, up to one sector. writeSome reports whether it
+// stored anything new.
+func (i *inode) writeSome(random *rand.Rand, firstLost int, posix bool, when outage) (changed bool) {
 	old, size := i.stored.size, i.stored.size
 	appends := slices.DeleteFunc(slices.Clone(i.appends), func(a appended) bool { return a.time >= firstLost })
 	if len(appends) > 0 {
@@ -115,45 +129,60 @@ func (i *inode) writeSome(random *rand.Rand, firstLost int, posix bool, when out
 				written = !holes || !posix && !i.allocated[n] || random.IntN(2) == 0
 			}
 			if written {
-				copy(i.stored.page(n)[offset:offset+sectorSize], i.cached.page(n)[offset:])
+				stored, cached := i.stored.page(n)[offset:][:sectorSize], i.cached.page(n)[offset:][:sectorSize]
+				changed = changed || !bytes.Equal(stored, cached)
+				copy(stored, cached)
 			}
 		}
 	}
 	i.stored.size = size + pageSize
 	i.stored.truncate(size) // clears the rest of the last sector
+	return changed
 }
 
-// countLoss adds the difference between the cached and the stored content of a file.
-func (i *inode) countLoss(lost *cluster.LostData) {
+// countLoss adds the difference between the cached and the stored content of a file, and returns the number of pages
+// that differ within the stored size.
+func (i *inode) countLoss(lost *cluster.LostData) (differing int) {
 	lost.Appended += max(0, i.cached.size-i.stored.size)
 	var cached, stored page
-	for n := range i.dirty {
-		length := i.stored.readAt(stored[:], n*pageSize)
-		if length = i.cached.readAt(cached[:length], n*pageSize); !bytes.Equal(cached[:length], stored[:length]) {
-			lost.Pages++
+	for _, pages := range []map[int64]bool{i.dirty, i.failed} {
+		for n := range pages {
+			length := i.stored.readAt(stored[:], n*pageSize)
+			if length = i.cached.readAt(cached[:length], n*pageSize); !bytes.Equal(cached[:length], stored[:length]) {
+				differing++
+			}
 		}
 	}
+	lost.Pages += differing
+	return differing
 }
 
-// clone copies the durable state and the journal. The copy shares the cached state with d, and must not change it.
-func (d *Disk) clone() *Disk {
+// clone copies the names, the durable state and the journal, and also returns the new inodes in a reproducible order.
+// They share the cached state of files with d, and must not change it.
+func (d *Disk) clone() (copied *Disk, inodes []*inode) {
 	clones := map[*inode]*inode{nil: nil}
 	var clone func(*inode) *inode
+	cloneEntries := func(entries map[string]*inode) map[string]*inode {
+		entries = maps.Clone(entries)
+		for _, name := range slices.Sorted(maps.Keys(entries)) {
+			entries[name] = clone(entries[name])
+		}
+		return entries
+	}
 	clone = func(i *inode) *inode {
 		if c, done := clones[i]; done {
 			return c
 		}
 		c := new(*i)
-		clones[i], c.stored, c.storedEntries = c, i.stored.clone(), maps.Clone(i.storedEntries)
-		for name, child := range i.storedEntries {
-			c.storedEntries[name] = clone(child)
-		}
+		clones[i], inodes = c, append(inodes, c)
+		c.stored, c.entry.dir = i.stored.clone(), clone(i.entry.dir)
+		c.entries, c.storedEntries = cloneEntries(i.entries), cloneEntries(i.storedEntries)
 		return c
 	}
-	copied := &Disk{posix: d.posix, faults: d.faults, root: clone(d.root)}
+	copied = &Disk{posix: d.posix, faults: d.faults, clock: d.clock, root: clone(d.root)}
 	for _, c := range d.journal {
 		c.inode, c.from.dir, c.to.dir = clone(c.inode), clone(c.from.dir), clone(c.to.dir)
 		copied.journal = append(copied.journal, c)
 	}
-	return copied
+	return copied, inodes
 }

@@ -38,7 +38,7 @@ var _ interface {
 // locked runs a function with the disk's lock held.
 func (n *node) locked(do func(d *Disk) error) syscall.Errno {
 	n.disk.mu.Lock()
-	defer n.disk.mu.Unlock()
+	defer n.disk.unlock()
 	return toErrno(do(n.disk))
 }
 
@@ -46,21 +46,18 @@ func (n *node) locked(do func(d *Disk) error) syscall.Errno {
 type handle struct {
 	fd      int
 	emptied uint64 // content.emptied when the handle was last closed
-	// syncs is set for O_DIRECT with O_DSYNC. After other O_DSYNC writes the kernel sends an fsync by itself, but not
-	// after asynchronous direct ones.
-	syncs bool
+	// failedSyncs is the value of inode.failedSyncs at the open, or at the last fsync through this handle.
+	failedSyncs int
 }
 
 // newHandle returns a handle for a file that Disk.open has opened.
-func newHandle(n *inode, flags uint32) *handle {
-	return &handle{fd: n.fd, syncs: flags&unix.O_DSYNC != 0 && flags&unix.O_DIRECT != 0}
-}
+func newHandle(n *inode) *handle { return &handle{fd: n.fd, failedSyncs: n.failedSyncs} }
 
 // Open ignores O_TRUNC, for which the kernel sends a Setattr.
-func (n *node) Open(_ context.Context, flags uint32) (h fs.FileHandle, _ uint32, errno syscall.Errno) {
+func (n *node) Open(context.Context, uint32) (h fs.FileHandle, _ uint32, errno syscall.Errno) {
 	errno = n.locked(func(d *Disk) error {
 		err := d.open(n.inode)
-		h = newHandle(n.inode, flags)
+		h = newHandle(n.inode)
 		return err
 	})
 	return h, fuse.FOPEN_KEEP_CACHE, errno
@@ -73,18 +70,20 @@ func (n *node) Read(_ context.Context, h fs.FileHandle, to []byte, offset int64)
 	return fuse.ReadResultFd(uintptr(h.(*handle).fd), offset, len(to)), 0
 }
 
-func (n *node) Write(ctx context.Context, h fs.FileHandle, data []byte, offset int64) (uint32, syscall.Errno) {
+func (n *node) Write(ctx context.Context, _ fs.FileHandle, data []byte, offset int64) (uint32, syscall.Errno) {
 	if errno := n.before(ctx, OpWrite); errno != 0 {
 		return 0, errno
 	}
 	count := 0
 	errno := n.locked(func(d *Disk) (err error) {
-		count, err = d.write(n.inode, data, offset)
+		if n.inode.waitedForSync(ctx) {
+			d.blockedWrite.Store(true)
+		}
+		if count, err = d.write(n.inode, data, offset); count > 0 && !d.rules.POSIX && d.isDirect(ctx) {
+			d.writeDirect(n.inode, offset, offset+int64(count))
+		}
 		return err
 	})
-	if errno == 0 && h.(*handle).syncs {
-		errno = n.Fsync(ctx, h, fsyncDataOnly)
-	}
 	return uint32(count), errno
 }
 
@@ -146,9 +145,10 @@ func (n *node) Fsync(ctx context.Context, file fs.FileHandle, flags uint32) sysc
 	if flags&fsyncDataOnly != 0 {
 		call.Op = OpFdatasync
 	}
+	h, _ := file.(*handle)
 	if n.disk.rules.Through {
 		var errno syscall.Errno
-		if h, ok := file.(*handle); ok {
+		if h != nil {
 			errno = toErrno(syscall.Fsync(h.fd))
 		} else {
 			errno = n.syncBacking(syscall.Fsync)
@@ -157,17 +157,18 @@ func (n *node) Fsync(ctx context.Context, file fs.FileHandle, flags uint32) sysc
 			return errno
 		}
 	}
-	return n.disk.sync(ctx, call, n.inode)
+	return n.disk.sync(ctx, call, n.inode, h)
 }
 
 // syncfs makes everything durable.
 func (n *node) syncfs(ctx context.Context) syscall.Errno {
+	n.disk.calledSyncfs.Store(true)
 	if n.disk.rules.Through {
 		if errno := n.syncBacking(unix.Syncfs); errno != 0 {
 			return errno
 		}
 	}
-	return n.disk.sync(ctx, n.call(OpSyncfs), nil)
+	return n.disk.sync(ctx, n.call(OpSyncfs), nil, nil)
 }
 
 // syncBacking syncs the backing directory of n.

@@ -5,6 +5,7 @@ package powerfs
 import (
 	"errors"
 	"iter"
+	"maps"
 	"math"
 	"sync"
 	"syscall"
@@ -21,16 +22,21 @@ type content struct {
 	dirty          pageMap
 	dirtySince     time.Time
 	unwritten      pageSet // allocated by fallocate and not written back since
+	reserved       pageSet // allocated by fallocate, so that a write needs no free space
 	// inherited means that the file is older than the mount, so its unwritten pages are not known.
 	inherited bool
 
 	// The times of the last record that fdatasync must commit, of the last write that extended the file, and of a
 	// truncation to 0 after which the file has not been closed; 0 for none.
 	mapped, extended, emptied uint64
+
+	// Whether the power loss in progress has undone unsynced data, and whether it has kept some.
+	lostWrites, keptWrites bool
 }
 
 func newContent(size int64) *content {
-	return &content{size: size, diskSize: size, dirty: pageMap{}, unwritten: pageSet{}, inherited: size > 0}
+	return &content{size: size, diskSize: size, dirty: pageMap{}, unwritten: pageSet{}, reserved: pageSet{},
+		inherited: size > 0}
 }
 
 // change runs a function that changes the content of a file, which is open meanwhile.
@@ -42,6 +48,7 @@ func (d *Disk) change(n *inode, do func(*content) error) error {
 				return err
 			}
 			n.content = newContent(stat.Size)
+			maps.Copy(n.content.reserved, d.reserved[n.number])
 		}
 		if !d.dirty[n] {
 			d.dirty[n], n.content.dirtySince = true, time.Now()
@@ -139,10 +146,9 @@ func (d *Disk) savePages(n *inode, into pageMap, first, end int64) error {
 // write writes to a file, and returns the number of bytes written.
 func (d *Disk) write(n *inode, data []byte, offset int64) (count int, err error) {
 	err = d.change(n, func(c *content) error {
-		end := offset + int64(len(data))
-		grows := end - c.size
+		grows := int64(0)
 		if d.Faults.Bounded() {
-			grows = max(grows, spaceForHoles(n.fd, offset, end, c.size))
+			grows = c.spaceFor(n.fd, offset, offset+int64(len(data)))
 		}
 		fits, errno := d.Faults.Write(int64(len(data)), grows)
 		if errno != 0 {
@@ -167,20 +173,6 @@ func (d *Disk) write(n *inode, data []byte, offset int64) (count int, err error)
 		return nil
 	})
 	return max(count, 0), err
-}
-
-// spaceForHoles returns the space that writing a range inside a file of that size takes: the pages from its first hole
-// on. Space from fallocate looks like a hole, but is already accounted for.
-func spaceForHoles(fd int, from, to, size int64) int64 {
-	var stat unix.Stat_t
-	if unix.Fstat(fd, &stat) != nil || stat.Blocks*512 >= size {
-		return 0
-	}
-	hole, err := unix.Seek(fd, from, unix.SEEK_HOLE)
-	if err != nil || hole >= min(to, size) {
-		return 0
-	}
-	return (pagesIn(to) - hole/pageSize) * pageSize
 }
 
 // logMapping records a change of a file's size or blocks on disk. replaced is the disk content that it destroys.
@@ -224,6 +216,7 @@ func (d *Disk) discard(n *inode, from, to int64) (pageMap, error) {
 		}
 	}
 	c.unwritten.removeRange(first, end)
+	c.reserved.removeRange(first, end)
 	// ext4 zeroes the rest of a partial page and, if the page has a written block, writes it before the commit.
 	for _, offset := range []int64{from, to} {
 		page := offset / pageSize
@@ -264,6 +257,7 @@ func (d *Disk) truncate(n *inode, size int64) error {
 		d.pages.free(c.takeDirty(pagesIn(size), endOfFile))
 		if size <= c.size {
 			c.unwritten.removeRange(pagesIn(size), endOfFile)
+			c.reserved.removeRange(pagesIn(size), endOfFile)
 		}
 		if c.size = size; size != c.diskSize {
 			d.logMapping(n, size, replaced)
@@ -285,7 +279,7 @@ func (d *Disk) fallocate(n *inode, mode uint32, from, to int64) error {
 		allocates := mode&unix.FALLOC_FL_PUNCH_HOLE == 0
 		grows := int64(0)
 		if allocates {
-			grows = max(0, to-c.size)
+			grows = c.unreserved(c.size, to)
 		}
 		if fits, errno := d.Faults.Write(grows, grows); errno != 0 {
 			return errno
@@ -319,6 +313,9 @@ func (c *content) allocate(fd int, mode uint32, from, to int64) error {
 	}
 	if err := unix.Fallocate(fd, mode, from, to-from); err != nil {
 		return err
+	}
+	for page := first; page < end; page++ {
+		c.reserved.add(page)
 	}
 	for _, h := range append(holes, [2]int64{next, end}) {
 		for page := h[0]; page < h[1]; page++ {
@@ -378,7 +375,7 @@ func (d *Disk) writeBack(n *inode) {
 // flushOnReplace is ext4's auto_da_alloc: a file that replaces another, or its own truncated content, is written before
 // the next journal commit if it has data for which no block was allocated yet.
 func (d *Disk) flushOnReplace(n *inode) {
-	if !d.rules.Folders && d.dirty[n] && n.content.leastBlock() == hole {
+	if !d.rules.POSIX && d.dirty[n] && n.content.leastBlock() == hole {
 		d.writeBack(n)
 	}
 }

@@ -47,7 +47,7 @@ func (d *Disk) LoseAt(ctx context.Context, loss *crashpoint.Loss, chance *rand.R
 	}
 	switch loss.Mode {
 	case crashpoint.Process:
-		return cluster.LostData{}, d.Keep(ctx)
+		return cluster.LostData{}, d.Restart(ctx)
 	case crashpoint.Names:
 		d.CommitJournal()
 	}

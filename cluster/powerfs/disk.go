@@ -22,13 +22,14 @@ import (
 	"syscall"
 	"time"
 
+	"coup/cluster"
 	"coup/cluster/disk"
 )
 
 // Rules specify which changes become durable without being synced themselves.
 type Rules struct {
-	// Folders selects the POSIX rules in place of ext4's: a name is durable only after an fsync of its directory.
-	Folders bool
+	// POSIX selects the strict rules in place of ext4's: a name is durable only after an fsync of its directory.
+	POSIX bool
 	// Names and Data are the ages at which the kernel commits metadata and writes back data by itself; 0 means never.
 	Names, Data time.Duration
 	// Through passes each sync on to the backing file system, for a machine that may itself lose power.
@@ -50,7 +51,10 @@ type Disk struct {
 	tear    func(seed uint64)
 	hook    atomic.Pointer[Hook]
 	// unmounted is closed when the latest mount is gone; nil before the first.
-	unmounted chan struct{}
+	unmounted      chan struct{}
+	directRequests sync.Map // the write requests in progress that have O_DIRECT, by their Done channel
+	// calledSyncfs and blockedWrite record that the program has met a limit of this file system.
+	calledSyncfs, blockedWrite atomic.Bool
 
 	// mu guards the following fields, all inodes, and the names in the backing directory. The unexported methods of
 	// Disk expect it to be held unless they say otherwise.
@@ -63,6 +67,12 @@ type Disk struct {
 	listings map[*listing]bool // open directories
 	torn     uint64            // number of the inode during whose fsync the power fails; 0 for none
 	cutOnce  bool              // a power loss has discarded appended data
+	// reserved has the pages that fallocate had reserved before the last power loss, by inode number.
+	reserved map[uint64]pageSet
+	// lastChange is no earlier than the Disk's last change of the backing directory. changing means that unlock must
+	// update it.
+	lastChange time.Time
+	changing   bool
 }
 
 // New returns a disk that keeps its data in the directory backing, which nothing else may change while it is mounted.
@@ -72,24 +82,45 @@ func New(backing, trash string, rules Rules, tear func(seed uint64)) (*Disk, err
 	d := &Disk{
 		Faults: disk.NewFaults(), backing: backing, trash: trash, rules: rules, tear: tear,
 		inodes: map[uint64]*inode{}, dirty: map[*inode]bool{}, listings: map[*listing]bool{},
-		pages: pageStore{dir: trash},
+		pages: pageStore{dir: trash}, reserved: map[uint64]pageSet{},
 	}
 	return d, errors.Join(os.RemoveAll(trash), os.MkdirAll(trash, 0o700)) // an earlier run may have left one
 }
 
 func (d *Disk) tick() uint64 {
 	d.clock++
+	d.changing = true
 	return d.clock
 }
 
-// sync runs a sync call through the hook and the disk's faults, and then makes it take effect. n is nil for syncfs.
-// d.mu must not be held.
-func (d *Disk) sync(request context.Context, call Call, n *inode) syscall.Errno {
+// unlock releases d.mu.
+func (d *Disk) unlock() {
+	if d.changing {
+		d.lastChange, d.changing = time.Now(), false
+	}
+	d.mu.Unlock()
+}
+
+// Limits returns the limits of this file system that the program has met, as cluster.DiskLimiter does.
+func (d *Disk) Limits() (limits []string) {
+	if d.calledSyncfs.Load() {
+		limits = append(limits, cluster.InterruptedSyncLimit)
+	}
+	if d.blockedWrite.Load() {
+		limits = append(limits, cluster.BlockedWriteLimit)
+	}
+	return limits
+}
+
+// sync runs a sync call through the hook and the disk's faults, and then makes it take effect. n is nil for syncfs,
+// and h is nil except for a regular file. d.mu must not be held.
+func (d *Disk) sync(request context.Context, call Call, n *inode, h *handle) syscall.Errno {
 	d.mu.Lock()
 	call.Dirty = d.dirty[n]
-	call.Commits = call.Dirty && !d.rules.Folders && n.content.allocates()
+	call.Commits = call.Dirty && !d.rules.POSIX && n.content.allocates()
 	d.mu.Unlock()
 	errno := d.before(request, func() Call { return call })
+	begun := time.Now()
 	if errno == 0 {
 		errno = d.Faults.Sync(call.Path, call.Dirty, func(seed uint64) {
 			d.TearSync(call)
@@ -101,10 +132,14 @@ func (d *Disk) sync(request context.Context, call Call, n *inode) syscall.Errno 
 		return syscall.EIO
 	}
 	d.mu.Lock()
-	defer d.mu.Unlock()
+	defer d.unlock()
+	if errno == 0 {
+		d.flushDevice()
+	}
 	switch {
 	case errno != 0 && d.dirty[n]:
 		n.content.fail()
+		n.failedSyncs++
 	case errno != 0:
 	case n == nil:
 		for file := range d.dirty {
@@ -116,13 +151,27 @@ func (d *Disk) sync(request context.Context, call Call, n *inode) syscall.Errno 
 	default:
 		d.syncFile(n, call.Op == OpFdatasync)
 	}
+	if h == nil {
+		return errno
+	}
+	n.noteSync(request, begun)
+	// Linux reports a failed writeback once to each descriptor that was open, because all of them have lost writes.
+	if errno == 0 && h.failedSyncs != n.failedSyncs {
+		errno = syscall.EIO
+	}
+	h.failedSyncs = n.failedSyncs
 	return errno
 }
 
-// age performs the background writeback that the kernel would have done by now. d.mu must not be held.
+// age calls writeBackOld. d.mu must not be held.
 func (d *Disk) age(now time.Time) {
 	d.mu.Lock()
-	defer d.mu.Unlock()
+	defer d.unlock()
+	d.writeBackOld(now)
+}
+
+// writeBackOld performs the background writeback that the kernel would have done by now.
+func (d *Disk) writeBackOld(now time.Time) {
 	for n := range d.dirty {
 		if d.rules.Data > 0 && now.Sub(n.content.dirtySince) > d.rules.Data {
 			d.writeBack(n)
@@ -135,18 +184,27 @@ func (d *Disk) age(now time.Time) {
 	d.commitPrefix(old)
 }
 
-// reset makes the backing directory durable as it is, and releases everything that belonged to the last mount. The
-// kernel drops the requests that close files if the mount goes away first.
-func (d *Disk) reset() error {
+// closeAll releases the handles of the last mount. The kernel drops the requests that close files if the mount goes
+// away first.
+func (d *Disk) closeAll() {
 	for _, n := range d.inodes {
 		if n.handles > 0 {
 			_ = syscall.Close(n.fd)
+		}
+		if n.handles = 0; n.content != nil {
+			n.content.emptied = 0
 		}
 	}
 	for l := range d.listings {
 		l.stream.Close()
 	}
-	d.inodes, d.dirty, d.listings = map[uint64]*inode{}, map[*inode]bool{}, map[*listing]bool{}
+	clear(d.listings)
+}
+
+// reset makes the backing directory durable as it is.
+func (d *Disk) reset() error {
+	d.closeAll()
+	d.inodes, d.dirty = map[uint64]*inode{}, map[*inode]bool{}
 	d.journal, d.torn = nil, 0
 	d.pages.close()
 	left, err := os.ReadDir(d.trash)

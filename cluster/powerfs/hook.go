@@ -73,7 +73,7 @@ func (d *Disk) TearSync(call Call) {
 // without randomness, it gives the outcome in which names survive and unsynced data does not.
 func (d *Disk) CommitJournal() {
 	d.mu.Lock()
-	defer d.mu.Unlock()
+	defer d.unlock()
 	d.commitPrefix(len(d.journal))
 }
 

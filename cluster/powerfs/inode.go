@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"syscall"
+	"time"
 )
 
 // An inode is a file or directory that the kernel has looked up since the disk was mounted.
@@ -28,6 +29,11 @@ type inode struct {
 
 	changed uint64   // time of the last change, up to which an fsync commits the journal
 	content *content // nil until a regular file is created or changed
+
+	failedSyncs int // fsyncs that have dropped dirty pages
+	// slowSyncer is the thread of the last fsync if that was slow, and slowSyncEnd the time at which it returned.
+	slowSyncer  uint32
+	slowSyncEnd time.Time
 }
 
 // An entry is a name in a directory.
@@ -62,6 +68,19 @@ func (d *Disk) path(n *inode) string {
 		return d.entryPath(n.links[0])
 	}
 	return d.pinPath(n)
+}
+
+// names returns the known paths of an inode, relative to the data directory.
+func (n *inode) names() (names []string) {
+	if n.root {
+		return []string{"."}
+	}
+	for _, link := range n.links {
+		for _, dir := range link.dir.names() {
+			names = append(names, filepath.Join(dir, link.name))
+		}
+	}
+	return names
 }
 
 func (d *Disk) entryPath(e entry) string { return d.path(e.dir) + "/" + e.name }
@@ -154,7 +173,7 @@ func (d *Disk) unpin(n *inode) {
 		remove = syscall.Rmdir
 	}
 	_ = remove(d.pinPath(n)) // reset removes what is left
-	n.pinned = false
+	n.pinned, d.changing = false, true
 }
 
 // open adds a handle to a regular file.

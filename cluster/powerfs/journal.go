@@ -19,6 +19,9 @@ type record struct {
 	inodes []*inode // those that the change affects
 	pages  pageMap  // disk content that the change replaced
 	undo   func(lost *cluster.LostData) error
+	// inDevice marks a direct overwrite, which has no undo function. It is not metadata, but is kept in the journal
+	// because committing a later record makes it durable. So does every sync.
+	inDevice bool
 }
 
 // directoryMoves is a key for all moves of a directory to another parent. Losing only some of them could leave a loop.
@@ -56,7 +59,7 @@ func (d *Disk) commit(n *inode, until uint64) {
 	for count < len(d.journal) && d.journal[count].time <= until {
 		count++
 	}
-	if !d.rules.Folders {
+	if !d.rules.POSIX {
 		d.commitPrefix(count)
 		return
 	}

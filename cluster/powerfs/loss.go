@@ -3,7 +3,9 @@
 package powerfs
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -13,57 +15,135 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
+	"coup/cluster/disk"
 )
 
 // undo applies a power loss to the backing directory. If chance is nil, everything that is not durable is lost.
 func (d *Disk) undo(chance *rand.Rand) (lost cluster.LostData, err error) {
-	records := d.lostRecords(chance)
+	describe := d.observeFiles()
+	records, committed := d.lostRecords(chance)
 	lostKeys := keySet{}
 	for _, r := range records {
 		lostKeys.add(r)
 	}
 	for _, n := range slices.SortedFunc(maps.Values(d.inodes), olderInode) {
-		if c := n.content; c == nil || len(c.dirty) == 0 && c.size == c.diskSize {
+		c := n.content
+		if c == nil || len(c.dirty) == 0 && c.size == c.diskSize {
 			continue
 		}
 		// New blocks and a new size need a journal record of their own, which would come after the file's last change.
 		mayMap := !lostKeys[n]
-		if !d.rules.Folders {
+		if !d.rules.POSIX {
 			mayMap = len(records) == 0 || records[0].time > n.changed
 		}
 		if err := d.loseDirtyPages(n, chance, mayMap, &lost); err != nil {
 			return lost, fmt.Errorf("undo unsynced writes to %s: %w", d.path(n), err)
 		}
+		if c.size > c.diskSize || mayMap && c.keptWrites && c.allocates() {
+			committed = max(committed, n.changed)
+		}
 	}
 	d.cutOnce = d.cutOnce || lost.Appended > 0
-	for _, r := range slices.Backward(records) {
-		if err := r.undo(&lost); err != nil {
+	for _, r := range d.journal {
+		if r.inDevice && r.time > committed {
+			records = append(records, r)
+		}
+	}
+	slices.SortFunc(records, func(a, b *record) int { return cmp.Compare(b.time, a.time) })
+	for _, r := range records {
+		if r.inDevice {
+			err = d.loseDirectWrite(r, chance, &lost)
+		} else {
+			err = r.undo(&lost)
+		}
+		if err != nil {
 			return lost, fmt.Errorf("undo an unsynced change of %s: %w", d.path(r.inodes[0]), err)
 		}
 	}
+	disk.ListLostFiles(&lost, describe())
 	return lost, nil
+}
+
+// observeFiles notes the names and sizes of the inodes that a power loss may change. Afterward, the function that it
+// returns compares them.
+func (d *Disk) observeFiles() func() []disk.FileChange {
+	names, sizes := map[*inode][]string{}, map[*inode]int64{}
+	for _, n := range d.inodes {
+		if n.content != nil {
+			names[n], sizes[n] = n.names(), n.content.size
+		} else if n.records > 0 {
+			var stat syscall.Stat_t
+			if names[n] = n.names(); !n.isDir() && d.stat(n, &stat) == nil {
+				sizes[n] = stat.Size
+			}
+		}
+	}
+	return func() (files []disk.FileChange) {
+		for n, before := range names {
+			f, after := disk.FileChange{SizeBefore: sizes[n], Size: sizes[n], Changed: n.changed}, n.names()
+			if c := n.content; c != nil {
+				f.Size, f.LostWrites, f.KeptWrites = c.size, c.lostWrites, c.keptWrites
+			}
+			if f.PathBefore, f.Path = firstMissing(before, after), firstMissing(after, before); f.PathBefore == f.Path {
+				f.PathBefore = firstMissing(before, nil)
+				f.Path = f.PathBefore
+			}
+			files = append(files, f)
+		}
+		return files
+	}
+}
+
+// firstMissing returns the first of names that is not in others, or "".
+func firstMissing(names, others []string) string {
+	for _, name := range names {
+		if !slices.Contains(others, name) {
+			return name
+		}
+	}
+	return ""
 }
 
 func olderInode(a, b *inode) int { return cmp.Compare(a.generation, b.generation) }
 
-// lostRecords chooses the journal records that do not survive.
-func (d *Disk) lostRecords(chance *rand.Rand) (lost []*record) {
+// lostRecords chooses the changes of metadata that do not survive. Under the ext4 rules, committed is the time of the
+// last one that does, or 0.
+func (d *Disk) lostRecords(chance *rand.Rand) (lost []*record, committed uint64) {
+	journal := slices.DeleteFunc(slices.Clone(d.journal), func(r *record) bool { return r.inDevice })
 	switch {
-	case chance == nil || len(d.journal) == 0:
-		return d.journal
+	case chance == nil || len(journal) == 0:
+		return journal, 0
 	case chance.IntN(2) == 0 || d.torn != 0 && chance.IntN(2) == 0: // a torn fsync has most often committed the journal
-		return nil
-	case !d.rules.Folders:
-		return d.journal[chance.IntN(len(d.journal)):]
+		return nil, journal[len(journal)-1].time
+	case !d.rules.POSIX:
+		kept := chance.IntN(len(journal))
+		if kept > 0 {
+			committed = journal[kept-1].time
+		}
+		return journal[kept:], committed
 	}
 	keys := keySet{}
-	for _, r := range d.journal {
+	for _, r := range journal {
 		if keys.overlaps(r) || chance.IntN(3) == 0 {
 			keys.add(r)
 			lost = append(lost, r)
 		}
 	}
-	return lost
+	return lost, 0
+}
+
+// loseDirectWrite undoes a part of an overwrite that is in the device's cache. The flush of any fsync can tear it.
+func (d *Disk) loseDirectWrite(r *record, chance *rand.Rand, lost *cluster.LostData) error {
+	n, bySector := r.inodes[0], chance != nil && d.torn != 0 && chance.IntN(4) == 0
+	return d.restore(n, n.content.size, r.pages, lost, func(int64, savedPage) sectorMask {
+		switch {
+		case chance == nil:
+			return 0
+		case bySector:
+			return sectorMask(chance.Uint32())
+		}
+		return wholePage * sectorMask(chance.IntN(2))
+	})
 }
 
 // A sectorMask has one bit for each sector of a page.
@@ -120,13 +200,19 @@ func (d *Disk) restore(
 			lost.Attributes++
 		}
 		n.content.size = size
-		old := make([]byte, pageSize)
+		old, current := make([]byte, pageSize), make([]byte, pageSize)
 		for _, page := range slices.Sorted(maps.Keys(pages)) {
 			saved, offset := pages[page], page*pageSize
 			if offset >= size {
 				break
 			}
-			kept := keep(page, saved)
+			kept, length := keep(page, saved), min(pageSize, size-offset)
+			if err := errors.Join(d.pages.load(saved.slot, old), readPadded(n.fd, current, offset)); err != nil {
+				return err
+			}
+			if c := n.content; !bytes.Equal(old[:length], current[:length]) {
+				c.lostWrites, c.keptWrites = c.lostWrites || kept != wholePage, c.keptWrites || kept != 0
+			}
 			if kept == wholePage {
 				continue
 			}
@@ -135,10 +221,7 @@ func (d *Disk) restore(
 			if saved.block == hole && unix.Fallocate(n.fd, punch, offset, pageSize) == nil {
 				continue
 			}
-			if err := d.pages.load(saved.slot, old); err != nil {
-				return err
-			}
-			if err := writeSectors(n.fd, old[:min(pageSize, size-offset)], offset, ^kept); err != nil {
+			if err := writeSectors(n.fd, old[:length], offset, ^kept); err != nil {
 				return err
 			}
 		}

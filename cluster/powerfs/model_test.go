@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"coup/cluster"
 	"coup/internal/durability"
 )
 
@@ -23,8 +24,22 @@ type modeled struct {
 }
 
 func (m *modeled) Apply(op durability.Op) error {
-	if op.Kind == durability.Syncfs {
+	switch op.Kind {
+	case durability.Syncfs:
 		return unix.Setxattr(m.point, SyncAttribute, nil, 0)
+	case durability.FailedFsync:
+		m.Break(cluster.DiskFaults{SyncFails: true})
+		defer m.Break(cluster.DiskFaults{})
+		op.Kind = durability.Fsync
+	case durability.Restart:
+		for handle, file := range m.dir.Files {
+			if file != nil {
+				if err := m.Apply(durability.Op{Kind: durability.Close, Handle: handle}); err != nil {
+					return err
+				}
+			}
+		}
+		return m.restart()
 	}
 	if err := m.dir.Apply(op); err != nil || op.Kind != durability.Close {
 		return err
@@ -64,8 +79,9 @@ func testModel(t *testing.T, rules durability.Rules) {
 	}
 	dir := memoryDir(t)
 	stats, err := durability.Run(durability.Config{Rules: rules, Sequences: 400, Exact: true, Want: rules.Outcomes(),
+		Skip: []durability.Kind{durability.WriteInFsync}, // FUSE makes the write wait
 		New: func() (durability.FileSystem, error) {
-			m, err := mountNew(dir, Rules{Folders: rules == durability.POSIX, Data: time.Hour})
+			m, err := mountNew(dir, Rules{POSIX: rules == durability.POSIX, Data: time.Hour})
 			if err != nil {
 				return nil, err
 			}

@@ -126,6 +126,16 @@ func (m *mounted) powerLoss(chance *rand.Rand, closeFiles func()) error {
 	return onServer(func() error { _, err := m.Lose(ctx, chance); return err })
 }
 
+// restart mounts the disk again, as for a new process.
+func (m *mounted) restart() error {
+	if err := unix.Unmount(m.point, unix.MNT_FORCE|unix.MNT_DETACH); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	return errors.Join(onServer(func() error { return m.Restart(ctx) }), m.mount())
+}
+
 // await waits for the effect of a request that the kernel sends in the background.
 func (m *mounted) await(what string, done func() bool) error {
 	for range 600_000 {

@@ -89,6 +89,7 @@ func (n *node) create(
 			d.logNames([]*inode{n.inode}, []*inode{child}, func() error { return d.detach(child, at) })
 		}
 		if child.kind == syscall.S_IFREG {
+			delete(d.reserved, child.number)
 			child.content = newContent(0)
 			child.content.mapped = d.clock
 		}
@@ -134,11 +135,11 @@ func (d *Disk) adopt(ctx context.Context, parent *inode, path string, mode uint3
 	return syscall.Lstat(path, stat)
 }
 
-func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (created *fs.Inode,
+func (n *node) Create(ctx context.Context, name string, _, mode uint32, out *fuse.EntryOut) (created *fs.Inode,
 	h fs.FileHandle, _ uint32, errno syscall.Errno) {
 	mode = mode&0o7777 | syscall.S_IFREG
 	created, errno = n.create(ctx, name, mode, out, func(path string) error { return syscall.Mknod(path, mode, 0) },
-		func(file *inode) { h = newHandle(file, flags) })
+		func(file *inode) { h = newHandle(file) })
 	return created, h, fuse.FOPEN_KEEP_CACHE, errno
 }
 

@@ -167,7 +167,7 @@ func compare(dir string, steps []step, seed uint64) error {
 	if err := errors.Join(os.RemoveAll(plain), os.Mkdir(plain, 0o755)); err != nil {
 		return err
 	}
-	m, err := mountNew(dir, Rules{Folders: seed%4 < 2})
+	m, err := mountNew(dir, Rules{POSIX: seed%4 < 2})
 	if err != nil {
 		return err
 	}

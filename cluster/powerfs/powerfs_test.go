@@ -63,6 +63,13 @@ var ways = []struct {
 		putAligned(f)
 		must(unix.Fdatasync(int(f.Fd())))
 	}, "8192b"},
+	{"o_direct+o_dsync", func(p string) { putAligned(openWith(p, unix.O_DIRECT|unix.O_DSYNC)) }, "8192b"},
+	{"o_direct by fcntl, and other files synced", func(p string) {
+		f := open(p)
+		_, err := unix.FcntlInt(f.Fd(), unix.F_SETFL, unix.O_DIRECT)
+		must(err)
+		putAligned(f)
+	}, "8192b"},
 	{"mmap+msync", func(p string) { must(unix.Msync(mapped(open(p)), unix.MS_SYNC)) }, "8192b"},
 	{"mmap+fdatasync", func(p string) { f := open(p); mapped(f); must(unix.Fdatasync(int(f.Fd()))) }, "8192b"},
 	{"new+fsync", func(p string) { f := open(p); put(f, 0); must(f.Sync()) }, "8192b"},
@@ -355,7 +362,7 @@ func TestSyncAndSyncfsMakeEverythingDurableInNamespaces(t *testing.T) {
 		return
 	}
 	for _, call := range []string{"sync", "syncfs"} {
-		d, folder := newDisk(t, powerfs.Rules{Folders: true})
+		d, folder := newDisk(t, powerfs.Rules{POSIX: true})
 		node := begin(t, d, folder, call)
 		node.kill(t, nil)
 		require.True(t, node.InterceptsSyncs)

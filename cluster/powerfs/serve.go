@@ -48,10 +48,12 @@ func (d *Disk) Serve(device *os.File) error {
 	if err := syscall.Stat(d.backing, &stat); err != nil {
 		return &os.PathError{Op: "stat", Path: d.backing, Err: err}
 	}
-	root := &node{disk: d, inode: &inode{number: stat.Ino, kind: syscall.S_IFDIR, root: true}}
 	d.mu.Lock()
-	d.inodes[stat.Ino] = root.inode
-	d.mu.Unlock()
+	if d.inodes[stat.Ino] == nil {
+		d.inodes[stat.Ino] = &inode{number: stat.Ino, generation: d.tick(), kind: syscall.S_IFDIR, root: true}
+	}
+	root := &node{disk: d, inode: d.inodes[stat.Ino]}
+	d.unlock()
 	fd, err := unix.FcntlInt(device.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return err
@@ -61,11 +63,14 @@ func (d *Disk) Serve(device *os.File) error {
 		NullPermissions: true, RootStableAttr: &fs.StableAttr{Ino: stat.Ino},
 		MountOptions: fuse.MountOptions{
 			FsName: "powerfs", Name: "powerfs", MaxWrite: maxTransfer,
-			Logger:               log.New(io.Discard, "", 0),  // it would print errors whenever a node is killed
-			DisabledCapabilities: fuse.CAP_PASSTHROUGH,        // writes would not be seen here
-			ExtraCapabilities:    fuse.CAP_HANDLE_KILLPRIV_V2, // saves a getxattr before each write
+			Logger:            log.New(io.Discard, "", 0),  // it would print errors whenever a node is killed
+			ExtraCapabilities: fuse.CAP_HANDLE_KILLPRIV_V2, // saves a getxattr before each write
+			// With the first, writes would not be seen here. With the second, the kernel would send no fsync after an
+			// asynchronous write with O_DSYNC.
+			DisabledCapabilities: fuse.CAP_PASSTHROUGH | fuse.CAP_ASYNC_DIO,
 		}}
-	server, err := fuse.NewServer(fs.NewNodeFS(root, options), fmt.Sprintf("/dev/fd/%d", fd), &options.MountOptions)
+	server, err := fuse.NewServer(directMarker{fs.NewNodeFS(root, options), d}, fmt.Sprintf("/dev/fd/%d", fd),
+		&options.MountOptions)
 	if err != nil {
 		return fmt.Errorf("serve %s: %w", Device, err) // NewServer has closed fd
 	}
@@ -102,12 +107,22 @@ func (d *Disk) Lose(ctx context.Context, chance *rand.Rand) (cluster.LostData, e
 		return cluster.LostData{}, err
 	}
 	d.mu.Lock()
-	defer d.mu.Unlock()
+	defer d.unlock()
+	if err := d.afterExit(); err != nil {
+		return cluster.LostData{}, err
+	}
 	lost, err := d.undo(chance)
+	for _, n := range d.inodes {
+		if n.content != nil && len(n.content.reserved) > 0 && len(n.links) > 0 {
+			d.reserved[n.number] = n.content.reserved
+		} else if n.content != nil {
+			delete(d.reserved, n.number)
+		}
+	}
 	return lost, errors.Join(err, d.reset())
 }
 
-// Keep waits until the mount is gone, and then makes everything durable, as when only the program has exited.
+// Keep waits until the mount is gone, and then makes everything durable.
 func (d *Disk) Keep(ctx context.Context) error {
 	if err := d.gone(ctx); err != nil {
 		return err

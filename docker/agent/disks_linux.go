@@ -152,7 +152,7 @@ func (k *diskServer) Start(ctx context.Context, container string, volumes []stri
 	}
 	s.watcher.Starting("")
 	rules := powerfs.Ext4
-	rules.Folders = posix
+	rules.POSIX = posix
 	for _, volume := range volumes {
 		d := s.disks[volume]
 		if d == nil {
@@ -165,7 +165,7 @@ func (k *diskServer) Start(ctx context.Context, container string, volumes []stri
 			d.Faults, s.disks[volume] = s.Faults, d
 			d.Watch(&s.watcher)
 		}
-		if err := d.Keep(ctx); err != nil { // if the container exited without a power loss, its data survives
+		if err := d.Restart(ctx); err != nil {
 			return err
 		}
 		if err := mount(d, filepath.Join(Over, volume)); err != nil {

@@ -73,7 +73,8 @@ func (m *Model) Guaranteed() State {
 		i := n.images[n.lastCommitted()]
 		data := make([]byte, i.size)
 		for page := range pagesIn(i.size) {
-			copy(data[page*PageSize:], slice(n.versions[i.oldest[page]].data, page*PageSize, PageSize))
+			oldest := n.versions[n.oldest(n.lastCommitted(), page, m.flushed)]
+			copy(data[page*PageSize:], slice(oldest.data, page*PageSize, PageSize))
 		}
 		state[name] = Entry{n.isDir(), i.mode, data}
 	}
@@ -169,7 +170,10 @@ func (m *Model) nameOutcomes(lost []*record) (o Outcomes) {
 }
 
 func (m *Model) checkTree(tree map[string]*inode, lost []*record, state State) (all Outcomes, err error) {
-	first := map[*inode]string{}
+	first, flushed := map[*inode]string{}, m.flushed
+	if kept := len(m.journal) - len(lost); m.rules == Ext4 && kept > 0 { // a commit flushes the device's cache too
+		flushed = max(flushed, m.journal[kept-1].time)
+	}
 	for _, name := range slices.Sorted(maps.Keys(tree)) {
 		n := tree[name]
 		if other, linked := first[n]; linked && !bytes.Equal(state[name].Data, state[other].Data) {
@@ -178,7 +182,7 @@ func (m *Model) checkTree(tree map[string]*inode, lost []*record, state State) (
 		first[n] = name
 		var o Outcomes
 		for _, cut := range m.cuts(n, lost) {
-			if o, err = n.check(cut, state[name]); err == nil {
+			if o, err = n.check(cut, flushed, state[name]); err == nil {
 				break
 			}
 		}
@@ -206,8 +210,9 @@ func (m *Model) cuts(n *inode, lost []*record) []int {
 	return cuts
 }
 
-// check checks one file or directory, assuming that exactly its records before a time have survived.
-func (n *inode) check(cut int, e Entry) (o Outcomes, err error) {
+// check checks one file or directory, assuming that exactly its records before a time have survived, and that
+// the device was last flushed at another time.
+func (n *inode) check(cut, flushed int, e Entry) (o Outcomes, err error) {
 	kept := 1
 	for kept < len(n.images) && n.images[kept].record.time < cut {
 		kept++
@@ -232,9 +237,10 @@ func (n *inode) check(cut int, e Entry) (o Outcomes, err error) {
 
 	for offset := 0; offset < size; offset += SectorSize {
 		sector, page := slice(e.Data, offset, SectorSize), offset/PageSize
-		versions := n.versions[i.oldest[page]:]
+		oldest := n.oldest(kept-1, page, flushed)
+		versions := n.versions[oldest:]
 		if freed := slices.IndexFunc(n.images[kept:], func(i *image) bool { return i.frees[page] }); freed >= 0 {
-			versions = n.versions[i.oldest[page]:n.images[kept+freed].base]
+			versions = n.versions[oldest:n.images[kept+freed].base]
 		}
 		matches := func(v version) bool {
 			own := slice(v.data, offset, len(sector))

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"unsafe"
 )
 
 // A Dir applies operations to a directory of a mounted file system.
@@ -13,13 +14,15 @@ type Dir struct {
 	Files [Handles]*os.File
 }
 
-// Apply performs an operation with system calls. It does not support Syncfs, and needs a umask of at most 022.
+// Apply performs an operation with system calls. It needs a umask of at most 022, and does not support Syncfs,
+// WriteInFsync and FailedFsync.
 func (d *Dir) Apply(op Op) (err error) {
 	const keepSize, punchHole = 1, 2 // flags of fallocate
 	path, to, file := filepath.Join(d.Path, op.Path), filepath.Join(d.Path, op.To), d.Files[op.Handle]
 	switch op.Kind {
-	case Open, OpenTrunc, OpenSync:
-		flags := os.O_RDWR | os.O_CREATE | map[Kind]int{OpenTrunc: os.O_TRUNC, OpenSync: os.O_SYNC}[op.Kind]
+	case Open, OpenTrunc, OpenSync, OpenDirect:
+		flags := os.O_RDWR | os.O_CREATE |
+			map[Kind]int{OpenTrunc: os.O_TRUNC, OpenSync: os.O_SYNC, OpenDirect: syscall.O_DIRECT}[op.Kind]
 		// os.OpenFile would add the file to the runtime's poller, which can deadlock if this process also serves the
 		// file system.
 		fd, err := syscall.Open(path, flags|syscall.O_CLOEXEC, uint32(FileMode))
@@ -28,8 +31,10 @@ func (d *Dir) Apply(op Op) (err error) {
 	case Close:
 		d.Files[op.Handle] = nil
 		return file.Close()
+	case Restart:
+		return d.Close()
 	case Write:
-		_, err = file.WriteAt(op.Data(), op.Offset)
+		_, err = file.WriteAt(pageAligned(op.Data()), op.Offset)
 		return err
 	case Truncate:
 		return file.Truncate(op.Length)
@@ -57,6 +62,13 @@ func (d *Dir) Apply(op Op) (err error) {
 		return os.Chmod(path, op.Mode)
 	}
 	return errors.ErrUnsupported
+}
+
+// pageAligned returns a copy of data that starts at a page boundary, as O_DIRECT requires.
+func pageAligned(data []byte) []byte {
+	buffer := make([]byte, len(data)+PageSize)
+	start := -uintptr(unsafe.Pointer(&buffer[0])) % PageSize
+	return append(buffer[start:start], data...)
 }
 
 func syncDir(path string, sync func(fd int) error) error {

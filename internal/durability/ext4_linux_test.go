@@ -46,6 +46,8 @@ func (e *ext4) Apply(op Op) error {
 	switch op.Kind {
 	case Syncfs:
 		return e.onRoot(unix.Syncfs)
+	case WriteInFsync:
+		return e.writeInFsync(op)
 	case Write:
 		if err := awaitNextTimestamp(e.Files[op.Handle]); err != nil {
 			return err
@@ -55,11 +57,11 @@ func (e *ext4) Apply(op Op) error {
 		return err
 	}
 	switch op.Kind {
-	case Open, OpenTrunc, OpenSync:
+	case Open, OpenTrunc, OpenSync, OpenDirect:
 		file, err := os.Open(filepath.Join(e.Path, op.Path))
 		e.watched = append(e.watched, file)
 		return err
-	case Rename, Close:
+	case Rename, Close, Restart:
 		// auto_da_alloc only starts the writes. The model assumes that they finish before the next commit.
 		for _, file := range e.watched {
 			if err := unix.SyncFileRange(int(file.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE); err != nil {
@@ -68,6 +70,21 @@ func (e *ext4) Apply(op Op) error {
 		}
 	}
 	return nil
+}
+
+// writeInFsync starts an fsync, and writes as soon as that has taken the file's dirty pages.
+func (e *ext4) writeInFsync(op Op) error {
+	file, synced := e.Files[op.Handle], make(chan error, 1)
+	go func() { synced <- file.Sync() }()
+	for len(synced) == 0 {
+		var cache unix.Cachestat_t // without cachestat, which Linux 6.5 added, the write follows the fsync
+		if unix.Cachestat(uint(file.Fd()), &unix.CachestatRange{}, &cache, 0) == nil && cache.Dirty == 0 {
+			break
+		}
+		runtime.Gosched()
+	}
+	op.Kind = Write
+	return errors.Join(e.Apply(op), <-synced)
 }
 
 // awaitNextTimestamp waits until a write would change the modification time of a file. The model assumes that every
@@ -149,7 +166,7 @@ func TestModelAllowsWhatExt4LeavesInNamespaces(t *testing.T) {
 	require.NoError(t, e.mount())
 	defer func() { require.NoError(t, unix.Unmount(mountPoint, 0)) }()
 
-	stats, err := Run(Config{Rules: Ext4, New: e.reset, Sequences: 60,
+	stats, err := Run(Config{Rules: Ext4, New: e.reset, Sequences: 60, Skip: []Kind{FailedFsync},
 		Want: LostName | LostMode | LostTruncation | LostAppend | LostOverwrite | KeptName | KeptData})
 	require.NoError(t, err)
 	t.Logf("%+v", stats)

@@ -8,11 +8,11 @@ import (
 )
 
 // weights says how often Generate tries each kind.
-var weights = [numKinds]int{Open: 6, OpenTrunc: 3, OpenSync: 1, Close: 4, Write: 16, Truncate: 5, Allocate: 2,
-	PunchHole: 3, Fsync: 4, Fdatasync: 4, FsyncDir: 2, FdatasyncDir: 1, Mkdir: 3, Remove: 3, Rename: 8, RenameDir: 4,
-	Link: 3, Chmod: 3, Syncfs: 1}
+var weights = [numKinds]int{Open: 6, OpenTrunc: 3, OpenSync: 1, OpenDirect: 4, Close: 4, Write: 20, Truncate: 5,
+	Allocate: 2, PunchHole: 3, Fsync: 4, Fdatasync: 4, FsyncDir: 2, FdatasyncDir: 1, Mkdir: 3, Remove: 3, Rename: 8,
+	RenameDir: 4, Link: 3, Chmod: 3, Syncfs: 1, WriteInFsync: 3, FailedFsync: 3, Restart: 1}
 
-// Generate returns a random sequence of operations that all succeed on an empty file system. It uses every kind except
+// Generate returns a random sequence of operations that are valid on an empty file system. It uses every kind except
 // those in skip.
 func Generate(random *rand.Rand, rules Rules, skip []Kind) []Op {
 	var kinds []Kind
@@ -34,14 +34,23 @@ func Generate(random *rand.Rand, rules Rules, skip []Kind) []Op {
 		}
 	}
 	if random.IntN(2) == 0 { // start with a synced file, which has blocks to overwrite
-		add(1, Open)
+		add(1, Open, Open, OpenDirect)
 		add(1, Write)
 		add(1, Fsync)
+		add(random.IntN(2), Open)
 	}
 	add(2+random.IntN(pick(random, 6, 35)), kinds...)
 	if random.IntN(3) == 0 { // a later sync often hides what an earlier one did
 		add(1, Write)
 		add(1, Fsync, Fdatasync)
+	}
+	if random.IntN(8) == 0 { // end with unsynced changes in different directories
+		for _, op := range []Op{{Kind: Mkdir, Path: "d"}, {Kind: FsyncDir, Path: "."}, {Kind: Mkdir, Path: "d/last"},
+			{Kind: Mkdir, Path: "last"}} {
+			if !slices.Contains(skip, op.Kind) && m.Apply(op) {
+				ops = append(ops, op)
+			}
+		}
 	}
 	return ops
 }
@@ -60,11 +69,17 @@ func (m *Model) randomOp(random *rand.Rand, kind Kind) Op {
 		return int64(pick(random, 0, size, size, random.IntN(size+1), PageSize*random.IntN(4), random.IntN(3*PageSize)))
 	}
 	switch kind {
-	case Open, OpenTrunc, OpenSync:
+	case Open, OpenTrunc, OpenSync, OpenDirect:
 		op.Path = file()
-	case Write, Allocate, PunchHole:
+		if other := m.handles[random.IntN(Handles)]; other.file != nil && random.IntN(2) == 0 {
+			op.Path = other.path // a second handle for a file, unless it has been renamed
+		}
+	case Write, WriteInFsync, Allocate, PunchHole:
 		op.Offset = position()
 		op.Length = int64(pick(random, 1+random.IntN(400), 1+random.IntN(2*PageSize), PageSize, 2*PageSize))
+		if kind == Write && m.handles[op.Handle].direct {
+			op.Offset, op.Length = op.Offset/PageSize*PageSize, int64(pagesIn(int(op.Length)))*PageSize
+		}
 	case Truncate:
 		op.Length = pick(random, 0, position(), position(), int64(random.IntN(size+1)))
 	case FsyncDir, FdatasyncDir, Mkdir:

@@ -30,11 +30,14 @@ type Model struct {
 	inodes  []*inode
 	journal []*record
 	moves   *inode // under POSIX, the key that orders moves of directories, which could otherwise form a loop
+	flushed int    // the time of the last sync, which flushes the device's cache
 }
 
 type handle struct {
-	file *inode
-	sync bool
+	file         *inode
+	path         string // at the time of the open
+	sync, direct bool
+	errors       int // the file's failed fsyncs that happened before the open, or that this handle has reported
 }
 
 // An inode is a file or a directory.
@@ -46,8 +49,13 @@ type inode struct {
 	versions []version // every content that the file has had in the page cache
 	blocks   [maxPages]block
 	dirty    [maxPages]bool
-	punched  []int // the ends of punched holes, up to which ext4 extends the size on disk
-	emptied  bool  // truncated to 0 and not closed since
+	failed   [maxPages]bool // marked clean by a failed fsync, and not written since
+	errors   int            // the number of failed fsyncs
+	direct   []directWrite
+	// rewritten has, for each page, the index of the last image whose record carries the page's content.
+	rewritten [maxPages]int
+	punched   []int // the ends of punched holes, up to which ext4 extends the size on disk
+	emptied   bool  // truncated to 0 and not closed since
 
 	// The times of the last change that fsync must commit, of the last record that fdatasync must commit, and of the
 	// last write that extended the file.
@@ -57,6 +65,12 @@ type inode struct {
 type version struct {
 	time int
 	data []byte
+}
+
+// A directWrite is an overwrite of a page with O_DIRECT. It is in the device's cache until the next flush.
+type directWrite struct {
+	page, version int
+	since         int // inode.rewritten at the time; an earlier image does not get the write
 }
 
 // A block says how a page of a file is stored on disk.
@@ -126,13 +140,23 @@ func (m *Model) lookup(name string) binding {
 	return binding{dir, path.Base(name), dir.entries[path.Base(name)]}
 }
 
-// Apply performs an operation. It returns false, and changes nothing, if the operation would fail or is outside the
-// model.
+// ReturnsEIO reports whether an operation must fail with EIO if it comes next. A failed fsync is reported once to each
+// handle that was open at the time.
+func (m *Model) ReturnsEIO(op Op) bool {
+	return op.Kind == FailedFsync || (op.Kind == Fsync || op.Kind == Fdatasync) && m.handles[op.Handle].hasError()
+}
+
+func (h handle) hasError() bool { return h.file != nil && h.errors != h.file.errors }
+
+// Apply performs an operation. It returns false, and changes nothing, if the operation is invalid or outside the model.
 func (m *Model) Apply(op Op) bool {
 	switch op.Kind {
-	case Open, OpenTrunc, OpenSync:
+	case Open, OpenTrunc, OpenSync, OpenDirect:
 		return m.open(op)
-	case Close, Write, Truncate, Allocate, PunchHole, Fsync, Fdatasync:
+	case Restart:
+		m.restart()
+		return true
+	case Close, Write, WriteInFsync, Truncate, Allocate, PunchHole, Fsync, Fdatasync, FailedFsync:
 		return m.handles[op.Handle].file != nil && op.Offset+op.Length <= MaxFileSize && m.applyToFile(op)
 	case Syncfs:
 		for _, n := range m.inodes {
@@ -151,6 +175,8 @@ func (m *Model) open(op Op) bool {
 	switch {
 	case m.handles[op.Handle].file != nil || at.dir == nil || at.target.isDir():
 		return false
+	case op.Kind == OpenTrunc && at.target != nil && at.target.hasFailed():
+		return false
 	case at.target == nil:
 		at.target = m.newInode(false)
 		m.bind(nil, at)
@@ -158,13 +184,34 @@ func (m *Model) open(op Op) bool {
 	case op.Kind == OpenTrunc:
 		m.truncate(at.target, 0)
 	}
-	m.handles[op.Handle] = handle{at.target, op.Kind == OpenSync}
+	m.handles[op.Handle] = handle{at.target, op.Path, op.Kind == OpenSync, op.Kind == OpenDirect, at.target.errors}
 	return true
 }
+
+// restart closes all handles. Dirty pages belong to the file, not to the process, so they stay dirty. Under the ext4
+// rules the pages of a failed fsync become dirty again, which forgives more than Linux does: see durability.md.
+func (m *Model) restart() {
+	for i := range Handles {
+		m.Apply(Op{Kind: Close, Handle: i})
+	}
+	for _, f := range m.inodes {
+		for page, failed := range f.failed {
+			if failed && m.rules == Ext4 {
+				f.dirty[page], f.failed[page] = true, false
+			}
+		}
+	}
+}
+
+// hasFailed reports whether the file has pages of a failed fsync. The model does not change the blocks of such a file.
+func (n *inode) hasFailed() bool { return n.failed != [maxPages]bool{} }
 
 func (m *Model) applyToFile(op Op) bool {
 	h := m.handles[op.Handle]
 	f, from, to := h.file, int(op.Offset), int(op.Offset+op.Length)
+	if f.hasFailed() && (op.Kind == Truncate || op.Kind == Allocate || op.Kind == PunchHole) {
+		return false
+	}
 	switch op.Kind {
 	case Close:
 		if f.emptied {
@@ -173,13 +220,31 @@ func (m *Model) applyToFile(op Op) bool {
 		f.emptied, m.handles[op.Handle] = false, handle{}
 	case Write:
 		// O_SYNC covers only the pages of the write itself, which the model does not distinguish from others.
-		if from == to || h.sync && f.dirty != [maxPages]bool{} {
+		if from == to || h.sync && (f.dirty != [maxPages]bool{} || h.hasError()) ||
+			h.direct && (from%PageSize != 0 || to%PageSize != 0) {
 			return false
 		}
 		m.write(f, from, op.Data())
 		if h.sync {
 			m.syncFile(f, false)
+		} else if h.direct && m.rules == Ext4 {
+			m.writeDirect(f, from/PageSize, to/PageSize)
 		}
+	case WriteInFsync:
+		if from == to || h.sync || h.direct || h.hasError() {
+			return false
+		}
+		m.syncFile(f, false)
+		m.write(f, from, op.Data())
+	case FailedFsync:
+		if f.dirty == [maxPages]bool{} {
+			return false
+		}
+		for page, dirty := range f.dirty {
+			f.failed[page], f.dirty[page] = f.failed[page] || dirty, false
+		}
+		f.errors++
+		m.handles[op.Handle].errors = f.errors
 	case Truncate:
 		m.truncate(f, int(op.Length))
 	case Allocate:
@@ -194,6 +259,7 @@ func (m *Model) applyToFile(op Op) bool {
 		m.punchHole(f, from, to)
 	case Fsync, Fdatasync:
 		m.syncFile(f, op.Kind == Fdatasync)
+		m.handles[op.Handle].errors = f.errors
 	}
 	return true
 }
@@ -307,8 +373,41 @@ func (m *Model) write(f *inode, offset int, p []byte) {
 		f.extended = m.clock
 	}
 	for page := offset / PageSize; page < pagesIn(offset+len(p)); page++ {
-		f.dirty[page] = true
+		f.dirty[page], f.failed[page] = true, false
 	}
+}
+
+// writeDirect sends the pages from first up to end, which have just been written, to the device. Overwritten blocks are
+// durable after the device's next flush. New blocks and a new size also need a record.
+func (m *Model) writeDirect(f *inode, first, end int) {
+	var allocated []int
+	for page := first; page < end; page++ {
+		if f.blocks[page] == written {
+			f.direct = append(f.direct, directWrite{page, len(f.versions) - 1, f.rewritten[page]})
+		} else {
+			allocated = append(allocated, page)
+		}
+		f.blocks[page], f.dirty[page] = written, false
+	}
+	if allocated != nil || end*PageSize > f.image().size {
+		next := m.newMapping(f, f.data())
+		next.size = max(next.size, end*PageSize)
+		for _, page := range allocated {
+			next.oldest[page], f.rewritten[page] = next.base, len(f.images)-1
+		}
+	}
+}
+
+// oldest returns the index of the oldest version that a page may hold, given the index of the image that survives and
+// the time of the device's last flush.
+func (n *inode) oldest(image, page, flushed int) int {
+	oldest := n.images[image].oldest[page]
+	for _, w := range n.direct {
+		if w.page == page && w.since <= image && n.versions[w.version].time <= flushed {
+			oldest = max(oldest, w.version)
+		}
+	}
+	return oldest
 }
 
 func (m *Model) truncate(f *inode, size int) {
@@ -335,7 +434,7 @@ func (m *Model) truncate(f *inode, size int) {
 // whole page before it commits that record.
 func (n *inode) zeroPartOf(page int) {
 	if n.blocks[page] == written {
-		n.image().oldest[page] = n.image().base
+		n.image().oldest[page], n.rewritten[page] = n.image().base, len(n.images)-1
 	}
 }
 
@@ -377,7 +476,9 @@ func (n *inode) writeBack(images ...*image) {
 	for _, i := range images {
 		i.size, i.base = len(n.data()), len(n.versions)-1
 		for page := range i.oldest {
-			i.oldest[page] = i.base
+			if !n.failed[page] {
+				i.oldest[page] = i.base
+			}
 		}
 	}
 	for page, dirty := range n.dirty {
@@ -391,6 +492,11 @@ func (n *inode) writeBack(images ...*image) {
 // the next journal commit if it has data for which no block was allocated yet.
 func (m *Model) flushOnReplace(f *inode) {
 	if m.rules == Ext4 && f.hasDirty(hole) {
+		for page, dirty := range f.dirty {
+			if dirty {
+				f.rewritten[page] = len(f.images)
+			}
+		}
 		f.writeBack(m.newMapping(f, f.data()))
 	}
 }
@@ -412,6 +518,7 @@ func (m *Model) syncFile(f *inode, dataOnly bool) {
 
 // commit makes the records of an inode durable up to a time, and all records that are ordered before them.
 func (m *Model) commit(n *inode, until int) {
+	m.flushed = m.clock
 	keys := []*inode{n}
 	for _, r := range slices.Backward(m.journal) {
 		if r.time <= until && (m.rules == Ext4 || r.shares(keys)) {

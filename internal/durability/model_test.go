@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,6 +20,9 @@ func TestCheck(t *testing.T) {
 		return Op{Kind: Write, Offset: offset, Length: length, Fill: fill}
 	}
 	fsync, syncRoot := Op{Kind: Fsync}, Op{Kind: FdatasyncDir, Path: "."}
+	direct := Op{Kind: OpenDirect, Path: "a"}
+	overwriteAndSyncAnother := []Op{direct, {Kind: Open, Path: "b", Handle: 1}, write(0, PageSize, 1), fsync,
+		write(0, PageSize, 2), {Kind: Fdatasync, Handle: 1}}
 	for name, c := range map[string]struct {
 		rules              Rules
 		ops                []Op
@@ -47,6 +51,29 @@ func TestCheck(t *testing.T) {
 				{Kind: Rename, Path: "a", To: "b"}, syncRoot},
 			[]State{{"b": file(run(10, 1))}},
 			[]State{{"b": file()}, {}}},
+		"a sync of another file flushes a direct overwrite": {Ext4, overwriteAndSyncAnother,
+			[]State{{"a": file(run(PageSize, 2)), "b": file()}},
+			[]State{{"a": file(run(PageSize, 1)), "b": file()}}},
+		"POSIX does not promise that": {POSIX, overwriteAndSyncAnother,
+			[]State{{"a": file(run(PageSize, 1))}}, nil},
+		"a commit flushes a direct overwrite": {Ext4,
+			[]Op{direct, write(0, PageSize, 1), fsync, write(0, PageSize, 2), {Kind: Mkdir, Path: "d"}},
+			[]State{{"a": file(run(512, 1), run(PageSize-512, 2))}, {"a": file(run(PageSize, 2)), "d": {Dir: true}}},
+			[]State{{"a": file(run(PageSize, 1)), "d": {Dir: true}}}},
+		"a direct append needs only the journal": {Ext4,
+			[]Op{direct, write(0, PageSize, 1), syncRoot},
+			[]State{{"a": file(run(PageSize, 1))}},
+			[]State{{"a": file()}, {"a": file(run(PageSize, 0))}}},
+		"an fsync does not cover a write that overlaps it": {Ext4,
+			[]Op{open, write(0, 10, 1), {Kind: WriteInFsync, Offset: 10, Length: 10, Fill: 2}},
+			[]State{{"a": file(run(10, 1))}, {"a": file(run(10, 1), run(10, 2))}},
+			[]State{{"a": file()}}},
+		"a restart makes nothing durable": {Ext4,
+			[]Op{open, fsync, write(0, 10, 1), {Kind: Restart}},
+			[]State{{"a": file()}, {"a": file(run(10, 1))}}, nil},
+		"a retry does not write the pages of a failed fsync": {Ext4,
+			[]Op{open, write(0, 10, 1), fsync, write(0, 10, 2), {Kind: FailedFsync}, fsync},
+			[]State{{"a": file(run(10, 1))}}, nil},
 		"POSIX does not sync the name with the file": {POSIX,
 			[]Op{open, write(0, 10, 1), fsync},
 			[]State{{}, {"a": file(run(10, 1))}},
@@ -80,8 +107,12 @@ type faulty struct {
 }
 
 func (f faulty) Apply(op Op) error {
+	fails := f.ReturnsEIO(op)
 	if op.Kind != f.ignores {
 		f.Model.Apply(op)
+	}
+	if fails {
+		return syscall.EIO
 	}
 	return nil
 }

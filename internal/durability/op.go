@@ -38,6 +38,7 @@ const (
 	Open         Kind = iota // open Path as Handle with O_RDWR|O_CREAT and FileMode
 	OpenTrunc                // like Open, with O_TRUNC
 	OpenSync                 // like Open, with O_SYNC
+	OpenDirect               // like Open, with O_DIRECT; writes to Handle then cover whole pages
 	Close                    // close Handle
 	Write                    // write Op.Data at Offset of Handle
 	Truncate                 // set the size of Handle to Length
@@ -54,13 +55,16 @@ const (
 	Link                     // create To as a hard link to the file Path
 	Chmod                    // set the permissions of Path to Mode
 	Syncfs                   // sync the whole file system
+	WriteInFsync             // like Write, but it completes while an fsync of Handle is waiting for the device
+	FailedFsync              // an fsync of Handle, which has dirty pages, that the device fails
+	Restart                  // the process exits, which closes all handles, and starts again without a power loss
 
 	numKinds
 )
 
-var kindNames = [numKinds]string{"open", "open-trunc", "open-sync", "close", "write", "truncate", "allocate",
-	"punch-hole", "fsync", "fdatasync", "fsync-dir", "fdatasync-dir", "mkdir", "remove", "rename", "rename-dir", "link",
-	"chmod", "syncfs"}
+var kindNames = [numKinds]string{"open", "open-trunc", "open-sync", "open-direct", "close", "write", "truncate",
+	"allocate", "punch-hole", "fsync", "fdatasync", "fsync-dir", "fdatasync-dir", "mkdir", "remove", "rename",
+	"rename-dir", "link", "chmod", "syncfs", "write-in-fsync", "failed-fsync", "restart"}
 
 func (k Kind) String() string { return kindNames[k] }
 
@@ -79,12 +83,12 @@ func (o Op) Data() []byte { return []byte(strings.Repeat(string([]byte{o.Fill}),
 
 func (o Op) String() string {
 	switch o.Kind {
-	case Open, OpenTrunc, OpenSync:
+	case Open, OpenTrunc, OpenSync, OpenDirect:
 		return fmt.Sprintf("%v %s as #%d", o.Kind, o.Path, o.Handle)
-	case Close, Fsync, Fdatasync:
+	case Close, Fsync, Fdatasync, FailedFsync:
 		return fmt.Sprintf("%v #%d", o.Kind, o.Handle)
-	case Write:
-		return fmt.Sprintf("write #%d: %d bytes of %02x at %d", o.Handle, o.Length, o.Fill, o.Offset)
+	case Write, WriteInFsync:
+		return fmt.Sprintf("%v #%d: %d bytes of %02x at %d", o.Kind, o.Handle, o.Length, o.Fill, o.Offset)
 	case Truncate:
 		return fmt.Sprintf("truncate #%d to %d", o.Handle, o.Length)
 	case Allocate, PunchHole:

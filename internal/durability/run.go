@@ -7,11 +7,12 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 // A FileSystem is a file system under test. It starts empty and is used for one sequence.
 type FileSystem interface {
-	// Apply performs an operation. Every operation is valid, so an error fails the test.
+	// Apply performs an operation. Every operation is valid, so it must succeed unless Model.ReturnsEIO.
 	Apply(Op) error
 	// PowerLoss cuts the power without closing the open files first, releases all resources, and returns what is left.
 	// If chance is nil, as little as possible should survive. Otherwise chance decides what does.
@@ -107,9 +108,16 @@ func (c Config) try(ops []Op, seed uint64) (outcomes Outcomes, minimal bool, err
 	m := NewModel(c.Rules)
 	var log strings.Builder
 	for _, op := range ops {
-		if err == nil && m.Apply(op) {
-			fmt.Fprintf(&log, "\t%v\n", op)
-			err = system.Apply(op)
+		wantEIO := m.ReturnsEIO(op)
+		if err != nil || !m.Apply(op) {
+			continue
+		}
+		fmt.Fprintf(&log, "\t%v\n", op)
+		switch err = system.Apply(op); {
+		case wantEIO && errors.Is(err, syscall.EIO):
+			err = nil
+		case wantEIO && err == nil:
+			err = errors.New("the last operation succeeded, want EIO")
 		}
 	}
 	var chance *rand.Rand

@@ -308,9 +308,7 @@ func (r *running) startNodes(ctx context.Context) systems.Connection {
 	if disks, ok := c.(cluster.Disks); ok {
 		r.info.Fsync = disks.Fsync()
 	}
-	if disks, ok := c.(cluster.DiskLimiter); ok {
-		r.info.Scope.Note(disks.DiskLimits(ctx)...)
-	}
+	r.noteDiskLimits(ctx)
 	if !r.fit() || !r.watchCrashPoints(ctx) {
 		return nil
 	}
@@ -387,6 +385,7 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 		r.problem("The run's files could not be written: %v.", err)
 	}
 	r.reportCrashPoints(killCtx)
+	r.noteDiskLimits(killCtx) // some depend on the calls that the program has made
 	r.collect(killCtx, false)
 	if err := r.checkExits(); err != nil {
 		return Conclusion{}, err

@@ -82,7 +82,8 @@ func (m *modeled) read(name string, into durability.State) error {
 
 func TestKillFollowsTheDurabilityModel(t *testing.T) {
 	absent := []durability.Kind{durability.OpenTrunc, durability.OpenSync, durability.Truncate, durability.Allocate,
-		durability.PunchHole, durability.Chmod, durability.Syncfs} // vfs.FS lacks these
+		durability.PunchHole, durability.Chmod, durability.Syncfs, durability.OpenDirect, // vfs.FS lacks these
+		durability.WriteInFsync, durability.FailedFsync, durability.Restart}
 	for rules, skip := range map[durability.Rules][]durability.Kind{
 		durability.POSIX: absent,
 		// Unlike ext4, an FS does not flush a file that is renamed over another.

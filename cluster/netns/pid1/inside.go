@@ -46,7 +46,7 @@ func run(after string) int {
 	syscall.CloseOnExec(socket)
 	// If these mounts are not permitted, the node sees the existing /proc.
 	_ = syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_SLAVE, "")
-	_ = syscall.Mount("proc", "/proc", "proc", syscall.MS_NOSUID|syscall.MS_NODEV|syscall.MS_NOEXEC, "")
+	ownProc := syscall.Mount("proc", "/proc", "proc", syscall.MS_NOSUID|syscall.MS_NODEV|syscall.MS_NOEXEC, "") == nil
 	_ = os.WriteFile("/proc/sys/kernel/ns_last_pid", []byte(after), 0)
 	dir := "" // the program's working directory
 	if folder := os.Getenv(mountVariable); folder != "" {
@@ -60,7 +60,7 @@ func run(after string) int {
 		attribute := os.Getenv(syncVariable)
 		os.Unsetenv(syncVariable)
 		// init runs on the main thread, which also starts the program below.
-		sendMessage("%c%t", mounted, attribute != "" && interceptSyncs(folder, attribute) == nil)
+		sendMessage("%c%t", mounted, attribute != "" && interceptSyncs(folder, attribute, ownProc) == nil)
 		// This call blocks until coup serves the mount. If the program exited before that, the server could not start.
 		_ = syscall.Statfs(folder, new(syscall.Statfs_t))
 	}

@@ -54,8 +54,8 @@ type response struct {
 }
 
 // interceptSyncs makes sync and syncfs reach the file system that is mounted on dir, for all processes that the calling
-// thread starts from now on.
-func interceptSyncs(dir, attribute string) error {
+// thread starts from now on. ownProc reports whether /proc belongs to this PID namespace.
+func interceptSyncs(dir, attribute string, ownProc bool) error {
 	arch, ok := architectures[runtime.GOARCH]
 	if !ok {
 		return errors.ErrUnsupported
@@ -96,7 +96,7 @@ func interceptSyncs(dir, attribute string) error {
 			_, _, errno := syscall.Syscall(syscall.SYS_IOCTL, listener, ioctlReceive, uintptr(unsafe.Pointer(&n)))
 			switch errno {
 			case 0:
-				go arch.serve(listener, n, dir, attribute)
+				go arch.serve(listener, n, dir, attribute, ownProc)
 			case syscall.EINTR, syscall.ENOENT: // ENOENT: the caller was interrupted
 			default:
 				_ = syscall.Close(int(listener)) // the calls now fail, and do not hang
@@ -108,16 +108,23 @@ func interceptSyncs(dir, attribute string) error {
 }
 
 // serve handles one intercepted call. A syncfs of another file system goes on to the kernel, and so does sync once the
-// node's own file system is synced.
-func (a architecture) serve(listener uintptr, n notification, dir, attribute string) {
+// node's own file system is synced. If the file system of a descriptor cannot be determined, both are synced: that may
+// hide a bug, but ignoring the call would lose durable data.
+func (a architecture) serve(listener uintptr, n notification, dir, attribute string, ownProc bool) {
 	r := response{id: n.id, flags: responseContinue}
 	var mounted, target syscall.Stat_t
-	if n.call == syscall.SYS_SYNC {
+	err := errors.ErrUnsupported
+	if ownProc && syscall.Stat(dir, &mounted) == nil {
+		err = syscall.Stat(fmt.Sprintf("/proc/%d/fd/%d", n.pid, int32(n.args[0])), &target)
+	}
+	switch {
+	case n.call == syscall.SYS_SYNC:
 		_ = a.sync(dir, attribute) // sync reports no errors
-	} else if syscall.Stat(dir, &mounted) == nil &&
-		syscall.Stat(fmt.Sprintf("/proc/%d/fd/%d", n.pid, int32(n.args[0])), &target) == nil &&
-		target.Dev == mounted.Dev {
-		r.flags, r.errno = 0, -int32(a.sync(dir, attribute))
+	case err == syscall.ENOENT || err == nil && target.Dev != mounted.Dev:
+	default:
+		if r.errno = -int32(a.sync(dir, attribute)); err == nil || r.errno != 0 {
+			r.flags = 0
+		}
 	}
 	// This fails only if the caller is gone.
 	_, _, _ = syscall.Syscall(syscall.SYS_IOCTL, listener, ioctlSend, uintptr(unsafe.Pointer(&r)))

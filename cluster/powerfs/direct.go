@@ -1,0 +1,66 @@
+//go:build linux
+
+package powerfs
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+)
+
+// A write with O_DIRECT bypasses the page cache. When it returns, its data is in the device's cache, which every sync
+// of any file and every commit of the journal flushes. InnoDB relies on that. The POSIX rules do not promise it, and
+// treat such a write like any other.
+
+// directMarker notes which write requests have O_DIRECT. The flags of the open do not tell, because fcntl can change
+// them, and go-fuse does not pass the flags of a request on to node.Write.
+type directMarker struct {
+	fuse.RawFileSystem
+	disk *Disk
+}
+
+func (m directMarker) Writev(cancel <-chan struct{}, in *fuse.WriteIn, data [][]byte) (uint32, fuse.Status) {
+	if in.Flags&unix.O_DIRECT != 0 {
+		m.disk.directRequests.Store(cancel, true)
+		defer m.disk.directRequests.Delete(cancel)
+	}
+	return m.RawFileSystem.Writev(cancel, in, data)
+}
+
+// isDirect reports whether a write request has O_DIRECT.
+func (d *Disk) isDirect(request context.Context) bool {
+	_, direct := d.directRequests.Load(request.Done())
+	return direct
+}
+
+// writeDirect sends the range of a file that has just been written to the device. New blocks and a new size also need a
+// record in the journal.
+func (d *Disk) writeDirect(n *inode, from, to int64) {
+	c := n.content
+	overwritten, allocated := c.takeDirty(from/pageSize, pagesIn(to)), pageMap{}
+	for page, saved := range overwritten {
+		if saved.block != written {
+			allocated[page] = saved
+			delete(overwritten, page)
+			c.unwritten.remove(page)
+		}
+	}
+	if len(overwritten) > 0 {
+		d.log(&record{inodes: []*inode{n}, pages: overwritten, inDevice: true})
+	}
+	if len(allocated) > 0 || to > c.diskSize {
+		d.logMapping(n, max(c.diskSize, to), allocated)
+	}
+}
+
+// flushDevice makes all direct overwrites durable.
+func (d *Disk) flushDevice() {
+	d.journal = slices.DeleteFunc(d.journal, func(r *record) bool {
+		if r.inDevice {
+			d.retire(r)
+		}
+		return r.inDevice
+	})
+}

@@ -22,6 +22,7 @@ package couptest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -35,6 +36,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/netns"
 	"coup/internal/exactreplay"
+	"coup/internal/plan"
 	"coup/internal/report"
 	"coup/internal/runner"
 	"coup/internal/version"
@@ -223,53 +225,40 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	if err != nil {
 		return none, err
 	}
-	idle := at.dryRun(ctx, o.Nodes, p.System)
-	keeps := cluster.PowerLossPossible(idle)
-	if p.DiskHelper && keeps != nil {
-		return none, fmt.Errorf("plan: DiskHelper: %w", keeps)
-	}
-	switch p.Unsynced {
-	case "", "kept":
-	case "lost", "posix":
-		if keeps != nil {
-			return none, fmt.Errorf("plan: Unsynced %q is not possible here, because a killed node loses no data: %w",
-				p.Unsynced, keeps)
-		}
-	default:
+	if !slices.Contains([]string{"", "lost", "kept", "posix"}, p.Unsynced) {
 		return none, fmt.Errorf("plan: Unsynced %q: use lost, kept or posix", p.Unsynced)
 	}
-	o.LoseUnsynced, o.PosixNames = p.Unsynced != "kept" && keeps == nil, p.Unsynced == "posix"
-	faults, impossible, err := chosen.On(idle)
-	if err != nil {
+	o.LoseUnsynced, o.PosixNames = p.Unsynced != "kept", p.Unsynced == "posix"
+	planned, err := plan.Make(plan.Request{
+		Options: o, System: p.System, Cluster: at.dryRun(ctx, o.Nodes, p.System), Selection: chosen,
+		Chosen: plan.Chosen{Duration: p.Duration > 0, Rate: p.Rate > 0,
+			PowerLoss: p.DiskHelper || p.Unsynced != "" && o.LoseUnsynced},
+	})
+	if power, is := errors.AsType[*plan.PowerLossError](err); is && p.DiskHelper {
+		return none, fmt.Errorf("plan: DiskHelper: %w", power.Cause)
+	} else if is {
+		return none, fmt.Errorf("plan: Unsynced %q is not possible here, because a killed node loses no data: %w",
+			p.Unsynced, power.Cause)
+	} else if err != nil {
 		return none, err
 	}
-	var late []nemesis.LeftOut
-	if failover := p.System.Traits().Failover; chosen.Adaptive() || chosen.OnlySearches() {
-		faults, late = o.Adapt(faults, chosen.Named, failover, p.Duration > 0)
-		o.Bursts = p.Rate == 0
-	} else {
-		faults, late = o.Stretch(faults, chosen.Named, p.Duration > 0, o.SlowDown(failover))
-	}
-	for _, l := range late {
-		observer{}.Note(0, fmt.Sprintf("skipped: %s (%v)", l.Fault.Name, l.Reason))
+	o, faults := planned.Options, planned.Faults
+	for _, l := range planned.Skipped {
+		if errors.Is(l.Reason, plan.ErrNoTime) {
+			observer{}.Note(0, fmt.Sprintf("skipped: %s (%v)", l.Fault.Name, l.Reason))
+		}
 	}
 	if at.order != nil && ordered != nil {
 		o.Repeat = fmt.Sprintf("coup sweep %s --run %s --first %d --seeds 1", tested(),
 			report.Quote(at.order.Test.Run), o.Seed)
 		if o.Schedule = at.order.Schedule; o.Schedule == nil {
-			o.Schedule = runner.PlanFaults(o, faults) // recorded in run.json, for coup bisect
+			o.Schedule = o.Spec(faults).Plan() // recorded in run.json, for coup bisect
 		} else {
 			faults = slices.DeleteFunc(faults, func(f nemesis.Fault) bool {
 				return !slices.ContainsFunc(o.Schedule, func(p nemesis.Planned) bool { return p.Fault == f.Name })
 			})
+			o.Faults = plan.Spell(faults)
 		}
-	}
-	o.Faults = []string{}
-	for _, f := range faults {
-		o.Faults = append(o.Faults, nemesis.Spell(f))
-	}
-	if err := o.Validate(faults); err != nil {
-		return none, err
 	}
 	killCtx := ctx
 	if !at.abortable {
@@ -277,7 +266,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	}
 	return runner.Run(ctx, killCtx, runner.Setup{
 		Options: o, Faults: faults, System: p.System, Start: at.start, Observer: at.observer,
-		Command: os.Args, Version: version.Self(), Skipped: append(impossible, late...),
+		Command: os.Args, Version: version.Self(), Skipped: planned.Skipped,
 		ReportOnlyFailures: at.order != nil,
 	})
 }

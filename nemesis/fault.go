@@ -78,6 +78,8 @@ type Scene struct {
 	View    View
 	Rand    Rand
 	Leader  string // the self-reported leader with the highest term; empty only for Leaderless faults
+	// Previous holds the targets of the fault that this one follows up on. It is empty unless this is a follow-up.
+	Previous []string
 }
 
 // Check returns nil if the fault can be injected into c, and otherwise an error that gives the reason and a remedy.

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// killNode kills a random node, or one that the previous fault hit; see Fault.Following.
-var killNode = killOneOf(nil)
+// killNode kills a random node, or one that the previous fault hit.
+var killNode = newKillNode()
 
-func killOneOf(candidates []string) Fault {
+func newKillNode() Fault {
 	f := Killing.to(func(s *Scene) []string {
 		nodes := IDs(s.Cluster)
-		if preferred := Without(candidates, Without(candidates, nodes...)...); len(preferred) > 0 {
+		if preferred := Without(s.Previous, Without(s.Previous, nodes...)...); len(preferred) > 0 {
 			nodes = preferred
 		}
 		return Shuffled(nodes, s.Rand)[:1]
@@ -20,16 +20,18 @@ func killOneOf(candidates []string) Fault {
 		Name: "kill-node", Strategy: "lagging node",
 		Summary:     "kill one node with SIGKILL, whether or not there is a leader; it restarts later",
 		Details:     "As a follow-up in the adaptive schedule, it kills a node that the previous fault targeted.",
-		KeepsQuorum: true, Leaderless: true, OnRequest: true, Minimum: 3,
+		KeepsQuorum: true, Leaderless: true, OnRequest: true,
 	})
 	f.Groups, f.Instant = nil, false
 	return f
 }
 
-// Following returns the fault as a follow-up to one that hit the given nodes. Only kill-node aims at them.
+// Following returns the fault as a follow-up to one that hit the given nodes. It sees them in Scene.Previous.
 func (f Fault) Following(targets []string) Fault {
-	if f.Name == killNode.Name && !f.custom {
-		f.Do = killOneOf(targets).Do
+	do := f.Do
+	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
+		s.Previous = targets
+		return do(ctx, s)
 	}
 	return f
 }

@@ -143,5 +143,13 @@ type Event struct {
 	Follows int `json:"follows,omitempty"`
 	// Brief means that the schedule did not hold the fault until clients had tried each type of operation under it.
 	Brief bool `json:"brief,omitempty"`
+	// Load is how clients worked during a Brief fault; see strategy.Load. It is empty in older records.
+	Load string `json:"load,omitempty"`
+	// FirstStart marks a fault in the first phase of a run. Use InFirstStart, which also handles older records.
+	FirstStart bool `json:"first_start,omitempty"`
 	Outcome
 }
+
+// InFirstStart reports whether the fault hit the first start of the cluster. Earlier releases marked such faults with
+// negative IDs.
+func (e Event) InFirstStart() bool { return e.FirstStart || e.ID < 0 }

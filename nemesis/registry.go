@@ -120,7 +120,7 @@ var faults = []Fault{
 	Killing.at("kill", nil), Freezing.at("pause", nil), Isolating.at("isolate", nil), rebooting.at("reboot", nil),
 	slowDisk, noSpace, stopTime,
 
-	DiskFault{Draw: slowSyncs}.On(Fault{Name: "slow-fsync", Strategy: "other", Uses: []Ability{toSlowSyncs},
+	DiskFault{Draw: slowSyncs}.On(Fault{Name: "slow-fsync", Strategy: "slow disk", Uses: []Ability{toSlowSyncs},
 		Summary: "delay every fsync on one node by 20 to 220 ms, or until the fault is healed"}),
 	DiskFault{Draw: only(cluster.DiskFaults{SyncFails: true}), Ends: "injected: fsync"}.On(Fault{
 		Name: "fail-fsync", Strategy: "disk error",

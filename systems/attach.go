@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"coup/cluster"
+	"coup/nemesis"
+	"coup/nemesis/strategy"
 )
 
 // Attach returns a variant of s that tests existing nodes, such as running containers, instead of creating its own.
@@ -21,6 +23,12 @@ func (a attached) Traits() cluster.Traits {
 	t.Containers, t.Attached, t.Failpoints = true, &a.to, false
 	return t
 }
+
+// Faults implements FaultProvider.
+func (a attached) Faults() []nemesis.Fault { return Faults(a.System) }
+
+// Strategies implements StrategyProvider.
+func (a attached) Strategies() []strategy.Strategy { return Strategies(a.System) }
 
 // Process implements cluster.Software.
 func (a attached) Process(cluster.Launch) (cluster.Process, error) {

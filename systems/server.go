@@ -13,6 +13,8 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
+	"coup/nemesis"
+	"coup/nemesis/strategy"
 	"coup/workload"
 )
 
@@ -53,6 +55,9 @@ type Server struct {
 	Operations []string
 	// Queue is what the queues of the workload "queue" guarantee. The default is exactly-once delivery in FIFO order.
 	Queue checker.QueueGuarantee
+	// CustomFaults are injected like built-in faults, and CustomStrategies join those of the default run.
+	CustomFaults     []nemesis.Fault
+	CustomStrategies []strategy.Strategy
 
 	// Source, if set, builds the program, and Path is ignored.
 	Source Source
@@ -71,6 +76,12 @@ type Server struct {
 }
 
 var _ System = (*Server)(nil)
+
+// Faults implements FaultProvider.
+func (s *Server) Faults() []nemesis.Fault { return s.CustomFaults }
+
+// Strategies implements StrategyProvider.
+func (s *Server) Strategies() []strategy.Strategy { return s.CustomStrategies }
 
 // ErrMismatch is the error for a cas whose key did not hold the expected value.
 var ErrMismatch = errors.New(history.ErrorMismatch)

@@ -24,6 +24,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/strategy"
 	"coup/workload"
 )
 
@@ -153,6 +154,20 @@ type Isolating interface {
 type FaultProvider interface {
 	// Faults returns the entries to add to the fault table. Each replaces a built-in fault of the same name.
 	Faults() []nemesis.Fault
+}
+
+// A StrategyProvider is a system that adds strategies to the default run.
+type StrategyProvider interface {
+	// Strategies returns the strategies to add. They may use built-in faults and the system's custom faults.
+	Strategies() []strategy.Strategy
+}
+
+// Strategies returns the custom strategies of s, if it has any.
+func Strategies(s System) []strategy.Strategy {
+	if p, ok := s.(StrategyProvider); ok {
+		return p.Strategies()
+	}
+	return nil
 }
 
 // Faults returns the custom faults of s, if it has any.

@@ -17,7 +17,10 @@ type Evidence struct {
 	Plan         []Plan  // one per planned fault type
 	Observations []Observation
 	Timeline     Timeline
-	Looks        []Look // reads of data that earlier runs left on the same nodes
+	// FirstStart holds the faults that hit the first start. They hit clusters that were discarded or that no client had
+	// used, so they count toward no coverage.
+	FirstStart []Fault
+	Looks      []Look // reads of data that earlier runs left on the same nodes
 	// Actions is the result of checking the nodes' action logs, or nil if they kept none.
 	Actions *Finding
 	// Stalls are the periods in which coup's own process got no CPU time, as on an overloaded machine. What clients
@@ -99,8 +102,11 @@ func (s Span) Length() time.Duration { return s.To - s.From }
 
 // A Timeline holds the start time of each phase of a run. Zero means that the phase was never reached.
 type Timeline struct {
-	Load  time.Duration `json:"load"`  // the workload starts, with a warm-up before the first fault
-	Quiet time.Duration `json:"quiet"` // the workload has ended and all faults are healed
+	// Formed is when the faults of the first start were over, and left the cluster that the history describes. It is 0 if
+	// there were none, and in older records.
+	Formed time.Duration `json:"formed,omitempty"`
+	Load   time.Duration `json:"load"`  // the workload starts, with a warm-up before the first fault
+	Quiet  time.Duration `json:"quiet"` // the workload has ended and all faults are healed
 	// Again is when clients resumed, to continue until each operation type had worked since the last fault. It is 0 in
 	// older records.
 	Again time.Duration `json:"again,omitempty"`

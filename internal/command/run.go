@@ -50,7 +50,7 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 		t := f.app.terminal(os.Stdout)
 		printHeader(t, cmd, f.options, environment.why)
 		f.limits(t)
-		printPlan(t, runner.PlanFaults(f.options, f.drawn), f.options)
+		printPlan(t, f.options.Spec(f.drawn).Plan(), f.options)
 		return nil
 	}
 	if err := f.enter(cmd.Context(), environment); err != nil {

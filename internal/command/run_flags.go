@@ -31,6 +31,7 @@ type runFlags struct {
 	json        bool              // print the result as JSON, and all else to standard error
 	chosen      cli.FaultChoice   // the user's fault selection
 	possible    []nemesis.Fault   // the selected faults that are supported
+	ifPossible  []nemesis.Fault   // the command adds these to the selection
 	drawn       []nemesis.Fault   // the supported faults that fit into the run
 	left        []nemesis.LeftOut // the selected faults that are skipped
 }

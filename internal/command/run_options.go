@@ -3,12 +3,11 @@ package command
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
-	"coup/cluster"
 	"coup/internal/cli"
+	"coup/internal/plan"
 	"coup/internal/runner"
 	"coup/nemesis"
 	"coup/raftlab/commands"
@@ -62,64 +61,37 @@ func (f *runFlags) fit(cmd *cobra.Command, e environment) error {
 	if err != nil {
 		return cli.Usage(err)
 	}
-	idle := e.dryRun(cmd.Context(), o.Nodes, f.system)
-	if err := f.power(cmd, idle); err != nil {
-		return err
-	}
-	if o.Recipe == "" && f.wantsAdaptive(cmd) {
-		if err := f.adapt(cmd, idle); err != nil {
-			return err
-		}
-	} else if o.Recipe == "" {
-		paced := cmd.Flags().Changed("interval") || o.SlowDown(f.system.Traits().Failover)
-		if f.drawn, f.left, err = f.chosen.On(idle); err != nil {
-			return err
-		}
-		f.drawn = slices.DeleteFunc(f.drawn, func(fault nemesis.Fault) bool {
-			err := o.Excludes(fault)
-			if err == nil || f.chosen.Selection.Named(fault) { // Validate rejects a fault that was named
-				return false
-			}
-			f.left = append(f.left, nemesis.LeftOut{Fault: fault, Reason: err})
-			return true
-		})
-		f.addVerifyReconfiguration(cmd, idle)
-		f.possible = f.drawn
-		chosen := cmd.Name() != "run" || cmd.Flags().Changed("duration")
-		var late []nemesis.LeftOut
-		overtime := o.Overtime
-		f.drawn, late = o.Stretch(f.drawn, f.chosen.Selection.Named, chosen, paced)
-		if cmd.Flags().Changed("overtime") {
-			o.Overtime = overtime
-		}
-		f.left = append(f.left, late...)
-	}
-	o.Faults = []string{}
-	for _, fault := range f.drawn {
-		o.Faults = append(o.Faults, nemesis.Spell(fault))
-	}
-	if err := o.Validate(f.drawn); err != nil {
+	changed := cmd.Flags().Changed
+	p, err := plan.Make(plan.Request{
+		Options: *o, System: f.system, Cluster: e.dryRun(cmd.Context(), o.Nodes, f.system),
+		Selection: f.chosen.Selection, IfPossible: f.ifPossible,
+		Chosen: plan.Chosen{
+			Duration: cmd.Name() != "run" || changed("duration"), Interval: changed("interval"),
+			Overtime: changed("overtime"), Rate: changed("rate"), FixedTiming: fixedScheduleFlag(cmd),
+			PowerLoss: f.app.containers.DiskHelper || o.LoseUnsynced && changed("lose-unsynced"),
+		},
+	})
+	if power, is := errors.AsType[*plan.PowerLossError](err); is && f.app.containers.DiskHelper {
+		return cli.Usagef("--disk-helper: %w", power.Cause)
+	} else if is {
+		return cli.Usagef("--lose-unsynced: a killed node of %s keeps its unsynced writes here, so omit this flag (%w)",
+			f.system.Name(), power.Cause)
+	} else if err != nil {
 		return cli.Usage(err)
 	}
+	f.options, f.drawn, f.possible, f.left = p.Options, p.Faults, p.Possible, p.Skipped
 	return nil
 }
 
-// power keeps LoseUnsynced only if the cluster can discard unsynced writes. If it cannot and the user explicitly asked
-// for that, power returns an error.
-func (f *runFlags) power(cmd *cobra.Command, idle cluster.Cluster) error {
-	keeps := cluster.PowerLossPossible(idle)
-	if f.app.containers.DiskHelper && keeps != nil {
-		return cli.Usagef("--disk-helper: %w", keeps)
+// fixedScheduleFlag returns the name of a given flag that only a fixed schedule can honor, or "" if there is none.
+func fixedScheduleFlag(cmd *cobra.Command) string {
+	for _, name := range []string{"interval", "overlap", "window"} {
+		// For a soak, --window is the length of a checked window, not of a fault.
+		if cmd.Flags().Changed(name) && (name != "window" || cmd.Name() != "soak") {
+			return name
+		}
 	}
-	if keeps != nil && f.options.LoseUnsynced && cmd.Flags().Changed("lose-unsynced") {
-		return cli.Usagef("--lose-unsynced: a killed node of %s keeps its unsynced writes here, so omit this flag (%w)",
-			f.system.Name(), keeps)
-	}
-	if m, ok := idle.(cluster.MachineBreaker); f.options.PosixNames && (!ok || m.ByMachine(cluster.Disk) != nil) {
-		return cli.Usagef("--lose-unsynced=posix is not supported by these disks: use true, --env netns, or --disk-helper with containers")
-	}
-	f.options.LoseUnsynced = f.options.LoseUnsynced && keeps == nil
-	return nil
+	return ""
 }
 
 // simulated adapts the options to the simulator, and rejects flags that do not apply there.

@@ -12,6 +12,7 @@ import (
 
 	"coup/internal/cli"
 	"coup/internal/format"
+	"coup/internal/plan"
 	"coup/internal/process"
 	"coup/internal/report"
 	"coup/internal/runner"
@@ -176,9 +177,8 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 
 // allFaults lets the windows rotate through all supported faults, not just those that fit into the first window.
 func (f *soakFlags) allFaults() {
-	f.drawn, f.left, f.options.Faults = f.possible, slices.DeleteFunc(f.left, f.late), []string{}
+	f.drawn, f.left, f.options.Faults = f.possible, slices.DeleteFunc(f.left, f.late), plan.Spell(f.possible)
 	for _, fault := range f.drawn {
-		f.options.Faults = append(f.options.Faults, nemesis.Spell(fault))
 		if f.chosen.Selection.Named(fault) {
 			f.always = append(f.always, fault.Name)
 		}

@@ -10,26 +10,26 @@ import (
 )
 
 // Catches a run that claims to simulate power loss where a kill loses no unsynced data.
-func TestWhatAKillDoesNotLoseIsNotPromised(t *testing.T) {
+func TestPowerLossIsClaimedOnlyWhereItIsPossible(t *testing.T) {
 	containers := environment{name: "docker", dryRun: docker.Environment{}.DryRun}
 	for system, refused := range map[string]bool{"etcd": true, "raftnode": false} {
 		f := testApp().newRunFlags()
-		f.options.System = system
+		f.options.System, f.faults.List = system, "none"
 		var err error
 		f.system, err = testApp().findSystem(system)
 		require.NoError(t, err)
 		cmd := &cobra.Command{Use: "run"}
 		cmd.Flags().Var((*unsynced)(&f.options), "lose-unsynced", "")
-		require.NoError(t, f.power(cmd, containers.dryRun(t.Context(), 3, f.system)))
+		require.NoError(t, f.fit(cmd, containers))
 		require.Equal(t, !refused, f.options.LoseUnsynced, "the default asks for what there is")
 		require.NoError(t, cmd.Flags().Set("lose-unsynced", "true"))
-		err = f.power(cmd, containers.dryRun(t.Context(), 3, f.system))
+		err = f.fit(cmd, containers)
 		if refused {
 			require.ErrorContains(t, err, "--lose-unsynced: a killed node of etcd")
 		} else {
 			require.NoError(t, err)
 		}
 		require.NoError(t, cmd.Flags().Set("lose-unsynced", "posix"))
-		require.Error(t, f.power(cmd, containers.dryRun(t.Context(), 3, f.system)), "containers have no such disks")
+		require.Error(t, f.fit(cmd, containers), "containers have no such disks")
 	}
 }

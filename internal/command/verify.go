@@ -1,12 +1,10 @@
 package command
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"coup/cluster"
 	"coup/internal/cli"
 	"coup/nemesis"
 )
@@ -18,6 +16,9 @@ const verifyDuration = 55 * time.Second
 func (a *app) newVerify() *cobra.Command {
 	f := a.newRunFlags()
 	f.faults.List = verifyFaults
+	// If the system or the environment cannot change members, the run goes ahead and reports the fault as untested.
+	reconfig, _ := nemesis.Find(nemesis.ConcurrentReconfig)
+	f.ifPossible = []nemesis.Fault{reconfig}
 	f.options.Name = "verify"
 	f.options.Duration = verifyDuration
 	cmd := &cobra.Command{
@@ -35,21 +36,6 @@ as long. Without --system, it tests raftnode, even if ./coup.toml exists.`,
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, dryRunUsage)
 	cmd.Flags().BoolVar(&f.json, "json", false, cli.JSONUsage)
 	return cmd
-}
-
-// addVerifyReconfiguration adds concurrent-reconfig to the faults of `coup verify`. If the system or the environment
-// cannot change members, the run goes ahead and reports the fault as untested.
-func (f *runFlags) addVerifyReconfiguration(cmd *cobra.Command, dryRun cluster.Cluster) {
-	if cmd.Name() != "verify" {
-		return
-	}
-	fault, _ := nemesis.Find(nemesis.ConcurrentReconfig)
-	if err := fault.Check(dryRun); err != nil {
-		f.left = append(f.left, nemesis.LeftOut{Fault: fault,
-			Reason: fmt.Errorf("%w. This run does not test membership changes", err)})
-		return
-	}
-	f.drawn = append(f.drawn, fault)
 }
 
 // verifyFaults are the faults that `coup verify` injects in every environment.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"coup/checker"
 	"coup/internal/format"
@@ -103,7 +104,8 @@ func checkAndWrite(ctx context.Context, dir string, info Info, onlyFailures bool
 		return report, nil
 	}
 	seen := evidence // a copy with its strings made safe for display
-	seen.Faults, seen.Plan = format.Texts(evidence.Faults, format.Readable), format.Texts(evidence.Plan, format.Readable)
+	seen.Faults, seen.Plan = format.Texts(slices.Concat(evidence.FirstStart, evidence.Faults), format.Readable),
+		format.Texts(evidence.Plan, format.Readable)
 	seen.Observations = format.Texts(evidence.Observations, format.Readable)
 	draw := func(told checker.Report) template.HTML { return drawTimeline(seen, told) }
 	if unwritten := errors.Join(old, write(dir, info, seen, report, draw, nil)); unwritten != nil {

@@ -81,8 +81,11 @@ func loadEvidence(dir string, info Info) checker.Evidence {
 	events, torn, err := ReadLines[nemesis.Event](filepath.Join(dir, fileFaults))
 	note(fileFaults, torn, len(events), err)
 	evidence.Scope = recordedScope(info, events)
-	// Faults with negative IDs hit first starts, before the cluster that the history describes existed.
-	events = slices.DeleteFunc(events, func(e nemesis.Event) bool { return e.ID < 0 })
+	first := slices.DeleteFunc(slices.Clone(events), func(e nemesis.Event) bool { return !e.InFirstStart() })
+	if evidence.FirstStart, err = JoinFaults(first); err != nil {
+		note(fileFaults, false, len(events), err)
+	}
+	events = slices.DeleteFunc(events, nemesis.Event.InFirstStart)
 	if evidence.Faults, err = JoinFaults(events); err != nil {
 		note(fileFaults, false, len(events), err)
 	}

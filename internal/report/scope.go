@@ -89,7 +89,7 @@ func recordedScope(info Info, events []nemesis.Event) checker.Scope {
 	for _, e := range events {
 		s.Note(e.Notes...)
 		// The checkers never see the faults that hit a first start.
-		if e.ID < 0 && e.Result == nemesis.ResultInstalled && !slices.Contains(s.Injected, e.Fault) {
+		if e.InFirstStart() && e.Result == nemesis.ResultInstalled && !slices.Contains(s.Injected, e.Fault) {
 			s.Injected = append(s.Injected, e.Fault)
 		}
 		// A fault that succeeded has a reason only if one of its steps went wrong.

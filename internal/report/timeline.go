@@ -107,10 +107,11 @@ func (d *timeline) phases() {
 	for _, phase := range []struct {
 		name     string
 		from, to time.Duration
-	}{{"start", 0, t.Load}, {"workload", t.Load, cmp.Or(t.Quiet, d.end)}, {"quiet", t.Quiet, t.Final},
-		{"final reads", t.Final, t.End}} {
+	}{{"first start", 0, t.Formed}, {"start", t.Formed, t.Load}, {"workload", t.Load, cmp.Or(t.Quiet, d.end)},
+		{"quiet", t.Quiet, t.Final}, {"final reads", t.Final, t.End}} {
 		// Skip the phases that the run did not reach.
-		if phase.to > phase.from && (phase.from > 0 || phase.name == "start" || phase.name == "workload") {
+		if phase.to > phase.from && (phase.from > 0 || strings.HasSuffix(phase.name, "start") ||
+			phase.name == "workload" && t.Formed == 0) {
 			d.bar("phase", phase.from, phase.to, d.y, rowHeight-3, phase.name)
 			d.within("q", phase.name, phase.from, phase.to, d.y+10.5)
 		}

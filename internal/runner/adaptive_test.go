@@ -11,7 +11,9 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/schedule"
 	"coup/nemesis"
+	"coup/nemesis/strategy"
 )
 
 // adaptiveTest is a fake cluster that stops serving for a while at each fault.
@@ -36,7 +38,8 @@ func newAdaptiveTest(names ...string) *adaptiveTest {
 		f.KeepsQuorum = name != "kill-all"
 		a.faults = append(a.faults, f)
 	}
-	a.faults, _ = a.options.Adapt(a.faults, func(nemesis.Fault) bool { return false }, 0, true)
+	a.options.Adaptive, a.options.Overtime = true, time.Minute
+	a.options.Required = schedule.Required(a.faults, func(nemesis.Fault) bool { return false })
 	return a
 }
 
@@ -66,7 +69,7 @@ func (a *adaptiveTest) play(t *testing.T) (checker.Evidence, checker.Report) {
 
 func (a *adaptiveTest) events() (events []nemesis.Event, load time.Duration) {
 	recorded := new(memoryRecorder)
-	l := newLoop(a.world, a.options, a.world.nodes, a.faults, recorded, nil)
+	l := newLoop(a.world, a.options, subject{nodes: a.world.nodes}, a.faults, recorded, nil)
 	l.run()
 	return recorded.faults, l.timeline.Load
 }
@@ -165,9 +168,9 @@ func TestAdaptiveSaysWhetherMoreTimeHelps(t *testing.T) {
 	} {
 		a := newAdaptiveTest("kill-leader", "kill-all", "split")
 		a.options.Duration = duration
-		l := newLoop(a.world, a.options, a.world.nodes, a.faults, new(memoryRecorder), nil)
+		l := newLoop(a.world, a.options, subject{nodes: a.world.nodes}, a.faults, new(memoryRecorder), nil)
 		l.run()
-		require.Contains(t, l.nemesis.adaptive.notes()[0], want)
+		require.Contains(t, l.summary().Notes[0], want)
 	}
 }
 
@@ -218,22 +221,22 @@ func TestAdaptiveDoesNotHideAnOutage(t *testing.T) {
 // Catches a replay that drops or reorders faults, or that gives a slower cluster no time to recover.
 func TestAdaptiveReplay(t *testing.T) {
 	events, load := newAdaptiveTest(usualFaults...).events()
-	schedule, err := nemesis.Schedule(events, load, time.Minute)
+	recorded, err := nemesis.Schedule(events, load, time.Minute)
 	require.NoError(t, err)
 	for _, slower := range []time.Duration{0, 700 * time.Millisecond} {
 		a := newAdaptiveTest(usualFaults...)
-		a.options.Schedule, a.world.slow = schedule, slower
+		a.options.Schedule, a.world.slow = recorded, slower
 		evidence, report := a.play(t)
 		require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
-		require.Len(t, evidence.Faults, len(schedule))
+		require.Len(t, evidence.Faults, len(recorded))
 		for i, f := range evidence.Faults {
-			require.Equal(t, schedule[i].Fault, f.Name)
+			require.Equal(t, recorded[i].Fault, f.Name)
 			if slower == 0 {
-				require.InDelta(t, load+schedule[i].At, f.Begun, float64(pollInterval))
+				require.InDelta(t, load+recorded[i].At, f.Begun, float64(pollInterval))
 			}
 		}
 		ok := slices.DeleteFunc(evidence.Ops, func(op history.Op) bool { return op.Outcome != history.OK })
-		require.Greater(t, len(ok), len(schedule))
+		require.Greater(t, len(ok), len(recorded))
 	}
 }
 
@@ -256,26 +259,50 @@ func TestAFaultsOwnViolationStopsTheRun(t *testing.T) {
 	}
 }
 
-// Catches a default run that accuses a lease of failing under a wrong clock.
-func TestAdaptOmitsClockFaultsWithLeases(t *testing.T) {
-	chosen, err := nemesis.Choose("default,strobe-clock")
-	require.NoError(t, err)
-	o := Defaults()
-	o.Workload = "lock"
-	pool, omitted := o.Adapt(chosen.Faults(), chosen.Named, 0, false)
-	require.Equal(t, []string{"kill-leader", "strobe-clock"}, o.Required)
-	require.NotContains(t, nemesis.Names(pool), "jump-clock")
-	require.NotContains(t, nemesis.Names(pool), "clock-rate")
-	require.Len(t, omitted, 2)
+// playOwn runs the default schedule with a strategy of the system under test.
+func playOwn(own strategy.Strategy) (*loop, []nemesis.Event) {
+	a := newAdaptiveTest("kill-leader", "kill-all", "compact")
+	recorded := new(memoryRecorder)
+	l := newLoop(a.world, a.options, subject{nodes: a.world.nodes, strategies: []strategy.Strategy{own}}, a.faults, recorded, nil)
+	l.run()
+	return l, slices.DeleteFunc(recorded.faults, func(e nemesis.Event) bool { return e.Phase != nemesis.Install })
 }
 
-// Catches a strategy that names a fault which the default does not have, and so never runs.
-func TestStrategiesUseDefaultFaults(t *testing.T) {
-	faults, err := nemesis.Parse(nemesis.Default)
-	require.NoError(t, err)
-	for _, s := range strategies {
-		for _, name := range s.faults {
-			require.Contains(t, nemesis.Names(faults), name)
-		}
+// Catches a system's strategy that is never played, and a load that a replay could not repeat.
+func TestASystemsOwnStrategyIsPlayed(t *testing.T) {
+	l, events := playOwn(strategy.Strategy{Name: "compaction", First: []strategy.Move{{Fault: "compact", Load: strategy.Burst}},
+		Episode: func(_ strategy.Dice, first strategy.Move) []strategy.Move {
+			return []strategy.Move{first, {Fault: "kill-all"}, {Fault: "kill-witness"}}
+		}})
+	i := slices.IndexFunc(events, func(e nemesis.Event) bool { return e.Fault == "compact" })
+	require.GreaterOrEqual(t, i, 0)
+	require.Equal(t, "burst", events[i].Load)
+	require.Equal(t, "kill-all", events[i+1].Fault)
+	require.Equal(t, events[i].ID, events[i+1].Follows)
+	require.Contains(t, l.summary().Notes[1], "kill-witness", "a follow-up is not dropped silently")
+}
+
+func TestAStrategyThatCannotBePlayedIsReported(t *testing.T) {
+	l, _ := playOwn(strategy.Strategy{Name: "broken", First: []strategy.Move{{Fault: "compact"}},
+		Episode: func(strategy.Dice, strategy.Move) []strategy.Move { panic("no moves") }})
+	require.Equal(t, []string{`The strategy "broken" failed: panic: no moves.`}, l.problems)
+
+	l, _ = playOwn(strategy.Strategy{Name: "idle", First: []strategy.Move{{Fault: "flip-bits"}}})
+	require.Contains(t, l.summary().Notes, `The strategy "idle" had no episode.`)
+}
+
+// Catches faults of the schedule that reuse the IDs of those in the first start.
+func TestFaultIDsContinueAfterTheFirstStart(t *testing.T) {
+	a := newAdaptiveTest(usualFaults...)
+	recorded := new(memoryRecorder)
+	l := newLoop(a.world, a.options, subject{nodes: a.world.nodes}, a.faults, recorded, nil)
+	l.firstStart = func() bool {
+		a.world.now, l.lastID = 3*time.Second, 4
+		l.endFirstStart()
+		return true
 	}
+	l.run()
+	require.Equal(t, 5, recorded.faults[0].ID)
+	require.Equal(t, 3*time.Second, l.timeline.Formed)
+	require.Greater(t, l.timeline.Load, l.timeline.Formed)
 }

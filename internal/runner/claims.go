@@ -18,11 +18,10 @@ import (
 type claims struct {
 	members []string // the initial nodes
 
-	mu       sync.Mutex
-	held     map[string][]nemesis.Resource // by lane
-	waiting  []pendingClaim                // oldest first
-	together []checker.Fault               // the active faults
-	sure     bool                          // no active fault breaks the quorum by itself
+	mu      sync.Mutex
+	held    map[string][]nemesis.Resource // by lane
+	waiting []pendingClaim                // oldest first
+	healthy []string                      // the nodes that must serve despite the active faults; nil if that is not certain
 }
 
 // A pendingClaim is a failed claim that is waiting for its turn.
@@ -32,7 +31,8 @@ type pendingClaim struct {
 }
 
 func newClaims(members []string) *claims {
-	return &claims{members: slices.Clone(members), held: map[string][]nemesis.Resource{}, sure: true}
+	return &claims{members: slices.Clone(members), held: map[string][]nemesis.Resource{},
+		healthy: checker.Serving(members, nil)}
 }
 
 // acquire claims additional resources for a lane. On a conflict it queues the claim and returns an error that names the
@@ -101,19 +101,16 @@ func (c *claims) giveUp(lane string) {
 	c.waiting = slices.DeleteFunc(c.waiting, func(w pendingClaim) bool { return w.lane == lane })
 }
 
-// active records the active faults. sure means that none of them breaks the quorum by itself.
-func (c *claims) active(together []checker.Fault, sure bool) {
+// setServing records the nodes that must serve despite the active faults.
+func (c *claims) setServing(nodes []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.together, c.sure = together, sure
+	c.healthy = nodes
 }
 
 // serving implements nemesis.Claims for all lanes.
 func (c *claims) serving() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.sure {
-		return nil
-	}
-	return checker.Serving(c.members, c.together)
+	return slices.Clone(c.healthy)
 }

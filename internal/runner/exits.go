@@ -22,13 +22,13 @@ func (l *loop) handleExits(deaths []cluster.Death) {
 		if l.exitRules.AsConfigured(death) && !l.tooEarly(death) {
 			l.selfExits++
 			l.observer.Note(l.world.Now(), fmt.Sprintf("%s reached its leadership limit and exited", death.Node))
-			l.nemesis.restartLater(death.Node, l.selfExits)
+			l.injector.restartLater(death.Node, l.selfExits)
 			continue
 		}
 		if death.Stopped {
 			l.observer.Note(l.world.Now(), fmt.Sprintf("%s was stopped from outside coup (%s) and is being restarted",
 				death.Node, death.Exit))
-			l.nemesis.restartLater(death.Node, l.selfExits)
+			l.injector.restartLater(death.Node, l.selfExits)
 			continue
 		}
 		e := l.exit(death)
@@ -39,7 +39,7 @@ func (l *loop) handleExits(deaths []cluster.Death) {
 		if l.exitRules.EndsRun(l.deaths) {
 			l.dead = true
 		} else if e.Again == "" {
-			l.nemesis.restartLater(death.Node, l.selfExits)
+			l.injector.restartLater(death.Node, l.selfExits)
 		}
 	}
 	l.exitsSeen = len(deaths)
@@ -57,7 +57,7 @@ func (l *loop) tooEarly(d cluster.Death) bool {
 // exit collects what the run knows about a node that exited on its own.
 func (l *loop) exit(d cluster.Death) exits.Exit {
 	c := exits.Context{At: l.exitTime(d), Load: l.timeline.Load, LatestFault: l.successes.whole,
-		ActiveFault: l.nemesis.acting(d.Node), Earlier: l.deaths}
+		ActiveFault: l.injector.acting(d.Node), Earlier: l.deaths}
 	if _, simulated := l.world.(Simulation); !simulated && !d.Began.IsZero() {
 		c.Began = l.world.Now() - time.Since(d.Began)
 	}

@@ -10,6 +10,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/internal/exits"
+	"coup/internal/schedule"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/raftnode"
@@ -36,13 +37,12 @@ func TestANodeThatDoesNotStartIsTriedAgain(t *testing.T) {
 
 // Catches a node that cannot start with its own files, and is excused by corruption that has already been reverted.
 func TestDamageThatIsBeingHealedExplainsNoExit(t *testing.T) {
-	damage := &activeFault{planned: nemesis.Planned{Fault: "flip-bits"}, targets: []string{"n1"}}
-	damage.event.Damage = new(nemesis.Damage)
-	s := &nemesisScheduler{lanes: []*lane{{current: damage}}}
+	damage := &schedule.Active{Install: nemesis.Event{Outcome: nemesis.Outcome{Targets: []string{"n1"}, Damage: new(nemesis.Damage)}}}
+	s := &injector{lanes: []*lane{{Lane: &schedule.Lane{Active: damage}, fault: "flip-bits"}}}
 	require.Equal(t, "flip-bits", s.acting("n2"))
-	damage.healing = true
+	damage.Healing = true
 	require.Empty(t, s.acting("n2"))
-	damage.event.Damage = nil // a partition may last until it is proven healed
+	damage.Install.Damage = nil // a partition may last until it is proven healed
 	require.NotEmpty(t, s.acting("n2"))
 }
 

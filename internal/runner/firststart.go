@@ -14,7 +14,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/internal/exits"
 	"coup/internal/format"
-	"coup/internal/random"
+	"coup/internal/schedule"
 	"coup/nemesis"
 )
 
@@ -64,22 +64,20 @@ func (s *Setup) splitFirstStart() (c crashPoints) {
 	return c
 }
 
-// firstStarts repeats the first start of a cluster. It runs before the loop, so that no observation of a discarded
-// cluster is recorded.
+// firstStarts repeats the first start of a cluster. This is the first phase of a run. The loop does not poll the
+// nodes meanwhile, so that no observation of a discarded cluster is recorded.
 type firstStarts struct {
 	*running
 	world  *realtime
 	scene  nemesis.Scene
-	rounds int
+	phases *loop
 }
 
-// hitFirstStarts runs the faults that act during the first start, and leaves a healthy cluster that no client has used
+// crashFirstStarts runs the faults that act during the first start, and leaves a healthy cluster that no client has used
 // yet. It returns false if it cannot provide such a cluster.
-func (r *running) hitFirstStarts(ctx context.Context, world *realtime) bool {
-	if r.crash.coverage == nil || r.earlier != nil {
-		return true
-	}
-	s := &firstStarts{running: r, world: world, scene: nemesis.Scene{Cluster: r.cluster, View: world}}
+func (r *running) crashFirstStarts(ctx context.Context, world *realtime, l *loop) bool {
+	l.lastID = schedule.LastID(r.Options.Spec(r.Faults).Plan())
+	s := &firstStarts{running: r, world: world, phases: l, scene: nemesis.Scene{Cluster: r.cluster, View: world}}
 	if s.scene.AwaitCluster(ctx, 0) != nil {
 		if len(r.crash.firstStart) > 0 {
 			s.fail(checker.Inconclusive, "The first start was not tested, because the cluster did not form by itself in time.")
@@ -119,8 +117,7 @@ func (s *firstStarts) next(f nemesis.Fault, hits int, spent time.Duration) (p ne
 		}
 		return own[hits], true
 	}
-	s.rounds++
-	p = nemesis.Planned{ID: -s.rounds, Seed: s.Options.Seed, Fault: f.Name} // the schedule has the positive IDs
+	p = nemesis.Planned{ID: s.phases.lastID + 1, Seed: s.Options.Seed, Fault: f.Name}
 	if f.CrashPattern() != "" {
 		return p, hits < namedFirstStarts
 	}
@@ -140,6 +137,7 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 	begun := s.world.Now()
 	s.Observer.Step(Step{Name: step, State: StepBegan})
 	defer s.expectExits("")
+	defer s.phases.endFirstStart()
 	hits, misses, failures, mostFailures := 0, 0, 0, firstStartFailures
 	if f.CrashPattern() != "" {
 		mostFailures = 1
@@ -196,15 +194,12 @@ func (s *firstStarts) expectExits(words string) {
 func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Planned) (hits []*nemesis.CrashPoint,
 	skipped string) {
 	scene := s.scene
-	scene.Rand = random.Stream(p.Seed, fmt.Sprint("targets of fault ", p.ID))
+	scene.Rand, s.phases.lastID = targetChoices(p), max(s.phases.lastID, p.ID)
 	record := func(phase nemesis.Phase, start time.Duration, outcome nemesis.Outcome) {
 		e := nemesis.Event{ID: p.ID, Fault: f.Name, Seed: &p.Seed, Phase: phase, Start: start, End: s.world.Now(),
-			Outcome: outcome}
+			FirstStart: true, Outcome: outcome}
 		hits = append(hits, outcome.CrashPoint.Hits()...)
-		s.Observer.Fault(e)
-		if err := s.Run.Fault(e); err != nil {
-			s.problem("A fault could not be recorded: %v.", err)
-		}
+		s.phases.recordFault(e)
 	}
 	start := s.world.Now()
 	installed, outcome := f.As(p).HitFirstStart(ctx, &scene)

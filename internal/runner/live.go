@@ -50,7 +50,7 @@ func (l *loop) violation() string {
 	if l.live != nil && l.live.Violation() != nil {
 		return l.live.Violation().String() + "."
 	}
-	if l.nemesis.violation != nil {
+	if l.injector.violation != nil {
 		return "the membership is not linearizable."
 	}
 	if l.store != nil && l.store.Violation() != nil {

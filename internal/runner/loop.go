@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,22 +11,24 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/exits"
+	"coup/internal/schedule"
 	"coup/nemesis"
+	"coup/nemesis/strategy"
 	"coup/workload"
 )
 
 const (
-	leaderBound      = 30 * time.Second // from node start until all nodes follow one leader
-	settleBound      = 15 * time.Second // from the last heal until the nodes have caught up
-	finalBound       = 15 * time.Second // from one successful final read to the next
-	floorShare       = 0.1              // fraction of the warm-up's operations that must succeed
-	warmUps          = 5                // the warm-up may grow to this multiple of its length to reach floorShare
-	pollInterval     = 100 * time.Millisecond
-	simulatedPoll    = 250 * time.Millisecond // slower, because a Simulation inspects its nodes at every step
-	drainSlack       = time.Second            // added to the timeout of operations in flight
-	maxLateFaultTime = time.Minute            // extra workload time for a fault that was confirmed late
-	repairBound      = 90 * time.Second
-	progressEvery    = 100 * time.Millisecond
+	leaderBound     = 30 * time.Second // from node start until all nodes follow one leader
+	settleBound     = 15 * time.Second // from the last heal until the nodes have caught up
+	finalBound      = 15 * time.Second // from one successful final read to the next
+	floorShare      = 0.1              // fraction of the warm-up's operations that must succeed
+	warmUps         = 5                // the warm-up may grow to this multiple of its length to reach floorShare
+	pollInterval    = 100 * time.Millisecond
+	simulatedPoll   = 250 * time.Millisecond // slower, because a Simulation inspects its nodes at every step
+	drainSlack      = time.Second            // added to the timeout of operations in flight
+	virtualOvertime = 4                      // the factor by which overtime is extended in virtual time
+	repairBound     = 90 * time.Second
+	progressEvery   = 100 * time.Millisecond
 )
 
 // recorder stores the run's records. After an error it stores nothing more.
@@ -59,7 +62,7 @@ type loop struct {
 	largestValue int                   // size in bytes of the largest value written, if sizes vary
 
 	monitor   *monitor
-	nemesis   *nemesisScheduler
+	injector  *injector
 	generator workload.Generator // the running generator; nil if none
 	counts    counts
 	inFlight  int
@@ -77,7 +80,9 @@ type loop struct {
 
 	timeline     checker.Timeline
 	lives        exits.Lives
-	dir          string           // the run directory with the nodes' logs; empty in a simulation
+	firstStart   func() bool      // crashes the first start, and reports whether a cluster is left; may be nil
+	lastID       int              // of the faults in the first start
+	markLogs     func()           // notes the length of the nodes' logs before a fault; may be nil
 	deaths       []exits.Exit     // unexpected exits
 	dead         bool             // one of the exits ends the run
 	exitsSeen    int              // how many of the World's reported exits have been handled
@@ -95,11 +100,20 @@ type loop struct {
 	ended        bool                    // the World has ended
 }
 
+// A subject describes the system that a loop tests. Only nodes is required.
+type subject struct {
+	nodes        []string
+	traits       *cluster.Traits // nil for nodes that report a leader and need no extra time
+	capabilities workload.Capabilities
+	strategies   []strategy.Strategy
+}
+
 // newLoop creates a loop. observer may be nil.
-func newLoop(world World, o Options, nodes []string, faults []nemesis.Fault, r recorder, observer Observer) *loop {
-	l := &loop{world: world, options: o, nodes: nodes, recorder: r, observer: observer, monitor: newMonitor(),
-		lives: exits.Lives{}.Rebase(time.Time{}), exitRules: exits.Rules{LimitedLeadership: o.MaxReign > 0}, pollEvery: pollInterval,
-		traits: cluster.Traits{Leader: true}, stop: context.Background(), kill: context.Background()}
+func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r recorder, observer Observer) *loop {
+	l := &loop{world: world, options: o, nodes: s.nodes, capabilities: s.capabilities, recorder: r, observer: observer,
+		monitor: newMonitor(), lives: exits.Lives{}.Rebase(time.Time{}), pollEvery: pollInterval,
+		traits: *cmp.Or(s.traits, &cluster.Traits{Leader: true}), stop: context.Background(), kill: context.Background(),
+		exitRules: exits.Rules{LimitedLeadership: o.MaxReign > 0}}
 	l.workload, _ = workload.Find(o.Workload) // Validate has rejected unknown names
 	if simulated, ok := world.(Simulation); ok {
 		l.options.Overtime *= virtualOvertime
@@ -110,10 +124,12 @@ func newLoop(world World, o Options, nodes []string, faults []nemesis.Fault, r r
 	if observer == nil {
 		l.observer = Silent{}
 	}
-	l.nemesis = newNemesisScheduler(world, o, nodes, faults, l)
-	if o.Adaptive {
-		l.nemesis.adaptive = newAdaptive(l, faults)
-	}
+	l.injector = newInjector(world, l.options.Spec(faults), schedule.Run{
+		Nodes: s.nodes, Traits: l.traits, Strategies: s.strategies,
+		Coverage:  checker.Options{Model: o.Model(), Operations: o.operations(s.capabilities)},
+		OpTimeout: o.OpTimeout, SettleTimeout: l.settleTimeout(),
+		Notify: func(kind workload.NoticeKind) { l.notify(kind) }, Fail: l.problem,
+	}, l)
 	l.startLiveChecks()
 	return l
 }
@@ -128,7 +144,7 @@ func (l *loop) found() (found []checker.Reason) {
 	found = append(found, l.rollbacks...)
 	add(checker.Unavailable, l.unavailable...)
 	add(checker.Inconclusive, l.inconclusive...)
-	found = append(found, l.nemesis.adaptive.findings()...)
+	add(checker.Inconclusive, l.summary().Gaps...)
 	if s, ok := l.world.(Simulation); ok && s.Failure() != nil {
 		return append(found, s.Failure().reason())
 	}
@@ -139,6 +155,14 @@ func (l *loop) found() (found []checker.Reason) {
 		add(checker.Inconclusive, fmt.Sprintf("Interrupted after %v.", l.timeline.End.Round(time.Second)))
 	}
 	return found
+}
+
+// summary returns what the schedule covered. It is empty if the run was cut short.
+func (l *loop) summary() schedule.Summary {
+	if !l.injector.begun || l.broken() {
+		return schedule.Summary{}
+	}
+	return l.injector.schedule.Summary()
 }
 
 // hasBackgroundFaults reports whether the simulated world injects background faults of its own.
@@ -190,7 +214,7 @@ func (l *loop) progress(now time.Duration) {
 	}
 	p := Progress{
 		Now: now, OK: l.counts.ok, Fail: l.counts.fail, Info: l.counts.info, Rate: l.counts.rate(now),
-		Fault: l.nemesis.active(),
+		Fault: l.injector.active(),
 	}
 	p.P50, p.P99 = l.counts.latencies()
 	if l.left > now {
@@ -221,15 +245,15 @@ func (l *loop) observed(round Round) {
 		if err := l.recorder.Observation(o); err != nil {
 			l.problem("An observation could not be recorded: %v.", err)
 		}
-		l.nemesis.overtime.heard(o)
 	}
-	l.nemesis.adaptive.observed(round.Nodes, news)
 	for _, leader := range leaders {
 		l.observer.Leader(leader)
 	}
 	l.notifyLeader(round.Nodes)
 	l.notifySilence(round.Nodes)
 	l.handleExits(round.Deaths)
+	l.injector.schedule.Polled(schedule.Status{Nodes: l.nodes, Responses: round.Nodes, Changes: news,
+		Agreed: l.lacks(disagreement) == "", SelfExits: l.selfExits})
 	for _, o := range round.Nodes {
 		if o.Error == "" && (o.Role != "" || o.Term > 0) { // a connection alone may have reached only Docker's proxy
 			l.lives.Responded(o.Node, o.Asked)
@@ -237,14 +261,14 @@ func (l *loop) observed(round Round) {
 	}
 }
 
-// injecting implements witness.
+// injecting implements faultListener.
 func (l *loop) injecting() {
-	if l.dir != "" {
-		l.lives.MarkLogs(l.dir)
+	if l.markLogs != nil {
+		l.markLogs()
 	}
 }
 
-// fault implements witness.
+// fault implements faultListener.
 func (l *loop) fault(e nemesis.Event, class, excuse string) {
 	l.clocks = l.clocks || len(e.Clocks) > 0
 	l.lives.RecordFault(e, class)
@@ -255,16 +279,21 @@ func (l *loop) fault(e nemesis.Event, class, excuse string) {
 	if e.RollbackExit != nil {
 		l.rollbacks = append(l.rollbacks, l.exitRules.RollbackFindings(*e.RollbackExit)...)
 	}
-	l.observer.Fault(e)
-	if err := l.recorder.Fault(e); err != nil {
-		l.problem("A fault could not be recorded: %v.", err)
-	}
+	l.recordFault(e)
 	if e.Result == nemesis.ResultNotHealed && !l.dead {
 		l.broke(excuse, "%s could not be healed: %s.", e.Fault, e.Reason)
 	}
 }
 
-// broke implements witness.
+// recordFault adds an event to the run's record.
+func (l *loop) recordFault(e nemesis.Event) {
+	l.observer.Fault(e)
+	if err := l.recorder.Fault(e); err != nil {
+		l.problem("A fault could not be recorded: %v.", err)
+	}
+}
+
+// broke implements faultListener.
 func (l *loop) broke(excuse, format string, args ...any) {
 	l.addFinding(&l.problems, excuse, format, args...)
 }
@@ -284,14 +313,14 @@ func (l *loop) drive(g workload.Generator, until time.Duration) {
 	defer func() { l.generator = nil }()
 	for !l.broken() {
 		now := l.world.Now()
-		if now >= until && !l.nemesis.late(now) || l.nemesis.done(now) {
+		if l.injector.over(now, now >= until) {
 			return
 		}
-		if l.options.StopAtViolation && l.nemesis.violation != nil {
+		if l.options.StopAtViolation && l.injector.violation != nil {
 			l.stopped = true
 			return
 		}
-		wake := l.nemesis.act(now)
+		wake := l.injector.act(now)
 		if now < until {
 			wake = min(wake, until)
 		}
@@ -317,7 +346,7 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 	l.inFlight++
 	l.successes.before.Expect(op.Class)
 	l.unused = max(l.unused, op.Process+1)
-	completed := l.nemesis.invoked()
+	completed := l.injector.schedule.Invoked()
 	l.world.Submit(op, func(c Completion) {
 		l.inFlight--
 		if c.Broken != nil {
@@ -336,8 +365,7 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 		}
 		l.measure(&l.completed)
 		l.successes.count(&l.completed, l.hasBackgroundFaults())
-		completed(&l.completed)
-		l.nemesis.adaptive.completed(&l.completed)
+		completed(&l.completed, l.world.Now())
 		g.Completed(c.Event)
 	})
 }

@@ -334,7 +334,7 @@ func TestTheWorkloadWaitsForALateFault(t *testing.T) {
 			}
 		}
 		require.Equal(t, met, tried > 10, "%d operations after %v", tried, slow)
-		require.Less(t, l.timeline.Quiet, l.timeline.Load+o.Duration+maxLateFaultTime+2*slow+time.Second)
+		require.Less(t, l.timeline.Quiet, l.timeline.Load+o.Duration+time.Minute+2*slow+time.Second)
 	}
 }
 
@@ -392,7 +392,7 @@ func play(t *testing.T, w *fakeWorld, o Options, fault *fakeFault) (*loop, *memo
 		fault.world = w
 		faults = append(faults, fault.fault())
 	}
-	l := newLoop(w, o, w.nodes, faults, recorded, nil)
+	l := newLoop(w, o, subject{nodes: w.nodes}, faults, recorded, nil)
 	l.exitRules.Patterns = exitPatterns
 	for at, do := range w.events {
 		w.at(at, do)
@@ -517,7 +517,7 @@ func TestAPeriodicFaultActsWhileItIsActive(t *testing.T) {
 	w := newFakeWorld()
 	fault := &periodicFault{fakeFault: fakeFault{name: "restless", world: w}}
 	recorded := &memoryRecorder{}
-	l := newLoop(w, testOptions(), w.nodes, []nemesis.Fault{fault.fault()}, recorded, nil)
+	l := newLoop(w, testOptions(), subject{nodes: w.nodes}, []nemesis.Fault{fault.fault()}, recorded, nil)
 	l.run()
 	require.Empty(t, l.problems)
 	require.Len(t, fault.acts, 2, "it wants no more after the second")
@@ -528,7 +528,7 @@ func TestAPeriodicFaultActsWhileItIsActive(t *testing.T) {
 
 	w = newFakeWorld()
 	fault = &periodicFault{fakeFault: fakeFault{name: "restless", world: w}, panics: true}
-	l = newLoop(w, testOptions(), w.nodes, []nemesis.Fault{fault.fault()}, &memoryRecorder{}, nil)
+	l = newLoop(w, testOptions(), subject{nodes: w.nodes}, []nemesis.Fault{fault.fault()}, &memoryRecorder{}, nil)
 	l.run()
 	require.Len(t, l.problems, 1)
 	require.Contains(t, l.problems[0], "out of rhythm")
@@ -539,7 +539,7 @@ func TestAPeriodicFaultActsWhileItIsActive(t *testing.T) {
 func TestACommonClientErrorIsReportedOnce(t *testing.T) {
 	w := newFakeWorld()
 	w.client = errors.New("the client program has ended")
-	l := newLoop(w, testOptions(), w.nodes, nil, &memoryRecorder{}, nil)
+	l := newLoop(w, testOptions(), subject{nodes: w.nodes}, nil, &memoryRecorder{}, nil)
 	l.run()
 	require.Greater(t, w.submitted, 1)
 	require.Equal(t, []string{"the client program has ended."}, l.problems)
@@ -558,7 +558,7 @@ func TestAFaultHasTheTimeThatItNeeds(t *testing.T) {
 			return fault.begin(ctx, s)
 		})
 		slow.Patience = timeout
-		newLoop(w, testOptions(), w.nodes, []nemesis.Fault{slow}, &memoryRecorder{}, nil).run()
+		newLoop(w, testOptions(), subject{nodes: w.nodes}, []nemesis.Fault{slow}, &memoryRecorder{}, nil).run()
 		require.LessOrEqual(t, has, want)
 		require.Greater(t, has, want/2+time.Second)
 	}
@@ -571,7 +571,7 @@ func TestAFaultThatIsAlwaysSkippedIsRecorded(t *testing.T) {
 	}}
 	l, recorded := play(t, newFakeWorld(), testOptions(), fault)
 	require.Empty(t, l.problems)
-	require.Len(t, recorded.faults, len(l.nemesis.lanes[0].plan))
+	require.Len(t, recorded.faults, len(l.options.Spec([]nemesis.Fault{fault.fault()}).Plan()))
 	for _, e := range recorded.faults {
 		require.Equal(t, nemesis.ResultSkipped, e.Result)
 		require.Equal(t, "no leader", e.Reason)
@@ -645,7 +645,7 @@ func TestAnInterruptHeals(t *testing.T) {
 	var l *loop
 	fault := &fakeFault{name: "stop", world: w}
 	recorded := &memoryRecorder{}
-	l = newLoop(w, testOptions(), w.nodes, []nemesis.Fault{fault.fault()}, recorded, nil)
+	l = newLoop(w, testOptions(), subject{nodes: w.nodes}, []nemesis.Fault{fault.fault()}, recorded, nil)
 	for at := time.Second; at < 40*time.Second; at += 100 * time.Millisecond {
 		w.at(at, func() {
 			if w.broken {
@@ -756,7 +756,7 @@ func TestAFaultOfLeadersHitsTheOnlyOne(t *testing.T) {
 	require.Equal(t, []string{"n9"}, nodes.Leaders(t.Context()))
 	require.Equal(t, []string{"n9"}, nodes.leaders)
 
-	nodes.drawn = random.Stream(1, "a node that takes the leader's place")
+	nodes.standIn = random.Stream(1, "a node that takes the leader's place")
 	require.NotContains(t, nodes.Leaders(t.Context()), "n9", "others hit the first members")
 }
 
@@ -765,7 +765,7 @@ func TestAFaultOfLeadersHitsTheOnlyOne(t *testing.T) {
 func TestAnUnresponsiveNodeWithoutLeaders(t *testing.T) {
 	w := newFakeWorld()
 	w.dead[w.nodes[1]] = true
-	l := newLoop(w, testOptions(), w.nodes, nil, &memoryRecorder{}, nil)
+	l := newLoop(w, testOptions(), subject{nodes: w.nodes}, nil, &memoryRecorder{}, nil)
 	l.exitRules.Patterns, l.traits = exitPatterns, cluster.Traits{}
 	l.run()
 	require.Equal(t,
@@ -850,7 +850,7 @@ func TestNodesThatAreLostStayDead(t *testing.T) {
 func TestANodeThatReportsItsIndexOnlyAfterAWriteIsNotUnavailable(t *testing.T) {
 	for _, stuck := range []bool{false, true} {
 		w, lagSince := newFakeWorld(), time.Duration(0)
-		l := newLoop(w, testOptions(), w.nodes, nil, &memoryRecorder{}, nil)
+		l := newLoop(w, testOptions(), subject{nodes: w.nodes}, nil, &memoryRecorder{}, nil)
 		w.lagging = func() bool {
 			lagSince = cmp.Or(lagSince, l.timeline.Quiet)
 			return lagSince > 0 && (stuck || l.completed.Invoke < lagSince+time.Second)
@@ -889,7 +889,7 @@ func TestAnOperationThatNeverEnds(t *testing.T) {
 func TestAFailingRecorderIsAHarnessError(t *testing.T) {
 	w := newFakeWorld()
 	recorded := &failingRecorder{fail: errors.New("no space left on device")}
-	l := newLoop(w, testOptions(), w.nodes, nil, recorded, nil)
+	l := newLoop(w, testOptions(), subject{nodes: w.nodes}, nil, recorded, nil)
 	l.run()
 	require.NotEmpty(t, l.problems)
 	require.Contains(t, l.problems[0], "no space left on device")
@@ -899,7 +899,7 @@ func TestAFailingRecorderIsAHarnessError(t *testing.T) {
 // Catches completions that are noticed late and make the history's time go backward, or shorten an operation.
 func TestTimeNeverGoesBack(t *testing.T) {
 	recorded := &memoryRecorder{}
-	l := newLoop(newFakeWorld(), testOptions(), nil, nil, recorded, nil)
+	l := newLoop(newFakeWorld(), testOptions(), subject{}, nil, recorded, nil)
 	l.record(history.Event{Time: 5, Type: history.Invoke, F: history.Read})
 	l.record(history.Event{Time: 3, Process: 1, Type: history.OK, F: history.Read})
 	l.record(history.Event{Time: 9, Process: 2, Type: history.Invoke, F: history.Read})
@@ -955,7 +955,7 @@ func TestARecipeGoesStepByStep(t *testing.T) {
 	}
 	require.NoError(t, o.Validate(faults))
 	recorded := &memoryRecorder{}
-	l := newLoop(w, o, w.nodes, faults, recorded, nil)
+	l := newLoop(w, o, subject{nodes: w.nodes}, faults, recorded, nil)
 	l.run()
 	require.Empty(t, l.problems)
 	require.Len(t, recorded.faults, 2*len(recipe.Steps))

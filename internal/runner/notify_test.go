@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/nemesis"
 	"coup/workload"
 )
 
@@ -32,23 +31,4 @@ func TestClientsLearnOfLeadersThatReportNoTerm(t *testing.T) {
 		elected = append(elected, n.Nodes...)
 	}
 	require.Equal(t, []string{"n1", "n2", "n2", "n3", "n2"}, elected)
-}
-
-// Catches a focus that lasts as long as the outage does, which would make a slow cluster look unavailable.
-func TestAFocusEndsSoonAfterHealingOrAtItsLimit(t *testing.T) {
-	for _, healed := range []bool{true, false} {
-		var log noticeLog
-		world := newFakeWorld()
-		a := &adaptive{loop: &loop{world: world, listener: &log}, failover: time.Second}
-		a.injecting(nemesis.Planned{Fault: "deposed-candidate", Brief: true})
-		end := focusFailovers * time.Second
-		if healed {
-			a.healed(nemesis.Event{End: time.Second})
-			end = time.Second + focusAfterHealing
-		}
-		a.limitFocus(end - 1)
-		require.Equal(t, noticeLog{{Kind: workload.FocusBegan}}, log)
-		a.limitFocus(end)
-		require.Equal(t, noticeLog{{Kind: workload.FocusBegan}, {Kind: workload.FocusEnded}}, log)
-	}
 }

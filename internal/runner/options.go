@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"os"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"coup/checker/txn"
 	"coup/cluster"
+	"coup/internal/schedule"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/workload"
@@ -121,6 +121,22 @@ func (o Options) Model() string {
 	return load.Model()
 }
 
+// ReliesOnLeases reports whether a correct system may fail the workload if its clocks are wrong.
+func (o Options) ReliesOnLeases() bool {
+	return o.leaseReads() > 0 || slices.Contains([]string{"lock", "ephemeral"}, o.Workload)
+}
+
+// Spec returns the subset of the options that determines the schedule of the given faults.
+func (o Options) Spec(faults []nemesis.Fault) schedule.Spec {
+	return schedule.Spec{
+		Seed: o.Seed, Faults: faults, Nodes: o.Nodes, Background: len(o.Trouble) > 0,
+		WarmUp: o.WarmUp, Duration: o.Duration, Overtime: o.Overtime, Recorded: o.Schedule,
+		Recipe: o.Recipe, Overlap: o.Overlap, Interval: o.Interval, Window: o.Window,
+		Adaptive: o.Adaptive, Required: o.Required, Bursts: o.Bursts, MaxLeadership: o.MaxReign,
+		Shuffle: o.Environment == simulatedEnvironment,
+	}
+}
+
 // Settings returns the subset of the options that the system under test needs.
 func (o Options) Settings() systems.Settings {
 	return systems.Settings{
@@ -223,7 +239,7 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 		return nil
 	}
 	kinds := map[string]bool{}
-	for _, planned := range PlanFaults(o, faults) {
+	for _, planned := range o.Spec(faults).Plan() {
 		kinds[planned.Fault] = true
 	}
 	for _, fault := range faults {
@@ -237,69 +253,6 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 			o.Duration, o.WarmUp, o.Interval, len(kinds), len(faults))
 	}
 	return nil
-}
-
-// The shortest fault intervals that Stretch chooses: minInterval when it must fit faults into a given duration, and
-// easyInterval when it can drop faults or extend the run. A fault must last for an election plus some operations. With
-// overlapping faults, clients also need time to abandon requests that a node never responds to.
-const (
-	minInterval  = 2500 * time.Millisecond
-	easyInterval = 4500 * time.Millisecond
-)
-
-// SlowDown adjusts the timing for a system that is slow to elect a leader: each fault lasts longer than a failover, and
-// the pause between faults is as long as one. It reports whether the system is slow, that is, whether failover is not
-// zero.
-func (o *Options) SlowDown(failover time.Duration) bool {
-	if failover == 0 {
-		return false
-	}
-	o.Window = cmp.Or(o.Window, failover+5*time.Second)
-	o.Interval = o.Window + failover
-	return true
-}
-
-// Stretch fits the duration, the fault interval and the set of faults to each other, changing only what the user did
-// not set. It returns the faults to inject and those that it omits.
-//
-// If the user did not choose a duration, the run is made long enough for every fault. Otherwise Stretch keeps the named
-// faults and adds as many random others as fit. In both cases the run may take up to twice its duration, until enough
-// operations have overlapped each fault.
-func (o *Options) Stretch(faults []nemesis.Fault, named func(nemesis.Fault) bool,
-	durationChosen, intervalChosen bool) (come []nemesis.Fault, left []nemesis.LeftOut) {
-	if come = faults; durationChosen {
-		come, left = o.DropFaults(faults, func(f nemesis.Fault) int { return Priority(f, named) }, intervalChosen)
-	}
-	lanes := [][]nemesis.Fault{come}
-	if o.Overlap {
-		lanes = slices.Collect(maps.Values(nemesis.ByClass(come)))
-	}
-	slots := 0 // of the longest lane
-	for _, lane := range lanes {
-		slots = max(slots, nemesis.Slots(lane...))
-	}
-	if slots == 0 {
-		return come, left
-	}
-	if !intervalChosen {
-		least := easyInterval
-		if durationChosen {
-			least = minInterval
-		}
-		each := ((o.Duration - o.WarmUp) / time.Duration(slots)).Truncate(50 * time.Millisecond)
-		if short := max(each, least, o.Window+time.Second); short < o.Interval {
-			o.Interval = short
-			if o.Window == 0 {
-				// In a short interval the election takes a larger part of the window.
-				o.Window = (short * 7 / 10).Truncate(50 * time.Millisecond)
-			}
-		}
-	}
-	if !durationChosen {
-		o.Duration = max(o.Duration, o.WarmUp+time.Duration(slots)*o.Interval)
-	}
-	o.Overtime = o.Duration
-	return come, left
 }
 
 // validName reports whether name is usable as a single directory name.
@@ -319,4 +272,12 @@ func (o Options) Writable() error {
 		return &OptionError{Option: "results", Problem: fmt.Sprintf("cannot write to it: %v", err)}
 	}
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
+}
+
+// Excludes returns an error if the options make it impossible to inject a fault, and nil otherwise.
+func (o Options) Excludes(f nemesis.Fault) error {
+	if f.Name == "power-off" && !o.LoseUnsynced {
+		return errors.New("power-off discards unsynced writes, so it cannot be combined with --lose-unsynced=false")
+	}
+	return nil
 }

@@ -66,7 +66,7 @@ func overlap(t *testing.T, schedule []nemesis.Planned, faults ...*classedFault) 
 	}
 	require.NoError(t, o.Validate(all))
 	recorded := &memoryRecorder{}
-	l := newLoop(w, o, w.nodes, all, recorded, nil)
+	l := newLoop(w, o, subject{nodes: w.nodes}, all, recorded, nil)
 	l.run()
 	require.NoError(t, history.Validate(recorded.events))
 	return l, recorded
@@ -171,7 +171,7 @@ func TestMembersHealLast(t *testing.T) {
 	}
 	o.Schedule = plan
 	recorded := &memoryRecorder{}
-	newLoop(w, o, w.nodes, all, recorded, nil).run()
+	newLoop(w, o, subject{nodes: w.nodes}, all, recorded, nil).run()
 	require.Len(t, recorded.faults, 10)
 	last := recorded.faults[9]
 	require.Equal(t, []any{"grow", nemesis.Heal, nemesis.ResultHealed}, []any{last.Fault, last.Phase, last.Result})
@@ -225,7 +225,7 @@ func TestOthersBeginWhileACommandWaits(t *testing.T) {
 		{ID: 2, Fault: "cut", At: 10 * time.Second, HealAt: 15 * time.Second},
 	}
 	recorded := &memoryRecorder{}
-	newLoop(w, o, w.nodes, []nemesis.Fault{waits.fault(), cut.fault()}, recorded, nil).run()
+	newLoop(w, o, subject{nodes: w.nodes}, []nemesis.Fault{waits.fault(), cut.fault()}, recorded, nil).run()
 	all := spans(t, recorded.faults)
 	require.Len(t, all, 2)
 	require.Equal(t, "cut", recorded.faults[0].Fault)
@@ -280,7 +280,7 @@ func TestASchedulePerClassDependsOnItsClassAlone(t *testing.T) {
 		for _, f := range faults {
 			all = append(all, f.fault())
 		}
-		for _, p := range PlanFaults(o, all) {
+		for _, p := range o.Spec(all).Plan() {
 			if i := slices.IndexFunc(faults, func(f *classedFault) bool { return f.name == p.Fault }); faults[i].class == class {
 				at = append(at, p.At, p.HealAt)
 			}

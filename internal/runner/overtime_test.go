@@ -39,7 +39,7 @@ func TestAMissedFaultIsRepeatedInOvertime(t *testing.T) {
 			report := trial.Judge(t.Context(), evidence)
 			require.Equal(t, c.verdict, report.Verdict, "%v", report.Reasons)
 			lasted := evidence.Timeline.Quiet - evidence.Timeline.Load
-			require.Less(t, lasted, o.Duration+virtualOvertime*c.overtime+maxLateFaultTime+2*time.Second)
+			require.Less(t, lasted, o.Duration+virtualOvertime*c.overtime+time.Minute+2*time.Second)
 			if c.from == 0 {
 				require.Less(t, lasted, o.Duration+2*time.Second, "nothing was missing")
 			}

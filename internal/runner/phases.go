@@ -6,12 +6,13 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/internal/schedule"
 	"coup/workload"
 )
 
 // run executes all phases of the run, and leaves its findings in the loop's fields.
 func (l *loop) run() {
-	if l.awaitLeader() {
+	if (l.firstStart == nil || l.firstStart()) && l.awaitLeader() {
 		load := l.load()
 		over := l.world.Now()
 		if l.heal() {
@@ -39,6 +40,12 @@ func (l *loop) phase() {
 	}
 }
 
+// endFirstStart records that the faults of the first start are over.
+func (l *loop) endFirstStart() {
+	l.timeline.Formed = l.world.Now()
+	l.phase()
+}
+
 // awaitLeader waits until all nodes follow one leader.
 func (l *loop) awaitLeader() bool {
 	begun := l.begin("wait for a leader")
@@ -46,7 +53,7 @@ func (l *loop) awaitLeader() bool {
 	limit := l.deadline(timeout)
 	if l.options.MaxReign > 0 {
 		// A leader that exited near the end of the last window is still down.
-		l.nemesis.repair(nil)
+		l.injector.repair(nil)
 	}
 	for !l.broken() {
 		if why := l.lacks(disagreement); why == "" {
@@ -66,7 +73,7 @@ func (l *loop) awaitLeader() bool {
 			limit.reportUnavailable("%s within %v of the start: %s.", missing, timeout, l.lacks(disagreement))
 			break
 		}
-		l.step(min(limit.end(), l.nemesis.act(l.world.Now())))
+		l.step(min(limit.end(), l.injector.act(l.world.Now())))
 	}
 	l.failed("wait for a leader", l.lacks(disagreement), begun)
 	return false
@@ -109,10 +116,11 @@ func (l *loop) load() workload.Load {
 		l.drive(g, until)
 	}
 	if l.warm(warm) {
-		l.nemesis.begin(begun)
+		l.injector.begin(schedule.Baseline{Start: begun, Now: l.world.Now(), OneServer: l.successes.before.Alone(),
+			LastID: l.lastID})
 		l.drive(g, l.left)
 	}
-	l.nemesis.finish()
+	l.injector.finish()
 	l.drain()
 	l.left = 0
 	return g
@@ -146,24 +154,24 @@ func (l *loop) warm(limit deadline) bool {
 func (l *loop) heal() bool {
 	begun := l.begin("heal")
 	bound := repairBound
-	for _, f := range l.nemesis.faults {
+	for _, f := range l.injector.faults {
 		bound = max(bound, f.Patience+repairBound)
 	}
 	limit := l.deadline(bound)
-	l.nemesis.finish()
-	for !l.ended && !l.nemesis.idle() {
+	l.injector.finish()
+	for !l.ended && !l.injector.idle() {
 		if limit.over() {
 			l.addFinding(&l.problems, limit.excuse(), "Healing did not finish within %v.", bound)
 			break
 		}
 		// Nodes that outlive the run must be left without faults, so keep retrying for them.
-		l.nemesis.noRetries = (l.dead || l.stopped) && l.traits.Attached == nil
-		l.step(min(limit.end(), l.nemesis.act(l.world.Now())))
+		l.injector.noRetries = (l.dead || l.stopped) && l.traits.Attached == nil
+		l.step(min(limit.end(), l.injector.act(l.world.Now())))
 	}
 	// A Simulation restarts dead nodes itself.
 	if _, settles := l.world.(Simulation); !settles && !l.ended && !l.dead && len(l.problems) == 0 {
-		l.nemesis.repair(nil)
-		for !l.ended && !l.nemesis.idle() && !limit.over() {
+		l.injector.repair(nil)
+		for !l.ended && !l.injector.idle() && !limit.over() {
 			l.step(limit.end())
 		}
 	}
@@ -194,7 +202,7 @@ func (l *loop) quiet(load workload.Load) bool {
 	begun := l.begin("wait to settle")
 	why := "no node has been queried yet"
 	timeout, nudged := l.settleTimeout(), begun
-	for limit := l.deadline(timeout); !l.broken(); l.step(min(limit.end(), l.nemesis.act(l.world.Now()))) {
+	for limit := l.deadline(timeout); !l.broken(); l.step(min(limit.end(), l.injector.act(l.world.Now()))) {
 		if asked := l.round.Nodes; len(asked) > 0 && asked[0].Asked >= begun {
 			if why = l.lacks(divergence); why == "" {
 				l.done("wait to settle", convergenceSummary(asked), begun)

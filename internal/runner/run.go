@@ -152,7 +152,7 @@ func (s Setup) Info(now time.Time) (report.Info, error) {
 	return report.Info{
 		Name: s.Options.Name, Seed: s.Options.Seed, Command: s.Command, Environment: s.Options.Environment,
 		Versions: versions, Program: program, Server: server,
-		Options: options, Plan: plans(s.Options, s.Faults), Started: now.UTC(),
+		Options: options, Plan: s.Options.Spec(s.Faults).Requirements(), Started: now.UTC(),
 		Recipe: s.recipe(), Scope: s.scope(), UTCOffset: &offset,
 		Check: report.CheckOptions{
 			AllowNoFaults: len(s.Faults) == 0, Troubled: len(s.Options.Trouble) > 0, Members: members(s.Options),
@@ -214,23 +214,6 @@ func (s Setup) recipe() *report.Recipe {
 		}
 	}
 	return r
-}
-
-// plans returns the coverage requirements of each fault type. With background faults, or with fewer than three nodes,
-// no fault can guarantee a healthy majority.
-func plans(o Options, faults []nemesis.Fault) []checker.Plan {
-	counts := map[string]int{}
-	for _, planned := range PlanFaults(o, faults) {
-		counts[planned.Fault]++
-	}
-	plan := []checker.Plan{}
-	for _, fault := range faults {
-		plan = append(plan, checker.Plan{
-			Fault: fault.Name, Count: counts[fault.Name], KeepsQuorum: fault.KeepsQuorum && len(o.Trouble) == 0 && o.Nodes >= 3,
-			Joint: fault.CountsJoint,
-		})
-	}
-	return o.optional(plan)
 }
 
 // Timeline implements recorder.
@@ -341,14 +324,15 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 		r.earlier.Begin(r.info.Clock)
 	}
 	r.lives = r.lives.Rebase(world.start)
-	if !r.hitFirstStarts(ctx, world) {
-		return
-	}
-	o := r.Options
+	o, traits := r.Options, r.System.Traits()
 	o.Isolation = isolation(o, r.System)
-	l := newLoop(world, o, names(r.cluster), r.crash.covered(r.Faults), r, r.Observer)
-	l.exitsSeen, l.exitRules, l.traits, l.earlier = r.exitsSeen, r.exitRules(), r.System.Traits(), r.earlier
-	l.lives, l.capabilities, l.dir = r.lives, r.capabilities(), r.Run.Dir()
+	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System)},
+		r.crash.covered(r.Faults), r, r.Observer)
+	l.exitsSeen, l.exitRules, l.earlier, l.lives = r.exitsSeen, r.exitRules(), r.earlier, r.lives
+	l.markLogs = func() { r.lives.MarkLogs(r.Run.Dir()) }
+	if r.crash.coverage != nil && r.earlier == nil { // the runs of a Session share one first start
+		l.firstStart = func() bool { return r.crashFirstStarts(ctx, world, l) }
+	}
 	defer context.AfterFunc(ctx, func() { world.Wake(l.interrupt) })()
 	l.run()
 	if watcher, ok := r.cluster.(cluster.ExitReporter); ok {
@@ -374,7 +358,9 @@ func (r *running) note(l *loop) {
 	r.info.Problems = append(r.info.Problems, l.problems...)
 	r.info.Findings = append(r.info.Findings, l.found()...)
 	r.info.Scope.MaxValueSize = l.largestValue
-	r.info.Scope.Note(l.nemesis.adaptive.notes()...)
+	if r.earlier == nil { // in a Session, the next run continues the work of the schedule
+		r.info.Scope.Note(l.summary().Notes...)
+	}
 	r.disks.report(&r.info, r.Options.Nodes, len(l.traits.Services) > 0)
 	r.lives, r.deaths, r.exitsSeen, r.selfExits = l.lives, l.deaths, l.exitsSeen, l.selfExits
 }

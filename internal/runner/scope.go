@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
@@ -26,12 +25,4 @@ func (s Setup) scope() checker.Scope {
 		scope.Note(system.Warnings()...)
 	}
 	return scope
-}
-
-// Excludes returns an error if the options make it impossible to inject a fault, and nil otherwise.
-func (o Options) Excludes(f nemesis.Fault) error {
-	if f.Name == "power-off" && !o.LoseUnsynced {
-		return errors.New("power-off discards unsynced writes, so it cannot be combined with --lose-unsynced=false")
-	}
-	return nil
 }

@@ -95,7 +95,7 @@ func (r *running) simulate(ctx, killCtx context.Context) {
 	if !r.fit() {
 		return
 	}
-	l := newLoop(world, r.Options, names(r.cluster), r.Faults, r, r.Observer)
+	l := newLoop(world, r.Options, subject{nodes: names(r.cluster)}, r.Faults, r, r.Observer)
 	l.stop, l.kill = ctx, killCtx
 	l.run()
 	r.note(l)

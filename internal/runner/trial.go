@@ -25,11 +25,11 @@ type Trial struct {
 
 // Play executes the run. Canceling ctx stops the workload. The evidence is always complete.
 func (t Trial) Play(ctx context.Context) checker.Evidence {
-	publisher := memoryRecorders.Get().(*memoryRecorder)
-	defer publisher.reuse()
-	l := newLoop(t.World, t.Options, names(t.World.Cluster()), t.Faults, publisher, nil)
+	records := memoryRecorders.Get().(*memoryRecorder)
+	defer records.reuse()
+	l := newLoop(t.World, t.Options, subject{nodes: names(t.World.Cluster())}, t.Faults, records, nil)
 	l.stop = ctx
-	evidence := checker.Evidence{Plan: plans(t.Options, t.Faults)}
+	evidence := checker.Evidence{Plan: t.Options.Spec(t.Faults).Requirements()}
 	for _, fault := range t.Faults {
 		if err := fault.Check(t.World.Cluster()); err != nil {
 			evidence.Problems = append(evidence.Problems, fmt.Sprintf("%s cannot be used on this cluster: %v.", fault.Name, err))
@@ -37,13 +37,13 @@ func (t Trial) Play(ctx context.Context) checker.Evidence {
 		}
 	}
 	l.run()
-	evidence.Timeline, evidence.Observations = l.timeline, publisher.observations
+	evidence.Timeline, evidence.Observations = l.timeline, records.observations
 	evidence.Problems, evidence.Findings = l.problems, l.found()
 	var err error
-	if evidence.Ops, err = history.Ops(publisher.events); err != nil {
+	if evidence.Ops, err = history.Ops(records.events); err != nil {
 		evidence.Problems = append(evidence.Problems, fmt.Sprintf("The history is malformed: %v.", err))
 	}
-	if evidence.Faults, err = report.JoinFaults(publisher.faults); err != nil {
+	if evidence.Faults, err = report.JoinFaults(records.faults); err != nil {
 		evidence.Problems = append(evidence.Problems, fmt.Sprintf("The fault log is malformed: %v.", err))
 	}
 	return evidence

@@ -2,12 +2,14 @@ package runner
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	"coup/cluster"
+	"coup/internal/random"
 	"coup/nemesis"
 )
 
@@ -26,13 +28,40 @@ type laneView struct {
 	mu      sync.Mutex // a fault may call the view while it is active or being healed
 	leaders []string
 	chosen  bool // the fault has claimed its targets
-	// drawn picks a node, reproducibly from the seed, to stand in for the leader if the nodes do not report leaders or
+	// standIn picks a node, reproducibly from the seed, to stand in for the leader if the nodes do not report leaders or
 	// if the leader is a node that the simulation added. It is nil for a fault that must target the leader or a
 	// follower.
-	drawn *rand.Rand
+	standIn *rand.Rand
 }
 
 var _ nemesis.Claims = (*laneView)(nil)
+
+// newLaneView returns the view of one fault. world is the view that the World provides.
+func newLaneView(world nemesis.View, c cluster.Cluster, lane string, claims *claims, f nemesis.Fault,
+	p nemesis.Planned) *laneView {
+	v := &laneView{View: world, cluster: c, lane: lane, claims: claims}
+	if real, ok := world.(*realtime); ok {
+		v.View = &shardView{realtime: real, turn: p.ID}
+	}
+	v.Observer, _ = v.View.(nemesis.Observer)
+	if !cluster.TraitsOf(c).Leader {
+		v.View = nil
+	}
+	if v.View == nil || f.Role == (nemesis.Role{}) {
+		v.standIn = random.Stream(p.Seed, fmt.Sprint("leader of fault ", p.ID))
+	}
+	return v
+}
+
+// aimedAt returns the leaders that the fault saw when it chose its targets, and their shard if there are shards.
+func (c *laneView) aimedAt() (leaders []string, shard string) {
+	if view, ok := c.View.(*shardView); ok {
+		shard = view.Shard()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.leaders, shard
+}
 
 // Claim implements nemesis.Claims.
 func (c *laneView) Claim(things ...nemesis.Resource) error {
@@ -54,7 +83,7 @@ func (c *laneView) Leaders(ctx context.Context) []string {
 		all = c.View.Leaders(ctx)
 	}
 	leaders := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return !slices.Contains(nodes, id) })
-	if len(leaders) == 0 && c.drawn == nil && cluster.IsSequential(c.cluster) {
+	if len(leaders) == 0 && c.standIn == nil && cluster.IsSequential(c.cluster) {
 		leaders = all
 	}
 	c.mu.Lock()
@@ -62,8 +91,8 @@ func (c *laneView) Leaders(ctx context.Context) []string {
 	if !c.chosen {
 		c.leaders = leaders
 	}
-	if len(leaders) == 0 && (c.View == nil || len(all) > 0) && c.drawn != nil {
-		return []string{nodes[c.drawn.IntN(len(nodes))]}
+	if len(leaders) == 0 && (c.View == nil || len(all) > 0) && c.standIn != nil {
+		return []string{nodes[c.standIn.IntN(len(nodes))]}
 	}
 	return leaders
 }

@@ -1,8 +1,9 @@
-// Package runner executes one test run, from starting the cluster to the verdict. It starts the cluster, warms it up,
-// runs the workload under faults, heals them, waits for the nodes to converge, performs final reads, and checks the
-// history. It prints nothing, and reports its progress to an [Observer].
+// Package runner executes one test run, from starting the cluster to the verdict. It starts the cluster, crashes its
+// first start, warms it up, runs the workload under faults, heals them, waits for the nodes to converge, performs final
+// reads, and checks the history. Package schedule decides which faults come when. The runner prints nothing,
+// and reports its progress to an [Observer].
 //
-// [Run] executes a single run and stores it in a directory. A [Soak] repeats runs on one cluster for a long time. A
+// [Run] executes a single run and stores it in a directory. A [Session] keeps one cluster for several runs. A
 // [Trial] is a simulated run that stays in memory.
 //
 // The core of a run is a single-threaded loop over a [World], and is the same in real and in virtual time. The loop

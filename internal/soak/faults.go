@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"coup/internal/plan"
 	"coup/internal/random"
-	"coup/internal/runner"
 	"coup/nemesis"
 )
 
@@ -26,8 +26,8 @@ func (t *rotation) next() []nemesis.Fault {
 	}
 	o := t.soak.Options
 	o.Duration, o.Seed = t.soak.Window, t.soak.seed(t.chosen)
-	faults, _ := o.DropFaults(t.soak.Faults, func(f nemesis.Fault) int {
-		first := runner.Priority(f, func(f nemesis.Fault) bool { return slices.Contains(t.soak.Always, f.Name) })
+	faults, _ := plan.DropFaults(o, t.soak.Faults, func(f nemesis.Fault) int {
+		first := plan.Priority(f, func(f nemesis.Fault) bool { return slices.Contains(t.soak.Always, f.Name) })
 		if first < 2 {
 			return first
 		}
@@ -65,7 +65,7 @@ func (s Soak) LeftOut() (left []nemesis.LeftOut) {
 	t.of(max(1, int(s.Options.Duration*3/4/s.Window)))
 	for _, f := range s.Faults {
 		if t.had[f.Name] == 0 {
-			left = append(left, nemesis.LeftOut{Fault: f, Reason: runner.ErrNoTime})
+			left = append(left, nemesis.LeftOut{Fault: f, Reason: plan.ErrNoTime})
 		}
 	}
 	return left

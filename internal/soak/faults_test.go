@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/internal/plan"
 	"coup/internal/runner"
 	"coup/nemesis"
 )
@@ -21,13 +22,13 @@ func TestFaultTypesRotate(t *testing.T) {
 	soak.Options.Duration = 20 * time.Minute
 	room := soak.Options
 	room.Duration = soak.Window
-	require.Greater(t, len(soak.Faults), 2*room.Slots(room.Interval))
+	require.Greater(t, len(soak.Faults), 2*plan.Slots(room, room.Interval))
 
 	whole := rotation{soak: soak}
 	var windows [][]nemesis.Fault
 	for n := range 20 {
 		faults := whole.of(n + 1)
-		require.Len(t, faults, room.Slots(room.Interval))
+		require.Len(t, faults, plan.Slots(room, room.Interval))
 		for _, always := range []string{"split", "kill-leader"} {
 			require.True(t, slices.ContainsFunc(faults, func(f nemesis.Fault) bool { return f.Name == always }), always)
 		}

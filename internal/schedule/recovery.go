@@ -1,4 +1,4 @@
-package runner
+package schedule
 
 import (
 	"slices"
@@ -49,49 +49,31 @@ func (p *progress) observe(round []checker.Observation, agreed bool) {
 	p.caughtUp = agreed && !slices.ContainsFunc(round, func(o checker.Observation) bool { return o.Applied < p.applied })
 }
 
-// leastOK and leastWrites are how many operations, and how many writes among them, must succeed between two episodes.
-const (
-	leastOK     = 10
-	leastWrites = 3
-)
-
 // recovered reports whether the cluster is ready for the next episode. If clients make no progress, it waits until the
 // availability checker would report that, so that a new fault never hides an outage.
-func (a *adaptive) recovered(now time.Duration) bool {
-	l, p := a.loop, &a.progress
-	waited, working := now-p.since, p.ok >= leastOK && p.writes >= leastWrites
+func (p *pacer) recovered(now time.Duration) bool {
+	waited, working := now-p.progress.since, p.progress.ok >= minOK && p.progress.writes >= minWrites
 	switch {
-	case l.hasBackgroundFaults(): // background faults may keep some node down at all times
-		return working || waited > a.outage()
+	case p.spec.Background: // background faults may keep some node down at all times
+		return working || waited > p.outage()
 	case !working:
-		return waited > a.outage()+l.traits.Restart(l.options.Nodes)
-	case !p.caughtUp:
-		return waited > l.settleTimeout()
+		return waited > p.outage()+p.run.Traits.Restart(p.spec.Nodes)
+	case !p.progress.caughtUp:
+		return waited > p.run.SettleTimeout
 	}
-	return a.serving(now, l.nodes)
+	return p.serving(now, p.status.Nodes)
 }
 
 // serving reports whether the nodes serve clients again. It waits only for nodes that served before the first fault,
-// and only for a while, since a system may choose where it serves.
-func (a *adaptive) serving(now time.Duration, nodes []string) bool {
-	p := &a.progress
-	if len(a.servers) == 0 || now-p.since > 2*time.Second+a.failover {
-		return p.writes > 0 && (p.caughtUp || a.loop.hasBackgroundFaults())
+// and only for a while.
+func (p *pacer) serving(now time.Duration, nodes []string) bool {
+	if len(p.servers) == 0 || now-p.progress.since > servingPatience+p.failover {
+		return p.progress.writes > 0 && (p.progress.caughtUp || p.spec.Background)
 	}
-	return !slices.ContainsFunc(nodes, func(node string) bool { return a.servers[node] && !p.served[node] })
-}
-
-// leastShare is the share of all operations that should take effect in a run.
-const leastShare = 0.6
-
-// starved reports whether clients need more time without a fault. That time is at most as long as the last episode was.
-func (a *adaptive) starved(now time.Duration) bool {
-	c := &a.loop.counts
-	return a.reachesShare && now-a.progress.since < a.progress.since-a.episodeBegan &&
-		float64(c.ok) < leastShare*float64(c.ok+c.fail+c.info)
+	return !slices.ContainsFunc(nodes, func(node string) bool { return p.servers[node] && !p.progress.served[node] })
 }
 
 // outage is slightly longer than the time without progress that the availability checker allows.
-func (a *adaptive) outage() time.Duration {
-	return checker.MaxGap + 2*a.loop.traits.Failover + 2*a.loop.options.OpTimeout
+func (p *pacer) outage() time.Duration {
+	return checker.MaxGap + 2*p.run.Traits.Failover + 2*p.run.OpTimeout
 }

@@ -1,0 +1,96 @@
+package plan
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/cluster"
+	"coup/cluster/memory"
+	"coup/internal/inprocess"
+	"coup/internal/runner"
+	"coup/nemesis"
+	"coup/nemesis/strategy"
+	"coup/systems"
+)
+
+// request asks for a run of a server on a simulated cluster.
+func request(t *testing.T, faults string) Request {
+	selection, err := nemesis.Choose(faults)
+	require.NoError(t, err)
+	server := &systems.Server{SystemName: "store", Leads: true}
+	o := runner.Defaults()
+	return Request{Options: o, System: server, Selection: selection,
+		Cluster: memory.New(cluster.Options{Nodes: o.Nodes, Software: server}, 0, nil)}
+}
+
+func skipped(p Plan, reason error) (names []string) {
+	for _, l := range p.Skipped {
+		if errors.Is(l.Reason, reason) {
+			names = append(names, l.Fault.Name)
+		}
+	}
+	return names
+}
+
+// Catches a default run that accuses a lease of failing under a wrong clock.
+func TestClockFaultsAreOmittedWithLeases(t *testing.T) {
+	r := request(t, "default,strobe-clock")
+	r.Options.Workload = "lock"
+	p, err := Make(r)
+	require.NoError(t, err)
+	require.Equal(t, []string{"kill-leader", "strobe-clock"}, p.Options.Required)
+	require.NotContains(t, nemesis.Names(p.Faults), "jump-clock")
+	require.Contains(t, skipped(p, errLeases), "jump-clock")
+}
+
+// Catches a group that makes a run invalid because one of its faults contradicts another option.
+func TestAGroupOmitsWhatTheOptionsExclude(t *testing.T) {
+	r := request(t, "disk")
+	r.Options.LoseUnsynced = false
+	p, err := Make(r)
+	require.NoError(t, err)
+	require.NotContains(t, p.Options.Faults, "power-off")
+
+	r = request(t, "power-off")
+	r.Options.LoseUnsynced = false
+	_, err = Make(r)
+	require.ErrorContains(t, err, "power-off")
+}
+
+func TestPowerLossIsDroppedOnlyIfItIsNotRequired(t *testing.T) {
+	r := request(t, "none")
+	r.Cluster = inprocess.Cluster{}
+	p, err := Make(r)
+	require.NoError(t, err)
+	require.False(t, p.Options.LoseUnsynced)
+
+	r.Chosen.PowerLoss = true
+	_, err = Make(r)
+	require.ErrorAs(t, err, new(*PowerLossError))
+}
+
+func TestChosenOptionsAreKept(t *testing.T) {
+	for _, faults := range []string{"default", "all"} {
+		r := request(t, faults)
+		r.System.(*systems.Server).Failover = 10 * time.Second
+		p, err := Make(r)
+		require.NoError(t, err)
+		require.Greater(t, p.Options.Duration, r.Options.Duration, "a slow system needs more time")
+
+		r.Options.Overtime, r.Chosen = time.Second, Chosen{Duration: true, Overtime: true}
+		p, err = Make(r)
+		require.NoError(t, err)
+		require.Equal(t, r.Options.Duration, p.Options.Duration)
+		require.Equal(t, time.Second, p.Options.Overtime)
+	}
+}
+
+func TestAnInvalidStrategyIsRefused(t *testing.T) {
+	r := request(t, "default")
+	r.System.(*systems.Server).CustomStrategies = []strategy.Strategy{{Name: "mine"}}
+	_, err := Make(r)
+	require.ErrorContains(t, err, `"mine" has no first move`)
+}

@@ -1,0 +1,41 @@
+package schedule
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"coup/nemesis"
+	"coup/nemesis/strategy"
+)
+
+// CheckStrategies returns an error if one of a system's strategies could never be played. own holds the system's faults.
+func CheckStrategies(strategies []strategy.Strategy, own []nemesis.Fault) error {
+	for i, s := range strategies {
+		joined := slices.ContainsFunc(own, func(f nemesis.Fault) bool { return f.Strategy == s.Name })
+		switch {
+		case s.Name == "":
+			return fmt.Errorf("strategy %d has no name", i+1)
+		case slices.ContainsFunc(strategies[:i], func(other strategy.Strategy) bool { return other.Name == s.Name }):
+			return fmt.Errorf("two strategies are named %q", s.Name)
+		case !(s.Share >= 0) || math.IsInf(s.Share, 0) || s.Length < 0:
+			return fmt.Errorf("the strategy %q needs a Share and a Length that are finite and not negative", s.Name)
+		case len(s.First) == 0 && !joined && s.Name != fallback:
+			return fmt.Errorf("the strategy %q has no first move: list one in its field First", s.Name)
+		}
+		for _, m := range s.First {
+			if f, builtIn := nemesis.Find(m.Fault); !(builtIn && f.Name == m.Fault) && !slices.Contains(nemesis.Names(own), m.Fault) {
+				return fmt.Errorf("the strategy %q starts with the unknown fault %q: see coup faults", s.Name, m.Fault)
+			}
+		}
+	}
+	return nil
+}
+
+// withBuiltIn returns the built-in strategies together with a system's own, which replace those of the same name.
+func withBuiltIn(own []strategy.Strategy) []strategy.Strategy {
+	replaced := func(s strategy.Strategy) bool {
+		return slices.ContainsFunc(own, func(o strategy.Strategy) bool { return o.Name == s.Name })
+	}
+	return append(slices.DeleteFunc(slices.Clone(builtIn), replaced), own...)
+}

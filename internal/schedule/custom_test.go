@@ -1,0 +1,33 @@
+package schedule
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/nemesis"
+	"coup/nemesis/strategy"
+)
+
+func TestCheckStrategies(t *testing.T) {
+	own := []nemesis.Fault{{Name: "compact"}, {Name: "vacuum", Strategy: "joined"}}
+	first := []move{{Fault: "compact"}, {Fault: "kill-leader"}}
+	require.NoError(t, CheckStrategies([]strategy.Strategy{{Name: "listed", First: first}, {Name: "joined"}}, own))
+	for want, strategies := range map[string][]strategy.Strategy{
+		"has no name":                 {{First: first}},
+		"two strategies":              {{Name: "a", First: first}, {Name: "a", First: first}},
+		"finite and not negative":     {{Name: "a", First: first, Share: math.NaN()}},
+		"no first move":               {{Name: "a"}},
+		`unknown fault "kill-ledaer"`: {{Name: "a", First: []move{{Fault: "kill-ledaer"}}}},
+	} {
+		require.ErrorContains(t, CheckStrategies(strategies, own), want)
+	}
+}
+
+func TestASystemsStrategyReplacesABuiltInOne(t *testing.T) {
+	all := withBuiltIn([]strategy.Strategy{{Name: "failover", Share: 99}})
+	require.Len(t, all, len(builtIn))
+	require.Equal(t, 99.0, all[slices.IndexFunc(all, func(s strategy.Strategy) bool { return s.Name == "failover" })].Share)
+}

@@ -1,0 +1,56 @@
+package schedule
+
+import (
+	"time"
+
+	"coup/nemesis/strategy"
+	"coup/workload"
+)
+
+// A loadShape changes the workload as the current move asks for; see strategy.Load.
+type loadShape struct {
+	notify        func(workload.NoticeKind)
+	mayChangeRate bool // the user has not chosen the rate
+
+	burst, lull bool
+	focusUntil  time.Duration // when the focus ends at the latest; 0 if there is none
+}
+
+// set replaces the load of the previous move. A focus lasts until focusLimit at most.
+func (s *loadShape) set(load strategy.Load, focusLimit time.Duration) {
+	s.setRate(&s.burst, load == strategy.Burst, workload.BurstBegan, workload.BurstEnded)
+	s.setRate(&s.lull, load == strategy.Lull, workload.LullBegan, workload.LullEnded)
+	s.endFocusAt(workload.Never)
+	if load == strategy.Focus {
+		s.focusUntil = focusLimit
+		s.notify(workload.FocusBegan)
+	}
+}
+
+// healed lets a focus end soon after its fault.
+func (s *loadShape) healed(now time.Duration) {
+	s.focusUntil = min(s.focusUntil, now+focusAfterHealing)
+}
+
+// endFocusAt ends a focus whose time is over at now.
+func (s *loadShape) endFocusAt(now time.Duration) {
+	if s.focusUntil != 0 && now >= s.focusUntil {
+		s.focusUntil = 0
+		s.notify(workload.FocusEnded)
+	}
+}
+
+func (s *loadShape) endBurst() { s.setRate(&s.burst, false, workload.BurstBegan, workload.BurstEnded) }
+func (s *loadShape) endLull()  { s.setRate(&s.lull, false, workload.LullBegan, workload.LullEnded) }
+
+// setRate begins or ends a change of the rate.
+func (s *loadShape) setRate(active *bool, on bool, began, ended workload.NoticeKind) {
+	if on = on && s.mayChangeRate; on == *active {
+		return
+	}
+	if *active = on; on {
+		s.notify(began)
+	} else {
+		s.notify(ended)
+	}
+}

@@ -1,0 +1,164 @@
+package schedule
+
+import (
+	"time"
+
+	"coup/checker"
+	"coup/history"
+	"coup/nemesis"
+	"coup/nemesis/strategy"
+	"coup/workload"
+)
+
+// A pacer times faults by how the cluster responds: it holds each one until clients have made progress, and knows when
+// the cluster has recovered. The adaptive schedule and its replay embed it, and differ in how they choose the faults.
+type pacer struct {
+	spec   Spec
+	run    Run
+	faults map[string]nemesis.Fault
+	plans  map[string]checker.Plan
+	lane   *Lane
+	load   loadShape
+	start  time.Duration // when the workload began
+
+	hold     strategy.Hold // of the current fault
+	window   checker.CoverageRow
+	tested   bool             // window has enough operations
+	previous nemesis.Event    // the latest install event
+	targets  map[int][]string // by fault ID
+	injected map[string]int   // faults with a proven effect, by name
+
+	status   Status
+	progress progress        // since the current hold began to count, or since the last healing
+	failover time.Duration   // from a fault of the leader to the next successful write, as measured
+	lastOK   time.Duration   // when an operation last succeeded
+	ok, all  int             // successful and completed operations
+	servers  map[string]bool // the nodes that served clients concurrently before the first fault
+}
+
+func newPacer(spec Spec, run Run) pacer {
+	p := pacer{spec: spec, run: run, faults: spec.ByName(), plans: map[string]checker.Plan{}, lane: new(Lane),
+		load: loadShape{notify: run.Notify, mayChangeRate: spec.Bursts}, targets: map[int][]string{},
+		injected: map[string]int{}, status: Status{Nodes: run.Nodes}, progress: newProgress(0)}
+	for _, plan := range spec.Requirements() {
+		p.plans[plan.Fault] = plan
+	}
+	return p
+}
+
+// end returns when the workload's duration is over.
+func (p *pacer) end() time.Duration { return p.start + p.spec.Duration }
+
+// Lanes implements Schedule.
+func (p *pacer) Lanes() []*Lane { return []*Lane{p.lane} }
+
+// Begin implements Schedule.
+func (p *pacer) Begin(b Baseline) {
+	if !b.OneServer && !p.spec.Background {
+		p.servers = p.progress.served
+	}
+	p.start, p.failover = b.Start, max(p.run.Traits.Failover, initialFailover)
+	p.progress.since, p.progress.served = b.Now, map[string]bool{}
+}
+
+// enqueue makes an entry the next fault.
+func (p *pacer) enqueue(entry nemesis.Planned, hold strategy.Hold) {
+	p.lane.plan, p.hold = append(p.lane.plan, entry), hold
+}
+
+// next returns the enqueued fault if it is due, and then shapes the load for it. It bounds the wait for an optional disk
+// fault, and aims a follow-up at the targets of the fault that it follows.
+func (p *pacer) next(now time.Duration) (*Step, time.Duration) {
+	entry, at := p.lane.due(p.start, now)
+	if entry == nil {
+		return nil, at
+	}
+	f := p.faults[entry.Fault].As(*entry)
+	if f.Class == nemesis.ClassDisk && p.plans[f.Name].Optional {
+		f = f.Within(diskPatience + p.run.Traits.Restart(p.spec.Nodes) + p.run.Traits.Failover)
+	}
+	p.load.set(strategy.Load(entry.Load), now+focusFailovers*p.failover)
+	return &Step{*entry, f.Following(p.targets[entry.Follows])}, at
+}
+
+// Retry implements Schedule. A fault waits for about one election.
+func (p *pacer) Retry(l *Lane, since, now time.Duration) bool {
+	l.retryAt = now + noLeaderRetry
+	return now-since < time.Second+2*p.failover
+}
+
+// Injected implements Schedule.
+func (p *pacer) Injected(l *Lane, e nemesis.Event, _ time.Duration) {
+	l.advance()
+	if e.Result == nemesis.ResultInstalled {
+		p.injected[e.Fault]++
+	} else {
+		p.hold = strategy.Hold{}
+		p.load.endBurst()
+		p.load.endFocusAt(workload.Never)
+	}
+	p.previous, p.targets[e.ID], p.progress = e, e.Targets, newProgress(e.End+p.hold.AtLeast)
+	p.window, p.tested = checker.CoverageRow{Fault: e.Fault, KeepsQuorum: p.plans[e.Fault].KeepsQuorum, Windows: 1, Owed: 1,
+		Under: checker.Tries{}}, false
+}
+
+// healAt returns when to heal the active fault, which stays until earliest in any case. A fault that leaves a quorum is
+// held until clients make progress, or until the availability checker would report that they did not.
+func (p *pacer) healAt(earliest, now time.Duration) time.Duration {
+	satisfied := p.progress.writes >= p.hold.Writes && (p.tested || !p.hold.Tested)
+	cutShort := !p.hold.Tested && now >= p.end() && now < p.progress.since
+	switch {
+	case now < earliest || satisfied || cutShort:
+		return earliest
+	case p.hold.Tested || p.window.KeepsQuorum && p.lane.Active.Fault.Class != nemesis.ClassClock:
+		return earliest + p.outage()
+	}
+	return earliest + holdFailovers*p.failover
+}
+
+// Healing implements Schedule.
+func (p *pacer) Healing(*Lane) { p.load.endBurst() }
+
+// Healed implements Schedule.
+func (p *pacer) Healed(_ *Lane, _, heal nemesis.Event) {
+	p.progress = newProgress(heal.End)
+	p.load.healed(heal.End)
+}
+
+// Invoked implements Schedule.
+func (p *pacer) Invoked() func(*history.Op, time.Duration) { return p.completed }
+
+// completed counts an operation toward the recovery of the cluster, or toward the hold of the active fault.
+func (p *pacer) completed(op *history.Op, now time.Duration) {
+	if p.all++; op.Outcome == history.OK {
+		p.ok, p.lastOK = p.ok+1, now
+	}
+	writes := p.progress.writes
+	p.progress.completed(op)
+	p.load.endFocusAt(now)
+	active := p.lane.Active
+	if active == nil || active.Healing || op.Invoke < active.Install.End {
+		return
+	}
+	if h := &p.hold; h.Backlog > 0 && op.Outcome == history.OK && op.F.Changes() {
+		if h.Backlog--; h.Backlog == 0 {
+			h.AtLeast, h.Writes = 0, 0
+			return
+		}
+	}
+	if writes == 0 && p.progress.writes == 1 && p.hold.AtLeast == 0 && !p.spec.Background &&
+		nemesis.RoleOf(active.Install).Is == nemesis.RoleLeader {
+		p.failover = max((p.failover+now-active.Install.End)/2, minFailover)
+	}
+	if p.hold.Tested && !p.tested {
+		p.window.Met(op, true)
+		plan := checker.Plan{Fault: p.window.Fault, Count: 1, KeepsQuorum: p.window.KeepsQuorum}
+		p.tested = !checker.Unmet(plan, p.window, p.run.Coverage)
+	}
+}
+
+// Polled implements Schedule.
+func (p *pacer) Polled(s Status) {
+	p.status = s
+	p.progress.observe(s.Responses, s.Agreed)
+}

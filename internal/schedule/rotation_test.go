@@ -1,0 +1,81 @@
+package schedule
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/internal/random"
+	"coup/nemesis"
+)
+
+// defaultSpec returns the settings of a default run on a cluster that supports every fault.
+func defaultSpec(t *testing.T, nodes int) Spec {
+	faults, err := nemesis.Parse(nemesis.Default)
+	require.NoError(t, err)
+	return Spec{Faults: faults, Nodes: nodes}
+}
+
+// Catches a strategy that names a fault which the default run does not have, and a fault that names no strategy.
+func TestStrategiesAndDefaultFaultsMatch(t *testing.T) {
+	spec := defaultSpec(t, 5)
+	names := []string{""}
+	for _, s := range builtIn {
+		names = append(names, s.Name)
+		for _, m := range s.First {
+			require.Contains(t, nemesis.Names(spec.Faults), m.Fault)
+		}
+	}
+	for _, f := range spec.Faults {
+		require.Contains(t, names, f.Strategy, f.Name)
+	}
+}
+
+func TestAFaultJoinsTheStrategyThatItNames(t *testing.T) {
+	faults := []nemesis.Fault{{Name: "compact", Strategy: "power loss"}, {Name: "defragment"}, {Name: "pause-leader"}}
+	joined := map[string][]string{}
+	for _, turn := range newRotation(random.Stream(1, "test"), builtIn, Spec{Faults: faults, Nodes: 3}).turns {
+		for _, m := range turn.First {
+			joined[m.Fault] = append(joined[m.Fault], turn.Name)
+		}
+	}
+	require.Equal(t, map[string][]string{"compact": {"power loss"}, "defragment": {fallback}, "pause-leader": {"failover"}},
+		joined)
+}
+
+// Catches a single server that spends a fifth of its run dead, waiting for a leader to compact its log.
+func TestAStrategyNeedsItsNumberOfNodes(t *testing.T) {
+	for nodes, want := range map[int]bool{1: false, 3: true} {
+		r := newRotation(random.Stream(1, "test"), builtIn, defaultSpec(t, nodes))
+		require.Equal(t, want, slices.ContainsFunc(r.turns,
+			func(t *turn) bool { return t.Name == "lagging node" && len(t.First) > 0 }))
+	}
+}
+
+func TestAnyStrategyCanComeFirstAfterAShuffle(t *testing.T) {
+	spec, first := defaultSpec(t, 5), map[string]bool{}
+	for seed := range uint64(200) {
+		r := newRotation(random.Stream(seed, "test"), builtIn, spec)
+		r.shuffle()
+		turn, _ := r.next(0, time.Minute)
+		first[turn.Name] = true
+	}
+	require.Len(t, first, len(builtIn))
+}
+
+func TestALongEpisodeStartsBeforeTheRunEndsUnlessTheRunIsShort(t *testing.T) {
+	next := func(elapsed, left time.Duration) string {
+		r := newRotation(random.Stream(1, "test"), builtIn, defaultSpec(t, 5))
+		for _, s := range builtIn {
+			r.episodes[s.Name] = 1
+		}
+		delete(r.episodes, "reconfiguration")
+		turn, _ := r.next(elapsed, left)
+		return turn.Name
+	}
+	require.Equal(t, "failover", next(40*time.Second, 20*time.Second))
+	require.Equal(t, "reconfiguration", next(55*time.Second, 5*time.Second))
+	require.Equal(t, "failover", next(15*time.Second, 5*time.Second))
+}

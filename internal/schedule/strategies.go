@@ -1,0 +1,162 @@
+package schedule
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"coup/nemesis/strategy"
+)
+
+type (
+	move = strategy.Move
+	hold = strategy.Hold
+	dice = strategy.Dice
+)
+
+// failoverFaults force a failover, best first. Every adaptive run must test the first one that it has.
+var failoverFaults = []string{"kill-leader", "isolate-leader", "kill-all"}
+
+// fallback names the strategy that gets all faults which no other strategy has.
+const fallback = "other"
+
+// builtIn holds the strategies of the default run. They rely only on what replicated systems have in common. A fault
+// also joins the strategy that its field Strategy names.
+var builtIn = []strategy.Strategy{
+	{
+		Name: "failover", Share: 30, Length: 2 * time.Second,
+		First: []move{{Fault: "pause-isolated-leader"}, {Fault: "pause-leader"}, {Fault: "isolate-leader"},
+			// A quick failover must not end the partition before the kill.
+			{Fault: "kill-isolated-leader", Load: strategy.Focus, Hold: hold{AtLeast: 450 * time.Millisecond, Writes: 1}},
+			{Fault: "rewind-leader"}},
+		Episode: func(d dice, first move) []move {
+			// Healing as soon as the next leader commits lets the old one act on requests and leases that are still valid.
+			first.Hold = cmp.Or(first.Hold, hold{Writes: strategy.Pick(d, 1, 4, 12)})
+			return append([]move{first}, strategy.Pick(d, nil, killAgain(d), killAgain(d), hitNewLeader(d))...)
+		},
+	},
+	{
+		Name: "power loss", Share: 15, Length: 2 * time.Second,
+		First: []move{{Fault: "kill-all-syncing"}, {Fault: "kill-all"}},
+		Episode: func(d dice, first move) []move {
+			again := []move{{Fault: "kill-all", After: strategy.WhenServing, Delay: d.UpTo(200 * time.Millisecond)}}
+			return slices.Concat([]move{first}, again, strategy.Pick(d, nil, again, hitNewLeader(d), killRecovering(d)))
+		},
+	},
+	{
+		// A long absence, with many writes, makes the leader compact its log, so that the node needs a snapshot.
+		Name: "lagging node", Share: 22, Length: 3 * time.Second, MinNodes: 3,
+		First: []move{{Fault: "kill-node", Load: strategy.Burst}},
+		Episode: func(d dice, first move) []move {
+			// Absences grow with the run, for systems that seldom compact their logs.
+			growth := strategy.Pick(d, 0, max(0, d.Elapsed.Minutes()-0.5))
+			first.Hold = hold{AtLeast: 5*time.Second + time.Duration(4*growth*float64(time.Second)),
+				Backlog: 700 + int(2500*growth), Writes: 1}
+			// A restart would repair what is wrong only in memory, so clients need time to read the keys that the node
+			// missed. But its next snapshot would repair what is wrong only on disk, so half of the episodes do not wait.
+			again := killAgain(d)
+			again[0].Delay += strategy.Pick(d, 0, 800*time.Millisecond)
+			return slices.Concat([]move{first}, again, strategy.Pick(d, nil, killAgain(d), killRecovering(d)))
+		},
+	},
+	{
+		Name: "stale candidate", Share: 7, Length: 1500 * time.Millisecond,
+		First: []move{{Fault: "stale-candidate"}}, Episode: awaitCandidate,
+	},
+	{
+		Name: "deposed candidate", Share: 7, Length: 2 * time.Second,
+		First: []move{{Fault: "deposed-candidate", Load: strategy.Focus}}, Episode: awaitCandidate,
+	},
+	{Name: "forgotten vote", Share: 7, Length: 2500 * time.Millisecond, First: []move{{Fault: "kill-voters"}}},
+	{
+		Name: "short leaderships", Share: 5, Length: 3 * time.Second, First: []move{{Fault: "leader-churn"}},
+		Episode: func(d dice, first move) []move {
+			first.Hold.AtLeast = 2*d.Failover + d.UpTo(d.Failover)
+			return []move{first}
+		},
+	},
+	{
+		Name: "torn write", Share: 6, Length: time.Second,
+		First: []move{{Fault: "torn-write", Load: strategy.Lull}}, Episode: restartTwice,
+	},
+	{
+		// Programs handle a failed fsync wrongly more often than a failed write.
+		Name: "disk error", Share: 6, Length: time.Second,
+		First:   []move{{Fault: "fail-fsync", Weight: 3, Load: strategy.Lull}, {Fault: "fail-write"}, {Fault: "full-disk"}},
+		Episode: restartTwice,
+	},
+	{
+		Name: "clock", Share: 3, Length: 1500 * time.Millisecond,
+		First: []move{{Fault: "jump-clock"}, {Fault: "strobe-clock"}},
+		Episode: func(_ dice, first move) []move {
+			first.Hold.Writes = 12
+			return []move{first}
+		},
+	},
+	{
+		// Many crash points are reached only when the system compacts its log.
+		Name: "crash point", Share: 24, Length: 3500 * time.Millisecond,
+		First: []move{{Fault: "crash-point", Load: strategy.Burst}}, Episode: restartTwice,
+	},
+	{
+		Name: "reconfiguration", Share: 14, Length: 8 * time.Second, First: []move{{Fault: "concurrent-reconfig"}},
+		Episode: func(d dice, first move) []move {
+			// Injection plays several rounds. Further ones have random scenarios, for which a short run has no time.
+			if d.Elapsed > time.Minute {
+				first.Hold.AtLeast = 6 * d.Failover
+			}
+			return restartTwice(d, first)
+		},
+	},
+	{
+		// A system whose leader's disk hangs may wait for that disk, so this hold does not wait for clients.
+		Name: "slow disk", Share: 1, Length: 2 * time.Second, First: []move{{Fault: "slow-fsync"}},
+		Episode: func(d dice, first move) []move {
+			first.Hold.AtLeast = d.Failover + d.UpTo(d.Failover)
+			return []move{first}
+		},
+	},
+	{
+		Name: fallback, Share: 8, Length: 3 * time.Second,
+		Episode: func(d dice, first move) []move {
+			first.Hold = hold{AtLeast: d.Failover + d.UpTo(d.Failover), Tested: true}
+			return []move{first}
+		},
+	},
+}
+
+// awaitCandidate gives an outdated node time to win an election. A correct system elects nobody, so the hold cannot
+// wait for writes. A former leader needs one election timeout to learn the current term, and another to campaign.
+func awaitCandidate(d dice, first move) []move {
+	first.Hold.AtLeast = 700*time.Millisecond + 2*d.Failover
+	return []move{first}
+}
+
+// restartTwice follows a disk fault or a crash with a second restart, to show whether the first repaired the files.
+func restartTwice(d dice, first move) []move { return append([]move{first}, killAgain(d)...) }
+
+// killAgain kills the previous target just after it has caught up.
+func killAgain(d dice) []move {
+	return []move{{Fault: "kill-node", After: strategy.WhenServing, Delay: d.UpTo(200 * time.Millisecond)}}
+}
+
+// killRecovering kills the previous target while it starts or catches up.
+func killRecovering(d dice) []move {
+	return []move{{Fault: "kill-node", After: strategy.WhenHealed, Delay: d.UpTo(300 * time.Millisecond)}}
+}
+
+// hitNewLeader hits the next leader as soon as there is one.
+func hitNewLeader(d dice) []move {
+	return []move{{Fault: strategy.Pick(d, "kill-leader", "isolate-leader"), After: strategy.WhenHealed,
+		Hold: hold{Writes: 1}}}
+}
+
+// builtInLoad returns the load with which a built-in strategy starts an episode with a fault.
+func builtInLoad(fault string) strategy.Load {
+	for _, s := range builtIn {
+		if i := slices.IndexFunc(s.First, func(m move) bool { return m.Fault == fault }); i >= 0 {
+			return s.First[i].Load
+		}
+	}
+	return strategy.Steady
+}

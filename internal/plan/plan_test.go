@@ -60,9 +60,17 @@ func TestAGroupOmitsWhatTheOptionsExclude(t *testing.T) {
 	require.ErrorContains(t, err, "power-off")
 }
 
+// plainDisks is a cluster whose killed nodes keep their unsynced writes.
+type plainDisks struct {
+	inprocess.Cluster
+	software cluster.Software
+}
+
+func (c plainDisks) Software() cluster.Software { return c.software }
+
 func TestPowerLossIsDroppedOnlyIfItIsNotRequired(t *testing.T) {
 	r := request(t, "none")
-	r.Cluster = inprocess.Cluster{}
+	r.Cluster = plainDisks{software: r.System}
 	p, err := Make(r)
 	require.NoError(t, err)
 	require.False(t, p.Options.LoseUnsynced)

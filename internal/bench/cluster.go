@@ -31,6 +31,9 @@ type Options struct {
 	Dir       string // for logs
 }
 
+// A Start starts a cluster in some environment.
+type Start = func(context.Context, cluster.Options) (cluster.Cluster, error)
+
 // A Measurement is the result of one phase.
 type Measurement struct {
 	Operation string
@@ -50,8 +53,7 @@ const (
 
 // MeasureCluster measures the throughput and latency of a cluster without faults: first writes to distinct keys, each synced to
 // disk, then linearizable reads of those keys. It removes the cluster even if it fails.
-func MeasureCluster(ctx context.Context, o Options,
-	start func(context.Context, cluster.Options) (cluster.Cluster, error),
+func MeasureCluster(ctx context.Context, o Options, start Start,
 	observer runner.Observer) (measured []Measurement, err error) {
 	name := runner.ResourceName("bench", time.Now())
 	begun := time.Now()

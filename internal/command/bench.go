@@ -63,7 +63,7 @@ linearizably. Every write is synced to disk on a majority. These flags measure o
 					return err
 				}
 				if len(f.disks) > 0 {
-					measure = f.lossy
+					measure = f.compareDisks
 				}
 			}
 			ctx, _, release := terminal.Interrupts(cmd.Context(), t)
@@ -160,7 +160,7 @@ func (f *benchFlags) enter(ctx context.Context) (err error) {
 		return cli.Usagef("--disks: %s cannot simulate power loss here: use --env netns on Linux with /dev/fuse", f.environment.name)
 	}
 	for _, name := range f.disks {
-		if _, _, err := f.bare(ctx, name); err != nil {
+		if _, _, err := f.unpacked(ctx, name); err != nil {
 			return cli.Usagef("--disks: %w", err)
 		}
 	}

@@ -3,7 +3,6 @@ package command
 import (
 	"fmt"
 	"os"
-	"path"
 	"slices"
 	"strings"
 
@@ -17,7 +16,7 @@ import (
 )
 
 func (a *app) newCompare() *cobra.Command {
-	var folder string
+	var results string
 	var failIf []string
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -52,7 +51,7 @@ is inconclusive or has no verdict.`,
 			var sets, without [2][]archive.Run // without holds the runs that have no verdict
 			for i, name := range args {
 				var err error
-				if sets[i], without[i], err = chooseRuns(folder, name); err != nil {
+				if sets[i], without[i], err = archive.Select(results, name, cli.FindRun); err != nil {
 					return cli.Usage(err)
 				}
 			}
@@ -69,59 +68,14 @@ is inconclusive or has no verdict.`,
 			if err != nil {
 				return err
 			}
-			return decided(conditions, rows, slices.Concat(sets[1], without[1]))
+			return comparisonExitCode(conditions, rows, slices.Concat(sets[1], without[1]))
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
+	cmd.Flags().StringVar(&results, "results", runner.Defaults().Results, "directory that holds runs")
 	cmd.Flags().StringArrayVar(&failIf, "fail-if", nil,
 		"exit with code 1 if this condition holds, such as 'recovery > +20%' or 'gap > 5s'; may be repeated")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the comparison as JSON")
 	return cmd
-}
-
-// chooseRuns resolves a comma-separated list of run names and patterns, without duplicates. Runs that match a pattern
-// but have no verdict, and therefore no measurements, are returned in without.
-func chooseRuns(folder, names string) (chosen, without []archive.Run, err error) {
-	var all []archive.Run
-	add := func(to *[]archive.Run, r archive.Run) {
-		if !slices.ContainsFunc(*to, func(other archive.Run) bool { return other.Name == r.Name }) {
-			*to = append(*to, r)
-		}
-	}
-	for _, name := range strings.Split(names, ",") {
-		if !strings.ContainsAny(name, "*?[") {
-			dir, err := cli.FindRun(folder, strings.TrimSpace(name))
-			if err != nil {
-				return nil, nil, err
-			}
-			add(&chosen, archive.At(dir))
-			continue
-		}
-		if all == nil {
-			if all, err = archive.List(folder); err != nil {
-				return nil, nil, err
-			}
-		}
-		fits := false
-		for _, r := range all {
-			matches, err := path.Match(strings.TrimSpace(name), r.Name)
-			if err != nil {
-				return nil, nil, fmt.Errorf("%q is not a valid pattern: use a name from `coup runs` with * as a wildcard", name)
-			}
-			switch {
-			case !matches:
-			case r.Verdict == archive.UnderWay, r.Verdict == archive.NotJudged:
-				add(&without, r)
-			default:
-				add(&chosen, r)
-				fits = true
-			}
-		}
-		if !fits {
-			return nil, nil, fmt.Errorf("%q matches no run that has a verdict: see `coup runs`", name)
-		}
-	}
-	return chosen, without, nil
 }
 
 // printComparisonTable prints the differences in the settings, followed by the measurements.
@@ -153,7 +107,7 @@ func printComparisonTable(t *terminal.Terminal, sets, without [2][]archive.Run, 
 	changed := false
 	for _, is := range []struct {
 		judgement string
-		colour    terminal.Style
+		color     terminal.Style
 	}{{archive.Worse, terminal.Red}, {archive.Better, terminal.Green}} {
 		var names []string
 		for _, row := range rows {
@@ -163,7 +117,7 @@ func printComparisonTable(t *terminal.Terminal, sets, without [2][]archive.Run, 
 			}
 		}
 		if len(names) > 0 {
-			t.Printf("  %s  %s\n", t.Paint(is.colour, fmt.Sprintf("%-6s", is.judgement)),
+			t.Printf("  %s  %s\n", t.Paint(is.color, fmt.Sprintf("%-6s", is.judgement)),
 				t.Hanging(strings.Join(names, ", "), 10))
 			changed = true
 		}
@@ -214,11 +168,11 @@ func printComparison(sets, without [2][]archive.Run, rows []archive.Row) error {
 		"without_verdict": slices.Concat([]archive.Run{}, without[0], without[1])})
 }
 
-// decided returns the exit code for the --fail-if conditions. It first checks the verdicts of the runs in B, because
+// comparisonExitCode returns the exit code for the --fail-if conditions. It first checks the verdicts of the runs in B, because
 // the measurements of a failed run mean nothing.
-func decided(conditions []archive.Condition, rows []archive.Row, judged []archive.Run) error {
+func comparisonExitCode(conditions []archive.Condition, rows []archive.Row, runsOfB []archive.Run) error {
 	code := cli.ExitCode(0)
-	for _, r := range judged {
+	for _, r := range runsOfB {
 		if len(conditions) == 0 || r.Verdict == string(checker.Pass) {
 			continue
 		}

@@ -112,7 +112,7 @@ func TestTextOfUsersStaysText(t *testing.T) {
 	lines, untimed, err := report.Logs(dir, info, 0, time.Minute)
 	require.NoError(t, err)
 	require.NotEmpty(t, lines)
-	printLogs(shown, lines, beside(evidence, 0, time.Minute, true), nil, false, untimed)
+	printLogs(shown, lines, report.EventLines(evidence, 0, time.Minute, true), nil, false, untimed)
 	rows, err := archive.Compare(runs[:1], runs[1:])
 	require.NoError(t, err)
 	printComparisonTable(shown, [2][]archive.Run{runs[:1], runs[1:]}, [2][]archive.Run{}, rows)

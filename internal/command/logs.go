@@ -2,7 +2,6 @@ package command
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"os"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
-	"coup/history"
 	"coup/internal/cli"
 	"coup/internal/format"
 	"coup/internal/report"
@@ -22,7 +20,7 @@ import (
 )
 
 func (a *app) newLogs() *cobra.Command {
-	var folder, at string
+	var results, at string
 	var around time.Duration
 	var only bool
 	cmd := &cobra.Command{
@@ -39,14 +37,14 @@ report. Lines from the named nodes are marked, and --only hides the other nodes.
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			middle, err := sinceBeginning(at)
+			middle, err := parseRunTime(at)
 			if err != nil {
 				return cli.Usage(err)
 			}
 			if around <= 0 {
 				return cli.Usagef("--around %v: must be positive", around)
 			}
-			dir, err := cli.FindSingleRun(folder, args[0])
+			dir, err := cli.FindSingleRun(results, args[0])
 			if err != nil {
 				return cli.Usage(err)
 			}
@@ -65,11 +63,12 @@ report. Lines from the named nodes are marked, and --only hides the other nodes.
 			if err := knownNodes(args[1:], info, lines); err != nil {
 				return cli.Usage(err)
 			}
-			printLogs(a.terminal(os.Stdout), lines, beside(evidence, from, to, cmd.Flags().Changed("at")), args[1:], only, untimed)
+			events := report.EventLines(evidence, from, to, cmd.Flags().Changed("at"))
+			printLogs(a.terminal(os.Stdout), lines, events, args[1:], only, untimed)
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
+	cmd.Flags().StringVar(&results, "results", runner.Defaults().Results, "directory that holds runs")
 	cmd.Flags().StringVar(&at, "at", "",
 		"time since the start of the run, such as 9.79s or 1m5s (default: the whole run)")
 	cmd.Flags().DurationVar(&around, "around", 500*time.Millisecond, "how much to show before and after --at")
@@ -77,8 +76,8 @@ report. Lines from the named nodes are marked, and --only hides the other nodes.
 	return cmd
 }
 
-// sinceBeginning parses a time relative to the start of a run. A number without a unit means seconds.
-func sinceBeginning(text string) (time.Duration, error) {
+// parseRunTime parses a time relative to the start of a run. A number without a unit means seconds.
+func parseRunTime(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
@@ -107,57 +106,25 @@ func knownNodes(named []string, info report.Info, lines []report.Line) error {
 	return nil
 }
 
-// beside returns log lines for the faults between two times, and also for the operations if operations is set.
-func beside(evidence checker.Evidence, from, to time.Duration, operations bool) (lines []report.Line) {
-	add := func(at time.Duration, who, text string) {
-		if at >= from && at <= to && at != checker.Never && at != history.Never {
-			lines = append(lines, report.Line{At: at, Node: who, Text: text})
-		}
-	}
-	for _, f := range evidence.Faults {
-		if f.Attempt == checker.Skipped {
-			continue
-		}
-		add(f.Begun, "fault", f.Title()+" begins")
-		add(f.From, "fault", f.Title()+" is active")
-		add(f.To, "fault", f.Title()+" is being healed")
-		add(f.Cleared, "fault", f.Title()+" is healed")
-	}
-	if !operations {
-		return lines // a whole run has too many operations to read
-	}
-	for _, op := range evidence.Ops {
-		ended := "no response"
-		if op.Outcome != history.Info {
-			ended = fmt.Sprintf("%s after %s", op.Outcome, format.Latency(op.Return-op.Invoke))
-		}
-		if value := valueOf(op); value != "null" {
-			ended = value + ": " + ended
-		}
-		add(op.Invoke, "op", fmt.Sprintf("client %d at %s: %s %s %s", op.Process, cmp.Or(op.Node, "?"), op.F, op.Key, ended))
-	}
-	return lines
-}
-
 // printLogs prints the lines in time order.
-func printLogs(t *terminal.Terminal, logged, beside []report.Line, marked []string, only bool, untimed []string) {
-	all := slices.Concat(logged, beside)
+func printLogs(t *terminal.Terminal, logged, events []report.Line, marked []string, only bool, untimed []string) {
+	all := slices.Concat(logged, events)
 	slices.SortStableFunc(all, func(a, b report.Line) int { return cmp.Compare(a.At, b.At) })
 	for _, l := range all {
-		mark, colour := " ", terminal.Style("")
+		mark, color := " ", terminal.Style("")
 		switch {
 		case l.Node == "fault":
-			colour = terminal.Yellow
+			color = terminal.Yellow
 		case l.Node == "op":
-			colour = terminal.Dim
+			color = terminal.Dim
 		case slices.Contains(marked, l.Node):
 			mark = ">"
 		case only && len(marked) > 0:
 			continue
 		}
 		text := fmt.Sprintf("%s %9.3fs  %-6s %s", mark, l.At.Seconds(), format.OneLine(l.Node), format.OneLine(l.Text))
-		if colour != "" {
-			text = t.Paint(colour, text)
+		if color != "" {
+			text = t.Paint(color, text)
 		}
 		t.Printf("%s\n", text)
 	}
@@ -168,17 +135,4 @@ func printLogs(t *terminal.Terminal, logged, beside []report.Line, marked []stri
 		t.Wrapf("%s", "The logs of "+strings.Join(untimed, ", ")+
 			" have no recognizable timestamps. See nodes/ in the run directory.")
 	}
-}
-
-// valueOf formats an operation's argument or, if it has none, its result.
-func valueOf(op history.Op) string {
-	value := op.In
-	if value == nil {
-		value = op.Out
-	}
-	text, err := json.Marshal(value)
-	if err != nil {
-		return "?"
-	}
-	return terminal.Shorten(string(text), 60)
 }

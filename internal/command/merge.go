@@ -1,12 +1,9 @@
 package command
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,7 +15,6 @@ import (
 	"coup/internal/batch"
 	"coup/internal/cli"
 	"coup/internal/format"
-	"coup/internal/process"
 	"coup/internal/report"
 	"coup/internal/runner"
 	"coup/internal/series"
@@ -41,12 +37,12 @@ A missing or killed shard makes the verdict inconclusive; --run-missing runs suc
 first. Only the latest round counts, so results from an earlier night are ignored.`,
 		Example: `  coup merge /mnt/results
   coup merge shard-* --run-missing`,
-		RunE: func(cmd *cobra.Command, folders []string) error {
-			if len(folders) == 0 {
-				folders = []string{runner.Defaults().Results}
+		RunE: func(cmd *cobra.Command, dirs []string) error {
+			if len(dirs) == 0 {
+				dirs = []string{runner.Defaults().Results}
 			}
 			t := a.terminal(cli.HumanOutput(asJSON))
-			all, left, err := readShards(folders)
+			all, left, err := readShards(dirs)
 			if err != nil {
 				return err
 			}
@@ -57,18 +53,20 @@ first. Only the latest round counts, so results from an earlier night are ignore
 				stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 				defer release()
 				for _, s := range lost {
-					if stopCtx.Err() == nil {
-						if err := doShard(stopCtx, killCtx, all[0], s, folders[0], t); err != nil {
-							return err
-						}
+					if stopCtx.Err() != nil {
+						break
+					}
+					t.Printf("shard %s is missing; running it now\n", s)
+					if err := all[0].RunOther(stopCtx, killCtx, s, dirs[0]); err != nil {
+						return err
 					}
 				}
-				if all, _, err = readShards(folders); err != nil {
+				if all, _, err = readShards(dirs); err != nil {
 					return err
 				}
 			}
 			printShards(t, all)
-			return a.printMerged(t, all, folders[0], asJSON)
+			return a.printMerged(t, all, dirs[0], asJSON)
 		},
 	}
 	cmd.Flags().BoolVar(&missing, "run-missing", false,
@@ -77,13 +75,13 @@ first. Only the latest round counts, so results from an earlier night are ignore
 	return cmd
 }
 
-func readShards(folders []string) ([]shard.Record, []string, error) {
-	all, left, err := shard.Read(folders)
+func readShards(dirs []string) ([]shard.Record, []string, error) {
+	all, left, err := shard.Read(dirs)
 	if err == nil && len(left) > 0 && len(all) == 0 {
 		err = errors.New(left[0])
 	}
 	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("no shard results were found in %s: create them with `coup sweep --shard`", strings.Join(folders, ", "))
+		err = fmt.Errorf("no shard results were found in %s: create them with `coup sweep --shard`", strings.Join(dirs, ", "))
 	}
 	for _, r := range all {
 		if r.Sweep != nil && json.Unmarshal(r.Sweep, &sweep.Result{}) != nil {
@@ -94,25 +92,6 @@ func readShards(folders []string) ([]shard.Record, []string, error) {
 		return nil, nil, cli.Usage(err)
 	}
 	return all, left, nil
-}
-
-// doShard runs shard s in a child process, with the command line of another shard of the same round.
-func doShard(stopCtx, killCtx context.Context, other shard.Record, s shard.Shard, results string,
-	t *terminal.Terminal) error {
-	program, err := os.Executable()
-	if err != nil {
-		return fmt.Errorf("locate the coup executable: %w", err)
-	}
-	t.Printf("shard %s is missing; running it now\n", s)
-	child, err := process.Child{Program: program, Environment: []string{shard.Round + "=" + other.Round},
-		Arguments: slices.Concat(other.Command, []string{"--shard=" + s.String(), "--results=" + results})}.Run(stopCtx, killCtx)
-	if err != nil {
-		return err
-	}
-	if child.ExitCode >= cli.ExitUsage {
-		return fmt.Errorf("shard %s could not be run: %s", s, bytes.TrimSpace(child.Stderr))
-	}
-	return nil
 }
 
 // printShards prints one row per shard.

@@ -45,7 +45,7 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	}
 	dir := f.resume
 	if dir == "latest" {
-		soaks, err := f.soaks()
+		soaks, err := soak.List(f.options.Results)
 		if err != nil || len(soaks) == 0 {
 			return "", errors.Join(err, fmt.Errorf("there is no soak in %s", f.options.Results))
 		}
@@ -65,7 +65,7 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 
 // findOwn finds the latest soak with the same command line. If it cannot be resumed, a new soak starts.
 func (f *soakFlags) findOwn() (why string, err error) {
-	soaks, err := f.soaks()
+	soaks, err := soak.List(f.options.Results)
 	if err != nil {
 		return "", err
 	}
@@ -81,17 +81,6 @@ func (f *soakFlags) findOwn() (why string, err error) {
 		return "resuming " + terminal.RelativePath(dir), err
 	}
 	return "", nil
-}
-
-// soaks returns the directories of all soaks, newest first.
-func (f *soakFlags) soaks() (dirs []string, err error) {
-	runs, err := archive.List(f.options.Results)
-	for _, r := range runs {
-		if soak.Exists(r.Dir) {
-			dirs = append(dirs, r.Dir)
-		}
-	}
-	return dirs, err
 }
 
 // recorded loads the settings of the soak to resume. The node binary must be unchanged.

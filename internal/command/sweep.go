@@ -65,7 +65,7 @@ coup merge to combine the shards into one report.`,
 		Args: cli.OneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return f.overTest(cmd, args[0])
+				return f.sweepTest(cmd, args[0])
 			}
 			if f.test != "" {
 				return cli.Usagef("--run: also name the package that contains the test")

@@ -1,14 +1,10 @@
 package command
 
 import (
-	"cmp"
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,13 +18,13 @@ import (
 	"coup/internal/terminal"
 )
 
-// ofTests lists the flags that apply to a sweep of a Go test. The test's Plan provides all other settings.
-var ofTests = []string{"run", "first", "seeds", "budget", "workers", "keep-going", "results"}
+// testSweepFlags lists the flags that apply to a sweep of a Go test. The test's Plan provides all other settings.
+var testSweepFlags = []string{"run", "first", "seeds", "budget", "workers", "keep-going", "results"}
 
-// overTest sweeps a test that calls couptest.Simulate, running each seed in its own process.
-func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
+// sweepTest sweeps a test that calls couptest.Simulate, running each seed in its own process.
+func (f *sweepFlags) sweepTest(cmd *cobra.Command, name string) (err error) {
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if !slices.Contains(ofTests, flag.Name) {
+		if !slices.Contains(testSweepFlags, flag.Name) {
 			err = cli.Usagef("--%s: the test's plan sets this: omit the flag", flag.Name)
 		}
 	})
@@ -64,77 +60,27 @@ func (f *sweepFlags) overTest(cmd *cobra.Command, name string) (err error) {
 	warnInexact(t, test)
 
 	begun = time.Now()
-	running, stop := context.WithCancel(ctx)
-	defer stop()
-	if o.Budget > 0 { // let the last runs finish, unless they are very slow
-		defer time.AfterFunc(o.Budget+max(o.Budget, time.Minute), stop).Stop()
-	}
-	var (
-		mu       sync.Mutex
-		next     int
-		trace    uint64
-		runs     int
-		used     time.Duration // CPU time
-		verdicts = map[checker.Verdict]int{}
-		worst    = checker.Pass
-		broken   error
-		workers  sync.WaitGroup
-	)
-	work := func() {
-		for {
-			mu.Lock()
-			seed := o.First + uint64(next)
-			over := running.Err() != nil || o.Seeds > 0 && next >= o.Seeds || o.Budget > 0 && time.Since(begun) > o.Budget
-			next++
-			mu.Unlock()
-			if over {
-				return
-			}
-			done, err := test.Do(running, exactreplay.Order{Seed: seed, Results: results})
-			mu.Lock()
-			switch {
-			case running.Err() != nil: // the run was canceled
-			case err != nil:
-				broken = err
-				stop()
-			default:
-				if runs == 0 && done.OtherCalls > 0 {
-					t.Wrapf("warning: the test calls Simulate %d times, and only the first call is swept. Give each call "+
-						"its own subtest, and select one with --run.", done.OtherCalls+1)
-				}
-				verdicts[done.Verdict]++
-				trace ^= done.Trace
-				runs, used = runs+1, used+done.Used
-				if done.Failed() || done.Verdict == checker.Inconclusive && verdicts[done.Verdict] == 1 {
-					t.Printf("%s", seedSummary(t, done))
-				}
-				if done.Failed() {
-					worst = checker.Worst(worst, done.Verdict)
-					if !o.KeepGoing {
-						stop()
-					}
-				}
-				t.Status(time.Since(begun), inNumbers(verdicts))
-			}
-			mu.Unlock()
+	sweep := exactreplay.Sweep{Test: test, Results: results, First: o.First, Seeds: o.Seeds, Budget: o.Budget,
+		Workers: o.Workers, KeepGoing: o.KeepGoing}
+	total, err := sweep.Run(ctx, func(done exactreplay.Outcome, total exactreplay.Total) {
+		if total.Runs == 1 && done.OtherCalls > 0 {
+			t.Wrapf("warning: the test calls Simulate %d times, and only the first call is swept. Give each call "+
+				"its own subtest, and select one with --run.", done.OtherCalls+1)
 		}
+		if done.Failed() || done.Verdict == checker.Inconclusive && total.Verdicts[done.Verdict] == 1 {
+			t.Printf("%s", seedSummary(t, done))
+		}
+		t.Status(time.Since(begun), countVerdicts(total.Verdicts))
+	})
+	if err != nil {
+		return err
 	}
-	for range cmp.Or(o.Workers, runtime.NumCPU()) {
-		workers.Go(work)
-	}
-	workers.Wait()
-	if broken != nil {
-		return broken
-	}
-	if ctx.Err() != nil || verdicts[checker.Pass] == 0 {
-		worst = checker.Worst(worst, checker.Inconclusive)
-	}
-	t.Printf("\n%s in %.0f s: %s; %s; trace %016x\n", t.Paint(terminal.Bold, string(worst)), time.Since(begun).Seconds(),
-		inNumbers(verdicts), exactreplay.Speed(runs, used), trace)
-	if worst == checker.Pass {
+	t.Printf("\n%s in %.0f s: %s; %s; trace %016x\n", t.Paint(terminal.Bold, string(total.Verdict)),
+		time.Since(begun).Seconds(), countVerdicts(total.Verdicts), exactreplay.Speed(total.Runs, total.CPUTime), total.Trace)
+	if total.Verdict == checker.Pass {
 		return nil
 	}
-	return cli.ExitCode(worst.ExitCode())
+	return cli.ExitCode(total.Verdict.ExitCode())
 }
 
 const firstBuildNote = "The first build with each Go version recompiles all packages and takes minutes."
@@ -146,7 +92,7 @@ func warnInexact(t *terminal.Terminal, test exactreplay.Test) {
 	}
 }
 
-func inNumbers(verdicts map[checker.Verdict]int) (text string) {
+func countVerdicts(verdicts map[checker.Verdict]int) (text string) {
 	runs := 0
 	for _, v := range []checker.Verdict{checker.Pass, checker.Inconclusive, checker.Unavailable, checker.Violation,
 		checker.Harness} {

@@ -10,9 +10,7 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/cli"
 	"coup/internal/report"
-	"coup/internal/series"
 	"coup/internal/version"
 	"coup/internal/web"
 	"coup/raftlab/commands"
@@ -58,28 +56,4 @@ func keep(page report.Series, results string) (dir string, err error) {
 	}
 	_ = web.WriteIndex(results) // writing the report already reveals write errors
 	return dir, nil
-}
-
-// seriesPage returns the report of a sweep on real nodes.
-func seriesPage(r series.Report, about report.Info, dir string) report.Series {
-	page := report.Series{
-		Info: about, Verdict: r.Verdict, Ops: r.Ops, OK: r.OK, Line: r.Summary() + ".", Repeat: about.Repeat(),
-		Files:  []string{series.FileReport},
-		Tables: []report.Table{{Name: "Faults", Rows: r.Kinds()}},
-	}
-	for _, run := range r.Runs {
-		if run.Verdict == checker.Pass {
-			continue
-		}
-		found := report.Finding{Name: fmt.Sprintf("seed %d", run.Seed), Verdict: run.Verdict,
-			Ways: []report.Way{{To: "To reproduce", Command: run.Repeat}}}
-		for _, reason := range run.Reasons {
-			found.Reasons = append(found.Reasons, reason.Text)
-		}
-		if run.Dir != "" && cli.Exists(report.Page(run.Dir)) {
-			found.Page = report.Within(dir, report.Page(run.Dir))
-		}
-		page.Findings = append(page.Findings, found)
-	}
-	return page
 }

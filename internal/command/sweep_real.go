@@ -108,7 +108,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	defer release()
 	s.SoFar = func(r series.Report) {
 		r.Verdict, r.Took = checker.Worst(r.Verdict, checker.Inconclusive), time.Since(begun)
-		page := seriesPage(r, f.about(begun), s.Results)
+		page := r.Page(f.about(begun), s.Results)
 		page.Notes = []string{notEnded}
 		_ = page.Write(s.Results) // it is written again at the end
 	}
@@ -117,7 +117,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 		t.Printf("%s", f.app.seriesLine(r, time.Since(begun), done))
 	})
 	unwritten := errors.Join(report.WriteJSON(filepath.Join(s.Results, series.FileReport), all),
-		seriesPage(all, f.about(begun), s.Results).Write(s.Results))
+		all.Page(f.about(begun), s.Results).Write(s.Results))
 	_ = web.WriteIndex(f.results)
 	if f.record != nil {
 		f.record.Series, f.record.Ended = &all, stopCtx.Err() == nil && len(all.Runs) >= f.record.Seeds
@@ -135,11 +135,11 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 // printSeries prints the result of a sweep on real nodes.
 func printSeries(t *terminal.Terminal, r series.Report, dir string) {
 	t.Printf("\n%s\n  %s\n\n", t.Table(r.Kinds()), r.Summary())
-	colour := terminal.Green
+	color := terminal.Green
 	if r.Verdict != checker.Pass {
-		colour = terminal.Red
+		color = terminal.Red
 	}
-	t.Printf("%s\n\n  report  %s\n", t.Paint(colour, strings.ToUpper(string(r.Verdict))), terminal.RelativePath(report.Page(dir)))
+	t.Printf("%s\n\n  report  %s\n", t.Paint(color, strings.ToUpper(string(r.Verdict))), terminal.RelativePath(report.Page(dir)))
 }
 
 // seriesLine formats the result of one finished run.

@@ -8,17 +8,6 @@ import (
 	"coup/internal/format"
 )
 
-// Shorten truncates text to at most width columns, ending with an ellipsis if anything was removed.
-func Shorten(text string, width int) string {
-	if utf8.RuneCountInString(text) <= width {
-		return text
-	}
-	if width < 1 {
-		return ""
-	}
-	return string([]rune(text)[:width-1]) + "…"
-}
-
 // Table formats rows as aligned columns. The first column is left-aligned, and the others are right-aligned. The first
 // row is the heading.
 func (t *Terminal) Table(rows [][]string) string {
@@ -107,3 +96,6 @@ func (t *Terminal) List(rows [][]string) {
 		t.Printf("%s\n", line)
 	}
 }
+
+// Shorten calls [format.Shorten].
+func Shorten(text string, width int) string { return format.Shorten(text, width) }

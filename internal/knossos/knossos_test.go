@@ -1,4 +1,4 @@
-package command
+package knossos
 
 import (
 	"testing"
@@ -11,7 +11,7 @@ import (
 )
 
 // Knossos treats a read of nil as a read with an unknown result. Catches an export that hides a lost key this way.
-func TestNobodyFindsAnExportedKeyAbsent(t *testing.T) {
+func TestAnExportedKeyIsNeverAbsent(t *testing.T) {
 	var events []history.Event
 	do := func(f history.F, asked, answered history.Value) {
 		at := time.Duration(len(events)+1) * time.Millisecond
@@ -20,7 +20,7 @@ func TestNobodyFindsAnExportedKeyAbsent(t *testing.T) {
 			history.Event{Index: int64(len(events) + 1), Time: at + 1, Type: history.OK, F: f, Value: answered})
 	}
 	judge := func() checker.Verdict {
-		exported := begunByWrite(events)
+		exported := WithoutAbsence(events)
 		for i, e := range exported {
 			require.EqualValues(t, i, e.Index)
 			require.False(t, e.Type == history.OK && e.Value == nil, "%v", e)
@@ -30,7 +30,7 @@ func TestNobodyFindsAnExportedKeyAbsent(t *testing.T) {
 		return checker.CheckHistory(t.Context(), ops, nil, checker.Options{}).Verdict
 	}
 	do(history.Write, history.Int(0), history.Int(0))
-	require.Equal(t, events, begunByWrite(events), "nobody found it absent")
+	require.Equal(t, events, WithoutAbsence(events), "nobody found it absent")
 	events = nil
 	do(history.Read, nil, nil)
 	created := history.ChangeOf(nil, history.Int(7))

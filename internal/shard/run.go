@@ -1,0 +1,30 @@
+package shard
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+
+	"coup/internal/cli"
+	"coup/internal/process"
+)
+
+// RunOther runs another shard of the same round in a child process, and stores its record in results. The contexts are
+// those of process.Child.Run.
+func (r Record) RunOther(stopCtx, killCtx context.Context, s Shard, results string) error {
+	program, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("locate the coup executable: %w", err)
+	}
+	child, err := process.Child{Program: program, Environment: []string{Round + "=" + r.Round},
+		Arguments: slices.Concat(r.Command, []string{"--shard=" + s.String(), "--results=" + results})}.Run(stopCtx, killCtx)
+	if err != nil {
+		return err
+	}
+	if child.ExitCode >= cli.ExitUsage {
+		return fmt.Errorf("shard %s could not be run: %s", s, bytes.TrimSpace(child.Stderr))
+	}
+	return nil
+}

@@ -58,7 +58,7 @@ type Suspect struct {
 type KnownFailure struct {
 	// Signature must equal the failure's signature.
 	Signature string `json:"signature" toml:"signature"`
-	// Causes, unless empty, must include the failure's cause. A cause that ends in "*" matches any with that prefix.
+	// Causes, unless empty, must include the failure's cause. A cause that ends in "..." matches any with that prefix.
 	Causes []string `json:"causes,omitempty" toml:"causes"`
 	// Log, unless empty, is a regular expression that must match a line of the proof, or the text or a log line of the
 	// first suspect.

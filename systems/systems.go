@@ -184,6 +184,12 @@ type OwnClient interface {
 	OwnClient() string
 }
 
+// KnownToFail is a system with bugs that have already been reported. A verdict labels the failures that they cause.
+type KnownToFail interface {
+	// KnownFailures returns an entry for each such bug.
+	KnownFailures() []checker.KnownFailure
+}
+
 // OwnArguments is a system whose nodes are started with a user-written command line.
 type OwnArguments interface {
 	// Arguments returns a node's command line, including the program name.

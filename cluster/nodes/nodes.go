@@ -59,7 +59,8 @@ type Node[H host] struct {
 	ID   string
 	Host H
 
-	busy durableMutex // the node's lock, held during each operation on it
+	busy    durableMutex // the node's lock, held during each operation on it
+	stopped bool         // coup has killed or stopped it since its last restart; guarded by busy
 
 	// The cluster's mutex guards the following fields.
 	begins   cluster.Beginning // how the node starts on an empty disk

@@ -47,17 +47,26 @@ func (c *Cluster[H]) onDead(ctx context.Context, id, verb string, do func(*Node[
 
 // Kill implements cluster.Killer. It is an error if the node is already dead.
 func (c *Cluster[H]) Kill(ctx context.Context, id string) error {
-	return c.On(id, "kill", func(n *Node[H]) error { return n.Host.Kill(ctx) })
+	return c.On(id, "kill", func(n *Node[H]) error {
+		n.stopped = true
+		return n.Host.Kill(ctx)
+	})
 }
 
 // Stop implements cluster.Stopper. It is an error if the node is already dead.
 func (c *Cluster[H]) Stop(ctx context.Context, id string) error {
-	return c.On(id, "stop", func(n *Node[H]) error { return n.Host.Stop(ctx) })
+	return c.On(id, "stop", func(n *Node[H]) error {
+		n.stopped = true
+		return n.Host.Stop(ctx)
+	})
 }
 
 // Restart implements cluster.Killer. It is an error if the node is alive.
 func (c *Cluster[H]) Restart(ctx context.Context, id string) error {
-	return c.onDead(ctx, id, "restart", func(n *Node[H]) error { return n.Host.Start(ctx, c.launchOf(n)) })
+	return c.onDead(ctx, id, "restart", func(n *Node[H]) error {
+		n.saveForStart(ctx)
+		return n.Host.Start(ctx, c.launchOf(n))
+	})
 }
 
 // Process implements cluster.Killer and cluster.Pauser.

@@ -119,7 +119,7 @@ func (h *loneHistory) check(ctx context.Context, options checker.Options) (check
 	}
 	if !errors.Is(err, errTooLate) {
 		*h = of
-		return report, err
+		return withFailures(report), err
 	}
 	return checker.Report{Verdict: checker.Inconclusive, Reasons: []checker.Reason{{Verdict: checker.Inconclusive,
 		Text: "The check was interrupted before it reached a verdict."}}}, nil

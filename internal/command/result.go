@@ -19,3 +19,9 @@ func resultOf(dir string, judged checker.Report) any {
 	}
 	return result
 }
+
+// withFailures adds the distinct failures to the report of a standalone history.
+func withFailures(checked checker.Report) checker.Report {
+	checked.DistinctFailures = report.HistoryFailures(checked.Reasons)
+	return checked
+}

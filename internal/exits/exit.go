@@ -95,12 +95,19 @@ func (r Rules) Finding(all []Exit, l Lives) checker.Reason {
 // is the send time of the last request that the node responded to.
 func (r Rules) worst(all []Exit, answered time.Duration) checker.Reason {
 	var worst checker.Reason
+	var since time.Duration
 	for i, e := range all {
 		back := i == len(all)-1 && answered > e.at || i < len(all)-1 && all[i+1].answered
 		found, denied := e.diagnose(r)
 		said := found.Text
 		found.Verdict, found.Text = e.verdict(found, denied, back, e.defective(r.Patterns), FailedStarts(all[:i+1], e.Node))
-		if found = r.underSkew(e, said, found); i == 0 || checker.Compare(found.Verdict, worst.Verdict) <= 0 {
+		if i == 0 || e.answered || all[i-1].answered || e.repeats == 0 { // otherwise it continues a series of failed starts
+			since = e.at
+		}
+		if found = r.underSkew(e, said, found); found.Verdict == checker.Violation {
+			found.At = max(since, 0)
+		}
+		if i == 0 || checker.Compare(found.Verdict, worst.Verdict) <= 0 {
 			worst = found
 		}
 	}

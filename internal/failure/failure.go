@@ -56,13 +56,17 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 	}
 	addCircumstances(symptoms, run)
 	slices.SortStableFunc(symptoms, func(a, b *symptom) int {
-		return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(a.at, b.at))
+		return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(a.strength(), b.strength()), cmp.Compare(a.at, b.at))
 	})
 	var groups [][]*symptom
 	for _, s := range symptoms {
 		i := slices.IndexFunc(groups, func(g []*symptom) bool { return g[0].signature() == s.signature() })
 		if i < 0 {
-			i = slices.IndexFunc(groups, func(g []*symptom) bool { return slices.ContainsFunc(g, s.followsFrom) })
+			i = slices.IndexFunc(groups, func(g []*symptom) bool {
+				return slices.ContainsFunc(g, func(other *symptom) bool { // a consequence explains nothing further
+					return (other.role == g[0].role || s.role == summary) && s.followsFrom(other)
+				})
+			})
 		}
 		if i < 0 {
 			groups = append(groups, []*symptom{s})
@@ -78,6 +82,20 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 		failures = append(failures, describe(group, faults, run))
 	}
 	return failures
+}
+
+// Similar reports whether two failures may be one bug in different circumstances. It is true for equal signatures, and
+// for all stale values and lost writes: which of those a bug causes can depend on the faults and on when the run stops.
+func Similar(a, b checker.Failure) bool {
+	missedWrite := func(f checker.Failure) bool { return f.Anomaly == staleValue || f.Anomaly == lostWrite }
+	return a.Signature == b.Signature || missedWrite(a) && missedWrite(b)
+}
+
+// HidesSymptoms reports whether a reason stands for anomalies that the verdict does not describe, and which therefore
+// count toward a failure without having been classified.
+func HidesSymptoms(r checker.Reason) bool {
+	s := classify(0, r, nil)
+	return s.role == summary && s.count > 0
 }
 
 // nodes returns the names of all nodes that the run mentions.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/internal/plaintext"
 )
 
 // Table is the name of the TOML table that holds one known failure.
@@ -51,7 +52,7 @@ func isSignature(text string) bool {
 		return rest != "" && (checker != "crash" || !strings.ContainsAny(rest, "0123456789")) &&
 			!strings.ContainsAny(checker, "0123456789") && checker == strings.ToLower(checker)
 	}
-	for _, circumstance := range []string{afterCrash, afterRestart, afterIsolation, afterFirstStart} {
+	for _, circumstance := range []string{afterCrash, afterRestart, afterIsolation, afterFailover, afterFirstStart} {
 		text = strings.TrimSuffix(text, " "+circumstance)
 	}
 	return text == lostWrite || text == badMembership ||
@@ -61,7 +62,7 @@ func isSignature(text string) bool {
 // Matches reports whether an entry describes a failure.
 func Matches(k checker.KnownFailure, f checker.Failure) bool {
 	isCause := func(cause string) bool {
-		prefix, open := strings.CutSuffix(cause, "*")
+		prefix, open := strings.CutSuffix(cause, "...")
 		return cause == f.Cause || open && strings.HasPrefix(f.Cause, prefix)
 	}
 	if k.Signature != f.Signature || len(k.Causes) > 0 && !slices.ContainsFunc(k.Causes, isCause) {
@@ -85,30 +86,64 @@ func Label(failures []checker.Failure, known []checker.KnownFailure) {
 	}
 }
 
-// NearMiss explains why an entry with the signature of an unknown failure does not match it. It returns "" if no entry
-// has that signature.
-func NearMiss(f checker.Failure, known []checker.KnownFailure) string {
-	for _, k := range known {
-		if k.Signature != f.Signature || f.Known != "" {
-			continue
+// NearMisses explains why entries with the signature of an unknown failure do not match it.
+func NearMisses(failures []checker.Failure, known []checker.KnownFailure) (sentences []string) {
+	for _, f := range failures {
+		for _, k := range known {
+			if k.Signature != f.Signature || f.Known != "" {
+				continue
+			}
+			text := fmt.Sprintf("The known failure %s has the same signature, but another cause. If this is the same bug, "+
+				"add %s to its causes.", k.Link, tomlString(f.Cause))
+			if k.Log = ""; Matches(k, f) {
+				text = fmt.Sprintf("The known failure %s has the same signature, but its log matches no line here.", k.Link)
+			}
+			if !slices.Contains(sentences, text) {
+				sentences = append(sentences, text)
+			}
 		}
-		if k.Log = ""; Matches(k, f) {
-			return fmt.Sprintf("The known failure %s has the same signature, but its log pattern matches no line here.", k.Link)
-		}
-		return fmt.Sprintf("The known failure %s has the same signature, but another cause. If this is the same bug, "+
-			"add %s to its causes.", k.Link, tomlString(f.Cause))
 	}
-	return ""
+	return sentences
 }
 
-// Entry returns the TOML that lists a failure as known, for the given causes.
-func Entry(signature string, causes ...string) []string {
-	var list []string
-	for _, cause := range causes {
-		list = append(list, tomlString(cause))
+// Entries returns the lines of TOML that list the unknown failures as known, with one entry for each signature.
+func Entries(failures []checker.Failure) (lines []string) {
+	var signatures []string
+	causes := map[string][]string{}
+	for _, f := range failures {
+		if f.Known != "" {
+			continue
+		}
+		if causes[f.Signature] == nil {
+			signatures = append(signatures, f.Signature)
+		}
+		if cause := tomlString(f.Cause); !slices.Contains(causes[f.Signature], cause) {
+			causes[f.Signature] = append(causes[f.Signature], cause)
+		}
 	}
-	return []string{"[[" + Table + "]]", "signature = " + tomlString(signature),
-		"causes = [" + strings.Join(list, ", ") + "]", "link = " + tomlString(placeholderLink)}
+	for _, signature := range signatures {
+		lines = append(lines, "[["+Table+"]]", "signature = "+tomlString(signature),
+			"causes = ["+strings.Join(causes[signature], ", ")+"]", "link = "+tomlString(placeholderLink), "")
+	}
+	return lines
+}
+
+// ReadFile reads a TOML file that holds nothing but known failures.
+func ReadFile(path string) ([]checker.KnownFailure, error) {
+	text, err := plaintext.ReadConfig(path)
+	if err != nil {
+		return nil, err
+	}
+	var file struct {
+		Known []checker.KnownFailure `toml:"known_failures"`
+	}
+	if err = plaintext.DecodeTOML(text, &file); err == nil {
+		err = Validate(file.Known)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return file.Known, nil
 }
 
 // tomlString quotes a text with the escapes that TOML and terminals both accept.

@@ -47,22 +47,24 @@ func (l Logs) unusual(suspect *fault, s *symptom, faults []*fault) []string {
 	}
 	var candidates []logLine
 	seed, healthy, seen := maphash.MakeSeed(), map[uint64]bool{}, map[uint64]bool{}
+	for _, line := range s.Details { // the proof already quotes these
+		healthy[shapeOf(seed, []byte(line))] = true
+	}
 	paths, _ := fs.Glob(l.Dir, "nodes/*/*.log")
 	for _, name := range paths {
 		node := path.Base(path.Dir(name))
-		// Other nodes may have failed in the same way. The lines of the proof are never discarded; see below.
 		l.scan(name, suspect, next, func(line []byte, afterSuspect bool) {
 			switch shape := shapeOf(seed, line); {
-			case !afterSuspect || !slices.Contains(involved, node) && !slices.Contains(s.Details, string(line)):
+			case !afterSuspect || !slices.Contains(involved, node):
 				healthy[shape] = true
-			case !seen[shape] && len(candidates) < mostCandidates && slices.Contains(involved, node):
+			case !seen[shape] && len(candidates) < mostCandidates:
 				seen[shape], candidates = true, append(candidates, logLine{node, string(line), shape})
 			}
 		})
 	}
 	candidates = slices.DeleteFunc(candidates, func(c logLine) bool {
 		indented := strings.TrimLeft(c.text, " \t") != c.text || c.text == ""
-		return healthy[c.shape] || indented || slices.Contains(s.Details, c.text) || // the proof has those
+		return healthy[c.shape] || indented ||
 			!errorWords.MatchString(c.text) && !suspect.namesLostFile(c) && s.role != crash
 	})
 	slices.SortStableFunc(candidates, func(a, b logLine) int { return suspect.weight(b) - suspect.weight(a) })

@@ -112,6 +112,7 @@ func (f *fault) isolates() bool {
 const (
 	firstNode  = 1.0 // it targeted the most affected node
 	secondNode = 0.7 // it targeted another node of the symptom, cut a link of one, or had no particular target
+	leaderOnly = 0.2 // it targeted the leader, which takes part in every write
 	otherNode  = 0.1
 )
 
@@ -125,8 +126,14 @@ func (f *fault) touch(nodes []string) float64 {
 		return secondNode
 	case f.class == nemesis.ClassNetwork && !f.isolatesOnlyTargets():
 		return secondNode
+	case f.hitLeader():
+		return leaderOnly
 	}
 	return otherNode
+}
+
+func (f *fault) hitLeader() bool {
+	return slices.ContainsFunc(f.Targets, func(node string) bool { return slices.Contains(f.Leaders, node) })
 }
 
 // isolatesOnlyTargets reports whether the nodes other than a single target can still reach each other.
@@ -181,7 +188,10 @@ func rank(s *symptom, faults []*fault) []*fault {
 			score += 0.3
 		}
 		touch := f.touch(s.nodes)
-		if f.restarts() && touch > otherNode && !restarted { // its effect lasts until the next restart
+		if touch == leaderOnly && s.anomaly == failedOp { // the node only passed on the leader's response
+			touch = firstNode
+		}
+		if f.restarts() && f.touch(s.nodes) >= secondNode && !restarted { // its effect lasts until the next restart
 			restarted, score = true, score+0.3
 			if s.role == crash {
 				score++
@@ -204,7 +214,7 @@ func (f *fault) precursor(faults []*fault, nodes []string) *fault {
 	earlier := faults[i-1]
 	damages := len(earlier.hits) > 0 || earlier.class == nemesis.ClassDisk || earlier.Fault == "torn-write"
 	shared := slices.ContainsFunc(earlier.Targets, func(node string) bool { return slices.Contains(f.killed, node) })
-	if !damages || !shared || earlier.CrashPoint.AtFirstStart() || earlier.touch(nodes) == otherNode {
+	if !damages || !shared || earlier.CrashPoint.AtFirstStart() || earlier.touch(nodes) < secondNode {
 		return nil
 	}
 	return earlier

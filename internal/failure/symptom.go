@@ -71,9 +71,13 @@ func (s *symptom) followsFrom(other *symptom) bool {
 	switch s.role {
 	case summary:
 		return other.Checker == s.Checker && other.Verdict == s.Verdict
+	case primary: // one fault can show a bug in several circumstances
+		return s.anomaly == other.anomaly && s.suspect() != nil && s.suspect() == other.suspect()
 	case secondary:
-		return other.role <= secondary && other.role != crash && (s.suspect() == other.suspect() || other.at <= s.at &&
-			other.role == primary)
+		if other.role == secondary {
+			return other.Checker == s.Checker && other.strength() < s.strength()
+		}
+		return other.role == primary && (s.suspect() == other.suspect() || other.at <= s.at)
 	case outage, partial:
 		if other.role == outage {
 			return other.since <= s.at && s.since <= other.at
@@ -87,6 +91,12 @@ func (s *symptom) followsFrom(other *symptom) bool {
 	}
 	return false
 }
+
+// isolationAnomalies lists anomalies of transactions. A bug that allows one of them usually also allows the later ones.
+var isolationAnomalies = []string{"G0", "G1b", "G1c", "lost-update", "G-single", "phantom", "G-nonadjacent", "G2-item", "G2"}
+
+// strength returns the position of the symptom's rule in isolationAnomalies from 1, or 0 if it has none.
+func (s *symptom) strength() int { return slices.Index(isolationAnomalies, s.Rule) + 1 }
 
 // Anomalies that several checkers find.
 const (
@@ -104,6 +114,7 @@ const (
 	afterCrash      = "after a crash"
 	afterRestart    = "after a restart"
 	afterIsolation  = "after a partition or pause"
+	afterFailover   = "after a leader change"
 	afterFirstStart = "after a crash in the first start"
 )
 
@@ -151,7 +162,7 @@ var outagePatterns = []pattern{
 var (
 	timeInText   = regexp.MustCompile(`\b(?:at|from|to|after|by|since) (\d+\.\d+) s\b`)
 	furtherKeys  = regexp.MustCompile(`^Further keys .*?\((\d+)\)`)
-	repetitions  = regexp.MustCompile(`^[\w-]+ \(([\d,]+) `)
+	repetitions  = regexp.MustCompile(`^[\w-]+, ([\d,]+) times: `)
 	notWordChars = func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '_' }
 )
 
@@ -194,7 +205,7 @@ func classify(index int, r checker.Reason, nodes []string) *symptom {
 	if i := slices.IndexFunc(patterns, func(p pattern) bool { return p.text.MatchString(r.Text) }); i >= 0 &&
 		!raftRule.MatchString(r.Rule) {
 		s.role, s.anomaly, s.headline = patterns[i].role, patterns[i].anomaly, patterns[i].headline
-	} else if r.Checker == checker.NameObjects && r.Rule != "" {
+	} else if s.strength() > 0 {
 		s.role = secondary // a lost write also forms cycles of transactions
 		s.headline = "Transactions show the anomaly " + r.Rule
 	}
@@ -259,15 +270,28 @@ func addCircumstances(symptoms []*symptom, run Run) {
 			s.headline = fmt.Sprintf("%s returned a stale value", s.nodes[0])
 		}
 		switch {
-		case f == nil || len(s.nodes) > 0 && f.touch(s.nodes) < secondNode:
+		case f == nil:
 		case 2*len(f.killed) > len(run.Members) && s.since <= f.injected && !onlyStale[f]:
 			s.anomaly, s.headline, s.circumstance = lostWrite, "An acknowledged write was lost", afterCrash
+		case f.deposes(s):
+			s.circumstance = afterFailover
+		case f.touch(s.nodes) < secondNode:
 		case f.restarts():
 			s.circumstance = afterRestart
 		case f.isolates():
 			s.circumstance = afterIsolation
 		}
 	}
+}
+
+// deposes reports whether a fault removed the leader at the time of a missed write, and the stale value does not just
+// come from that leader's outdated state.
+func (f *fault) deposes(s *symptom) bool {
+	if !f.hitLeader() || f.nearness(s.since) < 0.5 || len(s.nodes) == 0 || !f.restarts() && !f.isolates() {
+		return false
+	}
+	missedOwnWrite := len(s.nodes) == 1 && !f.restarts()
+	return missedOwnWrite || f.touch(s.nodes) < firstNode
 }
 
 // seenAgain reports whether the write that a stale read missed cannot have been lost, because a later read of the

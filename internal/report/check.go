@@ -99,7 +99,7 @@ func checkAndWrite(ctx context.Context, dir string, info Info, onlyFailures bool
 		options.Recipe = &checker.Recipe{Name: info.Recipe.Name, ElectionTimeout: info.Recipe.ElectionTimeout}
 	}
 	report := checker.Check(ctx, evidence, options)
-	report.DistinctFailures = distinctFailures(dir, info, evidence, report)
+	report.DistinctFailures = distinctFailures(dir, info, evidence.Ops, report.Reasons)
 	if onlyFailures && (report.Verdict == checker.Pass || report.Verdict == checker.Inconclusive) {
 		return report, nil
 	}

@@ -1,23 +1,39 @@
 package report
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"coup/checker"
+	"coup/history"
 	"coup/internal/failure"
+	"coup/internal/format"
 	"coup/nemesis"
 )
 
+// KeptData is a copy of the data on which a node failed.
+type KeptData struct {
+	Finding string `json:"finding"` // the text of the finding that it is evidence for
+	Path    string `json:"path"`    // relative to the run's directory
+}
+
 // distinctFailures groups the reasons of the run in dir, and labels the failures that the run lists as known.
-func distinctFailures(dir string, info Info, evidence checker.Evidence, report checker.Report) []checker.Failure {
-	if report.Verdict == checker.Pass || report.Verdict == checker.Inconclusive {
+func distinctFailures(dir string, info Info, ops []history.Op, reasons []checker.Reason) []checker.Failure {
+	if !slices.ContainsFunc(reasons, func(r checker.Reason) bool {
+		return r.Verdict == checker.Violation || r.Verdict == checker.Unavailable
+	}) {
 		return nil
 	}
 	events, _, _ := ReadLines[nemesis.Event](filepath.Join(dir, fileFaults)) // the verdict reports any damage
-	run := failure.Run{Members: info.Check.Members, Ops: evidence.Ops, Events: events}
+	run := failure.Run{Members: info.Check.Members, Ops: ops, Events: events}
 	if root, err := os.OpenRoot(logsDir(dir)); err == nil {
 		defer root.Close()
 		clock := info.logClock()
@@ -26,8 +42,15 @@ func distinctFailures(dir string, info Info, evidence checker.Evidence, report c
 			return at.Sub(clock), ok
 		}}
 	}
-	failures := failure.Group(report.Reasons, run)
+	failures := failure.Group(reasons, run)
 	failure.Label(failures, info.Known)
+	for i, f := range failures {
+		for _, kept := range info.KeptData {
+			if slices.ContainsFunc(f.Reasons, func(j int) bool { return reasons[j].Text == kept.Finding }) {
+				failures[i].Data = append(failures[i].Data, kept.Path)
+			}
+		}
+	}
 	return failures
 }
 
@@ -42,12 +65,122 @@ func (r *Run) markLogs(e nemesis.Event) {
 	}
 	logs := os.DirFS(logsDir(r.dir))
 	paths, _ := fs.Glob(logs, "nodes/*/*.log")
-	for _, path := range paths {
-		if stat, err := fs.Stat(logs, path); err == nil {
+	for _, name := range paths {
+		if stat, err := fs.Stat(logs, name); err == nil {
 			if r.logSizes[e.ID] == nil {
 				r.logSizes[e.ID] = map[string]int64{}
 			}
-			r.logSizes[e.ID][path] = stat.Size()
+			r.logSizes[e.ID][name] = stat.Size()
 		}
 	}
+}
+
+// Diagnose checks the run in dir like [Check], but writes nothing and uses one CPU. The run may be in progress.
+func Diagnose(ctx context.Context, dir string) (checker.Report, error) {
+	info, evidence, err := Load(dir)
+	if err != nil {
+		return checker.Report{}, err
+	}
+	options := info.options()
+	options.Workers = 1
+	report := checker.Judge(ctx, evidence, options)
+	report.DistinctFailures = distinctFailures(dir, info, evidence.Ops, report.Reasons)
+	return report, nil
+}
+
+// Failures returns the failures that some findings about the run show, without checking its history.
+func (r *Run) Failures(info Info, findings ...checker.Reason) []checker.Failure {
+	info.LogSizes = r.logSizes
+	return distinctFailures(r.dir, info, nil, findings)
+}
+
+// HistoryFailures returns the distinct failures of a standalone history, which has no faults and no logs.
+func HistoryFailures(reasons []checker.Reason) []checker.Failure {
+	return failure.Group(reasons, failure.Run{})
+}
+
+// KnownFailures returns the failures that the run in dir lists as known, or nil if it cannot be read.
+func KnownFailures(dir string) []checker.KnownFailure {
+	info, _ := loadInfo(filepath.Join(dir, fileInfo))
+	return info.Known
+}
+
+// A FailureLine is one labeled fact about a failure, for people.
+type FailureLine struct {
+	Label, Text string
+	Quotes      []string // lines to show verbatim below the text
+}
+
+// FailureLines describes a failure besides its title and proof.
+func FailureLines(f checker.Failure) (lines []FailureLine) {
+	for i, s := range f.Suspects {
+		line := FailureLine{Label: "suspect", Text: s.Text}
+		if s.Confirmed {
+			line.Label = "cause"
+		} else if i > 0 {
+			line.Label = "less likely"
+		}
+		lines = append(lines, line)
+		if len(s.Log) > 0 {
+			lines = append(lines, FailureLine{"logged", "Only after that fault, and by no healthy node:", s.Log})
+		}
+		if i == 0 && len(s.Repeat) > 0 {
+			line := FailureLine{Label: "try", Text: "To hit only that point:"}
+			if len(s.Repeat) > 1 {
+				line.Text = "To hit only one of those points, the last one first:"
+			}
+			for _, value := range s.Repeat {
+				line.Quotes = append(line.Quotes, "--faults "+Quote(value))
+			}
+			lines = append(lines, line)
+		}
+	}
+	if len(f.Data) > 0 {
+		lines = append(lines, FailureLine{Label: "data", Text: strings.Join(f.Data, ", ")})
+	}
+	lines = append(lines, FailureLine{Label: "signature", Text: f.Signature})
+	if f.Known != "" {
+		lines = append(lines, FailureLine{Label: "known", Text: f.Known})
+	}
+	return lines
+}
+
+// FailureSummary returns the number of symptoms of a failure, and when the first appeared.
+func FailureSummary(f checker.Failure) string {
+	text := format.Of(f.Symptoms, "symptom")
+	if f.At > 0 {
+		text += ", from " + format.Time(f.At)
+	}
+	return text
+}
+
+// A failureView is a failure as the HTML report shows it.
+type failureView struct {
+	checker.Failure
+	Summary string
+	Lines   []FailureLine
+	Shown   *reasonView // the source of the proof; nil if it is in another run
+	Run     string      // in a series, the report of the run that showed it
+	Moment  string      // the part of the timeline from the first suspect to the symptom, as a URL fragment; may be empty
+}
+
+// failureViews returns the view of each failure. reasons has the views of all reasons.
+func failureViews(failures []checker.Failure, reasons []reasonView) (views []failureView) {
+	for _, f := range failures {
+		view := failureView{Failure: f, Summary: FailureSummary(f), Lines: FailureLines(f)}
+		if len(f.Reasons) > 0 && f.Reasons[0] < len(reasons) {
+			view.Shown = &reasons[f.Reasons[0]]
+		}
+		from, to := f.At, f.At
+		if len(f.Suspects) > 0 {
+			from, to = f.Suspects[0].At, cmp.Or(f.At, f.Suspects[0].At+5*time.Second)
+		}
+		if margin := time.Second/2 + (to-from)/10; f.In != "" {
+			view.Run = path.Join(f.In, fileReport)
+		} else if to > 0 {
+			view.Moment = fmt.Sprintf("%.3f-%.3f", max(0, from-margin).Seconds(), (to + margin).Seconds())
+		}
+		views = append(views, view)
+	}
+	return views
 }

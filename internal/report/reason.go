@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/internal/rules"
 )
 
 // A reasonView is a reason together with the context that the HTML report shows for it.
@@ -165,4 +166,9 @@ func Foremost(dir string) time.Duration {
 }
 
 // Explained returns the term under which `coup explain` describes a reason.
-func Explained(r checker.Reason) string { return cmp.Or(r.Rule, r.Checker) }
+func Explained(r checker.Reason) string {
+	if _, known := rules.Find(r.Rule); known {
+		return r.Rule
+	}
+	return r.Checker
+}

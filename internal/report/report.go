@@ -46,7 +46,8 @@ type reported struct {
 	Timeline template.HTML
 	Files    []string // the run's other files that exist
 	Repeat   string
-	Told     []reasonView // the reasons that support the verdict
+	Distinct []failureView
+	Told     []reasonView // the reasons that support the verdict, except the proofs of Distinct
 	Weaker   []reasonView // the other reasons
 	Scope    []ScopeLine
 	Tables   struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership [][]string }
@@ -66,10 +67,14 @@ func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, 
 		Nodes:    cmp.Or(len(info.Check.Members), len(nodesOf(evidence.Observations))), // without the spare nodes of faults
 		Timeline: drawing, Repeat: again, Scope: ScopeLines(report.Scope, false),
 	}
-	for _, reason := range reasonViews(dir, where, report, parts != nil) {
-		if reason.R.Verdict == report.Verdict {
+	reasons := reasonViews(dir, where, report, parts != nil)
+	r.Distinct = failureViews(report.DistinctFailures, reasons)
+	for i, reason := range reasons {
+		switch {
+		case slices.ContainsFunc(r.Distinct, func(f failureView) bool { return f.Shown == &reasons[i] }):
+		case reason.R.Verdict == report.Verdict:
 			r.Told = append(r.Told, reason)
-		} else {
+		default:
 			r.Weaker = append(r.Weaker, reason)
 		}
 	}

@@ -54,7 +54,8 @@ type Info struct {
 	Problems []string         `json:"problems,omitempty"` // harness errors
 	Findings []checker.Reason `json:"findings,omitempty"` // the runner's own findings, which no other file records
 	// Known lists the failures that were known when the run started.
-	Known []checker.KnownFailure `json:"known_failures,omitempty"`
+	Known    []checker.KnownFailure `json:"known_failures,omitempty"`
+	KeptData []KeptData             `json:"kept_data,omitempty"`
 	// LogSizes holds, by fault ID and path, the length of each node's log once the fault had been injected. It is empty
 	// if the logs are only collected at the end.
 	LogSizes map[int]map[string]int64 `json:"log_sizes,omitempty"`

@@ -44,7 +44,9 @@ func writeSummary(w io.Writer, info Info, evidence checker.Evidence, report chec
 		Parts              [][]string
 		Scope              []ScopeLine
 		Supporting, Weaker []checker.Reason
-	}{info, report, evidence.Faults, parts, ScopeLines(report.Scope, false), supporting, weaker},
+		Distinct           []failureView
+	}{info, report, evidence.Faults, parts, ScopeLines(report.Scope, false), supporting, weaker,
+		failureViews(report.DistinctFailures, nil)},
 		InMarkdown)); err != nil {
 		return err
 	}

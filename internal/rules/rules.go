@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"coup/checker"
 	"coup/checker/txn"
 )
 
@@ -57,12 +58,20 @@ func All() []Rule {
 }
 
 // Find returns the rule with the given name. It ignores case, and treats spaces, hyphens and underscores alike. The
-// -process and -realtime variants of an anomaly resolve to the anomaly itself.
+// -process and -realtime variants of an anomaly resolve to the anomaly itself. The name of a model, which a checked
+// history file reports as its checker, resolves to the checker of such objects.
 func Find(name string) (Rule, bool) {
 	for _, r := range All() {
 		if name := plain(name); plain(r.Name) == name || r.Kind == Anomaly &&
 			(plain(r.Name)+" process" == name || plain(r.Name)+" realtime" == name) {
 			return r, true
+		}
+	}
+	for _, m := range checker.Models() {
+		if plain(m.Name) == plain(name) && m.Name == checker.Register {
+			return Find(checker.NameLinearizability)
+		} else if plain(m.Name) == plain(name) {
+			return Find(checker.NameObjects)
 		}
 	}
 	return Rule{}, false

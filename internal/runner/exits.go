@@ -2,6 +2,7 @@ package runner
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -38,6 +39,8 @@ func (l *loop) handleExits(deaths []cluster.Death) {
 		}
 		if l.exitRules.EndsRun(l.deaths) {
 			l.dead = true
+			l.announce(l.exitRules.Finding(slices.DeleteFunc(slices.Clone(l.deaths),
+				func(e exits.Exit) bool { return e.Node != death.Node }), l.lives))
 		} else if e.Again == "" {
 			l.injector.restartLater(death.Node, l.selfExits)
 		}
@@ -81,7 +84,7 @@ func (s Setup) exitRules() exits.Rules {
 
 // checkExits adds a finding for each node that exited unexpectedly. It returns a *NodeFlagError if a node rejected a
 // user-supplied argument.
-func (r *running) checkExits() (refused error) {
+func (r *running) checkExits(ctx context.Context) (refused error) {
 	byNode := map[string][]exits.Exit{}
 	for _, e := range r.deaths {
 		byNode[e.Node] = append(byNode[e.Node], e)
@@ -90,6 +93,7 @@ func (r *running) checkExits() (refused error) {
 		found := r.exitRules().Finding(byNode[node], r.lives)
 		refused = cmp.Or(refused, r.refused(byNode[node][0].Death, found))
 		r.info.Findings = append(r.info.Findings, found)
+		r.keepStartData(ctx, node, found, false)
 	}
 	return refused
 }

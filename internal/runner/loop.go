@@ -46,8 +46,9 @@ type loop struct {
 	world     World
 	options   Options
 	workload  workload.Workload
-	exitRules exits.Rules    // classify the exits of the nodes' processes
-	traits    cluster.Traits // of the nodes
+	announce  func(checker.Reason) // reports a finding at once
+	exitRules exits.Rules          // classify the exits of the nodes' processes
+	traits    cluster.Traits       // of the nodes
 	// Canceling stop or kill ends the run at the next event, like a user's first or second interrupt. They are polled
 	// because nothing else can interrupt a World that runs in virtual time.
 	stop, kill context.Context
@@ -113,7 +114,7 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 	l := &loop{world: world, options: o, nodes: s.nodes, capabilities: s.capabilities, recorder: r, observer: observer,
 		monitor: newMonitor(), lives: exits.Lives{}.Rebase(time.Time{}), pollEvery: pollInterval,
 		traits: *cmp.Or(s.traits, &cluster.Traits{Leader: true}), stop: context.Background(), kill: context.Background(),
-		exitRules: exits.Rules{LimitedLeadership: o.MaxReign > 0}}
+		exitRules: exits.Rules{LimitedLeadership: o.MaxReign > 0}, announce: func(checker.Reason) {}}
 	l.workload, _ = workload.Find(o.Workload) // Validate has rejected unknown names
 	if simulated, ok := world.(Simulation); ok {
 		l.options.Overtime *= virtualOvertime

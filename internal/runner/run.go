@@ -32,10 +32,11 @@ type Setup struct {
 	Start   func(context.Context, cluster.Options) (cluster.Cluster, error)
 	// Simulate, if set, is used instead of Start to create the World of a simulated run. dir is the run's directory.
 	Simulate func(dir string) (Simulation, error)
-	Observer Observer          // may be nil
-	Command  []string          // the command line as typed
-	Version  string            // coup's version
-	Keep     map[string][]byte // files to store in the run's directory, by name
+	Observer Observer               // may be nil
+	Command  []string               // the command line as typed
+	Version  string                 // coup's version
+	Keep     map[string][]byte      // files to store in the run's directory, by name
+	Known    []checker.KnownFailure // besides those that System lists
 	// ReportOnlyFailures omits the reports of a run that passes or is inconclusive, for a caller that deletes such runs.
 	ReportOnlyFailures bool
 }
@@ -78,12 +79,17 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 	if r.Observer != (Silent{}) {
 		r.Observer = PublishProgress(r.Observer, run.Dir())
 	}
+	if to, ok := s.Observer.(FailureObserver); ok && s.Simulate == nil {
+		r.announcer = &announcer{Observer: r.Observer, to: to, dir: run.Dir(), due: diagnoseEvery}
+		r.Observer = r.announcer
+	}
 	for name, content := range s.Keep {
 		if err := os.WriteFile(filepath.Join(run.Dir(), name), content, 0o644); err != nil {
 			r.problem("%s could not be saved: %v.", name, err)
 		}
 	}
 	r.play(ctx, killCtx)
+	r.announcer.close()
 	return r.conclude(killCtx)
 }
 
@@ -116,10 +122,19 @@ type running struct {
 	earlier     Rereader     // nil unless the run is part of a Session
 	crash       crashPoints
 
-	unwritten error // see Conclusion
+	announcer *announcer // nil unless the observer is a FailureObserver
+	unwritten error      // see Conclusion
 
 	exitsSeen int // how many of the cluster's reported exits have been handled
 	selfExits int // leaders that exited after Options.MaxReign
+}
+
+// KnownFailures returns the failures that the system or the user lists as known.
+func (s Setup) KnownFailures() []checker.KnownFailure {
+	if listing, ok := s.System.(systems.KnownToFail); ok {
+		return slices.Concat(listing.KnownFailures(), s.Known)
+	}
+	return s.Known
 }
 
 // Info returns the initial content of run.json.
@@ -153,7 +168,7 @@ func (s Setup) Info(now time.Time) (report.Info, error) {
 		Name: s.Options.Name, Seed: s.Options.Seed, Command: s.Command, Environment: s.Options.Environment,
 		Versions: versions, Program: program, Server: server,
 		Options: options, Plan: s.Options.Spec(s.Faults).Requirements(), Started: now.UTC(),
-		Recipe: s.recipe(), Scope: s.scope(), UTCOffset: &offset,
+		Recipe: s.recipe(), Scope: s.scope(), UTCOffset: &offset, Known: s.KnownFailures(),
 		Check: report.CheckOptions{
 			AllowNoFaults: len(s.Faults) == 0, Troubled: len(s.Options.Trouble) > 0, Members: members(s.Options),
 			SelfContained: len(traits(s.System).Services) == 0 && traits(s.System).Attached == nil,
@@ -329,6 +344,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System)},
 		r.crash.covered(r.Faults), r, r.Observer)
 	l.exitsSeen, l.exitRules, l.earlier, l.lives = r.exitsSeen, r.exitRules(), r.earlier, r.lives
+	l.announce = r.announce
 	l.markLogs = func() { r.lives.MarkLogs(r.Run.Dir()) }
 	if r.crash.coverage != nil && r.earlier == nil { // the runs of a Session share one first start
 		l.firstStart = func() bool { return r.crashFirstStarts(ctx, world, l) }
@@ -373,7 +389,7 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 	r.reportCrashPoints(killCtx)
 	r.noteDiskLimits(killCtx) // some depend on the calls that the program has made
 	r.collect(killCtx, false)
-	if err := r.checkExits(); err != nil {
+	if err := r.checkExits(killCtx); err != nil {
 		return Conclusion{}, err
 	}
 	r.checkLogs()

@@ -61,7 +61,7 @@ func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, ea
 	if err := r.Run.Close(); err != nil {
 		r.problem("The window's files could not be written: %v.", err)
 	}
-	if err := r.checkExits(); err != nil && s.runs == 1 { // later, the nodes have already accepted their arguments
+	if err := r.checkExits(killCtx); err != nil && s.runs == 1 { // later, the nodes have already accepted their arguments
 		return SessionRun{}, err
 	}
 	checked, err := r.check(killCtx)

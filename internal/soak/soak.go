@@ -313,6 +313,7 @@ func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
 	}
 	k.cover(w.Report, plan)
 	k.total.add(w.Report, w.since)
+	k.total.addFailures(w.Report.DistinctFailures, w.since, report.Within(k.report.Dir, w.Dir))
 	k.report.Ops += w.Report.Stats.Invoked
 	k.report.OK += w.OK
 	k.report.SelfExits += w.SelfExits

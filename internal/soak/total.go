@@ -68,6 +68,16 @@ func (t *total) add(r checker.Report, since time.Duration) {
 	}
 }
 
+// addFailures adds the failures of the window in the directory in. Their suspects keep the window's clock and IDs.
+func (t *total) addFailures(failures []checker.Failure, since time.Duration, in string) {
+	for _, f := range failures {
+		if f.Reasons, f.In = nil, in; f.At > 0 {
+			f.At += since
+		}
+		t.report.DistinctFailures = append(t.report.DistinctFailures, f)
+	}
+}
+
 // entry returns a pointer to the first element for which meant is true. If there is none, it appends fresh.
 func entry[T any](all *[]T, fresh T, meant func(T) bool) *T {
 	i := slices.IndexFunc(*all, meant)

@@ -27,6 +27,7 @@ func (t *Terminal) Conclusion(c runner.Conclusion, o runner.Options, interrupted
 
 // Locations prints the next steps, and the paths of a run and its report.
 func (t *Terminal) Locations(dir string, r checker.Report) {
+	t.Entries(r.DistinctFailures, report.KnownFailures(dir))
 	t.NextSteps(dir, r)
 	t.Printf("  %-7s %s\n", "run", RelativePath(dir))
 	if _, err := os.Stat(report.Page(dir)); err == nil {
@@ -148,11 +149,12 @@ func (t *Terminal) Headline(v checker.Verdict, meaning string) string {
 	return fmt.Sprintf("%s  %s\n", t.Paint(VerdictColor(string(v)), strings.ToUpper(string(v))), meaning)
 }
 
-// verdict formats the verdict and the reasons for it.
+// verdict formats the verdict, its failures, and the other reasons for it.
 func (t *Terminal) verdict(r checker.Report) string {
 	var b strings.Builder
 	b.WriteString(t.Headline(r.Verdict, r.Meaning()))
-	reasons, weaker := report.Supporting(r)
+	b.WriteString(t.failures(r))
+	reasons, weaker := report.Supporting(withoutSymptoms(r))
 	reasons = foremost(reasons)
 	for i, reason := range reasons {
 		if i == mostReasons && len(reasons) > mostReasons+1 {

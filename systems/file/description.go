@@ -1,13 +1,16 @@
 package file
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"coup/checker"
 	"coup/cluster"
+	"coup/internal/failure"
 	"coup/internal/plaintext"
 	"coup/workload"
 )
@@ -55,6 +58,8 @@ type description struct {
 
 	MaxValueSize   int    `toml:"max_value_size"`   // see cluster.Traits
 	MaxClockOffset string `toml:"max_clock_offset"` // see cluster.Traits; such as 500ms
+
+	Known []checker.KnownFailure `toml:"known_failures"`
 }
 
 // stop is the TOML form of cluster.Stop.
@@ -99,6 +104,9 @@ type fault struct {
 	KeepsQuorum bool     `toml:"keeps_quorum"` // operations must keep succeeding
 }
 
+// KnownFailures implements systems.KnownToFail.
+func (s *System) KnownFailures() []checker.KnownFailure { return s.Known }
+
 // Is reports whether name is the path of a system file, judging by its extension.
 func Is(name string) bool { return strings.EqualFold(filepath.Ext(name), ".toml") }
 
@@ -141,7 +149,7 @@ func read(path string, to cluster.Attachment) (*System, error) {
 			s.to.Compose = s.beside(s.Compose)
 		}
 	}
-	if err := s.validate(); err != nil {
+	if err := cmp.Or(s.validate(), failure.Validate(s.Known)); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return s, nil
@@ -167,7 +175,11 @@ func (d *description) read(path string) error {
 		}
 		d.Name = "" // the name is not inherited
 	}
-	return plaintext.DecodeTOML(text, d)
+	inherited := d.Known
+	d.Known = nil // decoding would merge the entries by position
+	err = plaintext.DecodeTOML(text, d)
+	d.Known = append(d.Known, inherited...)
+	return err
 }
 
 // readNodes interprets the key nodes, which is a number or a list of services.

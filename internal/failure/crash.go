@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"coup/checker"
 )
 
 // The sentences in which the runner reports a crash. Run directories store them, so the forms of earlier releases must
@@ -14,6 +16,7 @@ import (
 var (
 	exitText = regexp.MustCompile(`(?s)^\S+ (?:exited unexpectedly \((.*?)\)|crashed, and started again by itself|` +
 		`detected that its state was corrupt and kept running): (.*?)(?:\. (?:It had |It was restarted|It exited).*)?$`)
+	exitsAgain     = regexp.MustCompile(`(\S+) exits each time`)
 	firstStartExit = regexp.MustCompile(`(?s) \(([\w-]+): (?:((?:exit status|signal:) [^;]*); )?(.*?)\)` +
 		`(?: \([\w-]+: |\. To repeat|\.$)`)
 )
@@ -42,6 +45,11 @@ func (s *symptom) classifyFirstStart(nodes []string) {
 	s.anomaly, s.headline = "cluster does not form", "The cluster did not form"
 	s.circumstance = afterFirstStart
 	_, outcome, _ := strings.Cut(s.Text, "The cluster did not recover")
+	if dead := exitsAgain.FindStringSubmatch(outcome); dead != nil {
+		outcome = outcome[max(0, strings.Index(outcome, " ("+dead[1]+": ")):]
+	} else if s.Verdict != checker.Violation { // a node that exited once and then ran does not explain the outage
+		return
+	}
 	if found := firstStartExit.FindStringSubmatch(outcome); found != nil {
 		s.role, s.circumstance, s.nodes = crash, "", []string{found[1]}
 		s.nameCrash(found[1]+" cannot restart", found[2], found[3], nodes)

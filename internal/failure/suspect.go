@@ -154,7 +154,7 @@ func rank(s *symptom, faults []*fault) []*fault {
 	candidates := slices.DeleteFunc(slices.Clone(faults), func(f *fault) bool { return f.begun > at })
 	if s.firstStart { // all others hit other clusters
 		for _, f := range slices.Backward(candidates) {
-			if f.CrashPoint.AtFirstStart() && !slices.ContainsFunc(f.hits, func(c *nemesis.CrashPoint) bool {
+			if f.InFirstStart() && !slices.ContainsFunc(f.hits, func(c *nemesis.CrashPoint) bool {
 				return !strings.Contains(s.Text, fmt.Sprintf("%q", c.Hit.Point))
 			}) && len(f.hits) > 0 {
 				return []*fault{f}
@@ -163,7 +163,7 @@ func rank(s *symptom, faults []*fault) []*fault {
 		return nil
 	}
 	for i, f := range slices.Backward(candidates) { // only the last first start made the cluster of the workload
-		if f.CrashPoint.AtFirstStart() {
+		if f.InFirstStart() {
 			candidates = candidates[i:]
 			break
 		}
@@ -214,7 +214,7 @@ func (f *fault) precursor(faults []*fault, nodes []string) *fault {
 	earlier := faults[i-1]
 	damages := len(earlier.hits) > 0 || earlier.class == nemesis.ClassDisk || earlier.Fault == "torn-write"
 	shared := slices.ContainsFunc(earlier.Targets, func(node string) bool { return slices.Contains(f.killed, node) })
-	if !damages || !shared || earlier.CrashPoint.AtFirstStart() || earlier.touch(nodes) < secondNode {
+	if !damages || !shared || earlier.InFirstStart() || earlier.touch(nodes) < secondNode {
 		return nil
 	}
 	return earlier
@@ -259,10 +259,14 @@ func (f *fault) damagedFile(s *symptom) string {
 // describe returns the fault as a suspect for a symptom.
 func (f *fault) describe(s *symptom) checker.Suspect {
 	suspect := checker.Suspect{ID: f.ID, Fault: f.Fault, Cause: f.cause, At: f.begun, Nodes: f.Targets,
-		FirstStart: f.CrashPoint.AtFirstStart(), Text: f.action() + f.losses(s) + "."}
+		FirstStart: f.InFirstStart(), Text: f.action() + f.losses(s) + "."}
 	for _, c := range slices.Backward(f.hits) {
-		if f.Fault == nemesis.CrashPointSearch && !slices.Contains(suspect.Repeat, c.Spell()) {
-			suspect.Repeat = append(suspect.Repeat, c.Spell())
+		alone := *c
+		if f.InFirstStart() {
+			alone.Trigger = crashpoint.FirstStart // also for a hit during the recovery
+		}
+		if f.Fault == nemesis.CrashPointSearch && !slices.Contains(suspect.Repeat, alone.Spell()) {
+			suspect.Repeat = append(suspect.Repeat, alone.Spell())
 		}
 	}
 	return suspect
@@ -271,7 +275,7 @@ func (f *fault) describe(s *symptom) checker.Suspect {
 // action describes what the fault did, without the final period.
 func (f *fault) action() string {
 	when := "at " + format.Time(f.begun)
-	if f.CrashPoint.AtFirstStart() {
+	if f.InFirstStart() {
 		when = "in the first start"
 	} else if f.cleared != checker.Never && len(f.killed) == 0 {
 		when = fmt.Sprintf("from %s to %s", format.Time(f.begun), format.Time(f.cleared))

@@ -14,6 +14,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/internal/exits"
 	"coup/internal/format"
+	"coup/internal/report"
 	"coup/internal/schedule"
 	"coup/nemesis"
 )
@@ -228,37 +229,61 @@ func (s *firstStarts) startFromScratch(ctx context.Context) bool {
 // restart also lets the run continue past the bug. It returns whether there is a healthy cluster again.
 func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, failure error, excuse string) bool {
 	text := strings.ReplaceAll(failure.Error(), "\n", "; ")
-	verdict, trace := checker.Unavailable, []string(nil)
+	found := checker.Reason{Verdict: checker.Unavailable, Checker: checker.NameCrashPoints, At: s.world.Now()}
+	var involved []string
 	for _, node := range names(s.cluster) {
 		why, crash := s.exitOf(node)
 		if why != "" {
 			text += fmt.Sprintf(" (%s: %s)", node, why)
 		}
 		if crash != nil {
-			verdict, trace = checker.Violation, crash
+			found.Verdict, found.Details = checker.Violation, crash
 		}
+		if why != "" || slices.ContainsFunc(hits, func(c *nemesis.CrashPoint) bool { return c.Node == node }) {
+			involved = append(involved, node)
+		}
+	}
+	switch {
+	case len(hits) == 0:
+		found.Verdict = checker.Inconclusive
+		found.Text = fmt.Sprintf("The cluster did not form in one of its first starts, without a fault: %s.", text)
+	case excuse != "":
+		found.Verdict = checker.Inconclusive
+		found.Text = fmt.Sprintf("The cluster did not form after a crash in its first start: %s. But %s", text, excuse)
+	default:
+		found.Text = describeFirstStart(hits, text)
+	}
+	for _, node := range involved {
+		s.keepStartData(ctx, node, found, true)
 	}
 	if !s.startFromScratch(ctx) {
 		return ctx.Err() != nil // the loop reports the interrupt
 	}
 	s.lives.MarkReported(s.Run.Dir())
-	switch {
-	case len(hits) == 0:
-		s.fail(checker.Inconclusive, "The cluster did not form in one of its first starts, without a fault: %s.", text)
-	case excuse != "":
-		s.fail(checker.Inconclusive, "The cluster did not form after a crash in its first start: %s. But %s", text, excuse)
-	default:
-		first := hits[0]
-		who := map[crashpoint.Scope]string{crashpoint.All: "All nodes", crashpoint.Majority: "A majority"}[first.Scope]
-		crashed := fmt.Sprintf("%s crashed at %q during the first start", cmp.Or(who, first.Node), first.Hit.Point)
-		for _, again := range hits[1:] {
-			crashed += fmt.Sprintf(", and %s again at %q", again.Node, again.Hit.Point)
-		}
-		s.fail(verdict, "%s. The cluster did not recover: %s. To repeat all hits, run `coup replay` on this "+
-			"run's directory. To repeat only the first, use --faults '%s'.", crashed, text, first.Spell())
-	}
-	s.info.Findings[len(s.info.Findings)-1].Details = trace
+	s.info.Findings = append(s.info.Findings, found)
+	s.running.announce(found)
 	return true
+}
+
+// describeFirstStart describes a cluster that did not form after the given hits. It offers the last hit first, because
+// the node survived the earlier ones long enough to reach it.
+func describeFirstStart(hits []*nemesis.CrashPoint, outcome string) string {
+	first := hits[0]
+	who := map[crashpoint.Scope]string{crashpoint.All: "All nodes", crashpoint.Majority: "A majority"}[first.Scope]
+	crashed := fmt.Sprintf("%s crashed at %q during the first start", cmp.Or(who, first.Node), first.Hit.Point)
+	for _, again := range hits[1:] {
+		crashed += fmt.Sprintf(", and %s again at %q", again.Node, again.Hit.Point)
+	}
+	var values []string
+	for _, hit := range slices.Backward(hits) {
+		alone := *hit
+		alone.Trigger = crashpoint.FirstStart // a later hit was triggered by a restart, but on files of the first start
+		if value := report.Quote(alone.Spell()); !slices.Contains(values, value) {
+			values = append(values, value)
+		}
+	}
+	return fmt.Sprintf("%s. The cluster did not recover: %s. To repeat all hits, run `coup replay` on this run's "+
+		"directory. To repeat only one, use --faults %s.", crashed, outcome, strings.Join(values, " or "))
 }
 
 // exitOf describes a node's latest exit in this round, or returns "" if there was none. If the node crashed, it also

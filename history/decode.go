@@ -34,21 +34,53 @@ func parseValue(data []byte, change bool) (Value, error) {
 	if json.Unmarshal(data, &text) == nil {
 		return Text(text), nil
 	}
-	var raw []json.RawMessage
-	if json.Unmarshal(data, &raw) == nil {
-		elements := make([]Value, len(raw))
-		for i, r := range raw {
-			var err error
-			if elements[i], err = parseValue(bytes.TrimSpace(r), false); err != nil {
-				return nil, err
+	if list, ok := parseList(data); ok {
+		if change {
+			if pair := list.Elements(); len(pair) == 2 {
+				return ChangeOf(pair[0], pair[1]), nil
 			}
 		}
-		if change && len(elements) == 2 {
-			return ChangeOf(elements[0], elements[1]), nil
-		}
-		return ListOf(elements...), nil
+		return list, nil
 	}
 	return nil, fmt.Errorf("value %.80s is neither null, an integer, a string nor a list of these", data)
+}
+
+// parseList parses a JSON array in one pass, however deeply it is nested.
+func parseList(data []byte) (List, bool) {
+	if !bytes.HasPrefix(data, []byte("[")) || !json.Valid(data) {
+		return List{}, false
+	}
+	tokens := json.NewDecoder(bytes.NewReader(data))
+	tokens.UseNumber()
+	var text []byte
+	for {
+		token, err := tokens.Token()
+		if err != nil { // the end, since the data is valid
+			return List{string(text)}, true
+		}
+		if n := len(text); n > 0 && text[n-1] != '[' && token != json.Delim(']') {
+			text = append(text, ',')
+		}
+		switch token := token.(type) {
+		case nil:
+			text = appendValue(text, nil)
+		case string:
+			text = appendText(text, token)
+		case json.Number:
+			n, ok := parseInteger(string(token))
+			if !ok {
+				return List{}, false
+			}
+			text = appendValue(text, n)
+		case json.Delim:
+			if token != '[' && token != ']' {
+				return List{}, false
+			}
+			text = append(text, byte(token))
+		default:
+			return List{}, false
+		}
+	}
 }
 
 // parseInteger parses an integer of any size, which may have a zero fraction. It returns an Int if the integer fits
@@ -145,28 +177,25 @@ func unquote(v Value) Value {
 			return n
 		}
 	case List:
-		if !quotesDigit(v.text) {
-			break
+		var text []byte
+		copied := 0 // how much of v.text is in text
+		for at := 0; at < len(v.text); at++ {
+			if v.text[at] != '"' {
+				continue
+			}
+			from := at
+			for at++; v.text[at] != '"'; at++ {
+				if v.text[at] == '\\' {
+					at++
+				}
+			}
+			if n, is := unquote(Text(v.text[from+1 : at])).(Int); is {
+				text, copied = appendValue(append(text, v.text[copied:from]...), n), at+1
+			}
 		}
-		elements := v.Elements()
-		for i, e := range elements {
-			elements[i] = unquote(e)
+		if copied > 0 {
+			return List{string(text) + v.text[copied:]}
 		}
-		return ListOf(elements...)
 	}
 	return v
-}
-
-// quotesDigit reports whether a quotation mark in text is followed by a digit or a minus sign. Most lists have none,
-// and need not be parsed.
-func quotesDigit(text string) bool {
-	for {
-		at := strings.IndexByte(text, '"')
-		if text = text[at+1:]; at < 0 || text == "" {
-			return false
-		}
-		if text[0] == '-' || text[0] >= '0' && text[0] <= '9' {
-			return true
-		}
-	}
 }

@@ -49,6 +49,8 @@ func TestUnquoter(t *testing.T) {
 	for _, text := range []Text{"07", "+7", "7 ", "7.0", "-0", "", "9223372036854775808"} {
 		require.Equal(t, text, result(&u, Read, text))
 	}
+	escaped := ListOf(Text(`a"7`), Text(`\`), Text("7"))
+	require.Equal(t, ListOf(Text(`a"7`), Text(`\`), Int(7)), result(&u, Read, escaped))
 	require.Equal(t, Text("7"), result(&u, Acquire, Text("7")))
 	u.Argument(Change{Old: Absent{}, New: Text("8")})
 	require.Equal(t, Text("8"), result(&u, Read, Text("8")), "the clients write strings")

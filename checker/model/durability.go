@@ -30,6 +30,11 @@ func LeftBehind(reads []record.Stored, ops []history.Op, run int, clock time.Dur
 	for _, s := range reads {
 		read := s.Read
 		s.Run, s.Read.Time = run, read.Time+clock
+		if read.F == history.Dequeue {
+			s.Open = undelivered(touching[history.Text(read.Key)], clock)
+			all = append(all, s)
+			continue
+		}
 		makers, open := make(map[any]*history.Op), make(map[*history.Op]bool)
 		for _, place := range smallChanges(read.F, read.Key, read.Value) {
 			elements := make(map[history.Value]bool)
@@ -69,6 +74,22 @@ func LeftBehind(reads []record.Stored, ops []history.Op, run int, clock time.Dur
 		all = append(all, s)
 	}
 	return all
+}
+
+// undelivered returns the enqueues among the operations on a drained queue whose element no dequeue returned. Only
+// those elements may still come out.
+func undelivered(ops []*history.Op, clock time.Duration) (open []history.Event) {
+	delivered := make(map[history.Value]bool)
+	for _, op := range ops {
+		delivered[op.Out] = true
+	}
+	for _, op := range ops {
+		if op.F == history.Enqueue && !delivered[op.In] {
+			open = append(open, history.Event{Index: op.Index, Time: op.Invoke + clock, Process: op.Process,
+				Type: history.Invoke, F: op.F, Key: op.Key, Value: op.In, Node: op.Node})
+		}
+	}
+	return open
 }
 
 // A smallChange is one write to a key or one read of it.
@@ -112,6 +133,10 @@ func Durability(evidence record.Evidence) (finding record.Finding) {
 		}
 	}
 	for _, look := range evidence.Looks {
+		if text := describeConflict(look); text != "" {
+			finding.Told = append(finding.Told, record.Reason{Verdict: record.Violation, At: look.Again.Time, Text: text})
+			continue
+		}
 		was := smallChanges(look.Read.F, look.Read.Key, look.Read.Value)
 		now := make(map[history.Value]smallChange)
 		for _, c := range smallChanges(look.Again.F, look.Again.Key, look.Again.Value) {
@@ -137,6 +162,25 @@ func Durability(evidence record.Evidence) (finding record.Finding) {
 	return finding
 }
 
+// describeConflict returns a sentence if a later response is wrong in another way than by showing changed data.
+func describeConflict(l record.Look) string {
+	again, at := l.Again, format.Time(l.Clock+l.Again.Time)
+	who := subject(&history.Op{Process: again.Process, Node: again.Node})
+	switch why, impossible := strings.CutPrefix(again.Error, history.ErrorImpossible); {
+	case impossible:
+		return fmt.Sprintf("%s read data of window %d at %s, and got a response that no correct system could give%s.", who,
+			l.Run, at, why)
+	case again.F == history.Generate && again.Value == l.Read.Value:
+		return fmt.Sprintf("%s received the ID %s at %s, but process %d had received the same ID in window %d, at %s.", who,
+			hist.Value(again.Value), at, l.Read.Process, l.Run, format.Time(l.Read.Time))
+	case again.F == history.Dequeue && again.Value != nil &&
+		!slices.ContainsFunc(l.Open, func(e history.Event) bool { return e.Value == again.Value }):
+		return fmt.Sprintf("%s dequeued %s from %s at %s, although window %d had drained that queue, and no such element "+
+			"was undelivered.", who, hist.Value(again.Value), again.Key, at, l.Run)
+	}
+	return ""
+}
+
 // writesIn returns the writes to key in the events.
 func writesIn(events []history.Event, key history.Value) (all []smallChange) {
 	for _, e := range events {
@@ -157,12 +201,16 @@ func mayBecome(was smallChange, now history.Value, all, open []smallChange) bool
 	if kind == history.Read && len(all) > 0 {
 		kind = all[0].f
 	}
-	before, number := was.value.(history.Int)
-	after, still := now.(history.Int)
+	before, _ := was.value.(history.Int)
+	after, integer := now.(history.Int)
 	_, listed := hist.OrAbsent(cmp.Or(was.value, now)).(history.List)
 	switch {
 	case kind == history.Acquire:
-		return !number || still && after > before
+		_, token := history.CompareIntegers(was.value, was.value)
+		order, _ := history.CompareIntegers(now, was.value)
+		return !token || order > 0
+	case kind == history.Dequeue:
+		return true // see describeConflict
 	case kind == history.Append:
 		held, holds := hist.Elements(was.value), hist.Elements(now)
 		return len(holds) >= len(held) && slices.Equal(holds[:len(held)], held) && eachOpen(holds[len(held):], open)
@@ -184,7 +232,7 @@ func mayBecome(was smallChange, now history.Value, all, open []smallChange) bool
 				sums[sum+amount] = true
 			}
 		}
-		return sums[after]
+		return sums[after] && (integer || now == nil)
 	}
 	reached := map[history.Value]bool{hist.OrAbsent(was.value): true}
 	for range open { // iterate, because one write may enable another cas

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/history"
 	"coup/internal/format"
 	"coup/workload"
 )
@@ -13,6 +14,8 @@ import (
 type Rereader interface {
 	// Begin reports when the run's clock was zero.
 	Begin(clock time.Time)
+	// Compare is called with each completion in the run's history. If that contradicts an earlier run, it returns both.
+	Compare(done history.Event) (conflict checker.Look, found bool)
 	// Watch wraps the run's final reads.
 	Watch(final workload.Final) workload.Final
 	// Reread is called after all final reads have succeeded. It returns the reads of earlier data, or nil if none are
@@ -35,13 +38,24 @@ func (l *loop) readAll(load workload.Load) {
 	}
 	o := l.finalOptions()
 	o.FirstProcess = l.unused
-	reads := l.earlier.Reread(o, func(look checker.Look) {
-		if err := l.recorder.Look(look); err != nil {
-			l.problem("The reads of earlier windows could not be recorded: %v.", err)
-		}
-	})
-	if reads != nil {
+	if reads := l.earlier.Reread(o, l.recordLook); reads != nil {
 		l.finalReads("read earlier windows again", unrecorded{reads})
+	}
+}
+
+// compareWithEarlier records a completion that contradicts an earlier run of the Session.
+func (l *loop) compareWithEarlier(done history.Event) {
+	if l.earlier == nil {
+		return
+	}
+	if conflict, found := l.earlier.Compare(done); found {
+		l.recordLook(conflict)
+	}
+}
+
+func (l *loop) recordLook(look checker.Look) {
+	if err := l.recorder.Look(look); err != nil {
+		l.problem("The reads of earlier windows could not be recorded: %v.", err)
 	}
 }
 

@@ -355,6 +355,7 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 		}
 		if !later {
 			l.record(c.Event)
+			l.compareWithEarlier(c.Event)
 		}
 		l.counts.add(c.Type, c.Time, c.Time-began)
 		if c.Type == history.OK {

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/plaintext"
 	"coup/internal/report"
 )
 
@@ -21,6 +21,9 @@ import (
 type past struct {
 	Schema int          `json:"schema"` // 1
 	Places []remembered `json:"places"`
+	// Thinned is true if places have been dropped.
+	Thinned   bool     `json:"thinned,omitempty"`
+	Generated idMemory `json:"generated,omitzero"`
 }
 
 type remembered struct {
@@ -53,6 +56,9 @@ func (p *past) addWindow(window int, back *rereader, evidence checker.Evidence) 
 		if look := again[placeOf(r.Read)]; look != nil {
 			r.Looks, r.Read, r.Faults = r.Looks+1, look.Again, nil
 			r.Read.Time += look.Clock
+			if look.Again.F == history.Dequeue { // the element must not come out again
+				r.Open = slices.DeleteFunc(r.Open, func(e history.Event) bool { return e.Value == look.Again.Value })
+			}
 			continue
 		}
 		for _, f := range evidence.Faults {
@@ -82,6 +88,7 @@ func (p *past) thin(most int) {
 		if sum <= most {
 			return
 		}
+		p.Thinned = true
 		largest, goes := 0, false
 		for looks, n := range size {
 			if n > size[largest] || n == size[largest] && looks > largest {
@@ -110,7 +117,7 @@ func (k *soaking) savePast() error {
 // loadPast reads the file that savePast wrote. If a soak from an older version has no such file, it starts empty.
 func (k *soaking) loadPast() error {
 	path := filepath.Join(k.report.Dir, filePast)
-	text, err := os.ReadFile(path)
+	text, err := plaintext.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) || k.System == nil || k.System.Traits().Attached == nil {
 		return nil // a fresh cluster holds no earlier data
 	}

@@ -1,16 +1,19 @@
 package soak
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
 	"coup/checker"
+	"coup/history"
 	"coup/internal/report"
 )
 
@@ -74,22 +77,24 @@ func (k *soaking) appendRecord(line record) error {
 
 // readRecords reads a soak's records. It ignores a truncated last line.
 func readRecords(path string) (lines []record, err error) {
-	text, err := os.ReadFile(path)
+	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	for line := range bytes.Lines(text) {
+	defer file.Close()
+	whole := wholeLines(file)
+	for whole.Scan() {
 		var r record
-		if !bytes.HasSuffix(line, []byte("\n")) {
-			break
-		}
-		if err := json.Unmarshal(line, &r); err != nil {
+		if err := json.Unmarshal(whole.Bytes(), &r); err != nil {
 			return nil, fmt.Errorf("%s, line %d: %w", path, len(lines)+1, err)
 		}
 		if r.Schema != 1 {
 			return nil, fmt.Errorf("%s has schema %d; this program reads schema 1", path, r.Schema)
 		}
 		lines = append(lines, r)
+	}
+	if err := whole.Err(); err != nil {
+		return nil, lineError(path, len(lines)+1, err)
 	}
 	if len(lines) == 0 || lines[0].Begun == nil {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("the record of the soak's start is missing")}
@@ -99,12 +104,37 @@ func readRecords(path string) (lines []record, err error) {
 
 // truncatePartialLine removes a truncated last line, so that the next record starts on a line of its own.
 func truncatePartialLine(path string) error {
-	text, err := os.ReadFile(path)
+	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	if whole := bytes.LastIndexByte(text, '\n') + 1; whole < len(text) {
-		return os.Truncate(path, int64(whole))
+	defer file.Close()
+	size, lines, whole := int64(0), 0, wholeLines(file)
+	for whole.Scan() {
+		size, lines = size+int64(len(whole.Bytes())), lines+1
 	}
-	return nil
+	if err := whole.Err(); err != nil {
+		return lineError(path, lines+1, err)
+	}
+	return os.Truncate(path, size)
+}
+
+// wholeLines returns a scanner of the lines that end in a line break, including that break.
+func wholeLines(r io.Reader) *bufio.Scanner {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, history.MaxEventSize)
+	lines.Split(func(data []byte, _ bool) (int, []byte, error) {
+		if end := bytes.IndexByte(data, '\n') + 1; end > 0 {
+			return end, data[:end], nil
+		}
+		return 0, nil, nil
+	})
+	return lines
+}
+
+func lineError(path string, line int, err error) error {
+	if errors.Is(err, bufio.ErrTooLong) {
+		return fmt.Errorf("%s, line %d: it is longer than the limit of %d MiB", path, line, history.MaxEventSize>>20)
+	}
+	return fmt.Errorf("%s, line %d: %w", path, line, err)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/checker"
@@ -17,6 +18,8 @@ type rereader struct {
 	begun        time.Time        // start of the soak
 	due          []checker.Stored // the places to read again
 	everyReplica bool             // the workload's final reads ask every node
+	window       int              // its number
+	generated    *idMemory
 
 	clock time.Duration    // soak time at which the window's clock was zero
 	last  *lastReads       // the window's final reads
@@ -25,6 +28,14 @@ type rereader struct {
 
 // Begin implements runner.Rereader.
 func (r *rereader) Begin(clock time.Time) { r.clock = clock.Sub(r.begun) }
+
+// Compare implements runner.Rereader.
+func (r *rereader) Compare(done history.Event) (checker.Look, bool) {
+	if done.F != history.Generate || done.Type != history.OK {
+		return checker.Look{}, false
+	}
+	return r.generated.add(done, r.window, r.clock)
+}
 
 // Watch implements runner.Rereader.
 func (r *rereader) Watch(final workload.Final) workload.Final {
@@ -91,7 +102,8 @@ type laterReads struct {
 
 // Completed implements workload.Generator.
 func (g *laterReads) Completed(e history.Event) {
-	if s, known := g.due[placeOf(e).name()]; known && e.Type == history.OK {
+	impossible := strings.HasPrefix(e.Error, history.ErrorImpossible)
+	if s, known := g.due[placeOf(e).name()]; known && (e.Type == history.OK || impossible) {
 		g.found(checker.Look{Stored: s, Again: e})
 	}
 	g.Final.Completed(e)

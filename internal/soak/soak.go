@@ -22,6 +22,7 @@ import (
 	"coup/internal/report"
 	"coup/internal/runner"
 	"coup/nemesis"
+	"coup/systems"
 	"coup/workload"
 )
 
@@ -257,13 +258,15 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	o := &setup.Options
 	o.Duration = length
 	o.Seed = k.seed(n)
-	o.KeyPrefix += fmt.Sprintf("w%d-", n)
+	if o.Model() != "ids" { // IDs must be unique across windows, and a store may keep one sequence per key
+		o.KeyPrefix += fmt.Sprintf("w%d-", n)
+	}
 	setup.Faults, o.Faults = k.rotation.of(n), []string{}
 	for _, f := range setup.Faults {
 		o.Faults = append(o.Faults, nemesis.Spell(f))
 	}
 	began := time.Now()
-	back := &rereader{begun: k.begun, due: k.past.due(n, last),
+	back := &rereader{begun: k.begun, due: k.past.due(n, last), window: n, generated: &k.past.Generated,
 		everyReplica: o.Mix == runner.FullMix && cmp.Or(o.Workload, workload.Default) == workload.Default}
 	run, err := k.session.Run(ctx, killCtx, setup, windowsDir, back)
 	if err != nil {
@@ -278,7 +281,11 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	since := info.Clock.Sub(k.begun)
 	before, after := checker.Idle(evidence)
 	k.course.Add(evidence, since)
+	if systems.QueueGuarantee(k.System).Delivery == checker.AtLeastOnce && o.Model() == "queue" {
+		back.read = nil // any element may come out again
+	}
 	k.past.addWindow(n, back, evidence)
+	k.noteLimits(n, judged)
 	again := make(map[place]bool)
 	for _, look := range evidence.Looks {
 		again[placeOf(look.Again)] = true

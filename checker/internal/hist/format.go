@@ -71,11 +71,22 @@ func Value(v history.Value) string {
 	case history.Int:
 		return fmt.Sprint(int64(v))
 	case history.Text:
-		return fmt.Sprintf("%q", string(v))
+		return abridge(fmt.Sprintf("%q", string(v)), len(v))
 	case history.List:
-		return v.String()
+		return abridge(v.String(), len(v.String()))
 	}
 	return "nothing"
+}
+
+// maxValue is the length in bytes up to which a value is shown in full.
+const maxValue = 500
+
+// abridge shortens the text of a long value, so that the rest of its sentence is not lost where messages are cut off.
+func abridge(text string, size int) string {
+	if len(text) <= maxValue {
+		return text
+	}
+	return fmt.Sprintf("%s… (%d bytes)", strings.ToValidUTF8(text[:maxValue/2], ""), size)
 }
 
 // Time formats a time since the start of the run.

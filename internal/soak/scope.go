@@ -1,0 +1,48 @@
+package soak
+
+import (
+	"fmt"
+	"slices"
+
+	"coup/checker"
+	"coup/internal/format"
+)
+
+// modelLimits states, by model, the part of its guarantee that is checked only within a window. Rereading the data of
+// earlier windows covers the whole guarantee of the other models, because no later window writes that data.
+var modelLimits = map[string]string{
+	"watch": "Watchers start again in each window, so only the values of their keys were checked across windows.",
+	"lock":  "No lock is held from one window to the next, so only fencing tokens were compared across windows.",
+	"queue": "Each window drains its queues, so no element had to last longer than one window.",
+	"ephemeral": "No session lasts from one window to the next, so later windows checked only that its key stays " +
+		"absent.",
+}
+
+// windowOnly lists the checkers that do not compare windows.
+var windowOnly = []string{checker.NameLeaders, checker.NameVotes, checker.NameIndexes, checker.NameRevisions}
+
+// noteLimits adds to the scope of a window's report what was not compared with the earlier windows. The sentences have
+// no figures that change, so that each appears once in the scope of the soak.
+func (k *soaking) noteLimits(window int, r checker.Report) {
+	if window == 1 || r.Scope == nil {
+		return
+	}
+	if limit, any := modelLimits[k.Options.Model()]; any {
+		r.Scope.Note(limit)
+	}
+	if slices.ContainsFunc(r.Checkers, func(c checker.Result) bool {
+		return !c.Skipped && slices.Contains(windowOnly, c.Name)
+	}) {
+		r.Scope.Note("Leaders, terms, indexes and revisions were compared only within each window.")
+	}
+	if k.past.Generated.Level > 0 {
+		r.Scope.Note(fmt.Sprintf("Each ID was compared with the latest %s, and with only a sample of the earlier ones.",
+			format.Count(maxIDs/2)))
+	}
+	if k.past.Thinned {
+		r.Scope.Note("Only a sample of the keys of earlier windows was read again.")
+	}
+	if window == k.first && (k.System == nil || k.System.Traits().Attached == nil) {
+		r.Scope.Note("The soak was resumed on a new cluster, so the data of the windows before that was not checked again.")
+	}
+}

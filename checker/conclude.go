@@ -81,7 +81,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	report.addLostWrites(evidence)
 	report.hintAtClient(evidence, options.Client)
 	report.decide()
-	return report
+	return report.Bounded()
 }
 
 // addLostWrites adds a summary of the lost elements after the first violation that the object checker found.

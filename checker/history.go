@@ -225,5 +225,5 @@ func concludeHistory(result *LinearizabilityResult, objects map[string]Finding, 
 		report.Scope.Note(objects[m.Name].Notes...)
 	}
 	report.decide()
-	return report
+	return report.Bounded()
 }

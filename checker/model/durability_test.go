@@ -117,3 +117,23 @@ func TestWhatARunLeftBehindIsThereLater(t *testing.T) {
 		})
 	}
 }
+
+// Catches a drained queue that may deliver an element again in a later window, and one that is accused although the
+// element had never been delivered.
+func TestADrainedQueueStaysDrained(t *testing.T) {
+	ops := sequentialQueue(1, -1, 0, 2)
+	ops[3].Outcome, ops[3].Return = history.Info, history.Never
+	dequeue := func(v history.Value) history.Event {
+		return history.Event{Type: history.OK, F: history.Dequeue, Key: ops[0].Key, Value: v}
+	}
+	stored := LeftBehind([]record.Stored{{Read: dequeue(nil)}}, ops, 1, 0)[0]
+	violations := func(again history.Event) int {
+		return len(Durability(record.Evidence{Looks: []record.Look{{Stored: stored, Again: again}}}).Told)
+	}
+	require.Zero(t, violations(dequeue(nil)))
+	require.Zero(t, violations(dequeue(history.Int(2))))
+	require.Equal(t, 1, violations(dequeue(history.Int(1))))
+	stored.Read = dequeue(history.Int(2))
+	require.Zero(t, violations(dequeue(nil)), "it is empty again")
+	require.Equal(t, 1, violations(history.Event{Type: history.Info, F: history.Dequeue, Error: history.ErrorImpossible}))
+}

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math"
 	"os"
@@ -20,6 +21,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/history"
 	"coup/internal/plaintext"
 	"coup/internal/report"
 )
@@ -216,7 +218,7 @@ func firstLine(path string) []byte {
 		return nil
 	}
 	defer file.Close()
-	line, err := bufio.NewReader(file).ReadBytes('\n')
+	line, err := bufio.NewReader(io.LimitReader(file, history.MaxEventSize)).ReadBytes('\n')
 	if err != nil {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/plaintext"
 	"coup/internal/process"
 	"coup/internal/report"
 	"coup/internal/series"
@@ -331,7 +332,7 @@ func sizeOf(dir string) (bytes int64) {
 
 // Interrupted returns the report of the unfinished batch in dir, or an error if the batch is complete.
 func Interrupted(dir string) (r Report, err error) {
-	text, err := os.ReadFile(filepath.Join(dir, FileReport))
+	text, err := plaintext.ReadFile(filepath.Join(dir, FileReport))
 	if err != nil {
 		return r, err
 	}

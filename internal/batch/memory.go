@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/plaintext"
 	"coup/internal/report"
 )
 
@@ -100,7 +101,7 @@ func (p *Profile) Remember(results string) error {
 }
 
 func readMemory(results string) (all []remembered, err error) {
-	text, err := os.ReadFile(filepath.Join(results, fileMemory))
+	text, err := plaintext.ReadFile(filepath.Join(results, fileMemory))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -95,7 +95,9 @@ func Read(name string, text []byte) (p Profile, err error) {
 		if err != nil {
 			return p, fmt.Errorf("%s, cell %d: %w", name, i+1, err)
 		}
-		p.Cells = append(p.Cells, cells...)
+		if p.Cells = append(p.Cells, cells...); len(p.Cells) > maxCells {
+			return p, fmt.Errorf("%s, cell %d: %w", name, i+1, errTooManyCells)
+		}
 	}
 	if file.KnownBugs {
 		cells, err := knownBugCells()
@@ -138,6 +140,15 @@ func size(text string) (bytes int64, err error) {
 	return int64(number * factor), nil
 }
 
+// Lists multiply, so a short profile can describe more cells than fit in memory.
+const (
+	maxCells     = 10_000
+	maxCellFlags = 100
+	maxCellText  = 16 << 10
+)
+
+var errTooManyCells = fmt.Errorf("the profile expands to more than %d cells: shorten its lists, or split it", maxCells)
+
 // expand returns the cells that one [[cells]] table describes.
 func expand(keys map[string]any) ([]Cell, error) {
 	command, _ := keys["command"].(string)
@@ -166,6 +177,9 @@ func expand(keys map[string]any) ([]Cell, error) {
 		if !several {
 			values = []any{keys[name]}
 		}
+		if len(cells)*len(values) > maxCells {
+			return nil, fmt.Errorf("%s: %w", name, errTooManyCells)
+		}
 		var next []Cell
 		for _, cell := range cells {
 			for _, value := range values {
@@ -175,6 +189,10 @@ func expand(keys map[string]any) ([]Cell, error) {
 					return nil, fmt.Errorf("%s: use strings, numbers, true or false", name)
 				}
 				word := fmt.Sprintf("--%s=%v", name, value)
+				if len(word)+len(cell.Name) > maxCellText || len(cell.Command) > maxCellFlags {
+					return nil, fmt.Errorf("%.60s: a cell is limited to %d flags, and to %d bytes in all", name, maxCellFlags,
+						maxCellText)
+				}
 				more := cell
 				more.Command = append(slices.Clone(cell.Command), word)
 				if name != "env" || several {

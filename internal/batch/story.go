@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/plaintext"
 )
 
 // longestStory is the maximum number of lines of a minimized simulator failure in the report.
@@ -49,7 +50,7 @@ func (b Batch) story(stopCtx, killCtx context.Context, c Result, budget time.Dur
 			_ = os.RemoveAll(runs)
 			return ""
 		}
-		text, _ := os.ReadFile(file)
+		text, _ := plaintext.ReadFile(file)
 		return strings.TrimSpace(string(text))
 	}
 	if len(c.Failed) == 0 || hasFlag(c.Command, "env") {
@@ -68,7 +69,7 @@ func (b Batch) story(stopCtx, killCtx context.Context, c Result, budget time.Dur
 	if _, err := b.execute(stopCtx, killCtx, c.Cell, budget, append(arguments, "--output="+file)); err != nil {
 		return ""
 	}
-	text, _ := os.ReadFile(file) // missing if the failure could not be minimized
+	text, _ := plaintext.ReadFile(file) // missing if the failure could not be minimized
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	if more := len(lines) - longestStory; more > 0 {
 		lines = append(lines[:longestStory], fmt.Sprintf("... and %d more lines: there was not enough time to minimize it",

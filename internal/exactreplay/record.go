@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc64"
+	"io"
 	"io/fs"
 	"math/rand/v2"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"coup/internal/plaintext"
 	"coup/internal/report"
 	"coup/nemesis"
 )
@@ -79,11 +81,16 @@ func Keep(staged, results string) (string, error) {
 
 // Trace returns the checksum of the history in a run directory, or 0 if there is none.
 func Trace(dir string) uint64 {
-	text, err := os.ReadFile(filepath.Join(dir, "history.jsonl"))
+	file, err := os.Open(filepath.Join(dir, "history.jsonl"))
 	if err != nil {
 		return 0
 	}
-	return crc64.Checksum(text, crc64.MakeTable(crc64.ECMA))
+	defer file.Close()
+	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
+	if _, err := io.Copy(sum, file); err != nil {
+		return 0
+	}
+	return sum.Sum64()
 }
 
 func variables() (names []string) {
@@ -133,7 +140,7 @@ func linkBinary(dir, sha256 string) bool {
 }
 
 func readRecord(dir string) (r record, err error) {
-	text, err := os.ReadFile(filepath.Join(dir, recordFile))
+	text, err := plaintext.ReadFile(filepath.Join(dir, recordFile))
 	if err != nil {
 		return r, err
 	}

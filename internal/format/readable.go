@@ -6,20 +6,21 @@ import (
 	"unicode/utf8"
 )
 
-// longest is the maximum number of bytes of one string that a report shows. The machine-readable files have the full
-// text.
+// longest is the maximum number of bytes of one string that a report shows. The history has the full text.
 const longest = 2000
 
 // Readable prepares untrusted text for a report: it truncates long text and applies [Visible].
-func Readable(text string) string {
-	if len(text) > longest {
-		cut := longest
-		for cut > 0 && !utf8.RuneStart(text[cut]) {
-			cut--
-		}
-		text = text[:cut] + "…"
+func Readable(text string) string { return Visible(Truncate(text, longest)) }
+
+// Truncate cuts text off after at most size bytes, between two characters, and marks the cut with an ellipsis.
+func Truncate(text string, size int) string {
+	if len(text) <= size {
+		return text
 	}
-	return Visible(text)
+	for size > 0 && !utf8.RuneStart(text[size]) {
+		size--
+	}
+	return text[:size] + "…"
 }
 
 // Texts returns a deep copy of v in which change has been applied to every string in its fields, slices and maps.

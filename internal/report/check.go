@@ -127,7 +127,7 @@ func write(dir string, info Info, seen checker.Evidence, report checker.Report, 
 	parts [][]string) error {
 	told := format.Texts(report, format.Readable)
 	return errors.Join(
-		WriteJSON(filepath.Join(dir, fileVerdict), Verdict{schema, report}),
+		WriteJSON(filepath.Join(dir, fileVerdict), Verdict{schema, report.Bounded()}),
 		WriteWhole(Page(dir), func(w io.Writer) error { return writeReport(w, dir, info, seen, told, draw(told), parts) }),
 		WriteWhole(filepath.Join(dir, fileSummary),
 			func(w io.Writer) error { return writeSummary(w, info, seen, told, parts) }),

@@ -7,7 +7,6 @@ import (
 	"html/template"
 	"maps"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/internal/format"
+	"coup/internal/plaintext"
 )
 
 // A Course summarizes consecutive runs, such as the windows of a soak, on one time axis. It divides time into stretches
@@ -55,7 +55,7 @@ func (c *Course) Store(dir string) error { return WriteJSON(filepath.Join(dir, f
 // LoadCourse reads the Course that Store wrote. If that fails it returns an empty one, since the Course does not affect
 // the verdict.
 func LoadCourse(dir string) (c Course) {
-	text, err := os.ReadFile(filepath.Join(dir, fileCourse))
+	text, err := plaintext.ReadFile(filepath.Join(dir, fileCourse))
 	if err != nil || json.Unmarshal(text, &c) != nil || c.Width < shortest || len(c.Stretches) > mostStretches {
 		return Course{}
 	}

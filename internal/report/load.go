@@ -132,7 +132,10 @@ func LoadFaults(dir string) (Info, []nemesis.Event, error) {
 func loadInfo(path string) (Info, error) {
 	var info Info
 	text, err := plaintext.ReadFile(path)
-	if _, judged := os.Stat(filepath.Join(filepath.Dir(path), fileVerdict)); err != nil && judged == nil {
+	if err != nil && isThere(path) {
+		return info, err
+	}
+	if err != nil && isThere(filepath.Join(filepath.Dir(path), fileVerdict)) {
 		return info, fmt.Errorf("%s is a series of runs: name one of the runs that its report links to", filepath.Dir(path))
 	}
 	if err != nil {

@@ -82,7 +82,7 @@ func (s Series) Write(dir string) error {
 	var summary strings.Builder
 	err := summaries.ExecuteTemplate(&summary, "series.tmpl", read)
 	return errors.Join(err,
-		WriteJSON(filepath.Join(dir, fileVerdict), Verdict{schema, judged}),
+		WriteJSON(filepath.Join(dir, fileVerdict), Verdict{schema, judged.Bounded()}),
 		WriteJSON(filepath.Join(dir, FileSeries), info),
 		WriteWhole(Page(dir), func(w io.Writer) error { return seriesPage.Execute(w, read) }),
 		WriteWhole(filepath.Join(dir, fileJUnit), func(w io.Writer) error { return writeJUnit(w, info, judged) }),

@@ -3,11 +3,11 @@ package series
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"coup/checker"
+	"coup/internal/plaintext"
 )
 
 // FileReport is the file that holds the Report, in the directory of its runs.
@@ -22,7 +22,7 @@ func Failed(runs, environment string) (seeds []uint64, err error) {
 	}
 	for _, file := range slices.Backward(reports) {
 		var r Report
-		data, err := os.ReadFile(file)
+		data, err := plaintext.ReadFile(file)
 		if err == nil {
 			err = json.Unmarshal(data, &r)
 		}

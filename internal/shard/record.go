@@ -14,6 +14,7 @@ import (
 	"coup/checker"
 	"coup/internal/batch"
 	"coup/internal/format"
+	"coup/internal/plaintext"
 	"coup/internal/report"
 	"coup/internal/series"
 )
@@ -111,7 +112,7 @@ func Read(folders []string) (all []Record, left []string, err error) {
 }
 
 func read(path string) (r Record, err error) {
-	text, err := os.ReadFile(path)
+	text, err := plaintext.ReadFile(path)
 	if err != nil {
 		return r, err
 	}

@@ -28,6 +28,25 @@ var placeholders = []string{"id", "number", "address", "port", "data", "files", 
 // braces replaces the two placeholders that stand for literal braces.
 var braces = []string{"{lbrace}", "{", "{rbrace}", "}"}
 
+// maxExpanded limits the bytes that all uses of {peers} can expand to. No other placeholder has a size that the file
+// chooses.
+const maxExpanded = 16 << 20
+
+// checkExpansion returns an error if {peers} could expand to too much in texts, in the largest cluster.
+func (s *System) checkExpansion(texts []string) error {
+	const longestValue = 64 // of a placeholder in peer, such as an address
+	peers := mostNodes * (len(s.Peer) + longestValue*strings.Count(s.Peer, "{") + len(s.Separator))
+	uses := 0
+	for _, text := range texts {
+		uses += strings.Count(text, "{peers}")
+	}
+	if uses > 0 && peers > maxExpanded/uses {
+		return fmt.Errorf("{peers} could expand to more than the limit of %d MiB: shorten peer or separator, or use it "+
+			"less often", maxExpanded>>20)
+	}
+	return nil
+}
+
 // filler returns a function that expands the placeholders for one node.
 func (s *System) filler(l cluster.Launch) func(text string) string {
 	var peers []string

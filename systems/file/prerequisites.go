@@ -4,12 +4,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+
+	"coup/internal/plaintext"
 )
 
 // MissingError reports programs or Python modules that a system needs and that are not installed.
@@ -106,7 +107,7 @@ func (s *System) missingForClient(ctx context.Context, e *MissingError) {
 	if len(s.Client) < 2 || filepath.Base(s.Client[0]) != "python3" {
 		return
 	}
-	source, _ := os.ReadFile(s.beside(s.Client[1])) // if it is not a file, starting the client reports that
+	source, _ := plaintext.ReadConfig(s.beside(s.Client[1])) // if it is not a file, starting the client reports that
 	var modules []string
 	for _, found := range pythonImport.FindAllStringSubmatch(string(source), -1) {
 		if pythonPackages[found[1]] != "" {

@@ -82,7 +82,14 @@ func (s *System) validate() error {
 			return err
 		}
 	}
-	err := cmp.Or(s.checkPrograms(), s.checkVersions())
+	texts = slices.AppendSeq(texts, maps.Values(s.description.Files))
+	for _, beside := range s.Service {
+		texts = slices.AppendSeq(texts, maps.Values(beside.Files))
+	}
+	for _, f := range s.Fault {
+		texts = slices.Concat(texts, f.Begin, f.End, f.Proof, f.Side)
+	}
+	err := cmp.Or(s.checkExpansion(texts), s.checkPrograms(), s.checkVersions())
 	if err != nil {
 		return err
 	}

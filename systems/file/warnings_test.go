@@ -38,10 +38,12 @@ func TestLikelyMistakesAreNamed(t *testing.T) {
 		require.Contains(t, strings.Join(s.Warnings(), "\n"), want)
 	}
 	for text, want := range map[string]string{
-		"start = ['s', 4100]":                     `element 2 of start must be a string, not 4100`,
-		"start = ['s']\nports = [1, '2']":         `element 2 of ports must be a whole number, without quotation marks, not "2"`,
-		"start = ['s']\n[environment]\nnodes = 3": "move it above [environment]",
-		"start = ['awk', '{print}']":              "write {lbrace}print}",
+		"start = ['s', 4100]":                                        `element 2 of start must be a string, not 4100`,
+		"start = ['s']\nports = [1, '2']":                            `element 2 of ports must be a whole number, without quotation marks, not "2"`,
+		"start = ['s']\n[environment]\nnodes = 3":                    "move it above [environment]",
+		"start = ['s', '" + strings.Repeat("{peers}", 20_000) + "']": "{peers} could expand to more than the limit",
+		"start = ['s']\ndelivery = 'twice'":                          `delivery: there is no guarantee "twice"`,
+		"start = ['awk', '{print}']":                                 "write {lbrace}print}",
 	} {
 		_, err := readText(t, text)
 		require.ErrorContains(t, err, want)
@@ -54,4 +56,16 @@ func TestLiteralBraces(t *testing.T) {
 	p, err := s.Process(cluster.Launch{Member: cluster.Member{ID: "n1"}, Data: "/d/{id}", Begins: cluster.Bootstrap})
 	require.NoError(t, err)
 	require.Equal(t, []string{"{print}", "{id}=n1", "{data}=/d/{id}", "{n1}"}, p.Arguments)
+}
+
+// Catches a misspelled operation that silently goes untested.
+func TestUnknownDeclarationsAreNamed(t *testing.T) {
+	s, err := readText(t, "start = ['s']")
+	require.NoError(t, err)
+	s.declared = []string{"read", "delete", "large-values", string(asksRole), string(asksReady), string(scans),
+		string(listMembers), string(addMember), string(removeMember), string(addLearner), string(promoteMember)}
+	require.Empty(t, s.Warnings())
+	s.declared = []string{"large_values"}
+	require.Equal(t, []string{`The client declares "large_values", which is not an operation and was not tested; ` +
+		`did you mean "large-values"?`}, s.Warnings())
 }

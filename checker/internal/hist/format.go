@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"coup/history"
+	"coup/internal/format"
 )
 
 // Describe returns a clause with an operation's process, action, node and times.
@@ -86,7 +87,7 @@ func abridge(text string, size int) string {
 	if len(text) <= maxValue {
 		return text
 	}
-	return fmt.Sprintf("%s… (%d bytes)", strings.ToValidUTF8(text[:maxValue/2], ""), size)
+	return fmt.Sprintf("%s (%d bytes)", format.Truncate(text, maxValue/2), size)
 }
 
 // Time formats a time since the start of the run.

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/history"
 	"coup/internal/report"
 	"coup/nemesis"
 	"coup/raftlab/tracecheck"
@@ -84,17 +84,21 @@ func takeLog(judge *tracecheck.Checker, clock time.Time, path string, w *witness
 		return err
 	}
 	defer file.Close()
-	lines := bufio.NewReaderSize(file, 1<<20)
+	lines := bufio.NewScanner(file)
+	lines.Buffer(make([]byte, 1<<20), history.MaxEventSize)
+	lines.Split(func(data []byte, _ bool) (int, []byte, error) {
+		return bufio.ScanLines(data, false) // the node may still be writing the last line
+	})
 	node := raft.NodeID(filepath.Base(filepath.Dir(path)))
 	last, ahead := uint64(0), time.Duration(0)
 	for line := 1; ; line++ {
-		text, err := lines.ReadBytes('\n')
-		if errors.Is(err, io.EOF) {
-			return nil // the node may still be writing the line
+		if !lines.Scan() {
+			if errors.Is(lines.Err(), bufio.ErrTooLong) {
+				return fmt.Errorf("%s, line %d: it is longer than the limit of %d MiB", path, line, history.MaxEventSize>>20)
+			}
+			return lines.Err()
 		}
-		if err != nil {
-			return err
-		}
+		text := lines.Bytes()
 		var a actionlog.Action
 		if err := json.Unmarshal(text, &a); err != nil {
 			return fmt.Errorf("%s, line %d: %w", path, line, err)

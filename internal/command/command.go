@@ -86,11 +86,11 @@ func (a *app) execute(args []string) int {
 	return cli.ExitHarness
 }
 
-// first lists the commands that help shows first.
-var first = []string{"init", "run", "report", "replay", "bisect", "check", "doctor"}
+// commonCommands lists the commands that help shows first.
+var commonCommands = []string{"init", "run", "report", "replay", "bisect", "check", "doctor"}
 
-// search lists the commands that work only with raftnode.
-var search = []string{"bench", "diagram", "explore", "mutants", "repl", "scenario", "shrink"}
+// raftnodeCommands lists the commands that work only with raftnode.
+var raftnodeCommands = []string{"bench", "diagram", "explore", "mutants", "repl", "scenario", "shrink"}
 
 // newRoot builds the command tree. *started becomes true when a command's own work begins; any earlier error is a usage
 // error.
@@ -112,7 +112,7 @@ Exit codes: 0 pass, 1 violation, 2 inconclusive, 3 unavailable, 254 usage error,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			if err := errors.Join(a.inSmallLetters(cmd), intoFolders(cmd)); err != nil {
+			if err := errors.Join(a.lowercaseChoices(cmd), checkOutputPaths(cmd)); err != nil {
 				return err
 			}
 			*started = true
@@ -158,14 +158,14 @@ Exit codes: 0 pass, 1 violation, 2 inconclusive, 3 unavailable, 254 usage error,
 	root.SetCompletionCommandGroupID("more")
 	for _, cmd := range root.Commands() {
 		switch cmd.GroupID = "more"; {
-		case slices.Contains(first, cmd.Name()):
+		case slices.Contains(commonCommands, cmd.Name()):
 			cmd.GroupID = "first"
-		case slices.Contains(search, cmd.Name()):
+		case slices.Contains(raftnodeCommands, cmd.Name()):
 			cmd.GroupID = "search"
 		}
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
-	forgiving(root)
+	acceptVariants(root)
 	a.completing(root)
 	return root, started
 }

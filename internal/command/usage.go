@@ -22,9 +22,9 @@ const helpWidth = 100
 // flagAliases maps other names of flags to the names that help shows.
 var flagAliases = map[string]string{"out": "output", "raftnode": "binary"}
 
-// forgiving makes a command tree accept names in any case and flag names with underscores, and suggest corrections in
-// one line.
-func forgiving(root *cobra.Command) {
+// acceptVariants makes a command tree accept names in any case and flag names with underscores, and suggest corrections
+// in one line.
+func acceptVariants(root *cobra.Command) {
 	cobra.EnableCaseInsensitive = true
 	root.DisableSuggestions = true // cobra's suggestions take several lines
 	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
@@ -87,9 +87,9 @@ func unknownCommand(root *cobra.Command, err error) error {
 	return fmt.Errorf("unknown command %q; run `coup help` for a list", name)
 }
 
-// intoFolders checks the paths of output files up front, so that a missing directory is not discovered only after the
+// checkOutputPaths checks the paths of output files up front, so that a missing directory is not discovered only after the
 // work is done.
-func intoFolders(cmd *cobra.Command) (err error) {
+func checkOutputPaths(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if f.Name != "output" && f.Name != "script" && f.Name != "save" {
 			return
@@ -105,8 +105,8 @@ func intoFolders(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// inSmallLetters lowercases the values of flags that take one of a fixed set of words.
-func (a *app) inSmallLetters(cmd *cobra.Command) (err error) {
+// lowercaseChoices lowercases the values of flags that take one of a fixed set of words.
+func (a *app) lowercaseChoices(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		words, chooses := a.choices()[f.Name]
 		if small := strings.ToLower(f.Value.String()); chooses && small != f.Value.String() &&

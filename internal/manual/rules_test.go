@@ -114,7 +114,7 @@ var rules = []rule{
 
 	// Placeholders, and files that the reader is expected to have.
 	{match: `coup init`, unless: `--ci`, replace: []string{"coup init", "rm -f coup.toml coup_* && coup init"}},
-	{match: `--system coup.toml`, fixture: "[ -e coup.toml ] || coup init"},
+	{match: `--system coup.toml`, fixture: "rm -f coup.toml coup_* && coup init"},
 	{match: `^README.md: coup run #.*Redis`, needs: "installed redis"},
 	{match: `(mine|mystore|store|nightly)\.toml`, fixture: "correct_store mine mystore store next"},
 	{match: `coup (systems|run --system) NAME`, replace: []string{"NAME", "redis"}},

@@ -1,9 +1,11 @@
 package checker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -24,6 +26,16 @@ func canBegin(options Options, ops []history.Op) error {
 	for name := range model.ByModel(ops, options.Model) {
 		if err := CanBegin(name, options.Initial); err != nil {
 			return fmt.Errorf("--initial: %w", err)
+		}
+	}
+	return nil
+}
+
+// hasModels returns an error if some operations belong to a workload whose model is not part of this program.
+func hasModels(kinds map[string][]history.Op) error {
+	for _, name := range slices.Sorted(maps.Keys(kinds)) {
+		if _, err := model.Find(name); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -80,7 +92,7 @@ func CheckStream(ctx context.Context, scan func(yield func([]history.Event) erro
 			err = CanJudge(options.Model, ops)
 		}
 		if err == nil {
-			err = canBegin(options, ops)
+			err = cmp.Or(hasModels(model.ByModel(ops, options.Model)), canBegin(options, ops))
 		}
 		if err != nil {
 			return Report{}, err
@@ -154,6 +166,9 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 	if err := CanJudge(options.Model, ops); options.Model != "" && err != nil {
 		kinds, damage = map[string][]history.Op{}, append(slices.Clone(damage), notChecked(err))
 	}
+	if err := hasModels(kinds); err != nil {
+		kinds, damage = map[string][]history.Op{}, append(slices.Clone(damage), notChecked(err))
+	}
 	for name, ops := range kinds {
 		kinds[name] = model.WithInitialValues(ops, name, options.Initial)
 	}
@@ -165,6 +180,7 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 	objects := make(map[string]Finding)
 	for _, m := range Models() {
 		if ops := kinds[m.Name]; m.Name != Register && len(ops) > 0 {
+			m = m.WithLimits(ctx, options.forRegister())
 			objects[m.Name] = requireObservation(model.Check(m, ops, options.guarantees()), m.Name, ops)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // judgeObjects checks the objects that are not registers. It returns nil if the run has none.
-func judgeObjects(j judged) *Finding {
+func judgeObjects(ctx context.Context, j judged) *Finding {
 	if j.kinds == nil {
 		return nil
 	}
@@ -22,6 +22,7 @@ func judgeObjects(j judged) *Finding {
 	if err != nil {
 		return &Finding{Unknown: []string{notChecked(err)}}
 	}
+	m = m.WithLimits(ctx, j.options.forRegister())
 	ops := j.kinds[m.Name]
 	found := requireObservation(model.CheckRun(m, ops, j.options.guarantees(), j.evidence, j.options.Troubled), m.Name, ops)
 	return &found
@@ -51,8 +52,13 @@ var checkers = []row{
 		conclude: func(j judged) (string, []Reason) { return register.Conclude(j.findings.Linearizability) },
 		finding:  func(j judged) *Finding { return &Finding{Skipped: j.findings.Linearizability.Ops == 0} },
 	},
-	finding(NameObjects, func(j *judged) { j.findings.Objects = judgeObjects(*j) },
-		func(f Findings) *Finding { return f.Objects }),
+	{
+		name:     NameObjects,
+		judge:    func(ctx context.Context, j *judged) { j.findings.Objects = judgeObjects(ctx, *j) },
+		applies:  func(j judged) bool { return j.findings.Objects != nil },
+		conclude: func(j judged) (string, []Reason) { return record.Conclude(*j.findings.Objects) },
+		finding:  func(j judged) *Finding { return j.findings.Objects },
+	},
 	responsesRow,
 	{
 		name:     NameDurability,

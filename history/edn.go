@@ -442,7 +442,7 @@ func EncodeEDN(w io.Writer, events []Event) error {
 			at = fmt.Sprintf(":time %d, ", int64(e.Time))
 		}
 		fmt.Fprintf(out, "{:index %d, %s:type :%s, :process %d, :f :%s, :value %s", e.Index, at,
-			e.Type, e.Process, e.F, value)
+			e.Type, e.Process, string(e.F), value)
 		held := valueEDN(e.Held)
 		if e.Held == (Absent{}) {
 			held = ":absent"

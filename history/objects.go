@@ -62,7 +62,7 @@ func (k *keys) object(event Event, e element) (Event, error) {
 	if key := e.field(":key"); !key.isNil() {
 		event.Key = key.text
 	}
-	if event.Type != OK && event.F.Answers() && event.F != Txn && event.F != Watch {
+	if event.Type != OK && event.F.Answers() && event.F != Txn && event.F != Watch && event.F.Workload() == "" {
 		return event, nil // there is no result, so ignore the value
 	}
 	switch event.F {

@@ -87,12 +87,15 @@ var byName = func() map[string]*Operation {
 }()
 
 // Operations returns all types of operations, in the order in which reports show them.
-func Operations() []Operation { return slices.Clone(table) }
+func Operations() []Operation { return slices.Concat(table, definedOperations()) }
 
 // row returns the table entry for f, or an empty entry if f is unknown.
 func (f F) row() *Operation {
 	if o := byName[string(f)]; o != nil && o.F == f {
 		return o
+	}
+	if f.Workload() != "" {
+		return f.qualifiedRow()
 	}
 	return new(Operation)
 }

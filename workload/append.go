@@ -7,9 +7,10 @@ import (
 )
 
 // lists is the list-append workload: transactions append to and read several lists. The seed determines its parameters.
-var lists = kind{"append", "transactions",
-	"transactions that append to lists and read them: they must satisfy the claimed isolation level",
-	func(o Options) Load {
+var appendWorkload = Definition{
+	Name: "append", Checker: "transactions", Traits: Traits{Readers: true},
+	Summary: "transactions that append to lists and read them: they must satisfy the claimed isolation level",
+	Load: func(o Options) Load {
 		g := &appends{growOnly: growOnly{pace: newPace(o.withDefaults(), "append")}}
 		g.generate = g.transact
 		g.longest = 3 + g.random.IntN(6)
@@ -26,7 +27,8 @@ var lists = kind{"append", "transactions",
 		return withReaders(g, &g.pace, target{read: func(key string) Op {
 			return Op{F: history.Txn, Value: history.ListOf(ReadOf(key))}
 		}})
-	}}
+	},
+}
 
 // append returns a micro-operation that appends the next element to the list.
 func (o *object) append() history.Value {

@@ -14,7 +14,7 @@ import (
 // because inserted keys are not scanned for, including once more at the end.
 func TestScansRequireClientSupport(t *testing.T) {
 	for _, knows := range []bool{false, true} {
-		load := lists.Load(Options{Seed: 3, Nodes: []string{"n1"}, Scans: knows})
+		load := appendWorkload.Load(Options{Seed: 3, Nodes: []string{"n1"}, Scans: knows})
 		scans, beside := 0, 0
 		drive := func(g Generator) {
 			for now := time.Duration(0); now < 20*time.Second; now += time.Millisecond {

@@ -6,10 +6,11 @@ import (
 	"coup/history"
 )
 
-// banks is the bank workload: transactions transfer money between accounts. The seed determines the number of accounts.
-var banks = kind{"bank", "bank",
-	"transactions that move money between accounts: every read must see the same total, and all acknowledged transfers",
-	func(o Options) Load {
+// bankWorkload is the bank workload: transactions transfer money between accounts. The seed determines the number of accounts.
+var bankWorkload = Definition{
+	Name: "bank", Checker: "bank",
+	Summary: "transactions that move money between accounts: every read must see the same total, and all acknowledged transfers",
+	Load: func(o Options) Load {
 		g := &bank{pace: newPace(o.withDefaults(), "bank")}
 		g.generate, g.accounts = g.transact, 2+g.random.IntN(9)
 		g.inFlight, g.unknown = map[int]int{}, map[int]int{}
@@ -19,7 +20,8 @@ var banks = kind{"bank", "bank",
 			return op, true
 		})
 		return g
-	}}
+	},
+}
 
 // transfersPerBank is the number of transfers after which a bank is replaced with a new one.
 const transfersPerBank = 500

@@ -38,9 +38,7 @@ func ParseCapabilities(declared []string) (Capabilities, error) {
 }
 
 // HasReaders reports whether the named workload uses Options.Readers.
-func HasReaders(name string) bool {
-	return slices.Contains([]string{"", Default, sets.name, logs.name, lists.name, counters.name}, name)
-}
+func HasReaders(name string) bool { return TraitsOf(name).Readers }
 
 // UsesRegisters reports whether the named workload reads and writes registers, so that Capabilities apply to it.
-func UsesRegisters(name string) bool { return name == "" || name == Default || name == observed.name }
+func UsesRegisters(name string) bool { return TraitsOf(name).Registers }

@@ -2,12 +2,15 @@ package workload
 
 import "coup/history"
 
-var counters = kind{"counter", "counter", "add to counters and read them: each addition must count exactly once",
-	func(o Options) Load {
+var counterWorkload = Definition{
+	Name: "counter", Checker: "counter", Traits: Traits{Readers: true},
+	Summary: "add to counters and read them: each addition must count exactly once",
+	Load: func(o Options) Load {
 		g := &counter{newRotating(o, "counter")}
 		g.generate, g.rare = g.choose, []func() (Op, bool){g.addToOldest}
 		return withReaders(g, &g.pace, target{read: readOf})
-	}}
+	},
+}
 
 // largestAddend is the largest value added to a counter. Addends vary widely so that additions of unknown outcome
 // rarely add up to one that was lost or applied twice.

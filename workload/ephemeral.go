@@ -6,14 +6,16 @@ import (
 	"coup/history"
 )
 
-// ephemerals is the workload in which clients write ephemeral keys, which are deleted when their session ends.
-var ephemerals = kind{"ephemeral", "ephemeral",
-	"put keys tied to a session: each must exist until its session ends, and never afterward",
-	func(o Options) Load {
+// ephemeralWorkload is the workload in which clients write ephemeral keys, which are deleted when their session ends.
+var ephemeralWorkload = Definition{
+	Name: "ephemeral", Checker: "ephemeral",
+	Summary: "put keys tied to a session: each must exist until its session ends, and never afterward",
+	Load: func(o Options) Load {
 		g := &ephemeral{pace: newPace(o.withDefaults(), "ephem"), held: make(map[int]Op), next: make(map[int]Op)}
 		g.generate = g.hold
 		return g
-	}}
+	},
+}
 
 // ephemeral is the Load of the ephemeral workload. Each key belongs to one session, which its client keeps alive by
 // writing the key repeatedly. Eventually the client either closes the session or lets it expire.

@@ -13,7 +13,7 @@ import (
 // unavailable.
 func TestClientsStartNewSessionsAfterAllExpired(t *testing.T) {
 	const ended = 2 * time.Second
-	g := ephemerals.Load(Options{Seed: 1, Nodes: []string{"n1"}, Rate: 100, Concurrency: 1, Until: Never})
+	g := ephemeralWorkload.Load(Options{Seed: 1, Nodes: []string{"n1"}, Rate: 100, Concurrency: 1, Until: Never})
 	old, served := map[string]bool{}, time.Duration(0)
 	for now := time.Duration(0); now < ended+2*maxRetryTime; now += 10 * time.Millisecond {
 		next := g.Next(now)

@@ -138,3 +138,6 @@ var (
 	_ Generator = (*Registers)(nil)
 	_ Generator = (*FinalReads)(nil)
 )
+
+// Wanted implements Final.
+func (g *FinalReads) Wanted() int { return len(g.options.Keys) }

@@ -3,10 +3,16 @@ package workload
 import "coup/history"
 
 var (
-	sets = kind{"set", "set", "add elements to sets and read them: none may be lost, duplicated or fabricated",
-		func(o Options) Load { return newGrowOnly(o, history.Add, "set") }}
-	logs = kind{"log", "log", "append to logs and read them: every node must have the same entries, in one order",
-		func(o Options) Load { return newGrowOnly(o, history.Append, "log") }}
+	setWorkload = Definition{
+		Name: "set", Checker: "set", Traits: Traits{Readers: true},
+		Summary: "add elements to sets and read them: none may be lost, duplicated or fabricated",
+		Load:    func(o Options) Load { return newGrowOnly(o, history.Add, "set") },
+	}
+	logWorkload = Definition{
+		Name: "log", Checker: "log", Traits: Traits{Readers: true},
+		Summary: "append to logs and read them: every node must have the same entries, in one order",
+		Load:    func(o Options) Load { return newGrowOnly(o, history.Append, "log") },
+	}
 )
 
 // maxElements is the number of elements after which an object is replaced with a new one. It is limited because every

@@ -6,15 +6,17 @@ import (
 	"coup/history"
 )
 
-// leases is the lock workload: clients acquire and release locks.
-var leases = kind{"lock", "lock",
-	"acquire and release locks: a lock stays held until it is released, and fencing tokens only increase",
-	func(o Options) Load {
+// lockWorkload is the lock workload: clients acquire and release locks.
+var lockWorkload = Definition{
+	Name: "lock", Checker: "lock",
+	Summary: "acquire and release locks: a lock stays held until it is released, and fencing tokens only increase",
+	Load: func(o Options) Load {
 		o = o.withDefaults()
 		g := &locks{pace: newPace(o, "lock"), held: make(map[int]history.Event), silent: make(map[int]bool)}
 		g.generate, g.created = g.nextOp, o.Keys
 		return g
-	}}
+	},
+}
 
 // locks is the Load of the lock workload. A client holds at most one lock at a time.
 type locks struct {

@@ -167,7 +167,7 @@ func (s *store) watch(op Op, e *history.Event) {
 // Catches a final report without a key, requested by a watcher that never ran during the load.
 func TestFinalWatchesHaveAKey(t *testing.T) {
 	nodes := []string{"n1", "n2", "n3"}
-	g := observed.Load(Options{Seed: 5, Nodes: nodes, Rate: 100, Concurrency: 40, Keys: 3, KeyPrefix: "r",
+	g := watchWorkload.Load(Options{Seed: 5, Nodes: nodes, Rate: 100, Concurrency: 40, Keys: 3, KeyPrefix: "r",
 		Until: 300 * time.Millisecond})
 	trial := newTrial(1, 0, 0)
 	s := &store{held: map[string]history.Value{}, at: map[string]uint64{}, changes: map[string][]history.Value{}}
@@ -189,6 +189,9 @@ func TestWorkloadsFindTheirBugs(t *testing.T) {
 		"bank": {"half done", "forgotten"}, "queue": {"lost"}, "counter": {"lost"}, "ids": {"lost"},
 	}
 	for _, w := range All() {
+		if hasOwnModel(w) {
+			continue // see TestOwnModelsFindTheirBugs
+		}
 		name, model := w.Name(), w.Model()
 		bugs := all[model]
 		require.NotEmpty(t, bugs, "plant a bug in store, above, that workloads of the model %s find", model)
@@ -244,7 +247,7 @@ func TestWorkloadsFindTheirBugs(t *testing.T) {
 // Catches a seed whose transactions each have a single operation, so that neither partial transactions nor broken
 // isolation could be observed.
 func TestEverySeedHasMultiOperationTransactions(t *testing.T) {
-	for _, load := range []Workload{lists, banks} {
+	for _, load := range []Definition{appendWorkload, bankWorkload} {
 		for seed := range uint64(100) {
 			g, several := load.Load(Options{Seed: seed, Nodes: []string{"n1"}, Concurrency: 400}), 0
 			for now := time.Duration(0); now < 3*time.Second; now += 10 * time.Millisecond {
@@ -253,14 +256,14 @@ func TestEverySeedHasMultiOperationTransactions(t *testing.T) {
 					several++
 				}
 			}
-			require.Greater(t, several, 100, "%s, seed %d", load.Name(), seed)
+			require.Greater(t, several, 100, "%s, seed %d", load.Name, seed)
 		}
 	}
 }
 
 // Catches clients that abandon what they hold while all nodes are down, so that nothing is left to release.
 func TestReleasesAreRetriedDuringAnOutage(t *testing.T) {
-	for _, load := range []Workload{leases, ephemerals} {
+	for _, load := range []Definition{lockWorkload, ephemeralWorkload} {
 		g := load.Load(Options{Seed: 5, Nodes: []string{"n1", "n2"}, Rate: 200, Until: 6 * time.Second})
 		trial := newTrial(1, 0, 0)
 		s := &store{owner: map[string]history.Value{}, taken: map[string]uint64{}, expires: map[string]uint64{},
@@ -273,21 +276,21 @@ func TestReleasesAreRetriedDuringAnOutage(t *testing.T) {
 				if op.F == history.Release {
 					tried++
 				}
-			case load.Name() == "ephemeral":
+			case load.Name == "ephemeral":
 				s.live(op, e)
 			default:
 				s.serve(op, e)
 			}
 		}
 		trial.play(g, time.Minute)
-		require.Greater(t, tried, 20, load.Name())
+		require.Greater(t, tried, 20, load.Name)
 		served := 0
 		for _, e := range trial.events {
 			if e.Time > 5*time.Second && e.Type == history.OK && e.F == history.Release {
 				served++
 			}
 		}
-		require.Greater(t, served, 5, "%s goes on", load.Name())
+		require.Greater(t, served, 5, "%s goes on", load.Name)
 	}
 }
 

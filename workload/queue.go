@@ -2,12 +2,15 @@ package workload
 
 import "coup/history"
 
-var queues = kind{"queue", "queue", "enqueue and dequeue elements: each must come out exactly once, first in, first out",
-	func(o Options) Load {
+var queueWorkload = Definition{
+	Name: "queue", Checker: "queue",
+	Summary: "enqueue and dequeue elements: each must come out exactly once, first in, first out",
+	Load: func(o Options) Load {
 		g := &queue{newRotating(o, "queue")}
 		g.generate, g.rare = g.choose, []func() (Op, bool){g.enqueueInOldest}
 		return g
-	}}
+	},
+}
 
 // dequeuePercent is below half, so that queues hold elements when a fault is injected.
 const dequeuePercent = 45

@@ -49,6 +49,24 @@ func (o Options) basic() Options {
 	return o
 }
 
+var (
+	registerWorkload = Definition{
+		Name: Default, Checker: "register", Traits: Traits{Readers: true, Registers: true, PlainRegisters: true},
+		Summary: "read, write and compare-and-set keys: each must be a linearizable register",
+		Load: func(o Options) Load {
+			g := NewRegisters(o)
+			return withReaders(g, &g.pace, target{read: g.read, write: func() Op { return g.writeCold(false) },
+				freeze: g.freeze, ended: g.ended, spared: g.spared})
+		},
+	}
+	// documentWorkload is a register workload in which the client stores each register in several keys.
+	documentWorkload = Definition{
+		Name: Documents, Checker: "register",
+		Summary: "the same with transactions on several keys, lists and watches: their results must also be consistent",
+		Load:    func(o Options) Load { return NewRegisters(o.basic()) },
+	}
+)
+
 // The mix of operations, in percent. The remainder are cas operations.
 const (
 	readPercent  = 40
@@ -287,4 +305,25 @@ func (r *register) learn(held history.Int) {
 	if r.known = append(r.known, held); len(r.known) > rememberedPerKey {
 		r.known = r.known[1:]
 	}
+}
+
+// Final implements Load.
+func (g *Registers) Final(o FinalReadOptions) Final {
+	o.Keys, o.FirstProcess = g.Written(), g.UnusedProcess()
+	if !g.options.Varied {
+		return g.basicFinalReads(o)
+	}
+	if o.Alone {
+		return NewReplicaReads(o, nil)
+	}
+	return NewReplicaReads(o, g.servers.reliable(o.Nodes))
+}
+
+// basicFinalReads returns final reads that try every node, so that a replica that has lost a key is noticed. Options
+// without MovesOn are those of raftnode, whose replicas are compared by their state hashes instead.
+func (g *Registers) basicFinalReads(o FinalReadOptions) Final {
+	if o.Everywhere || !g.options.MovesOn {
+		return NewFinalReads(o)
+	}
+	return NewReplicaReads(o, nil)
 }

@@ -1,8 +1,11 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 )
 
 // A Workload is a named pattern of client operations, together with the model that their results must satisfy.
@@ -47,71 +50,107 @@ const (
 	Documents = "documents"
 )
 
-var all = []Workload{registers, documents, sets, logs, leases, observed, ephemerals, lists, banks, queues, counters,
-	uniqueIDs}
+// These workloads are registered before any init function runs, so that help shows them first and in this order. Another
+// built-in workload needs no entry here: it calls registerBuiltIn from its own file.
+var _ = registerBuiltIn(registerWorkload, documentWorkload, setWorkload, logWorkload, lockWorkload, watchWorkload,
+	ephemeralWorkload, appendWorkload, bankWorkload, queueWorkload, counterWorkload, idsWorkload)
 
-// kind implements Workload.
-type kind struct {
-	name, model, summary string
-	load                 func(Options) Load
+// An entry is a registered Definition. It implements Workload.
+type entry struct {
+	definition  Definition
+	userDefined bool
+	invalid     error // why the definition cannot be used
 }
 
-func (k kind) Name() string        { return k.name }
-func (k kind) Model() string       { return k.model }
-func (k kind) Summary() string     { return k.summary }
-func (k kind) Load(o Options) Load { return k.load(o) }
+func (e *entry) Name() string        { return e.definition.Name }
+func (e *entry) Model() string       { return e.definition.Checker }
+func (e *entry) Summary() string     { return e.definition.Summary }
+func (e *entry) Load(o Options) Load { return e.definition.Load(o) }
 
-// All returns all workloads.
-func All() []Workload { return append([]Workload(nil), all...) }
+var registry struct {
+	sync.Mutex
+	entries []*entry
+}
+
+// registerBuiltIn is like Register, for coup's own workloads. Its result only lets a variable declaration call it.
+func registerBuiltIn(all ...Definition) bool {
+	for _, d := range all {
+		add(d, false)
+	}
+	return true
+}
+
+// Register adds a workload to this program, and replaces any other of the same name, including a built-in one. Call it
+// from an init function, or at least before anything looks the workload up.
+//
+// If the definition is invalid, [Find] returns the reason, so a run of the workload is refused with that message.
+func Register(d Definition) { add(d, true) }
+
+func add(d Definition, userDefined bool) {
+	registry.Lock()
+	defer registry.Unlock()
+	e := &entry{definition: d, userDefined: userDefined, invalid: d.validate()}
+	if e.invalid == nil && d.Checker == "" {
+		e.definition = d.withOwnModel()
+	}
+	if at := slices.IndexFunc(registry.entries, func(e *entry) bool { return e.Name() == d.Name }); at >= 0 {
+		registry.entries[at] = e
+	} else {
+		registry.entries = append(registry.entries, e)
+	}
+}
+
+func entries() []*entry {
+	registry.Lock()
+	defer registry.Unlock()
+	return slices.Clone(registry.entries)
+}
+
+// All returns all valid workloads, with the built-in ones first.
+func All() (all []Workload) {
+	for _, e := range entries() {
+		if e.invalid == nil {
+			all = append(all, e)
+		}
+	}
+	return all
+}
 
 // Find returns the workload with the given name. An empty name means [Default].
 func Find(name string) (Workload, error) {
-	if name == "" {
-		name = Default
+	e, err := find(name)
+	if err != nil {
+		return nil, err
 	}
+	return e, nil
+}
+
+func find(name string) (*entry, error) {
+	name = cmp.Or(name, Default)
 	var names []string
-	for _, w := range all {
-		if w.Name() == name {
-			return w, nil
+	for _, e := range entries() {
+		switch {
+		case e.Name() != name:
+			names = append(names, e.Name())
+		case e.invalid != nil:
+			return nil, fmt.Errorf("the workload %q is not defined correctly: %w", name, e.invalid)
+		default:
+			return e, nil
 		}
-		names = append(names, w.Name())
 	}
 	return nil, fmt.Errorf("there is no workload %q: use %s", name, strings.Join(names, ", "))
 }
 
-var (
-	registers = kind{Default, "register", "read, write and compare-and-set keys: each must be a linearizable register",
-		func(o Options) Load {
-			g := NewRegisters(o)
-			return withReaders(g, &g.pace, target{read: g.read, write: func() Op { return g.writeCold(false) },
-				freeze: g.freeze, ended: g.ended, spared: g.spared})
-		}}
-	// documents is a register workload in which the client stores each register in several keys.
-	documents = kind{Documents, "register",
-		"the same with transactions on several keys, lists and watches: their results must also be consistent",
-		func(o Options) Load { return NewRegisters(o.basic()) }}
-)
-
-// Final implements Load.
-func (g *Registers) Final(o FinalReadOptions) Final {
-	o.Keys, o.FirstProcess = g.Written(), g.UnusedProcess()
-	if !g.options.Varied {
-		return g.basicFinalReads(o)
+// TraitsOf returns the traits of the named workload, or none if there is no such workload.
+func TraitsOf(name string) Traits {
+	if e, err := find(name); err == nil {
+		return e.definition.Traits
 	}
-	if o.Alone {
-		return NewReplicaReads(o, nil)
-	}
-	return NewReplicaReads(o, g.servers.reliable(o.Nodes))
+	return Traits{}
 }
 
-// basicFinalReads returns final reads that try every node, so that a replica that has lost a key is noticed. Options
-// without MovesOn are those of raftnode, whose replicas are compared by their state hashes instead.
-func (g *Registers) basicFinalReads(o FinalReadOptions) Final {
-	if o.Everywhere || !g.options.MovesOn {
-		return NewFinalReads(o)
-	}
-	return NewReplicaReads(o, nil)
+// IsUserDefined reports whether the named workload was added with [Register].
+func IsUserDefined(name string) bool {
+	e, err := find(name)
+	return err == nil && e.userDefined
 }
-
-// Wanted implements Final.
-func (g *FinalReads) Wanted() int { return len(g.options.Keys) }

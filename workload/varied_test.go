@@ -81,7 +81,7 @@ func (c *replicated) drive(g Generator, until time.Duration) {
 func (c *replicated) run(t *testing.T, o Options, length time.Duration) ([]history.Op, Final) {
 	o.Nodes, o.Rate, o.Keys = fiveNodes, 200, 10
 	c.data = map[string]history.Value{}
-	g := registers.Load(o)
+	g := registerWorkload.Load(o)
 	c.drive(g, length)
 	final := g.Final(FinalReadOptions{Nodes: fiveNodes})
 	c.drive(final, c.now+15*time.Second)

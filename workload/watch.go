@@ -8,9 +8,11 @@ import (
 	"coup/history"
 )
 
-// observed is the watch workload: some clients write registers while others watch them.
-var observed = kind{"watch", "watch", "change keys and watch them: watchers must receive each change once, in order",
-	func(o Options) Load {
+// watchWorkload is the watch workload: some clients write registers while others watch them.
+var watchWorkload = Definition{
+	Name: "watch", Checker: "watch", Traits: Traits{Registers: true},
+	Summary: "change keys and watch them: watchers must receive each change once, in order",
+	Load: func(o Options) Load {
 		g := &watches{Registers: NewRegisters(o.basic()), changed: make(map[string]uint64), byValue: o.Varied}
 		o = g.options
 		o.Concurrency = (o.Concurrency + 1) / 2
@@ -24,7 +26,8 @@ var observed = kind{"watch", "watch", "change keys and watch them: watchers must
 		g.watchers.slots.stride = g.slots.stride
 		g.watching = make([]watching, o.Concurrency)
 		return g
-	}}
+	},
+}
 
 // reportsPerSecond is how often each watcher polls for changes.
 const reportsPerSecond = 5

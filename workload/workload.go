@@ -4,6 +4,8 @@
 // invoke next, and when. A [Client] executes each [Op] and returns its completion, which the caller passes back to the
 // generator. At the end of a run, the load's [Final] generator reads every object once more.
 //
+// Every workload is described by a [Definition]. [Register] adds your own, with its own operations and model.
+//
 // Generators are deterministic: they do no I/O and read no clock. The package depends on package history, but not on
 // any environment, fault or checker.
 package workload
@@ -80,6 +82,7 @@ type Next struct {
 	Kind Kind
 	Op   Op            // set for Invoke
 	At   time.Duration // set for Wait: time since the run began, or Never to wait for a completion
+	Err  error         // may be set for Done: the generator itself has failed, which invalidates the run
 }
 
 // A Generator decides which operations to invoke, and when. It is deterministic: its results depend only on its seed

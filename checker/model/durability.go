@@ -17,6 +17,9 @@ import (
 // LeftBehind completes the final reads of a run with the writes that produced them and the writes of unknown outcome.
 // clock is when the run started, relative to the start of the series.
 func LeftBehind(reads []record.Stored, ops []history.Op, run int, clock time.Duration) (all []record.Stored) {
+	if len(reads) > 0 && reads[0].Read.F.Workload() != "" {
+		return leftBySpecified(reads, ops, run, clock)
+	}
 	touching := make(map[history.Value][]*history.Op)
 	for i := range ops {
 		if op := &ops[i]; op.F.Changes() && op.F != history.Acquire && op.Outcome != history.Fail {
@@ -143,6 +146,11 @@ func Durability(evidence record.Evidence) (finding record.Finding) {
 			now[c.key] = c
 		}
 		oldest = max(oldest, look.Clock+look.Again.Time-look.Read.Time)
+		if look.Read.F.Workload() != "" {
+			places[history.Text(look.Read.Key)] = true
+			rereadSpecified(&finding, look)
+			continue
+		}
 		for _, before := range was {
 			places[before.key] = true
 			made, open := writesIn(look.Makers, before.key), writesIn(look.Open, before.key)

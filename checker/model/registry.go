@@ -9,6 +9,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/specification"
 )
 
 // A Model is a data type against which a history can be checked. Code outside the registry asks a model for its
@@ -27,6 +28,8 @@ type Model struct {
 	integers  bool // an initial value must be an integer
 	leases    bool // see HasLeases
 	registers bool // the register operations among its operations must also satisfy Register
+
+	specification *specification.Specification // the Porcupine model of a workload; nil for any other model
 }
 
 // conditions are what a checker may need to know besides the operations.
@@ -36,6 +39,7 @@ type conditions struct {
 	settled   time.Duration // start of the final reads, when all replicas had caught up; 0 if there are none
 	run       bool          // the operations are those of a run, which may not have reached its final reads
 	queue     QueueGuarantee
+	evidence  record.Evidence // of the run, for drawing its faults and leaders beside a counterexample
 }
 
 // unconditional adapts a checker that needs only the operations.
@@ -144,7 +148,8 @@ func Check(m Model, ops []history.Op, g Guarantees) record.Finding {
 // CheckRun is like [Check], for operations of the run that evidence describes. Unless the run had background faults, it
 // also requires locks and sessions to have a minimum lifetime.
 func CheckRun(m Model, ops []history.Op, g Guarantees, evidence record.Evidence, backgroundFaults bool) record.Finding {
-	c := conditions{isolation: g.Isolation, queue: g.Queue, settled: evidence.Timeline.Final, run: true}
+	c := conditions{isolation: g.Isolation, queue: g.Queue, settled: evidence.Timeline.Final, run: true,
+		evidence: evidence}
 	if !backgroundFaults {
 		c.lasts = leases(evidence.Faults)
 	}
@@ -166,17 +171,30 @@ func CheckRunObjects(m Model, ops []history.Op, isolation string, evidence recor
 	return CheckRun(m, ops, Guarantees{Isolation: isolation}, evidence, backgroundFaults)
 }
 
-// Models returns all models.
-func Models() []Model { return slices.Clone(models) }
+// Models returns all models, including those that workloads define.
+func Models() []Model {
+	all := slices.Clone(models)
+	for _, s := range specification.All() {
+		all = append(all, specified(s))
+	}
+	return all
+}
 
 // Find returns the model with the given name.
 func Find(name string) (Model, error) {
+	if at := slices.IndexFunc(models, func(m Model) bool { return m.Name == name }); at >= 0 {
+		return models[at], nil
+	}
 	var names []string
-	for _, m := range models {
+	for _, m := range Models() {
 		if m.Name == name {
 			return m, nil
 		}
 		names = append(names, m.Name)
+	}
+	if workload, own := specification.WorkloadOf(name); own {
+		return Model{}, fmt.Errorf("the workload %s has its own model, which is not part of this program: use the program "+
+			"that registers that workload and calls coup.Main", workload)
 	}
 	return Model{}, fmt.Errorf("there is no model %q: use %s", name, strings.Join(names, ", "))
 }
@@ -197,7 +215,7 @@ func CanJudge(name string, ops []history.Op) error {
 	}
 	for _, op := range ops {
 		if !slices.Contains(m.does, op.F) && !slices.Contains(m.extra, op.F) {
-			return fmt.Errorf("the %s model does not support the %s operations in this history", name, op.F)
+			return fmt.Errorf("the %s model does not support the %s operations in this history", name, string(op.F))
 		}
 	}
 	return nil
@@ -208,6 +226,9 @@ func guess(ops []history.Op) string {
 	does := make(map[history.F]bool)
 	var list, number, text bool // types of the values that were read
 	for _, op := range ops {
+		if workload := op.F.Workload(); workload != "" {
+			return specification.ModelName(workload)
+		}
 		does[op.F] = true
 		if op.F == history.Read {
 			switch op.Out.(type) {

@@ -13,7 +13,7 @@ import (
 // operation, causing a false violation.
 func TestEachOperationIsJudgedByAModelThatKnowsIt(t *testing.T) {
 	for _, o := range history.Operations() {
-		require.True(t, slices.ContainsFunc(models,
+		require.True(t, slices.ContainsFunc(Models(),
 			func(m Model) bool { return CanJudge(m.Name, []history.Op{{F: o.F}}) == nil }),
 			"no row of models in model_registry.go has %s", o.F)
 		ops := []history.Op{{F: o.F}}

@@ -18,6 +18,8 @@ type Reason struct {
 	// Proof lists operations that suffice to show the violation, if there are few enough.
 	Proof   []Operation `json:"proof,omitempty"`
 	Drawing string      `json:"drawing,omitempty" text:"whole"` // SVG of a cycle of transactions
+	// Page is the file name of a visualization of the counterexample, in the directory for such pages.
+	Page string `json:"page,omitempty"`
 	// In is the directory of the run that showed the problem, relative to the directory of a series of runs.
 	In string `json:"in,omitempty"`
 	// More is the number of omitted reasons that this one summarizes, or 0 for an ordinary reason.

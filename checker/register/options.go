@@ -21,6 +21,9 @@ type Options struct {
 	Lease          *LeaseBound   // timing assumptions of leases; nil if there are no lease reads
 }
 
+// WithDefaults returns o with the defaults in place of zero values.
+func (o Options) WithDefaults() Options { return o.withDefaults() }
+
 func (o Options) withDefaults() Options {
 	o.Workers = cmp.Or(max(0, o.Workers), runtime.GOMAXPROCS(0))
 	o.KeyTimeout = cmp.Or(max(0, o.KeyTimeout), 30*time.Second)

@@ -44,6 +44,9 @@ func inTurn(model porcupine.Model, ops []history.Op) porcupine.Model {
 	}
 	// Porcupine compares states only for equal sets of linearized operations, so done can be ignored.
 	kept.Equal = func(a, b any) bool { return a.(turn).state == b.(turn).state }
+	if model.Equal != nil {
+		kept.Equal = func(a, b any) bool { return model.Equal(a.(turn).state, b.(turn).state) }
+	}
 	kept.Hash = func(state any) uint64 { return model.Hash(state.(turn).state) }
 	kept.DescribeState = func(state any) string { return model.DescribeState(state.(turn).state) }
 	return kept

@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -30,31 +27,9 @@ const (
 // not affect the verdict.
 func visualize(ctx context.Context, key string, ops []history.Op, evidence record.Evidence, options Options) string {
 	ops = drawable(relevant(ops))
-	if options.Pages == "" || len(ops) == 0 || len(ops) > mostDrawn {
-		return ""
-	}
-	first := slices.MinFunc(ops, func(a, b history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
-	span := record.Span{From: first.Invoke, To: hist.LastEvent(ops) + time.Millisecond}
 	meter := newMeter(ctx, options.budget().memory, len(ops))
-	model := inTurn(meter.model(registerSpecification()), ops)
-	operations := operations(ops, span.To)
-	for i, op := range ops {
-		operations[i].Metadata = details(op)
-	}
-	result, info := porcupine.CheckOperationsVerbose(model, operations, min(drawTimeout, options.KeyTimeout))
-	if meter.stopped.Load() || result != porcupine.Illegal {
-		return ""
-	}
-	info.AddAnnotations(annotations(evidence, span))
-	name := url.PathEscape(key) + ".html"
-	if err := os.MkdirAll(options.Pages, 0o755); err != nil {
-		return ""
-	}
-	if err := porcupine.VisualizePath(inTurn(newMeter(context.Background(), options.MaxMemory,
-		len(ops)).model(registerSpecification()), ops), info, filepath.Join(options.Pages, name)); err != nil {
-		return ""
-	}
-	return name
+	return Draw(meter.model(registerSpecification()), func() bool { return !meter.stopped.Load() }, key, ops, evidence,
+		options)
 }
 
 // drawable drops operations of unknown outcome until at most mostOpenDrawn remain, starting with those whose effect was

@@ -15,6 +15,7 @@ import (
 	"coup/internal/docgen"
 	"coup/internal/rules"
 	"coup/internal/runner"
+	"coup/internal/specification"
 	"coup/nemesis"
 	"coup/systems/raftnode"
 	"coup/workload"
@@ -124,6 +125,9 @@ var told = map[string]string{
 func TestGalleryIsUpToDate(t *testing.T) {
 	known := map[string]bool{}
 	for _, w := range workload.All() {
+		if _, own := specification.WorkloadOf(w.Model()); own {
+			continue // TestOwnModelsFindTheirBugs in package workload covers it
+		}
 		if known[w.Model()] {
 			continue // another workload covers the same model and the same bugs
 		}

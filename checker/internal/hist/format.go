@@ -25,6 +25,9 @@ func Action(op history.Op) string {
 	if op.Process == NoProcess {
 		return fmt.Sprintf("it held %s at first", Value(op.In))
 	}
+	if op.F.Workload() != "" {
+		return fmt.Sprintf("process %d%s called %s", op.Process, Via(" through", op), Call(op))
+	}
 	var did string
 	switch op.F {
 	case history.Read:

@@ -63,7 +63,7 @@ func source(t *testing.T, folder string) map[string]string {
 func TestWhatIsInNoTable(t *testing.T) {
 	for folder, needs := range map[string]string{
 		"nemesis":           "a fault needs its name in faults, in registry.go",
-		"workload":          "a workload needs its name in all, in registry.go",
+		"workload":          "a workload needs to be passed to registerBuiltIn",
 		"checker":           "a checker needs its row in registry.go",
 		"checker/model":     "a model needs its row in registry.go",
 		"checker/progress":  "a rule needs to be called by Availability or Cover",
@@ -143,7 +143,7 @@ func TestWorkloads(t *testing.T) {
 	for _, w := range workload.All() {
 		var operations []string
 		for _, f := range checker.Does(w.Model()) {
-			operations = append(operations, "`"+string(f)+"`")
+			operations = append(operations, "`"+f.String()+"`")
 		}
 		if w.Name() != workload.Documents { // only raftnode supports it
 			rows = append(rows, []string{"`" + w.Name() + "`", strings.Join(operations, ", "), w.Summary()})

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/specification"
 )
 
 // pages returns the documentation in this repository, by path from its root.
@@ -153,7 +154,7 @@ func TestPagesExplainModels(t *testing.T) {
 	_, table, _ := strings.Cut(pages(t)["docs/checking.md"], "\n| model |")
 	table, _, _ = strings.Cut(table, "\n\n")
 	for _, m := range checker.Models() {
-		if !strings.Contains(table, "\n| `"+m.Name+"` |") {
+		if _, own := specification.WorkloadOf(m.Name); !own && !strings.Contains(table, "\n| `"+m.Name+"` |") {
 			t.Errorf("the model %s needs its row in docs/checking.md", m.Name)
 		}
 	}

@@ -1,0 +1,234 @@
+package model
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/checker/register"
+	"coup/history"
+	"coup/internal/format"
+	"coup/internal/specification"
+)
+
+// specified returns the Model for a workload's Porcupine model.
+func specified(s specification.Specification) Model {
+	m := Model{Name: specification.ModelName(s.Workload), Summary: s.Summary, does: s.Operations, specification: &s}
+	return m.WithLimits(context.Background(), register.Options{})
+}
+
+// WithLimits returns a copy of m that stops searching when ctx ends or a time limit in options is reached, and that
+// draws its counterexamples in options.Pages. It affects only the Porcupine model of a workload.
+func (m Model) WithLimits(ctx context.Context, options register.Options) Model {
+	if m.specification != nil {
+		m.check = func(ops []history.Op, c conditions) record.Finding {
+			return checkSpecified(ctx, m.specification, ops, c.evidence, options.WithDefaults())
+		}
+	}
+	return m
+}
+
+// A counterexample is the shortest prefix of an object's history that has no linearization.
+type counterexample struct {
+	key     string
+	ops     []history.Op
+	culprit history.Op // the operation whose completion ends the prefix
+}
+
+// maxExplained is the number of counterexamples that are minimized and drawn.
+const maxExplained = 3
+
+// checkSpecified checks that the history of each key is linearizable with respect to a workload's model.
+func checkSpecified(ctx context.Context, spec *specification.Specification, ops []history.Op, evidence record.Evidence,
+	options register.Options) (finding record.Finding) {
+	ctx, cancel := context.WithTimeout(ctx, options.Timeout)
+	defer cancel()
+	if i := slices.IndexFunc(ops, func(op history.Op) bool { return !slices.Contains(spec.Operations, op.F) }); i >= 0 {
+		finding.Unknown = []string{fmt.Sprintf("No operation was checked: this program's workload %s has no operation %s.",
+			spec.Workload, string(ops[i].F))}
+		return finding
+	}
+	g := newGuard(ctx, spec, ops, options.KeyTimeout)
+	keys, consistent, results := hist.ByKey(ops), 0, 0
+	var found []counterexample
+	for i, key := range keys {
+		relevant := relevantTo(key.Ops)
+		c, unsure := g.checkObject(key.Key, relevant)
+		if g.defect.Load() != nil { // none of the model's results can be trusted
+			return record.Finding{Summary: fmt.Sprintf("The model of %s is defective.", spec.Workload),
+				Disputed: []string{g.describeDefect()}}
+		}
+		switch {
+		case c != nil:
+			found = append(found, *c)
+		case unsure != "":
+			finding.Unknown = append(finding.Unknown, g.describeUnsure(key.Key, unsure))
+		default:
+			consistent++
+			results += len(slices.DeleteFunc(relevant, func(op history.Op) bool { return op.Outcome != history.OK }))
+		}
+		if rest := len(keys) - i - 1; rest > 0 && (g.abandoned || ctx.Err() != nil) {
+			finding.Unknown = append(finding.Unknown, fmt.Sprintf("The check ended with %s left.", format.Of(rest, "key")))
+			break
+		}
+	}
+	switch {
+	case consistent < len(keys):
+	case results == 0:
+		finding.Unknown = []string{fmt.Sprintf("No operation of the workload %s succeeded, so nothing was checked.",
+			spec.Workload)}
+	case !g.rejects:
+		finding.Unknown = []string{fmt.Sprintf("The model of the workload %s accepted every step, even with results that "+
+			"coup had altered, so it could not have found a violation: make Step compare the output with the state.",
+			spec.Workload)}
+	}
+	slices.SortStableFunc(found, func(a, b counterexample) int { return cmp.Compare(a.culprit.Return, b.culprit.Return) })
+	for i, c := range found {
+		if i < maxExplained {
+			finding.Told = append(finding.Told, g.explain(c, evidence, options))
+		} else {
+			finding.AddViolation(c.culprit.Return, "%s", g.headline(c))
+		}
+	}
+	if g.defect.Load() != nil { // it showed only in an explanation
+		finding.Disputed = []string{g.describeDefect()}
+	}
+	finding.Summary = fmt.Sprintf("%d of %s are linearizable by the model of %s, %s.", consistent,
+		format.Of(len(keys), "key"), spec.Workload, format.Of(len(ops), "operation"))
+	return finding
+}
+
+// relevantTo returns the operations that a model sees: those that succeeded, and those that may have had an effect.
+func relevantTo(ops []history.Op) []history.Op {
+	return slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool {
+		return op.Outcome == history.Fail || op.Outcome == history.Info && !op.F.Changes()
+	})
+}
+
+// checkObject checks the relevant operations on one key. If it cannot decide, unsure says what the model did.
+func (g *guard) checkObject(key string, ops []history.Op) (c *counterexample, unsure string) {
+	for _, part := range g.partition(ops) {
+		s := g.search(part, routineAudits)
+		if s.result == porcupine.Illegal {
+			// Before the system is accused, the model is audited on every step that the accusation rests on.
+			s = g.search(part, thoroughAudits)
+		}
+		switch s.result {
+		case porcupine.Unknown:
+			unsure = s.unsure
+		case porcupine.Illegal:
+			g.auditUnknownOutcomes(part)
+			culprit, _ := register.FirstViolation(part, func(prefix []history.Op) bool {
+				return g.search(relevantTo(prefix), 0).result == porcupine.Illegal
+			})
+			return &counterexample{key, relevantTo(register.Until(part, culprit.Return)), *culprit}, ""
+		}
+	}
+	return nil, unsure
+}
+
+func (g *guard) describeDefect() string {
+	return fmt.Sprintf("The model of the workload %s %s.", g.spec.Workload, *g.defect.Load())
+}
+
+func (g *guard) describeUnsure(key, unsure string) string {
+	return fmt.Sprintf("%s could not be checked: the model of the workload %s %s.", key, g.spec.Workload, unsure)
+}
+
+// headline describes a counterexample in one sentence.
+func (g *guard) headline(c counterexample) string {
+	return fmt.Sprintf("%s stopped being linearizable at %s: %s, which the model of %s allows in no ordering of the "+
+		"earlier operations.", c.key, hist.Time(c.culprit.Return), hist.Action(c.culprit), g.spec.Workload)
+}
+
+// The limits of an explanation.
+const (
+	maxRemovalSearches = 200 // searches for operations that a counterexample does not need
+	maxListed          = 20  // operations; a longer counterexample is complete only in its visualization
+)
+
+// explain minimizes a counterexample, and describes and draws it.
+func (g *guard) explain(c counterexample, evidence record.Evidence, options register.Options) record.Reason {
+	reason := record.Reason{Verdict: record.Violation, Text: g.headline(c), At: c.culprit.Return}
+	ops := g.minimize(c)
+	s := g.newSearch(0)
+	s.culprit = c.culprit.Index
+	if s.run(ops); s.result == porcupine.Illegal && !s.culpritAccepted && len(s.culpritStates) > 0 {
+		reason.Details = append(reason.Details,
+			"That result is impossible in each state that the earlier operations can lead to: "+
+				hist.List(s.culpritStates, maxStates)+".")
+	}
+	heading := fmt.Sprintf("These operations on %s contradict the model:", c.key)
+	if len(ops) > maxListed {
+		heading = fmt.Sprintf("%d operations on %s contradict the model. These are the last %d:", len(ops), c.key, maxListed)
+	}
+	reason.Details = append(reason.Details, heading)
+	listed := slices.SortedStableFunc(slices.Values(ops), func(a, b history.Op) int {
+		return cmp.Compare(listedAt(a), listedAt(b))
+	})
+	for _, op := range listed[max(0, len(ops)-maxListed):] {
+		reason.Details = append(reason.Details, "  "+hist.Describe(op)+".")
+		if len(ops) <= maxListed {
+			step := record.Operation{Text: hist.Action(op), From: op.Invoke}
+			if op.Outcome == history.OK {
+				step.To = op.Return
+			}
+			reason.Proof = append(reason.Proof, step)
+		}
+	}
+	if s.result == porcupine.Illegal {
+		s = g.newSearch(0)
+		reason.Page = register.Draw(s.model(), s.active, c.key, ops, evidence, options)
+	}
+	return reason
+}
+
+// listedAt returns an operation's position in an explanation: its completion, so that the culprit comes last, or its
+// invocation if it has none.
+func listedAt(op history.Op) time.Duration {
+	if op.Outcome == history.Info {
+		return op.Invoke
+	}
+	return op.Return
+}
+
+// minimize removes operations that never changed the state, as long as the rest has no linearization. It keeps all
+// others, because without the cause of a result any history would look like a counterexample.
+func (g *guard) minimize(c counterexample) []history.Op {
+	s := g.newSearch(0)
+	s.modified = map[int64]bool{}
+	if s.run(c.ops); s.result != porcupine.Illegal {
+		return c.ops
+	}
+	removable := slices.DeleteFunc(slices.Clone(c.ops), func(op history.Op) bool {
+		modified, stepped := s.modified[op.Index]
+		return op.Index == c.culprit.Index || op.F.Changes() && (modified || !stepped || op.Outcome != history.OK)
+	})
+	ops, searches, deadline := c.ops, 0, time.Now().Add(g.timeout)
+	for size := len(removable); size > 0; size /= 2 {
+		for chunk := range slices.Chunk(removable, size) {
+			rest := slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool {
+				return slices.ContainsFunc(chunk, func(other history.Op) bool { return other.Index == op.Index })
+			})
+			if len(rest) == len(ops) {
+				continue
+			}
+			if searches++; searches > maxRemovalSearches || time.Now().After(deadline) {
+				return ops
+			}
+			switch g.search(rest, 0).result {
+			case porcupine.Illegal:
+				ops = rest
+			case porcupine.Unknown:
+				return ops
+			}
+		}
+	}
+	return ops
+}

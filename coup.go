@@ -18,8 +18,17 @@ import (
 )
 
 // Main runs the coup command line with the arguments of this process, and exits. Commands test the given system unless
-// --system names another one.
+// --system names another one. The system may be nil, for a program that only adds workloads with [Register].
 func Main(system systems.System) { command.Main(system) }
+
+// Workload is an alias for [couptest.Workload].
+type Workload = couptest.Workload
+
+// Operation is an alias for [couptest.Operation].
+type Operation = couptest.Operation
+
+// Register calls [couptest.Register]. Call it before [Main].
+func Register(w Workload) { couptest.Register(w) }
 
 // Plan is an alias for [couptest.Plan].
 type Plan = couptest.Plan

@@ -47,7 +47,8 @@ type Server struct {
 	// address is add, or to remove the one whose address is remove, and returns the addresses of all voters. With both
 	// empty it only lists them, which must be a linearizable read. Errors are those of Ask.
 	Members func(ctx context.Context, url, add, remove string) (voters []string, err error)
-	// Workloads lists the workloads that Ask supports. The default is "registers".
+	// Workloads lists the workloads that Ask supports. The default is "registers". Without that one, the first is
+	// the default workload of a run.
 	Workloads []string
 	// Operations declares what Ask can do with a register. The default is read, write and cas; if you name any of these,
 	// only those are used. Add "delete" if Ask handles history.Delete. Add "large-values" if it stores strings: values
@@ -163,11 +164,16 @@ func (s *Server) Check(o Settings) error {
 	if err := cmp.Or(s.Membership.validate(), s.Queue.Validate()); err != nil {
 		return err
 	}
-	known := s.Workloads
-	if len(known) == 0 {
-		known = []string{workload.Default}
+	return cmp.Or(CheckWorkload(s.Name(), o, s.supportedWorkloads()...), CheckDeclared(s.Name(), o, s.Operations),
+		CheckLimits(s, o))
+}
+
+// supportedWorkloads stands in for the method of WorkloadLister, whose name the field Workloads has taken.
+func (s *Server) supportedWorkloads() []string {
+	if len(s.Workloads) == 0 {
+		return []string{workload.Default}
 	}
-	return cmp.Or(CheckWorkload(s.Name(), o, known...), CheckDeclared(s.Name(), o, s.Operations), CheckLimits(s, o))
+	return s.Workloads
 }
 
 // OwnClient implements OwnClient. It returns "" if Ask is nil: a system that embeds the Server then supplies a client
@@ -221,7 +227,9 @@ func (a serverConnection) Do(ctx context.Context, op workload.Op) history.Event 
 	var found history.Value
 	if err == nil {
 		a.values.Argument(op.Value)
-		found, err = a.server.Ask(ctx, node.ClientURL, op)
+		request := op
+		request.F = history.F(op.F.String()) // a workload's own operations arrive under their own names
+		found, err = a.server.Ask(ctx, node.ClientURL, request)
 	}
 	if End(&done, err); err == nil && op.F.Answers() {
 		done.Value = found

@@ -131,11 +131,17 @@ type WorkloadLister interface {
 // WorkloadOf returns the workload to run on s. That is named, the user's choice, unless named is empty and s does not
 // support the default workload. In that case it is the first workload that s supports.
 func WorkloadOf(s System, named string) string {
-	c, choosy := s.(WorkloadLister)
-	if named != "" || !choosy || slices.Contains(c.Workloads(), workload.Default) {
+	var supported []string
+	switch s := s.(type) {
+	case WorkloadLister:
+		supported = s.Workloads()
+	case interface{ supportedWorkloads() []string }:
+		supported = s.supportedWorkloads()
+	}
+	if named != "" || len(supported) == 0 || slices.Contains(supported, workload.Default) {
 		return named
 	}
-	return c.Workloads()[0]
+	return supported[0]
 }
 
 // Leased is a system whose leaders can serve lease reads.

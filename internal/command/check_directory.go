@@ -56,6 +56,10 @@ func (a *app) checkFolder(parent context.Context, folder string, options checker
 				return nil
 			}
 			judged, err := report.Check(stopCtx, path)
+			if _, lacking := errors.AsType[*report.ProgramError](err); lacking {
+				unread = append(unread, terminal.RelativePath(path)+": "+err.Error())
+				return filepath.SkipDir
+			}
 			if _, ok := errors.AsType[*report.UnwrittenError](err); err != nil && !ok {
 				return err
 			}

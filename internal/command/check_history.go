@@ -227,6 +227,9 @@ func printHistoryVerdict(t *terminal.Terminal, h loneHistory, r checker.Report, 
 		}
 	}
 	for _, reason := range r.Reasons {
+		if reason.Page != "" {
+			drawn = append(drawn, terminal.RelativePath(filepath.Join(pages, reason.Page)))
+		}
 		if pages == "" || reason.Drawing == "" {
 			continue
 		}

@@ -17,6 +17,7 @@ import (
 	"coup/cluster/sshhosts"
 	"coup/docker"
 	"coup/internal/cli"
+	"coup/internal/report"
 	"coup/internal/runner"
 	"coup/internal/terminal"
 	"coup/internal/version"
@@ -80,6 +81,9 @@ func (a *app) execute(args []string) int {
 	}
 	cli.Warnf("%s", a.program.InText(err.Error()))
 	var refused *runner.NodeFlagError
+	if _, lacking := errors.AsType[*report.ProgramError](err); lacking {
+		return cli.ExitUsage
+	}
 	if _, ok := errors.AsType[*cli.UsageError](err); ok || errors.As(err, &refused) || !*started {
 		return cli.ExitUsage
 	}

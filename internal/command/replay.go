@@ -202,6 +202,9 @@ func (f *replayFlags) recorded() (troubles []string, err error) {
 	if err := options.Decode(&o); err != nil {
 		return nil, fmt.Errorf("its options come from another version of coup: %w", err)
 	}
+	if err := info.CanRepeat(o.Workload); err != nil {
+		return nil, err
+	}
 	if o.Schedule, err = nemesis.Schedule(events, info.Timeline.Load, o.Duration); err != nil {
 		return nil, err
 	}

@@ -29,6 +29,12 @@ the path of the report is printed.`,
 				return cli.Usage(err)
 			}
 			page := report.Page(dir)
+			if err := report.RequireProgram(dir); err != nil && !cli.Exists(page) {
+				return fmt.Errorf("%s has no report yet, and `%s check` cannot create one: %w", terminal.RelativePath(dir),
+					a.program, err)
+			} else if err != nil {
+				cli.Warnf("this is the report that the run wrote; to check the run again, note that %v", err)
+			}
 			if !cli.Exists(page) {
 				return cli.Usagef("%s has no report yet: create it with `%s check %s`", terminal.RelativePath(dir), a.program, report.Quote(terminal.RelativePath(dir)))
 			}

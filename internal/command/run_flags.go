@@ -106,7 +106,7 @@ finds the fewest faults that cause it.`,
 		"size in bytes of every register value, if the client declares large-values (default: sizes vary)")
 	flags.StringVar(&o.Isolation, "isolation", "",
 		"isolation level to check, such as serializable (default: the level that the system declares)")
-	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", false, "stop the run at the first linearizability violation")
+	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", false, "stop the run as soon as any checker finds a violation")
 	flags.Var((*unsynced)(o), "lose-unsynced",
 		"a killed node loses unsynced writes, as in a power loss: true, false, or posix, in which a new file also needs an fsync of its directory")
 	flags.Lookup("lose-unsynced").NoOptDefVal = "true"

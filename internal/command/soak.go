@@ -76,7 +76,7 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 	flags.Float64Var(&o.Rate, "rate", o.Rate,
 		"total operations per second across all clients; if set, the adaptive schedule does not vary the rate")
 	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", true,
-		"stop at the first linearizability violation instead of at the end of the window")
+		"stop at the first violation instead of at the end of the window")
 	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "number of concurrent clients")
 	flags.BoolVar(&o.Overlap, "overlap", false, overlapUsage)
 	flags.DurationVar(&o.Interval, "interval", o.Interval, "average time from one fault to the next")

@@ -199,6 +199,10 @@ func salvage(ctx context.Context, o Order, why checker.Reason, output []byte) (O
 		return Outcome{}, err
 	}
 	checked, err := report.Check(ctx, dir)
+	if _, lacking := errors.AsType[*report.ProgramError](err); lacking { // only the child had the workload's model
+		checked.Verdict, err = checker.Inconclusive, nil
+		why.Details = append(why.Details, "The history was not checked, and has no report: its model is part of the test.")
+	}
 	done := Outcome{Seed: o.Seed, Report: report.Page(dir), Verdict: checker.Worst(checked.Verdict, why.Verdict),
 		Operations: checked.Stats.Invoked, Trace: Trace(dir), Reasons: []checker.Reason{why}}
 	for _, r := range checked.Reasons {

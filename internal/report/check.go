@@ -51,10 +51,13 @@ func (e *UnwrittenError) Unwrap() error { return e.Err }
 // non-linearizable keys. It also works on a killed run, whose verdict is either violation or inconclusive.
 //
 // The report is valid if the error is nil or an *UnwrittenError. Any other error means that the directory cannot be
-// read.
+// read, or is a *ProgramError. The run's files are then unchanged.
 func Check(ctx context.Context, dir string) (checker.Report, error) {
 	info, err := loadInfo(filepath.Join(dir, fileInfo))
 	if err != nil {
+		return checker.Report{}, err
+	}
+	if err := info.CanCheck(); err != nil {
 		return checker.Report{}, err
 	}
 	return checkAndWrite(ctx, dir, info, false)

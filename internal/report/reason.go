@@ -86,6 +86,9 @@ func reasonViews(dir string, info Info, report checker.Report, series bool) (all
 		if reason.In != "" {
 			one.Run = path.Join(reason.In, fileReport)
 		}
+		if reason.Page != "" {
+			one.Page = path.Join(reason.In, dirPages, reason.Page)
+		}
 		for _, key := range report.Linearizability.Suspect {
 			if key.Page != "" && reason.Checker == checker.NameLinearizability && strings.HasPrefix(reason.Text,
 				key.Key+" is not linearizable.") {

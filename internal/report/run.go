@@ -44,6 +44,8 @@ type Info struct {
 	Check   CheckOptions    `json:"check"`
 	Scope   checker.Scope   `json:"scope,omitzero"` // see checker.Evidence
 	Started time.Time       `json:"started"`
+	// Extension is the user's program that defined the workload. It is nil for a built-in workload.
+	Extension *Extension `json:"extension,omitempty"`
 	// UTCOffset is the offset of the local time zone at the start, in seconds east of UTC. It is nil in older runs.
 	UTCOffset *int `json:"utc_offset_s,omitempty"`
 	// Clock is the wall-clock time at which the run's clock was zero. All times in the run's records are relative to

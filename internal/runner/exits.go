@@ -37,6 +37,9 @@ func (l *loop) handleExits(deaths []cluster.Death) {
 		if exits.FailedStarts(l.deaths, death.Node) <= exits.MaxStarts { // limit the notes about a node in a restart loop
 			l.observer.Note(l.world.Now(), fmt.Sprintf("%s exited unexpectedly: %s", death.Node, death.Exit))
 		}
+		if l.live.stops && e.Again != "" && l.exitRules.Finding([]exits.Exit{e}, l.lives).Verdict == checker.Violation {
+			l.live.report(death.Node + " crashed") // any other crash ends the run anyway
+		}
 		if l.exitRules.EndsRun(l.deaths) {
 			l.dead = true
 			l.announce(l.exitRules.Finding(slices.DeleteFunc(slices.Clone(l.deaths),

@@ -95,10 +95,8 @@ type loop struct {
 	rollbacks    []checker.Reason // crashes of the old release during a downgrade
 	interrupted  bool
 	successes    successes
-	live         *checker.Live           // checks operations as they are recorded; nil if not needed
-	store        *checker.StoreRevisions // checks store revisions in the same way
-	stopped      bool                    // a live check found a violation, and StopAtViolation is set
-	ended        bool                    // the World has ended
+	live         liveCheck
+	ended        bool // the World has ended
 }
 
 // A subject describes the system that a loop tests. Only nodes is required.
@@ -131,7 +129,7 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 		OpTimeout: o.OpTimeout, SettleTimeout: l.settleTimeout(),
 		Notify: func(kind workload.NoticeKind) { l.notify(kind) }, Fail: l.problem,
 	}, l)
-	l.startLiveChecks()
+	l.live = newLiveCheck(o, l.observer != Silent{})
 	return l
 }
 
@@ -149,8 +147,8 @@ func (l *loop) found() (found []checker.Reason) {
 	if s, ok := l.world.(Simulation); ok && s.Failure() != nil {
 		return append(found, s.Failure().reason())
 	}
-	if l.stopped {
-		add(checker.Inconclusive, "Ended early, because "+l.violation())
+	if l.live.stopped() {
+		add(checker.Inconclusive, "Ended early, because "+l.live.found+".")
 	}
 	if l.interrupted || l.ended {
 		add(checker.Inconclusive, fmt.Sprintf("Interrupted after %v.", l.timeline.End.Round(time.Second)))
@@ -175,7 +173,7 @@ func (l *loop) interrupt() { l.interrupted = true }
 // broken reports whether the run must end early, because it was interrupted, a live check found a violation, the
 // harness failed, or a node exited unexpectedly and cannot continue.
 func (l *loop) broken() bool {
-	return l.ended || l.interrupted || l.stopped || len(l.problems)+len(l.inconclusive) > 0 || l.dead
+	return l.ended || l.interrupted || l.live.stopped() || len(l.problems)+len(l.inconclusive) > 0 || l.dead
 }
 
 // problem records a harness error. It drops duplicates, since many clients can fail with the same error.
@@ -221,12 +219,7 @@ func (l *loop) progress(now time.Duration) {
 	if l.left > now {
 		p.Left = l.left - now
 	}
-	if l.live != nil {
-		p.Judged, p.Violation = l.live.Judged(), l.live.Violation()
-	}
-	if l.store != nil {
-		p.WentBack = l.store.Violation()
-	}
+	l.live.describe(&p)
 	p.Leader, p.Term = l.monitor.leader()
 	p.Unsaid = p.Leader == "" && !l.traits.Leader
 	l.observer.Progress(p)
@@ -317,8 +310,10 @@ func (l *loop) drive(g workload.Generator, until time.Duration) {
 		if l.injector.over(now, now >= until) {
 			return
 		}
-		if l.options.StopAtViolation && l.injector.violation != nil {
-			l.stopped = true
+		if l.injector.violation != nil {
+			l.live.report("the membership is not linearizable")
+		}
+		if l.live.poll(now); l.live.stopped() {
 			return
 		}
 		wake := l.injector.act(now)
@@ -328,6 +323,9 @@ func (l *loop) drive(g workload.Generator, until time.Duration) {
 		next := g.Next(now)
 		switch next.Kind {
 		case workload.Done:
+			if next.Err != nil {
+				l.problem("No further operation could be generated: %v.", next.Err)
+			}
 			return
 		case workload.Wait:
 			l.step(min(wake, next.At))

@@ -66,7 +66,7 @@ func (s Setup) capabilities() workload.Capabilities {
 		return workload.Capabilities{}
 	}
 	c := systems.Capabilities(s.System)
-	if cmp.Or(s.Options.Workload, workload.Default) != workload.Default {
+	if !workload.TraitsOf(s.Options.Workload).PlainRegisters {
 		return workload.Capabilities{NoCAS: c.NoCAS}
 	}
 	return c

@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -10,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker"
 	"coup/checker/txn"
 	"coup/cluster"
 	"coup/internal/schedule"
@@ -123,7 +123,7 @@ func (o Options) Model() string {
 
 // ReliesOnLeases reports whether a correct system may fail the workload if its clocks are wrong.
 func (o Options) ReliesOnLeases() bool {
-	return o.leaseReads() > 0 || slices.Contains([]string{"lock", "ephemeral"}, o.Workload)
+	return o.leaseReads() > 0 || checker.HasLeases(o.Model())
 }
 
 // Spec returns the subset of the options that determines the schedule of the given faults.
@@ -188,7 +188,7 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 		return refuse("reads", "unknown read mode %q: use one of %s", o.Reads, strings.Join(reads, ", "))
 	case o.ValueSize < 0 || o.ValueSize > maxValueSize:
 		return refuse("value-size", "%d bytes: it must be from 0 to %d", o.ValueSize, maxValueSize)
-	case o.ValueSize > 0 && cmp.Or(o.Workload, workload.Default) != workload.Default:
+	case o.ValueSize > 0 && noWorkload == nil && !workload.TraitsOf(o.Workload).PlainRegisters:
 		return refuse("value-size", "it applies only to the registers workload: omit it, or change --workload")
 	case o.Mix != "" && o.Mix != FullMix && o.Mix != BasicMix:
 		return refuse("mix", "there is no mix %q: use %s or %s", o.Mix, FullMix, BasicMix)

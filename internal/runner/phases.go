@@ -165,7 +165,7 @@ func (l *loop) heal() bool {
 			break
 		}
 		// Nodes that outlive the run must be left without faults, so keep retrying for them.
-		l.injector.noRetries = (l.dead || l.stopped) && l.traits.Attached == nil
+		l.injector.noRetries = (l.dead || l.live.stopped()) && l.traits.Attached == nil
 		l.step(min(limit.end(), l.injector.act(l.world.Now())))
 	}
 	// A Simulation restarts dead nodes itself.

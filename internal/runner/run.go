@@ -169,6 +169,7 @@ func (s Setup) Info(now time.Time) (report.Info, error) {
 		Versions: versions, Program: program, Server: server,
 		Options: options, Plan: s.Options.Spec(s.Faults).Requirements(), Started: now.UTC(),
 		Recipe: s.recipe(), Scope: s.scope(), UTCOffset: &offset, Known: s.KnownFailures(),
+		Extension: report.ExtensionFor(s.Options.Workload),
 		Check: report.CheckOptions{
 			AllowNoFaults: len(s.Faults) == 0, Troubled: len(s.Options.Trouble) > 0, Members: members(s.Options),
 			SelfContained: len(traits(s.System).Services) == 0 && traits(s.System).Attached == nil,
@@ -350,6 +351,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 		l.firstStart = func() bool { return r.crashFirstStarts(ctx, world, l) }
 	}
 	defer context.AfterFunc(ctx, func() { world.Wake(l.interrupt) })()
+	defer l.live.watch(r.Run, o.Environment == simulatedEnvironment)()
 	l.run()
 	if watcher, ok := r.cluster.(cluster.ExitReporter); ok {
 		l.handleExits(watcher.Unexpected()) // exits since the latest round

@@ -34,6 +34,9 @@ func Recorded(dir string) (report.Info, Soak, error) {
 // Check checks a soak from the records in its directory, even if it was killed, and rewrites its report. It checks
 // the kept windows again, as well as a window that did not finish.
 func Check(ctx context.Context, dir string) (Report, error) {
+	if info, _, err := Recorded(dir); err == nil && info.CanCheck() != nil {
+		return Report{}, info.CanCheck()
+	}
 	k := &soaking{Soak: Soak{WindowEnded: func(Window) {}}, report: newReport(dir), again: true}
 	ended, err := k.load(ctx)
 	if err != nil {
@@ -124,6 +127,9 @@ func Resumable(dir string) error {
 	var o runner.Options
 	if err := json.Unmarshal(lines[0].Begun.Info.Options, &o); err != nil || lines[0].Begun.Window == 0 {
 		return errors.New("it was recorded by another version")
+	}
+	if err := lines[0].Begun.Info.CanRepeat(o.Workload); err != nil {
+		return err
 	}
 	var ended *endRecord
 	for _, line := range lines {

@@ -267,7 +267,7 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	}
 	began := time.Now()
 	back := &rereader{begun: k.begun, due: k.past.due(n, last), window: n, generated: &k.past.Generated,
-		everyReplica: o.Mix == runner.FullMix && cmp.Or(o.Workload, workload.Default) == workload.Default}
+		everyReplica: o.Mix == runner.FullMix && workload.TraitsOf(o.Workload).PlainRegisters}
 	run, err := k.session.Run(ctx, killCtx, setup, windowsDir, back)
 	if err != nil {
 		return err

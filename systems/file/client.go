@@ -28,6 +28,8 @@ type request struct {
 	Value any       `json:"value"` // null for a read; [expected, new] for a cas
 	Node  string    `json:"node"`
 	URL   string    `json:"url"` // the node's client URL: http://HOST:PORT
+	// Workload is set if the operation is one that this workload defines for itself.
+	Workload string `json:"workload,omitempty"`
 	// URLs holds the URLs of the node's additional ports, by port number.
 	URLs map[string]string `json:"urls,omitempty"`
 	// Nodes holds the URLs of all nodes by name. It is set for ready, because the program may have to form the cluster.
@@ -108,8 +110,8 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 		value = []history.Value{change.Old, change.New}
 	}
 	a, err := p.roundTrip(ctx, request{
-		Op: op.F, Key: op.Key, Value: value, Node: op.Node, URL: node.ClientURL, URLs: node.Further.ByPort(),
-		Timeout: timeout.Seconds(),
+		Op: history.F(op.F.String()), Workload: op.F.Workload(), Key: op.Key, Value: value, Node: op.Node,
+		URL: node.ClientURL, URLs: node.Further.ByPort(), Timeout: timeout.Seconds(),
 	})
 	if err == nil {
 		err = a.fill(&done)

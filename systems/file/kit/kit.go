@@ -27,6 +27,8 @@ type Request struct {
 	URL   string            `json:"url"`   // its client URL, http://HOST:PORT
 	URLs  map[string]string `json:"urls"`  // URLs of its additional ports, by port number
 	Nodes map[string]string `json:"nodes"` // for "ready": the URLs of all nodes, by name
+	// Workload is set if Op is an operation that this workload defines for itself, and not a built-in one.
+	Workload string `json:"workload"`
 	// Member is the node that "add-member", "add-learner", "promote-member" or "remove-member" changes. These requests
 	// and "list-members" also have Nodes.
 	Member Member `json:"member"`

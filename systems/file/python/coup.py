@@ -23,6 +23,9 @@ A cas may also return 1 or 0, such as a count of changed rows. A class with read
 compare-and-set. To be sent deletes and large values, declare them: operations = ["delete", "large-values"]. The method
 delete(key) must then succeed even if the key is absent, and values are strings instead of numbers.
 
+An operation of your own workload calls the method of that name, with the key and the argument, if there is one. Whatever
+the method returns is the result that your model checks; True and False become 1 and 0.
+
 For membership faults, define list_members(), add_member(member) and remove_member(member), and optionally
 add_learner(member) and promote_member(member). A member is a dict with the keys id, address, url and wiped. list_members
 returns the IDs or addresses of the voters, or {"value": voters, "learners": learners}.
@@ -122,12 +125,15 @@ def answer():
     if op == "hello":
         return {"result": "ok", "knows": declared()}
     key, value = request["key"], request["value"]
+    own = "workload" in request  # an operation of the user's workload, to which no built-in convention applies
     about = op in ("role", "ready")  # what may be told late: coup asks again, and then there is a connection
     ends = time.monotonic() + max(2 * about, request["timeout"] * 0.9)
     words = {"role": [], "ready": [], "read": [key], "acquire": [key], "txn": [value]}.get(op, [key, value])
     if op in ("delete", "dequeue", "generate"):
         words = [key]
-    if op == "cas":
+    if own:
+        op, words = op.replace("-", "_"), [key] if value is None else [key, value]
+    elif op == "cas":
         words = [key, *value]
     if op in MEMBERSHIP:
         op, words = op.replace("-", "_"), [request["member"]] if "member" in request else []
@@ -148,6 +154,8 @@ def answer():
             return {"result": "info", "error": str(error), "impossible": True}
         text = str(error) if refused else f"{type(error).__name__}: {error}"
         return {"result": "fail" if refused else "info", "error": text.strip()}
+    if own:
+        return {"result": "ok", "value": int(found) if isinstance(found, bool) else found}
     if found is False and op == "delete" or found is True and op == "acquire":  # an absent key; a lock without tokens
         found = None
     if found is False or op == "cas" and found in (0, "0", b"0"):

@@ -1,0 +1,25 @@
+package reservations
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"coup/couptest"
+)
+
+func TestSimulated(t *testing.T) {
+	couptest.Simulate(t, couptest.Plan{System: System(""), Nodes: 1, Budget: time.Second}, Start)
+}
+
+func TestProcessesInNamespaces(t *testing.T) {
+	if err := couptest.Possible(t.Context()); err != nil {
+		t.Skip(err)
+	}
+	node := filepath.Join(t.TempDir(), "node")
+	if out, err := exec.Command("go", "build", "-o", node, "./node").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	couptest.Test(t, couptest.Plan{System: System(node), Nodes: 1, Faults: "kill-all", Duration: 8 * time.Second})
+}

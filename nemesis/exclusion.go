@@ -30,6 +30,10 @@ func (f Fault) effects() (groups []string) {
 	return groups
 }
 
+// HasEffect reports whether the fault has the effect of a class or group, such as ClassNetwork or "kill", even if it
+// does not belong to it.
+func (f Fault) HasEffect(group string) bool { return slices.Contains(f.effects(), group) }
+
 // uses reports whether the fault needs an ability, which must be a function literal of its own: functions are compared
 // by their code.
 func (f Fault) uses(a Ability) bool {

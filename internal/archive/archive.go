@@ -45,9 +45,12 @@ type Run struct {
 	Recovery    time.Duration `json:"recovery_ns,omitempty"` // median over all faults; 0 if not measured
 	Gap         time.Duration `json:"longest_gap_ns,omitempty"`
 	P99         time.Duration `json:"p99_under_faults_ns,omitempty"` // also a median over all faults
+	Signatures  []string      `json:"signatures,omitempty"`          // of its distinct failures
 
-	program string          // prefix of the binary's SHA-256; empty if not recorded
-	options json.RawMessage // from run.json
+	failures []checker.Failure // only their signatures, titles and links
+	series   bool              // it sums up other runs
+	program  string            // prefix of the binary's SHA-256; empty if not recorded
+	options  json.RawMessage   // from run.json
 }
 
 // Tested returns the system's name, followed by its version if that is short enough to display.
@@ -144,8 +147,9 @@ func At(dir string) Run {
 		Options     json.RawMessage   `json:"options"`
 	}
 	var info about
-	hasInfo := decode(filepath.Join(dir, "run.json"), &info) == nil ||
-		decode(filepath.Join(dir, report.FileSeries), &info) == nil
+	hasInfo := decode(filepath.Join(dir, "run.json"), &info) == nil
+	r.series = !hasInfo && decode(filepath.Join(dir, report.FileSeries), &info) == nil
+	hasInfo = hasInfo || r.series
 	if line := firstLine(filepath.Join(dir, report.FileWindows)); line != nil {
 		var soak struct {
 			Begun struct{ Info about }
@@ -188,6 +192,10 @@ func At(dir string) Run {
 		gave := slices.IndexFunc(judged.Reasons, func(why checker.Reason) bool { return why.Verdict == judged.Verdict })
 		r.Why = judged.Reasons[max(gave, 0)].Text
 	}
+	if judged.DistinctFailures == nil && !r.series {
+		judged.DistinctFailures = report.RecordedFailures(dir, judged.Reasons) // an earlier release checked it
+	}
+	r.setFailures(judged.DistinctFailures)
 	r.Gap = judged.Stats.Gap.Length()
 	if all := recovery(judged.Report); len(all) > 0 {
 		r.Recovery, r.P99 = all[0].Median, all[0].P99

@@ -28,6 +28,8 @@ type Result struct {
 	Reasons []string        `json:"reasons"`
 	SeenBy  []string        `json:"seen_by,omitempty"` // the checkers whose findings decided the verdict
 	Took    time.Duration   `json:"took_ns"`
+	// Listed holds the links of its failures, if it failed and all of them match entries for known failures.
+	Listed []string `json:"listed,omitempty"`
 	// Untested explains why the cell cannot have reached the failure that it expects. It is empty if the cell can have.
 	Untested string `json:"untested,omitempty"`
 	// Dir holds the cell's records, relative to the batch's directory. It is empty if none were kept.
@@ -149,7 +151,8 @@ type runSummary struct {
 	Stats    *checker.Stats    `json:"stats"` // run only
 	OK       int               `json:"ok"`    // soak only
 	Coverage json.RawMessage   `json:"coverage"`
-	Failures []failure         `json:"failures"`
+	Failures []failedSeed      `json:"failures"`
+	Distinct []checker.Failure `json:"distinct_failures"`
 	Runs     json.RawMessage   `json:"runs"`
 	Took     time.Duration     `json:"took_ns"` // for a soak, includes the time before an interruption
 	Seed     uint64            `json:"seed"`    // soak only, like Windows
@@ -159,8 +162,8 @@ type runSummary struct {
 	} `json:"windows"`
 }
 
-// A failure is a failed seed of a simulator sweep.
-type failure struct {
+// A failedSeed is a seed of a simulator sweep that did not pass.
+type failedSeed struct {
 	Seed    uint64          `json:"seed"`
 	Verdict checker.Verdict `json:"verdict"`
 }
@@ -190,7 +193,12 @@ func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot, limit time.
 		arguments = again
 	}
 	arguments = append(arguments, "--json", "--results="+folder)
-	child, err := b.execute(stopCtx, killCtx, r.Cell, limit, arguments)
+	known, err := r.knownFlag(folder)
+	if err != nil {
+		r.Verdict, r.Reasons = checker.Harness, []string{"The known failures could not be passed on: " + err.Error()}
+		return
+	}
+	child, err := b.execute(stopCtx, killCtx, r.Cell, limit, slices.Concat(arguments, known))
 	code := child.ExitCode
 	var t runSummary
 	if err == nil {
@@ -232,6 +240,7 @@ func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot, limit time.
 	if r.Expect != "" && r.Verdict == r.Expect {
 		r.Untested = t.untested()
 	}
+	r.Listed = r.listed(t)
 	if !r.AsExpected() {
 		r.Failed = failed(r.Cell, arguments, t)
 	}

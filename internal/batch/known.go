@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/failure"
 	"coup/internal/format"
 	"coup/internal/knownbugs"
 	"coup/internal/process"
@@ -27,6 +29,8 @@ type Known struct {
 	Checkers []string `json:"checkers,omitempty"`
 	// Says is a regular expression that at least one reason must match. Empty matches any reason.
 	Says string `json:"says,omitempty"`
+	// Entries lists known failures by signature: those of the cell, and then those of the whole profile.
+	Entries []checker.KnownFailure `json:"known_failures,omitempty"`
 	// Prepare is a command that runs once, before the first cell that names it.
 	Prepare []string `json:"prepare,omitempty"`
 	// Lasts is the cell's duration. 0 means an equal share of the budget that the fixed-duration cells leave.
@@ -72,6 +76,12 @@ func readKnown(keys map[string]any) (k Known, err error) {
 		}
 		delete(keys, "bug")
 	}
+	if tables, listed := keys[failure.Table]; listed {
+		delete(keys, failure.Table)
+		var invalid error
+		k.Entries, invalid = readEntries(tables)
+		err = cmp.Or(err, invalid)
+	}
 	id := text("known")
 	switch {
 	case err != nil:
@@ -81,7 +91,7 @@ func readKnown(keys map[string]any) (k Known, err error) {
 	case id != "":
 		bug, err := knownbugs.Find(id)
 		known := expectation(bug)
-		known.Prepare, known.Lasts = k.Prepare, k.Lasts
+		known.Prepare, known.Lasts, known.Entries = k.Prepare, k.Lasts, k.Entries
 		return known, err
 	case k.Expect != "" && !slices.Contains([]checker.Verdict{checker.Violation, checker.Unavailable}, k.Expect):
 		return k, fmt.Errorf("expect = %q: use %s or %s", k.Expect, checker.Violation, checker.Unavailable)
@@ -93,6 +103,9 @@ func readKnown(keys map[string]any) (k Known, err error) {
 
 // AsExpected reports whether a cell failed in the way that its profile expects, which does not fail the batch.
 func (r Result) AsExpected() bool {
+	if r.Listed != nil {
+		return true
+	}
 	says, err := regexp.Compile(r.Says)
 	if err != nil || r.Untested != "" || r.Says != "" && !slices.ContainsFunc(r.Reasons, says.MatchString) {
 		return false
@@ -104,6 +117,8 @@ func (r Result) AsExpected() bool {
 // known describes the cell's expected failure and whether it occurred.
 func (r Result) known() string {
 	switch {
+	case r.Listed != nil:
+		return "known: " + strings.Join(r.Listed, ", ")
 	case r.Expect == "":
 		return ""
 	case r.AsExpected():

@@ -55,7 +55,7 @@ func failed(cell Cell, arguments []string, t runSummary) (cells []Cell) {
 		return []Cell{cell}
 	}
 	// The most severe failure goes first, because that one is minimized.
-	slices.SortStableFunc(t.Failures, func(a, b failure) int { return checker.Compare(a.Verdict, b.Verdict) })
+	slices.SortStableFunc(t.Failures, func(a, b failedSeed) int { return checker.Compare(a.Verdict, b.Verdict) })
 	for _, f := range t.Failures {
 		add(f.Seed, cell.Name, fmt.Sprintf("--first=%d", f.Seed), "--seeds=1")
 	}

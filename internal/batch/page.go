@@ -42,7 +42,7 @@ func (r Report) Rows() [][]string {
 // news sorts the failures into tables of new findings, published bugs and documented limitations. It returns nil if no
 // cell expects a failure.
 func (r Report) news() (tables []report.Table) {
-	if !slices.ContainsFunc(r.Cells, func(c Result) bool { return c.Expect != "" }) {
+	if !slices.ContainsFunc(r.Cells, func(c Result) bool { return c.Expect != "" || c.Listed != nil }) {
 		return nil
 	}
 	const fresh, published, documented = 0, 1, 2
@@ -56,7 +56,9 @@ func (r Report) news() (tables []report.Table) {
 			continue
 		}
 		kind, row := fresh, []string{c.Name, strings.Join(c.Reasons[:min(1, len(c.Reasons))], "")}
-		if c.AsExpected() {
+		if c.Listed != nil {
+			kind, row = published, append(row, strings.Join(c.Listed, ", "))
+		} else if c.AsExpected() {
 			if kind, row = documented, append(row, c.Link); c.Bug {
 				kind = published
 			}

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker"
+	"coup/internal/failure"
 	"coup/internal/plaintext"
 )
 
@@ -75,12 +77,16 @@ func Text(name string) ([]byte, error) {
 // cell per combination.
 func Read(name string, text []byte) (p Profile, err error) {
 	var file struct {
-		Budget    string           `toml:"budget"`
-		Disk      string           `toml:"disk"`
-		Cells     []map[string]any `toml:"cells"`
-		KnownBugs bool             `toml:"known_bugs"`
+		Budget    string                 `toml:"budget"`
+		Disk      string                 `toml:"disk"`
+		Cells     []map[string]any       `toml:"cells"`
+		Known     []checker.KnownFailure `toml:"known_failures"`
+		KnownBugs bool                   `toml:"known_bugs"`
 	}
 	if err := plaintext.DecodeTOML(text, &file); err != nil {
+		return p, fmt.Errorf("%s: %w", name, err)
+	}
+	if err := failure.Validate(file.Known); err != nil {
 		return p, fmt.Errorf("%s: %w", name, err)
 	}
 	p.Name = name
@@ -105,6 +111,9 @@ func Read(name string, text []byte) (p Profile, err error) {
 			return p, err
 		}
 		p.Cells = append(p.Cells, cells...)
+	}
+	for i, c := range p.Cells {
+		p.Cells[i].Entries = slices.Concat(c.Entries, file.Known)
 	}
 	if len(p.Cells) == 0 {
 		return p, fmt.Errorf("%s has no [[cells]]", name)

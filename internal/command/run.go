@@ -41,6 +41,9 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	if err := f.fit(cmd, environment); err != nil {
 		return err
 	}
+	if err := f.checkSearch(environment); err != nil {
+		return err
+	}
 	f.options.Repeat = f.repeat(cmd, environment.name)
 	if f.dryRun && f.json {
 		return cli.Usagef("--json cannot be combined with --dry-run")
@@ -105,6 +108,13 @@ func (f *runFlags) enter(ctx context.Context, e environment) error {
 func (f *runFlags) play(cmd *cobra.Command, e environment, t *terminal.Terminal) error {
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
+	if f.keepGoing {
+		result, err := f.runSearch(stopCtx, killCtx, e, t)
+		if err != nil {
+			return err
+		}
+		return cli.Finish(result.Report.Verdict, result.Unwritten, f.json, resultOf(result.Dir, result.Report))
+	}
 	conclusion, err := f.conclude(stopCtx, killCtx, e, t)
 	if err != nil {
 		if _, ok := errors.AsType[*runner.OptionError](err); ok {
@@ -120,16 +130,22 @@ func (f *runFlags) play(cmd *cobra.Command, e environment, t *terminal.Terminal)
 	return cli.Finish(conclusion.Report.Verdict, unwritten, f.json, resultOf(conclusion.Dir, conclusion.Report))
 }
 
-// conclude executes the run and updates the index of the results directory.
-func (f *runFlags) conclude(stopCtx, killCtx context.Context, e environment,
-	observer runner.Observer) (runner.Conclusion, error) {
+// setup returns the planned run on real nodes.
+func (f *runFlags) setup(e environment, observer runner.Observer) runner.Setup {
 	setup := runner.Setup{
 		Options: f.options, Faults: f.drawn, System: f.system, Start: e.start, Observer: observer, Command: os.Args,
-		Version: version.Self(), Skipped: f.left,
+		Version: version.Self(), Skipped: f.left, Known: f.known,
 	}
 	if f.chosen.File != nil {
 		setup.Keep = map[string][]byte{keptFile: f.chosen.File}
 	}
+	return setup
+}
+
+// conclude executes the run and updates the index of the results directory.
+func (f *runFlags) conclude(stopCtx, killCtx context.Context, e environment,
+	observer runner.Observer) (runner.Conclusion, error) {
+	setup := f.setup(e, observer)
 	logged := func() error { return nil }
 	if e.name == simulated {
 		setup.Simulate = func(dir string) (runner.Simulation, error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"coup/checker"
 	"coup/internal/cli"
 	"coup/internal/format"
 	"coup/internal/runner"
@@ -34,6 +35,10 @@ type runFlags struct {
 	ifPossible  []nemesis.Fault   // the command adds these to the selection
 	drawn       []nemesis.Fault   // the supported faults that fit into the run
 	left        []nemesis.LeftOut // the selected faults that are skipped
+
+	keepGoing bool
+	knownFile string
+	known     []checker.KnownFailure // the content of knownFile
 }
 
 func (a *app) newRun() *cobra.Command { return a.newRunFlags().command() }
@@ -107,6 +112,7 @@ finds the fewest faults that cause it.`,
 	flags.StringVar(&o.Isolation, "isolation", "",
 		"isolation level to check, such as serializable (default: the level that the system declares)")
 	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", false, "stop the run as soon as any checker finds a violation")
+	f.bindSearch(flags)
 	flags.Var((*unsynced)(o), "lose-unsynced",
 		"a killed node loses unsynced writes, as in a power loss: true, false, or posix, in which a new file also needs an fsync of its directory")
 	flags.Lookup("lose-unsynced").NoOptDefVal = "true"

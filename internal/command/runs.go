@@ -39,13 +39,15 @@ func moment(text string, now time.Time) (time.Time, error) {
 
 func (a *app) newRuns() *cobra.Command {
 	var folder, since string
-	var failed, asJSON bool
+	var failed, grouped, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "runs",
 		Short: "List stored runs and their verdicts",
 		Long: `List the runs in the results directory, newest first, with their start time, verdict, reason,
 system, faults and recovery time. Every command that takes a RUN accepts a name from this list, or
-a unique suffix of one.`,
+a unique suffix of one.
+
+Below the list, the failures are grouped by signature, with their rate and their first and last run.`,
 		Example: `  coup runs --failed --since 7d
   coup report verify/20260102T030405Z`,
 		Args: cobra.NoArgs,
@@ -58,16 +60,30 @@ a unique suffix of one.`,
 			if err != nil {
 				return err
 			}
-			runs = slices.DeleteFunc(runs, func(r archive.Run) bool { return failed && !r.Failed() || r.Started.Before(from) })
-			if asJSON {
+			runs = slices.DeleteFunc(runs, func(r archive.Run) bool { return r.Started.Before(from) })
+			groups := archive.GroupFailures(runs) // the rates count the runs that passed
+			runs = slices.DeleteFunc(runs, func(r archive.Run) bool { return failed && !r.Failed() })
+			switch t := a.terminal(os.Stdout); {
+			case asJSON && grouped:
+				return cli.PrintJSON(groups)
+			case asJSON:
 				return cli.PrintJSON(append([]archive.Run{}, runs...))
+			case grouped && len(groups) == 0:
+				t.Printf("no run has a failure\n")
+			case grouped:
+				printFailureGroups(t, groups)
+			default:
+				if printRuns(t, runs); len(groups) > 0 {
+					t.Printf("\n")
+					printFailureGroups(t, groups)
+				}
 			}
-			printRuns(a.terminal(os.Stdout), runs)
 			return nil
 		},
 	}
 	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
 	cmd.Flags().BoolVar(&failed, "failed", false, "list only runs that did not pass")
+	cmd.Flags().BoolVar(&grouped, "by-signature", false, "list only the failures, grouped by signature")
 	cmd.Flags().StringVar(&since, "since", "", "list only runs started since then: 7d, 12h, or a date such as 2026-12-20")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the list as JSON")
 	cmd.AddCommand(a.newPrune())
@@ -102,6 +118,15 @@ func printRuns(t *terminal.Terminal, runs []archive.Run) {
 		}
 		t.Printf("%s\n", text)
 	}
+}
+
+// printFailureGroups prints one line per signature.
+func printFailureGroups(t *terminal.Terminal, groups []archive.FailureGroup) {
+	rows := [][]string{{"runs", "first", "last", "system", "signature", "known"}}
+	for _, g := range groups {
+		rows = append(rows, []string{g.Rate(), g.FirstRun, g.LastRun, g.System, g.Signature, g.Known})
+	}
+	t.List(format.Texts(rows, format.Readable))
 }
 
 // firstSentence shortens a message to fit into a list.

@@ -38,13 +38,18 @@ type Logs struct {
 // NoFault is the cause of a failure that has no suspect.
 const NoFault = "no fault"
 
+// IsSymptom reports whether a reason belongs to a failure, as opposed to saying that the test was incomplete.
+func IsSymptom(r checker.Reason) bool {
+	return r.Verdict == checker.Violation || r.Verdict == checker.Unavailable
+}
+
 // Group returns the distinct failures among the reasons of a verdict, the most severe and earliest first.
 func Group(reasons []checker.Reason, run Run) []checker.Failure {
 	var symptoms []*symptom
 	var faults []*fault
 	var nodes []string
 	for i, reason := range reasons {
-		if reason.Verdict != checker.Violation && reason.Verdict != checker.Unavailable {
+		if !IsSymptom(reason) {
 			continue
 		}
 		if symptoms == nil {
@@ -60,14 +65,7 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 	})
 	var groups [][]*symptom
 	for _, s := range symptoms {
-		i := slices.IndexFunc(groups, func(g []*symptom) bool { return g[0].signature() == s.signature() })
-		if i < 0 {
-			i = slices.IndexFunc(groups, func(g []*symptom) bool {
-				return slices.ContainsFunc(g, func(other *symptom) bool { // a consequence explains nothing further
-					return (other.role == g[0].role || s.role == summary) && s.followsFrom(other)
-				})
-			})
-		}
+		i := s.findGroup(groups)
 		if i < 0 {
 			groups = append(groups, []*symptom{s})
 		} else {
@@ -82,6 +80,20 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 		failures = append(failures, describe(group, faults, run))
 	}
 	return failures
+}
+
+// findGroup returns the index of the group that s belongs to, or -1.
+func (s *symptom) findGroup(groups [][]*symptom) int {
+	same := slices.IndexFunc(groups, func(g []*symptom) bool { return g[0].signature() == s.signature() })
+	cause := slices.IndexFunc(groups, func(g []*symptom) bool {
+		return slices.ContainsFunc(g, func(other *symptom) bool { // a consequence explains nothing further
+			return (other.role == g[0].role || s.role == summary) && s.followsFrom(other)
+		})
+	})
+	if same < 0 || cause >= 0 && s.role >= outage {
+		return cause
+	}
+	return same
 }
 
 // Similar reports whether two failures may be one bug in different circumstances. It is true for equal signatures, and
@@ -153,7 +165,7 @@ func describe(group []*symptom, faults []*fault, run Run) checker.Failure {
 	}
 	// If the node complains about the very file that was damaged, it does not matter which fault cut the power.
 	if file := suspects[0].damagedFile(first); file != "" {
-		f.Cause = powerLoss + " damaged " + mask(file, nil)
+		f.Cause = PowerLoss + " damaged " + mask(file, nil)
 	}
 	for _, s := range suspects[:min(len(suspects), mostSuspects)] {
 		f.Suspects = append(f.Suspects, s.describe(first))

@@ -107,23 +107,36 @@ func NearMisses(failures []checker.Failure, known []checker.KnownFailure) (sente
 }
 
 // Entries returns the lines of TOML that list the unknown failures as known, with one entry for each signature.
-func Entries(failures []checker.Failure) (lines []string) {
-	var signatures []string
-	causes := map[string][]string{}
+func Entries(failures []checker.Failure) []string {
+	var entries []checker.KnownFailure
 	for _, f := range failures {
 		if f.Known != "" {
 			continue
 		}
-		if causes[f.Signature] == nil {
-			signatures = append(signatures, f.Signature)
-		}
-		if cause := tomlString(f.Cause); !slices.Contains(causes[f.Signature], cause) {
-			causes[f.Signature] = append(causes[f.Signature], cause)
+		i := slices.IndexFunc(entries, func(k checker.KnownFailure) bool { return k.Signature == f.Signature })
+		if i < 0 {
+			entries = append(entries, checker.KnownFailure{Signature: f.Signature, Causes: []string{f.Cause},
+				Link: placeholderLink})
+		} else if !slices.Contains(entries[i].Causes, f.Cause) {
+			entries[i].Causes = append(entries[i].Causes, f.Cause)
 		}
 	}
-	for _, signature := range signatures {
-		lines = append(lines, "[["+Table+"]]", "signature = "+tomlString(signature),
-			"causes = ["+strings.Join(causes[signature], ", ")+"]", "link = "+tomlString(placeholderLink), "")
+	return Format(entries)
+}
+
+// Format returns entries as lines of TOML, with an empty line after each entry.
+func Format(entries []checker.KnownFailure) (lines []string) {
+	for _, k := range entries {
+		var causes []string
+		for _, cause := range k.Causes {
+			causes = append(causes, tomlString(cause))
+		}
+		lines = append(lines, "[["+Table+"]]", "signature = "+tomlString(k.Signature),
+			"causes = ["+strings.Join(causes, ", ")+"]")
+		if k.Log != "" {
+			lines = append(lines, "log = "+tomlString(k.Log))
+		}
+		lines = append(lines, "link = "+tomlString(k.Link), "")
 	}
 	return lines
 }

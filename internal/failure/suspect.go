@@ -18,12 +18,13 @@ import (
 
 // Causes that many faults share. The cause of any other fault is its name.
 const (
-	powerLoss  = "power loss"
-	kill       = "kill"
-	shutdown   = "shutdown"
-	pause      = "pause"
-	partition  = "partition"
-	crashPoint = "crash point"
+	PowerLoss       = "power loss"
+	Kill            = "kill"
+	Shutdown        = "shutdown"
+	Pause           = "pause"
+	Partition       = "partition"
+	DegradedNetwork = "degraded network"
+	crashPoint      = "crash point"
 )
 
 // A fault is one injection, from its install event to its heal event.
@@ -83,17 +84,17 @@ func (f *fault) findCause() string {
 	case f.class == nemesis.ClassDisk || f.Damage != nil || f.Shown != nil || f.Fault == "torn-write":
 		return f.Fault
 	case slices.ContainsFunc(f.killed, func(node string) bool { return f.lost[node] != nil }):
-		return powerLoss
+		return PowerLoss
 	case len(f.killed) > 0 && slices.Contains(nemesis.Recorded(f.Event).Groups, "stop"):
-		return shutdown
+		return Shutdown
 	case len(f.killed) > 0:
-		return kill
+		return Kill
 	case len(f.paused) > 0:
-		return pause
+		return Pause
 	case f.Degradation != nil:
-		return "degraded network"
+		return DegradedNetwork
 	case f.class == nemesis.ClassNetwork:
-		return partition
+		return Partition
 	}
 	return f.Fault
 }
@@ -208,7 +209,7 @@ func rank(s *symptom, faults []*fault) []*fault {
 // precursor returns the fault just before f, if that may have damaged the files of a node that f then restarted.
 func (f *fault) precursor(faults []*fault, nodes []string) *fault {
 	i := slices.Index(faults, f)
-	if i < 1 || f.cause != powerLoss && f.cause != kill {
+	if i < 1 || f.cause != PowerLoss && f.cause != Kill {
 		return nil
 	}
 	earlier := faults[i-1]
@@ -298,19 +299,19 @@ func (f *fault) action() string {
 		return fmt.Sprintf("The files of %s were damaged %s (%s): %s", who, when, f.Fault, f.Damage.What)
 	case f.Fault == "torn-write":
 		did = "lost power in the middle of a write"
-	case f.cause == powerLoss:
+	case f.cause == PowerLoss:
 		who, did = f.names(f.killed), "lost power"
-	case f.cause == kill:
+	case f.cause == Kill:
 		did = was + " killed"
-	case f.cause == shutdown:
+	case f.cause == Shutdown:
 		did = was + " shut down"
-	case f.cause == pause && len(f.Links) > 0:
+	case f.cause == Pause && len(f.Links) > 0:
 		did = was + " paused and partitioned from the others"
-	case f.cause == pause:
+	case f.cause == Pause:
 		did = was + " paused"
-	case f.cause == partition && f.isolatesOnlyTargets():
+	case f.cause == Partition && f.isolatesOnlyTargets():
 		did = was + " partitioned from other nodes"
-	case f.cause == partition:
+	case f.cause == Partition:
 		who, did = "The network", "was partitioned"
 	case f.Degradation != nil:
 		who, did = "The network", "was degraded"

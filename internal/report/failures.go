@@ -27,9 +27,7 @@ type KeptData struct {
 
 // distinctFailures groups the reasons of the run in dir, and labels the failures that the run lists as known.
 func distinctFailures(dir string, info Info, ops []history.Op, reasons []checker.Reason) []checker.Failure {
-	if !slices.ContainsFunc(reasons, func(r checker.Reason) bool {
-		return r.Verdict == checker.Violation || r.Verdict == checker.Unavailable
-	}) {
+	if !slices.ContainsFunc(reasons, failure.IsSymptom) {
 		return nil
 	}
 	events, _, _ := ReadLines[nemesis.Event](filepath.Join(dir, fileFaults)) // the verdict reports any damage
@@ -97,6 +95,19 @@ func (r *Run) Failures(info Info, findings ...checker.Reason) []checker.Failure 
 // HistoryFailures returns the distinct failures of a standalone history, which has no faults and no logs.
 func HistoryFailures(reasons []checker.Reason) []checker.Failure {
 	return failure.Group(reasons, failure.Run{})
+}
+
+// RecordedFailures returns the distinct failures among the reasons of the run in dir, if its verdict lists none. It is
+// fast, because it reads neither the history nor the logs.
+func RecordedFailures(dir string, reasons []checker.Reason) []checker.Failure {
+	if !slices.ContainsFunc(reasons, failure.IsSymptom) {
+		return nil
+	}
+	info, events, err := LoadFaults(dir)
+	if err != nil {
+		return nil
+	}
+	return failure.Group(reasons, failure.Run{Members: info.Check.Members, Events: events})
 }
 
 // KnownFailures returns the failures that the run in dir lists as known, or nil if it cannot be read.

@@ -27,6 +27,8 @@ type Series struct {
 	Tables   []Table
 	Repeat   string   `text:"whole"` // the command that repeats the series; may be empty
 	Files    []string // other files in the report's directory
+	// Checked, if not nil, is the content of verdict.json. Otherwise that has one reason for each finding and note.
+	Checked *checker.Report `text:"whole"`
 }
 
 // A Finding is a run or other part of a series that did not pass.
@@ -76,6 +78,9 @@ func (s Series) Write(dir string) error {
 		judged.Reasons = append(judged.Reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: "runs", Text: note})
 	}
 	judged.Checkers = []checker.Result{{Name: "runs", Verdict: s.Verdict, Summary: s.Line}}
+	if s.Checked != nil {
+		judged = *s.Checked
+	}
 	info := s.Info
 	info.Schema = schema
 	read := format.Texts(s, format.Readable)
@@ -85,7 +90,7 @@ func (s Series) Write(dir string) error {
 		WriteJSON(filepath.Join(dir, fileVerdict), Verdict{schema, judged.Bounded()}),
 		WriteJSON(filepath.Join(dir, FileSeries), info),
 		WriteWhole(Page(dir), func(w io.Writer) error { return seriesPage.Execute(w, read) }),
-		WriteWhole(filepath.Join(dir, fileJUnit), func(w io.Writer) error { return writeJUnit(w, info, judged) }),
+		WriteWhole(filepath.Join(dir, fileJUnit), func(w io.Writer) error { return writeJUnit(w, info, format.Texts(judged, format.Readable)) }),
 		os.WriteFile(filepath.Join(dir, fileSummary), []byte(shortened(summary.String(), mostSummaryBytes)), 0o644),
 	)
 }

@@ -46,20 +46,21 @@ type Series struct {
 
 // A Run is the result of one run.
 type Run struct {
-	Seed     uint64           `json:"seed"`
-	Verdict  checker.Verdict  `json:"verdict"`
-	Reasons  []checker.Reason `json:"reasons"`
-	Took     time.Duration    `json:"took_ns"`
-	Ops      int              `json:"operations"`
-	OK       int              `json:"ok"`
-	Faults   int              `json:"faults"`  // faults proven to be installed
-	Skipped  int              `json:"skipped"` // faults that were skipped
-	Dir      string           `json:"dir,omitempty"`
-	Repeat   string           `json:"repeat"`
-	Output   string           `json:"output,omitempty"` // the output of a run that reached no verdict
-	Nodes    int              `json:"-"`
-	workload time.Duration
-	kinds    map[string]int // proven faults, by type
+	Seed             uint64            `json:"seed"`
+	Verdict          checker.Verdict   `json:"verdict"`
+	Reasons          []checker.Reason  `json:"reasons"`
+	DistinctFailures []checker.Failure `json:"distinct_failures,omitempty"`
+	Took             time.Duration     `json:"took_ns"`
+	Ops              int               `json:"operations"`
+	OK               int               `json:"ok"`
+	Faults           int               `json:"faults"`  // faults proven to be installed
+	Skipped          int               `json:"skipped"` // faults that were skipped
+	Dir              string            `json:"dir,omitempty"`
+	Repeat           string            `json:"repeat"`
+	Output           string            `json:"output,omitempty"` // the output of a run that reached no verdict
+	Nodes            int               `json:"-"`
+	workload         time.Duration
+	kinds            map[string]int // proven faults, by type
 }
 
 // A Report is the result of all runs, stored as sweep.json.
@@ -191,6 +192,7 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 		return fail(output, fmt.Errorf("the run produced no verdict: %w", err))
 	}
 	one.Verdict, one.Reasons, one.Ops, one.OK = judged.Verdict, judged.Reasons, judged.Stats.Invoked, judged.Stats.OK
+	one.DistinctFailures = judged.DistinctFailures
 	// A run that did not finish its workload counts as zero.
 	one.workload = max(info.Timeline.Quiet, info.Timeline.Load) - info.Timeline.Load
 	for _, fault := range judged.Faults {

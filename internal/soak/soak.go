@@ -73,6 +73,8 @@ type Report struct {
 	Seed    uint64           `json:"seed"`
 	Verdict checker.Verdict  `json:"verdict"`
 	Reasons []checker.Reason `json:"reasons"` // most severe first
+	// DistinctFailures are those of the windows. Their suspects have the times and IDs of their window.
+	DistinctFailures []checker.Failure `json:"distinct_failures,omitempty"`
 	// Took covers all windows that count, and excludes the time between an interruption and the resumption.
 	Took      time.Duration         `json:"took_ns"`
 	Ops       int                   `json:"operations"`
@@ -194,7 +196,7 @@ func (k *soaking) publish() error {
 	slices.SortStableFunc(k.report.Reasons, func(a, b checker.Reason) int { return checker.Compare(a.Verdict, b.Verdict) })
 	k.report.Whole, k.report.Judged = k.total.whole(k.report), k.total.windows
 	k.report.Repeat, k.report.Seed = k.Options.Repeat, k.Options.Seed
-	k.report.Recovery = k.report.Whole.Recovery
+	k.report.Recovery, k.report.DistinctFailures = k.report.Whole.Recovery, k.report.Whole.DistinctFailures
 	info := k.info
 	info.Timeline.End = k.report.Took
 	err := errors.Join(k.unwritten, k.course.Store(k.report.Dir),

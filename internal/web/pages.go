@@ -58,10 +58,11 @@ func WriteIndex(results string) error {
 
 // list is the data for the page that lists runs.
 type list struct {
-	Runs    []archive.Run
-	Served  bool // a server provides the page, so its other routes are available
-	Verdict []string
-	Trends  []trend
+	Runs     []archive.Run
+	Served   bool // a server provides the page, so its other routes are available
+	Verdict  []string
+	Trends   []trend
+	Failures []archive.FailureGroup
 }
 
 // mostIndexed is the maximum number of runs in index.html, which every run rewrites.
@@ -71,8 +72,9 @@ const mostIndexed = 300
 const mostShown = 1000
 
 func newList(runs []archive.Run, served bool) list {
+	failures := format.Texts(archive.GroupFailures(runs), format.Readable)
 	runs = format.Texts(runs, format.Readable)
-	l := list{Runs: runs[:min(len(runs), mostShown)], Served: served}
+	l := list{Failures: failures, Runs: runs[:min(len(runs), mostShown)], Served: served}
 	for _, r := range l.Runs {
 		if !slices.Contains(l.Verdict, r.Verdict) {
 			l.Verdict = append(l.Verdict, r.Verdict)

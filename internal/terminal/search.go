@@ -1,0 +1,55 @@
+package terminal
+
+import (
+	"path/filepath"
+	"slices"
+
+	"coup/checker"
+	"coup/internal/format"
+	"coup/internal/report"
+	"coup/internal/runner"
+	"coup/internal/search"
+)
+
+// NextCluster announces a later cluster of a search; see search.Search.
+func (t *Terminal) NextCluster(number int, avoiding string) {
+	t.mu.Lock()
+	t.plain, t.titles = 0, nil // both belong to the previous cluster's clock and fault IDs
+	t.mu.Unlock()
+	t.Printf("\n")
+	t.Wrapf("Cluster %d, avoiding %s:", number, format.Readable(avoiding))
+}
+
+// Search prints the result of a search. known lists the entries that it was given.
+func (t *Terminal) Search(r search.Result, o runner.Options, known []checker.KnownFailure, interrupted bool) {
+	if len(r.Occurrences()) == 0 {
+		t.Conclusion(r.Conclusion, o, interrupted)
+		t.unseen(r.Unseen(), interrupted)
+		return
+	}
+	shown := r.Report
+	shown.DistinctFailures = slices.Clone(shown.DistinctFailures)
+	for i, f := range shown.DistinctFailures {
+		shown.DistinctFailures[i].In = RelativePath(filepath.Join(r.Dir, f.In))
+	}
+	shown = format.Texts(shown, format.Readable)
+	t.Printf("\n")
+	t.List(format.Texts(r.Table(), format.Readable))
+	t.Printf("\n%s", t.verdict(shown))
+	t.Wrapf("%s", shown.Checkers[0].Summary)
+	t.Scope(shown.Scope)
+	t.unseen(r.Unseen(), interrupted)
+	t.Printf("\n")
+	t.Entries(r.Occurrences(), known)
+	t.Printf("  %-7s %s\n  %-7s %s\n", "report", RelativePath(report.Page(r.Dir)), "repeat", o.Repeat)
+}
+
+// unseen names the known failures that a whole search did not show.
+func (t *Terminal) unseen(known []checker.KnownFailure, interrupted bool) {
+	for _, k := range known {
+		if !interrupted {
+			t.Wrapf("The known failure %q did not occur. If %s is fixed, remove its entry.", format.Readable(k.Signature),
+				format.Readable(k.Link))
+		}
+	}
+}

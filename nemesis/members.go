@@ -123,6 +123,8 @@ type membershipFault struct {
 	members []string  // the latest membership confirmed by a majority
 	pending time.Time // until then, a command that got no response may still take effect
 	absent  bool      // with Again: the nodes are currently removed
+
+	partition Successive // of proveEffect
 }
 
 const (
@@ -171,7 +173,23 @@ func changeMembers(ctx context.Context, s *Scene, draw DrawChange) (Installed, O
 			return nil, Skipped(err)
 		}
 	}
+	if err == nil && !r.Wipe { // a node that rejoins with an empty disk has to serve again in any case
+		err = r.proveEffect(ctx, &outcome)
+	}
 	return r, outcome.Unless(err)
+}
+
+// proveEffect verifies the change by its effect on the quorum or, if it has none that is observable, by the service of
+// the new nodes.
+func (r *membershipFault) proveEffect(ctx context.Context, o *Outcome) (err error) {
+	o.Quorum, err = r.scene.ProveQuorum(ctx, r.before, r.members, &r.partition)
+	if errors.Is(err, ErrNotObservable) && len(r.added) > 0 {
+		err = r.scene.proveServing(ctx, r.added)
+	}
+	if errors.Is(err, ErrNotObservable) {
+		o.Notes, err = []string{UnobservedNote(err)}, nil
+	}
+	return err
 }
 
 // install starts and adds the new nodes, and then removes the nodes in r.Remove.
@@ -310,6 +328,9 @@ func (r *membershipFault) Heal(ctx context.Context) Outcome {
 
 // back takes all remaining steps to restore the original members.
 func (r *membershipFault) back(ctx context.Context) error {
+	if err := r.partition.End(ctx); err != nil {
+		return err
+	}
 	if time.Now().Before(r.pending) {
 		return errors.New("an admin command is still pending")
 	}

@@ -86,6 +86,8 @@ type Outcome struct {
 	Joint *JointChanges `json:"joint,omitempty"`
 	// Membership holds the requests of concurrent-reconfig. On healing, it holds those made after the injection.
 	Membership *membership.History `json:"membership,omitempty"`
+	// Quorum shows that a membership change affected the quorum. It is nil if that was not observed.
+	Quorum *QuorumProof `json:"quorum,omitempty"`
 	// Changes is set on healing to the number of times that the membership or the partition changed.
 	Changes  int               `json:"changes,omitempty"`
 	Damage   *Damage           `json:"damage,omitempty"`   // the corruption of a dead node's files

@@ -13,11 +13,11 @@ const ConcurrentReconfig = "concurrent-reconfig"
 var concurrentReconfig = Fault{
 	Name:    ConcurrentReconfig,
 	Summary: "send conflicting membership changes to several nodes at once, and kill, pause or partition the leader",
-	Details: "Two or three admin clients add, promote and remove members, in rounds. Porcupine checks the requests and " +
+	Details: "Two or three admin clients add, promote and remove members, in rounds. coup checks the requests and " +
 		"the member listings as one linearizable object: an acknowledged change is never lost, and a refused change " +
 		"never takes effect.",
-	Proof: "changes overlapped, one was acknowledged, and the leader failed while one was in flight; after healing, the " +
-		"original members are listed and no other node runs",
+	Proof: "the cluster served with only a majority of changed voters; changes overlapped, one was acknowledged, and " +
+		"the leader failed while one was in flight; after healing, the original members are listed and no other node runs",
 	Class: ClassMembership, Groups: []string{"membership"}, Minimum: 3, RealNodes: true,
 	Systems: "any system with a membership API",
 	Uses:    []Ability{ToGrow, toReconfigure, ToKill, ToCut, ToFreeze, RoomForOne},

@@ -180,6 +180,7 @@ func (v *verifier) install() {
 	v.failpointsSet(class)
 	v.membersChanged(class)
 	v.reconfigured()
+	v.quorumChanged()
 	for _, o := range v.Orders {
 		if o.After < o.Before || o.After == o.Before && o.What != "applied" {
 			v.contradict("%s received an admin command to change its %s, but the value is still %d", o.Node, o.What, o.After)

@@ -47,6 +47,7 @@ type injection struct {
 	// lead is how long each kind of failure took to inject last time.
 	lead             map[string]time.Duration
 	clients          int  // how many admin clients the current round has started
+	acknowledged     int  // how many changes were acknowledged before the first round
 	restoring        bool // Heal has been called
 	reportedRequests int  // how much of the history the installation event holds
 	reportedFailures int
@@ -65,6 +66,9 @@ func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 		}
 		return r, nemesis.Outcome{Targets: r.movable}.Unless(err)
 	}
+	// The rounds are played even if the changes have no effect, because they may show why.
+	quorum, ineffective := r.proveEffect(ctx)
+	r.acknowledged = r.history.Stats().OK
 	var err error
 	for round := 0; round < maxFirstRounds && r.violation == nil && ctx.Err() == nil; round++ {
 		// The calm rounds come first, because they are quick and leave no request undecided, so that every response is
@@ -85,7 +89,10 @@ func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 	}
 	outcome := r.outcome(nemesis.ResultInstalled)
 	r.reportedRequests, r.reportedFailures = len(r.history.Requests), len(r.history.Failures)
-	return r, outcome.Unless(cmp.Or(err, r.unproven()))
+	if outcome.Quorum = quorum; errors.Is(ineffective, nemesis.ErrNotObservable) {
+		outcome.Notes, ineffective = []string{nemesis.UnobservedNote(ineffective)}, nil
+	}
+	return r, outcome.Unless(cmp.Or(ineffective, err, r.unproven()))
 }
 
 // checkInitial returns an error unless exactly the running nodes are voters.
@@ -145,7 +152,7 @@ func (r *injection) chooseMovable(ctx context.Context) error {
 // unproven returns the conditions that the fault has yet to meet before it counts as installed.
 func (r *injection) unproven() error {
 	switch stats := r.history.Stats(); {
-	case stats.OK == 0:
+	case stats.OK == r.acknowledged:
 		return fmt.Errorf("no membership change was acknowledged; the last error was: %w",
 			cmp.Or(r.lastError, errors.New("no change could be sent")))
 	case stats.Overlapping == 0:
@@ -311,28 +318,18 @@ func (r *injection) listAtEveryVoter(ctx context.Context) {
 
 // restoreStep makes one change toward the original members. It returns nil once nothing is left to do.
 func (r *injection) restoreStep(ctx context.Context) error {
-	if wait := time.Until(r.pendingUntil); r.settled && r.nextRestoringChange() == (change{}) && wait > 0 {
+	if wait := time.Until(r.pendingUntil); r.settled && r.nextChangeToward(r.original) == (change{}) && wait > 0 {
 		nemesis.Pause(ctx, wait)
 	}
 	final := !r.mayStillChange()
 	if err := r.recoverCluster(ctx); err != nil {
 		return err
 	}
-	switch c := r.nextRestoringChange(); {
+	switch c := r.nextChangeToward(r.original); {
 	case c.op == membership.Join:
 		return cmp.Or(r.join(ctx, c.member), fmt.Errorf("%s has not joined yet", c.member))
 	case c.op != "":
-		candidates := nemesis.Shuffled(r.runningVoters(), r.scene.Rand)
-		if leader, err := nemesis.CurrentLeader(ctx, r.scene.View); err == nil {
-			candidates = append([]string{leader}, nemesis.Without(candidates, leader)...)
-		}
-		var err error
-		for _, node := range candidates {
-			if err = r.send(ctx, 0, node, c); !errors.As(err, new(*cluster.RefusedError)) {
-				break
-			}
-		}
-		return cmp.Or(err, fmt.Errorf("%s %s was acknowledged, but is not listed yet", c.op, c.member))
+		return cmp.Or(r.sendToVoters(ctx, c), fmt.Errorf("%s %s was acknowledged, but is not listed yet", c.op, c.member))
 	case !final:
 		return errors.New("a request with an unknown outcome may still take effect")
 	}
@@ -357,17 +354,31 @@ func (r *injection) restoreStep(ctx context.Context) error {
 	return nil
 }
 
-// nextRestoringChange returns the next request that restoring needs, or the zero change. Members that never started
-// are removed first, because they count against the quorum.
-func (r *injection) nextRestoringChange() change {
+// sendToVoters sends a change to the leader, and then to each other voter for as long as it is refused.
+func (r *injection) sendToVoters(ctx context.Context, c change) (err error) {
+	candidates := nemesis.Shuffled(r.runningVoters(), r.scene.Rand)
+	if leader, err := nemesis.CurrentLeader(ctx, r.scene.View); err == nil {
+		candidates = append([]string{leader}, nemesis.Without(candidates, leader)...)
+	}
+	for _, node := range candidates {
+		if err = r.send(ctx, 0, node, c); !errors.As(err, new(*cluster.RefusedError)) {
+			break
+		}
+	}
+	return err
+}
+
+// nextChangeToward returns the next request that leads to the given voters, or the zero change. Other members that
+// never started are removed first, because they count against the quorum.
+func (r *injection) nextChangeToward(voters []string) change {
 	var spares []string
-	for _, id := range nemesis.Without(slices.Concat(r.config.Voters, r.config.Learners), r.original...) {
+	for _, id := range nemesis.Without(slices.Concat(r.config.Voters, r.config.Learners), voters...) {
 		if _, offline := r.offline[id]; offline {
 			return change{membership.Remove, id}
 		}
 		spares = append(spares, id)
 	}
-	for _, id := range nemesis.Without(r.original, r.config.Voters...) {
+	for _, id := range nemesis.Without(voters, r.config.Voters...) {
 		_, offline := r.offline[id]
 		switch {
 		case r.config.Contains(id) && !offline && r.features.Learners:
@@ -379,7 +390,7 @@ func (r *injection) nextRestoringChange() change {
 			return change{membership.Join, id}
 		}
 	}
-	for _, id := range r.original {
+	for _, id := range voters {
 		if _, offline := r.offline[id]; offline {
 			return change{} // it starts as soon as no request is pending, and the spares must stay until then
 		}

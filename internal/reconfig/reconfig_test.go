@@ -39,6 +39,7 @@ type memberStore struct {
 	mu      sync.Mutex // guards the fields below, and Present
 	rng     *rand.Rand
 	members map[string]bool // true for a voter
+	initial map[string]bool
 	lagging []map[string]bool
 	changed time.Time
 	leader  string
@@ -63,6 +64,7 @@ func newMemberStore(t *testing.T, nodes int, style, bug string, seed uint64) *me
 	for i, n := range s.Present {
 		s.members[n.ID], s.Present[i] = true, nodeNamed(n.ID)
 	}
+	s.initial = maps.Clone(s.members)
 	api := &systems.Membership{LinearizableList: true, List: s.list,
 		Add:     s.change(func(id string) { s.members[id] = true }),
 		Remove:  s.change(func(id string) { delete(s.members, id) }),
@@ -164,6 +166,27 @@ func (s *memberStore) Leaders(context.Context) []string {
 	}
 	s.failing = time.Time{}
 	return []string{s.leader}
+}
+
+// Service implements nemesis.ClientWatcher. Clients are served if some node reaches a majority of the nodes whose votes
+// really count.
+func (s *memberStore) Service(time.Time) (nemesis.Service, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	listed := s.members
+	defer func() { s.members = listed }()
+	if s.bug == "pretends" || s.bug == "removed members vote" {
+		s.members = maps.Clone(listed)
+		maps.DeleteFunc(s.members, func(string, bool) bool { return s.bug == "pretends" })
+		maps.Copy(s.members, s.initial)
+	}
+	service := nemesis.Service{Tried: true}
+	for _, n := range s.Present {
+		if s.hasQuorum(n.ID) {
+			service.Changed, service.Nodes = true, append(service.Nodes, n.ID)
+		}
+	}
+	return service, true
 }
 
 // Ask implements nemesis.Observer.
@@ -272,6 +295,8 @@ func TestConcurrentReconfigPassesACorrectSystem(t *testing.T) {
 					require.ElementsMatch(t, before, nemesis.IDs(s))
 					require.ElementsMatch(t, before, slices.Collect(maps.Keys(s.members)))
 					require.True(t, s.Whole())
+					require.Equal(t, style == "joins", installed.Quorum == nil, installed.Notes)
+					require.Equal(t, style == "joins", len(installed.Notes) > 0)
 
 					events := []nemesis.Event{
 						{ID: 1, Fault: nemesis.ConcurrentReconfig, Phase: nemesis.Install, Outcome: installed},
@@ -414,5 +439,36 @@ func TestConcurrentReconfigRestartsANodeThatExited(t *testing.T) {
 			require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 			time.Sleep(time.Hour)
 		})
+	}
+}
+
+func TestAMembershipChangeCountsOnlyIfItHasAnEffect(t *testing.T) {
+	for _, name := range []string{nemesis.ConcurrentReconfig, "swap", "grow"} {
+		for _, bug := range []string{"", "pretends", "removed members vote"} {
+			for seed := range uint64(6) {
+				synctest.Test(t, func(t *testing.T) {
+					s := newMemberStore(t, 3+2*int(seed%2), "linearizable", bug, seed)
+					before := nemesis.IDs(s)
+					fault, _ := nemesis.Find(name)
+					active, installed := fault.Install(t.Context(), s, s, rand.New(rand.NewPCG(seed, 1)))
+					if bug == "" || name == "grow" && bug == "removed members vote" {
+						require.Equal(t, nemesis.ResultInstalled, installed.Result, installed.Reason)
+						require.Empty(t, installed.Notes)
+					} else {
+						require.Equal(t, nemesis.ResultIndeterminate, installed.Result, "%s, %s, seed %d", name, bug, seed)
+						require.Contains(t, installed.Reason, "had no effect")
+					}
+					require.Equal(t, nemesis.ResultHealed, active.Heal(t.Context()).Result)
+					require.True(t, s.Whole())
+					if installed.Quorum != nil {
+						events := []nemesis.Event{{ID: 1, Fault: name, Phase: nemesis.Install, Outcome: installed}}
+						require.Empty(t, proof.Examine(events, proof.Run{Members: before}))
+						installed.Quorum.Connected = installed.Quorum.Voters
+						require.NotEmpty(t, proof.Examine(events, proof.Run{Members: before}))
+					}
+					time.Sleep(time.Hour)
+				})
+			}
+		}
 	}
 }

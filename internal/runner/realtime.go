@@ -27,6 +27,7 @@ type realtime struct {
 	observe func(ctx context.Context, node cluster.Node) checker.Observation
 	lanes   map[string]chan task // used only by the loop's goroutine
 	stalls  *stallDetector
+	service serviceLog
 }
 
 // newRealtime starts the clock. The World ends with ctx.

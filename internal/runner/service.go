@@ -1,0 +1,87 @@
+package runner
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"coup/history"
+	"coup/nemesis"
+	"coup/workload"
+)
+
+// serviceLog records when the latest completed operations were invoked, so that a fault can observe its effect on
+// clients. It is safe for concurrent use, and its zero value is ready for use.
+type serviceLog struct {
+	mu             sync.Mutex
+	tried, changed time.Time
+	served         map[string]time.Time // by node
+}
+
+// add records an operation that was invoked at the given time.
+func (l *serviceLog) add(op workload.Op, invoked time.Time, outcome history.Type) {
+	later := func(t time.Time) time.Time { return slices.MaxFunc([]time.Time{t, invoked}, time.Time.Compare) }
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.tried = later(l.tried); outcome != history.OK {
+		return
+	}
+	if l.served == nil {
+		l.served = map[string]time.Time{}
+	}
+	if l.served[op.Node] = later(l.served[op.Node]); needsQuorum(op) {
+		l.changed = later(l.changed)
+	}
+}
+
+// needsQuorum reports whether a replicated system must commit something in order to acknowledge an operation. A client
+// can release a lock by closing its connection.
+func needsQuorum(op workload.Op) bool {
+	if op.F == history.Txn {
+		t, err := workload.NewTransaction(op.Value)
+		return err == nil && t.Writes
+	}
+	return op.F.Changes() && op.F != history.Release
+}
+
+func (l *serviceLog) since(t time.Time) nemesis.Service {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := nemesis.Service{Tried: l.tried.After(t), Changed: l.changed.After(t)}
+	for node, last := range l.served {
+		if last.After(t) {
+			s.Nodes = append(s.Nodes, node)
+		}
+	}
+	slices.Sort(s.Nodes)
+	return s
+}
+
+// Submit implements World.
+func (w *realtime) Submit(op workload.Op, done func(Completion)) {
+	invoked := time.Now()
+	w.Clients.Submit(op, func(c Completion) {
+		w.service.add(op, invoked, c.Type)
+		done(c)
+	})
+}
+
+// Service implements nemesis.ClientWatcher.
+func (w *realtime) Service(since time.Time) (nemesis.Service, bool) {
+	return w.service.since(since), true
+}
+
+// Service implements nemesis.ClientWatcher, for a fault that no other can overlap.
+func (c *laneView) Service(since time.Time) (nemesis.Service, bool) {
+	if w, can := c.Observer.(nemesis.ClientWatcher); can && (c.lane == "" || c.claims.holdsEverything(c.lane)) {
+		return w.Service(since)
+	}
+	return nemesis.Service{}, false
+}
+
+// holdsEverything reports whether a lane has claimed all resources.
+func (c *claims) holdsEverything(lane string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Contains(c.held[lane], nemesis.Resource{Kind: nemesis.Everything})
+}

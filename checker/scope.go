@@ -77,6 +77,13 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 		record.AddSkipped(s, skipped)
 	}
 	faults := progress.WithUntestedFaults(evidence, options.forProgress()).Faults
+	for _, f := range faults {
+		if f.Did != "" && f.Attempt == Installed && f.Missed == "" {
+			record.AddUnknownRoles(s, f.Name, f.Targets)
+			s.Note("The nodes do not report their roles. A fault for the leader is known to have hit it only if it hit " +
+				"every node.")
+		}
+	}
 	for _, class := range faultClasses {
 		injected := func(f Fault) bool {
 			return f.Attempt == Installed && f.Missed == "" && (f.Class == class.name || class.shown(f))

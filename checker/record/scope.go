@@ -12,6 +12,9 @@ import (
 type Scope struct {
 	// Injected lists the fault types that were proven active at least once.
 	Injected []string `json:"injected_faults,omitempty"`
+	// UnknownRoles holds, for each injected fault type that is meant for a leader or a follower, the nodes that it hit
+	// without knowing their role. The nodes are sorted.
+	UnknownRoles map[string][]string `json:"targets_of_unknown_role,omitempty"`
 	// Background lists the faults that a simulator causes throughout the run.
 	Background []string `json:"background_faults,omitempty"`
 	// Skipped lists the fault types that were selected but never injected.
@@ -75,6 +78,9 @@ func (s *Scope) Merge(other *Scope) *Scope {
 		AddValueSize(merged, part.MinValueSize)
 		AddValueSize(merged, part.MaxValueSize)
 		merged.Note(part.Notes...)
+		for fault, nodes := range part.UnknownRoles {
+			AddUnknownRoles(merged, fault, nodes)
+		}
 		for _, skipped := range part.Skipped {
 			AddSkipped(merged, skipped)
 		}
@@ -103,6 +109,14 @@ func AddSkipped(s *Scope, f SkippedFault) {
 		!slices.ContainsFunc(s.Skipped, func(other SkippedFault) bool { return other.Fault == f.Fault }) {
 		s.Skipped = append(s.Skipped, f)
 	}
+}
+
+// AddUnknownRoles records that a fault hit nodes whose role is unknown.
+func AddUnknownRoles(s *Scope, fault string, nodes []string) {
+	if s.UnknownRoles == nil {
+		s.UnknownRoles = map[string][]string{}
+	}
+	s.UnknownRoles[fault] = slices.Sorted(slices.Values(union(s.UnknownRoles[fault], nodes)))
 }
 
 // AddValueSize extends the range of value sizes in s to include size, unless that is 0.

@@ -69,3 +69,45 @@ func TestAFaultWithATimedOutStepIsNotProven(t *testing.T) {
 	require.Contains(t, fmt.Sprint(report.Reasons), "a later step failed")
 	require.Contains(t, fmt.Sprint(report.Reasons), context.DeadlineExceeded.Error())
 }
+
+// Without roles, only a fault at every node is sure to hit the leader. A single kill is planned, and usually misses n1.
+func TestALeaderFaultVisitsEveryNodeIfRolesAreUnknown(t *testing.T) {
+	kill, _ := nemesis.Find("kill-leader")
+	play := func(seed uint64, change func(*runner.Options)) checker.Report {
+		o := runner.Defaults()
+		o.Environment, o.System, o.Nodes, o.Seed = "sim", system{}.Name(), 3, seed
+		o.Duration, o.Overtime, o.Rate = 10*time.Second, 30*time.Second, 20
+		change(&o)
+		trial := runner.Trial{Options: o, Faults: []nemesis.Fault{kill}, World: newMemory(o.Workload, "no-failover")}
+		return trial.Judge(t.Context(), trial.Play(t.Context()))
+	}
+	passes := 0
+	for seed := range uint64(5) {
+		for name, change := range map[string]func(*runner.Options){
+			"fixed":    func(*runner.Options) {},
+			"adaptive": func(o *runner.Options) { o.Adaptive, o.Required, o.Duration = true, []string{kill.Name}, o.WarmUp+1 },
+		} {
+			report := play(seed, change)
+			require.Equal(t, checker.Unavailable, report.Verdict, "%s, seed %d: %v", name, seed, report.Reasons)
+			require.Equal(t, []string{"n1", "n2", "n3"}, report.Scope.UnknownRoles[kill.Name])
+		}
+		if report := play(seed, func(o *runner.Options) { o.Overtime = 0 }); report.Verdict == checker.Pass {
+			passes++
+			require.Len(t, report.Scope.UnknownRoles[kill.Name], 1)
+			require.Contains(t, fmt.Sprint(report.Scope.Notes), "do not report their roles")
+		}
+	}
+	require.Positive(t, passes, "without overtime, some run must miss n1")
+}
+
+// With one lock for all clients, few acquires succeed anywhere.
+func TestANodeMustNotRefuseAContendedLock(t *testing.T) {
+	for lie, want := range map[string]checker.Verdict{"": checker.Pass, "one-drops-a-kind": checker.Unavailable} {
+		o := runner.Defaults()
+		o.Environment, o.System, o.Workload, o.Nodes, o.Seed = "sim", system{}.Name(), "lock", 3, 1
+		o.Duration, o.Keys, o.Concurrency = 8*time.Second, 1, 10
+		trial := runner.Trial{Options: o, World: newMemory(o.Workload, lie)}
+		report := trial.Judge(t.Context(), trial.Play(t.Context()))
+		require.Equal(t, want, report.Verdict, report.Reasons)
+	}
+}

@@ -115,6 +115,13 @@ func serve(arguments []string) error {
 			return sendRequest(ctx, first, e)
 		}
 	}
+	if hasMembershipAPI(*lie) {
+		roster := newRoster(*lie, strings.Split(*peers, ","))
+		if http.Handle("/members", roster); *id == "n1" {
+			n.roster = roster
+		}
+	}
+	enforceLimits(*lie)
 	http.Handle("/", n)
 	return http.ListenAndServe(fmt.Sprintf(":%d", cluster.ClientPort), nil)
 }

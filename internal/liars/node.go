@@ -11,11 +11,12 @@ const tiring = 100
 
 // A node is one of the store's three nodes. The first makes all decisions, and the others forward requests to it.
 type node struct {
-	name  string
-	lie   string
-	again bool // it has been restarted
-	asked atomic.Int64
-	store *store // used by the first node; the others use it only for a bug
+	name   string
+	lie    string
+	again  bool // it has been restarted
+	asked  atomic.Int64
+	roster *roster // nil unless it is the first node of a store with a membership API
+	store  *store  // used by the first node; the others use it only for a bug
 	// first forwards a request to the first node, and is nil on that node. If reached is false, the request was not
 	// sent.
 	first func(entry) (done history.Event, reached bool)
@@ -33,6 +34,7 @@ func (n *node) do(e entry) history.Event {
 	case n.lie == "refuses" && changes(e.Event),
 		n.lie == "read-only" && n.again && changes(e.Event),
 		n.lie == "one-refuses" && n.again && n.name == "n3",
+		changes(e.Event) && !n.roster.hasQuorum(),
 		n.lie == "one-lacks-a-kind" && rare,
 		n.lie == "one-drops-a-kind" && n.name == "n3" && n.asked.Add(1) > tiring && rare,
 		n.lie == "one-tires" && n.name == "n3" && n.asked.Add(1) > tiring:

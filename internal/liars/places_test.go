@@ -98,6 +98,12 @@ var (
 var because = map[string]string{
 	"recovers-slowly": "never happened",
 	"no-downgrade":    "the old release crashed",
+
+	"pretends-to-reconfigure": "had no effect",
+	"removed-members-vote":    "had no effect",
+	"limits-values":           "max_value_size",
+	"guards-its-clock":        "max_clock_offset",
+	"ignores-stop":            "SIGTERM",
 }
 
 // On real nodes, no injected bug passes and the correct store does. `make liars` runs this test.

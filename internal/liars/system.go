@@ -42,7 +42,7 @@ func (s system) Traits() cluster.Traits {
 	if s.lie == "recovers-slowly" {
 		t.Start = 4 * slowRecovery // the slow start is declared, so it is not unavailability
 	}
-	return t
+	return withLimits(s.lie, t)
 }
 
 // reportsLeader reports whether the nodes name their leader. If they do not, a fault that is meant for the leader may
@@ -66,14 +66,18 @@ func (s system) Upgrade(ctx context.Context, _ string) (cluster.Program, error) 
 
 // Process implements cluster.Software.
 func (s system) Process(l cluster.Launch) (cluster.Process, error) {
-	if l.Begins != cluster.Bootstrap {
+	if l.Begins != cluster.Bootstrap && !hasMembershipAPI(s.lie) {
 		return cluster.Process{}, errors.New("the store does not support adding nodes")
 	}
 	var peers []string
 	for _, p := range l.Peers {
 		peers = append(peers, fmt.Sprintf("http://%s:%d", p.Address, cluster.ClientPort))
 	}
-	return cluster.Process{Arguments: append([]string{"node", "-id", l.ID, "-peers", strings.Join(peers, ","),
+	var stop cluster.Stop
+	if s.lie == "ignores-stop" {
+		stop.Within = time.Second
+	}
+	return cluster.Process{Stop: stop, Arguments: append([]string{"node", "-id", l.ID, "-peers", strings.Join(peers, ","),
 		"-data", l.Data, "-lie", s.lie, fmt.Sprintf("-upgraded=%t", s.upgraded)}, l.NodeArguments...)}, nil
 }
 
@@ -118,6 +122,14 @@ var roles = [...]string{"leader", "follower"}
 
 // Do implements workload.Client.
 func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
+	if strings.HasPrefix(c.lie, "limits-values") {
+		var fits bool
+		if op, fits = asNumbers(op); !fits {
+			done := op.Invocation(0)
+			done.Type, done.Error = history.Fail, "value too large"
+			return done
+		}
+	}
 	for _, n := range c.nodes() {
 		if n.ID == asks(c.lie, op.Node) {
 			done, _ := sendRequest(ctx, n.ClientURL, entry{Workload: c.workload, Event: op.Invocation(0)})

@@ -24,7 +24,13 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 			lines = append(lines, ScopeLine{label, strings.Join(items, ", ")})
 		}
 	}
-	add("injected", s.Injected...)
+	injected := slices.Clone(s.Injected)
+	for i, fault := range injected {
+		if nodes := s.UnknownRoles[fault]; nodes != nil {
+			injected[i] = fmt.Sprintf("%s (hit %s; roles unknown)", fault, strings.Join(nodes, " "))
+		}
+	}
+	add("injected", injected...)
 	add("background", s.Background...)
 	if len(s.Injected)+len(s.Background) == 0 && len(s.UntestedClasses) > 0 {
 		add("injected", "no faults")

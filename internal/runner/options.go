@@ -276,7 +276,7 @@ func (o Options) Writable() error {
 
 // Excludes returns an error if the options make it impossible to inject a fault, and nil otherwise.
 func (o Options) Excludes(f nemesis.Fault) error {
-	if f.Name == "power-off" && !o.LoseUnsynced {
+	if f.Name == "power-off" && !f.Custom() && !o.LoseUnsynced {
 		return errors.New("power-off discards unsynced writes, so it cannot be combined with --lose-unsynced=false")
 	}
 	return nil

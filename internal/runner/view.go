@@ -2,14 +2,13 @@ package runner
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	"coup/cluster"
-	"coup/internal/random"
+	"coup/internal/schedule"
 	"coup/nemesis"
 )
 
@@ -48,7 +47,7 @@ func newLaneView(world nemesis.View, c cluster.Cluster, lane string, claims *cla
 		v.View = nil
 	}
 	if v.View == nil || f.Role == (nemesis.Role{}) {
-		v.standIn = random.Stream(p.Seed, fmt.Sprint("leader of fault ", p.ID))
+		v.standIn = schedule.StandIns(p)
 	}
 	return v
 }

@@ -20,6 +20,7 @@ type adaptive struct {
 	rotation *rotation
 	required []string // faults that must still be tested
 	lastID   int
+	tour     tour
 
 	turn         *turn // the strategy of the current episode; nil for a required fault
 	episodeBegan time.Duration
@@ -53,7 +54,8 @@ func Required(faults []nemesis.Fault, named func(nemesis.Fault) bool) (required 
 
 func newAdaptive(spec Spec, run Run) *adaptive {
 	a := &adaptive{pacer: newPacer(spec, run), required: slices.Clone(spec.Required), misses: map[string]int{},
-		rotation: newRotation(random.Stream(spec.Seed, "adaptive schedule"), withBuiltIn(run.Strategies), spec)}
+		rotation: newRotation(random.Stream(spec.Seed, "adaptive schedule"), withBuiltIn(run.Strategies, spec), spec),
+		tour:     newTour(spec, run)}
 	if spec.Shuffle {
 		a.rotation.shuffle()
 	}
@@ -109,7 +111,7 @@ func (a *adaptive) nextMove(now time.Duration) (wake time.Duration) {
 	if a.inEpisode {
 		entry.Follows = a.previous.ID
 	}
-	a.enqueue(entry, move.Hold)
+	a.enqueue(a.tour.aim(entry), move.Hold)
 	a.moves, a.inEpisode, a.cued = a.moves[1:], true, 0
 	return now
 }
@@ -144,7 +146,13 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 	if err != nil {
 		a.run.Fail("The strategy %q failed: %v.", a.turn.Name, err)
 	}
-	if i := slices.IndexFunc(moves, func(m strategy.Move) bool { return a.faults[m.Fault].Name == "" }); i >= 0 {
+	// A built-in strategy means the built-in fault, even if a custom one has taken its name.
+	own := slices.ContainsFunc(a.run.Strategies, func(s strategy.Strategy) bool { return s.Name == a.turn.Name })
+	missing := func(m strategy.Move) bool {
+		f := a.faults[m.Fault]
+		return f.Name == "" || f.Custom() && !own && m.Fault != first.Fault
+	}
+	if i := slices.IndexFunc(moves, missing); i >= 0 {
 		a.unavailable = append(nemesis.Without(a.unavailable, moves[i].Fault), moves[i].Fault)
 		return moves[:i]
 	}
@@ -183,17 +191,19 @@ func (a *adaptive) HealAt(l *Lane, now time.Duration) time.Duration {
 	return a.healAt(min(confirmed+a.hold.AtLeast, max(a.end(), confirmed)), now)
 }
 
-// Healed implements Schedule. A required fault counts as tested once it has hit its intended target.
+// Healed implements Schedule. A required fault counts as tested once it has hit its intended target, or every
+// node if the leader is unknown.
 func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
 	a.pacer.Healed(l, install, heal)
 	if !a.hold.Tested || !slices.Contains(a.required, install.Fault) {
 		return
 	}
 	joint := !a.plans[install.Fault].Joint || heal.Joint != nil && heal.Joint.Killed+heal.Joint.Cut > 0
-	if joint && !report.Missed(install, a.observations) {
-		a.required = nemesis.Without(a.required, install.Fault)
-	} else {
+	switch a.tour.visit(install); {
+	case !joint || report.Missed(install, a.observations):
 		a.misses[install.Fault]++
+	case !a.tour.unfinished(install.Fault):
+		a.required = nemesis.Without(a.required, install.Fault)
 	}
 }
 

@@ -32,10 +32,15 @@ func CheckStrategies(strategies []strategy.Strategy, own []nemesis.Fault) error 
 	return nil
 }
 
-// withBuiltIn returns the built-in strategies together with a system's own, which replace those of the same name.
-func withBuiltIn(own []strategy.Strategy) []strategy.Strategy {
+// withBuiltIn returns the built-in strategies together with a system's own, which replace those of the same name. A
+// built-in strategy does not start with a custom fault that has taken the name of a built-in one.
+func withBuiltIn(own []strategy.Strategy, spec Spec) []strategy.Strategy {
 	replaced := func(s strategy.Strategy) bool {
 		return slices.ContainsFunc(own, func(o strategy.Strategy) bool { return o.Name == s.Name })
 	}
-	return append(slices.DeleteFunc(slices.Clone(builtIn), replaced), own...)
+	all, faults := slices.DeleteFunc(slices.Clone(builtIn), replaced), spec.ByName()
+	for i, s := range all {
+		all[i].First = slices.DeleteFunc(slices.Clone(s.First), func(m move) bool { return faults[m.Fault].Custom() })
+	}
+	return append(all, own...)
 }

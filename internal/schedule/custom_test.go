@@ -2,8 +2,10 @@ package schedule
 
 import (
 	"math"
+	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -27,7 +29,14 @@ func TestCheckStrategies(t *testing.T) {
 }
 
 func TestASystemsStrategyReplacesABuiltInOne(t *testing.T) {
-	all := withBuiltIn([]strategy.Strategy{{Name: "failover", Share: 99}})
+	all := withBuiltIn([]strategy.Strategy{{Name: "failover", Share: 99}}, Spec{})
 	require.Len(t, all, len(builtIn))
 	require.Equal(t, 99.0, all[slices.IndexFunc(all, func(s strategy.Strategy) bool { return s.Name == "failover" })].Share)
+}
+
+func TestBuiltInStrategiesIgnoreACustomFaultOfTheSameName(t *testing.T) {
+	spec := Spec{Nodes: 3, Faults: nemesis.CustomAmong([]nemesis.Fault{{Name: "crash-point"}})}
+	turn, first := newRotation(rand.New(rand.NewPCG(1, 1)), withBuiltIn(nil, spec), spec).next(0, time.Minute)
+	require.Equal(t, fallback, turn.Name)
+	require.Equal(t, move{Fault: "crash-point"}, first)
 }

@@ -18,12 +18,13 @@ type fixed struct {
 	start    time.Duration // when the workload began
 	lastID   int
 	coverage *coverage // nil if the schedule may not deviate from its plan
+	tour     tour
 }
 
 func newFixed(spec Spec, run Run, lanes ...*Lane) *fixed {
 	f := &fixed{spec: spec, nodes: run.Nodes, faults: spec.ByName(), lanes: lanes}
 	if spec.Overtime > 0 && spec.Recorded == nil {
-		f.coverage = newCoverage(spec, run)
+		f.coverage, f.tour = newCoverage(spec, run), newTour(spec, run)
 	}
 	return f
 }
@@ -82,6 +83,7 @@ func (*fixed) Healing(*Lane) {}
 func (f *fixed) Healed(l *Lane, install, heal nemesis.Event) {
 	if f.coverage != nil && install.Result == nemesis.ResultInstalled {
 		f.coverage.healed(install, heal)
+		f.tour.visit(install)
 	}
 	for i := l.next; i < len(l.plan); i++ {
 		l.plan[i].At += l.extended

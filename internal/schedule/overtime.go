@@ -9,7 +9,8 @@ import (
 )
 
 // In overtime, a fixed schedule extends and repeats faults until each type meets the coverage requirements. A fault can
-// fall short because it found no leader, for example, or because clients were blocked until it was healed.
+// fall short because it found no leader, for example, or because clients were blocked until it was healed. A
+// leader fault also has to finish its tour.
 
 // mayDeviate reports whether the schedule may still extend and repeat faults.
 func (f *fixed) mayDeviate(now time.Duration) bool {
@@ -56,7 +57,8 @@ func (f *fixed) repeatUntested(now time.Duration) bool {
 		return false
 	}
 	c := f.coverage
-	untested := slices.DeleteFunc(slices.Clone(c.plans), func(p checker.Plan) bool { return !c.unmet(p) })
+	untested := slices.DeleteFunc(slices.Clone(c.plans),
+		func(p checker.Plan) bool { return !c.unmet(p) && !f.tour.unfinished(p.Fault) })
 	// Start with the least repeated fault, so that one whose coverage never suffices does not take all the time.
 	slices.SortStableFunc(untested, func(a, b checker.Plan) int { return c.repeats[a.Fault] - c.repeats[b.Fault] })
 	for _, p := range untested {
@@ -69,12 +71,15 @@ func (f *fixed) repeatUntested(now time.Duration) bool {
 	return len(untested) > 0 || slices.ContainsFunc(f.lanes, func(l *Lane) bool { return f.awaitsRecovery(l, now) })
 }
 
-// repeat schedules a fault once more. Each repetition lasts longer.
+// repeat schedules a fault once more. Each repetition lasts longer, unless it is one more stop of a tour.
 func (f *fixed) repeat(l *Lane, fault string, now time.Duration) {
 	timing := nemesis.Timing{Interval: f.spec.Interval, Window: f.spec.Window}.WithDefaults()
 	f.lastID++
 	f.coverage.repeats[fault]++
 	at := now - f.start + timing.Interval - timing.Window
-	l.plan = append(l.plan, nemesis.Planned{ID: f.lastID, Seed: f.spec.Seed, Fault: fault, At: at,
-		HealAt: at + timing.Window*time.Duration(1+f.coverage.repeats[fault])})
+	if !f.tour.unfinished(fault) {
+		timing.Window *= time.Duration(1 + f.coverage.repeats[fault])
+	}
+	l.plan = append(l.plan,
+		f.tour.aim(nemesis.Planned{ID: f.lastID, Seed: f.spec.Seed, Fault: fault, At: at, HealAt: at + timing.Window}))
 }

@@ -57,7 +57,7 @@ func (p *pacer) recovered(now time.Duration) bool {
 	case p.spec.Background: // background faults may keep some node down at all times
 		return working || waited > p.outage()
 	case !working:
-		return waited > p.outage()+p.run.Traits.Restart(p.spec.Nodes)
+		return waited > p.outage()+max(p.run.Traits.Restart(p.spec.Nodes), p.run.Traits.Start)
 	case !p.progress.caughtUp:
 		return waited > p.run.SettleTimeout
 	}

@@ -156,7 +156,7 @@ manual-tests: build ## execute the commands that the manual shows, with shortene
 	COUP_MANUAL=1 go test -vet=off -count=1 -timeout 1h -v -parallel 4 -run '/$(PAGE)' ./internal/manual
 
 agreement: ## compare each fast checker with a brute-force search on over a million random histories; writes docs/evidence.md
-	COUP_HISTORIES=100000 go test ./checker/register ./checker/model -count=1 -v -run "TestBlocksAgreeWithSearches|TestRefusalsAgree|TestFrontierAgrees|TestModelsAgreeWithPlainJudges"
+	COUP_HISTORIES=100000 go test ./checker/register ./checker/model -count=1 -v -run "TestBlocksAgreeWithSearches|TestRefusalsAgree|TestFrontierAgrees|TestModelsAgreeWithReferenceCheckers"
 	COUP_HISTORIES=100000 COUP_PAGE=$(CURDIR)/docs/evidence.md go test ./checker/txn -count=1 -v -run TestAgreesWithAllOrders
 
 seeded-tests: ## run the tests that build raftnode or coup with an injected bug, which are too slow for make test; EVERY=3 runs a third of them, which the commit selects

@@ -86,8 +86,13 @@ func Does(name string) []history.F { return model.Does(name) }
 // break such leases in a correct system.
 func HasLeases(name string) bool { return model.HasLeases(name) }
 
-// CanJudge returns an error if the named model does not exist or does not support all of the operations.
-func CanJudge(name string, ops []history.Op) error { return model.CanJudge(name, ops) }
+// CanCheck returns an error if the named model does not exist or does not support all of the operations.
+func CanCheck(name string, ops []history.Op) error { return model.CanCheck(name, ops) }
+
+// CanJudge is the former name of CanCheck.
+//
+// Deprecated: Use CanCheck.
+func CanJudge(name string, ops []history.Op) error { return CanCheck(name, ops) }
 
 // Registers checks that transactions that read and write several registers are strictly serializable. This requires a
 // search, which may exceed its budget.

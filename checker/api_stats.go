@@ -7,8 +7,8 @@ import "coup/checker/stats"
 // See [stats.Stats] for details.
 type Stats = stats.Stats
 
-// Summarise computes the statistics of a run.
-func Summarise(evidence Evidence) Stats { return stats.Summarise(evidence) }
+// Summarize computes the statistics of a run.
+func Summarize(evidence Evidence) Stats { return stats.Summarise(evidence) }
 
 // OpStats holds the statistics of one operation type. Latencies cover only successful operations, and are zero if there
 // are none.
@@ -39,3 +39,8 @@ const AllFaults = stats.AllFaults
 
 // Recoveries returns one row for all faults, followed by one per fault type. It returns nil if there are no impacts.
 func Recoveries(impacts []Impact) (rows []Recovery) { return stats.Recoveries(impacts) }
+
+// Summarise is the former name of Summarize.
+//
+// Deprecated: Use Summarize.
+func Summarise(evidence Evidence) Stats { return Summarize(evidence) }

@@ -13,7 +13,7 @@ import (
 
 // Catches a run that passes although some kind of operation never succeeded during or after a fault, and a cluster that
 // is blamed for legitimate rejections.
-func TestEachKindOfOperationMustWork(t *testing.T) {
+func TestEveryOperationTypeMustSucceed(t *testing.T) {
 	refuse := func(e *Evidence, f history.F, from int, reason string) {
 		for i := range e.Ops {
 			if op := &e.Ops[i]; op.F == f && op.Invoke >= at(from) && op.Outcome == history.OK {
@@ -68,7 +68,7 @@ func TestEachKindOfOperationMustWork(t *testing.T) {
 
 // Catches repeated stalls without any fault that go unreported. They fail the run if the system declares a shorter
 // failover time.
-func TestStandstillsWithoutAFaultAreTold(t *testing.T) {
+func TestOutagesWithoutAFaultAreReported(t *testing.T) {
 	e := again()
 	e.Ops = without(e.Ops, func(op history.Op) bool {
 		return op.Invoke > at(24_000) && op.Invoke < at(27_000) || op.Invoke > at(50_000) && op.Invoke < at(53_000)

@@ -15,7 +15,7 @@ import (
 func Canary() error {
 	var misjudged []error
 	for _, c := range canaries() {
-		misjudged = append(misjudged, c.judge())
+		misjudged = append(misjudged, c.check())
 	}
 	return errors.Join(misjudged...)
 }
@@ -28,8 +28,8 @@ type canary struct {
 	evidence Evidence
 }
 
-// judge checks the history, and returns an error if the result is not the expected one.
-func (c canary) judge() error {
+// check checks the history, and returns an error if the result is not the expected one.
+func (c canary) check() error {
 	options := Options{
 		Workers: 1, KeyTimeout: time.Minute, AllowNoFaults: true, MinOps: 1, MinBefore: 1,
 		Lease: &LeaseBound{Drift: 10, Patience: 10 * time.Millisecond},
@@ -47,7 +47,7 @@ func (c canary) judge() error {
 }
 
 func canaries() []canary {
-	sound := func() Evidence {
+	passingRun := func() Evidence {
 		at := func(ms int) time.Duration { return time.Duration(ms) * time.Millisecond }
 		op := func(index, begin, end int, f history.F, in, out history.Value, revision uint64) history.Op {
 			return history.Op{
@@ -68,12 +68,12 @@ func canaries() []canary {
 	}
 	// said returns the correct history plus a later observation in the first leader's term.
 	said := func(later Observation) Evidence {
-		e := sound()
+		e := passingRun()
 		later.Asked, later.Time, later.Term = 70*time.Millisecond, 71*time.Millisecond, 1
 		e.Observations = append(e.Observations, later)
 		return e
 	}
-	stale, renumbered := sound(), sound()
+	stale, renumbered := passingRun(), passingRun()
 	stale.Ops[2].Out, stale.Ops[2].Revision = history.Int(1), 0
 	usurped := said(Observation{Node: "n2", Role: "leader"})
 	renumbered.Ops[2].Revision = 5
@@ -85,7 +85,7 @@ func canaries() []canary {
 		Name: "clock-rate", Attempt: Installed, Healing: Healed, Begun: 30 * time.Millisecond, From: 35 * time.Millisecond,
 		To: 70 * time.Millisecond, Cleared: 75 * time.Millisecond, Clocks: []Clock{{Node: "n1", Rate: 0.1}},
 	}}
-	outlived, held, unexcused, invented := sound(), sound(), sound(), sound()
+	outlived, held, unexcused, invented := passingRun(), passingRun(), passingRun(), passingRun()
 	for _, e := range []*Evidence{&outlived, &held, &invented} {
 		e.Ops[2].Out, e.Ops[2].Revision, e.Ops[2].AskedLease, e.Ops[2].ByLease = history.Int(1), 5, true, true
 		e.Faults = slow
@@ -95,17 +95,17 @@ func canaries() []canary {
 	held.Faults[0].Clocks = []Clock{{Node: "n1", Rate: 0.95}}
 	unexcused.Ops[2].Out, unexcused.Ops[2].Revision, unexcused.Faults = history.Int(1), 0, slow
 	invented.Ops[2].Out = history.Int(7)
-	silent, untested, careless := sound(), sound(), sound()
+	silent, untested, careless := passingRun(), passingRun(), passingRun()
 	silent.Ops[3].Outcome = history.Fail
 	untested.Plan = []Plan{{Fault: "split", Count: 1}}
 	careless.Faults = []Fault{slow[0]}
 	careless.Faults[0].Clocks, careless.Faults[0].Breach = nil, "n1 started with corrupted files"
-	undead := sound()
+	undead := passingRun()
 	undead.Faults = []Fault{slow[0]}
 	undead.Faults[0].Clocks, undead.Faults[0].Halted = nil, []string{"n1"}
 	// Adjacent entries must have different expected results, because the test swaps them.
 	return []canary{
-		{"a correct history", Pass, "", sound()},
+		{"a correct history", Pass, "", passingRun()},
 		{"a stale read", Violation, NameLinearizability, stale},
 		{"two leaders of a term", Violation, NameLeaders, usurped},
 		{"a stale lease read while clocks exceeded the bound", Pass, "", outlived},

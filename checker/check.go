@@ -43,7 +43,7 @@ type Findings struct {
 // find runs each checker on the evidence.
 func find(ctx context.Context, evidence Evidence, options Options) Findings {
 	evidence = record.WithKeyCache(evidence)
-	j := judged{evidence: evidence, options: options}
+	j := checkState{evidence: evidence, options: options}
 	j.strict, j.excused = register.ExcuseLeaseReads(evidence, options.forRegister())
 	j.registers = j.strict
 	if name := cmp.Or(options.Model, Register); name != Register {
@@ -51,11 +51,11 @@ func find(ctx context.Context, evidence Evidence, options Options) Findings {
 		j.registers = record.WithOps(j.strict, j.kinds[Register])
 	}
 	for _, c := range checkers {
-		if c.judge != nil {
-			c.judge(ctx, &j)
+		if c.check != nil {
+			c.check(ctx, &j)
 		}
 	}
-	j.findings.Stats = Summarise(evidence)
+	j.findings.Stats = Summarize(evidence)
 	if options.reportsRaftState() {
 		missingReports(&j.findings, evidence, options)
 	}

@@ -31,7 +31,7 @@ func TestClientHint(t *testing.T) {
 		"after the first fault": {unwritten(20_000), "the client", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := sound()
+			e := passingRun()
 			for _, op := range append(c.ops, read(90, 61_500, 61_501, -6)) {
 				e.Ops = append(e.Ops, on(op, "odd"))
 			}

@@ -14,8 +14,8 @@ import (
 	"coup/internal/format"
 )
 
-// healBound is how long healing a fault may take.
-const healBound = 30 * time.Second
+// healTimeout is how long healing a fault may take.
+const healTimeout = 30 * time.Second
 
 // Conclude combines the findings of the checkers into a report. Its verdict is the first of these that applies:
 //
@@ -41,7 +41,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	}
 	report.Recovery = Recoveries(report.Impact)
 	report.Scope = report.runScope(evidence, options)
-	run := judged{evidence: evidence, findings: findings, options: options, report: &report}
+	run := checkState{evidence: evidence, findings: findings, options: options, report: &report}
 	for _, c := range checkers {
 		if c.applies == nil || c.applies(run) {
 			summary, reasons := c.conclude(run)
@@ -123,7 +123,7 @@ func endedEarly(e Evidence) bool {
 		(failed || len(e.Problems) > 0 || e.UnderWay || e.Timeline.Load == 0 || e.Timeline.End == 0)
 }
 
-func concludeCoverage(run judged) (summary string, reasons []Reason) {
+func concludeCoverage(run checkState) (summary string, reasons []Reason) {
 	evidence, coverage := run.evidence, run.findings.Coverage
 	inconclusive := func(format string, arguments ...any) {
 		reasons = append(reasons, Reason{Verdict: Inconclusive, Text: fmt.Sprintf(format, arguments...)})
@@ -169,7 +169,7 @@ func concludeCoverage(run judged) (summary string, reasons []Reason) {
 	return summary, reasons
 }
 
-func concludeHarness(run judged) (summary string, reasons []Reason) {
+func concludeHarness(run checkState) (summary string, reasons []Reason) {
 	evidence, findings := run.evidence, run.findings
 	broken := func(format string, arguments ...any) {
 		reasons = append(reasons, Reason{Verdict: Harness, Text: fmt.Sprintf(format, arguments...)})
@@ -187,7 +187,7 @@ func concludeHarness(run judged) (summary string, reasons []Reason) {
 		return r.Checker == NameProcesses && r.Verdict != Pass
 	})
 	for _, f := range evidence.Faults {
-		switch excuse := record.StallExcuse(evidence, Span{From: f.To, To: f.To + healBound}); {
+		switch excuse := record.StallExcuse(evidence, Span{From: f.To, To: f.To + healTimeout}); {
 		case f.Healing == NotHealed && dead && (f.Class == "process" || len(f.Down) > 0):
 		case f.Healing == NotHealed && excuse != "":
 			reasons = append(reasons, Reason{Verdict: Inconclusive, Text: fmt.Sprintf(

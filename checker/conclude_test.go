@@ -251,7 +251,7 @@ func TestVerdicts(t *testing.T) {
 			"The run never reached its workload."},
 	} {
 		t.Run(name, func(t *testing.T) {
-			evidence := sound()
+			evidence := passingRun()
 			c.change(&evidence)
 			report := Check(t.Context(), evidence, c.options)
 			require.Equal(t, c.want, report.Verdict, "%v", report.Reasons)
@@ -269,7 +269,7 @@ func TestVerdicts(t *testing.T) {
 
 // Catches a coverage table that claims more than the run did.
 func TestCoverageCounts(t *testing.T) {
-	report := Check(t.Context(), sound(), Options{})
+	report := Check(t.Context(), passingRun(), Options{})
 	require.Equal(t, []CoverageRow{
 		{Fault: "kill-leader", KeepsQuorum: true, Windows: 1, Owed: 1, InForce: at(4900), Read: Count{Invoked: 49, OK: 49},
 			Write: Count{Invoked: 50, OK: 49}, CAS: Count{Invoked: 49, OK: 49}, OKAfter: report.Coverage.Rows[0].OKAfter},
@@ -292,7 +292,7 @@ func TestCanary(t *testing.T) {
 	for i, c := range birds {
 		caught[c.caughtBy] = true
 		c.evidence = birds[(i+1)%len(birds)].evidence // as if the checkers found a different anomaly, or none
-		require.Error(t, c.judge(), c.name)
+		require.Error(t, c.check(), c.name)
 	}
 	for _, name := range []string{
 		NameLinearizability, NameLeaders, NameVotes, NameRevisions, NameStates, NameLeaseReads, NameAvailability,
@@ -300,10 +300,10 @@ func TestCanary(t *testing.T) {
 	} {
 		require.True(t, caught[name], "%s could find nothing any more, and nobody would notice", name)
 	}
-	findings := find(t.Context(), sound(), Options{})
-	require.Equal(t, Pass, Conclude(sound(), findings, Options{}).Verdict)
+	findings := find(t.Context(), passingRun(), Options{})
+	require.Equal(t, Pass, Conclude(passingRun(), findings, Options{}).Verdict)
 	findings.Canary = errors.New("a stale read: the verdict is pass, not violation")
-	report := Conclude(sound(), findings, Options{})
+	report := Conclude(passingRun(), findings, Options{})
 	require.Equal(t, Harness, report.Verdict)
 	require.Equal(t,
 		"The checkers failed on a history whose verdict is known: a stale read: the verdict is pass, not violation.",
@@ -311,8 +311,8 @@ func TestCanary(t *testing.T) {
 }
 
 // Catches a report with too many reasons to read, and one that drops a reason without mentioning it.
-func TestReasonsAreFew(t *testing.T) {
-	evidence := sound()
+func TestReasonsAreLimited(t *testing.T) {
+	evidence := passingRun()
 	var ops []history.Op
 	for i := range 15 {
 		for _, op := range []history.Op{write(90, 500, 501, 1), write(90, 510, 511, 2), read(90, 520, 521, 1),
@@ -341,7 +341,7 @@ func TestReasonsAreFew(t *testing.T) {
 // Catches a violation that is reported although the checkers disagree on it. In that case a checker is broken, not the
 // system.
 func TestCheckersThatDisagree(t *testing.T) {
-	report := Conclude(sound(), Findings{Linearizability: LinearizabilityResult{
+	report := Conclude(passingRun(), Findings{Linearizability: LinearizabilityResult{
 		Keys: 2, OK: 1,
 		Suspect: []KeyResult{{Key: "k4", Outcome: NotLinearizable, Contested: true, Explanation: []string{"No."}}},
 	}}, Options{})
@@ -351,7 +351,7 @@ func TestCheckersThatDisagree(t *testing.T) {
 }
 
 func TestAnOutageNamesOnlyTheCrashPointsBeforeItsEnd(t *testing.T) {
-	e := sound()
+	e := passingRun()
 	e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(10_200) && op.Invoke < at(14_000) })
 	e.Ops = append(e.Ops, failed(read(90, 11_000, 12_000, 0)))
 	e.Faults[0].CrashHits = []CrashHit{{Node: "n1", Point: "fsync early", At: at(10_000)},

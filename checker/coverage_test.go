@@ -76,11 +76,11 @@ func TestARunThatEndedEarlyListsNoCoverageGaps(t *testing.T) {
 		"killed":                    {func(e *Evidence) { e.Timeline.Final, e.Timeline.End = 0, 0 }, Inconclusive, 0},
 		"only a remark":             {func(e *Evidence) { e.Findings, e.Timeline.Final = remark, 0 }, Inconclusive, 1},
 		"only a remark, and no gap": {func(e *Evidence) {
-			e.Findings, e.Timeline.Final, e.Plan = remark, 0, sound().Plan
+			e.Findings, e.Timeline.Final, e.Plan = remark, 0, passingRun().Plan
 		}, Inconclusive, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := sound()
+			e := passingRun()
 			e.Plan = append(e.Plan, Plan{Fault: "pause", Count: 1})
 			c.change(&e)
 			report := Judge(t.Context(), e, Options{})

@@ -22,7 +22,7 @@ var (
 	refuse       = checkertest.Refuse
 	refusedCAS   = checkertest.RefusedCAS
 	slowed       = checkertest.Slowed
-	sound        = checkertest.PassingRun
+	passingRun   = checkertest.PassingRun
 	steady       = checkertest.Steady
 	reportingRun = checkertest.ReportingRun
 	twoKills     = checkertest.TwoKills

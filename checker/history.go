@@ -18,8 +18,8 @@ import (
 	"coup/history"
 )
 
-// canBegin calls CanBegin for the models of all objects in a history.
-func canBegin(options Options, ops []history.Op) error {
+// validateInitial calls CanBegin for the models of all objects in a history.
+func validateInitial(options Options, ops []history.Op) error {
 	if options.Initial == nil {
 		return nil
 	}
@@ -52,8 +52,8 @@ func (r *Report) suggestInitial(ops []history.Op, options Options) {
 	}
 }
 
-// mostInMemory is the maximum number of events that are kept for the algorithms that need the whole history.
-const mostInMemory = 50_000
+// maxInMemory is the maximum number of events that are kept for the algorithms that need the whole history.
+const maxInMemory = 50_000
 
 // CheckStream is like [CheckHistory], but avoids holding a long history of registers or transactions in memory. scan
 // must pass the events to yield in order. It is called again, from the beginning, if a key needs closer analysis. An
@@ -72,11 +72,11 @@ func CheckStream(ctx context.Context, scan func(yield func([]history.Event) erro
 		if transactions != (e.F == history.Txn) || !options.streams(e) {
 			return errObjects
 		}
-		if !transactions && all <= mostInMemory {
+		if !transactions && all <= maxInMemory {
 			head = append(head, *e)
 		}
 		// Transactions on registers that are too numerous for a search are also checked by isolation level.
-		leveled = leveled || all > mostInMemory || e.Type == history.Invoke && model.HasMicroOp(e.Value, "append")
+		leveled = leveled || all > maxInMemory || e.Type == history.Invoke && model.HasMicroOp(e.Value, "append")
 		if err := live.Take(e); err != nil {
 			return &history.FormatError{Line: all, What: err.Error()}
 		}
@@ -89,10 +89,10 @@ func CheckStream(ctx context.Context, scan func(yield func([]history.Event) erro
 	if errors.Is(err, errObjects) || err == nil && transactions && !leveled {
 		ops, err := register.ReadOps(scan, nil)
 		if err == nil && options.Model != "" {
-			err = CanJudge(options.Model, ops)
+			err = CanCheck(options.Model, ops)
 		}
 		if err == nil {
-			err = cmp.Or(hasModels(model.ByModel(ops, options.Model)), canBegin(options, ops))
+			err = cmp.Or(hasModels(model.ByModel(ops, options.Model)), validateInitial(options, ops))
 		}
 		if err != nil {
 			return Report{}, err
@@ -122,7 +122,7 @@ func CheckStream(ctx context.Context, scan func(yield func([]history.Event) erro
 	gaps, notes := keys.ofRegisters()
 	damaged := slices.Concat(damage(), gaps)
 	if ctx.Err() != nil {
-		damaged = append(damaged, "The check was interrupted: only the history until "+hist.Time(live.Judged())+" was checked.")
+		damaged = append(damaged, "The check was interrupted: only the history until "+hist.Time(live.CheckedUntil())+" was checked.")
 	}
 	report := concludeHistory(registers, objects, revisions.Finding(), register.LiveStats(live), damaged)
 	report.Scope.Note(notes...)
@@ -163,7 +163,7 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 		kinds = model.ByModel(slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return !others(op) }), "")
 		kinds[Transactions] = slices.DeleteFunc(slices.Clone(ops), others)
 	}
-	if err := CanJudge(options.Model, ops); options.Model != "" && err != nil {
+	if err := CanCheck(options.Model, ops); options.Model != "" && err != nil {
 		kinds, damage = map[string][]history.Op{}, append(slices.Clone(damage), notChecked(err))
 	}
 	if err := hasModels(kinds); err != nil {
@@ -193,7 +193,7 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 	if len(kinds["watch"]) > 0 { // the watchers observe the registers
 		gaps, notes = nil, nil
 	}
-	report := concludeHistory(result, objects, Revisions(ops), Summarise(evidence), slices.Concat(damage, gaps))
+	report := concludeHistory(result, objects, Revisions(ops), Summarize(evidence), slices.Concat(damage, gaps))
 	report.Scope.Note(notes...)
 	report.suggestInitial(ops, options)
 	return report
@@ -227,7 +227,7 @@ func concludeHistory(result *LinearizabilityResult, objects map[string]Finding, 
 		report.conclude(NameRevisions, summary, reasons)
 	}
 	summary, reasons := concludeHarness(
-		judged{findings: Findings{Canary: Canary(), Linearizability: report.Linearizability}})
+		checkState{findings: Findings{Canary: Canary(), Linearizability: report.Linearizability}})
 	report.conclude(NameHarness, summary, reasons)
 	incomplete := record.Reasons(Inconclusive, damage)
 	if stats.OK == 0 {

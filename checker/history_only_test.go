@@ -78,7 +78,7 @@ func TestAHistoryByItself(t *testing.T) {
 }
 
 // Catches a pass for operations that were never checked, because their model is unknown or does not support them.
-func TestWhatNoModelJudgesIsNoPass(t *testing.T) {
+func TestUnsupportedOperationsDoNotPass(t *testing.T) {
 	ops := []history.Op{write(1, 1, 2, 1), read(2, 3, 4, 1)}
 	for model, reason := range map[string]string{"kounter": `there is no model "kounter"`,
 		"counter": "the counter model does not support the write operations"} {
@@ -92,7 +92,7 @@ func TestWhatNoModelJudgesIsNoPass(t *testing.T) {
 }
 
 // Catches an isolation level that makes the checker skip everything but transactions, or check nothing at all.
-func TestALevelIsOfTransactions(t *testing.T) {
+func TestIsolationAppliesOnlyToTransactions(t *testing.T) {
 	stale := []history.Op{write(1, 1, 2, 1), write(1, 3, 4, 2), read(2, 5, 6, 1)}
 	transaction := func(key string, element history.Value) history.Op {
 		read := history.ListOf(history.ListOf(history.Text("r"), history.Text("x"), element))

@@ -29,14 +29,14 @@ func sequence(first history.Value, last history.Value, writes int) (events []his
 
 // Catches a checker that forgets the initial value of a register, in a short or a long history, and one that allows
 // that value to reappear.
-func TestRegistersHeldSomethingFirst(t *testing.T) {
+func TestInitialValuesOfRegisters(t *testing.T) {
 	check := func(events []history.Event, initial history.Value) Report {
 		scan := func(take func([]history.Event) error) error { return take(events) }
 		report, err := CheckStream(t.Context(), scan, func() []string { return nil }, Options{Initial: initial})
 		require.NoError(t, err)
 		return report
 	}
-	for _, writes := range []int{2, mostInMemory} {
+	for _, writes := range []int{2, maxInMemory} {
 		good := sequence(history.Int(0), history.Int(writes), writes)
 		require.Equal(t, Pass, check(good, history.Int(0)).Verdict)
 		refused := check(good, nil)

@@ -60,7 +60,7 @@ func TestLeaseReads(t *testing.T) {
 		{"of what is written later", []Clock{slow}, byLease(read(9, 12_000, 12_010, 2981)), Violation, NameLeaseReads, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			evidence := sound()
+			evidence := passingRun()
 			another := byLease(read(8, 1030, 1035, 2001)) // a read that was served from a lease
 			evidence.Ops = append(evidence.Ops, c.read, another)
 			revised(evidence.Ops)
@@ -82,8 +82,8 @@ func TestLeaseReads(t *testing.T) {
 }
 
 // Catches a run that is meant to test leases and passes although no read was served from one.
-func TestLeasesThatAnswerNothingProveNothing(t *testing.T) {
-	evidence := sound()
+func TestUnusedLeaseReadsAreInconclusive(t *testing.T) {
+	evidence := passingRun()
 	r := read(9, 1022, 1028, 2001)
 	r.AskedLease = true
 	evidence.Ops = append(evidence.Ops, r)
@@ -92,7 +92,7 @@ func TestLeasesThatAnswerNothingProveNothing(t *testing.T) {
 	require.Equal(t, Inconclusive, report.Verdict)
 	require.Contains(t, report.Reasons[0].Text, "No read was served from a lease")
 
-	report = Check(context.Background(), sound(), Options{Workers: 1, LeaseReads: true})
+	report = Check(context.Background(), passingRun(), Options{Workers: 1, LeaseReads: true})
 	require.Equal(t, Inconclusive, report.Verdict, "nobody asked, though somebody was to")
 	require.Contains(t, report.Reasons[0].Text, "(0 requested)")
 }

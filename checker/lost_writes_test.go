@@ -11,7 +11,7 @@ import (
 
 // Catches a report of lost writes that omits their number, or that counts writes which were never acknowledged or came
 // after the last read.
-func TestALossIsTold(t *testing.T) {
+func TestLostWritesAreSummarized(t *testing.T) {
 	element := func(process, begin, end int, of history.F, v int, outcome history.Type) history.Op {
 		return operation(process, begin, end, of, history.Int(v), nil, outcome)
 	}

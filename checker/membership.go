@@ -47,8 +47,8 @@ func Membership(faults []Fault) (finding Finding) {
 
 var membershipRow = row{
 	name: NameMembership,
-	applies: func(j judged) bool {
+	applies: func(j checkState) bool {
 		return slices.ContainsFunc(j.evidence.Faults, func(f Fault) bool { return f.Membership != nil })
 	},
-	conclude: func(j judged) (string, []Reason) { return record.Conclude(Membership(j.evidence.Faults)) },
+	conclude: func(j checkState) (string, []Reason) { return record.Conclude(Membership(j.evidence.Faults)) },
 }

@@ -28,7 +28,7 @@ func TestOptionsReachEachPackage(t *testing.T) {
 }
 
 func TestDeprecatedOptionsStillWork(t *testing.T) {
-	crossChecked := func(options Options) int { return Judge(t.Context(), sound(), options).Scope.PorcupineKeys }
+	crossChecked := func(options Options) int { return Judge(t.Context(), passingRun(), options).Scope.PorcupineKeys }
 	require.Positive(t, crossChecked(Options{}))
 	require.Zero(t, crossChecked(Options{Once: true}))
 

@@ -12,7 +12,7 @@ import (
 
 // Catches operations of one process that count as concurrent because the timestamps are coarse, and operations of
 // different processes that do not. The history is too long for the checker to keep in memory.
-func TestTurnsWithCoarseTimes(t *testing.T) {
+func TestProcessOrderWithCoarseTimes(t *testing.T) {
 	events := steady(13_000) // from two processes
 	for i := range events {
 		events[i].Time = events[i].Time.Truncate(20 * time.Millisecond)

@@ -8,7 +8,7 @@ import (
 )
 
 // Catches node reports that Raft forbids, and a record that lacks information that nodes always report.
-func TestWhatNodesTellFitsTogether(t *testing.T) {
+func TestNodeStatusIsConsistent(t *testing.T) {
 	for name, c := range map[string]struct {
 		spoil func(*Evidence)
 		want  string // part of the expected reason; empty for none

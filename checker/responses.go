@@ -16,11 +16,11 @@ const NameResponses = "responses"
 
 var responsesRow = row{
 	name:     NameResponses,
-	applies:  func(j judged) bool { return len(j.impossible().Broken) > 0 },
-	conclude: func(j judged) (string, []Reason) { return record.Conclude(j.impossible()) },
+	applies:  func(j checkState) bool { return len(j.impossible().Broken) > 0 },
+	conclude: func(j checkState) (string, []Reason) { return record.Conclude(j.impossible()) },
 }
 
-func (j judged) impossible() Finding {
+func (j checkState) impossible() Finding {
 	return impossibleResponses(j.evidence.Ops, map[string][]history.Op{j.options.Model: j.evidence.Ops})
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 func TestScopeOfAPass(t *testing.T) {
-	e := sound()
+	e := passingRun()
 	e.Scope = Scope{Skipped: []SkippedFault{{Fault: "kill-all", Reason: "no time"}},
 		Notes: []string{"Something was waived."}}
 	for i := range e.Faults {
@@ -29,7 +29,7 @@ func TestScopeOfAPass(t *testing.T) {
 }
 
 func TestACheckWithNothingToCompareIsSkipped(t *testing.T) {
-	e := sound()
+	e := passingRun()
 	require.NotContains(t, Check(t.Context(), e, Options{}).Scope.SkippedChecks, NameLeaders)
 	for i, o := range e.Observations {
 		e.Observations[i] = Observation{Asked: o.Asked, Time: o.Time, Node: o.Node, Unsaved: true}
@@ -61,7 +61,7 @@ func TestOnlyAProvenFaultTestsItsClass(t *testing.T) {
 			f.Attempt, e.Scope.Background = Skipped, []string{"clocks"}
 		}, true},
 	} {
-		e := sound()
+		e := passingRun()
 		e.Faults[0].Class, e.Faults[1].Class = "clock", "network"
 		c.change(&e, &e.Faults[0])
 		want := []string{"process", "disk", "clock", "membership"}
@@ -73,7 +73,7 @@ func TestOnlyAProvenFaultTestsItsClass(t *testing.T) {
 }
 
 func TestAFaultTestsEveryClassWhoseEffectItShowed(t *testing.T) {
-	e := sound()
+	e := passingRun()
 	e.Faults[0].Class, e.Faults[1].Class = "other", "other"
 	untested := func() []string { return Conclude(e, Findings{}, Options{}).Scope.UntestedClasses }
 	require.Equal(t, []string{"network", "process", "disk", "clock", "membership"}, untested())

@@ -14,7 +14,7 @@ import (
 // explained.
 func TestCheckStreamOfALongHistory(t *testing.T) {
 	events := steady(20_000)
-	require.Greater(t, len(events), mostInMemory)
+	require.Greater(t, len(events), maxInMemory)
 	scan := func(take func([]history.Event) error) error {
 		for part := range slices.Chunk(slices.Clone(events), 1000) {
 			if err := take(part); err != nil {

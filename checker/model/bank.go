@@ -96,15 +96,15 @@ func bank(ops []history.Op, level string) (finding record.Finding) {
 			found, totals[account] = append(found, reading{op, account, sum}), append(totals[account], sum)
 		}
 	}
-	judge, wrong := judgeCounter, 0
+	algorithm, wrong := checkCounter, 0
 	why := make(map[history.Value]string)
 	if unknown {
-		judge = judgeOpened
+		algorithm = checkUnknownOpening
 		for group, all := range totals {
-			total, often := agreed(all)
+			total, formatTimes := agreed(all)
 			one := found[slices.IndexFunc(found, func(r reading) bool { return r.group == group && r.total == total })].op
 			right[group], why[group] = total, fmt.Sprintf(", as %d of %d reads found, such as that of process %d at %s",
-				often, len(all), one.Process, hist.Time(one.Return))
+				formatTimes, len(all), one.Process, hist.Time(one.Return))
 		}
 	}
 	for _, r := range found {
@@ -121,9 +121,9 @@ func bank(ops []history.Op, level string) (finding record.Finding) {
 		finding.Unknown = append(finding.Unknown, "No transaction read all accounts.")
 	}
 	var bounded atomic.Int64 // accounts that were only checked against their least and greatest possible balance
-	accounts := each(counters(ops, level), "accounts", "", func(j *judgement) {
-		if judge(j); j.unsure == tooManySums {
-			if j.unsure = ""; unknown || !judgeLastBalances(j) {
+	accounts := each(counters(ops, level), "accounts", "", func(j *objectCheck) {
+		if algorithm(j); j.undecided == tooManySums {
+			if j.undecided = ""; unknown || !checkLastBalances(j) {
 				bounded.Add(1)
 			}
 		}
@@ -143,8 +143,8 @@ const behind = time.Second
 // counters splits the transactions into counter operations on individual accounts. If the level allows stale reads, it
 // keeps only the reads that were invoked after all transfers.
 func counters(ops []history.Op, level string) (all []history.Op) {
-	promised, err := txn.FindLevel(level)
-	strict := err != nil || promised.RealTime()
+	guaranteed, err := txn.FindLevel(level)
+	strict := err != nil || guaranteed.RealTime()
 	changed := time.Duration(0) // invocation time of the last transfer
 	for _, op := range ops {
 		sums := make(map[history.Value]history.Int)

@@ -14,10 +14,10 @@ const (
 	lastReadsChecked = 30
 )
 
-// judgeLastBalances is the fallback for an account that has too many linearizations to search. It checks the last reads
+// checkLastBalances is the fallback for an account that has too many linearizations to search. It checks the last reads
 // one by one: a balance must be the sum of all additions acknowledged before the read, and of some of those that were
 // concurrent or of unknown outcome. It reports whether it could check any read.
-func judgeLastBalances(j *judgement) (checked bool) {
+func checkLastBalances(j *objectCheck) (checked bool) {
 	left := lastReadsChecked
 	for _, read := range slices.Backward(j.ops) {
 		if read.F != history.Read || read.Outcome != history.OK {
@@ -48,7 +48,7 @@ func judgeLastBalances(j *judgement) (checked bool) {
 			}
 		}
 		if held, _ := read.Out.(history.Int); !slices.Contains(possible, held) {
-			j.accuse(read, "%s read %d in %s at %s, but the acknowledged transfers add up to %d, and no subset of the "+
+			j.addViolation(read, "%s read %d in %s at %s, but the acknowledged transfers add up to %d, and no subset of the "+
 				"%d concurrent or unacknowledged ones explains the difference.",
 				subject(read), held, j.key, hist.Time(read.Return), certain, len(uncertain))
 			break

@@ -13,16 +13,16 @@ import (
 )
 
 func TestLastBalancesAreSubsetSums(t *testing.T) {
-	for held, broken := range map[history.Int]bool{100: false, 107: false, 137: false, 110: true, 30: true} {
-		j := &judgement{key: "a", ops: []*history.Op{
+	for held, violations := range map[history.Int]bool{100: false, 107: false, 137: false, 110: true, 30: true} {
+		j := &objectCheck{key: "a", ops: []*history.Op{
 			{F: history.Add, In: history.Int(100), Outcome: history.OK, Return: 1},
 			{F: history.Add, In: history.Int(7), Outcome: history.Info, Return: history.Never},
 			{F: history.Add, In: history.Int(30), Outcome: history.Info, Return: history.Never},
 			{F: history.Add, In: history.Int(10), Outcome: history.Fail, Return: 1},
 			{F: history.Read, Out: held, Outcome: history.OK, Invoke: 2, Return: 3},
 		}}
-		require.True(t, judgeLastBalances(j))
-		require.Equal(t, broken, len(j.broken) > 0, held)
+		require.True(t, checkLastBalances(j))
+		require.Equal(t, violations, len(j.violations) > 0, held)
 	}
 }
 
@@ -36,9 +36,9 @@ func TestABankKeepsWhatItAcknowledged(t *testing.T) {
 	}
 	first, second := txn(1, 1, 2, "add", -5, 5), txn(1, 5, 6, "add", -1, 1)
 	for name, c := range map[string]struct {
-		ops    []history.Op
-		level  string
-		broken []string
+		ops        []history.Op
+		level      string
+		violations []string
 	}{
 		"kept": {[]history.Op{first, txn(2, 3, 4, "r", -5, 5)}, "", nil},
 		"forgotten": {[]history.Op{first, txn(2, 3, 4, "r", 0, 0)}, "", []string{
@@ -53,20 +53,20 @@ func TestABankKeepsWhatItAcknowledged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			found := bank(c.ops, c.level)
 			require.Empty(t, found.Unknown)
-			require.Equal(t, c.broken, found.Broken)
+			require.Equal(t, c.violations, found.Broken)
 		})
 	}
 }
 
-// plainBank reports whether accounts a, b and c sum to 0 in every transaction that read them. The same must hold for
+// referenceBank reports whether accounts a, b and c sum to 0 in every transaction that read them. The same must hold for
 // each subset that has no transfers to or from the other accounts, and each single account must be a valid counter.
-func plainBank(ops []history.Op) bool { return plainAccounts(ops, 0) }
+func referenceBank(ops []history.Op) bool { return referenceAccounts(ops, 0) }
 
-// plainAccounts is like plainBank for accounts with unknown initial balances of up to most. In that case the totals
+// referenceAccounts is like referenceBank for accounts with unknown initial balances of up to most. In that case the totals
 // only have to be equal to each other.
-func plainAccounts(ops []history.Op, most history.Int) bool {
+func referenceAccounts(ops []history.Op, most history.Int) bool {
 	for _, account := range []history.Text{"a", "b", "c"} {
-		var alone []history.Op
+		var unique []history.Op
 		for _, op := range ops {
 			for _, part := range microOps(cmp.Or(op.Out, op.In)) {
 				if part[1] != account {
@@ -75,13 +75,13 @@ func plainAccounts(ops []history.Op, most history.Int) bool {
 				if op.F, op.In, op.Out = history.Add, part[2], nil; part[0] == history.Text("r") {
 					op.F, op.In, op.Out = history.Read, nil, part[2]
 				}
-				alone = append(alone, op)
+				unique = append(unique, op)
 			}
 		}
 		some := false
 		for first := history.Int(0); first <= most && !some; first++ {
 			for _, held := range []history.Int{first, -first} {
-				some = some || plainCounter.Explains(append([]history.Op{hist.InitialWrite(history.Add, "", held)}, alone...))
+				some = some || referenceCounter.Explains(append([]history.Op{hist.InitialWrite(history.Add, "", held)}, unique...))
 			}
 		}
 		if !some {
@@ -118,7 +118,7 @@ func plainAccounts(ops []history.Op, most history.Int) bool {
 	return true
 }
 
-func drawBank(d *drawing) func(*history.Op) {
+func generateBank(d *generation) func(*history.Op) {
 	accounts := [3]history.Int{}
 	return func(op *history.Op) {
 		op.F = history.Txn
@@ -127,7 +127,7 @@ func drawBank(d *drawing) func(*history.Op) {
 		if d.reads {
 			for at := range accounts {
 				told := accounts[at]
-				if d.lies && at == d.i%3 {
+				if d.faulty && at == d.i%3 {
 					told += d.other - 1
 				}
 				if d.other > 0 || at > 0 { // a read may skip some accounts

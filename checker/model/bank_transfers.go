@@ -58,24 +58,24 @@ func ofTransfers(ops []history.Op) (txns []history.Op, any bool) {
 }
 
 // agreed returns the most common total, and the number of reads that found it.
-func agreed(totals []history.Int) (most history.Int, often int) {
+func agreed(totals []history.Int) (most history.Int, formatTimes int) {
 	found := make(map[history.Int]int)
 	for _, total := range totals {
-		if found[total]++; found[total] > often {
-			most, often = total, found[total]
+		if found[total]++; found[total] > formatTimes {
+			most, formatTimes = total, found[total]
 		}
 	}
-	return most, often
+	return most, formatTimes
 }
 
-// mostOpenings limits the number of initial balances that are tried for an account.
-const mostOpenings = 200
+// maxOpenings limits the number of initial balances that are tried for an account.
+const maxOpenings = 200
 
 // shownOpenings is the number of initial balances for which a violation is spelled out.
 const shownOpenings = 3
 
-// judgeOpened checks an account as a counter with an unknown initial value.
-func judgeOpened(j *judgement) {
+// checkUnknownOpening checks an account as a counter with an unknown initial value.
+func checkUnknownOpening(j *objectCheck) {
 	var first *history.Op
 	for _, op := range j.ops {
 		if op.F == history.Read && op.Outcome == history.OK && (first == nil || op.Return < first.Return) {
@@ -99,39 +99,39 @@ func judgeOpened(j *judgement) {
 		if op.Outcome != history.OK || !op.Before(first) { // it may have taken effect after the read
 			maps.Copy(before, openings)
 		}
-		if openings = before; len(openings) > mostOpenings {
-			j.unsure = tooManySums
+		if openings = before; len(openings) > maxOpenings {
+			j.undecided = tooManySums
 			return
 		}
 	}
 	type refutation struct {
-		opening history.Int
-		broken  []accusation
+		opening    history.Int
+		violations []violation
 	}
 	var all []refutation
 	for _, opening := range slices.Sorted(maps.Keys(openings)) {
 		opened := hist.InitialWrite(history.Add, j.key, opening)
-		trial := judgement{key: j.key, ops: append([]*history.Op{&opened}, j.ops...)}
-		judgeCounter(&trial)
-		if len(trial.broken) == 0 {
-			j.unsure = trial.unsure
+		trial := objectCheck{key: j.key, ops: append([]*history.Op{&opened}, j.ops...)}
+		checkCounter(&trial)
+		if len(trial.violations) == 0 {
+			j.undecided = trial.undecided
 			return
 		}
-		all = append(all, refutation{opening, trial.broken})
+		all = append(all, refutation{opening, trial.violations})
 	}
 	// The balance that holds longest is the likeliest, but the proof must rule out the others too.
-	slices.SortStableFunc(all, func(a, b refutation) int { return cmp.Compare(b.broken[0].at, a.broken[0].at) })
+	slices.SortStableFunc(all, func(a, b refutation) int { return cmp.Compare(b.violations[0].at, a.violations[0].at) })
 	why := fmt.Sprintf(" This assumes an opening balance of %d, from the first read, by process %d at %s.", all[0].opening,
 		first.Process, hist.Time(first.Return))
 	for _, other := range all[1:min(len(all), shownOpenings)] {
-		why += fmt.Sprintf(" If it was %d: %s", other.opening, other.broken[0].text)
+		why += fmt.Sprintf(" If it was %d: %s", other.opening, other.violations[0].text)
 	}
 	if more := len(all) - shownOpenings; more > 0 {
 		why += fmt.Sprintf(" With %s, no ordering of the earlier operations explains the reads either.",
 			format.Of(more, "other possible balance"))
 	}
-	j.broken = all[0].broken
-	for i := range j.broken {
-		j.broken[i].text += why
+	j.violations = all[0].violations
+	for i := range j.violations {
+		j.violations[i].text += why
 	}
 }

@@ -9,11 +9,11 @@ import (
 	"coup/history"
 )
 
-// drawnTransfers returns a random history of a bank whose accounts a, b and c have initial balances.
-func drawnTransfers(r *rand.Rand) []history.Op {
-	ops := having(drawn(drawBank), readAll)(r)
+// randomTransfers returns a random history of a bank whose accounts a, b and c have initial balances.
+func randomTransfers(r *rand.Rand) []history.Op {
+	ops := having(generator(generateBank), readAll)(r)
 	if !slices.ContainsFunc(ops, func(op history.Op) bool { return strings.Contains(hist.Value(op.In), "add") }) {
-		return drawnTransfers(r)
+		return randomTransfers(r)
 	}
 	first := map[history.Value]history.Int{history.Text("a"): 2, history.Text("b"): 5, history.Text("c"): -1}
 	for i := range ops {
@@ -37,8 +37,8 @@ func drawnTransfers(r *rand.Rand) []history.Op {
 	return ops
 }
 
-// plainTransfers reports whether any initial balances explain the history.
-func plainTransfers(ops []history.Op) bool {
+// referenceTransfers reports whether any initial balances explain the history.
+func referenceTransfers(ops []history.Op) bool {
 	txns, _ := ofTransfers(ops)
-	return plainAccounts(txns, 25)
+	return referenceAccounts(txns, 25)
 }

@@ -12,7 +12,7 @@ import (
 //
 // Counter first looks for a read outside the bounds that the additions allow. If there is none, it searches all
 // possible states of the counter.
-func Counter(ops []history.Op) record.Finding { return each(ops, "counters", "counter", judgeCounter) }
+func Counter(ops []history.Op) record.Finding { return each(ops, "counters", "counter", checkCounter) }
 
 // counting is the state of a read that is in flight.
 type counting struct {
@@ -22,10 +22,10 @@ type counting struct {
 
 const tooManySums = "too many sums are possible"
 
-func judgeCounter(j *judgement) {
+func checkCounter(j *objectCheck) {
 	for _, op := range j.ops {
 		if _, number := op.In.(history.Int); op.F == history.Add && op.Outcome != history.Fail && !number {
-			j.model, j.unsure = "", fmt.Sprintf("%s was added, which is not an integer", hist.Value(op.In))
+			j.model, j.undecided = "", fmt.Sprintf("%s was added, which is not an integer", hist.Value(op.In))
 			return
 		}
 	}
@@ -50,7 +50,7 @@ func judgeCounter(j *judgement) {
 			}
 		case op.F != history.Read || op.Outcome != history.OK:
 		case !reads("counter", op.Out):
-			j.model, j.unsure = "", fmt.Sprintf("%s was read, which is not an integer", hist.Value(op.Out))
+			j.model, j.undecided = "", fmt.Sprintf("%s was read, which is not an integer", hist.Value(op.Out))
 			return
 		case e.Begins:
 			under[op] = &counting{least, most, greatest}
@@ -61,11 +61,11 @@ func judgeCounter(j *judgement) {
 			what := fmt.Sprintf("%s read %d in %s at %s, although", subject(op), held, j.key, hist.Time(op.Return))
 			switch {
 			case int64(held) < read.least:
-				j.accuse(op, "%s the counter had been at least %d ever since %s.", what, read.least, hist.Time(op.Invoke))
+				j.addViolation(op, "%s the counter had been at least %d ever since %s.", what, read.least, hist.Time(op.Invoke))
 			case int64(held) > read.most:
-				j.accuse(op, "%s the counter had been at most %d ever since %s.", what, read.most, hist.Time(op.Invoke))
+				j.addViolation(op, "%s the counter had been at most %d ever since %s.", what, read.most, hist.Time(op.Invoke))
 			case grows && read.before != nil && read.before.Out.(history.Int) > held:
-				j.accuse(op, "%s process %d had read %s at %s.", what, read.before.Process, hist.Value(read.before.Out),
+				j.addViolation(op, "%s process %d had read %s at %s.", what, read.before.Process, hist.Value(read.before.Out),
 					hist.Time(read.before.Return))
 			}
 			if _, number := op.Out.(history.Int); number && (greatest == nil || greatest.Out.(history.Int) < held) {
@@ -73,13 +73,13 @@ func judgeCounter(j *judgement) {
 			}
 		}
 	}
-	if len(j.broken) > 0 {
+	if len(j.violations) > 0 {
 		return
 	}
 	switch read, sure := impossibleSum(j.ops); {
 	case !sure:
-		j.unsure = tooManySums
+		j.undecided = tooManySums
 	case read != nil:
-		j.unordered(read)
+		j.reportUnexplained(read)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // linearizing it earlier explains a read. A read is linearized as early as possible.
 type sums struct {
 	hist.InFlight
-	states map[summed]struct{}
+	states map[counterState]struct{}
 	adds   hist.SlotSet
 	reads  hist.SlotSet
 	lost   []lostAdds
@@ -25,8 +25,8 @@ type sums struct {
 	partial bool
 }
 
-// summed is one possible state of a counter.
-type summed struct {
+// counterState is one possible state of a counter.
+type counterState struct {
 	sum  int64
 	done hist.SlotSet // in-flight operations that have been linearized
 	lost string       // how many of each entry of sums.lost have been applied, two bytes each
@@ -38,8 +38,8 @@ type lostAdds struct {
 	begun  int
 }
 
-// mostUses limits how many combinations of additions of unknown outcome are tracked for the same sum.
-const mostUses = 16
+// maxUses limits how many combinations of additions of unknown outcome are tracked for the same sum.
+const maxUses = 16
 
 // The search budget: about one second, plus an allowance per operation.
 const (
@@ -59,7 +59,7 @@ func impossibleSum(ops []*history.Op) (read *history.Op, sure bool) {
 }
 
 func followSums(ops []*history.Op, thrifty bool) (read *history.Op, sure bool) {
-	s := &sums{states: map[summed]struct{}{{}: {}}, grows: true, work: fewSteps + stepsPerOp*len(ops), thrifty: thrifty}
+	s := &sums{states: map[counterState]struct{}{{}: {}}, grows: true, work: fewSteps + stepsPerOp*len(ops), thrifty: thrifty}
 	for _, op := range ops {
 		if op.F == history.Add && op.Outcome != history.Fail {
 			s.grows = s.grows && op.In.(history.Int) >= 0
@@ -91,14 +91,14 @@ func (s *sums) begin(op *history.Op) bool {
 		return false
 	}
 	if op.Outcome == history.Info && s.After[i] == (hist.SlotSet{}) {
-		return s.lose(op)
+		return s.addUnknown(op)
 	}
 	if s.Open[i] = op; op.F == history.Add {
 		s.adds.Add(i)
 		return true
 	}
 	s.reads.Add(i)
-	states := make(map[summed]struct{}, len(s.states))
+	states := make(map[counterState]struct{}, len(s.states))
 	for state := range s.states {
 		s.placeReads(&state)
 		states[state] = struct{}{}
@@ -107,8 +107,8 @@ func (s *sums) begin(op *history.Op) bool {
 	return true
 }
 
-// lose counts an addition of unknown outcome.
-func (s *sums) lose(op *history.Op) bool {
+// addUnknown counts an addition of unknown outcome.
+func (s *sums) addUnknown(op *history.Op) bool {
 	number := int64(op.In.(history.Int))
 	i := slices.IndexFunc(s.lost, func(l lostAdds) bool { return l.number == number })
 	if i < 0 {
@@ -131,7 +131,7 @@ func (s *sums) use(used string, i int) string {
 }
 
 // placeReads linearizes the in-flight reads that returned the state's sum, and reports whether there were any.
-func (s *sums) placeReads(state *summed) (any bool) {
+func (s *sums) placeReads(state *counterState) (any bool) {
 	for again := true; again; {
 		again = false
 		for i := range s.reads.Without(state.done).All {
@@ -146,22 +146,22 @@ func (s *sums) placeReads(state *summed) (any bool) {
 
 // end processes a completion. It keeps the states in which the operation has been or can be linearized.
 func (s *sums) end(ended int) {
-	next := make(map[summed]struct{}, len(s.states))
-	met := make(map[summed]struct{})
-	var waysOn, waysOut = make(map[summed]int), make(map[summed]int) // number of ways found to each sum
+	next := make(map[counterState]struct{}, len(s.states))
+	met := make(map[counterState]struct{})
+	var waysOn, waysOut = make(map[counterState]int), make(map[counterState]int) // number of ways found to each sum
 	type step struct {
-		summed
+		counterState
 		lost int // additions of unknown outcome applied since the last completion
 	}
 	var left []step
-	keep := func(state summed) {
+	keep := func(state counterState) {
 		if _, known := next[state]; !known && s.room(waysOut, state) {
 			next[state] = struct{}{}
 		}
 	}
 	// reach continues the search from a state. The completing addition needs to be tried only directly after a read,
 	// because it commutes with all other additions.
-	reach := func(state summed, looked bool, lost int) {
+	reach := func(state counterState, looked bool, lost int) {
 		if state.done.Has(ended) {
 			state.done.Remove(ended)
 			keep(state)
@@ -189,7 +189,7 @@ func (s *sums) end(ended int) {
 	for len(left) > 0 && s.work >= 0 {
 		from := left[0]
 		left = left[1:]
-		s.add(from.summed, ended, from.lost, reach)
+		s.add(from.counterState, ended, from.lost, reach)
 	}
 	s.states = next
 	s.free(ended)
@@ -197,12 +197,12 @@ func (s *sums) end(ended int) {
 
 // room reports whether to keep a state. It keeps only the first few that reach the same sum through different additions
 // of unknown outcome.
-func (s *sums) room(ways map[summed]int, state summed) bool {
+func (s *sums) room(ways map[counterState]int, state counterState) bool {
 	if state.lost == "" {
 		return true
 	}
 	state.lost = ""
-	if ways[state]++; ways[state] > mostUses || s.thrifty && ways[state] > 1 {
+	if ways[state]++; ways[state] > maxUses || s.thrifty && ways[state] > 1 {
 		s.partial = true
 		return false
 	}
@@ -210,7 +210,7 @@ func (s *sums) room(ways map[summed]int, state summed) bool {
 }
 
 // wanted reports whether further additions could explain an in-flight read.
-func (s *sums) wanted(state summed) bool {
+func (s *sums) wanted(state counterState) bool {
 	for i := range s.reads.Without(state.done).All {
 		if held, _ := s.Open[i].Out.(history.Int); !s.grows || int64(held) > state.sum || s.HasPredecessors {
 			return true
@@ -220,7 +220,7 @@ func (s *sums) wanted(state summed) bool {
 }
 
 // add calls reach for each state that results from one more addition.
-func (s *sums) add(state summed, ended, used int, reach func(summed, bool, int)) {
+func (s *sums) add(state counterState, ended, used int, reach func(counterState, bool, int)) {
 	s.work--
 	var tried []int64
 	if s.adds.Has(ended) && s.Ready(state.done, ended) {
@@ -229,7 +229,7 @@ func (s *sums) add(state summed, ended, used int, reach func(summed, bool, int))
 	for i := range s.adds.Without(state.done).All {
 		op := s.Open[i]
 		number := int64(op.In.(history.Int))
-		if i == ended || !s.Ready(state.done, i) || s.alike(state, i) {
+		if i == ended || !s.Ready(state.done, i) || s.interchangeable(state, i) {
 			continue
 		}
 		tried = append(tried, number)
@@ -256,9 +256,9 @@ func (s *sums) add(state summed, ended, used int, reach func(summed, bool, int))
 	}
 }
 
-// alike reports whether another addition of the same amount could be linearized and completes earlier. That one is then
+// interchangeable reports whether another addition of the same amount could be linearized and completes earlier. That one is then
 // applied first.
-func (s *sums) alike(state summed, i int) bool {
+func (s *sums) interchangeable(state counterState, i int) bool {
 	for k := range s.adds.Without(state.done).All {
 		if other := s.Open[k]; k != i && other.In == s.Open[i].In && other.Return < s.Open[i].Return &&
 			s.Ready(state.done, k) {
@@ -282,9 +282,9 @@ func (s *sums) free(ended int) {
 		if s.After[i].Remove(ended); op.Outcome != history.Info || s.After[i] != (hist.SlotSet{}) {
 			continue
 		}
-		s.lose(op) // it no longer depends on an earlier operation, so it is interchangeable
+		s.addUnknown(op) // it no longer depends on an earlier operation, so it is interchangeable
 		at := slices.IndexFunc(s.lost, func(l lostAdds) bool { return l.number == int64(op.In.(history.Int)) })
-		states := make(map[summed]struct{}, len(s.states))
+		states := make(map[counterState]struct{}, len(s.states))
 		for state := range s.states {
 			if state.done.Has(i) {
 				state.done.Remove(i)

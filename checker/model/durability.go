@@ -23,7 +23,7 @@ func LeftBehind(reads []record.Stored, ops []history.Op, run int, clock time.Dur
 	touching := make(map[history.Value][]*history.Op)
 	for i := range ops {
 		if op := &ops[i]; op.F.Changes() && op.F != history.Acquire && op.Outcome != history.Fail {
-			for _, c := range smallChanges(op.F, op.Key, op.In) {
+			for _, c := range splitMicroOps(op.F, op.Key, op.In) {
 				if was := touching[c.key]; len(was) == 0 || was[len(was)-1] != op {
 					touching[c.key] = append(was, op)
 				}
@@ -38,8 +38,8 @@ func LeftBehind(reads []record.Stored, ops []history.Op, run int, clock time.Dur
 			all = append(all, s)
 			continue
 		}
-		makers, open := make(map[any]*history.Op), make(map[*history.Op]bool)
-		for _, place := range smallChanges(read.F, read.Key, read.Value) {
+		writers, open := make(map[any]*history.Op), make(map[*history.Op]bool)
+		for _, place := range splitMicroOps(read.F, read.Key, read.Value) {
 			elements := make(map[history.Value]bool)
 			for _, e := range hist.Elements(place.value) {
 				elements[e] = true
@@ -48,13 +48,13 @@ func LeftBehind(reads []record.Stored, ops []history.Op, run int, clock time.Dur
 				if open[op] = op.Outcome == history.Info; open[op] {
 					continue
 				}
-				for _, c := range smallChanges(op.F, op.Key, op.In) {
+				for _, c := range splitMicroOps(op.F, op.Key, op.In) {
 					switch {
 					case c.f == history.Read || c.key != place.key:
 					case elements[c.value]:
-						makers[c] = op
+						writers[c] = op
 					case c.value == place.value, c.f == history.Add && len(elements) == 0:
-						makers[place.key] = op
+						writers[place.key] = op
 					}
 				}
 			}
@@ -72,7 +72,7 @@ func LeftBehind(reads []record.Stored, ops []history.Op, run int, clock time.Dur
 			return all
 		}
 		maps.DeleteFunc(open, func(_ *history.Op, open bool) bool { return !open })
-		s.Makers = events(slices.Collect(maps.Values(makers)), history.OK)
+		s.Makers = events(slices.Collect(maps.Values(writers)), history.OK)
 		s.Open = events(slices.Collect(maps.Keys(open)), history.Invoke)
 		all = append(all, s)
 	}
@@ -95,32 +95,32 @@ func undelivered(ops []*history.Op, clock time.Duration) (open []history.Event) 
 	return open
 }
 
-// A smallChange is one write to a key or one read of it.
-type smallChange struct {
+// A microOp is one write to a key or one read of it.
+type microOp struct {
 	f     history.F
 	key   history.Value
 	old   history.Value // the value that a cas expects
 	value history.Value
 }
 
-// smallChanges splits a transaction into its micro-operations. Any other operation yields a single one.
-func smallChanges(f history.F, key string, value history.Value) (all []smallChange) {
+// splitMicroOps splits a transaction into its micro-operations. Any other operation yields a single one.
+func splitMicroOps(f history.F, key string, value history.Value) (all []microOp) {
 	if f != history.Txn {
 		old, wanted := hist.Arguments(&history.Op{In: value})
-		return []smallChange{{f, history.Text(key), old, wanted}}
+		return []microOp{{f, history.Text(key), old, wanted}}
 	}
 	for _, part := range hist.Elements(value) {
 		// a scan is a read of each key that it found
 		if scan := hist.Elements(part); len(scan) == 3 && scan[0] == history.Text("scan") {
 			for _, found := range hist.Elements(scan[2]) {
 				if pair := hist.Elements(found); len(pair) == 2 {
-					all = append(all, smallChange{history.Read, pair[0], nil, pair[1]})
+					all = append(all, microOp{history.Read, pair[0], nil, pair[1]})
 				}
 			}
 			continue
 		}
 		f, key, value := hist.MicroOp(part)
-		all = append(all, smallChange{f, key, nil, value})
+		all = append(all, microOp{f, key, nil, value})
 	}
 	return all
 }
@@ -140,9 +140,9 @@ func Durability(evidence record.Evidence) (finding record.Finding) {
 			finding.Told = append(finding.Told, record.Reason{Verdict: record.Violation, At: look.Again.Time, Text: text})
 			continue
 		}
-		was := smallChanges(look.Read.F, look.Read.Key, look.Read.Value)
-		now := make(map[history.Value]smallChange)
-		for _, c := range smallChanges(look.Again.F, look.Again.Key, look.Again.Value) {
+		was := splitMicroOps(look.Read.F, look.Read.Key, look.Read.Value)
+		now := make(map[history.Value]microOp)
+		for _, c := range splitMicroOps(look.Again.F, look.Again.Key, look.Again.Value) {
 			now[c.key] = c
 		}
 		oldest = max(oldest, look.Clock+look.Again.Time-look.Read.Time)
@@ -190,9 +190,9 @@ func describeConflict(l record.Look) string {
 }
 
 // writesIn returns the writes to key in the events.
-func writesIn(events []history.Event, key history.Value) (all []smallChange) {
+func writesIn(events []history.Event, key history.Value) (all []microOp) {
 	for _, e := range events {
-		for _, c := range smallChanges(e.F, e.Key, e.Value) {
+		for _, c := range splitMicroOps(e.F, e.Key, e.Value) {
 			if c.key == key && c.f != history.Read {
 				all = append(all, c)
 			}
@@ -204,7 +204,7 @@ func writesIn(events []history.Event, key history.Value) (all []smallChange) {
 // mayBecome reports whether the writes of unknown outcome in open can have changed a key from was to now. all holds all
 // known writes to the key, from which its data type is inferred. A lock is acquired instead of read, and its fencing
 // token must have increased.
-func mayBecome(was smallChange, now history.Value, all, open []smallChange) bool {
+func mayBecome(was microOp, now history.Value, all, open []microOp) bool {
 	kind := was.f
 	if kind == history.Read && len(all) > 0 {
 		kind = all[0].f
@@ -254,10 +254,10 @@ func mayBecome(was smallChange, now history.Value, all, open []smallChange) bool
 }
 
 // eachOpen reports whether each element can be matched with a different write of unknown outcome.
-func eachOpen(elements []history.Value, open []smallChange) bool {
+func eachOpen(elements []history.Value, open []microOp) bool {
 	left := slices.Clone(open)
 	for _, e := range elements {
-		i := slices.IndexFunc(left, func(c smallChange) bool { return c.value == e })
+		i := slices.IndexFunc(left, func(c microOp) bool { return c.value == e })
 		if i < 0 {
 			return false
 		}
@@ -268,7 +268,7 @@ func eachOpen(elements []history.Value, open []smallChange) bool {
 
 // describeChange describes how a key changed, which write had produced its earlier value, and which faults occurred in
 // between.
-func describeChange(l record.Look, was, now smallChange, between map[string]int) record.Reason {
+func describeChange(l record.Look, was, now microOp, between map[string]int) record.Reason {
 	held, holds := hist.Elements(was.value), hist.Elements(now.value)
 	lost := slices.DeleteFunc(slices.Clone(held), func(e history.Value) bool { return slices.Contains(holds, e) })
 	before, after, details := hist.Value(was.value), hist.Value(now.value), []string(nil)
@@ -287,7 +287,7 @@ func describeChange(l record.Look, was, now smallChange, between map[string]int)
 	}
 	for _, made := range slices.Backward(l.Makers) {
 		if slices.ContainsFunc(writesIn([]history.Event{made}, was.key),
-			func(c smallChange) bool { return len(lost) == 0 || c.value == lost[0] }) {
+			func(c microOp) bool { return len(lost) == 0 || c.value == lost[0] }) {
 			text += fmt.Sprintf(" Process %d had written it%s by %s.", made.Process,
 				hist.Via(" through", history.Op{Node: made.Node}), format.Time(made.Time))
 			break

@@ -12,7 +12,7 @@ import (
 
 // Catches data loss that goes unnoticed in a later window, and a write with an unknown outcome that is reported as
 // lost.
-func TestWhatARunLeftBehindIsThereLater(t *testing.T) {
+func TestStoredDataIsCheckedLater(t *testing.T) {
 	type events = []history.Event
 	list := func(elements ...history.Value) history.Value { return history.ListOf(elements...) }
 	n := func(v int) history.Value { return history.Int(v) }

@@ -13,14 +13,14 @@ import (
 // then a Read must return the latest value, and afterward it must always find the key absent.
 func Ephemeral(ops []history.Op) record.Finding { return ephemeral(ops, nil) }
 
-func ephemeral(ops []history.Op, lasts lasting) record.Finding {
-	return each(ops, "ephemeral keys", "", func(j *judgement) { j.judgeEphemeral(lasts) })
+func ephemeral(ops []history.Op, minimum leaseMinimum) record.Finding {
+	return each(ops, "ephemeral keys", "", func(j *objectCheck) { j.checkEphemeral(minimum) })
 }
 
-// judgeEphemeral relies on the order of a key's values being known, which gives each operation a rank. Write n has rank
+// checkEphemeral relies on the order of a key's values being known, which gives each operation a rank. Write n has rank
 // 2n, a read of its value 2n+1, and a read before the first write 1. The release and the reads that find the key
 // deleted have the highest rank.
-func (j *judgement) judgeEphemeral(lasts lasting) {
+func (j *objectCheck) checkEphemeral(minimum leaseMinimum) {
 	var order, finds []hist.Ranked
 	places := make(map[history.Value][]int) // possible ranks of a read of each value; nil means absent
 	var client *history.Op
@@ -33,10 +33,10 @@ func (j *judgement) judgeEphemeral(lasts lasting) {
 				finds = append(finds, hist.Ranked{Op: op})
 			}
 		case client != nil && client.Process != op.Process:
-			j.unsure = "more than one client wrote it, but each key must belong to one session"
+			j.undecided = "more than one client wrote it, but each key must belong to one session"
 			return
 		case released:
-			j.unsure = "it was written again after its release, but each key must belong to one session"
+			j.undecided = "it was written again after its release, but each key must belong to one session"
 			return
 		case op.F == history.Release:
 			released, ends = op.Outcome == history.OK, min(ends, op.Invoke)
@@ -56,7 +56,7 @@ func (j *judgement) judgeEphemeral(lasts lasting) {
 	rankFinds(finds, order, places)
 	for _, find := range finds {
 		if find.Rank == 0 {
-			j.accuse(find.Op, "%s found %s in %s at %s, although no client ever wrote it.", subject(find.Op),
+			j.addViolation(find.Op, "%s found %s in %s at %s, although no client ever wrote it.", subject(find.Op),
 				hist.Value(find.Op.Out),
 				j.key, hist.Time(find.Op.Return))
 			return
@@ -72,18 +72,18 @@ func (j *judgement) judgeEphemeral(lasts lasting) {
 	}
 	for _, find := range finds {
 		if find.Rank == gone && find.Op.Return < ends {
-			j.early(find.Op, order, lasts)
+			j.early(find.Op, order, minimum)
 		}
 	}
 }
 
 // early reports a read that found the key deleted too soon after a write for the session to have expired.
-func (j *judgement) early(read *history.Op, order []hist.Ranked, lasts lasting) {
+func (j *objectCheck) early(read *history.Op, order []hist.Ranked, minimum leaseMinimum) {
 	for _, r := range slices.Backward(order) {
 		if write := r.Op; write.F == history.Write && write.Outcome == history.OK && write.Before(read) {
-			if until := lasts.from(write.Invoke); read.Return < until {
-				j.accuse(read, "%s found %s gone at %s, although process %d had written it at %s, and a session must last at least %v.",
-					subject(read), j.key, hist.Time(read.Return), write.Process, hist.Time(write.Invoke), leastLease)
+			if until := minimum.from(write.Invoke); read.Return < until {
+				j.addViolation(read, "%s found %s gone at %s, although process %d had written it at %s, and a session must last at least %v.",
+					subject(read), j.key, hist.Time(read.Return), write.Process, hist.Time(write.Invoke), minLease)
 			}
 			return
 		}
@@ -123,7 +123,7 @@ func rankFinds(finds, client []hist.Ranked, places map[history.Value][]int) {
 }
 
 // misplaced reports a reversal as a violation, and explains why the read's result is impossible.
-func (j *judgement) misplaced(r hist.Reversal) {
+func (j *objectCheck) misplaced(r hist.Reversal) {
 	found := func(op *history.Op) string {
 		if op.Out == nil {
 			return j.key + " gone"
@@ -132,23 +132,23 @@ func (j *judgement) misplaced(r hist.Reversal) {
 	}
 	switch {
 	case r.Earlier.F == history.Release:
-		j.accuse(r.Later, "%s found %s at %s, although process %d had ended its session by %s.",
+		j.addViolation(r.Later, "%s found %s at %s, although process %d had ended its session by %s.",
 			subject(r.Later), j.key, hist.Time(r.Later.Return), r.Earlier.Process, hist.Time(r.Earlier.Return))
 	case r.Later.F == history.Write && r.Earlier.Out == nil:
-		j.accuse(r.Earlier, "%s found %s gone at %s, although its session was still alive: process %d wrote it again at %s.",
+		j.addViolation(r.Earlier, "%s found %s gone at %s, although its session was still alive: process %d wrote it again at %s.",
 			subject(r.Earlier), j.key, hist.Time(r.Earlier.Return), r.Later.Process, hist.Time(r.Later.Return))
 	case r.Later.F == history.Write:
-		j.accuse(r.Earlier, "%s found %s at %s, before its write began.", subject(r.Earlier), found(r.Earlier),
+		j.addViolation(r.Earlier, "%s found %s at %s, before its write began.", subject(r.Earlier), found(r.Earlier),
 			hist.Time(r.Earlier.Return))
 	case r.Earlier.F == history.Write:
-		j.accuse(r.Later, "%s found %s at %s, although process %d's write of %s had been acknowledged at %s.",
+		j.addViolation(r.Later, "%s found %s at %s, although process %d's write of %s had been acknowledged at %s.",
 			subject(r.Later), found(r.Later), hist.Time(r.Later.Return), r.Earlier.Process, hist.Value(r.Earlier.In),
 			hist.Time(r.Earlier.Return))
 	case r.Earlier.Out == nil:
-		j.accuse(r.Later, "%s found %s at %s, although it was gone for process %d at %s.",
+		j.addViolation(r.Later, "%s found %s at %s, although it was gone for process %d at %s.",
 			subject(r.Later), j.key, hist.Time(r.Later.Return), r.Earlier.Process, hist.Time(r.Earlier.Return))
 	default:
-		j.accuse(r.Later, "%s found %s at %s, although process %d had found %s by %s.",
+		j.addViolation(r.Later, "%s found %s at %s, although process %d had found %s by %s.",
 			subject(r.Later), found(r.Later), hist.Time(r.Later.Return), r.Earlier.Process, hist.Value(r.Earlier.Out),
 			hist.Time(r.Earlier.Return))
 	}

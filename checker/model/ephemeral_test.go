@@ -9,9 +9,9 @@ type session struct {
 	gone bool
 }
 
-// plainEphemeral models a key that exists from its client's first write, with the latest value, until the session is
+// referenceEphemeral models a key that exists from its client's first write, with the latest value, until the session is
 // released or expires. After that the key is gone permanently and cannot be written.
-var plainEphemeral = plain{Initial: session{}, Step: func(state any, op *history.Op) (any, bool) {
+var referenceEphemeral = reference{Initial: session{}, Step: func(state any, op *history.Op) (any, bool) {
 	s := state.(session)
 	switch {
 	case op.F == history.Write:
@@ -28,7 +28,7 @@ var plainEphemeral = plain{Initial: session{}, Step: func(state any, op *history
 	return s, false
 }}
 
-func drawEphemeral(d *drawing) func(*history.Op) {
+func generateEphemeral(d *generation) func(*history.Op) {
 	gone, live := false, history.Value(nil)
 	return func(op *history.Op) {
 		if op.F = history.Read; op.Process == d.owner && !gone {
@@ -47,7 +47,7 @@ func drawEphemeral(d *drawing) func(*history.Op) {
 		if gone && d.r.IntN(3) == 0 {
 			live = nil
 		}
-		if op.Out = live; d.lies {
+		if op.Out = live; d.faulty {
 			op.Out = d.other
 		}
 		if op.Out == history.Int(0) {

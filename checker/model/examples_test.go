@@ -29,7 +29,7 @@ func TestObjects(t *testing.T) {
 		change(&op)
 		return op
 	}
-	lose := func(op *history.Op) { op.Outcome, op.Return = history.Info, history.Never }
+	addUnknown := func(op *history.Op) { op.Outcome, op.Return = history.Info, history.Never }
 	held := func(process, begin, end int) history.Op {
 		op := do(history.Acquire, process, begin, end, nil, nil)
 		op.Outcome, op.Error = history.Fail, "held: another client has the lock"
@@ -47,12 +47,12 @@ func TestObjects(t *testing.T) {
 	}
 	told := func(pairs ...history.Value) history.Value { return history.ListOf(pairs...) }
 	for _, c := range []struct {
-		name  string
-		judge func([]history.Op) record.Finding
-		ops   []history.Op
-		at    int // the position of the operation that makes the history invalid
-		bad   history.Op
-		want  string
+		name      string
+		algorithm func([]history.Op) record.Finding
+		ops       []history.Op
+		at        int // the position of the operation that makes the history invalid
+		bad       history.Op
+		want      string
 	}{
 		{"a lost element", Set,
 			[]history.Op{do(history.Add, 1, 1, 2, one, nil), do(history.Add, 2, 1, 9, two, nil),
@@ -74,7 +74,7 @@ func TestObjects(t *testing.T) {
 			3, do(history.Read, 4, 6, 7, nil, ints(2, 1)),
 			"Process 3 through n1 read 1 as entry 1 of k at 0.005 s, and process 4 read 2 there at 0.007 s."},
 		{"a log that shrank", Log,
-			[]history.Op{change(do(history.Append, 1, 1, 9, one, nil), lose), do(history.Read, 3, 2, 5, nil, ints(1)),
+			[]history.Op{change(do(history.Append, 1, 1, 9, one, nil), addUnknown), do(history.Read, 3, 2, 5, nil, ints(1)),
 				do(history.Read, 4, 6, 7, nil, ints(1))},
 			2, do(history.Read, 4, 6, 7, nil, ints()),
 			"Process 4 through n1 read k at 0.007 s and found fewer elements than process 3 had read by 0.005 s."},
@@ -204,10 +204,10 @@ func TestObjects(t *testing.T) {
 			"Process 2 through n1 received the ID 1 at 0.002 s, but process 1 had received the same ID at 0.002 s."},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			good := c.judge(c.ops)
+			good := c.algorithm(c.ops)
 			require.Empty(t, append(append(good.Broken, good.Unknown...), good.Disputed...))
 			c.ops[c.at] = c.bad
-			bad := c.judge(c.ops)
+			bad := c.algorithm(c.ops)
 			require.Empty(t, append(bad.Unknown, bad.Disputed...))
 			if c.want != "" {
 				require.Equal(t, []string{c.want}, bad.Broken)
@@ -219,7 +219,7 @@ func TestObjects(t *testing.T) {
 
 // Catches a contradiction that is dated by the earlier of two responses, which makes it seem older than the fault that
 // caused it.
-func TestAContradictionShowsWithTheLaterAnswer(t *testing.T) {
+func TestAContradictionHasTheTimeOfTheLaterResponse(t *testing.T) {
 	one, two := history.Int(1), history.Int(2)
 	for _, found := range []record.Finding{
 		Set([]history.Op{do(history.Add, 1, 1, 9, one, nil), do(history.Add, 2, 1, 9, two, nil),

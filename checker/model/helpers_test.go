@@ -2,7 +2,7 @@ package model
 
 import "coup/checker/internal/checkertest"
 
-type plain = checkertest.Reference
+type reference = checkertest.Reference
 
 // Short names for the fixtures that the tests of all checkers share.
 var (

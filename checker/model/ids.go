@@ -13,17 +13,17 @@ func IDs(ops []history.Op) record.Finding {
 		op.Key = "ids"
 		all = append(all, op)
 	}
-	return each(all, "generators", "", judgeIDs)
+	return each(all, "generators", "", checkIDs)
 }
 
-func judgeIDs(j *judgement) {
+func checkIDs(j *objectCheck) {
 	given := make(map[history.Value]*history.Op)
 	for _, op := range j.ops {
 		if op.F != history.Generate || op.Outcome != history.OK {
 			continue
 		}
 		if other := given[op.Out]; other != nil {
-			j.contradict(op, other, "%s received the ID %s at %s, but process %d had received the same ID at %s.",
+			j.addContradiction(op, other, "%s received the ID %s at %s, but process %d had received the same ID at %s.",
 				subject(op), hist.Value(op.Out), hist.Time(op.Return), other.Process, hist.Time(other.Return))
 			continue
 		}

@@ -6,8 +6,8 @@ import (
 	"coup/history"
 )
 
-// plainIDs models a generator that returns each ID at most once.
-var plainIDs = plain{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
+// referenceIDs models a generator that returns each ID at most once.
+var referenceIDs = reference{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
 	given := state.([]history.Value)
 	if op.Outcome == history.Info {
 		return given, true
@@ -15,10 +15,10 @@ var plainIDs = plain{Initial: []history.Value(nil), Step: func(state any, op *hi
 	return append(slices.Clip(given), op.Out), !slices.Contains(given, op.Out)
 }}
 
-func drawIDs(d *drawing) func(*history.Op) {
+func generateIDs(d *generation) func(*history.Op) {
 	return func(op *history.Op) {
 		op.F, op.Out = history.Generate, history.Int(d.i)
-		if d.lies {
+		if d.faulty {
 			op.Out = history.Int(d.r.IntN(len(d.all)))
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // Catches a hint to set the initial value when no single value explains the reads.
-func TestFirstValues(t *testing.T) {
+func TestInitialValues(t *testing.T) {
 	txn := func(from, to int, did string) history.Op {
 		var events []history.Event
 		e := history.Event{F: history.Txn}
@@ -39,7 +39,7 @@ func TestFirstValues(t *testing.T) {
 }
 
 // Catches an initial value that is counted as a client's operation.
-func TestFirstValuesAreNoOperations(t *testing.T) {
+func TestInitialValuesAreNotCounted(t *testing.T) {
 	var e history.Event
 	require.NoError(t, e.UnmarshalJSON([]byte(`{"process":0,"type":"ok","f":"txn","value":[["r","x",0],["w","x",1]]}`)))
 	ops := []history.Op{{F: history.Txn, In: e.Value, Out: e.Value, Invoke: at(1), Return: at(2), Outcome: history.OK}}

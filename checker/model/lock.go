@@ -21,9 +21,9 @@ import (
 // A lock without tokens does not expire: it is held forever unless its holder tries to release it.
 func Lock(ops []history.Op) record.Finding { return lock(ops, nil) }
 
-func lock(ops []history.Op, lasts lasting) record.Finding {
-	found := each(ops, "locks", "", func(j *judgement) { j.judgeLock(lasts) })
-	if lasts != nil && !outlived(ops) {
+func lock(ops []history.Op, minimum leaseMinimum) record.Finding {
+	found := each(ops, "locks", "", func(j *objectCheck) { j.checkLock(minimum) })
+	if minimum != nil && !outlived(ops) {
 		found.Summary += " No client went silent while holding a lock, so lock expiry was not tested."
 	}
 	return found
@@ -51,25 +51,25 @@ func outlived(ops []history.Op) bool {
 	return false
 }
 
-// A lasting function returns the earliest time at which a lock or session that was acquired or used at time since can
+// A leaseMinimum function returns the earliest time at which a lock or session that was acquired or used at time since can
 // expire. It is nil if nothing is known about leases.
-type lasting func(since time.Duration) time.Duration
+type leaseMinimum func(since time.Duration) time.Duration
 
-func (l lasting) from(since time.Duration) time.Duration {
+func (l leaseMinimum) from(since time.Duration) time.Duration {
 	if l == nil {
 		return since
 	}
 	return l(since)
 }
 
-// leastLease is the shortest lease that would be useful to the holder of a lock or session.
-const leastLease = time.Second
+// minLease is the shortest lease that would be useful to the holder of a lock or session.
+const minLease = time.Second
 
-// leases returns a lasting function for which a lease lasts at least leastLease, unless a clock fault overlaps it.
+// leases returns a lasting function for which a lease lasts at least minLease, unless a clock fault overlaps it.
 // Nodes may have measured the lease with the faulty clock.
-func leases(faults []record.Fault) lasting {
+func leases(faults []record.Fault) leaseMinimum {
 	return func(since time.Duration) time.Duration {
-		until := since + leastLease
+		until := since + minLease
 		if slices.ContainsFunc(faults, func(f record.Fault) bool {
 			return len(f.Clocks) > 0 && f.Attempt != record.Skipped && f.Begun <= until && f.Cleared >= since
 		}) {
@@ -87,7 +87,7 @@ type hold struct {
 	until time.Duration // the lock was certainly held until then; at most taken.Invoke if unknown
 }
 
-func (j *judgement) judgeLock(lasts lasting) {
+func (j *objectCheck) checkLock(minimum leaseMinimum) {
 	var tokens, without *history.Op
 	for _, op := range j.ops {
 		if op.F != history.Acquire || op.Outcome != history.OK {
@@ -100,29 +100,29 @@ func (j *judgement) judgeLock(lasts lasting) {
 		}
 	}
 	if tokens != nil && without != nil {
-		j.accuse(without, "%s acquired %s at %s without a fencing token, although other acquisitions returned one.",
+		j.addViolation(without, "%s acquired %s at %s without a fencing token, although other acquisitions returned one.",
 			subject(without),
 			j.key,
 			hist.Time(without.Return))
 		return
 	}
-	holds := j.holds(tokens != nil, lasts)
-	if len(j.broken) > 0 {
+	holds := j.holds(tokens != nil, minimum)
+	if len(j.violations) > 0 {
 		return
 	}
 	if tokens != nil {
-		j.judgeTokens(holds)
+		j.checkTokens(holds)
 	} else {
-		j.judgeMutex(holds)
+		j.checkMutex(holds)
 	}
-	if len(j.broken) == 0 {
-		j.judgeRefusals(holds)
+	if len(j.violations) == 0 {
+		j.checkRefusals(holds)
 	}
 }
 
 // holds returns the holds of the lock, in the order of their acquires. It reports a release by a client that did not
 // hold the lock.
-func (j *judgement) holds(tokens bool, lasts lasting) (all []*hold) {
+func (j *objectCheck) holds(tokens bool, minimum leaseMinimum) (all []*hold) {
 	latest := make(map[int]*hold) // each process's latest hold
 	byToken := make(map[history.Value]*hold)
 	for _, op := range j.ops {
@@ -132,12 +132,12 @@ func (j *judgement) holds(tokens bool, lasts lasting) (all []*hold) {
 				continue
 			}
 			if !tokens && h != nil && h.back == nil && !h.tried {
-				j.accuse(op, "%s acquired %s at %s, although it had already acquired it by %s and never released it.", subject(op),
+				j.addViolation(op, "%s acquired %s at %s, although it had already acquired it by %s and never released it.", subject(op),
 					j.key,
 					hist.Time(op.Return), hist.Time(h.taken.Return))
 				return nil
 			}
-			h = &hold{taken: op, until: lasts.from(op.Invoke)}
+			h = &hold{taken: op, until: minimum.from(op.Invoke)}
 			latest[op.Process], byToken[op.Out] = h, h
 			all = append(all, h)
 			continue
@@ -147,7 +147,7 @@ func (j *judgement) holds(tokens bool, lasts lasting) (all []*hold) {
 		}
 		switch {
 		case op.Outcome == history.OK && (h == nil || h.back != nil):
-			j.accuse(op, "%s released %s at %s, although it did not hold it.", subject(op), j.key, hist.Time(op.Return))
+			j.addViolation(op, "%s released %s at %s, although it did not hold it.", subject(op), j.key, hist.Time(op.Return))
 			return nil
 		case op.Outcome == history.OK:
 			h.back, h.until = op, op.Invoke
@@ -165,7 +165,7 @@ func (j *judgement) holds(tokens bool, lasts lasting) (all []*hold) {
 	return all
 }
 
-func (j *judgement) judgeTokens(holds []*hold) {
+func (j *objectCheck) checkTokens(holds []*hold) {
 	slices.SortStableFunc(holds, func(a, b *hold) int {
 		order, _ := history.CompareIntegers(a.taken.Out, b.taken.Out)
 		return order
@@ -176,7 +176,7 @@ func (j *judgement) judgeTokens(holds []*hold) {
 		op := h.taken
 		if i > 0 && holds[i-1].taken.Out == op.Out {
 			first := holds[i-1].taken
-			j.contradict(op, first, "%s acquired %s at %s with token %s, which process %d also received at %s.",
+			j.addContradiction(op, first, "%s acquired %s at %s with token %s, which process %d also received at %s.",
 				subject(op), j.key, hist.Time(op.Return), hist.Value(op.Out), first.Process, hist.Time(first.Return))
 		}
 		order = append(order, hist.Ranked{Rank: 2 * i, Op: op})
@@ -194,7 +194,7 @@ func (j *judgement) judgeTokens(holds []*hold) {
 			j.reportOverlap(r.Earlier, h)
 			continue
 		}
-		j.accuse(r.Later, "%s acquired %s at %s with token %s, although process %d had received the higher token %s by %s.",
+		j.addViolation(r.Later, "%s acquired %s at %s with token %s, although process %d had received the higher token %s by %s.",
 			subject(r.Later), j.key, hist.Time(r.Later.Return), hist.Value(r.Later.Out), r.Earlier.Process,
 			hist.Value(r.Earlier.Out),
 			hist.Time(r.Earlier.Return))
@@ -202,25 +202,25 @@ func (j *judgement) judgeTokens(holds []*hold) {
 }
 
 // reportOverlap reports an operation that acquired the lock while another process certainly held it.
-func (j *judgement) reportOverlap(op *history.Op, from *hold) {
+func (j *objectCheck) reportOverlap(op *history.Op, from *hold) {
 	until := "never released it"
 	switch {
 	case from.back != nil:
 		until = fmt.Sprintf("did not begin its successful release until %s", hist.Time(from.until))
 	case from.until != record.Never:
-		until = fmt.Sprintf("a lease must last at least %v", leastLease)
+		until = fmt.Sprintf("a lease must last at least %v", minLease)
 	}
 	by, since := "", "since "+hist.Time(from.taken.Return)
 	if op.Out != nil { // the response with the lower token may have arrived later
 		by, since = " with token "+hist.Value(op.Out), "with the lower token "+hist.Value(from.taken.Out)
 	}
-	j.accuse(op, "%s acquired %s at %s%s, although process %d had held it %s and %s.",
+	j.addViolation(op, "%s acquired %s at %s%s, although process %d had held it %s and %s.",
 		subject(op), j.key, hist.Time(op.Return), by, from.taken.Process, since, until)
 }
 
-// judgeMutex finds pairs of overlapping holds: each acquired the lock before the other released it, so neither can have
+// checkMutex finds pairs of overlapping holds: each acquired the lock before the other released it, so neither can have
 // come first.
-func (j *judgement) judgeMutex(all []*hold) {
+func (j *objectCheck) checkMutex(all []*hold) {
 	if !slices.ContainsFunc(all, func(h *hold) bool { return h.tried && h.back == nil }) {
 		j.model = "mutex" // this model has no leases
 	}
@@ -257,10 +257,10 @@ func longest(count int, until func(int) time.Duration) func(n, but int) int {
 	}
 }
 
-// judgeRefusals reports an acquire that failed because the lock was held, although no client can have held it. That
+// checkRefusals reports an acquire that failed because the lock was held, although no client can have held it. That
 // means that a release had no effect. A client whose acquire failed counts as a possible holder, because it may have
 // held the lock briefly before giving up.
-func (j *judgement) judgeRefusals(holds []*hold) {
+func (j *objectCheck) checkRefusals(holds []*hold) {
 	type span struct {
 		op       *history.Op
 		from, to time.Duration
@@ -297,7 +297,7 @@ func (j *judgement) judgeRefusals(holds []*hold) {
 		}
 		begun := sort.Search(len(could), func(k int) bool { return could[k].from > s.to })
 		if other := last(begun, i); other >= 0 && could[other].to < s.from {
-			j.accuse(s.op, "%s failed at %s to acquire %s because it was reported as held, although no client can have held it since %s.", subject(s.op),
+			j.addViolation(s.op, "%s failed at %s to acquire %s because it was reported as held, although no client can have held it since %s.", subject(s.op),
 				hist.Time(s.to), j.key, hist.Time(could[other].to))
 		}
 	}

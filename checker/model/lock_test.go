@@ -9,7 +9,7 @@ import (
 )
 
 // Catches a rejection for some other reason that is treated as proof that the lock is held.
-func TestWhatSaysThatALockIsHeld(t *testing.T) {
+func TestErrorsThatMeanALockIsHeld(t *testing.T) {
 	for text, held := range map[string]bool{
 		"held": true, "held: another client has the lock": true, "Locked by n2": true, "the lock is taken": true,
 		"already locked": true, "": false, "not held": false, "not_leader": false, "database is locked": false,
@@ -19,10 +19,10 @@ func TestWhatSaysThatALockIsHeld(t *testing.T) {
 	}
 }
 
-// plainLock models a lock that starts free. It can be acquired only while it is free, and released only by its holder.
+// referenceLock models a lock that starts free. It can be acquired only while it is free, and released only by its holder.
 // A lease that was never released successfully may have expired at any time; without tokens, only if a release was
 // attempted. Each token is higher than all earlier ones.
-func plainLock(tokens bool) func([]history.Op) bool {
+func referenceLock(tokens bool) func([]history.Op) bool {
 	type lock struct {
 		holder int64 // the index of its acquire; -1 while the lock is free
 		token  history.Int
@@ -46,7 +46,7 @@ func plainLock(tokens bool) func([]history.Op) bool {
 				}
 			}
 		}
-		return plain{Initial: lock{-1, -1}, Step: func(state any, op *history.Op) (any, bool) {
+		return reference{Initial: lock{-1, -1}, Step: func(state any, op *history.Op) (any, bool) {
 			l := state.(lock)
 			switch {
 			case op.Outcome == history.Info:
@@ -62,15 +62,15 @@ func plainLock(tokens bool) func([]history.Op) bool {
 	}
 }
 
-// drawLock generates the operations of a lock, with or without fencing tokens.
-func drawLock(tokens bool) func(*drawing) func(*history.Op) {
-	return func(d *drawing) func(*history.Op) {
+// generateLock generates the operations of a lock, with or without fencing tokens.
+func generateLock(tokens bool) func(*generation) func(*history.Op) {
+	return func(d *generation) func(*history.Op) {
 		token, holder := history.Int(0), -1
 		taken := map[int]history.Int{} // by process: the token of the lock that it believes it holds
 		return func(op *history.Op) {
 			op.F = history.Acquire
 			own, thinks := taken[op.Process]
-			if thinks || d.lies && d.r.IntN(2) == 0 {
+			if thinks || d.faulty && d.r.IntN(2) == 0 {
 				if op.F = history.Release; tokens && thinks && d.r.IntN(2) == 0 {
 					op.In = own
 				}
@@ -79,10 +79,10 @@ func drawLock(tokens bool) func(*drawing) func(*history.Op) {
 			if op.F == history.Acquire {
 				may = holder < 0 || d.r.IntN(5) == 0 // or the lease has expired
 			}
-			if !may && !d.lies {
+			if !may && !d.faulty {
 				op.Outcome, op.Return = history.Fail, min(op.Return, at(1000))
 			}
-			if !d.happens || !may && !d.lies {
+			if !d.happens || !may && !d.faulty {
 				if op.F == history.Release && d.r.IntN(2) == 0 {
 					delete(taken, op.Process) // the client gives up
 				}
@@ -91,7 +91,7 @@ func drawLock(tokens bool) func(*drawing) func(*history.Op) {
 			if holder = -1; op.F == history.Acquire {
 				token += history.Int(1 + d.r.IntN(2))
 				told := token
-				if d.lies && d.r.IntN(2) == 0 {
+				if d.faulty && d.r.IntN(2) == 0 {
 					told = d.other
 				}
 				if holder, taken[op.Process] = op.Process, told; tokens {

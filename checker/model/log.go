@@ -13,14 +13,14 @@ import (
 
 // Log checks that append-only logs are linearizable. Append adds an entry, and Read returns all entries as a List. Each
 // read must return the log as of some moment during the read, and all reads must agree on the order.
-func Log(ops []history.Op) record.Finding { return each(ops, "logs", "log", judgeLog) }
+func Log(ops []history.Op) record.Finding { return each(ops, "logs", "log", checkLog) }
 
-func judgeLog(j *judgement) {
+func checkLog(j *objectCheck) {
 	appended := j.writers(history.Append)
-	if appended.alone() {
+	if appended.unique() {
 		defer j.decide(history.Append)
 	} else {
-		defer j.confirm(judgeLog) // with duplicate entries, it may matter which append wrote which
+		defer j.confirm(checkLog) // with duplicate entries, it may matter which append wrote which
 	}
 	reads := j.listings()
 	longest := slices.MaxFunc(append(reads, listing{}), shorter)
@@ -28,7 +28,7 @@ func judgeLog(j *judgement) {
 	for _, r := range reads {
 		for i, entry := range r.held {
 			if entry != longest.held[i] {
-				j.contradict(r.op, longest.op, "%s read %s as entry %d of %s at %s, and process %d read %s there at %s.",
+				j.addContradiction(r.op, longest.op, "%s read %s as entry %d of %s at %s, and process %d read %s there at %s.",
 					subject(r.op), hist.Value(entry), i+1, j.key, hist.Time(r.op.Return),
 					longest.op.Process, hist.Value(longest.held[i]), hist.Time(longest.op.Return))
 				return
@@ -39,11 +39,11 @@ func judgeLog(j *judgement) {
 	times := make(map[history.Value]int)
 	for _, entry := range longest.held {
 		if times[entry]++; len(appended.by[entry]) == 0 {
-			j.invented(longest.op, entry, appended)
+			j.reportFabricated(longest.op, entry, appended)
 			return
 		}
 		if most := len(appended.by[entry]); times[entry] > most {
-			j.accuse(longest.op, "%s read %s %s in %s at %s.", subject(longest.op), hist.Value(entry), often(most+1), j.key,
+			j.addViolation(longest.op, "%s read %s %s in %s at %s.", subject(longest.op), hist.Value(entry), formatTimes(most+1), j.key,
 				hist.Time(longest.op.Return))
 			return
 		}
@@ -94,7 +94,7 @@ func place(entries []history.Value, reads []hist.Ranked, ops []*history.Op, f hi
 	for _, same := range waiting {
 		slices.SortStableFunc(same, func(a, b *history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	}
-	ready := make(map[history.Value]*soon)
+	ready := make(map[history.Value]*completionHeap)
 	nextRead, nextEnd := 0, 0
 	for i, entry := range entries {
 		for ; nextRead < len(reads) && reads[nextRead].Rank < 2*i; nextRead++ {
@@ -105,7 +105,7 @@ func place(entries []history.Value, reads []hist.Ranked, ops []*history.Op, f hi
 		}
 		able := ready[entry]
 		if able == nil {
-			able = &soon{urgent: urgent}
+			able = &completionHeap{urgent: urgent}
 			ready[entry] = able
 		}
 		for left := waiting[entry]; len(left) > 0; left = left[1:] {
@@ -134,15 +134,15 @@ func place(entries []history.Value, reads []hist.Ranked, ops []*history.Op, f hi
 	return order
 }
 
-// soon is a heap of operations ordered by completion time, with ties broken by urgency.
-type soon struct {
+// completionHeap is a heap of operations ordered by completion time, with ties broken by urgency.
+type completionHeap struct {
 	ops    []*history.Op
 	urgent map[*history.Op]int // lower is more urgent
 }
 
-func (s soon) Len() int { return len(s.ops) }
+func (s completionHeap) Len() int { return len(s.ops) }
 
-func (s soon) Less(i, k int) bool {
+func (s completionHeap) Less(i, k int) bool {
 	a, b := s.ops[i], s.ops[k]
 	if a.Return != b.Return || len(s.urgent) == 0 {
 		return a.Return < b.Return
@@ -152,18 +152,18 @@ func (s soon) Less(i, k int) bool {
 	return any && (!both || first < other)
 }
 
-func (s soon) Swap(i, k int) { s.ops[i], s.ops[k] = s.ops[k], s.ops[i] }
+func (s completionHeap) Swap(i, k int) { s.ops[i], s.ops[k] = s.ops[k], s.ops[i] }
 
-func (s *soon) Push(op any) { s.ops = append(s.ops, op.(*history.Op)) }
+func (s *completionHeap) Push(op any) { s.ops = append(s.ops, op.(*history.Op)) }
 
-func (s *soon) Pop() any {
+func (s *completionHeap) Pop() any {
 	last := s.ops[len(s.ops)-1]
 	s.ops = s.ops[:len(s.ops)-1]
 	return last
 }
 
-// often returns "twice" or "n times".
-func often(n int) string {
+// formatTimes returns "twice" or "n times".
+func formatTimes(n int) string {
 	switch n {
 	case 2:
 		return "twice"

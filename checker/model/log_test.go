@@ -6,8 +6,8 @@ import (
 	"coup/history"
 )
 
-// plainLog models a log that keeps every appended entry, including duplicates. A read returns all entries in order.
-var plainLog = plain{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
+// referenceLog models a log that keeps every appended entry, including duplicates. A read returns all entries in order.
+var referenceLog = reference{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
 	held := state.([]history.Value)
 	if op.F == history.Append {
 		return append(slices.Clip(held), op.In), true
@@ -15,4 +15,4 @@ var plainLog = plain{Initial: []history.Value(nil), Step: func(state any, op *hi
 	return held, op.Outcome == history.Info || slices.Equal(held, elements(op.Out))
 }}
 
-func drawLog(d *drawing) func(*history.Op) { return drawElements(d, true) }
+func generateLog(d *generation) func(*history.Op) { return generateElements(d, true) }

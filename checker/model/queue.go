@@ -25,22 +25,22 @@ import (
 // such dequeue with the earliest such element. If that assignment does not explain the history, no other does.
 func Queue(ops []history.Op) record.Finding { return checkQueues(ops, conditions{}) }
 
-// A stay is an element's time in a queue, from its enqueue to its dequeue.
-type stay struct {
+// A queueEntry is an element's time in a queue, from its enqueue to its dequeue.
+type queueEntry struct {
 	element history.Value
 	in, out *history.Op // out is nil if it was never dequeued
 }
 
-func (s stay) dequeueStart() time.Duration {
+func (s queueEntry) dequeueStart() time.Duration {
 	if s.out == nil {
 		return record.Never
 	}
 	return s.out.Invoke
 }
 
-func judgeQueue(j *judgement) { j.inTurn(judgeQueueByTime) }
+func checkFIFO(j *objectCheck) { j.withProcessOrder(checkFIFOByTime) }
 
-func judgeQueueByTime(j *judgement) {
+func checkFIFOByTime(j *objectCheck) {
 	added := j.writers(history.Enqueue)
 	takers := make(map[history.Value][]*history.Op)
 	var empty, lost []*history.Op // dequeues that found the queue empty, and those of unknown outcome
@@ -52,32 +52,32 @@ func judgeQueueByTime(j *judgement) {
 		case op.Out == nil:
 			empty = append(empty, op)
 		case len(added.by[op.Out]) == 0:
-			j.invented(op, op.Out, added)
+			j.reportFabricated(op, op.Out, added)
 		case len(takers[op.Out]) == len(added.by[op.Out]):
 			other := takers[op.Out][0]
-			j.contradict(op, other, "%s dequeued %s from %s at %s, which process %d had already dequeued by %s.",
+			j.addContradiction(op, other, "%s dequeued %s from %s at %s, which process %d had already dequeued by %s.",
 				subject(op), hist.Value(op.Out), j.key, hist.Time(op.Return), other.Process, hist.Time(other.Return))
 		default:
 			takers[op.Out] = append(takers[op.Out], op)
 		}
 	}
-	if len(j.broken) > 0 {
+	if len(j.violations) > 0 {
 		return
 	}
-	var all []stay
+	var all []queueEntry
 	sure := true // equal elements can be matched with their dequeues unambiguously
 	for element, in := range added.by {
 		out := takers[element]
-		sure = sure && inRow(in) && inRow(out) && (len(in) == 1 || len(in) == len(out) || len(lost) == 0)
+		sure = sure && sortIfSequential(in) && sortIfSequential(out) && (len(in) == 1 || len(in) == len(out) || len(lost) == 0)
 		for i, in := range in {
 			if i < len(out) {
-				all = append(all, stay{element, in, out[i]})
+				all = append(all, queueEntry{element, in, out[i]})
 			} else if in.Outcome == history.OK {
-				all = append(all, stay{element, in, nil})
+				all = append(all, queueEntry{element, in, nil})
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b stay) int {
+	slices.SortFunc(all, func(a, b queueEntry) int {
 		return cmp.Or(cmp.Compare(a.in.Return, b.in.Return), cmp.Compare(a.in.Index, b.in.Index))
 	})
 	slices.SortStableFunc(lost, func(a, b *history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
@@ -85,24 +85,24 @@ func judgeQueueByTime(j *judgement) {
 		if s := &all[i]; s.out == nil && len(lost) > 0 {
 			s.out, lost = lost[0], lost[1:]
 		} else if s.out != nil && s.in.Invoke > s.out.Return {
-			j.accuse(s.out, "%s dequeued %s from %s at %s, before its enqueue began.", subject(s.out), hist.Value(s.element),
+			j.addViolation(s.out, "%s dequeued %s from %s at %s, before its enqueue began.", subject(s.out), hist.Value(s.element),
 				j.key, hist.Time(s.out.Return))
 		}
 	}
-	if len(j.broken) == 0 {
+	if len(j.violations) == 0 {
 		j.overtaken(all)
 	}
-	if len(j.broken) == 0 {
+	if len(j.violations) == 0 {
 		j.foundEmpty(all, empty)
 	}
-	if len(j.broken) > 0 && !sure {
-		j.broken, j.unsure = nil, "the result depends on which process dequeued which of several equal elements"
+	if len(j.violations) > 0 && !sure {
+		j.violations, j.undecided = nil, "the result depends on which process dequeued which of several equal elements"
 	}
 }
 
-// inRow sorts equivalent operations by completion time, and reports whether they were also invoked in that order. If
+// sortIfSequential sorts equivalent operations by completion time, and reports whether they were also invoked in that order. If
 // so, they can be assumed to have taken effect in that order.
-func inRow(same []*history.Op) bool {
+func sortIfSequential(same []*history.Op) bool {
 	slices.SortStableFunc(same, func(a, b *history.Op) int {
 		return cmp.Or(cmp.Compare(a.Return, b.Return), cmp.Compare(a.Invoke, b.Invoke))
 	})
@@ -111,10 +111,10 @@ func inRow(same []*history.Op) bool {
 
 // overtaken reports dequeues that returned an element while another element that was certainly ahead of it was still in
 // the queue. all must be sorted by the completion of the enqueue.
-func (j *judgement) overtaken(all []stay) {
+func (j *objectCheck) overtaken(all []queueEntry) {
 	byBegin := slices.Clone(all) // an element is behind all whose enqueue completed before its own began
-	slices.SortStableFunc(byBegin, func(a, b stay) int { return cmp.Compare(a.in.Invoke, b.in.Invoke) })
-	first := make([]*stay, len(all)+1) // first[i] is the first element of byBegin[i:] to be dequeued
+	slices.SortStableFunc(byBegin, func(a, b queueEntry) int { return cmp.Compare(a.in.Invoke, b.in.Invoke) })
+	first := make([]*queueEntry, len(all)+1) // first[i] is the first element of byBegin[i:] to be dequeued
 	for i, s := range slices.Backward(byBegin) {
 		if first[i] = first[i+1]; s.out != nil && (first[i] == nil || s.out.Return < first[i].out.Return) {
 			first[i] = &byBegin[i]
@@ -138,13 +138,13 @@ func (j *judgement) overtaken(all []stay) {
 			still = fmt.Sprintf(" and was not dequeued before %s, by process %d", hist.Time(ahead.dequeueStart()),
 				ahead.out.Process)
 		}
-		j.accuse(s.out, "%s dequeued %s from %s at %s, although %s was ahead of it%s.",
+		j.addViolation(s.out, "%s dequeued %s from %s at %s, although %s was ahead of it%s.",
 			subject(s.out), hist.Value(s.element), j.key, hist.Time(s.out.Return), hist.Value(ahead.element), still)
 	}
 }
 
 // foundEmpty reports dequeues that found the queue empty although it held an element throughout the operation.
-func (j *judgement) foundEmpty(all []stay, empty []*history.Op) {
+func (j *objectCheck) foundEmpty(all []queueEntry, empty []*history.Op) {
 	var filled []record.Span // sorted, disjoint periods in which the queue was certainly not empty
 	for _, s := range all {
 		from, to := s.in.Return, s.dequeueStart()
@@ -161,7 +161,7 @@ func (j *judgement) foundEmpty(all []stay, empty []*history.Op) {
 		at, _ := slices.BinarySearchFunc(filled, op.Invoke,
 			func(s record.Span, begin time.Duration) int { return cmp.Compare(s.From, begin) })
 		if at > 0 && filled[at-1].To > op.Return {
-			j.accuse(op, "%s found %s empty at %s, although it had been non-empty ever since %s.",
+			j.addViolation(op, "%s found %s empty at %s, although it had been non-empty ever since %s.",
 				subject(op), j.key, hist.Time(op.Return), hist.Time(filled[at-1].From))
 		}
 	}

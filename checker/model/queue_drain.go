@@ -13,7 +13,7 @@ import (
 // A drain of unknown outcome may have removed any number of elements. It becomes one dequeue of unknown outcome for
 // each element that nobody received. expandDrains returns the successful drains, and whether there is such an unknown
 // one.
-func (j *judgement) expandDrains() (drains []*history.Op, unknown bool) {
+func (j *objectCheck) expandDrains() (drains []*history.Op, unknown bool) {
 	if !slices.ContainsFunc(j.ops, func(op *history.Op) bool { return op.F == history.Drain }) {
 		return nil, false
 	}
@@ -60,7 +60,7 @@ func (j *judgement) expandDrains() (drains []*history.Op, unknown bool) {
 
 // drainOrder reports a drain that returned an element before another one that was certainly ahead of it. It ignores
 // elements that were enqueued or delivered more than once.
-func (j *judgement) drainOrder(drains []*history.Op, g QueueGuarantee) {
+func (j *objectCheck) drainOrder(drains []*history.Op, g QueueGuarantee) {
 	added, delivered := j.writers(history.Enqueue), j.deliveries()
 	for _, drain := range drains {
 		latest := make(map[int]*history.Op) // by lane, the enqueue that began last among the elements so far
@@ -71,7 +71,7 @@ func (j *judgement) drainOrder(drains []*history.Op, g QueueGuarantee) {
 			in := added.by[element][0]
 			before := latest[g.lane(in)]
 			if before != nil && in.Return < before.Invoke {
-				j.accuse(drain, "%s drained %s from %s before %s at %s, although the enqueue of %[4]s had been acknowledged "+
+				j.addViolation(drain, "%s drained %s from %s before %s at %s, although the enqueue of %[4]s had been acknowledged "+
 					"at %[6]s, before the other began.", subject(drain), hist.Value(before.In), j.key, hist.Value(element),
 					hist.Time(drain.Return), hist.Time(in.Return))
 				break

@@ -69,7 +69,7 @@ func checkQueues(ops []history.Op, c conditions) record.Finding {
 	if err := g.Validate(); err != nil {
 		return record.Finding{Unknown: []string{fmt.Sprintf("No queue was checked: %v.", err)}}
 	}
-	finding := each(ops, "queues", "queue", func(j *judgement) { j.judgeQueueAs(c) })
+	finding := each(ops, "queues", "queue", func(j *objectCheck) { j.checkQueue(c) })
 	if !g.strict() {
 		finding.Notes = append(finding.Notes, fmt.Sprintf("Queues were checked for %s delivery with the ordering %q.",
 			cmp.Or(g.Delivery, ExactlyOnce), cmp.Or(g.Ordering, FIFO)))
@@ -80,27 +80,27 @@ func checkQueues(ops []history.Op, c conditions) record.Finding {
 	return finding
 }
 
-func (j *judgement) judgeQueueAs(c conditions) {
+func (j *objectCheck) checkQueue(c conditions) {
 	g := c.queue
 	drains, unknown := j.expandDrains()
 	if g.strict() && j.model == "" {
-		judgeQueueByTime(j) // the dequeues of a drain have no process order
+		checkFIFOByTime(j) // the dequeues of a drain have no process order
 	} else if g.strict() {
-		judgeQueue(j)
+		checkFIFO(j)
 	} else {
 		j.model = ""
-		j.judgeWeakQueue(c)
+		j.checkWeakQueue(c)
 	}
-	if len(j.broken) == 0 && g.Ordering != Unordered {
+	if len(j.violations) == 0 && g.Ordering != Unordered {
 		j.drainOrder(drains, g)
 	}
-	if len(j.broken) == 0 && unknown && g.Delivery != AtMostOnce {
-		j.unsure = "a drain did not complete, so it is unknown whether elements were lost"
+	if len(j.violations) == 0 && unknown && g.Delivery != AtMostOnce {
+		j.undecided = "a drain did not complete, so it is unknown whether elements were lost"
 	}
 }
 
 // deliveries returns the dequeues that returned each element, in order of completion.
-func (j *judgement) deliveries() map[history.Value][]*history.Op {
+func (j *objectCheck) deliveries() map[history.Value][]*history.Op {
 	all := make(map[history.Value][]*history.Op)
 	for _, op := range j.ops {
 		if op.F == history.Dequeue && op.Outcome == history.OK && op.Out != nil {
@@ -120,10 +120,10 @@ type missedDelivery struct {
 	witness *history.Op   // the dequeue that returned a later element, or that found the queue drained
 }
 
-func (j *judgement) judgeWeakQueue(c conditions) {
+func (j *objectCheck) checkWeakQueue(c conditions) {
 	g := c.queue
 	added, delivered := j.writers(history.Enqueue), j.deliveries()
-	if j.judgeDeliveries(g, added, delivered); len(j.broken) > 0 {
+	if j.checkDeliveries(g, added, delivered); len(j.violations) > 0 {
 		return
 	}
 	var unknown []*history.Op // in order of invocation
@@ -175,26 +175,26 @@ func (j *judgement) judgeWeakQueue(c conditions) {
 	}
 	switch {
 	case remaining > 0 && drained == nil:
-		j.unsure = fmt.Sprintf("it was not drained at the end, so %s may have been lost", format.Of(remaining, "element"))
+		j.undecided = fmt.Sprintf("it was not drained at the end, so %s may have been lost", format.Of(remaining, "element"))
 	case len(delivered) == 0 && len(seen) > 0 && g.Delivery == AtMostOnce:
-		j.unsure = "none of its elements was delivered"
+		j.undecided = "none of its elements was delivered"
 	}
 }
 
-// judgeDeliveries reports elements that were delivered too early, too often or without having been enqueued.
-func (j *judgement) judgeDeliveries(g QueueGuarantee, added writers, delivered map[history.Value][]*history.Op) {
+// checkDeliveries reports elements that were delivered too early, too often or without having been enqueued.
+func (j *objectCheck) checkDeliveries(g QueueGuarantee, added writers, delivered map[history.Value][]*history.Op) {
 	for _, op := range j.ops {
 		if op.F != history.Dequeue || op.Outcome != history.OK || op.Out == nil {
 			continue
 		}
 		switch in, out := added.by[op.Out], delivered[op.Out]; {
 		case len(in) == 0:
-			j.invented(op, op.Out, added)
+			j.reportFabricated(op, op.Out, added)
 		case in[0].Invoke > op.Return:
-			j.accuse(op, "%s dequeued %s from %s at %s, before its enqueue began.", subject(op), hist.Value(op.Out), j.key,
+			j.addViolation(op, "%s dequeued %s from %s at %s, before its enqueue began.", subject(op), hist.Value(op.Out), j.key,
 				hist.Time(op.Return))
 		case g.Delivery != AtLeastOnce && len(out) > len(in) && out[len(in)] == op:
-			j.contradict(op, out[0], "%s dequeued %s from %s at %s, which process %d had already dequeued by %s.",
+			j.addContradiction(op, out[0], "%s dequeued %s from %s at %s, which process %d had already dequeued by %s.",
 				subject(op), hist.Value(op.Out), j.key, hist.Time(op.Return), out[0].Process, hist.Time(out[0].Return))
 		}
 	}
@@ -209,7 +209,7 @@ func (w writers) acknowledgedBefore(element history.Value, at time.Duration) boo
 
 // overtakers returns a function that finds the earliest delivery of an element that was certainly behind that of an
 // enqueue, or nil. Elements that were enqueued more than once have no certain position, and are ignored.
-func (j *judgement) overtakers(g QueueGuarantee, added writers,
+func (j *objectCheck) overtakers(g QueueGuarantee, added writers,
 	delivered map[history.Value][]*history.Op) func(*history.Op) *history.Op {
 	type entry struct{ in, first *history.Op } // first is the earliest delivery of this entry or a later one
 	lanes := make(map[int][]entry)             // each in order of invocation
@@ -237,7 +237,7 @@ func (j *judgement) overtakers(g QueueGuarantee, added writers,
 }
 
 // reportMissed reports a missing delivery. explained is the number of others that dequeues of unknown outcome explain.
-func (j *judgement) reportMissed(m missedDelivery, explained int) {
+func (j *objectCheck) reportMissed(m missedDelivery, explained int) {
 	others := ""
 	if explained > 0 {
 		others = fmt.Sprintf(" Dequeues of unknown outcome can explain only %s, and not this one too.",
@@ -245,10 +245,10 @@ func (j *judgement) reportMissed(m missedDelivery, explained int) {
 	}
 	op := m.witness
 	if op.Out == nil {
-		j.accuse(op, "%s found %s drained at %s, although %s, whose enqueue had been acknowledged at %s, was never "+
+		j.addViolation(op, "%s found %s drained at %s, although %s, whose enqueue had been acknowledged at %s, was never "+
 			"delivered.%s", subject(op), j.key, hist.Time(op.Return), hist.Value(m.in.In), hist.Time(m.in.Return), others)
 		return
 	}
-	j.accuse(op, "%s dequeued %s from %s at %s, although %s was ahead of it and had not been delivered.%s", subject(op),
+	j.addViolation(op, "%s dequeued %s from %s at %s, although %s was ahead of it and had not been delivered.%s", subject(op),
 		hist.Value(op.Out), j.key, hist.Time(op.Return), hist.Value(m.in.In), others)
 }

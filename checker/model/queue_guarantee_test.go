@@ -59,7 +59,7 @@ func weakQueue(g QueueGuarantee) func([]history.Op) bool {
 					ops[i].Out = nil
 				}
 			}
-			return plain{Initial: []history.Value(nil), Step: step}.Explains(ops)
+			return reference{Initial: []history.Value(nil), Step: step}.Explains(ops)
 		}
 		return try(0)
 	}
@@ -75,9 +75,9 @@ func TestWeakQueuesAgreeWithTheirDefinitions(t *testing.T) {
 			}
 			random, bad := rand.New(rand.NewPCG(1, 2)), 0
 			for range histories(2000) {
-				ops := drawn(func(d *drawing) func(*history.Op) {
+				ops := generator(func(d *generation) func(*history.Op) {
 					d.few = false
-					return drawQueue(d)
+					return generateQueue(d)
 				})(random)
 				for i := range ops {
 					if ops[i].Out == history.Int(0) { // the definition cannot negate it
@@ -85,12 +85,12 @@ func TestWeakQueuesAgreeWithTheirDefinitions(t *testing.T) {
 					}
 				}
 				ops = hist.WithDistinctTimes(ops)
-				j := judgement{key: "o", ops: hist.Pointers(ops)}
-				j.judgeQueueAs(conditions{queue: g, run: true}) // without final reads, no element counts as lost
-				require.Equal(t, weakQueue(g)(ops), len(j.broken) == 0, "%v: %v in %v", g, j.broken, ops)
-				bad += min(1, len(j.broken))
+				j := objectCheck{key: "o", ops: hist.Pointers(ops)}
+				j.checkQueue(conditions{queue: g, run: true}) // without final reads, no element counts as lost
+				require.Equal(t, weakQueue(g)(ops), len(j.violations) == 0, "%v: %v in %v", g, j.violations, ops)
+				bad += min(1, len(j.violations))
 			}
-			require.Greater(t, bad, 50)
+			require.Greater(t, bad, histories(2000)/50)
 		}
 	}
 }

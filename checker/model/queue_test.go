@@ -6,8 +6,8 @@ import (
 	"coup/history"
 )
 
-// plainQueue models a FIFO queue. A dequeue returns nothing only if the queue is empty.
-var plainQueue = plain{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
+// referenceQueue models a FIFO queue. A dequeue returns nothing only if the queue is empty.
+var referenceQueue = reference{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
 	held := state.([]history.Value)
 	switch {
 	case op.F == history.Enqueue:
@@ -18,7 +18,7 @@ var plainQueue = plain{Initial: []history.Value(nil), Step: func(state any, op *
 	return held[1:], op.Outcome == history.Info || held[0] == op.Out
 }}
 
-func drawQueue(d *drawing) func(*history.Op) {
+func generateQueue(d *generation) func(*history.Op) {
 	var held []history.Value
 	return func(op *history.Op) {
 		op.F, op.In = history.Enqueue, d.value()
@@ -30,9 +30,9 @@ func drawQueue(d *drawing) func(*history.Op) {
 			if d.happens && len(held) > 0 {
 				held = held[1:]
 			}
-			if d.lies && d.r.IntN(2) == 0 {
+			if d.faulty && d.r.IntN(2) == 0 {
 				op.Out = nil
-			} else if d.lies {
+			} else if d.faulty {
 				op.Out = d.other
 			}
 		} else if d.happens {

@@ -89,8 +89,8 @@ func recordedOps(all []*history.Op) []history.Op {
 	return ops
 }
 
-// A drawing generates a random history of an object that is correct, except for at most one wrong response.
-type drawing struct {
+// A generation generates a random history of an object that is correct, except for at most one wrong response.
+type generation struct {
 	r     *rand.Rand
 	all   []*history.Op
 	few   bool // values are repeated
@@ -99,25 +99,25 @@ type drawing struct {
 
 	// The current operation:
 	i       int
-	lies    bool // its response is wrong
+	faulty  bool // its response is wrong
 	happens bool
 	reads   bool
 	other   history.Int
 }
 
 // value returns a value for the current operation to write.
-func (d *drawing) value() history.Int {
+func (d *generation) value() history.Int {
 	if d.few {
 		return history.Int(1 + d.r.IntN(2))
 	}
 	return history.Int(1 + d.i)
 }
 
-// drawn returns a generator of histories in which object decides the result of each operation, in the order in which
+// generator returns a generator of histories in which object decides the result of each operation, in the order in which
 // they take effect.
-func drawn(object func(*drawing) func(*history.Op)) func(*rand.Rand) []history.Op {
+func generator(object func(*generation) func(*history.Op)) func(*rand.Rand) []history.Op {
 	return func(r *rand.Rand) []history.Op {
-		d := drawing{r: r, all: schedule(r, 8)}
+		d := generation{r: r, all: schedule(r, 8)}
 		d.few = r.IntN(3) == 0
 		wrong := -1
 		if r.IntN(3) > 0 {
@@ -127,7 +127,7 @@ func drawn(object func(*drawing) func(*history.Op)) func(*rand.Rand) []history.O
 		d.same = history.Int(1 + r.IntN(3))
 		does := object(&d)
 		for i, op := range d.all {
-			d.i, d.lies = i, i == wrong
+			d.i, d.faulty = i, i == wrong
 			d.happens = op.Outcome == history.OK || op.Outcome == history.Info && r.IntN(2) == 0
 			d.reads = r.IntN(2) == 0
 			d.other = history.Int(r.IntN(len(d.all) + 2))
@@ -140,10 +140,10 @@ func drawn(object func(*drawing) func(*history.Op)) func(*rand.Rand) []history.O
 }
 
 // having returns a generator that calls draw until the history has an operation that satisfies such.
-func having(draw func(*rand.Rand) []history.Op, such func(history.Op) bool) func(*rand.Rand) []history.Op {
+func having(generate func(*rand.Rand) []history.Op, such func(history.Op) bool) func(*rand.Rand) []history.Op {
 	return func(r *rand.Rand) []history.Op {
 		for {
-			if ops := draw(r); slices.ContainsFunc(ops, such) {
+			if ops := generate(r); slices.ContainsFunc(ops, such) {
 				return ops
 			}
 		}

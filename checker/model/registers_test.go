@@ -5,7 +5,7 @@ import "coup/history"
 // A store holds the registers x and y, which transactions read and write.
 type store [2]history.Value
 
-var plainRegisters = plain{Initial: store{}, Step: func(state any, op *history.Op) (any, bool) {
+var referenceRegisters = reference{Initial: store{}, Step: func(state any, op *history.Op) (any, bool) {
 	s := state.(store)
 	did := op.Out
 	if op.Outcome == history.Info {
@@ -25,7 +25,7 @@ var plainRegisters = plain{Initial: store{}, Step: func(state any, op *history.O
 	return s, true
 }}
 
-func drawRegisters(d *drawing) func(*history.Op) {
+func generateRegisters(d *generation) func(*history.Op) {
 	keys := [2]history.Value{}
 	return func(op *history.Op) {
 		op.F = history.Txn
@@ -36,7 +36,7 @@ func drawRegisters(d *drawing) func(*history.Op) {
 			told := history.Value(d.value())
 			if d.r.IntN(2) == 0 {
 				f = "read"
-				if told = after[at]; d.lies {
+				if told = after[at]; d.faulty {
 					told = d.other
 				}
 				asked = append(asked, history.ListOf(f, history.Text("xy"[at:at+1]), nil))

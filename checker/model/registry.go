@@ -35,7 +35,7 @@ type Model struct {
 // conditions are what a checker may need to know besides the operations.
 type conditions struct {
 	isolation string        // the level that transactions must satisfy; empty for the strictest
-	lasts     lasting       // nil if the minimum lifetime of locks and sessions is unknown
+	minimum   leaseMinimum  // nil if the minimum lifetime of locks and sessions is unknown
 	settled   time.Duration // start of the final reads, when all replicas had caught up; 0 if there are none
 	run       bool          // the operations are those of a run, which may not have reached its final reads
 	queue     QueueGuarantee
@@ -75,12 +75,12 @@ var models = []Model{
 		Name:    "lock",
 		Summary: "acquire, release: a client holds the lock until it releases it, and fencing tokens increase",
 		does:    []history.F{history.Acquire, history.Release}, leases: true,
-		check: func(ops []history.Op, c conditions) record.Finding { return lock(ops, c.lasts) },
+		check: func(ops []history.Op, c conditions) record.Finding { return lock(ops, c.minimum) },
 	},
 	{
 		Name: "ephemeral", Summary: "write, read, release: a key exists until its session ends, and not afterwards",
 		does: []history.F{history.Write, history.Read, history.Release}, leases: true,
-		check: func(ops []history.Op, c conditions) record.Finding { return ephemeral(ops, c.lasts) },
+		check: func(ops []history.Op, c conditions) record.Finding { return ephemeral(ops, c.minimum) },
 	},
 	{
 		Name: "ids", Summary: "generate: every ID is unique",
@@ -96,7 +96,7 @@ var models = []Model{
 		Summary: "txn of appends and reads of lists, or writes and reads of registers: the isolation level of --isolation",
 		does:    []history.F{history.Txn}, initial: initialTransaction("w"),
 		check: func(ops []history.Op, c conditions) record.Finding {
-			return judgeTransactions(ops, c.isolation, c.settled)
+			return checkTransactions(ops, c.isolation, c.settled)
 		},
 	},
 	{
@@ -151,7 +151,7 @@ func CheckRun(m Model, ops []history.Op, g Guarantees, evidence record.Evidence,
 	c := conditions{isolation: g.Isolation, queue: g.Queue, settled: evidence.Timeline.Final, run: true,
 		evidence: evidence}
 	if !backgroundFaults {
-		c.lasts = leases(evidence.Faults)
+		c.minimum = leases(evidence.Faults)
 	}
 	return m.check(ops, c)
 }
@@ -207,8 +207,8 @@ func Does(name string) []history.F {
 	return slices.Clone(hist.RegisterOperations)
 }
 
-// CanJudge returns an error if the named model does not exist or does not support all of the operations.
-func CanJudge(name string, ops []history.Op) error {
+// CanCheck returns an error if the named model does not exist or does not support all of the operations.
+func CanCheck(name string, ops []history.Op) error {
 	m, err := Find(name)
 	if err != nil {
 		return err
@@ -343,3 +343,8 @@ func sharesRegisters(name string) bool {
 	}
 	return false
 }
+
+// CanJudge is the former name of CanCheck.
+//
+// Deprecated: Use CanCheck.
+func CanJudge(name string, ops []history.Op) error { return CanCheck(name, ops) }

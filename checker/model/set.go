@@ -12,9 +12,9 @@ import (
 // Set checks that grow-only sets are linearizable. Add inserts an element, and Read returns all elements as a List.
 // Each read must return the set as of some moment during the read. The running time grows with the total size of all
 // reads.
-func Set(ops []history.Op) record.Finding { return each(ops, "sets", "set", judgeSet) }
+func Set(ops []history.Op) record.Finding { return each(ops, "sets", "set", checkSet) }
 
-func judgeSet(j *judgement) {
+func checkSet(j *objectCheck) {
 	defer j.decide(history.Add)
 	added := j.writers(history.Add)
 	reads := j.listings()
@@ -26,7 +26,7 @@ func judgeSet(j *judgement) {
 	for i, r := range reads {
 		for _, element := range r.held {
 			if at, known := last[element]; known && at == i {
-				j.accuse(r.op, "%s read %s twice in %s at %s.", subject(r.op), hist.Value(element), j.key, hist.Time(r.op.Return))
+				j.addViolation(r.op, "%s read %s twice in %s at %s.", subject(r.op), hist.Value(element), j.key, hist.Time(r.op.Return))
 				return
 			}
 			last[element] = i
@@ -34,7 +34,7 @@ func judgeSet(j *judgement) {
 				sizes[element] = len(r.held)
 			}
 			if added.by[element] == nil {
-				j.invented(r.op, element, added)
+				j.reportFabricated(r.op, element, added)
 				return
 			}
 		}
@@ -46,7 +46,7 @@ func judgeSet(j *judgement) {
 				}
 			}
 			other := reads[last[lost]].op
-			j.contradict(r.op, other, "%s read %s at %s without %s, while process %d saw that element at %s but missed one that the first read saw: the two reads diverge.",
+			j.addContradiction(r.op, other, "%s read %s at %s without %s, while process %d saw that element at %s but missed one that the first read saw: the two reads diverge.",
 				subject(r.op), j.key, hist.Time(r.op.Return), hist.Value(lost), other.Process, hist.Time(other.Return))
 			return
 		}
@@ -56,7 +56,7 @@ func judgeSet(j *judgement) {
 		place := 2*len(sizes) + 2
 		if size, seen := sizes[element]; seen {
 			place = 2 * size
-			order = append(order, hist.Ranked{Rank: place, Op: soonest(adds)})
+			order = append(order, hist.Ranked{Rank: place, Op: earliest(adds)})
 		}
 		for _, add := range adds {
 			if add.Outcome == history.OK { // the element is present by its completion, whichever add was first
@@ -77,7 +77,7 @@ type listing struct {
 
 func shorter(a, b listing) int { return cmp.Compare(len(a.held), len(b.held)) }
 
-func (j *judgement) listings() (all []listing) {
+func (j *objectCheck) listings() (all []listing) {
 	for _, op := range j.ops {
 		if op.F == history.Read && op.Outcome == history.OK {
 			list, _ := op.Out.(history.List)
@@ -87,9 +87,9 @@ func (j *judgement) listings() (all []listing) {
 	return all
 }
 
-// soonest returns a synthetic operation that represents the first of several equivalent ones. It begins with the
+// earliest returns a synthetic operation that represents the first of several equivalent ones. It begins with the
 // earliest of them and never completes, so nothing has to follow it.
-func soonest(same []*history.Op) *history.Op {
+func earliest(same []*history.Op) *history.Op {
 	first := *slices.MinFunc(same, func(a, b *history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	first.Return = history.Never
 	for _, op := range same {

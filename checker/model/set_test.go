@@ -6,8 +6,8 @@ import (
 	"coup/history"
 )
 
-// plainSet models a set. A read returns every element that was added.
-var plainSet = plain{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
+// referenceSet models a set. A read returns every element that was added.
+var referenceSet = reference{Initial: []history.Value(nil), Step: func(state any, op *history.Op) (any, bool) {
 	held := state.([]history.Value)
 	if op.F == history.Add {
 		if slices.Contains(held, op.In) {
@@ -27,10 +27,10 @@ var plainSet = plain{Initial: []history.Value(nil), Step: func(state any, op *hi
 	return held, len(found) == len(held)
 }}
 
-func drawSet(d *drawing) func(*history.Op) { return drawElements(d, false) }
+func generateSet(d *generation) func(*history.Op) { return generateElements(d, false) }
 
-// drawElements generates the operations of a set, or of a log if appends is true.
-func drawElements(d *drawing, appends bool) func(*history.Op) {
+// generateElements generates the operations of a set, or of a log if appends is true.
+func generateElements(d *generation, appends bool) func(*history.Op) {
 	var held []history.Value
 	return func(op *history.Op) {
 		op.F, op.In = history.Add, d.value()
@@ -40,13 +40,13 @@ func drawElements(d *drawing, appends bool) func(*history.Op) {
 		if d.reads {
 			op.F, op.In = history.Read, nil
 			found := slices.Clone(held)
-			if d.lies && len(found) > 0 && d.r.IntN(2) == 0 {
+			if d.faulty && len(found) > 0 && d.r.IntN(2) == 0 {
 				at := d.r.IntN(len(found))
 				found = slices.Delete(found, at, at+1)
-			} else if d.lies {
+			} else if d.faulty {
 				found = append(found, d.other)
 			}
-			if d.lies && d.r.IntN(4) == 0 {
+			if d.faulty && d.r.IntN(4) == 0 {
 				d.r.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
 			}
 			op.Out = history.ListOf(found...)

@@ -62,7 +62,7 @@ var specifications = map[string]register.Specification{
 			both := pair.(history.List).Elements()
 			held[both[0]] = both[1]
 		}
-		did, hasReads := didOf(&op)
+		did, hasReads := effectiveMicroOps(&op)
 		for _, part := range hist.Elements(did) {
 			f, key, value := hist.MicroOp(part)
 			if f == history.Write {
@@ -96,9 +96,9 @@ func textOf(v history.Value) history.Text {
 	return ""
 }
 
-// didOf returns a transaction's micro-operations, and whether they include the values read. It uses the result if there
+// effectiveMicroOps returns a transaction's micro-operations, and whether they include the values read. It uses the result if there
 // is one, and otherwise the request.
-func didOf(op *history.Op) (did history.Value, hasReads bool) {
+func effectiveMicroOps(op *history.Op) (did history.Value, hasReads bool) {
 	if op.Outcome == history.OK && op.Out != nil {
 		return op.Out, true
 	}
@@ -108,12 +108,12 @@ func didOf(op *history.Op) (did history.Value, hasReads bool) {
 // Registers checks that transactions that read and write several registers are strictly serializable. This requires a
 // search, which may exceed its budget.
 func Registers(ops []history.Op) record.Finding {
-	return each(ops, "stores", "", func(j *judgement) {
+	return each(ops, "stores", "", func(j *objectCheck) {
 		for _, op := range j.ops {
-			did, _ := didOf(op)
+			did, _ := effectiveMicroOps(op)
 			for _, part := range hist.Elements(did) {
 				if f, _, _ := hist.MicroOp(part); f != history.Read && f != history.Write {
-					j.unsure = fmt.Sprintf("%s in a transaction neither reads nor writes a register", hist.Value(part))
+					j.undecided = fmt.Sprintf("%s in a transaction neither reads nor writes a register", hist.Value(part))
 					return
 				}
 			}
@@ -132,17 +132,17 @@ func Texts(ops []history.Op) record.Finding {
 // summary.
 func searched(what string, spec register.Specification) func([]history.Op) record.Finding {
 	return func(ops []history.Op) record.Finding {
-		return each(ops, what, "", func(j *judgement) { j.bySearch(spec) })
+		return each(ops, what, "", func(j *objectCheck) { j.bySearch(spec) })
 	}
 }
 
 // bySearch checks an object for which there is no faster algorithm than a search.
-func (j *judgement) bySearch(spec register.Specification) {
+func (j *objectCheck) bySearch(spec register.Specification) {
 	outcome, _ := spec.Search(context.Background(), effective(j.copies()), register.DefaultBudget())
 	if outcome == register.Unknown {
-		j.unsure = fmt.Sprintf("a search of its %d operations took too long, or too much memory", len(j.ops))
+		j.undecided = fmt.Sprintf("a search of its %d operations took too long, or too much memory", len(j.ops))
 	}
-	j.referee(spec, outcome)
+	j.crossCheck(spec, outcome)
 }
 
 // effective removes the failed operations and the reads of unknown outcome, none of which has a visible effect.

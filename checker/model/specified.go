@@ -59,7 +59,7 @@ func checkSpecified(ctx context.Context, spec *specification.Specification, ops 
 	var found []counterexample
 	for i, key := range keys {
 		relevant := relevantTo(key.Ops)
-		c, unsure := g.checkObject(key.Key, relevant)
+		c, undecided := g.checkObject(key.Key, relevant)
 		if g.defect.Load() != nil { // none of the model's results can be trusted
 			return record.Finding{Summary: fmt.Sprintf("The model of %s is defective.", spec.Workload),
 				Disputed: []string{g.describeDefect()}}
@@ -67,8 +67,8 @@ func checkSpecified(ctx context.Context, spec *specification.Specification, ops 
 		switch {
 		case c != nil:
 			found = append(found, *c)
-		case unsure != "":
-			finding.Unknown = append(finding.Unknown, g.describeUnsure(key.Key, unsure))
+		case undecided != "":
+			finding.Unknown = append(finding.Unknown, g.describeUnsure(key.Key, undecided))
 		default:
 			consistent++
 			results += len(slices.DeleteFunc(relevant, func(op history.Op) bool { return op.Outcome != history.OK }))
@@ -112,7 +112,7 @@ func relevantTo(ops []history.Op) []history.Op {
 }
 
 // checkObject checks the relevant operations on one key. If it cannot decide, unsure says what the model did.
-func (g *guard) checkObject(key string, ops []history.Op) (c *counterexample, unsure string) {
+func (g *guard) checkObject(key string, ops []history.Op) (c *counterexample, undecided string) {
 	for _, part := range g.partition(ops) {
 		s := g.search(part, routineAudits)
 		if s.result == porcupine.Illegal {
@@ -121,7 +121,7 @@ func (g *guard) checkObject(key string, ops []history.Op) (c *counterexample, un
 		}
 		switch s.result {
 		case porcupine.Unknown:
-			unsure = s.unsure
+			undecided = s.undecided
 		case porcupine.Illegal:
 			g.auditUnknownOutcomes(part)
 			culprit, _ := register.FirstViolation(part, func(prefix []history.Op) bool {
@@ -130,15 +130,15 @@ func (g *guard) checkObject(key string, ops []history.Op) (c *counterexample, un
 			return &counterexample{key, relevantTo(register.Until(part, culprit.Return)), *culprit}, ""
 		}
 	}
-	return nil, unsure
+	return nil, undecided
 }
 
 func (g *guard) describeDefect() string {
 	return fmt.Sprintf("The model of the workload %s %s.", g.spec.Workload, *g.defect.Load())
 }
 
-func (g *guard) describeUnsure(key, unsure string) string {
-	return fmt.Sprintf("%s could not be checked: the model of the workload %s %s.", key, g.spec.Workload, unsure)
+func (g *guard) describeUnsure(key, undecided string) string {
+	return fmt.Sprintf("%s could not be checked: the model of the workload %s %s.", key, g.spec.Workload, undecided)
 }
 
 // headline describes a counterexample in one sentence.

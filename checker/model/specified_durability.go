@@ -70,14 +70,14 @@ func rereadSpecified(finding *record.Finding, look record.Look) {
 		add(e, history.OK, e.Time+1, result)
 	}
 	g := newGuard(context.Background(), m.specification, ops, register.Options{}.WithDefaults().KeyTimeout)
-	switch c, unsure := g.checkObject(look.Read.Key, ops); {
+	switch c, undecided := g.checkObject(look.Read.Key, ops); {
 	case g.defect.Load() != nil:
 		finding.Disputed = append(finding.Disputed, g.describeDefect())
 	case c != nil:
 		finding.AddViolation(look.Again.Time, "%s of %s returned %s at %s, and %s at %s, although no client changed it in "+
 			"between. The model of %s does not allow that.", look.Read.F, look.Read.Key, hist.Value(look.Read.Value),
 			format.Time(look.Read.Time), hist.Value(look.Again.Value), format.Time(look.Clock+look.Again.Time), g.spec.Workload)
-	case unsure != "":
-		finding.Unknown = append(finding.Unknown, g.describeUnsure(look.Read.Key, unsure))
+	case undecided != "":
+		finding.Unknown = append(finding.Unknown, g.describeUnsure(look.Read.Key, undecided))
 	}
 }

@@ -159,8 +159,8 @@ func (g *guard) partition(ops []history.Op) (parts [][]history.Op) {
 // A search is one attempt to linearize some operations.
 type search struct {
 	*guard
-	result porcupine.CheckResult
-	unsure string // if the result is Unknown, what the model did, as the predicate of a sentence
+	result    porcupine.CheckResult
+	undecided string // if the result is Unknown, what the model did, as the predicate of a sentence
 
 	steps     atomic.Int64 // remaining budget
 	audits    int          // accepted steps that remain to be audited
@@ -201,7 +201,7 @@ func (s *search) run(ops []history.Op) {
 		s.result = register.Linearize(s.model(), ops, s.timeout)
 	}
 	if s.result == porcupine.Unknown {
-		s.abandoned, s.unsure = true, fmt.Sprintf("did not finish %d operations within %v", len(ops), s.timeout)
+		s.abandoned, s.undecided = true, fmt.Sprintf("did not finish %d operations within %v", len(ops), s.timeout)
 		return
 	}
 	for _, was := range s.snapshots {
@@ -212,9 +212,9 @@ func (s *search) run(ops []history.Op) {
 	if s.active() {
 		return
 	}
-	s.result, s.unsure = porcupine.Unknown, "was interrupted, or reached the time limit for all keys"
+	s.result, s.undecided = porcupine.Unknown, "was interrupted, or reached the time limit for all keys"
 	if s.steps.Load() < 0 {
-		s.unsure = fmt.Sprintf("exhausted its budget of %d steps on %d operations: lower OpsPerKey or raise MaxSteps",
+		s.undecided = fmt.Sprintf("exhausted its budget of %d steps on %d operations: lower OpsPerKey or raise MaxSteps",
 			s.spec.MaxSteps, len(ops))
 	}
 }

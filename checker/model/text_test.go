@@ -2,8 +2,8 @@ package model
 
 import "coup/history"
 
-// plainText models a string that starts empty and grows by appends.
-var plainText = plain{Initial: history.Text(""), Step: func(state any, op *history.Op) (any, bool) {
+// referenceText models a string that starts empty and grows by appends.
+var referenceText = reference{Initial: history.Text(""), Step: func(state any, op *history.Op) (any, bool) {
 	switch op.F {
 	case history.Append:
 		return state.(history.Text) + op.In.(history.Text), true
@@ -13,14 +13,14 @@ var plainText = plain{Initial: history.Text(""), Step: func(state any, op *histo
 	return state, op.Outcome == history.Info || op.Out == state || op.Out == nil && state == history.Text("")
 }}
 
-func drawText(d *drawing) func(*history.Op) {
+func generateText(d *generation) func(*history.Op) {
 	text := history.Text("")
 	return func(op *history.Op) {
 		op.F, op.In = history.Append, history.Text("ab"[d.i%2:d.i%2+1])
 		switch {
 		case d.reads:
 			op.F, op.In, op.Out = history.Read, nil, text
-			if d.lies && len(text) > 0 {
+			if d.faulty && len(text) > 0 {
 				op.Out = text[1:]
 			}
 		case d.r.IntN(3) == 0:

@@ -17,9 +17,9 @@ import (
 // Transactions is the model that checks transactions against an isolation level.
 const Transactions = "transactions"
 
-// judgeTransactions checks transactions on lists and registers against an isolation level. An empty level means the
+// checkTransactions checks transactions on lists and registers against an isolation level. An empty level means the
 // strictest. settled is the time from which all replicas had caught up, or 0 if that is unknown.
-func judgeTransactions(ops []history.Op, level string, settled time.Duration) record.Finding {
+func checkTransactions(ops []history.Op, level string, settled time.Duration) record.Finding {
 	h := txn.New()
 	h.Settled = settled
 	for i := range ops {
@@ -27,7 +27,7 @@ func judgeTransactions(ops []history.Op, level string, settled time.Duration) re
 			return record.Finding{Unknown: []string{fmt.Sprintf("Transactions could not be checked: %v.", err)}}
 		}
 	}
-	result := h.Judge()
+	result := h.Check()
 	result.Transactions -= len(ops) - hist.CountReal(ops)
 	return ConcludeTransactions(result, level)
 }
@@ -36,16 +36,16 @@ func judgeTransactions(ops []history.Op, level string, settled time.Duration) re
 // are violations. An empty level means the strictest one.
 func ConcludeTransactions(result txn.Result, level string) (finding record.Finding) {
 	level = cmp.Or(level, txn.Strictest)
-	promised, err := txn.FindLevel(level)
+	guaranteed, err := txn.FindLevel(level)
 	if err != nil {
 		return record.Finding{Unknown: []string{fmt.Sprintf("Transactions could not be checked: %v.", err)}}
 	}
 	var allowed, longer []string
-	short := slices.ContainsFunc(result.Anomalies, func(a txn.Anomaly) bool { return promised.Forbids(a) && a.Short() })
+	short := slices.ContainsFunc(result.Anomalies, func(a txn.Anomaly) bool { return guaranteed.Forbids(a) && a.Short() })
 	for _, a := range result.Anomalies {
-		if promised.Forbids(a) && a.Circle > 0 && !a.Short() && short {
+		if guaranteed.Forbids(a) && a.Circle > 0 && !a.Short() && short {
 			longer = append(longer, a.Name)
-		} else if promised.Forbids(a) {
+		} else if guaranteed.Forbids(a) {
 			finding.Told = append(finding.Told, record.Reason{Verdict: record.Violation, Rule: a.Name, At: a.At,
 				Text: a.Name + times(a) + ": " + a.Text, Details: a.Story, Drawing: a.Drawing})
 		} else if !slices.Contains(allowed, a.Name) {
@@ -63,7 +63,7 @@ func ConcludeTransactions(result txn.Result, level string) (finding record.Findi
 			level))
 	}
 	found := "no anomaly was found that violates"
-	proven := promised.Proves(result.Lists) || result.Lists && len(result.Anomalies) == 0
+	proven := guaranteed.Proves(result.Lists) || result.Lists && len(result.Anomalies) == 0
 	if proven && len(finding.Unknown) == 0 {
 		found = "proven to satisfy"
 	}
@@ -71,15 +71,15 @@ func ConcludeTransactions(result txn.Result, level string) (finding record.Findi
 		found = format.Of(len(finding.Told), "kind") + " of anomalies found, violating"
 	}
 	summary := []string{fmt.Sprintf("%s: %s %s (%s).", format.Of(result.Transactions, "transaction"), found, level,
-		promised.Means)}
+		guaranteed.Means)}
 	if len(allowed) > 0 {
 		summary = append(summary, fmt.Sprintf("Anomalies that this level allows: %s.", strings.Join(allowed, ", ")))
 	}
 	if len(longer) > 0 {
 		summary = append(summary, fmt.Sprintf("Longer cycles were also found: %s.", strings.Join(longer, ", ")))
 	}
-	if hold, broken := txn.Hold(result.Anomalies); len(broken) > 0 {
-		summary = append(summary, fmt.Sprintf("Weakest isolation level violated: %s.", names(broken, " and ")))
+	if hold, violations := txn.Hold(result.Anomalies); len(violations) > 0 {
+		summary = append(summary, fmt.Sprintf("Weakest isolation level violated: %s.", names(violations, " and ")))
 		if len(hold) > 0 {
 			summary = append(summary, fmt.Sprintf("No violation of these levels was found: %s.", names(hold, ", ")))
 		}
@@ -95,7 +95,7 @@ func times(a txn.Anomaly) string {
 	if a.Count < 2 {
 		return ""
 	}
-	return ", " + often(a.Count)
+	return ", " + formatTimes(a.Count)
 }
 
 func names(levels []txn.Level, between string) string {

@@ -22,7 +22,7 @@ import (
 // Revisions must increase in the order in which changes take effect. A response must contain every change in the range
 // that it covers, exactly once and in order, and no change that had not yet been made. The revisions that reads report
 // are checked too.
-func Watch(ops []history.Op) record.Finding { return each(ops, "watched registers", "", judgeWatch) }
+func Watch(ops []history.Op) record.Finding { return each(ops, "watched registers", "", checkWatch) }
 
 // A change is one version of a register.
 type change struct {
@@ -38,7 +38,7 @@ type report struct {
 }
 
 type watched struct {
-	*judgement
+	*objectCheck
 	changes map[int64]change // by revision
 	reports []report
 	unknown map[[2]history.Value][]*history.Op   // writes without a revision, by expected and written value
@@ -46,9 +46,9 @@ type watched struct {
 	values  map[history.Value]bool               // values that were or may have been written
 }
 
-func judgeWatch(j *judgement) {
+func checkWatch(j *objectCheck) {
 	w := &watched{
-		judgement: j, changes: make(map[int64]change), values: make(map[history.Value]bool),
+		objectCheck: j, changes: make(map[int64]change), values: make(map[history.Value]bool),
 		unknown: make(map[[2]history.Value][]*history.Op), kinds: make(map[history.Value][][2]history.Value),
 	}
 	for _, op := range j.ops {
@@ -76,12 +76,12 @@ func judgeWatch(j *judgement) {
 			w.learn(int64(op.Revision), op.Out, op)
 		}
 	}
-	if len(j.broken) > 0 || j.unsure != "" {
+	if len(j.violations) > 0 || j.undecided != "" {
 		return
 	}
 	revisions := slices.Sorted(maps.Keys(w.changes))
 	w.complete(revisions)
-	if len(j.broken) == 0 {
+	if len(j.violations) == 0 {
 		w.ordered(revisions)
 	}
 }
@@ -93,14 +93,14 @@ func (w *watched) learn(revision int64, value history.Value, op *history.Op) {
 	case !any:
 		w.changes[revision] = change{value, op}
 	case makes:
-		w.accuse(op, "%s had its %s of %s in %s acknowledged at %s with revision %d, which process %d's %s also has.",
+		w.addViolation(op, "%s had its %s of %s in %s acknowledged at %s with revision %d, which process %d's %s also has.",
 			subject(op), op.F, hist.Value(value), w.key, hist.Time(op.Return), revision, known.by.Process, known.by.F)
 	case known.value != value:
 		saw := "was notified"
 		if op.F == history.Read {
 			saw = "read"
 		}
-		w.accuse(op, "%s %s by %s that revision %d of %s is %s; for process %d it was %s.",
+		w.addViolation(op, "%s %s by %s that revision %d of %s is %s; for process %d it was %s.",
 			subject(op), saw, hist.Time(op.Return), revision, w.key, hist.Value(value), known.by.Process,
 			hist.Value(known.value))
 	}
@@ -115,7 +115,7 @@ func (w *watched) report(op *history.Op) {
 	for i, element := range list.Elements() {
 		revision, value, ok := hist.ParseChange(element)
 		if !ok {
-			w.unsure = fmt.Sprintf("a watcher received %s, which is not a revision and a value", hist.Value(element))
+			w.undecided = fmt.Sprintf("a watcher received %s, which is not a revision and a value", hist.Value(element))
 			return
 		}
 		if i == 0 && from == 0 {
@@ -123,16 +123,16 @@ func (w *watched) report(op *history.Op) {
 		}
 		switch {
 		case revision <= before:
-			w.accuse(op, "%s was notified of revision %d of %s after revision %d, by %s.", subject(op), revision, w.key,
+			w.addViolation(op, "%s was notified of revision %d of %s after revision %d, by %s.", subject(op), revision, w.key,
 				before, hist.Time(op.Return))
 			return
 		case value == history.Absent{}:
-			w.accuse(op, "%s was notified by %s that %s was deleted, but no client deleted it.", subject(op),
+			w.addViolation(op, "%s was notified by %s that %s was deleted, but no client deleted it.", subject(op),
 				hist.Time(op.Return),
 				w.key)
 			return
 		case !w.values[value]:
-			w.accuse(op, "%s was notified by %s that %s became %s, which no client ever wrote.", subject(op),
+			w.addViolation(op, "%s was notified by %s that %s became %s, which no client ever wrote.", subject(op),
 				hist.Time(op.Return),
 				w.key,
 				hist.Value(value))
@@ -167,7 +167,7 @@ func (w *watched) complete(revisions []int64) {
 		case history.Read:
 			did = "read"
 		}
-		w.accuse(r.op, "%s missed revision %d of %s (value %s, which process %d %s), although it had received the surrounding revisions by %s.",
+		w.addViolation(r.op, "%s missed revision %d of %s (value %s, which process %d %s), although it had received the surrounding revisions by %s.",
 			subject(r.op), missed, w.key, hist.Value(change.value), change.by.Process, did, hist.Time(r.op.Return))
 	}
 }
@@ -197,16 +197,16 @@ func (w *watched) ordered(revisions []int64) {
 	// A write was invoked before the completion of every operation that does not precede it.
 	slices.SortStableFunc(order, func(a, b hist.Ranked) int { return cmp.Compare(b.Rank, a.Rank) })
 	until := make(map[int64]time.Duration, len(revisions))
-	next, soonest := 0, record.Never
+	next, earliest := 0, record.Never
 	for _, revision := range slices.Backward(revisions) {
 		for ; next < len(order) && order[next].Rank >= int(2*revision); next++ {
-			soonest = min(soonest, order[next].Op.Return)
+			earliest = min(earliest, order[next].Op.Return)
 		}
-		until[revision] = soonest
+		until[revision] = earliest
 	}
 	after := w.after(order)
 	covered := w.covered()
-	ready := make(map[[2]history.Value]*soon)
+	ready := make(map[[2]history.Value]*completionHeap)
 	var before change // the previous version, if it is known
 	for i, revision := range revisions {
 		this := w.changes[revision]
@@ -216,37 +216,37 @@ func (w *watched) ordered(revisions []int64) {
 		}
 		if this.by.F == history.Write || this.by.F == history.CAS {
 			if old, _ := hist.Arguments(this.by); known && old != nil && old != before.value {
-				w.accuse(this.by, "%s changed %s from %s to %s at %s, although it had become %s right before that.",
+				w.addViolation(this.by, "%s changed %s from %s to %s at %s, although it had become %s right before that.",
 					subject(this.by), w.key, hist.Value(old), hist.Value(this.value), hist.Time(this.by.Return),
 					hist.Value(before.value))
 				return
 			}
 			continue
 		}
-		maker := w.maker(ready, before.value, this.value, func(op *history.Op) bool {
+		takeWriter := w.takeWriter(ready, before.value, this.value, func(op *history.Op) bool {
 			return op.Invoke <= until[revision] && after[op] < int(2*revision)
 		})
-		if maker == nil && len(w.kinds[this.value]) > 1 {
-			w.unsure = fmt.Sprintf("the result depends on which of several indeterminate cas operations wrote %s, and when",
+		if takeWriter == nil && len(w.kinds[this.value]) > 1 {
+			w.undecided = fmt.Sprintf("the result depends on which of several indeterminate cas operations wrote %s, and when",
 				hist.Value(this.value))
 			return
 		}
-		if maker == nil {
-			w.accuse(this.by, "%s was notified by %s that %s became %s at revision %d, but no write of that value can have taken effect then.",
+		if takeWriter == nil {
+			w.addViolation(this.by, "%s was notified by %s that %s became %s at revision %d, but no write of that value can have taken effect then.",
 				subject(this.by), hist.Time(this.by.Return), w.key, hist.Value(this.value), revision)
 			return
 		}
-		order = append(order, hist.Ranked{Rank: int(2 * revision), Op: maker})
+		order = append(order, hist.Ranked{Rank: int(2 * revision), Op: takeWriter})
 	}
 	if all := hist.Reversals(order); len(all) > 0 {
 		r := all[0]
 		if r.Earlier.F == history.Watch || r.Earlier.F == history.Read {
 			_, value := hist.Arguments(r.Later)
-			w.accuse(r.Earlier, "%s was notified of %s in %s by %s, before its %s began.",
+			w.addViolation(r.Earlier, "%s was notified of %s in %s by %s, before its %s began.",
 				subject(r.Earlier), hist.Value(value), w.key, hist.Time(r.Earlier.Return), r.Later.F)
 			return
 		}
-		w.accuse(r.Later, "The revision of %s decreased: %s, and afterward %s, with a lower revision.", w.key,
+		w.addViolation(r.Later, "The revision of %s decreased: %s, and afterward %s, with a lower revision.", w.key,
 			hist.Describe(*r.Earlier), hist.Describe(*r.Later))
 		return
 	}
@@ -270,10 +270,10 @@ func (w *watched) after(order []hist.Ranked) map[*history.Op]int {
 	return after
 }
 
-// maker picks and consumes a write of unknown revision that can have changed the register from before to value, and for
+// takeWriter picks and consumes a write of unknown revision that can have changed the register from before to value, and for
 // which began is true. before is nil if the previous value is unknown. A cas is preferred, because a plain write can
 // also explain other changes. maker returns nil if there is no such write.
-func (w *watched) maker(ready map[[2]history.Value]*soon, before, value history.Value,
+func (w *watched) takeWriter(ready map[[2]history.Value]*completionHeap, before, value history.Value,
 	began func(*history.Op) bool) *history.Op {
 	for _, kind := range append(slices.Clip(w.kinds[value]), [2]history.Value{nil, value}) {
 		if before != nil && kind[0] != before && kind[0] != nil {
@@ -281,7 +281,7 @@ func (w *watched) maker(ready map[[2]history.Value]*soon, before, value history.
 		}
 		able := ready[kind]
 		if able == nil {
-			able = new(soon)
+			able = new(completionHeap)
 			ready[kind] = able
 		}
 		for left := w.unknown[kind]; len(left) > 0 && began(left[0]); left = left[1:] {

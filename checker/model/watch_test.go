@@ -14,10 +14,10 @@ type made struct {
 	op       *history.Op
 }
 
-// plainWatch reports whether the changes can be given revisions in the order in which they took effect, such that every
+// referenceWatch reports whether the changes can be given revisions in the order in which they took effect, such that every
 // watcher received each change that its response covers exactly once, in order, and not too early. A cas must have
 // replaced the value of the preceding change.
-func plainWatch(ops []history.Op) bool {
+func referenceWatch(ops []history.Op) bool {
 	var all []made             // changes with a known revision
 	var unknown []*history.Op  // changes that may have any revision, or none
 	spoken := map[int64]bool{} // revisions that were reported to a client
@@ -126,8 +126,8 @@ func consistent(ops []history.Op, all []made) bool {
 	return true
 }
 
-// drawnWatch returns a random history of a key whose changes have revisions, and of its watchers.
-func drawnWatch(r *rand.Rand) []history.Op {
+// randomWatch returns a random history of a key whose changes have revisions, and of its watchers.
+func randomWatch(r *rand.Rand) []history.Op {
 	all := schedule(r, 8)
 	few := r.IntN(2) == 0
 	wrong := -1
@@ -137,13 +137,13 @@ func drawnWatch(r *rand.Rand) []history.Op {
 	held, revision := history.Value(history.Absent{}), int64(0)
 	var told [][2]int64
 	for i, op := range all {
-		lies := i == wrong
+		faulty := i == wrong
 		happens := op.Outcome == history.OK || op.Outcome == history.Info && r.IntN(2) == 0
 		switch value := int64(i + 1); r.IntN(7) {
 		case 0:
 			if op.F = history.Read; held != (history.Absent{}) && op.Outcome == history.OK {
 				op.Out, op.Revision = held, uint64(told[len(told)-1][0])
-				if lies {
+				if faulty {
 					op.Revision = uint64(r.Int64N(revision + 2))
 				}
 			}
@@ -153,7 +153,7 @@ func drawnWatch(r *rand.Rand) []history.Op {
 			}
 			op.F, op.In = history.Write, history.Int(value)
 			if r.IntN(3) == 0 {
-				if op.F, op.In = history.CAS, history.ChangeOf(held, history.Int(value)); lies {
+				if op.F, op.In = history.CAS, history.ChangeOf(held, history.Int(value)); faulty {
 					op.In = history.ChangeOf(history.Int(value+1), history.Int(value))
 				}
 			}
@@ -164,7 +164,7 @@ func drawnWatch(r *rand.Rand) []history.Op {
 			told = append(told, [2]int64{revision, value})
 			held = history.Int(value)
 			if op.Outcome == history.OK {
-				if op.Revision = uint64(revision); lies && r.IntN(2) == 0 {
+				if op.Revision = uint64(revision); faulty && r.IntN(2) == 0 {
 					op.Revision = uint64(r.Int64N(revision+2)) + 1
 				}
 			}
@@ -192,7 +192,7 @@ func drawnWatch(r *rand.Rand) []history.Op {
 			case to > 0:
 				op.Revision = uint64(told[to-1][0])
 			}
-			if lies && len(list) > 0 {
+			if faulty && len(list) > 0 {
 				switch at := r.IntN(len(list)); r.IntN(4) {
 				case 0:
 					list = slices.Delete(list, at, at+1)
@@ -203,7 +203,7 @@ func drawnWatch(r *rand.Rand) []history.Op {
 				default:
 					list[at] = history.ListOf(history.Int(r.Int64N(revision+2)+1), nil)
 				}
-			} else if lies {
+			} else if faulty {
 				list = append(list, ints(r.Int64N(revision+2)+1, r.Int64N(4)))
 			}
 			op.Out = history.ListOf(list...)

@@ -11,8 +11,8 @@ import (
 	"coup/history"
 )
 
-// mostAlternatives is how many of the most recently written values are tried as alternative results of a read.
-const mostAlternatives = 12
+// maxAlternatives is how many of the most recently written values are tried as alternative results of a read.
+const maxAlternatives = 12
 
 // alternatives returns the values that a read completing at end could legally return, oldest first. It must be called
 // before b processes that completion.
@@ -28,7 +28,7 @@ func (b *blocks) alternatives(read *pending, end time.Duration) (could []history
 		wrote[value] = change.index
 	}
 	values := slices.SortedFunc(maps.Keys(wrote), func(a, b history.Value) int { return cmp.Compare(wrote[a], wrote[b]) })
-	for _, value := range values[max(0, len(values)-mostAlternatives):] {
+	for _, value := range values[max(0, len(values)-maxAlternatives):] {
 		fork := b.clone()
 		if fork.observe(fork.pendings[read], value, end); !fork.decided() {
 			could = append(could, value)
@@ -53,7 +53,7 @@ func legalResults(ctx context.Context, beginning []history.Op) (could []history.
 	tried := slices.Clone(beginning)
 	values := []history.Value{history.Absent{}}
 	for _, op := range slices.Backward(beginning) {
-		if _, value := hist.Arguments(&op); op.F != history.Read && len(values) <= mostAlternatives &&
+		if _, value := hist.Arguments(&op); op.F != history.Read && len(values) <= maxAlternatives &&
 			!slices.Contains(values, value) {
 			values = append(values, value)
 		}
@@ -77,7 +77,7 @@ type fork struct {
 
 func (b *blocks) clone() *fork {
 	f := &fork{blocks: *b, pendings: map[*pending]*pending{}, writes: map[*written]*written{}, sets: map[*block]*block{}}
-	f.queriedRead, f.refusals = -1, nil
+	f.queriedRead, f.failedCAS = -1, nil
 	f.values = make(map[history.Value]*written, len(b.values))
 	for value, w := range b.values {
 		f.values[value] = f.written(w)

@@ -24,18 +24,18 @@ import (
 //
 // Only the operations in flight and the values that can still be read are kept in memory.
 type blocks struct {
-	values  map[history.Value]*written
-	unknown map[history.Value]unknownChange // by written value, which is then not in values
-	open    []*pending                      // in order of invocation
-	newest  latest                          // among all blocks
-	swept   int                             // number of values after the last sweep
-	broken  *conflict                       // the violation; checking stops once it is set
-	unsure  string                          // why it cannot decide; checking stops once it is set
+	values    map[history.Value]*written
+	unknown   map[history.Value]unknownChange // by written value, which is then not in values
+	open      []*pending                      // in order of invocation
+	newest    latest                          // among all blocks
+	swept     int                             // number of values after the last sweep
+	broken    *conflict                       // the violation; checking stops once it is set
+	undecided string                          // why it cannot decide; checking stops once it is set
 
 	// refused is true if a failed cas that may matter was ignored. refusals checks such operations, and is nil if the
 	// caller handles them.
-	refused  bool
-	refusals *refusals
+	refused   bool
+	failedCAS *failedCAS
 
 	queriedRead int64           // Index of a read whose legal results to compute; -1 for none
 	could       []history.Value // those results
@@ -133,7 +133,7 @@ func newBlocks() *blocks {
 }
 
 // decided reports whether checking has stopped, because of a violation or because blocks cannot decide.
-func (b *blocks) decided() bool { return b.broken != nil || b.unsure != "" }
+func (b *blocks) decided() bool { return b.broken != nil || b.undecided != "" }
 
 // invoke processes an invocation. At equal times, invocations must be processed before completions.
 func (b *blocks) invoke(op *history.Op) *pending {
@@ -144,15 +144,15 @@ func (b *blocks) invoke(op *history.Op) *pending {
 	p.old, p.change = hist.Arguments(op)
 	if p.change != nil {
 		if b.findable(p.change) {
-			b.unsure = "a value was written twice"
+			b.undecided = "a value was written twice"
 			return p
 		}
 		p.written = &written{by: p, replacedAt: record.Never}
 		b.values[p.change] = p.written
 	}
 	b.open = append(b.open, p)
-	if b.refusals != nil {
-		b.refusals.begin(p)
+	if b.failedCAS != nil {
+		b.failedCAS.begin(p)
 	}
 	return p
 }
@@ -165,8 +165,8 @@ func (b *blocks) end(p *pending, op *history.Op) {
 	if p.index == b.queriedRead && op.F == history.Read {
 		b.could = b.alternatives(p, op.Return)
 	}
-	if b.refusals != nil && op.Outcome != history.Info {
-		b.refusals.end(p)
+	if b.failedCAS != nil && op.Outcome != history.Info {
+		b.failedCAS.end(p)
 	}
 	switch {
 	case op.Outcome == history.Info:
@@ -184,8 +184,8 @@ func (b *blocks) end(p *pending, op *history.Op) {
 		if b.values[p.change] == p.written {
 			delete(b.values, p.change)
 		}
-		if b.refusals != nil {
-			b.refusals.steps[p.step].does = nothing
+		if b.failedCAS != nil {
+			b.failedCAS.steps[p.step].does = nothing
 		}
 		if hist.IsMismatch(*op) {
 			b.refuse(p, op)
@@ -206,8 +206,8 @@ func (b *blocks) refuse(p *pending, op *history.Op) {
 		b.observe(p, op.Held, op.Return)
 	case b.findable(p.old):
 		b.refused = true
-		if b.refusals != nil {
-			b.refusals.recordObservation(p, misses, b.number(p.old))
+		if b.failedCAS != nil {
+			b.failedCAS.recordObservation(p, misses, b.number(p.old))
 		}
 	}
 }
@@ -219,8 +219,8 @@ func (b *blocks) observe(p *pending, held history.Value, end time.Duration) {
 		b.missing(p, p.index)
 		return
 	}
-	if b.refusals != nil {
-		b.refusals.recordObservation(p, finds, w.number)
+	if b.failedCAS != nil {
+		b.failedCAS.recordObservation(p, finds, w.number)
 	}
 	b.addToBlock(w, p, end)
 }
@@ -269,8 +269,8 @@ func (b *blocks) settle(w *written, p *pending, end time.Duration) bool {
 			break
 		}
 		next.seenBy = p.index
-		if b.refusals != nil {
-			b.refusals.took(next.number, next.from)
+		if b.failedCAS != nil {
+			b.failedCAS.took(next.number, next.from)
 		}
 		if next.from == nil {
 			next.block = &block{first: record.Never, last: hist.Earliest}
@@ -380,17 +380,17 @@ func (b *blocks) number(value history.Value) int32 {
 
 // mightReplace records a cas of unknown outcome.
 func (b *blocks) mightReplace(p *pending) {
-	if b.refusals != nil && p.old != nil && b.findable(p.old) {
-		b.refusals.might(p, b.number(p.old))
+	if b.failedCAS != nil && p.old != nil && b.findable(p.old) {
+		b.failedCAS.might(p, b.number(p.old))
 	}
 }
 
-// silence is the reason why a failed cas leaves a register undecided.
-const silence = "a cas failed, and the history does not record the register's value"
+// unreportedValue is the reason why a failed cas leaves a register undecided.
+const unreportedValue = "a cas failed, and the history does not record the register's value"
 
 // conclude checks the failed cas operations at the end of the history.
 func (b *blocks) conclude() {
-	r := b.refusals
+	r := b.failedCAS
 	if !b.refused || b.decided() || r == nil {
 		return
 	}
@@ -403,9 +403,9 @@ func (b *blocks) conclude() {
 	if accused := r.violated(); accused != nil {
 		b.broken = &conflict{ops: accused, alone: true}
 	} else if !r.ordered() {
-		b.unsure = silence
+		b.undecided = unreportedValue
 	}
-	b.refused, b.refusals = false, nil
+	b.refused, b.failedCAS = false, nil
 }
 
 // findable reports whether an operation can still observe the value.
@@ -444,26 +444,26 @@ func (b *blocks) over(w *written) bool {
 	return w.replacedAt != record.Never && (len(b.open) == 0 || w.replacedAt < b.open[0].begin)
 }
 
-// judge checks the operations on one register with blocks. Because blocks considers only times, a history in which
+// checkBlocks checks the operations on one register with blocks. Because blocks considers only times, a history in which
 // process order also matters is checked a second time, in recorded order.
-func judge(ops []history.Op) *blocks {
-	b := judgeWithAlternatives(ops, -1)
+func checkBlocks(ops []history.Op) *blocks {
+	b := checkWithAlternatives(ops, -1)
 	if b.broken != nil || hist.Predecessors(ops) == nil {
 		return b
 	}
-	if lined := judgeWithAlternatives(hist.WithDistinctTimes(ops), -1); !lined.decided() {
-		b.unsure = ""
-	} else if b.unsure == "" {
-		b.unsure = hist.UnknownOrder
+	if recordedOrder := checkWithAlternatives(hist.WithDistinctTimes(ops), -1); !recordedOrder.decided() {
+		b.undecided = ""
+	} else if b.undecided == "" {
+		b.undecided = hist.UnknownOrder
 	}
 	return b
 }
 
-// judgeWithAlternatives runs blocks on the operations, and also computes the legal results of the read with the given
+// checkWithAlternatives runs blocks on the operations, and also computes the legal results of the read with the given
 // Index.
-func judgeWithAlternatives(ops []history.Op, read int64) *blocks {
+func checkWithAlternatives(ops []history.Op, read int64) *blocks {
 	b := newBlocks()
-	b.queriedRead, b.refusals = read, newRefusals(len(ops))
+	b.queriedRead, b.failedCAS = read, newFailedCAS(len(ops))
 	under := make([]*pending, len(ops))
 	for i, e := range hist.Events(hist.Pointers(ops)) {
 		if e.Begins {

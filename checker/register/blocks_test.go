@@ -117,19 +117,19 @@ func TestBlocksAgreeWithSearches(t *testing.T) {
 	outcomes := map[Outcome]int{}
 	for range count {
 		ops := randomRegister(random)
-		b := judge(ops)
+		b := checkBlocks(ops)
 		porcupines, _ := search(context.Background(), relevant(ops), budget{time.Minute, 1 << 30})
-		plain := porcupines == Linearizable
-		require.Equal(t, explicable(ops), plain, "the searches disagree on %v", ops)
-		if b.unsure != "" {
+		reference := porcupines == Linearizable
+		require.Equal(t, linearizable(ops), reference, "the searches disagree on %v", ops)
+		if b.undecided != "" {
 			outcomes[Unknown]++
 			continue
 		}
-		require.Equal(t, plain, b.broken == nil, "%v", ops)
+		require.Equal(t, reference, b.broken == nil, "%v", ops)
 		outcomes[porcupines]++
 		if b.broken != nil && b.broken.first && hist.Predecessors(ops) == nil { // time order alone may break later
-			require.False(t, explicable(until(ops, b.broken.at)), "it is broken later: %v", ops)
-			require.True(t, explicable(until(ops, b.broken.at-1)), "it was broken before: %v", ops)
+			require.False(t, linearizable(until(ops, b.broken.at)), "it is broken later: %v", ops)
+			require.True(t, linearizable(until(ops, b.broken.at-1)), "it was broken before: %v", ops)
 		}
 	}
 	t.Log(outcomes)
@@ -150,7 +150,7 @@ func TestForgettingChangesNothing(t *testing.T) {
 			all[i] = &ops[i]
 		}
 		b, under := newBlocks(), map[*history.Op]*pending{}
-		b.refusals = newRefusals(0)
+		b.failedCAS = newFailedCAS(0)
 		for _, e := range hist.Events(all) {
 			if e.Begins {
 				under[e.Op] = b.invoke(e.Op)
@@ -161,8 +161,8 @@ func TestForgettingChangesNothing(t *testing.T) {
 			}
 		}
 		b.conclude()
-		whole := judge(ops)
-		if whole.unsure != "" || b.unsure != "" { // forgetting a value can settle a rejected cas
+		whole := checkBlocks(ops)
+		if whole.undecided != "" || b.undecided != "" { // forgetting a value can settle a rejected cas
 			continue
 		}
 		require.Equal(t, whole.broken == nil, b.broken == nil, "%v", ops)
@@ -184,8 +184,8 @@ func TestALostCasIsSeenLate(t *testing.T) {
 	for i := range ops {
 		ops[i].Index = int64(i)
 	}
-	require.Nil(t, judge(ops[:6]).broken)
-	require.True(t, explicable(ops[:6]))
-	require.NotNil(t, judge(ops).broken, "1 was there from 30 to 60, and the cas needs 4 between 40 and 50")
-	require.False(t, explicable(ops))
+	require.Nil(t, checkBlocks(ops[:6]).broken)
+	require.True(t, linearizable(ops[:6]))
+	require.NotNil(t, checkBlocks(ops).broken, "1 was there from 30 to 60, and the cas needs 4 between 40 and 50")
+	require.False(t, linearizable(ops))
 }

@@ -84,7 +84,7 @@ func Linearizability(ctx context.Context, evidence record.Evidence, options Opti
 			total.OK++
 			continue
 		}
-		if r.Outcome == NotLinearizable && explained < mostExplained {
+		if r.Outcome == NotLinearizable && explained < maxExplained {
 			explained++
 			found := prove(ctx, keys[i].Ops, r.conflict, options.budget())
 			r.Explanation, r.proving, r.At = found.explain(evidence)
@@ -111,9 +111,9 @@ func checkKeys(ctx context.Context, keys []hist.KeyOps, options Options) []KeyRe
 	return results
 }
 
-// mostExplained is how many non-linearizable keys are explained and visualized. If there are more, they probably have
+// maxExplained is how many non-linearizable keys are explained and visualized. If there are more, they probably have
 // the same cause.
-const mostExplained = 10
+const maxExplained = 10
 
 func checkKey(ctx context.Context, key hist.KeyOps, options Options) KeyResult {
 	if options.SkipCrossCheck && !options.Search {
@@ -130,18 +130,18 @@ func checkKey(ctx context.Context, key hist.KeyOps, options Options) KeyResult {
 	}
 	if !options.Search {
 		if result.Outcome, result.conflict = decide(ctx, key.Ops, options.KeyTimeout); result.Outcome != Unknown {
-			result.Contested = result.Outcome == NotLinearizable && result.conflict == nil && certified(ops)
-			result.referee(ctx, ops)
+			result.Contested = result.Outcome == NotLinearizable && result.conflict == nil && orderedByRevision(ops)
+			result.crossCheck(ctx, ops)
 			return result
 		}
 	}
 	result.Outcome, result.Reason = search(ctx, ops, options.budget())
 	result.searched = result.Outcome != Unknown
 	switch {
-	case result.Outcome == Unknown && certified(ops):
+	case result.Outcome == Unknown && orderedByRevision(ops):
 		result.Outcome, result.Reason = Linearizable, ""
 	case result.Outcome == NotLinearizable:
-		result.Contested = certified(ops)
+		result.Contested = orderedByRevision(ops)
 	}
 	return result
 }
@@ -149,14 +149,14 @@ func checkKey(ctx context.Context, key hist.KeyOps, options Options) KeyResult {
 // decide checks a register without Porcupine: first with blocks, and then, if necessary, by tracking all of its states.
 // The conflict is nil if a violation was found only by the latter.
 func decide(ctx context.Context, ops []history.Op, most time.Duration) (Outcome, *conflict) {
-	b := judge(ops)
-	if b.unsure != "" {
-		b.broken = fromNowhere(ops)
+	b := checkBlocks(ops)
+	if b.undecided != "" {
+		b.broken = findUnwrittenValue(ops)
 	}
 	switch {
 	case b.broken != nil:
 		return NotLinearizable, b.broken
-	case b.unsure == "":
+	case b.undecided == "":
 		return Linearizable, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, most)
@@ -166,14 +166,14 @@ func decide(ctx context.Context, ops []history.Op, most time.Duration) (Outcome,
 
 // The budget for Porcupine's cross-check of another algorithm. It is enough for the keys of an ordinary run.
 const (
-	mostRefereed  = 2000 // operations
-	refereeTime   = time.Second
-	refereeMemory = 16 << 20
+	maxCrossChecked  = 2000 // operations
+	crossCheckTime   = time.Second
+	crossCheckMemory = 16 << 20
 )
 
-// referee cross-checks the result with Porcupine, if that is cheap.
-func (r *KeyResult) referee(ctx context.Context, ops []history.Op) {
-	if len(ops) > mostRefereed {
+// crossCheck cross-checks the result with Porcupine, if that is cheap.
+func (r *KeyResult) crossCheck(ctx context.Context, ops []history.Op) {
+	if len(ops) > maxCrossChecked {
 		return
 	}
 	outcome, _ := search(ctx, ops, CrossCheckBudget())
@@ -204,13 +204,13 @@ func isBroken(ctx context.Context, ops []history.Op, budget budget) bool {
 //     Such a write can be removed from any linearization, because nothing observes the register between it and the
 //     next write.
 func relevant(ops []history.Op) []history.Op {
-	refusals := slices.ContainsFunc(ops, func(op history.Op) bool { return hist.IsMismatch(op) && op.Held == nil })
+	failedCAS := slices.ContainsFunc(ops, func(op history.Op) bool { return hist.IsMismatch(op) && op.Held == nil })
 	seen := known(ops)
 	left := make([]history.Op, 0, len(ops))
 	for _, op := range ops {
 		_, written := hist.Arguments(&op)
 		lost := op.Outcome == history.Info && op.F != history.Read
-		if op.Outcome == history.OK || hist.IsMismatch(op) || lost && (refusals || seen[written]) {
+		if op.Outcome == history.OK || hist.IsMismatch(op) || lost && (failedCAS || seen[written]) {
 			left = append(left, op)
 		}
 	}
@@ -269,9 +269,9 @@ func asOf(op history.Op, end time.Duration) history.Op {
 	return op
 }
 
-// fromNowhere finds the first operation that observed a value before any write of it was invoked, or returns nil. This
+// findUnwrittenValue finds the first operation that observed a value before any write of it was invoked, or returns nil. This
 // needs no search, regardless of the number of unknown outcomes.
-func fromNowhere(ops []history.Op) (first *conflict) {
+func findUnwrittenValue(ops []history.Op) (first *conflict) {
 	begun := map[history.Value]int{} // index in ops of the earliest write of each value
 	failed := map[history.Value][]*history.Op{}
 	for i := range ops {

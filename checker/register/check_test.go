@@ -27,7 +27,7 @@ func outcomeOf(ops ...history.Op) KeyResult {
 
 // Catches a search that gives up where no search is needed. Even with many unknown-outcome writes of a few values, a
 // read of a value that was never written is a violation, and a read of one that may have been written is not.
-func TestAValueFromNowhereNeedsNoSearch(t *testing.T) {
+func TestAnUnwrittenValueNeedsNoSearch(t *testing.T) {
 	var ops []history.Op
 	for i := range 40 {
 		ops = append(ops, maybeWrite(i, 1, int64(i%5)))
@@ -38,7 +38,7 @@ func TestAValueFromNowhereNeedsNoSearch(t *testing.T) {
 	for i := range ops {
 		ops[i].Index = int64(2 * i)
 	}
-	require.Nil(t, fromNowhere(ops))
+	require.Nil(t, findUnwrittenValue(ops))
 	last := read(99, 1000, 1001, 7)
 	last.Index = 1000
 	result := Linearizability(t.Context(), record.Evidence{Ops: append(ops, last)}, Options{})
@@ -98,17 +98,17 @@ func TestLinearizability(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			result := outcomeOf(c.ops...)
 			require.Equal(t, c.want, result.Outcome)
-			require.Equal(t, c.want == Linearizable, explicable(c.ops), "the plain search disagrees with the table")
+			require.Equal(t, c.want == Linearizable, linearizable(c.ops), "the plain search disagrees with the table")
 			require.Equal(t, c.want == NotLinearizable, len(result.Explanation) > 0)
 		})
 	}
 }
 
-// explicable reports whether a brute-force search finds a linearization.
-func explicable(ops []history.Op) bool { return plainRegister.Explains(ops) }
+// linearizable reports whether a brute-force search finds a linearization.
+func linearizable(ops []history.Op) bool { return referenceRegister.Explains(ops) }
 
-// drawOps generates a small history of one key. Some results come from a correct register, and some do not.
-func drawOps(t *rapid.T) []history.Op {
+// generateOps generates a small history of one key. Some results come from a correct register, and some do not.
+func generateOps(t *rapid.T) []history.Op {
 	var ops []history.Op
 	count := rapid.IntRange(1, 7).Draw(t, "operations")
 	values, unique := int64(0), rapid.Bool().Draw(t, "unique values")
@@ -154,24 +154,24 @@ func drawOps(t *rapid.T) []history.Op {
 
 // Catches an incorrect search, relevant operations that are dropped, a revision order that is accepted without proving
 // anything, and a minimized history that is not the shortest failing prefix.
-func TestLinearizabilityAgreesWithAPlainSearch(t *testing.T) {
+func TestLinearizabilityAgreesWithTheReference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		ops := drawOps(t)
-		want := explicable(ops)
+		ops := generateOps(t)
+		want := linearizable(ops)
 		require.Equal(t, want, outcomeOf(ops...).Outcome == Linearizable)
-		if certified(relevant(ops)) {
+		if orderedByRevision(relevant(ops)) {
 			require.True(t, want, "what is certified must be linearizable")
 		}
 		if want {
 			return
 		}
 		small := shrink(context.Background(), relevant(ops), budget{time.Minute, 1 << 20})
-		require.False(t, explicable(small))
+		require.False(t, linearizable(small))
 		ended := slices.DeleteFunc(slices.Clone(small), func(op history.Op) bool { return op.Return == history.Never })
 		require.NotEmpty(t, ended)
 		last := slices.MaxFunc(ended, func(a, b history.Op) int { return int(a.Return - b.Return) }).Return
-		require.True(t, explicable(until(small, last-1)), "a shorter beginning is broken, too")
-		require.False(t, explicable(drawable(small)), "what is drawn must be broken, too")
+		require.True(t, linearizable(until(small, last-1)), "a shorter beginning is broken, too")
+		require.False(t, linearizable(drawable(small)), "what is drawn must be broken, too")
 	})
 }
 

@@ -39,14 +39,14 @@ type proof struct {
 	could []history.Value // the legal results of the culprit, if it is a read
 }
 
-// mostProving limits the time spent on minimizing a counterexample by search.
-const mostProving = 10 * time.Second
+// maxProofTime limits the time spent on minimizing a counterexample by search.
+const maxProofTime = 10 * time.Second
 
 // prove builds a counterexample for a non-linearizable register. c is the conflict that blocks found, or nil if only a
 // search detected the violation.
 func prove(ctx context.Context, ops []history.Op, c *conflict, budget budget) proof {
 	if c != nil {
-		q := newInquiry(c)
+		q := newProofBuilder(c)
 		for _, pass := range []func(*history.Op){q.noteNeededValues, q.gather} {
 			for i := range ops {
 				pass(&ops[i])
@@ -54,16 +54,16 @@ func prove(ctx context.Context, ops []history.Op, c *conflict, budget budget) pr
 		}
 		if found, enough := q.conclude(ctx); enough {
 			if c.first {
-				found.could = judgeWithAlternatives(ops, c.op).could
+				found.could = checkWithAlternatives(ops, c.op).could
 			}
 			return found
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, mostProving)
+	ctx, cancel := context.WithTimeout(ctx, maxProofTime)
 	defer cancel()
 	beginning := shrink(ctx, relevant(ops), budget)
 	cuts := budget
-	cuts.time = min(cuts.time, refereeTime) // minimizing needs many searches
+	cuts.time = min(cuts.time, crossCheckTime) // minimizing needs many searches
 	found := proof{
 		ops:   smallest(ctx, beginning, true, func(ops []history.Op) bool { return isBroken(ctx, ops, cuts) }),
 		could: legalResults(ctx, beginning),
@@ -79,25 +79,25 @@ func prove(ctx context.Context, ops []history.Op, c *conflict, budget budget) pr
 	return found
 }
 
-// An inquiry collects the operations of a conflict and the writes that they depend on. It makes two passes over the
+// A proofBuilder collects the operations of a conflict and the writes that they depend on. It makes two passes over the
 // history and uses little memory: call noteNeededValues with every operation, and then gather.
-type inquiry struct {
+type proofBuilder struct {
 	*conflict
 	needed map[history.Value]bool
 	left   []history.Op
 	whole  int
 }
 
-func newInquiry(c *conflict) *inquiry {
-	return &inquiry{conflict: c, needed: make(map[history.Value]bool)}
+func newProofBuilder(c *conflict) *proofBuilder {
+	return &proofBuilder{conflict: c, needed: make(map[history.Value]bool)}
 }
 
-func (q *inquiry) accuses(op *history.Op) bool { return slices.Contains(q.ops, op.Index) }
+func (q *proofBuilder) isCulprit(op *history.Op) bool { return slices.Contains(q.ops, op.Index) }
 
-func (q *inquiry) noteNeededValues(op *history.Op) {
+func (q *proofBuilder) noteNeededValues(op *history.Op) {
 	// the value that it expected matters
 	matters := !q.alone && op.F != history.Read && op.Return >= q.since && op.Invoke <= q.at
-	if matters || q.accuses(op) {
+	if matters || q.isCulprit(op) {
 		if q.alone && op.Return != history.Never && op.Return >= q.at {
 			q.op, q.at = op.Index, op.Return
 		}
@@ -106,7 +106,7 @@ func (q *inquiry) noteNeededValues(op *history.Op) {
 	}
 }
 
-func (q *inquiry) gather(op *history.Op) {
+func (q *proofBuilder) gather(op *history.Op) {
 	if (op.Outcome == history.OK || hist.IsMismatch(*op)) && op.Return <= q.at && op.Process != hist.NoProcess {
 		q.whole++
 	}
@@ -115,7 +115,7 @@ func (q *inquiry) gather(op *history.Op) {
 	}
 	late := op.Return >= q.since
 	switch _, value := hist.Arguments(op); {
-	case q.accuses(op):
+	case q.isCulprit(op):
 		q.left = append(q.left, asOf(*op, q.at))
 	case q.alone:
 	case op.F == history.Read || !late && !q.needed[value]:
@@ -128,12 +128,12 @@ func (q *inquiry) gather(op *history.Op) {
 
 // conclude minimizes the gathered operations, and reports whether they prove the violation. They may not if a value was
 // written more than once.
-func (q *inquiry) conclude(ctx context.Context) (found proof, enough bool) {
+func (q *proofBuilder) conclude(ctx context.Context) (found proof, enough bool) {
 	slices.SortFunc(q.left, func(a, b history.Op) int { return cmp.Compare(a.Index, b.Index) })
 	if q.alone {
 		q.left = detached(q.left)
 	}
-	found.ops = smallest(ctx, part(q.left, false, func(op history.Op) bool { return q.accuses(&op) }), false, blocked)
+	found.ops = smallest(ctx, part(q.left, false, func(op history.Op) bool { return q.isCulprit(&op) }), false, blocked)
 	if q.first {
 		found.whole = q.whole
 	}
@@ -156,7 +156,7 @@ func detached(ops []history.Op) []history.Op {
 }
 
 // blocked reports whether blocks finds the operations non-linearizable.
-func blocked(ops []history.Op) bool { return judge(ops).broken != nil }
+func blocked(ops []history.Op) bool { return checkBlocks(ops).broken != nil }
 
 // smallest minimizes a non-linearizable history, keeping isBroken true. See part for closed.
 func smallest(ctx context.Context, ops []history.Op, closed bool, isBroken func([]history.Op) bool) []history.Op {

@@ -20,11 +20,11 @@ func TestProofsAreSmallAndTrue(t *testing.T) {
 	reads := 0
 	for range 6000 {
 		ops := randomRegister(random)
-		c := judge(ops).broken
+		c := checkBlocks(ops).broken
 		if c == nil {
 			continue
 		}
-		q := newInquiry(c)
+		q := newProofBuilder(c)
 		for i := range ops {
 			q.noteNeededValues(&ops[i])
 		}
@@ -33,7 +33,7 @@ func TestProofsAreSmallAndTrue(t *testing.T) {
 		}
 		found, enough := q.conclude(t.Context())
 		require.True(t, enough, "%v", ops)
-		require.False(t, explicable(asWrites(found.ops)), "%v proves nothing", found.ops)
+		require.False(t, linearizable(asWrites(found.ops)), "%v proves nothing", found.ops)
 		sizes[len(found.ops)]++
 		if hist.Predecessors(found.ops) != nil || slices.ContainsFunc(found.ops,
 			func(op history.Op) bool { return hist.IsMismatch(op) && op.Held == nil }) {
@@ -41,19 +41,19 @@ func TestProofsAreSmallAndTrue(t *testing.T) {
 		}
 		for _, op := range found.ops {
 			left := part(found.ops, true, func(other history.Op) bool { return other.Index != op.Index })
-			require.True(t, len(left) == len(found.ops) || explicable(asWrites(left)), "%v is not needed in %v", op, found.ops)
+			require.True(t, len(left) == len(found.ops) || linearizable(asWrites(left)), "%v is not needed in %v", op, found.ops)
 		}
 		at := slices.IndexFunc(ops, func(op history.Op) bool { return op.Index == c.op })
 		if ops[at].F != history.Read || !c.first {
 			continue
 		}
 		reads++
-		could := judgeWithAlternatives(ops, c.op).could
+		could := checkWithAlternatives(ops, c.op).could
 		other := slices.Clone(ops)
 		for _, value := range []history.Value{history.Absent{}, history.Int(1), history.Int(2), history.Int(3),
 			history.Int(4), history.Int(5)} {
 			other[at].Out = value
-			b := judge(other)
+			b := checkBlocks(other)
 			if b.broken != nil && b.broken.alone {
 				continue // broken whatever this read returned
 			}
@@ -88,7 +88,7 @@ func (o *over) Err() error {
 }
 
 // Catches an explanation that continues past its deadline, which can take minutes on a slow machine.
-func TestAnExplanationEndsWithItsTime(t *testing.T) {
+func TestAnExplanationStopsAtItsDeadline(t *testing.T) {
 	ops, err := history.Ops(steady(1000))
 	require.NoError(t, err)
 	ctx := &over{Context: t.Context()}

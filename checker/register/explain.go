@@ -12,11 +12,11 @@ import (
 	"coup/history"
 )
 
-// mostShown is the maximum number of operations that an explanation lists.
-const mostShown = 100
+// maxShown is the maximum number of operations that an explanation lists.
+const maxShown = 100
 
-// mostInProof is the maximum length of a counterexample that is drawn. A longer one is only listed.
-const mostInProof = 20
+// maxInProof is the maximum length of a counterexample that is drawn. A longer one is only listed.
+const maxInProof = 20
 
 // explain describes a violation in plain language: what the last operation contradicts, what it could legally have
 // returned, who the leader was, and the operations of the counterexample. proving holds those operations in structured
@@ -40,7 +40,7 @@ func (p proof) explain(evidence record.Evidence) (lines []string, proving []reco
 		addLine("At that time %s.", leaders)
 	}
 	switch key, when := culprit.Key, hist.Time(culprit.Return); {
-	case len(shown) > mostShown:
+	case len(shown) > maxShown:
 		addLine("It contradicts some of the %d operations before it. The search for a smaller counterexample timed out.",
 			len(shown)-1)
 		return lines, nil, culprit.Return
@@ -63,7 +63,7 @@ func (p proof) explain(evidence record.Evidence) (lines []string, proving []reco
 		}
 		proving = append(proving, one)
 	}
-	if len(proving) > mostInProof {
+	if len(proving) > maxInProof {
 		proving = nil
 	}
 	return lines, proving, culprit.Return

@@ -2,7 +2,7 @@ package register
 
 import "slices"
 
-// refusals checks a register with failed cas operations that report only a mismatch, and not the value found. blocks
+// failedCAS checks a register with failed cas operations that report only a mismatch, and not the value found. blocks
 // ignores these operations, and records here what it learns about the others. A violation that blocks finds without
 // them is also a violation with them. If it finds none, two more steps follow:
 //
@@ -14,7 +14,7 @@ import "slices"
 //
 // A history may have millions of steps and values, so they refer to each other by their indexes in steps and values.
 // Index 0 means none.
-type refusals struct {
+type failedCAS struct {
 	steps  []step
 	values []heldValue
 	events []int32 // a step's invocation, or its completion as ^step
@@ -68,16 +68,16 @@ type heldValue struct {
 	due, until moment // first and last of the whole row; set only for its first value
 }
 
-// newRefusals returns a refusals with capacity for the given number of operations.
-func newRefusals(ops int) *refusals {
-	return &refusals{steps: make([]step, 1, 1+ops), events: make([]int32, 0, 2*ops),
+// newFailedCAS returns a refusals with capacity for the given number of operations.
+func newFailedCAS(ops int) *failedCAS {
+	return &failedCAS{steps: make([]step, 1, 1+ops), events: make([]int32, 0, 2*ops),
 		values: append(make([]heldValue, 0, 2+ops), heldValue{}, heldValue{real: true})}
 }
 
-func (r *refusals) now() moment { return moment(len(r.events)) }
+func (r *failedCAS) now() moment { return moment(len(r.events)) }
 
 // begin records an invocation, and the value that the operation may write.
-func (r *refusals) begin(p *pending) {
+func (r *failedCAS) begin(p *pending) {
 	p.step = int32(len(r.steps))
 	s := step{index: p.index, begin: r.now(), end: never}
 	if p.written != nil {
@@ -93,13 +93,13 @@ func (r *refusals) begin(p *pending) {
 }
 
 // end records a completion.
-func (r *refusals) end(p *pending) {
+func (r *failedCAS) end(p *pending) {
 	r.steps[p.step].end = r.now()
 	r.events = append(r.events, ^p.step)
 }
 
 // recordObservation records that an operation observed a value, or expected it and did not find it.
-func (r *refusals) recordObservation(p *pending, does does, value int32) {
+func (r *failedCAS) recordObservation(p *pending, does does, value int32) {
 	list := &r.values[value].finds
 	if does == misses {
 		list = &r.values[value].misses
@@ -110,12 +110,12 @@ func (r *refusals) recordObservation(p *pending, does does, value int32) {
 }
 
 // might records that a cas of unknown outcome may have replaced a value.
-func (r *refusals) might(p *pending, value int32) {
+func (r *failedCAS) might(p *pending, value int32) {
 	r.steps[p.step].another, r.values[value].might = r.values[value].might, p.step
 }
 
 // took records that a write took effect. For a cas, from is the value that it replaced.
-func (r *refusals) took(value int32, from *written) {
+func (r *failedCAS) took(value int32, from *written) {
 	r.values[value].real = true
 	if from != nil {
 		r.values[value].from, r.values[from.number].next = from.number, value
@@ -123,7 +123,7 @@ func (r *refusals) took(value int32, from *written) {
 }
 
 // all iterates over a linked list of steps.
-func (r *refusals) all(first int32) func(func(int32, *step) bool) {
+func (r *failedCAS) all(first int32) func(func(int32, *step) bool) {
 	return func(yield func(int32, *step) bool) {
 		for at := first; at != 0 && yield(at, &r.steps[at]); at = r.steps[at].another {
 		}
@@ -131,7 +131,7 @@ func (r *refusals) all(first int32) func(func(int32, *step) bool) {
 }
 
 // settle computes the period in which each value was certainly present.
-func (r *refusals) settle() {
+func (r *failedCAS) settle() {
 	for i := firstValue; i < len(r.values); i++ {
 		v := &r.values[i]
 		v.earliest, v.first, v.last = r.steps[v.writer].begin, r.steps[v.writer].end, r.steps[v.writer].begin
@@ -165,7 +165,7 @@ func (r *refusals) settle() {
 // The writes of a row are sequential. So a failed cas that completed before its value can have been replaced must
 // precede the write of that value, which in turn may leave no room for an earlier failed cas. It suffices to compute
 // the earliest positions from the last value back to the first: if those are feasible, so is the whole row.
-func (r *refusals) violated() []int64 {
+func (r *failedCAS) violated() []int64 {
 	for i := range r.values {
 		if last := &r.values[i]; !last.real || last.next != 0 {
 			continue
@@ -202,10 +202,10 @@ func (r *refusals) violated() []int64 {
 }
 
 // at returns the step that is invoked or completes at a moment.
-func (r *refusals) at(p moment) int32 { return max(r.events[p], ^r.events[p]) }
+func (r *failedCAS) at(p moment) int32 { return max(r.events[p], ^r.events[p]) }
 
 // accused returns the history Indexes of the steps and of the writes that connect their values.
-func (r *refusals) accused(steps []int32) []int64 {
+func (r *failedCAS) accused(steps []int32) []int64 {
 	involved := make(map[int32]bool)
 	for _, n := range steps {
 		involved[r.steps[n].value] = true

@@ -20,22 +20,22 @@ func silent(r *rand.Rand) []history.Op {
 
 // Catches a rejected cas that is wrongly accepted or wrongly reported: the fast checker and a brute-force search must
 // agree.
-func TestRefusalsAgreeWithAPlainSearch(t *testing.T) {
+func TestFailedCASAgreesWithTheReference(t *testing.T) {
 	count := histories(10_000)
 	random := rand.New(rand.NewPCG(uint64(count), 3))
 	outcomes := map[Outcome]int{}
 	for range count {
 		ops := silent(random)
-		b := judge(ops)
+		b := checkBlocks(ops)
 		switch {
-		case b.unsure != "":
+		case b.undecided != "":
 			outcomes[Unknown]++
 		case b.broken != nil:
 			outcomes[NotLinearizable]++
-			require.False(t, explicable(ops), "%v", ops)
+			require.False(t, linearizable(ops), "%v", ops)
 		default:
 			outcomes[Linearizable]++
-			require.True(t, explicable(ops), "%v", ops)
+			require.True(t, linearizable(ops), "%v", ops)
 		}
 	}
 	t.Log(outcomes)

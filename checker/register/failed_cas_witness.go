@@ -8,7 +8,7 @@ import (
 // An order is a linearization under construction. A write is placed as late as possible: when it completes, or when an
 // operation that depends on it completes. An operation that only observes the register is placed as soon as it fits.
 type order struct {
-	*refusals
+	*failedCAS
 	draft
 	now     moment
 	choices []draft // backtracking stack: the states at the latest points with several successors
@@ -38,8 +38,8 @@ type insert struct {
 }
 
 // ordered reports whether it found a linearization. The search is incomplete, so false does not prove a violation.
-func (r *refusals) ordered() bool {
-	o := order{refusals: r, draft: draft{held: firstValue, write: -1}}
+func (r *failedCAS) ordered() bool {
+	o := order{failedCAS: r, draft: draft{held: firstValue, write: -1}}
 	for at := 0; at < len(r.events); at++ {
 		o.now = moment(at)
 		if event := r.events[at]; event >= 0 {

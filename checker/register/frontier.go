@@ -17,7 +17,7 @@ import (
 // safe.
 type frontier struct {
 	hist.InFlight
-	states map[standing]struct{}
+	states map[configuration]struct{}
 	lost   hist.SlotSet // writes of unknown outcome, which may never take effect
 	reads  hist.SlotSet // read-only operations
 	unseen hist.SlotSet // completing writes whose value is never observed or expected
@@ -28,8 +28,8 @@ type frontier struct {
 	partial bool // a write of unknown outcome was dropped, so states may be missing
 }
 
-// A standing is one possible state: the register's value, and which operations in flight have taken effect.
-type standing struct {
+// A configuration is one possible state: the register's value, and which operations in flight have taken effect.
+type configuration struct {
 	held history.Value
 	done hist.SlotSet
 }
@@ -44,7 +44,7 @@ const (
 func follow(ctx context.Context, ops []history.Op) Outcome {
 	ops = relevant(ops)
 	seen, all := known(ops), hist.Pointers(ops)
-	f := &frontier{states: map[standing]struct{}{{held: history.Absent{}}: {}}}
+	f := &frontier{states: map[configuration]struct{}{{held: history.Absent{}}: {}}}
 	f.vague = slices.ContainsFunc(ops, func(op history.Op) bool { return hist.IsMismatch(op) && op.Held == nil })
 	for _, e := range hist.Events(all) {
 		if e.Begins {
@@ -77,7 +77,7 @@ func (f *frontier) begin(op *history.Op, seen map[history.Value]bool) bool {
 	switch {
 	case op.F == history.Read || op.Outcome == history.Fail:
 		f.reads.Add(i)
-		states := make(map[standing]struct{}, len(f.states))
+		states := make(map[configuration]struct{}, len(f.states))
 		for s := range f.states {
 			f.placeReads(&s)
 			states[s] = struct{}{}
@@ -108,7 +108,7 @@ func (f *frontier) begin(op *history.Op, seen map[history.Value]bool) bool {
 }
 
 // placeReads linearizes the read-only operations that fit the state.
-func (f *frontier) placeReads(s *standing) {
+func (f *frontier) placeReads(s *configuration) {
 	for again := true; again; {
 		again = false
 		for i := range f.reads.Without(s.done).All {
@@ -123,10 +123,10 @@ func (f *frontier) placeReads(s *standing) {
 // end processes a completion. It keeps the states in which the operation has been or can be linearized, and returns
 // false if there are too many.
 func (f *frontier) end(ended int) bool {
-	next := make(map[standing]struct{}, len(f.states))
-	met := make(map[standing]struct{})
-	var left []standing
-	reach := func(s standing) {
+	next := make(map[configuration]struct{}, len(f.states))
+	met := make(map[configuration]struct{})
+	var left []configuration
+	reach := func(s configuration) {
 		if s.done.Has(ended) {
 			s.done.Remove(ended)
 			next[s] = struct{}{}
@@ -155,7 +155,7 @@ func (f *frontier) end(ended int) bool {
 }
 
 // change calls reach for each state that results from one more write.
-func (f *frontier) change(from standing, reach func(standing)) {
+func (f *frontier) change(from configuration, reach func(configuration)) {
 	var tried [][2]history.Value
 	for i, op := range f.Open {
 		if op == nil || f.reads.Has(i) || from.done.Has(i) || !f.Ready(from.done, i) {
@@ -192,7 +192,7 @@ func (f *frontier) change(from standing, reach func(standing)) {
 // prune drops each state that another dominates, by having the same value while using a subset of its writes of unknown
 // outcome. It then frees the writes that all states have used.
 func (f *frontier) prune() {
-	alike := make(map[standing][]hist.SlotSet)
+	alike := make(map[configuration][]hist.SlotSet)
 	common := f.lost
 	for s := range f.states {
 		used := s.done.Without(s.done.Without(f.lost))

@@ -37,7 +37,7 @@ func repeating(r *rand.Rand) []history.Op {
 
 // Catches a possible state that is dropped, or an impossible one that is kept, in histories that would otherwise need a
 // search.
-func TestFrontierAgreesWithAPlainSearch(t *testing.T) {
+func TestFrontierAgreesWithTheReference(t *testing.T) {
 	count := histories(10_000)
 	random := rand.New(rand.NewPCG(uint64(count), 2))
 	outcomes := map[Outcome]int{}
@@ -46,7 +46,7 @@ func TestFrontierAgreesWithAPlainSearch(t *testing.T) {
 		outcome := follow(t.Context(), ops)
 		outcomes[outcome]++
 		if outcome != Unknown { // Unknown means that the frontier exceeded a limit
-			require.Equal(t, explicable(ops), outcome == Linearizable, "%v", ops)
+			require.Equal(t, linearizable(ops), outcome == Linearizable, "%v", ops)
 		}
 	}
 	t.Log(outcomes)

@@ -5,7 +5,7 @@ import (
 	"coup/history"
 )
 
-type plain = checkertest.Reference
+type reference = checkertest.Reference
 
 // Short names for the fixtures that the tests of all checkers share.
 var (
@@ -24,9 +24,9 @@ var (
 	write       = checkertest.Write
 )
 
-// plainRegister models a register that starts empty and holds the latest value. A cas succeeds if the register holds
+// referenceRegister models a register that starts empty and holds the latest value. A cas succeeds if the register holds
 // the expected value, and is rejected otherwise.
-var plainRegister = plain{Initial: nil, Step: func(state any, op *history.Op) (any, bool) {
+var referenceRegister = reference{Initial: nil, Step: func(state any, op *history.Op) (any, bool) {
 	var expected, wanted history.Value
 	switch in := op.In.(type) {
 	case history.Pair:

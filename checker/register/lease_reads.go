@@ -22,14 +22,14 @@ type LeaseBound struct {
 	Patience time.Duration `json:"patience_ns"`
 }
 
-// stray returns how far the faulty clocks can diverge within Patience, as a percentage of Patience. All other clocks
+// drift returns how far the faulty clocks can diverge within Patience, as a percentage of Patience. All other clocks
 // run at the true rate.
 //
 // Let the leader's clock run at rate a and a voter's at rate b, with a < b. Let the leader's clock jump back by J and
 // the voter's forward by K, and let P be Patience and D the drift bound. No other leader is elected before real time (P
 // - K)/b, when the leader's clock has advanced by a(P - K)/b - J. Its lease of (1 - D)P has expired by then if 1 - a/b
 // + (J + K)/P is at most D.
-func (b LeaseBound) stray(wrong []record.Clock) float64 {
+func (b LeaseBound) drift(wrong []record.Clock) float64 {
 	slowest, fastest, jumps := 1.0, 1.0, time.Duration(0)
 	for _, c := range wrong {
 		slowest, fastest = min(slowest, c.Rate), max(fastest, c.Rate)
@@ -67,11 +67,11 @@ func (b LeaseBound) beyond(faults []record.Fault) (all []Excess) {
 	}
 	const rounding = 1e-9
 	for _, t := range together {
-		stray := b.stray(t.clocks)
-		if stray <= float64(b.Drift)+rounding {
+		drift := b.drift(t.clocks)
+		if drift <= float64(b.Drift)+rounding {
 			continue
 		}
-		e := Excess{Span: t.Span, Stray: math.Round(stray*10) / 10}
+		e := Excess{Span: t.Span, Stray: math.Round(drift*10) / 10}
 		for _, c := range t.clocks {
 			e.Why = append(e.Why, c.String())
 		}

@@ -26,7 +26,7 @@ type Live struct {
 
 	joiner       history.Joiner
 	keys         map[string]*liveKey
-	under        map[int]underWay // by process
+	under        map[int]inFlight // by process
 	due          []ended          // completions at the current time, deferred until its invocations are processed
 	now          time.Duration
 	line         time.Duration // time of the latest event, adjusted so that all events have distinct times
@@ -46,29 +46,29 @@ type Live struct {
 
 // A liveKey is the state of one register.
 type liveKey struct {
-	name   string
-	blocks *blocks
-	lined  *lined // nil until a process invokes an operation at the instant that its last one completes
-	ops    int    // number of relevant operations
-	open   int    // number of writes of unknown outcome
+	name          string
+	blocks        *blocks
+	recordedOrder *recordedOrder // nil until a process invokes an operation at the instant that its last one completes
+	ops           int            // number of relevant operations
+	open          int            // number of writes of unknown outcome
 }
 
-// lined checks a register by the order in which events were recorded. It is needed once a process invokes an operation
+// recordedOrder checks a register by the order in which events were recorded. It is needed once a process invokes an operation
 // at the instant that its previous one completes. If the recorded order has a linearization, so does the history. If it
 // has none, the result is undecided, because another order may have one.
-type lined struct {
+type recordedOrder struct {
 	*blocks
 	open map[int]*pending // by process
 }
 
-type underWay struct {
+type inFlight struct {
 	key     *liveKey
 	pending *pending
 	ended   time.Duration
 }
 
 type ended struct {
-	underWay
+	inFlight
 	op history.Op
 }
 
@@ -92,7 +92,7 @@ func (v *LiveViolation) String() string {
 
 // NewLive returns a Live for an empty history.
 func NewLive() *Live {
-	return &Live{keys: make(map[string]*liveKey), under: make(map[int]underWay), began: hist.Earliest}
+	return &Live{keys: make(map[string]*liveKey), under: make(map[int]inFlight), began: hist.Earliest}
 }
 
 // NewLiveFrom is like [NewLive], for registers that hold initial before their first write. nil means absent.
@@ -133,20 +133,20 @@ func (l *Live) Take(e *history.Event) error {
 			l.keys[op.Key] = key
 			l.sweep()
 		}
-		if u := l.under[op.Process]; key.lined == nil && u.key == key && u.ended == e.Time {
-			key.lined = l.lineUp(key)
+		if u := l.under[op.Process]; key.recordedOrder == nil && u.key == key && u.ended == e.Time {
+			key.recordedOrder = l.useRecordedOrder(key)
 		}
-		l.under[op.Process] = underWay{key: key, pending: key.blocks.invoke(op)}
-		if key.lined != nil {
+		l.under[op.Process] = inFlight{key: key, pending: key.blocks.invoke(op)}
+		if key.recordedOrder != nil {
 			at := *op
 			at.Invoke = l.line
-			key.lined.open[op.Process] = key.lined.invoke(&at)
+			key.recordedOrder.open[op.Process] = key.recordedOrder.invoke(&at)
 		}
 		return nil
 	}
 	l.tally.Add(op, nil)
 	if op.Outcome == history.OK {
-		l.noGap(e.Time)
+		l.endGap(e.Time)
 	}
 	if op.F == history.Txn {
 		if found := l.transactions.add(op, l.Isolation); l.broken == nil {
@@ -163,40 +163,40 @@ func (l *Live) Take(e *history.Event) error {
 	if l.SkipLeases && op.ByLease {
 		l.due[len(l.due)-1].op.Outcome = history.Fail
 	}
-	if lined := u.key.lined; lined != nil {
+	if recordedOrder := u.key.recordedOrder; recordedOrder != nil {
 		at := l.due[len(l.due)-1].op
 		at.Return = l.line
-		lined.end(lined.open[op.Process], &at)
-		delete(lined.open, op.Process)
+		recordedOrder.end(recordedOrder.open[op.Process], &at)
+		delete(recordedOrder.open, op.Process)
 	}
 	return nil
 }
 
-// lineUp starts checking a register by recorded order, beginning with the latest event.
-func (l *Live) lineUp(key *liveKey) *lined {
+// useRecordedOrder starts checking a register by recorded order, beginning with the latest event.
+func (l *Live) useRecordedOrder(key *liveKey) *recordedOrder {
 	copied := key.blocks.clone()
 	b := copied.blocks
-	lined := &lined{&b, make(map[int]*pending)}
+	recordedOrder := &recordedOrder{&b, make(map[int]*pending)}
 	for process, u := range l.under {
 		if u.key == key {
-			lined.open[process] = copied.pendings[u.pending]
+			recordedOrder.open[process] = copied.pendings[u.pending]
 		}
 	}
 	for i := range l.due {
 		if due := &l.due[i]; due.key == key {
-			lined.end(copied.pendings[due.pending], &due.op)
-			delete(lined.open, due.op.Process)
+			recordedOrder.end(copied.pendings[due.pending], &due.op)
+			delete(recordedOrder.open, due.op.Process)
 		}
 	}
-	return lined
+	return recordedOrder
 }
 
 // register returns the initial state for a key.
 func (l *Live) register(name string) *liveKey {
 	empty := func() *blocks {
 		b := newBlocks()
-		if l.first != nil && l.first.keys[name].unsure() == silence {
-			b.refusals = newRefusals(0)
+		if l.first != nil && l.first.keys[name].undecided() == unreportedValue {
+			b.failedCAS = newFailedCAS(0)
 		}
 		if l.initial != nil {
 			first := hist.InitialWrite(history.Write, name, l.initial)
@@ -205,27 +205,27 @@ func (l *Live) register(name string) *liveKey {
 		return b
 	}
 	key := &liveKey{name: name, blocks: empty()}
-	if l.first != nil && l.first.keys[name].lined != nil {
-		key.lined = &lined{empty(), make(map[int]*pending)}
+	if l.first != nil && l.first.keys[name].recordedOrder != nil {
+		key.recordedOrder = &recordedOrder{empty(), make(map[int]*pending)}
 	}
 	return key
 }
 
-// unsure returns why the register can be decided only with its whole history, or "" if it is already decided.
-func (k *liveKey) unsure() string {
+// undecided returns why the register can be decided only with its whole history, or "" if it is already decided.
+func (k *liveKey) undecided() string {
 	b := k.blocks
 	if b.broken != nil {
 		return ""
 	}
-	if k.lined != nil {
-		if b = k.lined.blocks; b.broken != nil {
+	if k.recordedOrder != nil {
+		if b = k.recordedOrder.blocks; b.broken != nil {
 			return hist.UnknownOrder
 		}
 	}
-	if b.unsure == "" && b.refused {
-		return silence
+	if b.undecided == "" && b.refused {
+		return unreportedValue
 	}
-	return b.unsure
+	return b.undecided
 }
 
 // Settle checks the completions at the time of the latest event, which Take defers. Call it at the end of a history.
@@ -248,8 +248,8 @@ func (l *Live) Settle() {
 	l.due = l.due[:0]
 }
 
-// noGap ends the current period without a success.
-func (l *Live) noGap(now time.Duration) {
+// endGap ends the current period without a success.
+func (l *Live) endGap(now time.Duration) {
 	if now-l.okAt > l.gap.Length() {
 		l.gap = record.Span{From: l.okAt, To: now}
 	}
@@ -264,7 +264,7 @@ func LiveStats(l *Live) (result stats.Stats) {
 	for _, op := range l.joiner.Open() {
 		l.tally.Add(op, nil)
 	}
-	l.noGap(l.heard)
+	l.endGap(l.heard)
 	l.tally.Fill(&result)
 	result.Gap = l.gap
 	if seconds := (l.heard - l.began).Seconds(); seconds > 0 {
@@ -281,15 +281,15 @@ func (l *Live) sweep() {
 	}
 	for _, key := range l.keys {
 		key.blocks.sweep()
-		if key.lined != nil {
-			key.lined.sweep()
+		if key.recordedOrder != nil {
+			key.recordedOrder.sweep()
 		}
 	}
 	l.swept = len(l.keys)
 }
 
-// Judged returns the time up to which the history has been checked.
-func (l *Live) Judged() time.Duration {
+// CheckedUntil returns the time up to which the history has been checked.
+func (l *Live) CheckedUntil() time.Duration {
 	if l.Isolation != "" {
 		return l.transactions.judged
 	}
@@ -303,8 +303,8 @@ func (l *Live) Violation() *LiveViolation { return l.broken }
 func (l *Live) Undecided() map[string]string {
 	all := make(map[string]string)
 	for name, key := range l.keys {
-		if unsure := key.unsure(); unsure != "" {
-			all[name] = unsure
+		if undecided := key.undecided(); undecided != "" {
+			all[name] = undecided
 		}
 	}
 	return all
@@ -358,7 +358,7 @@ func (l *liveTransactions) window(level string) *LiveViolation {
 	if err != nil {
 		return nil // the check at the end of the run reports the error
 	}
-	for _, a := range h.Judge().Anomalies {
+	for _, a := range h.Check().Anomalies {
 		if promised.Forbids(a) {
 			return &LiveViolation{At: a.At, Text: a.Name + " at " + hist.Time(a.At) + ", which " + level + " forbids: " + a.Text}
 		}
@@ -378,5 +378,10 @@ func (l *Live) Transactions() (txn.Result, error) {
 	if t.all == nil || t.lost != nil {
 		return txn.Result{}, t.lost
 	}
-	return t.all.Judge(), nil
+	return t.all.Check(), nil
 }
+
+// Judged is the former name of CheckedUntil.
+//
+// Deprecated: Use CheckedUntil.
+func (l *Live) Judged() time.Duration { return l.CheckedUntil() }

@@ -53,7 +53,7 @@ func recorded(r *rand.Rand, keys ...[]history.Op) []history.Event {
 // Catches a live check whose verdict differs from that for the whole history, or arrives late.
 func TestLiveAgreesWithTheWholeHistory(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 3))
-	broken, unsure := 0, 0
+	broken, skipped := 0, 0
 	for range 1000 {
 		events := recorded(random, randomRegister(random), randomRegister(random))
 		ops, err := history.Ops(events)
@@ -65,9 +65,9 @@ func TestLiveAgreesWithTheWholeHistory(t *testing.T) {
 		live.Settle()
 		undecided := live.Undecided()
 		for _, key := range hist.ByKey(ops) {
-			whole := judge(key.Ops)
-			if whole.unsure != "" || undecided[key.Key] != "" { // this may depend on when an unknown outcome was resolved
-				unsure++
+			whole := checkBlocks(key.Ops)
+			if whole.undecided != "" || undecided[key.Key] != "" { // this may depend on when an unknown outcome was resolved
+				skipped++
 				continue
 			}
 			b := live.keys[key.Key].blocks.broken
@@ -83,7 +83,7 @@ func TestLiveAgreesWithTheWholeHistory(t *testing.T) {
 			LiveStats(live))
 	}
 	require.Greater(t, broken, 150)
-	require.Less(t, unsure, 200)
+	require.Less(t, skipped, 200)
 }
 
 // Catches memory use that grows with the length of the history, and a stale read that is missed because its value was
@@ -109,7 +109,7 @@ func TestLiveForgets(t *testing.T) {
 
 // Catches writes with unknown outcomes that are kept in full, and one that is forgotten although a read may still
 // observe it.
-func TestLiveKeepsLittleOfWhatIsLost(t *testing.T) {
+func TestLiveBoundsUnknownOutcomes(t *testing.T) {
 	const lost = 1000
 	live := NewLive()
 	next := 0

@@ -13,7 +13,7 @@ import (
 )
 
 // Catches a window that rejects transactions because it does not know the earlier ones, and one that detects nothing.
-func TestTransactionsAreJudgedLive(t *testing.T) {
+func TestTransactionsAreCheckedLive(t *testing.T) {
 	var text bytes.Buffer
 	require.NoError(t, cost.Recording{Ops: 3 * liveWindow, Clients: 10, Lists: true}.Write(&text))
 	events, _, err := history.Decode(&text)
@@ -25,7 +25,7 @@ func TestTransactionsAreJudgedLive(t *testing.T) {
 		require.Less(t, len(live.transactions.latest), liveWindow)
 	}
 	require.Nil(t, live.Violation())
-	require.Greater(t, live.Judged(), events[len(events)*3/4].Time)
+	require.Greater(t, live.CheckedUntil(), events[len(events)*3/4].Time)
 
 	process, last := 1_000_000, events[len(events)-1]
 	for i := range 2 * liveWindow { // each transaction misses its predecessor's write

@@ -18,7 +18,7 @@ import (
 // Linearize looks for a linearization of one object's operations that respects process order. The input of each step of
 // the model is a history.Op, and the output is unused.
 func Linearize(model porcupine.Model, ops []history.Op, timeout time.Duration) porcupine.CheckResult {
-	return porcupine.CheckOperationsTimeout(inTurn(model, ops), operations(ops, history.Never), timeout)
+	return porcupine.CheckOperationsTimeout(withProcessOrder(model, ops), operations(ops, history.Never), timeout)
 }
 
 // Until returns the history as it was known at a time: operations that had not completed have an unknown outcome.
@@ -34,7 +34,7 @@ func Draw(model porcupine.Model, valid func() bool, key string, ops []history.Op
 	}
 	first := slices.MinFunc(ops, func(a, b history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	span := record.Span{From: first.Invoke, To: hist.LastEvent(ops) + time.Millisecond}
-	model = inTurn(model, ops)
+	model = withProcessOrder(model, ops)
 	operations := operations(ops, span.To)
 	for i, op := range ops {
 		operations[i].Metadata = details(op)

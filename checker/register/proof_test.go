@@ -45,13 +45,13 @@ func TestPrintedProofsAreContradictions(t *testing.T) {
 		if i%3 > 0 {
 			ops = withDeletes(ops, history.Int(1+random.IntN(2)))
 		}
-		outcome, c := decide(t.Context(), ops, refereeTime)
+		outcome, c := decide(t.Context(), ops, crossCheckTime)
 		if outcome != NotLinearizable {
 			continue
 		}
 		found := prove(t.Context(), ops, c, DefaultBudget())
 		lines, _, _ := found.explain(record.Evidence{})
-		require.False(t, explicable(asWrites(found.ops)), "%q is no contradiction in %s", lines, describeAll(ops))
+		require.False(t, linearizable(asWrites(found.ops)), "%q is no contradiction in %s", lines, describeAll(ops))
 		var omitted []history.Op
 		for _, op := range ops {
 			if op.F != history.Read && op.Outcome != history.Fail &&
@@ -60,7 +60,7 @@ func TestPrintedProofsAreContradictions(t *testing.T) {
 			}
 		}
 		explained := slices.ContainsFunc(subsets(omitted), func(more []history.Op) bool {
-			return explicable(asWrites(slices.Concat(found.ops, more)))
+			return linearizable(asWrites(slices.Concat(found.ops, more)))
 		})
 		require.False(t, explained, "omitted changes explain %q in %s", lines, describeAll(ops))
 		if proofs++; slices.ContainsFunc(found.ops, func(op history.Op) bool { return op.F == history.Delete }) {

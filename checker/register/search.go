@@ -38,7 +38,7 @@ func (o Options) budget() budget {
 func DefaultBudget() budget { return Options{}.withDefaults().budget() }
 
 // CrossCheckBudget returns the budget of Porcupine's cross-check of another algorithm.
-func CrossCheckBudget() budget { return budget{refereeTime, refereeMemory} }
+func CrossCheckBudget() budget { return budget{crossCheckTime, crossCheckMemory} }
 
 // entryCost is the size in bytes of an entry in Porcupine's cache, excluding its set of operations: slice headers, the
 // boxed state and a share of the map.
@@ -56,7 +56,7 @@ func search(ctx context.Context, ops []history.Op, budget budget) (Outcome, stri
 // returns the reason.
 func (s Specification) Search(ctx context.Context, ops []history.Op, budget budget) (Outcome, string) {
 	meter := newMeter(ctx, budget.memory, len(ops))
-	result := porcupine.CheckOperationsTimeout(inTurn(meter.model(s), ops), operations(ops, history.Never), budget.time)
+	result := porcupine.CheckOperationsTimeout(withProcessOrder(meter.model(s), ops), operations(ops, history.Never), budget.time)
 	switch {
 	case result == porcupine.Ok:
 		return Linearizable, ""
@@ -93,7 +93,7 @@ func (m *meter) model(s Specification) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return s.Initial },
 		Step: func(state, input, _ any) (bool, any) {
-			if !m.goesOn() {
+			if !m.mayContinue() {
 				return false, state
 			}
 			op := input.(history.Op)
@@ -121,8 +121,8 @@ func (m *meter) model(s Specification) porcupine.Model {
 	}
 }
 
-// goesOn reports whether the search may take another step.
-func (m *meter) goesOn() bool {
+// mayContinue reports whether the search may take another step.
+func (m *meter) mayContinue() bool {
 	if m.stopped.Load() {
 		return false
 	}

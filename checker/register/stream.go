@@ -32,7 +32,7 @@ func (s Scanner) Each(ctx context.Context, yield func(*history.Event) error) err
 func FinishStream(ctx context.Context, l *Live, scan Scanner, beginning []history.Op,
 	options Options) (*LinearizabilityResult, error) {
 	if l.Settle(); ctx.Err() == nil {
-		if err := l.judgeRefusals(ctx, scan); err != nil {
+		if err := l.checkFailedCAS(ctx, scan); err != nil {
 			return nil, err
 		}
 	}
@@ -43,7 +43,7 @@ func FinishStream(ctx context.Context, l *Live, scan Scanner, beginning []histor
 	var broken []*liveKey
 	for name, key := range l.keys {
 		result.Ops += key.ops
-		if key.unsure() != "" || key.blocks.broken != nil && key.ops <= mostRefereed {
+		if key.undecided() != "" || key.blocks.broken != nil && key.ops <= maxCrossChecked {
 			closer = append(closer, name)
 		} else if key.blocks.broken != nil {
 			broken = append(broken, key)
@@ -61,10 +61,10 @@ func FinishStream(ctx context.Context, l *Live, scan Scanner, beginning []histor
 	return &result, err
 }
 
-// judgeRefusals scans the history again if a key's result depends on failed cas operations that do not report the value
+// checkFailedCAS scans the history again if a key's result depends on failed cas operations that do not report the value
 // that they found.
-func (l *Live) judgeRefusals(ctx context.Context, scan Scanner) error {
-	silent := func(key *liveKey) bool { return key.unsure() == silence }
+func (l *Live) checkFailedCAS(ctx context.Context, scan Scanner) error {
+	silent := func(key *liveKey) bool { return key.undecided() == unreportedValue }
 	if !slices.ContainsFunc(slices.Collect(maps.Values(l.keys)), silent) {
 		return nil
 	}
@@ -79,9 +79,9 @@ func (l *Live) judgeRefusals(ctx context.Context, scan Scanner) error {
 		if err != nil || !silent(key) {
 			continue
 		}
-		key.blocks, key.lined = again.keys[name].blocks, again.keys[name].lined
-		if key.blocks.conclude(); key.lined != nil {
-			key.lined.conclude()
+		key.blocks, key.recordedOrder = again.keys[name].blocks, again.keys[name].recordedOrder
+		if key.blocks.conclude(); key.recordedOrder != nil {
+			key.recordedOrder.conclude()
 		}
 	}
 	return err
@@ -100,18 +100,18 @@ func explainLive(ctx context.Context, scan Scanner, broken []*liveKey, options O
 	slices.SortFunc(broken, func(a, b *liveKey) int {
 		return cmp.Or(cmp.Compare(a.blocks.broken.at, b.blocks.broken.at), cmp.Compare(a.name, b.name))
 	})
-	explained := broken[:min(len(broken), mostExplained)]
-	inquiries := make(map[string]*inquiry)
+	explained := broken[:min(len(broken), maxExplained)]
+	inquiries := make(map[string]*proofBuilder)
 	again := NewLive()
 	again.initial, again.queriedReads = options.Initial, make(map[string]int64)
 	end := explained[len(explained)-1].blocks.broken.at
 	for _, key := range explained {
 		c := key.blocks.broken
-		if inquiries[key.name], again.queriedReads[key.name] = newInquiry(c), c.op; c.alone {
+		if inquiries[key.name], again.queriedReads[key.name] = newProofBuilder(c), c.op; c.alone {
 			end = history.Never
 		}
 	}
-	read := func(judge *Live, visit func(*inquiry, *history.Op)) error {
+	read := func(checkBlocks *Live, visit func(*proofBuilder, *history.Op)) error {
 		if options.Initial != nil {
 			for key, q := range inquiries {
 				first := hist.InitialWrite(history.Write, key, options.Initial)
@@ -124,8 +124,8 @@ func explainLive(ctx context.Context, scan Scanner, broken []*liveKey, options O
 				return errEnough
 			}
 			op, err := joiner.Take(e)
-			if err == nil && judge != nil {
-				err = judge.Take(e)
+			if err == nil && checkBlocks != nil {
+				err = checkBlocks.Take(e)
 			}
 			if q := inquiries[e.Key]; err == nil && q != nil && e.Type != history.Invoke {
 				visit(q, op)
@@ -142,9 +142,9 @@ func explainLive(ctx context.Context, scan Scanner, broken []*liveKey, options O
 		}
 		return err
 	}
-	err = read(again, (*inquiry).noteNeededValues)
+	err = read(again, (*proofBuilder).noteNeededValues)
 	if err == nil {
-		err = read(nil, (*inquiry).gather)
+		err = read(nil, (*proofBuilder).gather)
 	}
 	if ctx.Err() != nil { // the violations stand, even without an explanation
 		clear(inquiries)

@@ -59,7 +59,7 @@ var anyCycle = map[strength]shape{
 }
 
 // cycles finds dependency cycles, and reports the shortest of each class.
-func (j *judgement) cycles() {
+func (j *analysis) cycles() {
 	g := newGraph(j.h, false)
 	parts := make(map[forbids]*components)
 	connect := func(s strength, within scope) *components {
@@ -106,7 +106,7 @@ func (j *judgement) cycles() {
 
 // has reports whether a cycle of this shape has been found in the given scope or a weaker one. For an unnamed shape,
 // any cycle counts that is forbidden at its strength.
-func (j *judgement) has(kind shape, within scope) bool {
+func (j *analysis) has(kind shape, within scope) bool {
 	if kind.name == "" {
 		at := forbids{kind.at, within}
 		return slices.ContainsFunc(j.cyclic, func(found forbids) bool { return !at.allows(found) })
@@ -116,7 +116,7 @@ func (j *judgement) has(kind shape, within scope) bool {
 
 // long reports whether a named shape has no cycle yet that is short enough to show in full. A stale read can usually be
 // shown with only two transactions.
-func (j *judgement) long(kind shape) bool {
+func (j *analysis) long(kind shape) bool {
 	return kind.name != "" && !slices.ContainsFunc(suffix[:], func(s string) bool {
 		found := j.found[kind.name+s]
 		return found != nil && found.Short()
@@ -126,14 +126,14 @@ func (j *judgement) long(kind shape) bool {
 var suffix = [...]string{"", "-process", "-realtime"}
 
 // seek searches for cycles of a shape, and reports the shortest.
-func (j *judgement) seek(c *components, late bool, kind shape, least forbids) {
+func (j *analysis) seek(c *components, late bool, kind shape, least forbids) {
 	cycle, times := newSearch(c, late).shortest(kind)
 	j.contradict(c.g, cycle, times, least)
 }
 
 // contradict classifies a cycle and records it as an anomaly. If least is not zero, it is the weakest level known to
 // forbid the cycle. times is the number of similar cycles found.
-func (j *judgement) contradict(g *graph, cycle []step, times int, least forbids) {
+func (j *analysis) contradict(g *graph, cycle []step, times int, least forbids) {
 	if cycle == nil {
 		return
 	}
@@ -166,7 +166,7 @@ func (j *judgement) contradict(g *graph, cycle []step, times int, least forbids)
 		}
 	}
 	delete(j.found, name)
-	j.accuse(name, at, last, func() (string, []string) { return anomaly.Text, anomaly.Story })
+	j.addAnomaly(name, at, last, func() (string, []string) { return anomaly.Text, anomaly.Story })
 	j.found[name].Drawing, j.found[name].Circle, j.found[name].Count = anomaly.Drawing, anomaly.Circle, times
 	j.cyclic = append(j.cyclic, at)
 }

@@ -33,7 +33,7 @@ func Example() {
 			log.Fatal(err)
 		}
 	}
-	anomalies := h.Judge().Anomalies
+	anomalies := h.Check().Anomalies
 	for _, anomaly := range anomalies {
 		fmt.Println(anomaly.Name)
 	}

@@ -126,8 +126,8 @@ func (g *graph) informs(from, to int32) bool {
 	return slices.ContainsFunc(g.out(from), func(e edge) bool { return e.to() == to && e.dependency()&clean != 0 })
 }
 
-// judged reports whether a key's versions can be ordered, so that it can contribute dependencies.
-func (k *key) judged() bool { return k.twice == 0 && !k.odd && k.list != k.register }
+// checked reports whether a key's versions can be ordered, so that it can contribute dependencies.
+func (k *key) checked() bool { return k.twice == 0 && !k.odd && k.list != k.register }
 
 // findLoose finds the writers of versions whose position is unknown. For a register, these are the blind writes, whose
 // transactions had not read the key.
@@ -140,7 +140,7 @@ func (g *graph) findLoose() {
 		ops := h.of(int32(id))
 		for i, op := range ops {
 			k := &h.keys[op.key()]
-			if op.kind() == reads || !k.judged() {
+			if op.kind() == reads || !k.checked() {
 				continue
 			}
 			if op.kind() == appends && h.elements.all[op.arg].place >= 0 {
@@ -204,7 +204,7 @@ func (g *graph) find(visit func(from, to int32, why dependency)) {
 		ops := h.of(id)
 		for i, op := range ops {
 			k := &h.keys[op.key()]
-			if !k.judged() || op.kind() == reads && t.outcome != acknowledged {
+			if !k.checked() || op.kind() == reads && t.outcome != acknowledged {
 				continue
 			}
 			miss := rw

@@ -169,7 +169,7 @@ func (i *inference) saw(id, other int32) {
 	ops, written := h.of(id), h.of(other)
 	for n, w := range written {
 		k := &h.keys[w.key()]
-		if w.kind() != writes || !k.judged() || replaces(written[n+1:], w.key()) {
+		if w.kind() != writes || !k.checked() || replaces(written[n+1:], w.key()) {
 			continue
 		}
 		wrote := false
@@ -198,7 +198,7 @@ func (i *inference) order(version, later, witness int32) {
 func (i *inference) meets(other, id int32) {
 	h := i.g.h
 	for _, op := range h.of(id) {
-		if op.kind() != reads && h.keys[op.key()].judged() && replaces(h.of(other), op.key()) {
+		if op.kind() != reads && h.keys[op.key()].checked() && replaces(h.of(other), op.key()) {
 			i.pairs = append(i.pairs, pair{other, id, op.key()})
 			return
 		}
@@ -207,12 +207,12 @@ func (i *inference) meets(other, id int32) {
 
 // unordered reports whether the version order of some register may be incomplete.
 func (g *graph) unordered() bool {
-	return slices.ContainsFunc(g.h.keys, func(k key) bool { return k.register && k.judged() }) &&
+	return slices.ContainsFunc(g.h.keys, func(k key) bool { return k.register && k.checked() }) &&
 		slices.ContainsFunc(g.loose, func(all []int32) bool { return len(all) > 1 })
 }
 
 // inferred looks for cycles that only inferred orders reveal, at the levels that have no anomaly yet.
-func (j *judgement) inferred(g *graph) {
+func (j *analysis) inferred(g *graph) {
 	strongest := forbids{serial, realtime}
 	if !j.broken(strongest) {
 		if c := g.infer(strongest); !c.cyclic && !c.tardy {
@@ -235,7 +235,7 @@ func (j *judgement) inferred(g *graph) {
 }
 
 // broken reports whether an anomaly has been found that a level forbids.
-func (j *judgement) broken(at forbids) bool {
+func (j *analysis) broken(at forbids) bool {
 	for _, a := range j.found {
 		if !at.allows(a.at) {
 			return true

@@ -23,14 +23,14 @@ type follower struct {
 // and last is the latest start of one.
 type span struct{ known, last time.Duration }
 
-// mostUnordered limits how many mutually unordered versions of a key are tracked. Exceeding it takes more clients than
+// maxUnordered limits how many mutually unordered versions of a key are tracked. Exceeding it takes more clients than
 // that writing one key concurrently.
-const mostUnordered = 16
+const maxUnordered = 16
 
 // findFollowers derives version orders for registers from process order and real time.
 func (g *graph) findFollowers() {
 	h := g.h
-	if !slices.ContainsFunc(h.keys, func(k key) bool { return k.register && k.judged() }) {
+	if !slices.ContainsFunc(h.keys, func(k key) bool { return k.register && k.checked() }) {
 		return
 	}
 	spans := make([]span, len(h.elements.all))
@@ -49,7 +49,7 @@ func (g *graph) findFollowers() {
 			continue
 		}
 		for _, op := range h.of(int32(i)) {
-			if k := &h.keys[op.key()]; !k.register || !k.judged() || op.kind() == reads &&
+			if k := &h.keys[op.key()]; !k.register || !k.checked() || op.kind() == reads &&
 				(op.arg == 0 || t.outcome != acknowledged) {
 				continue
 			}
@@ -113,7 +113,7 @@ func (g *graph) findLater(spans []span) {
 			}
 			return earlier
 		})
-		if len(open) == mostUnordered {
+		if len(open) == maxUnordered {
 			open = slices.Delete(open, 0, 1)
 		}
 		open = append(open, m.of)

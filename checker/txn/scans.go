@@ -18,7 +18,7 @@ type scan struct {
 }
 
 // scan adds a scan and its results to the last transaction.
-func (h *History) scan(m micro, outcome outcome) {
+func (h *History) scan(m microOp, outcome outcome) {
 	if outcome != acknowledged {
 		return
 	}
@@ -27,7 +27,7 @@ func (h *History) scan(m micro, outcome outcome) {
 		var item string
 		item, rest = next(rest)
 		key, value := next(strings.TrimSuffix(strings.TrimPrefix(item, "["), "]"))
-		h.addMicroOp(micro{kind: reads, key: key, value: value}, outcome)
+		h.addMicroOp(microOp{kind: reads, key: key, value: value}, outcome)
 		s.found = append(s.found, h.keyNames.number(key))
 	}
 	s.at = int32(len(h.ops))

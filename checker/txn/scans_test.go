@@ -45,7 +45,7 @@ func TestPhantoms(t *testing.T) {
 				op := history.Op{F: history.Txn, Process: i, Outcome: history.OK, Return: time.Second, In: did, Out: did}
 				require.NoError(t, h.Add(&op))
 			}
-			result := h.Judge()
+			result := h.Check()
 			var names []string
 			for _, a := range result.Anomalies {
 				names = append(names, a.Name)

@@ -5,7 +5,7 @@
 // 2020). Time and memory depend only on the length of the history. Every anomaly that it reports is real, but it may
 // miss some; docs/evidence.md has measurements.
 //
-// Add transactions to a [History], call [History.Judge], and test the resulting anomalies with [Level.Forbids].
+// Add transactions to a [History], call [History.Check], and test the resulting anomalies with [Level.Forbids].
 //
 // The only coup package that this one imports is history.
 package txn
@@ -163,10 +163,10 @@ func (h *History) Add(op *history.Op) error {
 	h.txns = append(h.txns, t)
 	asked, answered := inner(op.In), inner(did)
 	for len(answered) > 0 || len(asked) > 0 {
-		m, more, err := small(answered)
+		m, more, err := parseMicroOp(answered)
 		wanted, rest := m, more
 		if answered = more; did != op.In && err == nil {
-			wanted, rest, err = small(asked)
+			wanted, rest, err = parseMicroOp(asked)
 		}
 		if asked = rest; err != nil {
 			return err
@@ -225,19 +225,19 @@ func inner(v history.Value) string {
 	return text[1 : len(text)-1]
 }
 
-// A micro is a micro-operation in text form.
-type micro struct {
+// A microOp is a micro-operation in text form.
+type microOp struct {
 	kind       kind
 	key, value string // compact JSON
 }
 
 func (k kind) String() string { return [...]string{"a read", "an append", "a write", "a scan"}[k] }
 
-var errSmall = errors.New(
+var errMicroOp = errors.New(
 	`a transaction is a list of ["append",key,value], ["w",key,value], ["r",key,null] and ["scan",text,null]`)
 
-// small parses the first micro-operation in text, and returns the rest of the text.
-func small(text string) (m micro, rest string, err error) {
+// parseMicroOp parses the first micro-operation in text, and returns the rest of the text.
+func parseMicroOp(text string) (m microOp, rest string, err error) {
 	item, rest := next(text)
 	if len(item) > 2 && item[0] == '[' {
 		f, more := next(item[1 : len(item)-1])
@@ -261,7 +261,7 @@ func small(text string) (m micro, rest string, err error) {
 			return m, rest, nil
 		}
 	}
-	return m, "", fmt.Errorf("%w, not %s", errSmall, shorten(item))
+	return m, "", fmt.Errorf("%w, not %s", errMicroOp, shorten(item))
 }
 
 // next splits off the first item of a compact JSON array whose brackets have been removed.
@@ -294,7 +294,7 @@ func next(text string) (item, rest string) {
 }
 
 // addMicroOp adds a micro-operation to the last transaction.
-func (h *History) addMicroOp(m micro, outcome outcome) {
+func (h *History) addMicroOp(m microOp, outcome outcome) {
 	id := h.keyNames.number(m.key)
 	if int(id) == len(h.keys) {
 		h.keys = append(h.keys, key{name: h.keyNames.texts[id]})

@@ -33,9 +33,9 @@ func written(text string) history.List {
 	return history.ListOf(ops...)
 }
 
-// judged checks transactions that are each written as "process type letters". Transactions without a process are
+// checked checks transactions that are each written as "process type letters". Transactions without a process are
 // concurrent, each in its own process. Those with a process run one after another.
-func judged(t *testing.T, lines ...string) Result {
+func checked(t *testing.T, lines ...string) Result {
 	h := New()
 	for i, line := range lines {
 		op := history.Op{F: history.Txn, Process: i, Outcome: history.OK, Invoke: 0, Return: time.Hour}
@@ -57,7 +57,7 @@ func judged(t *testing.T, lines ...string) Result {
 		}
 		require.NoError(t, h.Add(&op))
 	}
-	return h.Judge()
+	return h.Check()
 }
 
 // The cases are facts published by Elle, in its README, test/elle/list_append_test.clj and histories/.
@@ -138,7 +138,7 @@ func TestPublishedHistories(t *testing.T) {
 		{"registers: a lost update", "wx1, gx1wx2, gx1wx3", "lost-update", "snapshot-isolation"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			result := judged(t, strings.Split(test.history, ", ")...)
+			result := checked(t, strings.Split(test.history, ", ")...)
 			var names, weakest []string
 			for _, a := range result.Anomalies {
 				names = append(names, a.Name)
@@ -156,7 +156,7 @@ func TestPublishedHistories(t *testing.T) {
 
 // A history from another tool may append the same element twice. Reading it twice is then correct.
 func TestAnElementThatWasAppendedTwiceIsNotADuplicate(t *testing.T) {
-	result := judged(t, "ax1", "ax1", "rx11")
+	result := checked(t, "ax1", "ax1", "rx11")
 	require.Empty(t, result.Anomalies)
 	require.Len(t, result.Unjudged, 1)
 }
@@ -186,7 +186,7 @@ func TestLostElements(t *testing.T) {
 					In: written(text), Out: written(text)}
 				require.NoError(t, h.Add(&op))
 			}
-			found := h.Judge().Anomalies
+			found := h.Check().Anomalies
 			for name, broken := range map[string]bool{"read-uncommitted": test.lost, "strict-serializable": test.lost || test.stale} {
 				level, err := FindLevel(name)
 				require.NoError(t, err)
@@ -202,7 +202,7 @@ func TestTheSameAnomalyIsOneFinding(t *testing.T) {
 	for process := range 10 {
 		lines = append(lines, fmt.Sprintf("%d rx1", process+2))
 	}
-	found := judged(t, append(lines, "0 rx12")...).Anomalies
+	found := checked(t, append(lines, "0 rx12")...).Anomalies
 	require.Len(t, found, 1)
 	require.Equal(t, 10, found[0].Count)
 	require.Equal(t, 2, found[0].Circle)

@@ -13,7 +13,7 @@ import (
 // holds exactly if they are acyclic (Biswas and Enea, On the Complexity of Checking Transactional Consistency, 2019).
 
 // weak looks for violations of the levels that are weaker than snapshot isolation.
-func (j *judgement) weak() {
+func (j *analysis) weak() {
 	h := j.h
 	if j.result.Lists && len(j.found) == 0 {
 		return // the version order is fully known, and satisfies the strictest level
@@ -62,12 +62,12 @@ type found struct {
 	why      dependency // its dependency on the writers of later versions
 }
 
-// mostSeen limits the running time if there are nearly as many processes as transactions.
-const mostSeen = 1 << 28
+// maxSeen limits the running time if there are nearly as many processes as transactions.
+const maxSeen = 1 << 28
 
 func (v *visibility) checkReads() {
 	h := v.g.h
-	v.steps, v.first = mostSeen+100*len(h.ops), make([]found, len(h.keys))
+	v.steps, v.first = maxSeen+100*len(h.ops), make([]found, len(h.keys))
 	if v.at.strength == causal {
 		v.causes()
 		return
@@ -86,7 +86,7 @@ func (v *visibility) reads(id int32) {
 			if *f = (found{id + 1, op.arg, rw}); op.missed() {
 				f.why = phantom
 			}
-			if op.kind() != reads || !v.g.h.keys[op.key()].judged() {
+			if op.kind() != reads || !v.g.h.keys[op.key()].checked() {
 				f.arg = -1
 			}
 		}
@@ -117,7 +117,7 @@ func (h *History) found(id int32, visit func(op operation, k *key)) {
 		return
 	}
 	for _, op := range h.of(id) {
-		if k := &h.keys[op.key()]; op.kind() == reads && op.arg > 0 && k.judged() {
+		if k := &h.keys[op.key()]; op.kind() == reads && op.arg > 0 && k.checked() {
 			visit(op, k)
 		}
 	}
@@ -169,10 +169,10 @@ type lastWrite struct {
 // lanes is the number of processes that are handled in one pass.
 const lanes = 8
 
-// A sight is a vector clock: the number of transactions seen from each process of the current pass.
-type sight [lanes]int32
+// A vectorClock is a vector clock: the number of transactions seen from each process of the current pass.
+type vectorClock [lanes]int32
 
-func (s *sight) add(o *sight) {
+func (s *vectorClock) add(o *vectorClock) {
 	for i := range s {
 		s[i] = max(s[i], o[i])
 	}
@@ -202,7 +202,7 @@ func (v *visibility) causes() {
 		latest[process], places[id] = int32(id), place{process, at}
 		ops := h.of(int32(id))
 		for i, op := range ops {
-			if op.kind() != reads && h.keys[op.key()].judged() && !replaces(ops[i+1:], op.key()) {
+			if op.kind() != reads && h.keys[op.key()].checked() && !replaces(ops[i+1:], op.key()) {
 				writes[op.key()] = append(writes[op.key()], lastWrite{places[id], int32(id), op})
 			}
 		}
@@ -212,7 +212,7 @@ func (v *visibility) causes() {
 			return cmp.Or(cmp.Compare(a.process, b.process), cmp.Compare(a.at, b.at))
 		})
 	}
-	seen, held, different := make([]sight, len(h.txns)), make([]sight, len(h.elements.all)), 0
+	seen, held, different := make([]vectorClock, len(h.txns)), make([]vectorClock, len(h.elements.all)), 0
 	for first := int32(0); int(first) < len(latest) && v.missed == nil && v.steps > 0; first += lanes {
 		// Both still hold data from the previous pass, and some entries are read before they are set, such as that of a
 		// transaction's own append.
@@ -221,7 +221,7 @@ func (v *visibility) causes() {
 		for _, id := range order {
 			v.steps -= len(h.of(id))
 			s := &seen[id]
-			if *s = (sight{}); before[id] >= 0 {
+			if *s = (vectorClock{}); before[id] >= 0 {
 				*s = seen[before[id]]
 			}
 			v.gather(id, s, seen, held)
@@ -265,7 +265,7 @@ func (v *visibility) order() (order []int32) {
 }
 
 // gather merges into s everything that a transaction saw through its reads.
-func (v *visibility) gather(id int32, s *sight, seen, held []sight) {
+func (v *visibility) gather(id int32, s *vectorClock, seen, held []vectorClock) {
 	h := v.g.h
 	h.found(id, func(op operation, k *key) {
 		if k.register {
@@ -283,7 +283,7 @@ func (v *visibility) gather(id int32, s *sight, seen, held []sight) {
 }
 
 // compare looks for writes in a transaction's causal past that are newer than what it read.
-func (v *visibility) compare(id, from int32, writes [][]lastWrite, seen []sight, places []place) {
+func (v *visibility) compare(id, from int32, writes [][]lastWrite, seen []vectorClock, places []place) {
 	h := v.g.h
 	v.reads(id)
 	for _, op := range h.of(id) {

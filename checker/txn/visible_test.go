@@ -90,7 +90,7 @@ func causalHistory(t testing.TB, txns, clients int, early, torn bool) *History {
 
 // Catches a level that rejects a replicated store which satisfies it, and one that misses a replica that applies a
 // transaction too early or only in part.
-func TestCopiesThatKeepCausalOrder(t *testing.T) {
+func TestCausallyConsistentReplicas(t *testing.T) {
 	for _, test := range []struct {
 		name, holds, broken string
 		early, torn         bool
@@ -100,7 +100,7 @@ func TestCopiesThatKeepCausalOrder(t *testing.T) {
 		{"one is torn", "read-committed", "read-atomic", false, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			result := causalHistory(t, 2000, 20, test.early, test.torn).Judge()
+			result := causalHistory(t, 2000, 20, test.early, test.torn).Check()
 			require.Empty(t, result.Unjudged)
 			for _, name := range []string{test.holds, test.broken} {
 				level, err := FindLevel(name)
@@ -113,7 +113,7 @@ func TestCopiesThatKeepCausalOrder(t *testing.T) {
 
 // Catches a transaction that reads its own append and is then assumed to have observed a transaction of an unrelated
 // process. This would reject correct stores, or exhaust memory in the search for a path between the two.
-func TestProcessesBeyondTheFirstFewAreSeenByThemselves(t *testing.T) {
+func TestCausalityOfManyProcesses(t *testing.T) {
 	appends := func(key string, element int) history.Value {
 		return history.ListOf(history.Text("append"), history.Text(key), history.Int(element))
 	}
@@ -132,7 +132,7 @@ func TestProcessesBeyondTheFirstFewAreSeenByThemselves(t *testing.T) {
 			In: history.ListOf(ops...), Out: history.ListOf(ops...)}
 		require.NoError(t, h.Add(&op))
 	}
-	anomalies := h.Judge().Anomalies
+	anomalies := h.Check().Anomalies
 	for name, holds := range map[string]bool{"causal": true, "snapshot-isolation": true, "serializable": false} {
 		level, err := FindLevel(name)
 		require.NoError(t, err)

@@ -49,7 +49,7 @@ coup infers the model of each object from its operations, unless --model names o
 		Args: cli.OneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := cli.RunArgument(args)
-			if err := checker.CanJudge(options.Model, nil); options.Model != "" && err != nil {
+			if err := checker.CanCheck(options.Model, nil); options.Model != "" && err != nil {
 				return cli.Usagef("--model: %w", err)
 			}
 			if _, err := txn.FindLevel(options.Isolation); options.Isolation != "" && err != nil {

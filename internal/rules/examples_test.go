@@ -33,7 +33,7 @@ func TestExamplesShowTheirAnomaly(t *testing.T) {
 			require.NoError(t, h.Add(&op))
 		}
 		var found []string
-		for _, a := range h.Judge().Anomalies {
+		for _, a := range h.Check().Anomalies {
 			found = append(found, a.Name)
 		}
 		require.Contains(t, found, r.Name)

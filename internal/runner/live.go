@@ -96,7 +96,7 @@ func (c *liveCheck) stopped() bool { return c.stops && c.found != "" }
 // describe adds the state of the check to a progress report.
 func (c *liveCheck) describe(p *Progress) {
 	if c.events != nil {
-		p.Judged, p.Violation = c.events.Judged(), c.events.Violation()
+		p.Judged, p.Violation = c.events.CheckedUntil(), c.events.Violation()
 	} else if c.recheck != nil {
 		p.Judged = c.recheck.checked
 		if r := c.recheck.confirmed; r != nil && (r.Checker == checker.NameObjects || r.Checker == checker.NameLinearizability) {

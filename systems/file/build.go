@@ -19,9 +19,9 @@ func (s *System) build(ctx context.Context) error {
 	if s.Build == "" {
 		return nil
 	}
-	folder := s.Build
-	if !filepath.IsAbs(folder) {
-		folder = filepath.Join(s.folder, folder)
+	dir := s.Build
+	if !filepath.IsAbs(dir) {
+		dir = filepath.Join(s.dir, dir)
 	}
 	made, err := os.CreateTemp("", "coup-image-")
 	if err != nil {
@@ -29,13 +29,13 @@ func (s *System) build(ctx context.Context) error {
 	}
 	defer os.Remove(made.Name())
 	defer made.Close()
-	said := building{of: s.Name(), report: func(text string) { systems.ReportProgress(ctx, text) }}
+	output := building{of: s.Name(), report: func(text string) { systems.ReportProgress(ctx, text) }}
 	build := exec.CommandContext(ctx, "docker", "build", "--iidfile", made.Name(), "--label", "coup.image="+s.Name(),
-		folder)
+		dir)
 	systems.ReportProgress(ctx, "building the image of "+s.Name())
-	build.Stdout, build.Stderr = &said, &said // older builders log to stdout, newer ones to stderr
+	build.Stdout, build.Stderr = &output, &output // older builders log to stdout, newer ones to stderr
 	if err := process.RunBuild(build); err != nil {
-		return fmt.Errorf("build: docker build %s: %w: %s", folder, err, format.LastLine(said.text.String()))
+		return fmt.Errorf("build: docker build %s: %w: %s", dir, err, format.LastLine(output.text.String()))
 	}
 	id, err := os.ReadFile(made.Name())
 	s.built = strings.TrimSpace(string(id))

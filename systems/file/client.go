@@ -39,8 +39,8 @@ type request struct {
 	Member *memberField `json:"member,omitempty"`
 }
 
-// An answer is the client program's one-line response to a request.
-type answer struct {
+// A response is the client program's one-line response to a request.
+type response struct {
 	Result   history.Type    `json:"result"`
 	Value    json.RawMessage `json:"value"`
 	Error    string          `json:"error"`
@@ -63,12 +63,12 @@ type answer struct {
 	Knows []history.F `json:"knows"`
 }
 
-// lateness is the part of an operation's timeout that is reserved for the client program to report that it got no
+// responseMargin is the part of an operation's timeout that is reserved for the client program to report that it got no
 // response.
-const lateness = 200 * time.Millisecond
+const responseMargin = 200 * time.Millisecond
 
-// longest is the largest response that a client program may send, in bytes.
-const longest = 16 << 20
+// maxResponse is the largest response that a client program may send, in bytes.
+const maxResponse = 16 << 20
 
 // A client passes the operations of one process to a client program.
 type client struct {
@@ -101,7 +101,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 	}
 	timeout := time.Minute
 	if end, bounded := ctx.Deadline(); bounded {
-		timeout = time.Until(end) - lateness
+		timeout = time.Until(end) - responseMargin
 		timeout = max(timeout, time.Until(end)/2)
 	}
 	c.connection.values.Argument(op.Value)
@@ -129,7 +129,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 }
 
 // fill completes an event from a response. It returns an error if the response is invalid.
-func (a answer) fill(done *history.Event) error {
+func (a response) fill(done *history.Event) error {
 	switch a.Result {
 	case history.OK, history.Fail, history.Info:
 	default:
@@ -171,42 +171,42 @@ var errLate = errors.New("did not respond in time")
 
 // A program is a running client program. Only one goroutine may use it at a time.
 type program struct {
-	process *exec.Cmd
-	in      io.WriteCloser
-	answers chan []byte // closed when the program's output ends
-	errors  tail
-	tooLong bool // the output ended at a response that exceeds the limit; set before answers is closed
-	once    sync.Once
+	process   *exec.Cmd
+	in        io.WriteCloser
+	responses chan []byte // closed when the program's output ends
+	errors    tail
+	tooLong   bool // the output ended at a response that exceeds the limit; set before answers is closed
+	once      sync.Once
 
-	questions []history.F // the operations and optional requests that it declared
+	declared []history.F // the operations and optional requests that it declared
 }
 
 // hello is the first request. A program responds to it once it is ready.
 const hello history.F = "hello"
 
-// helloBound is how long a program may take to start.
-const helloBound = time.Minute
+// helloTimeout is how long a program may take to start.
+const helloTimeout = time.Minute
 
-// begin starts a program and waits for its response to hello.
-func begin(command []string, folder string) (*program, error) {
-	p, err := startProgram(command, folder)
+// launchProgram starts a program and waits for its response to hello.
+func launchProgram(command []string, dir string) (*program, error) {
+	p, err := startProgram(command, dir)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), helloBound)
+	ctx, cancel := context.WithTimeout(context.Background(), helloTimeout)
 	defer cancel()
 	a, err := p.roundTrip(ctx, request{Op: hello})
 	if err != nil {
 		p.end()
 		return nil, fmt.Errorf("the client program %s, given the request %q, %w%s", command[0], hello, err, p.stderrSuffix())
 	}
-	p.questions = a.Knows
+	p.declared = a.Knows
 	return p, nil
 }
 
-func startProgram(command []string, folder string) (*program, error) {
-	p := &program{process: exec.Command(command[0], command[1:]...), answers: make(chan []byte)}
-	p.process.Dir, p.process.Stderr = folder, &p.errors
+func startProgram(command []string, dir string) (*program, error) {
+	p := &program{process: exec.Command(command[0], command[1:]...), responses: make(chan []byte)}
+	p.process.Dir, p.process.Stderr = dir, &p.errors
 	p.process.Env = withLibrary(process.WithoutProxies(os.Environ()))
 	ownGroup(p.process) // Ctrl-C must reach only coup, which still has to heal faults
 	var err error
@@ -221,11 +221,11 @@ func startProgram(command []string, folder string) (*program, error) {
 		return nil, fmt.Errorf("start the client program: %w", err)
 	}
 	go func() {
-		defer close(p.answers)
+		defer close(p.responses)
 		lines := bufio.NewScanner(out)
-		lines.Buffer(nil, longest)
+		lines.Buffer(nil, maxResponse)
 		for lines.Scan() {
-			p.answers <- bytes.Clone(lines.Bytes())
+			p.responses <- bytes.Clone(lines.Bytes())
 		}
 		p.tooLong = errors.Is(lines.Err(), bufio.ErrTooLong)
 	}()
@@ -233,7 +233,7 @@ func startProgram(command []string, folder string) (*program, error) {
 }
 
 // roundTrip sends a request and waits for the response.
-func (p *program) roundTrip(ctx context.Context, r request) (a answer, err error) {
+func (p *program) roundTrip(ctx context.Context, r request) (a response, err error) {
 	line, err := json.Marshal(r)
 	if err != nil {
 		return a, err
@@ -241,15 +241,15 @@ func (p *program) roundTrip(ctx context.Context, r request) (a answer, err error
 	if _, err := p.in.Write(append(line, '\n')); err != nil {
 		return a, errors.New("has exited")
 	}
-	return p.answer(ctx)
+	return p.response(ctx)
 }
 
-// answer waits for the response to the latest request.
-func (p *program) answer(ctx context.Context) (a answer, err error) {
+// response waits for the response to the latest request.
+func (p *program) response(ctx context.Context) (a response, err error) {
 	select {
-	case line, open := <-p.answers:
+	case line, open := <-p.responses:
 		if !open && p.tooLong {
-			return a, fmt.Errorf("sent a response that exceeds the limit of %d MiB", longest>>20)
+			return a, fmt.Errorf("sent a response that exceeds the limit of %d MiB", maxResponse>>20)
 		}
 		if !open {
 			return a, errors.New("exited without a response")
@@ -268,7 +268,7 @@ func (p *program) end() {
 	p.once.Do(func() {
 		_ = p.in.Close()
 		killGroup(p.process)
-		for range p.answers { // unblock the reading goroutine
+		for range p.responses { // unblock the reading goroutine
 		}
 		_ = p.process.Wait()
 	})
@@ -283,19 +283,19 @@ func (p *program) stderrSuffix() string {
 	return ""
 }
 
-// A tail keeps the last mostTail bytes written to it.
+// A tail keeps the last maxTail bytes written to it.
 type tail struct {
 	mu   sync.Mutex
 	text []byte
 }
 
-const mostTail = 2000
+const maxTail = 2000
 
 func (t *tail) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.text = append(t.text, b...)
-	t.text = t.text[max(0, len(t.text)-mostTail):]
+	t.text = t.text[max(0, len(t.text)-maxTail):]
 	return len(b), nil
 }
 

@@ -18,9 +18,9 @@ func (s *System) Check(o systems.Settings) error {
 		systems.RejectRaftnodeOptions(s.Name(), plain), systems.CheckLimits(s, o)); err != nil {
 		return err
 	}
-	if o.Clients > mostClients {
+	if o.Clients > maxClients {
 		return &systems.OptionError{Option: "concurrency",
-			Problem: fmt.Sprintf("each client is a separate process: use at most %d", mostClients)}
+			Problem: fmt.Sprintf("each client is a separate process: use at most %d", maxClients)}
 	}
 	if s.Missing(context.Background(), false) != nil { // then name everything that is missing, in one command
 		return &systems.ClientError{Err: s.Missing(context.Background(), !s.containers())}
@@ -29,14 +29,14 @@ func (s *System) Check(o systems.Settings) error {
 	if err != nil {
 		return err
 	}
-	p, err := begin(command, s.folder)
+	p, err := launchProgram(command, s.dir)
 	if err != nil {
 		return &systems.ClientError{Err: err}
 	}
-	s.leads, s.scans = slices.Contains(p.questions, asksRole), slices.Contains(p.questions, scans)
+	s.leads, s.scans = slices.Contains(p.declared, requestRole), slices.Contains(p.declared, scans)
 	p.end()
 	s.declared = nil
-	for _, word := range p.questions {
+	for _, word := range p.declared {
 		s.declared = append(s.declared, string(word))
 	}
 	return cmp.Or(systems.CheckDeclared(s.Name(), o, s.declared), s.checkMembershipRequests())
@@ -45,8 +45,8 @@ func (s *System) Check(o systems.Settings) error {
 // DeclaredOperations implements systems.Declarer.
 func (s *System) DeclaredOperations() []string { return s.declared }
 
-// mostClients is the maximum number of concurrent client programs.
-const mostClients = 100
+// maxClients is the maximum number of concurrent client programs.
+const maxClients = 100
 
 // Connect implements systems.System.
 func (s *System) Connect(o systems.Settings, nodes func() []cluster.Node) (systems.Connection, error) {
@@ -54,13 +54,13 @@ func (s *System) Connect(o systems.Settings, nodes func() []cluster.Node) (syste
 	if err != nil {
 		return nil, err
 	}
-	return newConnection(command, s.folder, max(1, o.Clients)+o.Readers, nodes)
+	return newConnection(command, s.dir, max(1, o.Clients)+o.Readers, nodes)
 }
 
 func (s *System) clientCommand() (command []string, err error) {
 	// The client is started to ask what it supports, which happens before the nodes' programs are built.
 	if name := s.Client[0]; s.Programs[name] != nil && s.made[name] == "" {
-		if err := s.makeProgram(context.Background(), name); err != nil {
+		if err := s.buildProgram(context.Background(), name); err != nil {
 			return nil, err
 		}
 	}
@@ -70,7 +70,7 @@ func (s *System) clientCommand() (command []string, err error) {
 	}
 	command = []string{path}
 	for _, word := range s.Client[1:] {
-		command = append(command, s.beside(word))
+		command = append(command, s.resolve(word))
 	}
 	return command, nil
 }

@@ -123,11 +123,11 @@ func read(path string, to cluster.Attachment) (*System, error) {
 	s := &System{to: to, made: map[string]string{}, admins: &adminPrograms{idle: map[*program]*time.Timer{}},
 		description: description{Peer: "{id}={address}", Separator: ",",
 			Workloads: []string{workload.Default}}}
-	folder, err := filepath.Abs(filepath.Dir(path))
+	dir, err := filepath.Abs(filepath.Dir(path))
 	if err != nil {
 		return nil, err
 	}
-	s.folder = folder
+	s.dir = dir
 	if err := s.description.read(path); err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func read(path string, to cluster.Attachment) (*System, error) {
 			}
 		}
 		if s.Compose != "" {
-			s.to.Compose = s.beside(s.Compose)
+			s.to.Compose = s.resolve(s.Compose)
 		}
 	}
 	if err := cmp.Or(s.validate(), failure.Validate(s.Known)); err != nil {
@@ -192,8 +192,8 @@ func (s *System) readNodes() (services []string, err error) {
 		if composed {
 			return nil, errors.New(`nodes: list the services that are nodes, such as nodes = ["a", "b"]`)
 		}
-		if nodes < 1 || nodes > mostNodes {
-			return nil, fmt.Errorf("nodes: %d is not a number from 1 to %d", nodes, mostNodes)
+		if nodes < 1 || nodes > maxNodes {
+			return nil, fmt.Errorf("nodes: %d is not a number from 1 to %d", nodes, maxNodes)
 		}
 		s.nodes = int(nodes)
 		return nil, nil
@@ -214,5 +214,5 @@ func (s *System) readNodes() (services []string, err error) {
 	return nil, fmt.Errorf("nodes: %v is neither a number nor a list of services", s.Nodes)
 }
 
-// mostNodes is the maximum number of nodes in a run.
-const mostNodes = 25
+// maxNodes is the maximum number of nodes in a run.
+const maxNodes = 25

@@ -34,7 +34,7 @@ func (s *System) ownFaults(known []string) (all []nemesis.Fault, err error) {
 			}
 			*c.to = s.command(c.words)
 			for _, word := range c.words {
-				if err := filled(word, known); err != nil {
+				if err := checkPlaceholders(word, known); err != nil {
 					return nil, fmt.Errorf("fault.%s: %w", name, err)
 				}
 			}
@@ -66,10 +66,10 @@ func (s *System) ownFaults(known []string) (all []nemesis.Fault, err error) {
 // command returns a nemesis.Command that expands the placeholders in words.
 func (s *System) command(words []string) nemesis.Command {
 	return func(l cluster.Launch) (all []string) {
-		fill := s.filler(l)
+		fill := s.expander(l)
 		for _, word := range words {
 			if !s.containers() && !s.attached() {
-				word = s.beside(word)
+				word = s.resolve(word)
 			}
 			all = append(all, fill(word))
 		}

@@ -20,7 +20,7 @@ import (
 // A System is a system under test that a TOML file describes.
 type System struct {
 	description
-	folder   string // the file's directory, against which programs are resolved
+	dir      string // the file's directory, against which programs are resolved
 	nodes    int    // required number of nodes; 0 for any
 	failover time.Duration
 	stop     cluster.Stop      // parsed from description.Stop

@@ -32,22 +32,22 @@ func TestMain(m *testing.M) {
 	if !acts {
 		os.Exit(m.Run())
 	}
-	answers := strings.Split(script, "\n")
+	responses := strings.Split(script, "\n")
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		if strings.Contains(lines.Text(), `"op":"hello"`) {
 			fmt.Println(`{"result":"ok"}`)
 			continue
 		}
-		switch answers[0] {
+		switch responses[0] {
 		case "":
 		case "!":
 			fmt.Fprintln(os.Stderr, "a bug of the client")
 			os.Exit(3)
 		default:
-			fmt.Println(answers[0])
+			fmt.Println(responses[0])
 		}
-		if len(answers) > 1 {
-			answers = answers[1:]
+		if len(responses) > 1 {
+			responses = responses[1:]
 		}
 	}
 	os.Exit(0)
@@ -123,7 +123,7 @@ func TestReadRefuses(t *testing.T) {
 }
 
 // Catches a system that already runs on machines and is looked for in containers, or started again.
-func TestWhatRunsOnMachines(t *testing.T) {
+func TestSystemsOnMachines(t *testing.T) {
 	for text, want := range map[string]cluster.Attachment{
 		"unit = \"a\"\ndata = \"/d\"":              {Unit: "a", Data: "/d"},
 		"pidfile = \"/a\"\nstart = [\"b\", \"c\"]": {PIDFile: "/a", Start: []string{"b", "c"}},
@@ -202,7 +202,7 @@ func TestTheFileChoosesTheWorkload(t *testing.T) {
 }
 
 // Catches a server that refuses to run as root, without an early warning that it cannot start here.
-func TestANodeThatChangesItsUserIsTold(t *testing.T) {
+func TestANodeThatChangesItsUserIsReported(t *testing.T) {
 	for text, want := range map[string]string{
 		`start = ["sh", "-c", "exec server"]`:                                      "",
 		`start = ["runuser", "-u", "me", "server"]`:                                "runuser",
@@ -260,10 +260,10 @@ start = ["cat", "x"]`
 }
 
 // Catches a response that is attributed to a dead node because the client contacted a different one.
-func TestWhoAnswered(t *testing.T) {
+func TestTheRespondingNodeIsRecorded(t *testing.T) {
 	for node, want := range map[any]string{nil: "n1", "": "n1", "n2": "n2", 3.0: "n1"} {
 		done := history.Event{Node: "n1", F: history.Write}
-		require.NoError(t, answer{Result: history.OK, Node: node}.fill(&done))
+		require.NoError(t, response{Result: history.OK, Node: node}.fill(&done))
 		require.Equal(t, want, done.Node)
 	}
 }
@@ -277,12 +277,12 @@ func TestClientPrograms(t *testing.T) {
 	elsewhere := put
 	elsewhere.Node = "n9"
 	for name, c := range map[string]struct {
-		op     workload.Op
-		answer string
-		want   history.Type
-		value  history.Value
-		error  string
-		broken string
+		op       workload.Op
+		response string
+		want     history.Type
+		value    history.Value
+		error    string
+		broken   string
 	}{
 		"read":           {read, `{"result":"ok","value":7,"revision":3}`, history.OK, history.Int(7), "", ""},
 		"read of a text": {read, `{"result":"ok","value":"7"}`, history.OK, history.Int(7), "", ""},
@@ -306,13 +306,13 @@ func TestClientPrograms(t *testing.T) {
 		"death": {put, `!`, history.Info, history.Int(7), "exited without a response", "a bug of the client"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Setenv(answersVariable, c.answer)
+			t.Setenv(answersVariable, c.response)
 			nodes := func() []cluster.Node { return []cluster.Node{{ID: "n1", ClientURL: "http://10.0.0.1:4100"}} }
 			connection, err := newConnection([]string{os.Args[0]}, t.TempDir(), 1, nodes)
 			require.NoError(t, err)
 			defer connection.Close()
 			timeout := time.Minute
-			if c.answer == "" {
+			if c.response == "" {
 				timeout = 50 * time.Millisecond
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
@@ -334,7 +334,7 @@ func TestClientPrograms(t *testing.T) {
 
 // A proxy cannot reach the nodes of a run. Catches a correct store that is reported as unavailable when http_proxy is
 // set.
-func TestClientProgramsAskNoProxy(t *testing.T) {
+func TestClientProgramsUseNoProxy(t *testing.T) {
 	t.Setenv("http_proxy", "http://127.0.0.1:3128")
 	t.Setenv("ALL_PROXY", "http://127.0.0.1:3128")
 	p, err := startProgram([]string{"sh", "-c", `read a; echo '{"error":"'$http_proxy$ALL_PROXY'"}'`}, t.TempDir())
@@ -346,7 +346,7 @@ func TestClientProgramsAskNoProxy(t *testing.T) {
 }
 
 // Catches a late response to an earlier request that is matched to a later one.
-func TestALateAnswerIsNobodys(t *testing.T) {
+func TestALateResponseIsDiscarded(t *testing.T) {
 	p, err := startProgram([]string{"sh",
 		"-c", `read a; read b; echo '{"result":"fail"}'; echo '{"result":"ok"}'; read c`}, t.TempDir())
 	require.NoError(t, err)
@@ -367,7 +367,7 @@ func TestALateAnswerIsNobodys(t *testing.T) {
 }
 
 // Catches a node's readiness or leadership being reported without regard to the client program's response.
-func TestTheClientTellsWhoLeadsAndWhoIsReady(t *testing.T) {
+func TestTheClientReportsRoleAndReadiness(t *testing.T) {
 	const program = `while read line; do case "$line" in
 *hello*) echo '{"result":"ok","knows":["role","ready"]}';;
 *ready*n3*) echo '{"result":"fail","error":"it copies"}';;
@@ -445,15 +445,15 @@ B = "2"`), 0o644))
 
 // Catches a program that is rebuilt for each run, or not rebuilt after its source changed, and a failed build that is
 // reported without a reason.
-func TestProgramsAreMadeOnce(t *testing.T) {
+func TestProgramsAreBuiltOnce(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	path := write(t, `start = ["server"]
 client = ["sh"]
 [program]
 server = ["sh", "make.sh", "{program}"]`)
-	folder := filepath.Dir(path)
+	dir := filepath.Dir(path)
 	source := func(text string) {
-		require.NoError(t, os.WriteFile(filepath.Join(folder, "make.sh"), []byte(text), 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "make.sh"), []byte(text), 0o644))
 	}
 	program := func() (string, error) {
 		s, err := Read(path)
@@ -471,7 +471,7 @@ server = ["sh", "make.sh", "{program}"]`)
 	changed, err := program()
 	require.NoError(t, err)
 	require.NotEqual(t, first, changed)
-	log, err := os.ReadFile(filepath.Join(folder, "log"))
+	log, err := os.ReadFile(filepath.Join(dir, "log"))
 	require.NoError(t, err)
 	require.Equal(t, "made\nmade\n", string(log))
 	source("echo no such library >&2; exit 1")
@@ -481,7 +481,7 @@ server = ["sh", "make.sh", "{program}"]`)
 
 // Catches a replay whose start script lacks the server that the file builds, and a program that is built although
 // another was given in its place.
-func TestProgramsAreMadeBesideOneThatIsGiven(t *testing.T) {
+func TestOtherProgramsAreBuiltIfOneIsGiven(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	s, err := Read(write(t, `start = ["starter", "server"]
 client = ["sh"]
@@ -492,7 +492,7 @@ server = ["cp", "/bin/sh", "{program}"]`))
 	given, err := s.Program(t.Context(), "/bin/sh")
 	require.NoError(t, err)
 	require.Equal(t, "/bin/sh", given)
-	require.FileExists(t, s.beside("server"))
+	require.FileExists(t, s.resolve("server"))
 }
 
 // Catches a Python client that cannot find the library, and outcomes that the library misclassifies. A request that may
@@ -521,7 +521,7 @@ coup.serve(Store)
 	server, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	asked := make(chan string, 10)
-	answers := map[string]string{"read k": "7", "write k 1": "done", "write k 2": "refused", "cas k 1 2": "done", "cas k 1 3": "no"}
+	responses := map[string]string{"read k": "7", "write k 1": "done", "write k 2": "refused", "cas k 1 2": "done", "cas k 1 3": "no"}
 	go func() {
 		for {
 			c, err := server.Accept()
@@ -532,10 +532,10 @@ coup.serve(Store)
 				defer c.Close()
 				for lines := bufio.NewScanner(c); lines.Scan(); {
 					asked <- lines.Text()
-					if answers[lines.Text()] == "" {
+					if responses[lines.Text()] == "" {
 						return // close the connection without a response
 					}
-					fmt.Fprintln(c, answers[lines.Text()])
+					fmt.Fprintln(c, responses[lines.Text()])
 				}
 			}()
 		}
@@ -578,7 +578,7 @@ coup.serve(Store)
 
 // Catches a node that is no longer observed on a busy machine because coup waits for a response that it has already
 // read, and a program that gets a new request before it has responded.
-func TestALateAnswerIsAwaitedOnce(t *testing.T) {
+func TestALateResponseIsAwaitedOnce(t *testing.T) {
 	by := newPool([]string{"sh", "-c", `while read a; do sleep 0.05; echo '{"result":"ok"}'; done`}, t.TempDir(), 1)
 	defer by.close()
 	by.workers.Wait()
@@ -588,7 +588,7 @@ func TestALateAnswerIsAwaitedOnce(t *testing.T) {
 	}{{time.Millisecond, errLate}, {time.Millisecond, errLate}, {time.Minute, nil}} {
 		ctx, cancel := context.WithTimeout(t.Context(), c.time)
 		defer cancel()
-		a, err := queryObserver(ctx, by, request{Op: asksReady, Node: "n1"})
+		a, err := queryObserver(ctx, by, request{Op: requestReady, Node: "n1"})
 		require.ErrorIs(t, err, c.err)
 		require.Equal(t, c.err == nil, a.Result == history.OK)
 	}
@@ -605,7 +605,7 @@ client = ["sh", "-c", "echo no such module >&2"]`))
 }
 
 // Catches a stop setting that is misparsed, and one that no process would understand.
-func TestHowNodesAreToldToEnd(t *testing.T) {
+func TestStopSettings(t *testing.T) {
 	order, err := stop{Signal: "INT", Codes: []int{0, 143}, Within: "30s"}.order()
 	require.NoError(t, err)
 	require.Equal(t, cluster.Stop{Signal: "INT", Codes: []int{0, 143}, Within: 30 * time.Second}, order)

@@ -19,8 +19,8 @@ var _ systems.Unpackable = (*System)(nil)
 // Unpack implements systems.Unpackable.
 func (s *System) Unpack() error {
 	programs := [][]string{s.Start}
-	for _, beside := range s.Service {
-		programs = append(programs, beside.Start)
+	for _, resolve := range s.Service {
+		programs = append(programs, resolve.Start)
 	}
 	for _, start := range programs {
 		if len(start) == 0 {
@@ -57,16 +57,16 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 	if l.Begins != cluster.Bootstrap && l.Begins != cluster.Auxiliary {
 		return cluster.Process{}, fmt.Errorf("%s does not support this kind of joining node", s.Name())
 	}
-	fill := s.filler(l)
+	fill := s.expander(l)
 	p := cluster.Process{Stop: s.stop}
 	if s.containers() {
 		p.Image, p.User = cmp.Or(s.built, s.Image), s.User
 	}
 	arguments, environment, files := s.arguments(), s.Environment, s.description.Files
 	if l.Begins == cluster.Auxiliary {
-		beside := s.Service[l.ID]
-		p.Image, p.User = cmp.Or(beside.Image, p.Image), beside.User
-		arguments, environment, files = beside.Start, beside.Environment, beside.Files
+		resolve := s.Service[l.ID]
+		p.Image, p.User = cmp.Or(resolve.Image, p.Image), resolve.User
+		arguments, environment, files = resolve.Start, resolve.Environment, resolve.Files
 		if s.release != "" {
 			p.Program = shell
 		} else if !s.containers() {
@@ -79,7 +79,7 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 	}
 	for _, argument := range arguments {
 		if !s.containers() {
-			argument = s.beside(argument)
+			argument = s.resolve(argument)
 		}
 		p.Arguments = append(p.Arguments, fill(argument))
 	}
@@ -99,13 +99,13 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 	return p, nil
 }
 
-// beside returns the absolute path of word if it names a built program or a file in the system file's directory, and
+// resolve returns the absolute path of word if it names a built program or a file in the system file's directory, and
 // word itself otherwise. This lets a run start in any directory.
-func (s *System) beside(word string) string {
+func (s *System) resolve(word string) string {
 	if made := s.made[word]; made != "" {
 		return made
 	}
-	if path := filepath.Join(s.folder, word); word != "" && !strings.HasPrefix(word, "-") && filepath.IsLocal(word) {
+	if path := filepath.Join(s.dir, word); word != "" && !strings.HasPrefix(word, "-") && filepath.IsLocal(word) {
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
 			return path
 		}
@@ -115,7 +115,7 @@ func (s *System) beside(word string) string {
 
 // program finds a program next to the system file or in PATH.
 func (s *System) program(word string) (string, error) {
-	if path := s.beside(word); path != word {
+	if path := s.resolve(word); path != word {
 		word = path
 	}
 	path, err := exec.LookPath(word)
@@ -138,7 +138,7 @@ func (s *System) Program(ctx context.Context, given string) (string, error) {
 		return "", err
 	}
 	if given != "" && s.release == "" {
-		if err := s.makePrograms(ctx, s.Start[0]); err != nil {
+		if err := s.buildPrograms(ctx, s.Start[0]); err != nil {
 			return "", err
 		}
 		return systems.ResolveProgram(given)
@@ -146,7 +146,7 @@ func (s *System) Program(ctx context.Context, given string) (string, error) {
 	if err := s.install(ctx); err != nil {
 		return "", err
 	}
-	if err := s.makePrograms(ctx, ""); err != nil {
+	if err := s.buildPrograms(ctx, ""); err != nil {
 		return "", err
 	}
 	if s.release != "" {

@@ -16,8 +16,8 @@ var library []byte
 // the user's cache, it returns environment unchanged, and Python reports the failed import.
 func withLibrary(environment []string) []string {
 	path, err := systems.Cached(filepath.Join(systems.CacheName("python", string(library)), "coup.py"),
-		func(folder string) (string, error) {
-			return "coup.py", os.WriteFile(filepath.Join(folder, "coup.py"), library, 0o644)
+		func(dir string) (string, error) {
+			return "coup.py", os.WriteFile(filepath.Join(dir, "coup.py"), library, 0o644)
 		})
 	if err != nil {
 		return environment

@@ -159,28 +159,28 @@ type memberField struct {
 }
 
 // adminRequest sends a membership request through a client program, and returns the response if its result is ok.
-func (s *System) adminRequest(ctx context.Context, nodes []cluster.Node, at cluster.Node, r request) (answer, error) {
+func (s *System) adminRequest(ctx context.Context, nodes []cluster.Node, at cluster.Node, r request) (response, error) {
 	p, err := s.admins.acquire(s)
 	if err != nil {
-		return answer{}, systems.Failed(err)
+		return response{}, systems.Failed(err)
 	}
 	if ctx.Err() != nil {
 		s.admins.put(p)
-		return answer{}, systems.Failed(errors.New("the client program did not start in time"))
+		return response{}, systems.Failed(errors.New("the client program did not start in time"))
 	}
 	timeout := time.Minute
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = time.Until(deadline)
 	}
 	r.Node, r.URL, r.URLs, r.Nodes = at.ID, at.ClientURL, at.Further.ByPort(), map[string]string{}
-	r.Timeout = max(timeout-lateness, timeout/2).Seconds()
+	r.Timeout = max(timeout-responseMargin, timeout/2).Seconds()
 	for _, n := range nodes {
 		if n.ClientURL != "" {
 			r.Nodes[n.ID] = n.ClientURL
 		}
 	}
 	// Ignore early cancellation by the caller, which would kill a program that is about to respond.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout+lateness)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout+responseMargin)
 	defer cancel()
 	a, err := p.roundTrip(ctx, r)
 	if err != nil {
@@ -226,7 +226,7 @@ func (a *adminPrograms) acquire(s *System) (*program, error) {
 	if err != nil {
 		return nil, err
 	}
-	return begin(command, s.folder)
+	return launchProgram(command, s.dir)
 }
 
 func (a *adminPrograms) put(p *program) {

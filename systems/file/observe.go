@@ -18,13 +18,13 @@ import (
 
 // Optional features that a client program may declare in its response to hello.
 const (
-	asksReady history.F = "ready" // request: is the node serving? The result is ok, or an error
-	asksRole  history.F = "role"  // request: the node's role, "leader" or any other word
-	scans     history.F = "scan"  // transactions can read all keys with a prefix
+	requestReady history.F = "ready" // request: is the node serving? The result is ok, or an error
+	requestRole  history.F = "role"  // request: the node's role, "leader" or any other word
+	scans        history.F = "scan"  // transactions can read all keys with a prefix
 )
 
-// observeBound is the timeout for querying a node's readiness and role.
-const observeBound = time.Second
+// observeTimeout is the timeout for querying a node's readiness and role.
+const observeTimeout = time.Second
 
 // Observe implements systems.Connection.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
@@ -32,14 +32,14 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	if o.Error != "" {
 		return o
 	}
-	ctx, cancel := context.WithTimeout(ctx, observeBound)
+	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	for _, about := range []history.F{asksReady, asksRole} {
+	for _, about := range []history.F{requestReady, requestRole} {
 		if !c.supports(about) {
 			continue
 		}
 		question := request{Op: about, Node: node.ID, URL: node.ClientURL, URLs: node.Further.ByPort()}
-		if about == asksReady {
+		if about == requestReady {
 			question.Nodes = map[string]string{}
 			for _, n := range c.nodes() {
 				question.Nodes[n.ID] = n.ClientURL
@@ -51,7 +51,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 			o.Error = "the client program " + err.Error()
 		case a.Result != history.OK:
 			o.Error = "not ready: " + a.Error
-		case about == asksRole:
+		case about == requestRole:
 			if o.Of, err = partsOf(a.Of); err == nil {
 				o.Term, err = termOf(a)
 			}
@@ -70,7 +70,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 }
 
 // queryObserver sends one request through a node's observer program.
-func queryObserver(ctx context.Context, by *pool, question request) (a answer, err error) {
+func queryObserver(ctx context.Context, by *pool, question request) (a response, err error) {
 	p, err := by.acquire(ctx)
 	if err != nil { // it is still starting, or busy with an earlier request
 		return a, cmp.Or(by.failed(), err)
@@ -92,7 +92,7 @@ func (c *connection) observer(node string) *pool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.observers[node] == nil || c.observers[node].failed() != nil {
-		c.observers[node] = newPool(c.command, c.folder, 1)
+		c.observers[node] = newPool(c.command, c.dir, 1)
 	}
 	return c.observers[node]
 }
@@ -101,13 +101,13 @@ func (c *connection) observer(node string) *pool {
 func (c *connection) supports(about history.F) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Contains(c.questions, about)
+	return slices.Contains(c.declared, about)
 }
 
 // partsOf decodes the field "of", which names one shard or a list of shards.
-func partsOf(said any) (parts []string, err error) {
-	several, _ := said.([]any)
-	if one, ok := said.(string); ok {
+func partsOf(output any) (parts []string, err error) {
+	several, _ := output.([]any)
+	if one, ok := output.(string); ok {
 		several = []any{one}
 	}
 	for _, part := range several {
@@ -118,14 +118,14 @@ func partsOf(said any) (parts []string, err error) {
 		}
 		parts = append(parts, name)
 	}
-	if said != nil && len(several) == 0 {
-		return nil, fmt.Errorf("the response to role has of = %v: it must be a string, or a list of strings, naming what the node leads", said)
+	if output != nil && len(several) == 0 {
+		return nil, fmt.Errorf("the response to role has of = %v: it must be a string, or a list of strings, naming what the node leads", output)
 	}
 	return parts, nil
 }
 
 // termOf decodes the field "term" of a response to role. It returns 0 if there is none.
-func termOf(a answer) (term uint64, err error) {
+func termOf(a response) (term uint64, err error) {
 	if len(a.Term) > 0 && json.Unmarshal(a.Term, &term) != nil {
 		return 0, fmt.Errorf("the response to role has term = %.80s: it must be a whole number of 0 or more", a.Term)
 	}

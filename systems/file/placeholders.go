@@ -9,8 +9,8 @@ import (
 	"coup/cluster"
 )
 
-// filled returns an error if text contains a placeholder that is not in known.
-func filled(text string, known []string) error {
+// checkPlaceholders returns an error if text contains a placeholder that is not in known.
+func checkPlaceholders(text string, known []string) error {
 	for _, found := range placeholder.FindAllStringSubmatch(text, -1) {
 		if !slices.Contains(known, found[1]) {
 			return fmt.Errorf("%q: unknown placeholder %s: use one of {%s}, or write {lbrace}%s} for literal braces", text,
@@ -35,7 +35,7 @@ const maxExpanded = 16 << 20
 // checkExpansion returns an error if {peers} could expand to too much in texts, in the largest cluster.
 func (s *System) checkExpansion(texts []string) error {
 	const longestValue = 64 // of a placeholder in peer, such as an address
-	peers := mostNodes * (len(s.Peer) + longestValue*strings.Count(s.Peer, "{") + len(s.Separator))
+	peers := maxNodes * (len(s.Peer) + longestValue*strings.Count(s.Peer, "{") + len(s.Separator))
 	uses := 0
 	for _, text := range texts {
 		uses += strings.Count(text, "{peers}")
@@ -47,15 +47,15 @@ func (s *System) checkExpansion(texts []string) error {
 	return nil
 }
 
-// filler returns a function that expands the placeholders for one node.
-func (s *System) filler(l cluster.Launch) func(text string) string {
+// expander returns a function that expands the placeholders for one node.
+func (s *System) expander(l cluster.Launch) func(text string) string {
 	var peers []string
 	for _, p := range l.Peers {
 		peers = append(peers, strings.NewReplacer(s.member(p)...).Replace(s.Peer))
 	}
 	words := []string{"{data}", l.Data, "{files}", l.Kept, "{peers}", strings.Join(peers, s.Separator)}
-	for _, beside := range l.Services {
-		words = append(words, "{"+beside.ID+"}", beside.Address)
+	for _, resolve := range l.Services {
+		words = append(words, "{"+resolve.ID+"}", resolve.Address)
 	}
 	// One pass, so that the result of one replacement is never taken for another placeholder.
 	return strings.NewReplacer(append(words, s.member(l.Member)...)...).Replace

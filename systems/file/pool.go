@@ -14,20 +14,20 @@ import (
 // A pool keeps client programs running. A caller takes one for a request, and then gives it back.
 type pool struct {
 	command []string
-	folder  string
+	dir     string
 	idle    chan *program
 	ended   context.Context
 	end     context.CancelFunc
 	workers sync.WaitGroup
 
-	mu        sync.Mutex
-	failure   error       // why a program could not be started
-	questions []history.F // the operations and optional requests that the programs declared
+	mu       sync.Mutex
+	failure  error       // why a program could not be started
+	declared []history.F // the operations and optional requests that the programs declared
 }
 
 // newPool starts count programs in the background. Each becomes available once it has responded to hello.
-func newPool(command []string, folder string, count int) *pool {
-	c := &pool{command: command, folder: folder, idle: make(chan *program, count)}
+func newPool(command []string, dir string, count int) *pool {
+	c := &pool{command: command, dir: dir, idle: make(chan *program, count)}
 	c.ended, c.end = context.WithCancel(context.Background())
 	for range count {
 		c.start()
@@ -37,14 +37,14 @@ func newPool(command []string, folder string, count int) *pool {
 
 func (c *pool) start() {
 	c.workers.Go(func() {
-		p, err := begin(c.command, c.folder)
+		p, err := launchProgram(c.command, c.dir)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if err != nil {
 			c.failure = err
 			return
 		}
-		c.questions = p.questions
+		c.declared = p.declared
 		c.idle <- p
 	})
 }
@@ -59,8 +59,8 @@ func (c *pool) acquire(ctx context.Context) (*program, error) {
 	}
 }
 
-// lateBound is how long a program that missed its deadline may still take to respond. It allows for a busy machine.
-const lateBound = 10 * time.Second
+// lateTimeout is how long a program that missed its deadline may still take to respond. It allows for a busy machine.
+const lateTimeout = 10 * time.Second
 
 // back returns a program to the pool, given the error of its request. A late program is reused once its response has
 // arrived and been discarded. One that never responds, or that failed in another way, is replaced.
@@ -70,9 +70,9 @@ func (c *pool) back(p *program, err error) {
 		c.idle <- p
 	case errors.Is(err, errLate):
 		c.workers.Go(func() {
-			ctx, cancel := context.WithTimeout(c.ended, lateBound)
+			ctx, cancel := context.WithTimeout(c.ended, lateTimeout)
 			defer cancel()
-			if _, err := p.answer(ctx); err != nil {
+			if _, err := p.response(ctx); err != nil {
 				c.replace(p)
 				return
 			}
@@ -117,8 +117,8 @@ type connection struct {
 }
 
 // newConnection returns once all programs are ready, so that no operation waits for one to start.
-func newConnection(command []string, folder string, count int, nodes func() []cluster.Node) (*connection, error) {
-	c := &connection{pool: newPool(command, folder, count), nodes: nodes, observers: map[string]*pool{},
+func newConnection(command []string, dir string, count int, nodes func() []cluster.Node) (*connection, error) {
+	c := &connection{pool: newPool(command, dir, count), nodes: nodes, observers: map[string]*pool{},
 		leaders: map[string]string{}}
 	c.workers.Wait()
 	if err := c.failed(); err != nil {

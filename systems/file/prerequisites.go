@@ -107,7 +107,7 @@ func (s *System) missingForClient(ctx context.Context, e *MissingError) {
 	if len(s.Client) < 2 || filepath.Base(s.Client[0]) != "python3" {
 		return
 	}
-	source, _ := plaintext.ReadConfig(s.beside(s.Client[1])) // if it is not a file, starting the client reports that
+	source, _ := plaintext.ReadConfig(s.resolve(s.Client[1])) // if it is not a file, starting the client reports that
 	var modules []string
 	for _, found := range pythonImport.FindAllStringSubmatch(string(source), -1) {
 		if pythonPackages[found[1]] != "" {
@@ -119,7 +119,7 @@ func (s *System) missingForClient(ctx context.Context, e *MissingError) {
 		e.add(s.Client[0], "python3")
 	} else if len(modules) > 0 {
 		probe := exec.CommandContext(ctx, python, append([]string{"-c", absentModules}, modules...)...)
-		probe.Dir = s.folder
+		probe.Dir = s.dir
 		absent, _ := probe.Output()
 		modules = strings.Fields(string(absent))
 	}

@@ -14,8 +14,8 @@ import (
 	"coup/systems"
 )
 
-// itsPath is the placeholder for the output path in a command that builds a program.
-const itsPath = "{program}"
+// programPlaceholder is the placeholder for the output path in a command that builds a program.
+const programPlaceholder = "{program}"
 
 // checkPrograms validates the [program] table. Each command must mention its output path or be a go install.
 func (s *System) checkPrograms() error {
@@ -23,55 +23,55 @@ func (s *System) checkPrograms() error {
 		if name != filepath.Base(name) || strings.HasPrefix(name, ".") {
 			return fmt.Errorf("program: %q is not a valid program name", name)
 		}
-		if line := strings.Join(command, " "); !strings.Contains(line, itsPath) && !strings.HasPrefix(line, "go install ") {
-			return fmt.Errorf(`program.%s: set it to the command that builds the program, such as ["cc", "-o", "%s", "%s.c"]`, name, itsPath,
+		if line := strings.Join(command, " "); !strings.Contains(line, programPlaceholder) && !strings.HasPrefix(line, "go install ") {
+			return fmt.Errorf(`program.%s: set it to the command that builds the program, such as ["cc", "-o", "%s", "%s.c"]`, name, programPlaceholder,
 				name)
 		}
 	}
 	return nil
 }
 
-// makePrograms builds those of the file's programs that are not in the user's cache, except the one named given. A
+// buildPrograms builds those of the file's programs that are not in the user's cache, except the one named given. A
 // program is rebuilt if its command changes, or a file that the command names.
-func (s *System) makePrograms(ctx context.Context, given string) error {
+func (s *System) buildPrograms(ctx context.Context, given string) error {
 	for name := range s.Programs {
 		if name == given {
 			continue
 		}
-		if err := s.makeProgram(ctx, name); err != nil {
+		if err := s.buildProgram(ctx, name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// makeProgram builds one of the file's programs, unless it is in the user's cache.
-func (s *System) makeProgram(ctx context.Context, name string) error {
+// buildProgram builds one of the file's programs, unless it is in the user's cache.
+func (s *System) buildProgram(ctx context.Context, name string) error {
 	command := slices.Clone(s.Programs[name])
 	for i, word := range command {
-		command[i] = strings.ReplaceAll(word, itsVersion, s.description.Version)
+		command[i] = strings.ReplaceAll(word, versionPlaceholder, s.description.Version)
 	}
 	if s.release != "" {
 		command = append([]string{"unshare", "--mount", shell}, s.inRelease(command)...)
 	}
 	of := slices.Clone(command)
 	for _, word := range command {
-		text, _ := os.ReadFile(s.beside(word))
+		text, _ := os.ReadFile(s.resolve(word))
 		of = append(of, string(text))
 	}
 	path, err := systems.Cached(filepath.Join(systems.CacheName(name, of...), name),
-		func(folder string) (string, error) {
+		func(dir string) (string, error) {
 			systems.ReportProgress(ctx, fmt.Sprintf("building %s (first use only)", name))
 			words := slices.Clone(command)
 			for i, word := range words {
-				words[i] = strings.ReplaceAll(word, itsPath, filepath.Join(folder, name))
+				words[i] = strings.ReplaceAll(word, programPlaceholder, filepath.Join(dir, name))
 			}
 			made := exec.CommandContext(ctx, words[0], words[1:]...)
-			made.Dir, made.Env = s.folder, append(os.Environ(), "GOBIN="+folder)
-			var said process.Tail
-			made.Stdout, made.Stderr = &said, &said
+			made.Dir, made.Env = s.dir, append(os.Environ(), "GOBIN="+dir)
+			var output process.Tail
+			made.Stdout, made.Stderr = &output, &output
 			if err := process.RunBuild(made); err != nil {
-				return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, format.LastLine(said.String()))
+				return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, format.LastLine(output.String()))
 			}
 			return name, nil
 		})

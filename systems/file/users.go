@@ -7,26 +7,26 @@ import (
 	"slices"
 )
 
-// changer matches programs that change the user of a process or the owner of a file.
-var changer = regexp.MustCompile(`\b(runuser|gosu|su-exec|setpriv|chown)\b|\bsu -`)
+// changesUser matches programs that change the user of a process or the owner of a file.
+var changesUser = regexp.MustCompile(`\b(runuser|gosu|su-exec|setpriv|chown)\b|\bsu -`)
 
-// mostScript is the size in bytes of the largest script that ChangesUser searches.
-const mostScript = 1 << 16
+// maxScript is the size in bytes of the largest script that ChangesUser searches.
+const maxScript = 1 << 16
 
 // ChangesUser returns the name of a program with which a node changes its user, or "" if none is found. It searches the
 // start command, the scripts that it names, and the node's files.
 func (s *System) ChangesUser() string {
 	texts := slices.Concat(s.Start, slices.Collect(maps.Values(s.description.Files)))
 	for _, word := range s.Start {
-		if path := s.beside(word); path != word {
-			if info, err := os.Stat(path); err == nil && info.Size() <= mostScript {
+		if path := s.resolve(word); path != word {
+			if info, err := os.Stat(path); err == nil && info.Size() <= maxScript {
 				script, _ := os.ReadFile(path)
 				texts = append(texts, string(script))
 			}
 		}
 	}
 	for _, text := range texts {
-		if found := changer.FindString(text); found != "" {
+		if found := changesUser.FindString(text); found != "" {
 			return found
 		}
 	}

@@ -20,16 +20,16 @@ import (
 
 // validate reports the first error in the system file, and parses its durations and custom faults.
 func (s *System) validate() error {
-	var told []string
+	var given []string
 	for _, k := range []struct{ key, value string }{{"image", s.Image}, {"build", s.Build}, {"project", s.Project},
 		{"compose", s.Compose}, {"unit", s.Unit}, {"pidfile", s.PIDFile}} {
 		if k.value != "" {
-			told = append(told, k.key)
+			given = append(given, k.key)
 		}
 	}
 	switch {
-	case len(told) > 1:
-		return fmt.Errorf("%s each define the nodes: keep only one of them", strings.Join(told, " and "))
+	case len(given) > 1:
+		return fmt.Errorf("%s each define the nodes: keep only one of them", strings.Join(given, " and "))
 	case s.Data != "" && (!s.attached() || !filepath.IsAbs(s.Data)):
 		return errors.New(
 			"data must be an absolute path, and applies only to a system that is already running; other nodes use {data}")
@@ -38,11 +38,11 @@ func (s *System) validate() error {
 	case s.PIDFile != "" && (!filepath.IsAbs(s.PIDFile) || len(s.Start) == 0 || s.Start[0] == ""):
 		return errors.New(
 			"pidfile must be an absolute path on each machine, and requires start, the command that restarts the process")
-	case s.PIDFile != "" && filled(strings.Join(s.Start, " "), []string{"lbrace", "rbrace"}) != nil:
+	case s.PIDFile != "" && checkPlaceholders(strings.Join(s.Start, " "), []string{"lbrace", "rbrace"}) != nil:
 		return errors.New("with pidfile, start runs unchanged on each machine: it has no placeholders except {lbrace} and {rbrace}")
 	case s.PIDFile != "" && len(s.Environment)+len(s.description.Files) == 0:
 	case s.attached() && len(s.Start)+len(s.Environment)+len(s.description.Files) > 0 && len(s.to.Containers) == 0:
-		return fmt.Errorf("%s defines how nodes start: remove start, environment and files", told[0])
+		return fmt.Errorf("%s defines how nodes start: remove start, environment and files", given[0])
 	case s.attached():
 	case !s.containers() && s.User != "":
 		return errors.New("user applies only to an image: remove it, or set image")
@@ -66,25 +66,25 @@ func (s *System) validate() error {
 	}
 	texts := slices.Concat(s.arguments(), []string{s.Peer}, slices.Collect(maps.Values(s.Environment)))
 	known := placeholders
-	for name, beside := range s.Service {
+	for name, resolve := range s.Service {
 		if !serviceName.MatchString(name) || slices.Contains(placeholders, name) {
 			return fmt.Errorf("service: %q is not a valid name: use lowercase letters, and none of %s", name,
 				strings.Join(placeholders, ", "))
 		}
-		if !s.containers() && beside.Image != "" || beside.Image == "" && len(beside.Start) == 0 {
+		if !s.containers() && resolve.Image != "" || resolve.Image == "" && len(resolve.Start) == 0 {
 			return fmt.Errorf("service.%s: set start to its command; it may have an image only if the nodes have one", name)
 		}
-		texts = slices.Concat(texts, beside.Start, slices.Collect(maps.Values(beside.Environment)))
+		texts = slices.Concat(texts, resolve.Start, slices.Collect(maps.Values(resolve.Environment)))
 		known = append(slices.Clone(known), name)
 	}
 	for _, text := range texts {
-		if err := filled(text, known); err != nil {
+		if err := checkPlaceholders(text, known); err != nil {
 			return err
 		}
 	}
 	texts = slices.AppendSeq(texts, maps.Values(s.description.Files))
-	for _, beside := range s.Service {
-		texts = slices.AppendSeq(texts, maps.Values(beside.Files))
+	for _, resolve := range s.Service {
+		texts = slices.AppendSeq(texts, maps.Values(resolve.Files))
 	}
 	for _, f := range s.Fault {
 		texts = slices.Concat(texts, f.Begin, f.End, f.Proof, f.Side)

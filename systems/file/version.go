@@ -16,8 +16,8 @@ import (
 	"coup/systems"
 )
 
-// itsVersion is the placeholder for the version under test in a command that builds a program.
-const itsVersion = "{version}"
+// versionPlaceholder is the placeholder for the version under test in a command that builds a program.
+const versionPlaceholder = "{version}"
 
 var (
 	// releaseName matches the name of a Debian release, such as trixie.
@@ -34,10 +34,10 @@ func (s *System) checkVersions() error {
 	}
 	named := false
 	for _, command := range s.Programs {
-		named = named || strings.Contains(strings.Join(command, " "), itsVersion)
+		named = named || strings.Contains(strings.Join(command, " "), versionPlaceholder)
 	}
 	if named != (s.description.Version != "") {
-		return errors.New("version and " + itsVersion + " in a command of [program] belong together: write both, or neither")
+		return errors.New("version and " + versionPlaceholder + " in a command of [program] belong together: write both, or neither")
 	}
 	return nil
 }
@@ -77,12 +77,12 @@ func (s *System) Version(ctx context.Context) string {
 		}
 		query = slices.Insert(query, 0, "--admindir="+filepath.Join(s.root, "var/lib/dpkg"))
 	}
-	said, _ := exec.CommandContext(ctx, "dpkg-query", query...).Output()
-	return makersVersion(string(said))
+	output, _ := exec.CommandContext(ctx, "dpkg-query", query...).Output()
+	return upstreamVersion(string(output))
 }
 
-// makersVersion returns the upstream part of a Debian package version.
-func makersVersion(debian string) string {
+// upstreamVersion returns the upstream part of a Debian package version.
+func upstreamVersion(debian string) string {
 	version := debian[strings.Index(debian, ":")+1:]
 	if end := strings.IndexAny(version, "+-~"); end >= 0 {
 		return version[:end]
@@ -96,20 +96,20 @@ func (s *System) install(ctx context.Context) (err error) {
 		return nil
 	}
 	s.root, err = systems.Cached(filepath.Join("debian", systems.CacheName(s.release, s.Packages...)),
-		func(folder string) (string, error) {
+		func(dir string) (string, error) {
 			if _, err := exec.LookPath("mmdebstrap"); err != nil || os.Geteuid() != 0 {
 				return "", fmt.Errorf("%s: install mmdebstrap and run as root, so that coup can unpack the packages of %s", s.Name(),
 					s.release)
 			}
 			systems.ReportProgress(ctx, fmt.Sprintf("installing %s from Debian %s (first use only)", strings.Join(s.Packages, ", "), s.release))
 			unpack := exec.CommandContext(ctx, "mmdebstrap", "--quiet", "--variant=essential",
-				"--include="+strings.Join(s.Packages, ","), s.release, filepath.Join(folder, "root"))
-			var said process.Tail
-			unpack.Stdout, unpack.Stderr = &said, &said
+				"--include="+strings.Join(s.Packages, ","), s.release, filepath.Join(dir, "root"))
+			var output process.Tail
+			unpack.Stdout, unpack.Stderr = &output, &output
 			if err := process.RunBuild(unpack); err != nil {
-				return "", fmt.Errorf("%s: mmdebstrap: %w: %s", s.Name(), err, format.LastLine(said.String()))
+				return "", fmt.Errorf("%s: mmdebstrap: %w: %s", s.Name(), err, format.LastLine(output.String()))
 			}
-			return "root", mergeUsr(filepath.Join(folder, "root"))
+			return "root", mergeUsr(filepath.Join(dir, "root"))
 		})
 	return err
 }
@@ -156,12 +156,12 @@ func moveInto(from, to string) error {
 // shell starts the programs of a release.
 const shell = "/bin/sh"
 
-// entering is a script that mounts the release's /etc and /usr, found under $0, over those of the machine, and then
+// enterRelease is a script that mounts the release's /etc and /usr, found under $0, over those of the machine, and then
 // runs its arguments. It needs a private mount namespace, which each node has. The node's data and files stay in place.
-const entering = `mount --bind "$0/etc" /etc && mount --bind "$0/usr" /usr && hash -r &&
+const enterRelease = `mount --bind "$0/etc" /etc && mount --bind "$0/usr" /usr && hash -r &&
 PATH=/usr/sbin:/usr/bin exec "$@"`
 
 // inRelease returns the shell arguments that run a command with the release's packages.
 func (s *System) inRelease(command []string) []string {
-	return slices.Concat([]string{"-c", entering, s.root}, command)
+	return slices.Concat([]string{"-c", enterRelease, s.root}, command)
 }

@@ -53,10 +53,10 @@ func TestNodesOfARelease(t *testing.T) {
 	s.root = "/root of trixie"
 	node, err := s.Process(cluster.Launch{Begins: cluster.Bootstrap})
 	require.NoError(t, err)
-	require.Equal(t, []string{"-c", entering, s.root, "server", "4100"}, node.Arguments)
+	require.Equal(t, []string{"-c", enterRelease, s.root, "server", "4100"}, node.Arguments)
 	service, err := s.Process(cluster.Launch{Member: cluster.Member{ID: "lock"}, Begins: cluster.Auxiliary})
 	require.NoError(t, err)
-	require.Equal(t, []string{"-c", entering, s.root, "locker"}, service.Arguments)
+	require.Equal(t, []string{"-c", enterRelease, s.root, "locker"}, service.Arguments)
 }
 
 // Catches nodes on Debian 11 that cannot find a shell, and a program that is replaced by a link which then points to
@@ -83,10 +83,10 @@ func TestAnOldReleaseHasAllBelowUsr(t *testing.T) {
 
 // Catches a Debian version number in place of the upstream one. PostgreSQL's package comes from a source package with
 // version 248.
-func TestAPackageTellsTheVersionOfItsMakers(t *testing.T) {
+func TestUpstreamVersionOfAPackage(t *testing.T) {
 	for debian, makers := range map[string]string{"15+248+deb12u2": "15", "5:7.0.15-1~deb12u10": "7.0.15",
 		"2.5.13+dfsg-5": "2.5.13", "1.11.1": "1.11.1", "": ""} {
-		require.Equal(t, makers, makersVersion(debian))
+		require.Equal(t, makers, upstreamVersion(debian))
 	}
 }
 

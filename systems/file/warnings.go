@@ -72,7 +72,7 @@ func placeholderWarnings(text, path string, known []string) (warnings []string) 
 		whole, word := text[at[0]:at[1]], text[at[2]:at[3]]
 		exact, meant := placeholder.MatchString(whole), plaintext.DidYouMean(word, known)
 		switch {
-		case exact && (slices.Contains(known, word) || whole == itsVersion), at[0] > 0 && text[at[0]-1] == '$':
+		case exact && (slices.Contains(known, word) || whole == versionPlaceholder), at[0] > 0 && text[at[0]-1] == '$':
 		case meant != "" || exact && strings.Contains(path, "files."):
 			warnings = append(warnings, fmt.Sprintf("In the system file, %s in %s is not a placeholder and is left as it is%s",
 				whole, path, cmp.Or(meant, ".")))

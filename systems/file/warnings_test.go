@@ -62,7 +62,7 @@ func TestLiteralBraces(t *testing.T) {
 func TestUnknownDeclarationsAreNamed(t *testing.T) {
 	s, err := readText(t, "start = ['s']")
 	require.NoError(t, err)
-	s.declared = []string{"read", "delete", "large-values", string(asksRole), string(asksReady), string(scans),
+	s.declared = []string{"read", "delete", "large-values", string(requestRole), string(requestReady), string(scans),
 		string(listMembers), string(addMember), string(removeMember), string(addLearner), string(promoteMember)}
 	require.Empty(t, s.Warnings())
 	s.declared = []string{"large_values"}

@@ -16,15 +16,15 @@ import (
 	"coup/internal/format"
 )
 
-// A plainTxn is a transaction in a history that is short enough to try every order.
-type plainTxn struct {
+// A referenceTxn is a transaction in a history that is short enough to try every order.
+type referenceTxn struct {
 	process    int
 	begin, end int
 	outcome    history.Type
-	ops        []plainOp
+	ops        []referenceOp
 }
 
-type plainOp struct {
+type referenceOp struct {
 	write bool
 	key   int
 	value int   // the value written
@@ -32,24 +32,24 @@ type plainOp struct {
 	scan  bool  // one of the reads that make up a scan, which reads all keys atomically
 }
 
-// A plainJudge searches for an order that the definition of an isolation level allows. Read-uncommitted requires only
+// A referenceChecker searches for an order that the definition of an isolation level allows. Read-uncommitted requires only
 // that the writes of transactions do not interleave. Under read-committed, each read sees some earlier commit. Under
 // snapshot isolation, all reads see the same commit, and no other transaction has written the same keys since. Under
 // serializability, they see the latest commit. Under prefix, other transactions may have written the keys since. Under
 // causal and read-atomic, a transaction has observed some others, and each of its reads sees an earlier commit that is
 // no older than their writes.
-type plainJudge struct {
+type referenceChecker struct {
 	level     forbids
 	registers bool
-	txns      []plainTxn
+	txns      []referenceTxn
 	effect    []bool // whether each transaction with an unknown outcome took effect
 	at        []int  // the 1-based position of each transaction in the order; 0 if not yet placed
 	states    [][][]int
 }
 
-const plainKeys = 3
+const referenceKeys = 3
 
-func (p *plainJudge) anyOrder() bool {
+func (p *referenceChecker) anyOrder() bool {
 	var open []int
 	p.effect = make([]bool, len(p.txns))
 	for i, t := range p.txns {
@@ -63,7 +63,7 @@ func (p *plainJudge) anyOrder() bool {
 			p.effect[i] = chosen>>bit&1 == 1
 		}
 		p.at = make([]int, len(p.txns))
-		p.states = [][][]int{make([][]int, plainKeys)}
+		p.states = [][][]int{make([][]int, referenceKeys)}
 		if p.known() && p.extend() {
 			return true
 		}
@@ -72,12 +72,12 @@ func (p *plainJudge) anyOrder() bool {
 }
 
 // known reports whether every value that was read was written once.
-func (p *plainJudge) known() bool {
+func (p *referenceChecker) known() bool {
 	for _, t := range p.txns {
 		for _, op := range t.ops {
 			for i, v := range op.found {
-				written := slices.ContainsFunc(p.txns, func(t plainTxn) bool {
-					return slices.ContainsFunc(t.ops, func(o plainOp) bool { return o.write && o.key == op.key && o.value == v })
+				written := slices.ContainsFunc(p.txns, func(t referenceTxn) bool {
+					return slices.ContainsFunc(t.ops, func(o referenceOp) bool { return o.write && o.key == op.key && o.value == v })
 				})
 				if t.outcome == history.OK && (!written || slices.Contains(op.found[:i], v)) {
 					return false
@@ -88,7 +88,7 @@ func (p *plainJudge) known() bool {
 	return true
 }
 
-func (p *plainJudge) before(a, b int) bool {
+func (p *referenceChecker) before(a, b int) bool {
 	switch x, y := p.txns[a], p.txns[b]; p.level.scope {
 	case session:
 		return a < b && x.process == y.process
@@ -98,7 +98,7 @@ func (p *plainJudge) before(a, b int) bool {
 	return false
 }
 
-func (p *plainJudge) extend() bool {
+func (p *referenceChecker) extend() bool {
 	whole := true
 	for i := range p.txns {
 		if !p.effect[i] || p.at[i] > 0 {
@@ -130,7 +130,7 @@ func (p *plainJudge) extend() bool {
 	return whole && (p.level.strength != uncommitted || p.registers || p.unmixed())
 }
 
-func (p *plainJudge) write(held []int, value int) []int {
+func (p *referenceChecker) write(held []int, value int) []int {
 	if p.registers {
 		return []int{value}
 	}
@@ -138,7 +138,7 @@ func (p *plainJudge) write(held []int, value int) []int {
 }
 
 // fits reports whether transaction i can come next, given that it has observed the order up to position since.
-func (p *plainJudge) fits(i, since int) bool {
+func (p *referenceChecker) fits(i, since int) bool {
 	t, last := p.txns[i], len(p.states)-1
 	if t.outcome != history.OK {
 		since = last
@@ -166,7 +166,7 @@ func (p *plainJudge) fits(i, since int) bool {
 	return true
 }
 
-func (p *plainJudge) sees(t plainTxn, state [][]int) bool {
+func (p *referenceChecker) sees(t referenceTxn, state [][]int) bool {
 	state = slices.Clone(state)
 	for _, op := range t.ops {
 		if op.write {
@@ -180,7 +180,7 @@ func (p *plainJudge) sees(t plainTxn, state [][]int) bool {
 
 // fitsCommitted reports whether each read sees an earlier commit, or the latest commit plus some of the transaction's
 // own writes.
-func (p *plainJudge) fitsCommitted(t plainTxn) bool {
+func (p *referenceChecker) fitsCommitted(t referenceTxn) bool {
 	for i, op := range t.ops {
 		if op.write {
 			continue
@@ -205,7 +205,7 @@ func (p *plainJudge) fitsCommitted(t plainTxn) bool {
 
 // seen returns the transactions that transaction i must have observed: those whose writes it read and, under causal,
 // the earlier ones of its process and everything that these observed.
-func (p *plainJudge) seen(i int) (seen []int) {
+func (p *referenceChecker) seen(i int) (seen []int) {
 	t := p.txns[i]
 	for j, other := range p.txns {
 		direct := p.before(j, i)
@@ -227,7 +227,7 @@ func (p *plainJudge) seen(i int) (seen []int) {
 
 // fitsSeen reports whether a transaction is internally consistent and reads nothing older than the transactions that it
 // has observed.
-func (p *plainJudge) fitsSeen(i int) bool {
+func (p *referenceChecker) fitsSeen(i int) bool {
 	held, known := make(map[int][]int), make(map[int]bool) // the transaction's view of each key
 	for _, op := range p.txns[i].ops {
 		own := held[op.key]
@@ -254,7 +254,7 @@ func (p *plainJudge) fitsSeen(i int) bool {
 }
 
 // includes reports whether the result of a read is no older than the writes of transaction j.
-func (p *plainJudge) includes(read plainOp, j int) bool {
+func (p *referenceChecker) includes(read referenceOp, j int) bool {
 	for _, w := range p.txns[j].ops {
 		if !w.write || w.key != read.key || slices.Contains(read.found, w.value) {
 			continue
@@ -274,8 +274,8 @@ func (p *plainJudge) includes(read plainOp, j int) bool {
 }
 
 // unmixed reports whether each list was written in the order in which it was read, if all reads agree on one order.
-func (p *plainJudge) unmixed() bool {
-	for key := range plainKeys {
+func (p *referenceChecker) unmixed() bool {
+	for key := range referenceKeys {
 		var longest []int
 		agree := true
 		for _, t := range p.txns {
@@ -301,11 +301,11 @@ func (p *plainJudge) unmixed() bool {
 }
 
 // randomTxns returns the transactions of a system that loses, interleaves and delays a random share of its writes.
-func randomTxns(random *rand.Rand, registers, scans bool) []plainTxn {
-	txns := make([]plainTxn, 2+random.IntN(5))
+func randomTxns(random *rand.Rand, registers, scans bool) []referenceTxn {
+	txns := make([]referenceTxn, 2+random.IntN(5))
 	wrong := random.IntN(4)
-	value, states := 0, [][][]int{make([][]int, plainKeys)}
-	p := plainJudge{registers: registers}
+	value, states := 0, [][][]int{make([][]int, referenceKeys)}
+	p := referenceChecker{registers: registers}
 	for i := range txns {
 		t := &txns[i]
 		t.process, t.outcome = random.IntN(4), history.OK
@@ -330,16 +330,16 @@ func randomTxns(random *rand.Rand, registers, scans bool) []plainTxn {
 		view, next := slices.Clone(base), slices.Clone(states[len(states)-1])
 		for range 1 + random.IntN(3) {
 			if scans && random.IntN(3) == 0 {
-				for key := range plainKeys {
+				for key := range referenceKeys {
 					found := view[key]
 					if random.IntN(12) < wrong {
 						found = states[random.IntN(len(states))][key]
 					}
-					t.ops = append(t.ops, plainOp{key: key, found: found, scan: true})
+					t.ops = append(t.ops, referenceOp{key: key, found: found, scan: true})
 				}
 				continue
 			}
-			op := plainOp{key: random.IntN(plainKeys), write: random.IntN(2) == 0}
+			op := referenceOp{key: random.IntN(referenceKeys), write: random.IntN(2) == 0}
 			if op.write {
 				value++
 				op.value = value
@@ -372,7 +372,7 @@ func randomTxns(random *rand.Rand, registers, scans bool) []plainTxn {
 	return txns
 }
 
-func (t plainTxn) op(registers bool) history.Op {
+func (t referenceTxn) op(registers bool) history.Op {
 	op := history.Op{
 		F: history.Txn, Process: t.process, Invoke: time.Duration(t.begin), Return: time.Duration(t.end), Outcome: t.outcome,
 	}
@@ -391,7 +391,7 @@ func (t plainTxn) op(registers bool) history.Op {
 			if found != nil {
 				scanned = append(scanned, history.ListOf(key, history.ListOf(found...)))
 			}
-			if o.key == plainKeys-1 {
+			if o.key == referenceKeys-1 {
 				parts = append(parts, history.ListOf(history.Text("scan"), history.Text("k"), history.ListOf(scanned...)))
 				scanned = nil
 			}
@@ -438,11 +438,11 @@ func TestAgreesWithAllOrders(t *testing.T) {
 				op := txn.op(registers)
 				require.NoError(t, h.Add(&op))
 			}
-			result := h.Judge()
-			named := make([]plainTxn, len(txns)) // without the keys that scans did not find
+			result := h.Check()
+			named := make([]referenceTxn, len(txns)) // without the keys that scans did not find
 			for i, txn := range txns {
 				named[i] = txn
-				named[i].ops = slices.DeleteFunc(slices.Clone(txn.ops), func(op plainOp) bool { return op.scan && op.found == nil })
+				named[i].ops = slices.DeleteFunc(slices.Clone(txn.ops), func(op referenceOp) bool { return op.scan && op.found == nil })
 			}
 			type definition struct {
 				forbids
@@ -453,7 +453,7 @@ func TestAgreesWithAllOrders(t *testing.T) {
 				d := definition{level.at, level.Name == repeatable}
 				sound, asked := known[d]
 				if !asked {
-					p := plainJudge{level: level.at, registers: registers, txns: txns}
+					p := referenceChecker{level: level.at, registers: registers, txns: txns}
 					if d.named {
 						p.txns = named
 					}

@@ -39,8 +39,8 @@ func (h *History) list(held []int32) string {
 	return "[" + strings.Join(names, " ") + "]"
 }
 
-// who describes a transaction's process, node, index and times.
-func (h *History) who(txn int32) string {
+// describeTransaction describes a transaction's process, node, index and times.
+func (h *History) describeTransaction(txn int32) string {
 	t := &h.txns[txn]
 	text := fmt.Sprintf("process %d", t.process)
 	if node := h.nodes.texts[t.node]; node != "" {
@@ -92,7 +92,7 @@ func (h *History) did(txn int32) string {
 // describe returns one line per transaction, numbered from T1.
 func (h *History) describe(txns ...int32) (lines []string) {
 	for i, txn := range txns {
-		lines = append(lines, fmt.Sprintf("T%d, %s: %s.", i+1, h.who(txn), h.did(txn)))
+		lines = append(lines, fmt.Sprintf("T%d, %s: %s.", i+1, h.describeTransaction(txn), h.did(txn)))
 	}
 	return lines
 }
@@ -125,12 +125,12 @@ func (h *History) describeIncompatibleReads(txn int32, op operation) (string, []
 		h.list(odd.held)), lines
 }
 
-// mostDescribed is how many transactions of a cycle are described. For a longer cycle, these are the first few and the
+// maxDescribed is how many transactions of a cycle are described. For a longer cycle, these are the first few and the
 // last few.
-const mostDescribed = 6
+const maxDescribed = 6
 
-// amid reports whether transaction i of a cycle of n is omitted from the description.
-func amid(i, n int) bool { return n > mostDescribed && i >= mostDescribed/2 && i < n-mostDescribed/2 }
+// omitted reports whether transaction i of a cycle of n is omitted from the description.
+func omitted(i, n int) bool { return n > maxDescribed && i >= maxDescribed/2 && i < n-maxDescribed/2 }
 
 // explainCycle explains a cycle and draws it.
 func (g *graph) explainCycle(cycle []step) (anomaly Anomaly) {
@@ -150,16 +150,16 @@ func (g *graph) explainCycle(cycle []step) (anomaly Anomaly) {
 		anomaly.Circle)
 	var reasons []string
 	for i, s := range cycle {
-		if next := cycle[(i+1)%len(cycle)].txn; !amid(i, len(cycle)) {
+		if next := cycle[(i+1)%len(cycle)].txn; !omitted(i, len(cycle)) {
 			reasons = append(reasons, fmt.Sprintf("T%d came before T%d: %s", number(s.txn), number(next),
 				g.because(s, next, number)))
 		}
 	}
 	for i, line := range g.h.describe(order...) {
-		if !amid(i, anomaly.Circle) {
+		if !omitted(i, anomaly.Circle) {
 			anomaly.Story = append(anomaly.Story, line)
-		} else if !amid(i+1, anomaly.Circle) {
-			anomaly.Story = append(anomaly.Story, fmt.Sprintf("… %d more …", anomaly.Circle-mostDescribed))
+		} else if !omitted(i+1, anomaly.Circle) {
+			anomaly.Story = append(anomaly.Story, fmt.Sprintf("… %d more …", anomaly.Circle-maxDescribed))
 		}
 	}
 	for i, reason := range reasons {
@@ -250,7 +250,7 @@ func (h *History) link(s step, next int32) (key, element int32) {
 	case wr:
 		for _, op := range h.of(next) {
 			k := &h.keys[op.key()]
-			if op.kind() != reads || op.arg <= 0 || !k.judged() {
+			if op.kind() != reads || op.arg <= 0 || !k.checked() {
 				continue
 			}
 			if k.register {
@@ -268,7 +268,7 @@ func (h *History) link(s step, next int32) (key, element int32) {
 	case ww, unsure:
 		for _, op := range h.of(next) {
 			k := &h.keys[op.key()]
-			if op.kind() != appends || !k.judged() {
+			if op.kind() != appends || !k.checked() {
 				continue
 			}
 			place := h.elements.all[op.arg].place
@@ -282,7 +282,7 @@ func (h *History) link(s step, next int32) (key, element int32) {
 	case rw, phantom, update:
 		for _, op := range h.of(s.txn) {
 			k := &h.keys[op.key()]
-			if op.kind() != reads || op.arg < 0 || !k.judged() || s.why != update && op.missed() != (s.why == phantom) {
+			if op.kind() != reads || op.arg < 0 || !k.checked() || s.why != update && op.missed() != (s.why == phantom) {
 				continue
 			}
 			for _, other := range h.of(next) {
@@ -337,7 +337,7 @@ path{fill:none;stroke:var(--own);stroke-width:2}.w path,path.w{stroke:var(--wron
 		from, to := across(h.txns[txn].begin), across(h.end(txn))
 		fmt.Fprintf(&b, `<rect x="%d" y="%d" width="%d" height="%d" rx="4"/>`+"\n", from, top, max(8, to-from), drawnBox)
 		fmt.Fprintf(&b, `<text class="t" x="%d" y="%d">T%d, %s</text><text x="%[1]d" y="%[5]d">%s</text>`+"\n",
-			drawnLeft+8, top+18, i+1, html.EscapeString(h.who(txn)), top+36, html.EscapeString(shortenTo(h.did(txn), 130)))
+			drawnLeft+8, top+18, i+1, html.EscapeString(h.describeTransaction(txn)), top+36, html.EscapeString(shortenTo(h.did(txn), 130)))
 		below := top + drawnBox
 		if i+1 < len(order) {
 			fmt.Fprintf(&b, `<path d="M%d %dv%dm-4 -6l4 6l4 -6"/><text x="%d" y="%d">%s</text>`+"\n",

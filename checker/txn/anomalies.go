@@ -35,15 +35,15 @@ type Anomaly struct {
 }
 
 // Short reports whether the anomaly is a cycle that is short enough for Story to list all of its transactions.
-func (a Anomaly) Short() bool { return a.Circle > 0 && a.Circle <= mostDescribed }
+func (a Anomaly) Short() bool { return a.Circle > 0 && a.Circle <= maxDescribed }
 
-// Judge finds the anomalies in the history. Call it once, after the last Add.
-func (h *History) Judge() Result {
+// Check finds the anomalies in the history. Call it once, after the last Add.
+func (h *History) Check() Result {
 	h.findSeen()
-	result := h.judge(false)
+	result := h.findAnomalies(false)
 	if len(h.scans) > 0 {
 		h.addMissed()
-		for _, a := range h.judge(true).Anomalies {
+		for _, a := range h.findAnomalies(true).Anomalies {
 			a.byScan = a.Name != "lost"
 			if !slices.ContainsFunc(result.Anomalies, func(b Anomaly) bool { return a.Name == b.Name && a.at == b.at }) {
 				result.Anomalies = append(result.Anomalies, a)
@@ -57,9 +57,9 @@ func (h *History) Judge() Result {
 	return result
 }
 
-// judge finds anomalies. scanned is true if the history includes reads of the keys that scans did not find.
-func (h *History) judge(scanned bool) Result {
-	j := judgement{h: h, scanned: scanned, found: make(map[string]*Anomaly)}
+// findAnomalies finds anomalies. scanned is true if the history includes reads of the keys that scans did not find.
+func (h *History) findAnomalies(scanned bool) Result {
+	j := analysis{h: h, scanned: scanned, found: make(map[string]*Anomaly)}
 	j.count()
 	j.readings()
 	j.lost()
@@ -71,7 +71,7 @@ func (h *History) judge(scanned bool) Result {
 	return j.result
 }
 
-type judgement struct {
+type analysis struct {
 	h       *History
 	result  Result
 	found   map[string]*Anomaly
@@ -79,9 +79,9 @@ type judgement struct {
 	cyclic  []forbids // the weakest level that forbids each cycle found
 }
 
-// accuse records an anomaly. It calls visit for the description only if the anomaly is the first of its kind, or is
+// addAnomaly records an anomaly. It calls visit for the description only if the anomaly is the first of its kind, or is
 // forbidden by a weaker level than the earlier one.
-func (j *judgement) accuse(name string, at forbids, txn int32, explain func() (text string, story []string)) {
+func (j *analysis) addAnomaly(name string, at forbids, txn int32, explain func() (text string, story []string)) {
 	a, known := j.found[name]
 	if !known || at.strength < a.at.strength {
 		count := 0
@@ -121,7 +121,7 @@ func (h *History) findSeen() {
 
 // count counts the committed transactions and the written and observed values, and lists the keys that cannot be
 // checked.
-func (j *judgement) count() {
+func (j *analysis) count() {
 	h := j.h
 	observed := make([]bool, len(h.elements.all))
 	for _, op := range h.ops {
@@ -173,7 +173,7 @@ type visit struct {
 }
 
 // readings finds the anomalies that are visible in the reads of a single transaction.
-func (j *judgement) readings() {
+func (j *analysis) readings() {
 	h := j.h
 	// By key: the position, plus one, of the first element from a failed transaction and of the first with no writer.
 	refusedAt, inventedAt := make([]int32, len(h.keys)), make([]int32, len(h.keys))
@@ -254,7 +254,7 @@ func (j *judgement) readings() {
 }
 
 // agrees reports whether a read of a list is consistent with the transaction's own earlier reads and appends.
-func (j *judgement) agrees(k *key, v *visit, length int32) bool {
+func (j *analysis) agrees(k *key, v *visit, length int32) bool {
 	if v.length >= 0 && length != v.length+v.mine {
 		return false
 	}
@@ -266,7 +266,7 @@ func (j *judgement) agrees(k *key, v *visit, length int32) bool {
 }
 
 // update checks a write against the transaction's earlier reads of the key.
-func (j *judgement) update(id int32, op operation, v *visit, updated, updatedFirst []int32) {
+func (j *analysis) update(id int32, op operation, v *visit, updated, updatedFirst []int32) {
 	h := j.h
 	k, e := &h.keys[op.key()], &h.elements.all[op.arg]
 	if v.fresh && !k.odd && !v.missed {
@@ -283,7 +283,7 @@ func (j *judgement) update(id int32, op operation, v *visit, updated, updatedFir
 			*before = id + 1
 		} else {
 			other := *before - 1
-			j.accuse("lost-update", forbids{snapshot, anybody}, id,
+			j.addAnomaly("lost-update", forbids{snapshot, anybody}, id,
 				func() (string, []string) { return h.describeLostUpdate(other, id, op, v.found) })
 		}
 	}
@@ -304,17 +304,17 @@ func (j *judgement) update(id int32, op operation, v *visit, updated, updatedFir
 }
 
 // source checks that an element that a transaction read has a writer that did not fail.
-func (j *judgement) source(id int32, op operation, element int32) {
+func (j *analysis) source(id int32, op operation, element int32) {
 	h := j.h
 	by, name := h.elements.all[element].writer, shown(h.keys[op.key()].name)
 	switch {
 	case by < 0 && h.Partial:
 	case by < 0:
-		j.accuse("invented", forbids{uncommitted, anybody}, id, func() (string, []string) {
+		j.addAnomaly("invented", forbids{uncommitted, anybody}, id, func() (string, []string) {
 			return fmt.Sprintf("A transaction read %s in %s, which no transaction wrote.", h.elements.name(element), name), h.describe(id)
 		})
 	case h.txns[by].outcome == refused:
-		j.accuse("G1a", forbids{committed, anybody}, id, func() (string, []string) {
+		j.addAnomaly("G1a", forbids{committed, anybody}, id, func() (string, []string) {
 			return fmt.Sprintf("A transaction read %s in %s, although the transaction that wrote it had failed.",
 				h.elements.name(element), name), h.describe(by, id)
 		})
@@ -322,11 +322,11 @@ func (j *judgement) source(id int32, op operation, element int32) {
 }
 
 // replaced reports an intermediate read (G1b): one of a version that its writer later overwrote.
-func (j *judgement) replaced(id int32, op operation, element int32) {
+func (j *analysis) replaced(id int32, op operation, element int32) {
 	h := j.h
 	if e := &h.elements.all[element]; e.replaced && e.writer >= 0 && e.writer != id &&
 		h.txns[e.writer].outcome.committed() {
-		j.accuse("G1b", forbids{committed, anybody}, id, func() (string, []string) {
+		j.addAnomaly("G1b", forbids{committed, anybody}, id, func() (string, []string) {
 			return fmt.Sprintf("A transaction read %s as the latest value of %s, but that was an intermediate write of another transaction.",
 				h.elements.name(element), shown(h.keys[op.key()].name)), h.describe(e.writer, id)
 		})
@@ -334,9 +334,9 @@ func (j *judgement) replaced(id int32, op operation, element int32) {
 }
 
 // future reports that a transaction read an element before writing it.
-func (j *judgement) future(id, element int32) {
+func (j *analysis) future(id, element int32) {
 	h := j.h
-	j.accuse("future-read", forbids{committed, anybody}, id, func() (string, []string) {
+	j.addAnomaly("future-read", forbids{committed, anybody}, id, func() (string, []string) {
 		return fmt.Sprintf("A transaction read %s in %s before it wrote it.", h.elements.name(element),
 			shown(h.keys[h.elements.all[element].key].name)), h.describe(id)
 	})
@@ -346,16 +346,16 @@ func wrote(ops []operation, element int32) bool {
 	return slices.ContainsFunc(ops, func(op operation) bool { return op.kind() != reads && op.arg == element })
 }
 
-func (j *judgement) internal(id int32, op operation, missed bool) {
+func (j *analysis) internal(id int32, op operation, missed bool) {
 	h := j.h
 	if missed {
-		j.accuse("phantom", forbids{atomic, anybody}, id, func() (string, []string) {
+		j.addAnomaly("phantom", forbids{atomic, anybody}, id, func() (string, []string) {
 			return fmt.Sprintf("A transaction found %s in one scan or read, but not in another.", shown(h.keys[op.key()].name)),
 				h.describe(id)
 		})
 		return
 	}
-	j.accuse("internal", forbids{atomic, anybody}, id, func() (string, []string) {
+	j.addAnomaly("internal", forbids{atomic, anybody}, id, func() (string, []string) {
 		return fmt.Sprintf("A transaction read %s in %s, which contradicts its own earlier read or write of that key.",
 			h.version(op), shown(h.keys[op.key()].name)), h.describe(id)
 	})
@@ -373,13 +373,13 @@ func (h *History) wroteFirst(txn, element, other int32) bool {
 
 // orders finds duplicate elements in lists, reads with incompatible orders, reordered appends, and appends on top of a
 // failed transaction's element.
-func (j *judgement) orders() {
+func (j *analysis) orders() {
 	h := j.h
 	for _, r := range h.doubled {
 		if h.keys[h.elements.all[r.element].key].twice != 0 {
 			continue // the element may have been appended twice
 		}
-		j.accuse("doubled", forbids{uncommitted, anybody}, r.txn, func() (string, []string) {
+		j.addAnomaly("doubled", forbids{uncommitted, anybody}, r.txn, func() (string, []string) {
 			return fmt.Sprintf("A transaction read %s twice in %s.", h.elements.name(r.element),
 				shown(h.keys[h.elements.all[r.element].key].name)), h.describe(r.txn)
 		})
@@ -390,7 +390,7 @@ func (j *judgement) orders() {
 		}
 		for _, op := range h.of(int32(i)) {
 			if op.kind() == reads && op.arg < 0 {
-				j.accuse("incompatible-order", forbids{committed, anybody}, int32(i),
+				j.addAnomaly("incompatible-order", forbids{committed, anybody}, int32(i),
 					func() (string, []string) { return h.describeIncompatibleReads(int32(i), op) })
 			}
 		}
@@ -409,7 +409,7 @@ func (j *judgement) orders() {
 				if h.txns[by].outcome == seen {
 					at.strength = committed // otherwise it may have aborted
 				}
-				j.accuse("reordered", at, by, func() (string, []string) {
+				j.addAnomaly("reordered", at, by, func() (string, []string) {
 					return fmt.Sprintf("%s holds %s before %s, although one transaction appended them in the opposite order.",
 						shown(h.keys[i].name), h.elements.name(before), h.elements.name(element)), h.describe(by)
 				})
@@ -418,7 +418,7 @@ func (j *judgement) orders() {
 			if h.txns[by].outcome == refused {
 				failed = element
 			} else if failed >= 0 {
-				j.accuse("dirty-update", forbids{committed, anybody}, by, func() (string, []string) {
+				j.addAnomaly("dirty-update", forbids{committed, anybody}, by, func() (string, []string) {
 					return fmt.Sprintf("A transaction appended %s to %s after %s, although the transaction that wrote %[3]s had failed.",
 							h.elements.name(element), shown(h.keys[i].name), h.elements.name(failed)),
 						h.describe(h.elements.all[failed].writer, by)
@@ -430,11 +430,11 @@ func (j *judgement) orders() {
 }
 
 // halves finds a transaction of which a later append to a list is present but an earlier one is missing.
-func (j *judgement) halves(k *key) {
+func (j *analysis) halves(k *key) {
 	h := j.h
 	for _, element := range k.order {
 		by := h.elements.all[element].writer
-		if !k.judged() || by < 0 || !h.txns[by].outcome.committed() {
+		if !k.checked() || by < 0 || !h.txns[by].outcome.committed() {
 			continue
 		}
 		for _, op := range h.of(by) {
@@ -442,7 +442,7 @@ func (j *judgement) halves(k *key) {
 				continue
 			}
 			if h.elements.all[op.arg].place < 0 && h.wroteFirst(by, op.arg, element) {
-				j.accuse("half", forbids{committed, anybody}, by, func() (string, []string) {
+				j.addAnomaly("half", forbids{committed, anybody}, by, func() (string, []string) {
 					return fmt.Sprintf("A transaction appended %s and then %s to %s, but the list contains only the second.",
 						h.elements.name(op.arg), h.elements.name(element), shown(k.name)), h.describe(by)
 				})
@@ -454,7 +454,7 @@ func (j *judgement) halves(k *key) {
 // lost finds acknowledged appends that are missing from all final reads, which run after the replicas have had time to
 // catch up. A level that allows stale reads would permit this, but it is reported at every level, because it is
 // indistinguishable from data loss.
-func (j *judgement) lost() {
+func (j *analysis) lost() {
 	h := j.h
 	if h.Settled == 0 {
 		return
@@ -477,14 +477,19 @@ func (j *judgement) lost() {
 	})
 	each(false, func(id int32, op operation) {
 		k, l := &h.keys[op.key()], last[op.key()]
-		if op.kind() != appends || !k.judged() || l.length == 0 {
+		if op.kind() != appends || !k.checked() || l.length == 0 {
 			return
 		}
 		if place := h.elements.all[op.arg].place; place < 0 || place >= l.length-1 {
-			j.accuse("lost", forbids{uncommitted, anybody}, l.by, func() (string, []string) {
+			j.addAnomaly("lost", forbids{uncommitted, anybody}, l.by, func() (string, []string) {
 				return fmt.Sprintf("A transaction appended %s to %s, but the final read did not contain it.",
 					h.elements.name(op.arg), shown(k.name)), h.describe(id, l.by)
 			})
 		}
 	})
 }
+
+// Judge is the former name of Check.
+//
+// Deprecated: Use Check.
+func (h *History) Judge() Result { return h.Check() }

@@ -14,18 +14,18 @@ import (
 	"coup/internal/format"
 )
 
-// A judgement collects the violations found for one object.
-type judgement struct {
-	key    string
-	ops    []*history.Op
-	model  string // specification for a cross-check by Porcupine; empty for none
-	broken []accusation
-	unsure string // why the object could not be checked
-	clash  string // describes a disagreement with Porcupine
+// An objectCheck collects the violations found for one object.
+type objectCheck struct {
+	key          string
+	ops          []*history.Op
+	model        string // specification for a cross-check by Porcupine; empty for none
+	violations   []violation
+	undecided    string // why the object could not be checked
+	disagreement string // describes a disagreement with Porcupine
 }
 
 // copies returns copies of the operations, which the caller may modify.
-func (j *judgement) copies() []history.Op {
+func (j *objectCheck) copies() []history.Op {
 	copies := make([]history.Op, len(j.ops))
 	for i, op := range j.ops {
 		copies[i] = *op
@@ -33,50 +33,50 @@ func (j *judgement) copies() []history.Op {
 	return copies
 }
 
-// An accusation is a violation and the time of the response that revealed it.
-type accusation struct {
+// A violation is a violation and the time of the response that revealed it.
+type violation struct {
 	at   time.Duration
 	text string
 }
 
-func (j *judgement) accuse(op *history.Op, format string, arguments ...any) {
-	j.broken = append(j.broken, accusation{op.Return, fmt.Sprintf(format, arguments...)})
+func (j *objectCheck) addViolation(op *history.Op, format string, arguments ...any) {
+	j.violations = append(j.violations, violation{op.Return, fmt.Sprintf(format, arguments...)})
 }
 
-// contradict reports two results that cannot both be correct. The violation has the time of the later one.
-func (j *judgement) contradict(one, other *history.Op, format string, arguments ...any) {
-	j.broken = append(j.broken, accusation{max(one.Return, other.Return), fmt.Sprintf(format, arguments...)})
+// addContradiction reports two results that cannot both be correct. The violation has the time of the later one.
+func (j *objectCheck) addContradiction(one, other *history.Op, format string, arguments ...any) {
+	j.violations = append(j.violations, violation{max(one.Return, other.Return), fmt.Sprintf(format, arguments...)})
 }
 
 // each checks every object of a history separately with judge. what is the plural noun for the objects in the summary.
 //
 // Objects with few operations are also checked by Porcupine against the model's specification. That catches violations
 // that an incomplete algorithm misses, and bugs in the algorithm itself.
-func each(ops []history.Op, what, model string, judge func(*judgement)) record.Finding {
+func each(ops []history.Op, what, model string, algorithm func(*objectCheck)) record.Finding {
 	keys := hist.ByKey(ops)
 	finding := record.Finding{}
-	var broken []accusation
+	var violations []violation
 	good := len(keys)
 	for _, key := range keys {
-		j := judgement{key: key.Key, model: model, ops: hist.Pointers(key.Ops)}
-		judge(&j)
-		if spec, known := specifications[j.model]; known && len(j.ops) <= mostSearched {
+		j := objectCheck{key: key.Key, model: model, ops: hist.Pointers(key.Ops)}
+		algorithm(&j)
+		if spec, known := specifications[j.model]; known && len(j.ops) <= maxSearched {
 			outcome, _ := spec.Search(context.Background(), effective(j.copies()), register.CrossCheckBudget())
-			j.referee(spec, outcome)
+			j.crossCheck(spec, outcome)
 		}
-		if len(j.broken) > 0 || j.unsure != "" || j.clash != "" {
+		if len(j.violations) > 0 || j.undecided != "" || j.disagreement != "" {
 			good--
 		}
-		if j.clash != "" {
-			finding.Disputed = append(finding.Disputed, j.clash)
+		if j.disagreement != "" {
+			finding.Disputed = append(finding.Disputed, j.disagreement)
 		}
-		if j.unsure != "" {
-			finding.Unknown = append(finding.Unknown, fmt.Sprintf("%s could not be checked: %s.", key.Key, j.unsure))
+		if j.undecided != "" {
+			finding.Unknown = append(finding.Unknown, fmt.Sprintf("%s could not be checked: %s.", key.Key, j.undecided))
 		}
-		broken = append(broken, j.broken...)
+		violations = append(violations, j.violations...)
 	}
-	slices.SortStableFunc(broken, func(a, b accusation) int { return cmp.Compare(a.at, b.at) })
-	for _, b := range broken {
+	slices.SortStableFunc(violations, func(a, b violation) int { return cmp.Compare(a.at, b.at) })
+	for _, b := range violations {
 		finding.AddViolation(b.at, "%s", b.text)
 	}
 	finding.Summary = fmt.Sprintf("%d of %d %s are consistent, %s.", good, len(keys), what,
@@ -84,33 +84,33 @@ func each(ops []history.Op, what, model string, judge func(*judgement)) record.F
 	return finding
 }
 
-// mostSearched is the maximum number of operations on an object that Porcupine cross-checks. Its states grow with the
+// maxSearched is the maximum number of operations on an object that Porcupine cross-checks. Its states grow with the
 // object.
-const mostSearched = 200
+const maxSearched = 200
 
-// referee reconciles a judgement with the outcome of Porcupine's search.
-func (j *judgement) referee(spec register.Specification, outcome register.Outcome) {
+// crossCheck reconciles a judgement with the outcome of Porcupine's search.
+func (j *objectCheck) crossCheck(spec register.Specification, outcome register.Outcome) {
 	switch {
-	case outcome == register.Linearizable && len(j.broken) > 0:
-		j.clash = fmt.Sprintf(
+	case outcome == register.Linearizable && len(j.violations) > 0:
+		j.disagreement = fmt.Sprintf(
 			"The checkers disagree on %s. A search finds a valid linearization, but the other method reports: %s",
-			j.key, j.broken[0].text)
-		j.broken = nil
+			j.key, j.violations[0].text)
+		j.violations = nil
 	case outcome == register.Linearizable:
-		j.unsure = ""
-	case outcome == register.NotLinearizable && len(j.broken) == 0:
-		j.unsure = ""
-		j.unordered(j.unexplained(spec))
+		j.undecided = ""
+	case outcome == register.NotLinearizable && len(j.violations) == 0:
+		j.undecided = ""
+		j.reportUnexplained(j.unexplained(spec))
 	}
 }
 
-func (j *judgement) unordered(op *history.Op) {
-	j.accuse(op, "%s %s at %s, which no ordering of the earlier operations explains.", subject(op), j.did(op),
+func (j *objectCheck) reportUnexplained(op *history.Op) {
+	j.addViolation(op, "%s %s at %s, which no ordering of the earlier operations explains.", subject(op), j.did(op),
 		hist.Time(op.Return))
 }
 
 // unexplained returns the first operation after which the history has no linearization.
-func (j *judgement) unexplained(spec register.Specification) *history.Op {
+func (j *objectCheck) unexplained(spec register.Specification) *history.Op {
 	op, _ := register.FirstViolation(effective(j.copies()), func(beginning []history.Op) bool {
 		outcome, _ := spec.Search(context.Background(), effective(beginning), register.CrossCheckBudget())
 		return outcome == register.NotLinearizable
@@ -119,7 +119,7 @@ func (j *judgement) unexplained(spec register.Specification) *history.Op {
 }
 
 // did describes an operation's result, as the predicate of a sentence.
-func (j *judgement) did(op *history.Op) string {
+func (j *objectCheck) did(op *history.Op) string {
 	switch {
 	case op.F == history.Read:
 		return fmt.Sprintf("read %s in %s", hist.Value(op.Out), j.key)
@@ -136,7 +136,7 @@ func (j *judgement) did(op *history.Op) string {
 // decide resolves the writes of type f with unknown outcome, to simplify the search. A write whose element was read
 // took effect before the first such read completed. A write whose element was never read is dropped, since it makes no
 // difference.
-func (j *judgement) decide(f history.F) {
+func (j *objectCheck) decide(f history.F) {
 	found := make(map[history.Value]time.Duration)
 	for _, op := range j.ops {
 		if list, read := op.Out.(history.List); read && op.F == history.Read && op.Outcome == history.OK {
@@ -169,7 +169,7 @@ type writers struct {
 	failed map[history.Value]*history.Op
 }
 
-func (j *judgement) writers(f history.F) writers {
+func (j *objectCheck) writers(f history.F) writers {
 	w := writers{by: make(map[history.Value][]*history.Op), failed: make(map[history.Value]*history.Op)}
 	for _, op := range j.ops {
 		switch {
@@ -183,8 +183,8 @@ func (j *judgement) writers(f history.F) writers {
 	return w
 }
 
-// alone reports whether each element has at most one writer.
-func (w writers) alone() bool {
+// unique reports whether each element has at most one writer.
+func (w writers) unique() bool {
 	for _, same := range w.by {
 		if len(same) > 1 {
 			return false
@@ -193,29 +193,29 @@ func (w writers) alone() bool {
 	return true
 }
 
-// invented reports an operation that found an element that was never successfully written.
-func (j *judgement) invented(op *history.Op, element history.Value, w writers) {
+// reportFabricated reports an operation that found an element that was never successfully written.
+func (j *objectCheck) reportFabricated(op *history.Op, element history.Value, w writers) {
 	why := "no client ever wrote it"
 	if change := w.failed[element]; change != nil {
 		why = fmt.Sprintf("process %d's %s of it had failed", change.Process, change.F)
 	}
-	j.accuse(op, "%s found %s in %s at %s, although %s.", subject(op), hist.Value(element), j.key, hist.Time(op.Return),
+	j.addViolation(op, "%s found %s in %s at %s, although %s.", subject(op), hist.Value(element), j.key, hist.Time(op.Return),
 		why)
 }
 
 // reversed reports the operations whose ranks contradict their real-time order.
-func (j *judgement) reversed(order []hist.Ranked) {
+func (j *objectCheck) reversed(order []hist.Ranked) {
 	for _, r := range hist.Reversals(order) {
 		reads := [2]bool{r.Earlier.F == history.Read, r.Later.F == history.Read}
 		switch reads {
 		case [2]bool{true, true}:
-			j.accuse(r.Later, "%s read %s at %s and found fewer elements than process %d had read by %s.",
+			j.addViolation(r.Later, "%s read %s at %s and found fewer elements than process %d had read by %s.",
 				subject(r.Later), j.key, hist.Time(r.Later.Return), r.Earlier.Process, hist.Time(r.Earlier.Return))
 		case [2]bool{true, false}:
-			j.accuse(r.Earlier, "%s found %s in %s at %s, before its %s began.",
+			j.addViolation(r.Earlier, "%s found %s in %s at %s, before its %s began.",
 				subject(r.Earlier), hist.Value(r.Later.In), j.key, hist.Time(r.Earlier.Return), r.Later.F)
 		case [2]bool{false, true}:
-			j.accuse(r.Later, "%s read %s at %s without %s, although process %d's %s of it had been acknowledged%s at %s.",
+			j.addViolation(r.Later, "%s read %s at %s without %s, although process %d's %s of it had been acknowledged%s at %s.",
 				subject(r.Later), j.key, hist.Time(r.Later.Return), hist.Value(r.Earlier.In), r.Earlier.Process, r.Earlier.F,
 				hist.Via(" by", *r.Earlier), hist.Time(r.Earlier.Return))
 		default:
@@ -225,8 +225,8 @@ func (j *judgement) reversed(order []hist.Ranked) {
 }
 
 // reportOrder reports two writes whose elements took effect in the wrong order, and names the read that shows it.
-func (j *judgement) reportOrder(earlier, later *history.Op) {
-	if len(j.broken) < record.MaxReasons { // the others are only counted, and finding the read takes a pass over all reads
+func (j *objectCheck) reportOrder(earlier, later *history.Op) {
+	if len(j.violations) < record.MaxReasons { // the others are only counted, and finding the read takes a pass over all reads
 		for _, r := range j.listings() {
 			first, second := slices.Index(r.held, earlier.In), slices.Index(r.held, later.In)
 			if second < 0 || first >= 0 && (first < second || later.F == history.Add) {
@@ -236,14 +236,14 @@ func (j *judgement) reportOrder(earlier, later *history.Op) {
 			if first < 0 {
 				how = "but not"
 			}
-			j.accuse(r.op, "%s read %s in %s at %s %s %s, whose %s had been acknowledged at %s, before the other began.",
+			j.addViolation(r.op, "%s read %s in %s at %s %s %s, whose %s had been acknowledged at %s, before the other began.",
 				subject(r.op), hist.Value(later.In), j.key, hist.Time(r.op.Return), how, hist.Value(earlier.In), earlier.F,
 				hist.Time(earlier.Return))
 			return
 		}
 	}
 	// With equal elements, no single read may show it.
-	j.accuse(later, "The reads of %s put %s before %s, whose %s had been acknowledged at %s, before the other began.",
+	j.addViolation(later, "The reads of %s put %s before %s, whose %s had been acknowledged at %s, before the other began.",
 		j.key, hist.Value(later.In), hist.Value(earlier.In), earlier.F, hist.Time(earlier.Return))
 }
 
@@ -251,36 +251,36 @@ func subject(op *history.Op) string {
 	return fmt.Sprintf("Process %d%s", op.Process, hist.Via(" through", *op))
 }
 
-// inTurn runs an algorithm that considers only times. If process order matters, it runs it twice: on the times, which
+// withProcessOrder runs an algorithm that considers only times. If process order matters, it runs it twice: on the times, which
 // can prove a violation, and on the recorded order, which can prove linearizability. If neither does, a search must
 // decide.
-func (j *judgement) inTurn(judge func(*judgement)) {
-	judge(j)
-	if len(j.broken) > 0 || j.unsure != "" {
+func (j *objectCheck) withProcessOrder(algorithm func(*objectCheck)) {
+	algorithm(j)
+	if len(j.violations) > 0 || j.undecided != "" {
 		return
 	}
 	ops := j.copies()
 	if hist.Predecessors(ops) == nil {
 		return
 	}
-	lined := judgement{key: j.key, ops: hist.Pointers(hist.WithDistinctTimes(ops))}
-	if judge(&lined); len(lined.broken) > 0 || lined.unsure != "" {
-		j.unsure = hist.UnknownOrder
+	lined := objectCheck{key: j.key, ops: hist.Pointers(hist.WithDistinctTimes(ops))}
+	if algorithm(&lined); len(lined.violations) > 0 || lined.undecided != "" {
+		j.undecided = hist.UnknownOrder
 	}
 }
 
 // confirm withdraws violations that depend on process order and do not follow from times alone. A search must then
 // decide.
-func (j *judgement) confirm(judge func(*judgement)) {
+func (j *objectCheck) confirm(algorithm func(*objectCheck)) {
 	ops := j.copies()
-	if len(j.broken) == 0 || hist.Predecessors(ops) == nil {
+	if len(j.violations) == 0 || hist.Predecessors(ops) == nil {
 		return
 	}
 	for i := range ops {
 		ops[i].Process = i
 	}
-	timed := judgement{key: j.key, ops: hist.Pointers(ops)}
-	if judge(&timed); len(timed.broken) == 0 {
-		j.broken, j.unsure = nil, hist.UnknownOrder
+	timed := objectCheck{key: j.key, ops: hist.Pointers(ops)}
+	if algorithm(&timed); len(timed.violations) == 0 {
+		j.violations, j.undecided = nil, hist.UnknownOrder
 	}
 }

@@ -1,11 +1,14 @@
 package report
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"coup/checker"
@@ -16,13 +19,19 @@ import (
 const latestName = "latest"
 
 // PointTo makes <root>/latest a symbolic link to dir, atomically if possible. It ignores failures, such as on a file
-// system without links or if copying turned the link into a directory, because Latest finds the run without the link.
+// system without links, because Latest finds the run without the link. It never leaves an earlier run under that name.
 func PointTo(root, dir string) {
 	target, err := filepath.Rel(root, dir)
 	if err != nil {
 		return
 	}
 	link := filepath.Join(root, latestName)
+	if info, err := os.Lstat(link); err == nil && info.IsDir() {
+		if strings.HasPrefix(target, latestName+string(filepath.Separator)) {
+			return // the run itself is named latest
+		}
+		discardCopy(root, link)
+	}
 	fresh := fmt.Sprintf("%s.%d", link, os.Getpid())
 	_ = os.Remove(fresh) // left by a killed process with the same PID
 	linked := os.Symlink(target, fresh) == nil
@@ -33,6 +42,36 @@ func PointTo(root, dir string) {
 	if linked && os.Rename(fresh, link) != nil {
 		_ = os.Remove(fresh)
 	}
+}
+
+// recoveredName is the name under which discardCopy keeps a run whose original is gone.
+const recoveredName = "recovered"
+
+// discardCopy removes a directory into which a CI cache or another copy has turned the link to the latest run. Unless
+// the original is still in root, the directory is moved instead, because it may be the only record of a failure.
+func discardCopy(root, link string) {
+	if os.Remove(link) == nil || hasOriginal(root, link) && os.RemoveAll(link) == nil {
+		return
+	}
+	if dir, err := MakeFolder(filepath.Join(root, recoveredName), time.Now()); err == nil && os.RemoveAll(dir) == nil {
+		_ = os.Rename(link, dir)
+	}
+}
+
+// hasOriginal reports whether root has another directory with the same run or series as dir.
+func hasOriginal(root, dir string) bool {
+	for _, name := range []string{fileInfo, fileVerdict} { // a series has only a verdict
+		content, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
+			continue
+		}
+		others, _ := fs.Glob(os.DirFS(root), "*/*/"+name)
+		return slices.ContainsFunc(others, func(other string) bool {
+			same, err := os.ReadFile(filepath.Join(root, other))
+			return err == nil && bytes.Equal(same, content) && !strings.HasPrefix(other, latestName+"/")
+		})
+	}
+	return false
 }
 
 // Latest returns the directory of the most recently started run in root, or fs.ErrNotExist if there is none.

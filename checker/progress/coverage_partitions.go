@@ -54,7 +54,7 @@ func clearPartitions(e record.Evidence, options Options) iter.Seq2[record.Fault,
 		}
 		for _, f := range e.Faults {
 			// A fault that changes the members may start a node that relays between the sides.
-			if f.Attempt != record.Installed || !f.Severs ||
+			if f.Attempt != record.Installed || !f.Severs || !e.KnowsEnd(f) ||
 				slices.ContainsFunc(record.ActiveDuring(e.Faults, record.Span{From: f.From, To: f.To}),
 					func(other record.Fault) bool { return other.Voters != nil || other.Unclear }) {
 				continue

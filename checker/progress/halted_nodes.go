@@ -16,7 +16,7 @@ import (
 // are ignored, because their responses may have been in transit.
 func HaltedNodeResponses(evidence record.Evidence) (found []string) {
 	for _, f := range evidence.Faults {
-		if f.Attempt != record.Installed || len(f.Halted) == 0 {
+		if f.Attempt != record.Installed || len(f.Halted) == 0 || !evidence.KnowsEnd(f) {
 			continue
 		}
 		meanwhile := func(node string, asked, at time.Duration) bool {

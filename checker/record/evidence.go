@@ -71,6 +71,10 @@ func Keys(e Evidence) []hist.KeyOps {
 // fault.
 func (e Evidence) Complete() bool { return e.Timeline.End > 0 && len(e.Damage) == 0 }
 
+// KnowsEnd reports whether a fault certainly lasted until f.To. Healing is recorded only once it has finished, so in an
+// incomplete record, a fault without that event may have ended at any time.
+func (e Evidence) KnowsEnd(f Fault) bool { return f.Healing != Unhealed || e.Complete() }
+
 // HealedAt returns the time by which the workload had ended and the last fault was healed. Healing may outlast the
 // workload.
 func (e Evidence) HealedAt() time.Duration {

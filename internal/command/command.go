@@ -29,7 +29,9 @@ import (
 // means raftnode.
 func Main(mine systems.System) {
 	netns.Init()
-	os.Exit((&app{program: terminal.ProgramOf(os.Args), own: mine}).execute(os.Args[1:]))
+	os.Exit(guardExitCode(func() int {
+		return (&app{program: terminal.ProgramOf(os.Args), own: mine}).execute(os.Args[1:])
+	}))
 }
 
 // An app holds the state that the commands of one command line share.

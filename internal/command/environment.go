@@ -207,5 +207,5 @@ func (e environment) enter() error {
 	if err != nil {
 		return fmt.Errorf("%s could not be entered: %w", e.name, err)
 	}
-	return cli.ExitCode(code)
+	return cli.ExitCode(exitCodeOfChild(code))
 }

@@ -5,6 +5,7 @@ package process
 import (
 	"os"
 	"runtime"
+	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -49,4 +50,14 @@ func killGroup(p *os.Process) { _ = syscall.Kill(-p.Pid, syscall.SIGKILL) }
 func Inherited(index int) *os.File {
 	syscall.CloseOnExec(3 + index)
 	return os.NewFile(uintptr(3+index), "inherited")
+}
+
+// AbortOnCrash makes a panic or a fatal error of the runtime end this process with SIGABRT instead of exit code 2. It
+// has no effect on PID 1, which the kernel protects from that signal.
+func AbortOnCrash() { debug.SetTraceback("crash") }
+
+// Aborted reports whether a process has crashed after it called AbortOnCrash.
+func Aborted(p *os.ProcessState) bool {
+	status, ok := p.Sys().(syscall.WaitStatus)
+	return ok && status.Signaled() && status.Signal() == syscall.SIGABRT
 }

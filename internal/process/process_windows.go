@@ -2,6 +2,7 @@ package process
 
 import (
 	"os"
+	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -41,3 +42,9 @@ func killGroup(p *os.Process) { _ = p.Kill() }
 
 // Inherited returns nil, because a process cannot be started with ExtraFiles on Windows.
 func Inherited(int) *os.File { return nil }
+
+// AbortOnCrash makes a panic or a fatal error of the runtime end this process with an exception instead of exit code 2.
+func AbortOnCrash() { debug.SetTraceback("wer") }
+
+// Aborted reports false, because on Windows a process that has crashed has an exit code like any other.
+func Aborted(*os.ProcessState) bool { return false }

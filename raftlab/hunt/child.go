@@ -47,7 +47,7 @@ func runBounded(ctx context.Context, limit time.Duration, program string, argume
 	switch {
 	case ctx.Err() != nil:
 		err = ctx.Err()
-	case run.ProcessState.ExitCode() >= 0:
+	case run.ProcessState.ExitCode() >= 0 || process.Aborted(run.ProcessState):
 		if errors.As(err, &exit) {
 			err = nil
 		}

@@ -22,7 +22,7 @@ type clockHelper struct {
 	begun  time.Time
 }
 
-// clockHelperOf returns the timekeeper of a running container, and starts one if necessary.
+// clockHelperOf returns the clock helper of a running container, and starts one if necessary.
 func (r *run) clockHelperOf(ctx context.Context, b *instance) (*clockHelper, error) {
 	if b.time != nil && !b.time.far.IsClosed() {
 		return b.time, nil
@@ -39,14 +39,22 @@ func (r *run) clockHelperOf(ctx context.Context, b *instance) (*clockHelper, err
 
 // breakClock changes the clocks of containers.
 func (r *run) breakClock(ctx context.Context, f cluster.ClockFaults, all ...*instance) error {
-	return nodes.Each(all, func(b *instance) error {
+	err := nodes.Each(all, func(b *instance) error {
 		k, err := r.clockHelperOf(ctx, b)
 		if err != nil {
 			return err
 		}
-		k.faults = f
-		return k.agent.Order(ctx, "Set", f)
+		if err = k.agent.Order(ctx, "Set", f); !cluster.IsClockRefusal(err) {
+			k.faults = f
+		}
+		return err
 	})
+	if cluster.IsClockRefusal(err) && f != (cluster.ClockFaults{}) { // the node's other containers may have accepted
+		if err := r.breakClock(ctx, cluster.ClockFaults{}, all...); err != nil {
+			return err
+		}
+	}
+	return err
 }
 
 // clockOf reads a container's clock. It returns the zero report if the container is not running.

@@ -100,7 +100,9 @@ func (k clock) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 	w := &skewedClock{Broken: s.broken(node)}
 	outcome := Outcome{Result: ResultInstalled, Targets: []string{node},
 		Clocks: map[string]cluster.ClockFaults{node: faults}}
-	outcome.Failpoints, err = w.set(ctx, faults)
+	if outcome.Failpoints, err = w.set(ctx, faults); cluster.IsClockRefusal(err) {
+		return nil, Skipped(err)
+	}
 	return w, outcome.Unless(err)
 }
 

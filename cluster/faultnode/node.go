@@ -184,8 +184,11 @@ func (n *Node) BreakDisk(_ context.Context, f cluster.DiskFaults) error {
 
 // BreakClock replaces the clock fault for all of the node's programs.
 func (n *Node) BreakClock(_ context.Context, f cluster.ClockFaults) error {
-	n.wrong = f
-	return n.clock.Set(vdso.Fault{Jump: f.Jump, Rate: f.Rate, Strobe: f.Strobe, Period: f.Period})
+	err := n.clock.Set(vdso.Fault{Jump: f.Jump, Rate: f.Rate, Strobe: f.Strobe, Period: f.Period})
+	if !cluster.IsClockRefusal(err) {
+		n.wrong = f
+	}
+	return err
 }
 
 // DiskReport returns the disk's faults and counters.

@@ -45,7 +45,8 @@ type response struct {
 const rescanInterval = 50 * time.Millisecond
 
 // Set replaces the active fault, for all current and future processes of the node. The zero Fault restores the wall
-// clock and the rate of all clocks. Monotonic clocks never go backward.
+// clock and the rate of all clocks. Monotonic clocks never go backward. If the error is a
+// cluster.ClockRefusal, nothing has changed.
 func (c *Clock) Set(f Fault) error {
 	if err := Possible(); err != nil {
 		return err

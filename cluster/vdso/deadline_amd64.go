@@ -31,21 +31,23 @@ var restartable = []uint64{
 
 // adjustSyscall translates an absolute deadline when a system call starts, and undoes that when it ends. It also hides
 // the tracer's interruptions: the call starts again, and its deadline is then translated with the current skew.
-func (th *thread) adjustSyscall(s skew) {
+// startsTracer reports whether the call is about to start a task that must not be traced, because it is a tracer.
+func (th *thread) adjustSyscall(s skew) (startsTracer bool) {
 	const codeSegment64 = 0x33
 	var r unix.PtraceRegs
 	if unix.PtraceGetRegs(th.id, &r) != nil || r.Cs != codeSegment64 {
-		return
+		return false
 	}
 	before, result := r, int64(r.Rax)
 	arguments := [6]*uint64{&r.Rdi, &r.Rsi, &r.Rdx, &r.R10, &r.R8, &r.R9}
 	d, absolute := deadlineOf(r.Orig_rax, [6]uint64{r.Rdi, r.Rsi, r.Rdx, r.R10, r.R8, r.R9})
+	entering := th.atSyscall && result == -int64(unix.ENOSYS) // the kernel's mark of an entry
 	switch {
 	case th.atSyscall && th.translated != nil:
 		*arguments[th.translated.argument], th.translated = th.translated.original, nil
-	case th.atSyscall && absolute && result == -int64(unix.ENOSYS) && s != skew{}: // the kernel's mark of an entry
+	case entering && absolute && s != skew{}:
 		// The program's own copy must stay as it is, so the translation goes below the stack's 128-byte red zone.
-		if scratch := r.Rsp - 256; d.translate(th.id, *arguments[d.argument], scratch, s) {
+		if scratch := r.Rsp - 256; d.translate(th.id, *arguments[d.argument], scratch, s, th.process.offsets) {
 			th.translated = &translation{d.argument, *arguments[d.argument]}
 			*arguments[d.argument] = scratch
 		}
@@ -58,6 +60,7 @@ func (th *thread) adjustSyscall(s skew) {
 	if r != before {
 		_ = unix.PtraceSetRegs(th.id, &r)
 	}
+	return entering && r.Orig_rax == unix.SYS_CLONE && r.Rdi&unix.CLONE_UNTRACED != 0
 }
 
 // A deadline describes the argument of a system call that points to an absolute time.
@@ -97,7 +100,7 @@ func deadlineOf(call uint64, a [6]uint64) (d deadline, absolute bool) {
 
 // translate copies the deadline at one address of a thread to another, converted to real time. It reports false if the
 // call should stay as it is.
-func (d deadline) translate(thread int, from, to uint64, s skew) bool {
+func (d deadline) translate(thread int, from, to uint64, s skew, o offsets) bool {
 	const timespecSize, second = 16, int64(time.Second)
 	data := make([]byte, timespecSize)
 	if d.timer { // the interval comes first
@@ -122,7 +125,8 @@ func (d deadline) translate(thread int, from, to uint64, s skew) bool {
 	if !skewed || s[clock] == (line{}) {
 		return false
 	}
-	reading, t := seconds*second+nanoseconds, now(clockIDs[clock])
+	s = s.shifted(o, 1)
+	reading, t := seconds*second+nanoseconds, now(clockIDs[clock])+o[clock]
 	real := s[clock].deadline(reading, t)
 	if d.timer { // an armed timer cannot be translated again when the rate changes, so it keeps the real rate
 		real = reading - (s[clock].at(t) - t)

@@ -18,8 +18,10 @@ import (
 // A process is one traced program. Exec replaces the record.
 type process struct {
 	id      int
-	version int // of the skew in its memory; 0 if it is not known
-	request int // cached by resumeRequest
+	version int     // of the skew in its memory; 0 if it is not known
+	request int     // cached by resumeRequest
+	offsets offsets // as of the latest install
+	yielded bool    // see tracer.yield
 }
 
 // resumeRequest returns the ptrace request that resumes the process's threads. Stopping at every system call is slow,
@@ -40,7 +42,8 @@ func (p *process) resumeRequest() int {
 
 // install writes a skew into the process, through one of its threads that is stopped.
 func (p *process) install(thread int, s skew) error {
-	if err := patch(thread, s); !errors.Is(err, errNoVDSO) {
+	p.offsets = offsetsOf(thread)
+	if err := patch(thread, s.shifted(p.offsets, 1)); !errors.Is(err, errNoVDSO) {
 		return err
 	}
 	return nil

@@ -20,6 +20,8 @@ type tracer struct {
 	version int   // counts the changes of skew
 	leaving bool  // detach from each thread at its next stop
 	failure error // the first failure to patch a process since the latest response
+	// yielded holds when the tracer last left each process to a tracer of its own, by process ID. It may be nil.
+	yielded map[int]time.Time
 }
 
 type thread struct {
@@ -43,9 +45,20 @@ const stopTimeout = 10 * time.Second
 
 // handle attaches to new processes and applies a new fault.
 func (t *tracer) handle(r request) error {
+	if r.Fault != nil && *r.Fault != (Fault{}) {
+		for _, pid := range r.PIDs {
+			if err := refuseRings(pid); err != nil {
+				return err
+			}
+		}
+	}
+	maps.DeleteFunc(t.yielded, func(_ int, at time.Time) bool { return r.Fault != nil || time.Since(at) > stopTimeout })
 	var fresh []*thread
 	var failures []error
 	for _, pid := range r.PIDs {
+		if _, yielded := t.yielded[pid]; yielded {
+			continue
+		}
 		attached, err := t.attach(pid, r.Fault != nil)
 		if fresh = append(fresh, attached...); err != nil {
 			failures = append(failures, fmt.Errorf("trace process %d to change its clock: %w", pid, err))
@@ -58,7 +71,7 @@ func (t *tracer) handle(r request) error {
 		if t.version == 0 { // an earlier run may have left an offset in these processes
 			for _, pid := range r.PIDs {
 				if s, err := readSkew(procDir(pid)); err == nil && s != (skew{}) {
-					t.skew = s
+					t.skew = s.shifted(offsetsOf(pid), -1)
 				}
 			}
 		}
@@ -226,18 +239,22 @@ func (t *tracer) resumeAll() {
 // the process looks paused and not traced; the next rescan attaches again. Errors from ptrace mean that the thread was
 // killed, which wait will report.
 func (t *tracer) resume(th *thread) {
-	if p := th.process; p.version != t.version {
+	p := th.process
+	if p.version != t.version {
 		if err := p.install(th.id, t.skew); err != nil && t.failure == nil && !errors.Is(err, unix.ESRCH) && !exiting(th.id) {
 			t.failure = fmt.Errorf("change the clock of process %d: %w", p.id, err)
 		}
 		p.version = t.version
 	}
-	request, s := th.process.resumeRequest(), t.skew
-	if t.leaving || th.paused {
+	request, s := p.resumeRequest(), t.skew
+	if t.leaving || th.paused || p.yielded {
 		request, s = unix.PTRACE_DETACH, skew{}
 	}
 	if th.atSyscall || th.interrupted {
-		th.adjustSyscall(s)
+		if startsTracer := th.adjustSyscall(s); startsTracer && request != unix.PTRACE_DETACH {
+			t.yield(th)
+			return
+		}
 	}
 	for _, signal := range th.postponed {
 		_ = unix.Tgkill(th.process.id, th.id, signal)
@@ -246,6 +263,31 @@ func (t *tracer) resume(th *thread) {
 	if ptrace(request, th.id, uintptr(th.signal)) == nil && request == unix.PTRACE_DETACH {
 		delete(t.threads, th.id)
 	}
+}
+
+// yield detaches from the process of a thread that is about to start a task which will trace it, since a process can
+// have only one tracer. LeakSanitizer does that when a program exits, and so do crash reporters. The clocks stay
+// skewed, and a rescan attaches again if the process is still running after stopTimeout.
+func (t *tracer) yield(starter *thread) {
+	p := starter.process
+	if t.yielded == nil {
+		t.yielded = map[int]time.Time{}
+	}
+	for p.yielded, t.yielded[p.id] = true, time.Now(); time.Since(t.yielded[p.id]) < stopTimeout; {
+		others := slices.DeleteFunc(slices.Collect(maps.Values(t.threads)),
+			func(th *thread) bool { return th.process != p || th == starter || exiting(th.id) })
+		if len(others) == 0 {
+			break
+		}
+		_ = t.freeze(others) // a thread that has not stopped is tried again
+		for _, th := range others {
+			if th.stopped {
+				t.resume(th)
+			}
+		}
+		time.Sleep(100 * time.Microsecond)
+	}
+	t.resumeAll()
 }
 
 func (th *thread) inVDSO() bool {

@@ -16,7 +16,7 @@ import (
 // clockServer skews the clocks of the container whose PID namespace it shares.
 type clockServer struct{ clock *vdso.Clock }
 
-// keepTime serves a timekeeper until coup disconnects, and then restores all clocks.
+// keepTime serves a clockServer until coup disconnects, and then restores all clocks.
 func keepTime(ctx context.Context) error {
 	k := clockServer{&vdso.Clock{Processes: nodeProcesses}}
 	mux := http.NewServeMux()
@@ -36,7 +36,7 @@ func (k clockServer) Look(context.Context) (s Sight, err error) {
 	return s, err
 }
 
-// nodeProcesses returns the /proc directories of all processes other than timekeepers.
+// nodeProcesses returns the /proc directories of all processes other than clock helpers.
 func nodeProcesses() (all []string, err error) {
 	own, err := os.ReadFile("/proc/self/cmdline")
 	if err != nil {

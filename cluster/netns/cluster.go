@@ -24,9 +24,10 @@ import (
 type local struct {
 	*nodes.Cluster[*node]
 	*packet.Network
-	temp    string // holds the nodes' data directories
-	network *network
-	closing sync.Once
+	temp      string // holds the nodes' data directories
+	network   *network
+	published tree.Publisher // the files that nodes create in their working directories
+	closing   sync.Once
 }
 
 var _ interface {
@@ -148,6 +149,7 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	if err := tree.PrepareWorkDir(n.work, n.lives == 0); err != nil {
 		return fmt.Errorf("create the working directory: %w", err)
 	}
+	n.cluster.published.Watch(n.work)
 	err = n.Node.Start(ctx, tree.Life{Process: p, Node: l.ID, Kept: n.kept, Before: n.lives, Server: &n.server, In: n.Do,
 		Dir:       n.work,
 		Processes: func(int) ([]tree.Process, error) { return tree.InNetwork(n.Link) }, Died: n.cluster.Died})
@@ -192,6 +194,7 @@ func (n *node) Collect(_ context.Context, folder string, data bool) error {
 
 func (c *local) Close(ctx context.Context) (err error) {
 	c.closing.Do(func() {
+		c.published.Close()
 		err = c.Every(func(n *nodes.Node[*node]) error {
 			n.Host.Node.Close()
 			if n.Host.Tree == nil || n.Host.Dead() {

@@ -70,6 +70,12 @@ func PrepareWorkDir(dir string, first bool) error {
 	}
 	for left := maxMirrored; len(queue) > 0; queue = queue[1:] {
 		from, to := filepath.Join(own, queue[0]), filepath.Join(dir, queue[0])
+		if isPublished(from) { // another node's file
+			if _, err := os.Stat(from); errors.Is(err, fs.ErrNotExist) {
+				_ = os.Remove(from) // left by a run that was killed
+			}
+			continue
+		}
 		var names []string
 		info, err := os.Lstat(from)
 		mirrored := err == nil && info.IsDir()

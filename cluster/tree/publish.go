@@ -1,0 +1,156 @@
+//go:build linux
+
+package tree
+
+import (
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// publishedMark separates a node's working directory from the rest of a link's target. It does not change what the
+	// path refers to, and tells these links from the user's own, even after coup was killed.
+	publishedMark = "/././"
+	// maxPublished limits the links, for nodes that keep all their data in the working directory.
+	maxPublished = 100
+)
+
+// A Publisher lets clients read the files that nodes create in their private working directories, such as an access
+// token. For each new name, it keeps a symbolic link in this process's working directory until it is closed. The files
+// stay where they are, so they remain subject to disk faults, and PrepareWorkDir hides the links from other nodes.
+//
+// If several nodes create the same name, the link leads to the node that started first. A Publisher never replaces a
+// file of the user. It ignores all errors, because most clients need no such file. The zero value is ready to use.
+type Publisher struct {
+	mu      sync.Mutex
+	own     string            // this process's working directory
+	events  *os.File          // from inotify; nil before the first Watch
+	dirs    []string          // the nodes' working directories
+	watched map[int32]string  // relative paths of directories, by watch descriptor
+	links   map[string]string // targets, by relative path
+	closed  bool
+}
+
+// Watch publishes what a node creates in dir, a result of WorkDir. Call it after each PrepareWorkDir.
+func (p *Publisher) Watch(dir string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if dir == "" || p.closed || p.events == nil && p.open() != nil {
+		return
+	}
+	if !slices.Contains(p.dirs, dir) {
+		p.dirs = append(p.dirs, dir)
+	}
+	raw, err := p.events.SyscallConn()
+	if err != nil {
+		return
+	}
+	const changes = unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVE | unix.IN_DONT_FOLLOW | unix.IN_ONLYDIR
+	for queue := []string{"."}; len(queue) > 0; queue = queue[1:] {
+		_ = raw.Control(func(fd uintptr) {
+			if id, err := unix.InotifyAddWatch(int(fd), filepath.Join(dir, queue[0]), changes); err == nil {
+				p.watched[int32(id)] = queue[0]
+			}
+		})
+		entries, _ := os.ReadDir(filepath.Join(dir, queue[0]))
+		for _, entry := range entries {
+			name := filepath.Join(queue[0], entry.Name())
+			if !entry.IsDir() {
+				continue
+			}
+			// A directory that only the node has is published as a whole.
+			if info, err := os.Lstat(filepath.Join(p.own, name)); err == nil && info.IsDir() {
+				queue = append(queue, name)
+			}
+		}
+	}
+}
+
+func (p *Publisher) open() (err error) {
+	if p.own, err = os.Getwd(); err != nil {
+		return err
+	}
+	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
+	if err != nil {
+		return err
+	}
+	p.events, p.watched, p.links = os.NewFile(uintptr(fd), "inotify"), map[int32]string{}, map[string]string{}
+	go p.follow()
+	return nil
+}
+
+// follow handles events until Close.
+func (p *Publisher) follow() {
+	for buffer := make([]byte, 64<<10); ; {
+		n, err := p.events.Read(buffer)
+		if err != nil {
+			return
+		}
+		p.mu.Lock()
+		for event := buffer[:n]; len(event) >= unix.SizeofInotifyEvent && !p.closed; {
+			id, end := int32(binary.NativeEndian.Uint32(event)), unix.SizeofInotifyEvent+binary.NativeEndian.Uint32(event[12:])
+			if name := unix.ByteSliceToString(event[unix.SizeofInotifyEvent:end]); name != "" {
+				p.update(filepath.Join(p.watched[id], name))
+			}
+			event = event[end:]
+		}
+		p.mu.Unlock()
+	}
+}
+
+// update makes the link with a relative path lead to the first node that has that path, or removes it if none has.
+func (p *Publisher) update(name string) {
+	link, target := filepath.Join(p.own, name), ""
+	for _, dir := range p.dirs {
+		// A link to this very path is one of PrepareWorkDir, for a file that the user has removed since.
+		mirrored, _ := os.Readlink(filepath.Join(dir, name))
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil && mirrored != link {
+			target = dir + publishedMark + name
+			break
+		}
+	}
+	if target == p.links[name] {
+		return
+	}
+	p.withdraw(name)
+	if target == "" || len(p.links) == maxPublished {
+		return
+	}
+	if isPublished(link) { // by a run that was killed
+		_ = os.Remove(link)
+	}
+	if os.Symlink(target, link) == nil {
+		p.links[name] = target
+	}
+}
+
+func (p *Publisher) withdraw(name string) {
+	if target, err := os.Readlink(filepath.Join(p.own, name)); err == nil && target == p.links[name] {
+		_ = os.Remove(filepath.Join(p.own, name))
+	}
+	delete(p.links, name)
+}
+
+// Close removes the links.
+func (p *Publisher) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed = true; p.events != nil {
+		_ = p.events.Close()
+	}
+	for name := range p.links {
+		p.withdraw(name)
+	}
+}
+
+// isPublished reports whether a path is a link that any Publisher has made.
+func isPublished(path string) bool {
+	target, err := os.Readlink(path)
+	return err == nil && strings.Contains(target, publishedMark)
+}

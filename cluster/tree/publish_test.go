@@ -1,0 +1,66 @@
+//go:build linux
+
+package tree
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Catches a client that cannot read its node's access token, nodes that share a file through its link, and links that
+// replace the user's files or outlive the run.
+func TestClientsSeeTheFilesOfNodes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write := func(path, text string) { require.NoError(t, os.WriteFile(path, []byte(text), 0o644)) }
+	await := func(name, want string) {
+		t.Helper()
+		require.Eventually(t, func() bool {
+			text, _ := os.ReadFile(name)
+			return string(text) == want
+		}, time.Minute, time.Millisecond, name)
+	}
+	require.NoError(t, os.Mkdir("run", 0o755))
+	write("config", "of the user")
+	killedRun := t.TempDir()
+	write(filepath.Join(killedRun, "token"), "stale")
+	require.NoError(t, os.Symlink(killedRun+publishedMark+"token", "token"))
+
+	var p Publisher
+	defer p.Close()
+	start := func() string {
+		dir := filepath.Join(t.TempDir(), "work")
+		require.NoError(t, PrepareWorkDir(dir, true))
+		p.Watch(dir)
+		return dir
+	}
+	n1 := start()
+	write(filepath.Join(n1, "new"), "of n1")
+	require.NoError(t, os.Rename(filepath.Join(n1, "new"), filepath.Join(n1, "config")))
+	write(filepath.Join(n1, "token"), "first")
+	write(filepath.Join(n1, "run", "n1.port"), "1")
+	require.NoError(t, os.Mkdir(filepath.Join(n1, "certificates"), 0o755))
+	write(filepath.Join(n1, "certificates", "ca"), "ca")
+	await("token", "first")
+	await("run/n1.port", "1")
+	await("certificates/ca", "ca")
+	await("config", "of the user")
+
+	n2 := start()
+	for _, name := range []string{"token", "run/n1.port", "certificates"} {
+		_, err := os.Lstat(filepath.Join(n2, name))
+		require.ErrorIs(t, err, os.ErrNotExist, name)
+	}
+	write(filepath.Join(n2, "token"), "second")
+	require.NoError(t, os.Remove(filepath.Join(n1, "token")))
+	await("token", "second")
+
+	p.Close()
+	left, err := filepath.Glob("*")
+	require.NoError(t, err)
+	require.Equal(t, []string{"config", "run"}, left)
+	require.NoFileExists(t, "run/n1.port")
+}

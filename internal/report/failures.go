@@ -73,14 +73,15 @@ func (r *Run) markLogs(e nemesis.Event) {
 	}
 }
 
-// Diagnose checks the run in dir like [Check], but writes nothing and uses one CPU. The run may be in progress.
+// Diagnose checks the run in dir like [Check], but writes nothing, uses one CPU, and does not cross-check the keys
+// that pass. The run may be in progress.
 func Diagnose(ctx context.Context, dir string) (checker.Report, error) {
 	info, evidence, err := Load(dir)
 	if err != nil {
 		return checker.Report{}, err
 	}
 	options := info.options()
-	options.Workers = 1
+	options.Workers, options.SkipCrossCheck = 1, true
 	report := checker.Judge(ctx, evidence, options)
 	report.DistinctFailures = distinctFailures(dir, info, evidence.Ops, report.Reasons)
 	return report, nil

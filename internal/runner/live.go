@@ -55,7 +55,7 @@ func (c *liveCheck) watch(run *report.Run, virtual bool) (stop func()) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	c.recheck = &recheck{flush: run.Flush, virtual: virtual, check: func() (checker.Report, error) {
-		return report.CheckSoFar(ctx, run.Dir())
+		return report.Diagnose(ctx, run.Dir())
 	}}
 	return cancel
 }

@@ -82,9 +82,13 @@ func Models() []Model { return model.Models() }
 // Does returns the operation types of the named model, or those of registers if there is no such model.
 func Does(name string) []history.F { return model.Does(name) }
 
-// HasLeases reports whether the objects of the named model expire unless their holder renews them. A clock fault can
-// break such leases in a correct system.
-func HasLeases(name string) bool { return model.HasLeases(name) }
+// ModelProperties are what code other than a model's own checker needs to know about it.
+//
+// See [model.Properties] for details.
+type ModelProperties = model.Properties
+
+// PropertiesOf returns the properties of the named model, or none if there is no such model.
+func PropertiesOf(name string) ModelProperties { return model.PropertiesOf(name) }
 
 // CanCheck returns an error if the named model does not exist or does not support all of the operations.
 func CanCheck(name string, ops []history.Op) error { return model.CanCheck(name, ops) }

@@ -190,8 +190,10 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 		keys.add(&kinds[Register][i])
 	}
 	gaps, notes := keys.ofRegisters()
-	if len(kinds["watch"]) > 0 { // the watchers observe the registers
-		gaps, notes = nil, nil
+	for name, ops := range kinds {
+		if len(ops) > 0 && model.PropertiesOf(name).Observer != "" { // such as watchers, who observe the registers
+			gaps, notes = nil, nil
+		}
 	}
 	report := concludeHistory(result, objects, Revisions(ops), Summarize(evidence), slices.Concat(damage, gaps))
 	report.Scope.Note(notes...)

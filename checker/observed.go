@@ -27,16 +27,12 @@ func observes(op *history.Op) (reveals bool) {
 	return op.F.Answers() || op.F == history.CAS
 }
 
-// accumulating lists the models whose objects keep every change. Each such object must be observed. The objects of
-// other models come and go, so that some are always left unread when a test ends.
-var accumulating = []string{"set", "log", "counter", "queue", "text"}
-
 // unobserved returns a sentence if a checker cannot pass the operations of a model, because objects were changed and
 // never observed. Otherwise it returns "".
 func unobserved(name string, ops []history.Op) string {
-	reveals := observes
-	if name == "watch" {
-		reveals = func(op *history.Op) bool { return op.F == history.Watch && op.Outcome == history.OK }
+	reveals, properties := observes, model.PropertiesOf(name)
+	if properties.Observer != "" {
+		reveals = func(op *history.Op) bool { return op.F == properties.Observer && op.Outcome == history.OK }
 	} else if !slices.ContainsFunc(model.Does(name), history.F.Answers) {
 		return "" // the outcomes are all that the model has
 	}
@@ -45,7 +41,7 @@ func unobserved(name string, ops []history.Op) string {
 		keys.add(&ops[i])
 	}
 	unseen := keys.list()
-	if len(unseen) == 0 || keys.observed && !slices.Contains(accumulating, name) {
+	if len(unseen) == 0 || keys.observed && !properties.Accumulates {
 		return ""
 	}
 	return neverObserved(unseen)

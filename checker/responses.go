@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"coup/checker/internal/hist"
+	"coup/checker/model"
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
@@ -39,12 +40,13 @@ func impossibleResponses(ops []history.Op, kinds map[string][]history.Op) (found
 		}
 	}
 	for name, ops := range kinds {
-		fractions := name == "counter" && slices.ContainsFunc(ops, func(op history.Op) bool {
+		properties := model.PropertiesOf(name)
+		fractions := properties.Reads == model.IntegerValue && slices.ContainsFunc(ops, func(op history.Op) bool {
 			return op.F == history.Add && !isInteger(op.In)
 		})
 		for i := range ops {
 			if op := &ops[i]; op.Outcome == history.OK && !fractions {
-				if want := wantedResult(name, op); want != "" {
+				if want := wantedResult(properties, op); want != "" {
 					all = append(all, response{op, fmt.Sprintf("it returned %s instead of %s", hist.Value(op.Out), want)})
 				}
 			}
@@ -66,26 +68,26 @@ func impossibleResponses(ops []history.Op, kinds map[string][]history.Op) (found
 
 // wantedResult returns the type that the result of a successful operation on an object of a model must have, or "" if
 // it has that type.
-func wantedResult(model string, op *history.Op) string {
+func wantedResult(of model.Properties, op *history.Op) string {
 	_, list := op.Out.(history.List)
 	switch {
 	case op.F == history.Generate && op.Out == nil:
 		return "an ID"
 	case op.Out == nil:
 	case op.F == history.Watch || op.F == history.Drain || op.F == history.Txn,
-		op.F == history.Read && (model == "set" || model == "log" || model == "transfers"):
+		op.F == history.Read && of.Reads == model.ListValue:
 		if !list {
 			return "a list"
 		}
-		if model == "bank" && slices.ContainsFunc(hist.Elements(op.Out), func(part history.Value) bool {
+		if of.Integers && op.F == history.Txn && slices.ContainsFunc(hist.Elements(op.Out), func(part history.Value) bool {
 			f, _, balance := hist.MicroOp(part)
 			return f == history.Read && balance != nil && !isInteger(balance)
 		}) {
 			return "balances that are integers"
 		}
-	case op.F == history.Read && model == "counter" && !isInteger(op.Out):
+	case op.F == history.Read && of.Reads == model.IntegerValue && !isInteger(op.Out):
 		return "an integer"
-	case op.F == history.Read && model == "text" && list:
+	case op.F == history.Read && of.Reads == model.TextValue && list:
 		return "a string"
 	}
 	return ""

@@ -14,7 +14,7 @@ func CanBegin(model string, first history.Value) error {
 	if m.initial == nil && model != Register {
 		return fmt.Errorf("a %s has no initial value; only registers, transactions, counters and texts have one", model)
 	}
-	if _, number := first.(history.Int); !number && m.integers {
+	if _, number := first.(history.Int); !number && m.properties.Integers {
 		return fmt.Errorf("a %s holds integers, not %s", model, hist.Value(first))
 	}
 	return nil

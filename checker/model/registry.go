@@ -18,6 +18,8 @@ type Model struct {
 	Name    string // value of --model
 	Summary string // its operations and guarantees
 
+	properties Properties
+
 	does  []history.F
 	extra []history.F                                   // operations that it also supports, but that no run requires
 	check func([]history.Op, conditions) record.Finding // nil for Register
@@ -25,8 +27,6 @@ type Model struct {
 	initial func(object hist.KeyOps, value history.Value) history.Op
 	// normalize, if set, converts the operations to the form that initial expects.
 	normalize func([]history.Op) []history.Op
-	integers  bool // an initial value must be an integer
-	leases    bool // see HasLeases
 	registers bool // the register operations among its operations must also satisfy Register
 
 	specification *specification.Specification // the Porcupine model of a workload; nil for any other model
@@ -57,39 +57,51 @@ var models = []Model{
 	{
 		Name: "set", Summary: "add, read: linearizable",
 		does: []history.F{history.Add, history.Read}, check: unconditional(Set),
+		properties: Properties{Accumulates: true, Reads: ListValue},
 	},
 	{
 		Name: "log", Summary: "append, read: linearizable, every reader sees the same order of entries",
 		does: []history.F{history.Append, history.Read}, check: unconditional(Log),
+		properties: Properties{Accumulates: true, Reads: ListValue},
 	},
 	{
 		Name: "counter", Summary: "add, read: linearizable",
 		does: []history.F{history.Add, history.Read}, check: unconditional(Counter),
-		initial: initialOperation(history.Add), integers: true,
+		initial:    initialOperation(history.Add),
+		properties: Properties{Accumulates: true, Reads: IntegerValue, Integers: true},
 	},
 	{
 		Name: "queue", Summary: "enqueue, dequeue, drain: linearizable and FIFO, or as --delivery and --ordering say",
 		does: []history.F{history.Enqueue, history.Dequeue}, extra: []history.F{history.Drain}, check: checkQueues,
+		properties: Properties{Accumulates: true, Consumes: true,
+			SoakLimit: "Each window drains its queues, so no element had to last longer than one window."},
 	},
 	{
 		Name:    "lock",
 		Summary: "acquire, release: a client holds the lock until it releases it, and fencing tokens increase",
-		does:    []history.F{history.Acquire, history.Release}, leases: true,
-		check: func(ops []history.Op, c conditions) record.Finding { return lock(ops, c.minimum) },
+		does:    []history.F{history.Acquire, history.Release},
+		check:   func(ops []history.Op, c conditions) record.Finding { return lock(ops, c.minimum) },
+		properties: Properties{Leases: true,
+			SoakLimit: "No lock is held from one window to the next, so only fencing tokens were compared across windows."},
 	},
 	{
 		Name: "ephemeral", Summary: "write, read, release: a key exists until its session ends, and not afterwards",
-		does: []history.F{history.Write, history.Read, history.Release}, leases: true,
+		does:  []history.F{history.Write, history.Read, history.Release},
 		check: func(ops []history.Op, c conditions) record.Finding { return ephemeral(ops, c.minimum) },
+		properties: Properties{Leases: true,
+			SoakLimit: "No session lasts from one window to the next, so later windows checked only that its key stays absent."},
 	},
 	{
 		Name: "ids", Summary: "generate: every ID is unique",
 		does: []history.F{history.Generate}, check: unconditional(IDs),
+		properties: Properties{SharesKeys: true}, // a store may keep one sequence per key
 	},
 	{
 		Name: "watch", Summary: "watch, write, cas: every change is delivered once, in order",
 		does:  []history.F{history.Watch, history.Write, history.CAS, history.Read},
 		check: unconditional(Watch), registers: true,
+		properties: Properties{Observer: history.Watch,
+			SoakLimit: "Watchers start again in each window, so only the values of their keys were checked across windows."},
 	},
 	{
 		Name:    Transactions,
@@ -102,17 +114,19 @@ var models = []Model{
 	{
 		Name:    "bank",
 		Summary: "txn of adds and reads: the total of all accounts never changes, and no acknowledged transfer is lost",
-		does:    []history.F{history.Txn}, check: checkBank, initial: initialTransaction("add"), integers: true,
+		does:    []history.F{history.Txn}, check: checkBank, initial: initialTransaction("add"),
+		properties: Properties{Integers: true},
 	},
 	{
 		Name:    "transfers",
 		Summary: "transfer, read of all accounts, as in Jepsen's bank test: the same guarantees as bank",
 		does:    []history.F{history.Transfer, history.Read}, check: checkBank,
-		initial: initialTransaction("add"), integers: true,
+		initial: initialTransaction("add"),
 		normalize: func(ops []history.Op) []history.Op {
 			ops, _ = ofTransfers(ops)
 			return ops
 		},
+		properties: Properties{Reads: ListValue, Integers: true},
 	},
 	{
 		Name: "registers", Summary: "txn of reads and writes: strictly serializable, by search",
@@ -121,18 +135,12 @@ var models = []Model{
 	{
 		Name: "text", Summary: "read, write, append to a text: linearizable, by search",
 		does: []history.F{history.Read, history.Write, history.Append}, check: unconditional(Texts),
-		initial: initialOperation(history.Write),
+		initial:    initialOperation(history.Write),
+		properties: Properties{Accumulates: true, Reads: TextValue},
 	},
 }
 
 func checkBank(ops []history.Op, c conditions) record.Finding { return bank(ops, c.isolation) }
-
-// HasLeases reports whether the objects of the named model expire unless their holder renews them. A clock fault can
-// break such leases in a correct system.
-func HasLeases(name string) bool {
-	m, _ := Find(name)
-	return m.leases
-}
 
 // Guarantees are what a system declares about its objects. The zero value is the strictest.
 type Guarantees struct {

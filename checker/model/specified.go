@@ -20,6 +20,9 @@ import (
 // specified returns the Model for a workload's Porcupine model.
 func specified(s specification.Specification) Model {
 	m := Model{Name: specification.ModelName(s.Workload), Summary: s.Summary, does: s.Operations, specification: &s}
+	if slices.ContainsFunc(s.Operations, func(f history.F) bool { return f.Final() && f.Changes() }) {
+		m.properties.SoakLimit = "The workload's final operation modifies its key, so no key of an earlier window was checked again."
+	}
 	return m.WithLimits(context.Background(), register.Options{})
 }
 

@@ -19,7 +19,7 @@ const longestLease = 15 * time.Second
 // unexpiredLease returns a sentence about the first session or lock that outlived its silent holder for too long, or ""
 // if there is none. Only time without faults counts, because a new leader may restart every lease.
 func unexpiredLease(evidence record.Evidence, options Options) string {
-	if !model.HasLeases(options.Model) ||
+	if !model.PropertiesOf(options.Model).Leases ||
 		slices.ContainsFunc(evidence.Faults, func(f record.Fault) bool { return len(f.Clocks) > 0 }) {
 		return ""
 	}

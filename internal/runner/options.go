@@ -123,7 +123,7 @@ func (o Options) Model() string {
 
 // ReliesOnLeases reports whether a correct system may fail the workload if its clocks are wrong.
 func (o Options) ReliesOnLeases() bool {
-	return o.leaseReads() > 0 || checker.HasLeases(o.Model())
+	return o.leaseReads() > 0 || checker.PropertiesOf(o.Model()).Leases
 }
 
 // Spec returns the subset of the options that determines the schedule of the given faults.

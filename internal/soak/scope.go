@@ -8,16 +8,6 @@ import (
 	"coup/internal/format"
 )
 
-// modelLimits states, by model, the part of its guarantee that is checked only within a window. Rereading the data of
-// earlier windows covers the whole guarantee of the other models, because no later window writes that data.
-var modelLimits = map[string]string{
-	"watch": "Watchers start again in each window, so only the values of their keys were checked across windows.",
-	"lock":  "No lock is held from one window to the next, so only fencing tokens were compared across windows.",
-	"queue": "Each window drains its queues, so no element had to last longer than one window.",
-	"ephemeral": "No session lasts from one window to the next, so later windows checked only that its key stays " +
-		"absent.",
-}
-
 // windowOnly lists the checkers that do not compare windows.
 var windowOnly = []string{checker.NameLeaders, checker.NameVotes, checker.NameIndexes, checker.NameRevisions}
 
@@ -27,7 +17,7 @@ func (k *soaking) noteLimits(window int, r checker.Report) {
 	if window == 1 || r.Scope == nil {
 		return
 	}
-	if limit, any := modelLimits[k.Options.Model()]; any {
+	if limit := checker.PropertiesOf(k.Options.Model()).SoakLimit; limit != "" {
 		r.Scope.Note(limit)
 	}
 	if slices.ContainsFunc(r.Checkers, func(c checker.Result) bool {

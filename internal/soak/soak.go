@@ -260,7 +260,8 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	o := &setup.Options
 	o.Duration = length
 	o.Seed = k.seed(n)
-	if o.Model() != "ids" { // IDs must be unique across windows, and a store may keep one sequence per key
+	model := checker.PropertiesOf(o.Model())
+	if !model.SharesKeys {
 		o.KeyPrefix += fmt.Sprintf("w%d-", n)
 	}
 	setup.Faults, o.Faults = k.rotation.of(n), []string{}
@@ -283,7 +284,7 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	since := info.Clock.Sub(k.begun)
 	before, after := checker.Idle(evidence)
 	k.course.Add(evidence, since)
-	if systems.QueueGuarantee(k.System).Delivery == checker.AtLeastOnce && o.Model() == "queue" {
+	if systems.QueueGuarantee(k.System).Delivery == checker.AtLeastOnce && model.Consumes {
 		back.read = nil // any element may come out again
 	}
 	k.past.addWindow(n, back, evidence)

@@ -21,5 +21,9 @@ func TestProcessesInNamespaces(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-o", node, "./node").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	couptest.Test(t, couptest.Plan{System: System(node), Nodes: 1, Faults: "kill-all", Duration: 8 * time.Second})
+	system := System(node)
+	if err := AddBackups(system); err != nil {
+		t.Fatal(err)
+	}
+	couptest.Test(t, couptest.Plan{System: system, Nodes: 1, Duration: 8 * time.Second, Seed: 1})
 }

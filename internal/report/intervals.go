@@ -67,7 +67,7 @@ func packed(ops []history.Op, report checker.Report) string {
 		}
 		all.Begun, all.Took, all.Client = append(all.Begun, begun-last), append(all.Took, took),
 			append(all.Client, op.Process)
-		all.F, all.Key, all.Node = append(all.F, named(string(op.F))), append(all.Key, named(op.Key)),
+		all.F, all.Key, all.Node = append(all.F, named(op.F.String())), append(all.Key, named(op.Key)),
 			append(all.Node, named(op.Node))
 		all.Outcome = append(all.Outcome, how(op))
 		all.Value = append(all.Value, beginning(string(text)))

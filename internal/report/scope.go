@@ -75,7 +75,7 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 
 func workloadOf(s *checker.Scope) (items []string) {
 	for _, f := range s.Operations {
-		items = append(items, string(f))
+		items = append(items, f.String())
 	}
 	if s.MaxValueSize == 0 || len(items) == 0 {
 		return items

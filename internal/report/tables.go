@@ -19,7 +19,7 @@ func Operations(s checker.Stats) [][]string {
 	rows := [][]string{{"operation", "ok", "fail", "info", "p50", "p99", "max"}}
 	for _, op := range s.Ops {
 		rows = append(rows, []string{
-			string(op.F), format.Count(op.OK), format.Count(op.Fail), format.Count(op.Info),
+			op.F.String(), format.Count(op.OK), format.Count(op.Fail), format.Count(op.Info),
 			format.Latency(op.P50), format.Latency(op.P99), format.Latency(op.Max),
 		})
 	}
@@ -79,7 +79,7 @@ func Kinds(rows []checker.CoverageRow) []history.F {
 func CoveredHeading(kinds ...history.F) []string {
 	cells := []string{"fault", "injected", "active"}
 	for _, f := range kinds {
-		cells = append(cells, string(f)+" ok")
+		cells = append(cells, f.String()+" ok")
 	}
 	return append(cells, "ok after")
 }

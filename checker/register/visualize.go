@@ -26,7 +26,7 @@ const (
 // time axis, and returns the file name. It returns "" if no page was requested or it could not be produced, which does
 // not affect the verdict.
 func visualize(ctx context.Context, key string, ops []history.Op, evidence record.Evidence, options Options) string {
-	ops = drawable(relevant(ops))
+	ops, options = drawable(relevant(ops)), options.withDefaults()
 	meter := newMeter(ctx, options.budget().memory, len(ops))
 	return Draw(meter.model(registerSpecification()), func() bool { return !meter.stopped.Load() }, key, ops, evidence,
 		options)

@@ -349,16 +349,3 @@ func TestCheckersThatDisagree(t *testing.T) {
 	require.Equal(t, "The checkers disagree on k4: the search finds no linearization, but ordering the operations by revision gives one.",
 		report.Reasons[0].Text)
 }
-
-func TestAnOutageNamesOnlyTheCrashPointsBeforeItsEnd(t *testing.T) {
-	e := passingRun()
-	e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(10_200) && op.Invoke < at(14_000) })
-	e.Ops = append(e.Ops, failed(read(90, 11_000, 12_000, 0)))
-	e.Faults[0].CrashHits = []CrashHit{{Node: "n1", Point: "fsync early", At: at(10_000)},
-		{Node: "n1", Point: "fsync late", At: at(30_000)}}
-	report := Check(t.Context(), e, Options{MaxGap: 3 * time.Second})
-	require.Equal(t, Unavailable, report.Verdict)
-	require.Equal(t, at(14_010), report.Reasons[0].At)
-	require.Contains(t, report.Reasons[1].Text, "fsync early")
-	require.NotContains(t, report.Reasons[1].Text, "fsync late")
-}

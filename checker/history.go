@@ -82,7 +82,8 @@ func CheckStream(ctx context.Context, scan func(yield func([]history.Event) erro
 		}
 		revisions.Add(e)
 		if e.Type != history.Invoke {
-			keys.add(&history.Op{F: e.F, Key: e.Key, Out: e.Value, Outcome: e.Type, Error: e.Error})
+			keys.add(&history.Op{F: e.F, Key: e.Key, Out: e.Value, Outcome: e.Type, Error: e.Error, Invoke: e.Time,
+				Return: e.Time})
 		}
 		return nil
 	})

@@ -3,6 +3,7 @@ package checker
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"coup/checker/internal/hist"
 	"coup/checker/model"
@@ -52,34 +53,41 @@ func neverObserved(keys []string) string {
 	if keys[0] != "" {
 		what = hist.List(keys, 5)
 	}
-	return fmt.Sprintf("No client observed the state of %s, so the acknowledged changes could not be checked.", what)
+	return fmt.Sprintf("No client observed %s after a change, so the acknowledged changes could not be checked.", what)
 }
 
-// changedOnly finds the keys that were changed but never observed.
+// changedOnly finds the keys that were changed, and not observed since.
 type changedOnly struct {
 	reveals  func(*history.Op) bool
-	seen     map[string]bool // false for a key that was only changed
-	observed bool            // some key was observed
+	keys     map[string]keyTimes
+	observed bool // some key was observed
+}
+
+type keyTimes struct {
+	changed  time.Duration // when the first acknowledged change was invoked; Never if there is none
+	observed time.Duration // when the last observation completed; hist.Earliest if there is none
 }
 
 func (c *changedOnly) add(op *history.Op) {
-	if c.seen == nil {
-		c.seen = make(map[string]bool)
+	if c.keys == nil {
+		c.keys = make(map[string]keyTimes)
 	}
-	seen, known := c.seen[op.Key]
-	switch {
-	case seen:
-	case c.reveals(op):
-		c.seen[op.Key], c.observed = true, true
-	case !known && op.Outcome == history.OK && op.Process != hist.NoProcess:
-		c.seen[op.Key] = false
+	times, known := c.keys[op.Key]
+	if !known {
+		times = keyTimes{Never, hist.Earliest}
 	}
+	if c.reveals(op) {
+		times.observed, c.observed = max(times.observed, op.Return), true
+	} else if op.Outcome == history.OK && op.Process != hist.NoProcess {
+		times.changed = min(times.changed, op.Invoke)
+	}
+	c.keys[op.Key] = times
 }
 
 // list returns the keys in sorted order.
 func (c *changedOnly) list() (keys []string) {
-	for key, seen := range c.seen {
-		if !seen {
+	for key, times := range c.keys {
+		if times.changed != Never && times.observed < times.changed {
 			keys = append(keys, key)
 		}
 	}

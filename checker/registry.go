@@ -24,7 +24,8 @@ func checkObjects(ctx context.Context, j checkState) *Finding {
 	}
 	m = m.WithLimits(ctx, j.options.forRegister())
 	ops := j.kinds[m.Name]
-	found := requireObservation(model.CheckRun(m, ops, j.options.guarantees(), j.evidence, j.options.Troubled), m.Name, ops)
+	found := requireObservation(model.CheckRun(m, ops, j.options.guarantees(), j.evidence, j.options.Troubled),
+		m.Name, ops)
 	return &found
 }
 
@@ -109,7 +110,8 @@ var checkers = []row{
 		finding:  func(j checkState) *Finding { return &Finding{Skipped: endedEarly(j.evidence)} },
 	},
 	{name: NameHarness, conclude: concludeHarness},
-	{name: NameBreaches, applies: func(j checkState) bool { return len(breaches(j.evidence.Faults)) > 0 }, conclude: concludeBreaches},
+	{name: NameBreaches, applies: func(j checkState) bool { return len(breaches(j.evidence.Faults)) > 0 },
+		conclude: concludeBreaches},
 }
 
 // A row describes one checker.

@@ -141,7 +141,8 @@ func decimal(v Value) string {
 }
 
 // An Unquoter turns quoted integers in results into numbers, because many stores return "7" when they were given 7. It
-// stops once an argument contains a quoted integer: the clients then write strings, and a string is what they must read.
+// stops once an argument contains a quoted integer: the clients then write strings, and a string is what they must
+// read.
 //
 // The zero value is ready to use. An Unquoter is safe for concurrent use.
 type Unquoter struct{ strings atomic.Bool }

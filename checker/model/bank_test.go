@@ -58,12 +58,12 @@ func TestABankKeepsWhatItAcknowledged(t *testing.T) {
 	}
 }
 
-// referenceBank reports whether accounts a, b and c sum to 0 in every transaction that read them. The same must hold for
-// each subset that has no transfers to or from the other accounts, and each single account must be a valid counter.
+// referenceBank reports whether accounts a, b and c sum to 0 in every transaction that read them. The same must hold
+// for each subset that has no transfers to or from the other accounts, and each single account must be a valid counter.
 func referenceBank(ops []history.Op) bool { return referenceAccounts(ops, 0) }
 
-// referenceAccounts is like referenceBank for accounts with unknown initial balances of up to most. In that case the totals
-// only have to be equal to each other.
+// referenceAccounts is like referenceBank for accounts with unknown initial balances of up to most. In that case the
+// totals only have to be equal to each other.
 func referenceAccounts(ops []history.Op, most history.Int) bool {
 	for _, account := range []history.Text{"a", "b", "c"} {
 		var unique []history.Op

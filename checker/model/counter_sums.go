@@ -59,7 +59,8 @@ func impossibleSum(ops []*history.Op) (read *history.Op, sure bool) {
 }
 
 func followSums(ops []*history.Op, thrifty bool) (read *history.Op, sure bool) {
-	s := &sums{states: map[counterState]struct{}{{}: {}}, grows: true, work: fewSteps + stepsPerOp*len(ops), thrifty: thrifty}
+	s := &sums{states: map[counterState]struct{}{{}: {}}, grows: true, work: fewSteps + stepsPerOp*len(ops),
+		thrifty: thrifty}
 	for _, op := range ops {
 		if op.F == history.Add && op.Outcome != history.Fail {
 			s.grows = s.grows && op.In.(history.Int) >= 0
@@ -256,8 +257,8 @@ func (s *sums) add(state counterState, ended, used int, reach func(counterState,
 	}
 }
 
-// interchangeable reports whether another addition of the same amount could be linearized and completes earlier. That one is then
-// applied first.
+// interchangeable reports whether another addition of the same amount could be linearized and completes earlier. That
+// one is then applied first.
 func (s *sums) interchangeable(state counterState, i int) bool {
 	for k := range s.adds.Without(state.done).All {
 		if other := s.Open[k]; k != i && other.In == s.Open[i].In && other.Return < s.Open[i].Return &&

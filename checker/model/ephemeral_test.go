@@ -9,8 +9,8 @@ type session struct {
 	gone bool
 }
 
-// referenceEphemeral models a key that exists from its client's first write, with the latest value, until the session is
-// released or expires. After that the key is gone permanently and cannot be written.
+// referenceEphemeral models a key that exists from its client's first write, with the latest value, until the session
+// is released or expires. After that the key is gone permanently and cannot be written.
 var referenceEphemeral = reference{Initial: session{}, Step: func(state any, op *history.Op) (any, bool) {
 	s := state.(session)
 	switch {

@@ -51,8 +51,8 @@ func outlived(ops []history.Op) bool {
 	return false
 }
 
-// A leaseMinimum function returns the earliest time at which a lock or session that was acquired or used at time since can
-// expire. It is nil if nothing is known about leases.
+// A leaseMinimum function returns the earliest time at which a lock or session that was acquired or used at time since
+// can expire. It is nil if nothing is known about leases.
 type leaseMinimum func(since time.Duration) time.Duration
 
 func (l leaseMinimum) from(since time.Duration) time.Duration {

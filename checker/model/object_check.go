@@ -226,7 +226,8 @@ func (j *objectCheck) reversed(order []hist.Ranked) {
 
 // reportOrder reports two writes whose elements took effect in the wrong order, and names the read that shows it.
 func (j *objectCheck) reportOrder(earlier, later *history.Op) {
-	if len(j.violations) < record.MaxReasons { // the others are only counted, and finding the read takes a pass over all reads
+	// the others are only counted, and finding the read takes a pass over all reads
+	if len(j.violations) < record.MaxReasons {
 		for _, r := range j.listings() {
 			first, second := slices.Index(r.held, earlier.In), slices.Index(r.held, later.In)
 			if second < 0 || first >= 0 && (first < second || later.F == history.Add) {
@@ -251,9 +252,9 @@ func subject(op *history.Op) string {
 	return fmt.Sprintf("Process %d%s", op.Process, hist.Via(" through", *op))
 }
 
-// withProcessOrder runs an algorithm that considers only times. If process order matters, it runs it twice: on the times, which
-// can prove a violation, and on the recorded order, which can prove linearizability. If neither does, a search must
-// decide.
+// withProcessOrder runs an algorithm that considers only times. If process order matters, it runs it twice: on the
+// times, which can prove a violation, and on the recorded order, which can prove linearizability. If neither does, a
+// search must decide.
 func (j *objectCheck) withProcessOrder(algorithm func(*objectCheck)) {
 	algorithm(j)
 	if len(j.violations) > 0 || j.undecided != "" {

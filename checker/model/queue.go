@@ -68,7 +68,8 @@ func checkFIFOByTime(j *objectCheck) {
 	sure := true // equal elements can be matched with their dequeues unambiguously
 	for element, in := range added.by {
 		out := takers[element]
-		sure = sure && sortIfSequential(in) && sortIfSequential(out) && (len(in) == 1 || len(in) == len(out) || len(lost) == 0)
+		sure = sure && sortIfSequential(in) && sortIfSequential(out) &&
+			(len(in) == 1 || len(in) == len(out) || len(lost) == 0)
 		for i, in := range in {
 			if i < len(out) {
 				all = append(all, queueEntry{element, in, out[i]})
@@ -100,8 +101,8 @@ func checkFIFOByTime(j *objectCheck) {
 	}
 }
 
-// sortIfSequential sorts equivalent operations by completion time, and reports whether they were also invoked in that order. If
-// so, they can be assumed to have taken effect in that order.
+// sortIfSequential sorts equivalent operations by completion time, and reports whether they were also invoked in that
+// order. If so, they can be assumed to have taken effect in that order.
 func sortIfSequential(same []*history.Op) bool {
 	slices.SortStableFunc(same, func(a, b *history.Op) int {
 		return cmp.Or(cmp.Compare(a.Return, b.Return), cmp.Compare(a.Invoke, b.Invoke))

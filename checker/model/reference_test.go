@@ -113,8 +113,8 @@ func (d *generation) value() history.Int {
 	return history.Int(1 + d.i)
 }
 
-// generator returns a generator of histories in which object decides the result of each operation, in the order in which
-// they take effect.
+// generator returns a generator of histories in which object decides the result of each operation, in the order in
+// which they take effect.
 func generator(object func(*generation) func(*history.Op)) func(*rand.Rand) []history.Op {
 	return func(r *rand.Rand) []history.Op {
 		d := generation{r: r, all: schedule(r, 8)}

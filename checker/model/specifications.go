@@ -96,8 +96,8 @@ func textOf(v history.Value) history.Text {
 	return ""
 }
 
-// effectiveMicroOps returns a transaction's micro-operations, and whether they include the values read. It uses the result if there
-// is one, and otherwise the request.
+// effectiveMicroOps returns a transaction's micro-operations, and whether they include the values read. It uses the
+// result if there is one, and otherwise the request.
 func effectiveMicroOps(op *history.Op) (did history.Value, hasReads bool) {
 	if op.Outcome == history.OK && op.Out != nil {
 		return op.Out, true

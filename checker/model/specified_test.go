@@ -102,7 +102,8 @@ func TestSpecifiedModelAgreesWithEnumeration(t *testing.T) {
 				continue
 			}
 			in, out := inputAndOutput(op)
-			if ok, next := ticketStep(free, in, out); ok && explains(next.(history.Int), slices.Delete(slices.Clone(ops), i, i+1)) {
+			if ok, next := ticketStep(free, in, out); ok &&
+				explains(next.(history.Int), slices.Delete(slices.Clone(ops), i, i+1)) {
 				return true
 			}
 		}

@@ -270,9 +270,9 @@ func (w *watched) after(order []hist.Ranked) map[*history.Op]int {
 	return after
 }
 
-// takeWriter picks and consumes a write of unknown revision that can have changed the register from before to value, and for
-// which began is true. before is nil if the previous value is unknown. A cas is preferred, because a plain write can
-// also explain other changes. maker returns nil if there is no such write.
+// takeWriter picks and consumes a write of unknown revision that can have changed the register from before to value,
+// and for which began is true. before is nil if the previous value is unknown. A cas is preferred, because a plain
+// write can also explain other changes. maker returns nil if there is no such write.
 func (w *watched) takeWriter(ready map[[2]history.Value]*completionHeap, before, value history.Value,
 	began func(*history.Op) bool) *history.Op {
 	for _, kind := range append(slices.Clip(w.kinds[value]), [2]history.Value{nil, value}) {

@@ -14,9 +14,9 @@ type made struct {
 	op       *history.Op
 }
 
-// referenceWatch reports whether the changes can be given revisions in the order in which they took effect, such that every
-// watcher received each change that its response covers exactly once, in order, and not too early. A cas must have
-// replaced the value of the preceding change.
+// referenceWatch reports whether the changes can be given revisions in the order in which they took effect, such that
+// every watcher received each change that its response covers exactly once, in order, and not too early. A cas must
+// have replaced the value of the preceding change.
 func referenceWatch(ops []history.Op) bool {
 	var all []made             // changes with a known revision
 	var unknown []*history.Op  // changes that may have any revision, or none

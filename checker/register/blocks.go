@@ -444,8 +444,8 @@ func (b *blocks) over(w *written) bool {
 	return w.replacedAt != record.Never && (len(b.open) == 0 || w.replacedAt < b.open[0].begin)
 }
 
-// checkBlocks checks the operations on one register with blocks. Because blocks considers only times, a history in which
-// process order also matters is checked a second time, in recorded order.
+// checkBlocks checks the operations on one register with blocks. Because blocks considers only times, a history in
+// which process order also matters is checked a second time, in recorded order.
 func checkBlocks(ops []history.Op) *blocks {
 	b := checkWithAlternatives(ops, -1)
 	if b.broken != nil || hist.Predecessors(ops) == nil {

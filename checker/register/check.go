@@ -269,8 +269,8 @@ func asOf(op history.Op, end time.Duration) history.Op {
 	return op
 }
 
-// findUnwrittenValue finds the first operation that observed a value before any write of it was invoked, or returns nil. This
-// needs no search, regardless of the number of unknown outcomes.
+// findUnwrittenValue finds the first operation that observed a value before any write of it was invoked, or returns
+// nil. This needs no search, regardless of the number of unknown outcomes.
 func findUnwrittenValue(ops []history.Op) (first *conflict) {
 	begun := map[history.Value]int{} // index in ops of the earliest write of each value
 	failed := map[history.Value][]*history.Op{}

@@ -24,8 +24,8 @@ var (
 	write       = checkertest.Write
 )
 
-// referenceRegister models a register that starts empty and holds the latest value. A cas succeeds if the register holds
-// the expected value, and is rejected otherwise.
+// referenceRegister models a register that starts empty and holds the latest value. A cas succeeds if the register
+// holds the expected value, and is rejected otherwise.
 var referenceRegister = reference{Initial: nil, Step: func(state any, op *history.Op) (any, bool) {
 	var expected, wanted history.Value
 	switch in := op.In.(type) {

@@ -53,9 +53,9 @@ type liveKey struct {
 	open          int            // number of writes of unknown outcome
 }
 
-// recordedOrder checks a register by the order in which events were recorded. It is needed once a process invokes an operation
-// at the instant that its previous one completes. If the recorded order has a linearization, so does the history. If it
-// has none, the result is undecided, because another order may have one.
+// recordedOrder checks a register by the order in which events were recorded. It is needed once a process invokes an
+// operation at the instant that its previous one completes. If the recorded order has a linearization, so does the
+// history. If it has none, the result is undecided, because another order may have one.
 type recordedOrder struct {
 	*blocks
 	open map[int]*pending // by process

@@ -15,7 +15,8 @@ type orderedState struct {
 	done  []int64 // linearized operations whose successors are still waiting
 }
 
-// withProcessOrder wraps a Porcupine model so that it respects process order. The model's inputs must be the operations.
+// withProcessOrder wraps a Porcupine model so that it respects process order. The model's inputs must be the
+// operations.
 func withProcessOrder(model porcupine.Model, ops []history.Op) porcupine.Model {
 	after := hist.Predecessors(ops)
 	if after == nil {

@@ -8,8 +8,9 @@ import (
 	"coup/history"
 )
 
-// orderedByRevision reports whether ordering the operations on one key by revision yields a linearization. That is a proof that
-// needs no search and does not depend on trusting the revisions. It fails if a relevant operation has no revision.
+// orderedByRevision reports whether ordering the operations on one key by revision yields a linearization. That is a
+// proof that needs no search and does not depend on trusting the revisions. It fails if a relevant operation has no
+// revision.
 func orderedByRevision(ops []history.Op) bool {
 	seen := make(map[history.Value]uint64) // revision of each value that was read
 	for _, op := range ops {

@@ -56,7 +56,8 @@ func search(ctx context.Context, ops []history.Op, budget budget) (Outcome, stri
 // returns the reason.
 func (s Specification) Search(ctx context.Context, ops []history.Op, budget budget) (Outcome, string) {
 	meter := newMeter(ctx, budget.memory, len(ops))
-	result := porcupine.CheckOperationsTimeout(withProcessOrder(meter.model(s), ops), operations(ops, history.Never), budget.time)
+	result := porcupine.CheckOperationsTimeout(withProcessOrder(meter.model(s), ops), operations(ops, history.Never),
+		budget.time)
 	switch {
 	case result == porcupine.Ok:
 		return Linearizable, ""

@@ -61,8 +61,8 @@ func FinishStream(ctx context.Context, l *Live, scan Scanner, beginning []histor
 	return &result, err
 }
 
-// checkFailedCAS scans the history again if a key's result depends on failed cas operations that do not report the value
-// that they found.
+// checkFailedCAS scans the history again if a key's result depends on failed cas operations that do not report the
+// value that they found.
 func (l *Live) checkFailedCAS(ctx context.Context, scan Scanner) error {
 	silent := func(key *liveKey) bool { return key.undecided() == unreportedValue }
 	if !slices.ContainsFunc(slices.Collect(maps.Values(l.keys)), silent) {

@@ -411,7 +411,8 @@ func (j *analysis) orders() {
 				}
 				j.addAnomaly("reordered", at, by, func() (string, []string) {
 					return fmt.Sprintf("%s holds %s before %s, although one transaction appended them in the opposite order.",
-						shown(h.keys[i].name), h.elements.name(before), h.elements.name(element)), h.describe(by)
+							shown(h.keys[i].name), h.elements.name(before), h.elements.name(element)+h.citeReader(int32(i), element)),
+						h.describe(by)
 				})
 			}
 			before = element
@@ -419,8 +420,8 @@ func (j *analysis) orders() {
 				failed = element
 			} else if failed >= 0 {
 				j.addAnomaly("dirty-update", forbids{committed, anybody}, by, func() (string, []string) {
-					return fmt.Sprintf("A transaction appended %s to %s after %s, although the transaction that wrote %[3]s had failed.",
-							h.elements.name(element), shown(h.keys[i].name), h.elements.name(failed)),
+					return fmt.Sprintf("A transaction appended %s to %s after %s%s, although the transaction that wrote %[3]s had failed.",
+							h.elements.name(element), shown(h.keys[i].name), h.elements.name(failed), h.citeReader(int32(i), element)),
 						h.describe(h.elements.all[failed].writer, by)
 				})
 				failed = -1

@@ -199,7 +199,8 @@ func (g *graph) because(s step, next int32, number func(txn int32) int) string {
 	case wroteInSession, wroteInTime:
 		for _, f := range g.followers {
 			if e := &h.elements.all[f.later]; e.writer == next && g.wroteLast(f.version) == s.txn {
-				return fmt.Sprintf("T%d's write to %s was observed before T%d's write", a, shown(h.keys[e.key].name), b)
+				return fmt.Sprintf("T%d's write to %s was observed before T%d's write", a, shown(h.keys[e.key].name), b) +
+					h.citeObservers(f)
 			}
 		}
 	}
@@ -210,7 +211,7 @@ func (g *graph) because(s step, next int32, number func(txn int32) int) string {
 	name, value := shown(h.keys[key].name), h.elements.name(element)
 	switch s.why {
 	case ww, unsure:
-		return fmt.Sprintf("T%d wrote %s to %s after the write of T%d", b, value, name, a)
+		return fmt.Sprintf("T%d wrote %s to %s after the write of T%d", b, value, name, a) + h.citeReader(key, element)
 	case wr:
 		return fmt.Sprintf("T%d read %s in %s, which T%d wrote", b, value, name, a)
 	}
@@ -221,6 +222,15 @@ func (g *graph) because(s step, next int32, number func(txn int32) int) string {
 		return fmt.Sprintf("T%d read %s without %s, which T%d wrote, and overwrote the version that it had read", a, name, value, b)
 	}
 	if s.order != anybody {
+		for _, op := range h.of(s.txn) {
+			for _, f := range g.followers {
+				if op.kind() == reads && f.version == op.arg-1 && f.why != virtual && h.elements.all[f.later].writer == next &&
+					h.elements.all[f.later].key == op.key() {
+					return fmt.Sprintf("T%d read an older version of %s than %s, which T%d wrote", a,
+						shown(h.keys[op.key()].name), h.elements.name(f.later), b) + h.citeObservers(f)
+				}
+			}
+		}
 		return fmt.Sprintf("T%d read an older version of %s than %s, which T%d wrote", a, name, value, b)
 	}
 	for _, op := range h.of(s.txn) {
@@ -230,6 +240,56 @@ func (g *graph) because(s step, next int32, number func(txn int32) int) string {
 		}
 	}
 	return fmt.Sprintf("T%d read %s without %s, which T%d wrote", a, name, value, b)
+}
+
+// citeReader returns a clause that names a read that shows where an element stands in a list. That read includes the
+// element or, if no read does, all elements that any read includes. The clause is empty if there is no such read.
+func (h *History) citeReader(key, element int32) string {
+	length := h.elements.all[element].place + 1
+	if length == 0 {
+		length = int32(len(h.keys[key].order))
+	}
+	for i, t := range h.txns {
+		for _, op := range h.of(int32(i)) {
+			if t.outcome == acknowledged && op.kind() == reads && op.key() == key && op.arg >= max(1, length) {
+				return fmt.Sprintf(", as the read by process %d (index %d) shows", t.process, t.index)
+			}
+		}
+	}
+	return ""
+}
+
+// citeObservers returns a clause that names the two transactions from which a version order was derived: one that
+// wrote or read the earlier version, and one that wrote or read the later version afterward.
+func (h *History) citeObservers(f follower) string {
+	earliest := make(map[int]int32) // the first to complete with the earlier version; by process for a session order
+	group := func(txn int32) int {
+		if f.why == inSession {
+			return h.txns[txn].process
+		}
+		return 0
+	}
+	has := func(txn, version int32) bool {
+		t := &h.txns[txn]
+		return t.outcome.committed() && slices.ContainsFunc(h.of(txn), func(op operation) bool {
+			return op.key() == h.elements.all[version].key &&
+				(op.kind() != reads && op.arg == version || op.kind() == reads && t.outcome == acknowledged && op.arg == version+1)
+		})
+	}
+	for txn := range int32(len(h.txns)) {
+		if first, known := earliest[group(txn)]; has(txn, f.version) && (!known || h.end(txn) < h.end(first)) {
+			earliest[group(txn)] = txn
+		}
+	}
+	for txn := range int32(len(h.txns)) {
+		first, known := earliest[group(txn)]
+		if known && has(txn, f.later) && (f.why == inSession && first < txn || h.end(first) < h.txns[txn].begin) {
+			return fmt.Sprintf(": process %d saw %s (index %d), and then process %d saw %s (index %d)",
+				h.txns[first].process, h.elements.name(f.version), h.txns[first].index,
+				h.txns[txn].process, h.elements.name(f.later), h.txns[txn].index)
+		}
+	}
+	return ""
 }
 
 // shows explains the evidence for an inferred version order.
@@ -337,7 +397,8 @@ path{fill:none;stroke:var(--own);stroke-width:2}.w path,path.w{stroke:var(--wron
 		from, to := across(h.txns[txn].begin), across(h.end(txn))
 		fmt.Fprintf(&b, `<rect x="%d" y="%d" width="%d" height="%d" rx="4"/>`+"\n", from, top, max(8, to-from), drawnBox)
 		fmt.Fprintf(&b, `<text class="t" x="%d" y="%d">T%d, %s</text><text x="%[1]d" y="%[5]d">%s</text>`+"\n",
-			drawnLeft+8, top+18, i+1, html.EscapeString(h.describeTransaction(txn)), top+36, html.EscapeString(shortenTo(h.did(txn), 130)))
+			drawnLeft+8, top+18, i+1, html.EscapeString(h.describeTransaction(txn)), top+36,
+			html.EscapeString(shortenTo(h.did(txn), 130)))
 		below := top + drawnBox
 		if i+1 < len(order) {
 			fmt.Fprintf(&b, `<path d="M%d %dv%dm-4 -6l4 6l4 -6"/><text x="%d" y="%d">%s</text>`+"\n",

@@ -32,12 +32,12 @@ type referenceOp struct {
 	scan  bool  // one of the reads that make up a scan, which reads all keys atomically
 }
 
-// A referenceChecker searches for an order that the definition of an isolation level allows. Read-uncommitted requires only
-// that the writes of transactions do not interleave. Under read-committed, each read sees some earlier commit. Under
-// snapshot isolation, all reads see the same commit, and no other transaction has written the same keys since. Under
-// serializability, they see the latest commit. Under prefix, other transactions may have written the keys since. Under
-// causal and read-atomic, a transaction has observed some others, and each of its reads sees an earlier commit that is
-// no older than their writes.
+// A referenceChecker searches for an order that the definition of an isolation level allows. Read-uncommitted requires
+// only that the writes of transactions do not interleave. Under read-committed, each read sees some earlier commit.
+// Under snapshot isolation, all reads see the same commit, and no other transaction has written the same keys since.
+// Under serializability, they see the latest commit. Under prefix, other transactions may have written the keys since.
+// Under causal and read-atomic, a transaction has observed some others, and each of its reads sees an earlier commit
+// that is no older than their writes.
 type referenceChecker struct {
 	level     forbids
 	registers bool
@@ -442,7 +442,8 @@ func TestAgreesWithAllOrders(t *testing.T) {
 			named := make([]referenceTxn, len(txns)) // without the keys that scans did not find
 			for i, txn := range txns {
 				named[i] = txn
-				named[i].ops = slices.DeleteFunc(slices.Clone(txn.ops), func(op referenceOp) bool { return op.scan && op.found == nil })
+				named[i].ops = slices.DeleteFunc(slices.Clone(txn.ops),
+					func(op referenceOp) bool { return op.scan && op.found == nil })
 			}
 			type definition struct {
 				forbids

@@ -55,7 +55,7 @@ func TestTheCheckersAreToldWhatARunMustShow(t *testing.T) {
 		MinOps: 1, MinBefore: 2, AllowNoFaults: true, MaxGap: 3, Failover: 5, Restart: 6, Troubled: true, ActionLogs: true,
 		Members: []string{"n1"}, Model: "set", Isolation: "serializable", Client: "client.py",
 		Lease: &checker.LeaseBound{Drift: 4}, LeaseReads: true, Operations: []history.F{history.Read},
-		SelfContained: true, Start: 7,
+		SelfContained: true, Queue: checker.QueueGuarantee{Delivery: checker.AtLeastOnce}, Start: 7,
 	}
 	from, told := reflect.ValueOf(wanted), reflect.ValueOf((Info{Check: wanted}).options())
 	for i := range from.NumField() {

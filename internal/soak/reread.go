@@ -43,7 +43,8 @@ func (r *rereader) Watch(final workload.Final) workload.Final {
 	return r.last
 }
 
-// Reread implements runner.Rereader. It reads the due places in the same way as the final reads that first observed them.
+// Reread implements runner.Rereader. It reads the due places in the same way as the final reads that first observed
+// them.
 func (r *rereader) Reread(o workload.FinalReadOptions, found func(checker.Look)) workload.Final {
 	r.read = slices.SortedFunc(maps.Values(r.last.found), func(a, b checker.Stored) int {
 		return cmp.Or(cmp.Compare(a.Read.Time, b.Read.Time), cmp.Compare(a.Read.Process, b.Read.Process))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/history"
 	"coup/internal/format"
 	"coup/internal/report"
 )
@@ -115,6 +116,9 @@ func (t *total) whole(s Report) checker.Report {
 			c.Summary = "successful operations under each fault were summed over " + format.Of(t.windows, "window")
 		case checker.NameDurability:
 			c.Summary = fmt.Sprintf("writes of earlier windows were read again in later ones, for %s", format.Of(s.Again, "key"))
+			if r.Scope != nil && slices.Contains(r.Scope.Operations, history.Generate) {
+				c.Summary = "IDs were compared with those of earlier windows"
+			}
 		}
 	}
 	return r

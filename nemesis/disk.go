@@ -258,5 +258,5 @@ func (s *Scene) victim(eligible []string, kinds ...ResourceKind) (node string, e
 	} else {
 		candidates = append(candidates, s.others()...)
 	}
-	return claimOne(s.View, candidates, eligible, kinds...)
+	return claimOne(s.View, s.preferred(candidates), eligible, kinds...)
 }

@@ -80,6 +80,8 @@ type Scene struct {
 	Leader  string // the self-reported leader with the highest term; empty only for Leaderless faults
 	// Previous holds the targets of the fault that this one follows up on. It is empty unless this is a follow-up.
 	Previous []string
+	// Prefer is RoleLeader or RoleFollower if a fault that may hit any one node should hit such a node, as in a replay.
+	Prefer string
 }
 
 // Check returns nil if the fault can be injected into c, and otherwise an error that gives the reason and a remedy.

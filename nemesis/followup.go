@@ -15,7 +15,7 @@ func newKillNode() Fault {
 		if preferred := Without(s.Previous, Without(s.Previous, nodes...)...); len(preferred) > 0 {
 			nodes = preferred
 		}
-		return Shuffled(nodes, s.Rand)[:1]
+		return s.preferred(Shuffled(nodes, s.Rand))[:1]
 	}, Fault{
 		Name: "kill-node", Strategy: "lagging node",
 		Summary:     "kill one node with SIGKILL, whether or not there is a leader; it restarts later",

@@ -147,6 +147,8 @@ type Event struct {
 	Brief bool `json:"brief,omitempty"`
 	// Load is how clients worked during a Brief fault; see strategy.Load. It is empty in older records.
 	Load string `json:"load,omitempty"`
+	// Like is the ID of the fault whose random choices this one repeated; 0 if it made its own.
+	Like int `json:"like,omitempty"`
 	// FirstStart marks a fault in the first phase of a run. Use InFirstStart, which also handles older records.
 	FirstStart bool `json:"first_start,omitempty"`
 	Outcome

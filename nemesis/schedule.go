@@ -22,6 +22,10 @@ type Planned struct {
 	HealAt time.Duration `json:"heal_at"`
 	// CrashHits are the crash points of a recorded fault; see Fault.As.
 	CrashHits *CrashHits `json:"crash_hits,omitempty"`
+	// Like, unless 0, takes the place of ID in the random choices; see Again.
+	Like int `json:"like,omitempty"`
+	// State is set by a replay that goes by the state of the cluster, and not by At and HealAt.
+	State *State `json:"state,omitempty"`
 }
 
 // Schedule converts recorded events to a schedule that replays them with the same overlaps. load is the time at which
@@ -40,7 +44,7 @@ func Schedule(events []Event, load, workload time.Duration) ([]Planned, error) {
 		case e.Phase == Install && !known:
 			at[e.ID] = len(plan)
 			plan = append(plan, Planned{ID: e.ID, Seed: *e.Seed, Fault: e.Fault, At: e.Start - load, HealAt: workload,
-				Follows: e.Follows, Brief: e.Brief, Load: e.Load})
+				Follows: e.Follows, Brief: e.Brief, Load: e.Load, Like: e.Like})
 			if e.CrashPoint != nil {
 				plan[len(plan)-1].CrashHits = &CrashHits{Install: e.CrashPoint}
 			}

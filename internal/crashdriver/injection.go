@@ -68,6 +68,9 @@ func newInjection(c nemesis.CrashFault, s *nemesis.Scene) *injection {
 	r := &injection{CrashFault: c, Executor: nemesis.Executor{Cluster: s.Cluster}, scene: s,
 		points: s.Cluster.(crashpoint.Cluster)}
 	r.order, r.atLeader = nemesis.Shuffled(nemesis.IDs(s.Cluster), s.Rand), s.Rand.IntN(2) == 0
+	if s.Prefer != "" {
+		r.atLeader = s.Prefer == nemesis.RoleLeader
+	}
 	r.lag, r.seed = nemesis.DrawTime(s.Rand, minLag, 4*time.Second), uint64(s.Rand.IntN(1<<30))
 	return r
 }

@@ -198,7 +198,7 @@ func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Plan
 	scene.Rand, s.phases.lastID = targetChoices(p), max(s.phases.lastID, p.ID)
 	record := func(phase nemesis.Phase, start time.Duration, outcome nemesis.Outcome) {
 		e := nemesis.Event{ID: p.ID, Fault: f.Name, Seed: &p.Seed, Phase: phase, Start: start, End: s.world.Now(),
-			FirstStart: true, Outcome: outcome}
+			FirstStart: true, Like: p.Like, Outcome: outcome}
 		hits = append(hits, outcome.CrashPoint.Hits()...)
 		s.phases.recordFault(e)
 	}

@@ -231,13 +231,13 @@ func within(ctx context.Context, f nemesis.Fault) (context.Context, context.Canc
 // targetChoices returns the source of a fault's random choices. Each fault has its own, so that a retry does not change
 // the targets of others.
 func targetChoices(p nemesis.Planned) *rand.Rand {
-	return random.Stream(p.Seed, fmt.Sprint("targets of fault ", p.ID))
+	return random.Stream(p.Seed, fmt.Sprint("targets of fault ", p.Choices()))
 }
 
 func (s *injector) install(l *lane, fault nemesis.Fault, planned nemesis.Planned) {
 	var installed nemesis.Installed
 	event := nemesis.Event{ID: planned.ID, Fault: planned.Fault, Kind: nemesis.KindOf(fault), Seed: &planned.Seed,
-		Phase: nemesis.Install, Follows: planned.Follows, Brief: planned.Brief, Load: planned.Load}
+		Phase: nemesis.Install, Follows: planned.Follows, Brief: planned.Brief, Load: planned.Load, Like: planned.Like}
 	if !slices.ContainsFunc(s.lanes, func(other *lane) bool { return other.Busy }) {
 		s.listener.injecting()
 	}

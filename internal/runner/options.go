@@ -44,6 +44,10 @@ type Options struct {
 	Store   string   `json:"store,omitempty"`   // where a simulated node keeps its log: memory or pebble
 	// Schedule, if not nil, replaces the random schedule derived from Seed. It refers to the names in Faults.
 	Schedule []nemesis.Planned `json:"schedule,omitempty"`
+	// Reproduce makes an adaptive run play Schedule by the recorded states instead of the recorded times, and then play
+	// Repeated over and over until Duration has passed.
+	Reproduce bool              `json:"reproduce,omitempty"`
+	Repeated  []nemesis.Planned `json:"repeated,omitempty"`
 	// Adaptive chooses each fault and its timing from how the cluster responds, instead of by Interval and Window.
 	Adaptive bool `json:"adaptive,omitempty"`
 	// Bursts lets an adaptive schedule raise or lower the rate, so that the system compacts its log sooner or later.
@@ -131,6 +135,7 @@ func (o Options) Spec(faults []nemesis.Fault) schedule.Spec {
 	return schedule.Spec{
 		Seed: o.Seed, Faults: faults, Nodes: o.Nodes, Background: len(o.Trouble) > 0,
 		WarmUp: o.WarmUp, Duration: o.Duration, Overtime: o.Overtime, Recorded: o.Schedule,
+		Reproduce: o.Reproduce, Repeated: o.Repeated,
 		Recipe: o.Recipe, Overlap: o.Overlap, Interval: o.Interval, Window: o.Window,
 		Adaptive: o.Adaptive, Required: o.Required, Bursts: o.Bursts, MaxLeadership: o.MaxReign,
 		Shuffle: o.Environment == simulatedEnvironment,

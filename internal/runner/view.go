@@ -40,7 +40,7 @@ func newLaneView(world nemesis.View, c cluster.Cluster, lane string, claims *cla
 	p nemesis.Planned) *laneView {
 	v := &laneView{View: world, cluster: c, lane: lane, claims: claims}
 	if real, ok := world.(*realtime); ok {
-		v.View = &shardView{realtime: real, turn: p.ID}
+		v.View = &shardView{realtime: real, turn: p.Choices()}
 	}
 	v.Observer, _ = v.View.(nemesis.Observer)
 	if !cluster.TraitsOf(c).Leader {

@@ -50,12 +50,17 @@ func (r *replay) nextEntry(now time.Duration) (wake time.Duration) {
 	if r.previous.ID != 0 && !followsUp && !r.recovered(now) {
 		return now + pollInterval
 	}
+	r.enqueueRecorded(entry)
+	return now
+}
+
+// enqueueRecorded makes entry the next fault, in the place of the first one of the script.
+func (r *replay) enqueueRecorded(entry nemesis.Planned) {
 	if entry.Brief && entry.Follows == 0 && entry.Load == "" { // earlier releases did not record the load
 		entry.Load = string(builtInLoad(entry.Fault))
 	}
 	r.enqueue(entry, strategy.Hold{Tested: !entry.Brief})
 	r.script = r.script[1:]
-	return now
 }
 
 // Injected implements Schedule.

@@ -6,7 +6,8 @@
 //   - overlapping: a fixed schedule for each class of faults, all at once;
 //   - recipe: the steps of a recipe, each after the previous one has ended;
 //   - adaptive: episodes of the strategies in strategies.go, timed by how the cluster responds;
-//   - replay: the recorded faults of an adaptive run.
+//   - replay: the recorded faults of an adaptive run, at their recorded times;
+//   - reproduction: recorded faults in their recorded states of the cluster, and then the suspects over and over.
 //
 // All times are on the run's clock, except those of a [nemesis.Planned], which count from the start of the workload.
 package schedule
@@ -111,6 +112,8 @@ type Run struct {
 func New(spec Spec, run Run) Schedule {
 	recipe, err := nemesis.FindRecipe(spec.Recipe)
 	switch {
+	case spec.Adaptive && spec.Reproduce:
+		return newReproduction(spec, run)
 	case spec.Adaptive && spec.Recorded != nil:
 		return newReplay(spec, run)
 	case spec.Adaptive:

@@ -22,6 +22,10 @@ type Spec struct {
 
 	// Recorded, if not nil, replaces the faults that the schedule would choose.
 	Recorded []nemesis.Planned
+	// Reproduce plays Recorded by the states of its entries, and then Repeated over and over until Duration has passed.
+	// It needs Adaptive.
+	Reproduce bool
+	Repeated  []nemesis.Planned
 
 	Recipe           string        // the name of a recipe; may be empty
 	Overlap          bool          // each class of faults has a lane of its own

@@ -13,7 +13,7 @@ import (
 // StandIns returns the source of the nodes that stand in for the leader in one entry of a schedule, if the system does
 // not report its leader. The first choice among the nodes is the target of a leader fault.
 func StandIns(p nemesis.Planned) *rand.Rand {
-	return random.Stream(p.Seed, fmt.Sprint("leader of fault ", p.ID))
+	return random.Stream(p.Seed, fmt.Sprint("leader of fault ", p.Choices()))
 }
 
 // A tour takes one leader fault to every node of a system that does not report its leader. Nothing less shows that the

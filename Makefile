@@ -258,6 +258,10 @@ benchmark: build ## test the default run against each bug in benchmark/ and comp
 	cd bin/baseline && go build -o ../coup-baseline ./cmd/coup && cd .. && rm -rf baseline
 	cd benchmark && go build -o bin/ ./cmd/... && bin/measure -baseline ../bin/coup-baseline -duration $(DURATION) $(MEASURE)
 
+.PHONY: benchmark-triage
+benchmark-triage: build ## replay and minimize the failures that the default run finds in benchmark/, with two seeds per bug; takes about two hours
+	cd benchmark && go build -o bin/ ./cmd/... && bin/measure -triage -seeds 2 -duration $(DURATION) $(MEASURE)
+
 track-record: build ## reproduce known bugs of other products, or only BUG=ID, and update docs/track-record.md; DEFAULT=1 also tries the default run
 	go build -o bin/trackrecord ./internal/knownbugs/trackrecord
 	bin/trackrecord -tries $(or $(TRIES),3) -results "$(RESULTS)" $(if $(DEFAULT),-default) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md

@@ -1,5 +1,5 @@
-// Package bisect minimizes a recorded fault schedule: it finds the fewest faults that still make a run fail. Its delta
-// debugging algorithm, [Reduce], is also used to minimize scenarios.
+// Package bisect minimizes the faults of a failed run: it finds the fewest and simplest that still cause the failure.
+// Its delta debugging algorithm, [Reduce], minimizes scenarios.
 package bisect
 
 import (
@@ -7,149 +7,222 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/internal/replay"
 	"coup/nemesis"
 )
 
-// A Search executes runs with subsets of a schedule. A subset fails if any of Tries runs fails in the same way as the
-// recorded run.
+// A Search runs candidates, several at a time, and keeps the smallest that fails. Until one has failed it tries
+// guesses around the suspects. From then on it tries reductions of the best candidate so far.
 type Search struct {
-	Schedule []nemesis.Planned
-	Target   checker.Reason // why the recorded run failed
-	Beside   []string       // checkers that may report the same failure instead, by chance
-	Tries    int            // runs per subset, at least 1
-	// Run executes a run with a subset of the schedule. It returns the run's directory, or "" if there is none. The
-	// search removes all directories except that of the latest failing run.
-	Run func(part []nemesis.Planned) (report checker.Report, dir string, err error)
-	// Tested is called when a subset has failed once, or passed in all its runs.
-	Tested func(part []nemesis.Planned, failed bool, runs int)
+	Recorded Candidate // the recorded faults up to the failure
+	Suspects []int     // their IDs, most likely first
+	Nodes    int       // the size of the cluster
+	// Exact means that runs are deterministic. Candidates are then subsets with the recorded times, played once.
+	Exact bool
+	Tries int // the most runs of one candidate, at least 1
+	// Quick tries each reduction only once if the best candidate is small already.
+	Quick bool
+	Jobs  int // concurrent runs, at least 1
 
-	runs   int
-	tried  map[string]trial // by subset
-	failed string           // directory of the latest failing run
-	shown  time.Duration    // when its failure occurred, on the run's clock; 0 if unknown
-	broken error            // why no more runs are possible
+	// Run plays a candidate, and repeats it in the same cluster until it fails or the time is over. It is called from
+	// several goroutines. An error ends the search.
+	Run func(ctx context.Context, c Candidate, repeatFor time.Duration) (Outcome, error)
+	// Tested is called after each run that has a result. best is the result of the search so far.
+	Tested func(c Candidate, o Outcome, best Result)
+
+	best     Result
+	slowest  time.Duration // the longest that the best candidate has taken to fail
+	tallies  map[string]*tally
+	problems int // runs in a row without a result
+}
+
+// An Outcome is the result of one run of a candidate.
+type Outcome struct {
+	Failed bool          // it showed the failure
+	Other  string        // the title of a different failure that it showed instead
+	After  time.Duration // from its first fault to the failure
+	Rounds int           // how many times it had begun the candidate's faults by then
+	// Problem says why the run has no result, such as a harness error.
+	Problem string
+	Dir     string // the run's directory, if it has one. The search removes all but that of its result.
 }
 
 // A Result is the outcome of a search.
 type Result struct {
-	Again    bool              // the full schedule failed again; if not, only Runs is set
-	Smallest []nemesis.Planned // empty if runs fail without any fault
-	Least    bool              // the search finished, as opposed to running out of time
-	Failed   int               // how many runs of Smallest failed
-	Of       int               // total runs of Smallest
-	Dir      string            // directory of one of the failing runs
-	Runs     int               // total runs of the search
+	Reproduced bool // some candidate failed; if not, only Runs is set
+	Smallest   Candidate
+	Finished   bool   // the search was not cut short
+	Failed     int    // how many runs of Smallest failed
+	Tries      int    // all runs of Smallest
+	Rounds     int    // the fewest rounds in which it failed
+	Dir        string // the directory of that run
+	Runs       int    // all runs of the search
 }
 
-type trial struct{ failed, runs int }
+// A tally counts the runs of one candidate.
+type tally struct {
+	running, finished int
+	problems          int // finished runs without a result
+}
 
-// Find removes as many faults from the schedule as it can before ctx is canceled. An error means that a run could not
-// be completed.
+const (
+	// smallEnough is the size of a result that a person can follow. Beyond it, more runs are better spent on reducing
+	// the result than on finishing early.
+	smallEnough = 3
+	// firstRepeat is how long a guess is repeated in its first run: a few rounds of a typical episode. Each further run
+	// doubles it, for failures that are rare.
+	firstRepeat = 12 * time.Second
+	// minRepeat is the least time for which a reduction is repeated. It gets patienceFactor times as long as the best
+	// candidate needed, so that one that fails as often as the best is missed in about one of ten runs.
+	minRepeat      = 7 * time.Second
+	patienceFactor = 2.5
+	// maxProblems is how many runs in a row may end without a result. One may just be unlucky, or have faults that the
+	// cluster does not support.
+	maxProblems = 4
+)
+
+// A trial is one run in progress.
+type trial struct {
+	Candidate
+	cancel   context.CancelFunc
+	canceled bool
+	outcome  Outcome
+	err      error
+}
+
+// Find searches until no candidate is left or ctx is done. Even with an error, the result is the best so far.
 func (s *Search) Find(ctx context.Context) (Result, error) {
-	s.tried, s.runs, s.broken = map[string]trial{}, 0, nil
-	more := func() bool { return ctx.Err() == nil && s.broken == nil }
-	test := func(ids []string) ([]string, bool) {
-		part := s.part(ids)
-		tried := s.try(ctx, part, 1)
-		if s.broken == nil && (tried.failed > 0 || tried.runs == s.Tries) {
-			s.Tested(part, tried.failed > 0, tried.runs)
+	s.best, s.slowest, s.tallies, s.problems = Result{}, 0, map[string]*tally{}, 0
+	var running []*trial
+	var failure error
+	ended := make(chan *trial)
+	for {
+		for failure == nil && ctx.Err() == nil && len(running) < s.Jobs {
+			c, ok := s.next()
+			if !ok {
+				break
+			}
+			running = append(running, s.start(ctx, c, ended))
 		}
-		return ids, tried.failed > 0
-	}
-	ids := idsOf(s.Schedule)
-	if _, fails := test(ids); !fails {
-		return Result{Runs: s.runs}, s.broken
-	}
-	if before := idsOf(s.before()); len(before) < len(ids) { // faults after the failure did not cause it
-		if _, fails := test(before); fails {
-			ids = before
+		if len(running) == 0 {
+			s.best.Finished = failure == nil && ctx.Err() == nil
+			return s.best, failure
+		}
+		t := <-ended
+		t.cancel()
+		running = slices.DeleteFunc(running, func(other *trial) bool { return other == t })
+		if err := s.count(t, t.canceled || ctx.Err() != nil); failure == nil {
+			failure = err
+		}
+		for _, other := range running {
+			if failure != nil || !s.useful(other.Candidate) {
+				other.canceled = true
+				other.cancel()
+			}
 		}
 	}
-	ids = Reduce(ids, 1, func(string) bool { return false }, more, nil, test)
-	least := more()
-	smallest := s.part(ids)
-	tried := s.try(ctx, smallest, s.Tries)
-	return Result{Again: true, Smallest: smallest, Least: least, Failed: tried.failed, Of: tried.runs, Dir: s.failed,
-		Runs: s.runs}, s.broken
 }
 
-// try runs a subset until it has had Tries runs, or enough of them have failed. It returns the totals for that subset,
-// including earlier calls.
-func (s *Search) try(ctx context.Context, part []nemesis.Planned, enough int) (tried trial) {
-	key := strings.Join(idsOf(part), " ")
-	defer func() { s.tried[key] = tried }()
-	for tried = s.tried[key]; tried.runs < s.Tries && tried.failed < enough && s.broken == nil && ctx.Err() == nil; {
-		report, dir, err := s.Run(part)
-		if err != nil {
-			s.broken = err
-			return tried
-		}
-		why := slices.IndexFunc(report.Reasons, func(r checker.Reason) bool {
-			return r.Verdict == s.Target.Verdict && (r.Checker == s.Target.Checker || slices.Contains(s.Beside, r.Checker))
-		})
-		failed := why >= 0
-		if failed || ctx.Err() == nil { // an interrupted run that does not fail proves nothing
-			tried.runs++
-			s.runs++
-		}
-		switch {
-		case report.Verdict == checker.Harness:
-			s.broken = fmt.Errorf("harness error: %s", reasonOf(report, checker.Harness))
-		case failed:
-			tried.failed++
-			dir, s.failed = s.failed, dir
-			s.shown = report.Reasons[why].At
-		}
-		// Keep only the latest failing run, which has the smallest subset.
-		if s.broken == nil && dir != "" {
-			s.broken = os.RemoveAll(dir)
-		}
+func (s *Search) tally(c Candidate) *tally {
+	key := c.key()
+	if s.tallies[key] == nil {
+		s.tallies[key] = new(tally)
 	}
-	return tried
+	return s.tallies[key]
 }
 
-// Shown returns when the latest failure occurred, on its run's clock. It is 0 if there was none yet, or the time is
-// unknown.
-func (s *Search) Shown() time.Duration { return s.shown }
-
-// before returns the faults that started before the latest failure, or all of them if its time is unknown.
-func (s *Search) before() []nemesis.Planned {
-	return slices.DeleteFunc(slices.Clone(s.Schedule),
-		func(p nemesis.Planned) bool { return s.shown > 0 && p.At > s.shown })
-}
-
-// Runs returns the number of runs so far.
-func (s *Search) Runs() int { return s.runs }
-
-func reasonOf(r checker.Report, v checker.Verdict) string {
-	for _, reason := range r.Reasons {
-		if reason.Verdict == v {
-			return reason.Text
+// next returns the candidate to run: the first of those with the fewest runs. If none is left, it measures the best.
+func (s *Search) next() (next Candidate, ok bool) {
+	candidates, limit := s.guesses(), s.Tries
+	if s.best.Reproduced {
+		if candidates = s.reductions(s.best.Smallest); s.Quick && s.best.Smallest.Size() <= smallEnough {
+			limit = 1
 		}
 	}
-	return string(r.Verdict)
-}
-
-// idsOf returns the IDs of a schedule's entries.
-func idsOf(plan []nemesis.Planned) (ids []string) {
-	for _, p := range plan {
-		ids = append(ids, strconv.Itoa(p.ID))
-	}
-	return ids
-}
-
-// part returns the schedule's entries with the given IDs.
-func (s *Search) part(ids []string) []nemesis.Planned {
-	part := []nemesis.Planned{}
-	for _, p := range s.Schedule {
-		if slices.Contains(ids, strconv.Itoa(p.ID)) {
-			part = append(part, p)
+	for _, c := range candidates {
+		if t := s.tally(c); t.running+t.finished < limit {
+			next, ok, limit = c, true, t.running+t.finished
 		}
 	}
-	return part
+	if !ok && s.best.Reproduced {
+		t := s.tally(s.best.Smallest)
+		return s.best.Smallest, t.running+t.finished < s.Tries
+	}
+	return next, ok
+}
+
+// useful reports whether a run of c can still change the result.
+func (s *Search) useful(c Candidate) bool {
+	return !s.best.Reproduced || c.simplerThan(s.best.Smallest) || c.key() == s.best.Smallest.key()
+}
+
+func (s *Search) start(ctx context.Context, c Candidate, ended chan<- *trial) *trial {
+	ctx, cancel := context.WithCancel(ctx)
+	t, counts := &trial{Candidate: c, cancel: cancel}, s.tally(c)
+	repeatFor := firstRepeat << min(counts.running+counts.finished, 3)
+	if s.best.Reproduced {
+		repeatFor = max(minRepeat, time.Duration(patienceFactor*float64(s.slowest)))
+		if c.key() == s.best.Smallest.key() {
+			repeatFor *= 2 // this costs time only if the failure does not show
+		}
+	}
+	counts.running++
+	go func() {
+		t.outcome, t.err = s.Run(ctx, c, repeatFor)
+		ended <- t
+	}()
+	return t
+}
+
+// count adds a finished run to the result. A run that was cut short counts only if it failed.
+func (s *Search) count(t *trial, cutShort bool) error {
+	o, counts := t.outcome, s.tally(t.Candidate)
+	counts.running--
+	discard := o.Dir
+	defer func() { _ = os.RemoveAll(discard) }() // a leftover directory does no harm
+	switch {
+	case cutShort && !o.Failed:
+		return nil
+	case t.err != nil:
+		return t.err
+	case o.Problem != "" && !o.Failed:
+		counts.finished++
+		counts.problems++
+		if s.problems++; s.problems >= maxProblems || s.Exact {
+			return fmt.Errorf("harness error: %s", o.Problem)
+		}
+		s.Tested(t.Candidate, o, s.best)
+		return nil
+	}
+	counts.finished++
+	s.problems = 0
+	s.best.Runs++
+	switch best := &s.best; {
+	case o.Failed && (!best.Reproduced || t.simplerThan(best.Smallest)):
+		discard, s.slowest = best.Dir, o.After
+		*best = Result{Reproduced: true, Smallest: t.Candidate, Failed: 1, Tries: counts.finished - counts.problems,
+			Rounds: o.Rounds, Dir: o.Dir, Runs: best.Runs}
+	case best.Reproduced && t.key() == best.Smallest.key():
+		if best.Tries++; o.Failed {
+			best.Failed++
+			s.slowest = max(s.slowest, o.After)
+		}
+		if o.Failed && o.Rounds < best.Rounds {
+			discard, best.Dir, best.Rounds = best.Dir, o.Dir, o.Rounds
+		}
+	}
+	s.Tested(t.Candidate, o, s.best)
+	return nil
+}
+
+// only returns the recorded faults that are among the given ones, in the recorded order and without idle time.
+func (s *Search) only(faults ...[]nemesis.Planned) Candidate {
+	all := slices.Concat(faults...)
+	c := s.Recorded.filter(func(_ int, p nemesis.Planned) bool {
+		return slices.ContainsFunc(all, func(q nemesis.Planned) bool { return q.ID == p.ID })
+	})
+	c.Faults = replay.WithoutIdleTime(c.Faults)
+	return c
 }

@@ -1,12 +1,13 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
+	"runtime"
 	"strings"
 	"time"
 
@@ -16,240 +17,266 @@ import (
 	"coup/cluster/memory"
 	"coup/internal/bisect"
 	"coup/internal/cli"
+	"coup/internal/exactreplay"
 	"coup/internal/format"
+	"coup/internal/replay"
 	"coup/internal/report"
-	"coup/internal/runner"
 	"coup/internal/terminal"
 	"coup/nemesis"
+	"coup/systems"
 )
 
 // bisection holds the flags of `coup bisect`.
 type bisection struct {
 	replayFlags
-	tries  int
-	budget time.Duration
-	output string
+	tries, jobs int
+	budget      time.Duration
+	output      string
+	toStderr    bool // standard output already has the JSON of a run
+
+	own         []nemesis.Fault // the system's custom faults
+	interrupted bool
 }
 
-func (a *app) newBisect() *cobra.Command {
-	b := bisection{replayFlags: replayFlags{runFlags: *a.newRunFlags()}}
+func (a *app) newBisect() *cobra.Command { return a.newBisection().command() }
+
+func (a *app) newBisection() *bisection {
+	return &bisection{replayFlags: replayFlags{runFlags: *a.newRunFlags()}}
+}
+
+func (b *bisection) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bisect [RUN]",
 		Short: "Minimize the faults of a failed run",
-		Long: `Find the smallest subset of a failed run's faults that still reproduces the failure, meaning that
-the same checker returns the same verdict. coup reruns the cluster with parts of the recorded
-schedule. RUN is a run directory, and defaults to the latest run.
+		Long: `Find the fewest and simplest faults that still cause a run's failure. coup starts from the suspects,
+and tries several clusters at once. It prints the steps that remain, how often they failed, and a
+command that repeats them. If you interrupt it, it prints the best result so far. RUN is a run
+directory, and defaults to the latest run.
 
-On real nodes a failure may not occur every time, so a subset counts as failing if any of --tries
-runs fails. Finally, coup runs the smallest subset --tries times and reports how often it failed.
-
-Exit codes: 0 a subset was found or the run had not failed, 2 the full schedule did not reproduce
-the failure, 254 usage error, 255 a run could not be completed.`,
+Exit codes: 0 steps were found or the run had not failed, 2 the failure could not be reproduced,
+254 usage error, 255 the runs could not be completed.`,
 		Example: `  coup bisect
-  coup bisect results/runs/run/20260102T030405Z --env netns --tries 3`,
+  coup bisect results/runs/run/20260102T030405Z --env netns --tries 10`,
 		Args: cli.OneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error { return b.run(cmd, args) },
 	}
-	b.bind(cmd, "bisect")
+	b.bind(cmd, replay.MinimizedName)
 	flags := cmd.Flags()
 	flags.IntVar(&b.tries, "tries", 0,
-		"maximum runs for each subset (default: 1 where runs are deterministic, otherwise 3)")
-	flags.DurationVar(&b.budget, "budget", 30*time.Minute, "time limit for the search; the run in progress is then stopped")
+		"maximum runs for each set of faults (default: 1 where runs are deterministic, otherwise up to 3)")
+	flags.IntVar(&b.jobs, "jobs", 0, "clusters that run at once (default: one more than there are CPUs)")
+	flags.DurationVar(&b.budget, "budget", 30*time.Minute, "time limit for the search; runs in progress are then stopped")
 	flags.StringVarP(&b.output, "output", "o", "", "also write the result to this file")
 	return cmd
 }
 
-func (b *bisection) run(cmd *cobra.Command, args []string) error {
-	if b.tries < 0 || b.budget <= 0 {
-		return cli.Usagef("--tries must not be negative, and --budget must be positive")
-	}
-	dir, err := cli.FindSingleRun(b.options.Results, cli.RunArgument(args))
-	if err != nil {
-		return cli.Usage(err)
-	}
-	report, err := report.LoadVerdict(dir)
-	if err != nil {
-		return cli.Usage(err)
-	}
-	if report.Verdict == checker.Pass || report.Verdict == checker.Inconclusive {
-		b.app.terminal(os.Stdout).Printf("The verdict of %s is %s, so there is no failure to minimize.\n",
-			terminal.RelativePath(dir), report.Verdict)
-		return nil
-	}
-	target, err := failure(dir, report)
-	if err != nil {
-		return cli.Usage(err)
-	}
+func (b *bisection) run(cmd *cobra.Command, args []string) (err error) {
 	defer b.forget()
-	recording, err := b.loadTest(cmd.Context(), dir)
-	if err == nil {
-		recording, err = b.exactly(cmd.Context(), recording)
+	if b.tries < 0 || b.jobs < 0 || b.budget <= 0 {
+		return cli.Usagef("--tries and --jobs must not be negative, and --budget must be positive")
 	}
+	if b.dir, err = cli.FindSingleRun(b.options.Results, cli.RunArgument(args)); err != nil {
+		return cli.Usage(err)
+	}
+	t := b.app.terminal(cli.HumanOutput(b.json || b.toStderr))
+	target, err := b.target(cmd)
 	if err != nil {
 		return err
 	}
-	e, notes := environment{name: memory.Name}, []string(nil)
-	if recording == nil {
-		e, notes, err = b.load(cmd, args)
-		if errors.Is(err, errNoFault) {
-			const text = "It fails without any fault, in 1 of 1 run.\n"
-			b.app.terminal(os.Stdout).Printf("\n%s", text)
-			return b.write(text)
-		}
-		if err != nil {
-			return err
-		}
-		if err := b.enter(cmd.Context(), e); err != nil {
-			return err
-		}
-	} else {
-		b.dir, b.options.Seed, b.options.Schedule = dir, recording.Order.Seed, recording.Faults
+	if target == nil {
+		return b.nothingToMinimize(t)
 	}
-	if b.tries == 0 {
-		if b.tries = 3; e.name == simulated || recording != nil && recording.Exact {
-			b.tries = 1
+	search, recorded, err := b.prepare(cmd, t, *target)
+	if err != nil {
+		return err
+	}
+	summarize := func(r bisect.Result) bisect.Summary {
+		s := bisect.Summarize(*target, recorded, r, b.own)
+		if r.Reproduced {
+			s.Run, s.Repeat = terminal.RelativePath(r.Dir), b.again(r.Dir, b.options.Environment)
+			_ = s.Save(b.dir) // the recorded run may be read-only, and the result is printed in any case
 		}
+		return s
 	}
-	t, search := b.app.terminal(os.Stdout), &bisect.Search{Schedule: b.options.Schedule, Target: target, Tries: b.tries}
-	// These two checkers run while the history is recorded. A run can stop at their first violation, since the rest
-	// would add nothing.
-	live := []string{checker.NameLinearizability, checker.NameRevisions}
-	if slices.Contains(live, target.Checker) {
-		search.Beside = live
+	search.Tested = func(c bisect.Candidate, o bisect.Outcome, best bisect.Result) {
+		t.Printf("  %s\n", format.Readable(describeTrial(c, o, recorded.PowerLoss)))
+		summarize(best)
 	}
-	t.Printf("%s  seed %s\n", t.Paint(terminal.Bold, cmd.CommandPath()), t.Paint(terminal.Bold, fmt.Sprint(b.options.Seed)))
-	t.Wrapf("%s of %s, on %s", format.Of(len(search.Schedule), "fault"), terminal.RelativePath(b.dir), e.name)
-	t.Wrapf("looking for: %s from the checker %s", target.Verdict, target.Checker)
-	for _, note := range notes {
-		t.Wrapf("%s", note)
-	}
-	interrupted, killCtx, release := terminal.Interrupts(cmd.Context(), t)
+	interrupted, _, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	ctx, cancel := context.WithTimeout(interrupted, b.budget)
 	defer cancel()
-	begun := time.Now()
-	search.Run = func(part []nemesis.Planned) (checker.Report, string, error) {
-		if recording != nil {
-			return partly(ctx, recording.Order, part)
-		}
-		if err := b.choose(part); err != nil {
-			return checker.Report{}, "", err
-		}
-		// Keep these intermediate runs apart from the user's own runs.
-		f := b.runFlags
-		f.options.Results = filepath.Join(b.options.Results, "bisect")
-		f.options.Repeat = b.options.Repeat
-		f.options.StopAtViolation = search.Beside != nil
-		if shown := search.Shown(); shown > 0 {
-			f.options.Duration = min(f.options.Duration, enough(part, shown)+f.options.WarmUp)
-		}
-		watched := bisecting{begun: begun, t: t, run: fmt.Sprintf("run %d, with %s", search.Runs()+1,
-			format.Of(len(part), "fault"))}
-		t.Status(time.Since(begun), watched.run)
-		conclusion, err := f.conclude(ctx, killCtx, e, watched)
-		return conclusion.Report, conclusion.Dir, err
+	progress, stop := repeatProgress(t.Status)
+	progress("minimizing, with up to " + format.Of(search.Jobs, "cluster") + " at once")
+	found, failed := search.Find(ctx)
+	stop()
+	t.Erase()
+	b.interrupted = interrupted.Err() != nil
+	if failed != nil && !found.Reproduced {
+		return failed
 	}
-	search.Tested = func(part []nemesis.Planned, failed bool, runs int) {
-		if failed {
-			t.Printf("  fails   %s\n", inWords(part))
-		} else {
-			t.Printf("  passes  %s  in %s\n", inWords(part), format.Of(runs, "run"))
-		}
+	return errors.Join(failed, b.finish(t, summarize(found), ctx.Err()))
+}
+
+// nothingToMinimize reports a run without a failure.
+func (b *bisection) nothingToMinimize(t *terminal.Terminal) error {
+	verdict, err := report.LoadVerdict(b.dir)
+	if err != nil {
+		return cli.Usage(err)
 	}
-	found, err := search.Find(ctx)
-	switch {
-	case err != nil:
-		return err
-	case interrupted.Err() != nil:
-		return errors.New("interrupted")
-	case !found.Again:
-		why := "raise --tries; or the failure may not depend on the faults"
-		if ctx.Err() != nil {
+	if verdict.Verdict == checker.Harness {
+		return cli.Usagef("the verdict of %s is %s: only violation and unavailable can be minimized",
+			terminal.RelativePath(b.dir), verdict.Verdict)
+	}
+	t.Printf("The verdict of %s is %s, so there is no failure to minimize.\n",
+		terminal.RelativePath(b.dir), verdict.Verdict)
+	if b.json {
+		return cli.PrintJSON(bisect.Summarize(checker.Failure{}, bisect.Candidate{}, bisect.Result{Finished: true}, nil))
+	}
+	return nil
+}
+
+// prepare returns the search for a failure, and all faults of the recorded run. It prints what the search will do.
+func (b *bisection) prepare(cmd *cobra.Command, t *terminal.Terminal,
+	target checker.Failure) (search *bisect.Search, recorded bisect.Candidate, err error) {
+	// A cluster mostly waits for timeouts, so one more than there are CPUs still gets its share.
+	search = &bisect.Search{Suspects: replay.SuspectIDs(target), Tries: cmp.Or(b.tries, 3), Quick: b.tries == 0,
+		Jobs: cmp.Or(b.jobs, runtime.GOMAXPROCS(0)+1)}
+	test, err := b.loadTest(cmd.Context(), b.dir)
+	if err == nil {
+		test, err = b.exactly(cmd.Context(), test)
+	}
+	var notes []string
+	if err == nil && test != nil {
+		b.prepareTest(search, test, target)
+	} else if err == nil {
+		notes, err = b.prepareRun(cmd, search, target)
+	}
+	if err != nil {
+		return nil, recorded, err
+	}
+	recorded = bisect.Candidate{Faults: b.options.Schedule, PowerLoss: search.Recorded.PowerLoss}
+	t.Printf("%s  seed %s\n", t.Paint(terminal.Bold, string(b.app.program)+" bisect"),
+		t.Paint(terminal.Bold, fmt.Sprint(b.options.Seed)))
+	t.Wrapf("%s of %s, on %s", format.Of(recorded.Size(), "fault"), terminal.RelativePath(b.dir), b.options.Environment)
+	t.Wrapf("looking for: %s", target.Title)
+	for _, note := range notes {
+		t.Wrapf("%s", note)
+	}
+	return search, recorded, nil
+}
+
+// prepareTest sets up the search for a run that couptest.Simulate wrote.
+func (b *bisection) prepareTest(search *bisect.Search, test *exactreplay.Recording, target checker.Failure) {
+	b.options.Environment, b.options.Seed, b.options.Schedule = memory.Name, test.Order.Seed, test.Faults
+	search.Recorded, search.Exact = bisect.Candidate{Faults: test.Faults}, true
+	if test.Exact {
+		search.Tries = cmp.Or(b.tries, 1)
+	}
+	search.Run = func(ctx context.Context, c bisect.Candidate, _ time.Duration) (bisect.Outcome, error) {
+		verdict, dir, err := partly(ctx, test.Order, c.Faults)
+		o, _ := bisect.Judge(target, verdict)
+		o.Dir = dir
+		return o, err
+	}
+}
+
+// prepareRun sets up the search for a run of the command line.
+func (b *bisection) prepareRun(cmd *cobra.Command, search *bisect.Search, target checker.Failure) ([]string, error) {
+	e, notes, err := b.load(cmd)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.options.Writable(); err != nil {
+		return nil, cli.Usage(err)
+	}
+	b.options.Environment, b.own = e.name, systems.Faults(b.system)
+	results := filepath.Join(b.options.Results, replay.MinimizedName) // apart from the user's own runs
+	if e.name == simulated {
+		search.Recorded, search.Exact = bisect.Candidate{Faults: b.options.Schedule}, true
+		search.Tries = cmp.Or(b.tries, 1)
+		search.Run = func(ctx context.Context, c bisect.Candidate, _ time.Duration) (bisect.Outcome, error) {
+			f := b.replayFlags
+			f.options.Results, f.onlyFailures = results, true
+			if err := f.choose(c.Faults); err != nil {
+				return bisect.Outcome{}, err
+			}
+			conclusion, err := f.conclude(ctx, cmd.Context(), e, nil)
+			o, _ := bisect.Judge(target, conclusion.Report)
+			o.Dir = conclusion.Dir
+			return o, err
+		}
+		return notes, nil
+	}
+	if err := b.recording.Focus(target); err != nil {
+		return nil, err
+	}
+	arguments := append([]string{"replay", b.dir}, b.passedOn(e.name)...)
+	if b.temporaryDir != "" {
+		arguments = append(arguments, "--binary", b.options.Binary) // unpack the saved program only once
+	}
+	if err := b.build(cmd.Context()); err != nil { // before several processes try to
+		return nil, err
+	}
+	self, err := os.Executable()
+	if e.name == hostsName || b.system.Traits().Attached != nil {
+		search.Jobs = 1 // there is only one set of nodes
+	}
+	search.Recorded = bisect.Candidate{Faults: b.recording.Faults, PowerLoss: b.options.LoseUnsynced}
+	search.Nodes = b.options.Nodes
+	search.Run = bisect.Processes{Recording: b.recording, Program: self, Arguments: arguments, Results: results}.Run
+	return notes, err
+}
+
+// finish prints the result. cutShort is the reason why the search did not finish, if there is one.
+func (b *bisection) finish(t *terminal.Terminal, s bisect.Summary, cutShort error) (err error) {
+	if b.json {
+		err = cli.PrintJSON(s)
+	}
+	if !s.Reproduced {
+		why := "raise --tries"
+		if errors.Is(cutShort, context.DeadlineExceeded) {
 			why = fmt.Sprintf("the budget of %v ran out; raise --budget", b.budget)
+		} else if cutShort != nil {
+			why = "the search was interrupted"
 		}
-		t.Printf("\nThe full schedule did not reproduce the failure in %s: %s.\n", format.Of(found.Runs, "run"), why)
-		return cli.ExitCode(checker.Inconclusive.ExitCode())
+		t.Printf("\nThe failure was not reproduced in %s: %s.\n", format.Of(s.Runs, "run"), why)
+		return cmp.Or(err, error(cli.ExitCode(checker.Inconclusive.ExitCode())))
 	}
-	text := b.formatResult(found, len(search.Schedule), e)
-	t.Printf("\n%s", text)
-	return b.write(text)
+	t.Printf("\n%s", s.Text())
+	t.Printf("  %-7s %s report %s --bug-report DIRECTORY\n", "share", b.app.program,
+		report.Quote(terminal.RelativePath(b.dir)))
+	if b.output != "" {
+		err = errors.Join(err, os.WriteFile(b.output, []byte(s.Text()), 0o644))
+	}
+	return err
 }
 
-func (b *bisection) write(text string) error {
-	if b.output == "" {
-		return nil
-	}
-	return os.WriteFile(b.output, []byte(text), 0o644)
-}
-
-// enough returns how long a run must last to include all faults of part and to reproduce a failure first seen at shown.
-// It adds a margin, because either may happen later on real nodes.
-func enough(part []nemesis.Planned, shown time.Duration) time.Duration {
-	lasts := shown + shown/2
-	for _, p := range part {
-		lasts = max(lasts, p.HealAt)
-	}
-	return lasts + 10*time.Second
-}
-
-// failure returns the first reason that has the run's verdict, or an error if that verdict cannot be minimized.
-func failure(dir string, report checker.Report) (checker.Reason, error) {
-	if report.Verdict != checker.Violation && report.Verdict != checker.Unavailable {
-		return checker.Reason{},
-			fmt.Errorf("the verdict of %s is %s: only violation and unavailable can be minimized",
-				terminal.RelativePath(dir), report.Verdict)
-	}
-	for _, r := range report.Reasons {
-		if r.Verdict == report.Verdict {
-			return r, nil
-		}
-	}
-	return checker.Reason{}, fmt.Errorf("%s gives no reason for its verdict", terminal.RelativePath(dir))
-}
-
-// formatResult formats the result of the search. planned is the number of faults in the original schedule.
-func (b *bisection) formatResult(found bisect.Result, planned int, e environment) string {
-	var text strings.Builder
-	if len(found.Smallest) == 0 {
-		fmt.Fprintf(&text, "It fails without any fault, in %d of %s.\n", found.Failed, format.Of(found.Of, "run"))
-	} else {
-		fmt.Fprintf(&text, "%s of %d, which failed in %d of %s:\n", format.Of(len(found.Smallest), "fault"), planned,
-			found.Failed, format.Of(found.Of, "run"))
-	}
-	for _, p := range found.Smallest {
-		fmt.Fprintf(&text, "  %6.1fs to %.1fs  %s\n", p.At.Seconds(), p.HealAt.Seconds(), p.Fault)
-	}
-	if !found.Least {
-		text.WriteString("The budget ran out, so a smaller subset may exist.\n")
-	}
-	fmt.Fprintf(&text, "\n  %-7s %s\n", "run", terminal.RelativePath(found.Dir))
-	if len(found.Smallest) > 0 {
-		fmt.Fprintf(&text, "  %-7s %s\n", "repeat", b.again(found.Dir, e.name))
-	}
-	return text.String()
-}
-
-// inWords formats a schedule as one line.
-func inWords(plan []nemesis.Planned) string {
-	if len(plan) == 0 {
-		return "no fault"
-	}
+// describeTrial formats the result of one run as a line. powerLoss is the setting of the recorded run.
+func describeTrial(c bisect.Candidate, o bisect.Outcome, powerLoss bool) string {
 	var names []string
-	for _, p := range plan {
-		names = append(names, fmt.Sprintf("%s at %.1fs", p.Fault, p.At.Seconds()))
+	for _, p := range c.Faults {
+		name := fmt.Sprintf("%s at %.1fs", p.Fault, p.At.Seconds())
+		if hits := len(replay.Hits(p)); hits > 1 {
+			name += fmt.Sprintf(" (%d hits)", hits)
+		}
+		names = append(names, name)
 	}
-	return strings.Join(names, ", ")
-}
-
-// bisecting is the observer of one run of a bisection. It only updates the status line.
-type bisecting struct {
-	terminal.Silent
-	begun time.Time
-	t     *terminal.Terminal
-	run   string
-}
-
-// Progress implements runner.Observer.
-func (b bisecting) Progress(p runner.Progress) {
-	b.t.Status(time.Since(b.begun), b.run+": "+terminal.ProgressLine(p))
+	const maxNames = 6
+	if len(names) > maxNames {
+		names = append([]string{format.Of(len(names)-maxNames+1, "earlier fault")}, names[len(names)-maxNames+1:]...)
+	}
+	faults := cmp.Or(strings.Join(names, ", "), "no fault")
+	if powerLoss && !c.PowerLoss {
+		faults += ", with plain kills"
+	}
+	switch {
+	case o.Failed:
+		return "fails   " + faults
+	case o.Problem != "":
+		return "error   " + faults + ": " + o.Problem
+	case o.Other != "":
+		return "differs " + faults + ": " + o.Other
+	}
+	return "passes  " + faults
 }

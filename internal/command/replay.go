@@ -1,274 +1,217 @@
 package command
 
 import (
-	"bytes"
-	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"slices"
-	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
-	"coup/cluster"
+	"coup/checker"
 	"coup/internal/cli"
-	"coup/internal/exactreplay"
 	"coup/internal/format"
 	"coup/internal/process"
-	"coup/internal/report"
+	"coup/internal/replay"
 	"coup/internal/runner"
 	"coup/internal/terminal"
-	"coup/nemesis"
-	"coup/systems"
 )
 
-// replayFlags holds the flags and state of the commands that replay a recorded run.
-type replayFlags struct {
-	runFlags
-	dir     string          // the recorded run's directory
-	spelled []string        // its faults, with their values
-	program *report.Program // the binary that its nodes ran; nil if unknown
-	folder  string          // temporary directory for a copy of that binary; empty if none
-	given   string          // the value of --binary; empty if not given
+// replayCommand holds the flags of `coup replay`.
+type replayCommand struct {
+	replayFlags
+	once      bool
+	gitBisect bool
+	budget    time.Duration
+	script    string // the file with a replay.Script; coup bisect sets it
 }
 
 func (a *app) newReplay() *cobra.Command {
-	f := replayFlags{runFlags: *a.newRunFlags()}
+	f := replayCommand{replayFlags: replayFlags{runFlags: *a.newRunFlags()}}
 	cmd := &cobra.Command{
 		Use:   "replay [RUN]",
-		Short: "Reproduce a run with the same fault schedule",
-		Long: `Run a cluster again with the fault schedule that a run recorded in faults.jsonl. The replay has the
-same workload and the same faults at the same times, and chooses their targets with the same seed.
-RUN is a run directory or latest, which is the default.
+		Short: "Reproduce the failure of a run",
+		Long: `Run a cluster again with the faults of a recorded run, to reproduce its failure. Each fault is injected
+in the same state of the cluster as before. If the failure does not show, the suspects are repeated.
+The replay ends as soon as the same failure appears, and says so if a different one does. RUN is a
+run directory or latest, which is the default.
 
-You can replay in another environment, for example to try a schedule from the simulator on real
-nodes. The simulator's background faults are not part of the schedule: they recur in the simulator,
-and are skipped with a notice elsewhere.
+A simulated run is replayed exactly. A run that did not fail is replayed as with --once. You can
+replay in another environment, for example to try a schedule from the simulator on real nodes.
 
-Exit codes are the same as for coup run.`,
+Exit codes are the same as for coup run, except with --git-bisect.`,
 		Example: `  coup replay
+  coup replay --binary bin/fixed-server
   coup replay results/runs/run/20260102T030405Z --env docker`,
 		Args: cli.OneArgument,
-		RunE: func(cmd *cobra.Command, args []string) error { return f.replay(cmd, args) },
+		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
 	}
 	f.bind(cmd, "replay")
-	cmd.Flags().BoolVar(&f.json, "json", false, cli.JSONUsage)
-	cmd.Flags().StringVar(&f.seed, "seed", "",
+	flags := cmd.Flags()
+	flags.StringVar(&f.seed, "seed", "",
 		"use another seed for all random choices other than the schedule (default: the run's seed)")
+	flags.BoolVar(&f.once, "once", false, "inject all recorded faults once, at their recorded times")
+	flags.DurationVar(&f.budget, "budget", 0,
+		"how long to keep trying; all faults up to the failure are injected in any case (default: at most 1m)")
+	flags.BoolVar(&f.gitBisect, "git-bisect", false,
+		"test the current build for git bisect run: exit with 0 for a pass, 1 for the same failure, and otherwise 125")
+	flags.StringVar(&f.script, "script", "", "")
+	_ = flags.MarkHidden("script")
 	return cmd
 }
 
-// again returns the command that replays the run in dir with the same node binary.
-func (f *replayFlags) again(dir, environment string) string {
-	line := fmt.Sprintf("%s replay %s --env %s", f.app.program, report.Quote(terminal.RelativePath(dir)), environment)
-	if f.given != "" {
-		line += " --binary " + report.Quote(f.given)
-	}
-	if f.app.containers.DiskHelper {
-		line += " --disk-helper"
-	}
-	return line
-}
-
-// bind adds the flags that all replaying commands share.
-func (f *replayFlags) bind(cmd *cobra.Command, name string) {
-	flags := cmd.Flags()
-	f.options.Name = name
-	flags.StringVar(&f.environment, "env", "", "where the nodes run: "+named(anyOf, "auto")+
-		" (default: the run's environment)")
-	f.app.bindDiskHelper(flags)
-	flags.StringVar(&f.options.Results, "results", f.options.Results, "directory that holds runs")
-	flags.StringVar(&f.options.Binary, "binary", "",
-		"`path` of the program that the nodes run, such as a build with your fix (default: the one that the run tested)")
-	flags.BoolVar(&f.options.ActionLog, "action-log", false,
-		"record every node's actions in the run directory, for coup diagram")
-}
-
-func (f *replayFlags) replay(cmd *cobra.Command, args []string) error {
+func (f *replayCommand) run(cmd *cobra.Command, args []string) (err error) {
 	defer f.forget()
-	if dir, err := cli.FindSingleRun(f.options.Results, cli.RunArgument(args)); err == nil {
-		recording, err := f.loadTest(cmd.Context(), dir)
-		if err != nil {
+	if f.budget < 0 || f.budget > 0 && f.once {
+		return cli.Usagef("--budget must be positive, and cannot be combined with --once")
+	}
+	if f.dir, err = cli.FindSingleRun(f.options.Results, cli.RunArgument(args)); err != nil {
+		return cli.Usage(err)
+	}
+	var target *checker.Failure
+	if f.script == "" {
+		if target, err = f.target(cmd); err != nil {
 			return err
 		}
-		if recording != nil {
-			return f.replayTest(cmd, recording)
-		}
 	}
-	environment, notes, err := f.load(cmd, args)
+	if !f.gitBisect {
+		return f.replay(cmd, target)
+	}
+	// The errors above are the same for every commit, and their exit code ends the bisection. All others skip a commit.
+	if target == nil {
+		return cli.Usagef("--git-bisect: %s has no failure to look for", terminal.RelativePath(f.dir))
+	}
+	f.currentBuild = true
+	err = f.replay(cmd, target)
+	if _, decided := errors.AsType[cli.ExitCode](err); err == nil || decided {
+		return err
+	}
+	cli.Warnf("%v", err)
+	return cli.ExitCode(replay.GitSkip)
+}
+
+// replay replays the run. target is nil if it has no failure.
+func (f *replayCommand) replay(cmd *cobra.Command, target *checker.Failure) error {
+	if test, err := f.loadTest(cmd.Context(), f.dir); err != nil {
+		return err
+	} else if test != nil && f.gitBisect {
+		return f.gitBisectTest(cmd, test, *target)
+	} else if test != nil {
+		return f.replayTest(cmd, test)
+	}
+	e, notes, err := f.load(cmd)
 	if err != nil {
 		return err
 	}
-	f.options.Repeat = fmt.Sprintf("%s --seed %d", f.again(f.dir, environment.name), f.options.Seed)
+	if len(f.options.Schedule) == 0 && target == nil && f.script == "" {
+		return cli.Usagef("%s cannot be replayed: it injected no faults and did not fail. Repeat the command in run.json",
+			terminal.RelativePath(f.dir))
+	}
+	f.options.Repeat = fmt.Sprintf("%s --seed %d", f.again(f.dir, e.name), f.options.Seed)
+	if f.once {
+		f.options.Repeat += " --once"
+	}
 	if given := os.Getenv(process.RepeatVariable); given != "" {
 		f.options.Repeat = given
 	}
-	if err := f.enter(cmd.Context(), environment); err != nil {
+	if err := f.enter(cmd.Context(), e); err != nil {
 		return err
 	}
 	t := f.app.terminal(cli.HumanOutput(f.json))
-	printHeader(t, cmd, f.options, environment.why)
+	if f.script != "" {
+		return f.playScript(cmd, e, t)
+	}
+	printHeader(t, cmd, f.options, e.why)
 	t.Wrapf("schedule: %s of %s", format.Of(len(f.options.Schedule), "fault"), terminal.RelativePath(f.dir))
 	for _, note := range notes {
 		t.Wrapf("%s", note)
 	}
 	f.limits(t)
-	return f.play(cmd, environment, t)
-}
-
-// load adopts the options and schedule of a recorded run. The notes describe how the replay will differ from it.
-func (f *replayFlags) load(cmd *cobra.Command, args []string) (e environment, notes []string, err error) {
-	if f.dir, err = cli.FindSingleRun(f.options.Results, cli.RunArgument(args)); err != nil {
-		return e, nil, cli.Usage(err)
+	if target == nil {
+		return f.play(cmd, e, t)
 	}
-	if cmd.Flags().Changed("binary") {
-		f.given = f.options.Binary
-	}
-	troubles, err := f.recorded()
+	t.Wrapf("looking for: %s", target.Title)
+	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
+	defer release()
+	result, err := f.reproduce(stopCtx, killCtx, e, t, *target)
 	if err != nil {
-		return e, nil, cli.Usagef("%s cannot be replayed: %w", terminal.RelativePath(f.dir), err)
-	}
-	if e, err = f.app.chooseFor(cmd.Context(), f.environment, f.system); err != nil {
-		return e, nil, err
-	}
-	if e.name == simulated {
-		if len(f.options.NodeFlags) > 0 {
-			notes = append(notes, "ignored, because sim has no raftnode process: "+strings.Join(f.options.NodeFlags, " "))
-			f.options.NodeFlags = nil
-		}
-		if err := f.possible(cmd, e); err != nil {
-			return e, nil, err
-		}
-		return e, notes, f.simulated(cmd, troubles)
-	}
-	if len(troubles) > 0 {
-		notes = append(notes, "skipped, because only sim has these background faults: "+strings.Join(troubles, ", "))
-	}
-	f.options.Store, f.options.Trouble, f.options.Like = "", nil, 0
-	if f.options.Binary == "" && f.program != nil {
-		if f.options.Binary, err = f.program.Again(f.dir, f.temporary); err != nil {
-			return e, nil, cli.Usagef("%s cannot be replayed with its original binary: %w. Use --binary to choose which %s to test",
-				terminal.RelativePath(f.dir), err, f.system.Name())
-		}
-		if f.folder != "" {
-			notes = append(notes,
-				fmt.Sprintf("using the binary saved with the run. %s has changed since; to test it, use --binary %s",
-					terminal.RelativePath(f.program.Path), report.Quote(terminal.RelativePath(f.program.Path))))
-		}
-	}
-	if err := f.inReality(e.name); err != nil {
-		return e, nil, cli.Usage(err)
-	}
-	return e, notes, f.possible(cmd, e)
-}
-
-// temporary creates the directory for a copy of the binary.
-func (f *replayFlags) temporary() (dir string, err error) {
-	f.folder, err = exactreplay.MkdirTemp("", "coup-tests-")
-	return f.folder, err
-}
-
-// forget removes the copy of the binary.
-func (f *replayFlags) forget() {
-	if f.folder != "" {
-		_ = os.RemoveAll(f.folder)
-	}
-}
-
-// possible returns an error if the environment does not support one of the faults.
-func (f *replayFlags) possible(cmd *cobra.Command, e environment) error {
-	dryRun := e.dryRun(cmd.Context(), f.options.Nodes, f.system)
-	for _, fault := range f.drawn {
-		if err := fault.Check(dryRun); err != nil {
-			return cli.Usage(err)
-		}
-	}
-	f.options.LoseUnsynced = f.options.LoseUnsynced && cluster.PowerLossPossible(dryRun) == nil
-	return nil
-}
-
-// recorded loads the recorded run's options and schedule, and returns its background faults. Flags given to this
-// command take precedence.
-func (f *replayFlags) recorded() (troubles []string, err error) {
-	info, events, err := report.LoadFaults(f.dir)
-	if err != nil {
-		return nil, err
-	}
-	o := runner.Defaults()
-	options := json.NewDecoder(bytes.NewReader(info.Options))
-	options.DisallowUnknownFields()
-	if err := options.Decode(&o); err != nil {
-		return nil, fmt.Errorf("its options come from another version of coup: %w", err)
-	}
-	if err := info.CanRepeat(o.Workload); err != nil {
-		return nil, err
-	}
-	if o.Schedule, err = nemesis.Schedule(events, info.Timeline.Load, o.Duration); err != nil {
-		return nil, err
-	}
-	for _, p := range o.Schedule {
-		o.Duration = max(o.Duration, p.HealAt) // the run may have gone into overtime
-	}
-	if len(o.Schedule) == 0 {
-		return nil, errNoFault
-	}
-	if o.Recipe != "" {
-		for _, p := range o.Schedule {
-			if _, err := nemesis.Parse(p.Fault); err != nil {
-				return nil, fmt.Errorf("it followed a recipe whose steps are not faults: use coup run --recipe %s", o.Recipe)
-			}
-		}
-		// The recorded schedule already holds the steps. A recipe would only add when to take each one.
-		o.Recipe = ""
-	}
-	if f.system, err = f.app.findSystem(o.System, o.Containers...); err != nil {
-		return nil, err
-	}
-	given := f.options
-	o.Name, o.Results, o.Binary, o.ActionLog = given.Name, given.Results, given.Binary, given.ActionLog
-	if f.seed != "" {
-		if o.Seed, err = cli.ParseSeed(f.seed); err != nil {
-			return nil, err
-		}
-	}
-	f.environment = cmp.Or(f.environment, info.Environment)
-	f.options, f.spelled, f.program = o, o.Faults, info.Program
-	return o.Trouble, f.choose(o.Schedule)
-}
-
-// spell returns a fault as the recorded run specified it, including its value.
-func (f *replayFlags) spell(name string) string {
-	for _, spelled := range f.spelled {
-		if end := strings.IndexAny(spelled, "=:"); spelled == name || end >= 0 && spelled[:end] == name {
-			return spelled
-		}
-	}
-	return name
-}
-
-// choose sets the run's schedule, and selects the faults that occur in it.
-func (f *replayFlags) choose(schedule []nemesis.Planned) (err error) {
-	f.options.Schedule, f.options.Faults = schedule, []string{}
-	for _, p := range schedule {
-		if !slices.Contains(f.options.Faults, p.Fault) {
-			f.options.Faults = append(f.options.Faults, p.Fault)
-		}
-	}
-	f.drawn = nil
-	if len(schedule) == 0 {
-		return nil
-	}
-	for i, name := range f.options.Faults {
-		f.options.Faults[i] = f.spell(name)
-	}
-	if f.drawn, err = nemesis.Parse(strings.Join(f.options.Faults, ","), systems.Faults(f.system)...); err != nil {
 		return err
 	}
-	return f.options.Validate(f.drawn)
+	t.Conclusion(result.Conclusion, f.options, stopCtx.Err() != nil)
+	t.Printf("\n")
+	t.Wrapf("%s", result)
+	err = cli.Finish(result.Report.Verdict, result.Unwritten, f.json, replayResultOf(result))
+	switch {
+	case !f.gitBisect:
+		return err
+	case stopCtx.Err() != nil && result.Match < replay.Similar:
+		return cli.ExitCode(cli.ExitHarness) // this ends the bisection
+	}
+	return exitWith(result.GitBisectCode())
 }
 
-// errNoFault means that the recorded run injected no faults.
-var errNoFault = errors.New(
-	"it injected no faults, so there is no schedule to replay: repeat the command recorded in run.json")
+// exitWith returns the error that makes a command exit with a code.
+func exitWith(code int) error {
+	if code == 0 {
+		return nil
+	}
+	return cli.ExitCode(code)
+}
+
+// reproduce looks for a failure of the recorded run.
+func (f *replayCommand) reproduce(stopCtx, killCtx context.Context, e environment, t *terminal.Terminal,
+	target checker.Failure) (result replay.Result, err error) {
+	if f.once || e.name == simulated {
+		result.Conclusion, err = f.conclude(stopCtx, killCtx, e, t)
+		result.Failure, result.Match = replay.Compare(target, result.Report)
+		return result, err
+	}
+	if err := f.recording.Focus(target); err != nil {
+		return result, err
+	}
+	if f.budget == 0 {
+		f.budget = f.recording.DefaultBudget()
+	}
+	play := func(script replay.Script) (runner.Conclusion, error) {
+		attempt := f.replayFlags
+		if err := attempt.follow(script); err != nil {
+			return runner.Conclusion{}, err
+		}
+		return attempt.conclude(stopCtx, killCtx, e, t)
+	}
+	return f.recording.Reproduce(stopCtx, f.budget, play, func(r replay.Result) {
+		t.Printf("\n")
+		t.Wrapf("%s That run is in %s. Trying again with a new cluster.", r, terminal.RelativePath(r.Dir))
+	})
+}
+
+// playScript does one run for coup bisect.
+func (f *replayCommand) playScript(cmd *cobra.Command, e environment, t *terminal.Terminal) error {
+	var script replay.Script
+	text, err := os.ReadFile(f.script)
+	if err == nil {
+		err = json.Unmarshal(text, &script)
+	}
+	if err == nil {
+		f.options.Name, f.onlyFailures = replay.MinimizedName, true
+		err = f.follow(script)
+	}
+	if err == nil {
+		err = f.possible(cmd, e)
+	}
+	if err != nil {
+		return cli.Usage(err)
+	}
+	return f.play(cmd, e, t)
+}
+
+// replayResultOf returns the output of --json.
+func replayResultOf(r replay.Result) any {
+	return struct {
+		runResult
+		Reproduced bool   `json:"reproduced"` // the replay has the recorded signature
+		Match      string `json:"match"`      // same, similar, different or none
+	}{resultOf(r.Dir, r.Report), r.Match == replay.Same, r.Match.String()}
+}

@@ -12,6 +12,8 @@ import (
 	"coup/cluster/memory"
 	"coup/internal/cli"
 	"coup/internal/exactreplay"
+	"coup/internal/replay"
+	"coup/internal/report"
 	"coup/internal/terminal"
 	"coup/nemesis"
 )
@@ -32,7 +34,7 @@ func (f *replayFlags) loadTest(ctx context.Context, dir string) (*exactreplay.Re
 	if err != nil {
 		return nil, err
 	}
-	t := f.app.terminal(os.Stdout)
+	t := f.app.terminal(cli.HumanOutput(f.json))
 	recording, err := exactreplay.Load(ctx, dir, scratch, func(test exactreplay.Test) {
 		t.Wrapf("This run came from go test, so the tests in %s are built from their current source. %s",
 			terminal.RelativePath(test.Folder), firstBuildNote)
@@ -89,7 +91,7 @@ func (f *replayFlags) exactly(ctx context.Context, r *exactreplay.Recording) (*e
 	if difference != "" {
 		return nil, notReproduced(f.app.terminal(os.Stdout), done, difference)
 	}
-	again, err := exactreplay.Load(ctx, filepath.Dir(done.Report), f.folder, func(exactreplay.Test) {})
+	again, err := exactreplay.Load(ctx, filepath.Dir(done.Report), f.temporaryDir, func(exactreplay.Test) {})
 	if err == nil {
 		again.Order.Results = r.Order.Results
 	}
@@ -100,9 +102,34 @@ func (f *replayFlags) exactly(ctx context.Context, r *exactreplay.Recording) (*e
 func partly(ctx context.Context, order exactreplay.Order, part []nemesis.Planned) (checker.Report, string, error) {
 	order.Schedule = append([]nemesis.Planned{}, part...) // nil would let the seed choose
 	done, err := order.Test.Do(ctx, order)
-	dir := ""
-	if done.Report != "" && done.Failed() {
-		dir = filepath.Dir(done.Report)
+	if err != nil {
+		return checker.Report{}, "", err
 	}
-	return checker.Report{Verdict: done.Verdict, Reasons: done.Reasons}, dir, err
+	return verdictOf(done)
+}
+
+// verdictOf returns the verdict of a test's run, and its directory if it failed.
+func verdictOf(done exactreplay.Outcome) (verdict checker.Report, dir string, err error) {
+	if done.Report == "" || !done.Failed() {
+		return checker.Report{Verdict: done.Verdict, Reasons: done.Reasons}, "", nil
+	}
+	dir = filepath.Dir(done.Report)
+	verdict, err = report.LoadVerdict(dir)
+	return verdict, dir, err
+}
+
+// gitBisectTest is --git-bisect for a run that couptest.Simulate wrote. Other code has another history, so only the
+// failure is compared.
+func (f *replayFlags) gitBisectTest(cmd *cobra.Command, test *exactreplay.Recording, target checker.Failure) error {
+	done, _, err := test.Replay(cmd.Context())
+	if err != nil {
+		return err
+	}
+	var result replay.Result
+	if result.Report, _, err = verdictOf(done); err != nil {
+		return err
+	}
+	result.Failure, result.Match = replay.Compare(target, result.Report)
+	f.app.terminal(os.Stdout).Wrapf("%s", result)
+	return exitWith(result.GitBisectCode())
 }

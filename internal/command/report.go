@@ -17,13 +17,25 @@ import (
 func (a *app) newReport() *cobra.Command {
 	var folder string
 	var printed bool
+	var bug bugReportFlags
 	cmd := &cobra.Command{
 		Use:   "report [RUN]",
-		Short: "Open the report of a run in a browser",
+		Short: "Open the report of a run in a browser, or write a bug report",
 		Long: `Open the report of a run in a browser. RUN defaults to the latest run. If there is no display, only
-the path of the report is printed.`,
+the path of the report is printed.
+
+With --bug-report, write a directory to hand to the maintainers of the system under test instead. It
+has Markdown text with the version, the configuration, the steps, the expected and the observed
+behavior, and the logs. If a node cannot restart, it also has that node's data and a script that
+starts the node on it. Run coup bisect first, to get the fewest steps and their failure rate.`,
 		Args: cli.OneArgument,
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if bug.into != "" {
+				return a.writeBugReport(cmd, bug, folder, cli.RunArgument(args))
+			}
+			if flags := cmd.Flags(); flags.Changed("bug-report") || flags.Changed("failure") || flags.Changed("system") {
+				return cli.Usagef("--failure and --system need --bug-report, and that needs the name of a directory")
+			}
 			dir, err := cli.FindRun(folder, cli.RunArgument(args))
 			if err != nil {
 				return cli.Usage(err)
@@ -47,6 +59,7 @@ the path of the report is printed.`,
 	}
 	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
 	cmd.Flags().BoolVar(&printed, "print", false, "print the path without opening a browser")
+	bug.bind(cmd)
 	return cmd
 }
 

@@ -6,14 +6,16 @@ import (
 	"coup/internal/terminal"
 )
 
-// resultOf returns the output of --json for a run: the content of verdict.json plus the run's paths. dir is empty for a
-// standalone history.
-func resultOf(dir string, judged checker.Report) any {
-	result := struct {
-		Run  string `json:"run,omitempty"`    // the run's directory
-		Page string `json:"report,omitempty"` // the HTML report
-		report.Verdict
-	}{Verdict: report.Verdict{Schema: 1, Report: judged}}
+// A runResult is the output of --json for a run: the content of verdict.json plus the run's paths.
+type runResult struct {
+	Run  string `json:"run,omitempty"`    // the run's directory
+	Page string `json:"report,omitempty"` // the HTML report
+	report.Verdict
+}
+
+// resultOf returns the runResult of a verdict. dir is empty for a standalone history.
+func resultOf(dir string, judged checker.Report) runResult {
+	result := runResult{Verdict: report.Verdict{Schema: 1, Report: judged}}
 	if dir != "" {
 		result.Run, result.Page = terminal.RelativePath(dir), terminal.RelativePath(report.Page(dir))
 	}

@@ -113,6 +113,7 @@ func (f *runFlags) play(cmd *cobra.Command, e environment, t *terminal.Terminal)
 		if err != nil {
 			return err
 		}
+		f.noteFailures(result.Dir, result.Report, stopCtx.Err() != nil)
 		return cli.Finish(result.Report.Verdict, result.Unwritten, f.json, resultOf(result.Dir, result.Report))
 	}
 	conclusion, err := f.conclude(stopCtx, killCtx, e, t)
@@ -123,6 +124,7 @@ func (f *runFlags) play(cmd *cobra.Command, e environment, t *terminal.Terminal)
 		return err
 	}
 	t.Conclusion(conclusion, f.options, stopCtx.Err() != nil)
+	f.noteFailures(conclusion.Dir, conclusion.Report, stopCtx.Err() != nil)
 	unwritten := conclusion.Unwritten
 	if f.write != "" {
 		unwritten = errors.Join(unwritten, writeRecipe(f.write, f.options, conclusion.Report))
@@ -134,7 +136,7 @@ func (f *runFlags) play(cmd *cobra.Command, e environment, t *terminal.Terminal)
 func (f *runFlags) setup(e environment, observer runner.Observer) runner.Setup {
 	setup := runner.Setup{
 		Options: f.options, Faults: f.drawn, System: f.system, Start: e.start, Observer: observer, Command: os.Args,
-		Version: version.Self(), Skipped: f.left, Known: f.known,
+		Version: version.Self(), Skipped: f.left, Known: f.known, ReportOnlyFailures: f.onlyFailures,
 	}
 	if f.chosen.File != nil {
 		setup.Keep = map[string][]byte{keptFile: f.chosen.File}

@@ -39,6 +39,9 @@ type runFlags struct {
 	keepGoing bool
 	knownFile string
 	known     []checker.KnownFailure // the content of knownFile
+
+	minimize     bool // minimize the failures of the run
+	onlyFailures bool // write reports only if the run fails
 }
 
 func (a *app) newRun() *cobra.Command { return a.newRunFlags().command() }
@@ -63,7 +66,7 @@ finds the fewest faults that cause it.`,
   coup run --system etcd --faults kill-leader,split          # only these faults`,
 		Args:    cli.NoArguments,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return f.useLocalSystem(cmd) },
-		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.runAndMinimize(cmd) },
 	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if strings.HasSuffix(err.Error(), "--recipe") {
@@ -113,6 +116,8 @@ finds the fewest faults that cause it.`,
 		"isolation level to check, such as serializable (default: the level that the system declares)")
 	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", false, "stop the run as soon as any checker finds a violation")
 	f.bindSearch(flags)
+	flags.BoolVar(&f.minimize, "minimize", false,
+		"after a failure, find the fewest faults that cause it, as coup bisect does")
 	flags.Var((*unsynced)(o), "lose-unsynced",
 		"a killed node loses unsynced writes, as in a power loss: true, false, or posix, in which a new file also needs an fsync of its directory")
 	flags.Lookup("lose-unsynced").NoOptDefVal = "true"

@@ -60,7 +60,7 @@ func (f *runFlags) late(l nemesis.LeftOut) bool {
 // repeat returns cmd's command line with an explicit environment and seed. If faults is not empty, it replaces
 // --faults.
 func repeat(cmd *cobra.Command, environment string, seed uint64, faults string) string {
-	without := []string{"faults-file", "env", "seed", "dry-run", "resume"}
+	without := []string{"faults-file", "env", "seed", "dry-run", "resume", "minimize"}
 	if faults != "" {
 		without = append(without, "faults")
 	}

@@ -38,6 +38,7 @@ const (
 
 var rules = []rule{
 	// Commands that are skipped, or that run only in part.
+	{match: `reproduce.md: git bisect`, skip: "TestFromAFailureToItsCommitInNamespaces runs it"},
 	{match: `reproduce.md: \$ `, skip: "TestAFailedRunIsExplained runs it and compares its output"},
 	{match: `: coup (soak --window|scenario --diagram|batch --profile)$`, skip: "the text only names a flag"},
 	{match: `--profile campaign`, add: "--print", partly: "the campaign builds and downloads many products"},
@@ -100,6 +101,7 @@ var rules = []rule{
 		`"-seeds 1`, `"-bugs lease-in-ticks -seeds 1`, `= -seeds 1`, `= -bugs lease-in-ticks -seeds 1`,
 		`-seeds 2`, `-bugs lease-in-ticks -seeds 1`},
 		add: "BASELINE=HEAD DURATION=20s"},
+	{match: `make benchmark-triage`, add: `MEASURE="-bugs snapshot-not-synced -seeds 1"`},
 	{match: `make benchmark #`, add: `MEASURE="-bugs lease-in-ticks -seeds 1"`},
 	{match: `benchmark.md: (go|\S*bin/)`, in: "benchmark"},
 	{match: `benchmark.md: \.\./bin/coup`, exits: mayViolate},

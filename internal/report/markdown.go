@@ -44,8 +44,8 @@ func codeSpan(text string) string {
 	return "`" + text + "`"
 }
 
-// codeBlock returns text as a fenced code block.
-func codeBlock(text string) string {
+// CodeBlock returns text as a fenced code block.
+func CodeBlock(text string) string {
 	text = strings.TrimSuffix(format.Visible(text), "\n")
 	return fence(text, 3) + "\n" + text + "\n" + fence(text, 3)
 }

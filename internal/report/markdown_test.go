@@ -23,5 +23,5 @@ func TestMarkdownShowsTextLiterally(t *testing.T) {
 func TestCodeKeepsBackquotes(t *testing.T) {
 	require.Equal(t, "`coup run`", codeSpan("coup run"))
 	require.Equal(t, "`` coup --results 'a`$(b)`c' ``", codeSpan("coup --results 'a`$(b)`c'"))
-	require.Equal(t, "````\na\n```\n````", codeBlock("a\n```\n"))
+	require.Equal(t, "````\na\n```\n````", CodeBlock("a\n```\n"))
 }

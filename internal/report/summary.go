@@ -29,7 +29,7 @@ var summaries = template.Must(template.New("").Funcs(template.FuncMap{
 		return docgen.Table(format.Texts(rows, func(text string) string { return cell(InMarkdown(text)) }))
 	},
 	"membership": func(faults []checker.Fault) [][]string { return format.Texts(membershipTable(faults), cell) },
-	"code":       codeSpan, "codeBlock": codeBlock,
+	"code":       codeSpan, "codeBlock": CodeBlock,
 }).ParseFS(summaryTexts, "*.tmpl"))
 
 // writeSummary writes the Markdown summary for a CI job's page. parts is the table of runs in a series, or nil for a

@@ -37,6 +37,7 @@ func main() {
 	flag.BoolVar(&o.recipes, "recipes", false, "use each bug's own faults instead of the default, to show that it is real")
 	flag.DurationVar(&o.search, "search", 0, "with -simulate, run the default plan with consecutive seeds for this much "+
 		"CPU time")
+	flag.BoolVar(&o.triage, "triage", false, "also measure coup replay and coup bisect on each failure")
 	flag.StringVar(&o.keep, "keep", "", "`directory` that keeps the runs (default: remove them)")
 	first, seeds := flag.Int("first", 1, "the first seed"), flag.Int("seeds", 3, "runs per bug")
 	names := flag.String("bugs", "", "comma-separated bugs, with none for the correct node (default: all, and none)")
@@ -47,6 +48,9 @@ func main() {
 	}
 	if err == nil && o.search > 0 && (!current.simulated || baseline.program != "") {
 		err = errors.New("-search needs -simulate, and cannot be combined with -baseline")
+	}
+	if err == nil && o.triage && (current.simulated || baseline.program != "") {
+		err = errors.New("-triage cannot be combined with -simulate or -baseline")
 	}
 	if err != nil {
 		log.Fatal(err)
@@ -60,6 +64,9 @@ func main() {
 	defer cancel()
 	err = measure(ctx, contenders, bugs, *first, *seeds, o)
 	fmt.Print(table(contenders, bugs))
+	if o.triage {
+		fmt.Print(triageTable(current.results))
+	}
 	if err == nil {
 		err = check(current.results, o.recipes)
 	}

@@ -32,6 +32,7 @@ type options struct {
 	duration  time.Duration
 	rate      float64
 	recipes   bool
+	triage    bool          // replay and minimize each failure
 	search    time.Duration // CPU time for each bug; 0 for a single run
 }
 
@@ -43,6 +44,8 @@ type result struct {
 	// For a search it is the CPU time of all runs.
 	took time.Duration
 	cpu  time.Duration // used by the program
+
+	triage *triage // nil unless the run failed and was replayed and minimized
 }
 
 // found reports whether the verdict blames the system. An inconclusive run or a harness error has found nothing.
@@ -96,6 +99,10 @@ func (c *contender) run(ctx context.Context, bug node.Bug, seed int, o options) 
 	}
 	err = r.read(filepath.Join(results, "runs", "latest"))
 	switch {
+	case err == nil && o.triage && r.found():
+		t, err := c.triage(ctx, results)
+		r.triage = &t
+		return r, err
 	case !errors.Is(err, fs.ErrNotExist):
 		return r, err
 	case c.simulated && failed == nil: // Simulate keeps only runs that fail

@@ -1,0 +1,79 @@
+package command
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"coup/internal/bugreport"
+	"coup/internal/cli"
+	"coup/internal/replay"
+	"coup/internal/report"
+	"coup/internal/terminal"
+	"coup/nemesis"
+	"coup/systems"
+)
+
+// bugReportFlags holds the flags with which `coup report` writes a bug report.
+type bugReportFlags struct {
+	into, system string
+	failure      int
+}
+
+func (f *bugReportFlags) bind(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.into, "bug-report", "", "write a report for the product's issue tracker to this new `directory`")
+	flags.IntVar(&f.failure, "failure", 1, "with --bug-report: "+failureUsage)
+	flags.StringVar(&f.system, "system", "", "with --bug-report: the system file, if it has moved")
+}
+
+// writeBugReport writes the bug report for the run that the user named.
+func (a *app) writeBugReport(cmd *cobra.Command, f bugReportFlags, results, name string) error {
+	dir, err := cli.FindSingleRun(results, name)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	unusable := func(err error) error {
+		return cli.Usagef("there is no bug report for %s: %w", terminal.RelativePath(dir), err)
+	}
+	failures, err := replay.Failures(cmd.Context(), dir)
+	if err != nil {
+		return unusable(err)
+	}
+	if len(failures) == 0 {
+		return cli.Usagef("%s has no failure to report", terminal.RelativePath(dir))
+	}
+	failure, err := replay.Pick(failures, f.failure)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	recording, err := replay.Load(dir)
+	if err != nil {
+		return unusable(err)
+	}
+	var own []nemesis.Fault
+	var system systems.System
+	if recording.Info.Program != nil || recording.Info.Environment == dockerName { // simulated nodes have no command
+		if _, system, err = a.recordedSystem(recording, f.system); err != nil {
+			cli.Warnf("the report lacks the nodes' command: %v", err)
+			system = nil
+		} else {
+			own = systems.Faults(system)
+		}
+	}
+	bug, err := bugreport.Load(cmd.Context(), recording, failure, own)
+	if err != nil {
+		return unusable(err)
+	}
+	bug.Software = system
+	if err := bug.Write(f.into); err != nil {
+		return cli.Usagef("--bug-report: %w", err)
+	}
+	fmt.Println(filepath.Join(f.into, bugreport.TextFile))
+	if !bug.Minimized() {
+		cli.Warnf("for fewer steps and a measured rate, first run `%s bisect %s`", a.program,
+			report.Quote(terminal.RelativePath(dir)))
+	}
+	return nil
+}

@@ -1,0 +1,146 @@
+package replay
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/internal/failure"
+	"coup/internal/runner"
+	"coup/nemesis"
+)
+
+// A Match says how close a run came to a recorded failure. A higher value is closer.
+type Match int
+
+// The matches.
+const (
+	NoFailure Match = iota
+	Different       // it failed in another way
+	Similar         // it has a signature that one bug can have besides the recorded one
+	Same            // it has the recorded signature
+)
+
+// Compare returns the failure of a run that is closest to the recorded one.
+func Compare(recorded checker.Failure, run checker.Report) (closest checker.Failure, m Match) {
+	for _, f := range run.DistinctFailures {
+		match := Different
+		if f.Signature == recorded.Signature {
+			match = Same
+		} else if failure.Similar(f, recorded) {
+			match = Similar
+		}
+		if match > m {
+			closest, m = f, match
+		}
+	}
+	return closest, m
+}
+
+// A Result is the outcome of one attempt to reproduce a failure, in a cluster of its own.
+type Result struct {
+	runner.Conclusion
+	Match   Match
+	Failure checker.Failure // the closest one
+}
+
+const (
+	// longLeadUp is the longest time to the failure for which a replay begins with the recorded faults. If the failure
+	// came later, the suspects get a cluster of their own first, for suspectsShare of the budget.
+	longLeadUp    = 25 * time.Second
+	suspectsShare = 0.6
+	// minRounds is how often a replay has time to repeat the first suspect after the recorded faults, at least.
+	minRounds = 2
+	// maxAttempts limits the clusters of a replay in which other failures keep coming first.
+	maxAttempts = 5
+)
+
+// DefaultBudget returns how long a replay keeps repeating the suspects, unless the user chooses.
+func (r *Recording) DefaultBudget() time.Duration { return min(time.Minute, 2*r.Options.Duration) }
+
+// Reproduce plays scripts, each in a new cluster, until the failure appears, the budget is used up, or ctx is done. It
+// plays all recorded faults once even if that takes longer, so that a pass covers them. It returns the closest result.
+// retrying is called with the result of each attempt but the last.
+func (r *Recording) Reproduce(ctx context.Context, budget time.Duration,
+	play func(Script) (runner.Conclusion, error), retrying func(Result)) (best Result, err error) {
+	deadline := time.Now().Add(budget)
+	episodes := SuspectEpisodes(r.Faults, r.Suspects)
+	if r.minimized != nil {
+		episodes = [][]nemesis.Planned{r.minimized}
+	}
+	suspects, repeated := slices.Concat(episodes...), interleave(episodes)
+	complete := false // an attempt had all recorded faults
+	for attempt := 1; ; attempt++ {
+		left := time.Until(deadline) - r.Options.WarmUp
+		script := r.Script(WithoutIdleTime(suspects), repeated, left)
+		switch {
+		case attempt == 1 && Span(r.Faults) > longLeadUp && len(suspects) < len(r.Faults):
+			script.For = time.Duration(suspectsShare * float64(left))
+		case !complete:
+			if len(episodes) > 0 {
+				left = max(left, Span(r.Faults)+minRounds*Span(episodes[0]))
+			}
+			script, complete = r.Script(r.Faults, repeated, left), true
+		}
+		var result Result
+		if result.Conclusion, err = play(script); err != nil {
+			return best, err
+		}
+		if result.Failure, result.Match = Compare(r.Failure, result.Report); result.Match >= best.Match {
+			best = result
+		}
+		endedEarly := result.Match != NoFailure && time.Until(deadline) > r.Options.WarmUp && attempt < maxAttempts
+		if result.Match == Same || result.Report.Verdict == checker.Harness || ctx.Err() != nil || complete && !endedEarly {
+			return best, nil
+		}
+		retrying(result)
+	}
+}
+
+// interleave returns the faults of the episodes such that every second episode is the first.
+func interleave(episodes [][]nemesis.Planned) []nemesis.Planned {
+	if len(episodes) <= 1 {
+		return slices.Concat(episodes...)
+	}
+	var faults []nemesis.Planned
+	for _, other := range episodes[1:] {
+		faults = slices.Concat(faults, episodes[0], other)
+	}
+	return faults
+}
+
+// The exit codes that `git bisect run` expects.
+const (
+	GitGood = 0
+	GitBad  = 1
+	GitSkip = 125
+)
+
+// GitBisectCode returns whether the program under test has the recorded failure. A commit is good only if the replay
+// passed. One that fails in another way cannot be tested, since that failure may hide the recorded one.
+func (r Result) GitBisectCode() int {
+	switch {
+	case r.Match >= Similar:
+		return GitBad
+	case r.Report.Verdict == checker.Pass:
+		return GitGood
+	}
+	return GitSkip
+}
+
+// String returns none, different, similar or same.
+func (m Match) String() string { return [...]string{"none", "different", "similar", "same"}[m] }
+
+// String says whether the failure was reproduced, in complete sentences.
+func (r Result) String() string {
+	switch {
+	case r.Match == Same:
+		return "Reproduced: " + r.Failure.Signature + "."
+	case r.Match == Similar:
+		return "A failure with a different signature appeared, which the same bug may cause: " + r.Failure.Signature + "."
+	case r.Match == Different:
+		return "Not reproduced, but a different failure appeared: " + r.Failure.Signature + "."
+	}
+	return "The failure did not appear."
+}

@@ -1,0 +1,107 @@
+package replay
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"coup/history"
+	"coup/nemesis"
+)
+
+// addStates sets the State of each fault from what clients saw around it. It needs nothing from the schedule that
+// chose the faults, so it works for the runs of any schedule and release.
+func addStates(faults []nemesis.Planned, events []nemesis.Event, ops []history.Op, load, warmUp time.Duration) {
+	installs, heals := map[int]nemesis.Event{}, map[int]nemesis.Event{}
+	for _, e := range events {
+		if e.Phase == nemesis.Heal {
+			heals[e.ID] = e
+		} else if e.Result != nemesis.ResultSkipped {
+			installs[e.ID] = e
+		}
+	}
+	ops = slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return op.Outcome != history.OK })
+	slices.SortFunc(ops, func(a, b history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
+	healed := load + warmUp // when the previous fault was healed
+	for i, p := range faults {
+		if AtFirstStart(p) {
+			continue
+		}
+		install := installs[p.ID]
+		before := between(ops, healed, install.Start)
+		state := &nemesis.State{Target: roleOf(install), Delay: max(0, install.Start-healed),
+			Held: max(0, load+p.HealAt-install.End)}
+		state.WritesBefore, _ = writes(before)
+		var last time.Duration
+		state.Writes, last = writes(between(ops, install.End, load+p.HealAt))
+		state.Tail = min(state.Held, max(0, load+p.HealAt-last))
+		if previous, follows := installs[p.Follows]; follows {
+			if at, ok := served(before, previous.Targets); ok {
+				state.Served, state.Delay = true, install.Start-at
+			}
+		}
+		faults[i].State, healed = state, max(heals[p.ID].End, load+p.HealAt)
+	}
+}
+
+// between returns the operations that began and ended between two times. ops is sorted by invocation.
+func between(ops []history.Op, from, to time.Duration) (inside []history.Op) {
+	first, _ := slices.BinarySearchFunc(ops, from, func(op history.Op, at time.Duration) int {
+		return cmp.Compare(op.Invoke, at)
+	})
+	for _, op := range ops[first:] {
+		if op.Invoke > to {
+			break
+		}
+		if op.Return <= to {
+			inside = append(inside, op)
+		}
+	}
+	return inside
+}
+
+// writes returns how many of the operations changed data, and when the last of those completed.
+func writes(ops []history.Op) (n int, last time.Duration) {
+	for _, op := range ops {
+		if op.F.Changes() {
+			n, last = n+1, max(last, op.Return)
+		}
+	}
+	return n, last
+}
+
+// served returns when each of the nodes had completed one of the operations. ok is false if one never did.
+func served(ops []history.Op, nodes []string) (at time.Duration, ok bool) {
+	for _, node := range nodes {
+		i := slices.IndexFunc(ops, func(op history.Op) bool { return op.Asked == node })
+		if i < 0 {
+			return 0, false
+		}
+		at = max(at, ops[i].Return)
+	}
+	return at, len(nodes) > 0
+}
+
+// roleOf returns the role of a fault's only target, or "" if it had several or the leader was unknown.
+func roleOf(install nemesis.Event) string {
+	leaders := install.Led()
+	switch {
+	case len(install.Targets) != 1 || len(leaders) == 0:
+		return ""
+	case install.Targets[0] == leaders[len(leaders)-1]:
+		return nemesis.RoleLeader
+	}
+	return nemesis.RoleFollower
+}
+
+// WithoutIdleTime returns faults in which each episode begins as soon as the cluster has recovered from the last.
+func WithoutIdleTime(faults []nemesis.Planned) []nemesis.Planned {
+	faults = slices.Clone(faults)
+	for i, p := range faults {
+		if p.State != nil {
+			state := *p.State
+			state.WritesBefore, faults[i].State = 0, &state
+		}
+	}
+	return faults
+}

@@ -1,6 +1,11 @@
 package packet
 
-import "coup/cluster"
+import (
+	"maps"
+	"slices"
+
+	"coup/cluster"
+)
 
 // The names of kernel features.
 const (
@@ -43,6 +48,12 @@ func Offers(features []cluster.Capability, d cluster.Disturbance) error {
 		}
 	}
 	return nil
+}
+
+// Unsupported returns the disturbances that a kernel with these features does not support, in alphabetical order.
+func Unsupported(features []cluster.Capability) []cluster.Disturbance {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(needs)),
+		func(d cluster.Disturbance) bool { return Offers(features, d) == nil })
 }
 
 // Missing is the error for a disturbance that the kernel does not support.

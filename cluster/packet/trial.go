@@ -4,7 +4,9 @@ package packet
 
 import (
 	"context"
+	"errors"
 	"net/netip"
+	"syscall"
 	"time"
 
 	"coup/cluster"
@@ -24,6 +26,13 @@ func (a *Agent) tryFeatures() []cluster.Capability {
 		}
 		return a.Calm(context.Background(), peers, kind)
 	}
+	damageErr, damageRemedy := try(cluster.Corrupt, "127.77.77.77"),
+		"a kernel with NF_TABLES_NETDEV and NETFILTER_INGRESS, and /proc"
+	// Some kernels refuse nftables rules that rewrite packets in a network that belongs to a user namespace, even to root.
+	if errors.Is(damageErr, syscall.EPERM) {
+		damageErr = errors.New("nftables may not rewrite packets in a user namespace")
+		damageRemedy = "a Docker daemon that runs as root, and --env docker"
+	}
 	const nobody = "192.0.2.1"
 	return []cluster.Capability{
 		cluster.NewCapability(featureDrop, false, "drop packets by their source", "a kernel with the module nf_tables",
@@ -37,7 +46,7 @@ func (a *Agent) tryFeatures() []cluster.Capability {
 		cluster.NewCapability(featureDuplicate, true, "send packets twice", "a kernel with the modules nft_dup_ipv4, nft_dup_ipv6 and nft_fib_ipv4",
 			try(cluster.Duplicate, "127.77.77.77")),
 		cluster.NewCapability(featureDamage, true, "corrupt incoming packets, so that their checksums fail",
-			"a kernel with NF_TABLES_NETDEV and NETFILTER_INGRESS, and /proc", try(cluster.Corrupt, "127.77.77.77")),
+			damageRemedy, damageErr),
 		cluster.NewCapability(featureNetem, true, "delay and reorder packets",
 			"a kernel with the modules sch_netem, sch_htb and cls_u32", try(cluster.Delay, "127.0.0.1")),
 	}

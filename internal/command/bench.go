@@ -77,7 +77,7 @@ linearizably. Every write is synced to disk on a majority. These flags measure o
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.env, "env", "auto",
-		"where the nodes run: "+named(realOf)+", or auto for the first available; or "+simulated+" to measure the simulator")
+		"where the nodes run: "+named(realOf)+", or auto for the one that can test the most; or "+simulated+" to measure the simulator")
 	flags.IntVar(&f.Nodes, "nodes", f.Nodes, "number of nodes")
 	flags.IntVar(&f.Clients, "clients", f.Clients, "number of clients, each with one operation in flight")
 	flags.DurationVar(&f.Duration, "duration", f.Duration, "length of the write phase and of the read phase")

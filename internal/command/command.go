@@ -36,10 +36,11 @@ func Main(mine systems.System) {
 
 // An app holds the state that the commands of one command line share.
 type app struct {
-	program    terminal.Program
-	own        systems.System     // the system passed to Main, or nil
-	containers docker.Environment // configured by --disk-helper
-	machines   sshhosts.Fleet     // configured by --hosts
+	program      terminal.Program
+	own          systems.System     // the system passed to Main, or nil
+	containers   docker.Environment // configured by --disk-helper
+	preferDocker bool               // --env auto chooses Docker if it works
+	machines     sshhosts.Fleet     // configured by --hosts
 }
 
 // fresh returns an app for another command line in the same program, with no flags set.

@@ -26,7 +26,7 @@ func (a *app) newDoctor() *cobra.Command {
 			}
 			usable := false
 			var found diagnosis
-			for _, e := range a.atHand() {
+			for _, e := range a.reachableEnvironments() {
 				t.Step(runner.Step{Name: "try " + e.name, State: runner.StepBegan})
 				capabilities := e.capabilities(cmd.Context())
 				works := diagnose(t, e.name, capabilities)

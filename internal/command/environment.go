@@ -2,7 +2,6 @@ package command
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -12,11 +11,11 @@ import (
 	"coup/docker"
 	"coup/internal/cli"
 	"coup/systems"
-	"coup/systems/file"
+	"coup/systems/raftnode"
 )
 
-// environments returns all environments, in the order in which --env auto tries them. To add one, define it in its own
-// file and list it here. Flags, error messages, and the doctor, clean and faults commands all use this list.
+// environments returns all environments. To add one, define it in its own file and list it here. Flags, error messages,
+// and the doctor, clean and faults commands all use this list.
 func (a *app) environments() []environment {
 	return []environment{a.inDocker(), inNamespaces, inSimulator, a.onHosts()}
 }
@@ -33,9 +32,9 @@ type environment struct {
 	dryRun func(ctx context.Context, nodes int, runs cluster.Software) cluster.Cluster
 	// clean removes or lists the resources that killed runs left behind. It is nil if the environment cannot leave any.
 	clean func(context.Context, docker.CleanOptions) ([]string, error)
-	// doubt returns a warning, with a remedy, if a system's nodes may fail to start here. It is called inside the
+	// warn returns a warning, with a remedy, if a system's nodes may fail to start here. It is called inside the
 	// environment, and may be nil.
-	doubt func(systems.System) error
+	warn func(systems.System) error
 	// inside reports whether this process can reach the nodes, and enterIt executes the command again where it can.
 	// Both are nil if the nodes are reachable from anywhere.
 	inside  func() bool
@@ -66,8 +65,8 @@ func named(which func(environment) bool, more ...string) string {
 	return strings.Join(names[:last], ", ") + " or " + names[last]
 }
 
-// atHand returns the environments that can be probed. That excludes hosts unless --hosts names machines.
-func (a *app) atHand() []environment {
+// reachableEnvironments returns the environments that can be probed. That excludes hosts unless --hosts names machines.
+func (a *app) reachableEnvironments() []environment {
 	return slices.DeleteFunc(a.environments(),
 		func(e environment) bool { return e.name == hostsName && len(a.machines.Names) == 0 })
 }
@@ -124,21 +123,22 @@ func (a *app) chooseFor(ctx context.Context, name string, runs systems.System) (
 		if name != "" && name != "auto" && name != dockerName {
 			return environment{}, cli.Usagef("--env: %s runs in containers: use --env %s, not %s", runs.Name(), dockerName, name)
 		}
-		name = dockerName
-	}
-	if described, ok := runs.(*file.System); ok && name == "auto" {
-		// A script or a dynamically linked binary runs on this machine, but not in an empty container.
-		program, err := a.prepareProgram(ctx, described, "")
-		if err == nil && docker.Runs(program) != nil && inNamespaces.missing(ctx) == nil {
-			name = inNamespaces.name
+		e, err := a.resolve(ctx, dockerName, runs)
+		if err == nil && name == "auto" {
+			e.why = "the system runs in containers" + leftOut(gapsOf(e.capabilities(ctx), runs.Traits().Failpoints))
 		}
+		return e, err
 	}
-	return a.chooseEnvironment(ctx, name)
+	return a.resolve(ctx, name, runs)
 }
 
-// chooseEnvironment resolves --env. If the environment is unusable on this machine, the error gives the reason and a
-// remedy.
+// chooseEnvironment resolves --env for raftnode.
 func (a *app) chooseEnvironment(ctx context.Context, name string) (environment, error) {
+	return a.resolve(ctx, name, raftnode.System{})
+}
+
+// resolve returns the named environment. If that is unusable on this machine, the error gives the reason and a remedy.
+func (a *app) resolve(ctx context.Context, name string, runs systems.System) (environment, error) {
 	if a.containers.DiskHelper && name != "auto" && name != dockerName {
 		return environment{}, cli.Usagef("--disk-helper applies only to containers, not to --env %s", name)
 	}
@@ -148,37 +148,17 @@ func (a *app) chooseEnvironment(ctx context.Context, name string) (environment, 
 	if name == "auto" && len(a.machines.Names) > 0 {
 		name = hostsName
 	}
-	if name != "auto" {
-		e, err := a.findEnvironment(name, "auto")
-		if err != nil {
-			return e, err
-		}
-		if err := e.missing(ctx); err != nil {
-			return environment{}, fmt.Errorf("%s cannot be used here: %w. Run `coup doctor` to see what is missing", name, err)
-		}
-		return e, nil
+	if name == "auto" {
+		return a.chooseAuto(ctx, runs)
 	}
-	for _, e := range a.environments() {
-		if e.inside != nil && e.inside() {
-			e.why = os.Getenv(reasonVariable)
-			return e, nil
-		}
+	e, err := a.findEnvironment(name, "auto")
+	if err != nil {
+		return e, err
 	}
-	var reasons []string
-	for _, e := range a.environments() {
-		err := e.missing(ctx)
-		if ctx.Err() != nil {
-			return environment{}, ctx.Err()
-		}
-		if err == nil {
-			if e.why = strings.Join(reasons, "; "); e.why == "" {
-				e.why = "the first available environment"
-			}
-			return e, nil
-		}
-		reasons = append(reasons, fmt.Sprintf("%s cannot be used: %v", e.name, err))
+	if err := e.missing(ctx); err != nil {
+		return environment{}, fmt.Errorf("%s cannot be used here: %w. Run `coup doctor` to see what is missing", name, err)
 	}
-	return environment{}, errors.New(strings.Join(reasons, "; "))
+	return e, nil
 }
 
 // real returns an error if e is the simulator. It is for commands that need real nodes.

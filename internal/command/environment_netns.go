@@ -15,7 +15,7 @@ var inNamespaces = environment{
 	capabilities: netns.Capabilities,
 	start:        netns.Start,
 	dryRun:       netns.DryRun,
-	doubt: func(runs systems.System) error {
+	warn: func(runs systems.System) error {
 		s, may := runs.(interface{ ChangesUser() string })
 		if !may || s.ChangesUser() == "" || netns.Users() == nil {
 			return nil

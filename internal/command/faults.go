@@ -88,7 +88,7 @@ faults.
   coup faults split loss
   coup faults network --env netns`,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			where := a.atHand()
+			where := a.reachableEnvironments()
 			if name != "" {
 				e, err := a.findEnvironment(name)
 				if err != nil {

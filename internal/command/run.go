@@ -61,8 +61,8 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	}
 	t := f.app.terminal(cli.HumanOutput(f.json))
 	printHeader(t, cmd, f.options, environment.why)
-	if environment.doubt != nil {
-		if err := environment.doubt(f.system); err != nil {
+	if environment.warn != nil {
+		if err := environment.warn(f.system); err != nil {
 			t.Wrapf("%s", err.Error())
 		}
 	}

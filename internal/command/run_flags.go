@@ -138,7 +138,7 @@ const overlapUsage = "let faults of different classes, such as network and disk,
 // bindCommon adds the flags that run, verify and soak share. usable selects the environments that the help lists.
 func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(environment) bool) {
 	flags.StringVar(&f.environment, "env", "auto", "where the nodes run: "+named(usable)+
-		", or auto for the first available")
+		", or auto for the one that can test the most")
 	f.app.bindHosts(flags)
 	f.app.bindDiskHelper(flags)
 	flags.StringVar(&f.seed, "seed", "", "`number` that determines all random choices (default: a new random seed)")

@@ -84,7 +84,7 @@ coup merge to combine the shards into one report.`,
 	flags := cmd.Flags()
 	o := &f.Options
 	flags.StringVar(&f.environment, "env", simulated, "where the nodes run: "+named(anyOf)+
-		", or auto for the first available")
+		", or auto for the one that can test the most")
 	flags.StringVar(&f.First, "first", "",
 		"first seed, from which seeds count up; today gives a new one each day (UTC) (default: random)")
 	flags.IntVar(&o.Seeds, "seeds", o.Seeds, "number of seeds; 0 for as many as --budget allows")

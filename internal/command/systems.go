@@ -59,7 +59,7 @@ are installed, or from the packages of a Debian release, such as redis@trixie.`,
 			// Trying the environments starts containers, so the plain list does not do it.
 			unusable := map[string]error{}
 			if asJSON || len(names) > 0 {
-				for _, e := range a.atHand() {
+				for _, e := range a.reachableEnvironments() {
 					unusable[e.name] = e.missing(cmd.Context())
 				}
 			}
@@ -121,7 +121,7 @@ func (a *app) whereItRuns(ctx context.Context, name string, unusable map[string]
 		return nil, err
 	}
 	described, isFile := system.(*file.System)
-	for _, e := range a.atHand() {
+	for _, e := range a.reachableEnvironments() {
 		if e.name == simulated && name != "raftnode" || system.Traits().Attached != nil && e.name != dockerName {
 			continue
 		}

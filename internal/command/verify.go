@@ -29,7 +29,10 @@ and send concurrent membership changes while the leader fails. Then check that t
 linearizable. If a fault was missed, for example because there was no leader, the run takes up to twice
 as long. Without --system, it tests raftnode, even if ./coup.toml exists.`,
 		Args: cli.NoArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			a.preferDocker = true
+			return f.run(cmd)
+		},
 	}
 	groupFlags(cmd)
 	f.bindCommon(cmd.Flags(), anyOf)

@@ -82,7 +82,7 @@ node did not pass.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&c.Environment, "env", "auto", "where the nodes run: "+h.Environments+
-		", or auto for the first available")
+		", or auto for the one that can test the most")
 	flags.StringVar(&seed, "seed", "", "seed of the first run (default: random)")
 	flags.StringVar(&c.Dir, "dir", "raftlab/mutants", "directory that holds the patches")
 	flags.StringVar(&c.Results, "results", "", "keep the runs in this directory (default: keep none)")

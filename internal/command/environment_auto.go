@@ -1,0 +1,119 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"coup/cluster"
+	"coup/cluster/packet"
+	"coup/docker"
+	"coup/systems"
+	"coup/systems/file"
+)
+
+// powerLoss names the gap that outweighs all others: without it, a system that never syncs passes.
+const powerLoss = "power loss"
+
+// chooseAuto resolves --env auto for a system that is not tied to one environment.
+func (a *app) chooseAuto(ctx context.Context, runs systems.System) (environment, error) {
+	for _, e := range a.environments() {
+		if e.inside != nil && e.inside() {
+			e.why = os.Getenv(reasonVariable)
+			return e, nil
+		}
+	}
+	containers := a.inDocker()
+	probe := containers.capabilities
+	containers.capabilities = func(ctx context.Context) []cluster.Capability {
+		if err := a.runsInContainers(ctx, runs); err != nil {
+			return []cluster.Capability{{Name: "program", Detail: err.Error()}}
+		}
+		return probe(ctx)
+	}
+	return bestOf(ctx, inNamespaces, containers, runs.Traits().Failpoints, a.preferDocker)
+}
+
+// runsInContainers returns an error if the user's program is a script or a dynamically linked binary, which runs on
+// this machine but not in an empty container.
+func (a *app) runsInContainers(ctx context.Context, runs systems.System) error {
+	switch runs.(type) {
+	case *file.System, *systems.Server:
+		if program, err := a.prepareProgram(ctx, runs, ""); err == nil {
+			return docker.Runs(program)
+		}
+	}
+	return nil
+}
+
+// bestOf returns the environment that can test the most, or the simulator if neither works. Containers win a tie, and
+// win whenever they work if they are preferred. failpoints means that the nodes break their own disks and clocks.
+func bestOf(ctx context.Context, namespaces, containers environment, failpoints, preferContainers bool) (environment,
+	error) {
+	order := []environment{namespaces, containers}
+	if preferContainers {
+		slices.Reverse(order)
+	}
+	var best *environment
+	var bestGaps, unusable []string
+	for _, e := range order {
+		capabilities := e.capabilities(ctx)
+		if ctx.Err() != nil {
+			return environment{}, ctx.Err()
+		}
+		if err := cluster.RequireCapabilities(capabilities); err != nil {
+			unusable = append(unusable, fmt.Sprintf("%s cannot be used: %v", e.name, err))
+			continue
+		}
+		if gaps := gapsOf(capabilities, failpoints); best == nil || len(gaps) <= len(bestGaps) {
+			best, bestGaps = &e, gaps
+		}
+		// Probing containers takes seconds, and without --disk-helper they cannot make up for lacking power loss.
+		if preferContainers || len(bestGaps) == 0 || !failpoints && !slices.Contains(bestGaps, powerLoss) {
+			break
+		}
+	}
+	if best == nil {
+		e := inSimulator
+		e.why = strings.Join(unusable, "; ")
+		return e, nil
+	}
+	switch {
+	case len(unusable) > 0:
+		best.why = unusable[0]
+	case preferContainers:
+		best.why = "this command prefers containers"
+	default:
+		best.why = "it can test the most here"
+	}
+	best.why += leftOut(bestGaps)
+	return *best, nil
+}
+
+// leftOut returns a clause that names the gaps, or "" if there are none.
+func leftOut(gaps []string) string {
+	if len(gaps) == 0 {
+		return ""
+	}
+	return "; left out: " + strings.Join(gaps, ", ")
+}
+
+// gapsOf lists what an environment with these capabilities cannot test.
+func gapsOf(capabilities []cluster.Capability, failpoints bool) (gaps []string) {
+	has := func(names ...string) bool {
+		return failpoints || slices.ContainsFunc(capabilities,
+			func(c cluster.Capability) bool { return c.OK && slices.Contains(names, c.Name) })
+	}
+	if !has("power", "disks") {
+		gaps = append(gaps, powerLoss, "disk faults")
+	}
+	if !has("clocks") {
+		gaps = append(gaps, "clock faults")
+	}
+	for _, d := range packet.Unsupported(capabilities) {
+		gaps = append(gaps, string(d))
+	}
+	return gaps
+}

@@ -1,0 +1,54 @@
+package command
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/cluster"
+)
+
+// Catches a default run that passes a store without fsync, although another environment on the machine would fail it.
+func TestAutoChoosesTheEnvironmentThatTestsTheMost(t *testing.T) {
+	const all = "required power clocks nf_tables nft_numgen nft_limit nft_reject nft_dup_ipv4 nf_tables_netdev sch_netem"
+	for _, c := range []struct {
+		netnsLacks, dockerLacks string
+		failpoints, verify      bool
+		want, probed            string
+	}{
+		{"", "power", false, false, "netns (it can test the most here)", "netns"},
+		{"clocks nf_tables_netdev sch_netem", "power", false, false,
+			"netns (it can test the most here; left out: clock faults, corrupt, delay, reorder)", "netns"},
+		{"power nf_tables_netdev", "power", false, false,
+			"docker (it can test the most here; left out: power loss, disk faults)", "netns docker"},
+		{"power", "power clocks", false, false,
+			"netns (it can test the most here; left out: power loss, disk faults)", "netns docker"},
+		{"nf_tables_netdev", "power", true, false, "docker (it can test the most here)", "netns docker"},
+		{"required", "power", false, false,
+			"docker (netns cannot be used: required: absent; left out: power loss, disk faults)", "netns docker"},
+		{"", "power", false, true, "docker (this command prefers containers; left out: power loss, disk faults)", "docker"},
+		{"", "required", false, true, "netns (docker cannot be used: required: absent)", "docker netns"},
+		{"required", "required", true, false,
+			"sim (netns cannot be used: required: absent; docker cannot be used: required: absent)", "netns docker"},
+	} {
+		var probed []string
+		lacking := func(name, lacks string) environment {
+			return environment{name: name, capabilities: func(context.Context) (found []cluster.Capability) {
+				probed = append(probed, name)
+				for _, name := range strings.Fields(all) {
+					found = append(found, cluster.Capability{Name: name, Optional: name != "required", Detail: "absent",
+						OK: !slices.Contains(strings.Fields(lacks), name)})
+				}
+				return found
+			}}
+		}
+		e, err := bestOf(t.Context(), lacking("netns", c.netnsLacks), lacking("docker", c.dockerLacks), c.failpoints,
+			c.verify)
+		require.NoError(t, err)
+		require.Equal(t, c.want, e.name+" ("+e.why+")")
+		require.Equal(t, c.probed, strings.Join(probed, " "), c.want)
+	}
+}

@@ -106,8 +106,8 @@ nightly: build ## run store crash tests, fuzzing, all tests under the race detec
 	$(MAKE) fuzz FUZZTIME=1m
 	$(MAKE) race RACE=./... COUP_WHOLE_SEEDS=12
 	COUP_OUTSIDE=1 go test -count=1 -run Outside ./couptest ./internal/release ./systems/builtin
-	bin/coup sweep --env netns --first 1 --seeds 110 --workers 2 --faults all,disk,clock,messages,amnesia,strangers,outdate-snapshot --keep-going --failed-first --write results/mutants.md
-	bin/coup sweep --env docker --first 1 --seeds 40 --faults all,disk,clock,messages,outdate-snapshot --keep-going --failed-first --write results/mutants.md
+	bin/coup sweep --env netns --first 1 --seeds 110 --workers 2 --faults all,disk,clock,messages,amnesia,unknown-members,superseded-snapshot --keep-going --failed-first --write results/mutants.md
+	bin/coup sweep --env docker --first 1 --seeds 40 --faults all,disk,clock,messages,superseded-snapshot --keep-going --failed-first --write results/mutants.md
 	.ci/bare $$(date +%j | awk '{print $$1 % 2 ? "bookworm" : "trixie"}')
 	bin/coup batch --profile $(PROFILE) --budget 30m
 else

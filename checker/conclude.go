@@ -11,6 +11,7 @@ import (
 	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/record"
+	"coup/internal/faultname"
 	"coup/internal/format"
 )
 
@@ -191,11 +192,11 @@ func concludeHarness(run checkState) (summary string, reasons []Reason) {
 		case f.Healing == NotHealed && dead && (f.Class == "process" || len(f.Down) > 0):
 		case f.Healing == NotHealed && excuse != "":
 			reasons = append(reasons, Reason{Verdict: Inconclusive, Text: fmt.Sprintf(
-				"%s, injected at %s, did not heal: %s. However, %s", f.Name, hist.Time(f.Begun), f.Reason, excuse)})
+				"%s, injected at %s, did not heal: %s. However, %s", faultname.Printed(f.Name), hist.Time(f.Begun), f.Reason, excuse)})
 		case f.Healing == NotHealed:
-			broken("%s, injected at %s, did not heal: %s.", f.Name, hist.Time(f.Begun), f.Reason)
+			broken("%s, injected at %s, did not heal: %s.", faultname.Printed(f.Name), hist.Time(f.Begun), f.Reason)
 		case f.Healing == Unhealed && f.Attempt != Skipped && evidence.Complete() && !proven:
-			broken("%s, injected at %s, was never healed.", f.Name, hist.Time(f.Begun))
+			broken("%s, injected at %s, was never healed.", faultname.Printed(f.Name), hist.Time(f.Begun))
 		}
 	}
 	if !run.options.Troubled { // a background fault may have restarted or resumed the node
@@ -228,7 +229,7 @@ func phaseOf(t Timeline) string {
 func breaches(faults []Fault) (broken []string) {
 	for _, f := range faults {
 		if f.Breach != "" {
-			broken = append(broken, fmt.Sprintf("During %s, injected at %s: %s.", f.Name, hist.Time(f.Begun), f.Breach))
+			broken = append(broken, fmt.Sprintf("During %s, injected at %s: %s.", faultname.Printed(f.Name), hist.Time(f.Begun), f.Breach))
 		}
 	}
 	return broken

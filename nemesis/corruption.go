@@ -35,7 +35,7 @@ func truncation(content []byte, rng Rand) ([]byte, string) {
 // cannot survive arbitrary data loss, so the other nodes must first hold everything that was acknowledged, and no other
 // fault may be active.
 func corruptingAtRest(how Spoil, f Fault) Fault {
-	f.Class, f.Groups, f.OnRequest, f.KeepsQuorum = ClassOther, []string{"rest"}, true, true
+	f.Class, f.Groups, f.OnRequest, f.KeepsQuorum = ClassOther, []string{"corruption"}, true, true
 	f.Minimum, f.RealNodes, f.Uses = 3, true, []Ability{ToWriteDisks, ToKill}
 	f.Evidence = []Evidence{OfDeath, OfDamage}
 	f.Details = "Before the file is corrupted, the other nodes hold every acknowledged write. The node may either " +

@@ -23,7 +23,7 @@ var oldCopy = Fault{
 		"it restarts. It may exit or keep running, but responses to clients must remain correct. Later, it rejoins with an " +
 		"empty disk. The check is stricter for raftnode: the node must discover that it was removed, stay passive, and " +
 		"rejoin with the files that it has.",
-	Class: ClassOther, Groups: []string{"rest"}, OnRequest: true, KeepsQuorum: true, Minimum: 3, RealNodes: true,
+	Class: ClassOther, Groups: []string{"corruption"}, OnRequest: true, KeepsQuorum: true, Minimum: 3, RealNodes: true,
 	Patience: 3 * StartTime, Systems: "raftnode, etcd, nats, hashicorp",
 	Uses:     []Ability{toChangeMembers(false), ToWriteDisks, ToGrow, ToStop},
 	Evidence: []Evidence{OfDeath, OfDamage, OfMembers},

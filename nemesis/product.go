@@ -21,7 +21,7 @@ type Product struct {
 	Damages func(cluster.Cluster) *Damages
 }
 
-// Damages holds a system's implementations of the faults in the group "corruption" (also named "rest").
+// Damages holds a system's implementations of the faults in the group "corruption".
 type Damages struct {
 	Spoil   func(context.Context, *Scene, Spoil) (Installed, Outcome)
 	OldCopy func(context.Context, *Scene) (Installed, Outcome)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"coup/cluster"
-	"coup/internal/faultlist"
+	"coup/internal/faultname"
 )
 
 // These faults are also used as parts of other faults and recipes.
@@ -224,7 +224,7 @@ func Groups() (names []string) {
 }
 
 // IsGroup reports whether word is the name or a synonym of a group.
-func IsGroup(word string) bool { return slices.Contains(Groups(), faultlist.Canonical(word)) }
+func IsGroup(word string) bool { return slices.Contains(Groups(), faultname.Stored(word)) }
 
 // Parse is like Choose, but returns only the selected faults, without background faults.
 func Parse(list string, own ...Fault) ([]Fault, error) {
@@ -232,9 +232,9 @@ func Parse(list string, own ...Fault) ([]Fault, error) {
 	return s.faults, err
 }
 
-// words returns the names that Parse accepts: the faults, followed by the groups, the synonyms and "none".
+// words returns the current names that Parse accepts: the faults, followed by the groups and "none".
 func words() []string {
-	more := slices.Concat(Groups(), []string{"none"}, faultlist.Synonyms())
+	more := slices.Concat(Groups(), []string{"none"})
 	slices.Sort(more)
-	return append(Names(every), more...)
+	return append(faultname.AllPrinted(Names(every)), more...)
 }

@@ -7,6 +7,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/faultlist"
+	"coup/internal/faultname"
 )
 
 // Selection is the set of faults that a user chose.
@@ -105,7 +106,7 @@ func suggestions(own []Fault) []string { return append(Names(append(Ambient(), o
 // adjust returns the fault with another value.
 func adjust(f Fault, value string) (Fault, error) {
 	if f.Value.With == nil {
-		return Fault{}, fmt.Errorf("%s takes no value: remove =%s", f.Name, value)
+		return Fault{}, fmt.Errorf("%s takes no value: remove =%s", f.Label(), value)
 	}
 	other, err := f.Value.With(value)
 	if err != nil {
@@ -131,7 +132,7 @@ func Spell(f Fault) string {
 
 // Find returns the fault of that name with its default value.
 func Find(name string) (Fault, bool) {
-	own := faultlist.Canonical(name)
+	own := faultname.Stored(name)
 	for i := range every {
 		if every[i].Name == own {
 			return every[i], true
@@ -206,7 +207,7 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 			(!s.adaptive || f.Strategy == "") {
 			err = fmt.Errorf(
 				"%s changes the membership; for systems other than raftnode, select it by name or with the group "+
-					"membership", f.Name)
+					"membership", f.Label())
 		}
 		switch {
 		case err == nil:

@@ -9,6 +9,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/faultname"
 )
 
 // Coverage describes how much work clients did while faults were active.
@@ -244,7 +245,7 @@ func Gaps(plan record.Plan, row CoverageRow, options Options) []string {
 		plan = required(plan)
 	}
 	if plan.Count > 0 && row.Windows == 0 {
-		return []string{plan.Fault + " never happened: every attempt was skipped, cut short, or tested nothing."}
+		return []string{faultname.Printed(plan.Fault) + " never happened: every attempt was skipped, cut short, or tested nothing."}
 	}
 	return coverageGaps(plan, row, nil, options.withDefaults())
 }
@@ -295,10 +296,10 @@ func coverageGaps(plan record.Plan, row CoverageRow, faults []record.Fault, opti
 	switch {
 	case row.After != nil && len(after) > 0:
 		found = append(found, fmt.Sprintf("Too few operations succeeded after %[2]s was healed: %[1]s, and %[3]d of each are required.",
-			strings.Join(after, " and "), plan.Fault, options.MinOps))
+			strings.Join(after, " and "), faultname.Printed(plan.Fault), options.MinOps))
 	case row.After == nil && !row.requiresProgress(plan) && row.OKAfter < options.MinOps:
 		found = append(found, fmt.Sprintf("Too few operations succeeded after %[2]s was healed: %[1]d, and %[3]d are required.",
-			row.OKAfter, plan.Fault, options.MinOps))
+			row.OKAfter, faultname.Printed(plan.Fault), options.MinOps))
 	}
 	return found
 }
@@ -312,11 +313,11 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 	addGap := func(format string, arguments ...any) { found = append(found, fmt.Sprintf(format, arguments...)) }
 	for _, f := range faults {
 		if f.Name == plan.Fault && f.Attempt == record.Indeterminate {
-			addGap("%s, injected at %s, was not proven active: %s.", f.Name, hist.Time(f.Begun), f.Reason)
+			addGap("%s, injected at %s, was not proven active: %s.", faultname.Printed(f.Name), hist.Time(f.Begun), f.Reason)
 		}
 	}
 	if plan.Count == 0 {
-		addGap("%s was requested, but the run was too short to inject it.", plan.Fault)
+		addGap("%s was requested, but the run was too short to inject it.", faultname.Printed(plan.Fault))
 		return found
 	}
 	if row.Windows == 0 {
@@ -332,7 +333,7 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 				reason = "no injection was proven active"
 			}
 		}
-		addGap("%s never happened: %s.", plan.Fault, reason)
+		addGap("%s never happened: %s.", faultname.Printed(plan.Fault), reason)
 		return found
 	}
 	if missing := jointGap(plan, row.Joint); missing != "" {
@@ -347,10 +348,10 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 		switch {
 		case row.requiresProgress(plan) && of.Worked < options.MinOps:
 			addGap("Too few %[3]s operations succeeded while %[4]s was active: %[1]d of %[2]d, and %[5]d are required.",
-				of.Worked, of.Asked, kind, plan.Fault, options.MinOps)
+				of.Worked, of.Asked, kind, faultname.Printed(plan.Fault), options.MinOps)
 		case !row.requiresProgress(plan) && of.Asked < options.MinOps && !needsEarlierSuccess(kind):
 			addGap("Too few %[2]s operations were attempted while %[3]s was active: %[1]d, and %[4]d are required.",
-				of.Asked, kind, plan.Fault, options.MinOps)
+				of.Asked, kind, faultname.Printed(plan.Fault), options.MinOps)
 		}
 	}
 	return found

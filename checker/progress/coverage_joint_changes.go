@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"coup/checker/record"
+	"coup/internal/faultname"
 )
 
 // jointChanges sums the counts of one fault type. It returns nil if that type makes no joint changes.
@@ -30,5 +31,5 @@ func jointGap(plan record.Plan, j *record.JointChanges) string {
 		j = &record.JointChanges{}
 	}
 	return fmt.Sprintf("No leader was killed or partitioned during a joint change while %s was active; %d joint changes were started.",
-		plan.Fault, j.Entered)
+		faultname.Printed(plan.Fault), j.Entered)
 }

@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/cli"
+	"coup/internal/faultname"
 	"coup/internal/runner"
 	"coup/internal/scaffold"
 	"coup/nemesis"
@@ -116,7 +117,9 @@ func completeFaults(_ *cobra.Command, _ []string, typed string) (lists []string,
 	return lists, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 }
 
-func faultNames() []string { return nemesis.Names(append(nemesis.Every(), nemesis.Ambient()...)) }
+func faultNames() []string {
+	return faultname.AllPrinted(nemesis.Names(append(nemesis.Every(), nemesis.Ambient()...)))
+}
 
 // mostRuns is the maximum number of runs offered as completions.
 const mostRuns = 20

@@ -14,6 +14,7 @@ import (
 	"coup/internal/cli"
 	"coup/internal/docgen"
 	"coup/internal/faultdoc"
+	"coup/internal/faultname"
 	"coup/internal/report"
 	"coup/internal/terminal"
 	"coup/nemesis"
@@ -211,7 +212,8 @@ func printFaults(t *terminal.Terminal, infos []faultInfo, where []environment) {
 				in = append(in, e.name)
 			}
 		}
-		rows = append(rows, []string{f.Name, cmp.Or(strings.Join(in, " "), "-"), short.Replace(f.Systems), f.Does})
+		rows = append(rows, []string{faultname.Printed(f.Name), cmp.Or(strings.Join(in, " "), "-"),
+			short.Replace(f.Systems), f.Does})
 	}
 	t.List(rows)
 }
@@ -232,7 +234,7 @@ func printFaultGroups(t *terminal.Terminal) {
 		var names []string
 		for _, f := range nemesis.Every() {
 			if slices.Contains(nemesis.GroupsOf(f), group) {
-				names = append(names, f.Name)
+				names = append(names, f.Label())
 			}
 		}
 		groups = append(groups, [2]string{group, strings.Join(names, ", ")})
@@ -240,7 +242,7 @@ func printFaultGroups(t *terminal.Terminal) {
 	var excluded []string
 	for _, f := range nemesis.Every() {
 		if !slices.Contains(nemesis.GroupsOf(f), cli.AllFaults) {
-			excluded = append(excluded, f.Name)
+			excluded = append(excluded, f.Label())
 		}
 	}
 	groups = append(groups, [2]string{cli.AllFaults, "every fault except " + strings.Join(excluded, ", ")})
@@ -264,7 +266,7 @@ func printFault(t *terminal.Terminal, f faultInfo, where []environment) {
 			t.Printf("  %s %s\n", t.Paint(terminal.Dim, fmt.Sprintf("%-7s", name)), t.Hanging(text, 10))
 		}
 	}
-	name := f.Name
+	name := faultname.Printed(f.Name)
 	if f.Default != "" {
 		name += "=" + f.Default
 	}

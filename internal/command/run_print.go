@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/internal/faultname"
 	"coup/internal/format"
 	"coup/internal/runner"
 	"coup/internal/terminal"
@@ -47,7 +48,7 @@ func (f *runFlags) limits(t *terminal.Terminal) {
 func skippedInBrief(left []nemesis.LeftOut) string {
 	var names []string
 	for _, l := range left {
-		names = append(names, l.Fault.Name)
+		names = append(names, l.Fault.Label())
 	}
 	return "skipped: " + inBrief(names) + " (the report has the reasons)"
 }
@@ -65,14 +66,14 @@ func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options) {
 	t.Printf("\n")
 	for _, p := range plan {
 		if o.Recipe != "" {
-			t.Printf("  %3d. %s\n", p.ID, p.Fault)
+			t.Printf("  %3d. %s\n", p.ID, faultname.Printed(p.Fault))
 			continue
 		}
-		t.Printf("  %7.1fs to %6.1fs  %s\n", p.At.Seconds(), p.HealAt.Seconds(), p.Fault)
+		t.Printf("  %7.1fs to %6.1fs  %s\n", p.At.Seconds(), p.HealAt.Seconds(), faultname.Printed(p.Fault))
 	}
 	if o.Adaptive && len(o.Required) > 0 {
 		t.Wrapf("The schedule adapts to the cluster, so its times are not known in advance. It starts with %s, which "+
-			"must be tested, and injects the other faults as time allows.", strings.Join(o.Required, ", "))
+			"must be tested, and injects the other faults as time allows.", strings.Join(faultname.AllPrinted(o.Required), ", "))
 	}
 	if o.Overtime > 0 && len(plan) > 0 {
 		t.Wrapf("The run then continues for up to %s, until every fault has been tested.", format.Short(o.Overtime))
@@ -136,11 +137,11 @@ func explain(left []nemesis.LeftOut) (lines []string) {
 	var reasons []string
 	for _, l := range left {
 		// A fault's error message starts with its name.
-		reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Name+" ")
+		reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")
 		if names[reason] == nil {
 			reasons = append(reasons, reason)
 		}
-		names[reason] = append(names[reason], l.Fault.Name)
+		names[reason] = append(names[reason], l.Fault.Label())
 	}
 	for _, reason := range reasons {
 		lines = append(lines, fmt.Sprintf("skipped: %s (%s)", strings.Join(names[reason], ", "), reason))

@@ -43,7 +43,7 @@ func (f *runFlags) spelled(environment string) string {
 		never := l.Fault.Minimum > f.options.Nodes || environment == simulated ||
 			l.Fault.Systems != "" && !f.system.Traits().AdminAPI()
 		if !never || f.late(l) {
-			without += ",-" + l.Fault.Name
+			without += ",-" + l.Fault.Label()
 		}
 	}
 	if _, err := nemesis.Choose(without, systems.Faults(f.system)...); err != nil || len(without) > len(all) {
@@ -100,7 +100,7 @@ const keptFile = "faults.toml"
 func spell(faults []nemesis.Fault, troubles []string) string {
 	words := slices.Clone(troubles)
 	for _, f := range faults {
-		words = append(words, nemesis.Spell(f))
+		words = append(words, f.Label()+strings.TrimPrefix(nemesis.Spell(f), f.Name))
 	}
 	if len(words) == 0 {
 		return "none"

@@ -12,6 +12,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/internal/faultname"
 	"coup/internal/format"
 	"coup/nemesis"
 )
@@ -290,13 +291,13 @@ func (f *fault) action() string {
 		if more := len(f.hits) - mostHits; more > 0 {
 			text = fmt.Sprintf("After %s, %s", format.Of(more, "earlier hit"), text)
 		}
-		return fmt.Sprintf("%s (%s, %s)", text, f.Fault, when)
+		return fmt.Sprintf("%s (%s, %s)", text, faultname.Printed(f.Fault), when)
 	}
 	was := map[bool]string{false: "was", true: "were"}[len(f.Targets) != 1]
 	who, did := f.names(f.Targets), was+" hit by a fault"
 	switch {
 	case f.Damage != nil:
-		return fmt.Sprintf("The files of %s were damaged %s (%s): %s", who, when, f.Fault, f.Damage.What)
+		return fmt.Sprintf("The files of %s were damaged %s (%s): %s", who, when, faultname.Printed(f.Fault), f.Damage.What)
 	case f.Fault == "torn-write":
 		did = "lost power in the middle of a write"
 	case f.cause == PowerLoss:
@@ -322,7 +323,7 @@ func (f *fault) action() string {
 	case f.class == nemesis.ClassMembership:
 		who, did = "The membership", "was changed"
 	}
-	return fmt.Sprintf("%s %s %s (%s)", who, did, when, f.Fault)
+	return fmt.Sprintf("%s %s %s (%s)", who, did, when, faultname.Printed(f.Fault))
 }
 
 // names lists nodes, and says which one was the leader.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"coup/internal/faultlist"
+	"coup/internal/faultname"
 	"coup/nemesis"
 )
 
@@ -28,7 +28,7 @@ func Reference(others bool) string {
 			if headingOf(f) != heading {
 				continue
 			}
-			text := fmt.Sprintf("%s: %s.", withSynonym(f.Name), f.Summary)
+			text := fmt.Sprintf("%s: %s.", withOlderNames(f.Name), f.Summary)
 			if !f.KeepsQuorum && !inGroup(f, "aimed") {
 				text += " †"
 			}
@@ -65,7 +65,7 @@ func headingOf(f nemesis.Fault) string {
 	if len(f.Groups) == 0 {
 		return "Selected only by name"
 	}
-	heading := "Group " + withSynonym(f.Groups[len(f.Groups)-1])
+	heading := "Group " + withOlderNames(f.Groups[len(f.Groups)-1])
 	if larger := f.Groups[:len(f.Groups)-1]; len(larger) > 0 {
 		heading += ", part of `" + strings.Join(larger, "`, `") + "`"
 	}
@@ -107,12 +107,11 @@ func bullet(b *strings.Builder, text string) {
 
 func inGroup(f nemesis.Fault, group string) bool { return slices.Contains(nemesis.GroupsOf(f), group) }
 
-// withSynonym formats a name together with its synonym, if any: "`isolated-removal` or `island`".
-func withSynonym(name string) string {
-	for _, synonym := range faultlist.Synonyms() {
-		if faultlist.Canonical(synonym) == name {
-			return "`" + synonym + "` or `" + name + "`"
-		}
+// withOlderNames formats a stored name as in "`isolated-removal` (formerly `island`)".
+func withOlderNames(stored string) string {
+	text := "`" + faultname.Printed(stored) + "`"
+	if older := faultname.Older(stored); len(older) > 0 {
+		text += " (formerly `" + strings.Join(older, "` or `") + "`)"
 	}
-	return "`" + name + "`"
+	return text
 }

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"coup/internal/faultname"
 	"coup/internal/plaintext"
 )
 
@@ -77,7 +78,7 @@ func (c Catalog) Select(list string) (Result, error) {
 			if group := strings.TrimPrefix(i.name, BuiltinPrefix); slices.Contains(c.Groups, group) {
 				i.name = group
 			}
-			i.name = Canonical(i.name)
+			i.name = faultname.Stored(i.name)
 		}
 		none, some = none || i.name == "none", some || i.name != "none"
 		switch {

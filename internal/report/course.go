@@ -13,6 +13,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/faultname"
 	"coup/internal/format"
 	"coup/internal/plaintext"
 )
@@ -80,7 +81,7 @@ func (c *Course) Add(run checker.Evidence, at time.Duration) {
 	end := run.Timeline.End
 	for _, f := range run.Faults {
 		if f.Attempt == checker.Installed {
-			c.hold(f.Name, at+f.From, at+min(f.To, end), inForce)
+			c.hold(faultname.Printed(f.Name), at+f.From, at+min(f.To, end), inForce)
 		}
 	}
 	for _, node := range checker.Standings(run.Observations) {

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/internal/faultname"
 	"coup/internal/format"
 	"coup/internal/rules"
 )
@@ -26,7 +27,7 @@ var reportText string
 
 var reportPage = template.Must(template.New("report").Funcs(template.FuncMap{
 	"count": format.Count, "seconds": format.Seconds, "time": format.Time, "upper": strings.ToUpper,
-	"of": format.Of, "join": strings.Join, "precise": precise,
+	"of": format.Of, "printed": faultname.Printed, "join": strings.Join, "precise": precise,
 	// An SVG embedded as an image cannot affect the page, whatever it contains.
 	"picture": func(svg string) template.URL {
 		return template.URL("data:image/svg+xml;base64," + base64.StdEncoding.EncodeToString([]byte(svg)))
@@ -90,7 +91,7 @@ func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, 
 	}
 	for _, row := range report.Coverage.Rows {
 		if row.Joint != nil {
-			r.Joint = append(r.Joint, fmt.Sprintf("%s: %s", row.Fault, row.Joint))
+			r.Joint = append(r.Joint, fmt.Sprintf("%s: %s", faultname.Printed(row.Fault), row.Joint))
 		}
 	}
 	for _, name := range []string{fileInfo, fileHistory, fileFaults, fileObservations, fileLooks, fileVerdict, fileJUnit,

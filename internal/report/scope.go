@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/internal/faultname"
 	"coup/internal/format"
 	"coup/nemesis"
 )
@@ -24,8 +25,8 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 			lines = append(lines, ScopeLine{label, strings.Join(items, ", ")})
 		}
 	}
-	injected := slices.Clone(s.Injected)
-	for i, fault := range injected {
+	injected := faultname.AllPrinted(s.Injected)
+	for i, fault := range s.Injected {
 		if nodes := s.UnknownRoles[fault]; nodes != nil {
 			injected[i] = fmt.Sprintf("%s (hit %s; roles unknown)", fault, strings.Join(nodes, " "))
 		}
@@ -41,7 +42,8 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 		if byReason[f.Reason] == nil {
 			reasons = append(reasons, f.Reason)
 		}
-		skipped, byReason[f.Reason] = append(skipped, f.Fault), append(byReason[f.Reason], f.Fault)
+		name := faultname.Printed(f.Fault)
+		skipped, byReason[f.Reason] = append(skipped, name), append(byReason[f.Reason], name)
 	}
 	if brief {
 		const briefNames = 10
@@ -100,7 +102,7 @@ func recordedScope(info Info, events []nemesis.Event) checker.Scope {
 		}
 		// A fault that succeeded has a reason only if one of its steps went wrong.
 		if e.Reason != "" && (e.Result == nemesis.ResultInstalled || e.Result == nemesis.ResultHealed) {
-			s.Note(fmt.Sprintf("%s had a problem (reported at %s): %s.", e.Fault, inSeconds(e.End),
+			s.Note(fmt.Sprintf("%s had a problem (reported at %s): %s.", faultname.Printed(e.Fault), inSeconds(e.End),
 				strings.TrimSuffix(e.Reason, ".")))
 		}
 	}

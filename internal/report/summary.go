@@ -9,6 +9,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/docgen"
+	"coup/internal/faultname"
 	"coup/internal/format"
 )
 
@@ -20,7 +21,8 @@ var summaryTexts embed.FS
 
 // summaries are the Markdown templates for CI jobs: summary.tmpl for a run, and series.tmpl for a series.
 var summaries = template.Must(template.New("").Funcs(template.FuncMap{
-	"cell": cell, "join": strings.Join, "inSeconds": inSeconds, "text": InMarkdown,
+	"printed": faultname.Printed,
+	"cell":    cell, "join": strings.Join, "inSeconds": inSeconds, "text": InMarkdown,
 	"operations": Operations, "failures": Failures, "faults": Faults, "recovery": Recovery,
 	"section": func(title string, rows [][]string) string {
 		return fmt.Sprintf("## %s\n\n%s\n", title, docgen.Table(rows))

@@ -12,6 +12,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/faultname"
 	"coup/internal/format"
 )
 
@@ -134,7 +135,7 @@ func (d *timeline) faults() {
 	}
 	for _, kind := range kinds {
 		d.put(`<path class="g" d="M%.1f %.1fh%.1f"/>`, gutter, d.y+rowHeight/2, plotWidth)
-		d.name(kind, d.y+12)
+		d.name(faultname.Printed(kind), d.y+12)
 		for _, f := range d.evidence.Faults {
 			if f.Name == kind {
 				d.fault(f)

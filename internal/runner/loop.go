@@ -11,6 +11,7 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/exits"
+	"coup/internal/faultname"
 	"coup/internal/schedule"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
@@ -275,7 +276,7 @@ func (l *loop) fault(e nemesis.Event, class, excuse string) {
 	}
 	l.recordFault(e)
 	if e.Result == nemesis.ResultNotHealed && !l.dead {
-		l.broke(excuse, "%s could not be healed: %s.", e.Fault, e.Reason)
+		l.broke(excuse, "%s could not be healed: %s.", faultname.Printed(e.Fault), e.Reason)
 	}
 }
 

@@ -15,7 +15,7 @@ const NoteUnsyncedKept = "Killed nodes kept their unsynced writes, so a missing 
 func (s Setup) scope() checker.Scope {
 	scope := checker.Scope{Background: s.Options.Trouble, MinValueSize: s.Options.ValueSize}
 	for _, l := range s.Skipped {
-		reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Name+" ")
+		reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")
 		scope.Skipped = append(scope.Skipped, checker.SkippedFault{Fault: l.Fault.Name, Reason: reason})
 	}
 	if !s.Options.LoseUnsynced && slices.ContainsFunc(s.Faults, nemesis.Fault.Kills) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/internal/faultname"
 	"coup/internal/format"
 	"coup/internal/report"
 	"coup/internal/runner"
@@ -76,7 +77,7 @@ func (t *Terminal) brief(r checker.Report) {
 func missed(faults []checker.FaultCount) (names []string) {
 	for _, f := range faults {
 		if f.Planned > 0 && f.Installed == 0 {
-			names = append(names, f.Fault)
+			names = append(names, faultname.Printed(f.Fault))
 		}
 	}
 	return names
@@ -245,7 +246,7 @@ func order(r checker.Reason) int {
 func (t *Terminal) jointChanges(rows []checker.CoverageRow) {
 	for _, row := range rows {
 		if row.Joint != nil {
-			t.Printf("%s\n", t.Paragraph(fmt.Sprintf("%s: %s", row.Fault, row.Joint)))
+			t.Printf("%s\n", t.Paragraph(fmt.Sprintf("%s: %s", faultname.Printed(row.Fault), row.Joint)))
 		}
 	}
 }

@@ -17,8 +17,8 @@ func recipes() []nemesis.Recipe {
 		Steps: []nemesis.Fault{resize(1, 3), resize(3, 5), resize(5, 7), resize(7, 3)},
 		Hold:  3 * time.Second, Rest: 3 * time.Second, Graceful: true,
 	}, {
-		Name: "concurrent-reconfiguration", Nodes: 5,
-		Summary: "run the fault `administrators` for ten minutes",
+		Name: "joint-reconfig", FormerName: "concurrent-reconfiguration", Nodes: 5,
+		Summary: "run the fault `joint-reconfig` for ten minutes",
 		Steps:   slices.Repeat([]nemesis.Fault{administrators}, 6),
 		Hold:    90 * time.Second, Rest: 5 * time.Second,
 	}, {

@@ -40,7 +40,7 @@ func ReadFile(text []byte) (list string, err error) {
 	var items []string
 	for _, text := range faults {
 		if strings.Contains(text, ",") {
-			return "", fmt.Errorf("faults: %q: write each item as a separate string", text)
+			return "", withPatternHint(fmt.Errorf("faults: %q: write each item as a separate string", text), []string{text})
 		}
 		if _, output := f.Fault[strings.TrimSpace(text)]; !output {
 			items = append(items, text)
@@ -48,7 +48,7 @@ func ReadFile(text []byte) (list string, err error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Fault)) {
 		if strings.ContainsAny(name, ",:=") {
-			return "", fmt.Errorf("[fault.%q] does not name a fault", name)
+			return "", withPatternHint(fmt.Errorf("[fault.%q] does not name a fault", name), []string{name})
 		}
 		item := name
 		if f.Fault[name].Value != nil {

@@ -69,10 +69,11 @@ func (c Catalog) Select(list string) (Result, error) {
 	var r Result
 	var none, some bool
 	var ruledOut []string // the excluded groups
-	for text := range strings.SplitSeq(list, ",") {
+	items := strings.Split(list, ",")
+	for at, text := range items {
 		i, err := parseItem(text)
 		if err != nil {
-			return Result{}, err
+			return Result{}, withPatternHint(err, items[:at+1])
 		}
 		if i.custom = slices.Contains(c.Custom, i.name); !i.custom {
 			if group := strings.TrimPrefix(i.name, BuiltinPrefix); slices.Contains(c.Groups, group) {
@@ -89,7 +90,7 @@ func (c Catalog) Select(list string) (Result, error) {
 			r.Words = append(r.Words, i.name)
 		}
 		if err := s.apply(i); err != nil {
-			return Result{}, err
+			return Result{}, withPatternHint(err, items[:at+1])
 		}
 	}
 	if none && some {

@@ -325,7 +325,7 @@ func (c CrashFault) Triggers(on cluster.Cluster) []crashpoint.Trigger {
 func CollectCrashPoints(ctx context.Context, c cluster.Cluster, into *crashpoint.Coverage, t crashpoint.Trigger) error {
 	return Executor{c}.Each(IDs(c), func(id string) error {
 		report, err := c.(crashpoint.Cluster).CrashPoints(ctx, id, crashpoint.Request{Arm: &crashpoint.Plan{}})
-		into.Saw(t, report.Seen)
+		into.Collect(t, report)
 		return err
 	})
 }

@@ -1,232 +1,163 @@
 package crashpoint
 
 import (
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
-	"unicode"
 )
 
-// coverageVersion is the version of the coverage file's format, including the way points are named.
-const coverageVersion = 1
-
-// counts is the content of a coverage file.
-type counts struct {
-	Version  int                    `json:"version"`
-	Triggers map[Trigger]int        `json:"triggers"` // how often each was used
-	Points   map[string]pointCounts `json:"points"`
-}
-
-type pointCounts struct {
-	Seen   map[Trigger]int `json:"seen,omitempty"`   // by the trigger that was active
-	Hits   map[Mode]int    `json:"hits,omitempty"`   // by mode
-	Misses int             `json:"misses,omitempty"` // attempts that expected it and reached no point
-}
-
-func (p pointCounts) seen() int { return sum(p.Seen) }
-func (p pointCounts) hits() int { return sum(p.Hits) }
-
-func sum[K comparable](counts map[K]int) (total int) {
-	for _, n := range counts {
-		total += n
-	}
-	return total
-}
-
-func addCounts[K comparable](to *map[K]int, more map[K]int) {
-	for key, n := range more {
-		if *to == nil {
-			*to = map[K]int{}
-		}
-		(*to)[key] += n
-	}
-}
-
-func (c *counts) add(more counts) {
-	addCounts(&c.Triggers, more.Triggers)
-	if c.Points == nil {
-		c.Points = map[string]pointCounts{}
-	}
-	for name, m := range more.Points {
-		p, known := c.Points[name]
-		if old := strings.ToLower(name); !known && old != name {
-			p, known = c.Points[old] // earlier releases stored file names in lower case
-			delete(c.Points, old)
-		}
-		if !known && len(c.Points) >= maxPoints {
-			continue
-		}
-		addCounts(&p.Seen, m.Seen)
-		addCounts(&p.Hits, m.Hits)
-		p.Misses += m.Misses
-		c.Points[name] = p
-	}
-}
-
-// Coverage counts how often each crash point of one program was seen and hit, and chooses the next attempt from that.
-// The zero Coverage is empty and has no file. It is safe for concurrent use.
+// Coverage counts how often each class of crash points of one system was seen and hit, and chooses the next attempt
+// from that. The zero Coverage is empty and has no file. It is safe for concurrent use.
 type Coverage struct {
-	path string
+	path, build string
 
 	mu      sync.Mutex
-	total   counts // including earlier runs
-	run     counts // since Open
-	unsaved counts
+	total   record // including earlier runs and builds
+	unsaved record
+	run     struct { // since it was opened
+		triggers map[Trigger]int
+		hits     map[string]int // has each class that was seen, by its name at the time
+		dropped  int
+	}
 }
 
-// Open returns the coverage that is stored in a file, which need not exist. If the file is damaged or has another
-// version, Open returns an empty Coverage together with the error, and Save replaces the file.
-func Open(path string) (*Coverage, error) {
-	stored, err := readCounts(path)
-	return &Coverage{path: path, total: stored}, err
+// add adds a change to the coverage, and makes the current build the latest. c.mu must not be held.
+func (c *Coverage) add(more record) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.addLocked(more)
 }
 
-func readCounts(path string) (counts, error) {
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return counts{}, nil
+func (c *Coverage) addLocked(more record) {
+	more.Builds = append(more.Builds, build{ID: c.build})
+	c.run.dropped += c.total.add(more)
+	if c.path != "" {
+		c.unsaved.add(more)
 	}
-	var c counts
-	if err == nil {
-		err = json.Unmarshal(text, &c)
-	}
-	if err == nil {
-		err = c.validate()
-	}
-	if err != nil {
-		return counts{}, fmt.Errorf("%s: %w", path, err)
-	}
-	return c, nil
 }
 
-func (c counts) validate() error {
-	if c.Version != coverageVersion {
-		return fmt.Errorf("it has version %d, and this program uses version %d", c.Version, coverageVersion)
-	}
-	numbers := slices.Collect(maps.Values(c.Triggers))
-	for name, p := range c.Points {
-		if OpOf(name) == "" || strings.ContainsFunc(name, unicode.IsControl) {
-			return fmt.Errorf("%q is not a crash point", name)
+// count adds what has happened in this run.
+func (c *Coverage) count(more record) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, p := range more.Classes {
+		if p.hits() > 0 {
+			p.LastHit = sum(c.total.Triggers)
 		}
-		numbers = slices.AppendSeq(slices.AppendSeq(append(numbers, p.Misses), maps.Values(p.Seen)), maps.Values(p.Hits))
+		if p.Misses == 0 {
+			p.Builds = map[string]int{c.build: p.hits()}
+			addCounts(&c.run.hits, map[string]int{name: p.hits()})
+		}
+		more.Classes[name] = p
 	}
-	if i := slices.IndexFunc(numbers, func(n int) bool { return n < 0 || int64(n) > 1<<50 }); i >= 0 {
-		return fmt.Errorf("%d is not a valid count", numbers[i])
+	more.Builds = []build{{c.build, more.Triggers}}
+	addCounts(&c.run.triggers, more.Triggers)
+	c.addLocked(more)
+	if len(c.run.hits) > 2*MaxClasses {
+		c.run.hits = c.hitsOfRun()
 	}
-	return nil
 }
 
-// Path returns the path of the coverage file, or "" if there is none.
-func (c *Coverage) Path() string { return c.path }
-
-// Save adds the counts since the last Save to the file, and loads those that concurrent runs have added. If two runs
-// save at the same instant, one may lose those counts, and some points are then hit once more than necessary.
-func (c *Coverage) Save() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.path == "" {
-		return nil
+// hitsOfRun returns the number of hits in this run for each class that it has seen and that was not dropped.
+func (c *Coverage) hitsOfRun() map[string]int {
+	hits := map[string]int{}
+	for name, n := range c.run.hits {
+		hits[classOf(name, c.total.Classes)] += n
 	}
-	merged, _ := readCounts(c.path)
-	if merged.Version == 0 { // missing or damaged
-		merged = c.total
-	} else {
-		merged.add(c.unsaved)
-	}
-	merged.Version = coverageVersion
-	text, err := json.MarshalIndent(merged, "", " ")
-	if err == nil {
-		err = replaceFile(c.path, append(text, '\n'))
-	}
-	if err == nil {
-		c.total, c.unsaved = merged, counts{}
-	}
-	return err
+	maps.DeleteFunc(hits, func(class string, _ int) bool { return !c.total.Classes[class].reachedBy(c.build) })
+	return hits
 }
 
-func replaceFile(path string, content []byte) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
+// uses returns how often a trigger has been used on this build.
+func (c *Coverage) uses(t Trigger) int {
+	if i := slices.IndexFunc(c.total.Builds, func(b build) bool { return b.ID == c.build }); i >= 0 {
+		return c.total.Builds[i].Triggers[t]
 	}
-	file, err := os.CreateTemp(filepath.Dir(path), ".new-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(file.Name())
-	_, err = file.Write(content)
-	if err := errors.Join(err, file.Close(), os.Chmod(file.Name(), 0o644)); err != nil {
-		return err
-	}
-	return os.Rename(file.Name(), path)
-}
-
-func (c *Coverage) add(more counts) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.total.add(more)
-	c.run.add(more)
-	c.unsaved.add(more)
+	return 0
 }
 
 // Saw counts the points that a node reached while a trigger was active.
-func (c *Coverage) Saw(t Trigger, seen map[string]int) {
-	points := map[string]pointCounts{}
-	for name, n := range seen {
-		points[name] = pointCounts{Seen: map[Trigger]int{t: n}}
+func (c *Coverage) Saw(t Trigger, seen map[string]int) { c.Collect(t, Report{Seen: seen}) }
+
+// Collect counts all that a node reports about the time during which a trigger was active, except for its hit.
+func (c *Coverage) Collect(t Trigger, r Report) {
+	more := record{Classes: map[string]classCounts{}, Directories: r.Directories}
+	for name, n := range r.Seen {
+		more.Classes[name] = classCounts{Seen: map[Trigger]int{t: n}}
 	}
-	c.add(counts{Points: points})
+	c.count(more)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.run.dropped += r.Dropped
 }
 
 // Record counts an attempt. hit is nil if it reached no armed point.
 func (c *Coverage) Record(a Attempt, hit *Hit) {
-	more := counts{Triggers: map[Trigger]int{a.Trigger: 1}, Points: map[string]pointCounts{}}
+	more := record{Triggers: map[Trigger]int{a.Trigger: 1}, Classes: map[string]classCounts{}}
 	if hit != nil {
 		c.RecordHit(hit)
 	} else {
-		for _, point := range a.Expected {
-			more.Points[point] = pointCounts{Misses: 1}
+		for _, class := range a.Expected {
+			more.Classes[class] = classCounts{Misses: 1}
 		}
 	}
-	c.add(more)
+	c.count(more)
 }
 
 // RecordHit counts a hit without counting an attempt.
 func (c *Coverage) RecordHit(hit *Hit) {
-	c.add(counts{Points: map[string]pointCounts{hit.Point: {Hits: map[Mode]int{hit.Mode: 1}}}})
+	c.count(record{Classes: map[string]classCounts{hit.Point: {Hits: map[Mode]int{hit.Mode: 1}}}})
 }
 
-// A Summary lists crash points by their coverage. Each list is sorted.
+// ClassOf returns the name under which a point is counted and armed.
+func (c *Coverage) ClassOf(point string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return classOf(point, c.total.Classes)
+}
+
+// A Summary lists the classes of crash points that the current build has reached, by their coverage. Each list is
+// sorted.
 type Summary struct {
 	Seen     []string // in this run or an earlier one
-	NeverHit []string // of those
+	NeverHit []string // of those; a hit of another build does not count
 	SeenNow  []string // in this run
 	HitNow   []string // in this run
-	FirstHit []string // in this run and in no other
+	FirstHit []string // in this run and in no other of this build
+	// HitInOtherBuilds has the classes in NeverHit that another build has hit.
+	HitInOtherBuilds []string
+	// Discarded has the classes that need no hit, because they are inside a directory that a recovery deletes without
+	// reading it. They are in no other list.
+	Discarded []string
+	// Dropped is how often this run could not count a point because of MaxClasses.
+	Dropped int
 }
 
 // Summary returns the current coverage.
 func (c *Coverage) Summary() (s Summary) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, name := range slices.Sorted(maps.Keys(c.total.Points)) {
-		total, now := c.total.Points[name], c.run.Points[name]
+	run := c.hitsOfRun()
+	for _, class := range c.total.names() {
+		p := c.total.Classes[class]
+		hits, seen := p.Builds[c.build]
+		hitsNow, seenNow := run[class]
 		addIf := func(list *[]string, condition bool) {
-			if condition {
-				*list = append(*list, name)
+			if seen && condition {
+				*list = append(*list, class)
 			}
 		}
+		if c.total.isDiscarded(class) {
+			addIf(&s.Discarded, true)
+			continue
+		}
 		addIf(&s.Seen, true)
-		addIf(&s.NeverHit, total.hits() == 0)
-		addIf(&s.SeenNow, now.seen()+now.hits() > 0)
-		addIf(&s.HitNow, now.hits() > 0)
-		addIf(&s.FirstHit, now.hits() > 0 && now.hits() == total.hits())
+		addIf(&s.NeverHit, hits == 0)
+		addIf(&s.SeenNow, seenNow)
+		addIf(&s.HitNow, hitsNow > 0)
+		addIf(&s.FirstHit, hitsNow > 0 && hitsNow == hits)
+		addIf(&s.HitInOtherBuilds, hits == 0 && p.hits() > 0)
 	}
+	s.Dropped = c.run.dropped
 	return s
 }

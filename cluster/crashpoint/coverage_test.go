@@ -2,6 +2,7 @@ package crashpoint
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -29,18 +30,33 @@ func TestRunsAddToOneFile(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Summary{Seen: []string{"mkdir a", "mkdir b", "mkdir c"}, NeverHit: []string{"mkdir c"}},
 		next.Summary())
-	require.Equal(t, 2, next.total.Points["mkdir c"].seen())
-	require.Equal(t, "mkdir c", next.candidates([]Trigger{Load}, rand.New(rand.NewPCG(1, 0)))[0].point)
+	require.Equal(t, 2, next.total.Classes["mkdir c"].seen())
+	require.Equal(t, []string{"mkdir c"}, next.aimAt(Load).Expected)
 	require.NotEqual(t, next.Next("mkdir c"), next.Next("mkdir a"), "a second hit uses another mode")
 }
 
-func TestADamagedFileIsReportedAndRebuilt(t *testing.T) {
-	for _, text := range []string{"", `{"version":1,"poi`, "null", `{"version":2}`, `{"version":1,"points":{"x y":{}}}`,
+// aimAt returns an aimed attempt with a trigger.
+func (c *Coverage) aimAt(t Trigger) Attempt {
+	values := map[string]float64{}
+	for class := range c.total.Classes {
+		values[class] = c.value(class)
+	}
+	return c.aim(t, values, rand.New(rand.NewPCG(1, 0)))
+}
+
+func TestADamagedFileIsSetAside(t *testing.T) {
+	for _, text := range []string{"", `{"version":1,"poi`, "null", `{"version":3}`, `{"version":1,"points":{"x y":{}}}`,
 		`{"version":1,"points":{"mkdir a":{"hits":{"after":-1}}}}`} {
 		path := filepath.Join(t.TempDir(), "coverage.json")
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 		c, err := Open(path)
 		require.ErrorContains(t, err, path, text)
+		aside, _ := filepath.Glob(path + ".damaged-*")
+		require.Len(t, aside, 1)
+		require.ErrorContains(t, err, filepath.Base(aside[0]))
+		kept, err := os.ReadFile(aside[0])
+		require.NoError(t, err)
+		require.Equal(t, text, string(kept))
 		c.Saw(Load, map[string]int{"mkdir b": 1})
 		require.NoError(t, c.Save())
 		c, err = Open(path)
@@ -83,31 +99,30 @@ func TestTheSearchHitsEveryPointWithFewRepeats(t *testing.T) {
 	}
 }
 
-// Recovery points that another fault caused are credited to Load as well, but the workload does not repeat them.
-func TestTheSearchStartsWithTheRareCallsThatTheWorkloadRepeats(t *testing.T) {
-	armed := 0
-	for seed := range uint64(50) {
-		c := new(Coverage)
-		c.Saw(Load, map[string]int{"write log": 5000, "create snapshot": 10, "rename snapshot": 10,
-			"mkdir a": 1, "mkdir b": 1, "mkdir c": 1, "mkdir d": 1, "mkdir e": 1})
-		a := c.Choose([]Trigger{Lag, Restart, Load}, rand.New(rand.NewPCG(seed, 0)))
-		require.Equal(t, Load, a.Trigger)
-		require.NotContains(t, a.Plan.Points, "write log")
-		if a.Plan.Points["create snapshot"]+a.Plan.Points["rename snapshot"] != "" {
-			armed++
-		}
-	}
-	require.Greater(t, armed, 45)
-
-	next := new(Coverage)
-	next.Saw(Load, map[string]int{"write log": 5000, "create a": 10, "write a (new 1st)": 10, "create b": 2})
-	next.Record(Attempt{Trigger: Load}, &Hit{Point: "create a", Mode: Names})
-	require.Equal(t, map[string]Mode{"create b": Names},
-		next.Choose([]Trigger{Lag, Load}, rand.New(rand.NewPCG(1, 0))).Plan.Points, "the second hit is on another file")
-
+func TestTheSearchStartsWithTheRenamesOfTheWorkload(t *testing.T) {
+	triggers, rng := []Trigger{Lag, Restart, Load}, rand.New(rand.NewPCG(1, 0))
 	c := new(Coverage)
-	c.Saw(Load, map[string]int{"write log": 5000, "fsync log": 5000})
-	require.Equal(t, Lag, c.Choose([]Trigger{Lag, Restart, Load}, rand.New(rand.NewPCG(1, 0))).Trigger)
+	c.Saw(Load, map[string]int{"write log": 5000, "create snapshot": 10})
+	require.Equal(t, Lag, c.Choose(triggers, rng).Trigger, "an unused trigger precedes other calls")
+	require.Equal(t, []string{"create snapshot"}, c.aimAt(Load).Expected)
+
+	c.Saw(Load, map[string]int{"rename snapshot": 10})
+	for range 2 {
+		a := c.Choose(triggers, rng)
+		require.Equal(t, Load, a.Trigger)
+		require.Equal(t, map[string]Mode{"rename snapshot": Undone}, a.Plan.Points)
+		c.Record(a, nil)
+	}
+	require.Equal(t, Lag, c.Choose(triggers, rng).Trigger, "it was awaited in vain")
+}
+
+// Choose and ChooseUrgent rely on the order of the kinds, however common a class is.
+func TestTheValuesOfKindsDoNotOverlap(t *testing.T) {
+	least := math.Pow(commonFactor, maxDoublings)
+	require.Greater(t, least*newFactor*logValue, float64(renameValue))
+	require.Greater(t, least*renameValue/renameVariants, 1.0)
+	require.Greater(t, least, logValue)
+	require.Greater(t, least*logValue, repeatValue)
 }
 
 // etcd sends a follower at most one snapshot in 30 s, so a search in order would reach the rename late.

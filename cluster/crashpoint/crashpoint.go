@@ -7,6 +7,8 @@
 //	fsync wal/#.wal (new 1st)
 //	log closed old backend file
 //
+// Points that differ only in a generated name are counted as one class (class.go).
+//
 // A Watcher runs next to the disk, wherever that is, and decides inside each call whether to block it. Coverage runs in
 // coup's main process and decides which points to arm. The package depends on no environment.
 package crashpoint
@@ -58,6 +60,8 @@ type Call struct {
 	To   string // the new name in a rename or link
 	// SavesNames is set for an Fsync that would also make earlier changes of names durable, by committing the journal.
 	SavesNames bool
+	// CannotWait is set if time may stop while the call is blocked. The mode Undone then stops the node at once.
+	CannotWait bool
 }
 
 // A Mode is the action taken against a node at a crash point.
@@ -85,12 +89,13 @@ func (m Mode) Kills() bool { return slices.Contains(PowerModes(), m) }
 
 // A Plan lists the crash points at which a node is stopped. It is used for one hit. The zero Plan stops nowhere.
 type Plan struct {
-	// Points are armed by their exact names.
+	// Points are armed by their exact names, or by those of their classes.
 	Points map[string]Mode `json:"points,omitempty"`
 	// Pattern arms every point that it matches, in PatternMode. See Match.
 	Pattern     string `json:"pattern,omitempty"`
 	PatternMode Mode   `json:"pattern_mode,omitempty"`
-	// New arms every call that is not in Known, in the first mode that the search tries for its operation.
+	// New arms every call that is not in Known, by itself or by its class, in the first mode that the search
+	// tries for its operation.
 	New   bool     `json:"new,omitempty"`
 	Known []string `json:"known,omitempty"`
 	// NewLines extends New to log lines that are crash points.
@@ -121,6 +126,11 @@ type Report struct {
 	Hit *Hit `json:"hit,omitempty"`
 	// Seen counts the points reached since the previous request with a plan. Only such requests return it.
 	Seen map[string]int `json:"seen,omitempty"`
+	// Dropped counts the points that are missing from Seen because there were too many different ones.
+	Dropped int `json:"dropped,omitempty"`
+	// Directories describes what the node has done in that time with the directories that an earlier process had left:
+	// true for a pattern under which it has read a file, and false for one that it has only removed.
+	Directories map[string]bool `json:"directories,omitempty"`
 }
 
 // Cluster is implemented by environments that can stop nodes at crash points.

@@ -199,6 +199,9 @@ func (n *namer) track(path string, isNew bool) *fileState {
 	return f
 }
 
+// isNew reports whether a path is known to have got its name since the node started.
+func (n *namer) isNew(path string) bool { return n.files[path] != nil && n.files[path].isNew }
+
 // name returns the crash point of a call.
 func (n *namer) name(c Call) string {
 	switch c.Op {
@@ -219,9 +222,9 @@ func (n *namer) name(c Call) string {
 	n.lastName = c.Op
 	name := string(c.Op) + " " + pathPattern(c.Path)
 	switch c.Op {
-	case Create:
+	case Create, Mkdir:
 		n.track(c.Path, true)
-	case Rename, Unlink:
+	case Rename, Unlink, Rmdir:
 		delete(n.files, c.Path)
 		delete(n.files, "")
 	}

@@ -23,9 +23,9 @@ func TestCallsAreNamedByPatternAndHistory(t *testing.T) {
 		{Call{Op: Rename, Path: "snap/tmp123", To: "snap/DB"}, "rename snap/# to snap/DB"},
 		{Call{Op: SyncDir, Path: "snap"}, "syncdir snap (after rename)"},
 		{Call{Op: SyncDir, Path: "snap"}, "syncdir snap"},
-		{Call{Op: Fsync, Path: "snap/DB"}, "fsync snap/db (new 1st)"},
-		{Call{Op: Mkdir, Path: "S-R3F-VuanJqeh/S-R3F-BESufnnu/S-R3F-x7Kq2pWd"}, "mkdir s-#/s-#/s-#"},
-		{Call{Op: Create, Path: "version-2/currentEpoch-1-new"}, "create version-#/currentepoch-#-new"},
+		{Call{Op: Fsync, Path: "snap/DB"}, "fsync snap/DB (new 1st)"},
+		{Call{Op: Mkdir, Path: "S-R3F-VuanJqeh/S-R3F-BESufnnu/S-R3F-x7Kq2pWd"}, "mkdir S-#/S-#/S-#"},
+		{Call{Op: Create, Path: "version-2/currentEpoch-1-new"}, "create version-#/currentEpoch-#-new"},
 		{Call{Op: Fsync}, "fsync (deleted) (old 1st)"},
 		{Call{Op: Mkdir, Path: "a=b,c:d 'e'\n/xKqZpW/deadbeef"}, "mkdir a_b_c_d__e__/#/#"},
 	} {

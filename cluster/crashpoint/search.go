@@ -2,10 +2,9 @@ package crashpoint
 
 import (
 	"cmp"
-	"maps"
+	"math"
 	"math/bits"
 	"slices"
-	"strings"
 )
 
 // A Scope specifies which nodes a hit affects. The zero Scope is the node that reached the point.
@@ -68,16 +67,54 @@ type Rand interface {
 func (c *Coverage) Next(point string) Variant {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.next(point)
+	return c.next(classOf(point, c.total.Classes))
 }
 
-func (c *Coverage) next(point string) Variant {
-	all := variants(OpOf(point))
-	return all[c.total.Points[point].hits()%len(all)]
+func (c *Coverage) next(class string) Variant {
+	all := variants(OpOf(class))
+	return all[c.total.Classes[class].hits()%len(all)]
 }
 
-// rate estimates how often one use of a trigger reaches a point.
-func (c *Coverage) rate(point string, t Trigger) float64 {
+// value estimates how likely a hit of a class is to find a bug. From the highest value to the lowest: classes that are
+// new in this build, renames, other calls and log lines, each with the rarest first; then classes that only earlier
+// builds have hit, the longest ago first; then those that this build has hit least often.
+func (c *Coverage) value(class string) float64 {
+	p, attempts := c.total.Classes[class], sum(c.total.Triggers)
+	value, tried := 1.0, p.hits() > 0
+	switch OpOf(class) {
+	case Rename:
+		value, tried = renameValue/float64(1+p.hits()), p.hits() >= renameVariants
+	case Log:
+		value = logValue
+	}
+	switch hits := p.Builds[c.build]; {
+	case c.total.isDiscarded(class):
+		return repeatValue / float64(2+hits)
+	case tried && hits > 0:
+		return repeatValue / float64(1+hits)
+	case tried:
+		return repeatValue / (1 + float64(min(p.LastHit, attempts))/float64(1+attempts))
+	case c.isNew(class):
+		value *= newFactor
+	}
+	doublings := bits.Len(uint(p.seen() * sweepAfter / (sweepAfter + attempts))) // so that it does not grow with time
+	return value * math.Pow(commonFactor, float64(min(doublings, maxDoublings)))
+}
+
+// isNew reports whether there were earlier builds, and only this one has reached a class.
+func (c *Coverage) isNew(class string) bool {
+	builds := c.total.Classes[class].Builds
+	_, seen := builds[c.build]
+	return seen && len(builds) == 1 && len(c.total.Builds) > 1
+}
+
+// chance estimates how likely one use of a trigger is to reach a class. It is 1 if that is expected.
+func (c *Coverage) chance(class string, t Trigger) float64 {
+	return min(c.rate(class, t)/reliableRate, 1) * math.Pow(missFactor, float64(c.total.Classes[class].Misses))
+}
+
+// rate estimates how often one use of a trigger reaches a class.
+func (c *Coverage) rate(class string, t Trigger) float64 {
 	uses := c.total.Triggers[t]
 	switch t {
 	case Load: // it is also credited with all that happens between attempts, including other faults
@@ -85,253 +122,131 @@ func (c *Coverage) rate(point string, t Trigger) float64 {
 	case Serve: // it is also credited with the other nodes' calls while one recovers
 		uses += c.total.Triggers[Lag] + c.total.Triggers[Restart]
 	}
-	return float64(c.total.Points[point].Seen[t]) / float64(1+uses)
+	return float64(c.total.Classes[class].Seen[t]) / float64(1+uses)
 }
 
-// likeliest returns the trigger that reaches the points most often, or the quickest one that is sure enough.
-func (c *Coverage) likeliest(triggers []Trigger, points ...string) Trigger {
-	total := func(t Trigger) (rate float64) {
-		for _, point := range points {
-			rate += c.rate(point, t)
-		}
-		return min(rate, sureRate)
-	}
+// byDuration lists the triggers by the time that they take.
+var byDuration = []Trigger{Load, Restart, Stop, Election, Lag, Serve, FirstStart}
+
+// bestTrigger returns the trigger with the highest score, and the quickest of several.
+func bestTrigger(triggers []Trigger, score func(Trigger) float64) Trigger {
 	return slices.MaxFunc(triggers, func(a, b Trigger) int {
-		return cmp.Or(cmp.Compare(total(a), total(b)), slices.Index(quickest, b)-slices.Index(quickest, a))
+		return cmp.Or(cmp.Compare(score(a), score(b)), slices.Index(byDuration, b)-slices.Index(byDuration, a))
 	})
-}
-
-// quickest lists the triggers by the time that they take.
-var quickest = []Trigger{Load, Restart, Stop, Election, Lag, Serve, FirstStart}
-
-const (
-	reliableRate = 0.25 // below this rate, an attempt for a point is probably wasted
-	sureRate     = 0.8  // above this rate, a higher one does not matter
-)
-
-// A candidate is a point that some trigger has reached.
-type candidate struct {
-	point   string
-	trigger Trigger // the likeliest
-	rank    int     // lower is hit sooner
-	rarity  int     // the order of magnitude of the times it was seen
-	elusive bool    // no trigger reliably reaches it
-}
-
-// candidates returns the points that one of the triggers has reached, the next to be hit first.
-//
-// Untried points come first, and the rarest among them. A point loses its place if it was awaited in vain or occurs
-// only by chance, or such points would take all the time. Log lines yield to calls, because many are about timeouts.
-// Urgent renames precede all others.
-func (c *Coverage) candidates(triggers []Trigger, rng Rand) (all []candidate) {
-	for _, point := range slices.Sorted(maps.Keys(c.total.Points)) {
-		p, t := c.total.Points[point], c.likeliest(triggers, point)
-		if p.Seen[t] == 0 {
-			continue
-		}
-		rank, byChance := 4*p.hits()+2*p.Misses, c.rate(point, t) < reliableRate
-		if byChance {
-			rank += 4
-		}
-		switch {
-		case OpOf(point) == Log:
-			rank++
-		case c.urgent(point) && !byChance && p.Misses < urgentMisses:
-			rank = -2
-		}
-		all = append(all, candidate{point, t, rank, bits.Len(uint(p.seen())), byChance || p.Misses > 0})
-	}
-	rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	slices.SortStableFunc(all, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.rarity, b.rarity))
-	})
-	return all
-}
-
-// urgentMisses is how often an urgent point may be awaited in vain before it loses its precedence.
-const urgentMisses = 2
-
-// urgent reports whether a point is a rename that has not been hit in its first two variants. Programs commit a change
-// of several files with a rename, so that is where a missing sync does the most harm.
-func (c *Coverage) urgent(point string) bool {
-	return OpOf(point) == Rename && c.total.Points[point].hits() < 2
-}
-
-// ChooseUrgent returns an attempt that arms only the urgent renames. It is for a node that is otherwise left to
-// recover, and that may pass such a point for the only time in minutes, as when it installs a snapshot. The plan has no
-// points if there are none.
-func (c *Coverage) ChooseUrgent(t Trigger) Attempt {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	a := Attempt{Trigger: t, Plan: Plan{Points: map[string]Mode{}}}
-	for point := range c.total.Points {
-		if c.urgent(point) {
-			a.Plan.Points[point] = c.next(point).Mode
-		}
-	}
-	return a
 }
 
 // An Attempt is the search's choice for one hit.
 type Attempt struct {
 	Trigger  Trigger
 	Plan     Plan
-	Expected []string // the armed points that the trigger should reach
+	Expected []string // the armed classes that the trigger should reach
 	// Long makes the lag of the triggers Lag and Serve several times as long, for programs that seldom compact their log.
 	Long bool
 	// Everywhere arms all nodes, and not only the one that the trigger is for.
 	Everywhere bool
 }
 
-const (
-	// exploreOneIn is how rarely a trigger is chosen at random, because a program reaches new points as its data grows.
-	exploreOneIn = 8
-	// maxExpected is how many of the best points are armed together, in case the very best one does not come.
-	maxExpected = 4
-	// familiarAfter is how often a trigger must be used before the points that it has reached are all that it reaches.
-	familiarAfter = 4
-	// rareRatio is how many times less often than the most frequent call a call must occur to be rare.
-	rareRatio = 8
-	// firstLoads is how many attempts go to Load before other triggers are explored, if the workload alone causes rare
-	// calls. Those are typically snapshots and compactions, and Load reaches them in a fraction of the time.
-	firstLoads = 2
-	// recurringCalls is how many such calls are armed together.
-	recurringCalls = 4
-)
+// newAttempt returns an attempt that arms only the calls that were never seen.
+func (c *Coverage) newAttempt(t Trigger) Attempt {
+	return Attempt{Trigger: t, Plan: Plan{Points: map[string]Mode{}, New: true, Known: c.total.names()}}
+}
 
 // Choose returns the next attempt, using one of the triggers.
 //
-// An aimed attempt arms only a few points that are sure to come, because the node stops at the first one it reaches.
-// Arming every untried point lets frequent ones delay rare ones. It also takes each sequence from its start, while a
-// bug usually spans several consecutive points and is found sooner by sampling. Such sweeps therefore begin later.
+// The score of a class under a trigger is the value of hitting it times the chance that the trigger reaches it. Choose
+// takes the trigger with the best score. The first that this build has not used gets 1 more, for the unknown calls that
+// it may reach. If no score reaches 1, nothing is urgent, and the attempt may be a sweep or use a random trigger.
 func (c *Coverage) Choose(triggers []Trigger, rng Rand) Attempt {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	a := Attempt{Plan: Plan{Points: map[string]Mode{}, New: true, Known: slices.Sorted(maps.Keys(c.total.Points))}}
-	all := c.candidates(triggers, rng)
-	unused := slices.IndexFunc(triggers, func(t Trigger) bool { return c.total.Triggers[t] == 0 })
-	switch sweep := c.sweepTrigger(triggers, rng); {
-	case slices.Contains(triggers, Load) && c.total.Triggers[Load] < firstLoads && c.hasRareCalls(Load):
-		a.Trigger = Load
-	case unused >= 0:
-		a.Trigger = triggers[unused]
-	case sweep != "" && len(all) > 0 && all[0].rank >= 0: // urgent renames come first
-		a = c.sweep(sweep)
-		a.Long = (sweep == Lag || sweep == Serve) && rng.IntN(2) == 0
-		return a
-	case len(all) == 0 || rng.IntN(exploreOneIn) == 0:
-		a.Trigger = triggers[rng.IntN(len(triggers))]
-	default:
-		a.Trigger = all[0].trigger
+	values, scores := map[string]float64{}, map[Trigger]float64{}
+	for class := range c.total.Classes {
+		values[class] = c.value(class)
 	}
-	own := c.candidates([]Trigger{a.Trigger}, rng)
-	switch {
-	case c.total.Triggers[a.Trigger] >= familiarAfter, a.Trigger != Load && len(own) > 0 && own[0].rank < 0:
-	case a.Trigger == Load && c.hasRareCalls(Load):
-		c.armRecurringCalls(a.Plan.Points, rng)
-		return a
-	default:
-		c.armRareCalls(a.Plan.Points, rng)
-	}
-	if len(own) == 0 {
-		return a
-	}
-	best := own[0]
-	for _, o := range own[:min(len(own), maxExpected)] {
-		if o.rank <= best.rank+1 && o.rarity <= best.rarity+1 {
-			a.Expected, a.Plan.Points[o.point] = append(a.Expected, o.point), c.next(o.point).Mode
+	for _, t := range triggers {
+		for class, value := range values {
+			scores[t] = max(scores[t], value*c.chance(class, t))
 		}
 	}
-	// Elusive points are taken whenever they come, unless they are ahead. Log lines wait until no call is untried. If the
-	// attempt is for an urgent point, they all wait, because they might stop the node on its way there.
-	for _, o := range all {
-		ahead := c.total.Points[o.point].hits() > c.total.Points[best.point].hits()
-		if o.elusive && (c.urgent(o.point) || best.rank >= 0 && !ahead && (OpOf(o.point) != Log || best.rank > 0)) {
-			a.Plan.Points[o.point] = c.next(o.point).Mode
+	if unused := slices.IndexFunc(triggers, func(t Trigger) bool { return c.uses(t) == 0 }); unused >= 0 {
+		scores[triggers[unused]]++
+	}
+	t := bestTrigger(triggers, func(t Trigger) float64 { return scores[t] })
+	if scores[t] < 1 {
+		if sweep := c.sweepTrigger(triggers, rng); sweep != "" {
+			a := c.sweep(sweep)
+			a.Long = (sweep == Lag || sweep == Serve) && rng.IntN(2) == 0
+			return a
+		}
+		if rng.IntN(exploreOneIn) == 0 {
+			t = triggers[rng.IntN(len(triggers))]
+		}
+	}
+	return c.aim(t, values, rng)
+}
+
+// aim returns an attempt that arms only a few of the classes that a trigger reaches. The node stops at the first one,
+// so arming them all would let common classes delay rare ones. It would also take each sequence from its start, while a
+// bug usually spans several consecutive points and is found sooner by sampling.
+func (c *Coverage) aim(t Trigger, values map[string]float64, rng Rand) Attempt {
+	a, classes, scores := c.newAttempt(t), c.total.names(), map[string]float64{}
+	for _, class := range classes {
+		scores[class] = values[class] * c.chance(class, t)
+	}
+	rng.Shuffle(len(classes), func(i, j int) { classes[i], classes[j] = classes[j], classes[i] })
+	slices.SortStableFunc(classes, func(a, b string) int {
+		return cmp.Or(cmp.Compare(scores[b], scores[a]), cmp.Compare(values[b], values[a]))
+	})
+	for i, class := range classes {
+		best := classes[0]
+		expected := i < maxExpected && scores[class] > 0 && scores[class] >= nearlyBest*scores[best]
+		if expected {
+			a.Expected = append(a.Expected, class)
+		}
+		// A class that is unlikely to occur costs nothing, so it is armed if it is worth as much as the best.
+		if expected || c.chance(class, t) < 1 && values[class] >= nearlyBest*values[best] {
+			a.Plan.Points[class] = c.next(class).Mode
 		}
 	}
 	return a
 }
 
-// armRareCalls arms a random half of the rare calls that were never hit, whichever trigger they were seen under. A
-// program often takes the same steps for different reasons, as when it saves its own snapshot or the leader's.
-func (c *Coverage) armRareCalls(armed map[string]Mode, rng Rand) {
-	for _, point := range c.rareCalls() {
-		if rng.IntN(2) == 0 {
-			armed[point] = c.next(point).Mode
+// ChooseUrgent returns an attempt that arms only the classes whose value is above 1: renames, and those that are new in
+// this build. It is for a node that is otherwise left to recover, and that may pass such a point for the only time in
+// minutes, as when it installs a snapshot. The plan has no points if there are none.
+func (c *Coverage) ChooseUrgent(t Trigger) Attempt {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	a := Attempt{Trigger: t, Plan: Plan{Points: map[string]Mode{}}}
+	for class := range c.total.Classes {
+		if c.value(class) > 1 {
+			a.Plan.Points[class] = c.next(class).Mode
 		}
 	}
-}
-
-// armRecurringCalls arms a few rare calls that were never hit, drawn by how often they were seen under Load. That
-// trigger is also credited with what other faults caused, which the workload alone will not repeat. Calls on a file
-// without any hit come first, because neighboring calls on one file often leave the same state.
-func (c *Coverage) armRecurringCalls(armed map[string]Mode, rng Rand) {
-	hitFiles := map[string]bool{}
-	for point, p := range c.total.Points {
-		hitFiles[fileOf(point)] = hitFiles[fileOf(point)] || p.hits() > 0
-	}
-	rare := slices.DeleteFunc(c.rareCalls(), func(point string) bool { return c.total.Points[point].Seen[Load] == 0 })
-	onHitFile := func(point string) bool { return hitFiles[fileOf(point)] }
-	if others := slices.DeleteFunc(slices.Clone(rare), onHitFile); len(others) > 0 {
-		rare = others
-	}
-	total := 0
-	for _, point := range rare {
-		total += c.total.Points[point].Seen[Load]
-	}
-	for range min(total, recurringCalls) {
-		draw := rng.IntN(total)
-		for _, point := range rare {
-			if draw -= c.total.Points[point].Seen[Load]; draw < 0 {
-				armed[point] = c.next(point).Mode
-				break
-			}
-		}
-	}
-}
-
-// fileOf returns the pattern of the first file in a call's point.
-func fileOf(point string) string {
-	file, _, _ := strings.Cut(operand(point), " ")
-	return file
-}
-
-// hasRareCalls reports whether a trigger has reached a rare call that was never hit.
-func (c *Coverage) hasRareCalls(t Trigger) bool {
-	return slices.ContainsFunc(c.rareCalls(), func(point string) bool { return c.total.Points[point].Seen[t] > 0 })
-}
-
-// rareCalls returns the rare calls that were never hit, in order.
-func (c *Coverage) rareCalls() []string {
-	most := 0
-	for _, p := range c.total.Points {
-		most = max(most, p.seen())
-	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.total.Points)), func(point string) bool {
-		p := c.total.Points[point]
-		return p.hits() > 0 || OpOf(point) == Log || p.seen()*rareRatio > most
-	})
+	return a
 }
 
 // TriggerFor returns the trigger most likely to reach a point that matches the pattern, or "" if none has.
 func (c *Coverage) TriggerFor(pattern string, triggers []Trigger) Trigger {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	expression := compile(pattern)
-	points := slices.DeleteFunc(slices.Sorted(maps.Keys(c.total.Points)), func(point string) bool {
-		return OpOf(point) != OpOf(pattern) || !expression.MatchString(operand(point)) ||
-			!slices.ContainsFunc(triggers, func(t Trigger) bool { return c.total.Points[point].Seen[t] > 0 })
-	})
-	if len(points) == 0 {
+	expression, rates := compile(pattern), map[Trigger]float64{}
+	for _, class := range c.total.names() {
+		if OpOf(class) == OpOf(pattern) && expression.MatchString(operand(class)) {
+			for _, t := range triggers {
+				rates[t] += c.rate(class, t)
+			}
+		}
+	}
+	if !slices.ContainsFunc(triggers, func(t Trigger) bool { return rates[t] > 0 }) {
 		return ""
 	}
-	return c.likeliest(triggers, points...)
+	return bestTrigger(triggers, func(t Trigger) float64 { return min(rates[t], sureRate) })
 }
 
 // LeastUsed returns the first of the triggers that were used least often in this run.
 func (c *Coverage) LeastUsed(triggers []Trigger) Trigger {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.MinFunc(triggers, func(a, b Trigger) int { return cmp.Compare(c.run.Triggers[a], c.run.Triggers[b]) })
+	return slices.MinFunc(triggers, func(a, b Trigger) int { return cmp.Compare(c.run.triggers[a], c.run.triggers[b]) })
 }

@@ -1,35 +1,27 @@
 package crashpoint
 
-import (
-	"maps"
-	"slices"
-)
+import "slices"
 
 // A sweep is an attempt that arms every point that was never hit, on every node, and ends at whichever comes first. It
 // rarely misses, and it catches points that occur only by chance. But it takes frequent points before rare ones, so a
 // search begins with aimed attempts, and only then adds sweeps.
 
-const (
-	// sweepAfter is the number of attempts that precede the first sweep. A run of one minute makes fewer.
-	sweepAfter = 24
-	// aimOneIn is how often an attempt is still aimed while sweeps are worthwhile. Only those repeat a point in new ways.
-	aimOneIn = 4
-	// leastYield is the number of untried points that a trigger must be expected to reach for a sweep to be worthwhile.
-	leastYield = 0.1
-)
+// untried returns the classes that a sweep arms, in order: those that were never hit, and the urgent ones. Once a
+// trigger is unlikely to reach any of those, aimed attempts go on to the classes that earlier builds have hit.
+func (c *Coverage) untried() []string {
+	return slices.DeleteFunc(c.total.names(), func(class string) bool { return c.value(class) <= repeatValue })
+}
 
-// yield estimates how many points that were never hit one use of a trigger reaches, counting each at most once. A
-// trigger that has hardly been used is expected to reach a point that was never seen.
-func (c *Coverage) yield(t Trigger) (points float64) {
-	if c.total.Triggers[t] < familiarAfter {
-		points = 1
+// yield estimates how many untried classes one use of a trigger reaches, counting each at most once. A trigger that has
+// hardly been used is expected to reach a class that was never seen.
+func (c *Coverage) yield(t Trigger, untried []string) (classes float64) {
+	if c.uses(t) < familiarAfter {
+		classes = 1
 	}
-	for _, point := range slices.Sorted(maps.Keys(c.total.Points)) { // sorted, so that the rounding is reproducible
-		if p := c.total.Points[point]; p.hits() == 0 {
-			points += min(c.rate(point, t), 1) / float64(1+p.Misses)
-		}
+	for _, class := range untried {
+		classes += min(c.rate(class, t), 1) / float64(1+c.total.Classes[class].Misses)
 	}
-	return points
+	return classes
 }
 
 func (c *Coverage) sweeping() bool { return sum(c.total.Triggers) >= sweepAfter }
@@ -40,8 +32,9 @@ func (c *Coverage) sweepTrigger(triggers []Trigger, rng Rand) Trigger {
 		return ""
 	}
 	var lots []Trigger
+	untried := c.untried()
 	for _, t := range triggers {
-		lots = append(lots, slices.Repeat([]Trigger{t}, int(min(c.yield(t), 4)/leastYield))...)
+		lots = append(lots, slices.Repeat([]Trigger{t}, int(min(c.yield(t, untried), maxYield)/leastYield))...)
 	}
 	if len(lots) == 0 {
 		return ""
@@ -49,17 +42,14 @@ func (c *Coverage) sweepTrigger(triggers []Trigger, rng Rand) Trigger {
 	return lots[rng.IntN(len(lots))]
 }
 
-// sweep returns a sweep with a trigger. It also arms the urgent renames, and points that were never seen.
+// sweep returns a sweep with a trigger. It also arms points that were never seen.
 func (c *Coverage) sweep(t Trigger) Attempt {
-	a := Attempt{Trigger: t, Everywhere: true, Plan: Plan{Points: map[string]Mode{}, New: true, NewLines: true,
-		Known: slices.Sorted(maps.Keys(c.total.Points))}}
-	for _, point := range a.Plan.Known {
-		untried := c.total.Points[point].hits() == 0
-		if untried || c.urgent(point) {
-			a.Plan.Points[point] = c.next(point).Mode
-		}
-		if untried && c.rate(point, t) >= reliableRate {
-			a.Expected = append(a.Expected, point)
+	a := c.newAttempt(t)
+	a.Everywhere, a.Plan.NewLines = true, true
+	for _, class := range c.untried() {
+		a.Plan.Points[class] = c.next(class).Mode
+		if c.rate(class, t) >= reliableRate {
+			a.Expected = append(a.Expected, class)
 		}
 	}
 	return a

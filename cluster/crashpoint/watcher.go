@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -22,8 +21,9 @@ const (
 	undoneDelay = 400 * time.Millisecond
 	// logPoll is how often the log is read while a request waits and the node makes no call.
 	logPoll = 10 * time.Millisecond
-	// maxPoints bounds the number of distinct points, for programs whose names cannot be generalized.
-	maxPoints = 5000
+	// recoveryPoints is how many distinct points each start of the node may add to a report that has MaxClasses already,
+	// so that a flood of generated names cannot hide those of the recovery. maxReported bounds the total.
+	recoveryPoints, maxReported = 1000, 4 * MaxClasses
 )
 
 // A Decision specifies how the disk must handle a call.
@@ -43,6 +43,8 @@ type Watcher struct {
 	// can keep coup from killing it, such as during a graceful stop. It must not apply any data loss itself unless it
 	// uses TakeLoss.
 	Kill func()
+	// SeesReads is set if the disk calls Opened.
+	SeesReads bool
 
 	killing sync.WaitGroup
 
@@ -51,11 +53,10 @@ type Watcher struct {
 	names   namer
 	log     logTail
 	called  bool // there was a call since the last log line
-	seen    map[string]int
 	plan    Plan
-	known   []string       // the latest Plan.Known, sorted
-	pattern *regexp.Regexp // of plan.Pattern
-	passing *Hit           // an armed point was passed, and the node is about to be stopped
+	known   map[string]bool // the latest Plan.Known
+	pattern *regexp.Regexp  // of plan.Pattern
+	passing *Hit            // an armed point was passed, and the node is about to be stopped
 	hit     *Hit
 	signal  chan struct{} // closed at the hit
 	held    chan struct{} // closed to release the calls blocked in the modes Fail and Hold; nil if none are
@@ -63,6 +64,13 @@ type Watcher struct {
 	dying   bool          // all calls block until the node is killed
 
 	abandoned chan struct{} // closed by Abandon
+	sawStart  bool          // it has been on since the node started
+
+	// These are returned by the next request that has a plan.
+	seen        map[string]int
+	dropped     int
+	directories map[string]bool
+	reserve     int // what is left of recoveryPoints
 }
 
 // A Loss specifies the data that a node loses when it is killed at a crash point.
@@ -79,6 +87,7 @@ func (w *Watcher) Starting(log string) {
 	w.release()
 	w.log.open(log)
 	w.names, w.called, w.passing, w.loss, w.dying = namer{}, false, nil, nil, false
+	w.sawStart, w.reserve = w.on, recoveryPoints
 	w.mu.Unlock()
 	w.killing.Wait() // or a late kill could hit the new process
 }
@@ -123,6 +132,8 @@ func (w *Watcher) Call(power context.Context, c Call, tear func()) Decision {
 	w.readLog()
 	switch hit := w.passing; {
 	case hit == nil:
+	case hit.Mode == Undone && (c.Op == SyncDir || c.SavesNames) && c.CannotWait:
+		w.stop(hit)
 	case hit.Mode == Undone && (c.Op == SyncDir || c.SavesNames):
 		w.holdBack(power, hit)
 	case !hit.Mode.runsOn():
@@ -130,6 +141,7 @@ func (w *Watcher) Call(power context.Context, c Call, tear func()) Decision {
 	}
 	decision := Proceed
 	if !w.dying {
+		w.noteRemoval(c)
 		point := w.names.name(c)
 		w.called = true
 		w.count(point)
@@ -173,9 +185,20 @@ func (w *Watcher) count(point string) {
 	if w.seen == nil {
 		w.seen = map[string]int{}
 	}
-	if len(w.seen) < maxPoints || w.seen[point] > 0 {
-		w.seen[point]++
+	if w.seen[point] == 0 {
+		if class := classOf(point, w.known); strings.Contains(class, "*") {
+			point = class
+		}
 	}
+	switch {
+	case w.seen[point] > 0:
+	case len(w.seen) < MaxClasses || w.known[point] || w.reserve > 0 && len(w.seen) < maxReported:
+		w.reserve--
+	default:
+		w.dropped++
+		return
+	}
+	w.seen[point]++
 }
 
 // armed returns the mode in which a point is armed, or "". Patterns are matched against text.
@@ -187,19 +210,22 @@ func (w *Watcher) armed(point, text string) Mode {
 	if mode := cmp.Or(w.plan.Points[point], w.plan.Points[strings.ToLower(point)]); mode != "" {
 		return mode
 	}
+	if !w.known[point] { // or it is a class of its own
+		if mode := w.plan.Points[classOf(point, w.plan.Points)]; mode != "" {
+			return mode
+		}
+	}
 	if w.pattern != nil && OpOf(point) == OpOf(w.plan.Pattern) && w.pattern.MatchString(text) {
 		return w.plan.PatternMode
 	}
-	if w.plan.New && (OpOf(point) != Log || w.plan.NewLines && w.called) {
-		if _, known := slices.BinarySearch(w.known, point); !known {
-			return variants(OpOf(point))[0].Mode
-		}
+	if w.plan.New && (OpOf(point) != Log || w.plan.NewLines && w.called) && !w.known[classOf(point, w.known)] {
+		return variants(OpOf(point))[0].Mode
 	}
 	return ""
 }
 
 // holdBack delays a call until the node has been stopped for a hit that it is passing. Other threads continue
-// meanwhile, as they would on a slow disk. It releases w.mu while it waits.
+// meanwhile, except where FUSE locks the file or directory. It releases w.mu while it waits.
 func (w *Watcher) holdBack(power context.Context, hit *Hit) {
 	w.mu.Unlock()
 	select {
@@ -273,7 +299,7 @@ func (w *Watcher) readLog() {
 		if OpOf(w.plan.Pattern) == Log { // the point's name is shortened, so offer the whole line as well
 			text = operand(point) + " | " + strings.Join(constantWords(line, ""), " ")
 		}
-		if _, known := slices.BinarySearch(w.known, point); known || w.called {
+		if w.known[point] || w.called {
 			w.count(point)
 		}
 		mode := w.armed(point, text)
@@ -296,11 +322,15 @@ func (w *Watcher) Do(ctx context.Context, r Request) (report Report) {
 	}
 	w.readLog()
 	if r.Arm != nil {
-		report = Report{Hit: w.hit, Seen: w.seen}
+		report = Report{Hit: w.hit, Seen: w.seen, Dropped: w.dropped, Directories: w.directories}
+		w.dropped, w.directories = 0, nil
 		w.release()
 		w.plan, w.pattern, w.passing, w.hit, w.seen, w.signal = *r.Arm, nil, nil, nil, nil, make(chan struct{})
 		if w.plan.Known != nil {
-			w.known = slices.Sorted(slices.Values(w.plan.Known))
+			w.known = map[string]bool{}
+			for _, class := range w.plan.Known {
+				w.known[class] = true
+			}
 		}
 		if w.plan.Pattern != "" {
 			w.pattern = compile(w.plan.Pattern)

@@ -52,9 +52,11 @@ func (c *Cluster) watchCall(id string, call DiskCall) error {
 	}
 	m := c.find(id)
 	c.mu.Lock()
-	power := m.crash.power
+	// Without the patched runtime, virtual time stops while another goroutine waits for a mutex that the caller holds.
+	power, cannotWait := m.crash.power, m.process == nil || m.process.goroutines == nil
 	c.mu.Unlock()
-	decision := m.crash.watcher.Call(power, crashpoint.Call{Op: op, Path: call.Path, To: call.To}, func() {})
+	watched := crashpoint.Call{Op: op, Path: call.Path, To: call.To, CannotWait: cannotWait}
+	decision := m.crash.watcher.Call(power, watched, func() {})
 	if decision != crashpoint.Proceed {
 		return syscall.EIO
 	}

@@ -54,7 +54,10 @@ type handle struct {
 func newHandle(n *inode) *handle { return &handle{fd: n.fd, failedSyncs: n.failedSyncs} }
 
 // Open ignores O_TRUNC, for which the kernel sends a Setattr.
-func (n *node) Open(context.Context, uint32) (h fs.FileHandle, _ uint32, errno syscall.Errno) {
+func (n *node) Open(_ context.Context, flags uint32) (h fs.FileHandle, _ uint32, errno syscall.Errno) {
+	if n.disk.opened != nil && flags&unix.O_ACCMODE != unix.O_WRONLY {
+		n.disk.opened(n.relative(""))
+	}
 	errno = n.locked(func(d *Disk) error {
 		err := d.open(n.inode)
 		h = newHandle(n.inode)

@@ -19,8 +19,9 @@ var crashOps = map[Op]crashpoint.Op{
 	OpRmdir: crashpoint.Rmdir,
 }
 
-// Watch installs a hook that passes the disk's calls to a watcher.
+// Watch installs a hook that passes the disk's calls to a watcher. It must precede Serve.
 func (d *Disk) Watch(w *crashpoint.Watcher) {
+	w.SeesReads, d.opened = true, w.Opened
 	d.SetHook(func(power context.Context, call Call) syscall.Errno {
 		op := crashOps[call.Op]
 		if op == "" {

@@ -50,6 +50,7 @@ type Disk struct {
 	rules   Rules
 	tear    func(seed uint64)
 	hook    atomic.Pointer[Hook]
+	opened  func(path string) // unless nil, called when a file is opened for reading
 	// unmounted is closed when the latest mount is gone; nil before the first.
 	unmounted      chan struct{}
 	directRequests sync.Map // the write requests in progress that have O_DIRECT, by their Done channel

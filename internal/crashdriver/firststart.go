@@ -16,8 +16,8 @@ const straggleTime = time.Second
 func (driver) HitFirstStart(ctx context.Context, c nemesis.CrashFault,
 	s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 	r := newInjection(c, s)
-	a := r.choose([]crashpoint.Trigger{crashpoint.FirstStart}, 0)
-	a.Everywhere = false // the scope determines which nodes are armed
+	a := r.chooser.attempt([]crashpoint.Trigger{crashpoint.FirstStart}, 0)
+	a.Plan.Seed, a.Everywhere = r.seed, false // the scope determines which nodes are armed
 	for point, mode := range a.Plan.Points {
 		if mode == crashpoint.Fail { // a program that is not installed yet may well give up after an I/O error
 			a.Plan.Points[point] = crashpoint.Before

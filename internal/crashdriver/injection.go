@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -26,23 +25,15 @@ const (
 	failTime = time.Second
 	// pauseLead is how long SIGSTOP gets to arrive before the blocked call returns. A blocked thread cannot stop.
 	pauseLead = 100 * time.Millisecond
-	// maxRecoveryHits and recoveryHitTime limit the hits that follow each other while a node recovers. Each is much
-	// cheaper than a new trigger, but the cluster gets no chance to show the damage until they end.
-	maxRecoveryHits = 4
-	recoveryHitTime = 2 * time.Second
-	// maxUrgentHits is how many further hits may follow at renames; see crashpoint.Coverage.ChooseUrgent.
-	maxUrgentHits = 2
-	// maxSweepHits and sweepHitTime replace these limits in a long search; see crashpoint.Coverage.ChooseSweep.
-	maxSweepHits = 24
-	sweepHitTime = time.Minute
 )
 
 // injection is one injection of a CrashFault.
 type injection struct {
 	nemesis.CrashFault
 	nemesis.Executor
-	scene  *nemesis.Scene
-	points crashpoint.Cluster
+	scene   *nemesis.Scene
+	points  crashpoint.Cluster
+	chooser chooser
 
 	// These are chosen first, so that they depend only on the seed and are the same in a replay.
 	order    []string // the nodes, shuffled
@@ -59,8 +50,6 @@ type injection struct {
 	recovered bool                  // an attempt during recovery was made
 	escaped   bool                  // the latest of them reached no crash point
 	recovery  []*nemesis.CrashPoint // the hits during recovery
-
-	urgentTries int // attempts during recovery that armed only renames
 }
 
 func newInjection(c nemesis.CrashFault, s *nemesis.Scene) *injection {
@@ -72,6 +61,7 @@ func newInjection(c nemesis.CrashFault, s *nemesis.Scene) *injection {
 		r.atLeader = s.Prefer == nemesis.RoleLeader
 	}
 	r.lag, r.seed = nemesis.DrawTime(s.Rand, minLag, 4*time.Second), uint64(s.Rand.IntN(1<<30))
+	r.chooser = newChooser(c, s.Rand)
 	return r
 }
 
@@ -87,21 +77,22 @@ func (driver) Install(ctx context.Context, c nemesis.CrashFault,
 	var outcome nemesis.Outcome
 	var err error
 	for try, end := 0, time.Now().Add(seekTime); ; try++ {
-		a := r.choose(triggers, try)
+		a := r.chooser.attempt(triggers, try)
+		a.Plan.Seed = r.seed
 		r.node = r.subject(a.Trigger)
 		if err = r.prepare(ctx, a, r.node); err != nil {
 			record = &nemesis.CrashPoint{Node: r.node, Trigger: a.Trigger}
 			break
 		}
 		record, err = r.attempt(ctx, a, func(hit *nemesis.CrashPoint) { outcome = r.act(ctx, hit) })
-		if record.Hit != nil || err != nil || r.wanted() == "" || ctx.Err() != nil || time.Now().After(end) {
+		if record.Hit != nil || err != nil || r.chooser.wanted() == "" || ctx.Err() != nil || time.Now().After(end) {
 			break
 		}
 		r.atLeader, r.lag = !r.atLeader, r.lag+time.Second
 	}
 	if record.Hit == nil {
 		// The triggers have disturbed the cluster, so this must be recorded as a fault in any case.
-		if r.wanted() != "" {
+		if r.chooser.wanted() != "" {
 			record.Missed = r.missed()
 		}
 		if r.Action != "kill" {
@@ -119,60 +110,18 @@ func (driver) Install(ctx context.Context, c nemesis.CrashFault,
 	return r, outcome
 }
 
-// wanted returns the pattern or point that the injection must reach, or "" if any will do.
-func (r *injection) wanted() string {
-	if r.Pattern == "" && r.Repeat != nil && r.Repeat.Install.Hit != nil {
-		return r.Repeat.Install.Hit.Point
-	}
-	return r.Pattern
-}
-
 // missed explains that the wanted point was not reached.
 func (r *injection) missed() string {
-	text := fmt.Sprintf("did not reach the crash point %q", r.wanted())
-	if r.Trigger != crashpoint.FirstStart && r.Coverage.TriggerFor(r.wanted(), r.Triggers(r.Cluster)) == "" &&
-		r.Coverage.TriggerFor(r.wanted(), []crashpoint.Trigger{crashpoint.FirstStart}) != "" {
+	text := fmt.Sprintf("did not reach the crash point %q", r.chooser.wanted())
+	if r.Trigger != crashpoint.FirstStart && r.Coverage.TriggerFor(r.chooser.wanted(), r.Triggers(r.Cluster)) == "" &&
+		r.Coverage.TriggerFor(r.chooser.wanted(), []crashpoint.Trigger{crashpoint.FirstStart}) != "" {
 		return text + ", which was seen only during the first start (add =" + string(crashpoint.FirstStart) + ")"
 	}
-	closest := crashpoint.Closest(r.wanted(), r.Coverage.Summary().Seen, 5)
+	closest := crashpoint.Closest(r.chooser.wanted(), r.Coverage.Summary().Seen, 5)
 	if len(closest) == 0 {
 		return text + ", and the nodes wrote nothing to their data directories"
 	}
 	return text + `; the closest ones seen are "` + strings.Join(closest, `", "`) + `"`
-}
-
-// choose returns an attempt of this injection, the first being try 0.
-func (r *injection) choose(triggers []crashpoint.Trigger, try int) (a crashpoint.Attempt) {
-	switch {
-	case r.Pattern != "":
-		mode := map[string]crashpoint.Mode{"kill": cmp.Or(r.Mode, crashpoint.After), "fail": crashpoint.Fail}
-		a.Plan = crashpoint.Plan{Pattern: r.Pattern, PatternMode: cmp.Or(mode[r.Action], crashpoint.Hold)}
-		a.Trigger = r.Coverage.TriggerFor(r.Pattern, triggers)
-		if a.Trigger == "" || try%2 == 1 {
-			a.Trigger = r.Coverage.LeastUsed(triggers)
-		}
-		if try == 0 && r.Repeat != nil && slices.Contains(triggers, r.Repeat.Install.Trigger) {
-			a.Trigger = r.Repeat.Install.Trigger
-		}
-	case r.Repeat != nil:
-		a = repeatAttempt(r.Repeat.Install)
-		if !slices.Contains(triggers, a.Trigger) { // it was recorded in another environment
-			a.Trigger = triggers[try%len(triggers)]
-		}
-	default:
-		a = r.Coverage.Choose(triggers, r.scene.Rand)
-	}
-	a.Plan.Seed = r.seed
-	return a
-}
-
-func repeatAttempt(recorded *nemesis.CrashPoint) crashpoint.Attempt {
-	a := crashpoint.Attempt{Trigger: recorded.Trigger, Long: recorded.Long, Everywhere: recorded.Everywhere}
-	a.Plan.Points = map[string]crashpoint.Mode{}
-	for _, c := range recorded.AttemptHits() {
-		a.Plan.Points[c.Hit.Point] = c.Hit.Mode
-	}
-	return a
 }
 
 // subject returns the node that a trigger is for. Except in a sweep, no other node is armed.
@@ -211,7 +160,7 @@ func (r *injection) triggerOfPeers(t crashpoint.Trigger) crashpoint.Trigger {
 func (r *injection) arm(ctx context.Context, node string, t crashpoint.Trigger,
 	plan crashpoint.Plan) (*crashpoint.Hit, error) {
 	report, err := r.points.CrashPoints(ctx, node, crashpoint.Request{Arm: &plan})
-	r.Coverage.Saw(t, report.Seen)
+	r.Coverage.Collect(t, report)
 	return report.Hit, err
 }
 
@@ -264,25 +213,25 @@ func (r *injection) count(ctx context.Context, a crashpoint.Attempt, record *nem
 	r.Coverage.Record(a, record.Hit)
 	counted := map[string]bool{}
 	for i, c := range record.AttemptHits() {
-		if i > 0 && !counted[c.Hit.Point] { // a second count would skip one of the point's variants
+		class := r.Coverage.ClassOf(c.Hit.Point)
+		if i > 0 && !counted[class] { // a second count would skip one of the class's variants
 			r.Coverage.RecordHit(c.Hit)
 		}
-		counted[c.Hit.Point] = true
+		counted[class] = true
 	}
 	_ = r.Coverage.Save() // in case coup is killed; the runner saves again at the end, and reports a failure
 	return err
 }
 
+// scopeOf returns the nodes that a hit affects.
 func (r *injection) scopeOf(hit *crashpoint.Hit) crashpoint.Scope {
 	switch {
-	case r.Pattern != "" || r.afterHit == crashpoint.FirstStart && !r.recovered:
-		return r.Scope
-	case r.Repeat == nil:
-		return r.Coverage.Next(hit.Point).Scope
 	case r.recovered:
-		return r.Repeat.Recovery.Chain()[len(r.recovery)].Scope
+		return r.chooser.scope(hit, 1+len(r.recovery))
+	case r.afterHit == crashpoint.FirstStart: // it was chosen before the nodes were armed
+		return r.Scope
 	}
-	return r.Repeat.Install.Scope
+	return r.chooser.scope(hit, 0)
 }
 
 func (r *injection) targets(scope crashpoint.Scope) []string {
@@ -381,10 +330,12 @@ func (r *injection) hitRecovery(ctx context.Context) {
 		if r.afterHit == crashpoint.Restart && time.Since(r.installed) >= minLag && len(r.down) < len(r.order) {
 			r.afterHit = crashpoint.Lag
 		}
-		a, ok := r.chooseRecovery(time.Since(begun))
+		a, ok := r.chooser.inRecovery(recovery{trigger: r.afterHit, hits: r.recovery, spent: time.Since(begun),
+			subjectDown: slices.Contains(r.down, r.node)})
 		if !ok {
 			return
 		}
+		a.Plan.Seed = r.seed + 1 + uint64(len(r.recovery))
 		r.recovered = true
 		var killed nemesis.Outcome
 		record, _ := r.attempt(ctx, a, func(hit *nemesis.CrashPoint) { killed = r.act(ctx, hit) })
@@ -396,35 +347,4 @@ func (r *injection) hitRecovery(ctx context.Context) {
 		}
 		r.recovery = append(r.recovery, record)
 	}
-}
-
-// chooseRecovery returns the next attempt to make while the node recovers, if there is to be one. spent is the time
-// that the earlier ones took.
-func (r *injection) chooseRecovery(spent time.Duration) (a crashpoint.Attempt, ok bool) {
-	sweep, sweeping := r.Coverage.ChooseSweep(r.afterHit)
-	switch hits := len(r.recovery); {
-	case r.Pattern != "", r.Repeat != nil && hits == len(r.Repeat.Recovery.Chain()):
-		return a, false
-	case r.Repeat != nil:
-		a = repeatAttempt(r.Repeat.Recovery.Chain()[hits])
-	case hits < maxRecoveryHits && spent <= recoveryHitTime && slices.Contains(r.down, r.node):
-		a = r.Coverage.Choose([]crashpoint.Trigger{r.afterHit}, r.scene.Rand)
-		// A failed call would have to be recorded with the installation, because it excuses later crashes.
-		maps.DeleteFunc(a.Plan.Points, func(_ string, m crashpoint.Mode) bool { return m == crashpoint.Fail })
-		for _, earlier := range r.recovery { // the node must get past these to reach the rest of its recovery
-			delete(a.Plan.Points, earlier.Hit.Point)
-			a.Expected = nemesis.Without(a.Expected, earlier.Hit.Point)
-		}
-	case sweeping && hits < maxSweepHits && spent <= sweepHitTime:
-		a = sweep
-	case r.urgentTries >= maxUrgentHits && hits >= maxRecoveryHits+maxUrgentHits:
-		return a, false
-	default:
-		r.urgentTries++
-		if a = r.Coverage.ChooseUrgent(r.afterHit); len(a.Plan.Points) == 0 {
-			return a, false
-		}
-	}
-	a.Plan.Seed = r.seed + 1 + uint64(len(r.recovery))
-	return a, true
 }

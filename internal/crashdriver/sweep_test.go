@@ -134,7 +134,7 @@ func TestRenamesStayArmedAfterTheLastSweepOfARecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, coverage := restarting{newGreeting()}, new(crashpoint.Coverage)
 		for i := range 100 {
-			coverage.Saw(crashpoint.Restart, map[string]int{fmt.Sprint("create ", i): 100})
+			coverage.Saw(crashpoint.Restart, map[string]int{fmt.Sprint("log ", i): 100})
 			coverage.Record(crashpoint.Attempt{Trigger: crashpoint.Restart}, nil)
 		}
 		coverage.Saw(crashpoint.Serve, map[string]int{renamePoint: 1})

@@ -2,11 +2,9 @@ package runner
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
 
@@ -32,20 +30,6 @@ type crashPoints struct {
 	replayed   []nemesis.Planned
 }
 
-var unsafeInFileName = regexp.MustCompile(`[^A-Za-z0-9@._-]+`)
-
-// coverageFile returns the path of the coverage file of the program under test. Any change to the program gives a new
-// file, because coverage of old code says nothing about new code.
-func (r *running) coverageFile() string {
-	identity := r.System.Name() + " " + r.info.Versions[r.System.Name()]
-	if r.info.Program != nil {
-		identity += " " + r.info.Program.SHA256
-	}
-	name := unsafeInFileName.ReplaceAllString(filepath.Base(r.System.Name()), "_")
-	sum := sha256.Sum256([]byte(identity))
-	return filepath.Join(r.Options.Results, "crash-points", fmt.Sprintf("%s-%x.json", name, sum[:6]))
-}
-
 // covered returns a copy of the faults with the run's crash point coverage attached.
 func (c crashPoints) covered(faults []nemesis.Fault) []nemesis.Fault {
 	faults = slices.Clone(faults)
@@ -64,7 +48,7 @@ func (r *running) watchCrashPoints(ctx context.Context) bool {
 	}
 	r.crash.coverage = new(crashpoint.Coverage)
 	if r.Options.Schedule == nil && r.cluster.Environment() != simulatedEnvironment {
-		r.crash.coverage, r.crash.damaged = crashpoint.Open(r.coverageFile())
+		r.crash.coverage, r.crash.damaged = identifyBuild(r.System, r.info).openCoverage(r.Options.Results)
 	}
 	for _, f := range r.crash.firstStart {
 		if err := f.Check(r.cluster); err != nil {
@@ -91,17 +75,13 @@ func (r *running) reportCrashPoints(ctx context.Context) {
 		_ = nemesis.CollectCrashPoints(ctx, r.cluster, coverage, crashpoint.Load) // the run may have lost a machine
 	}
 	if r.crash.damaged != nil {
-		r.noteCrashPoints("The crash point coverage file could not be used and was rebuilt: %v.", r.crash.damaged)
+		r.noteCrashPoints("A crash point coverage file could not be used, so the search lacks its counts: %v.", r.crash.damaged)
 	}
 	if err := coverage.Save(); err != nil {
 		r.noteCrashPoints("The crash point coverage could not be saved, so the next run starts over: %v.", err)
 	}
 	s := coverage.Summary()
-	text := fmt.Sprintf("This run saw %s and hit %d.", format.Of(len(s.SeenNow), "crash point"), len(s.HitNow))
-	if coverage.Path() != "" {
-		text += fmt.Sprintf(" All runs of this program have seen %d, hit %d (%d first in this run) and never hit %d.",
-			len(s.Seen), len(s.Seen)-len(s.NeverHit), len(s.FirstHit), len(s.NeverHit))
-	}
+	text := describeCoverage(s, coverage.Path() != "")
 	if len(s.NeverHit) > 0 && slices.Contains(nemesis.Names(r.Faults), nemesis.CrashPointSearch) {
 		text += " More time is likely to cover more."
 	}
@@ -109,19 +89,47 @@ func (r *running) reportCrashPoints(ctx context.Context) {
 		r.problem("The list of crash points could not be written: %v.", err)
 	}
 	r.noteCrashPoints("%s They are listed in %s.", text, fileCrashPoints)
+	if s.Dropped > 0 {
+		r.info.Scope.Note(fmt.Sprintf("The program has more classes of crash points than the limit of %d, so coup "+
+			"dropped a point %s. It keeps those of a recovery, and then the most common.", crashpoint.MaxClasses,
+			format.Of(s.Dropped, "time")))
+	}
 }
 
-// listCrashPoints returns one line for each point, grouped by coverage.
+// describeCoverage returns the counts of a summary. saved reports whether the coverage includes earlier runs.
+func describeCoverage(s crashpoint.Summary, saved bool) string {
+	classes := "classes"
+	if len(s.SeenNow) == 1 {
+		classes = "class"
+	}
+	text := fmt.Sprintf("This run saw %d %s of crash points and hit %d.", len(s.SeenNow), classes, len(s.HitNow))
+	if saved {
+		text += fmt.Sprintf(" All runs of this build have seen %d, hit %d (%d first in this run) and never hit %d.",
+			len(s.Seen), len(s.Seen)-len(s.NeverHit), len(s.FirstHit), len(s.NeverHit))
+	}
+	if n := len(s.HitInOtherBuilds); n > 0 {
+		text += fmt.Sprintf(" Earlier builds hit %d of those.", n)
+	}
+	if n := len(s.Discarded); n > 0 {
+		text += fmt.Sprintf(" Not counted: %d in directories that a recovery deletes without reading them.", n)
+	}
+	return text
+}
+
+// listCrashPoints returns one line for each class, grouped by coverage.
 func listCrashPoints(s crashpoint.Summary) (text []byte) {
-	earlier := slices.DeleteFunc(slices.Clone(s.Seen), func(point string) bool {
-		return slices.Contains(s.NeverHit, point) || slices.Contains(s.HitNow, point)
-	})
 	for _, group := range []struct {
-		label  string
-		points []string
-	}{{"never hit", s.NeverHit}, {"hit", s.HitNow}, {"hit earlier", earlier}} {
-		for _, point := range group.points {
-			text = fmt.Appendf(text, "%s\t%s\n", group.label, point)
+		label   string
+		classes []string
+	}{
+		{"never hit", nemesis.Without(s.NeverHit, s.HitInOtherBuilds...)},
+		{"hit only in another build", s.HitInOtherBuilds},
+		{"hit", s.HitNow},
+		{"hit earlier", nemesis.Without(s.Seen, slices.Concat(s.NeverHit, s.HitNow)...)},
+		{"not read by a recovery", s.Discarded},
+	} {
+		for _, class := range group.classes {
+			text = fmt.Appendf(text, "%s\t%s\n", group.label, class)
 		}
 	}
 	return text

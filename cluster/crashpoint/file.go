@@ -1,0 +1,158 @@
+package crashpoint
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+
+	"coup/internal/plaintext"
+)
+
+// coverageVersion is the version of the coverage file's format, including the way points are named. A file of version 1
+// has the counts of a single build, and no classes.
+const coverageVersion = 2
+
+// Open is OpenBuild for a program that has only one build.
+func Open(path string) (*Coverage, error) { return OpenBuild(path, "") }
+
+// OpenBuild returns the coverage of a system that is stored in a file, which need not exist. build identifies the
+// program that is about to run. If the file is damaged or has a later version, OpenBuild renames it, and returns an
+// empty Coverage together with an error that says so.
+func OpenBuild(path, build string) (*Coverage, error) {
+	c := &Coverage{path: path, build: build}
+	var err error
+	if c.total, err = readRecord(path, build); err != nil {
+		err = setAside(path, err)
+	}
+	c.add(record{})
+	return c, err
+}
+
+// Import adds the counts in another coverage file, which it leaves unchanged. A file of version 1 does not name its
+// build, so the caller must.
+func (c *Coverage) Import(path, build string) error {
+	stored, err := readRecord(path, build)
+	if err == nil {
+		c.add(stored)
+	}
+	return err
+}
+
+// readRecord reads a coverage file. The record of a missing file has version 0.
+func readRecord(path, buildOfVersion1 string) (r record, err error) {
+	text, err := plaintext.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return record{}, nil
+	} else if err != nil {
+		return record{}, err
+	}
+	var stored record
+	if err = json.Unmarshal(text, &stored); err == nil {
+		err = stored.validate()
+	}
+	if err != nil {
+		return record{}, fmt.Errorf("%s: %w", path, err)
+	}
+	if stored.Version == 1 {
+		stored.Builds = []build{{buildOfVersion1, stored.Triggers}}
+		for name, p := range stored.Classes {
+			p.Builds = map[string]int{buildOfVersion1: p.hits()}
+			stored.Classes[name] = p
+		}
+		r.add(stored) // merges its points into classes
+		stored = r
+	}
+	stored.Version = coverageVersion
+	return stored, nil
+}
+
+func (r record) validate() error {
+	if r.Version < 1 || r.Version > coverageVersion {
+		return fmt.Errorf("it has version %d, and this program reads versions 1 to %d", r.Version, coverageVersion)
+	}
+	numbers := slices.Collect(maps.Values(r.Triggers))
+	for _, b := range r.Builds {
+		numbers = slices.AppendSeq(numbers, maps.Values(b.Triggers))
+	}
+	for name, p := range r.Classes {
+		if OpOf(name) == "" || len(name) > maxName || strings.ContainsFunc(name, unicode.IsControl) {
+			return fmt.Errorf("%.200q is not a crash point", name)
+		}
+		numbers = slices.AppendSeq(append(numbers, p.Misses, p.LastHit), maps.Values(p.Builds))
+		numbers = slices.AppendSeq(slices.AppendSeq(numbers, maps.Values(p.Seen)), maps.Values(p.Hits))
+	}
+	if i := slices.IndexFunc(numbers, func(n int) bool { return n < 0 || int64(n) > 1<<50 }); i >= 0 {
+		return fmt.Errorf("%d is not a valid count", numbers[i])
+	}
+	return nil
+}
+
+// setAside renames a file that cannot be read because of an error, and adds the new name to that error.
+func setAside(path string, cause error) error {
+	aside, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".damaged-")
+	if err == nil {
+		if err = errors.Join(aside.Close(), os.Rename(path, aside.Name())); err != nil {
+			_ = os.Remove(aside.Name())
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%w; it could not be renamed: %w", cause, err)
+	}
+	return fmt.Errorf("%w; it was renamed to %s", cause, filepath.Base(aside.Name()))
+}
+
+// Path returns the path of the coverage file, or "" if there is none.
+func (c *Coverage) Path() string { return c.path }
+
+// Save adds the counts since the last Save to the file, and loads those that concurrent runs have added. If two runs
+// save at the same instant, one may lose those counts, and some points are then hit once more than necessary. A file
+// that has been damaged since it was opened is renamed, and the next Save writes a new one.
+func (c *Coverage) Save() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.path == "" {
+		return nil
+	}
+	merged, err := readRecord(c.path, c.build)
+	switch {
+	case err != nil:
+		return setAside(c.path, err)
+	case merged.Version == 0:
+		merged = c.total
+	default:
+		merged.add(c.unsaved)
+		merged.add(record{Builds: []build{{ID: c.build}}})
+	}
+	merged.Version = coverageVersion
+	text, err := json.MarshalIndent(merged, "", " ")
+	if err == nil {
+		err = replaceFile(c.path, append(text, '\n'))
+	}
+	if err == nil {
+		c.total, c.unsaved = merged, record{}
+	}
+	return err
+}
+
+func replaceFile(path string, content []byte) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	file, err := os.CreateTemp(filepath.Dir(path), ".new-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(file.Name())
+	_, err = file.Write(content)
+	if err := errors.Join(err, file.Close(), os.Chmod(file.Name(), 0o644)); err != nil {
+		return err
+	}
+	return os.Rename(file.Name(), path)
+}

@@ -167,9 +167,9 @@ func (g *guard) explain(c counterexample, evidence record.Evidence, options regi
 			"That result is impossible in each state that the earlier operations can lead to: "+
 				hist.List(s.culpritStates, maxStates)+".")
 	}
-	heading := fmt.Sprintf("These operations on %s contradict the model:", c.key)
+	heading := fmt.Sprintf("The model forbids this history of %s on %s:", format.Of(len(ops), "operation"), c.key)
 	if len(ops) > maxListed {
-		heading = fmt.Sprintf("%d operations on %s contradict the model. These are the last %d:", len(ops), c.key, maxListed)
+		heading = fmt.Sprintf("The model forbids a history of %d operations on %s, which ends with these:", len(ops), c.key)
 	}
 	reason.Details = append(reason.Details, heading)
 	listed := slices.SortedStableFunc(slices.Values(ops), func(a, b history.Op) int {

@@ -82,7 +82,7 @@ func (c *liveCheck) take(e *history.Event) error {
 func (c *liveCheck) poll(now time.Duration) {
 	if c.recheck != nil && c.found == "" {
 		if r := c.recheck.poll(now); r != nil {
-			c.report(fmt.Sprintf("the %s checker found a violation: %s", r.Checker, r.Text))
+			c.report(fmt.Sprintf("the checker %q found a violation", r.Checker))
 		}
 	}
 }

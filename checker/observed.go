@@ -25,7 +25,7 @@ func observes(op *history.Op) (reveals bool) {
 		txn.Scans(op.Out, func(string) { reveals = true })
 		return reveals
 	}
-	return op.F.Answers() || op.F == history.CAS
+	return op.F.HasResult() || op.F == history.CAS
 }
 
 // unobserved returns a sentence if a checker cannot pass the operations of a model, because objects were changed and
@@ -34,7 +34,7 @@ func unobserved(name string, ops []history.Op) string {
 	reveals, properties := observes, model.PropertiesOf(name)
 	if properties.Observer != "" {
 		reveals = func(op *history.Op) bool { return op.F == properties.Observer && op.Outcome == history.OK }
-	} else if !slices.ContainsFunc(model.Does(name), history.F.Answers) {
+	} else if !slices.ContainsFunc(model.Does(name), history.F.HasResult) {
 		return "" // the outcomes are all that the model has
 	}
 	keys := changedOnly{reveals: reveals}

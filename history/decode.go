@@ -164,7 +164,7 @@ func (u *Unquoter) Result(e *Event) {
 	if u.strings.Load() {
 		return
 	}
-	if e.Held = unquote(e.Held); e.Type == OK && e.F.Answers() && e.F != Acquire {
+	if e.Held = unquote(e.Held); e.Type == OK && e.F.HasResult() && e.F != Acquire {
 		e.Value = unquote(e.Value)
 	}
 }

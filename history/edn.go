@@ -81,13 +81,13 @@ func ScanEDN(r io.Reader, yield func([]Event) error) error {
 	if !again {
 		text, err := io.ReadAll(r)
 		if err != nil {
-			return unreadable("", err)
+			return readError("", err)
 		}
 		file = bytes.NewReader(text)
 	}
 	each := func(yield func(element) error) error {
 		if _, err := file.Seek(0, io.SeekStart); err != nil {
-			return unreadable("", err)
+			return readError("", err)
 		}
 		return operations(bufio.NewReaderSize(plaintext.NewReader(file), 1<<16), yield)
 	}
@@ -98,10 +98,10 @@ func ScanEDN(r io.Reader, yield func([]Event) error) error {
 	if err := seen.foreign(); err != nil {
 		return err
 	}
-	s := ednScan{firstPass: seen, yield: yield, keys: keys{kinds: make(map[string]byte), asked: make(map[int]Event),
+	s := ednScan{firstPass: seen, yield: yield, keys: keys{kinds: make(map[string]byte), invoked: make(map[int]Event),
 		objects: seen.of.others || !seen.named, keyed: seen.of.keyed && seen.of.asked && seen.named,
 		pairs: seen.of.pairsAreValues()}, index: -1, last: -1}
-	if seen.answersAlone() {
+	if seen.onlyCompletions() {
 		s.ahead = true
 		if err := each(s.event); err != nil {
 			return err
@@ -161,9 +161,9 @@ func (l *firstPass) foreign() error {
 	return &FormatError{Line: e.line, What: what, Foreign: !l.operation}
 }
 
-// answersAlone reports whether the history has only the completions of transactions, as some of Elle's examples do.
+// onlyCompletions reports whether the history has only the completions of transactions, as some of Elle's examples do.
 // Each transaction then gets its own process, and all are treated as concurrent.
-func (l *firstPass) answersAlone() bool { return !l.invoked && !l.named }
+func (l *firstPass) onlyCompletions() bool { return !l.invoked && !l.named }
 
 // ednScan converts EDN operations to events.
 type ednScan struct {
@@ -186,12 +186,12 @@ func (s *ednScan) event(m element) error {
 	if !s.named { // Elle's examples omit :f, because all operations are transactions
 		m.items = append(m.items, element{text: ":f"}, element{text: ":txn"})
 	}
-	if !s.processes || s.answersAlone() {
+	if !s.processes || s.onlyCompletions() {
 		if m.field(":type").text == ":invoke" && s.count > 0 {
 			s.process++
 		}
 		process := s.process
-		if s.answersAlone() {
+		if s.onlyCompletions() {
 			process = s.count
 		}
 		m.items = append([]element{{text: ":process"}, {text: strconv.Itoa(process)}}, m.items...)
@@ -209,7 +209,7 @@ func (s *ednScan) event(m element) error {
 	if s.ahead {
 		e.Type, e.Error = Invoke, ""
 	}
-	if !s.timed || s.answersAlone() {
+	if !s.timed || s.onlyCompletions() {
 		e.Time, e.Untimed = time.Duration(e.Index)*time.Second, true
 	}
 	e.Time = max(e.Time, s.last+1)
@@ -231,16 +231,16 @@ func (s *ednScan) event(m element) error {
 // operations calls yield for each operation in the input, which is a sequence of maps, one vector or list of maps, or a
 // Jepsen log.
 func operations(r *bufio.Reader, yield func(element) error) error {
-	c := cutter{in: r, line: 1}
+	c := splitter{in: r, line: 1}
 	first, err := c.first()
 	if err != nil {
-		return unreadable("", err)
+		return readError("", err)
 	}
 	if !strings.ContainsRune("{[(#;", rune(first)) {
 		const sniffed = 1 << 20 // number of bytes examined to recognize a log
 		head, err := io.ReadAll(io.LimitReader(r, sniffed))
 		if err != nil {
-			return unreadable("", err)
+			return readError("", err)
 		}
 		all := io.MultiReader(bytes.NewReader(head), r)
 		if isLog(strings.ToValidUTF8(string(head), "\uFFFD")) {
@@ -299,7 +299,7 @@ func (e element) event(keys *keys) (event Event, err error) {
 		return n
 	}
 	event.Index = number(":index", -1)
-	event.Time = time.Duration(max(0, min(number(":time", -1), latest)))
+	event.Time = time.Duration(max(0, min(number(":time", -1), maxTime)))
 	event.Attempts = int(number(ednAttempts, 0))
 	event.Revision, event.StoreRevision, event.Term = uint64(number(ednRevision, 0)), uint64(number(ednStore, 0)),
 		uint64(number(ednTerm, 0))
@@ -314,18 +314,18 @@ func (e element) event(keys *keys) (event Event, err error) {
 	} else if event.Held, err = held.register(false); err != nil {
 		return event, err
 	}
-	if asked, open := keys.asked[event.Process]; open && (event.Type == Fail || event.Type == Info) {
-		return unanswered(event, asked, e.field(":value")), nil
+	if asked, open := keys.invoked[event.Process]; open && (event.Type == Fail || event.Type == Info) {
+		return withoutResult(event, asked, e.field(":value")), nil
 	}
 	if event, err = keys.event(event, e); err == nil && event.Type == Invoke {
-		keys.asked[event.Process] = event
+		keys.invoked[event.Process] = event
 	}
 	return event, err
 }
 
-// unanswered fills in a Fail or Info event with the key and value of its invocation. It does not trust the event's own
-// value, because early Jepsen suites wrote :timed-out there.
-func unanswered(event, asked Event, value element) Event {
+// withoutResult fills in a Fail or Info event with the key and value of its invocation. It does not trust the event's
+// own value, because early Jepsen suites wrote :timed-out there.
+func withoutResult(event, asked Event, value element) Event {
 	event.Key, event.Value = asked.Key, asked.Value
 	if why, scalar := value.scalar(); event.Error == "" && scalar && why != asked.Value {
 		text, _ := why.(Text)
@@ -355,9 +355,9 @@ func (k *keys) event(event Event, e element) (_ Event, err error) {
 	return event, err
 }
 
-// latest is the maximum timestamp of an event. It is far beyond any real history, and leaves room to add to it without
+// maxTime is the maximum timestamp of an event. It is far beyond any real history, and leaves room to add to it without
 // overflow.
-const latest = math.MaxInt64 / 2
+const maxTime = math.MaxInt64 / 2
 
 // keys tracks the keys seen so far in a history, and how they are written.
 type keys struct {
@@ -365,7 +365,7 @@ type keys struct {
 	kinds          map[string]byte // element kind of each key, by name
 	objects, keyed bool            // see the type objects
 	pairs          bool            // a pair is a register's value, and not a tuple
-	asked          map[int]Event   // the latest invocation, by process
+	invoked        map[int]Event   // the latest invocation, by process
 }
 
 // split separates the key from a value that is a jepsen.independent tuple, [key value].

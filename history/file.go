@@ -107,7 +107,7 @@ func ReadFile(path string) (events []Event, torn bool, err error) {
 func DecodeLines[T any](r io.Reader, path string) (values []T, torn bool, err error) {
 	data, err := io.ReadAll(&lineLimiter{r: plaintext.NewReader(r)})
 	if err != nil {
-		return nil, false, unreadable(path, err)
+		return nil, false, readError(path, err)
 	}
 	if text := bytes.TrimRight(data, " \t\n"); bytes.IndexByte(data[len(text):], '\n') >= 0 {
 		data = append(text, '\n') // ignore trailing blank lines
@@ -116,7 +116,7 @@ func DecodeLines[T any](r io.Reader, path string) (values []T, torn bool, err er
 		text, rest, whole := bytes.Cut(data, []byte{'\n'})
 		var value T
 		if err := decodeStrictly(text, &value); err != nil {
-			if !whole && cutShort(text) {
+			if !whole && isTruncated(text) {
 				return values, true, nil
 			}
 			return nil, false, &FormatError{Path: path, Line: number, What: err.Error()}
@@ -127,8 +127,8 @@ func DecodeLines[T any](r io.Reader, path string) (values []T, torn bool, err er
 	return values, false, nil
 }
 
-// unreadable wraps a read error. An invalid encoding becomes a *FormatError, and an I/O error does not.
-func unreadable(path string, err error) error {
+// readError wraps a read error. An invalid encoding becomes a *FormatError, and an I/O error does not.
+func readError(path string, err error) error {
 	if damage, is := errors.AsType[*FormatError](err); is {
 		damage.Path = path
 		return damage

@@ -127,9 +127,9 @@ func parseKey(data json.RawMessage) (key string, err error) {
 	return "", fmt.Errorf(`"key" must be a string or a whole number, not %.40s`, data)
 }
 
-// foreign returns an error if the name of an unknown field looks like a misspelling of a known one, because ignoring it
-// would lose data. Other unknown fields are annotations, and are ignored.
-func foreign(name string) error {
+// checkUnknownField returns an error if the name of an unknown field looks like a misspelling of a known one, because
+// ignoring it would lose data. Other unknown fields are annotations, and are ignored.
+func checkUnknownField(name string) error {
 	if meant := plaintext.DidYouMean(name, names); meant != "" {
 		return fmt.Errorf("unknown field %q%s", name, meant)
 	}
@@ -150,7 +150,7 @@ func (e *Event) UnmarshalJSON(data []byte) error {
 	}
 	for name := range all {
 		if !slices.ContainsFunc(names, func(known string) bool { return strings.EqualFold(known, name) }) {
-			if err := foreign(name); err != nil {
+			if err := checkUnknownField(name); err != nil {
 				return err
 			}
 		}

@@ -36,9 +36,9 @@ func (l *lineLimiter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// cutShort reports whether line is only the beginning of a JSON value, as a killed writer leaves it. After a power
+// isTruncated reports whether line is only the beginning of a JSON value, as a killed writer leaves it. After a power
 // loss, it may be followed by zeros.
-func cutShort(line []byte) bool {
+func isTruncated(line []byte) bool {
 	err := json.NewDecoder(bytes.NewReader(bytes.TrimRight(line, "\x00"))).Decode(new(json.RawMessage))
 	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
 }

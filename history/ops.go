@@ -22,7 +22,7 @@ type Op struct {
 	F       F
 	Key     string
 	In      Value         // the argument; nil for a read
-	Out     Value         // the result on OK (see F.Answers); nil if a read found the key absent
+	Out     Value         // the result on OK (see F.HasResult); nil if a read found the key absent
 	Held    Value         // see Event.Held
 	Invoke  time.Duration // since the run began
 	Return  time.Duration // Never when Outcome is Info
@@ -164,7 +164,7 @@ func (op *Op) end(e *Event) error {
 		return fmt.Errorf("a %s that completes as %s cannot use a lease: only a successful read can", e.F, e.Type)
 	case e.Held != nil && (op.F != CAS || e.Type != Fail):
 		return fmt.Errorf("a %s that completes as %s cannot report a held value: only a failed cas can", e.F, e.Type)
-	case op.F.Answers() && e.Type == OK:
+	case op.F.HasResult() && e.Type == OK:
 		switch e.Value.(type) {
 		case Pair, Change:
 			return fmt.Errorf("a %s cannot return %v", e.F, e.Value)

@@ -13,19 +13,19 @@ import (
 // A parser is a fast path for events in the form that Writer produces. It avoids encoding/json, which is ten times
 // slower. For any other input it falls back to Event.UnmarshalJSON, which defines the format and produces the errors.
 type parser struct {
-	texts   map[string]string // interned strings, since keys, nodes and errors recur
-	remarks map[string]bool   // names of fields that other programs added, which are ignored
-	at      int
-	line    []byte
-	lost    bool // the fast path met unsupported input, so its result is invalid
+	texts       map[string]string // interned strings, since keys, nodes and errors recur
+	annotations map[string]bool   // names of fields that other programs added, which are ignored
+	at          int
+	line        []byte
+	unsupported bool // the fast path met unsupported input, so its result is invalid
 }
 
-// mostTexts limits the number of strings that a parser interns.
-const mostTexts = 1 << 14
+// maxInterned limits the number of strings that a parser interns.
+const maxInterned = 1 << 14
 
 // event parses a line into e.
 func (p *parser) event(line []byte, e *Event) error {
-	p.line, p.at, p.lost = line, 0, false
+	p.line, p.at, p.unsupported = line, 0, false
 	*e = Event{Index: unnumbered, Untimed: true}
 	if p.fast(e) {
 		return nil
@@ -49,7 +49,7 @@ func (p *parser) fast(e *Event) bool {
 	has := 0
 	var value, held []byte
 	p.expect('{')
-	for more := true; more && !p.lost; more = p.skip(',') {
+	for more := true; more && !p.unsupported; more = p.skip(',') {
 		name := p.quoted()
 		p.expect(':')
 		switch string(name) {
@@ -88,28 +88,28 @@ func (p *parser) fast(e *Event) bool {
 		case "attempts":
 			e.Attempts = int(p.number())
 		default:
-			if !p.remarks[string(name)] {
-				if p.lost || slices.Contains(names, strings.ToLower(string(name))) || foreign(string(name)) != nil {
+			if !p.annotations[string(name)] {
+				if p.unsupported || slices.Contains(names, strings.ToLower(string(name))) || checkUnknownField(string(name)) != nil {
 					return false
 				}
-				if p.remarks == nil {
-					p.remarks = make(map[string]bool)
+				if p.annotations == nil {
+					p.annotations = make(map[string]bool)
 				}
-				p.remarks[string(name)] = len(p.remarks) < mostTexts
+				p.annotations[string(name)] = len(p.annotations) < maxInterned
 			}
 			p.raw()
 		}
 	}
 	p.expect('}')
 	p.blank()
-	if p.lost || has != hasAll || p.at != len(p.line) {
+	if p.unsupported || has != hasAll || p.at != len(p.line) {
 		return false
 	}
 	if e.Value = p.value(value, e.F == CAS); held != nil {
 		e.Held = p.value(held, false)
-		p.lost = p.lost || e.Held == nil
+		p.unsupported = p.unsupported || e.Held == nil
 	}
-	return !p.lost && (e.Type != Invoke || fits(e.F, e.Value))
+	return !p.unsupported && (e.Type != Invoke || fits(e.F, e.Value))
 }
 
 func (p *parser) blank() {
@@ -130,7 +130,7 @@ func (p *parser) skip(c byte) bool {
 	return false
 }
 
-func (p *parser) expect(c byte) { p.lost = !p.skip(c) || p.lost }
+func (p *parser) expect(c byte) { p.unsupported = !p.skip(c) || p.unsupported }
 
 // quoted reads a string of plain ASCII.
 func (p *parser) quoted() []byte {
@@ -145,7 +145,7 @@ func (p *parser) quoted() []byte {
 			break
 		}
 	}
-	p.lost = true
+	p.unsupported = true
 	return nil
 }
 
@@ -155,7 +155,7 @@ func (p *parser) intern(raw []byte) string {
 	if text, known := p.texts[string(raw)]; known {
 		return text
 	}
-	if p.texts == nil || len(p.texts) >= mostTexts {
+	if p.texts == nil || len(p.texts) >= maxInterned {
 		p.texts = make(map[string]string)
 	}
 	text := string(raw)
@@ -167,13 +167,13 @@ func (p *parser) intern(raw []byte) string {
 func (p *parser) number() int64 {
 	p.blank()
 	n, length := digits(p.line[p.at:])
-	p.at, p.lost = p.at+length, p.lost || length == 0
+	p.at, p.unsupported = p.at+length, p.unsupported || length == 0
 	return n
 }
 
 func (p *parser) natural() uint64 {
 	n := p.number()
-	p.lost = p.lost || n < 0
+	p.unsupported = p.unsupported || n < 0
 	return uint64(n)
 }
 
@@ -210,7 +210,7 @@ func (p *parser) kind() Type {
 			return t
 		}
 	}
-	p.lost = true
+	p.unsupported = true
 	return ""
 }
 
@@ -222,14 +222,14 @@ func (p *parser) function() F {
 		}
 	}
 	f := F(p.intern(text))
-	p.lost = p.lost || !f.known()
+	p.unsupported = p.unsupported || !f.known()
 	return f
 }
 
 // readTrue reads the literal true. Writer never writes false.
 func (p *parser) readTrue() bool {
 	p.blank()
-	p.lost = p.lost || !bytes.HasPrefix(p.line[p.at:], []byte("true"))
+	p.unsupported = p.unsupported || !bytes.HasPrefix(p.line[p.at:], []byte("true"))
 	p.at = min(p.at+len("true"), len(p.line))
 	return true
 }
@@ -238,7 +238,7 @@ func (p *parser) readTrue() bool {
 func (p *parser) raw() []byte {
 	p.blank()
 	from, depth := p.at, 0
-	for ; p.at < len(p.line) && !p.lost; p.at++ {
+	for ; p.at < len(p.line) && !p.unsupported; p.at++ {
 		switch p.line[p.at] {
 		case '"':
 			p.quoted()
@@ -248,14 +248,14 @@ func (p *parser) raw() []byte {
 		case ']':
 			depth--
 		case '{':
-			p.lost = true // an object, as in an annotation, needs the slow path
+			p.unsupported = true // an object, as in an annotation, needs the slow path
 		case ',', '}':
 			if depth == 0 {
 				return p.line[from:p.at]
 			}
 		}
 	}
-	p.lost = true
+	p.unsupported = true
 	return nil
 }
 
@@ -279,7 +279,7 @@ func (p *parser) value(text []byte, change bool) Value {
 		return List{string(text)}
 	}
 	v, err := parseValue(bytes.TrimSpace(text), change)
-	p.lost = p.lost || err != nil || !json.Valid(text) // parseValue accepts more number formats than JSON does
+	p.unsupported = p.unsupported || err != nil || !json.Valid(text) // parseValue accepts more number formats than JSON does
 	return v
 }
 

@@ -41,10 +41,10 @@ func Scan(r io.Reader, path string, yield func([]Event) error) (torn bool, err e
 	order, stop := make(chan *part, runtime.GOMAXPROCS(0)), make(chan struct{}) // the buffer limits read-ahead
 	defer close(stop)
 	used := sync.Pool{New: func() any { return new(part) }}
-	var broken error // read error; set before order is closed
+	var readErr error // read error; set before order is closed
 	go func() {
 		defer close(order)
-		broken = cut(r, &used, func(piece *part) bool {
+		readErr = cut(r, &used, func(piece *part) bool {
 			select {
 			case order <- piece:
 				go piece.decode()
@@ -83,8 +83,8 @@ func Scan(r io.Reader, path string, yield func([]Event) error) (torn bool, err e
 		}
 		used.Put(piece)
 	}
-	if broken != nil {
-		return false, unreadable(path, broken)
+	if readErr != nil {
+		return false, readError(path, readErr)
 	}
 	return false, nil
 }
@@ -105,9 +105,9 @@ func clean(r io.Reader) io.Reader {
 	return plaintext.NewReader(all)
 }
 
-// cut splits r into parts at line boundaries and passes them to hand, until hand returns false. It reuses parts from
+// cut splits r into parts at line boundaries and passes them to yield, until yield returns false. It reuses parts from
 // the pool.
-func cut(r io.Reader, used *sync.Pool, hand func(*part) bool) error {
+func cut(r io.Reader, used *sync.Pool, yield func(*part) bool) error {
 	var rest []byte // incomplete line that continues in the next part
 	for {
 		piece := used.Get().(*part)
@@ -132,7 +132,7 @@ func cut(r io.Reader, used *sync.Pool, hand func(*part) bool) error {
 			rest = append(rest[:0], piece.text[end:]...)
 			piece.text = piece.text[:end]
 		}
-		if !hand(piece) || piece.last {
+		if !yield(piece) || piece.last {
 			return nil
 		}
 	}
@@ -162,7 +162,7 @@ func (p *part) decode() {
 			p.skips = append(p.skips, skip{len(p.events), indexed})
 			continue
 		}
-		if p.err = err; !whole && p.last && cutShort(line) {
+		if p.err = err; !whole && p.last && isTruncated(line) {
 			p.err = errTorn
 		}
 		return

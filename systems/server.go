@@ -231,7 +231,7 @@ func (a serverConnection) Do(ctx context.Context, op workload.Op) history.Event 
 		request.F = history.F(op.F.String()) // a workload's own operations arrive under their own names
 		found, err = a.server.Ask(ctx, node.ClientURL, request)
 	}
-	if End(&done, err); err == nil && op.F.Answers() {
+	if End(&done, err); err == nil && op.F.HasResult() {
 		done.Value = found
 		a.values.Result(&done)
 	}

@@ -6,7 +6,8 @@ import (
 	"coup/history"
 )
 
-// bankWorkload is the bank workload: transactions transfer money between accounts. The seed determines the number of accounts.
+// bankWorkload is the bank workload: transactions transfer money between accounts. The seed determines the number of
+// accounts.
 var bankWorkload = Definition{
 	Name: "bank", Checker: "bank",
 	Summary: "transactions that move money between accounts: every read must see the same total, and all acknowledged transfers",

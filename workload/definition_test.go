@@ -11,7 +11,8 @@ import (
 	"coup/history"
 )
 
-// stack returns a workload whose operation names are those of built-in operations or their aliases, with other meanings.
+// stack returns a workload whose operation names are those of built-in operations or their aliases, with other
+// meanings.
 func stack(name string) Definition {
 	return Definition{Name: name, OpsPerKey: 20,
 		Operations: []Operation{

@@ -49,14 +49,16 @@ func (p *pace) Completed(e history.Event) { p.slots.release(e) }
 func newPace(options Options, name string) pace {
 	random := rand.New(rand.NewPCG(options.Seed, stream(name)))
 	slots := newSlots(0, options.Concurrency, options.Nodes, random)
-	slots.movesOn = options.MovesOn
+	slots.switchOnFailure = options.SwitchOnFailure
 	return pace{options: options, random: random, slots: slots}
 }
 
-// timerSlack is how late a timer may fire on an idle machine. At high rates, several operations become due in that time.
+// timerSlack is how late a timer may fire on an idle machine. At high rates, several operations become due in that
+// time.
 const timerSlack = 2 * time.Millisecond
 
-// turn implements Generator.Next. If an operation is due and a process is idle, it calls generate to choose the operation.
+// turn implements Generator.Next. If an operation is due and a process is idle, it calls generate to choose the
+// operation.
 func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 	if now >= p.options.Until {
 		return Next{Kind: Done}

@@ -22,7 +22,12 @@ type Options struct {
 	LeaseReads  int           // percentage of reads that are lease reads; default 0
 	LocalReads  int           // percentage of reads that are follower reads; default 0
 	Scans       bool          // transactions may scan all keys with a given prefix
-	MovesOn     bool          // a client switches nodes after a failure, since often only the leader serves
+	// SwitchOnFailure makes a client switch nodes after a failed request, since often only the leader serves.
+	SwitchOnFailure bool
+	// MovesOn is the former name of SwitchOnFailure. Setting either has the same effect.
+	//
+	// Deprecated: Use SwitchOnFailure.
+	MovesOn bool
 	// Capabilities describes which register operations the client supports.
 	Capabilities Capabilities
 	// Varied makes the load exercise storage, with numbers of up to 31 bits, keys that are written once, and deletes if
@@ -37,7 +42,7 @@ type Options struct {
 
 func (o Options) withDefaults() Options {
 	o.Rate, o.Until = cmp.Or(max(0, o.Rate), 100), cmp.Or(max(0, o.Until), Never)
-	o.Concurrency = cmp.Or(max(0, o.Concurrency), 10)
+	o.Concurrency, o.SwitchOnFailure = cmp.Or(max(0, o.Concurrency), 10), o.SwitchOnFailure || o.MovesOn
 	o.Keys, o.KeyPrefix = cmp.Or(max(0, o.Keys), 5), cmp.Or(o.KeyPrefix, "k")
 	o.OpsPerKey, o.OpenPerKey = cmp.Or(max(0, o.OpsPerKey), 200), cmp.Or(max(0, o.OpenPerKey), 3)
 	return o
@@ -320,9 +325,9 @@ func (g *Registers) Final(o FinalReadOptions) Final {
 }
 
 // basicFinalReads returns final reads that try every node, so that a replica that has lost a key is noticed. Options
-// without MovesOn are those of raftnode, whose replicas are compared by their state hashes instead.
+// without SwitchOnFailure are those of raftnode, whose replicas are compared by their state hashes instead.
 func (g *Registers) basicFinalReads(o FinalReadOptions) Final {
-	if o.Everywhere || !g.options.MovesOn {
+	if o.Everywhere || !g.options.SwitchOnFailure {
 		return NewFinalReads(o)
 	}
 	return NewReplicaReads(o, nil)

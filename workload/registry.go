@@ -50,8 +50,8 @@ const (
 	Documents = "documents"
 )
 
-// These workloads are registered before any init function runs, so that help shows them first and in this order. Another
-// built-in workload needs no entry here: it calls registerBuiltIn from its own file.
+// These workloads are registered before any init function runs, so that help shows them first and in this order.
+// Another built-in workload needs no entry here: it calls registerBuiltIn from its own file.
 var _ = registerBuiltIn(registerWorkload, documentWorkload, setWorkload, logWorkload, lockWorkload, watchWorkload,
 	ephemeralWorkload, appendWorkload, bankWorkload, queueWorkload, counterWorkload, idsWorkload)
 

@@ -22,16 +22,16 @@ const meanOpsPerNode = 20
 // slots are the logical clients. A slot runs one process at a time. After an operation with an unknown outcome, that
 // process is replaced with a new one, whose number is higher by stride and which picks a random node.
 type slots struct {
-	first   int  // lowest process number
-	stride  int  // the number of slots, or more if other slots use the numbers in between
-	stays   bool // disables the occasional random change of node
-	movesOn bool // a slot changes its node after a failed operation
-	process []int
-	node    []string
-	busy    []bool
-	free    []int // scratch space for claim
-	nodes   []string
-	random  *rand.Rand
+	first           int  // lowest process number
+	stride          int  // the number of slots, or more if other slots use the numbers in between
+	stays           bool // disables the occasional random change of node
+	switchOnFailure bool // a slot changes its node after a failed operation
+	process         []int
+	node            []string
+	busy            []bool
+	free            []int // scratch space for claim
+	nodes           []string
+	random          *rand.Rand
 }
 
 func newSlots(first, count int, nodes []string, random *rand.Rand) *slots {
@@ -92,7 +92,7 @@ func (s *slots) release(e history.Event) bool {
 	switch {
 	case e.Type == history.Info:
 		s.replaceProcess(i)
-	case s.movesOn && e.Type == history.Fail && e.Error != history.ErrorMismatch:
+	case s.switchOnFailure && e.Type == history.Fail && e.Error != history.ErrorMismatch:
 		s.move(e.Process)
 	}
 	return true

@@ -12,8 +12,8 @@ import (
 // Catches clients that keep using nodes that reject them, in systems where only the leader serves, and clients that
 // abandon a node permanently or because of a cas mismatch.
 func TestClientsFindTheServingNode(t *testing.T) {
-	asked := func(movesOn bool, refusal string) (leader, others int) {
-		g := NewRegisters(Options{Seed: 1, Nodes: []string{"n1", "n2", "n3", "n4", "n5"}, MovesOn: movesOn})
+	asked := func(switchOnFailure bool, refusal string) (leader, others int) {
+		g := NewRegisters(Options{Seed: 1, Nodes: []string{"n1", "n2", "n3", "n4", "n5"}, MovesOn: switchOnFailure})
 		for now := time.Duration(0); now < 20*time.Second; {
 			next := g.Next(now)
 			if next.Kind != Invoke {

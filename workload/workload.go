@@ -44,6 +44,12 @@ func (o Op) WithFollowerRead(follower bool) Op {
 	return o
 }
 
+// WithLongTimeout returns a copy of o that has a long timeout even if the usual one is short. It sets Patient.
+func (o Op) WithLongTimeout() Op {
+	o.Patient = true
+	return o
+}
+
 // longTimeout is the minimum timeout of a Patient operation. It allows for the several requests that acquiring a lock
 // takes.
 const longTimeout = 1500 * time.Millisecond

@@ -383,7 +383,7 @@ func (l *loop) record(e history.Event) {
 
 // drain waits for operations in flight. Those that do not complete in time stay open in the history.
 func (l *loop) drain() {
-	for limit := l.deadline(workload.Op{Patient: true}.Timeout(l.options.OpTimeout) + drainSlack); l.inFlight > 0 &&
+	for limit := l.deadline(workload.Op{}.WithLongTimeout().Timeout(l.options.OpTimeout) + drainSlack); l.inFlight > 0 &&
 		!l.ended && !limit.over(); {
 		l.step(limit.end())
 	}

@@ -101,7 +101,7 @@ func (l *loop) load() workload.Load {
 		Until:      workload.Never, // the loop ends it
 		LeaseReads: o.leaseReads(), LocalReads: o.followerReads(), Scans: l.traits.Scans, Capabilities: l.capabilities,
 		Varied: o.Mix == FullMix, ValueSize: o.variedSizes(l.capabilities, l.traits), Readers: o.readers(),
-		MovesOn: !l.traits.AdminAPI(), // keeps the simulator's seeds reproducible; it runs only raftnode
+		SwitchOnFailure: !l.traits.AdminAPI(), // keeps the simulator's seeds reproducible; it runs only raftnode
 	})
 	l.listener, _ = g.(workload.Listener)
 	warm := l.deadline(o.WarmUp)

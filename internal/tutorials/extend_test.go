@@ -86,7 +86,8 @@ func TestExampleWorkloadInAnotherModuleInNamespaces(t *testing.T) {
 	})
 }
 
-// Catches a workload that client programs cannot perform, and a run that plain coup checks or replays without its model.
+// Catches a workload that client programs cannot perform, and a run that plain coup checks or replays without its
+// model.
 func TestExampleProgramInNamespaces(t *testing.T) {
 	t.Parallel()
 	requireNamespaces(t)

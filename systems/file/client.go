@@ -155,7 +155,7 @@ func (a response) fill(done *history.Event) error {
 		}
 		done.Error = strings.TrimSuffix(why+": "+a.Error, ": ")
 	}
-	if a.Result != history.OK || !done.F.Answers() {
+	if a.Result != history.OK || !done.F.HasResult() {
 		return nil
 	}
 	value, err := history.DecodeValue(a.Value)

@@ -62,7 +62,7 @@ func (k *keys) object(event Event, e element) (Event, error) {
 	if key := e.field(":key"); !key.isNil() {
 		event.Key = key.text
 	}
-	if event.Type != OK && event.F.Answers() && event.F != Txn && event.F != Watch && event.F.Workload() == "" {
+	if event.Type != OK && event.F.HasResult() && event.F != Txn && event.F != Watch && event.F.Workload() == "" {
 		return event, nil // there is no result, so ignore the value
 	}
 	switch event.F {
@@ -87,7 +87,7 @@ func (k *keys) object(event Event, e element) (Event, error) {
 	if event.Type == Invoke && !fits(event.F, event.Value) {
 		return event, fmt.Errorf("its :value is %s, which a %s cannot take", value, event.F)
 	}
-	if event.Type != Invoke && !event.F.Answers() {
+	if event.Type != Invoke && !event.F.HasResult() {
 		event.Value = nil // it only repeats the argument, possibly with additions
 	}
 	return event, nil
@@ -182,7 +182,7 @@ func logged(r io.Reader, line int, yield func(element) error) error {
 		}
 	}
 	if err := lines.Err(); err != nil {
-		return unreadable("", err)
+		return readError("", err)
 	}
 	if none {
 		return &FormatError{Line: 1, What: "no line of this log contains an operation"}

@@ -15,23 +15,23 @@ type element struct {
 	items []element // for an operation, alternating keys and values; for other collections, see parts
 }
 
-// deepest is the maximum nesting depth. It keeps input that consists only of brackets from overflowing the stack.
-const deepest = 1000
+// maxDepth is the maximum nesting depth. It keeps input that consists only of brackets from overflowing the stack.
+const maxDepth = 1000
 
 // marks is the set of characters that delimit or escape collections, strings and comments. Scanners skip all others
 // quickly.
-var marks = among("\n\"\\;()[]{}")
+var marks = byteSet("\n\"\\;()[]{}")
 
 // ends is the set of characters that terminate a number or a name: white space and the delimiters listed here.
 var ends = func() (all [256]bool) {
-	all = among(",;\"()[]{}")
+	all = byteSet(",;\"()[]{}")
 	for c := range ' ' + 1 {
 		all[c] = true
 	}
 	return all
 }()
 
-func among(characters string) (all [256]bool) {
+func byteSet(characters string) (all [256]bool) {
 	for _, c := range []byte(characters) {
 		all[c] = true
 	}
@@ -49,7 +49,7 @@ type elements struct {
 	err  error // the first syntax error, a *FormatError
 }
 
-func (r *elements) broken(line int, format string, arguments ...any) {
+func (r *elements) syntaxError(line int, format string, arguments ...any) {
 	if r.err == nil {
 		r.err = &FormatError{Line: line, What: fmt.Sprintf(format, arguments...)}
 	}
@@ -57,23 +57,23 @@ func (r *elements) broken(line int, format string, arguments ...any) {
 
 // next reads an element. It returns false at the end of the text and after an error.
 func (r *elements) next(depth int) (e element, any bool) {
-	if depth > deepest {
-		r.broken(r.line, "elements are nested more than %d levels deep", deepest)
+	if depth > maxDepth {
+		r.syntaxError(r.line, "elements are nested more than %d levels deep", maxDepth)
 		return e, false
 	}
 	if r.skip(depth); r.err != nil || r.at == len(r.text) {
 		return e, false
 	}
 	for tags := 0; r.tagged(); tags++ { // a record is read as its map
-		if tags > deepest {
-			r.broken(r.line, "elements are nested more than %d levels deep", deepest)
+		if tags > maxDepth {
+			r.syntaxError(r.line, "elements are nested more than %d levels deep", maxDepth)
 			return e, false
 		}
 		tag := r.text[r.at:]
 		r.at++
 		tag = tag[:1+len(r.word())]
 		if r.skip(depth); r.err == nil && (r.at == len(r.text) || len(tag) == 1) {
-			r.broken(r.line, "the tag %s is not followed by a value", tag)
+			r.syntaxError(r.line, "the tag %s is not followed by a value", tag)
 		}
 		if r.err != nil {
 			return e, false
@@ -100,7 +100,7 @@ func (r *elements) next(depth int) (e element, any bool) {
 		e.kind, e.text = c, r.quoted()
 		return e, r.err == nil
 	case c == ')' || c == ']' || c == '}':
-		r.broken(r.line, "%c has no matching opening bracket", c)
+		r.syntaxError(r.line, "%c has no matching opening bracket", c)
 	default:
 		r.word()
 	}
@@ -151,14 +151,14 @@ func (r *elements) pass() {
 		case '\\':
 			r.at++
 		case '(', '[', '{':
-			if len(open) > deepest {
-				r.broken(r.line, "elements are nested more than %d levels deep", deepest)
+			if len(open) > maxDepth {
+				r.syntaxError(r.line, "elements are nested more than %d levels deep", maxDepth)
 				return
 			}
 			open = append(open, bracket{closing[c], r.line})
 		case ')', ']', '}':
 			if open[len(open)-1].end != c {
-				r.broken(r.line, "%c has no matching opening bracket", c)
+				r.syntaxError(r.line, "%c has no matching opening bracket", c)
 				return
 			}
 			if open = open[:len(open)-1]; len(open) == 0 {
@@ -170,7 +170,7 @@ func (r *elements) pass() {
 	r.at = len(r.text)
 	if len(open) > 0 {
 		last := open[len(open)-1]
-		r.broken(last.line, "the collection that begins here has no closing %c", last.end)
+		r.syntaxError(last.line, "the collection that begins here has no closing %c", last.end)
 	}
 }
 
@@ -243,7 +243,7 @@ func (r *elements) collection(depth int, end byte) (items []element) {
 		}
 		item, any := r.next(depth + 1)
 		if !any {
-			r.broken(begun, "the collection that begins here has no closing %c", end)
+			r.syntaxError(begun, "the collection that begins here has no closing %c", end)
 		}
 		items = append(items, item)
 	}
@@ -266,7 +266,7 @@ func (r *elements) skip(depth int) {
 			line := r.line
 			r.at += len("#_")
 			if _, any := r.next(depth + 1); !any {
-				r.broken(line, "#_ is not followed by a value to discard")
+				r.syntaxError(line, "#_ is not followed by a value to discard")
 			}
 		case c > ' ' && c != ',':
 			return
@@ -301,7 +301,7 @@ func (r *elements) quoted() string {
 	}
 	if r.at >= len(r.text) {
 		r.at = len(r.text) // at is past the end if the last character is a backslash
-		r.broken(r.line, "the string that begins here has no closing quote")
+		r.syntaxError(r.line, "the string that begins here has no closing quote")
 		return ""
 	}
 	r.at++

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// A cutter splits an EDN stream into pieces that can be parsed independently. Each piece ends after a top-level
+// A splitter splits an EDN stream into pieces that can be parsed independently. Each piece ends after a top-level
 // collection or, if the whole history is one vector or list, after a collection directly inside it.
-type cutter struct {
+type splitter struct {
 	in    *bufio.Reader
 	line  int  // line number of the next byte, from 1
 	end   byte // closing bracket of the enclosing vector; 0 if not inside one
@@ -19,7 +19,7 @@ type cutter struct {
 
 // first skips white space and comments and returns the first character, or 0 at the end of the input. If that character
 // opens a vector or list, first consumes it.
-func (c *cutter) first() (byte, error) {
+func (c *splitter) first() (byte, error) {
 	for {
 		at, err := c.in.ReadByte()
 		switch {
@@ -49,7 +49,7 @@ func (c *cutter) first() (byte, error) {
 }
 
 // next returns the next piece and the line on which it begins. The text is empty at the end of the input.
-func (c *cutter) next() (text string, line int, err error) {
+func (c *splitter) next() (text string, line int, err error) {
 	c.piece, line = c.piece[:0], c.line
 	depth, within := 0, byte(0) // within is the opening character of the current string or comment, if any
 	escaped := false            // the previous character was a backslash
@@ -62,7 +62,7 @@ func (c *cutter) next() (text string, line int, err error) {
 			return string(c.piece), line, nil
 		}
 		if err != nil {
-			return "", 0, unreadable("", err)
+			return "", 0, readError("", err)
 		}
 		ahead, _ := c.in.Peek(c.in.Buffered())
 		whole := false

@@ -47,17 +47,37 @@ func newLiveCheck(o Options, observed bool) liveCheck {
 	return c
 }
 
+// A checkTask is a check that may run on any goroutine, because it has copied the state that it needs.
+type checkTask func() []checker.Reason
+
 // watch enables rechecks of a run's directory until stop is called. virtual means that the run's time does not pass
-// during a check.
-func (c *liveCheck) watch(run *report.Run, virtual bool) (stop func()) {
+// during a check. logs prepares a search of the nodes' logs, and may be nil.
+func (c *liveCheck) watch(run *report.Run, virtual bool, logs func(dir string) checkTask) (stop func()) {
 	if !c.wantsRecheck || virtual && !c.stops { // a virtual run is over too soon for anybody to follow it
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	c.recheck = &recheck{flush: run.Flush, virtual: virtual, check: func() (checker.Report, error) {
-		return report.Diagnose(ctx, run.Dir())
+	c.recheck = &recheck{virtual: virtual, prepare: func() checkTask {
+		searchLogs := func() []checker.Reason { return nil }
+		if logs != nil && c.stops {
+			searchLogs = logs(run.Dir())
+		}
+		_ = run.Flush() // the loop and the final check report a record that cannot be written or read
+		return func() []checker.Reason {
+			result, _ := report.Diagnose(ctx, run.Dir())
+			return append(result.Reasons, searchLogs()...)
+		}
 	}}
 	return cancel
+}
+
+// searchLogs prepares a search of the logs that the nodes have written to the run's directory so far.
+func (l *loop) searchLogs(dir string) checkTask {
+	if l.traits.Failpoints { // such nodes crash on request
+		return func() []checker.Reason { return nil }
+	}
+	rules, deaths, lives := l.exitRules, slices.Clone(l.deaths), l.lives.Clone()
+	return func() []checker.Reason { return rules.LogFindings(dir, deaths, lives) }
 }
 
 // take checks the next event of the history. An error means that the history is malformed, and ends all checking.
@@ -120,13 +140,12 @@ const (
 
 // A recheck periodically runs all checkers on what a run has recorded.
 type recheck struct {
-	flush   func() error
-	check   func() (checker.Report, error)
+	prepare func() checkTask
 	virtual bool
 
 	next      time.Duration         // when the next check may begin
 	began     time.Duration         // when the latest check began
-	running   chan []checker.Reason // gets the violations of the check in progress; nil if there is none
+	running   chan []checker.Reason // gets the result of the check in progress; nil if there is none
 	checked   time.Duration         // time up to which the record has been checked
 	suspected []checker.Reason      // the violations of the latest complete check
 	confirmed *checker.Reason
@@ -136,14 +155,14 @@ type recheck struct {
 // enough, because a fault is recorded only after its injection, and may excuse what happened in the meantime.
 func (r *recheck) poll(now time.Duration) *checker.Reason {
 	if r.running == nil {
-		if now < max(r.next, minRecheckPause) || r.flush() != nil { // the run reports a failed write itself
+		if now < max(r.next, minRecheckPause) {
 			return nil
 		}
 		r.began, r.running = now, make(chan []checker.Reason, 1)
-		if done := r.running; r.virtual {
-			done <- r.violations()
+		if check, done := r.prepare(), r.running; r.virtual {
+			done <- check()
 		} else {
-			go func() { done <- r.violations() }()
+			go func() { done <- check() }()
 		}
 	}
 	select {
@@ -154,13 +173,9 @@ func (r *recheck) poll(now time.Duration) *checker.Reason {
 	return r.confirmed
 }
 
-func (r *recheck) violations() []checker.Reason {
-	result, _ := r.check() // the final check reports an unreadable record
-	return slices.DeleteFunc(result.Reasons, func(r checker.Reason) bool { return r.Verdict != checker.Violation })
-}
-
 // finish takes the result of a check, and schedules the next one.
 func (r *recheck) finish(now time.Duration, found []checker.Reason) {
+	found = slices.DeleteFunc(found, func(r checker.Reason) bool { return r.Verdict != checker.Violation })
 	for i, reason := range found {
 		if slices.ContainsFunc(r.suspected, func(earlier checker.Reason) bool { return earlier.Checker == reason.Checker }) {
 			r.confirmed = &found[i]

@@ -2,6 +2,8 @@ package runner
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -23,6 +25,7 @@ type failingLater struct {
 	*inprocess.Registers
 	bug   string
 	from  time.Time
+	log   string // path of the node's log
 	mu    sync.Mutex
 	lists map[string][]history.Value
 }
@@ -39,6 +42,10 @@ func (s *failingLater) Observe(_ context.Context, node cluster.Node) checker.Obs
 	o := checker.Observation{Node: node.ID, Role: "leader", Leader: node.ID, Term: 2, Vote: node.ID}
 	if s.has("changes its vote") {
 		o.Vote = "n2"
+	}
+	if s.has("logs a panic") {
+		_ = os.MkdirAll(filepath.Dir(s.log), 0o755)
+		_ = os.WriteFile(s.log, []byte("panic: index out of range\n\ngoroutine 7 [running]:\n"), 0o644)
 	}
 	return o
 }
@@ -95,6 +102,7 @@ func TestEveryCheckerStopsARun(t *testing.T) {
 		{"test-tickets", "loses writes", checker.NameObjects, true, simulatedEnvironment},
 		{"test-tickets", "loses writes", checker.NameObjects, false, ""},
 		{"log", "changes its vote", checker.NameVotes, true, ""},
+		{"log", "logs a panic", checker.NameProcesses, true, ""},
 		{"queue", "", "", true, ""},
 		{"test-tickets", "", "", true, simulatedEnvironment},
 	} {
@@ -107,7 +115,10 @@ func TestEveryCheckerStopsARun(t *testing.T) {
 				system := &failingLater{Registers: inprocess.NewRegisters(), bug: c.bug, from: time.Now().Add(10 * time.Second),
 					lists: map[string][]history.Value{}}
 				done, err := Run(t.Context(), t.Context(), Setup{Options: o, System: system, Observer: observer,
-					Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return inprocess.Cluster{}, nil }})
+					Start: func(_ context.Context, o cluster.Options) (cluster.Cluster, error) {
+						system.log = filepath.Join(o.Dir, "nodes", "n1", "node.log")
+						return inprocess.Cluster{}, nil
+					}})
 				require.NoError(t, err)
 				require.Equal(t, c.stop && c.bug != "", observer.last.Now < 18*time.Second, observer.last.Now)
 				require.Greater(t, observer.last.Judged, 10*time.Second)
@@ -128,8 +139,7 @@ func TestEveryCheckerStopsARun(t *testing.T) {
 // Catches a run that is stopped by a violation that a later record excuses.
 func TestRecheckNeedsAViolationTwice(t *testing.T) {
 	var found []checker.Reason
-	r := recheck{virtual: true, flush: func() error { return nil },
-		check: func() (checker.Report, error) { return checker.Report{Reasons: found}, nil }}
+	r := recheck{virtual: true, prepare: func() checkTask { return func() []checker.Reason { return found } }}
 	for i, verdict := range []checker.Verdict{checker.Violation, checker.Inconclusive, checker.Violation, checker.Violation} {
 		found = []checker.Reason{{Verdict: verdict, Checker: checker.NameObjects}}
 		require.Equal(t, i == 3, r.poll(time.Duration(i+1)*time.Minute) != nil, i)

@@ -351,7 +351,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 		l.firstStart = func() bool { return r.crashFirstStarts(ctx, world, l) }
 	}
 	defer context.AfterFunc(ctx, func() { world.Wake(l.interrupt) })()
-	defer l.live.watch(r.Run, o.Environment == simulatedEnvironment)()
+	defer l.live.watch(r.Run, o.Environment == simulatedEnvironment, l.searchLogs)()
 	l.run()
 	if watcher, ok := r.cluster.(cluster.ExitReporter); ok {
 		l.handleExits(watcher.Unexpected()) // exits since the latest round

@@ -97,7 +97,7 @@ func (r *running) simulate(ctx, killCtx context.Context) {
 	}
 	l := newLoop(world, r.Options, subject{nodes: names(r.cluster)}, r.Faults, r, r.Observer)
 	l.stop, l.kill = ctx, killCtx
-	defer l.live.watch(r.Run, true)()
+	defer l.live.watch(r.Run, true, nil)()
 	l.run()
 	r.note(l)
 }

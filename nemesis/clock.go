@@ -100,7 +100,7 @@ func (k clock) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 	w := &skewedClock{Broken: s.broken(node)}
 	outcome := Outcome{Result: ResultInstalled, Targets: []string{node},
 		Clocks: map[string]cluster.ClockFaults{node: faults}}
-	if outcome.Failpoints, err = w.set(ctx, faults); cluster.IsClockRefusal(err) {
+	if err = w.inject(ctx, faults, &outcome); cluster.IsClockRefusal(err) {
 		return nil, Skipped(err)
 	}
 	return w, outcome.Unless(err)
@@ -127,6 +127,24 @@ func (w *skewedClock) Heal(ctx context.Context) Outcome {
 		})
 	}
 	return outcome.Unless(err)
+}
+
+// inject applies f to the clock, and adds the evidence to o. The clock of a dead node cannot be read, so a node that
+// stops as its system declares is evidence too.
+func (w *skewedClock) inject(ctx context.Context, f cluster.ClockFaults, o *Outcome) (err error) {
+	limit := cluster.TraitsOf(w.Cluster).MaxClockOffset
+	if limit == 0 || f.Rate == 0 && f.Jump.Abs()+f.Strobe <= limit {
+		o.Failpoints, err = w.set(ctx, f)
+		return err
+	}
+	before, _ := w.Process(ctx, w.Node)
+	if o.Failpoints, err = w.set(ctx, f); err != nil && before.State == "running" {
+		if after, _ := w.Process(ctx, w.Node); after.State == "dead" {
+			o.Failpoints, o.StoppedByClock = map[string]cluster.Failpoints{w.Node: {}}, w.Node
+			return nil
+		}
+	}
+	return err
 }
 
 // set applies f, which may be zero, to the clock and verifies the effect.

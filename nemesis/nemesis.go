@@ -77,6 +77,8 @@ type Outcome struct {
 	Crashes int `json:"crashes,omitempty"`
 	// Clocks holds the clock faults that were requested, whether or not they were verified.
 	Clocks map[string]cluster.ClockFaults `json:"clocks,omitempty"`
+	// StoppedByClock is the node that exited when its clock was changed by more than the limit that its system declares.
+	StoppedByClock string `json:"stopped_by_clock,omitempty"`
 	// Orders lists the admin commands that were executed. On healing, it lists those after the first.
 	Orders []Order `json:"orders,omitempty"`
 	// Members is the configuration that a majority reports.

@@ -25,8 +25,7 @@ var rewindLeader = Fault{
 		jump := cluster.ClockFaults{Jump: -DrawTime(s.Rand, 5*time.Second, 20*time.Second)}
 		clock := &skewedClock{Broken: s.broken(s.Leader)}
 		outcome.Clocks = map[string]cluster.ClockFaults{s.Leader: jump}
-		var err error
-		outcome.Failpoints, err = clock.set(ctx, jump)
+		err := clock.inject(ctx, jump, &outcome)
 		return Compose(s.Cluster, partition, clock), outcome.Unless(err)
 	},
 }

@@ -76,6 +76,8 @@ func serve(arguments []string) error {
 		return errors.New("the log belongs to another node")
 	case (*lie == "crashes" || *lie == "kills-itself") && *id == "n3" && os.Getenv("CHILD") == "":
 		return parent()
+	case strings.HasPrefix(*lie, "guards-its-clock") && *id == "n1" && os.Getenv("CHILD") == "":
+		return parent() // no other node can replace it
 	case *lie == "kills-itself" && *id == "n3":
 		time.AfterFunc(4*time.Second, func() {
 			if self, err := os.FindProcess(os.Getpid()); err == nil {

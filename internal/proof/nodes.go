@@ -69,6 +69,7 @@ func (v *verifier) failpointsSet(class string) {
 	for _, node := range slices.Sorted(maps.Keys(v.Clocks)) {
 		r, said := v.Failpoints[node]
 		switch set := v.Clocks[node]; {
+		case node == v.StoppedByClock:
 		case !said:
 			v.missing("%s does not report its clock", node)
 		case r.Clock.Faults != set || set == (cluster.ClockFaults{}):

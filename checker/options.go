@@ -96,7 +96,7 @@ func (o Options) forProgress() progress.Options {
 	return progress.Options{
 		Model: o.Model, Operations: o.Operations, MaxGap: o.MaxGap, Failover: o.Failover, Restart: o.Restart,
 		MinOps: o.MinOps, MinBefore: o.MinBefore, Members: o.Members, Troubled: o.Troubled,
-		SelfContained: o.SelfContained, Start: o.Start,
+		SelfContained: o.SelfContained, Start: o.Start, Simulated: o.Simulated,
 	}
 }
 

@@ -32,6 +32,7 @@ type Options struct {
 	MinBefore int      // successes required before the first fault; default MinBefore
 	Members   []string // the members when no fault is active; empty if unknown
 	Troubled  bool     // background faults were always active, so progress is required only at the end
+	Simulated bool     // the run took place in a simulator, which has compared the states of the nodes directly
 	// SelfContained reports that the Members can share data only over their links to each other.
 	SelfContained bool
 }

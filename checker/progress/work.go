@@ -84,6 +84,10 @@ type Work struct {
 	served  map[history.F]*served
 	classes map[string]*trials // by history.Op.Class
 	writers map[string]bool    // the nodes that acknowledged a change, and so are not read-only replicas
+	// Most acquires of a contended lock find it held. locks counts that as service too, at the nodes that have granted a
+	// lock.
+	locks   served
+	granted map[string]bool
 }
 
 // Expect notes that the workload generates a class of work, which Lacks then requires to succeed. An empty class is
@@ -102,7 +106,6 @@ func (w *Work) Expect(class string) {
 type served struct {
 	latest  string          // node of the latest success
 	refuses map[string]bool // nodes whose latest operation failed
-	granted map[string]bool // nodes at which an operation has worked
 	turns   int             // successes at a different node than the last, where that node had not been failing
 	worked  int
 }
@@ -157,26 +160,37 @@ func (w *Work) Follow(op *history.Op) {
 		return
 	}
 	kind := hist.KindOf(op)
-	of := w.served[kind]
-	if of == nil {
+	if w.served[kind] == nil {
 		if w.served == nil {
-			w.served = make(map[history.F]*served)
+			w.served, w.granted = make(map[history.F]*served), make(map[string]bool)
 		}
-		of = &served{refuses: make(map[string]bool), granted: make(map[string]bool)}
-		w.served[kind] = of
+		w.served[kind] = new(served)
 	}
-	// Most acquires of a contended lock find it held. That is service too, at a node that has shown that it grants locks.
-	refused, success := of.refuses[op.Asked], hist.Worked(op) || findsHeld(op) && of.granted[op.Asked]
-	of.refuses[op.Asked] = !success && !findsHeld(op) && !strings.HasPrefix(op.Error, history.ErrorMismatch)
-	if !success {
+	worked := hist.Worked(op)
+	w.served[kind].add(op.Asked, worked, !worked && !strings.HasPrefix(op.Error, history.ErrorMismatch))
+	if kind == history.Acquire {
+		w.granted[op.Asked] = w.granted[op.Asked] || worked
+		w.locks.add(op.Asked, worked || findsHeld(op) && w.granted[op.Asked], !worked && !findsHeld(op))
+	}
+}
+
+// add records a response of a node. It is neither a success nor a refusal if it says nothing about the node.
+func (s *served) add(node string, success, refusal bool) {
+	if s.refuses == nil {
+		s.refuses = make(map[string]bool)
+	}
+	refused := s.refuses[node]
+	if s.refuses[node] = refusal; !success {
 		return
 	}
-	of.granted[op.Asked] = true
-	if of.worked++; of.latest != op.Asked && !refused { // a node that failed until now may be a new leader
-		of.turns++
+	if s.worked++; s.latest != node && !refused { // a node that failed until now may be a new leader
+		s.turns++
 	}
-	of.latest = op.Asked
+	s.latest = node
 }
+
+// shared reports whether several nodes served concurrently. If only the leader serves, the serving node rarely changes.
+func (s *served) shared() bool { return s != nil && s.turns > max(minSample, s.worked/20) }
 
 func (w *Work) of(kind history.F, node string) trials {
 	if of := w.tried[job{kind, node}]; of != nil {
@@ -198,18 +212,11 @@ func (w *Work) nodes() []string {
 // minSample is the number of operations from which a result is unlikely to be a coincidence.
 const minSample = 10
 
-// shared reports whether several nodes served this operation type concurrently. If only the leader serves, the serving
-// node rarely changes.
-func (w *Work) shared(kind history.F) bool {
-	of := w.served[kind]
-	return of != nil && of.turns > max(minSample, of.worked/20)
-}
-
 // Alone reports whether only one node served at a time, as when followers reject requests.
 func (w *Work) Alone() bool {
 	idle, most := false, 0
 	for j, of := range w.tried {
-		if w.shared(j.kind) {
+		if w.served[j.kind].shared() {
 			return false
 		}
 		idle = idle || j.node != "" && of.Worked == 0
@@ -237,13 +244,16 @@ type Lack struct {
 // any type may be a read-only replica, if the workload has reads. Nothing is therefore required of followers that
 // reject requests, or of individual nodes in a run with background faults, whose membership may change at any time.
 func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
-	readable := slices.ContainsFunc(kinds(options), func(f history.F) bool { return !f.Changes() || f == hist.ReadOnly })
+	// The stricter rules for locks would prolong simulated runs, whose seeds must keep their traces.
+	readable := options.Simulated ||
+		slices.ContainsFunc(kinds(options), func(f history.F) bool { return !f.Changes() || f == hist.ReadOnly })
 	for _, kind := range kinds(options) {
 		of := since.of(kind, "")
 		if owed := options.withDefaults().MinOps - of.Worked; owed > 0 {
 			all = append(all, Lack{Kind: kind, Owed: owed, trials: of})
 		}
-		if options.Troubled || !before.shared(kind) {
+		shared := before.served[kind].shared() || kind == history.Acquire && !options.Simulated && before.locks.shared()
+		if options.Troubled || !shared {
 			continue
 		}
 		for _, node := range nodes {

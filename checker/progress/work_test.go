@@ -128,7 +128,7 @@ func TestSuccessiveLeadersDoNotServeConcurrently(t *testing.T) {
 			}
 			w.Take(&op)
 		}
-		return w.shared(history.Write)
+		return w.served[history.Write].shared()
 	}
 	require.False(t, shared(func(i int) bool { return i%3 == i/30%3 }))
 	require.True(t, shared(func(int) bool { return true }))

@@ -99,15 +99,3 @@ func TestALeaderFaultVisitsEveryNodeIfRolesAreUnknown(t *testing.T) {
 	}
 	require.Positive(t, passes, "without overtime, some run must miss n1")
 }
-
-// With one lock for all clients, few acquires succeed anywhere.
-func TestANodeMustNotRefuseAContendedLock(t *testing.T) {
-	for lie, want := range map[string]checker.Verdict{"": checker.Pass, "one-drops-a-kind": checker.Unavailable} {
-		o := runner.Defaults()
-		o.Environment, o.System, o.Workload, o.Nodes, o.Seed = "sim", system{}.Name(), "lock", 3, 1
-		o.Duration, o.Keys, o.Concurrency = 8*time.Second, 1, 10
-		trial := runner.Trial{Options: o, World: newMemory(o.Workload, lie)}
-		report := trial.Judge(t.Context(), trial.Play(t.Context()))
-		require.Equal(t, want, report.Verdict, report.Reasons)
-	}
-}

@@ -12,7 +12,7 @@ import (
 	"coup/workload"
 )
 
-// limited lists the stores that are correct within limits, and one that keeps a fault from having its effect.
+// limited lists the stores that are correct within limits, and faulty ones that only real nodes expose.
 var limited = []promise{
 	{"limits-values", "is correct, and refuses values above 8 KiB", checker.Inconclusive, none, "registers", alike},
 	{"limits-values-openly", "declares that limit", checker.Pass, none, "registers", alike},
@@ -20,6 +20,8 @@ var limited = []promise{
 		"registers", alike},
 	{"guards-its-clock-openly", "declares that limit", checker.Pass, bigJumps, "registers", alike},
 	{"ignores-stop", "ignores SIGTERM, so it never stops cleanly", checker.Inconclusive, "power-off", "registers", alike},
+	{"one-refuses-the-lock", "refuses a contended lock on one node after 10 s", checker.Unavailable,
+		none, "lock", "they have no locks"},
 }
 
 const (

@@ -2,6 +2,7 @@ package main
 
 import (
 	"sync/atomic"
+	"time"
 
 	"coup/history"
 )
@@ -35,6 +36,7 @@ func (n *node) do(e entry) history.Event {
 		n.lie == "read-only" && n.again && changes(e.Event),
 		n.lie == "one-refuses" && n.again && n.name == "n3",
 		changes(e.Event) && !n.roster.hasQuorum(),
+		n.lie == "one-refuses-the-lock" && rare && time.Since(begun) > 10*time.Second,
 		n.lie == "one-lacks-a-kind" && rare,
 		n.lie == "one-drops-a-kind" && n.name == "n3" && n.asked.Add(1) > tiring && rare,
 		n.lie == "one-tires" && n.name == "n3" && n.asked.Add(1) > tiring:

@@ -76,8 +76,9 @@ func (l *loop) checkRecovery(load workload.Load) {
 
 // missing returns the operation types and nodes that have not yet succeeded in the recovery check.
 func (l *loop) missing() []checker.Lack {
+	_, simulated := l.world.(Simulation)
 	return checker.Lacks(&l.successes.before, &l.successes.since, l.nodes,
-		checker.Options{Model: l.workload.Model(), Troubled: l.hasBackgroundFaults(),
+		checker.Options{Simulated: simulated, Model: l.workload.Model(), Troubled: l.hasBackgroundFaults(),
 			Operations: l.options.operations(l.capabilities)})
 }
 

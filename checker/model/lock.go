@@ -123,8 +123,8 @@ func (j *objectCheck) checkLock(minimum leaseMinimum) {
 // holds returns the holds of the lock, in the order of their acquires. It reports a release by a client that did not
 // hold the lock.
 func (j *objectCheck) holds(tokens bool, minimum leaseMinimum) (all []*hold) {
-	latest := make(map[int]*hold) // each process's latest hold
-	byToken := make(map[history.Value]*hold)
+	latest := make(map[int]*hold)     // each process's latest hold
+	byToken := make(map[string]*hold) // by its digits, so that a token may be quoted
 	for _, op := range j.ops {
 		h := latest[op.Process]
 		if op.F == history.Acquire {
@@ -138,12 +138,12 @@ func (j *objectCheck) holds(tokens bool, minimum leaseMinimum) (all []*hold) {
 				return nil
 			}
 			h = &hold{taken: op, until: minimum.from(op.Invoke)}
-			latest[op.Process], byToken[op.Out] = h, h
+			latest[op.Process], byToken[fmt.Sprint(op.Out)] = h, h
 			all = append(all, h)
 			continue
 		}
 		if tokens && op.In != nil {
-			h = byToken[op.In]
+			h = byToken[fmt.Sprint(op.In)]
 		}
 		switch {
 		case op.Outcome == history.OK && (h == nil || h.back != nil):

@@ -117,4 +117,5 @@ var unproven = []promise{
 		"rolling-upgrade=v2", "registers", alike},
 }
 
-var lies = slices.Concat(gallery, processes, clocked, damaged, powerless, unproven, limited, reconfigurable)
+var lies = slices.Concat(gallery, processes, clocked, damaged, powerless, unproven, limited, reconfigurable,
+	deleting)

@@ -118,7 +118,8 @@ var told = map[string]string{
 	"processes": "term-not-raised-by-append", "invariants": "commits-older-term", "liveness": "campaigns-late",
 	"action logs": "demoted-is-forgotten", "durability": "fades, by a soak",
 	"indexes": "no system but raftnode tells them", "harness": "it judges coup", "run": "it judges coup",
-	"responses": "garbles", "recipe": "it measures time", "membership": "the store has fixed members; see the tests of package nemesis",
+	"crash points": "it reports coverage; see the tests of internal/crashdriver",
+	"responses":    "garbles", "recipe": "it measures time", "membership": "the store has fixed members; see the tests of package nemesis",
 }
 
 // Catches a workload, an environment, a command or a checker that is never tested against an injected bug.

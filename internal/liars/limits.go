@@ -43,6 +43,9 @@ func withLimits(lie string, t cluster.Traits) cluster.Traits {
 
 // DeclaredOperations implements systems.Declarer.
 func (s system) DeclaredOperations() []string {
+	if s.lie == resurrects {
+		return []string{"delete"}
+	}
 	if strings.HasPrefix(s.lie, "limits-values") {
 		return []string{workload.LargeValues}
 	}

@@ -34,7 +34,7 @@ func main() {
 		os.Exit(1)
 	}
 	lie := os.Getenv("LIE")
-	if !slices.ContainsFunc(lies, func(l promise) bool { return l.lie == lie }) {
+	if !slices.ContainsFunc(slices.Concat(lies, soaked), func(l promise) bool { return l.lie == lie }) {
 		fmt.Fprintf(os.Stderr, "LIE=%q: unknown injected bug; the table lies in internal/liars/gallery.go lists them\n", lie)
 		os.Exit(254)
 	}

@@ -51,7 +51,7 @@ var (
 			except(untouched, "data-elsewhere", "asks-n1", "misconfigured", "no-downgrade"), theirs},
 		{"run", "hosts", nil, nil, unnamed},
 		{"run", "sim", nil, nil, "none: `sweep` covers the same runs"},
-		{"soak", "netns", command, lies, ""},
+		{"soak", "netns", command, slices.Concat(lies, soaked), ""},
 		{"soak", "docker", command, except(lies, "data-elsewhere"), readOnlyRoot},
 		{"soak", "hosts", nil, nil, unnamed},
 		{"coup.Test", "netns", inTest, lies, ""},
@@ -103,6 +103,8 @@ var because = map[string]string{
 	"removed-members-vote":    "had no effect",
 	"limits-values":           "max_value_size",
 	"guards-its-clock":        "max_clock_offset",
+	resurrects:                "deleted the key",
+	"wraps-ids":               "had received the same ID",
 	"ignores-stop":            "SIGTERM",
 }
 
@@ -287,7 +289,7 @@ func TestCell(t *testing.T) {
 // markdown returns the tables for docs/evidence.md.
 func markdown() string {
 	count := map[string]int{}
-	for _, p := range lies {
+	for _, p := range slices.Concat(lies, soaked) {
 		count[string(p.verdict)]++
 	}
 	rows := [][]string{{"expected verdict", "variants of the store"}}

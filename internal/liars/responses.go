@@ -9,6 +9,7 @@ import (
 )
 
 const (
+	resurrects         = "resurrects"
 	redelivers         = "redelivers"
 	redeliversAndDrops = "redelivers-and-drops"
 )
@@ -28,6 +29,18 @@ var misreporting = []promise{
 		"they have no queues"},
 }
 
+// deleting lists the bugs that need deletes, which the in-memory runs do not have.
+var deleting = []promise{
+	{resurrects, "returns the last value of a deleted key on one node", checker.Violation, cuts, "registers",
+		"they have no deletes"},
+}
+
+// soaked lists the bugs that show only across the windows of a soak.
+var soaked = []promise{
+	{"wraps-ids", "repeats its IDs after 2,500, which is more than one window has", checker.Violation, cuts, "unique-ids",
+		"they have no IDs"},
+}
+
 // QueueGuarantee implements systems.Queueing.
 func (s system) QueueGuarantee() (g checker.QueueGuarantee) {
 	if s.lie == redelivers || s.lie == redeliversAndDrops {
@@ -37,7 +50,7 @@ func (s system) QueueGuarantee() (g checker.QueueGuarantee) {
 }
 
 // misreport changes the response to a request that the store has executed.
-func (s *store) misreport(done *history.Event) {
+func (s *store) misreport(e entry, done *history.Event) {
 	switch n, number := done.Value.(history.Int); {
 	case s.lie == "unsigned-ids" && number:
 		done.Value = history.Text(fmt.Sprint(uint64(n) + math.MaxInt64))
@@ -45,6 +58,13 @@ func (s *store) misreport(done *history.Event) {
 		l := s.leases[done.Key]
 		l.value = history.Text(fmt.Sprint(s.asked - s.replayed))
 		s.leases[done.Key], done.Value = l, l.value
+	case s.lie == "wraps-ids" && number:
+		done.Value = n % 2500
+	case s.lie == resurrects:
+		done.Revision = 0
+		if all := s.changes[done.Key]; done.F == history.Read && done.Value == nil && e.Node == "n3" && len(all) > 1 {
+			done.Value = all[len(all)-2].value
+		}
 	case s.lie == "garbles" && done.Value == history.Value(history.ListOf()):
 		done.Value = history.Int(0)
 	case s.rarely("denies-its-table"):

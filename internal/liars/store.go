@@ -138,7 +138,7 @@ func (s *store) do(e entry) history.Event {
 		s.register(e, &done)
 	}
 	s.distort(e, &done)
-	s.misreport(&done)
+	s.misreport(e, &done)
 	return done
 }
 

@@ -44,7 +44,7 @@ type Member struct {
 
 // An Answer is the result of a successful operation. All fields are optional.
 type Answer struct {
-	Value         any    `json:"value"`
+	Value         any    `json:"value"`                    // a []byte is sent as a string, or as null if it is nil
 	Revision      uint64 `json:"revision,omitempty"`       // revision of the key
 	StoreRevision uint64 `json:"store_revision,omitempty"` // revision of the whole store
 	Node          string `json:"node,omitempty"`           // the node that responded, if not Request.Node
@@ -137,6 +137,11 @@ func serve(in io.Reader, out io.Writer, do Do, knows []string) error {
 }
 
 func outcome(a Answer, err error) line {
+	if stored, raw := a.Value.([]byte); raw { // JSON would encode it in base64
+		if a.Value = nil; stored != nil {
+			a.Value = string(stored)
+		}
+	}
 	var network *net.OpError
 	switch {
 	case err == nil:

@@ -71,3 +71,10 @@ func TestOutcomes(t *testing.T) {
 		require.Equal(t, c.asked, asked.Load(), c.key)
 	}
 }
+
+// Catches stored bytes that reach coup in base64, and an impossible response that becomes an ordinary failure.
+func TestResults(t *testing.T) {
+	require.Equal(t, "7", outcome(Answer{Value: []byte("7")}, nil).Value)
+	require.Nil(t, outcome(Answer{Value: []byte(nil)}, nil).Value)
+	require.True(t, outcome(Answer{}, ErrImpossible).Impossible)
+}

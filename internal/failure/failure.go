@@ -55,9 +55,17 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 		if symptoms == nil {
 			faults, nodes = joinFaults(run.Events), run.nodes()
 		}
-		s := classify(i, reason, nodes)
-		s.suspects = rank(s, faults)
-		symptoms = append(symptoms, s)
+		symptoms = append(symptoms, classify(i, reason, nodes))
+	}
+	for _, firstStart := range []bool{true, false} { // the failed first starts decide which faults the others can have
+		for _, s := range symptoms {
+			if s.firstStart != firstStart {
+				continue
+			}
+			if s.suspects = rank(s, faults); firstStart && s.suspect() != nil {
+				s.suspect().discarded = true
+			}
+		}
 	}
 	addCircumstances(symptoms, run)
 	slices.SortStableFunc(symptoms, func(a, b *symptom) int {

@@ -64,7 +64,8 @@ func (l Logs) unusual(suspect *fault, s *symptom, faults []*fault) []string {
 	}
 	candidates = slices.DeleteFunc(candidates, func(c logLine) bool {
 		indented := strings.TrimLeft(c.text, " \t") != c.text || c.text == ""
-		return healthy[c.shape] || indented ||
+		inProof := s.role == crash && strings.Contains(s.headline, shorten(message(c.text)))
+		return healthy[c.shape] || indented || inProof ||
 			!errorWords.MatchString(c.text) && !suspect.namesLostFile(c) && s.role != crash
 	})
 	slices.SortStableFunc(candidates, func(a, b logLine) int { return suspect.weight(b) - suspect.weight(a) })

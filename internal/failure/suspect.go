@@ -36,6 +36,7 @@ type fault struct {
 	begun, injected, cleared time.Duration
 	killed, paused           []string
 	hits                     []*nemesis.CrashPoint // including those during the recovery
+	discarded                bool                  // it hit a first start that failed, so the run went on with another cluster
 	lost                     map[string]*cluster.LostData
 }
 
@@ -64,7 +65,10 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 			case p.State == "paused" && !slices.Contains(f.paused, node):
 				f.paused = append(f.paused, node)
 			}
-			f.lost[node] = cmp.Or(e.Processes[node].Lost, f.lost[node])
+			if lost := e.Processes[node].Lost; lost != nil { // a crash during the recovery adds to the first
+				f.lost[node] = cmp.Or(f.lost[node], new(cluster.LostData))
+				f.lost[node].Add(*lost)
+			}
 		}
 	}
 	for _, f := range faults {
@@ -166,7 +170,9 @@ func rank(s *symptom, faults []*fault) []*fault {
 	}
 	for i, f := range slices.Backward(candidates) { // only the last first start made the cluster of the workload
 		if f.InFirstStart() {
-			candidates = candidates[i:]
+			if candidates = candidates[i:]; f.discarded {
+				candidates = candidates[1:]
+			}
 			break
 		}
 	}
@@ -348,6 +354,9 @@ func describeHit(c *nemesis.CrashPoint) string {
 	who := cmp.Or(map[crashpoint.Scope]string{crashpoint.All: "all nodes", crashpoint.Majority: "a majority"}[c.Scope],
 		c.Node)
 	call := "`" + cmp.Or(c.Hit.Seen, c.Hit.Point) + "`"
+	if strings.HasPrefix(c.Hit.Point, "log ") {
+		call = "logging " + call
+	}
 	if who != c.Node {
 		call += " on " + c.Node
 	}

@@ -19,6 +19,7 @@ type role int
 
 const (
 	crash     role = iota // a node exited or logged a crash
+	invariant             // a violation inside a node, which precedes any that clients can see
 	primary               // any other anomaly that never counts as a consequence
 	secondary             // an anomaly that usually accompanies a primary one
 	outage                // no progress of the whole cluster
@@ -58,8 +59,18 @@ func (s *symptom) suspect() *fault {
 // mostProof is the maximum number of lines of a proof. The reason has the rest.
 const mostProof = 13
 
+// evidence returns the text and the most telling details: the start of a stack trace, or the end of a list of operations.
 func (s *symptom) evidence() []string {
-	return append([]string{s.Text}, s.Details[:min(len(s.Details), mostProof-1)]...)
+	lines := append([]string{s.Text}, s.Details...)
+	more := len(lines) - mostProof
+	if more <= 1 {
+		return lines
+	}
+	head := mostProof
+	if s.Checker == checker.NameLinearizability {
+		head = 4
+	}
+	return slices.Concat(lines[:head], []string{fmt.Sprintf("(%d more lines)", more)}, lines[head+more:])
 }
 
 // followsFrom reports whether s is a consequence of another symptom. It errs toward false, because a known failure
@@ -67,6 +78,9 @@ func (s *symptom) evidence() []string {
 func (s *symptom) followsFrom(other *symptom) bool {
 	if s.firstStart || other.firstStart { // each is about a cluster of its own
 		return false
+	}
+	if other.role == invariant && s.role > invariant && s.role != summary {
+		return other.at <= s.at
 	}
 	switch s.role {
 	case summary:
@@ -194,6 +208,8 @@ func classify(index int, r checker.Reason, nodes []string) *symptom {
 	case r.Checker == checker.NameProcesses && r.Rule == "":
 		s.classifyExit(nodes)
 		return s
+	case r.Verdict == checker.Violation && raftRule.MatchString(r.Rule):
+		s.role = invariant
 	case r.Verdict == checker.Unavailable:
 		patterns = outagePatterns
 	case r.Checker == checker.NameMembership:

@@ -148,7 +148,7 @@ func FailureLines(f checker.Failure) (lines []FailureLine) {
 		}
 	}
 	if len(f.Data) > 0 {
-		lines = append(lines, FailureLine{Label: "data", Text: strings.Join(f.Data, ", ")})
+		lines = append(lines, FailureLine{Label: "data", Text: strings.Join(f.Data[:min(len(f.Data), 3)], ", ")})
 	}
 	lines = append(lines, FailureLine{Label: "signature", Text: f.Signature})
 	if f.Known != "" {

@@ -16,54 +16,54 @@ type FailureObserver interface {
 }
 
 const (
-	// The record of a run in progress is checked when a live checker has found a violation. For the other checkers it is
-	// checked periodically: at most every diagnoseEvery, and for at most one part in diagnoseShare of the time.
-	diagnoseEvery = 10 * time.Second
-	diagnoseShare = 100
 	// flushTime is how long after an event the loop has most likely written it to the history's file.
 	flushTime = 300 * time.Millisecond
+	// diagnoses is how often the record is checked for a violation that a live check has found.
+	diagnoses = 3
 )
 
-// An announcer is an Observer that looks for failures in the record of a run in progress, without blocking the run.
+// An announcer is an Observer that names the failure behind a live check's violation. It checks the record of the run
+// in the background, because that can take seconds.
 type announcer struct {
 	Observer
 	to   FailureObserver
 	dir  string
 	seen []string // signatures
 
-	due       time.Duration          // when the next check starts, on the run's clock
-	triggered bool                   // a live checker has found a violation
-	result    chan []checker.Failure // not nil while a check is in progress
-	began     time.Duration          // when that check started
-	cancel    context.CancelFunc
+	due    time.Duration          // when the next check starts, on the run's clock; 0 until there is a violation
+	tries  int                    // checks started so far
+	result chan []checker.Failure // not nil while a check is in progress
+	cancel context.CancelFunc
 }
 
 // Progress implements Observer.
 func (a *announcer) Progress(p Progress) {
 	a.Observer.Progress(p)
-	if a.result != nil {
+	switch {
+	case a.result != nil:
 		select {
 		case failures := <-a.result:
 			a.cancel()
-			a.result, a.due = nil, p.Now+max(diagnoseEvery, diagnoseShare*(p.Now-a.began))
-			a.announce(failures)
+			a.result, a.due = nil, p.Now+time.Second
+			if a.announce(failures); slices.ContainsFunc(failures, func(f checker.Failure) bool {
+				return f.Checker != checker.NameCrashPoints
+			}) {
+				a.tries = diagnoses
+			}
 		default:
 		}
-		return
+	case p.Violation == nil && p.WentBack == nil || a.tries == diagnoses:
+	case a.due == 0:
+		a.due = p.Now + flushTime
+	case p.Now >= a.due:
+		ctx, cancel := context.WithCancel(context.Background())
+		result := make(chan []checker.Failure, 1)
+		a.result, a.cancel, a.tries = result, cancel, a.tries+1
+		go func() {
+			checked, _ := report.Diagnose(ctx, a.dir) // the verdict reports an unreadable record
+			result <- checked.DistinctFailures
+		}()
 	}
-	if !a.triggered && (p.Violation != nil || p.WentBack != nil) {
-		a.triggered, a.due = true, p.Now+flushTime
-	}
-	if p.Now < a.due || p.Left == 0 { // the verdict is near
-		return
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	result := make(chan []checker.Failure, 1)
-	a.result, a.began, a.cancel = result, p.Now, cancel
-	go func() {
-		checked, _ := report.Diagnose(ctx, a.dir) // the verdict reports an unreadable record
-		result <- checked.DistinctFailures
-	}()
 }
 
 func (a *announcer) announce(failures []checker.Failure) {

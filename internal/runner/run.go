@@ -80,7 +80,7 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 		r.Observer = PublishProgress(r.Observer, run.Dir())
 	}
 	if to, ok := s.Observer.(FailureObserver); ok && s.Simulate == nil {
-		r.announcer = &announcer{Observer: r.Observer, to: to, dir: run.Dir(), due: diagnoseEvery}
+		r.announcer = &announcer{Observer: r.Observer, to: to, dir: run.Dir()}
 		r.Observer = r.announcer
 	}
 	for name, content := range s.Keep {

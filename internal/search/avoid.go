@@ -23,7 +23,8 @@ import (
 type avoidance struct {
 	planned runner.Setup
 	seen    []checker.Failure // every occurrence
-	// tolerated holds the signatures of anomalies that no choice of faults avoids. They do not end a cluster.
+	// tolerated holds the signatures of anomalies that no choice of faults avoids. Once there is one, a violation no longer
+	// ends a cluster.
 	tolerated []string
 }
 
@@ -73,13 +74,13 @@ func culprit(f checker.Failure) checker.Suspect {
 	return f.Suspects[0]
 }
 
-// effectOf returns the effect to avoid broadly for a suspect: failure.PowerLoss, an argument for Fault.HasEffect, or "".
+// effectOf returns the effect to avoid broadly for a suspect: failure.PowerLoss, an argument for hasEffect, or "".
 func effectOf(s checker.Suspect) string {
 	switch s.Cause {
-	case failure.PowerLoss:
-		return failure.PowerLoss
-	case failure.Kill, failure.Shutdown, failure.Pause:
-		return nemesis.ClassProcess
+	case failure.PowerLoss, failure.Kill, failure.Pause:
+		return s.Cause
+	case failure.Shutdown:
+		return "stop"
 	case failure.Partition, failure.DegradedNetwork:
 		return nemesis.ClassNetwork
 	}
@@ -87,6 +88,14 @@ func effectOf(s checker.Suspect) string {
 		return f.Class
 	}
 	return ""
+}
+
+// hasEffect is like Fault.HasEffect, but also knows failure.Pause.
+func hasEffect(f nemesis.Fault, effect string) bool {
+	if effect == failure.Pause {
+		return f.HasEffect(nemesis.ClassProcess) && !f.HasEffect("kill") && !f.HasEffect("stop")
+	}
+	return f.HasEffect(effect)
 }
 
 // canBroaden reports whether broad avoidance differs from narrow avoidance.
@@ -120,7 +129,11 @@ func (a *avoidance) setup(broad bool) (runner.Setup, string) {
 		switch effect := effectOf(culprit(f)); {
 		case !broad || effect == "":
 		case effect != failure.PowerLoss:
-			without(effect+" faults", func(f nemesis.Fault) bool { return f.HasEffect(effect) })
+			// Only known failures are worth a cluster with hardly any faults, because that can still make the search pass.
+			is := func(f nemesis.Fault) bool { return hasEffect(f, effect) }
+			if left := slices.DeleteFunc(slices.Clone(s.Faults), is); f.Known != "" || 4*len(left) >= len(a.planned.Faults) {
+				without(effect+" faults", is)
+			}
 		case s.Options.LoseUnsynced && without("", needsPowerLoss): // kills remain, but keep unsynced data
 			s.Options.LoseUnsynced, s.Options.PosixNames, avoided = false, false, append(avoided, "power loss")
 		}

@@ -113,11 +113,15 @@ func (r Result) combine(unfinished string) checker.Report {
 	if len(all.Reasons) > 0 {
 		all.Verdict = all.Reasons[0].Verdict
 	}
-	if last := r.Clusters[len(r.Clusters)-1]; all.Scope != nil && len(r.Clusters) > 1 {
+	if all.Scope != nil && len(r.Clusters) > 1 {
 		scope := *all.Scope
-		scope.Notes = slices.Clone(scope.Notes)
-		scope.Note("Clusters avoided the suspects of earlier failures, which may hide other bugs. The last one avoided " +
-			last.Avoiding + ".")
+		scope.Notes = slices.DeleteFunc(slices.Clone(scope.Notes), func(note string) bool { // most are about one cluster
+			return slices.ContainsFunc(r.Clusters, func(c Cluster) bool {
+				return c.Report.Scope != nil && !slices.Contains(c.Report.Scope.Notes, note)
+			})
+		})
+		scope.Note("Clusters avoided the suspects of earlier failures, which may hide other bugs. The report of each " +
+			"cluster has its own scope.")
 		all.Scope = &scope
 	}
 	all.Checkers = []checker.Result{{Name: "runs", Verdict: all.Verdict, Summary: r.summary(all.DistinctFailures)}}

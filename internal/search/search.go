@@ -83,16 +83,17 @@ func (s Search) Do(ctx, killCtx context.Context) (Result, error) {
 		// A third of the time goes to clusters that avoid whole kinds of faults. So does the end of a search that only
 		// lacks clusters that pass.
 		broad := avoid.canBroaden() && (2*inBroad < inNarrow || unproven && elapsed > o.Duration/2)
-		if broad {
+		if broad || len(avoid.tolerated) > 0 { // these may run to their end, and must leave time for others
 			length = min(length, max(time.Minute, 15*failover, o.Duration/enoughShare))
 		}
 		setup, avoiding := avoid.setup(broad)
+		setup.Options.StopAtViolation = len(avoid.tolerated) == 0
 		setup.Options.Seed += uint64(len(r.Clusters))
 		setup.Options.Duration = max(length, shortest).Round(time.Millisecond)
 		if len(r.Clusters) > 0 {
 			s.Starting(len(r.Clusters)+1, avoiding)
 		}
-		c, err := s.cluster(ctx, killCtx, setup, avoid.tolerated)
+		c, err := s.cluster(ctx, killCtx, setup)
 		if err != nil && len(r.Clusters) == 0 {
 			return r, err
 		} else if err != nil {
@@ -127,25 +128,28 @@ func (s Search) Do(ctx, killCtx context.Context) (Result, error) {
 	return r, nil
 }
 
-// cluster runs one cluster until its time is up, or until it shows a failure that is not tolerated.
-func (s Search) cluster(ctx, killCtx context.Context, setup runner.Setup, tolerated []string) (Cluster, error) {
+// cluster runs one cluster, and tells the observer of all its failures.
+func (s Search) cluster(ctx, killCtx context.Context, setup runner.Setup) (Cluster, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	traits := setup.System.Traits()
-	w := &watchdog{Observer: setup.Observer, stop: stop, tolerated: tolerated,
+	w := &watchdog{Observer: setup.Observer, stop: stop,
 		patience: time.Minute + 10*traits.Failover + 2*traits.Restart(setup.Options.Nodes)}
-	setup.Observer, setup.Options.StopAtViolation = w, len(tolerated) == 0
+	setup.Observer = w
 	conclusion, err := s.Run(ctx, killCtx, setup)
+	for _, f := range conclusion.Report.DistinctFailures {
+		w.Failure(f)
+	}
 	return Cluster{Conclusion: conclusion, stalled: w.stalled}, err
 }
 
-// A watchdog is an Observer that ends a cluster that has failed.
+// A watchdog is an Observer that ends a cluster that has stopped serving.
 type watchdog struct {
 	runner.Observer
-	stop      func()
-	tolerated []string      // signatures that do not end it
-	patience  time.Duration // how long the workload may go without a success
+	stop     func()
+	patience time.Duration // how long the workload may go without a success
 
+	told    []string // the signatures that the observer has been told of
 	ok      int
 	okAt    time.Duration
 	stalled bool
@@ -153,13 +157,9 @@ type watchdog struct {
 
 // Failure implements runner.FailureObserver.
 func (w *watchdog) Failure(f checker.Failure) {
-	if inner, ok := w.Observer.(runner.FailureObserver); ok {
+	if inner, ok := w.Observer.(runner.FailureObserver); ok && !slices.Contains(w.told, f.Signature) {
+		w.told = append(w.told, f.Signature)
 		inner.Failure(f)
-	}
-	// After a failed first start, the run itself starts a fresh cluster. After a crash it ends by itself.
-	if f.Checker != checker.NameCrashPoints && f.Checker != checker.NameProcesses &&
-		!slices.Contains(w.tolerated, f.Signature) {
-		w.stop()
 	}
 }
 

@@ -174,17 +174,14 @@ func TestAnInterruptKeepsTheFailuresAndPreventsAPass(t *testing.T) {
 	require.Equal(t, []string{unsynced.signature}, signatures(r))
 }
 
-func TestTheWatchdogEndsAFailedOrStalledCluster(t *testing.T) {
+func TestTheWatchdogEndsAStalledCluster(t *testing.T) {
 	stops := 0
-	w := &watchdog{Observer: runner.Silent{}, stop: func() { stops++ }, tolerated: []string{"stale value"},
+	w := &watchdog{Observer: runner.Silent{}, stop: func() { stops++ },
 		patience: time.Minute}
-	w.Failure(checker.Failure{Signature: "stale value"})
-	w.Failure(checker.Failure{Signature: "crash: x", Checker: checker.NameCrashPoints})
 	w.Progress(runner.Progress{Now: time.Second, Left: time.Hour, OK: 5})
 	w.Progress(runner.Progress{Now: time.Minute, Left: time.Hour, OK: 5})
 	require.Zero(t, stops)
-	w.Failure(checker.Failure{Signature: "lost write after a crash"})
 	w.Progress(runner.Progress{Now: 2 * time.Minute, Left: time.Hour, OK: 5})
-	require.Equal(t, 2, stops)
+	require.Equal(t, 1, stops)
 	require.True(t, w.stalled)
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // A Bug is a defect that can be switched on in a node. The empty Bug is the correct node.
@@ -138,13 +139,26 @@ var Bugs = []Description{
 		github + "etcd-io/raft/issues/354"},
 }
 
-// ParseBug returns the bug with a name. The empty name and "none" select the correct node.
+// ParseBug returns the bug with a name, or the combination of several whose names are joined by "+". The empty name
+// and "none" select the correct node.
 func ParseBug(name string) (Bug, error) {
 	if name == "" || name == "none" {
 		return "", nil
 	}
-	if !slices.ContainsFunc(Bugs, func(d Description) bool { return string(d.Bug) == name }) {
-		return "", fmt.Errorf("unknown bug %q: docs/design/benchmark.md lists the bugs", name)
+	for one := range strings.SplitSeq(name, "+") {
+		if !slices.ContainsFunc(Bugs, func(d Description) bool { return string(d.Bug) == one }) {
+			return "", fmt.Errorf("unknown bug %q: docs/design/benchmark.md lists the bugs", one)
+		}
 	}
 	return Bug(name), nil
+}
+
+// Has reports whether b is one bug, or a combination that includes it.
+func (b Bug) Has(one Bug) bool {
+	for name := range strings.SplitSeq(string(b), "+") {
+		if Bug(name) == one {
+			return true
+		}
+	}
+	return false
 }

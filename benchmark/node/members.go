@@ -42,12 +42,12 @@ func (n *node) startChange(r *request, kind raftpb.ConfChangeType, address strin
 		r.reply(n.addresses[n.leader], errRedirect)
 	case !n.leads() || !n.established():
 		r.reply("", errUnavailable)
-	case n.bug == RemoveBeforeCommit && kind == raftpb.ConfChangeRemoveNode && n.isVoter(idOf(address)) &&
+	case n.bug.Has(RemoveBeforeCommit) && kind == raftpb.ConfChangeRemoveNode && n.isVoter(idOf(address)) &&
 		len(n.members.GetVoters()) > 1:
 		_ = n.raft.ProposeConfChange(c.step(kind))
 		n.members = n.raft.ApplyConfChange(c.step(kind))
 		r.reply("", nil)
-	case n.change != nil && n.bug == DroppedChangeAcknowledged:
+	case n.change != nil && n.bug.Has(DroppedChangeAcknowledged):
 		n.propose(r, command{Op: opNone}) // the library puts an empty entry in place of a second change
 	case n.change != nil || n.raft.ProposeConfChange(c.step(kind)) != nil:
 		r.reply("", errUnavailable)

@@ -1,4 +1,4 @@
-// Package node is a replicated key-value store on etcd's Raft library, with bugs that can be switched on one at a
+// Package node is a replicated key-value store on etcd's Raft library, with bugs that can be switched on at run
 // time. It measures how many realistic bugs coup finds in a program that it knows nothing about. Without a bug the
 // store is linearizable.
 //
@@ -70,7 +70,7 @@ func Start(bug Bug) host.Start {
 		n := &node{host: h, bug: bug, id: idOf(h.Name()), log: log.New(h.Log(), "", log.Lmicroseconds),
 			events: make(chan func(), 1024), addresses: map[uint64]string{}, queues: map[uint64]chan *raftpb.Message{},
 			state: newState(), members: &raftpb.ConfState{}, incarnation: rand.Uint32()}
-		if bug == RequestIDReused {
+		if bug.Has(RequestIDReused) {
 			n.incarnation = 0
 		}
 		if err := n.recover(); err != nil {
@@ -197,9 +197,9 @@ func (n *node) step(m *raftpb.Message) {
 		switch {
 		case index == 0:
 			return // an earlier member with this address may have acknowledged entries that this one lacks
-		case n.bug == VoteIgnoresLogTerm:
+		case n.bug.Has(VoteIgnoresLogTerm):
 			m.LogTerm = &term
-		case n.bug == VoteIgnoresLogIndex:
+		case n.bug.Has(VoteIgnoresLogIndex):
 			m.Index = &index
 		}
 	}
@@ -246,7 +246,7 @@ func (n *node) established() bool { return n.appliedTerm == n.raft.BasicStatus()
 func (n *node) apply(e *raftpb.Entry) {
 	n.applied, n.appliedTerm = e.GetIndex(), e.GetTerm()
 	due := n.applied >= n.snapshotted+snapshotEvery
-	if due && n.bug == SnapshotIndexAhead {
+	if due && n.bug.Has(SnapshotIndexAhead) {
 		n.snapshot()
 	}
 	var c command
@@ -255,7 +255,7 @@ func (n *node) apply(e *raftpb.Entry) {
 		n.applyChange(e)
 		due = true // a new member accepts only a snapshot that lists it
 	case json.Unmarshal(e.GetData(), &c) == nil: // a leader's first entry is empty
-		n.finishWrite(c.ID, n.state.apply(c, n.applied, n.bug != RetryNotDeduplicated))
+		n.finishWrite(c.ID, n.state.apply(c, n.applied, !n.bug.Has(RetryNotDeduplicated)))
 	}
 	n.finishWritesByIndex()
 	if due && n.applied > n.snapshotted {
@@ -279,11 +279,11 @@ func (n *node) snapshot() {
 // install replaces the state with a snapshot from the leader.
 func (n *node) install(snapshot *raftpb.Snapshot) {
 	into, before := newState(), n.state.Values
-	if n.bug == SnapshotMerged {
+	if n.bug.Has(SnapshotMerged) {
 		into = n.state
 	}
 	n.restore(snapshot, into)
-	if n.bug == SnapshotNotApplied {
+	if n.bug.Has(SnapshotNotApplied) {
 		n.state.Values = before
 	}
 	n.restoring = true

@@ -31,12 +31,12 @@ func (n *node) leaseValid() bool {
 	if n.lease.monotonic.IsZero() {
 		return false
 	}
-	switch n.bug {
-	case LeaseTooLong:
+	switch {
+	case n.bug.Has(LeaseTooLong):
 		return time.Since(n.lease.monotonic) < 2*electionTicks*tick
-	case LeaseInTicks:
+	case n.bug.Has(LeaseInTicks):
 		return time.Duration(n.ticks-n.lease.ticks)*tick < safeLease
-	case LeaseOnWallClock:
+	case n.bug.Has(LeaseOnWallClock):
 		return n.host.Now().Sub(n.lease.wall) < safeLease
 	}
 	return false
@@ -44,12 +44,12 @@ func (n *node) leaseValid() bool {
 
 // skipsReadIndex reports whether a bug makes the node respond from its own state at once.
 func (n *node) skipsReadIndex() bool {
-	switch n.bug {
-	case LeaderReadUnconfirmed:
+	switch {
+	case n.bug.Has(LeaderReadUnconfirmed):
 		return n.leads() && n.established()
-	case NewLeaderReadsEarly:
+	case n.bug.Has(NewLeaderReadsEarly):
 		return n.leads() && !n.established()
-	case ReadBeforeRecovery:
+	case n.bug.Has(ReadBeforeRecovery):
 		return !n.contacted
 	}
 	return n.leaseValid()
@@ -102,7 +102,7 @@ func (n *node) confirmReads(states []raft.ReadState) {
 
 func (n *node) finishReads() {
 	n.reads = slices.DeleteFunc(n.reads, func(r *read) bool {
-		if r.index == 0 || n.applied < r.index && n.bug != FollowerReadsEarly {
+		if r.index == 0 || n.applied < r.index && !n.bug.Has(FollowerReadsEarly) {
 			return false
 		}
 		r.reply(r.query())
@@ -112,7 +112,7 @@ func (n *node) finishReads() {
 
 func (n *node) get(key string) (string, error) {
 	value, found := n.state.Values[key]
-	if !found || n.restoring && n.bug == ReadDuringRestore {
+	if !found || n.restoring && n.bug.Has(ReadDuringRestore) {
 		return "", errNotFound
 	}
 	return value, nil

@@ -83,7 +83,7 @@ func openStorage(disk host.Disk, bug Bug, bootstrap *raftpb.Snapshot) (*storage,
 		return nil, err
 	}
 	if snapshot == nil && bootstrap != nil {
-		if bug == BootstrapNotAtomic {
+		if bug.Has(BootstrapNotAtomic) {
 			if started {
 				return nil, errors.New("the data directory is initialized but has no members")
 			}
@@ -96,7 +96,7 @@ func openStorage(disk host.Disk, bug Bug, bootstrap *raftpb.Snapshot) (*storage,
 		}
 	}
 	if snapshot != nil {
-		if bug == MembersFromFlags && bootstrap != nil {
+		if bug.Has(MembersFromFlags) && bootstrap != nil {
 			snapshot.Metadata.ConfState = bootstrap.Metadata.ConfState
 		}
 		if err := s.ApplySnapshot(snapshot); err != nil {
@@ -107,7 +107,7 @@ func openStorage(disk host.Disk, bug Bug, bootstrap *raftpb.Snapshot) (*storage,
 	if err != nil {
 		return nil, err
 	}
-	if torn && bug == TornTailKept {
+	if torn && bug.Has(TornTailKept) {
 		if s.wal, err = disk.OpenFile(walName, os.O_WRONLY, 0); err == nil {
 			_, err = s.wal.Seek(0, io.SeekEnd)
 		}
@@ -138,7 +138,7 @@ func (s *storage) replay(wal []byte, snapshot *raftpb.SnapshotMetadata) (torn bo
 			switch at := e.GetIndex() - base - 1; {
 			case at > uint64(len(entries)):
 				return false, fmt.Errorf("the WAL has a gap before entry %d", e.GetIndex())
-			case at == uint64(len(entries)) || s.bug != OverwrittenEntriesReturn:
+			case at == uint64(len(entries)) || !s.bug.Has(OverwrittenEntriesReturn):
 				entries = append(entries[:at], e)
 			}
 		}
@@ -146,7 +146,7 @@ func (s *storage) replay(wal []byte, snapshot *raftpb.SnapshotMetadata) (torn bo
 			return false, err
 		}
 	}
-	if torn && s.bug == TornTailFatal {
+	if torn && s.bug.Has(TornTailFatal) {
 		return true, errors.New("the WAL has a record with a wrong checksum")
 	}
 	switch covered := snapshot.GetIndex() - base; {
@@ -161,10 +161,10 @@ func (s *storage) replay(wal []byte, snapshot *raftpb.SnapshotMetadata) (torn bo
 		hard.Term, hard.Vote = new(snapshot.GetTerm()), nil
 	}
 	hard.Commit = new(max(hard.GetCommit(), snapshot.GetIndex()))
-	switch s.bug {
-	case ReplayUncommitted:
+	switch {
+	case s.bug.Has(ReplayUncommitted):
 		hard.Commit = new(snapshot.GetIndex() + uint64(len(entries)))
-	case VoteNotPersisted:
+	case s.bug.Has(VoteNotPersisted):
 		hard.Term, hard.Vote = new(snapshot.GetTerm()), nil
 		if len(entries) > 0 {
 			hard.Term = new(entries[len(entries)-1].GetTerm())
@@ -193,7 +193,7 @@ func (s *storage) save(ready raft.Ready, leader bool) error {
 	switch {
 	case err != nil:
 		return err
-	case received && s.bug == ReceivedSnapshotNotSaved:
+	case received && s.bug.Has(ReceivedSnapshotNotSaved):
 		return s.rewriteWAL()
 	case received:
 		return s.checkpoint(ready.Snapshot)
@@ -204,7 +204,7 @@ func (s *storage) save(ready raft.Ready, leader bool) error {
 		return err
 	}
 	s.dirty = s.dirty || ready.MustSync
-	if s.bug == SyncOnTimer || s.bug == FollowerAcksBeforeSync && !leader {
+	if s.bug.Has(SyncOnTimer) || s.bug.Has(FollowerAcksBeforeSync) && !leader {
 		return nil // the next tick syncs
 	}
 	return s.sync()
@@ -216,7 +216,7 @@ func (s *storage) sync() error {
 		return nil
 	}
 	s.dirty = false
-	if err := s.wal.Sync(); s.bug != SyncErrorIgnored {
+	if err := s.wal.Sync(); !s.bug.Has(SyncErrorIgnored) {
 		return err
 	}
 	return nil
@@ -225,7 +225,7 @@ func (s *storage) sync() error {
 // checkpoint saves the snapshot that the memory already has, and removes the files that it supersedes.
 func (s *storage) checkpoint(snapshot *raftpb.Snapshot) error {
 	steps := []func() error{func() error { return s.saveSnapshot(snapshot) }, s.rewriteWAL}
-	if s.bug == CompactBeforeSnapshot {
+	if s.bug.Has(CompactBeforeSnapshot) {
 		steps[0], steps[1] = steps[1], steps[0]
 	}
 	for _, step := range steps {
@@ -242,7 +242,7 @@ func (s *storage) checkpoint(snapshot *raftpb.Snapshot) error {
 
 func (s *storage) saveSnapshot(snapshot *raftpb.Snapshot) error {
 	file, err := s.replace(fmt.Sprintf("%016d.snap", snapshot.GetMetadata().GetIndex()),
-		appendRecord(nil, recordSnapshot, snapshot), s.bug != SnapshotNotSynced)
+		appendRecord(nil, recordSnapshot, snapshot), !s.bug.Has(SnapshotNotSynced))
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func (n *node) retryWrites(leaderChanged bool) {
 		switch {
 		case w.abandoned():
 			return true
-		case leaderChanged && n.bug == FailOnLeaderChange:
+		case leaderChanged && n.bug.Has(FailOnLeaderChange):
 			w.reply("", errUnavailable)
 			return true
 		case w.index == 0 && (leaderChanged || n.ticks >= w.proposed+retryTicks):
@@ -54,7 +54,7 @@ func (n *node) finishWrite(id string, err error) {
 
 // noteIndexes is the first half of AckByIndex: it remembers where the leader appended each command.
 func (n *node) noteIndexes(entries []*raftpb.Entry) {
-	if n.bug != AckByIndex || !n.leads() {
+	if !n.bug.Has(AckByIndex) || !n.leads() {
 		return
 	}
 	for _, e := range entries {

@@ -202,6 +202,16 @@ func TestTheSearchOfFirstStartsContinuesPastABug(t *testing.T) {
 	require.Equal(t, checker.Unavailable, done.Verdict, text)
 	require.Equal(t, 3, strings.Count(text, "during the first start"), text)
 	require.Contains(t, text, "data/log")
+
+	// The disks were emptied after each failure, so the evidence must have been copied before.
+	dir := filepath.Dir(done.Report)
+	verdict, err := report.LoadVerdict(dir)
+	require.NoError(t, err)
+	first := verdict.DistinctFailures[0]
+	require.True(t, first.Suspects[0].FirstStart)
+	require.Equal(t, "nodes/n1/data-after-start", first.Data[0])
+	require.DirExists(t, filepath.Join(dir, first.Data[0]))
+	require.Contains(t, first.Proof[0], first.Suspects[0].Repeat[0], "the last hit must be offered")
 }
 
 // setUpOnce is a system whose connection sets the cluster up when it first sees a node, as NATS's creates its stream.

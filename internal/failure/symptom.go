@@ -163,8 +163,8 @@ var historyPatterns = []pattern{
 
 // outagePatterns apply to the verdict unavailable.
 var outagePatterns = []pattern{
-	match(`^No leader within|^Not all nodes served|^Without a fault, only`, outage, "cluster does not form",
-		"The cluster did not form"),
+	match(`^No leader within|^Not all nodes served`, outage, "cluster does not form", "The cluster did not form"),
+	match(`^Without a fault, only`, outage, "no progress without faults", "Too few operations succeeded without any fault"),
 	match(`^No operation succeeded|none of \d+ operations succeeded|^No node was the leader`, outage, "outage",
 		"The cluster stopped serving"),
 	match(`stopped serving after`, partial, "node does not recover", "A node stopped serving"),

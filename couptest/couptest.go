@@ -36,6 +36,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/netns"
 	"coup/internal/exactreplay"
+	"coup/internal/format"
 	"coup/internal/plan"
 	"coup/internal/report"
 	"coup/internal/runner"
@@ -145,11 +146,22 @@ func (o outcome) assertPass(t *testing.T) {
 		}
 		return
 	}
-	text := fmt.Sprintf("%s after %d operations\n", o.Verdict, o.Operations)
+	text := fmt.Sprintf("%s after %d operations\n", o.Verdict, o.Operations) + describeFailures(o.Failures)
 	for _, reason := range o.Reasons {
 		text += fmt.Sprintf("  %s: %s: %s\n", reason.Verdict, reason.Checker, reason.Text)
 	}
 	t.Errorf("%s  report: %s\n  to repeat the run, set Seed: %d in the plan", text, o.Report, o.Seed)
+}
+
+// describeFailures returns the title and the suspects of each failure, as complete lines.
+func describeFailures(failures []checker.Failure) (text string) {
+	for _, f := range format.Texts(failures, format.Readable) {
+		text += "  " + f.Title + "\n"
+		for _, line := range report.FailureLines(f) {
+			text += fmt.Sprintf("    %s: %s\n", line.Label, strings.Join(append([]string{line.Text}, line.Quotes...), "\n      "))
+		}
+	}
+	return text
 }
 
 // describeScope returns the scope of a verdict as lines, each of which follows a line break.
@@ -185,7 +197,7 @@ func (p Plan) runAt(ctx context.Context, at place) outcome {
 	c, err := p.play(ctx, at)
 	done := outcome{Outcome: exactreplay.Outcome{
 		Seed: p.Seed, Verdict: c.Report.Verdict, Operations: c.Report.Stats.Invoked, Reasons: c.Report.Reasons,
-		Scope: c.Report.Scope,
+		Scope: c.Report.Scope, Failures: c.Report.DistinctFailures,
 	}}
 	if err != nil {
 		done.Error = err.Error()

@@ -209,6 +209,7 @@ func TestTheSearchOfFirstStartsContinuesPastABug(t *testing.T) {
 	require.NoError(t, err)
 	first := verdict.DistinctFailures[0]
 	require.True(t, first.Suspects[0].FirstStart)
+	require.NotEmpty(t, first.Data, "%+v", verdict.Scope.Notes)
 	require.Equal(t, "nodes/n1/data-after-start", first.Data[0])
 	require.DirExists(t, filepath.Join(dir, first.Data[0]))
 	require.Contains(t, first.Proof[0], first.Suspects[0].Repeat[0], "the last hit must be offered")

@@ -120,7 +120,8 @@ func describeFailure(t *testing.T, done exactreplay.Outcome) string {
 	if done.Error != "" {
 		return fmt.Sprintf("%s (seed %d)", done.Error, done.Seed)
 	}
-	text := fmt.Sprintf("seed %d: %s after %d operations\n", done.Seed, done.Verdict, done.Operations)
+	text := fmt.Sprintf("seed %d: %s after %d operations\n", done.Seed, done.Verdict, done.Operations) +
+		describeFailures(done.Failures)
 	for _, reason := range done.Reasons {
 		text += fmt.Sprintf("  %s: %s: %s\n", reason.Verdict, reason.Checker, reason.Text)
 	}

@@ -54,6 +54,8 @@ type able interface {
 	Software() cluster.Software
 	Nodes() []cluster.Node
 	Collect(ctx context.Context, data bool) error
+	KeepDataBeforeStart(node, to string) error
+	KeepData(ctx context.Context, node, to string, limit int64) error
 	cluster.ExitReporter
 	cluster.Stopper
 	cluster.Grower

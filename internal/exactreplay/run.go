@@ -49,10 +49,11 @@ type Outcome struct {
 	Operations int
 	Trace      uint64 // a checksum of the history, including all times
 	Reasons    []checker.Reason
-	Scope      *checker.Scope `json:",omitempty"`
-	Hint       string         `json:",omitempty"` // a likely cause of the failure in the test itself
-	OtherCalls int            `json:",omitempty"` // calls of Simulate that the test made besides the one that ran
-	Used       time.Duration  `json:"-"`          // CPU time of the whole process
+	Failures   []checker.Failure `json:",omitempty"`
+	Scope      *checker.Scope    `json:",omitempty"`
+	Hint       string            `json:",omitempty"` // a likely cause of the failure in the test itself
+	OtherCalls int               `json:",omitempty"` // calls of Simulate that the test made besides the one that ran
+	Used       time.Duration     `json:"-"`          // CPU time of the whole process
 }
 
 // Failed reports whether the run has a verdict that fails a test.

@@ -8,4 +8,4 @@ import (
 )
 
 // watch does nothing, because the processes of containers are visible only on Linux.
-func (*instance) watch(context.Context, *life, time.Time) {}
+func (*instance) watch(context.Context, *execution, time.Time) {}

@@ -10,8 +10,10 @@ import (
 	"coup/cluster"
 	"coup/cluster/packet"
 	"coup/docker"
+	"coup/internal/cli"
 	"coup/systems"
 	"coup/systems/file"
+	"coup/systems/raftnode"
 )
 
 // powerLoss names the gap that outweighs all others: without it, a system that never syncs passes.
@@ -33,7 +35,11 @@ func (a *app) chooseAuto(ctx context.Context, runs systems.System) (environment,
 		}
 		return probe(ctx)
 	}
-	return bestOf(ctx, inNamespaces, containers, runs.Traits().Failpoints, a.preferDocker)
+	e, err := bestOf(ctx, inNamespaces, containers, runs.Traits().Failpoints, a.preferDocker)
+	if e.name == simulated && runs.Name() != raftnode.Name {
+		return environment{}, cli.Usage(e.real(runs.Name()))
+	}
+	return e, err
 }
 
 // runsInContainers returns an error if the user's program is a script or a dynamically linked binary, which runs on

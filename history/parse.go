@@ -89,7 +89,8 @@ func (p *parser) fast(e *Event) bool {
 			e.Attempts = int(p.number())
 		default:
 			if !p.annotations[string(name)] {
-				if p.unsupported || slices.Contains(names, strings.ToLower(string(name))) || checkUnknownField(string(name)) != nil {
+				if p.unsupported || slices.Contains(names, strings.ToLower(string(name))) ||
+					checkUnknownField(string(name)) != nil {
 					return false
 				}
 				if p.annotations == nil {
@@ -279,7 +280,8 @@ func (p *parser) value(text []byte, change bool) Value {
 		return List{string(text)}
 	}
 	v, err := parseValue(bytes.TrimSpace(text), change)
-	p.unsupported = p.unsupported || err != nil || !json.Valid(text) // parseValue accepts more number formats than JSON does
+	// parseValue accepts more number formats than JSON does
+	p.unsupported = p.unsupported || err != nil || !json.Valid(text)
 	return v
 }
 

@@ -119,6 +119,7 @@ var told = map[string]string{
 	"action logs": "demoted-is-forgotten", "durability": "fades, by a soak",
 	"indexes": "no system but raftnode tells them", "harness": "it judges coup", "run": "it judges coup",
 	"crash points": "it reports coverage; see the tests of internal/crashdriver",
+	"runs":         "it summarizes other runs",
 	"responses":    "garbles", "recipe": "it measures time", "membership": "the store has fixed members; see the tests of package nemesis",
 }
 

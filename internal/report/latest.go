@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/plaintext"
 	"coup/internal/process"
 )
 
@@ -61,13 +62,13 @@ func discardCopy(root, link string) {
 // hasOriginal reports whether root has another directory with the same run or series as dir.
 func hasOriginal(root, dir string) bool {
 	for _, name := range []string{fileInfo, fileVerdict} { // a series has only a verdict
-		content, err := os.ReadFile(filepath.Join(dir, name))
+		content, err := plaintext.ReadFile(filepath.Join(dir, name))
 		if err != nil {
 			continue
 		}
 		others, _ := fs.Glob(os.DirFS(root), "*/*/"+name)
 		return slices.ContainsFunc(others, func(other string) bool {
-			same, err := os.ReadFile(filepath.Join(root, other))
+			same, err := plaintext.ReadFile(filepath.Join(root, other))
 			return err == nil && bytes.Equal(same, content) && !strings.HasPrefix(other, latestName+"/")
 		})
 	}

@@ -262,6 +262,11 @@ benchmark: build ## test the default run against each bug in benchmark/ and comp
 benchmark-triage: build ## replay and minimize the failures that the default run finds in benchmark/, with two seeds per bug; takes about two hours
 	cd benchmark && go build -o bin/ ./cmd/... && bin/measure -triage -seeds 2 -duration $(DURATION) $(MEASURE)
 
+SEARCH_BUGS ?= snapshot-not-synced+torn-tail-fatal+leader-read-unconfirmed+fail-on-leader-change+read-before-recovery
+.PHONY: benchmark-search
+benchmark-search: build ## run --keep-going for ten minutes on a node in benchmark/ that has all of SEARCH_BUGS, and list the distinct failures
+	cd benchmark && go build -o bin/ ./cmd/benchnode && { ../bin/coup run --system system.toml --env netns --node-flag=-bug=$(SEARCH_BUGS) --keep-going --duration 10m; [ $$? = 1 ]; }
+
 track-record: build ## reproduce known bugs of other products, or only BUG=ID, and update docs/track-record.md; DEFAULT=1 also tries the default run
 	go build -o bin/trackrecord ./internal/knownbugs/trackrecord
 	bin/trackrecord -tries $(or $(TRIES),3) -results "$(RESULTS)" $(if $(DEFAULT),-default) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md

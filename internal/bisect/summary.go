@@ -95,7 +95,7 @@ func (s Summary) Remarks() (remarks []string) {
 
 // summaryFile holds the Summary in the directory of the run that was minimized. There, Run is relative to that
 // directory.
-const summaryFile = "minimized.json"
+const summaryFile = report.FileMinimized
 
 // Save stores the summary with the run that was minimized.
 func (s Summary) Save(dir string) error {

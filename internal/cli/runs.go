@@ -60,6 +60,9 @@ func FindSingleRun(folder, name string) (string, error) {
 	if err != nil || IsRun(dir) {
 		return dir, err
 	}
+	if run := failedRun(dir); run != "" {
+		return run, nil
+	}
 	var kept []string
 	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.IsDir() && IsRun(path) {
@@ -78,6 +81,21 @@ func FindSingleRun(folder, name string) (string, error) {
 		return "", fmt.Errorf("%s is a series of runs: name one of them, such as %s", terminal.RelativePath(dir), report.Quote(terminal.RelativePath(kept[0])))
 	}
 	return kept[0], nil
+}
+
+// failedRun returns the run that showed the first failure of the series in dir, preferring one that is not known. It
+// returns "" if there is none.
+func failedRun(dir string) (run string) {
+	verdict, _ := report.LoadVerdict(dir) // the caller has another way
+	for _, f := range verdict.DistinctFailures {
+		in := filepath.Join(dir, filepath.FromSlash(f.In))
+		if IsRun(in) && f.Known == "" {
+			return in
+		} else if IsRun(in) && run == "" {
+			run = in
+		}
+	}
+	return run
 }
 
 // IsDir reports whether path names a directory.

@@ -209,7 +209,7 @@ func classify(index int, r checker.Reason, nodes []string) *symptom {
 		s.classifyExit(nodes)
 		return s
 	case r.Verdict == checker.Violation && raftRule.MatchString(r.Rule):
-		s.role = invariant
+		s.role, s.headline = invariant, "The invariant "+r.Rule+" does not hold"
 	case r.Verdict == checker.Unavailable:
 		patterns = outagePatterns
 	case r.Checker == checker.NameMembership:

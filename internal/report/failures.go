@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"coup/history"
 	"coup/internal/failure"
 	"coup/internal/format"
+	"coup/internal/plaintext"
 	"coup/nemesis"
 )
 
@@ -42,6 +44,7 @@ func distinctFailures(dir string, info Info, ops []history.Op, reasons []checker
 	}
 	failures := failure.Group(reasons, run)
 	failure.Label(failures, info.Known)
+	confirm(dir, failures)
 	for i, f := range failures {
 		for _, kept := range info.KeptData {
 			if slices.ContainsFunc(f.Reasons, func(j int) bool { return reasons[j].Text == kept.Finding }) {
@@ -50,6 +53,28 @@ func distinctFailures(dir string, info Info, ops []history.Op, reasons []checker
 		}
 	}
 	return failures
+}
+
+// FileMinimized holds the result of minimizing a run's failure.
+const FileMinimized = "minimized.json"
+
+// confirm marks the suspects that a finished minimization of the run in dir has kept.
+func confirm(dir string, failures []checker.Failure) {
+	var minimized struct {
+		Signature            string
+		Reproduced, Finished bool
+		Faults               []struct{ ID int }
+	}
+	text, err := plaintext.ReadFile(filepath.Join(dir, FileMinimized))
+	if err != nil || json.Unmarshal(text, &minimized) != nil || !minimized.Reproduced || !minimized.Finished {
+		return
+	}
+	for _, f := range failures {
+		for i, s := range f.Suspects {
+			f.Suspects[i].Confirmed = f.Signature == minimized.Signature &&
+				slices.Contains(minimized.Faults, struct{ ID int }{s.ID})
+		}
+	}
 }
 
 // mostLogMarks is the number of faults for which a run records the sizes of the logs.
@@ -155,6 +180,14 @@ func FailureLines(f checker.Failure) (lines []FailureLine) {
 		lines = append(lines, FailureLine{Label: "known", Text: f.Known})
 	}
 	return lines
+}
+
+// Meaning is like Report.Meaning, but does not deny the known failures of a search that passed.
+func Meaning(r checker.Report) string {
+	if r.Verdict == checker.Pass && len(r.DistinctFailures) > 0 {
+		return "only known failures were found in what was tested"
+	}
+	return r.Meaning()
 }
 
 // FailureSummary returns the number of symptoms of a failure, and when the first appeared.

@@ -153,7 +153,7 @@ func (t *Terminal) Headline(v checker.Verdict, meaning string) string {
 // verdict formats the verdict, its failures, and the other reasons for it.
 func (t *Terminal) verdict(r checker.Report) string {
 	var b strings.Builder
-	b.WriteString(t.Headline(r.Verdict, r.Meaning()))
+	b.WriteString(t.Headline(r.Verdict, report.Meaning(r)))
 	b.WriteString(t.failures(r))
 	reasons, weaker := report.Supporting(withoutSymptoms(r))
 	reasons = foremost(reasons)

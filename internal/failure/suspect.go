@@ -36,6 +36,7 @@ type fault struct {
 	begun, injected, cleared time.Duration
 	killed, paused           []string
 	hits                     []*nemesis.CrashPoint // including those during the recovery
+	hitAgain                 bool                  // a node crashed again during its recovery, and what it lost then is not recorded
 	discarded                bool                  // it hit a first start that failed, so the run went on with another cluster
 	lost                     map[string]*cluster.LostData
 }
@@ -58,6 +59,7 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 			f.cleared = e.End
 		}
 		f.hits = append(f.hits, e.CrashPoint.Hits()...)
+		f.hitAgain = f.hitAgain || e.Phase == nemesis.Heal && len(e.CrashPoint.Hits()) > 0
 		for _, node := range slices.Sorted(maps.Keys(e.Processes)) {
 			switch p := e.Processes[node]; {
 			case p.State == "dead" && !slices.Contains(f.killed, node):
@@ -386,6 +388,9 @@ func (f *fault) losses(s *symptom) string {
 			continue
 		}
 		files, _ := f.lostFiles(node, s)
+		if f.hitAgain && len(files) == 0 {
+			return ""
+		}
 		if len(files) == 0 && lost.String() == "nothing" {
 			return fmt.Sprintf("; %s had no unsynced data", node)
 		}
@@ -399,7 +404,11 @@ func (f *fault) losses(s *symptom) string {
 		if more := len(files) + lost.MoreFiles - len(effects); more > 0 {
 			effects = append(effects, "and "+format.Of(more, "more change")+" did not survive")
 		}
-		return fmt.Sprintf(". Unsynced changes were lost: on %s, %s", node, strings.Join(effects, ", "))
+		which := "Unsynced changes were lost"
+		if f.hitAgain {
+			which = "The first crash lost unsynced changes"
+		}
+		return fmt.Sprintf(". %s: on %s, %s", which, node, strings.Join(effects, ", "))
 	}
 	return ""
 }

@@ -382,7 +382,7 @@ func TestTheTimelineInChromium(t *testing.T) {
 	p := open(t, browser, views[0], page)
 	// Wait until the operations have loaded.
 	run[int](p, `(async () => { while (document.getElementById("key").hidden) await new Promise(requestAnimationFrame); return 0 })()`)
-	p.do(chromedp.Focus(chromedp.ID("timeline")))
+	p.do(chromedp.Focus(chromedp.ID("timeline")), chromedp.KeyEvent("0")) // it opens zoomed in on the failure
 	slowest := 0.0
 	for range 12 {
 		took := run[float64](p, `(async () => {

@@ -265,7 +265,8 @@ benchmark-triage: build ## replay and minimize the failures that the default run
 SEARCH_BUGS ?= snapshot-not-synced+torn-tail-fatal+leader-read-unconfirmed+fail-on-leader-change+read-before-recovery
 .PHONY: benchmark-search
 benchmark-search: build ## run --keep-going for ten minutes on a node in benchmark/ that has all of SEARCH_BUGS, and list the distinct failures
-	cd benchmark && go build -o bin/ ./cmd/benchnode && { ../bin/coup run --system system.toml --env netns --node-flag=-bug=$(SEARCH_BUGS) --keep-going --duration 10m; [ $$? = 1 ]; }
+	cd benchmark && go build -o bin/ ./cmd/...
+	cd benchmark && { ../bin/coup run --system system.toml --env netns --node-flag=-bug=$(SEARCH_BUGS) --keep-going --duration 10m; [ $$? = 1 ]; }
 
 track-record: build ## reproduce known bugs of other products, or only BUG=ID, and update docs/track-record.md; DEFAULT=1 also tries the default run
 	go build -o bin/trackrecord ./internal/knownbugs/trackrecord

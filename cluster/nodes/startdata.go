@@ -16,8 +16,8 @@ type startCopier interface {
 	KeepStartCopy(to string) error
 }
 
-// saveForStart copies the data of a node that coup has stopped. A node that has exited by itself keeps its earlier copy,
-// which then shows the data before the first of the starts that failed.
+// saveForStart copies the data of a node that coup has stopped. A node that has exited by itself keeps its earlier
+// copy, which then shows the data before the first of the starts that failed.
 func (n *Node[H]) saveForStart(ctx context.Context) {
 	if host, ok := any(n.Host).(startCopier); ok && n.stopped {
 		host.SaveForStart(ctx)

@@ -24,6 +24,7 @@ type Run struct {
 	Ops     []history.Op
 	Events  []nemesis.Event
 	Logs    Logs
+	Known   []checker.KnownFailure
 }
 
 // Logs gives access to the logs of a run's nodes.
@@ -43,7 +44,8 @@ func IsSymptom(r checker.Reason) bool {
 	return r.Verdict == checker.Violation || r.Verdict == checker.Unavailable
 }
 
-// Group returns the distinct failures among the reasons of a verdict, the most severe and earliest first.
+// Group returns the distinct failures among the reasons of a verdict, the most severe and earliest first. It labels
+// those that are known.
 func Group(reasons []checker.Reason, run Run) []checker.Failure {
 	var symptoms []*symptom
 	var faults []*fault
@@ -68,6 +70,14 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 		}
 	}
 	addCircumstances(symptoms, run)
+	// Each first start is a cluster of its own, so a known failure of one must not cover another cause in the next.
+	if len(run.Known) > 0 && slices.ContainsFunc(symptoms, func(s *symptom) bool { return s.firstStart }) {
+		for _, s := range symptoms {
+			alone := []checker.Failure{describe([]*symptom{s}, faults, run)}
+			Label(alone, run.Known)
+			s.known = alone[0].Known
+		}
+	}
 	slices.SortStableFunc(symptoms, func(a, b *symptom) int {
 		return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(a.strength(), b.strength()), cmp.Compare(a.at, b.at))
 	})
@@ -87,12 +97,15 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 	for _, group := range groups {
 		failures = append(failures, describe(group, faults, run))
 	}
+	Label(failures, run.Known)
 	return failures
 }
 
 // findGroup returns the index of the group that s belongs to, or -1.
 func (s *symptom) findGroup(groups [][]*symptom) int {
-	same := slices.IndexFunc(groups, func(g []*symptom) bool { return g[0].signature() == s.signature() })
+	same := slices.IndexFunc(groups, func(g []*symptom) bool {
+		return g[0].signature() == s.signature() && (g[0].known == s.known || !s.firstStart && !g[0].firstStart)
+	})
 	cause := slices.IndexFunc(groups, func(g []*symptom) bool {
 		return slices.ContainsFunc(g, func(other *symptom) bool { // a consequence explains nothing further
 			return (other.role == g[0].role || s.role == summary) && s.followsFrom(other)

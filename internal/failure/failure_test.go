@@ -238,6 +238,25 @@ func TestAnEntryDoesNotHideAnotherCause(t *testing.T) {
 	require.False(t, Matches(known[0], torn[0]))
 }
 
+func TestAKnownFirstStartDoesNotCoverAnother(t *testing.T) {
+	var reasons []checker.Reason
+	var faults []nemesis.Event
+	for i, point := range []string{"create a", "create b"} {
+		hit := injected(i+1, nemesis.CrashPointSearch, float64(10*i+1), float64(10*i+2), "n1")
+		hit[0].FirstStart, hit[0].CrashPoint = true, &nemesis.CrashPoint{Node: "n1", Hit: &crashpoint.Hit{Point: point}}
+		faults = append(faults, hit...)
+		reasons = append(reasons, checker.Reason{Verdict: checker.Unavailable, Checker: checker.NameCrashPoints,
+			At: seconds(float64(10*i + 5)), Text: fmt.Sprintf("n1 crashed at %q during the first start. The cluster did not "+
+				"recover: n1 exits each time it is started (n1: exit status 1; last log line: bad data). To repeat", point)})
+	}
+	run := Run{Members: members, Events: faults}
+	require.Equal(t, []string{"crash: bad data"}, signatures(Group(reasons, run)))
+	run.Known = []checker.KnownFailure{{Signature: "crash: bad data", Causes: []string{"crash point create a"}, Link: "x"}}
+	found := Group(reasons, run)
+	require.Len(t, found, 2)
+	require.Equal(t, []string{"x", ""}, []string{found[0].Known, found[1].Known})
+}
+
 func TestInvalidEntries(t *testing.T) {
 	for want, entry := range map[string]checker.KnownFailure{
 		"signature is missing":       {Link: "x"},

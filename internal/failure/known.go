@@ -55,8 +55,9 @@ func isSignature(text string) bool {
 	for _, circumstance := range []string{afterCrash, afterRestart, afterIsolation, afterFailover, afterFirstStart} {
 		text = strings.TrimSuffix(text, " "+circumstance)
 	}
+	is := func(p pattern) bool { return p.anomaly == text }
 	return text == lostWrite || text == badMembership ||
-		slices.ContainsFunc(slices.Concat(historyPatterns, outagePatterns), func(p pattern) bool { return p.anomaly == text })
+		slices.ContainsFunc(slices.Concat(historyPatterns, outagePatterns), is)
 }
 
 // Matches reports whether an entry describes a failure.

@@ -36,8 +36,8 @@ type fault struct {
 	begun, injected, cleared time.Duration
 	killed, paused           []string
 	hits                     []*nemesis.CrashPoint // including those during the recovery
-	hitAgain                 bool                  // a node crashed again during its recovery, and what it lost then is not recorded
-	discarded                bool                  // it hit a first start that failed, so the run went on with another cluster
+	hitAgain                 bool                  // it has a hit in the recovery, whose loss is not recorded
+	discarded                bool                  // it hit a first start that failed, and was replaced
 	lost                     map[string]*cluster.LostData
 }
 

@@ -38,6 +38,7 @@ type symptom struct {
 	count        int
 	nodes        []string // the most affected one first
 	firstStart   bool
+	known        string // the link of the entry that matches it; set only in a run with a failed first start
 	// since and at enclose the evidence. For a missed write, since is the time of that write. Both are checker.Never
 	// if the time is unknown.
 	since, at time.Duration
@@ -59,7 +60,7 @@ func (s *symptom) suspect() *fault {
 // mostProof is the maximum number of lines of a proof. The reason has the rest.
 const mostProof = 13
 
-// evidence returns the text and the most telling details: the start of a stack trace, or the end of a list of operations.
+// evidence returns the text and the most telling details: the start of a stack trace, or the last operations.
 func (s *symptom) evidence() []string {
 	lines := append([]string{s.Text}, s.Details...)
 	more := len(lines) - mostProof
@@ -107,7 +108,8 @@ func (s *symptom) followsFrom(other *symptom) bool {
 }
 
 // isolationAnomalies lists anomalies of transactions. A bug that allows one of them usually also allows the later ones.
-var isolationAnomalies = []string{"G0", "G1b", "G1c", "lost-update", "G-single", "phantom", "G-nonadjacent", "G2-item", "G2"}
+var isolationAnomalies = []string{"G0", "G1b", "G1c", "lost-update", "G-single", "phantom",
+	"G-nonadjacent", "G2-item", "G2"}
 
 // strength returns the position of the symptom's rule in isolationAnomalies from 1, or 0 if it has none.
 func (s *symptom) strength() int { return slices.Index(isolationAnomalies, s.Rule) + 1 }

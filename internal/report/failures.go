@@ -33,7 +33,7 @@ func distinctFailures(dir string, info Info, ops []history.Op, reasons []checker
 		return nil
 	}
 	events, _, _ := ReadLines[nemesis.Event](filepath.Join(dir, fileFaults)) // the verdict reports any damage
-	run := failure.Run{Members: info.Check.Members, Ops: ops, Events: events}
+	run := failure.Run{Members: info.Check.Members, Ops: ops, Events: events, Known: info.Known}
 	if root, err := os.OpenRoot(logsDir(dir)); err == nil {
 		defer root.Close()
 		clock := info.logClock()
@@ -43,7 +43,6 @@ func distinctFailures(dir string, info Info, ops []history.Op, reasons []checker
 		}}
 	}
 	failures := failure.Group(reasons, run)
-	failure.Label(failures, info.Known)
 	confirm(dir, failures)
 	for i, f := range failures {
 		for _, kept := range info.KeptData {

@@ -23,8 +23,8 @@ import (
 type avoidance struct {
 	planned runner.Setup
 	seen    []checker.Failure // every occurrence
-	// tolerated holds the signatures of anomalies that no choice of faults avoids. Once there is one, a violation no longer
-	// ends a cluster.
+	// tolerated holds the signatures of anomalies that no choice of faults avoids. Once there is one, a violation no
+	// longer ends a cluster.
 	tolerated []string
 }
 
@@ -131,7 +131,8 @@ func (a *avoidance) setup(broad bool) (runner.Setup, string) {
 		case effect != failure.PowerLoss:
 			// Only known failures are worth a cluster with hardly any faults, because that can still make the search pass.
 			is := func(f nemesis.Fault) bool { return hasEffect(f, effect) }
-			if left := slices.DeleteFunc(slices.Clone(s.Faults), is); f.Known != "" || 4*len(left) >= len(a.planned.Faults) {
+			left := slices.DeleteFunc(slices.Clone(s.Faults), is)
+			if f.Known != "" || 4*len(left) >= len(a.planned.Faults) {
 				without(effect+" faults", is)
 			}
 		case s.Options.LoseUnsynced && without("", needsPowerLoss): // kills remain, but keep unsynced data

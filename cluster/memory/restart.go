@@ -12,6 +12,7 @@ func (d *Disk) afterExit() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	next, inodes := d.clone()
+	next.outage = atAnyTime
 	for _, i := range inodes {
 		i.cached, i.appends, i.syncs = i.cached.clone(), slices.Clone(i.appends), nil
 		i.dirty, i.allocated, i.failed = maps.Clone(i.dirty), maps.Clone(i.allocated), maps.Clone(i.failed)

@@ -74,7 +74,11 @@ func (n *node) Read(_ context.Context, h fs.FileHandle, to []byte, offset int64)
 }
 
 func (n *node) Write(ctx context.Context, _ fs.FileHandle, data []byte, offset int64) (uint32, syscall.Errno) {
-	if errno := n.before(ctx, OpWrite); errno != 0 {
+	if errno := n.disk.before(ctx, func() Call {
+		call := n.call(OpWrite)
+		call.Offset = offset
+		return call
+	}); errno != 0 {
 		return 0, errno
 	}
 	count := 0

@@ -39,6 +39,8 @@ type Call struct {
 	Path string
 	// To is the new name in a rename or a link.
 	To string
+	// Offset is the position of a write.
+	Offset int64
 	// Inode identifies the file or directory across renames. It is 0 if the call creates it.
 	Inode uint64
 	// Dir reports whether Path is a directory.

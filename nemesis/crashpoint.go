@@ -99,7 +99,7 @@ func (o crashOptions) String() string {
 
 // A CrashFault configures a fault that uses crash points.
 type CrashFault struct {
-	Action  string // kill, fail, pause or isolate
+	Action  string // kill, fail, stall, pause or isolate
 	Pattern string // empty for the search
 	crashOptions
 	onlyRunning bool // the search omits the first start
@@ -128,6 +128,10 @@ func (c CrashFault) fault() Fault {
 		f.Summary = "cut a node's power at this crash point; the node restarts later"
 	case "fail":
 		f.Summary = "fail this call with EIO, and cut the node's power a second later; it restarts later"
+	case "stall":
+		f.Summary = "block this call while the rest of the node runs; the call proceeds later"
+		f.Evidence, f.Uses, f.Halts, f.KeepsQuorum = []Evidence{}, []Ability{c.possible}, false, true
+		f.Proof = "the node's disk reports the blocked call; healing releases it"
 	case "pause":
 		f.Summary = "pause a node at this crash point; it resumes later"
 		f.Class, f.Evidence, f.Uses = ClassProcess, []Evidence{OfFreezing}, append(f.Uses, ToFreeze)
@@ -164,6 +168,9 @@ func (c CrashFault) possible(on cluster.Cluster) error {
 	if err := points.CrashPointsPossible(cmp.Or(crashpoint.OpOf(c.Pattern), crashpoint.Write)); err != nil {
 		return fmt.Errorf("crash points: %w", err)
 	}
+	if c.Action == "stall" && on.Environment() == "memory" {
+		return errors.New("real processes, because a blocked call can stop virtual time")
+	}
 	if c.Trigger == "" {
 		return nil
 	}
@@ -186,6 +193,9 @@ func (c CrashFault) optionsInWords() string {
 		return searchRunning + " (omit the first start), or one way to provoke file operations: " +
 			wordList(crashpoint.Triggers())
 	}
+	if c.Action == "stall" {
+		return "a trigger: " + wordList(crashpoint.Triggers())
+	}
 	text := "options joined by +: the nodes (one, majority, all), a trigger (" + wordList(crashpoint.Triggers()) + ")"
 	if c.Action == "kill" {
 		text += " and a mode (" + wordList(crashpoint.PowerModes()) + ")"
@@ -206,7 +216,8 @@ func (c CrashFault) with(value string) (Fault, error) {
 			kind, c.onlyRunning = "trigger", true
 		case c.Pattern != "" && word == "one":
 			kind = "nodes"
-		case c.Pattern != "" && (word == string(crashpoint.Majority) || word == string(crashpoint.All)):
+		case c.Pattern != "" && c.Action != "stall" &&
+			(word == string(crashpoint.Majority) || word == string(crashpoint.All)):
 			kind, c.Scope = "nodes", crashpoint.Scope(word)
 		case c.Pattern != "" && c.Action == "kill" && crashpoint.Mode(word).Kills():
 			kind, c.Mode = "mode", crashpoint.Mode(word)
@@ -232,10 +243,10 @@ func findAtCrashPoint(action, pattern string) (f Fault, found bool, err error) {
 		err = errors.New("a crash point starts with one of " + wordList(crashpoint.Ops()))
 	case !strings.Contains(pattern, " "):
 		err = fmt.Errorf("name a file or text, or write '%s *' for any", name)
-	case !slices.Contains([]string{"kill", "fail", "pause", "isolate"}, action):
-		err = fmt.Errorf("only kill, fail, pause and isolate act at a crash point, as in 'kill@%s=all'", pattern)
-	case action == "fail" && op == crashpoint.Log:
-		err = errors.New("only a file operation can fail")
+	case !slices.Contains([]string{"kill", "fail", "stall", "pause", "isolate"}, action):
+		err = fmt.Errorf("only kill, fail, stall, pause and isolate act at a crash point, as in 'kill@%s=all'", pattern)
+	case (action == "fail" || action == "stall") && op == crashpoint.Log:
+		err = errors.New("only a file operation can " + action)
 	default:
 		return CrashFault{Action: action, Pattern: pattern}.fault(), true, nil
 	}
@@ -294,7 +305,7 @@ func (c CrashFault) CanTrigger(t crashpoint.Trigger, on cluster.Cluster) error {
 		}
 		return ToCut(on)
 	case crashpoint.Stop:
-		if c.Action == "pause" || on.Environment() == "docker" {
+		if c.Action == "pause" || c.Action == "stall" || on.Environment() == "docker" {
 			return errors.New("coup cannot act on this node while it waits for it to stop")
 		}
 		return ToStop(on)

@@ -35,6 +35,8 @@ func TestBadCrashPointFaultsAreExplained(t *testing.T) {
 		"fail@log ready":            "only a file operation can fail",
 		"pause@rename *=torn":       `"torn" is not an option`,
 		"kill@rename *=torn+before": "torn and before both set the mode",
+		"stall@log ready":           "only a file operation can stall",
+		"stall@fsync *=all":         `"all" is not an option`,
 		"crash-point=all":           `"all" is not an option`,
 	} {
 		_, err := nemesis.Parse(item)

@@ -79,6 +79,7 @@ const (
 	Undone  Mode = "undone"  // like Later, but calls that would make names durable block until then
 	Fail    Mode = "fail"    // the call blocks until the node is disarmed, and then fails with EIO
 	Hold    Mode = "hold"    // the call blocks until the node is disarmed, and then proceeds
+	Stall   Mode = "stall"   // only this call blocks, until a request releases it; the node's other calls proceed
 )
 
 // PowerModes returns the modes in which the node dies.
@@ -116,6 +117,8 @@ type Hit struct {
 type Request struct {
 	// Arm, unless nil, replaces the plan and releases a call that is blocked in the mode Fail or Hold.
 	Arm *Plan `json:"arm,omitempty"`
+	// Release lets a call proceed that is blocked in the mode Stall. A new plan does not.
+	Release bool `json:"release,omitempty"`
 	// Wait is how long to wait for a hit.
 	Wait time.Duration `json:"wait_ns,omitempty"`
 }
@@ -126,6 +129,8 @@ type Report struct {
 	Hit *Hit `json:"hit,omitempty"`
 	// Seen counts the points reached since the previous request with a plan. Only such requests return it.
 	Seen map[string]int `json:"seen,omitempty"`
+	// Released is set if the request has released a stalled call.
+	Released bool `json:"released,omitempty"`
 	// Dropped counts the points that are missing from Seen because there were too many different ones.
 	Dropped int `json:"dropped,omitempty"`
 	// Directories describes what the node has done in that time with the directories that an earlier process had left:

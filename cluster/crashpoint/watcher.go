@@ -60,6 +60,7 @@ type Watcher struct {
 	hit     *Hit
 	signal  chan struct{} // closed at the hit
 	held    chan struct{} // closed to release the calls blocked in the modes Fail and Hold; nil if none are
+	stalled chan struct{} // closed to release the call blocked in the mode Stall; nil if none is
 	loss    *Loss         // not yet applied to the disk
 	dying   bool          // all calls block until the node is killed
 
@@ -85,6 +86,7 @@ func (w *Watcher) Starting(log string) {
 	w.mu.Lock()
 	w.readLog()
 	w.release()
+	w.endStall()
 	w.log.open(log)
 	w.names, w.called, w.passing, w.loss, w.dying = namer{}, false, nil, nil, false
 	w.sawStart, w.reserve = w.on, recoveryPoints
@@ -101,6 +103,7 @@ func (w *Watcher) Abandon() {
 		close(w.abandoned)
 	}
 	w.release()
+	w.endStall()
 	w.on, w.passing, w.dying, w.loss = false, nil, false, nil
 }
 
@@ -139,7 +142,7 @@ func (w *Watcher) Call(power context.Context, c Call, tear func()) Decision {
 	case !hit.Mode.runsOn():
 		w.stop(hit)
 	}
-	decision := Proceed
+	decision, stalled := Proceed, chan struct{}(nil)
 	if !w.dying {
 		w.noteRemoval(c)
 		point := w.names.name(c)
@@ -151,6 +154,11 @@ func (w *Watcher) Call(power context.Context, c Call, tear func()) Decision {
 			case mode == Torn && c.Op == Fsync:
 				tear()
 				w.stop(hit)
+			case mode == Stall:
+				w.endStall()
+				stalled = make(chan struct{})
+				w.hit, w.stalled = hit, stalled
+				close(w.signal)
 			case mode == Fail:
 				decision = Refuse
 				w.stop(hit)
@@ -161,7 +169,7 @@ func (w *Watcher) Call(power context.Context, c Call, tear func()) Decision {
 			}
 		}
 	}
-	dying, held, abandoned := w.dying, w.held, w.abandoned
+	dying, held, abandoned := w.dying, cmp.Or(stalled, w.held), w.abandoned
 	w.mu.Unlock()
 	if dying {
 		select {
@@ -284,6 +292,15 @@ func (w *Watcher) release() {
 	}
 }
 
+// endStall releases the stalled call, and reports whether there was one.
+func (w *Watcher) endStall() bool {
+	stalled := w.stalled
+	if w.stalled = nil; stalled != nil {
+		close(stalled)
+	}
+	return stalled != nil
+}
+
 // readLog handles the lines that the node has logged since the last time. Consecutive lines see the same disk, so only
 // the first line after a call becomes a crash point. Which line that is can be a matter of chance, so a point that is
 // known already is reached wherever its line occurs.
@@ -321,8 +338,9 @@ func (w *Watcher) Do(ctx context.Context, r Request) (report Report) {
 		w.log.skip()
 	}
 	w.readLog()
+	released := r.Release && w.endStall()
 	if r.Arm != nil {
-		report = Report{Hit: w.hit, Seen: w.seen, Dropped: w.dropped, Directories: w.directories}
+		report = Report{Hit: w.hit, Released: released, Seen: w.seen, Dropped: w.dropped, Directories: w.directories}
 		w.dropped, w.directories = 0, nil
 		w.release()
 		w.plan, w.pattern, w.passing, w.hit, w.seen, w.signal = *r.Arm, nil, nil, nil, nil, make(chan struct{})
@@ -347,7 +365,7 @@ func (w *Watcher) Do(ctx context.Context, r Request) (report Report) {
 		}
 		w.mu.Lock()
 	}
-	return Report{Hit: w.hit}
+	return Report{Hit: w.hit, Released: released}
 }
 
 // A logTail reads the lines that are appended to a file.

@@ -171,3 +171,17 @@ func TestAnAbandonedNodeContinues(t *testing.T) {
 		n.proceeds(Mkdir, "b")
 	})
 }
+
+func TestAStallBlocksOnlyOneCallUntilItIsReleased(t *testing.T) {
+	withNode(t, Plan{Pattern: "fsync log", PatternMode: Stall}, func(t *testing.T, n *testNode) {
+		stalled := n.start(Fsync, "log")
+		require.Equal(t, Stall, n.await(0).Mode)
+		n.proceeds(Fsync, "log")
+		n.Do(t.Context(), Request{Arm: &Plan{}})
+		n.proceeds(Write, "other")
+		require.Empty(t, stalled, "disarming must not end the fault")
+		require.True(t, n.Do(t.Context(), Request{Release: true}).Released)
+		require.Equal(t, Proceed, <-stalled)
+		require.False(t, n.Do(t.Context(), Request{Release: true}).Released)
+	})
+}

@@ -45,7 +45,8 @@ func newChooser(c nemesis.CrashFault, rng crashpoint.Rand) chooser {
 type named struct{ nemesis.CrashFault }
 
 func (n named) attempt(triggers []crashpoint.Trigger, try int) (a crashpoint.Attempt) {
-	mode := map[string]crashpoint.Mode{"kill": cmp.Or(n.Mode, crashpoint.After), "fail": crashpoint.Fail}
+	mode := map[string]crashpoint.Mode{"kill": cmp.Or(n.Mode, crashpoint.After), "fail": crashpoint.Fail,
+		"stall": crashpoint.Stall}
 	a.Plan = crashpoint.Plan{Pattern: n.Pattern, PatternMode: cmp.Or(mode[n.Action], crashpoint.Hold)}
 	a.Trigger = n.Coverage.TriggerFor(n.Pattern, triggers)
 	if a.Trigger == "" || try%2 == 1 {

@@ -267,6 +267,11 @@ func (r *injection) act(ctx context.Context, record *nemesis.CrashPoint) (outcom
 	targets := r.victims(record)
 	release := func() { _, _ = r.arm(ctx, r.node, record.Trigger, crashpoint.Plan{}) } // attempt repeats it
 	switch {
+	case r.Action == "stall":
+		if record.Hit != nil {
+			r.active = stalledCall{r.Executor, r.points, r.node}
+		}
+		return nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: targets}
 	case r.Action == "isolate":
 		defer release()
 		r.active, outcome = nemesis.Isolating.Hit(ctx, r.Cluster, targets)

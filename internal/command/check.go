@@ -16,6 +16,7 @@ import (
 	"coup/history"
 	"coup/internal/cli"
 	"coup/internal/format"
+	"coup/internal/historyfile"
 	"coup/internal/report"
 	"coup/internal/runner"
 	"coup/internal/soak"
@@ -64,7 +65,7 @@ coup infers the model of each object from its operations, unless --model names o
 					return cli.Usagef("--initial: %w", err)
 				}
 			}
-			if isHistory(name) {
+			if historyfile.Is(name) {
 				return a.checkHistory(cmd.Context(), name, options, asJSON)
 			}
 			soakDir := name
@@ -78,7 +79,7 @@ coup infers the model of each object from its operations, unless --model names o
 				if asJSON {
 					return cli.Usagef("--json applies to a single run or history, not to a directory of them; to list runs, use `coup runs --json`")
 				}
-				return a.checkFolder(cmd.Context(), name, options)
+				return a.checkDirectory(cmd.Context(), name, options)
 			}
 			for _, flag := range [][2]string{{"model", "a run records its workload"},
 				{"isolation", "a run records its isolation level"}, {"initial", "the registers of a run start out absent"},

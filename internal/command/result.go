@@ -21,9 +21,3 @@ func resultOf(dir string, judged checker.Report) runResult {
 	}
 	return result
 }
-
-// withFailures adds the distinct failures to the report of a standalone history.
-func withFailures(checked checker.Report) checker.Report {
-	checked.DistinctFailures = report.HistoryFailures(checked.Reasons)
-	return checked
-}

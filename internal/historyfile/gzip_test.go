@@ -1,4 +1,4 @@
-package command
+package historyfile
 
 import (
 	"bytes"
@@ -21,24 +21,24 @@ func TestCompressedHistories(t *testing.T) {
 		w := gzip.NewWriter(&packed)
 		_, _ = w.Write([]byte(text))
 		require.NoError(t, w.Close())
-		h := loneHistory{path: filepath.Join(t.TempDir(), name)}
-		require.NoError(t, os.WriteFile(h.path, packed.Bytes(), 0o644))
-		require.True(t, isHistory(h.path))
-		report, err := h.check(t.Context(), checker.Options{})
+		h := File{Path: filepath.Join(t.TempDir(), name)}
+		require.NoError(t, os.WriteFile(h.Path, packed.Bytes(), 0o644))
+		require.True(t, Is(h.Path))
+		report, err := h.Check(t.Context(), checker.Options{})
 		require.NoError(t, err)
 		require.Equal(t, checker.Violation, report.Verdict, name)
 
 		// Only the checksum is missing, so every line is still complete.
-		require.NoError(t, os.WriteFile(h.path, packed.Bytes()[:packed.Len()-6], 0o644))
-		_, err = h.check(t.Context(), checker.Options{})
+		require.NoError(t, os.WriteFile(h.Path, packed.Bytes()[:packed.Len()-6], 0o644))
+		_, err = h.Check(t.Context(), checker.Options{})
 		require.ErrorContains(t, err, "gzip data is damaged or incomplete", name)
 	}
 }
 
 func TestErrorsCountBlankLines(t *testing.T) {
-	h := loneHistory{path: filepath.Join(t.TempDir(), "h.jsonl")}
+	h := File{Path: filepath.Join(t.TempDir(), "h.jsonl")}
 	const invoke = `{"process":0,"type":"invoke","f":"read"}`
-	require.NoError(t, os.WriteFile(h.path, []byte(invoke+"\n\n\n"+invoke+"\n"), 0o644))
-	_, err := h.check(t.Context(), checker.Options{})
+	require.NoError(t, os.WriteFile(h.Path, []byte(invoke+"\n\n\n"+invoke+"\n"), 0o644))
+	_, err := h.Check(t.Context(), checker.Options{})
 	require.ErrorContains(t, err, "h.jsonl, line 4: ")
 }

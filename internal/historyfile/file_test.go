@@ -1,4 +1,4 @@
-package command
+package historyfile
 
 import (
 	"context"
@@ -14,7 +14,7 @@ func TestAnInterruptedCheckEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	forever := make(chan struct{})
 	defer close(forever)
-	_, err := judgeUntil(ctx, func() (checker.Report, error) {
+	_, err := checkUntil(ctx, func() (checker.Report, error) {
 		cancel()
 		<-forever
 		return checker.Report{}, nil

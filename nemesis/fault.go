@@ -79,10 +79,18 @@ type Scene struct {
 	View    View
 	Rand    Rand
 	Leader  string // the self-reported leader with the highest term; empty only for Leaderless faults
-	// Previous holds the targets of the fault that this one follows up on. It is empty unless this is a follow-up.
-	Previous []string
+
+	previous *[]string // a pointer, so that Scene stays comparable
 	// Prefer is RoleLeader or RoleFollower if a fault that may hit any one node should hit such a node, as in a replay.
 	Prefer string
+}
+
+// PreviousTargets returns the targets of the fault that this one follows up on, or nil if this is not a follow-up.
+func (s *Scene) PreviousTargets() []string {
+	if s.previous == nil {
+		return nil
+	}
+	return *s.previous
 }
 
 // Check returns nil if the fault can be injected into c, and otherwise an error that gives the reason and a remedy.

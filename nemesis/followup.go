@@ -12,7 +12,8 @@ var killNode = newKillNode()
 func newKillNode() Fault {
 	f := Killing.to(func(s *Scene) []string {
 		nodes := IDs(s.Cluster)
-		if preferred := Without(s.Previous, Without(s.Previous, nodes...)...); len(preferred) > 0 {
+		previous := s.PreviousTargets()
+		if preferred := Without(previous, Without(previous, nodes...)...); len(preferred) > 0 {
 			nodes = preferred
 		}
 		return s.preferred(Shuffled(nodes, s.Rand))[:1]
@@ -26,11 +27,11 @@ func newKillNode() Fault {
 	return f
 }
 
-// Following returns the fault as a follow-up to one that hit the given nodes. It sees them in Scene.Previous.
+// Following returns the fault as a follow-up to one that hit the given nodes. See Scene.PreviousTargets.
 func (f Fault) Following(targets []string) Fault {
 	do := f.Do
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
-		s.Previous = targets
+		s.previous = &targets
 		return do(ctx, s)
 	}
 	return f

@@ -16,6 +16,7 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/internal/cli"
+	"coup/internal/report"
 )
 
 // extension returns the extension of a file in lower case, ignoring a final ".gz".

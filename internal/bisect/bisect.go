@@ -74,8 +74,8 @@ const (
 	// firstRepeat is how long a guess is repeated in its first run: a few rounds of a typical episode. Each further run
 	// doubles it, for failures that are rare.
 	firstRepeat = 12 * time.Second
-	// minRepeat is the least time for which a reduction is repeated. It gets patienceFactor times as long as the best
-	// candidate needed, so that one that fails as often as the best is missed in about one of ten runs.
+	// minRepeat is the least time for which a reduction is repeated. It gets patienceFactor times as many rounds as the
+	// best candidate needed, so that one that fails as often as the best is missed in about one of ten runs.
 	minRepeat      = 7 * time.Second
 	patienceFactor = 2.5
 	// maxProblems is how many runs in a row may end without a result. One may just be unlucky, or have faults that the
@@ -161,19 +161,31 @@ func (s *Search) useful(c Candidate) bool {
 func (s *Search) start(ctx context.Context, c Candidate, ended chan<- *trial) *trial {
 	ctx, cancel := context.WithCancel(ctx)
 	t, counts := &trial{Candidate: c, cancel: cancel}, s.tally(c)
-	repeatFor := firstRepeat << min(counts.running+counts.finished, 3)
-	if s.best.Reproduced {
-		repeatFor = max(minRepeat, time.Duration(patienceFactor*float64(s.slowest)))
-		if c.key() == s.best.Smallest.key() {
-			repeatFor *= 2 // this costs time only if the failure does not show
-		}
-	}
+	repeatFor := s.repeatTime(c, counts.running+counts.finished)
 	counts.running++
 	go func() {
 		t.outcome, t.err = s.Run(ctx, c, repeatFor)
 		ended <- t
 	}()
 	return t
+}
+
+// repeatTime returns how long to repeat a candidate that has had the given number of runs.
+func (s *Search) repeatTime(c Candidate, runs int) time.Duration {
+	if !s.best.Reproduced {
+		base := firstRepeat
+		if len(replay.Episodes(c.Faults)) == 1 { // a slow episode needs a second round, too
+			base = max(base, 2*replay.Span(c.Faults))
+		}
+		return base << min(runs, 3)
+	}
+	// A candidate with fewer faults goes through its rounds sooner.
+	share := float64(max(c.Size(), 1)) / float64(max(s.best.Smallest.Size(), 1))
+	d := max(minRepeat, time.Duration(patienceFactor*share*float64(s.slowest)))
+	if c.key() == s.best.Smallest.key() {
+		return 2 * d // this costs time only if the failure does not show
+	}
+	return d
 }
 
 // count adds a finished run to the result. A run that was cut short counts only if it failed.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -230,4 +231,17 @@ func TestADifferentFailureDoesNotCount(t *testing.T) {
 	run.DistinctFailures = append(run.DistinctFailures, recorded)
 	o, _ = Judge(recorded, run)
 	require.True(t, o.Failed)
+}
+
+func TestALaterSearchDoesNotReplaceABetterResult(t *testing.T) {
+	dir := t.TempDir()
+	for _, c := range []struct{ faults, kept int }{{3, 3}, {1, 1}, {2, 1}} {
+		s := Summary{Schema: 1, Signature: "crash: a", Faults: make([]replay.Step, c.faults),
+			Run: filepath.Join(dir, "..", "b")}
+		require.NoError(t, s.Save(dir))
+		saved, err := LoadSummary(dir)
+		require.NoError(t, err)
+		require.Len(t, saved.Faults, c.kept)
+		require.Equal(t, s.Run, saved.Run)
+	}
 }

@@ -97,8 +97,11 @@ func (s Summary) Remarks() (remarks []string) {
 // directory.
 const summaryFile = report.FileMinimized
 
-// Save stores the summary with the run that was minimized.
+// Save stores the summary with the run that was minimized, unless an earlier search has found fewer faults.
 func (s Summary) Save(dir string) error {
+	if old, err := LoadSummary(dir); err == nil && old.Signature == s.Signature && len(old.Faults) < len(s.Faults) {
+		return nil
+	}
 	run, err := filepath.Abs(s.Run)
 	if err != nil {
 		return err

@@ -44,7 +44,8 @@ const (
 	excerptNodes = 3
 )
 
-// excerpt returns the lines that a node logged up to the failure. If the log has no timestamps, they are its last.
+// excerpt returns the lines that a node logged up to the failure. After a crash, or if the log has no timestamps,
+// they are its last.
 func (r *Report) excerpt(run fs.FS, node string) (lines []string) {
 	add := func(line string) {
 		if len(line) > excerptWidth {
@@ -52,7 +53,7 @@ func (r *Report) excerpt(run fs.FS, node string) (lines []string) {
 		}
 		lines = append(lines[max(0, len(lines)-excerptLines+1):], line)
 	}
-	if at := r.failure.At; at > 0 {
+	if at := r.failure.At; at > 0 && !isCrash(r.failure) {
 		// Many logs have a resolution of one second.
 		timed, _, _ := report.Logs(r.run.Dir, r.run.Info, at-time.Minute, at+time.Second)
 		for _, line := range timed {

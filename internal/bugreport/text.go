@@ -69,6 +69,9 @@ func (r *Report) text(run fs.FS, logs bool, restart *restart) string {
 		if restart.script {
 			p.printf(" This command starts the node on a copy of them, without any other node:\n\n")
 			p.code("PROGRAM=/path/to/your/build sh " + scriptFile)
+			if !strings.Contains(f.Title, "cannot restart") {
+				p.printf("\nA crash that needs a request, or a message from another node, does not recur in this way.\n")
+			}
 		} else {
 			p.printf(" Start a node with it as its data directory.\n")
 		}

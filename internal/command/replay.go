@@ -183,7 +183,8 @@ func (f *replayCommand) reproduce(stopCtx, killCtx context.Context, e environmen
 	}
 	return f.recording.Reproduce(stopCtx, f.budget, play, func(r replay.Result) {
 		t.Printf("\n")
-		t.Wrapf("%s That run is in %s. Trying again with a new cluster.", r, terminal.RelativePath(r.Dir))
+		t.Wrapf("%s", r)
+		t.Wrapf("That run is in %s. Trying again with a new cluster.", terminal.RelativePath(r.Dir))
 	})
 }
 

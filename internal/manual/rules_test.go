@@ -101,7 +101,6 @@ var rules = []rule{
 		`"-seeds 1`, `"-bugs lease-in-ticks -seeds 1`, `= -seeds 1`, `= -bugs lease-in-ticks -seeds 1`,
 		`-seeds 2`, `-bugs lease-in-ticks -seeds 1`},
 		add: "BASELINE=HEAD DURATION=20s"},
-	{match: `make benchmark-triage`, add: `MEASURE="-bugs snapshot-not-synced -seeds 1"`},
 	{match: `make benchmark #`, add: `MEASURE="-bugs lease-in-ticks -seeds 1"`},
 	{match: `benchmark.md: (go|\S*bin/)`, in: "benchmark"},
 	{match: `benchmark.md: \.\./bin/coup`, exits: mayViolate},

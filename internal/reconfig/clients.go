@@ -257,7 +257,8 @@ func (a *adminClients) currentMembers(ctx context.Context) (membership.Request, 
 		}
 		disagreement = cmp.Or(disagreement, err)
 	}
-	return membership.Request{}, cmp.Or(disagreement, cmp.Or(failures...), errors.New("no running node lists itself as a voter"))
+	return membership.Request{}, cmp.Or(disagreement, cmp.Or(failures...),
+		errors.New("no running node lists itself as a voter"))
 }
 
 // settle waits until the members are known, records the listing, and checks the history.

@@ -114,7 +114,10 @@ func (s *memberStore) Add(ctx context.Context, id string) (cluster.Node, error) 
 		})
 	}
 	s.Present = append(s.Present, nodeNamed(id))
-	return nodeNamed(id), s.Do("add", func() { s.Processes[id] = cluster.ProcessState{State: "dead"}; s.Set(id, "running")() })
+	return nodeNamed(id), s.Do("add", func() {
+		s.Processes[id] = cluster.ProcessState{State: "dead"}
+		s.Set(id, "running")()
+	})
 }
 
 func (s *memberStore) Restart(ctx context.Context, id string) error {

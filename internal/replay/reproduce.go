@@ -69,6 +69,8 @@ func (r *Recording) Reproduce(ctx context.Context, budget time.Duration,
 	if r.minimized != nil {
 		episodes = [][]nemesis.Planned{r.minimized}
 	}
+	// The latest episodes stand in for suspects, but more than one of them takes too much time from a real one.
+	episodes = episodes[:min(len(episodes), max(2, len(r.Suspects)))]
 	suspects, repeated := slices.Concat(episodes...), interleave(episodes)
 	complete := false // an attempt had all recorded faults
 	for attempt := 1; ; attempt++ {
@@ -98,14 +100,14 @@ func (r *Recording) Reproduce(ctx context.Context, budget time.Duration,
 	}
 }
 
-// interleave returns the faults of the episodes such that every second episode is the first.
+// interleave returns the faults of the episodes such that two of every three episodes are the first.
 func interleave(episodes [][]nemesis.Planned) []nemesis.Planned {
 	if len(episodes) <= 1 {
 		return slices.Concat(episodes...)
 	}
 	var faults []nemesis.Planned
 	for _, other := range episodes[1:] {
-		faults = slices.Concat(faults, episodes[0], other)
+		faults = slices.Concat(faults, episodes[0], episodes[0], other)
 	}
 	return faults
 }
@@ -132,15 +134,15 @@ func (r Result) GitBisectCode() int {
 // String returns none, different, similar or same.
 func (m Match) String() string { return [...]string{"none", "different", "similar", "same"}[m] }
 
-// String says whether the failure was reproduced, in complete sentences.
+// String says whether the failure was reproduced.
 func (r Result) String() string {
 	switch {
 	case r.Match == Same:
-		return "Reproduced: " + r.Failure.Signature + "."
+		return "Reproduced: " + r.Failure.Signature
 	case r.Match == Similar:
-		return "A failure with a different signature appeared, which the same bug may cause: " + r.Failure.Signature + "."
+		return "A failure with a different signature appeared, which the same bug may cause: " + r.Failure.Signature
 	case r.Match == Different:
-		return "Not reproduced, but a different failure appeared: " + r.Failure.Signature + "."
+		return "Not reproduced, but a different failure appeared: " + r.Failure.Signature
 	}
 	return "The failure did not appear."
 }

@@ -140,7 +140,7 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 	defer s.expectExits("")
 	defer s.phases.endFirstStart()
 	hits, misses, failures, mostFailures := 0, 0, 0, firstStartFailures
-	if f.CrashPattern() != "" {
+	if f.CrashPattern() != "" || s.Options.Reproduce {
 		mostFailures = 1
 	}
 	var skipped string

@@ -41,7 +41,7 @@ func (s *Search) simplifications(c Candidate) (all []Candidate) {
 			one.Scope = ""
 			all = append(all, c.with(i, withHits(p, []*nemesis.CrashPoint{&one})))
 		}
-		if replay.AtFirstStart(p) || len(hits) > 1 {
+		if replay.AtFirstStart(p) || len(hits) > 1 || p.Fault == "kill-all" && s.Nodes == 1 {
 			continue
 		}
 		for _, name := range simpler[p.Fault] {

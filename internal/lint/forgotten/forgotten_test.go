@@ -180,7 +180,10 @@ func TestSystems(t *testing.T) {
 var unbounded, chosen = []string{"Seed", "Like", "Overtime"}, "KeyPrefix"
 
 func TestOptions(t *testing.T) {
-	commands := strings.Join(slices.Collect(maps.Values(source(t, "internal/command"))), "")
+	var commands string
+	for _, setter := range []string{"internal/command", "internal/plan", "internal/replay"} {
+		commands += strings.Join(slices.Collect(maps.Values(source(t, setter))), "")
+	}
 	for field := range reflect.TypeFor[runner.Options]().Fields() {
 		if field.Name != chosen && !strings.Contains(commands, "."+field.Name) {
 			t.Errorf("nobody can choose Options.%s: it needs its flag in internal/command/run_flags.go", field.Name)

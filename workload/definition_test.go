@@ -20,13 +20,15 @@ func stack(name string) Definition {
 			{Name: "read"}, // pops
 			{Name: "txn", ReadOnly: true, Final: true},
 		},
-		Model: porcupine.Model{Init: func() any { return history.ListOf() }, Step: func(state, input, output any) (bool, any) {
-			result, next := applyToStack(state.(history.List), input.(history.Input).Operation, input.(history.Input).Argument)
-			return output.(history.Output).Unknown || output.(history.Output).Value == result, next
-		}}}
+		Model: porcupine.Model{Init: func() any { return history.ListOf() },
+			Step: func(state, input, output any) (bool, any) {
+				in := input.(history.Input)
+				result, next := applyToStack(state.(history.List), in.Operation, in.Argument)
+				return output.(history.Output).Unknown || output.(history.Output).Value == result, next
+			}}}
 }
 
-func applyToStack(list history.List, operation string, argument history.Value) (result history.Value, next history.List) {
+func applyToStack(list history.List, operation string, argument history.Value) (history.Value, history.List) {
 	switch elements := list.Elements(); {
 	case operation == "push":
 		return nil, history.ListOf(append(elements, argument)...)

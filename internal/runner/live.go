@@ -119,7 +119,8 @@ func (c *liveCheck) describe(p *Progress) {
 		p.Judged, p.Violation = c.events.CheckedUntil(), c.events.Violation()
 	} else if c.recheck != nil {
 		p.Judged = c.recheck.checked
-		if r := c.recheck.confirmed; r != nil && (r.Checker == checker.NameObjects || r.Checker == checker.NameLinearizability) {
+		r := c.recheck.confirmed
+		if r != nil && (r.Checker == checker.NameObjects || r.Checker == checker.NameLinearizability) {
 			p.Violation = &checker.LiveViolation{At: cmp.Or(r.At, p.Judged), Text: r.Text}
 		}
 	}

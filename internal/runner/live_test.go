@@ -140,7 +140,8 @@ func TestEveryCheckerStopsARun(t *testing.T) {
 func TestRecheckNeedsAViolationTwice(t *testing.T) {
 	var found []checker.Reason
 	r := recheck{virtual: true, prepare: func() checkTask { return func() []checker.Reason { return found } }}
-	for i, verdict := range []checker.Verdict{checker.Violation, checker.Inconclusive, checker.Violation, checker.Violation} {
+	verdicts := []checker.Verdict{checker.Violation, checker.Inconclusive, checker.Violation, checker.Violation}
+	for i, verdict := range verdicts {
 		found = []checker.Reason{{Verdict: verdict, Checker: checker.NameObjects}}
 		require.Equal(t, i == 3, r.poll(time.Duration(i+1)*time.Minute) != nil, i)
 	}

@@ -24,6 +24,7 @@ import (
 	"coup/raftlab/scenario"
 	"coup/raftlab/shrink"
 	"coup/raftlab/sweep"
+	"coup/systems/raftnode"
 )
 
 // shrinkFlags holds the flags of "coup shrink".
@@ -72,7 +73,8 @@ func (f *shrinkFlags) define(flags *pflag.FlagSet) {
 	flags.IntVar(&f.hunt, "hunt", 5, "without --seed: number of failing runs to choose from")
 	flags.StringVar(&f.Nodes, "nodes", "3-7", "cluster size: a number, or a range to choose from at random")
 	f.Faults.Bind(flags)
-	flags.StringVar(&o.Workload, "workload", "", cli.WorkloadUsage())
+	flags.StringVar(&o.Workload, "workload", "",
+		"workload to run: "+strings.Join(raftnode.System{}.Workloads(), ", ")+" (see coup run --help)")
 	flags.StringVar(&o.Store, "store", "", "storage for the nodes' logs: memory or pebble (default: memory)")
 	flags.IntVar(&o.Ops, "ops", o.Ops, "approximate number of operations per run")
 	flags.DurationVar(&f.budget, "budget", time.Minute, "total time for finding and minimizing a failing run")

@@ -23,8 +23,8 @@ A cas may also return 1 or 0, such as a count of changed rows. A class with read
 compare-and-set. To be sent deletes and large values, declare them: operations = ["delete", "large-values"]. The method
 delete(key) must then succeed even if the key is absent, and values are strings instead of numbers.
 
-An operation of your own workload calls the method of that name, with the key and the argument, if there is one. Whatever
-the method returns is the result that your model checks; True and False become 1 and 0.
+An operation of your own workload calls the method of that name, with the key and the argument, if there is one.
+Whatever the method returns is the result that your model checks; True and False become 1 and 0.
 
 For membership faults, define list_members(), add_member(member) and remove_member(member), and optionally
 add_learner(member) and promote_member(member). A member is a dict with the keys id, address, url and wiped. list_members

@@ -17,14 +17,17 @@ func init() {
 		Name:    "reservations",
 		Summary: "reserve seats: no show may be oversold, and no reservation lost",
 		Operations: []couptest.Operation{
-			{Name: "reserve", Weight: 2, Argument: func(c workload.Choice) history.Value { return history.Int(1 + c.IntN(5)) }},
+			{Name: "reserve", Weight: 2, Argument: func(c workload.Choice) history.Value {
+				return history.Int(1 + c.IntN(5))
+			}},
 			{Name: "available", ReadOnly: true, Final: true},
 		},
 		Model: porcupine.Model{Init: func() any { return history.Int(Capacity) }, Step: step},
 	})
 }
 
-// step reports whether a request can have this response, and returns the next state: the number of free seats.
+// step reports whether a request can have this response, and returns the next state. A state is the
+// number of free seats.
 func step(state, input, output any) (bool, any) {
 	free, in, out := state.(history.Int), input.(history.Input), output.(history.Output)
 	if in.Operation == "available" {

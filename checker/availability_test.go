@@ -77,12 +77,12 @@ func TestOutagesWithoutAFaultAreReported(t *testing.T) {
 	for failover, want := range map[time.Duration]Verdict{0: Pass, 2 * time.Second: Unavailable, 4 * time.Second: Pass} {
 		report := Check(t.Context(), e, Options{Failover: failover})
 		require.Equal(t, want, report.Verdict, "%v", report.Reasons)
-		told := false
+		reported := false
 		for _, c := range report.Checkers {
-			told = told || strings.Contains(c.Summary,
+			reported = reported || strings.Contains(c.Summary,
 				"While no fault was active, all clients were blocked 2 times for more than 2s; the longest outage was 3.0 s.")
 		}
-		require.True(t, told, "%+v", report.Checkers)
+		require.True(t, reported, "%+v", report.Checkers)
 	}
 	e.Stalls = []Span{{From: at(24_000), To: at(26_000)}, {From: at(50_000), To: at(52_000)}}
 	require.NotContains(t, Availability(e, Options{Failover: 2 * time.Second}).Summary, "all clients were blocked")

@@ -79,7 +79,7 @@ func jepsensBank(random *rand.Rand, json bool, bug string) string {
 // although its reads contradict each other.
 func TestJepsensBank(t *testing.T) {
 	for _, json := range []bool{false, true} {
-		for bug, told := range map[string]string{
+		for bug, reported := range map[string]string{
 			"":        "",
 			"torn":    "found a total of 101 at",
 			"forgets": "in 4 at",
@@ -95,9 +95,9 @@ func TestJepsensBank(t *testing.T) {
 				ops, err := history.Ops(events)
 				require.NoError(t, err)
 				report := CheckHistory(t.Context(), ops, nil, Options{})
-				require.Equal(t, told == "", report.Verdict == Pass, report.Reasons)
-				if told != "" {
-					require.Contains(t, fmt.Sprint(report.Reasons), told)
+				require.Equal(t, reported == "", report.Verdict == Pass, report.Reasons)
+				if reported != "" {
+					require.Contains(t, fmt.Sprint(report.Reasons), reported)
 				}
 				report = CheckHistory(t.Context(), ops, nil, Options{Initial: history.Int(0)})
 				require.Contains(t, fmt.Sprint(report.Reasons), "the total must be 0")

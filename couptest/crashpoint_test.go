@@ -124,13 +124,20 @@ func (s *compactingStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func simulateCrashes(t *testing.T, s *compactingStore, faults string,
 	duration time.Duration) (exactreplay.Outcome, string) {
 	t.Helper()
-	p := Plan{System: &Server{SystemName: "store", Ask: askStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 50,
+	p := Plan{System: &Server{SystemName: "store", Ask: queryStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 50,
 		Duration: duration, Results: t.TempDir()}
 	done, _ := p.simulate(t, s.start, exactreplay.Order{Staging: t.TempDir(), Results: p.Results}, time.Time{})
 	require.Empty(t, done.Error)
 	var text strings.Builder
 	for _, reason := range done.Reasons {
 		fmt.Fprintln(&text, reason.Text, reason.Details)
+	}
+	if verdict, err := report.LoadVerdict(filepath.Dir(done.Report)); err == nil {
+		for _, failure := range verdict.DistinctFailures {
+			for _, suspect := range failure.Suspects {
+				fmt.Fprintln(&text, suspect.Text)
+			}
+		}
 	}
 	return done, text.String()
 }
@@ -172,12 +179,12 @@ func TestTheCrashPointSearchFindsWhatRandomKillsMiss(t *testing.T) {
 // A pass implies that the point was hit, because the run is inconclusive otherwise.
 func TestNamedCrashPoints(t *testing.T) {
 	for _, c := range []struct {
-		faults  string
-		store   *compactingStore
-		verdict checker.Verdict
-		says    string
+		faults   string
+		store    *compactingStore
+		verdict  checker.Verdict
+		wantText string
 	}{
-		{"kill@unlink log=names", &compactingStore{removesFirst: true}, checker.Violation, `n1 at "unlink data/log"`},
+		{"kill@unlink log=names", &compactingStore{removesFirst: true}, checker.Violation, "unlink data/log"},
 		{"kill@unlink log=process", &compactingStore{removesFirst: true}, checker.Violation, ""},
 		{"kill@unlink log=before", &compactingStore{removesFirst: true}, checker.Pass, ""},
 		{"kill@log compacted the", &compactingStore{}, checker.Pass, ""},
@@ -191,7 +198,7 @@ func TestNamedCrashPoints(t *testing.T) {
 		t.Run(c.faults, func(t *testing.T) {
 			done, text := simulateCrashes(t, c.store, c.faults, 12*time.Second)
 			require.Equal(t, c.verdict, done.Verdict, text)
-			require.Contains(t, text, c.says)
+			require.Contains(t, text, c.wantText)
 		})
 	}
 }
@@ -238,7 +245,7 @@ func (c setUpConnection) Observe(ctx context.Context, node cluster.Node) checker
 
 // Each first start begins on empty disks, so a connection that has set up the previous cluster would leave it unusable.
 func TestEachFirstStartIsSetUpAgain(t *testing.T) {
-	system := setUpOnce{&Server{SystemName: "store", Ask: askStore}, new(atomic.Int32)}
+	system := setUpOnce{&Server{SystemName: "store", Ask: queryStore}, new(atomic.Int32)}
 	p := Plan{System: system, Nodes: 1, Faults: "kill@mkdir data=first-start", Seed: 1, Duration: 12 * time.Second,
 		Results: t.TempDir()}
 	done, _ := p.simulate(t, new(compactingStore).start, exactreplay.Order{Staging: t.TempDir(), Results: p.Results},

@@ -22,7 +22,7 @@ import (
 )
 
 func singleNode(t *testing.T, faults string) Plan {
-	return Plan{System: &Server{SystemName: "store", Ask: askStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 20,
+	return Plan{System: &Server{SystemName: "store", Ask: queryStore}, Nodes: 1, Faults: faults, Seed: 1, Rate: 20,
 		Duration: 10 * time.Second, Results: t.TempDir()}
 }
 
@@ -105,7 +105,7 @@ func TestTheBudgetEndsARunThatCrawls(t *testing.T) {
 
 func TestOnlyTheDefaultRateHasBursts(t *testing.T) {
 	for rate, bursts := range map[float64]bool{0: true, simulatedRate: false} {
-		p := Plan{System: &Server{SystemName: "store", Ask: askStore}, Nodes: 1, Rate: rate, Seed: 1, Results: t.TempDir()}
+		p := Plan{System: &Server{SystemName: "store", Ask: queryStore}, Nodes: 1, Rate: rate, Seed: 1, Results: t.TempDir()}
 		done, _ := simulateOnce(t, p, store{unsynced: true}.start)
 		require.True(t, done.Failed())
 		info, _, err := report.LoadFaults(filepath.Dir(done.Report))

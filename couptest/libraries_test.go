@@ -54,9 +54,9 @@ func TestTheSimulatedExampleOutside(t *testing.T) {
 		t.Skip("recompiles all packages and the standard library: set COUP_OUTSIDE=1")
 	}
 	program, results := filepath.Join(t.TempDir(), "coup"), t.TempDir()
-	run := func(folder, program string, arguments ...string) (string, int) {
+	run := func(dir, program string, arguments ...string) (string, int) {
 		cmd := exec.Command(program, arguments...)
-		cmd.Dir = folder
+		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "MISTAKE=stale")
 		out, err := cmd.CombinedOutput()
 		if exit, ended := err.(*exec.ExitError); ended {

@@ -67,7 +67,7 @@ func TestAStoreIsTestedWithTheOperationsItDeclares(t *testing.T) {
 		"ignores deletes":      checker.Violation,
 		"truncates values":     checker.Violation,
 		"refuses deletes":      checker.Unavailable,
-		"refuses large values": checker.Unavailable,
+		"refuses large values": checker.Inconclusive, // it may be an undeclared limit
 	} {
 		server := &Server{SystemName: "store", Ask: storeWithoutCAS(bug),
 			Operations: []string{"read", "write", "delete", "large-values"}}

@@ -91,7 +91,7 @@ func (s store) start(h host.Host) (func(), error) {
 	return func() { _ = server.Close() }, nil
 }
 
-func askStore(ctx context.Context, at string, op workload.Op) (history.Value, error) {
+func queryStore(ctx context.Context, at string, op workload.Op) (history.Value, error) {
 	query := url.Values{}
 	switch value := op.Value.(type) {
 	case history.Int:
@@ -128,7 +128,7 @@ func simulateOnce(t *testing.T, p Plan, start host.Start) (done exactreplay.Outc
 func TestSimulate(t *testing.T) {
 	// The other nodes exist only for faults that need three.
 	first := func(ctx context.Context, _ string, op workload.Op) (history.Value, error) {
-		return askStore(ctx, "http://127.77.0.1:4100", op)
+		return queryStore(ctx, "http://127.77.0.1:4100", op)
 	}
 	p := Plan{System: &Server{SystemName: "store", Ask: first}, Rate: 50, Duration: 10 * time.Second, Results: t.TempDir()}
 	for _, c := range []struct {
@@ -162,7 +162,7 @@ func TestSimulate(t *testing.T) {
 
 // Catches a leaked goroutine that is not reported, and one that hides the result of its run.
 func TestGoroutinesThatAreLeftAreNamed(t *testing.T) {
-	p := Plan{System: &Server{SystemName: "store", Ask: askStore}, Nodes: 1, Faults: "none", Seed: 1, Results: t.TempDir()}
+	p := Plan{System: &Server{SystemName: "store", Ask: queryStore}, Nodes: 1, Faults: "none", Seed: 1, Results: t.TempDir()}
 	done, leaked := simulateOnce(t, p, func(h host.Host) (func(), error) {
 		go func() { select {} }()
 		return store{}.start(h)
@@ -187,7 +187,7 @@ func TestPlanForTheWrongFunctionIsRejected(t *testing.T) {
 func TestARunThatCannotBeginKeepsNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("mine", nil, 0o600))
-	p := Plan{System: &Server{SystemName: "store", Ask: askStore}, Faults: "slow-fsync", Results: t.TempDir()}
+	p := Plan{System: &Server{SystemName: "store", Ask: queryStore}, Faults: "slow-fsync", Results: t.TempDir()}
 	done, _ := simulateOnce(t, p, store{}.start)
 	require.Contains(t, done.Error, "slow-fsync needs")
 	require.Empty(t, done.Report)

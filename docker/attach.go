@@ -396,10 +396,10 @@ func (n *guest) Command(words, environment []string) func(context.Context) (stri
 }
 
 // Collect implements nodes.Host. It copies the containers' logs since the start of the run, but never their data.
-func (n *guest) Collect(ctx context.Context, folder string, _ bool) error {
+func (n *guest) Collect(ctx context.Context, dir string, _ bool) error {
 	var failures []error
 	for _, p := range n.parts {
-		if err := p.keepLog(ctx, filepath.Join(folder, containerName(p.name)+".log"), n.cluster.begun); err != nil {
+		if err := p.keepLog(ctx, filepath.Join(dir, containerName(p.name)+".log"), n.cluster.begun); err != nil {
 			failures = append(failures, fmt.Errorf("%s: %w", p.name, err))
 		}
 	}

@@ -162,10 +162,10 @@ func (t *trial) reach(ctx context.Context, _ string) (string, error) {
 
 func (t *trial) checkProgram(ctx context.Context, program string) (string, error) {
 	var err error
-	if t.processor, err = architectureOf(ctx, t.client); err != nil {
+	if t.architecture, err = architectureOf(ctx, t.client); err != nil {
 		return "", err
 	}
-	t.agent, err = imageOfAgent(program, t.processor)
+	t.agent, err = imageOfAgent(program, t.architecture)
 	return "coup has a binary for containers on the Docker host", err
 }
 

@@ -67,7 +67,7 @@ func (e Environment) Start(ctx context.Context, o cluster.Options) (cluster.Clus
 	if err != nil {
 		return nil, err
 	}
-	agent, err := e.agentImage(r.processor)
+	agent, err := e.agentImage(r.architecture)
 	if err != nil {
 		return nil, err
 	}
@@ -294,10 +294,10 @@ func (n *node) writeFiles(ctx context.Context, files map[string][]byte) error {
 }
 
 // withPrefix returns files with folder prepended to each name.
-func withPrefix(folder string, files map[string][]byte) map[string][]byte {
+func withPrefix(dir string, files map[string][]byte) map[string][]byte {
 	all := map[string][]byte{}
 	for name, content := range files {
-		all[path.Join(folder, name)] = content
+		all[path.Join(dir, name)] = content
 	}
 	return all
 }
@@ -329,7 +329,7 @@ func (n *node) Leave(ctx context.Context, wipe bool) error {
 
 // Collect implements nodes.Host. Each container that the node has had gets its own log file. The node is paused while
 // its data is copied.
-func (n *node) Collect(ctx context.Context, folder string, data bool) error {
+func (n *node) Collect(ctx context.Context, dir string, data bool) error {
 	if n.id == "" {
 		return nil // it was collected when its disk was emptied
 	}
@@ -337,7 +337,7 @@ func (n *node) Collect(ctx context.Context, folder string, data bool) error {
 	if n.made > 1 {
 		name = fmt.Sprintf("node-%d.log", n.made)
 	}
-	if err := n.keepLog(ctx, filepath.Join(folder, name), time.Time{}); err != nil {
+	if err := n.keepLog(ctx, filepath.Join(dir, name), time.Time{}); err != nil {
 		return err
 	}
 	actions := n.cluster.Options.ActionLog
@@ -355,7 +355,7 @@ func (n *node) Collect(ctx context.Context, folder string, data bool) error {
 		defer func() { _ = n.Resume(context.WithoutCancel(ctx)) }()
 	}
 	if actions {
-		if err := download(ctx, n.engine, n.id, actionDir, folder); err != nil {
+		if err := download(ctx, n.engine, n.id, actionDir, dir); err != nil {
 			return err
 		}
 	}
@@ -363,14 +363,14 @@ func (n *node) Collect(ctx context.Context, folder string, data bool) error {
 		return nil
 	}
 	if !n.cluster.foreign() {
-		return download(ctx, n.engine, n.id, dataDir, filepath.Join(folder, "data"))
+		return download(ctx, n.engine, n.id, dataDir, filepath.Join(dir, "data"))
 	}
 	places, err := n.dataDirs(ctx)
 	if err != nil {
 		return err
 	}
 	for _, place := range places {
-		if err := download(ctx, n.engine, n.id, place, filepath.Join(folder, "data", filepath.FromSlash(place))); err != nil {
+		if err := download(ctx, n.engine, n.id, place, filepath.Join(dir, "data", filepath.FromSlash(place))); err != nil {
 			return err
 		}
 	}

@@ -37,13 +37,13 @@ func compose(ctx context.Context, arguments ...string) ([]byte, error) {
 		command = []string{"docker-compose"}
 	}
 	var out process.Output
-	var said process.Tail
+	var reported process.Tail
 	c := exec.CommandContext(ctx, command[0], append(command[1:], arguments...)...)
-	c.Stdout, c.Stderr = &out, &said
+	c.Stdout, c.Stderr = &out, &reported
 	if err := c.Run(); err != nil {
 		err = cmp.Or(out.Err(), err)
 		return nil, fmt.Errorf("docker: %s %s: %w: %s", strings.Join(command, " "), strings.Join(arguments, " "), err,
-			cluster.SummarizeOutput(said.String()))
+			cluster.SummarizeOutput(reported.String()))
 	}
 	return []byte(out.String()), nil
 }

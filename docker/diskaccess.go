@@ -116,8 +116,8 @@ func (n *node) Overwrite(ctx context.Context, file string, content []byte) error
 }
 
 // unpack extracts a tar archive into a directory of the container.
-func (n *node) unpack(ctx context.Context, folder string, archive []byte) error {
-	_, err := n.engine.CopyToContainer(ctx, n.id, client.CopyToContainerOptions{DestinationPath: folder,
+func (n *node) unpack(ctx context.Context, dir string, archive []byte) error {
+	_, err := n.engine.CopyToContainer(ctx, n.id, client.CopyToContainerOptions{DestinationPath: dir,
 		Content: bytes.NewReader(archive)})
 	return err
 }
@@ -211,7 +211,7 @@ func (c *containers) imageOf(ctx context.Context, program string) (string, error
 	if tag := c.images[program]; tag != "" {
 		return tag, nil
 	}
-	image, err := imageOfNode(program, c.processor)
+	image, err := imageOfNode(program, c.architecture)
 	if err != nil {
 		return "", err
 	}

@@ -29,9 +29,9 @@ func write(t *testing.T, n cluster.Node, query string) string {
 	response, err := http.DefaultClient.Do(request)
 	require.NoError(t, err)
 	defer response.Body.Close()
-	said, err := io.ReadAll(response.Body)
+	reported, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
-	return string(said)
+	return string(reported)
 }
 
 // Catches a kill that keeps unsynced data or loses synced data, and data loss that was not requested.
@@ -96,11 +96,11 @@ func TestDiskFaultsInDocker(t *testing.T) {
 		return found
 	}
 	none := int64(0)
-	for said, f := range map[string]cluster.DiskFaults{
+	for reported, f := range map[string]cluster.DiskFaults{
 		"input/output error": {SyncFails: true}, "no space left on device": {Room: &none},
 	} {
 		breaks(f)
-		require.Contains(t, write(t, n, synced), said)
+		require.Contains(t, write(t, n, synced), reported)
 		breaks(cluster.DiskFaults{})
 		require.Empty(t, write(t, n, synced))
 	}

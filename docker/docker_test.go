@@ -37,7 +37,7 @@ var built struct {
 	dir, node, agent string
 }
 
-// TestMain removes the binaries that needEngine built, and the images that the tests made from them.
+// TestMain removes the binaries that needDocker built, and the images that the tests made from them.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if built.dir != "" {
@@ -50,9 +50,9 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// needEngine returns a Docker client, and builds the binaries if necessary. The build is unique to this process, which
+// needDocker returns a Docker client, and builds the binaries if necessary. The build is unique to this process, which
 // keeps its images separate from those of concurrent tests.
-func needEngine(t *testing.T) *client.Client {
+func needDocker(t *testing.T) *client.Client {
 	t.Helper()
 	c, err := dial(t.Context())
 	if err != nil {
@@ -85,7 +85,7 @@ func startSoftware(t *testing.T, runs cluster.Software, o cluster.Options) *cont
 
 func startIn(t *testing.T, e Environment, runs cluster.Software, o cluster.Options) *containers {
 	t.Helper()
-	needEngine(t)
+	needDocker(t)
 	o.Software, o.Binary, o.Dir = runs, built.node, t.TempDir()
 	o.Run = fmt.Sprintf("%s%s-%d", t.Name(), o.Run, os.Getpid())
 	e.Agent = built.agent
@@ -325,7 +325,7 @@ func volumesOf(t *testing.T, c *client.Client, run string) (names []string) {
 
 // Catches resources left behind by a closed cluster, or by one whose start was interrupted.
 func TestCloseLeavesNothingInDocker(t *testing.T) {
-	engine := needEngine(t)
+	engine := needDocker(t)
 	c := startCluster(t, cluster.Options{Nodes: 2})
 	require.NotEmpty(t, left(t, engine, c.Options.Run))
 	volumes := volumesOf(t, engine, c.Options.Run)
@@ -358,7 +358,7 @@ func TestCloseLeavesNothingInDocker(t *testing.T) {
 
 // Catches a cleanup that removes resources in use, or leaves those of a dead run.
 func TestCleanRemovesDeadRunsOnlyInDocker(t *testing.T) {
-	engine := needEngine(t)
+	engine := needDocker(t)
 	labels, err := runLabels(fmt.Sprintf("alive-%d", os.Getpid()))
 	require.NoError(t, err)
 	dead, err := runLabels(fmt.Sprintf("dead-%d", os.Getpid()))
@@ -398,7 +398,7 @@ func TestCleanRemovesDeadRunsOnlyInDocker(t *testing.T) {
 // trial that conflicts with or removes another's, since two instances of coup in different containers may have the same
 // pid and share a daemon.
 func TestCapabilitiesInDocker(t *testing.T) {
-	engine := needEngine(t)
+	engine := needDocker(t)
 	labels, err := runLabels(fmt.Sprintf("trial-%d-%d", os.Getpid(), trials.Load()+1))
 	require.NoError(t, err)
 	labels[labelOwner], labels[labelHost] = "1-1-1", "elsewhere.example"

@@ -20,18 +20,18 @@ func TestDaemonDiscoveryMatchesDockerCLI(t *testing.T) {
 	defer plain.Close()
 	defer secure.Close()
 	at := func(s *httptest.Server) string { return s.Listener.Addr().String() }
-	folder, before := t.TempDir(), config.Dir()
-	config.SetDir(folder)
+	dir, before := t.TempDir(), config.Dir()
+	config.SetDir(dir)
 	defer config.SetDir(before)
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "ca.pem"), authority, 0o600))
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "config.json"), []byte(`{"auths": `), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "ca.pem"), authority, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "config.json"), []byte(`{"auths": `), 0o600))
 	for name, variables := range map[string]string{
 		"no scheme, and a damaged config.json":  "DOCKER_HOST=" + at(plain),
-		"certificates that nobody asks for":     "DOCKER_HOST=tcp://" + at(plain) + " DOCKER_CERT_PATH=" + folder,
+		"certificates that nobody asks for":     "DOCKER_HOST=tcp://" + at(plain) + " DOCKER_CERT_PATH=" + dir,
 		"certificates beside the configuration": "DOCKER_HOST=tcp://" + at(secure) + " DOCKER_TLS_VERIFY=1",
 		"certificates elsewhere": "DOCKER_HOST=" + at(secure) + " DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=" +
-			folder,
+			dir,
 		"without verification": "DOCKER_HOST=" + at(secure) + " DOCKER_TLS=1",
 	} {
 		t.Run(name, func(t *testing.T) {

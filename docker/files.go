@@ -127,14 +127,14 @@ func stream(ctx context.Context, c *client.Client, container, source string, unp
 func upload(ctx context.Context, c *client.Client, container, target string, files map[string][]byte,
 	open ...string) error {
 	var all []file
-	for _, folder := range open {
-		all = append(all, file{folder + "/", 0o1777, nil})
+	for _, dir := range open {
+		all = append(all, file{dir + "/", 0o1777, nil})
 	}
 	made := map[string]bool{".": true}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if folder := path.Dir(name); !made[folder] {
-			made[folder] = true
-			all = append(all, file{folder + "/", 0o755, nil})
+		if dir := path.Dir(name); !made[dir] {
+			made[dir] = true
+			all = append(all, file{dir + "/", 0o755, nil})
 		}
 		all = append(all, file{name, 0o644, files[name]})
 	}

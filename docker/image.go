@@ -24,26 +24,26 @@ import (
 // An image contains one static program and nothing else. Coup builds it directly in the archive format of `docker
 // save`, which daemons load without a builder. The same content always gets the same ID.
 type image struct {
-	name      string   // the tag is coup/<name>:<hash of the content>
-	program   []byte   // an executable for the Docker host
-	processor string   // its architecture, as a GOARCH value
-	command   []string // the entry point; the first word is the program's path in the image
+	name         string   // the tag is coup/<name>:<hash of the content>
+	program      []byte   // an executable for the Docker host
+	architecture string   // its architecture, as a GOARCH value
+	command      []string // the entry point; the first word is the program's path in the image
 }
 
 // imageOfNode returns the image for raftnode, and imageOfAgent the image for coup's own binary. If binary does not run
 // on the given architecture, they use a cross-compiled one next to it; see programFor.
-func imageOfNode(binary, processor string) (image, error) {
-	program, err := programFor(binary, processor)
-	return image{name: "raftnode", program: program, processor: processor, command: []string{"/raftnode"}}, err
+func imageOfNode(binary, architecture string) (image, error) {
+	program, err := programFor(binary, architecture)
+	return image{name: "raftnode", program: program, architecture: architecture, command: []string{"/raftnode"}}, err
 }
 
-func imageOfAgent(binary, processor string) (image, error) {
-	program, err := programFor(binary, processor)
-	return image{name: "agent", program: program, processor: processor, command: agentCommand}, err
+func imageOfAgent(binary, architecture string) (image, error) {
+	program, err := programFor(binary, architecture)
+	return image{name: "agent", program: program, architecture: architecture, command: agentCommand}, err
 }
 
 // agentImage returns the image that helpers run.
-func (e Environment) agentImage(processor string) (image, error) {
+func (e Environment) agentImage(architecture string) (image, error) {
 	program := e.Agent
 	if program == "" {
 		var err error
@@ -51,7 +51,7 @@ func (e Environment) agentImage(processor string) (image, error) {
 			return image{}, err
 		}
 	}
-	return imageOfAgent(program, processor)
+	return imageOfAgent(program, architecture)
 }
 
 // agentCommand runs agent.Main in a helper.
@@ -88,7 +88,7 @@ func (i image) ensure(ctx context.Context, c *client.Client, progress func(strin
 // tag returns a tag derived from the image's content.
 func (i image) tag() string {
 	hash := sha256.New()
-	fmt.Fprintf(hash, "%q %s\n", i.command, i.processor)
+	fmt.Fprintf(hash, "%q %s\n", i.command, i.architecture)
 	hash.Write(i.program)
 	return fmt.Sprintf("coup/%s:%x", i.name, hash.Sum(nil)[:8])
 }
@@ -100,7 +100,7 @@ func (i image) archive(tag string) (io.Reader, error) {
 		return nil, err
 	}
 	config, err := json.Marshal(oci.Image{
-		Platform: oci.Platform{OS: "linux", Architecture: i.processor},
+		Platform: oci.Platform{OS: "linux", Architecture: i.architecture},
 		Config: oci.ImageConfig{Entrypoint: i.command, Labels: map[string]string{
 			labelImage: i.name, labelProgram: digest.FromBytes(i.program).Encoded()}},
 		RootFS:  oci.RootFS{Type: "layers", DiffIDs: []digest.Digest{digest.FromBytes(layer)}},
@@ -153,14 +153,14 @@ func RemoveImages(ctx context.Context, binaries ...string) error {
 	if err != nil {
 		return err
 	}
-	processor, err := architectureOf(ctx, c)
+	architecture, err := architectureOf(ctx, c)
 	if err != nil {
 		return err
 	}
 	var tags []string
 	for _, binary := range binaries {
 		for _, of := range []func(string, string) (image, error){imageOfNode, imageOfAgent} {
-			i, err := of(binary, processor)
+			i, err := of(binary, architecture)
 			if err != nil {
 				return err
 			}

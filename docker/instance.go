@@ -75,13 +75,13 @@ func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluste
 		if err != nil {
 			return
 		}
-		killed, told := l.killed.Load() && code == 128+int(syscall.SIGKILL), l.stopped.Load()
-		if !killed && !(told && order.IsCleanExit(code)) {
+		killed, reported := l.killed.Load() && code == 128+int(syscall.SIGKILL), l.stopped.Load()
+		if !killed && !(reported && order.IsCleanExit(code)) {
 			found, _ := inspect(ctx, b.engine, id)
 			if restartedBy(found) != "" {
 				code = exitOf(ctx, b.engine, id, begun, code)
 			}
-			died(cluster.Death{Node: b.node, Life: before, Began: begun, At: time.Now(), Exit: exitText(code), Told: told,
+			died(cluster.Death{Node: b.node, Life: before, Began: begun, At: time.Now(), Exit: exitText(code), Told: reported,
 				Killed: explainOOMKill(found), Again: restartedBy(found), Log: lastLines(ctx, b.engine, id, begun.Unix())})
 		}
 		l.code = code
@@ -125,13 +125,13 @@ func restartedBy(c container.InspectResponse) string {
 
 // exitOf returns the code of a container's first exit after begun, or told if the daemon has no such event. It is
 // needed because wait may return 0 for a container that the daemon restarts immediately.
-func exitOf(ctx context.Context, c *client.Client, id string, begun time.Time, told int) int {
+func exitOf(ctx context.Context, c *client.Client, id string, begun time.Time, reported int) int {
 	if died, found := eventOf(ctx, c, id, "die", begun); found {
 		if code, err := strconv.Atoi(died.Actor.Attributes["exitCode"]); err == nil {
 			return code
 		}
 	}
-	return told
+	return reported
 }
 
 // eventTimeout is how long the daemon may take to report an event.
@@ -141,14 +141,14 @@ const eventTimeout = 5 * time.Second
 func eventOf(ctx context.Context, c *client.Client, id, what string, since time.Time) (e events.Message, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, eventTimeout)
 	defer cancel()
-	told := c.Events(ctx, client.EventsListOptions{
+	reported := c.Events(ctx, client.EventsListOptions{
 		Since: fmt.Sprintf("%d.%09d", since.Unix(), since.Nanosecond()), Until: fmt.Sprint(time.Now().Unix() + 1),
 		Filters: client.Filters{}.Add("container", id).Add("event", what),
 	})
 	select {
-	case e = <-told.Messages:
+	case e = <-reported.Messages:
 		return e, true
-	case <-told.Err:
+	case <-reported.Err:
 		return e, false
 	}
 }

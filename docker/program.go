@@ -33,13 +33,13 @@ func architectureOf(ctx context.Context, c *client.Client) (string, error) {
 
 // programFor reads an executable that runs in an image FROM scratch on the given architecture. That is binary itself if
 // possible and otherwise, as on macOS, the cross-compiled file BINARY-linux-ARCH.
-func programFor(binary, processor string) ([]byte, error) {
-	beside := strings.TrimSuffix(binary, ".exe") + "-linux-" + processor
+func programFor(binary, architecture string) ([]byte, error) {
+	beside := strings.TrimSuffix(binary, ".exe") + "-linux-" + architecture
 	content, err := os.ReadFile(binary)
 	if err != nil {
 		return nil, err
 	}
-	refused := static(content, processor)
+	refused := static(content, architecture)
 	if refused == nil {
 		return content, nil
 	}
@@ -48,7 +48,7 @@ func programFor(binary, processor string) ([]byte, error) {
 		return nil, fmt.Errorf("docker: %s %w, and there is no %s", binary, refused, beside)
 	}
 	if err == nil {
-		err = static(content, processor)
+		err = static(content, architecture)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("docker: %s %w", beside, err)
@@ -66,13 +66,13 @@ func Runs(program string) error {
 }
 
 // static returns an error unless program is a statically linked ELF executable for the given architecture.
-func static(program []byte, processor string) error {
+func static(program []byte, architecture string) error {
 	binary, err := elf.NewFile(bytes.NewReader(program))
 	if err != nil {
 		return fmt.Errorf("is not a Linux binary, which containers need; --env netns runs scripts, too: %w", err)
 	}
-	if of := architectures[binary.Machine]; of != processor {
-		return fmt.Errorf("was built for %s, but the Docker host is %s", of, processor)
+	if of := architectures[binary.Machine]; of != architecture {
+		return fmt.Errorf("was built for %s, but the Docker host is %s", of, architecture)
 	}
 	for _, p := range binary.Progs {
 		if p.Type == elf.PT_INTERP {

@@ -55,15 +55,15 @@ func leaveVolumes(ctx context.Context, c *client.Client, helper container.Summar
 	if err != nil || found.State.Running || found.State.ExitCode == 0 {
 		return found.State.Running, err
 	}
-	told, err := c.ContainerAttach(ctx, helper.ID, client.ContainerAttachOptions{Stream: true, Stdin: true})
+	reported, err := c.ContainerAttach(ctx, helper.ID, client.ContainerAttachOptions{Stream: true, Stdin: true})
 	if err != nil {
 		return true, err
 	}
-	defer told.Close()
+	defer reported.Close()
 	if _, err := c.ContainerStart(ctx, helper.ID, client.ContainerStartOptions{}); err != nil {
 		return true, err
 	}
-	if err := told.CloseWrite(); err != nil { // tells the helper that coup is gone
+	if err := reported.CloseWrite(); err != nil { // tells the helper that coup is gone
 		return true, err
 	}
 	_, err = wait(ctx, c, helper.ID)

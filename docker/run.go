@@ -11,14 +11,14 @@ import (
 // A run holds the state that created and attached clusters share. Everything created for the run carries its labels, by
 // which it is later found and removed.
 type run struct {
-	environment Environment
-	client      *client.Client
-	processor   string // the Docker host's architecture, as a GOARCH value
-	labels      map[string]string
-	agentImage  string
-	disks       *diskHelper     // nil without the disk helper
-	ended       context.Context // canceled when Close begins
-	end         context.CancelFunc
+	environment  Environment
+	client       *client.Client
+	architecture string // the Docker host's architecture, as a GOARCH value
+	labels       map[string]string
+	agentImage   string
+	disks        *diskHelper     // nil without the disk helper
+	ended        context.Context // canceled when Close begins
+	end          context.CancelFunc
 }
 
 // begin connects to the Docker daemon for the named run.
@@ -27,7 +27,7 @@ func (e Environment) begin(ctx context.Context, name string) (r run, err error) 
 	if r.client, err = dial(ctx); err != nil {
 		return r, err
 	}
-	if r.processor, err = architectureOf(ctx, r.client); err != nil {
+	if r.architecture, err = architectureOf(ctx, r.client); err != nil {
 		return r, err
 	}
 	r.ended, r.end = context.WithCancel(context.WithoutCancel(ctx))

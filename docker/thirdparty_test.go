@@ -45,10 +45,10 @@ func (s imageSoftware) Process(l cluster.Launch) (cluster.Process, error) {
 // Catches dropped files and variables, an image whose user cannot write, names that do not resolve, and a restart that
 // loses the data, the port or a cut.
 func TestFilesEnvironmentAndImagesInDocker(t *testing.T) {
-	engine := needEngine(t)
+	engine := needDocker(t)
 	program, err := os.ReadFile(built.node)
 	require.NoError(t, err)
-	made := image{name: "shop", program: program, processor: runtime.GOARCH, command: []string{"/shop"}}
+	made := image{name: "shop", program: program, architecture: runtime.GOARCH, command: []string{"/shop"}}
 	tag, err := made.ensure(t.Context(), engine, func(string, ...any) {})
 	require.NoError(t, err)
 	defer func() { _, _ = engine.ImageRemove(t.Context(), tag, client.ImageRemoveOptions{}) }()
@@ -98,9 +98,9 @@ func TestFilesEnvironmentAndImagesInDocker(t *testing.T) {
 				return c.Command(ctx, "n1",
 					func(l cluster.Launch) []string { return append([]string{program, "say"}, append(words, l.ID)...) })
 			}
-			said, err := command("0")
+			reported, err := command("0")
 			require.NoError(t, err)
-			require.Equal(t, "n1 red\n", said, "it has the node's variables")
+			require.Equal(t, "n1 red\n", reported, "it has the node's variables")
 			var failed *cluster.CommandError
 			_, err = command("3")
 			require.ErrorAs(t, err, &failed)
@@ -124,7 +124,7 @@ func TestFilesEnvironmentAndImagesInDocker(t *testing.T) {
 
 // Catches a bare Docker error where the message could name the command that fixes it.
 func TestAMissingImageIsNamedInDocker(t *testing.T) {
-	needEngine(t)
+	needDocker(t)
 	_, err := Environment{Agent: built.agent}.Start(t.Context(), cluster.Options{
 		Run: fmt.Sprintf("missing-%d", os.Getpid()), Nodes: 1, Software: imageSoftware{image: "coup/nobody-made-this"},
 		Dir: t.TempDir(),

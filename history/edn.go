@@ -284,8 +284,8 @@ func (e element) event(keys *keys) (event Event, err error) {
 	if !event.F.known() {
 		return event, fmt.Errorf("its :f is %s, which no model supports: see `coup check --help`", e.field(":f"))
 	}
-	if told := e.field(":error"); !told.isNil() {
-		event.Error = told.text
+	if reported := e.field(":error"); !reported.isNil() {
+		event.Error = reported.text
 	}
 	number := func(name string, missing int64) int64 {
 		value := e.field(name)

@@ -46,11 +46,11 @@ func TestDecodeEDNOfElle(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			h, err := DecodeEDN(strings.NewReader(test.text))
 			require.NoError(t, err)
-			var told []string
+			var reported []string
 			for _, e := range h.Events {
-				told = append(told, fmt.Sprintf("%d %s %s %v", e.Process, e.Type, e.F, e.Value))
+				reported = append(reported, fmt.Sprintf("%d %s %s %v", e.Process, e.Type, e.F, e.Value))
 			}
-			require.Equal(t, test.events, told)
+			require.Equal(t, test.events, reported)
 		})
 	}
 }

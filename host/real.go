@@ -13,17 +13,17 @@ import (
 
 // Real returns the machine on which this program runs. Other nodes reach it at name, and folder is its data directory,
 // which must exist. peers is what [Host.Peers] returns.
-func Real(name, folder string, peers []string) Host { return machine{name, folder, peers} }
+func Real(name, directory string, peers []string) Host { return machine{name, directory, peers} }
 
 type machine struct {
-	name, folder string
-	peers        []string
+	name, directory string
+	peers           []string
 }
 
 func (m machine) Name() string    { return m.name }
 func (m machine) Peers() []string { return m.peers }
-func (m machine) Disk() Disk      { return files(m.folder) }
-func (m machine) Folder() string  { return m.folder }
+func (m machine) Disk() Disk      { return files(m.directory) }
+func (m machine) Folder() string  { return m.directory }
 func (machine) Now() time.Time    { return time.Now().Round(0) }
 func (machine) Log() io.Writer    { return os.Stderr }
 func (machine) Fail(err error)    { log.Fatal(err) }

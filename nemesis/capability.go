@@ -54,7 +54,7 @@ var (
 
 	// toSlowSyncs requires that the environment can delay an fsync.
 	toSlowSyncs Ability = func(c cluster.Cluster) error {
-		if s, says := c.(interface{ SlowsSyncs() error }); says {
+		if s, message := c.(interface{ SlowsSyncs() error }); message {
 			return s.SlowsSyncs()
 		}
 		return nil

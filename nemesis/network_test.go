@@ -142,7 +142,7 @@ func TestSwizzleCutsAndRestoresOneByOne(t *testing.T) {
 
 // Catches a cut that counts as proven although it lets some datagrams through, and a link that counts as cut because
 // one datagram was lost.
-func TestWhatProbesProve(t *testing.T) {
+func TestProbesProveOnlyTheirLinks(t *testing.T) {
 	for received := range 6 {
 		probes := []cluster.Probe{{Link: cluster.Link{From: "n1", To: "n2"}, Sent: 5, Received: received}}
 		carries := func(is bool) func(cluster.Link) bool { return func(cluster.Link) bool { return is } }

@@ -117,16 +117,16 @@ func (u *upgraded) versioned() cluster.Versioned {
 	if running == nil {
 		return nil
 	}
-	says, _ := running.Software().(cluster.Versioned)
-	return says
+	message, _ := running.Software().(cluster.Versioned)
+	return message
 }
 
 // release returns the release that a node reports, or the zero Release if it reports none.
 func (u *upgraded) release(ctx context.Context, node string) (r cluster.Release) {
-	says := u.versioned()
+	message := u.versioned()
 	for _, n := range u.Cluster.Nodes() {
-		if says != nil && n.ID == node {
-			r, _ = says.Release(ctx, n) // the node may be down
+		if message != nil && n.ID == node {
+			r, _ = message.Release(ctx, n) // the node may be down
 		}
 	}
 	return r

@@ -31,7 +31,7 @@ func TestAwaitReportsLateResponses(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				begun := time.Now()
 				var asked atomic.Int32
-				told, err := Await(t.Context(), "n1", func(ctx context.Context) (int, error) {
+				reported, err := Await(t.Context(), "n1", func(ctx context.Context) (int, error) {
 					answered := c.others
 					if asked.Add(1) == 1 {
 						answered = c.first
@@ -53,7 +53,7 @@ func TestAwaitReportsLateResponses(t *testing.T) {
 					return
 				}
 				require.NoError(t, err)
-				require.Equal(t, 7, told)
+				require.Equal(t, 7, reported)
 			})
 		})
 	}

@@ -57,14 +57,14 @@ func (s Source) Build(ctx context.Context, given string) (string, error) {
 	if given != "" {
 		return ResolveProgram(given)
 	}
-	return Cached(filepath.Join(s.Name+"@"+s.Version+s.filesHash(), s.Name), func(folder string) (string, error) {
-		return "program", s.buildIn(ctx, folder)
+	return Cached(filepath.Join(s.Name+"@"+s.Version+s.filesHash(), s.Name), func(dir string) (string, error) {
+		return "program", s.buildIn(ctx, dir)
 	})
 }
 
 // Cached returns the path of a file or directory in the user's cache, creating it if it does not exist. To create it,
 // Cached calls make with an empty directory. make must build the entry there and return its name within that directory.
-func Cached(name string, make func(folder string) (made string, err error)) (path string, err error) {
+func Cached(name string, make func(dir string) (made string, err error)) (path string, err error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
@@ -77,17 +77,17 @@ func Cached(name string, make func(folder string) (made string, err error)) (pat
 	if err := os.MkdirAll(kept, 0o755); err != nil {
 		return "", err
 	}
-	folder, err := os.MkdirTemp(kept, "new-")
+	dir, err := os.MkdirTemp(kept, "new-")
 	if err != nil {
 		return "", err
 	}
-	defer os.RemoveAll(folder)
-	made, err := make(folder)
+	defer os.RemoveAll(dir)
+	made, err := make(dir)
 	if err != nil {
 		return "", err
 	}
 	// Rename atomically, because a concurrent run may have created the entry and be using it.
-	if err := os.Rename(filepath.Join(folder, made), path); err != nil {
+	if err := os.Rename(filepath.Join(dir, made), path); err != nil {
 		if _, missing := os.Stat(path); missing != nil {
 			return "", err
 		}
@@ -96,28 +96,28 @@ func Cached(name string, make func(folder string) (made string, err error)) (pat
 }
 
 // buildIn builds the program in an empty directory, under the name "program".
-func (s Source) buildIn(ctx context.Context, folder string) error {
+func (s Source) buildIn(ctx context.Context, dir string) error {
 	files := map[string]string{"go.mod": cmp.Or(s.Module,
 		fmt.Sprintf("module built\n\ngo 1.24\n\nrequire %s %s\n", s.Package, s.Version))}
 	for name, text := range s.Files {
 		files[name] = text
 	}
 	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			return err
 		}
 	}
 	// Debugger information takes a tenth of the compile time, and stack traces do not need it.
 	build := exec.CommandContext(ctx, "go", "build", "-v", "-trimpath", "-gcflags=all=-dwarf=false", "-o", "program",
 		s.Package)
-	build.Dir = folder
+	build.Dir = dir
 	// GOFLAGS must not be empty, or the flags from "go env -w" would apply, and those may request dynamic linking.
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-mod=mod", "GOWORK=off", "GOOS=linux")
-	said := &compiling{of: s.Name + "@" + s.Version, report: progressOf(ctx)}
-	build.Stdout, build.Stderr = said, said
-	ReportProgress(ctx, fmt.Sprintf("building %s (first use only)", said.of)) // the go command may be silent for a long time
+	reported := &compiling{of: s.Name + "@" + s.Version, report: progressOf(ctx)}
+	build.Stdout, build.Stderr = reported, reported
+	ReportProgress(ctx, fmt.Sprintf("building %s (first use only)", reported.of)) // the go command may be silent for a long time
 	if err := process.RunBuild(build); err != nil {
-		return fmt.Errorf("build %s@%s: %w: %s", s.Name, s.Version, err, format.LastLine(said.text.String()))
+		return fmt.Errorf("build %s@%s: %w: %s", s.Name, s.Version, err, format.LastLine(reported.text.String()))
 	}
 	return nil
 }

@@ -18,15 +18,15 @@ func TestBuildIgnoresTheUsersFlags(t *testing.T) {
 	t.Setenv("GOCACHE", goCache(t))
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Setenv("GOFLAGS", "")
-	var told []string
-	ctx := WithProgress(t.Context(), func(text string) { told = append(told, text) })
+	var reported []string
+	ctx := WithProgress(t.Context(), func(text string) { reported = append(reported, text) })
 	program, err := Source{
 		Name: "tiny", Version: "v1", Package: ".", Module: "module tiny\n",
 		Files: map[string]string{"main.go": "package main // not compiled before: " + settings + "\n\nfunc main() {}\n"},
 	}.Build(ctx, "")
 	require.NoError(t, err)
-	require.Equal(t, "building tiny@v1 (first use only)", told[0])
-	require.Contains(t, told, "building tiny@v1 (first use only): 0 modules downloaded, 1 package compiled")
+	require.Equal(t, "building tiny@v1 (first use only)", reported[0])
+	require.Contains(t, reported, "building tiny@v1 (first use only): 0 modules downloaded, 1 package compiled")
 	file, err := elf.Open(program)
 	require.NoError(t, err)
 	defer file.Close()

@@ -52,6 +52,6 @@ func NameOf(made string, texts ...string) string { return CacheName(made, texts.
 // Once is the former name of [Cached].
 //
 // Deprecated: Use [Cached].
-func Once(name string, make func(folder string) (made string, err error)) (path string, err error) {
+func Once(name string, make func(dir string) (made string, err error)) (path string, err error) {
 	return Cached(name, make)
 }

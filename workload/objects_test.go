@@ -152,16 +152,16 @@ func (s *store) watch(op Op, e *history.Event) {
 	if s.broken == "told again" && op.Node == "n2" && s.revision > 300 {
 		from -= 100
 	}
-	var told []history.Value
+	var reported []history.Value
 	for _, change := range s.changes[op.Key] {
 		if change.(history.List).Elements()[0].(history.Int) >= from {
-			told = append(told, change)
+			reported = append(reported, change)
 		}
 	}
-	if s.broken == "skipped" && len(told) == 1 {
-		told = nil
+	if s.broken == "skipped" && len(reported) == 1 {
+		reported = nil
 	}
-	e.Value = history.ListOf(told...)
+	e.Value = history.ListOf(reported...)
 }
 
 // Catches a final report without a key, requested by a watcher that never ran during the load.

@@ -51,14 +51,14 @@ type watching struct {
 	key   string
 	from  uint64 // first revision that it has not received; 0 means any
 	until time.Duration
-	// untold holds the values of writes that were invoked while it was watching the key, and that it has not received.
+	// unreported holds the values of writes that were invoked while it was watching the key, and that it has not received.
 	// A value maps to true once its write is acknowledged without a revision.
-	untold map[history.Value]bool
+	unreported map[history.Value]bool
 }
 
 // awaitsWrite reports whether the watcher has yet to receive a write that was acknowledged without a revision.
 func (w *watching) awaitsWrite() bool {
-	for _, acknowledged := range w.untold {
+	for _, acknowledged := range w.unreported {
 		if acknowledged {
 			return true
 		}
@@ -93,7 +93,7 @@ func (g *watches) Next(now time.Duration) Next {
 	if next.Kind == Invoke && next.Op.F != history.Read && g.byValue {
 		for i := range g.watching {
 			if w := &g.watching[i]; w.key == next.Op.Key && w.from > 0 {
-				w.untold[storedValue(next.Op.Value)] = false
+				w.unreported[storedValue(next.Op.Value)] = false
 			}
 		}
 	}
@@ -108,9 +108,9 @@ func (g *watches) watch(process int, now time.Duration) Op {
 	idle := g.byValue && slot%2 == 0 && !slices.Contains(g.active, g.byKey[w.key]) && w.from > g.changed[w.key]
 	if (now >= w.until || idle) && !w.awaitsWrite() {
 		*w = watching{
-			untold: map[history.Value]bool{},
-			key:    g.active[g.watchers.random.IntN(len(g.active))].key,
-			until:  now + shortestWatch + time.Duration(g.watchers.random.Int64N(int64(longestWatch-shortestWatch))),
+			unreported: map[history.Value]bool{},
+			key:        g.active[g.watchers.random.IntN(len(g.active))].key,
+			until:      now + shortestWatch + time.Duration(g.watchers.random.Int64N(int64(longestWatch-shortestWatch))),
 		}
 	}
 	return w.op()
@@ -150,10 +150,10 @@ func (g *watches) Completed(e history.Event) {
 	if w := &g.watching[slots.slot(e.Process)]; e.Type == history.OK && e.Revision > 0 {
 		w.from = e.Revision + 1
 	}
-	if told, ok := e.Value.(history.List); ok && e.Type == history.OK && g.byValue {
-		for _, change := range told.Elements() {
+	if reported, ok := e.Value.(history.List); ok && e.Type == history.OK && g.byValue {
+		for _, change := range reported.Elements() {
 			if pair, ok := change.(history.List); ok && len(pair.Elements()) == 2 {
-				delete(g.watching[slots.slot(e.Process)].untold, pair.Elements()[1])
+				delete(g.watching[slots.slot(e.Process)].unreported, pair.Elements()[1])
 			}
 		}
 	}
@@ -162,7 +162,7 @@ func (g *watches) Completed(e history.Event) {
 	}
 	if strings.HasPrefix(e.Error, Forgotten) {
 		g.watching[slots.slot(e.Process)].from = 0
-		clear(g.watching[slots.slot(e.Process)].untold)
+		clear(g.watching[slots.slot(e.Process)].unreported)
 	}
 }
 
@@ -170,11 +170,11 @@ func (g *watches) Completed(e history.Event) {
 func (g *watches) settle(e history.Event) {
 	for i := range g.watching {
 		w, value := &g.watching[i], storedValue(e.Value)
-		if _, untold := w.untold[value]; !untold || e.F == history.Read || w.key != e.Key {
+		if _, unreported := w.unreported[value]; !unreported || e.F == history.Read || w.key != e.Key {
 			continue
 		}
-		if w.untold[value] = true; e.Type != history.OK || e.Revision > 0 {
-			delete(w.untold, value)
+		if w.unreported[value] = true; e.Type != history.OK || e.Revision > 0 {
+			delete(w.unreported, value)
 		}
 	}
 }

@@ -126,12 +126,12 @@ func generateBank(d *generation) func(*history.Op) {
 		asked := []history.Value{}
 		if d.reads {
 			for at := range accounts {
-				told := accounts[at]
+				reported := accounts[at]
 				if d.faulty && at == d.i%3 {
-					told += d.other - 1
+					reported += d.other - 1
 				}
 				if d.other > 0 || at > 0 { // a read may skip some accounts
-					asked = append(asked, history.ListOf(history.Text("r"), account(at), told))
+					asked = append(asked, history.ListOf(history.Text("r"), account(at), reported))
 				}
 			}
 		} else {

@@ -45,7 +45,7 @@ func TestObjects(t *testing.T) {
 	txn := func(process, begin, end int, parts ...history.Value) history.Op {
 		return do(history.Txn, process, begin, end, history.ListOf(parts...), history.ListOf(parts...))
 	}
-	told := func(pairs ...history.Value) history.Value { return history.ListOf(pairs...) }
+	reported := func(pairs ...history.Value) history.Value { return history.ListOf(pairs...) }
 	for _, c := range []struct {
 		name      string
 		algorithm func([]history.Op) record.Finding
@@ -148,9 +148,9 @@ func TestObjects(t *testing.T) {
 			[]history.Op{
 				change(do(history.Write, 1, 1, 2, one, nil), revise(5)), change(do(history.Write, 1, 3, 4, two, nil), revise(6)),
 				change(do(history.Write, 1, 5, 6, three, nil), revise(8)),
-				do(history.Watch, 2, 1, 9, nil, told(ints(5, 1), ints(6, 2), ints(8, 3))),
+				do(history.Watch, 2, 1, 9, nil, reported(ints(5, 1), ints(6, 2), ints(8, 3))),
 			},
-			3, do(history.Watch, 2, 1, 9, nil, told(ints(5, 1), ints(8, 3))),
+			3, do(history.Watch, 2, 1, 9, nil, reported(ints(5, 1), ints(8, 3))),
 			"Process 2 through n1 missed revision 6 of k (value 2, which process 1 wrote), although it had received the surrounding revisions by 0.009 s."},
 		{"a token given twice", Lock,
 			[]history.Op{do(history.Acquire, 1, 1, 2, nil, two), do(history.Acquire, 1, 3, 4, nil, three)},
@@ -169,16 +169,16 @@ func TestObjects(t *testing.T) {
 		{"a change told twice", Watch,
 			[]history.Op{
 				change(do(history.Write, 1, 1, 2, one, nil), revise(5)), change(do(history.Write, 1, 3, 4, one, nil), revise(6)),
-				do(history.Watch, 2, 1, 9, nil, told(ints(5, 1), ints(6, 1))),
+				do(history.Watch, 2, 1, 9, nil, reported(ints(5, 1), ints(6, 1))),
 			},
-			2, do(history.Watch, 2, 1, 9, nil, told(ints(5, 1), ints(6, 1), ints(6, 1))),
+			2, do(history.Watch, 2, 1, 9, nil, reported(ints(5, 1), ints(6, 1), ints(6, 1))),
 			"Process 2 through n1 was notified of revision 6 of k after revision 6, by 0.009 s."},
 		{"the first change that was not told", Watch,
 			[]history.Op{
 				change(do(history.Write, 1, 1, 2, one, nil), revise(5)), change(do(history.Write, 1, 3, 4, two, nil), revise(6)),
-				do(history.Watch, 2, 1, 9, history.Int(6), told(ints(6, 2))),
+				do(history.Watch, 2, 1, 9, history.Int(6), reported(ints(6, 2))),
 			},
-			2, do(history.Watch, 2, 1, 9, history.Int(5), told(ints(6, 2))),
+			2, do(history.Watch, 2, 1, 9, history.Int(5), reported(ints(6, 2))),
 			"Process 2 through n1 missed revision 5 of k (value 1, which process 1 wrote), although it had received the surrounding revisions by 0.009 s."},
 		{"a transaction that saw half of another", Registers,
 			[]history.Op{txn(1, 1, 2, write("x", 1), write("y", 1)), txn(2, 3, 4, read("x", one), read("y", one))},

@@ -90,12 +90,12 @@ func generateLock(tokens bool) func(*generation) func(*history.Op) {
 			}
 			if holder = -1; op.F == history.Acquire {
 				token += history.Int(1 + d.r.IntN(2))
-				told := token
+				reported := token
 				if d.faulty && d.r.IntN(2) == 0 {
-					told = d.other
+					reported = d.other
 				}
-				if holder, taken[op.Process] = op.Process, told; tokens {
-					op.Out = told
+				if holder, taken[op.Process] = op.Process, reported; tokens {
+					op.Out = reported
 				}
 			} else {
 				delete(taken, op.Process)

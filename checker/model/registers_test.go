@@ -33,18 +33,18 @@ func generateRegisters(d *generation) func(*history.Op) {
 		after := keys
 		for range 1 + d.r.IntN(3) {
 			at, f := d.r.IntN(2), history.Text("write")
-			told := history.Value(d.value())
+			reported := history.Value(d.value())
 			if d.r.IntN(2) == 0 {
 				f = "read"
-				if told = after[at]; d.faulty {
-					told = d.other
+				if reported = after[at]; d.faulty {
+					reported = d.other
 				}
 				asked = append(asked, history.ListOf(f, history.Text("xy"[at:at+1]), nil))
 			} else {
-				after[at] = told
-				asked = append(asked, history.ListOf(f, history.Text("xy"[at:at+1]), told))
+				after[at] = reported
+				asked = append(asked, history.ListOf(f, history.Text("xy"[at:at+1]), reported))
 			}
-			did = append(did, history.ListOf(f, history.Text("xy"[at:at+1]), told))
+			did = append(did, history.ListOf(f, history.Text("xy"[at:at+1]), reported))
 		}
 		op.In, op.Out = history.ListOf(asked...), history.ListOf(did...)
 		if d.happens {

@@ -80,16 +80,16 @@ func consistent(ops []history.Op, all []made) bool {
 		if op.Outcome != history.OK || op.F != history.Watch && (op.F != history.Read || op.Out == nil || op.Revision == 0) {
 			continue
 		}
-		told := [][2]history.Value{{history.Int(op.Revision), op.Out}}
+		reported := [][2]history.Value{{history.Int(op.Revision), op.Out}}
 		from, to := int64(op.Revision), int64(op.Revision)
 		if op.F == history.Watch {
-			told = nil
+			reported = nil
 			for _, change := range elements(op.Out) {
-				told = append(told, [2]history.Value(elements(change)))
+				reported = append(reported, [2]history.Value(elements(change)))
 			}
-			if len(told) > 0 {
-				from = int64(told[0][0].(history.Int))
-				to = max(to, int64(told[len(told)-1][0].(history.Int)))
+			if len(reported) > 0 {
+				from = int64(reported[0][0].(history.Int))
+				to = max(to, int64(reported[len(reported)-1][0].(history.Int)))
 			} else {
 				from = to + 1
 			}
@@ -109,7 +109,7 @@ func consistent(ops []history.Op, all []made) bool {
 				want = append(want, [2]history.Value{history.Int(m.revision), value})
 			}
 		}
-		if !slices.Equal(told, want) {
+		if !slices.Equal(reported, want) {
 			return false
 		}
 	}
@@ -135,14 +135,14 @@ func randomWatch(r *rand.Rand) []history.Op {
 		wrong = r.IntN(len(all))
 	}
 	held, revision := history.Value(history.Absent{}), int64(0)
-	var told [][2]int64
+	var reported [][2]int64
 	for i, op := range all {
 		faulty := i == wrong
 		happens := op.Outcome == history.OK || op.Outcome == history.Info && r.IntN(2) == 0
 		switch value := int64(i + 1); r.IntN(7) {
 		case 0:
 			if op.F = history.Read; held != (history.Absent{}) && op.Outcome == history.OK {
-				op.Out, op.Revision = held, uint64(told[len(told)-1][0])
+				op.Out, op.Revision = held, uint64(reported[len(reported)-1][0])
 				if faulty {
 					op.Revision = uint64(r.Int64N(revision + 2))
 				}
@@ -161,7 +161,7 @@ func randomWatch(r *rand.Rand) []history.Op {
 				continue
 			}
 			revision += 1 + r.Int64N(2)
-			told = append(told, [2]int64{revision, value})
+			reported = append(reported, [2]int64{revision, value})
 			held = history.Int(value)
 			if op.Outcome == history.OK {
 				if op.Revision = uint64(revision); faulty && r.IntN(2) == 0 {
@@ -170,27 +170,27 @@ func randomWatch(r *rand.Rand) []history.Op {
 			}
 		default:
 			op.F = history.Watch
-			from, to := int64(0), r.IntN(len(told)+1) // the node may be behind
+			from, to := int64(0), r.IntN(len(reported)+1) // the node may be behind
 			if r.IntN(3) > 0 {
 				from = 1 + r.Int64N(revision+1)
 				op.In = history.Int(from)
 			} else if to > 0 {
-				from = told[r.IntN(to)][0]
+				from = reported[r.IntN(to)][0]
 			}
 			if op.Outcome != history.OK {
 				continue
 			}
 			var list []history.Value
-			for _, change := range told[:to] {
+			for _, change := range reported[:to] {
 				if change[0] >= from {
 					list = append(list, ints(change[0], change[1]))
 				}
 			}
 			switch {
-			case to == len(told):
+			case to == len(reported):
 				op.Revision = uint64(revision)
 			case to > 0:
-				op.Revision = uint64(told[to-1][0])
+				op.Revision = uint64(reported[to-1][0])
 			}
 			if faulty && len(list) > 0 {
 				switch at := r.IntN(len(list)); r.IntN(4) {

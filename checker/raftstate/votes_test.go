@@ -22,7 +22,7 @@ func TestVotes(t *testing.T) {
 	wiped.Wiped, wipedLater.Wiped = 1, 1
 	unsaved := at(1, "n1", 5, "n2")
 	unsaved.Unsaved = true
-	untold := record.Observation{Asked: 2 * time.Second, Time: 2 * time.Second, Node: "n1", Role: "follower",
+	unreported := record.Observation{Asked: 2 * time.Second, Time: 2 * time.Second, Node: "n1", Role: "follower",
 		Unsaved: true}
 	for _, c := range []struct {
 		name   string
@@ -47,7 +47,7 @@ func TestVotes(t *testing.T) {
 			at(3, "n1", 5, "n3")}, ""},
 		{"a vote that an unsaved one contradicts", []record.Observation{at(0, "n1", 5, "n3"), unsaved},
 			"but at 1.001 s it reported a vote for n2"},
-		{"a node that does not say its term for a moment", []record.Observation{at(1, "n1", 5, "n2"), untold,
+		{"a node that does not say its term for a moment", []record.Observation{at(1, "n1", 5, "n2"), unreported,
 			at(3, "n1", 5, "n2")},
 			""},
 	} {

@@ -42,8 +42,8 @@ var referenceRegister = reference{Initial: nil, Step: func(state any, op *histor
 	case op.F == history.Read:
 		return state, op.Outcome == history.Info || op.Out == state
 	case op.Outcome == history.Fail:
-		told := op.Held == nil || op.Held == state || op.Held == history.Absent{} && state == nil
-		return state, told && state != expected
+		reported := op.Held == nil || op.Held == state || op.Held == history.Absent{} && state == nil
+		return state, reported && state != expected
 	}
 	return wanted, state == expected
 }}

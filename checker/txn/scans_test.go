@@ -20,11 +20,11 @@ func TestPhantoms(t *testing.T) {
 	}
 	one := history.ListOf(history.Text("k7/1"), history.ListOf(history.Int(1)))
 	for _, test := range []struct {
-		name  string
-		txns  [][]history.Value
-		found []string
-		holds map[string]bool
-		told  string
+		name     string
+		txns     [][]history.Value
+		found    []string
+		holds    map[string]bool
+		reported string
 	}{
 		{"both see what the other put in", [][]history.Value{{scan(), put("k7/1", 1)}, {scan(one), put("k7/2", 2)}}, nil, nil, ""},
 		{"neither does", [][]history.Value{{scan(), put("k7/1", 1)}, {scan(), put("k7/2", 2)}}, []string{"G2"},
@@ -49,7 +49,7 @@ func TestPhantoms(t *testing.T) {
 			var names []string
 			for _, a := range result.Anomalies {
 				names = append(names, a.Name)
-				require.Contains(t, strings.Join(a.Story, "\n"), test.told)
+				require.Contains(t, strings.Join(a.Story, "\n"), test.reported)
 			}
 			require.Equal(t, test.found, names)
 			for name, holds := range test.holds {

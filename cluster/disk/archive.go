@@ -11,8 +11,8 @@ import (
 
 // Pack adds all regular files under above/folder to an archive, named by their paths relative to above. It skips files
 // that disappear in the meantime, as those of a running store can.
-func Pack(archive *tar.Writer, above, folder string) error {
-	return filepath.WalkDir(filepath.Join(above, folder), func(path string, d fs.DirEntry, err error) error {
+func Pack(archive *tar.Writer, above, dir string) error {
+	return filepath.WalkDir(filepath.Join(above, dir), func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			err = pack(archive, above, path)
 		}
@@ -59,11 +59,11 @@ func (zeros) Read(b []byte) (int, error) {
 
 // Unpack extracts the regular files of an archive into folder, and never writes outside it. name maps a name in the
 // archive to a relative path, or to "" to skip the file.
-func Unpack(archive io.Reader, folder string, name func(string) string) error {
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+func Unpack(archive io.Reader, dir string, name func(string) string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	return Folder(folder).inRoot(func(root *os.Root) error {
+	return Folder(dir).inRoot(func(root *os.Root) error {
 		return EachFile(archive, func(file string, content io.Reader) error {
 			if file = filepath.FromSlash(name(file)); file == "" {
 				return nil

@@ -14,12 +14,12 @@ func TestTheCopyBeforeAStartSurvivesWhatTheStartDoes(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Join(data, "empty"), 0o700))
 	id := filepath.Join(data, "id")
 	require.NoError(t, os.WriteFile(id, []byte("damaged"), 0o600))
-	folder := Folder(data)
-	require.ErrorIs(t, folder.KeepStartCopy(kept), fs.ErrNotExist)
+	dir := Folder(data)
+	require.ErrorIs(t, dir.KeepStartCopy(kept), fs.ErrNotExist)
 
-	folder.SaveForStart(t.Context())
+	dir.SaveForStart(t.Context())
 	require.NoError(t, os.WriteFile(id, []byte("repaired"), 0o600))
-	require.NoError(t, folder.KeepStartCopy(kept))
+	require.NoError(t, dir.KeepStartCopy(kept))
 	content, err := os.ReadFile(filepath.Join(kept, "id"))
 	require.NoError(t, err)
 	require.Equal(t, "damaged", string(content))
@@ -27,6 +27,6 @@ func TestTheCopyBeforeAStartSurvivesWhatTheStartDoes(t *testing.T) {
 
 	// Beyond the limit, the copy of an earlier start must not pass for this one.
 	require.NoError(t, os.Truncate(id, MaxStartCopy+1))
-	folder.SaveForStart(t.Context())
-	require.ErrorIs(t, folder.KeepStartCopy(filepath.Join(t.TempDir(), "kept")), fs.ErrNotExist)
+	dir.SaveForStart(t.Context())
+	require.ErrorIs(t, dir.KeepStartCopy(filepath.Join(t.TempDir(), "kept")), fs.ErrNotExist)
 }

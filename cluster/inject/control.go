@@ -26,8 +26,8 @@ const Flag = "--unsafe-fault-seams"
 // prefix is the URL path under which a node serves its failpoints.
 const prefix = "/faults"
 
-// askBound is the timeout of one request. A node responds even while its disk is stalled.
-const askBound = 2 * time.Second
+// requestTimeout is the timeout of one request. A node responds even while its disk is stalled.
+const requestTimeout = 2 * time.Second
 
 // Control implements the part of cluster.Breaker that needs no access to processes. It is safe for concurrent use.
 type Control struct {
@@ -37,15 +37,15 @@ type Control struct {
 
 	mu       sync.Mutex
 	expected map[string]string
-	said     map[string]string        // by node: the last log line of an expected exit
+	reported map[string]string        // by node: the last log line of an expected exit
 	died     map[string]cluster.Death // by node: the latest exit
 }
 
 // New returns a Control. on reports whether the nodes were started with Flag. nodes is called for each request, to find
 // the node's current URL.
 func New(on bool, nodes func() []cluster.Node) *Control {
-	return &Control{client: &http.Client{Timeout: askBound}, off: !on, nodes: nodes, expected: map[string]string{},
-		said: map[string]string{}, died: map[string]cluster.Death{}}
+	return &Control{client: &http.Client{Timeout: requestTimeout}, off: !on, nodes: nodes, expected: map[string]string{},
+		reported: map[string]string{}, died: map[string]cluster.Death{}}
 }
 
 // Breakable is defined by cluster.Breaker.
@@ -129,7 +129,7 @@ func (c *Control) request(ctx context.Context,
 func (c *Control) ExpectExit(node, words string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.said, node)
+	delete(c.reported, node)
 	if words == "" {
 		delete(c.expected, node)
 		return
@@ -141,14 +141,14 @@ func (c *Control) ExpectExit(node, words string) {
 func (c *Control) ExitLine(node string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.said[node]
+	return c.reported[node]
 }
 
 // ExpectedDeath is defined by cluster.ExitRecorder.
 func (c *Control) ExpectedDeath(node string) *cluster.Death {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.said[node] == "" {
+	if c.reported[node] == "" {
 		return nil
 	}
 	return new(c.died[node])
@@ -167,7 +167,7 @@ func (c *Control) ExpectedExit(d cluster.Death) bool {
 	d.Log = end
 	c.died[d.Node] = d
 	if words == cluster.AnyExit {
-		c.said[d.Node] = cmp.Or(strings.Join(end[max(0, len(end)-1):], ""), d.Exit)
+		c.reported[d.Node] = cmp.Or(strings.Join(end[max(0, len(end)-1):], ""), d.Exit)
 		return true
 	}
 	if words == "" ||
@@ -176,7 +176,7 @@ func (c *Control) ExpectedExit(d cluster.Death) bool {
 	}
 	for _, line := range slices.Backward(end) {
 		if strings.Contains(line, words) {
-			c.said[d.Node] = line
+			c.reported[d.Node] = line
 			return true
 		}
 		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {

@@ -170,7 +170,7 @@ func TestNodesCanBeAddedAndRemoved(t *testing.T) {
 	})
 }
 
-func TestWhatCannotBeSimulatedIsRefused(t *testing.T) {
+func TestUnsupportedPlansAreRefused(t *testing.T) {
 	h := startCluster(t, 1, nil).host("n1")
 	for _, network := range []string{"udp", "unix", "tcp6"} {
 		_, err := h.Listen(network, ":80")

@@ -87,7 +87,7 @@ func write(t *testing.T, d host.Disk, name, text string, synced bool) {
 }
 
 // Catches a disk on which a program that forgets to sync never loses anything.
-func TestWhatWasNotSyncedIsLost(t *testing.T) {
+func TestUnsyncedDataIsLost(t *testing.T) {
 	d := newDisk(false, disks.NewFaults())
 	write(t, d, "kept", "old", true)
 	write(t, d, "new", "text", false)
@@ -107,7 +107,7 @@ func TestWhatWasNotSyncedIsLost(t *testing.T) {
 }
 
 // Catches data that a failed sync should have lost, but that the next sync makes durable.
-func TestWhatAFailedSyncLosesIsGone(t *testing.T) {
+func TestAFailedSyncDiscardsData(t *testing.T) {
 	faults := disks.NewFaults()
 	d := newDisk(false, faults)
 	write(t, d, "log", "kept", true)

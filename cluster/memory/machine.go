@@ -225,11 +225,11 @@ func (m *machine) losePower(random *rand.Rand) {
 }
 
 // Collect implements nodes.Host. Logs are already in the run's directory.
-func (m *machine) Collect(_ context.Context, folder string, data bool) error {
+func (m *machine) Collect(_ context.Context, dir string, data bool) error {
 	if !data {
 		return nil
 	}
-	return m.disk.copyTo(filepath.Join(folder, "disk"))
+	return m.disk.copyTo(filepath.Join(dir, "disk"))
 }
 
 // Leave implements nodes.Host.

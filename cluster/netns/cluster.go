@@ -185,11 +185,11 @@ func (n *node) Leave(ctx context.Context, wipe bool) error {
 }
 
 // Collect implements nodes.Host. Logs need no copying, because they are written directly to the run's directory.
-func (n *node) Collect(_ context.Context, folder string, data bool) error {
+func (n *node) Collect(_ context.Context, dir string, data bool) error {
 	if !data {
 		return nil
 	}
-	return disk.Copy(filepath.Join(folder, "data"), string(n.Folder))
+	return disk.Copy(filepath.Join(dir, "data"), string(n.Folder))
 }
 
 func (c *local) Close(ctx context.Context) (err error) {

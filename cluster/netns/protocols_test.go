@@ -163,11 +163,11 @@ func TestFaultsAffectEveryProtocolInNamespaces(t *testing.T) {
 		"IPv4": two.address.String(), "multicast of IPv4": "224.0.0.1", "broadcast": "10.77.0.255",
 		"IPv6": six.WithZone(zone).String(), "multicast of IPv6": "ff02::1%" + zone,
 	}
-	const said = 100
+	const reported = 100
 	whole := func(from *talker, way string, to *talker) {
 		t.Helper()
-		word := from.say(ways[way], said)
-		require.Eventually(t, func() bool { return to.count(word) == said }, 20*time.Second, time.Millisecond, way)
+		word := from.say(ways[way], reported)
+		require.Eventually(t, func() bool { return to.count(word) == reported }, 20*time.Second, time.Millisecond, way)
 	}
 	bad := []cluster.Link{{From: "n1", To: "n2"}}
 	for _, c := range []struct {
@@ -180,8 +180,8 @@ func TestFaultsAffectEveryProtocolInNamespaces(t *testing.T) {
 		{cluster.Degradation{Kind: cluster.Corrupt, Share: 0.5}, 15, 85, false},
 		{cluster.Degradation{Kind: cluster.Limit, Rate: 10}, 0, 85, false},
 		{cluster.Degradation{Kind: cluster.Duplicate, Share: 0.5}, 115, 185, false},
-		{cluster.Degradation{Kind: cluster.Silence}, said, said, true},
-		{cluster.Degradation{Kind: cluster.Refuse}, said, said, true},
+		{cluster.Degradation{Kind: cluster.Silence}, reported, reported, true},
+		{cluster.Degradation{Kind: cluster.Refuse}, reported, reported, true},
 	} {
 		t.Run(string(c.of.Kind), func(t *testing.T) {
 			if c.of.Kind == packet.Cut {
@@ -192,12 +192,12 @@ func TestFaultsAffectEveryProtocolInNamespaces(t *testing.T) {
 				require.NoError(t, network.Degrade(ctx, bad, c.of))
 			}
 			for way, address := range ways {
-				word := one.say(address, said, two)
+				word := one.say(address, reported, two)
 				require.Eventually(t, func() bool { return two.count(word) >= c.least }, 20*time.Second, time.Millisecond,
-					"%s: %d of %d", way, two.count(word), said)
+					"%s: %d of %d", way, two.count(word), reported)
 				require.LessOrEqual(t, two.count(word), c.most, way)
 				if slices.Contains([]string{"multicast of IPv4", "broadcast", "multicast of IPv6"}, way) {
-					require.Eventually(t, func() bool { return three.count(word) == said }, 20*time.Second, time.Millisecond,
+					require.Eventually(t, func() bool { return three.count(word) == reported }, 20*time.Second, time.Millisecond,
 						"%s: another link is hit", way)
 				}
 				whole(three, way, two)

@@ -54,7 +54,7 @@ type Host interface {
 	// Command prepares a command. The returned function runs it, and may overlap with other calls.
 	Command(words, environment []string) func(context.Context) (output string, err error)
 	// Collect copies the node's logs, and its data if data is set, into a directory.
-	Collect(ctx context.Context, folder string, data bool) error
+	Collect(ctx context.Context, dir string, data bool) error
 
 	// Leave is called when the node is removed. wipe empties its disk. This method and all following ones require the
 	// node to be dead.

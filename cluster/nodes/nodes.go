@@ -136,7 +136,7 @@ func peersOf(nodes []cluster.Node) (all []cluster.Member) {
 
 // Launch starts the services, one after another, and then all nodes at once.
 func (c *Cluster[H]) Launch(ctx context.Context) error {
-	var told sync.Map
+	var reported sync.Map
 	start := func(n *Node[H]) error {
 		n.busy.acquire()
 		defer n.busy.release()
@@ -144,7 +144,7 @@ func (c *Cluster[H]) Launch(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		if _, before := told.LoadOrStore(err.Error(), true); before { // report identical errors only once
+		if _, before := reported.LoadOrStore(err.Error(), true); before { // report identical errors only once
 			return nil
 		}
 		return &cluster.StartError{Node: n.ID, Err: err}

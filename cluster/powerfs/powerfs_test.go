@@ -33,8 +33,8 @@ const inside = "COUP_POWERFS_TEST"
 
 func TestMain(m *testing.M) {
 	netns.Init()
-	if what, folder, asNode := strings.Cut(os.Getenv(inside), " "); asNode {
-		programs[what](folder)
+	if what, dir, asNode := strings.Cut(os.Getenv(inside), " "); asNode {
+		programs[what](dir)
 		fmt.Println("done")
 		never := make(chan os.Signal, 1)
 		signal.Notify(never)
@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 }
 
 // programs lists what a node can run. They panic on failure, so that the error appears in the node's log.
-var programs = map[string]func(folder string){"write": write, "append": appendForEver, "fill": fill,
+var programs = map[string]func(dir string){"write": write, "append": appendForEver, "fill": fill,
 	"syncfs": syncAll, "sync": syncMachine, "busy": busy}
 
 // ways lists the ways in which stores write a file.
@@ -107,10 +107,10 @@ var ways = []struct {
 		put(f, 0)
 		must(f.Close())
 		must(os.Rename(p+".new", p))
-		folder, err := os.Open(filepath.Dir(p))
+		dir, err := os.Open(filepath.Dir(p))
 		must(err)
-		must(folder.Sync())
-		must(folder.Close())
+		must(dir.Sync())
+		must(dir.Close())
 	}, "8192b"},
 	{"new in a synced folder", func(p string) {
 		f := open(p)
@@ -193,10 +193,10 @@ func mapped(f *os.File) []byte {
 	return m
 }
 
-func write(folder string) {
+func write(dir string) {
 	for _, w := range ways {
 		if !strings.HasPrefix(w.name, "new") {
-			f := open(filepath.Join(folder, w.name))
+			f := open(filepath.Join(dir, w.name))
 			_, err := f.Write(pages('a'))
 			must(err)
 			must(f.Sync())
@@ -204,13 +204,13 @@ func write(folder string) {
 		}
 	}
 	for _, w := range ways {
-		w.do(filepath.Join(folder, w.name))
+		w.do(filepath.Join(dir, w.name))
 	}
 }
 
 // appendForEver appends two pages of b's at a time, each time with an fsync.
-func appendForEver(folder string) {
-	f := open(filepath.Join(folder, "log"))
+func appendForEver(dir string) {
+	f := open(filepath.Join(dir, "log"))
 	fmt.Println("done")
 	for at := int64(0); ; at += 8192 {
 		put(f, at)
@@ -219,16 +219,16 @@ func appendForEver(folder string) {
 }
 
 // left describes the contents of a directory, by the names in ways.
-func left(t *testing.T, folder string) map[string]string {
+func left(t *testing.T, dir string) map[string]string {
 	all := map[string]string{}
-	entries, err := os.ReadDir(folder)
+	entries, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	for _, e := range entries {
 		if e.IsDir() {
 			all[e.Name()] = "folder"
 			continue
 		}
-		content, err := os.ReadFile(filepath.Join(folder, e.Name()))
+		content, err := os.ReadFile(filepath.Join(dir, e.Name()))
 		require.NoError(t, err)
 		text := ""
 		for len(content) > 0 {
@@ -283,25 +283,25 @@ type life struct {
 }
 
 // begin starts a node that runs the named program, and returns when the program reports that it is done.
-func begin(t *testing.T, d *powerfs.Disk, folder, what string) *life {
+func begin(t *testing.T, d *powerfs.Disk, dir, what string) *life {
 	device, err := os.OpenFile(powerfs.Device, os.O_RDWR, 0)
 	require.NoError(t, err)
 	defer device.Close()
 	read, write, err := os.Pipe()
 	require.NoError(t, err)
 	command := exec.Command("/proc/self/exe")
-	command.Env, command.Stdout, command.Stderr = append(os.Environ(), inside+"="+what+" "+folder), write, write
-	node, err := pid1.Start(command, 0, &pid1.Mount{Over: folder, Device: device, Options: powerfs.MountOptions,
+	command.Env, command.Stdout, command.Stderr = append(os.Environ(), inside+"="+what+" "+dir), write, write
+	node, err := pid1.Start(command, 0, &pid1.Mount{Over: dir, Device: device, Options: powerfs.MountOptions,
 		SyncAttribute: powerfs.SyncAttribute, Serve: func() error { return d.Serve(device) }})
 	require.NoError(t, err)
 	require.NoError(t, write.Close())
 	l := &life{node, d, read}
-	var said []byte
-	for !bytes.HasSuffix(said, []byte("done\n")) {
+	var reported []byte
+	for !bytes.HasSuffix(reported, []byte("done\n")) {
 		more := make([]byte, 10000)
 		n, err := read.Read(more)
-		said = append(said, more[:n]...)
-		require.NoError(t, err, string(said))
+		reported = append(reported, more[:n]...)
+		require.NoError(t, err, string(reported))
 	}
 	return l
 }
@@ -319,11 +319,11 @@ func (l *life) kill(t *testing.T, chance *rand.Rand) cluster.LostData {
 }
 
 func newDisk(t *testing.T, rules powerfs.Rules) (*powerfs.Disk, string) {
-	folder := filepath.Join(t.TempDir(), "data")
-	require.NoError(t, os.Mkdir(folder, 0o755))
-	d, err := powerfs.New(folder, folder+".removed", rules, nil)
+	dir := filepath.Join(t.TempDir(), "data")
+	require.NoError(t, os.Mkdir(dir, 0o755))
+	d, err := powerfs.New(dir, dir+".removed", rules, nil)
 	require.NoError(t, err)
-	return d, folder
+	return d, dir
 }
 
 // Catches an unsynced write that survives a power loss, and a synced write that does not.
@@ -331,20 +331,20 @@ func TestPowerFailureLosesWhatExt4WouldInNamespaces(t *testing.T) {
 	if !inNamespaces(t) {
 		return
 	}
-	d, folder := newDisk(t, powerfs.Rules{})
-	loss := begin(t, d, folder, "write").kill(t, nil)
-	require.Equal(t, expected(), left(t, folder))
+	d, dir := newDisk(t, powerfs.Rules{})
+	loss := begin(t, d, dir, "write").kill(t, nil)
+	require.Equal(t, expected(), left(t, dir))
 	require.NotZero(t, loss.Names)
-	require.Empty(t, left(t, folder+".removed"))
+	require.Empty(t, left(t, dir+".removed"))
 }
 
 // syncAll makes a mapped file durable with syncfs, then calls syncfs on another file system.
-func syncAll(folder string) {
-	f := open(folder + "/syncfs")
+func syncAll(dir string) {
+	f := open(dir + "/syncfs")
 	must(f.Truncate(8192))
 	mapped(f)
 	must(unix.Syncfs(int(f.Fd())))
-	put(open(folder+"/unsynced"), 0)
+	put(open(dir+"/unsynced"), 0)
 	must(unix.Syncfs(int(os.Stdout.Fd())))
 	if err := unix.Syncfs(-1); err != unix.EBADF {
 		panic(err)
@@ -352,8 +352,8 @@ func syncAll(folder string) {
 }
 
 // syncMachine makes a file durable with sync, which also flushes the machine's own disks.
-func syncMachine(folder string) {
-	put(open(folder+"/sync"), 0)
+func syncMachine(dir string) {
+	put(open(dir+"/sync"), 0)
 	unix.Sync()
 }
 
@@ -362,19 +362,19 @@ func TestSyncAndSyncfsMakeEverythingDurableInNamespaces(t *testing.T) {
 		return
 	}
 	for _, call := range []string{"sync", "syncfs"} {
-		d, folder := newDisk(t, powerfs.Rules{POSIX: true})
-		node := begin(t, d, folder, call)
+		d, dir := newDisk(t, powerfs.Rules{POSIX: true})
+		node := begin(t, d, dir, call)
 		node.kill(t, nil)
 		require.True(t, node.InterceptsSyncs)
-		require.Equal(t, map[string]string{call: "8192b"}, left(t, folder))
+		require.Equal(t, map[string]string{call: "8192b"}, left(t, dir))
 	}
 }
 
 // busy starts processes that fsync all the time and print any error.
-func busy(folder string) {
+func busy(dir string) {
 	for range 4 {
 		child := exec.Command("/proc/self/exe")
-		child.Env, child.Stderr = append(os.Environ(), inside+"=append "+folder), os.Stderr
+		child.Env, child.Stderr = append(os.Environ(), inside+"=append "+dir), os.Stderr
 		ready, err := child.StdoutPipe()
 		must(err)
 		must(child.Start())
@@ -390,8 +390,8 @@ func TestNoProcessSeesThePowerLossInNamespaces(t *testing.T) {
 		return
 	}
 	for round := range 6 {
-		d, folder := newDisk(t, powerfs.Rules{})
-		node := begin(t, d, folder, "busy")
+		d, dir := newDisk(t, powerfs.Rules{})
+		node := begin(t, d, dir, "busy")
 		if round%2 == 0 {
 			node.KillAll(t.Context())
 		} else {
@@ -408,13 +408,13 @@ func TestNoProcessSeesThePowerLossInNamespaces(t *testing.T) {
 }
 
 // fill writes to allocated space, which succeeds on a full disk, and to unallocated space, which does not.
-func fill(folder string) {
-	growing := openWith(filepath.Join(folder, "growing"), os.O_APPEND)
+func fill(dir string) {
+	growing := openWith(filepath.Join(dir, "growing"), os.O_APPEND)
 	for err := error(nil); err == nil; time.Sleep(time.Millisecond) {
 		_, err = growing.WriteString("b")
 	}
-	put(open(filepath.Join(folder, "allocated")), 1<<19)
-	sparse := open(filepath.Join(folder, "sparse"))
+	put(open(filepath.Join(dir, "allocated")), 1<<19)
+	sparse := open(filepath.Join(dir, "sparse"))
 	put(sparse, 0)
 	if _, err := sparse.WriteAt([]byte("b"), 1<<19); !errors.Is(err, unix.ENOSPC) {
 		panic(fmt.Sprint("a hole was written: ", err))
@@ -427,19 +427,19 @@ func TestAFullDiskHasNoRoomForHolesInNamespaces(t *testing.T) {
 	if !inNamespaces(t) {
 		return
 	}
-	d, folder := newDisk(t, powerfs.Rules{})
-	require.NoError(t, unix.Fallocate(int(open(filepath.Join(folder, "allocated")).Fd()), 0, 0, 1<<20))
-	sparse := open(filepath.Join(folder, "sparse"))
+	d, dir := newDisk(t, powerfs.Rules{})
+	require.NoError(t, unix.Fallocate(int(open(filepath.Join(dir, "allocated")).Fd()), 0, 0, 1<<20))
+	sparse := open(filepath.Join(dir, "sparse"))
 	put(sparse, 0)
 	put(sparse, 1<<20)
-	open(filepath.Join(folder, "growing"))
+	open(filepath.Join(dir, "growing"))
 	go func() { // a node starts on a healthy disk
 		for t.Context().Err() == nil && d.Report().Counts.BytesRefused == 0 {
 			d.Break(cluster.DiskFaults{Room: new(int64)})
 			time.Sleep(time.Millisecond)
 		}
 	}()
-	begin(t, d, folder, "fill").kill(t, nil)
+	begin(t, d, dir, "fill").kill(t, nil)
 	require.EqualValues(t, 1+4096, d.Report().Counts.BytesRefused, "a byte in a hole takes a page")
 }
 
@@ -450,14 +450,14 @@ func TestPowerFailureInAnFsyncMayLeaveZerosInNamespaces(t *testing.T) {
 	}
 	ends := map[string]bool{}
 	for seed := range uint64(24) {
-		folder, torn := filepath.Join(t.TempDir(), "data"), make(chan uint64, 1)
-		require.NoError(t, os.Mkdir(folder, 0o755))
-		d, err := powerfs.New(folder, folder+".removed", powerfs.Rules{}, func(seed uint64) { torn <- seed })
+		dir, torn := filepath.Join(t.TempDir(), "data"), make(chan uint64, 1)
+		require.NoError(t, os.Mkdir(dir, 0o755))
+		d, err := powerfs.New(dir, dir+".removed", powerfs.Rules{}, func(seed uint64) { torn <- seed })
 		require.NoError(t, err)
-		node := begin(t, d, folder, "append")
+		node := begin(t, d, dir, "append")
 		d.Break(cluster.DiskFaults{Tear: &seed, TearAfter: 2})
 		node.kill(t, rand.New(rand.NewPCG(<-torn, 0)))
-		content, err := os.ReadFile(filepath.Join(folder, "log"))
+		content, err := os.ReadFile(filepath.Join(dir, "log"))
 		require.NoError(t, err)
 		durable := 8192 * int(d.Report().Counts.Syncs)
 		require.GreaterOrEqual(t, len(content), durable)

@@ -104,12 +104,12 @@ func TestAPowerLossListsTheFilesThatItChanged(t *testing.T) {
 	_ = m.dir.Close()
 	var lost cluster.LostData
 	require.NoError(t, onServer(func() (err error) { lost, err = m.Lose(t.Context(), nil); return err }))
-	var said []string
+	var reported []string
 	for _, f := range lost.Files.All() {
-		said = append(said, f.String())
+		reported = append(reported, f.String())
 	}
 	require.Equal(t, []string{"`new` no longer exists", "`replaced` has its earlier content again",
 		"`deleted` is back, although it had been removed or replaced", "`other` is named `renamed` again",
-		"`table` has its earlier content again", "`log` has lost its last 5 bytes", "`meta/id` is now empty"}, said)
+		"`table` has its earlier content again", "`log` has lost its last 5 bytes", "`meta/id` is now empty"}, reported)
 	require.FileExists(t, filepath.Join(m.backing, "renamed"))
 }

@@ -25,10 +25,10 @@ import (
 
 // An agent manages the node on one machine on behalf of coup.
 type agent struct {
-	folder  string
-	about   machineInfo
-	thread  chan func() // runs functions on an OS thread that lives as long as this process
-	packets *packet.Agent
+	directory string
+	about     machineInfo
+	thread    chan func() // runs functions on an OS thread that lives as long as this process
+	packets   *packet.Agent
 
 	deaths chan cluster.Death // exits that coup has not fetched yet
 
@@ -41,16 +41,16 @@ type agent struct {
 }
 
 // serve runs the agent process. It returns when coup disconnects, or on SIGTERM or SIGINT.
-func serve(folder string) error {
+func serve(directory string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	a := &agent{folder: folder, thread: make(chan func()), deaths: make(chan cluster.Death, 100)}
+	a := &agent{directory: directory, thread: make(chan func()), deaths: make(chan cluster.Death, 100)}
 	go a.serveThread()
 	if err := a.probeMachine(); err != nil {
 		return err
 	}
 	defer a.end()
-	go boundLog(ctx, filepath.Join(folder, keptFolder, tree.LogFile))
+	go boundLog(ctx, filepath.Join(directory, keptDir, tree.LogFile))
 	handler := a.handler()
 	fmt.Println(lineReady)
 	return relay.ServeHTTP(ctx, handler, a.about.Address)
@@ -77,21 +77,21 @@ func (a *agent) end() {
 		}
 	}
 	_ = a.packets.Close()
-	_ = clean(a.folder)
+	_ = clean(a.directory)
 }
 
 func (a *agent) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/packet/", http.StripPrefix("/packet", packet.Handler(a.packets)))
 	rpc.Serve(mux, a)
-	rpc.Serve(mux, disk.Folder(filepath.Join(a.folder, dataFolder)))
+	rpc.Serve(mux, disk.Folder(filepath.Join(a.directory, dataDir)))
 	mux.HandleFunc("POST /keep", func(w http.ResponseWriter, r *http.Request) {
 		if err := keepFile(r.URL.Query().Get("path"), r.Body); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		}
 	})
 	mux.HandleFunc("POST /collect", func(w http.ResponseWriter, r *http.Request) {
-		if err := a.collect(w, r.URL.Query().Has(dataFolder)); err != nil {
+		if err := a.collect(w, r.URL.Query().Has(dataDir)); err != nil {
 			panic(http.ErrAbortHandler) // so that coup sees that the archive is incomplete
 		}
 	})

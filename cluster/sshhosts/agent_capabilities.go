@@ -27,8 +27,9 @@ func (a *agent) probeMachine() error {
 	if err != nil {
 		return err
 	}
-	_, fresh := os.Stat(filepath.Join(a.folder, dataFolder))
-	a.about = machineInfo{Address: ssh.to, Processor: runtime.GOARCH, Folder: a.folder, Boot: boot, Resumed: fresh == nil}
+	_, fresh := os.Stat(filepath.Join(a.directory, dataDir))
+	a.about = machineInfo{Address: ssh.to, Processor: runtime.GOARCH, Folder: a.directory, Boot: boot,
+		Resumed: fresh == nil}
 	able := func(name string, optional bool, detail, remedy string, err error) {
 		a.about.Abilities = append(a.about.Abilities, cluster.NewCapability(name, optional, detail, remedy, err))
 	}
@@ -50,7 +51,7 @@ func (a *agent) probeMachine() error {
 	}
 	able(rebooting, true, "the machine can be restarted", "", nil)
 	able(slowing, true, "a node's disk can be throttled",
-		"use a kernel with I/O cgroups, and keep the data on a local disk", tryLimit(filepath.Dir(a.folder)))
+		"use a kernel with I/O cgroups, and keep the data on a local disk", tryLimit(filepath.Dir(a.directory)))
 	// The SSH connection may come from another machine of the run, because coup runs there or it is a jump host.
 	a.packets.Spare(ssh.port, ssh.from)
 	features, err := a.packets.Features(context.Background())

@@ -52,15 +52,15 @@ func (a *agent) Report(ctx context.Context) (r cluster.Failpoints, err error) {
 // Reboot restarts this machine immediately. It first syncs the files that the run needs afterward, but not the node's
 // data.
 func (a *agent) Reboot(context.Context) error {
-	home := filepath.Dir(a.folder)
-	for _, dir := range []string{a.folder, filepath.Join(home, copiesFolder)} {
+	home := filepath.Dir(a.directory)
+	for _, dir := range []string{a.directory, filepath.Join(home, copiesDir)} {
 		if err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 			switch {
 			case errors.Is(err, fs.ErrNotExist):
 				return nil
 			case err != nil:
 				return err
-			case path == filepath.Join(a.folder, dataFolder):
+			case path == filepath.Join(a.directory, dataDir):
 				return fs.SkipDir
 			case d.Type().IsRegular():
 				return syncFile(path)
@@ -74,7 +74,7 @@ func (a *agent) Reboot(context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, path := range []string{self, a.folder, home} {
+	for _, path := range []string{self, a.directory, home} {
 		if err := syncFile(path); err != nil {
 			return err
 		}

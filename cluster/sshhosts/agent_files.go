@@ -54,7 +54,7 @@ func keepFile(path string, content io.Reader) error {
 func (a *agent) collect(w io.Writer, data bool) error {
 	_ = a.with(func(o occupant) error {
 		if g, runs := o.(*guest); runs {
-			return g.keepLog(filepath.Join(a.folder, keptFolder, tree.LogFile))
+			return g.keepLog(filepath.Join(a.directory, keptDir, tree.LogFile))
 		}
 		return nil
 	})
@@ -63,11 +63,11 @@ func (a *agent) collect(w io.Writer, data bool) error {
 		return err
 	}
 	archive := tar.NewWriter(small)
-	if err := disk.Pack(archive, a.folder, keptFolder); err != nil {
+	if err := disk.Pack(archive, a.directory, keptDir); err != nil {
 		return err
 	}
 	if data {
-		if err := disk.Pack(archive, a.folder, dataFolder); err != nil {
+		if err := disk.Pack(archive, a.directory, dataDir); err != nil {
 			return err
 		}
 	}

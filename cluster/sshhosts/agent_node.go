@@ -75,9 +75,9 @@ func (a *agent) Vacate(ctx context.Context) error {
 	defer a.mu.Unlock()
 	a.ours.Store(nil)
 	a.work = ""
-	data := filepath.Join(a.folder, dataFolder)
+	data := filepath.Join(a.directory, dataDir)
 	return errors.Join(disk.Folder(data).Wipe(ctx), os.RemoveAll(data+tree.WorkSuffix),
-		disk.Folder(filepath.Join(a.folder, keptFolder)).Wipe(ctx))
+		disk.Folder(filepath.Join(a.directory, keptDir)).Wipe(ctx))
 }
 
 // Death waits for the next exit that coup did not cause.
@@ -90,7 +90,7 @@ func (a *agent) Death(ctx context.Context) (d cluster.Death, err error) {
 	}
 }
 
-func (a *agent) Leave(context.Context) error { return leaveGuest(a.folder) }
+func (a *agent) Leave(context.Context) error { return leaveGuest(a.directory) }
 
 // Start starts the node or, if runs is not nil, attaches to the one that is already running. life is the number of
 // earlier starts.
@@ -104,15 +104,15 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 	if runs != nil {
 		return a.attachGuest(id, life, *runs)
 	}
-	kept := filepath.Join(a.folder, keptFolder)
-	if err := errors.Join(os.MkdirAll(kept, 0o755), os.MkdirAll(filepath.Join(a.folder, dataFolder), 0o755)); err != nil {
+	kept := filepath.Join(a.directory, keptDir)
+	if err := errors.Join(os.MkdirAll(kept, 0o755), os.MkdirAll(filepath.Join(a.directory, dataDir), 0o755)); err != nil {
 		return err
 	}
 	if a.ours.Load() == nil {
 		if err := a.createNode(id, disk); err != nil {
 			return err
 		}
-		a.work = tree.WorkDir(p, filepath.Join(a.folder, dataFolder))
+		a.work = tree.WorkDir(p, filepath.Join(a.directory, dataDir))
 	}
 	if err := tree.PrepareWorkDir(a.work, life == 0); err != nil {
 		return fmt.Errorf("create the working directory: %w", err)
@@ -131,7 +131,7 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 // machine may be rebooted.
 func (a *agent) createNode(id string, d disks) (err error) {
 	var n *faultnode.Node
-	n, err = faultnode.New(faultnode.Options{Data: filepath.Join(a.folder, dataFolder),
+	n, err = faultnode.New(faultnode.Options{Data: filepath.Join(a.directory, dataDir),
 		Plain: d.Plain || os.Geteuid() != 0,
 		Loses: d.Loses, Posix: d.Posix, Through: true, Seed: d.Seed, Name: id},
 		func() ([]tree.Process, error) { return n.Processes() },
@@ -169,13 +169,13 @@ func (a *agent) attachGuest(id string, life int, runs cluster.Attachment) error 
 	}
 	text, err := json.Marshal(g.Attachment)
 	if err == nil {
-		err = os.WriteFile(filepath.Join(a.folder, guestFile), text, 0o600)
+		err = os.WriteFile(filepath.Join(a.directory, guestFile), text, 0o600)
 	}
 	if err != nil {
 		return err
 	}
 	a.node = g
-	log := filepath.Join(a.folder, keptFolder, tree.LogFile)
+	log := filepath.Join(a.directory, keptDir, tree.LogFile)
 	go g.watch(func() {
 		_ = g.keepLog(log)
 		a.deaths <- cluster.Death{Node: id, Exit: "it exited on its own", Log: disk.Lines(log, disk.Mark{})}
@@ -197,7 +197,7 @@ func (a *agent) Command(ctx context.Context, words, environment []string) (outco
 		for _, p := range all {
 			pids = append(pids, filepath.Base(p.Dir))
 		}
-		data := filepath.Join(a.folder, dataFolder)
+		data := filepath.Join(a.directory, dataDir)
 		if a.work != data { // a file that a command created there would bypass coup's file system
 			dir = a.work
 		}

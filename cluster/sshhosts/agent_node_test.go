@@ -21,10 +21,10 @@ func TestANodeWorksInItsOwnDirectory(t *testing.T) {
 	}
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("input", nil, 0o644))
-	a := &agent{folder: t.TempDir(), thread: make(chan func()), deaths: make(chan cluster.Death, 1)}
+	a := &agent{directory: t.TempDir(), thread: make(chan func()), deaths: make(chan cluster.Death, 1)}
 	defer close(a.thread)
 	go a.serveThread()
-	data := filepath.Join(a.folder, dataFolder)
+	data := filepath.Join(a.directory, dataDir)
 	p := cluster.Process{Program: "/bin/sh", Arguments: []string{"-c", "cat input && : >output", data}}
 	require.NoError(t, a.Start(t.Context(), "n1", 0, nil, p, disks{Plain: true}))
 	defer a.ours.Load().Close()

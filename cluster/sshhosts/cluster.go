@@ -122,7 +122,7 @@ func (n *node) Reached() cluster.Node { return *n.reached.Load() }
 func (n *node) Member() packet.Member { return n.member() }
 
 func (n *node) Folders() (data, kept string) {
-	return path.Join(n.about.Folder, dataFolder), path.Join(n.about.Folder, keptFolder)
+	return path.Join(n.about.Folder, dataDir), path.Join(n.about.Folder, keptDir)
 }
 
 func (n *node) Start(ctx context.Context, of cluster.Launch) error {
@@ -203,7 +203,7 @@ func (m *machine) place(ctx context.Context, file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	there := path.Join(path.Dir(m.about.Folder), copiesFolder, digest[:16], filepath.Base(file))
+	there := path.Join(path.Dir(m.about.Folder), copiesDir, digest[:16], filepath.Base(file))
 	if has, err := rpc.Call[bool](ctx, m.agent, "Has", there); err != nil || has {
 		return there, err
 	}
@@ -298,10 +298,10 @@ func (n *node) Command(words, environment []string) func(context.Context) (strin
 }
 
 // Collect implements nodes.Host. Logs go directly into folder, and data into a subdirectory.
-func (n *node) Collect(ctx context.Context, folder string, data bool) error {
+func (n *node) Collect(ctx context.Context, directory string, data bool) error {
 	what := "collect"
 	if data {
-		what += "?" + dataFolder
+		what += "?" + dataDir
 	}
 	response, err := n.agent.Send(ctx, what, nil)
 	if err != nil {
@@ -312,7 +312,7 @@ func (n *node) Collect(ctx context.Context, folder string, data bool) error {
 	if err != nil {
 		return err
 	}
-	return disk.Unpack(plain, folder, func(name string) string { return strings.TrimPrefix(name, keptFolder+"/") })
+	return disk.Unpack(plain, directory, func(name string) string { return strings.TrimPrefix(name, keptDir+"/") })
 }
 
 func (c *hosts) Close(ctx context.Context) error {

@@ -100,16 +100,16 @@ func (g *guest) Processes() (all []tree.Process, err error) {
 		if err != nil {
 			return nil, err
 		}
-		told := map[string]string{}
+		reported := map[string]string{}
 		for line := range strings.Lines(said) {
 			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-			told[key] = value
+			reported[key] = value
 		}
-		main, err := strconv.Atoi(told["MainPID"])
+		main, err := strconv.Atoi(reported["MainPID"])
 		if err != nil {
 			return nil, fmt.Errorf("systemctl reports no state for %s: %q", g.Unit, said)
 		}
-		if group := told["ControlGroup"]; group != "" {
+		if group := reported["ControlGroup"]; group != "" {
 			if all, err = tree.InGroup(group); err != nil {
 				return nil, err
 			}
@@ -451,8 +451,8 @@ func (g *guest) watch(died func()) {
 }
 
 // leaveGuest ensures that the guest of a run, if there is one, is running and not paused.
-func leaveGuest(folder string) error {
-	text, err := os.ReadFile(filepath.Join(folder, guestFile))
+func leaveGuest(directory string) error {
+	text, err := os.ReadFile(filepath.Join(directory, guestFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -400,7 +400,7 @@ func TestAddAndRemoveOnMachines(t *testing.T) {
 // Each mistake is rejected immediately, with a message that says what to do.
 func TestRefusalsOnMachines(t *testing.T) {
 	needMachines(t)
-	for names, says := range map[string]string{
+	for names, message := range map[string]string{
 		"":                 "no machine is named",
 		"m1,m2,m1":         "m1 is named twice",
 		"-oProxyCommand=x": "is not a valid SSH destination",
@@ -412,7 +412,7 @@ func TestRefusalsOnMachines(t *testing.T) {
 		t.Run(names, func(t *testing.T) {
 			f := &Fleet{Names: strings.FieldsFunc(names, func(r rune) bool { return r == ',' })}
 			_, err := f.Start(t.Context(), cluster.Options{Nodes: 1, Software: fakenode.System{}})
-			require.ErrorContains(t, err, says)
+			require.ErrorContains(t, err, message)
 		})
 	}
 	_, err := (&Fleet{Names: []string{"m1"}}).Start(t.Context(), cluster.Options{Nodes: 3, Software: fakenode.System{}})

@@ -28,9 +28,9 @@ const agentVariable = "COUP_HOST_AGENT"
 // the other dies: the keeper, and the agent that the keeper starts. With the role "clean" it removes coup's files
 // instead, and other roles implement the fault slow-disk.
 func Serve(role ...string) error {
-	if folder := os.Getenv(agentVariable); folder != "" {
+	if directory := os.Getenv(agentVariable); directory != "" {
 		os.Unsetenv(agentVariable)
-		return serve(folder)
+		return serve(directory)
 	}
 	if len(role) == 2 && slices.Contains([]string{slowRole, freeRole, timeRole}, role[0]) {
 		err := runSlowDiskRole(role[0], role[1])
@@ -66,26 +66,27 @@ func keep(resume bool) error {
 		return err
 	}
 	defer taken.Close()
-	folder := filepath.Join(filepath.Dir(self), runFolder)
+	directory := filepath.Join(filepath.Dir(self), runDir)
 	if !resume {
-		if err := clean(folder); err != nil {
+		if err := clean(directory); err != nil {
 			return err
 		}
 	}
-	if err := os.MkdirAll(folder, 0o711); err != nil { // a node that changes its user must still be able to reach its data
+	// A node that changes its user must still be able to reach its data.
+	if err := os.MkdirAll(directory, 0o711); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(folder, keeperFile), []byte(strconv.Itoa(os.Getpid())), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(directory, keeperFile), []byte(strconv.Itoa(os.Getpid())), 0o600); err != nil {
 		return err
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 	runtime.LockOSThread() // the agent's Pdeathsig is tied to this thread
 	defer runtime.UnlockOSThread()
 	agent := exec.Command("/proc/self/exe", os.Args[1:]...)
-	agent.Env = append(os.Environ(), agentVariable+"="+folder)
+	agent.Env = append(os.Environ(), agentVariable+"="+directory)
 	agent.Stdin, agent.Stdout, agent.Stderr = os.Stdin, os.Stdout, os.Stderr
 	agent.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
-	return errors.Join(agent.Run(), clean(folder))
+	return errors.Join(agent.Run(), clean(directory))
 }
 
 // lockMachine ensures that only one agent runs on this machine, by listening on an abstract Unix socket. The socket's
@@ -115,7 +116,7 @@ func removeAll(dryRun, force bool) error {
 	home := filepath.Dir(self)
 	taken, err := lockMachine(0)
 	if err != nil && force && !dryRun {
-		text, _ := os.ReadFile(filepath.Join(home, runFolder, keeperFile))
+		text, _ := os.ReadFile(filepath.Join(home, runDir, keeperFile))
 		if pid, bad := strconv.Atoi(string(text)); bad == nil {
 			_ = syscall.Kill(pid, syscall.SIGTERM)
 		}
@@ -129,19 +130,19 @@ func removeAll(dryRun, force bool) error {
 	if dryRun {
 		return nil
 	}
-	return errors.Join(clean(filepath.Join(home, runFolder)), os.RemoveAll(home))
+	return errors.Join(clean(filepath.Join(home, runDir)), os.RemoveAll(home))
 }
 
 // clean removes what a run has left on this machine.
-func clean(folder string) error {
+func clean(directory string) error {
 	// Restart the services that the fault stop-time has stopped.
-	services, _ := os.ReadFile(filepath.Join(folder, "stopped-services"))
+	services, _ := os.ReadFile(filepath.Join(directory, "stopped-services"))
 	for _, name := range strings.Fields(string(services)) {
 		_ = exec.Command("systemctl", "start", name).Run()
 	}
-	failures := []error{freeDisk(folder), leaveGuest(folder)}
+	failures := []error{freeDisk(directory), leaveGuest(directory)}
 	if failures[1] == nil { // otherwise keep the directory, so that the next run or `coup clean` retries
-		failures = append(failures, os.RemoveAll(folder))
+		failures = append(failures, os.RemoveAll(directory))
 	}
 	if os.Geteuid() == 0 {
 		failures = append(failures, packet.Clear())

@@ -35,8 +35,8 @@ const (
 
 // The directories next to the copy of coup.
 const (
-	runFolder    = "run"
-	copiesFolder = "copies" // the nodes' programs, by digest
+	runDir    = "run"
+	copiesDir = "copies" // the nodes' programs, by digest
 )
 
 // scriptPrefix starts every remote script, and sets $d to coup's directory. See session for the restrictions on

@@ -34,8 +34,8 @@ type disks struct {
 
 // The subdirectories of the run's directory on a machine.
 const (
-	dataFolder = "data"
-	keptFolder = "kept"
+	dataDir = "data"
+	keptDir = "kept"
 )
 
 // An outcome is the result of a command.

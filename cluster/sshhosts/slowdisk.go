@@ -79,15 +79,15 @@ func (l limit) set(writes int) error {
 }
 
 // deviceOf returns the device number of the whole disk that holds a directory.
-func deviceOf(folder string) (string, error) {
+func deviceOf(directory string) (string, error) {
 	var stat unix.Stat_t
-	if err := unix.Stat(folder, &stat); err != nil {
+	if err := unix.Stat(directory, &stat); err != nil {
 		return "", err
 	}
 	device := fmt.Sprintf("%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev))
 	about := "/sys/dev/block/" + device
 	if _, err := os.Stat(about); err != nil {
-		return "", fmt.Errorf("%s is not on a disk that the kernel can throttle", folder)
+		return "", fmt.Errorf("%s is not on a disk that the kernel can throttle", directory)
 	}
 	if _, err := os.Stat(about + "/partition"); err == nil {
 		of, err := filepath.EvalSymlinks(about)
@@ -184,8 +184,8 @@ func move(from, to string) error {
 }
 
 // tryLimit returns an error if the disk that holds folder cannot be throttled.
-func tryLimit(folder string) error {
-	l, err := newLimit(folder)
+func tryLimit(directory string) error {
+	l, err := newLimit(directory)
 	if err == nil {
 		err = l.set(slowWrites)
 	}
@@ -194,7 +194,7 @@ func tryLimit(folder string) error {
 
 // slowDisk throttles the writes of the node's processes. It uses their control group if that has no other processes,
 // and a new group otherwise.
-func slowDisk(folder, data string, node []string) error {
+func slowDisk(directory, data string, node []string) error {
 	if len(node) == 0 {
 		return errors.New("the node is not running")
 	}
@@ -212,7 +212,7 @@ func slowDisk(folder, data string, node []string) error {
 	}
 	text, failed := json.Marshal(l)
 	if err = errors.Join(err, failed); err == nil {
-		err = os.WriteFile(filepath.Join(folder, limitFile), text, 0o600)
+		err = os.WriteFile(filepath.Join(directory, limitFile), text, 0o600)
 	}
 	if err != nil {
 		return errors.Join(err, l.lift())
@@ -221,7 +221,7 @@ func slowDisk(folder, data string, node []string) error {
 		err = l.moveIn(node)
 	}
 	if err = errors.Join(err, l.set(slowWrites)); err != nil {
-		return errors.Join(err, freeDisk(folder))
+		return errors.Join(err, freeDisk(directory))
 	}
 	return nil
 }
@@ -283,8 +283,8 @@ func groupOf(pid string) (string, error) {
 }
 
 // limitOf returns the active limit, or nil if there is none.
-func limitOf(folder string) (*limit, error) {
-	text, err := os.ReadFile(filepath.Join(folder, limitFile))
+func limitOf(directory string) (*limit, error) {
+	text, err := os.ReadFile(filepath.Join(directory, limitFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -296,20 +296,20 @@ func limitOf(folder string) (*limit, error) {
 }
 
 // freeDisk undoes slowDisk.
-func freeDisk(folder string) error {
-	l, err := limitOf(folder)
+func freeDisk(directory string) error {
+	l, err := limitOf(directory)
 	if l == nil || err != nil {
 		return err
 	}
 	if err := l.lift(); err != nil {
 		return err
 	}
-	return os.Remove(filepath.Join(folder, limitFile))
+	return os.Remove(filepath.Join(directory, limitFile))
 }
 
 // timeDisk times synced writes under the same limit as the node's, and describes whether they are slow.
-func timeDisk(folder, data string) (string, error) {
-	if l, err := limitOf(folder); err != nil {
+func timeDisk(directory, data string) (string, error) {
+	if l, err := limitOf(directory); err != nil {
 		return "", err
 	} else if l != nil {
 		if err := os.WriteFile(filepath.Join(l.Group, membersFile), []byte("0"), 0); err != nil {
@@ -344,15 +344,15 @@ func timeDisk(folder, data string) (string, error) {
 const decisiveWrites = 2
 
 // runSlowDiskRole runs one of the slow-disk roles.
-func runSlowDiskRole(role, folder string) error {
+func runSlowDiskRole(role, directory string) error {
 	data := os.Getenv(dataVariable)
 	switch role {
 	case slowRole:
-		return slowDisk(folder, data, strings.Fields(os.Getenv(nodeVariable)))
+		return slowDisk(directory, data, strings.Fields(os.Getenv(nodeVariable)))
 	case freeRole:
-		return freeDisk(folder)
+		return freeDisk(directory)
 	}
-	said, err := timeDisk(folder, data)
+	said, err := timeDisk(directory, data)
 	fmt.Println(said)
 	return err
 }

@@ -27,12 +27,12 @@ import (
 // A Tree is the process tree of a node, from one start to its exit.
 type Tree struct {
 	*pid1.Node
-	life    Life
-	killed  atomic.Bool // we sent SIGKILL
-	stopped atomic.Bool // we sent SIGTERM
-	exit    string      // describes its exit status
-	asTold  bool        // it exited cleanly after Stop
-	done    chan struct{}
+	life      Life
+	killed    atomic.Bool // we sent SIGKILL
+	stopped   atomic.Bool // we sent SIGTERM
+	exit      string      // describes its exit status
+	cleanExit bool        // it exited cleanly after Stop
+	done      chan struct{}
 }
 
 // Life holds the parameters for one start of a node.
@@ -90,10 +90,10 @@ func Start(l Life) (*Tree, error) {
 		status, byItself := p.Wait()
 		p.exit = exitText(status)
 		killed := p.killed.Load() && !byItself
-		told := p.stopped.Load()
-		p.asTold = told && l.Process.Stop.IsCleanExit(codeOf(status))
-		if !killed && !p.asTold {
-			l.Died(cluster.Death{Node: l.Node, Life: l.Before, Began: began, At: time.Now(), Exit: p.exit, Told: told,
+		reported := p.stopped.Load()
+		p.cleanExit = reported && l.Process.Stop.IsCleanExit(codeOf(status))
+		if !killed && !p.cleanExit {
+			l.Died(cluster.Death{Node: l.Node, Life: l.Before, Began: began, At: time.Now(), Exit: p.exit, Told: reported,
 				Killed: explainOOMKill(p.exit, kills), Log: disk.Lines(path, before)})
 		}
 	}()
@@ -188,7 +188,7 @@ func (p *Tree) Stop(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !p.asTold {
+	if !p.cleanExit {
 		return fmt.Errorf("it was asked to stop, but did not exit cleanly: %s", p.exit)
 	}
 	return nil

@@ -149,7 +149,7 @@ func keys(seen map[time.Duration]bool) (all []time.Duration) {
 }
 
 // Catches a process that starts during the fault and sees the real time.
-func TestNewcomersAreToldTheSame(t *testing.T) {
+func TestNewNodesGetTheSameSettings(t *testing.T) {
 	programs := []program{start(t)}
 	c := clockOf(t, programs...)
 	started := make(chan program, 1)

@@ -94,7 +94,7 @@ func (f files) List(name string) ([]string, error) { return f.disk.ReadDir(name)
 // Stat implements vfs.FS.
 func (f files) Stat(name string) (vfs.FileInfo, error) {
 	if _, err := f.disk.ReadDir(name); err == nil {
-		return info{name: name, folder: true}, nil
+		return info{name: name, directory: true}, nil
 	}
 	opened, err := f.Open(name)
 	if err != nil {
@@ -154,21 +154,21 @@ func (*file) Prefetch(int64, int64) error { return nil }
 func (*file) Fd() uintptr { return vfs.InvalidFd }
 
 type info struct {
-	name   string
-	size   int64
-	folder bool
+	name      string
+	size      int64
+	directory bool
 }
 
 func (i info) Name() string { return path.Base(i.name) }
 func (i info) Size() int64  { return i.size }
-func (i info) IsDir() bool  { return i.folder }
+func (i info) IsDir() bool  { return i.directory }
 func (info) ModTime() time.Time {
 	return time.Time{}
 }
 func (info) Sys() any               { return nil }
 func (info) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }
 func (i info) Mode() fs.FileMode {
-	if i.folder {
+	if i.directory {
 		return fs.ModeDir | 0o755
 	}
 	return 0o644

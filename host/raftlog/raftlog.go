@@ -184,11 +184,11 @@ func (s *Store[Entry]) compact() error {
 
 // syncNames syncs the root directory, to make a file's creation or rename durable.
 func syncNames(disk host.Disk) error {
-	folder, err := disk.OpenFile(".", os.O_RDONLY, 0)
+	dir, err := disk.OpenFile(".", os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // Close closes the file.

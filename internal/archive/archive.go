@@ -31,7 +31,7 @@ type Run struct {
 	Name        string        `json:"run"` // the name that commands accept: verify/20260102T030405Z
 	Dir         string        `json:"-"`
 	Started     time.Time     `json:"started"`
-	Verdict     string        `json:"verdict"` // a verdict, UnderWay or NotJudged
+	Verdict     string        `json:"verdict"` // a verdict, UnderWay or NotChecked
 	Why         string        `json:"why,omitempty"`
 	System      string        `json:"system"`
 	Version     string        `json:"version,omitempty"` // of the system under test
@@ -63,8 +63,8 @@ func (r Run) Tested() string {
 
 // The values of Run.Verdict for a run that has no verdict.
 const (
-	UnderWay  = "under way"
-	NotJudged = "not judged" // killed before its check; `coup check` checks it
+	UnderWay   = "under way"
+	NotChecked = "not judged" // killed before its check; `coup check` checks it
 )
 
 // Failed reports whether the run needs attention: it did not pass, and is no longer in progress.
@@ -118,8 +118,8 @@ func Newest(results string, most int) ([]Run, error) {
 }
 
 // began parses a run's start time from the name of its directory.
-func began(folder string) time.Time {
-	stamp, _, _ := strings.Cut(folder, "-")
+func began(dir string) time.Time {
+	stamp, _, _ := strings.Cut(dir, "-")
 	at, _ := time.Parse("20060102T150405Z", stamp)
 	return at
 }
@@ -179,42 +179,42 @@ func At(dir string) Run {
 			}
 		}
 	}
-	var judged struct {
+	var checked struct {
 		checker.Report
 		Took time.Duration `json:"took_ns"`    // soak only
 		Ops  int           `json:"operations"` // soak only
 	}
-	_ = decode(filepath.Join(dir, "verdict.json"), &judged) // a missing file leaves the verdict empty
-	_ = decode(filepath.Join(dir, report.FileSoak), &judged)
-	r.Verdict, r.Operations, r.Length = string(judged.Verdict), max(judged.Stats.Invoked, judged.Ops),
-		max(r.Length, judged.Took)
-	if len(judged.Reasons) > 0 {
-		gave := slices.IndexFunc(judged.Reasons, func(why checker.Reason) bool { return why.Verdict == judged.Verdict })
-		r.Why = judged.Reasons[max(gave, 0)].Text
+	_ = decode(filepath.Join(dir, "verdict.json"), &checked) // a missing file leaves the verdict empty
+	_ = decode(filepath.Join(dir, report.FileSoak), &checked)
+	r.Verdict, r.Operations, r.Length = string(checked.Verdict), max(checked.Stats.Invoked, checked.Ops),
+		max(r.Length, checked.Took)
+	if len(checked.Reasons) > 0 {
+		gave := slices.IndexFunc(checked.Reasons, func(why checker.Reason) bool { return why.Verdict == checked.Verdict })
+		r.Why = checked.Reasons[max(gave, 0)].Text
 	}
-	if judged.DistinctFailures == nil && !r.series {
-		judged.DistinctFailures = report.RecordedFailures(dir, judged.Reasons) // an earlier release checked it
+	if checked.DistinctFailures == nil && !r.series {
+		checked.DistinctFailures = report.RecordedFailures(dir, checked.Reasons) // an earlier release checked it
 	}
-	r.setFailures(judged.DistinctFailures)
-	r.Gap = judged.Stats.Gap.Length()
-	if all := recovery(judged.Report); len(all) > 0 {
+	r.setFailures(checked.DistinctFailures)
+	r.Gap = checked.Stats.Gap.Length()
+	if all := recovery(checked.Report); len(all) > 0 {
 		r.Recovery, r.P99 = all[0].Median, all[0].P99
 	}
 	switch {
 	case hasInfo && report.UnderWay(dir):
 		r.Verdict, r.Why, r.Length = UnderWay, "", time.Since(r.Started)
 	case r.Verdict != "":
-	case !hasInfo && !isFolder(dir):
+	case !hasInfo && !isDir(dir):
 		return Run{}
 	case !hasInfo:
-		r.Verdict, r.Why = NotJudged, "the run has no readable record: it was killed, or its files are damaged"
+		r.Verdict, r.Why = NotChecked, "the run has no readable record: it was killed, or its files are damaged"
 	default:
-		r.Verdict, r.Why = NotJudged, "the run was killed; use `coup check` to check what it recorded"
+		r.Verdict, r.Why = NotChecked, "the run was killed; use `coup check` to check what it recorded"
 	}
 	return r
 }
 
-func isFolder(path string) bool {
+func isDir(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()
 }

@@ -32,12 +32,12 @@ func TestListHasWhatThereIs(t *testing.T) {
 	runs, err := List(results)
 	require.NoError(t, err)
 	require.Len(t, runs, 4)
-	require.Equal(t, NotJudged, runs[0].Verdict)
+	require.Equal(t, NotChecked, runs[0].Verdict)
 	require.Contains(t, runs[0].Why, "damaged")
 	runs = runs[1:]
 	require.Equal(t, []string{"run/20261221T010203Z", "run/20261220T010203Z", "soak/20261219T010203Z-2"},
 		[]string{runs[0].Name, runs[1].Name, runs[2].Name})
-	require.Equal(t, NotJudged, runs[0].Verdict)
+	require.Equal(t, NotChecked, runs[0].Verdict)
 	require.True(t, runs[0].Failed() && runs[1].Failed() && !runs[2].Failed())
 	require.Equal(t, []string{"split"}, runs[1].Faults)
 	require.Equal(t, "k1 is broken. And more.", runs[1].Why, "what gave the verdict")
@@ -79,7 +79,7 @@ func TestLinksLeadToNoRuns(t *testing.T) {
 
 // Catches a change that is reported as a regression although it is within the variation between runs, and a reversed
 // sign.
-func TestJudgements(t *testing.T) {
+func TestAssessments(t *testing.T) {
 	row := func(more bool, a, b []float64) Row { return Row{Figure{Name: "x", More: more}, a, b} }
 	night := func(typical, outlier float64) []float64 { // 20 runs, one of which is an outlier
 		all := []float64{outlier}
@@ -88,15 +88,15 @@ func TestJudgements(t *testing.T) {
 		}
 		return all
 	}
-	require.Equal(t, "worse", row(false, night(1, 9), night(1.7, 0.5)).Judgement(), "one slow run hides nothing")
-	require.Equal(t, "within normal variation", row(false, night(1, 9), night(1.1, 0.5)).Judgement())
+	require.Equal(t, "worse", row(false, night(1, 9), night(1.7, 0.5)).Assessment(), "one slow run hides nothing")
+	require.Equal(t, "within normal variation", row(false, night(1, 9), night(1.1, 0.5)).Assessment())
 	for want, r := range map[string]Row{
 		"worse":                   row(false, []float64{1, 1.1, 1.2}, []float64{2, 2.1}),
 		"better":                  row(true, []float64{1, 1.1, 1.2}, []float64{2, 2.1}),
 		"within normal variation": row(false, []float64{1, 3}, []float64{2, 4}),
 		"":                        row(false, []float64{1}, []float64{2}),
 	} {
-		require.Equal(t, want, r.Judgement())
+		require.Equal(t, want, r.Assessment())
 	}
 	rows := []Row{{Figure{Name: "recovery", IsTime: true}, []float64{1}, []float64{1.3}},
 		{Figure{Name: "gap", IsTime: true}, nil, []float64{6}}}

@@ -72,15 +72,15 @@ func (r Row) Beyond() bool {
 	return above == 0 || above == pairs || math.Abs(above-pairs/2) > unlikely*deviation
 }
 
-// The results of Judgement for a change that exceeds the variation.
+// The results of Assessment for a change that exceeds the variation.
 const (
 	Better = "better"
 	Worse  = "worse"
 )
 
-// Judgement classifies the change as Better, Worse or "within the spread". It returns "" if there is no change or too
+// Assessment classifies the change as Better, Worse or "within the spread". It returns "" if there is no change or too
 // little data.
-func (r Row) Judgement() string {
+func (r Row) Assessment() string {
 	change, known := r.Change()
 	switch {
 	case !known || change == 0:
@@ -329,8 +329,8 @@ func valuesOf(runs []Run, of func(Run) []string) (all []string) {
 	return all
 }
 
-// told lists the options that settings omits, because they are derived or are already fields of Run.
-var told = []string{"name", "environment", "system", "workload", "nodes", "faults", "seed", "repeat", "schedule",
+// reported lists the options that settings omits, because they are derived or are already fields of Run.
+var reported = []string{"name", "environment", "system", "workload", "nodes", "faults", "seed", "repeat", "schedule",
 	"key_prefix", "overtime_ns"}
 
 // settings returns the run's other options, formatted for display.
@@ -341,7 +341,7 @@ func (r Run) settings() map[string][]string {
 	}
 	all := map[string][]string{}
 	for name, value := range options {
-		if slices.Contains(told, name) {
+		if slices.Contains(reported, name) {
 			continue
 		}
 		values, isList := value.([]any)

@@ -33,7 +33,7 @@ func (g FailureGroup) Rate() string {
 func GroupFailures(runs []Run) []FailureGroup {
 	groups, index, totals := []FailureGroup{}, map[[2]string]int{}, map[string]int{}
 	for _, r := range runs {
-		if r.series || r.Verdict == UnderWay || r.Verdict == NotJudged {
+		if r.series || r.Verdict == UnderWay || r.Verdict == NotChecked {
 			continue
 		}
 		totals[r.System]++

@@ -187,13 +187,13 @@ func (t runSummary) runs() (all []series.Run) {
 
 // do runs a cell in a child process, and stores the outcome in r.
 func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot, limit time.Duration) {
-	folder := filepath.Join(b.Dir, filepath.FromSlash(r.Dir))
+	dir := filepath.Join(b.Dir, filepath.FromSlash(r.Dir))
 	arguments := r.arguments(slot)
-	if again := takeUp(stopCtx, r.Cell, folder); again != nil {
+	if again := takeUp(stopCtx, r.Cell, dir); again != nil {
 		arguments = again
 	}
-	arguments = append(arguments, "--json", "--results="+folder)
-	known, err := r.knownFlag(folder)
+	arguments = append(arguments, "--json", "--results="+dir)
+	known, err := r.knownFlag(dir)
 	if err != nil {
 		r.Verdict, r.Reasons = checker.Harness, []string{"The known failures could not be passed on: " + err.Error()}
 		return
@@ -245,7 +245,7 @@ func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot, limit time.
 		r.Failed = failed(r.Cell, arguments, t)
 	}
 	if r.Verdict == checker.Pass && r.Command[0] != "soak" { // a soak's own report is worth keeping
-		_ = os.RemoveAll(folder) // best effort
+		_ = os.RemoveAll(dir) // best effort
 		r.Dir, r.Run = "", ""
 	}
 }
@@ -368,8 +368,8 @@ func (b *Batch) Resume(before Report) {
 
 // takeUp returns the arguments that resume a cell that was running when the batch was killed, or nil if it must start
 // over. Only a soak can be resumed. If the orphaned command is still shutting down, takeUp waits for it first.
-func takeUp(ctx context.Context, c Cell, folder string) []string {
-	dir, err := report.Latest(filepath.Join(folder, "runs"))
+func takeUp(ctx context.Context, c Cell, directory string) []string {
+	dir, err := report.Latest(filepath.Join(directory, "runs"))
 	if err != nil {
 		return nil
 	}
@@ -380,7 +380,7 @@ func takeUp(ctx context.Context, c Cell, folder string) []string {
 	}
 	switch {
 	case c.Command[0] != "soak" || !soak.Exists(dir):
-		_ = os.RemoveAll(folder) // its partial records are of no use
+		_ = os.RemoveAll(directory) // its partial records are of no use
 		return nil
 	case soak.Resumable(dir) != nil: // it finished, but its result was not collected
 		return []string{"check", dir}

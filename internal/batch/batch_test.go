@@ -47,7 +47,7 @@ func TestRead(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, p.Cells, 4)
 	require.Equal(t, []string{"run", "--faults=stop", "--nodes=3"}, p.Cells[2].Command)
-	for text, says := range map[string]string{
+	for text, message := range map[string]string{
 		"":                                    "budget",
 		"budget = 'soon'":                     "such as 5h",
 		"budget = '1h'":                       "no [[cells]]",
@@ -63,7 +63,7 @@ func TestRead(t *testing.T) {
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\ncheckers = ['processes']":            "must be set together",
 	} {
 		_, err := Read("mine", []byte(text))
-		require.ErrorContains(t, err, says, text)
+		require.ErrorContains(t, err, message, text)
 	}
 }
 
@@ -111,7 +111,7 @@ exit %[2]d
 }
 
 // Catches a nightly batch that always fails on a known violation, and one that passes despite a new one.
-func TestWhatIsKnownIsNoNews(t *testing.T) {
+func TestAnExpectedFailureDoesNotFailTheBatch(t *testing.T) {
 	mark := filepath.Join(t.TempDir(), "prepared")
 	known := Known{Expect: checker.Violation, Link: "https://example.org/7", Prepare: []string{"sh", "-c", "echo x >> " + mark}}
 	night := func(verdict checker.Verdict, code int) Report {
@@ -195,9 +195,9 @@ func TestAKilledBatchGoesOn(t *testing.T) {
 		}
 	}
 	require.Panics(t, func() { killed.Run(t.Context(), t.Context()) })
-	judged, err := report.LoadVerdict(b.Dir)
+	checked, err := report.LoadVerdict(b.Dir)
 	require.NoError(t, err)
-	require.Equal(t, checker.Inconclusive, judged.Verdict)
+	require.Equal(t, checker.Inconclusive, checked.Verdict)
 	before, err := Interrupted(b.Dir)
 	require.NoError(t, err)
 	b.Resume(before)

@@ -34,12 +34,12 @@ func (c Cell) searches() bool {
 }
 
 // knownFlag returns the argument that passes the cell's entries to a search, after writing them into folder.
-func (c Cell) knownFlag(folder string) ([]string, error) {
+func (c Cell) knownFlag(dir string) ([]string, error) {
 	if !c.searches() || len(c.Entries) == 0 {
 		return nil, nil
 	}
-	path := filepath.Join(folder, "known.toml")
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	path := filepath.Join(dir, "known.toml")
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
 	return []string{"--known=" + path}, os.WriteFile(path, []byte(strings.Join(failure.Format(c.Entries), "\n")), 0o644)

@@ -80,8 +80,8 @@ func failed(cell Cell, arguments []string, t runSummary) (cells []Cell) {
 // window returns the window length of a soak cell, or the default if the cell sets none.
 func window(soak Cell) time.Duration {
 	for _, a := range soak.Command {
-		if said, is := strings.CutPrefix(a, "--window="); is {
-			if w, err := time.ParseDuration(said); err == nil {
+		if reported, is := strings.CutPrefix(a, "--window="); is {
+			if w, err := time.ParseDuration(reported); err == nil {
 				return w
 			}
 		}

@@ -51,8 +51,8 @@ const (
 	latencyDigits   = 3
 )
 
-// MeasureCluster measures the throughput and latency of a cluster without faults: first writes to distinct keys, each synced to
-// disk, then linearizable reads of those keys. It removes the cluster even if it fails.
+// MeasureCluster measures the throughput and latency of a cluster without faults: first writes to distinct keys, each
+// synced to disk, then linearizable reads of those keys. It removes the cluster even if it fails.
 func MeasureCluster(ctx context.Context, o Options, start Start,
 	observer runner.Observer) (measured []Measurement, err error) {
 	name := runner.ResourceName("bench", time.Now())

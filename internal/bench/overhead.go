@@ -23,9 +23,10 @@ type Overhead struct {
 	Checked time.Duration
 }
 
-// MeasureOverhead measures how many operations coup can record and check. It performs an ordinary run whose only node is a set
-// of registers in this process.
-func MeasureOverhead(ctx context.Context, duration time.Duration, clients int, observer runner.Observer) (cost Overhead, err error) {
+// MeasureOverhead measures how many operations coup can record and check. It performs an ordinary run whose only node
+// is a set of registers in this process.
+func MeasureOverhead(ctx context.Context, duration time.Duration, clients int,
+	observer runner.Observer) (cost Overhead, err error) {
 	o := runner.Defaults()
 	o.Name, o.Environment, o.System, o.Nodes, o.Seed = "bench", inprocess.Name, inprocess.Name, 1, 1
 	o.Duration, o.Concurrency, o.Keys = duration, clients, 2*clients
@@ -57,18 +58,18 @@ func MeasureOverhead(ctx context.Context, duration time.Duration, clients int, o
 // stopwatch is an Observer that times the phases of a run.
 type stopwatch struct {
 	runner.Observer
-	begun     time.Time
-	processor time.Duration
-	cost      Overhead
+	begun time.Time
+	cpu   time.Duration
+	cost  Overhead
 }
 
 // Step implements Observer.
 func (s *stopwatch) Step(step runner.Step) {
 	switch {
 	case step.Name == "warm up" && step.State == runner.StepBegan:
-		s.begun, s.processor = time.Now(), cputime.Time()
+		s.begun, s.cpu = time.Now(), cputime.Time()
 	case step.Name == "check" && step.State == runner.StepBegan:
-		s.cost.Took, s.cost.Processor = time.Since(s.begun), cputime.Time()-s.processor
+		s.cost.Took, s.cost.Processor = time.Since(s.begun), cputime.Time()-s.cpu
 	case step.Name == "check" && step.State == runner.StepDone:
 		s.cost.Checked = step.Took
 	}

@@ -67,7 +67,7 @@ func (p Processes) Run(ctx context.Context, c Candidate, repeatFor time.Duration
 		return Outcome{}, err
 	}
 	o.After, o.Rounds = timeToFailure(failure, info.Timeline, events, len(c.Faults))
-	if o.Dir, err = report.MakeFolder(runs, info.Started); err != nil {
+	if o.Dir, err = report.MakeDirectory(runs, info.Started); err != nil {
 		return Outcome{}, err
 	}
 	return o, moveContents(result.Run, o.Dir)

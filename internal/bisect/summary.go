@@ -3,13 +3,13 @@ package bisect
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/internal/plaintext"
 	"coup/internal/replay"
 	"coup/internal/report"
 	"coup/nemesis"
@@ -112,7 +112,7 @@ func (s Summary) Save(dir string) error {
 
 // LoadSummary returns the summary that was saved with a run. The error matches fs.ErrNotExist if there is none.
 func LoadSummary(dir string) (s Summary, err error) {
-	text, err := os.ReadFile(filepath.Join(dir, summaryFile))
+	text, err := plaintext.ReadFile(filepath.Join(dir, summaryFile))
 	if err != nil {
 		return s, err
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // IsRun reports whether a directory holds a single run.
-func IsRun(folder string) bool { return Exists(filepath.Join(folder, "run.json")) }
+func IsRun(dir string) bool { return Exists(filepath.Join(dir, "run.json")) }
 
 // RunArgument returns the run that the arguments name, or "latest" if there are none.
 func RunArgument(args []string) string {
@@ -24,11 +24,11 @@ func RunArgument(args []string) string {
 }
 
 // FindRun returns the directory of a run or a series of runs. name is a path, a name from "coup runs", or "latest".
-func FindRun(folder, name string) (string, error) {
+func FindRun(directory, name string) (string, error) {
 	if name == "latest" {
-		dir, err := report.Latest(filepath.Join(folder, "runs"))
+		dir, err := report.Latest(filepath.Join(directory, "runs"))
 		if errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("there are no runs in %s yet: start one with `coup verify`", folder)
+			return "", fmt.Errorf("there are no runs in %s yet: start one with `coup verify`", directory)
 		}
 		if err != nil {
 			return "", err
@@ -43,7 +43,7 @@ func FindRun(folder, name string) (string, error) {
 	if there && (IsRun(dir) || archive.At(dir).Dir != "") { // soaks and batches have no run.json
 		return filepath.Abs(dir)
 	}
-	if found, err := archive.Find(folder, name); err == nil { // takes precedence over an unrelated file of that name
+	if found, err := archive.Find(directory, name); err == nil { // takes precedence over an unrelated file of that name
 		return filepath.Abs(found.Dir)
 	}
 	if there {
@@ -55,8 +55,8 @@ func FindRun(folder, name string) (string, error) {
 
 // FindSingleRun is like FindRun, but for a series such as a soak it returns the one run that was kept. It fails if
 // there are none or several.
-func FindSingleRun(folder, name string) (string, error) {
-	dir, err := FindRun(folder, name)
+func FindSingleRun(directory, name string) (string, error) {
+	dir, err := FindRun(directory, name)
 	if err != nil || IsRun(dir) {
 		return dir, err
 	}

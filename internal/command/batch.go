@@ -156,7 +156,7 @@ func (a *app) checkCells(ctx context.Context, cells []batch.Cell) error {
 	for i, c := range cells {
 		root, _ := a.fresh().newRoot() // a command tree keeps its flag values, so it cannot be reused
 		root.SetArgs(c.Command)
-		if err := root.ExecuteContext(context.WithValue(ctx, onlyChecked{}, true)); !errors.Is(err, errSound) {
+		if err := root.ExecuteContext(context.WithValue(ctx, onlyChecked{}, true)); !errors.Is(err, errValidated) {
 			return fmt.Errorf("cell %s: %w", c.Name, err)
 		}
 		if _, err := exec.LookPath(cmp.Or(c.Program, os.Args[0])); err != nil {
@@ -189,13 +189,13 @@ func (a *app) missingFor(ctx context.Context, cmd *cobra.Command) string {
 	return ""
 }
 
-// onlyChecked is a context key. If it is set, a command only validates its flags, and returns errSound if they are
+// onlyChecked is a context key. If it is set, a command only validates its flags, and returns errValidated if they are
 // valid.
 type onlyChecked struct{}
 
-var errSound = errors.New("the flags are valid; the command was not run")
+var errValidated = errors.New("the flags are valid; the command was not run")
 
-func (a *app) sound(cmd *cobra.Command, environment string) error {
+func (a *app) validate(cmd *cobra.Command, environment string) error {
 	if cmd.Context() == nil || cmd.Context().Value(onlyChecked{}) == nil {
 		return nil
 	}
@@ -204,7 +204,7 @@ func (a *app) sound(cmd *cobra.Command, environment string) error {
 			return err
 		}
 	}
-	return errSound
+	return errValidated
 }
 
 // interrupted returns the report and directory of the batch that --resume names, if any. It also adopts that batch's
@@ -214,11 +214,11 @@ func (f *batchFlags) interrupted(cmd *cobra.Command) (r batch.Report, dir string
 	case "":
 		return r, "", nil
 	case "latest":
-		folders, _ := filepath.Glob(filepath.Join(f.results, "runs", "batch", "*", batch.FileReport)) // sorted by time
-		if len(folders) == 0 {
+		dirs, _ := filepath.Glob(filepath.Join(f.results, "runs", "batch", "*", batch.FileReport)) // sorted by time
+		if len(dirs) == 0 {
 			return r, "", fmt.Errorf("there is no batch in %s", f.results)
 		}
-		dir = filepath.Dir(folders[len(folders)-1])
+		dir = filepath.Dir(dirs[len(dirs)-1])
 	default:
 		if dir = f.resume; !filepath.IsAbs(dir) {
 			if found, err := archive.Find(f.results, dir); err == nil {

@@ -11,8 +11,8 @@ import (
 	"coup/systems/builtin"
 )
 
-// compareDisks measures the overhead of the power-loss file system and of watching for crash points, by running each system
-// on each kind of disk in turn.
+// compareDisks measures the overhead of the power-loss file system and of watching for crash points, by running each
+// system on each kind of disk in turn.
 func (f *benchFlags) compareDisks(ctx context.Context, t *terminal.Terminal) ([]benchmark, error) {
 	table := [][]string{{"system", "plain disk", "power-loss file system", "ratio", "watching crash points",
 		"ratio to not watching"}}

@@ -24,7 +24,7 @@ import (
 )
 
 func (a *app) newCheck() *cobra.Command {
-	folder := runner.Defaults().Results
+	directory := runner.Defaults().Results
 	var options checker.Options
 	var initial string
 	var asJSON bool
@@ -69,7 +69,7 @@ coup infers the model of each object from its operations, unless --model names o
 				return a.checkHistory(cmd.Context(), name, options, asJSON)
 			}
 			soakDir := name
-			if found, err := cli.FindRun(folder, name); err == nil {
+			if found, err := cli.FindRun(directory, name); err == nil {
 				soakDir = found
 			}
 			if soak.Exists(soakDir) {
@@ -89,7 +89,7 @@ coup infers the model of each object from its operations, unless --model names o
 					return cli.Usagef("--%s applies only to a history file; %s", flag[0], flag[1])
 				}
 			}
-			dir, err := cli.FindSingleRun(folder, name)
+			dir, err := cli.FindSingleRun(directory, name)
 			if err != nil {
 				return cli.Usage(err)
 			}
@@ -98,19 +98,19 @@ coup infers the model of each object from its operations, unless --model names o
 			defer release()
 			t.Step(runner.Step{Name: "check", State: runner.StepBegan})
 			begun := time.Now()
-			judged, err := report.Check(stopCtx, dir)
+			checked, err := report.Check(stopCtx, dir)
 			if _, ok := errors.AsType[*report.UnwrittenError](err); err != nil && !ok {
 				t.Step(runner.Step{Name: "check", State: runner.StepFailed, Took: time.Since(begun)})
 				return fmt.Errorf("check %s: %w", terminal.RelativePath(dir), err)
 			}
-			t.Step(runner.Step{Name: "check", Detail: format.Of(judged.Stats.Invoked, "operation"), State: runner.StepDone,
+			t.Step(runner.Step{Name: "check", Detail: format.Of(checked.Stats.Invoked, "operation"), State: runner.StepDone,
 				Took: time.Since(begun)})
-			t.Report(judged)
-			t.Locations(dir, judged)
-			return cli.Finish(judged.Verdict, err, asJSON, resultOf(dir, judged))
+			t.Report(checked)
+			t.Locations(dir, checked)
+			return cli.Finish(checked.Verdict, err, asJSON, resultOf(dir, checked))
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", folder, "directory that holds runs")
+	cmd.Flags().StringVar(&directory, "results", directory, "directory that holds runs")
 	cmd.Flags().BoolVar(&asJSON, "json", false, cli.JSONUsage)
 	cmd.Flags().StringVar(&options.Model, "model", "",
 		"model for the objects in FILE (default: inferred from their operations)")

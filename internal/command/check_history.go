@@ -84,28 +84,28 @@ func printHistoryVerdict(t *terminal.Terminal, h historyfile.File, r checker.Rep
 		}
 	}
 	t.Scope(r.Scope)
-	var drawn []string
+	var selected []string
 	for _, key := range r.Linearizability.Suspect {
 		if key.Page != "" {
-			drawn = append(drawn, terminal.RelativePath(filepath.Join(pages, key.Page)))
+			selected = append(selected, terminal.RelativePath(filepath.Join(pages, key.Page)))
 		}
 	}
 	for _, reason := range r.Reasons {
 		if reason.Page != "" {
-			drawn = append(drawn, terminal.RelativePath(filepath.Join(pages, reason.Page)))
+			selected = append(selected, terminal.RelativePath(filepath.Join(pages, reason.Page)))
 		}
 		if pages == "" || reason.Drawing == "" {
 			continue
 		}
 		path := filepath.Join(pages, reason.Rule+".svg")
 		if os.MkdirAll(pages, 0o755) == nil && os.WriteFile(path, []byte(reason.Drawing), 0o644) == nil {
-			drawn = append(drawn, terminal.RelativePath(path))
+			selected = append(selected, terminal.RelativePath(path))
 		}
 	}
 	transactions := slices.ContainsFunc(r.Reasons, func(r checker.Reason) bool { return r.Drawing != "" })
 	switch {
-	case len(drawn) > 0:
-		t.Printf("\n  pages   %s\n", strings.Join(drawn, "\n          "))
+	case len(selected) > 0:
+		t.Printf("\n  pages   %s\n", strings.Join(selected, "\n          "))
 	case r.Verdict != checker.Violation || !registers && !transactions:
 	case pages == "":
 		t.Printf("\n  use --pages DIR to visualize the violation\n")

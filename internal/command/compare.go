@@ -89,7 +89,7 @@ func printComparisonTable(t *terminal.Terminal, sets, without [2][]archive.Run, 
 		if by, known := row.Change(); known {
 			change = fmt.Sprintf("%+.0f%%", 100*by)
 		}
-		cells = append(cells, []string{row.Name, figures(row, row.A), figures(row, row.B), change, row.Judgement()})
+		cells = append(cells, []string{row.Name, figures(row, row.A), figures(row, row.B), change, row.Assessment()})
 	}
 	t.Printf("%s\n", t.Table(cells))
 	for i, side := range []string{"A", "B"} {
@@ -106,18 +106,18 @@ func printComparisonTable(t *terminal.Terminal, sets, without [2][]archive.Run, 
 	}
 	changed := false
 	for _, is := range []struct {
-		judgement string
-		color     terminal.Style
+		assessment string
+		color      terminal.Style
 	}{{archive.Worse, terminal.Red}, {archive.Better, terminal.Green}} {
 		var names []string
 		for _, row := range rows {
-			if row.Judgement() == is.judgement {
+			if row.Assessment() == is.assessment {
 				by, _ := row.Change()
 				names = append(names, fmt.Sprintf("%s %+.0f%%", row.Name, 100*by))
 			}
 		}
 		if len(names) > 0 {
-			t.Printf("  %s  %s\n", t.Paint(is.color, fmt.Sprintf("%-6s", is.judgement)),
+			t.Printf("  %s  %s\n", t.Paint(is.color, fmt.Sprintf("%-6s", is.assessment)),
 				t.Hanging(strings.Join(names, ", "), 10))
 			changed = true
 		}
@@ -152,7 +152,7 @@ func printComparison(sets, without [2][]archive.Run, rows []archive.Row) error {
 	}
 	all := []figure{}
 	for _, row := range rows {
-		f := figure{Name: row.Name, A: append([]float64{}, row.A...), B: append([]float64{}, row.B...), Is: row.Judgement()}
+		f := figure{Name: row.Name, A: append([]float64{}, row.A...), B: append([]float64{}, row.B...), Is: row.Assessment()}
 		if row.IsTime {
 			f.Unit = "s"
 		}
@@ -168,8 +168,8 @@ func printComparison(sets, without [2][]archive.Run, rows []archive.Row) error {
 		"without_verdict": slices.Concat([]archive.Run{}, without[0], without[1])})
 }
 
-// comparisonExitCode returns the exit code for the --fail-if conditions. It first checks the verdicts of the runs in B, because
-// the measurements of a failed run mean nothing.
+// comparisonExitCode returns the exit code for the --fail-if conditions. It first checks the verdicts of the runs in B,
+// because the measurements of a failed run mean nothing.
 func comparisonExitCode(conditions []archive.Condition, rows []archive.Row, runsOfB []archive.Run) error {
 	code := cli.ExitCode(0)
 	for _, r := range runsOfB {

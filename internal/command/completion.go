@@ -126,14 +126,14 @@ const mostRuns = 20
 
 // runNames returns "latest" and the most recent runs in the results directory, newest first.
 func runNames(cmd *cobra.Command) []string {
-	folder := runner.Defaults().Results
+	directory := runner.Defaults().Results
 	if f := cmd.Flags().Lookup("results"); f != nil {
-		folder = f.Value.String()
+		directory = f.Value.String()
 	}
-	files, _ := fs.Glob(os.DirFS(folder), "runs/*/*/run.json") // the pattern is well formed
+	files, _ := fs.Glob(os.DirFS(directory), "runs/*/*/run.json") // the pattern is well formed
 	var found []string
 	for _, file := range files {
-		found = append(found, filepath.Join(folder, filepath.Dir(filepath.FromSlash(file))))
+		found = append(found, filepath.Join(directory, filepath.Dir(filepath.FromSlash(file))))
 	}
 	slices.SortFunc(found, func(a, b string) int { return strings.Compare(filepath.Base(b), filepath.Base(a)) })
 	return append([]string{"latest"}, found[:min(len(found), mostRuns)]...)

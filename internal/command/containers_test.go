@@ -87,24 +87,24 @@ func TestARunLeavesContainersAsTheyWereInDocker(t *testing.T) {
 			require.NoError(t, err)
 			run.Stderr = run.Stdout
 			require.NoError(t, run.Start())
-			var said strings.Builder
+			var output strings.Builder
 			struck := false
 			for lines := bufio.NewScanner(pipe); lines.Scan(); {
-				said.WriteString(lines.Text() + "\n")
+				output.WriteString(lines.Text() + "\n")
 				if !struck && strings.Contains(lines.Text(), "fault  ") && c.signal != 0 {
 					struck = true
 					require.NoError(t, run.Process.Signal(c.signal))
 				}
 			}
 			_ = run.Wait()
-			require.Equal(t, c.code, run.ProcessState.ExitCode(), said.String())
-			require.Equal(t, c.signal != 0, struck, said.String())
+			require.Equal(t, c.code, run.ProcessState.ExitCode(), output.String())
+			require.Equal(t, c.signal != 0, struck, output.String())
 			if c.signal == syscall.SIGKILL {
 				require.NotEqual(t, before, world(), "nothing was left to clean")
 				out, err := exec.Command("coup", "clean").CombinedOutput()
 				require.NoError(t, err, string(out))
 			}
-			require.Equal(t, before, world(), said.String())
+			require.Equal(t, before, world(), output.String())
 		})
 	}
 }

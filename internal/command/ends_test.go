@@ -28,10 +28,10 @@ func TestNodesThatEndByThemselvesInNamespaces(t *testing.T) {
 		require.NoError(t, err, string(out))
 	}
 	for i, c := range []struct {
-		how    string
-		faults string
-		want   checker.Verdict
-		says   string
+		how     string
+		faults  string
+		want    checker.Verdict
+		message string
 	}{
 		{`"lives"`, "kill-all", checker.Pass, ""},
 		{`"parent", "lives"`, "kill-all", checker.Pass, ""},
@@ -57,7 +57,7 @@ func TestNodesThatEndByThemselvesInNamespaces(t *testing.T) {
 				t.Skip(string(out))
 			}
 			require.Equal(t, c.want.ExitCode(), run.ProcessState.ExitCode(), string(out))
-			require.Regexp(t, c.says, strings.Join(strings.Fields(string(out)), " "))
+			require.Regexp(t, c.message, strings.Join(strings.Fields(string(out)), " "))
 		})
 	}
 }

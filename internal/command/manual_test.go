@@ -112,8 +112,8 @@ func follow(t *testing.T, word, environment string, instead ...string) {
 			continue
 		}
 		for line := range strings.Lines(paragraph) {
-			command, verdict, told := strings.Cut(strings.TrimSpace(line), "#")
-			if told {
+			command, verdict, reported := strings.Cut(strings.TrimSpace(line), "#")
+			if reported {
 				runs++
 				code := map[string]string{"PASS": "0", "VIOLATION": "1"}[strings.TrimSpace(verdict)]
 				require.NotEmpty(t, code, line)

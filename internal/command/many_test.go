@@ -34,7 +34,7 @@ const (
 
 // many lists the commands that combine many runs into one result. Each is given four runs, of which the third is odd,
 // and must show that in its exit code and its output.
-var many = map[string]func(t *testing.T, is odd) (code int, text string, want int, says string){
+var many = map[string]func(t *testing.T, is odd) (code int, text string, want int, message string){
 	"merge":   mergeFour,
 	"compare": compareFour,
 	"runs":    listFour,
@@ -61,9 +61,9 @@ func TestOneOddRunAmongManyShows(t *testing.T) {
 	for name, answer := range many {
 		for _, is := range []odd{bad, inconclusive, repeated, missing, stuck, damaged} {
 			t.Run(fmt.Sprintf("%s/%s", name, is), func(t *testing.T) {
-				code, text, want, says := answer(t, is)
+				code, text, want, message := answer(t, is)
 				require.Equal(t, want, code, text)
-				require.Contains(t, text, says)
+				require.Contains(t, text, message)
 			})
 		}
 	}
@@ -91,9 +91,9 @@ func runCommandLine(t *testing.T, args ...string) (code int, text string) {
 	os.Stdout, os.Stderr = file, file
 	defer func() { os.Stdout, os.Stderr = out, problems }()
 	code = execute(args)
-	said, err := os.ReadFile(file.Name())
+	reported, err := os.ReadFile(file.Name())
 	require.NoError(t, err)
-	return code, string(said)
+	return code, string(reported)
 }
 
 func put(t *testing.T, path, text string) {
@@ -102,7 +102,7 @@ func put(t *testing.T, path, text string) {
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 }
 
-func mergeFour(t *testing.T, is odd) (code int, text string, want int, says string) {
+func mergeFour(t *testing.T, is odd) (code int, text string, want int, message string) {
 	results := t.TempDir()
 	do := func(number int, verdict checker.Verdict, ended bool) {
 		r := shard.Record{Shard: shard.Shard{Number: number, Of: 4}, Command: []string{"batch"}, Began: time.Now()}
@@ -113,7 +113,7 @@ func mergeFour(t *testing.T, is odd) (code int, text string, want int, says stri
 		}
 		require.NoError(t, r.Write(results))
 	}
-	want, says = 2, "shard 3/4: not run"
+	want, message = 2, "shard 3/4: not run"
 	for number := 1; number <= 4; number++ {
 		switch {
 		case number != 3 || is == missing:
@@ -127,18 +127,18 @@ func mergeFour(t *testing.T, is odd) (code int, text string, want int, says stri
 		case is == repeated:
 			do(number, checker.Violation, true)
 			do(number, checker.Pass, true)
-			want, says = 1, "started 2 times"
+			want, message = 1, "started 2 times"
 		default:
 			do(number, checker.Verdict(is), true)
-			want, says = checker.Verdict(is).ExitCode(), "cell 3"
+			want, message = checker.Verdict(is).ExitCode(), "cell 3"
 		}
 	}
 	code, text = runCommandLine(t, "merge", results)
-	return code, text, want, says
+	return code, text, want, message
 }
 
-// folderOf returns a results directory with four runs named night, and one named before.
-func folderOf(t *testing.T, is odd) (results string) {
+// dirOf returns a results directory with four runs named night, and one named before.
+func dirOf(t *testing.T, is odd) (results string) {
 	results = t.TempDir()
 	run := func(name string, verdict odd) {
 		dir := filepath.Join(results, "runs", name)
@@ -180,22 +180,22 @@ func third(is odd) string {
 	return string(is)
 }
 
-func compareFour(t *testing.T, is odd) (code int, text string, want int, says string) {
-	results, night := folderOf(t, is), "night/*"
-	want, says = 2, "B "+third(is)+" night/20261220T010203Z"
+func compareFour(t *testing.T, is odd) (code int, text string, want int, message string) {
+	results, night := dirOf(t, is), "night/*"
+	want, message = 2, "B "+third(is)+" night/20261220T010203Z"
 	switch is {
 	case bad, repeated:
 		want = 1
 	case missing:
-		night, want, says = "night/20261220T010201Z,night/20261220T010203Z", cli.ExitUsage, "there is no run"
+		night, want, message = "night/20261220T010201Z,night/20261220T010203Z", cli.ExitUsage, "there is no run"
 	}
 	code, text = runCommandLine(t, "compare", "--results", results, "before/*", night, "--fail-if", "faults in force > 9")
-	return code, text, want, says
+	return code, text, want, message
 }
 
 // listFour lists the runs. A listing checks nothing, so its exit code is 0, and it cannot know about a missing run.
-func listFour(t *testing.T, is odd) (code int, text string, want int, says string) {
-	code, text = runCommandLine(t, "runs", "--failed", "--results", folderOf(t, is))
+func listFour(t *testing.T, is odd) (code int, text string, want int, message string) {
+	code, text = runCommandLine(t, "runs", "--failed", "--results", dirOf(t, is))
 	if is == missing {
 		return code, text, 0, "no runs"
 	}
@@ -203,8 +203,8 @@ func listFour(t *testing.T, is odd) (code int, text string, want int, says strin
 	return code, text, 0, third(is)
 }
 
-func serveFour(t *testing.T, is odd) (code int, text string, want int, says string) {
-	server, err := web.New(folderOf(t, is), "")
+func serveFour(t *testing.T, is odd) (code int, text string, want int, message string) {
+	server, err := web.New(dirOf(t, is), "")
 	require.NoError(t, err)
 	r, w := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
 	r.Host = "127.0.0.1:8420"
@@ -217,7 +217,7 @@ func serveFour(t *testing.T, is odd) (code int, text string, want int, says stri
 }
 
 // soakFour checks a soak from the record of its windows.
-func soakFour(t *testing.T, is odd) (code int, text string, want int, says string) {
+func soakFour(t *testing.T, is odd) (code int, text string, want int, message string) {
 	dir := filepath.Join(t.TempDir(), "soak", "20261220T010203Z")
 	lines := []string{`{"schema":1,"begun":{"at":"2026-12-20T01:02:03Z","window_ns":1,"info":{"schema":1,"name":"soak","options":{}}}}`}
 	window := func(number int, verdict odd) {
@@ -228,7 +228,7 @@ func soakFour(t *testing.T, is odd) (code int, text string, want int, says strin
 		lines = append(lines, fmt.Sprintf(`{"schema":1,"window":{"number":%d,"took_ns":60000000000,"verdict":%q,"ok":9,`+
 			`"report":{"verdict":%q,"reasons":%s,"stats":{"ok":9}},"since_ns":%d}}`, number, verdict, verdict, reasons, number*60e9))
 	}
-	want, says = 2, "has lost windows before window"
+	want, message = 2, "has lost windows before window"
 	for number := 1; number <= 4; number++ {
 		switch {
 		case number != 3:
@@ -239,16 +239,16 @@ func soakFour(t *testing.T, is odd) (code int, text string, want int, says strin
 			window(number, "pass")
 		case is == damaged:
 			lines = append(lines, `{"schema":1,"window":{"num`)
-			want, says = cli.ExitHarness, "line 4"
+			want, message = cli.ExitHarness, "line 4"
 		case is == stuck:
 			window(number, "pass")
 		default:
 			window(number, is)
-			want, says = checker.Verdict(is).ExitCode(), "Window 3: It was so."
+			want, message = checker.Verdict(is).ExitCode(), "Window 3: It was so."
 		}
 	}
 	if is == stuck {
-		says = "was cut short"
+		message = "was cut short"
 	} else {
 		lines = append(lines, `{"schema":1,"ended":{"verdict":"pass","took_ns":240000000000,"windows":4}}`)
 	}
@@ -259,14 +259,14 @@ func soakFour(t *testing.T, is odd) (code int, text string, want int, says strin
 		require.NoError(t, err)
 		require.NotContains(t, string(junit), `failures="0" errors="0"`, "CI systems see it, too")
 	}
-	return code, text, want, says
+	return code, text, want, message
 }
 
 // batchFour runs four cells with a fake coup binary.
-func batchFour(t *testing.T, is odd) (code int, text string, want int, says string) {
+func batchFour(t *testing.T, is odd) (code int, text string, want int, message string) {
 	if is == stuck {
-		code, text, want, says = elsewhere("../batch/batch_test.go", "TestACellThatNeverEndsProvesNothing")(t, is)
-		return code, text, want, says
+		code, text, want, message = elsewhere("../batch/batch_test.go", "TestACellThatNeverEndsProvesNothing")(t, is)
+		return code, text, want, message
 	}
 	dir := t.TempDir()
 	odds := map[odd]string{

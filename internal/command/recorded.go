@@ -135,7 +135,7 @@ func (f *replayFlags) load(cmd *cobra.Command) (e environment, notes []string, e
 		}
 		notes = append(notes, note...)
 	}
-	if err := f.inReality(e.name); err != nil {
+	if err := f.checkRealNodes(e.name); err != nil {
 		return e, nil, cli.Usage(err)
 	}
 	return e, notes, f.possible(cmd, e)
@@ -179,7 +179,7 @@ func (f *replayFlags) forget() {
 // possible returns an error if the environment does not support one of the faults.
 func (f *replayFlags) possible(cmd *cobra.Command, e environment) error {
 	dryRun := e.dryRun(cmd.Context(), f.options.Nodes, f.system)
-	for _, fault := range f.drawn {
+	for _, fault := range f.selected {
 		if err := fault.Check(dryRun); err != nil {
 			return cli.Usage(err)
 		}
@@ -226,7 +226,7 @@ func (f *replayFlags) follow(script replay.Script) error {
 
 // choose sets the run's schedule, and selects the faults that occur in it.
 func (f *replayFlags) choose(schedule []nemesis.Planned) (err error) {
-	f.options.Schedule, f.options.Faults, f.drawn = schedule, []string{}, nil
+	f.options.Schedule, f.options.Faults, f.selected = schedule, []string{}, nil
 	for _, p := range schedule {
 		if spelled := f.recording.Spell(p.Fault); !slices.Contains(f.options.Faults, spelled) {
 			f.options.Faults = append(f.options.Faults, spelled)
@@ -235,8 +235,8 @@ func (f *replayFlags) choose(schedule []nemesis.Planned) (err error) {
 	if len(schedule) == 0 {
 		return nil
 	}
-	if f.drawn, err = nemesis.Parse(strings.Join(f.options.Faults, ","), systems.Faults(f.system)...); err != nil {
+	if f.selected, err = nemesis.Parse(strings.Join(f.options.Faults, ","), systems.Faults(f.system)...); err != nil {
 		return err
 	}
-	return f.options.Validate(f.drawn)
+	return f.options.Validate(f.selected)
 }

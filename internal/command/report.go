@@ -15,7 +15,7 @@ import (
 )
 
 func (a *app) newReport() *cobra.Command {
-	var folder string
+	var directory string
 	var printed bool
 	var bug bugReportFlags
 	cmd := &cobra.Command{
@@ -31,12 +31,12 @@ starts the node on it. Run coup bisect first, to get the fewest steps and their 
 		Args: cli.OneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if bug.into != "" {
-				return a.writeBugReport(cmd, bug, folder, cli.RunArgument(args))
+				return a.writeBugReport(cmd, bug, directory, cli.RunArgument(args))
 			}
 			if flags := cmd.Flags(); flags.Changed("bug-report") || flags.Changed("failure") || flags.Changed("system") {
 				return cli.Usagef("--failure and --system need --bug-report, and that needs the name of a directory")
 			}
-			dir, err := cli.FindRun(folder, cli.RunArgument(args))
+			dir, err := cli.FindRun(directory, cli.RunArgument(args))
 			if err != nil {
 				return cli.Usage(err)
 			}
@@ -57,7 +57,7 @@ starts the node on it. Run coup bisect first, to get the fewest steps and their 
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
+	cmd.Flags().StringVar(&directory, "results", runner.Defaults().Results, "directory that holds runs")
 	cmd.Flags().BoolVar(&printed, "print", false, "print the path without opening a browser")
 	bug.bind(cmd)
 	return cmd

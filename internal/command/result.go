@@ -14,8 +14,8 @@ type runResult struct {
 }
 
 // resultOf returns the runResult of a verdict. dir is empty for a standalone history.
-func resultOf(dir string, judged checker.Report) runResult {
-	result := runResult{Verdict: report.Verdict{Schema: 1, Report: judged}}
+func resultOf(dir string, checked checker.Report) runResult {
+	result := runResult{Verdict: report.Verdict{Schema: 1, Report: checked}}
 	if dir != "" {
 		result.Run, result.Page = terminal.RelativePath(dir), terminal.RelativePath(report.Page(dir))
 	}

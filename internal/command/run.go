@@ -53,7 +53,7 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 		t := f.app.terminal(os.Stdout)
 		printHeader(t, cmd, f.options, environment.why)
 		f.limits(t)
-		printPlan(t, f.options.Spec(f.drawn).Plan(), f.options)
+		printPlan(t, f.options.Spec(f.selected).Plan(), f.options)
 		return nil
 	}
 	if err := f.enter(cmd.Context(), environment); err != nil {
@@ -76,7 +76,7 @@ func (f *runFlags) build(ctx context.Context) (err error) {
 	if f.options.Binary, err = f.app.prepareProgram(ctx, f.system, f.options.Binary); err != nil {
 		return cli.Usage(err)
 	}
-	for _, fault := range f.drawn {
+	for _, fault := range f.selected {
 		if fault.Name != nemesis.RollingUpgrade {
 			continue
 		}
@@ -135,7 +135,7 @@ func (f *runFlags) play(cmd *cobra.Command, e environment, t *terminal.Terminal)
 // setup returns the planned run on real nodes.
 func (f *runFlags) setup(e environment, observer runner.Observer) runner.Setup {
 	setup := runner.Setup{
-		Options: f.options, Faults: f.drawn, System: f.system, Start: e.start, Observer: observer, Command: os.Args,
+		Options: f.options, Faults: f.selected, System: f.system, Start: e.start, Observer: observer, Command: os.Args,
 		Version: version.Self(), Skipped: f.left, Known: f.known, ReportOnlyFailures: f.onlyFailures,
 	}
 	if f.chosen.File != nil {

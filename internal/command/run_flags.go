@@ -33,7 +33,7 @@ type runFlags struct {
 	chosen      cli.FaultChoice   // the user's fault selection
 	possible    []nemesis.Fault   // the selected faults that are supported
 	ifPossible  []nemesis.Fault   // the command adds these to the selection
-	drawn       []nemesis.Fault   // the supported faults that fit into the run
+	selected    []nemesis.Fault   // the supported faults that fit into the run
 	left        []nemesis.LeftOut // the selected faults that are skipped
 
 	keepGoing bool

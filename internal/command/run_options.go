@@ -38,10 +38,10 @@ func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	if o.Seed, err = cli.ParseSeed(f.seed); err != nil {
 		return err
 	}
-	if err := o.Validate(f.drawn); err != nil {
+	if err := o.Validate(f.selected); err != nil {
 		return cli.Usage(err)
 	}
-	return f.app.sound(cmd, f.environment)
+	return f.app.validate(cmd, f.environment)
 }
 
 // fit selects the faults that the environment supports, and fits the run's timing to them.
@@ -56,7 +56,7 @@ func (f *runFlags) fit(cmd *cobra.Command, e environment) error {
 	if e.name == simulated {
 		err = f.simulated(cmd, f.chosen.Background())
 	} else {
-		err = f.inReality(e.name)
+		err = f.checkRealNodes(e.name)
 	}
 	if err != nil {
 		return cli.Usage(err)
@@ -79,7 +79,7 @@ func (f *runFlags) fit(cmd *cobra.Command, e environment) error {
 	} else if err != nil {
 		return cli.Usage(err)
 	}
-	f.options, f.drawn, f.possible, f.left = p.Options, p.Faults, p.Possible, p.Skipped
+	f.options, f.selected, f.possible, f.left = p.Options, p.Faults, p.Possible, p.Skipped
 	return nil
 }
 
@@ -118,8 +118,8 @@ func (f *runFlags) simulated(cmd *cobra.Command, troubles []string) error {
 	return commands.CheckStore(f.options.Store)
 }
 
-// inReality rejects options that apply only to the simulator, or that the system does not support.
-func (f *runFlags) inReality(environment string) error {
+// checkRealNodes rejects options that apply only to the simulator, or that the system does not support.
+func (f *runFlags) checkRealNodes(environment string) error {
 	if f.options.Like != 0 {
 		return fmt.Errorf("--like does not apply to %s: omit it, or use --env sim", environment)
 	}

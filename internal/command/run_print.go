@@ -30,7 +30,7 @@ func (f *runFlags) limits(t *terminal.Terminal) {
 	} else if len(f.left) > 0 {
 		t.Wrapf("%s", skippedInBrief(f.left))
 	}
-	if !f.options.LoseUnsynced && slices.ContainsFunc(f.drawn, nemesis.Fault.Kills) {
+	if !f.options.LoseUnsynced && slices.ContainsFunc(f.selected, nemesis.Fault.Kills) {
 		text := "a kill is not a power loss here: nodes keep their unsynced writes"
 		if f.options.Environment == dockerName && !f.app.containers.DiskHelper {
 			text += ". Use --disk-helper to discard them"

@@ -43,7 +43,7 @@ func (f *runFlags) readFaults(cmd *cobra.Command) error {
 			return fmt.Errorf("--%s cannot be combined with --recipe, which sets it", flag)
 		}
 	}
-	o.Nodes, f.drawn = recipe.Nodes, recipe.Kinds()
+	o.Nodes, f.selected = recipe.Nodes, recipe.Kinds()
 	if !cmd.Flags().Changed("duration") {
 		o.Duration = max(recipeTime, recipe.Takes())
 	}

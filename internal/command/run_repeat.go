@@ -38,7 +38,7 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 // the user's selection if that is shorter. It does not exclude faults that every machine would skip for this system,
 // environment and cluster size.
 func (f *runFlags) spelled(environment string) string {
-	all, without := spell(f.drawn, f.options.Trouble), f.chosen.List
+	all, without := spell(f.selected, f.options.Trouble), f.chosen.List
 	for _, l := range f.left {
 		never := l.Fault.Minimum > f.options.Nodes || environment == simulated ||
 			l.Fault.Systems != "" && !f.system.Traits().AdminAPI()

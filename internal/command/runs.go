@@ -38,7 +38,7 @@ func moment(text string, now time.Time) (time.Time, error) {
 }
 
 func (a *app) newRuns() *cobra.Command {
-	var folder, since string
+	var directory, since string
 	var failed, grouped, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "runs",
@@ -56,7 +56,7 @@ Below the list, the failures are grouped by signature, with their rate and their
 			if err != nil {
 				return cli.Usagef("--since: %w", err)
 			}
-			runs, err := archive.List(folder)
+			runs, err := archive.List(directory)
 			if err != nil {
 				return err
 			}
@@ -81,7 +81,7 @@ Below the list, the failures are grouped by signature, with their rate and their
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
+	cmd.Flags().StringVar(&directory, "results", runner.Defaults().Results, "directory that holds runs")
 	cmd.Flags().BoolVar(&failed, "failed", false, "list only runs that did not pass")
 	cmd.Flags().BoolVar(&grouped, "by-signature", false, "list only the failures, grouped by signature")
 	cmd.Flags().StringVar(&since, "since", "", "list only runs started since then: 7d, 12h, or a date such as 2026-12-20")
@@ -133,7 +133,7 @@ func printFailureGroups(t *terminal.Terminal, groups []archive.FailureGroup) {
 func firstSentence(text string) string { return terminal.Shorten(format.FirstSentence(text), 100) }
 
 func (a *app) newPrune() *cobra.Command {
-	var folder, before string
+	var directory, before string
 	var keep int
 	var passed, dry bool
 	cmd := &cobra.Command{
@@ -157,7 +157,7 @@ func (a *app) newPrune() *cobra.Command {
 					return cli.Usagef("--older: %w", err)
 				}
 			}
-			runs, err := archive.List(folder)
+			runs, err := archive.List(directory)
 			if err != nil {
 				return err
 			}
@@ -179,7 +179,7 @@ func (a *app) newPrune() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
+	cmd.Flags().StringVar(&directory, "results", runner.Defaults().Results, "directory that holds runs")
 	cmd.Flags().IntVar(&keep, "keep", 0, "always keep this many of the newest runs")
 	cmd.Flags().StringVar(&before, "older", "", "remove only runs started before then: 30d, 12h, or a date such as 2026-12-20")
 	cmd.Flags().BoolVar(&passed, "passed", false, "remove only runs that passed")

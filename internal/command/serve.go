@@ -21,7 +21,7 @@ import (
 )
 
 func newServe() *cobra.Command {
-	var folder, listen string
+	var directory, listen string
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Browse finished and running tests in a web browser",
@@ -39,7 +39,7 @@ Host header that is an IP address, localhost, or the name given to --listen.`,
 			if err != nil {
 				return cli.Usagef("--listen %s: give an address and a port, such as 127.0.0.1:8420", report.Quote(listen))
 			}
-			pages, err := web.New(folder, host)
+			pages, err := web.New(directory, host)
 			if err != nil {
 				return err
 			}
@@ -52,14 +52,14 @@ Host header that is an IP address, localhost, or the name given to --listen.`,
 			server := &http.Server{Handler: pages, ReadHeaderTimeout: 10 * time.Second,
 				BaseContext: func(net.Listener) context.Context { return ctx }}
 			context.AfterFunc(ctx, func() { _ = server.Close() })
-			fmt.Printf("http://%s  serving %s; press Ctrl-C to stop\n", socket.Addr(), terminal.RelativePath(folder))
+			fmt.Printf("http://%s  serving %s; press Ctrl-C to stop\n", socket.Addr(), terminal.RelativePath(directory))
 			if err := server.Serve(socket); !errors.Is(err, http.ErrServerClosed) {
 				return err
 			}
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&folder, "results", runner.Defaults().Results, "directory that holds runs")
+	cmd.Flags().StringVar(&directory, "results", runner.Defaults().Results, "directory that holds runs")
 	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:8420", "address and port to listen on; port 0 picks a free one")
 	return cmd
 }

@@ -29,10 +29,10 @@ const soakFaults = "kill-leader,isolate-leader,pause-leader,split,one-way"
 // soakFlags holds the flags of `coup soak`.
 type soakFlags struct {
 	runFlags
-	window time.Duration
-	always []string // faults that every window includes
-	resume string   // the value of --resume
-	folder string   // directory of the soak to resume; empty for a new one
+	window    time.Duration
+	always    []string // faults that every window includes
+	resume    string   // the value of --resume
+	directory string   // directory of the soak to resume; empty for a new one
 }
 
 func (a *app) newSoak() *cobra.Command {
@@ -93,7 +93,7 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 		return cli.Usagef("--resume: %w", err)
 	}
 	prepare := f.plan
-	if f.folder != "" {
+	if f.directory != "" {
 		prepare = f.recorded
 	}
 	e, err := prepare(cmd)
@@ -108,12 +108,12 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	observer := &soaker{begun: time.Now(), t: t}
 	test := soak.Soak{
 		Setup: runner.Setup{
-			Options: f.options, Faults: f.drawn, System: f.system, Start: e.start, Observer: observer, Command: os.Args,
+			Options: f.options, Faults: f.selected, System: f.system, Start: e.start, Observer: observer, Command: os.Args,
 			Version: version.Self(),
 		},
 		Window:      f.window,
 		Always:      f.always,
-		Resume:      f.folder,
+		Resume:      f.directory,
 		Begun:       func(at time.Time) { observer.begun = at },
 		Alive:       func(status string) { process.Notify("READY=1\nWATCHDOG=1\nSTATUS=" + status) },
 		WindowEnded: func(w soak.Window) { t.Printf("%s", windowLine(time.Since(observer.begun), w)) },
@@ -177,8 +177,8 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 
 // allFaults lets the windows rotate through all supported faults, not just those that fit into the first window.
 func (f *soakFlags) allFaults() {
-	f.drawn, f.left, f.options.Faults = f.possible, slices.DeleteFunc(f.left, f.late), plan.Spell(f.possible)
-	for _, fault := range f.drawn {
+	f.selected, f.left, f.options.Faults = f.possible, slices.DeleteFunc(f.left, f.late), plan.Spell(f.possible)
+	for _, fault := range f.selected {
 		if f.chosen.Selection.Named(fault) {
 			f.always = append(f.always, fault.Name)
 		}
@@ -219,9 +219,9 @@ func printSoak(t *terminal.Terminal, r soak.Report, repeat string) {
 		if w.Dir == "" {
 			continue
 		}
-		if judged, err := report.LoadVerdict(w.Dir); err == nil && w.Verdict == r.Verdict && !looked {
+		if checked, err := report.LoadVerdict(w.Dir); err == nil && w.Verdict == r.Verdict && !looked {
 			looked = true
-			t.NextSteps(w.Dir, judged)
+			t.NextSteps(w.Dir, checked)
 		}
 		t.Printf("  %-7s %s\n", w.Verdict, terminal.RelativePath(w.Dir))
 	}

@@ -59,7 +59,7 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	if err := soak.Resumable(dir); err != nil {
 		return "", fmt.Errorf("%s cannot be resumed: %w", terminal.RelativePath(dir), err)
 	}
-	f.folder, err = filepath.Abs(dir)
+	f.directory, err = filepath.Abs(dir)
 	return "resuming " + terminal.RelativePath(dir), err
 }
 
@@ -77,7 +77,7 @@ func (f *soakFlags) findOwn() (why string, err error) {
 		if err := soak.Resumable(dir); err != nil {
 			return fmt.Sprintf("starting a new soak, because %s cannot be resumed: %v", terminal.RelativePath(dir), err), nil
 		}
-		f.folder, err = filepath.Abs(dir)
+		f.directory, err = filepath.Abs(dir)
 		return "resuming " + terminal.RelativePath(dir), err
 	}
 	return "", nil
@@ -86,9 +86,9 @@ func (f *soakFlags) findOwn() (why string, err error) {
 // recorded loads the settings of the soak to resume. The node binary must be unchanged.
 func (f *soakFlags) recorded(cmd *cobra.Command) (e environment, err error) {
 	refuse := func(err error) error {
-		return cli.Usagef("--resume: %s cannot be resumed: %w", terminal.RelativePath(f.folder), err)
+		return cli.Usagef("--resume: %s cannot be resumed: %w", terminal.RelativePath(f.directory), err)
 	}
-	info, recorded, err := soak.Recorded(f.folder)
+	info, recorded, err := soak.Recorded(f.directory)
 	if err != nil {
 		return e, refuse(err)
 	}
@@ -101,12 +101,12 @@ func (f *soakFlags) recorded(cmd *cobra.Command) (e environment, err error) {
 		return e, refuse(err)
 	}
 	if len(o.Faults) > 0 {
-		if f.drawn, err = nemesis.Parse(strings.Join(o.Faults, ","), systems.Faults(f.system)...); err != nil {
+		if f.selected, err = nemesis.Parse(strings.Join(o.Faults, ","), systems.Faults(f.system)...); err != nil {
 			return e, refuse(err)
 		}
 	}
 	if info.Program != nil {
-		if o.Binary, err = info.Program.Again(f.folder,
+		if o.Binary, err = info.Program.Again(f.directory,
 			func() (string, error) { return "", errors.ErrUnsupported }); err != nil {
 			return e, refuse(err)
 		}

@@ -113,7 +113,7 @@ coup merge to combine the shards into one report.`,
 func (f *sweepFlags) run(cmd *cobra.Command) error {
 	everything, err := f.Parse()
 	if err == nil {
-		err = f.app.sound(cmd, f.environment)
+		err = f.app.validate(cmd, f.environment)
 	}
 	if err != nil {
 		return err

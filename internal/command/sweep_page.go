@@ -48,7 +48,7 @@ const notEnded = "The sweep has not finished: it is still running, or was killed
 // keep writes a sweep's report into a new directory. It does not change which run is the latest, because the sweep
 // stores no run that could be inspected.
 func keep(page report.Series, results string) (dir string, err error) {
-	if dir, err = report.MakeFolder(filepath.Join(results, "runs", "sweep"), page.Info.Started); err != nil {
+	if dir, err = report.MakeDirectory(filepath.Join(results, "runs", "sweep"), page.Info.Started); err != nil {
 		return "", fmt.Errorf("the sweep's report could not be written: %w", err)
 	}
 	if err := page.Write(dir); err != nil {

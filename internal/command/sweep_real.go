@@ -38,7 +38,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 			return cli.Usagef("--%s applies only to --env sim", flag)
 		}
 	}
-	if err := f.app.sound(cmd, f.environment); err != nil {
+	if err := f.app.validate(cmd, f.environment); err != nil {
 		return err
 	}
 	e, err := f.app.chooseEnvironment(cmd.Context(), f.environment)
@@ -78,9 +78,9 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 		DryRun: func(nodes int) cluster.Cluster { return dryRuns[nodes] },
 	}
 	s := series.Series{
-		Environment: e.name, Draw: func(seed uint64) series.Drawn {
+		Environment: e.name, Choose: func(seed uint64) series.Choice {
 			run := real.Draw(seed)
-			return series.Drawn{Options: run.Options, Arguments: run.Arguments()}
+			return series.Choice{Options: run.Options, Arguments: run.Arguments()}
 		},
 		First: o.First, Seeds: o.Seeds, Workers: max(1, o.Workers), Budget: o.Budget, KeepGoing: o.KeepGoing,
 	}

@@ -13,7 +13,7 @@ import (
 
 // Catches runs that are not determined by their seeds or that coup run rejects, and a sweep that never chooses some
 // fault.
-func TestRealRunsAreDrawn(t *testing.T) {
+func TestRealRunsAreChosenFromTheSeed(t *testing.T) {
 	s := sweep.Real{
 		Environment: "netns", MinNodes: 3, MaxNodes: 5, Faults: nemesis.All(), Ops: 9000,
 		DryRun: func(nodes int) cluster.Cluster { return sim.DryRun(nodes) },

@@ -87,8 +87,8 @@ func unknownCommand(root *cobra.Command, err error) error {
 	return fmt.Errorf("unknown command %q; run `coup help` for a list", name)
 }
 
-// checkOutputPaths checks the paths of output files up front, so that a missing directory is not discovered only after the
-// work is done.
+// checkOutputPaths checks the paths of output files up front, so that a missing directory is not discovered only after
+// the work is done.
 func checkOutputPaths(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if f.Name != "output" && f.Name != "script" && f.Name != "save" {

@@ -56,7 +56,7 @@ func MissingFlags(root *cobra.Command, list string) (missing []string) {
 
 // Unpack extracts an archive in testdata into a directory. Those named store-*.tar.gz hold a node's data, and the
 // others hold a run directory.
-func Unpack(name, folder string) error {
+func Unpack(name, dir string) error {
 	archive, err := files.Open("testdata/" + name)
 	if err != nil {
 		return err
@@ -74,7 +74,7 @@ func Unpack(name, folder string) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		path := filepath.Join(folder, entry.Name)
+		path := filepath.Join(dir, entry.Name)
 		if entry.FileInfo().IsDir() {
 			err = os.MkdirAll(path, 0o755)
 		} else {

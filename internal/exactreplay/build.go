@@ -79,11 +79,11 @@ func (t toolchain) patchableRoot(fallback string) (string, error) {
 // puts the binary into dir. The first build with a toolchain recompiles all packages and takes minutes. If the
 // toolchain cannot be patched, Build builds without the patch and sets Inexact.
 func Build(ctx context.Context, from, name, run, dir string) (Test, error) {
-	folder, err := goOutput(ctx, from, "list", "-find", "-f", "{{.Dir}}", "--", name)
+	directory, err := goOutput(ctx, from, "list", "-find", "-f", "{{.Dir}}", "--", name)
 	if err != nil {
 		return Test{}, fmt.Errorf("%s: %w", name, err)
 	}
-	if bytes.ContainsRune(folder, '\n') || len(folder) == 0 {
+	if bytes.ContainsRune(directory, '\n') || len(directory) == 0 {
 		return Test{}, fmt.Errorf("%s must name exactly one package", name)
 	}
 	var tools toolchain
@@ -102,7 +102,7 @@ func Build(ctx context.Context, from, name, run, dir string) (Test, error) {
 	if runtime.GOOS == "windows" {
 		binary += ".exe"
 	}
-	t := Test{Program: filepath.Join(dir, binary), Folder: string(folder), Run: run}
+	t := Test{Program: filepath.Join(dir, binary), Folder: string(directory), Run: run}
 	build := exec.CommandContext(ctx, filepath.Join(root, "bin", "go"), "test", "-c", "-vet=off", "-o", t.Program)
 	build.Dir, build.Env = from, append(os.Environ(), "GOROOT="+root, "GOTOOLCHAIN=local")
 	switch overlay, err := writeOverlay(root, tools.GOVERSION, dir); {

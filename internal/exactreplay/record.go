@@ -63,7 +63,7 @@ func MkdirTemp(dir, prefix string) (string, error) {
 // Keep moves a staged run directory to the other runs in results, and returns its new path.
 func Keep(staged, results string) (string, error) {
 	runs := filepath.Join(results, "runs")
-	dir, err := report.MakeFolder(filepath.Join(runs, "simulated"), time.Now())
+	dir, err := report.MakeDirectory(filepath.Join(runs, "simulated"), time.Now())
 	if err != nil {
 		return "", err
 	}

@@ -61,7 +61,8 @@ const maxExcerptLines = 100
 
 // cause returns the log line that explains an exit, and the resulting verdict. A crash is a violation regardless of
 // earlier error messages, unless it was caused by a denied resource, which denied reports.
-func cause(exit string, log []string, patterns systems.ExitPatterns) (line string, verdict checker.Verdict, denied bool) {
+func cause(exit string, log []string, patterns systems.ExitPatterns) (line string, verdict checker.Verdict,
+	denied bool) {
 	killed := killed(cluster.Death{Exit: exit})
 	found := crashes(log, patterns, killed)
 	for _, c := range slices.Backward(found) {
@@ -116,8 +117,8 @@ func Brief(line string) string {
 	return line
 }
 
-// sinceLastStart returns a node's output since its last start. The log attached to a Death may also include output of the
-// previous process.
+// sinceLastStart returns a node's output since its last start. The log attached to a Death may also include output of
+// the previous process.
 func sinceLastStart(log []string, patterns systems.ExitPatterns) []string {
 	for i, line := range slices.Backward(log) {
 		if patterns.Begins != "" && strings.Contains(line, patterns.Begins) {

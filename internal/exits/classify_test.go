@@ -72,7 +72,7 @@ func TestACrashOutweighsEarlierErrors(t *testing.T) {
 	for _, c := range []struct {
 		name, exit, log string
 		want            checker.Verdict
-		says            string
+		wantText        string
 	}{
 		{"Go", "exit status 2", "panic: index out of range\n\ngoroutine 1 [running]:", checker.Violation,
 			"panic: index out of range"},
@@ -143,7 +143,7 @@ func TestACrashOutweighsEarlierErrors(t *testing.T) {
 				reason, _ := Rules{Patterns: systems.CommonExitPatterns()}.classify(cluster.Death{Node: "n1", Exit: c.exit}, log)
 				require.Equal(t, c.want, reason.Verdict, reason.Text)
 				if c.log != "" || before == "" {
-					require.Contains(t, reason.Text, c.says)
+					require.Contains(t, reason.Text, c.wantText)
 				}
 			}
 		})

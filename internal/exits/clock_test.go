@@ -19,7 +19,7 @@ func TestAnExitAfterAClockJump(t *testing.T) {
 		at        time.Duration
 		rules     Rules
 		want      checker.Verdict
-		says      string
+		wantText  string
 	}{
 		"undeclared":          {"n1", guard, 11 * s, Rules{}, checker.Inconclusive, "max_clock_offset"},
 		"just after healing":  {"n1", guard, 25 * s, Rules{}, checker.Inconclusive, "jump-clock had changed its clock"},
@@ -49,6 +49,6 @@ func TestAnExitAfterAClockJump(t *testing.T) {
 		lives.RecordFault(nemesis.Event{Fault: "jump-clock", Phase: nemesis.Heal, End: 20 * s, Outcome: jump}, "clock")
 		found := c.rules.Finding(all, lives)
 		require.Equal(t, c.want, found.Verdict, "%s: %s", name, found.Text)
-		require.Contains(t, found.Text, c.says, name)
+		require.Contains(t, found.Text, c.wantText, name)
 	}
 }

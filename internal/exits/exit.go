@@ -1,8 +1,8 @@
 // Package exits decides what it means when a node exits or logs a crash: a bug in the system, an effect of a fault, or
 // a problem of the machine or the setup.
 //
-// [Lives] follows the nodes during a run, and turns each unexpected exit into an [Exit]. [Rules] say whether an exit ends
-// the run, and derive the findings from the exits and the logs.
+// [Lives] follows the nodes during a run, and turns each unexpected exit into an [Exit]. [Rules] say whether an exit
+// ends the run, and derive the findings from the exits and the logs.
 package exits
 
 import (
@@ -66,8 +66,8 @@ func FailedStarts(all []Exit, node string) (n int) {
 	return n
 }
 
-// diagnose classifies the exit from its status and last log lines alone; see Rules.classify. denied reports whether the operating
-// system denied the node a resource.
+// diagnose classifies the exit from its status and last log lines alone; see Rules.classify. denied reports whether the
+// operating system denied the node a resource.
 func (e Exit) diagnose(r Rules) (found checker.Reason, denied bool) {
 	patterns := &r.Patterns
 	if e.answered || e.served { // after a successful start, a missing file is the node's own fault
@@ -99,12 +99,12 @@ func (r Rules) worst(all []Exit, answered time.Duration) checker.Reason {
 	for i, e := range all {
 		back := i == len(all)-1 && answered > e.at || i < len(all)-1 && all[i+1].answered
 		found, denied := e.diagnose(r)
-		said := found.Text
+		reported := found.Text
 		found.Verdict, found.Text = e.verdict(found, denied, back, e.defective(r.Patterns), FailedStarts(all[:i+1], e.Node))
 		if i == 0 || e.answered || all[i-1].answered || e.repeats == 0 { // otherwise it continues a series of failed starts
 			since = e.at
 		}
-		if found = r.underSkew(e, said, found); found.Verdict == checker.Violation {
+		if found = r.underSkew(e, reported, found); found.Verdict == checker.Violation {
 			found.At = max(since, 0)
 		}
 		if i == 0 || checker.Compare(found.Verdict, worst.Verdict) <= 0 {
@@ -136,8 +136,8 @@ const cleanExit = "exit status 0"
 // configuration or role.
 var requestedExits = []string{cleanExit, "signal: terminated", "signal: interrupt", "exit status 143", "exit status 130"}
 
-// maxParentRestarts is how many times a parent process may restart its server to change its role, after each fault or before
-// the first.
+// maxParentRestarts is how many times a parent process may restart its server to change its role, after each fault or
+// before the first.
 const maxParentRestarts = 2
 
 // verdict returns the verdict for an exit and a short explanation. found and denied are the results of e.diagnose, back

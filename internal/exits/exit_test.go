@@ -26,10 +26,10 @@ func TestVerdictOfExits(t *testing.T) {
 	gap := failed("the log has a gap")
 	serving := with(gap, func(e *Exit) { e.answered = true })
 	for name, c := range map[string]struct {
-		ends []Exit
-		back time.Duration // when the node last responded
-		want checker.Verdict
-		says string
+		ends     []Exit
+		back     time.Duration // when the node last responded
+		want     checker.Verdict
+		wantText string
 	}{
 		"it cannot start again":        {thrice(gap), never, checker.Violation, "cannot restart with its own data"},
 		"it can, at the second try":    {[]Exit{gap}, later, checker.Inconclusive, "started once more"},
@@ -84,7 +84,7 @@ func TestVerdictOfExits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			found := common.worst(c.ends, c.back)
 			require.Equal(t, c.want, found.Verdict, found.Text)
-			require.Contains(t, found.Text, c.says)
+			require.Contains(t, found.Text, c.wantText)
 		})
 	}
 }
@@ -122,8 +122,9 @@ func TestOnlyDamageExcusesANode(t *testing.T) {
 		f, known := nemesis.Find(fault)
 		require.True(t, known)
 		l := newLives()
-		l.RecordFault(nemesis.Event{Fault: fault, Phase: nemesis.Install, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled,
-			Targets: []string{"n1"}}}, f.Class)
+		l.RecordFault(nemesis.Event{Fault: fault, Phase: nemesis.Install,
+			Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled,
+				Targets: []string{"n1"}}}, f.Class)
 		require.Equal(t, damages, l.damaged["n1"] != "", fault)
 	}
 }

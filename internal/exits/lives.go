@@ -10,8 +10,8 @@ import (
 	"coup/nemesis"
 )
 
-// maxExitDelay is how long after an exit the run may be notified of it. A server is considered permanently gone only after
-// several seconds.
+// maxExitDelay is how long after an exit the run may be notified of it. A server is considered permanently gone only
+// after several seconds.
 const maxExitDelay = 10 * time.Second
 
 // Lives tracks each node's responses and the faults that targeted it, across restarts. A life is the time from a start

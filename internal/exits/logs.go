@@ -50,7 +50,8 @@ func (l Lives) MarkReported(dir string) {
 }
 
 // unreportedCrash is like findCrash for the part of a log that lies between MarkReported and the offset end.
-func (l Lives) unreportedCrash(log nodeLog, end int64, patterns systems.ExitPatterns) (message string, report []string) {
+func (l Lives) unreportedCrash(log nodeLog, end int64, patterns systems.ExitPatterns) (message string,
+	report []string) {
 	file, err := os.Open(log.path)
 	if err != nil {
 		return "", nil

@@ -16,8 +16,9 @@ func (r Rules) RollbackFindings(exit cluster.Death) []checker.Reason {
 	if verdict != checker.Violation {
 		return nil
 	}
-	return []checker.Reason{{Verdict: checker.Inconclusive, Checker: checker.NameProcesses, Details: exit.Log, Text: fmt.Sprintf(
-		"The downgrade failed: the old release crashed on %s (%s) during the rollback: %s. "+
-			"All nodes stayed on the new release.",
-		exit.Node, exit.Exit, strings.TrimSuffix(Brief(line), "."))}}
+	return []checker.Reason{{Verdict: checker.Inconclusive, Checker: checker.NameProcesses, Details: exit.Log,
+		Text: fmt.Sprintf(
+			"The downgrade failed: the old release crashed on %s (%s) during the rollback: %s. "+
+				"All nodes stayed on the new release.",
+			exit.Node, exit.Exit, strings.TrimSuffix(Brief(line), "."))}}
 }

@@ -1,5 +1,5 @@
-// Package inprocess is a system under test that lives in coup's own process and takes almost no time: a set of registers
-// on one node. Benchmarks use it to measure coup's overhead, and tests use it to perform whole runs.
+// Package inprocess is a system under test that lives in coup's own process and takes almost no time: a set of
+// registers on one node. Benchmarks use it to measure coup's overhead, and tests use it to perform whole runs.
 package inprocess
 
 import (

@@ -37,15 +37,16 @@ func OfKey(events []history.Event, key string) (kept []history.Event, err error)
 	return kept, nil
 }
 
-// WithoutAbsence rewrites a single-key history so that the key is never absent. It prepends a write of an unused number,
-// and substitutes that number for absence everywhere. A history that never refers to an absent key is returned
+// WithoutAbsence rewrites a single-key history so that the key is never absent. It prepends a write of an unused
+// number, and substitutes that number for absence everywhere. A history that never refers to an absent key is returned
 // unchanged.
 func WithoutAbsence(events []history.Event) []history.Event {
 	absent := history.Int(0)
 	process, mentionsAbsence := 0, false
 	for _, e := range events {
 		process = max(process, e.Process+1)
-		mentionsAbsence = mentionsAbsence || e.F == history.Delete || e.F == history.Read && e.Type == history.OK && e.Value == nil
+		mentionsAbsence = mentionsAbsence || e.F == history.Delete || e.F == history.Read && e.Type == history.OK &&
+			e.Value == nil
 		for _, v := range valuesOf(e) {
 			if n, ok := v.(history.Int); ok {
 				absent = min(absent, n-1)

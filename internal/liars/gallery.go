@@ -7,7 +7,7 @@ import (
 )
 
 // A promise describes an injected bug and the verdict that coup must reach for it.
-type promise struct {
+type guarantee struct {
 	lie       string // the value of LIE; empty for the correct store
 	does      string // what the store does
 	verdict   checker.Verdict
@@ -32,7 +32,7 @@ const every = "registers set log lock watch ephemeral append bank queue counter 
 
 // gallery lists the bugs that also work with in-memory nodes. To add one, add a row here and implement it in store or
 // node.
-var gallery = append([]promise{
+var gallery = append([]guarantee{
 	{"", "keeps all its guarantees", checker.Pass, kills + "," + cuts + "," + clocks, every, ""},
 	{"drops", "acknowledges one change in 20 without applying it", checker.Violation, cuts, every, ""},
 	{"forgets", "loses its last 20 changes when it restarts", checker.Violation, kills,
@@ -73,7 +73,7 @@ var gallery = append([]promise{
 }, slices.Concat(partial, misreporting)...)
 
 // processes lists the bugs that need real processes.
-var processes = []promise{
+var processes = []guarantee{
 	{"crashes", "crashes a node every 4 s, and its parent restarts it", checker.Violation, cuts, "registers", alike},
 	{"kills-itself", "kills a node every 4 s with SIGKILL, and its parent restarts it", checker.Inconclusive, none,
 		"registers", alike},
@@ -84,13 +84,13 @@ var processes = []promise{
 const alike = "the workload makes no difference"
 
 // clocked lists the bugs that only a clock fault exposes, which in-memory nodes do not support.
-var clocked = []promise{
+var clocked = []guarantee{
 	{"last-wins", "keeps the later of two changes, by the clocks of the nodes that received them",
 		checker.Violation, clocks, "registers watch", "they keep all changes"},
 }
 
 // powerless lists the bugs that a kill exposes only if it also discards unsynced writes.
-var powerless = []promise{
+var powerless = []guarantee{
 	{"data-elsewhere", "never syncs, and keeps its data outside the data directory", checker.Inconclusive, kills,
 		"registers", alike},
 	{"never-syncs", "never syncs its disk", checker.Violation, kills, "registers set log lock watch append bank",
@@ -99,7 +99,7 @@ var powerless = []promise{
 
 // damaged lists the stores for testing file corruption, which in-memory nodes do not support. In both, every node has a
 // copy of the data. The first is the correct one.
-var damaged = []promise{
+var damaged = []guarantee{
 	{"copies", "is correct, and repairs a node's damaged files from other nodes", checker.Pass, damage, "registers", alike},
 	{"trusts-its-files", "treats the remains of a damaged file as complete", checker.Violation, damage, "registers",
 		alike},
@@ -107,7 +107,7 @@ var damaged = []promise{
 
 // unproven lists the stores that pass if coup adds up the injections of a fault, or overlooks what one of them showed.
 // They need overtime, a slow start or a second release, which the gallery's in-memory runs do not have.
-var unproven = []promise{
+var unproven = []guarantee{
 	{"no-failover", "reports no leader, and serves nothing while n1 is down", checker.Unavailable, "kill-leader",
 		"registers", alike},
 	// The first kill of a run always counts, so it takes two fault types for one of them to remain untested.

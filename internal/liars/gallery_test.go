@@ -23,7 +23,7 @@ import (
 
 // Each injected bug is found by every workload that can expose it, on three nodes in memory, and the correct store
 // passes. Catches a checker that misses a bug, and one that raises a false alarm.
-func TestLiesInMemory(t *testing.T) {
+func TestInjectedBugsInMemory(t *testing.T) {
 	for _, c := range cells(gallery) {
 		t.Run(c.String(), func(t *testing.T) {
 			t.Parallel()
@@ -39,7 +39,7 @@ var seeds = flag.Uint64("seeds", 1, "how many runs of each cell are played in me
 
 // A cell pairs an expected verdict for an injected bug with one workload.
 type cell struct {
-	promise
+	guarantee
 	workload string
 }
 
@@ -50,7 +50,7 @@ func (c cell) String() string {
 	return c.lie + "/" + c.workload
 }
 
-func cells(of ...[]promise) (all []cell) {
+func cells(of ...[]guarantee) (all []cell) {
 	for _, p := range slices.Concat(of...) {
 		for _, w := range strings.Fields(p.workloads) {
 			all = append(all, cell{p, w})
@@ -109,9 +109,9 @@ func TestEvidencePageIsUpToDate(t *testing.T) {
 	require.Contains(t, string(text), markdown(), "run `make docs`")
 }
 
-// told maps each checker to a bug that it detects: a bug of the store, a mutant of raftnode, or the reason why there is
-// none.
-var told = map[string]string{
+// reported maps each checker to a bug that it detects: a bug of the store, a mutant of raftnode, or the reason why
+// there is none.
+var reported = map[string]string{
 	"linearizability": "drops", "objects": "reorders", "revisions": "renumbers", "availability": "clings",
 	"coverage": "refuses", "leaders": "log-not-synced", "votes": "vote-not-persisted", "states": "token-changes",
 	"orders": "transfers-to-another", "breaches": "begins-anew-on-damage", "lease reads": "lease-too-long",
@@ -143,12 +143,12 @@ func TestGalleryIsUpToDate(t *testing.T) {
 		if r.Kind != rules.Checker {
 			continue
 		}
-		lie, known := told[r.Name]
+		lie, known := reported[r.Name]
 		require.True(t, known, "name a lie that the checker %s tells", r.Name)
 		if strings.Contains(lie, " ") {
 			continue
 		}
-		i := slices.IndexFunc(gallery, func(p promise) bool { return p.lie == lie })
+		i := slices.IndexFunc(gallery, func(p guarantee) bool { return p.lie == lie })
 		if i < 0 {
 			require.FileExists(t, "../../raftlab/mutants/"+lie+".patch", r.Name)
 			continue

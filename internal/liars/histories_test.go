@@ -23,7 +23,7 @@ var unasked = map[string]string{
 
 // Injected bugs are found in histories of objects that no workload uses, and a correct history passes. Catches a model
 // that is never tested against an injected bug.
-func TestLiesInHistories(t *testing.T) {
+func TestInjectedBugsInHistories(t *testing.T) {
 	for _, m := range checker.Models() {
 		lies, without := unasked[m.Name]
 		if !slices.ContainsFunc(workload.All(), func(w workload.Workload) bool { return w.Model() == m.Name }) {

@@ -13,7 +13,7 @@ import (
 )
 
 // limited lists the stores that are correct within limits, and faulty ones that only real nodes expose.
-var limited = []promise{
+var limited = []guarantee{
 	{"limits-values", "is correct, and refuses values above 8 KiB", checker.Inconclusive, none, "registers", alike},
 	{"limits-values-openly", "declares that limit", checker.Pass, none, "registers", alike},
 	{"guards-its-clock", "is correct, and panics on purpose when its clock jumps", checker.Inconclusive, bigJumps,

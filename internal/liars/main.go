@@ -34,7 +34,7 @@ func main() {
 		os.Exit(1)
 	}
 	lie := os.Getenv("LIE")
-	if !slices.ContainsFunc(slices.Concat(lies, soaked), func(l promise) bool { return l.lie == lie }) {
+	if !slices.ContainsFunc(slices.Concat(lies, soaked), func(l guarantee) bool { return l.lie == lie }) {
 		fmt.Fprintf(os.Stderr, "LIE=%q: unknown injected bug; the table lies in internal/liars/gallery.go lists them\n", lie)
 		os.Exit(254)
 	}
@@ -223,16 +223,16 @@ func begin(path string, log []entry, syncs bool) (keep func(entry) error, err er
 			return nil, err
 		}
 	}
-	folder, err := os.Open(filepath.Dir(path))
+	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return nil, err
 	}
-	defer folder.Close()
+	defer dir.Close()
 	keep = func(e entry) error {
 		if err := write(e); err != nil || !syncs {
 			return err
 		}
 		return disk.Sync()
 	}
-	return keep, errors.Join(disk.Sync(), os.Rename(path+".new", path), folder.Sync())
+	return keep, errors.Join(disk.Sync(), os.Rename(path+".new", path), dir.Sync())
 }

@@ -18,7 +18,7 @@ import (
 
 // reconfigurable lists the stores with a membership API. Their first node accepts a change only while it reaches a
 // majority. The first store is the correct one.
-var reconfigurable = []promise{
+var reconfigurable = []guarantee{
 	{"reconfigures", "is correct, and can change its members", checker.Pass, "swap", "registers", alike},
 	{"pretends-to-reconfigure", "lists changed members, but counts the votes of the original ones", checker.Inconclusive,
 		"swap", "registers", alike},
@@ -27,7 +27,7 @@ var reconfigurable = []promise{
 }
 
 func hasMembershipAPI(lie string) bool {
-	return slices.ContainsFunc(reconfigurable, func(p promise) bool { return p.lie == lie })
+	return slices.ContainsFunc(reconfigurable, func(p guarantee) bool { return p.lie == lie })
 }
 
 // A roster is the first node's view of the members, by address. It is not durable, so these stores must not be killed.

@@ -11,7 +11,7 @@ import (
 )
 
 // partial are faulty stores that do most of their work correctly.
-var partial = []promise{
+var partial = []guarantee{
 	{"freezes-old-keys", "refuses to change keys that were written before a restart", checker.Unavailable, kills,
 		"registers set log append bank queue counter", "they do not return to old keys"},
 	{"single-operations", "refuses every transaction of more than one operation", checker.Unavailable, none, "append",
@@ -94,8 +94,8 @@ func (s *store) distort(e entry, done *history.Event) {
 	case (s.lie == "falls-silent" || s.lie == "no-revisions") && done.F != history.Watch:
 		done.Revision = 0
 	case s.lie == "falls-silent":
-		told, _ := done.Value.(history.List)
-		done.Value = history.ListOf(slices.DeleteFunc(told.Elements(), func(change history.Value) bool {
+		reported, _ := done.Value.(history.List)
+		done.Value = history.ListOf(slices.DeleteFunc(reported.Elements(), func(change history.Value) bool {
 			return change.(history.List).Elements()[0].(history.Int) > silentAfter
 		})...)
 	case s.lie == "one-byte" && done.F == history.Read && number:

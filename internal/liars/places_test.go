@@ -30,8 +30,8 @@ import (
 // A place is where cells run: a command that checks a cluster, and an environment.
 type place struct {
 	command, environment string
-	play                 func(*testing.T, place, cell, uint64) (verdict checker.Verdict, said string)
-	lies                 []promise
+	play                 func(*testing.T, place, cell, uint64) (verdict checker.Verdict, reported string)
+	lies                 []guarantee
 	why                  string // why it runs only these bugs, or none
 }
 
@@ -61,8 +61,8 @@ var (
 )
 
 // except returns the promises without those for the named bugs.
-func except(all []promise, names ...string) []promise {
-	return slices.DeleteFunc(slices.Clone(all), func(p promise) bool { return slices.Contains(names, p.lie) })
+func except(all []guarantee, names ...string) []guarantee {
+	return slices.DeleteFunc(slices.Clone(all), func(p guarantee) bool { return slices.Contains(names, p.lie) })
 }
 
 // seeded maps each workload to a bug for simulated nodes, which is one of the mutant patches.
@@ -74,10 +74,10 @@ var seeded = map[string]string{
 }
 
 // ofRaftnode returns the bugs in seeded as promises, along with promises for the correct node.
-func ofRaftnode() (all []promise) {
+func ofRaftnode() (all []guarantee) {
 	for _, w := range slices.Sorted(maps.Keys(seeded)) {
-		all = append(all, promise{workloads: w, verdict: checker.Pass},
-			promise{lie: seeded[w], workloads: w, verdict: checker.Violation})
+		all = append(all, guarantee{workloads: w, verdict: checker.Pass},
+			guarantee{lie: seeded[w], workloads: w, verdict: checker.Violation})
 	}
 	return all
 }
@@ -125,7 +125,7 @@ func TestLiars(t *testing.T) {
 	}
 	// The cells that make test cannot run in memory come first, since they are the most likely to fail. Sorting by bug
 	// also alternates the environments, which spreads the load.
-	rank := func(o one) int { return slices.IndexFunc(gallery, func(p promise) bool { return p.lie == o.lie }) }
+	rank := func(o one) int { return slices.IndexFunc(gallery, func(p guarantee) bool { return p.lie == o.lie }) }
 	slices.SortStableFunc(all, func(a, b one) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.cell.String(), b.cell.String()))
 	})
@@ -159,17 +159,17 @@ func expect(t *testing.T, p place, c cell) {
 		t.Skip("no Docker daemon")
 	}
 	var verdict checker.Verdict
-	var said string
-	explained := func() bool { return strings.Contains(strings.Join(strings.Fields(said), " "), because[c.lie]) }
+	var reported string
+	explained := func() bool { return strings.Contains(strings.Join(strings.Fields(reported), " "), because[c.lie]) }
 	for _, seed := range c.seeds() { // a busy machine may make a run inconclusive
-		verdict, said = p.play(t, p, c, seed)
+		verdict, reported = p.play(t, p, c, seed)
 		if verdict != checker.Inconclusive || because[c.lie] != "" && explained() {
 			break
 		}
 	}
 	_, name, _ := strings.Cut(t.Name(), "/")
-	require.Equal(t, c.verdict, verdict, "%s\n\nto reproduce it: make liars CELLS='%s'", said, name)
-	require.True(t, explained(), "the output lacks %q:\n%s", because[c.lie], said)
+	require.Equal(t, c.verdict, verdict, "%s\n\nto reproduce it: make liars CELLS='%s'", reported, name)
+	require.True(t, explained(), "the output lacks %q:\n%s", because[c.lie], reported)
 }
 
 // command runs a cell from the command line.
@@ -187,11 +187,11 @@ func command(t *testing.T, p place, c cell, seed uint64) (checker.Verdict, strin
 	} else {
 		arguments = append(arguments, c.lasts().String())
 	}
-	return judge(t, os.Args[0], c, arguments)
+	return check(t, os.Args[0], c, arguments)
 }
 
-// judge runs a coup binary, and returns its verdict and output.
-func judge(t *testing.T, program string, c cell, arguments []string) (checker.Verdict, string) {
+// check runs a coup binary, and returns its verdict and output.
+func check(t *testing.T, program string, c cell, arguments []string) (checker.Verdict, string) {
 	run := exec.Command(program, append(arguments, "--results", t.TempDir())...)
 	run.Env = append(os.Environ(), "LIE="+c.lie)
 	out, err := run.CombinedOutput()
@@ -240,7 +240,7 @@ func inContainers(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, 
 	}
 	// The disk helper restarts the containers before the run. That would trigger these bugs before any fault does.
 	helper := fmt.Sprint("--disk-helper=", !slices.Contains([]string{"gives-up", "read-only", "one-refuses"}, c.lie))
-	return judge(t, os.Args[0], c, []string{"run", helper, "--containers", strings.Join(containers, ","), "--rate", "100",
+	return check(t, os.Args[0], c, []string{"run", helper, "--containers", strings.Join(containers, ","), "--rate", "100",
 		"--workload", c.workload, "--faults", c.faults, "--seed", fmt.Sprint(seed), "--duration", c.lasts().String()})
 }
 
@@ -256,7 +256,7 @@ func simulated(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, str
 		i := slices.IndexFunc(all, func(m mutants.Mutant) bool { return m.Name == c.lie })
 		require.NoError(t, all[i].Build(t.Context(), "../..", mutants.Suite, program))
 	}
-	return judge(t, program, c,
+	return check(t, program, c,
 		[]string{"sweep", "--workload", c.workload, "--first", fmt.Sprint(1000 * seed), "--seeds", "300"})
 }
 
@@ -265,11 +265,11 @@ func inTest(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, string
 	run := exec.Command(os.Args[0], "-test.run", "^TestCell$", "-test.v")
 	run.Env = append(os.Environ(), "CELL="+c.String(), fmt.Sprintf("SEED=%d", seed), "TMPDIR="+t.TempDir())
 	out, _ := run.CombinedOutput() // the test fails if it finds a bug
-	said := regexp.MustCompile(`(\w+) after \d+ operations`).FindSubmatch(out)
-	if said == nil {
+	reported := regexp.MustCompile(`(\w+) after \d+ operations`).FindSubmatch(out)
+	if reported == nil {
 		return checker.Harness, string(out)
 	}
-	return checker.Verdict(said[1]), string(out)
+	return checker.Verdict(reported[1]), string(out)
 }
 
 // TestCell is run by inTest.

@@ -15,7 +15,7 @@ const (
 )
 
 // misreporting are the stores whose responses are unusual or impossible, or reveal nothing.
-var misreporting = []promise{
+var misreporting = []guarantee{
 	{"unsigned-ids", "is correct, and returns IDs from 2^63", checker.Pass, kills, "unique-ids", "they have no IDs"},
 	{"quotes-tokens", "returns fencing tokens as strings, and repeats them after a restart", checker.Violation, kills,
 		"lock", "they have no tokens"},
@@ -30,13 +30,13 @@ var misreporting = []promise{
 }
 
 // deleting lists the bugs that need deletes, which the in-memory runs do not have.
-var deleting = []promise{
+var deleting = []guarantee{
 	{resurrects, "returns the last value of a deleted key on one node", checker.Violation, cuts, "registers",
 		"they have no deletes"},
 }
 
 // soaked lists the bugs that show only across the windows of a soak.
-var soaked = []promise{
+var soaked = []guarantee{
 	{"wraps-ids", "repeats its IDs after 2,500, which is more than one window has", checker.Violation, cuts, "unique-ids",
 		"they have no IDs"},
 }

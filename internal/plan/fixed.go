@@ -93,8 +93,8 @@ func stretch(o *runner.Options, faults []nemesis.Fault, named func(nemesis.Fault
 }
 
 // DropFaults omits the fault types that do not fit into the run's duration, and returns the kept and the omitted ones.
-// It keeps faults in ascending order of priority, and breaks ties at random from the seed. A fault whose priority is 0 is
-// always kept.
+// It keeps faults in ascending order of priority, and breaks ties at random from the seed. A fault whose priority is 0
+// is always kept.
 func DropFaults(o runner.Options, faults []nemesis.Fault, priority func(nemesis.Fault) int,
 	intervalChosen bool) (kept []nemesis.Fault, skipped []nemesis.LeftOut) {
 	lanes := map[string][]nemesis.Fault{"": faults}
@@ -131,8 +131,8 @@ func DropFaults(o runner.Options, faults []nemesis.Fault, priority func(nemesis.
 	return kept, skipped
 }
 
-// Priority returns a fault's priority for DropFaults, lowest first: the faults that the user named, then kill-leader, which
-// is the most informative, then all others.
+// Priority returns a fault's priority for DropFaults, lowest first: the faults that the user named, then kill-leader,
+// which is the most informative, then all others.
 func Priority(f nemesis.Fault, keep func(nemesis.Fault) bool) int {
 	switch {
 	case keep(f):

@@ -28,12 +28,12 @@ func TestACrashPointNeedsTheReportOfTheDisk(t *testing.T) {
 			CrashPoint: &nemesis.CrashPoint{Node: "n1", Hit: &crashpoint.Hit{Point: "rename snap/# to snap/db"}},
 		}}
 		change(&e)
-		doubts := Examine([]nemesis.Event{e}, Run{})
+		discrepancies := Examine([]nemesis.Event{e}, Run{})
 		if want == "" {
-			require.Empty(t, doubts)
+			require.Empty(t, discrepancies)
 		} else {
-			require.Len(t, doubts, 1, want)
-			require.Contains(t, doubts[0].Text, want)
+			require.Len(t, discrepancies, 1, want)
+			require.Contains(t, discrepancies[0].Text, want)
 		}
 	}
 }

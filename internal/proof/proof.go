@@ -14,8 +14,8 @@ import (
 	"coup/nemesis"
 )
 
-// A Doubt is a claim about a fault that the evidence does not support.
-type Doubt struct {
+// A Discrepancy is a claim about a fault that the evidence does not support.
+type Discrepancy struct {
 	ID    int
 	Phase nemesis.Phase // whether the claim is about installing or healing
 	// Missing means that there is no evidence for the claim. Otherwise the evidence contradicts it.
@@ -34,7 +34,7 @@ type Run struct {
 
 // Examine checks every fault that is recorded as installed or healed against its evidence. The events must be in
 // recorded order.
-func Examine(events []nemesis.Event, run Run) (doubts []Doubt) {
+func Examine(events []nemesis.Event, run Run) (discrepancies []Discrepancy) {
 	past := history{run: run, installed: map[int]nemesis.Event{}, pids: map[string][]int{}, left: departures(events, run)}
 	for _, e := range events {
 		v := verifier{Event: e, history: &past}
@@ -49,10 +49,10 @@ func Examine(events []nemesis.Event, run Run) (doubts []Doubt) {
 		if e.End < e.Start {
 			v.contradict("it ended at %s, before it began at %s", at(e.End), at(e.Start))
 		}
-		doubts = append(doubts, v.doubts...)
+		discrepancies = append(discrepancies, v.discrepancies...)
 		past.add(e)
 	}
-	return append(doubts, past.overlaps(events)...)
+	return append(discrepancies, past.overlaps(events)...)
 }
 
 // history is the state accumulated from earlier events.
@@ -89,7 +89,7 @@ func (h *history) add(e nemesis.Event) {
 }
 
 // overlaps reports faults of the same class that were active at the same time, which the scheduler never allows.
-func (h *history) overlaps(events []nemesis.Event) (doubts []Doubt) {
+func (h *history) overlaps(events []nemesis.Event) (discrepancies []Discrepancy) {
 	last := map[string]nemesis.Event{} // the latest heal event, by class
 	for _, e := range events {
 		if e.Phase != nemesis.Heal || e.Result != nemesis.ResultHealed {
@@ -97,28 +97,33 @@ func (h *history) overlaps(events []nemesis.Event) (doubts []Doubt) {
 		}
 		class, begun := nemesis.Recorded(e).Class, h.installed[e.ID]
 		if before, any := last[class]; any && class != "" && begun.Start < before.End {
-			doubts = append(doubts, Doubt{ID: e.ID, Phase: nemesis.Install, Text: fmt.Sprintf(
+			discrepancies = append(discrepancies, Discrepancy{ID: e.ID, Phase: nemesis.Install, Text: fmt.Sprintf(
 				"it began at %s, while %s, of the same class, was active until %s", at(begun.Start),
 				before.Fault, at(before.End))})
 		}
 		last[class] = e
 	}
-	return doubts
+	return discrepancies
 }
 
 // A verifier checks one event.
 type verifier struct {
 	nemesis.Event
 	*history
-	doubts []Doubt
+	discrepancies []Discrepancy
 }
 
-func (v *verifier) doubt(missing bool, format string, arguments ...any) {
-	v.doubts = append(v.doubts, Doubt{ID: v.ID, Phase: v.Phase, Missing: missing, Text: fmt.Sprintf(format, arguments...)})
+func (v *verifier) addDiscrepancy(missing bool, format string, arguments ...any) {
+	v.discrepancies = append(v.discrepancies, Discrepancy{ID: v.ID, Phase: v.Phase, Missing: missing,
+		Text: fmt.Sprintf(format, arguments...)})
 }
 
-func (v *verifier) missing(format string, arguments ...any)    { v.doubt(true, format, arguments...) }
-func (v *verifier) contradict(format string, arguments ...any) { v.doubt(false, format, arguments...) }
+func (v *verifier) missing(format string, arguments ...any) {
+	v.addDiscrepancy(true, format, arguments...)
+}
+func (v *verifier) contradict(format string, arguments ...any) {
+	v.addDiscrepancy(false, format, arguments...)
+}
 
 // name returns the name of the built-in fault, or "" for a custom one.
 func (v *verifier) name() string {

@@ -275,10 +275,10 @@ func TestClaimsAreHeldToTheirEvidence(t *testing.T) {
 	for _, x := range examples {
 		before, install, heal := x.play()
 		require.Empty(t, examine(before, install, heal), x.fault)
-		for doubt, lie := range x.lies {
+		for addDiscrepancy, lie := range x.lies {
 			before, install, heal := x.play()
 			lie(&install, &heal)
-			require.Contains(t, examine(before, install, heal), doubt, x.fault)
+			require.Contains(t, examine(before, install, heal), addDiscrepancy, x.fault)
 		}
 	}
 }
@@ -325,9 +325,9 @@ func TestFaultsOfASystemsOwnAreHeldToTheirKind(t *testing.T) {
 	}
 	death := nemesis.Outcome{Processes: process("n1", "dead", 0)}
 	for name, c := range map[string]struct {
-		kind    *nemesis.Kind
-		install nemesis.Outcome
-		doubt   string // empty for none
+		kind           *nemesis.Kind
+		install        nemesis.Outcome
+		addDiscrepancy string // empty for none
 	}{
 		"any evidence":  {kind(nemesis.ClassOther), death, ""},
 		"no failpoints": {kind(nemesis.ClassDisk), death, ""},
@@ -349,13 +349,13 @@ func TestFaultsOfASystemsOwnAreHeldToTheirKind(t *testing.T) {
 			if len(install.Processes) > 0 {
 				heal.Processes = process("n1", "running", 8)
 			}
-			doubts := Examine([]nemesis.Event{install, heal}, Run{Members: three})
-			if c.doubt == "" {
-				require.Empty(t, doubts)
+			discrepancies := Examine([]nemesis.Event{install, heal}, Run{Members: three})
+			if c.addDiscrepancy == "" {
+				require.Empty(t, discrepancies)
 				return
 			}
-			require.Len(t, doubts, 1)
-			require.Contains(t, doubts[0].Text, c.doubt)
+			require.Len(t, discrepancies, 1)
+			require.Contains(t, discrepancies[0].Text, c.addDiscrepancy)
 		})
 	}
 }

@@ -68,7 +68,7 @@ func zipArchive(folder string, files []file, made time.Time) ([]byte, error) {
 
 // image returns an archive for `docker load` and `podman load`. The image holds both programs, /tmp and a working
 // directory.
-func image(version, processor string, files []file, made time.Time) ([]byte, error) {
+func image(version, architecture string, files []file, made time.Time) ([]byte, error) {
 	inside := []file{{"tmp/", 0o1777, nil}, {"work/", 0o1777, nil}}
 	for _, f := range files {
 		if f.isProgram() {
@@ -82,7 +82,7 @@ func image(version, processor string, files []file, made time.Time) ([]byte, err
 	created := made.UTC()
 	config, err := json.Marshal(oci.Image{
 		Created:  &created,
-		Platform: oci.Platform{OS: "linux", Architecture: processor},
+		Platform: oci.Platform{OS: "linux", Architecture: architecture},
 		Config:   oci.ImageConfig{Entrypoint: []string{"/coup"}, WorkingDir: "/work", Env: []string{"PATH=/"}},
 		RootFS:   oci.RootFS{Type: "layers", DiffIDs: []digest.Digest{digest.FromBytes(layer)}},
 	})
@@ -101,7 +101,7 @@ func image(version, processor string, files []file, made time.Time) ([]byte, err
 
 // debian returns a Debian package that installs the files in their standard locations. The package is an ar archive of
 // the format version, the control fields and the files.
-func debian(version, processor string, files []file, made time.Time) ([]byte, error) {
+func debian(version, architecture string, files []file, made time.Time) ([]byte, error) {
 	var inside []file
 	folders := map[string]bool{}
 	size := 0
@@ -130,7 +130,7 @@ Priority: optional
 Description: verification suite for replicated systems
  coup starts a cluster, runs a workload on it while it injects faults, and
  checks the recorded history. raftnode is the Raft node that it tests.
-`, version, processor, (size+1023)/1024)
+`, version, architecture, (size+1023)/1024)
 	control, err := tarArchive("./", []file{{"control", 0o644, []byte(fields)}}, made)
 	if err != nil {
 		return nil, err

@@ -19,9 +19,9 @@ import (
 )
 
 // A platform is a GOOS and a GOARCH.
-type platform struct{ system, processor string }
+type platform struct{ system, architecture string }
 
-func (p platform) String() string { return p.system + "-" + p.processor }
+func (p platform) String() string { return p.system + "-" + p.architecture }
 
 // programs are built from cmd/.
 var programs = []string{"coup", "raftnode"}
@@ -51,11 +51,11 @@ func main() {
 func release(out, version, list string) error {
 	var platforms []platform
 	for name := range strings.SplitSeq(list, ",") {
-		system, processor, ok := strings.Cut(name, "/")
+		system, architecture, ok := strings.Cut(name, "/")
 		if !ok {
 			return fmt.Errorf("--platforms: %q is not OS/ARCH, such as linux/amd64", name)
 		}
-		platforms = append(platforms, platform{system, processor})
+		platforms = append(platforms, platform{system, architecture})
 	}
 	tagged := true
 	if version == "" {
@@ -98,8 +98,8 @@ func release(out, version, list string) error {
 		return nil
 	}
 	for _, p := range platforms {
-		folder := filepath.Join(work, p.String())
-		if err := build(p, version, folder); err != nil {
+		dir := filepath.Join(work, p.String())
+		if err := build(p, version, dir); err != nil {
 			return err
 		}
 		files, err := builtPrograms(p, work)
@@ -122,11 +122,11 @@ func release(out, version, list string) error {
 		if p.system != "linux" {
 			continue
 		}
-		content, err = debian(packaged, p.processor, files, made)
-		if err := write(fmt.Sprintf("coup_%s_%s.deb", packaged, p.processor), content, err); err != nil {
+		content, err = debian(packaged, p.architecture, files, made)
+		if err := write(fmt.Sprintf("coup_%s_%s.deb", packaged, p.architecture), content, err); err != nil {
 			return err
 		}
-		content, err = image(version, p.processor, files, made)
+		content, err = image(version, p.architecture, files, made)
 		if err := write(name+"-image.tar.gz", content, err); err != nil {
 			return err
 		}
@@ -135,14 +135,14 @@ func release(out, version, list string) error {
 }
 
 // build compiles the programs for a platform like `make build`, and stamps them with the version.
-func build(p platform, version, folder string) error {
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+func build(p platform, version, dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
 	// This -ldflags replaces the one in GOFLAGS, so it repeats -s.
 	compile := exec.Command("go", "build", "-ldflags=-s -X "+stamp.Stamp+"="+version,
-		"-o", folder+string(filepath.Separator), "./cmd/...")
-	compile.Env = append(os.Environ(), "GOOS="+p.system, "GOARCH="+p.processor, "CGO_ENABLED=0",
+		"-o", dir+string(filepath.Separator), "./cmd/...")
+	compile.Env = append(os.Environ(), "GOOS="+p.system, "GOARCH="+p.architecture, "CGO_ENABLED=0",
 		"GOFLAGS="+stamp.BuildFlags)
 	compile.Stderr = os.Stderr
 	if err := compile.Run(); err != nil {
@@ -167,9 +167,9 @@ func builtPrograms(p platform, work string) (files []file, err error) {
 	}
 	for _, program := range programs {
 		add(program+suffix, filepath.Join(work, p.String(), program+suffix))
-		if linux := (platform{"linux", p.processor}); p != linux {
+		if linux := (platform{"linux", p.architecture}); p != linux {
 			if _, missing := os.Stat(filepath.Join(work, linux.String())); missing != nil {
-				return nil, fmt.Errorf("%s needs linux/%s before it in --platforms, because its containers run the Linux binaries", p, p.processor)
+				return nil, fmt.Errorf("%s needs linux/%s before it in --platforms, because its containers run the Linux binaries", p, p.architecture)
 			}
 			add(program+"-"+linux.String(), filepath.Join(work, linux.String(), program))
 		}
@@ -222,25 +222,25 @@ func completions() (files []file, err error) {
 // gitVersion returns the version from git describe. Without any tag that is the commit's hash, and outside a repository
 // it is "devel".
 func gitVersion() (version string, tagged bool) {
-	said, err := exec.Command("git", "describe", "--tags", "--dirty").Output()
+	output, err := exec.Command("git", "describe", "--tags", "--dirty").Output()
 	if tagged = err == nil; !tagged {
-		said, err = exec.Command("git", "describe", "--always", "--dirty").Output()
+		output, err = exec.Command("git", "describe", "--always", "--dirty").Output()
 	}
 	if err != nil {
 		return "devel", false
 	}
-	return strings.TrimPrefix(strings.TrimSpace(string(said)), "v"), tagged
+	return strings.TrimPrefix(strings.TrimSpace(string(output)), "v"), tagged
 }
 
 // epoch returns the modification time for all files: SOURCE_DATE_EPOCH if it is set, and otherwise the commit's time.
 func epoch() (time.Time, error) {
 	text := os.Getenv("SOURCE_DATE_EPOCH")
 	if text == "" {
-		said, err := exec.Command("git", "log", "-1", "--format=%ct").Output()
+		output, err := exec.Command("git", "log", "-1", "--format=%ct").Output()
 		if err != nil {
 			return time.Unix(315532800, 0), nil // 1980, the earliest time that zip can store
 		}
-		text = strings.TrimSpace(string(said))
+		text = strings.TrimSpace(string(output))
 	}
 	seconds, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {

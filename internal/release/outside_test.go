@@ -28,8 +28,8 @@ func TestInstalledOutside(t *testing.T) {
 	})
 	t.Run("an archive", func(t *testing.T) {
 		out, here := t.TempDir(), platform{runtime.GOOS, runtime.GOARCH}
-		require.NoError(t, release(out, "v0.0.1", here.system+"/"+here.processor))
-		archives, err := filepath.Glob(filepath.Join(out, "*-"+here.processor+".tar.gz"))
+		require.NoError(t, release(out, "v0.0.1", here.system+"/"+here.architecture))
+		archives, err := filepath.Glob(filepath.Join(out, "*-"+here.architecture+".tar.gz"))
 		require.NoError(t, err)
 		require.NotEmpty(t, archives)
 		verdict(t, filepath.Dir(unpack(t, archives[0])))
@@ -94,7 +94,7 @@ func unpack(t *testing.T, archive string) (program string) {
 	defer packed.Close()
 	plain, err := gzip.NewReader(packed)
 	require.NoError(t, err)
-	folder := t.TempDir()
+	dir := t.TempDir()
 	for files := tar.NewReader(plain); ; {
 		header, err := files.Next()
 		if errors.Is(err, io.EOF) {
@@ -104,7 +104,7 @@ func unpack(t *testing.T, archive string) (program string) {
 		if header.Typeflag != tar.TypeReg {
 			continue
 		}
-		path := filepath.Join(folder, filepath.FromSlash(header.Name))
+		path := filepath.Join(dir, filepath.FromSlash(header.Name))
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
 		content, err := io.ReadAll(files)
 		require.NoError(t, err)

@@ -23,21 +23,21 @@ type object = map[string]any
 type change struct {
 	inside bool // a simulation settles and compares its nodes itself, so there only the seal reveals the change
 	name   string
-	do     func(t *testing.T, f folder) bool
+	do     func(t *testing.T, f directory) bool
 	// seal means that only the seal on the run's files reveals the change.
 	seal bool
 }
 
 // A folder is a run directory that is being edited.
-type folder struct{ dir string }
+type directory struct{ dir string }
 
-func (f folder) read(t *testing.T, name string) []byte {
+func (f directory) read(t *testing.T, name string) []byte {
 	text, err := os.ReadFile(filepath.Join(f.dir, name))
 	require.NoError(t, err)
 	return text
 }
 
-func (f folder) write(t *testing.T, name string, text []byte) {
+func (f directory) write(t *testing.T, name string, text []byte) {
 	require.NoError(t, os.WriteFile(filepath.Join(f.dir, name), text, 0o600))
 }
 
@@ -49,8 +49,8 @@ func decoded(t *testing.T, text []byte) (o object) {
 }
 
 // lines edits all lines of a file at once.
-func lines(name string, edit func([]string) []string) func(*testing.T, folder) bool {
-	return func(t *testing.T, f folder) bool {
+func lines(name string, edit func([]string) []string) func(*testing.T, directory) bool {
+	return func(t *testing.T, f directory) bool {
 		was := strings.SplitAfter(string(f.read(t, name)), "\n")
 		now := edit(slices.Clone(was[:len(was)-1]))
 		f.write(t, name, []byte(strings.Join(now, "")))
@@ -59,17 +59,17 @@ func lines(name string, edit func([]string) []string) func(*testing.T, folder) b
 }
 
 // each applies edit to every line of a file.
-func each(name string, edit func(object) bool) func(*testing.T, folder) bool {
+func each(name string, edit func(object) bool) func(*testing.T, directory) bool {
 	return some(name, -1, edit)
 }
 
 // one applies edit to the first line that it changes.
-func one(name string, edit func(object) bool) func(*testing.T, folder) bool {
+func one(name string, edit func(object) bool) func(*testing.T, directory) bool {
 	return some(name, 1, edit)
 }
 
-func some(name string, most int, edit func(object) bool) func(*testing.T, folder) bool {
-	return func(t *testing.T, f folder) bool {
+func some(name string, most int, edit func(object) bool) func(*testing.T, directory) bool {
+	return func(t *testing.T, f directory) bool {
 		var all bytes.Buffer
 		count := 0
 		for _, line := range bytes.SplitAfter(f.read(t, name), []byte("\n")) {
@@ -93,8 +93,8 @@ func some(name string, most int, edit func(object) bool) func(*testing.T, folder
 }
 
 // inInfo edits run.json.
-func inInfo(edit func(object) bool) func(*testing.T, folder) bool {
-	return func(t *testing.T, f folder) bool {
+func inInfo(edit func(object) bool) func(*testing.T, directory) bool {
+	return func(t *testing.T, f directory) bool {
 		o := decoded(t, f.read(t, fileInfo))
 		done := edit(o)
 		text, err := json.Marshal(o)
@@ -156,8 +156,8 @@ func plus(field string, n int64) func(object) bool {
 	}
 }
 
-func remove(name string) func(*testing.T, folder) bool {
-	return func(t *testing.T, f folder) bool {
+func remove(name string) func(*testing.T, directory) bool {
+	return func(t *testing.T, f directory) bool {
 		paths, err := filepath.Glob(filepath.Join(f.dir, name))
 		require.NoError(t, err)
 		for _, path := range paths {
@@ -260,7 +260,7 @@ var contradicting = []change{
 	{name: "faults: it was told whom to hit, and hit another", do: each(fileFaults,
 		where(func(o object) bool { return o["fault"] == "kill-leader" }, set("leaders", []string{"n9"})))},
 
-	{name: "status: a commit index goes back", do: func(t *testing.T, f folder) bool {
+	{name: "status: a commit index goes back", do: func(t *testing.T, f directory) bool {
 		return lines(fileObservations, func(all []string) []string {
 			o := decoded(t, []byte(all[len(all)-1]))
 			o["commit"], o["applied"] = 1, 1
@@ -351,8 +351,8 @@ var contradicting = []change{
 
 // harmless lists changes that leave all evidence intact.
 var harmless = []change{
-	{name: "nothing", do: func(*testing.T, folder) bool { return true }},
-	{name: "nothing but the action logs", do: func(*testing.T, folder) bool { return true }},
+	{name: "nothing", do: func(*testing.T, directory) bool { return true }},
+	{name: "nothing but the action logs", do: func(*testing.T, directory) bool { return true }},
 	{name: "reports are gone", do: remove("*.html")},
 	{name: "the verdict is gone", do: remove(fileVerdict)},
 	{name: "lines end as on Windows", do: lines(fileHistory, func(all []string) []string {
@@ -373,12 +373,12 @@ func TestNoChangeOfEvidenceLeavesAPass(t *testing.T) {
 	for _, environment := range environments {
 		original := t.TempDir()
 		require.NoError(t, compat.Unpack("run-"+environment+".tar.gz", original))
-		fresh := func(t *testing.T) folder {
+		fresh := func(t *testing.T) directory {
 			dir := t.TempDir()
 			require.NoError(t, os.CopyFS(dir, os.DirFS(original)))
-			return folder{dir}
+			return directory{dir}
 		}
-		check := func(t *testing.T, f folder) checker.Report {
+		check := func(t *testing.T, f directory) checker.Report {
 			report, err := Check(t.Context(), f.dir)
 			if err != nil {
 				return checker.Report{Verdict: checker.Harness, Reasons: []checker.Reason{{Text: fmt.Sprint(err)}}}
@@ -421,13 +421,13 @@ func TestNoChangeOfEvidenceLeavesAPass(t *testing.T) {
 }
 
 // exists reports whether the nodes of a run kept action logs.
-func exists(f folder) bool {
+func exists(f directory) bool {
 	_, err := os.Stat(filepath.Join(f.dir, actionsOfN1))
 	return err == nil
 }
 
 // unlog makes a run look as if its nodes kept no action logs, which are slow to check.
-func (f folder) unlog(t *testing.T) {
+func (f directory) unlog(t *testing.T) {
 	if !remove("nodes/*/actions.ndjson")(t, f) {
 		return
 	}

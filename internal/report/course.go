@@ -36,13 +36,13 @@ const (
 type stretch struct {
 	Ended endings `json:"counts"`
 	Took  took    `json:"took,omitempty"`
-	// Held is how long each fault was active and each node was leading or silent. It is indexed by inForce, leading or
+	// Held is how long each fault was active and each node was leading or silent. It is indexed by active, leading or
 	// silent, and then by the name of the fault or node.
 	Held [3]map[string]time.Duration `json:"held"`
 }
 
 const (
-	inForce = iota
+	active = iota
 	leading
 	silent
 )
@@ -81,7 +81,7 @@ func (c *Course) Add(run checker.Evidence, at time.Duration) {
 	end := run.Timeline.End
 	for _, f := range run.Faults {
 		if f.Attempt == checker.Installed {
-			c.hold(faultname.Printed(f.Name), at+f.From, at+min(f.To, end), inForce)
+			c.hold(faultname.Printed(f.Name), at+f.From, at+min(f.To, end), active)
 		}
 	}
 	for _, node := range checker.Standings(run.Observations) {
@@ -180,8 +180,8 @@ func drawCourse(c *Course, report checker.Report, end time.Duration) template.HT
 		return ""
 	}
 	d := timeline{report: report, end: end, y: 6}
-	for _, fault := range c.names(inForce) {
-		d.shares(c, fault, share{inForce, "fault", "active"})
+	for _, fault := range c.names(active) {
+		d.shares(c, fault, share{active, "fault", "active"})
 	}
 	d.y += gap
 	bins := c.bins(end)

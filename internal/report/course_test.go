@@ -61,7 +61,7 @@ func TestACourseAddsUpAndStaysSmall(t *testing.T) {
 		require.Equal(t, 55*windows, ok, "final reads are none of the load")
 		require.Equal(t, windows, info)
 		require.Equal(t, [3]map[string]time.Duration{
-			inForce: {"split": each(15), "kill-all": each(10)}, leading: {"n10": each(20), "n2": each(30)},
+			active: {"split": each(15), "kill-all": each(10)}, leading: {"n10": each(20), "n2": each(30)},
 			silent: {"n10": each(40)},
 		}, held)
 		require.Equal(t, []string{"n2", "n10"}, c.names(leading, silent))

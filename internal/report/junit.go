@@ -113,14 +113,14 @@ func writeJUnit(w io.Writer, info Info, report checker.Report) error {
 
 func (s *junitSuite) add(class, name string, verdict checker.Verdict, message string, texts []string) {
 	c := junitCase{Class: s.Name + "." + class, Name: name}
-	told := &junitMessage{Type: string(verdict), Message: message, Text: strings.Join(texts, "\n")}
+	reported := &junitMessage{Type: string(verdict), Message: message, Text: strings.Join(texts, "\n")}
 	switch verdict {
 	case checker.Pass:
 	case checker.Violation, checker.Unavailable:
-		c.Failure = told
+		c.Failure = reported
 		s.Failures++
 	default:
-		c.Error = told
+		c.Error = reported
 		s.Errors++
 	}
 	s.Tests++

@@ -54,7 +54,7 @@ func discardCopy(root, link string) {
 	if os.Remove(link) == nil || hasOriginal(root, link) && os.RemoveAll(link) == nil {
 		return
 	}
-	if dir, err := MakeFolder(filepath.Join(root, recoveredName), time.Now()); err == nil && os.RemoveAll(dir) == nil {
+	if dir, err := MakeDirectory(filepath.Join(root, recoveredName), time.Now()); err == nil && os.RemoveAll(dir) == nil {
 		_ = os.Rename(link, dir)
 	}
 }
@@ -101,8 +101,8 @@ func Latest(root string) (string, error) {
 }
 
 // LatestVerdict returns the directory and report of the latest run in a results directory.
-func LatestVerdict(folder string) (dir string, report checker.Report, err error) {
-	if dir, err = Latest(filepath.Join(folder, "runs")); err == nil {
+func LatestVerdict(directory string) (dir string, report checker.Report, err error) {
+	if dir, err = Latest(filepath.Join(directory, "runs")); err == nil {
 		report, err = LoadVerdict(dir)
 	}
 	return dir, report, err

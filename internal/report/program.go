@@ -70,11 +70,11 @@ func (p *Program) Again(dir string, temporary func() (string, error)) (path stri
 		return "", fmt.Errorf("it tested %s, which %s, and the run directory has no copy", p.Path, became)
 	}
 	defer packed.Close()
-	folder, err := temporary()
+	directory, err := temporary()
 	if err != nil {
 		return "", err
 	}
-	path = filepath.Join(folder, filepath.Base(p.Path))
+	path = filepath.Join(directory, filepath.Base(p.Path))
 	if err := unpack(packed, path, maxProgram); err != nil {
 		return "", fmt.Errorf("%s: %w", packed.Name(), err)
 	}

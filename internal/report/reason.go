@@ -16,15 +16,15 @@ import (
 
 // A reasonView is a reason together with the context that the HTML report shows for it.
 type reasonView struct {
-	N      int // index from 0; the timeline's marker links to it
-	R      checker.Reason
-	Proof  []interval
-	Page   string // relative path of the visualization of its key
-	Run    string // in a series, the report of the run that it comes from
-	Timed  bool   // the reason has a position on this report's timeline
-	Moment string // command that draws the nodes' actions at that time; only for raftnode
-	Logged []Line // node log lines around that time
-	Said   string // SVG diagram of the messages between the nodes
+	N        int // index from 0; the timeline's marker links to it
+	R        checker.Reason
+	Proof    []interval
+	Page     string // relative path of the visualization of its key
+	Run      string // in a series, the report of the run that it comes from
+	Timed    bool   // the reason has a position on this report's timeline
+	Moment   string // command that draws the nodes' actions at that time; only for raftnode
+	Logged   []Line // node log lines around that time
+	Messages string // SVG diagram of the messages between the nodes
 }
 
 // An interval is one operation of a proof, positioned for drawing. Positions preserve order but are not to scale,
@@ -102,7 +102,7 @@ func reasonViews(dir string, info Info, report checker.Report, series bool) (all
 				looked = append(looked, reason.At)
 				one.Logged = loggedNear(dir, info, reason.At)
 				if ActionLogs != nil {
-					one.Said = ActionLogs.Draw(dir, info.Clock, reason.At)
+					one.Messages = ActionLogs.Draw(dir, info.Clock, reason.At)
 				}
 			}
 		}

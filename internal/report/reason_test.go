@@ -16,10 +16,10 @@ import (
 func TestTheProofComesFirst(t *testing.T) {
 	run, _ := record(t, 1)
 	require.NoError(t, run.Close())
-	judged, err := Check(t.Context(), run.Dir())
+	checked, err := Check(t.Context(), run.Dir())
 	require.NoError(t, err)
-	require.NotEmpty(t, judged.Reasons[0].Proof)
-	stamp := started.Add(judged.Reasons[0].At).Format(time.RFC3339Nano)
+	require.NotEmpty(t, checked.Reasons[0].Proof)
+	stamp := started.Add(checked.Reasons[0].At).Format(time.RFC3339Nano)
 	put(t, filepath.Join(run.Dir(), "nodes", "n2", "node.log"), stamp+" <b>at that moment</b>\n"+
 		started.Add(time.Hour).Format(time.RFC3339Nano)+" late\n")
 	_, err = Check(t.Context(), run.Dir())
@@ -36,12 +36,12 @@ func TestTheProofComesFirst(t *testing.T) {
 }
 
 // Catches a page that does not show the actions that the nodes logged.
-func TestAPageHasWhatNodesSaid(t *testing.T) {
+func TestAPageShowsTheMessagesBetweenNodes(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, compat.Unpack("failed.tar.gz", dir))
-	judged, err := Check(t.Context(), dir)
+	checked, err := Check(t.Context(), dir)
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, judged.Verdict)
+	require.Equal(t, checker.Violation, checked.Verdict)
 	require.Contains(t, text(t, dir, fileReport), "Messages between nodes")
 }
 

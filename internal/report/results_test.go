@@ -124,7 +124,7 @@ func TestARunIsRecordedAndChecked(t *testing.T) {
 }
 
 // Catches recorded evidence about a fault that is ignored.
-func TestWhatIsRecordedOfAFaultCounts(t *testing.T) {
+func TestTheRecordedKindOfAFaultCounts(t *testing.T) {
 	for change, want := range map[[2]string]checker.Verdict{
 		{`"result":"installed"`, `"result":"installed","breach":"n1 started with corrupted files"`}: checker.Violation,
 		{`"result":"healed"`, `"result":"healed","breach":"n1 lost a member"`}:                      checker.Violation,
@@ -151,7 +151,7 @@ func TestWhatIsRecordedOfAFaultCounts(t *testing.T) {
 }
 
 // Catches a fault that the nemesis reports as active although the clients' responses prove otherwise.
-func TestWhatADeadNodeAnswersBeliesTheFault(t *testing.T) {
+func TestAResponseOfADeadNodeDisprovesTheFault(t *testing.T) {
 	// kill-starting lets the node run from time to time.
 	for fault, want := range map[string]checker.Verdict{"kill-leader": checker.Harness, "kill-starting": checker.Pass} {
 		run, i := record(t, 0)
@@ -327,7 +327,7 @@ func TestCheckRefusesWhatIsNoRun(t *testing.T) {
 }
 
 // Catches runs that overwrite each other, and a link that does not point to the latest run.
-func TestCreateMakesFoldersAndTheLink(t *testing.T) {
+func TestCreateMakesDirectoriesAndTheLink(t *testing.T) {
 	root := filepath.Join(t.TempDir(), "results", "runs")
 	var dirs []string
 	for range 3 {
@@ -395,7 +395,7 @@ func TestARecipeIsMeasured(t *testing.T) {
 
 // Catches action logs that are never checked, a first sequence number after a restart that is mistaken for a gap, and
 // an incomplete last line that is mistaken for corruption.
-func TestActionLogsAreJudged(t *testing.T) {
+func TestActionLogsAreChecked(t *testing.T) {
 	run, i := record(t, 0)
 	i.Timeline = checker.Timeline{Load: ms(1000), Quiet: ms(20_500), Final: ms(20_900), End: ms(22_000)}
 	require.NoError(t, run.Update(i))
@@ -455,7 +455,7 @@ func TestActionLogsAreJudged(t *testing.T) {
 }
 
 // Catches a run directory that gets a different verdict after a Windows editor saved its files.
-func TestARunsFolderAsWindowsSavesIt(t *testing.T) {
+func TestARunDirectoryAsWindowsSavesIt(t *testing.T) {
 	run, _ := record(t, 0)
 	before, err := Check(t.Context(), run.Dir())
 	require.NoError(t, err)

@@ -181,7 +181,7 @@ type Run struct {
 // Create creates the directory <root>/<name>/<UTC time>, writes run.json into it, and points <root>/latest to it.
 func Create(root string, info Info) (*Run, error) {
 	parent := filepath.Join(root, info.Name)
-	dir, err := MakeFolder(parent, info.Started)
+	dir, err := MakeDirectory(parent, info.Started)
 	if err != nil {
 		return nil, fmt.Errorf("results cannot be written to %s (%w): choose another directory with --results", root, err)
 	}
@@ -216,7 +216,7 @@ func (r *Run) open(name string) (*os.File, error) {
 // CreateSeries creates the directory <root>/<name>/<UTC time> for a series of runs, which Create then creates inside
 // it.
 func CreateSeries(root, name string, at time.Time) (string, error) {
-	dir, err := MakeFolder(filepath.Join(root, name), at)
+	dir, err := MakeDirectory(filepath.Join(root, name), at)
 	if err != nil {
 		return "", fmt.Errorf("results cannot be written to %s (%w): choose another directory with --results", root, err)
 	}
@@ -224,9 +224,9 @@ func CreateSeries(root, name string, at time.Time) (string, error) {
 	return filepath.Abs(dir)
 }
 
-// MakeFolder creates a new directory that is named after a time. Runs that start in the same second get a numeric
+// MakeDirectory creates a new directory that is named after a time. Runs that start in the same second get a numeric
 // suffix.
-func MakeFolder(parent string, at time.Time) (string, error) {
+func MakeDirectory(parent string, at time.Time) (string, error) {
 	if err := os.MkdirAll(parent, 0o755); err != nil {
 		return "", err
 	}

@@ -65,21 +65,21 @@ var seriesPage = template.Must(template.New("series").Funcs(template.FuncMap{
 // Write writes the series' reports to dir: report.html and summary.md for people, and verdict.json, junit.xml and
 // series.json for programs.
 func (s Series) Write(dir string) error {
-	judged := checker.Report{Verdict: s.Verdict, Reasons: []checker.Reason{},
+	checked := checker.Report{Verdict: s.Verdict, Reasons: []checker.Reason{},
 		Stats: checker.Stats{Invoked: s.Ops, OK: s.OK}}
 	for _, f := range s.Findings {
 		reason := checker.Reason{Verdict: f.Verdict, Checker: "runs", Text: f.Name}
 		if len(f.Reasons) > 0 {
 			reason.Text += ": " + f.Reasons[0]
 		}
-		judged.Reasons = append(judged.Reasons, reason)
+		checked.Reasons = append(checked.Reasons, reason)
 	}
 	for _, note := range s.Notes {
-		judged.Reasons = append(judged.Reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: "runs", Text: note})
+		checked.Reasons = append(checked.Reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: "runs", Text: note})
 	}
-	judged.Checkers = []checker.Result{{Name: "runs", Verdict: s.Verdict, Summary: s.Line}}
+	checked.Checkers = []checker.Result{{Name: "runs", Verdict: s.Verdict, Summary: s.Line}}
 	if s.Checked != nil {
-		judged = *s.Checked
+		checked = *s.Checked
 	}
 	info := s.Info
 	info.Schema = schema
@@ -87,10 +87,13 @@ func (s Series) Write(dir string) error {
 	var summary strings.Builder
 	err := summaries.ExecuteTemplate(&summary, "series.tmpl", read)
 	return errors.Join(err,
-		WriteJSON(filepath.Join(dir, fileVerdict), Verdict{schema, judged.Bounded()}),
+		WriteJSON(filepath.Join(dir, fileVerdict), Verdict{schema, checked.Bounded()}),
 		WriteJSON(filepath.Join(dir, FileSeries), info),
 		WriteWhole(Page(dir), func(w io.Writer) error { return seriesPage.Execute(w, read) }),
-		WriteWhole(filepath.Join(dir, fileJUnit), func(w io.Writer) error { return writeJUnit(w, info, format.Texts(judged, format.Readable)) }),
+		WriteWhole(filepath.Join(dir, fileJUnit), func(w io.Writer) error {
+			return writeJUnit(w, info,
+				format.Texts(checked, format.Readable))
+		}),
 		os.WriteFile(filepath.Join(dir, fileSummary), []byte(shortened(summary.String(), mostSummaryBytes)), 0o644),
 	)
 }

@@ -36,10 +36,10 @@ func TestPageOfManyRuns(t *testing.T) {
 	page, err := os.ReadFile(Page(dir))
 	require.NoError(t, err)
 	require.NotContains(t, string(page), "<script>")
-	judged, err := LoadVerdict(dir)
+	checked, err := LoadVerdict(dir)
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, judged.Verdict)
-	require.Len(t, judged.Reasons, 1)
+	require.Equal(t, checker.Violation, checked.Verdict)
+	require.Len(t, checked.Reasons, 1)
 	_, _, err = Load(dir)
 	require.ErrorContains(t, err, "name one of the runs")
 }

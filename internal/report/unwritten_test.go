@@ -16,7 +16,7 @@ import (
 )
 
 // Catches a violation that goes unreported because its report cannot be written.
-func TestAVerdictIsToldWhereNothingCanBeWritten(t *testing.T) {
+func TestAVerdictIsReturnedFromAReadOnlyDirectory(t *testing.T) {
 	run, i := record(t, 2)
 	for _, name := range []string{fileVerdict, fileReport} { // directories block these files, even for root
 		require.NoError(t, os.MkdirAll(filepath.Join(run.Dir(), name, "taken"), 0o755))
@@ -50,25 +50,25 @@ func TestActionLogsAreFoundBelowAnyName(t *testing.T) {
 }
 
 // Catches a requirement of a run that is not enforced because it is never passed to the checkers.
-func TestTheCheckersAreToldWhatARunMustShow(t *testing.T) {
+func TestTheCheckersGetTheRunsRequirements(t *testing.T) {
 	wanted := CheckOptions{
 		MinOps: 1, MinBefore: 2, AllowNoFaults: true, MaxGap: 3, Failover: 5, Restart: 6, Troubled: true, ActionLogs: true,
 		Members: []string{"n1"}, Model: "set", Isolation: "serializable", Client: "client.py",
 		Lease: &checker.LeaseBound{Drift: 4}, LeaseReads: true, Operations: []history.F{history.Read},
 		SelfContained: true, Queue: checker.QueueGuarantee{Delivery: checker.AtLeastOnce}, Start: 7,
 	}
-	from, told := reflect.ValueOf(wanted), reflect.ValueOf((Info{Check: wanted}).options())
+	from, reported := reflect.ValueOf(wanted), reflect.ValueOf((Info{Check: wanted}).options())
 	for i := range from.NumField() {
 		name := from.Type().Field(i).Name
 		require.False(t, from.Field(i).IsZero(), "%s: set it here, too", name)
 		if name != "ActionLogs" { // loadEvidence handles this one
-			require.Equal(t, from.Field(i).Interface(), told.FieldByName(name).Interface(), name)
+			require.Equal(t, from.Field(i).Interface(), reported.FieldByName(name).Interface(), name)
 		}
 	}
 }
 
 // Catches missing action logs that are treated as if they had never been requested.
-func TestMissingActionLogsAreTold(t *testing.T) {
+func TestMissingActionLogsAreReported(t *testing.T) {
 	run, i := record(t, 0)
 	i.Check.ActionLogs = true
 	report, err := run.Check(t.Context(), i)
@@ -77,9 +77,9 @@ func TestMissingActionLogsAreTold(t *testing.T) {
 	require.Contains(t, report.Reasons[0].Text, "The action logs were not checked")
 
 	i.Check.Members = []string{"n1", "n2"}
-	folder := filepath.Join(run.Dir(), "nodes", "n1")
-	require.NoError(t, os.MkdirAll(folder, 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(folder, "actions.ndjson"),
+	directory := filepath.Join(run.Dir(), "nodes", "n1")
+	require.NoError(t, os.MkdirAll(directory, 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(directory, "actions.ndjson"),
 		[]byte(`{"number":1,"time":0,"kind":"start","node":"n1","term":1}`+"\n"), 0o600))
 	report, err = run.Check(t.Context(), i)
 	require.NoError(t, err)

@@ -94,11 +94,11 @@ func Markdown(kinds []Kind) string {
 			if r.Kind != kind {
 				continue
 			}
-			says := r.Says
+			message := r.Says
 			if r.From != "" {
-				says += " (" + r.From + ")"
+				message += " (" + r.From + ")"
 			}
-			fmt.Fprintf(&b, "| %s | %s |\n", r.Name, says)
+			fmt.Fprintf(&b, "| %s | %s |\n", r.Name, message)
 		}
 		b.WriteString("\n")
 	}
@@ -107,11 +107,11 @@ func Markdown(kinds []Kind) string {
 
 // Passes returns a Markdown table of whether a pass at each isolation level is a proof.
 func Passes() string {
-	said := map[bool]string{true: "the history is valid", false: "no anomaly was found"}
+	reported := map[bool]string{true: "the history is valid", false: "no anomaly was found"}
 	var b strings.Builder
 	b.WriteString("| isolation level | a pass on lists means | a pass on registers means |\n|---|---|---|\n")
 	for _, l := range txn.Levels() {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", l.Name, said[l.Proves(true)], said[l.Proves(false)])
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", l.Name, reported[l.Proves(true)], reported[l.Proves(false)])
 	}
 	return b.String()
 }

@@ -263,7 +263,8 @@ func TestAFaultsOwnViolationStopsTheRun(t *testing.T) {
 func playOwn(own strategy.Strategy) (*loop, []nemesis.Event) {
 	a := newAdaptiveTest("kill-leader", "kill-all", "compact")
 	recorded := new(memoryRecorder)
-	l := newLoop(a.world, a.options, subject{nodes: a.world.nodes, strategies: []strategy.Strategy{own}}, a.faults, recorded, nil)
+	l := newLoop(a.world, a.options, subject{nodes: a.world.nodes, strategies: []strategy.Strategy{own}}, a.faults,
+		recorded, nil)
 	l.run()
 	return l, slices.DeleteFunc(recorded.faults, func(e nemesis.Event) bool { return e.Phase != nemesis.Install })
 }

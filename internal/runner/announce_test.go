@@ -25,15 +25,15 @@ func TestAViolationIsNamedWhileTheRunGoesOn(t *testing.T) {
 		Value: history.Int(7)}))
 	require.NoError(t, run.Flush())
 
-	var told failureList
-	a := &announcer{Observer: Silent{}, to: &told, dir: run.Dir()}
+	var reported failureList
+	a := &announcer{Observer: Silent{}, to: &reported, dir: run.Dir()}
 	a.Progress(Progress{Now: time.Minute})
 	require.Zero(t, a.tries, "a healthy run must not pay for checks")
-	for now := time.Minute; len(told) == 0 && now < 24*time.Hour; now += time.Second {
+	for now := time.Minute; len(reported) == 0 && now < 24*time.Hour; now += time.Second {
 		a.Progress(Progress{Now: now, Violation: &checker.LiveViolation{}})
 		time.Sleep(time.Millisecond)
 	}
 	a.close()
-	require.Len(t, told, 1)
-	require.Equal(t, known.Link, told[0].Known)
+	require.Len(t, reported, 1)
+	require.Equal(t, known.Link, reported[0].Known)
 }

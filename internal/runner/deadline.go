@@ -48,14 +48,14 @@ func (d deadline) excuse() string {
 	return checker.Excuse(d.loop.stalled()-d.stalledAtBegin, d.loop.world.Now()-d.begun)
 }
 
-// reportUnavailable records that a healthy cluster made no progress. If the machine stalled in the meantime, the finding is only
-// inconclusive.
+// reportUnavailable records that a healthy cluster made no progress. If the machine stalled in the meantime, the
+// finding is only inconclusive.
 func (d deadline) reportUnavailable(format string, args ...any) {
 	d.loop.addFinding(&d.loop.unavailable, d.excuse(), format, args...)
 }
 
-// addFinding appends a message to a list of findings. If there is an excuse, the message goes to l.excused instead, which
-// ends the run as inconclusive.
+// addFinding appends a message to a list of findings. If there is an excuse, the message goes to l.inconclusive
+// instead, which ends the run as inconclusive.
 func (l *loop) addFinding(to *[]string, excuse, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if excuse != "" {

@@ -37,7 +37,8 @@ func TestANodeThatDoesNotStartIsTriedAgain(t *testing.T) {
 
 // Catches a node that cannot start with its own files, and is excused by corruption that has already been reverted.
 func TestDamageThatIsBeingHealedExplainsNoExit(t *testing.T) {
-	damage := &schedule.Active{Install: nemesis.Event{Outcome: nemesis.Outcome{Targets: []string{"n1"}, Damage: new(nemesis.Damage)}}}
+	damage := &schedule.Active{Install: nemesis.Event{Outcome: nemesis.Outcome{Targets: []string{"n1"},
+		Damage: new(nemesis.Damage)}}}
 	s := &injector{lanes: []*lane{{Lane: &schedule.Lane{Active: damage}, fault: "flip-bits"}}}
 	require.Equal(t, "flip-bits", s.acting("n2"))
 	damage.Healing = true

@@ -74,8 +74,8 @@ type firstStarts struct {
 	phases *loop
 }
 
-// crashFirstStarts runs the faults that act during the first start, and leaves a healthy cluster that no client has used
-// yet. It returns false if it cannot provide such a cluster.
+// crashFirstStarts runs the faults that act during the first start, and leaves a healthy cluster that no client has
+// used yet. It returns false if it cannot provide such a cluster.
 func (r *running) crashFirstStarts(ctx context.Context, world *realtime, l *loop) bool {
 	l.lastID = schedule.LastID(r.Options.Spec(r.Faults).Plan())
 	s := &firstStarts{running: r, world: world, phases: l, scene: nemesis.Scene{Cluster: r.cluster, View: world}}

@@ -97,8 +97,8 @@ func (m *monitor) leader() (node string, term uint64) {
 	return node, term
 }
 
-// unresponsive returns a message about a node that did not respond, or "" if all did. It is the only check for systems whose
-// nodes do not report a leader.
+// unresponsive returns a message about a node that did not respond, or "" if all did. It is the only check for systems
+// whose nodes do not report a leader.
 func unresponsive(round []checker.Observation) string {
 	if len(round) == 0 {
 		return "no node has been queried yet"
@@ -111,8 +111,8 @@ func unresponsive(round []checker.Observation) string {
 	return ""
 }
 
-// disagreement returns why the nodes do not agree on a leader yet, or "" if they do. All nodes, including the leader, must
-// name the same leader in the same term.
+// disagreement returns why the nodes do not agree on a leader yet, or "" if they do. All nodes, including the leader,
+// must name the same leader in the same term.
 func disagreement(round []checker.Observation) string {
 	if why := unresponsive(round); why != "" {
 		return why
@@ -136,8 +136,8 @@ func disagreement(round []checker.Observation) string {
 	return ""
 }
 
-// divergence returns why the nodes have not converged yet, or "" if they have. They must agree on a leader, and must have
-// applied everything that any node reports as committed.
+// divergence returns why the nodes have not converged yet, or "" if they have. They must agree on a leader, and must
+// have applied everything that any node reports as committed.
 func divergence(round []checker.Observation) string {
 	if why := disagreement(round); why != "" {
 		return why

@@ -12,14 +12,14 @@ import (
 
 // A NodeFlagError reports that a node refused to start with an argument that the user supplied.
 type NodeFlagError struct {
-	Flag string
-	Of   string // where the argument came from: --node-flag= or the system file
-	Node string // the node that rejected it
-	Said string // the node's error message
+	Flag    string
+	Of      string // where the argument came from: --node-flag= or the system file
+	Node    string // the node that rejected it
+	Message string // the node's error message
 }
 
 func (e *NodeFlagError) Error() string {
-	return fmt.Sprintf("%s%s: %s does not start with this flag: %s", e.Of, e.Flag, e.Node, e.Said)
+	return fmt.Sprintf("%s%s: %s does not start with this flag: %s", e.Of, e.Flag, e.Node, e.Message)
 }
 
 // isFlag returns a function that reports whether a word of an error message is the named flag, ignoring quotes,
@@ -35,22 +35,22 @@ func isFlag(flag string) func(word string) bool {
 // the node exited before the workload started and its last message names the argument. found is the finding for the
 // exit.
 func (r *running) refused(death cluster.Death, found checker.Reason) error {
-	said, denied := r.exitRules().Complaint(death)
-	if r.info.Timeline.Load > 0 || found.Verdict != checker.Harness || said == "" {
+	response, denied := r.exitRules().Complaint(death)
+	if r.info.Timeline.Load > 0 || found.Verdict != checker.Harness || response == "" {
 		return nil
 	}
 	for _, flag := range r.Options.NodeFlags {
 		name, _, _ := strings.Cut(strings.TrimLeft(flag, "-"), "=")
-		if name != "" && strings.Contains(said, name) {
-			return &NodeFlagError{Of: "--node-flag=", Flag: flag, Node: death.Node, Said: said}
+		if name != "" && strings.Contains(response, name) {
+			return &NodeFlagError{Of: "--node-flag=", Flag: flag, Node: death.Node, Message: response}
 		}
 	}
 	if own, has := r.System.(systems.OwnArguments); has && !denied {
 		for _, argument := range own.Arguments() {
 			flag, _, _ := strings.Cut(argument, "=")
 			if name := strings.TrimLeft(flag, "-"); name != "" && name != flag &&
-				slices.ContainsFunc(strings.Fields(said), isFlag(name)) {
-				return &NodeFlagError{Of: "start in the system file: ", Flag: argument, Node: death.Node, Said: said}
+				slices.ContainsFunc(strings.Fields(response), isFlag(name)) {
+				return &NodeFlagError{Of: "start in the system file: ", Flag: argument, Node: death.Node, Message: response}
 			}
 		}
 	}

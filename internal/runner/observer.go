@@ -73,7 +73,8 @@ type Progress struct {
 // publishEvery is how often a run writes its progress to its directory.
 const publishEvery = 500 * time.Millisecond
 
-// PublishProgress returns an Observer that passes all events to o, and also writes the progress to dir for `coup serve`.
+// PublishProgress returns an Observer that passes all events to o, and also writes the progress to dir for `coup
+// serve`.
 func PublishProgress(o Observer, dir string) Observer { return &publisher{Observer: o, dir: dir} }
 
 // publisher is an Observer that also writes the progress of a run or soak to a directory, for `coup serve`.

@@ -105,7 +105,8 @@ func (l *loop) load() workload.Load {
 	})
 	l.listener, _ = g.(workload.Listener)
 	warm := l.deadline(o.WarmUp)
-	for warm.drive(g); !l.serves() && !l.hasBackgroundFaults() && !l.broken() && warm.lasts < warmUps*o.WarmUp; warm.drive(g) {
+	for warm.drive(g); !l.serves() && !l.hasBackgroundFaults() && !l.broken() &&
+		warm.lasts < warmUps*o.WarmUp; warm.drive(g) {
 		warm.lasts += o.WarmUp
 		l.left += o.WarmUp
 	}

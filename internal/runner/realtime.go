@@ -111,8 +111,8 @@ func (w *realtime) queryStatuses(ctx context.Context) []checker.Observation {
 	return stillPresent(round, w.cluster.Nodes())
 }
 
-// stillPresent drops the responses of nodes that were removed or wiped during the request, because such a response may be
-// from before or after the change.
+// stillPresent drops the responses of nodes that were removed or wiped during the request, because such a response may
+// be from before or after the change.
 func stillPresent(round []checker.Observation, now []cluster.Node) []checker.Observation {
 	return slices.DeleteFunc(round, func(o checker.Observation) bool {
 		return !slices.ContainsFunc(now, func(n cluster.Node) bool { return n.ID == o.Node && n.Wiped == o.Wiped })
@@ -128,11 +128,11 @@ func (w *realtime) Ask(ctx context.Context, node string) (nemesis.Standing, erro
 		if n.ID != node {
 			continue
 		}
-		said := w.observe(ctx, n)
-		if said.Error != "" {
-			return nemesis.Standing{}, errors.New(said.Error)
+		response := w.observe(ctx, n)
+		if response.Error != "" {
+			return nemesis.Standing{}, errors.New(response.Error)
 		}
-		return nemesis.Standing{Leader: said.Leader, Commit: said.Commit, Applied: said.Applied}, nil
+		return nemesis.Standing{Leader: response.Leader, Commit: response.Commit, Applied: response.Applied}, nil
 	}
 	return nemesis.Standing{}, fmt.Errorf("there is no %s", node)
 }

@@ -212,18 +212,18 @@ func TestResponsesOfRemovedNodesAreIgnored(t *testing.T) {
 			return checker.Observation{Node: node.ID, Role: "follower", Term: 3, Leader: "n1"}
 		})
 	t.Cleanup(w.Close)
-	said := func() (all []string) {
+	response := func() (all []string) {
 		for _, o := range w.queryStatuses(t.Context()) {
 			all = append(all, fmt.Sprintf("%s wiped %d", o.Node, o.Wiped))
 		}
 		return all
 	}
-	require.Equal(t, []string{"n1 wiped 0", "n2 wiped 1", "n3 wiped 0"}, said())
+	require.Equal(t, []string{"n1 wiped 0", "n2 wiped 1", "n3 wiped 0"}, response())
 	w.observe = func(_ context.Context, node cluster.Node) checker.Observation {
 		if node.ID == "n1" {
 			nodes = []cluster.Node{{ID: "n1"}, {ID: "n2", Wiped: 2}}
 		}
 		return checker.Observation{Node: node.ID, Role: "follower", Term: 3, Leader: "n1"}
 	}
-	require.Equal(t, []string{"n1 wiped 0"}, said())
+	require.Equal(t, []string{"n1 wiped 0"}, response())
 }

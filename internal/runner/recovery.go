@@ -10,7 +10,8 @@ import (
 	"coup/workload"
 )
 
-// successes records which operations succeeded, and at which nodes, before the first fault and during the recovery check.
+// successes records which operations succeeded, and at which nodes, before the first fault and during the recovery
+// check.
 type successes struct {
 	before, since checker.Work
 	disturbed     bool          // a fault has been injected, or the workload is over
@@ -45,9 +46,9 @@ func (w *successes) count(done *history.Op, hasBackgroundFaults bool) {
 	}
 }
 
-// checkRecovery runs the recovery check. With all faults healed, it keeps the clients running until every operation type
-// has succeeded again and every node that served before serves again. This also detects a node that stopped serving
-// without a fault. If something never succeeds, the checker decides what that means.
+// checkRecovery runs the recovery check. With all faults healed, it keeps the clients running until every operation
+// type has succeeded again and every node that served before serves again. This also detects a node that stopped
+// serving without a fault. If something never succeeds, the checker decides what that means.
 func (l *loop) checkRecovery(load workload.Load) {
 	l.timeline.Again = l.world.Now()
 	l.phase()

@@ -93,14 +93,14 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 	return r.conclude(killCtx)
 }
 
-// ResourceName returns the name for the resources that a run creates on the machine. It includes the process ID, so that
-// runs that start in the same second get different names.
+// ResourceName returns the name for the resources that a run creates on the machine. It includes the process ID, so
+// that runs that start in the same second get different names.
 func ResourceName(name string, at time.Time) string {
 	return fmt.Sprintf("%s-%s-%d", name, at.UTC().Format("20060102t150405"), os.Getpid())
 }
 
-// IsolateKeys gives the run a unique key prefix if it attaches to existing nodes. Otherwise values from earlier runs would
-// look like values that no client wrote.
+// IsolateKeys gives the run a unique key prefix if it attaches to existing nodes. Otherwise values from earlier runs
+// would look like values that no client wrote.
 func (s *Setup) IsolateKeys(now time.Time) {
 	if s.System != nil && s.System.Traits().Attached != nil {
 		s.Options.KeyPrefix = "k" + strconv.FormatInt(now.UnixMilli(), 36) + "-"

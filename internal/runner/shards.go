@@ -28,8 +28,8 @@ func leadersOf(round []checker.Observation, shard string) []string {
 		func(o checker.Observation) bool { return !slices.Contains(o.Of, shard) }))
 }
 
-// shardDisagreement returns a message about a shard with several leaders or a node that follows no current leader, or "" if there
-// is neither.
+// shardDisagreement returns a message about a shard with several leaders or a node that follows no current leader, or
+// "" if there is neither.
 func shardDisagreement(round []checker.Observation, shards []string) string {
 	for _, shard := range shards {
 		if all := leadersOf(round, shard); len(all) > 1 {
@@ -44,8 +44,8 @@ func shardDisagreement(round []checker.Observation, shards []string) string {
 	return ""
 }
 
-// A shardView is one fault's View of a system in which each shard may have its own leader. The fault sees the leaders of
-// one shard only, for its whole duration. Successive faults get successive shards.
+// A shardView is one fault's View of a system in which each shard may have its own leader. The fault sees the leaders
+// of one shard only, for its whole duration. Successive faults get successive shards.
 type shardView struct {
 	*realtime
 	turn int

@@ -91,15 +91,15 @@ func TestAWorldThatDoesNotSettle(t *testing.T) {
 
 // Catches a cluster with background faults that is required to make progress like a healthy one.
 func TestBackgroundFaultsExcuseMissingProgress(t *testing.T) {
-	judge := func(trouble ...string) checker.Verdict {
+	check := func(background ...string) checker.Verdict {
 		w := &fakeSimulation{fakeWorld: newFakeWorld()}
 		w.at(10*time.Second, func() { w.refuse = func(int) bool { return w.now < 35*time.Second } })
 		trial := Trial{Options: testOptions(), World: w}
-		trial.Options.Trouble = trouble
+		trial.Options.Trouble = background
 		return trial.Judge(t.Context(), trial.Play(t.Context())).Verdict
 	}
-	require.Equal(t, checker.Unavailable, judge())
-	require.Equal(t, checker.Pass, judge("crashes"))
+	require.Equal(t, checker.Unavailable, check())
+	require.Equal(t, checker.Pass, check("crashes"))
 }
 
 // Catches an interrupt that goes unnoticed in virtual time.

@@ -17,9 +17,9 @@ const (
 	jumpFrom = time.Second
 )
 
-// A stallDetector detects stalls: periods in which this process got no CPU time, and the nodes probably got none either.
-// It also detects jumps of the wall clock, which occur when a suspended machine wakes up. A nil standstill detects
-// nothing, which suits virtual time.
+// A stallDetector detects stalls: periods in which this process got no CPU time, and the nodes probably got none
+// either. It also detects jumps of the wall clock, which occur when a suspended machine wakes up. A nil standstill
+// detects nothing, which suits virtual time.
 type stallDetector struct {
 	begun time.Time // has a monotonic reading
 	ended chan struct{}

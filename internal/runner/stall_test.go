@@ -28,7 +28,8 @@ func (f freezer) Step(s Step) {
 func TestAStallExtendsDeadlines(t *testing.T) {
 	for _, step := range []string{"wait for a leader", "warm up", "heal", "wait to settle", "final reads"} {
 		w, recorded := newFakeWorld(), &memoryRecorder{}
-		l := newLoop(w, testOptions(), subject{nodes: w.nodes}, nil, recorded, freezer{world: w, step: step, length: 2 * time.Minute})
+		l := newLoop(w, testOptions(), subject{nodes: w.nodes}, nil, recorded,
+			freezer{world: w, step: step, length: 2 * time.Minute})
 		l.run()
 		require.Empty(t, l.found(), step)
 		require.Empty(t, l.problems, step)

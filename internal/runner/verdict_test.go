@@ -65,17 +65,17 @@ func TestClientsContradictAFalseProof(t *testing.T) {
 // crashing is a cluster whose only node has exited on its own.
 type crashing struct {
 	inprocess.Cluster
-	said string // logged instead of a panic
+	response string // logged instead of a panic
 }
 
 func (c crashing) Unexpected() []cluster.Death {
-	said := cmp.Or(c.said, "panic: index out of range")
-	return []cluster.Death{{Node: "n1", Exit: "exit status 2", Log: []string{said}}}
+	response := cmp.Or(c.response, "panic: index out of range")
+	return []cluster.Death{{Node: "n1", Exit: "exit status 2", Log: []string{response}}}
 }
 
 // Catches an unknown node argument that is blamed on the suite or the system, and a crash that is blamed on the user.
 func TestANodeThatRefusesItsArguments(t *testing.T) {
-	for said, mistake := range map[string]bool{
+	for response, mistake := range map[string]bool{
 		"unknown flag: --electoin-timeout":       true,
 		"panic: --electoin-timeout of a nil map": false,
 		"listen: address already in use":         false,
@@ -84,16 +84,18 @@ func TestANodeThatRefusesItsArguments(t *testing.T) {
 		o.NodeFlags = []string{"--trace", "--electoin-timeout=3s"}
 		done, err := Run(t.Context(), t.Context(), Setup{
 			Options: o, System: inprocess.NewRegisters(), Observer: Silent{},
-			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return crashing{said: said}, nil },
+			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) {
+				return crashing{response: response}, nil
+			},
 		})
 		if !mistake {
 			require.NoError(t, err)
-			require.Contains(t, done.Report.Reasons[0].Text, said)
+			require.Contains(t, done.Report.Reasons[0].Text, response)
 			continue
 		}
 		var refused *NodeFlagError
 		require.ErrorAs(t, err, &refused)
-		require.Equal(t, "--node-flag=--electoin-timeout=3s: n1 does not start with this flag: "+said, err.Error())
+		require.Equal(t, "--node-flag=--electoin-timeout=3s: n1 does not start with this flag: "+response, err.Error())
 	}
 }
 
@@ -104,7 +106,7 @@ func (described) Arguments() []string { return []string{"./server", "--nonsense=
 
 // Catches a mistake in a system file that is blamed on the suite, and a machine problem that is blamed on the file.
 func TestANodeThatRefusesTheArgumentsOfItsFile(t *testing.T) {
-	for said, mistake := range map[string]bool{
+	for response, mistake := range map[string]bool{
 		"unknown flag: --nonsense":                  true,
 		"flag provided but not defined: -nonsense":  true,
 		"error: unexpected argument '--nonsense=3'": true,
@@ -113,10 +115,12 @@ func TestANodeThatRefusesTheArgumentsOfItsFile(t *testing.T) {
 	} {
 		done, err := Run(t.Context(), t.Context(), Setup{
 			Options: oneSecondOptions(t), System: described{inprocess.NewRegisters()}, Observer: Silent{},
-			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return crashing{said: said}, nil },
+			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) {
+				return crashing{response: response}, nil
+			},
 		})
 		if mistake {
-			require.EqualError(t, err, "start in the system file: --nonsense=3: n1 does not start with this flag: "+said)
+			require.EqualError(t, err, "start in the system file: --nonsense=3: n1 does not start with this flag: "+response)
 			continue
 		}
 		require.NoError(t, err)

@@ -35,7 +35,8 @@ type adaptive struct {
 	unavailable  []string              // follow-ups that a strategy asked for, but that the run does not have
 }
 
-// Required returns the faults that an adaptive run must test: one that forces a failover, and those that the user named.
+// Required returns the faults that an adaptive run must test: one that forces a failover, and those that the user
+// named.
 func Required(faults []nemesis.Fault, named func(nemesis.Fault) bool) (required []string) {
 	all := nemesis.Names(faults)
 	for _, name := range slices.Concat(failoverFaults, all) {

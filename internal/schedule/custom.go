@@ -9,7 +9,8 @@ import (
 	"coup/nemesis/strategy"
 )
 
-// CheckStrategies returns an error if one of a system's strategies could never be played. own holds the system's faults.
+// CheckStrategies returns an error if one of a system's strategies could never be played. own holds the system's
+// faults.
 func CheckStrategies(strategies []strategy.Strategy, own []nemesis.Fault) error {
 	for i, s := range strategies {
 		joined := slices.ContainsFunc(own, func(f nemesis.Fault) bool { return f.Strategy == s.Name })
@@ -24,7 +25,8 @@ func CheckStrategies(strategies []strategy.Strategy, own []nemesis.Fault) error 
 			return fmt.Errorf("the strategy %q has no first move: list one in its field First", s.Name)
 		}
 		for _, m := range s.First {
-			if f, builtIn := nemesis.Find(m.Fault); !(builtIn && f.Name == m.Fault) && !slices.Contains(nemesis.Names(own), m.Fault) {
+			if f, builtIn := nemesis.Find(m.Fault); !(builtIn && f.Name == m.Fault) &&
+				!slices.Contains(nemesis.Names(own), m.Fault) {
 				return fmt.Errorf("the strategy %q starts with the unknown fault %q: see coup faults", s.Name, m.Fault)
 			}
 		}

@@ -22,7 +22,8 @@ func (f *fixed) mayDeviate(now time.Duration) bool {
 // earlier would prove neither. A system's failover time is shorter than its fault window.
 func (f *fixed) awaitsRecovery(l *Lane, now time.Duration) bool {
 	a := l.Active
-	if a == nil || a.Healing || a.Install.Result != nemesis.ResultInstalled || !f.coverage.rows[a.Install.Fault].KeepsQuorum {
+	if a == nil || a.Healing || a.Install.Result != nemesis.ResultInstalled ||
+		!f.coverage.rows[a.Install.Fault].KeepsQuorum {
 		return false
 	}
 	overlaps := slices.ContainsFunc(f.lanes, func(other *Lane) bool { return other != l && !other.Idle() })
@@ -45,7 +46,8 @@ func (f *fixed) extends(l *Lane, now time.Duration) bool {
 	case now >= f.start+l.current.HealAt+maxExtension*(l.current.HealAt-l.current.At):
 		return false
 	}
-	plan := f.coverage.plans[slices.IndexFunc(f.coverage.plans, func(p checker.Plan) bool { return p.Fault == l.current.Fault })]
+	i := slices.IndexFunc(f.coverage.plans, func(p checker.Plan) bool { return p.Fault == l.current.Fault })
+	plan := f.coverage.plans[i]
 	plan.Joint = false // a longer fault does not help with joint-consensus coverage
 	return f.coverage.unmet(plan)
 }

@@ -66,8 +66,8 @@ func (p *pacer) enqueue(entry nemesis.Planned, hold strategy.Hold) {
 	p.lane.plan, p.hold = append(p.lane.plan, entry), hold
 }
 
-// next returns the enqueued fault if it is due, and then shapes the load for it. It bounds the wait for an optional disk
-// fault, and aims a follow-up at the targets of the fault that it follows.
+// next returns the enqueued fault if it is due, and then shapes the load for it. It bounds the wait for an optional
+// disk fault, and aims a follow-up at the targets of the fault that it follows.
 func (p *pacer) next(now time.Duration) (*Step, time.Duration) {
 	entry, at := p.lane.due(p.start, now)
 	if entry == nil {
@@ -98,7 +98,8 @@ func (p *pacer) Injected(l *Lane, e nemesis.Event, _ time.Duration) {
 		p.load.endFocusAt(workload.Never)
 	}
 	p.previous, p.targets[e.ID], p.progress = e, e.Targets, newProgress(e.End+p.hold.AtLeast)
-	p.window, p.tested = checker.CoverageRow{Fault: e.Fault, KeepsQuorum: p.plans[e.Fault].KeepsQuorum, Windows: 1, Owed: 1,
+	p.window, p.tested = checker.CoverageRow{Fault: e.Fault, KeepsQuorum: p.plans[e.Fault].KeepsQuorum, Windows: 1,
+		Owed:  1,
 		Under: checker.Tries{}}, false
 }
 

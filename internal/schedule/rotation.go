@@ -11,7 +11,8 @@ import (
 	"coup/nemesis/strategy"
 )
 
-// A rotation divides a run's time among the strategies by their shares, and a strategy's episodes among its first moves.
+// A rotation divides a run's time among the strategies by their shares, and a strategy's episodes among its first
+// moves.
 type rotation struct {
 	random   *rand.Rand
 	turns    []*turn
@@ -95,7 +96,8 @@ func (r *rotation) shuffle() {
 }
 
 // next returns the strategy that is furthest behind its share, and its next first move. It returns nil if no fault is
-// left. A strategy that has had no episode yet gets a last call when the time left is about to become too short for one.
+// left. A strategy that has had no episode yet gets a last call when the time left is about to become too short for
+// one.
 func (r *rotation) next(elapsed, left time.Duration) (*turn, move) {
 	r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return len(t.First) == 0 })
 	if len(r.turns) == 0 {

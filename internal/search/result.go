@@ -175,7 +175,7 @@ func (r *Result) publish(unfinished string) {
 	root := filepath.Join(r.setup.Options.Results, "runs")
 	var err error
 	if r.Dir == "" {
-		r.Dir, err = report.MakeFolder(filepath.Join(root, r.setup.Options.Name), r.started)
+		r.Dir, err = report.MakeDirectory(filepath.Join(root, r.setup.Options.Name), r.started)
 	}
 	r.Report = r.combine(unfinished)
 	info, noInfo := r.setup.Info(r.started)

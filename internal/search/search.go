@@ -149,16 +149,16 @@ type watchdog struct {
 	stop     func()
 	patience time.Duration // how long the workload may go without a success
 
-	told    []string // the signatures that the observer has been told of
-	ok      int
-	okAt    time.Duration
-	stalled bool
+	reported []string // the signatures that the observer has been told of
+	ok       int
+	okAt     time.Duration
+	stalled  bool
 }
 
 // Failure implements runner.FailureObserver.
 func (w *watchdog) Failure(f checker.Failure) {
-	if inner, ok := w.Observer.(runner.FailureObserver); ok && !slices.Contains(w.told, f.Signature) {
-		w.told = append(w.told, f.Signature)
+	if inner, ok := w.Observer.(runner.FailureObserver); ok && !slices.Contains(w.reported, f.Signature) {
+		w.reported = append(w.reported, f.Signature)
 		inner.Failure(f)
 	}
 }

@@ -22,8 +22,8 @@ import (
 	"coup/internal/runner"
 )
 
-// Drawn is the run that a seed selects.
-type Drawn struct {
+// Choice is the run that a seed selects.
+type Choice struct {
 	Options   runner.Options
 	Arguments []string // the coup arguments that execute it
 }
@@ -31,7 +31,7 @@ type Drawn struct {
 // A Series configures a sweep on real nodes.
 type Series struct {
 	Environment string
-	Draw        func(seed uint64) Drawn
+	Choose      func(seed uint64) Choice
 	First       uint64 // the first seed
 	Seeds       int    // 0 for as many as the budget allows
 	Workers     int    // number of concurrent runs
@@ -149,8 +149,8 @@ func (r *Report) add(one Run) {
 
 // once executes the run of a seed in a child process. It removes the run's directory if it passed.
 func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
-	run := s.Draw(seed)
-	folder := filepath.Join(s.Results, fmt.Sprint(seed))
+	run := s.Choose(seed)
+	directory := filepath.Join(s.Results, fmt.Sprint(seed))
 	one := Run{
 		Seed: seed, Reasons: []checker.Reason{}, Repeat: run.Options.Repeat, Nodes: run.Options.Nodes,
 		kinds: map[string]int{},
@@ -159,52 +159,52 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 		one.Verdict = checker.Worst(checker.Harness, one.Verdict)
 		one.Reasons = append(one.Reasons, checker.Reason{Verdict: checker.Harness, Checker: checker.NameHarness,
 			Text: err.Error()})
-		one.Output, one.Dir = string(output), folder
+		one.Output, one.Dir = string(output), directory
 		return one
 	}
-	child, failure := process.Child{Program: s.Program, Arguments: append(run.Arguments, "--results", folder),
+	child, failure := process.Child{Program: s.Program, Arguments: append(run.Arguments, "--results", directory),
 		Limit: cmp.Or(s.Patience, 10*run.Options.Duration+30*time.Minute)}.Run(stopCtx, killCtx)
 	output := append(child.Stdout, child.Stderr...)
 	one.Took = child.Took
 	if child.TimedOut {
-		one.Verdict, one.Dir, one.Output = checker.Inconclusive, folder, string(output)
+		one.Verdict, one.Dir, one.Output = checker.Inconclusive, directory, string(output)
 		one.Reasons = append(one.Reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameHarness,
 			Text: fmt.Sprintf("The run did not finish within %v.", one.Took.Round(time.Second))})
-		if dir, judged, err := report.LatestVerdict(folder); err == nil { // its findings still count
-			one.Dir, one.Verdict = dir, checker.Worst(one.Verdict, judged.Verdict)
-			one.Reasons = append(one.Reasons, judged.Reasons...)
+		if dir, checked, err := report.LatestVerdict(directory); err == nil { // its findings still count
+			one.Dir, one.Verdict = dir, checker.Worst(one.Verdict, checked.Verdict)
+			one.Reasons = append(one.Reasons, checked.Reasons...)
 		}
 		return one
 	}
 	if failure != nil {
 		return fail(output, fmt.Errorf("run coup: %w", failure))
 	}
-	dir, judged, err := report.LatestVerdict(folder)
+	dir, checked, err := report.LatestVerdict(directory)
 	if err != nil {
 		if child.ExitCode == checker.Violation.ExitCode() {
 			one.Verdict = checker.Violation // it was reported, but not written
 		}
-		said := bytes.Split(bytes.TrimSpace(output), []byte("\n"))
-		return fail(output, fmt.Errorf("the run produced no verdict (%w); its last output was: %s", err, said[len(said)-1]))
+		reported := bytes.Split(bytes.TrimSpace(output), []byte("\n"))
+		return fail(output, fmt.Errorf("the run produced no verdict (%w); its last output was: %s", err, reported[len(reported)-1]))
 	}
 	info, _, err := report.LoadFaults(dir)
 	if err != nil {
 		return fail(output, fmt.Errorf("the run produced no verdict: %w", err))
 	}
-	one.Verdict, one.Reasons, one.Ops, one.OK = judged.Verdict, judged.Reasons, judged.Stats.Invoked, judged.Stats.OK
-	one.DistinctFailures = judged.DistinctFailures
+	one.Verdict, one.Reasons, one.Ops, one.OK = checked.Verdict, checked.Reasons, checked.Stats.Invoked, checked.Stats.OK
+	one.DistinctFailures = checked.DistinctFailures
 	// A run that did not finish its workload counts as zero.
 	one.workload = max(info.Timeline.Quiet, info.Timeline.Load) - info.Timeline.Load
-	for _, fault := range judged.Faults {
+	for _, fault := range checked.Faults {
 		one.Faults += fault.Installed
 		one.Skipped += fault.Skipped
 		one.kinds[fault.Fault] += fault.Installed
 	}
-	if code := child.ExitCode; code != judged.Verdict.ExitCode() {
-		return fail(output, fmt.Errorf("the verdict %s does not match the exit code %d", judged.Verdict, code))
+	if code := child.ExitCode; code != checked.Verdict.ExitCode() {
+		return fail(output, fmt.Errorf("the verdict %s does not match the exit code %d", checked.Verdict, code))
 	}
 	if one.Verdict == checker.Pass {
-		if err := os.RemoveAll(folder); err != nil {
+		if err := os.RemoveAll(directory); err != nil {
 			return fail(nil, err)
 		}
 		return one

@@ -25,10 +25,10 @@ func stand(t *testing.T, verdict checker.Verdict, code int) string {
 			Timeline: checker.Timeline{Load: time.Second, Quiet: time.Minute}})
 		require.NoError(t, err)
 		require.NoError(t, r.Close())
-		judged := checker.Report{Verdict: verdict, Faults: []checker.FaultCount{{Fault: "split", Installed: 3, Skipped: 1}}}
-		judged.Stats.Invoked, judged.Stats.OK = 500, 400
+		checked := checker.Report{Verdict: verdict, Faults: []checker.FaultCount{{Fault: "split", Installed: 3, Skipped: 1}}}
+		checked.Stats.Invoked, checked.Stats.OK = 500, 400
 		require.NoError(t, report.WriteJSON(filepath.Join(r.Dir(), "verdict.json"),
-			report.Verdict{Schema: 1, Report: judged}))
+			report.Verdict{Schema: 1, Report: checked}))
 		run = filepath.Join(dir, "runs")
 	}
 	program := filepath.Join(dir, "coup")
@@ -42,8 +42,8 @@ func stand(t *testing.T, verdict checker.Verdict, code int) string {
 
 func fourRuns(t *testing.T, program string) Series {
 	return Series{
-		Environment: "netns", Draw: func(uint64) Drawn {
-			return Drawn{Options: runner.Options{Nodes: 3, Repeat: "coup run"}, Arguments: []string{"run"}}
+		Environment: "netns", Choose: func(uint64) Choice {
+			return Choice{Options: runner.Options{Nodes: 3, Repeat: "coup run"}, Arguments: []string{"run"}}
 		},
 		First: 7, Seeds: 4, Workers: 2, KeepGoing: true, Results: t.TempDir(), Program: program,
 	}
@@ -83,11 +83,11 @@ func TestSweepOfRealNodes(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := fourRuns(t, stand(t, c.verdict, c.code))
-			told := 0
-			r := s.Run(t.Context(), t.Context(), func(done int, _ Run) { told++; require.Equal(t, told, done) })
+			reported := 0
+			r := s.Run(t.Context(), t.Context(), func(done int, _ Run) { reported++; require.Equal(t, reported, done) })
 			require.Equal(t, c.want, r.Verdict)
 			require.Len(t, r.Runs, 4)
-			require.Equal(t, 4, told)
+			require.Equal(t, 4, reported)
 			for i, run := range r.Runs {
 				require.EqualValues(t, 7+i, run.Seed)
 				_, err := os.Stat(filepath.Join(s.Results, fmt.Sprint(run.Seed)))
@@ -128,9 +128,9 @@ func TestFailedSeedsRunFirst(t *testing.T) {
 			{Seed: 40, Verdict: checker.Violation}}},
 		{Environment: "docker", Runs: []Run{{Seed: 8, Verdict: checker.Harness}}},
 	} {
-		folder, err := report.CreateSeries(runs, "sweep", time.Unix(int64(i), 0))
+		dir, err := report.CreateSeries(runs, "sweep", time.Unix(int64(i), 0))
 		require.NoError(t, err)
-		require.NoError(t, report.WriteJSON(filepath.Join(folder, FileReport), r))
+		require.NoError(t, report.WriteJSON(filepath.Join(dir, FileReport), r))
 	}
 	s := fourRuns(t, stand(t, checker.Pass, 0))
 	var err error

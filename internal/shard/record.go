@@ -61,13 +61,13 @@ var isRecord = regexp.MustCompile(`^[a-z]+-\d+-of-\d+\.json$`)
 
 // Read searches the directories recursively, and returns one record for each shard of the latest round. left has
 // messages about the ignored records: damaged ones, and those of other rounds.
-func Read(folders []string) (all []Record, left []string, err error) {
-	for _, folder := range folders {
-		err := filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
+func Read(dirs []string) (all []Record, left []string, err error) {
+	for _, directory := range dirs {
+		err := filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {
 			switch {
 			case err != nil:
 				return err
-			case entry.IsDir() && entry.Name() == "runs" && path != folder:
+			case entry.IsDir() && entry.Name() == "runs" && path != directory:
 				return filepath.SkipDir
 			case entry.IsDir(), !isRecord.MatchString(entry.Name()):
 				return nil

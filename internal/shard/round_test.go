@@ -24,8 +24,8 @@ func TestEachNightIsARoundOfItsOwn(t *testing.T) {
 		require.NoError(t, r.Write(results))
 		return r.Round
 	}
-	missing := func(folders ...string) []Shard {
-		all, _, err := Read(folders)
+	missing := func(dirs ...string) []Shard {
+		all, _, err := Read(dirs)
 		require.NoError(t, err)
 		return Missing(all)
 	}

@@ -14,10 +14,10 @@ func TestShardOfTheEnvironment(t *testing.T) {
 			"SLURM_ARRAY_TASK_MAX": high, "SLURM_ARRAY_TASK_STEP": "1"}
 	}
 	for _, c := range []struct {
-		text string
-		env  map[string]string
-		want Shard
-		says string
+		text    string
+		env     map[string]string
+		want    Shard
+		message string
 	}{
 		{"3/8", nil, Shard{3, 8}, ""},
 		{"auto", slurm("0", "8", "0", "7"), Shard{1, 8}, ""},
@@ -36,8 +36,8 @@ func TestShardOfTheEnvironment(t *testing.T) {
 		{"", nil, Shard{}, "3/8"},
 	} {
 		s, err := Parse(c.text, func(name string) string { return c.env[name] })
-		if c.says != "" {
-			require.ErrorContains(t, err, c.says, "%s %v", c.text, c.env)
+		if c.message != "" {
+			require.ErrorContains(t, err, c.message, "%s %v", c.text, c.env)
 			continue
 		}
 		require.NoError(t, err, "%s %v", c.text, c.env)
@@ -66,9 +66,9 @@ func TestShardsCoverTheRange(t *testing.T) {
 func TestMissingShards(t *testing.T) {
 	dir := t.TempDir()
 	night := time.Now()
-	write := func(folder string, number int, command string, began time.Time, ended bool) {
+	write := func(directory string, number int, command string, began time.Time, ended bool) {
 		r := Record{Shard: Shard{number, 3}, Command: []string{"sweep", command}, Began: began, Ended: ended}
-		require.NoError(t, r.Write(dir+"/"+folder))
+		require.NoError(t, r.Write(dir+"/"+directory))
 	}
 	write("a", 1, "tonight", night, true)
 	write("b", 2, "tonight", night, false)

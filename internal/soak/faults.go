@@ -9,8 +9,8 @@ import (
 	"coup/nemesis"
 )
 
-// rotation chooses the fault types of successive windows, as many as fit into each. The choice depends only on the soak's
-// seed, so a resumed soak runs the same windows.
+// rotation chooses the fault types of successive windows, as many as fit into each. The choice depends only on the
+// soak's seed, so a resumed soak runs the same windows.
 type rotation struct {
 	soak   Soak
 	chosen int            // windows chosen so far

@@ -216,11 +216,11 @@ func exists(path string) bool {
 }
 
 func (k *soaking) recheck(ctx context.Context, dir string) (checker.Report, error) {
-	judged, err := report.Check(ctx, dir)
+	checked, err := report.Check(ctx, dir)
 	if unwritten := (*report.UnwrittenError)(nil); errors.As(err, &unwritten) {
 		k.unwritten, err = errors.Join(k.unwritten, err), nil
 	}
-	return judged, err
+	return checked, err
 }
 
 // unfinished checks the window that was in progress when the soak was killed, as far as it got.
@@ -238,13 +238,13 @@ func (k *soaking) unfinished(ctx context.Context) (all []windowRecord, err error
 		if err != nil {
 			return nil, err
 		}
-		judged, err := k.recheck(ctx, dir)
+		checked, err := k.recheck(ctx, dir)
 		if err != nil {
 			return nil, err
 		}
 		w := windowRecord{
-			Window: Window{Number: k.recorded + len(all) + 1, Verdict: judged.Verdict, OK: judged.Stats.OK, Dir: dir},
-			Report: judged, Plan: info.Plan, Since: max(0, info.Clock.Sub(k.begun)), Early: true,
+			Window: Window{Number: k.recorded + len(all) + 1, Verdict: checked.Verdict, OK: checked.Stats.OK, Dir: dir},
+			Report: checked, Plan: info.Plan, Since: max(0, info.Clock.Sub(k.begun)), Early: true,
 		}
 		for _, op := range evidence.Ops {
 			w.Took = max(w.Took, op.Invoke)

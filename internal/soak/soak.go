@@ -94,8 +94,8 @@ type Report struct {
 // maxListedWindows is how many windows a report lists at most.
 const maxListedWindows = 1000
 
-// maxKeptWindows is how many inconclusive windows keep their directories. Only the first ones do, so that disk usage stays
-// bounded.
+// maxKeptWindows is how many inconclusive windows keep their directories. Only the first ones do, so that disk usage
+// stays bounded.
 const maxKeptWindows = 20
 
 // Run executes the soak. Canceling ctx ends the current window, which is then checked. Canceling killCtx as well skips
@@ -275,7 +275,7 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	if err != nil {
 		return err
 	}
-	judged, info := run.Report, run.Info
+	checked, info := run.Report, run.Info
 	k.unwritten = errors.Join(k.unwritten, run.Unwritten)
 	_, evidence, err := report.Load(run.Dir)
 	if err != nil {
@@ -288,19 +288,19 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 		back.read = nil // any element may come out again
 	}
 	k.past.addWindow(n, back, evidence)
-	k.noteLimits(n, judged)
+	k.noteLimits(n, checked)
 	again := make(map[place]bool)
 	for _, look := range evidence.Looks {
 		again[placeOf(look.Again)] = true
 	}
 	w := Window{
-		Number: n, Took: time.Since(began), Report: judged, OK: judged.Stats.OK, SelfExits: run.SelfExits, Dir: run.Dir,
+		Number: n, Took: time.Since(began), Report: checked, OK: checked.Stats.OK, SelfExits: run.SelfExits, Dir: run.Dir,
 		Memory: k.memory(killCtx), Before: before, After: after, since: since,
 		Again: len(again),
 	}
-	w.Verdict = w.judged(info.Plan)
+	w.Verdict = w.checked(info.Plan)
 	k.unwritten = errors.Join(k.unwritten,
-		k.appendRecord(record{Window: &windowRecord{w, judged, info.Plan, since, ctx.Err() != nil}}))
+		k.appendRecord(record{Window: &windowRecord{w, checked, info.Plan, since, ctx.Err() != nil}}))
 	err = errors.Join(k.addWindow(w, info.Plan), k.shortenLogs(), k.savePast())
 	k.publishSoFar()
 	return err
@@ -313,7 +313,7 @@ const windowsDir = "windows"
 func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
 	k.recorded = w.Number
 	w.Report.Reasons = append(slices.Clip(w.Report.Reasons), k.across(w)...)
-	w.Verdict = w.judged(plan)
+	w.Verdict = w.checked(plan)
 	stays := k.again && w.Dir != "" || w.Verdict != checker.Pass &&
 		(w.Verdict != checker.Inconclusive || k.kept < maxKeptWindows)
 	for _, reason := range w.Report.Reasons {
@@ -340,8 +340,9 @@ func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
 	return err
 }
 
-// addInterrupted adds a window that ended early in a soak that was later resumed. Only its violations and unavailability
-// count. The soak makes up for the window's time, so that a pass never includes time that was not fully checked.
+// addInterrupted adds a window that ended early in a soak that was later resumed. Only its violations and
+// unavailability count. The soak makes up for the window's time, so that a pass never includes time that was not fully
+// checked.
 func (k *soaking) addInterrupted(w Window) error {
 	k.recorded, w.Cut, w.Verdict = w.Number, true, checker.Inconclusive
 	for _, reason := range w.Report.Reasons {
@@ -393,9 +394,9 @@ func (k *soaking) list(w Window) {
 	k.WindowEnded(w)
 }
 
-// judged returns a window's verdict, ignoring coverage gaps that other windows can fill. Without faults, coverage is
+// checked returns a window's verdict, ignoring coverage gaps that other windows can fill. Without faults, coverage is
 // not summed across windows, so every finding counts.
-func (w Window) judged(plan []checker.Plan) checker.Verdict {
+func (w Window) checked(plan []checker.Plan) checker.Verdict {
 	verdict := checker.Pass
 	for _, reason := range w.Report.Reasons {
 		if len(plan) == 0 || !thin(reason, w.Report) {

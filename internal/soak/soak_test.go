@@ -148,9 +148,9 @@ func TestAKilledSoakLeavesItsWindows(t *testing.T) {
 		written.appendRecord(record{Begun: &startRecord{At: time.Now(), Info: report.Info{Name: "soak", Options: text}}}))
 	for n := range 2 {
 		w := Window{Number: n + 1, Took: time.Minute, OK: 30, Dir: "/gone"}
-		judged := checker.Report{Stats: checker.Stats{OK: 30}, Coverage: checker.Coverage{Rows: []checker.CoverageRow{row}}}
+		checked := checker.Report{Stats: checker.Stats{OK: 30}, Coverage: checker.Coverage{Rows: []checker.CoverageRow{row}}}
 		require.NoError(t,
-			written.appendRecord(record{Window: &windowRecord{w, judged, plan, time.Duration(n) * time.Minute, false}}))
+			written.appendRecord(record{Window: &windowRecord{w, checked, plan, time.Duration(n) * time.Minute, false}}))
 	}
 	found, err := Check(t.Context(), dir)
 	require.NoError(t, err)
@@ -236,7 +236,8 @@ func TestAKilledSoakResumes(t *testing.T) {
 	require.NoError(t,
 		again.appendRecord(record{Window: &windowRecord{Window: Window{Number: 4, OK: 30, Took: time.Minute},
 			Since: 2 * time.Minute}}))
-	require.NoError(t, again.appendRecord(record{Ended: &endRecord{Verdict: checker.Pass, Took: 3 * time.Minute, Windows: 4}}))
+	require.NoError(t, again.appendRecord(record{Ended: &endRecord{Verdict: checker.Pass, Took: 3 * time.Minute,
+		Windows: 4}}))
 	found, err := Check(t.Context(), dir)
 	require.NoError(t, err)
 	require.Equal(t, checker.Pass, found.Verdict, "%v", found.Reasons)
@@ -253,7 +254,8 @@ func TestAViolationInAnInterruptedWindowCounts(t *testing.T) {
 		Text: "Interrupted after 7s."}}}
 	for want, cut := range map[checker.Verdict]checker.Report{checker.Violation: broken, checker.Pass: few} {
 		k := soakDir(t, windowRecord{}, windowRecord{Report: cut, Early: true})
-		require.NoError(t, k.appendRecord(record{Resumed: &resumeRecord{At: time.Now(), Begun: time.Now().Add(-time.Minute)}}))
+		require.NoError(t, k.appendRecord(record{Resumed: &resumeRecord{At: time.Now(),
+			Begun: time.Now().Add(-time.Minute)}}))
 		require.NoError(t, k.appendRecord(record{Ended: &endRecord{Verdict: want, Took: 3 * time.Minute, Windows: 2}}))
 		found, err := Check(t.Context(), k.report.Dir)
 		require.NoError(t, err)

@@ -29,7 +29,7 @@ func TestWindowsFillTheSoak(t *testing.T) {
 
 // Catches a soak report that describes only one window, or shows a failed checker as passed.
 func TestMergedReport(t *testing.T) {
-	window := func(ok int, slowest time.Duration, judged checker.Verdict) checker.Report {
+	window := func(ok int, slowest time.Duration, checked checker.Verdict) checker.Report {
 		return checker.Report{
 			Stats: checker.Stats{
 				Invoked: ok + 2, OK: ok, Gap: checker.Span{To: slowest},
@@ -37,7 +37,7 @@ func TestMergedReport(t *testing.T) {
 				Failures: []checker.Failures{{Error: "not_leader", Count: 2, Calm: 1, During: map[string]int{"split": 1}}},
 			},
 			Faults:   []checker.FaultCount{{Fault: "split", Planned: 2, Installed: 1, Verdict: checker.Pass}},
-			Checkers: []checker.Result{{Name: "votes", Verdict: judged}, {Name: "leaders", Verdict: checker.Pass}},
+			Checkers: []checker.Result{{Name: "votes", Verdict: checked}, {Name: "leaders", Verdict: checker.Pass}},
 		}
 	}
 	var sum total

@@ -9,7 +9,7 @@ import (
 )
 
 // Catches a printed command that does not run when pasted, because the shell cannot find its name or splits its path.
-func TestWhatIsPrintedCanBePasted(t *testing.T) {
+func TestPrintedCommandsCanBePasted(t *testing.T) {
 	p := ProgramOf([]string{"./my tools/coup"})
 	require.Equal(t, "'./my tools/coup' sweep --seeds 1", p.Command("coup sweep --seeds 1"))
 	require.Equal(t, "couple of things", p.Command("couple of things"))

@@ -48,14 +48,14 @@ func (t *Terminal) line(mark, text, took string) {
 func (t *Terminal) Fault(e nemesis.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	word, colour := "fault", Yellow
+	word, color := "fault", Yellow
 	switch e.Result {
 	case nemesis.ResultSkipped:
-		word, colour = "skip", Dim
+		word, color = "skip", Dim
 	case nemesis.ResultHealed:
-		word, colour = "heal", Green
+		word, color = "heal", Green
 	case nemesis.ResultIndeterminate, nemesis.ResultNotHealed:
-		word, colour = "fault?", Red
+		word, color = "fault?", Red
 	}
 	t.membership(e.Membership)
 	f := report.Installed(e)
@@ -83,7 +83,7 @@ func (t *Terminal) Fault(e nemesis.Event) {
 	if e.Reason != "" {
 		text += ": " + e.Reason
 	}
-	t.event(e.End, word, colour, text)
+	t.event(e.End, word, color, text)
 }
 
 // Leader implements runner.Observer.
@@ -101,9 +101,9 @@ func (t *Terminal) Note(at time.Duration, text string) {
 }
 
 // event prints a permanent, timestamped line.
-func (t *Terminal) event(at time.Duration, word string, colour Style, text string) {
+func (t *Terminal) event(at time.Duration, word string, color Style, text string) {
 	stamp := fmt.Sprintf("%8s", format.Seconds(at))
-	t.print(fmt.Sprintf("  %s  %s %s\n", t.Paint(Dim, stamp), t.Paint(colour, fmt.Sprintf("%-6s", word)), text))
+	t.print(fmt.Sprintf("  %s  %s %s\n", t.Paint(Dim, stamp), t.Paint(color, fmt.Sprintf("%-6s", word)), text))
 }
 
 // Progress implements runner.Observer.

@@ -160,8 +160,8 @@ func (t *Terminal) verdict(r checker.Report) string {
 	for i, reason := range reasons {
 		if i == mostReasons && len(reasons) > mostReasons+1 {
 			more := 0
-			for _, untold := range reasons[i:] {
-				more += max(1, untold.More)
+			for _, unreported := range reasons[i:] {
+				more += max(1, unreported.More)
 			}
 			fmt.Fprintf(&b, "  - and %d more\n", more)
 			break

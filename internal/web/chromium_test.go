@@ -145,8 +145,8 @@ func run[T any](p *tab, script string) T {
 // picture saves a screenshot of the tab if COUP_PICTURES names a directory.
 func (p *tab) picture(name string, whole bool) {
 	p.t.Helper()
-	folder := os.Getenv("COUP_PICTURES")
-	if folder == "" {
+	directory := os.Getenv("COUP_PICTURES")
+	if directory == "" {
 		return
 	}
 	take := chromedp.CaptureScreenshot()
@@ -155,8 +155,8 @@ func (p *tab) picture(name string, whole bool) {
 	}
 	taken, err := chromedp.Run(p.ctx, take)
 	require.NoError(p.t, err)
-	require.NoError(p.t, os.MkdirAll(folder, 0o755))
-	require.NoError(p.t, os.WriteFile(filepath.Join(folder, name+".png"), taken, 0o644))
+	require.NoError(p.t, os.MkdirAll(directory, 0o755))
+	require.NoError(p.t, os.WriteFile(filepath.Join(directory, name+".png"), taken, 0o644))
 }
 
 // sound fails the test if the page logged an error, contacted another server, or is wider than the window.
@@ -271,10 +271,10 @@ func record(t *testing.T, results string, operations int, stale bool) string {
 		Final: ms(end - keys - took), End: ms(end)}
 	require.NoError(t, run.Flush())
 	require.NoError(t, run.Close())
-	judged, err := run.Check(t.Context(), info)
+	checked, err := run.Check(t.Context(), info)
 	require.NoError(t, err)
 	require.Equal(t, map[bool]checker.Verdict{true: checker.Violation, false: checker.Pass}[stale],
-		judged.Verdict, "%v", judged.Reasons)
+		checked.Verdict, "%v", checked.Reasons)
 	name, err := filepath.Rel(filepath.Join(results, "runs"), run.Dir())
 	require.NoError(t, err)
 	return filepath.ToSlash(name)

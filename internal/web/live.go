@@ -12,8 +12,8 @@ import (
 	"coup/internal/report"
 )
 
-// tellEvery is how often the server checks for new progress to send to a browser.
-const tellEvery = 500 * time.Millisecond
+// reportEvery is how often the server checks for new progress to send to a browser.
+const reportEvery = 500 * time.Millisecond
 
 func (s *server) live(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("series") + "/" + r.PathValue("run")
@@ -39,7 +39,7 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // otherwise nginx would buffer the events
 	answer := http.NewResponseController(w)
-	tick := time.NewTicker(tellEvery)
+	tick := time.NewTicker(reportEvery)
 	defer tick.Stop()
 	last := ""
 	for {

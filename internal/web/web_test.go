@@ -20,8 +20,8 @@ import (
 
 const hostile = `</td><script>alert(1)</script>`
 
-// folder returns a results directory with a failed run whose names contain markup, and a run in progress.
-func folder(t *testing.T) (results string, underWay *report.Run) {
+// directory returns a results directory with a failed run whose names contain markup, and a run in progress.
+func directory(t *testing.T) (results string, underWay *report.Run) {
 	results = t.TempDir()
 	failed := filepath.Join(results, "runs", "run", "20261220T010203Z")
 	require.NoError(t, os.MkdirAll(filepath.Join(failed, "nodes", "n1"), 0o755))
@@ -57,7 +57,7 @@ func get(t *testing.T, server http.Handler, path string, change ...func(*http.Re
 
 // Catches text from a run that becomes markup, and a page without its links.
 func TestTheListShowsTextAsText(t *testing.T) {
-	results, _ := folder(t)
+	results, _ := directory(t)
 	server, err := New(results, "")
 	require.NoError(t, err)
 	page := get(t, server, "/").Body.String()
@@ -78,7 +78,7 @@ func TestTheListShowsTextAsText(t *testing.T) {
 // Catches a path or link that escapes the directory, a log that a browser renders as HTML, a request that modifies
 // data, and a host name through which another site could send requests.
 func TestNothingElseIsServed(t *testing.T) {
-	results, _ := folder(t)
+	results, _ := directory(t)
 	server, err := New(results, "runs.example")
 	require.NoError(t, err)
 	const run = "/runs/run/20261220T010203Z/"
@@ -124,8 +124,8 @@ func TestNothingElseIsServed(t *testing.T) {
 }
 
 // Catches a browser that gets no updates for a run in progress, or keeps listening after the run has ended.
-func TestARunIsToldAsItGoes(t *testing.T) {
-	results, run := folder(t)
+func TestARunIsShownLive(t *testing.T) {
+	results, run := directory(t)
 	handler, err := New(results, "")
 	require.NoError(t, err)
 	server := httptest.NewServer(handler)

@@ -1,8 +1,8 @@
 // Package strategy describes how the default run combines faults to find one family of bugs.
 //
 // The default run plays one episode after another, and lets the cluster recover in between. An episode is a fault and
-// its follow-ups. A [Strategy] makes episodes, and gets a share of the run's time. To add your own, list it in the field
-// CustomStrategies of [coup/systems.Server].
+// its follow-ups. A [Strategy] makes episodes, and gets a share of the run's time. To add your own, list it in the
+// field CustomStrategies of [coup/systems.Server].
 package strategy
 
 import (

@@ -125,8 +125,8 @@ type leading struct {
 // Ask implements nemesis.Observer.
 func (l leading) Ask(ctx context.Context, node string) (nemesis.Standing, error) {
 	n, err := systems.Find(l.cluster.Nodes(), node)
-	if said := l.Observe(ctx, n); err == nil && said.Error != "" {
-		err = errors.New(said.Error)
+	if reported := l.Observe(ctx, n); err == nil && reported.Error != "" {
+		err = errors.New(reported.Error)
 	}
 	return nemesis.Standing{}, err
 }
@@ -136,7 +136,7 @@ func (l leading) Leaders(ctx context.Context) (all []string) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a server may not respond before it has a leader
 	defer cancel()
 	for _, n := range l.cluster.Nodes() {
-		if said := l.Observe(ctx, n); said.Error == "" && said.Leader == n.ID {
+		if reported := l.Observe(ctx, n); reported.Error == "" && reported.Leader == n.ID {
 			all = append(all, n.ID)
 		}
 	}

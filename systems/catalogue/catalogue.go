@@ -58,11 +58,11 @@ func Find(name string) (file string, err error) {
 	var others []string
 	for _, s := range Settings() {
 		if s.Name == name {
-			folder, err := unpack(product)
+			dir, err := unpack(product)
 			if err != nil {
 				return "", err
 			}
-			return filepath.Join(folder, path.Base(name)+".toml"), nil
+			return filepath.Join(dir, path.Base(name)+".toml"), nil
 		}
 		if strings.HasPrefix(s.Name, product+"/") || s.Name == product {
 			others = append(others, s.Name)
@@ -75,7 +75,7 @@ func Find(name string) (file string, err error) {
 }
 
 // unpack writes a product's files to their own directory in the user's cache.
-func unpack(product string) (folder string, err error) {
+func unpack(product string) (dir string, err error) {
 	files, err := fs.Sub(products, product)
 	if err != nil {
 		return "", err

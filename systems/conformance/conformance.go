@@ -171,11 +171,11 @@ func (k Kit) try(ctx context.Context,
 		return "", err
 	}
 	defer tested.Close()
-	judge, err := k.connect(server)
+	check, err := k.connect(server)
 	if err != nil {
 		return "", err
 	}
-	defer judge.Close()
+	defer check.Close()
 	if e := tested.do(ctx, k.changes()[0], key, history.Int(1)); e.Type != history.OK {
 		return "", fmt.Errorf("a %s with no fault injected completed as %s: %s", e.F, e.Type, e.Error)
 	}
@@ -184,30 +184,30 @@ func (k Kit) try(ctx context.Context,
 		value, lookups = history.Pair{1, 2}, k.Lookups
 	}
 	p.setModeAfter(lookups, m)
-	said := tested.do(ctx, f, key, value)
+	reported := tested.do(ctx, f, key, value)
 	p.setMode(pass)
 	p.release()
-	held, err := k.await(ctx, judge, key, takes)
+	held, err := k.await(ctx, check, key, takes)
 	if err != nil {
 		return "", err
 	}
 	switch changed := changed(held); {
 	case takes && !changed:
 		return "", fmt.Errorf("the server still holds %v, but should hold 2", held)
-	case changed && said.Type == history.Fail:
-		return fmt.Sprintf("fail (%s), but it took effect", said.Error), nil
-	case !changed && said.Type == history.OK:
+	case changed && reported.Type == history.Fail:
+		return fmt.Sprintf("fail (%s), but it took effect", reported.Error), nil
+	case !changed && reported.Type == history.OK:
 		return "ok, but it had no effect", nil
-	case m == pass && said.Type != history.OK:
-		return fmt.Sprintf("%s (%s), but the server reported success", said.Type, said.Error), nil
+	case m == pass && reported.Type != history.OK:
+		return fmt.Sprintf("%s (%s), but the server reported success", reported.Type, reported.Error), nil
 	}
 	return "", nil
 }
 
 // await reads a key until the read succeeds and, if wanted is true, finds 2. It gives up after ten timeouts.
-func (k Kit) await(ctx context.Context, judge *session, key string, wanted bool) (history.Value, error) {
+func (k Kit) await(ctx context.Context, check *session, key string, wanted bool) (history.Value, error) {
 	for deadline := time.Now().Add(10 * k.Timeout); ; {
-		e := judge.do(ctx, history.Read, key, nil)
+		e := check.do(ctx, history.Read, key, nil)
 		if e.Type == history.OK && (!wanted || changed(e.Value)) || time.Now().After(deadline) {
 			if e.Type != history.OK {
 				return nil, fmt.Errorf("a read with no fault injected completed as %s: %s", e.Type, e.Error)

@@ -31,7 +31,7 @@ func TestObserve(t *testing.T) {
 	connection, err := System{}.Connect(systems.Settings{}, func() []cluster.Node { return []cluster.Node{node} })
 	require.NoError(t, err)
 	defer connection.Close()
-	says := func(term, commit, applied int) checker.Observation {
+	message := func(term, commit, applied int) checker.Observation {
 		raft = fmt.Sprintf(
 			`{"id":"ab","term":%d,"vote":"ab","commit":%d,"lead":"ab","raftState":"StateLeader","applied":%d,"progress":{}}`,
 			term, commit, applied)
@@ -39,12 +39,12 @@ func TestObserve(t *testing.T) {
 	}
 	want := checker.Observation{Node: "n1", Role: "leader", Leader: "n1", Term: 4, Vote: "n1", Unsaved: true, Commit: 9,
 		Applied: 9}
-	require.Equal(t, want, says(4, 9, 8))
-	require.True(t, says(4, 10, 9).Unsaved, "this was committed before")
-	require.False(t, says(4, 10, 10).Unsaved)
-	require.True(t, says(5, 10, 10).Unsaved)
-	require.False(t, says(5, 11, 11).Unsaved)
+	require.Equal(t, want, message(4, 9, 8))
+	require.True(t, message(4, 10, 9).Unsaved, "this was committed before")
+	require.False(t, message(4, 10, 10).Unsaved)
+	require.True(t, message(5, 10, 10).Unsaved)
+	require.False(t, message(5, 11, 11).Unsaved)
 	raft = "null"
 	require.NotEmpty(t, connection.Observe(t.Context(), node).Error)
-	require.True(t, says(5, 11, 11).Unsaved, "it may have crashed meanwhile")
+	require.True(t, message(5, 11, 11).Unsaved, "it may have crashed meanwhile")
 }

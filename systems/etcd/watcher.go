@@ -154,11 +154,11 @@ func (s *stream) collect() (changes []history.Value, err error) {
 			if !open {
 				return nil, fmt.Errorf("the watch has ended")
 			}
-			told, err := s.changesIn(r)
+			reported, err := s.changesIn(r)
 			if err != nil {
 				return nil, err
 			}
-			if changes = append(changes, told...); len(s.reports) == 0 && len(changes) > 0 {
+			if changes = append(changes, reported...); len(s.reports) == 0 && len(changes) > 0 {
 				return changes, nil
 			}
 		case <-patience.C:

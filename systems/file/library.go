@@ -23,11 +23,11 @@ func withLibrary(environment []string) []string {
 		return environment
 	}
 	const variable = "PYTHONPATH="
-	folders := filepath.Dir(path)
+	dirs := filepath.Dir(path)
 	for _, v := range environment {
 		if before, set := strings.CutPrefix(v, variable); set && before != "" {
-			folders = before + string(filepath.ListSeparator) + filepath.Dir(path) // a user's own module takes precedence
+			dirs = before + string(filepath.ListSeparator) + filepath.Dir(path) // a user's own module takes precedence
 		}
 	}
-	return append(environment, variable+folders)
+	return append(environment, variable+dirs)
 }

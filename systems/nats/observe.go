@@ -52,13 +52,13 @@ type group struct {
 // meta leader. The first call that sees a leader creates the stream.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	o := checker.Observation{Node: node.ID, Role: "follower", Unsaved: true}
-	var said server
-	if err := c.monitor(ctx, node, "JSZ", object{"accounts": true, "streams": true}, &said); err != nil {
+	var reported server
+	if err := c.monitor(ctx, node, "JSZ", object{"accounts": true, "streams": true}, &reported); err != nil {
 		return checker.Observation{Node: node.ID, Error: err.Error()}
 	}
-	o.Leader = nodeOf(said.Meta.Leader)
+	o.Leader = nodeOf(reported.Meta.Leader)
 	name := ""
-	for _, account := range said.Accounts {
+	for _, account := range reported.Accounts {
 		for _, s := range account.Streams {
 			if s.Name == stream {
 				name, o.Leader, o.Commit, o.Applied = s.Cluster.Group, nodeOf(s.Cluster.Leader), s.State.Last, s.State.Last
@@ -93,12 +93,12 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 
 // group queries a server's state in a Raft group. It returns the zero group if there is none of that name.
 func (c *connection) group(ctx context.Context, node cluster.Node, account, name string) (group, error) {
-	var said map[string]map[string]group
+	var reported map[string]map[string]group
 	if name == "" {
 		return group{}, nil
 	}
-	err := c.monitor(ctx, node, "RAFTZ", object{"account": account, "group": name}, &said)
-	g := said[account][name]
+	err := c.monitor(ctx, node, "RAFTZ", object{"account": account, "group": name}, &reported)
+	g := reported[account][name]
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if g.ID != "" {

@@ -39,8 +39,8 @@ func (e *ephemeral) put(ctx context.Context, op workload.Op) history.Event {
 		e.key, e.session = op.Key, session
 	}
 	value := text(int64(op.Value.(history.Int)))
-	told, err := e.session.Transact(ctx, op.Node, api.TransactionRequest{
+	reported, err := e.session.Transact(ctx, op.Node, api.TransactionRequest{
 		Then: []api.Operation{{Put: &op.Key, Value: &value, LivesWith: e.session.ID()}},
 	})
-	return Complete(op, client.Result{Revision: told.Revision, Term: told.Term, Node: string(told.Node)}, err)
+	return Complete(op, client.Result{Revision: reported.Revision, Term: reported.Term, Node: string(reported.Node)}, err)
 }

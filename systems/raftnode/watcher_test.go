@@ -29,9 +29,9 @@ func (s sparing) Changes(_ context.Context, _ string, _ client.Range, after uint
 // Catches a watcher that falls further and further behind when a node reports one entry at a time, which makes the node
 // appear unresponsive.
 func TestAWatcherCatchesUp(t *testing.T) {
-	told := watcher{registers{sparing{applied: 50}}}.Do(t.Context(),
+	reported := watcher{registers{sparing{applied: 50}}}.Do(t.Context(),
 		workload.Op{F: history.Watch, Key: "k", Value: history.Int(11)})
-	require.Equal(t, history.OK, told.Type)
-	require.Equal(t, uint64(50), told.Revision)
-	require.Equal(t, 40, strings.Count(fmt.Sprint(told.Value), ",7]"))
+	require.Equal(t, history.OK, reported.Type)
+	require.Equal(t, uint64(50), reported.Revision)
+	require.Equal(t, 40, strings.Count(fmt.Sprint(reported.Value), ",7]"))
 }

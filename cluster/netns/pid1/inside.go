@@ -49,20 +49,20 @@ func run(after string) int {
 	ownProc := syscall.Mount("proc", "/proc", "proc", syscall.MS_NOSUID|syscall.MS_NODEV|syscall.MS_NOEXEC, "") == nil
 	_ = os.WriteFile("/proc/sys/kernel/ns_last_pid", []byte(after), 0)
 	dir := "" // the program's working directory
-	if folder := os.Getenv(mountVariable); folder != "" {
-		if here, _ := os.Getwd(); here == folder {
-			dir = folder // this process stays in the directory below the mount
+	if directory := os.Getenv(mountVariable); directory != "" {
+		if here, _ := os.Getwd(); here == directory {
+			dir = directory // this process stays in the directory below the mount
 		}
-		if err := mount(folder); err != nil {
+		if err := mount(directory); err != nil {
 			sendMessage("%c%v", failed, err)
 			return 127
 		}
 		attribute := os.Getenv(syncVariable)
 		os.Unsetenv(syncVariable)
 		// init runs on the main thread, which also starts the program below.
-		sendMessage("%c%t", mounted, attribute != "" && interceptSyncs(folder, attribute, ownProc) == nil)
+		sendMessage("%c%t", mounted, attribute != "" && interceptSyncs(directory, attribute, ownProc) == nil)
 		// This call blocks until coup serves the mount. If the program exited before that, the server could not start.
-		_ = syscall.Statfs(folder, new(syscall.Statfs_t))
+		_ = syscall.Statfs(directory, new(syscall.Statfs_t))
 	}
 
 	command := os.Args[1:]
@@ -104,12 +104,12 @@ func run(after string) int {
 
 // mount mounts coup's file system over the node's data directory. The mount is visible only in the node, and disappears
 // with it.
-func mount(folder string) error {
+func mount(dir string) error {
 	options := os.Getenv(optionsVariable)
 	os.Unsetenv(mountVariable)
 	os.Unsetenv(optionsVariable)
-	if err := syscall.Mount("coup", folder, "fuse.coup", syscall.MS_NOSUID|syscall.MS_NODEV, options); err != nil {
-		return &os.PathError{Op: "mount a file system over", Path: folder, Err: err}
+	if err := syscall.Mount("coup", dir, "fuse.coup", syscall.MS_NOSUID|syscall.MS_NODEV, options); err != nil {
+		return &os.PathError{Op: "mount a file system over", Path: dir, Err: err}
 	}
 	return syscall.Close(device)
 }

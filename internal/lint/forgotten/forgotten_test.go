@@ -46,8 +46,8 @@ func generated(t *testing.T, page, name, text string) {
 }
 
 // source returns the non-test code of a directory, by file.
-func source(t *testing.T, folder string) map[string]string {
-	files, err := filepath.Glob(filepath.Join(root, folder, "*.go"))
+func source(t *testing.T, dir string) map[string]string {
+	files, err := filepath.Glob(filepath.Join(root, dir, "*.go"))
 	require.NoError(t, err)
 	all := map[string]string{}
 	for _, file := range files {
@@ -60,8 +60,8 @@ func source(t *testing.T, folder string) map[string]string {
 	return all
 }
 
-func TestWhatIsInNoTable(t *testing.T) {
-	for folder, needs := range map[string]string{
+func TestUnregisteredDeclarations(t *testing.T) {
+	for dir, needs := range map[string]string{
 		"nemesis":           "a fault needs its name in faults, in registry.go",
 		"workload":          "a workload needs to be passed to registerBuiltIn",
 		"checker":           "a checker needs its row in registry.go",
@@ -70,10 +70,10 @@ func TestWhatIsInNoTable(t *testing.T) {
 		"checker/raftstate": "a checker needs its row in checker/registry.go",
 		"checker/register":  "an algorithm needs to be called by Linearizability or Live",
 	} {
-		names, err := unused(filepath.Join(root, folder))
+		names, err := unused(filepath.Join(root, dir))
 		require.NoError(t, err)
 		for _, name := range names {
-			t.Errorf("%s: nothing uses %s: %s", folder, name, needs)
+			t.Errorf("%s: nothing uses %s: %s", dir, name, needs)
 		}
 	}
 }
@@ -88,12 +88,12 @@ func TestRules(t *testing.T) {
 		seen[name] = true
 	}
 	named := 0
-	for _, folder := range []string{"raftnode/raft/invariant", "raftlab/tracecheck", "raftlab/sim"} {
-		for file, text := range source(t, folder) {
-			for _, law := range regexp.MustCompile(`"([IL][0-9]+)"`).FindAllStringSubmatch(text, -1) {
+	for _, dir := range []string{"raftnode/raft/invariant", "raftlab/tracecheck", "raftlab/sim"} {
+		for file, text := range source(t, dir) {
+			for _, invariant := range regexp.MustCompile(`"([IL][0-9]+)"`).FindAllStringSubmatch(text, -1) {
 				named++
-				if _, explained := rules.Find(law[1]); !explained {
-					t.Errorf("%s names %s, which needs its row in internal/rules/text.go", file, law[1])
+				if _, explained := rules.Find(invariant[1]); !explained {
+					t.Errorf("%s names %s, which needs its row in internal/rules/text.go", file, invariant[1])
 				}
 			}
 		}
@@ -160,13 +160,13 @@ func TestSystems(t *testing.T) {
 	table := source(t, "systems/builtin")["systems/builtin/builtin.go"]
 	found := 0
 	for file, text := range source(t, "systems/*") {
-		folder := path.Dir(file)
+		dir := path.Dir(file)
 		if !regexp.MustCompile(`(?m)^func \([^)]*\) Connect\(`).MatchString(text) {
 			continue
 		}
 		found++
-		if !strings.Contains(table, `/`+folder+`"`) {
-			t.Errorf("%s needs its row in systems/builtin/builtin.go", folder)
+		if !strings.Contains(table, `/`+dir+`"`) {
+			t.Errorf("%s needs its row in systems/builtin/builtin.go", dir)
 		}
 	}
 	require.Greater(t, found, 3)

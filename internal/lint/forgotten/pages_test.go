@@ -160,7 +160,7 @@ func TestPagesExplainModels(t *testing.T) {
 	}
 }
 
-func TestArchitectureHasAllFolders(t *testing.T) {
+func TestArchitectureListsAllDirectories(t *testing.T) {
 	text, err := os.ReadFile(root + "/docs/architecture.md")
 	require.NoError(t, err)
 	_, table, _ := strings.Cut(string(text), "\n## Directories\n")

@@ -15,8 +15,8 @@ import (
 
 // unused returns the unexported variables, functions and types of the package in a directory that are declared but
 // never referenced. References from a type's own methods and from tests do not count.
-func unused(folder string) (names []string, err error) {
-	files, err := filepath.Glob(filepath.Join(folder, "*.go"))
+func unused(dir string) (names []string, err error) {
+	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func parts(d ast.Decl) map[owner]ast.Node {
 	return all
 }
 func TestUnused(t *testing.T) {
-	folder := t.TempDir()
+	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"table.go": `package p
 var faults = []fault{kill, *new(fault)}
@@ -108,9 +108,9 @@ func (f *forgotten[T]) Do() { *f = forgotten[T]{} }`,
 		"new_test.go": `package p
 var _ = pause`,
 	} {
-		require.NoError(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
-	names, err := unused(folder)
+	names, err := unused(dir)
 	require.NoError(t, err)
 	require.Equal(t, []string{"forgotten", "pause"}, names)
 }

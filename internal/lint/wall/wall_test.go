@@ -56,10 +56,10 @@ func prefixed(with string, all []string) (paths []string) {
 	return paths
 }
 
-// Every Go test that uses coup compiles what couptest imports, so that list must stay short.
+// Every Go test that uses coup compiles what couptest imports, so its list of third-party packages must not grow.
 func TestCouptestIsLight(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}",
+	out, err := exec.Command("go", "list", "-deps", "-f", "{{if and .Module (not .Module.Main)}}{{.ImportPath}}{{end}}",
 		version.Module+"/couptest").Output()
 	require.NoError(t, err)
-	require.LessOrEqual(t, len(strings.Fields(string(out))), 170)
+	require.LessOrEqual(t, len(strings.Fields(string(out))), 124)
 }

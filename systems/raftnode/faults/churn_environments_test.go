@@ -24,7 +24,7 @@ func TestLogsDivergeInNamespaces(t *testing.T) {
 	dir := t.TempDir()
 	inNamespaces(t, "../../../cmd/raftnode", cluster.Options{Run: "churn", Nodes: 3, Dir: dir, LoseUnsynced: true,
 		ActionLog: true}, func(c cluster.Cluster) {
-		said(t, c)
+		reported(t, c)
 		nodes, names := reach(t, c)
 		stop := load(t, nodes, slices.Concat(names, names, names))
 		defer stop()
@@ -49,7 +49,7 @@ func TestLogsDivergeInNamespaces(t *testing.T) {
 		require.GreaterOrEqual(t, p.led, 5)
 		require.Positive(t, p.inherited)
 		require.Positive(t, p.truncated)
-		_, leader := said(t, c)
+		_, leader := reported(t, c)
 		_, err = nodes.Write(t.Context(), leader, "k", "healed")
 		require.NoError(t, err)
 		require.Empty(t, c.(cluster.ExitReporter).Unexpected())

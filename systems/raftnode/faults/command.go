@@ -20,8 +20,8 @@ type commandFunc func(ctx context.Context, t nodeReports, lot nemesis.Rand) (nem
 type nodeReports struct {
 	raftnodes
 	operator
-	said map[string]api.Status
-	node string
+	reported map[string]api.Status
+	node     string
 }
 
 // repeating fills in f so that it repeatedly sends an admin command that is safe at any time. Each is verified by the
@@ -35,7 +35,7 @@ func repeating(which nodeChooser, order commandFunc, f nemesis.Fault) nemesis.Fa
 		}
 		o := adminSession{raftnodes: raftnodesOf(s.Cluster)}
 		another := func(ctx context.Context) (given nemesis.Order, err error) {
-			err = o.reached(ctx, func(said map[string]api.Status) (string, error) { return which(said, s.Rand) },
+			err = o.reached(ctx, func(reported map[string]api.Status) (string, error) { return which(reported, s.Rand) },
 				func(t nodeReports) (err error) {
 					given, err = order(ctx, t, s.Rand)
 					return err
@@ -94,28 +94,30 @@ const commandTimeout = 3 * time.Second
 
 // reached queries the status of all nodes, picks a node with which, and calls do. If no node can be picked, it returns
 // a *refusedError.
-func (m raftnodes) reached(ctx context.Context, which func(said map[string]api.Status) (string, error),
+func (m raftnodes) reached(ctx context.Context, which func(reported map[string]api.Status) (string, error),
 	do func(nodeReports) error) error {
 	return m.with(func(nodes operator) error {
-		said := m.statuses(ctx, nodes)
-		id, err := which(said)
+		reported := m.statuses(ctx, nodes)
+		id, err := which(reported)
 		if err != nil {
 			return &refusedError{err}
 		}
-		return do(nodeReports{m, nodes, said, id})
+		return do(nodeReports{m, nodes, reported, id})
 	})
 }
 
 // A nodeChooser chooses the node that receives a command.
-type nodeChooser func(said map[string]api.Status, lot nemesis.Rand) (string, error)
+type nodeChooser func(reported map[string]api.Status, lot nemesis.Rand) (string, error)
 
-func anyNode(said map[string]api.Status, lot nemesis.Rand) (string, error) { return one(said, lot) }
-func leads(said map[string]api.Status, _ nemesis.Rand) (string, error)     { return leading(said) }
+func anyNode(reported map[string]api.Status, lot nemesis.Rand) (string, error) {
+	return one(reported, lot)
+}
+func leads(reported map[string]api.Status, _ nemesis.Rand) (string, error) { return leading(reported) }
 
 // leading returns the self-reported leader with the highest term.
-func leading(said map[string]api.Status) (leader string, err error) {
-	for id, s := range said {
-		if s.Role == raft.Leader.String() && (leader == "" || s.Term > said[leader].Term) {
+func leading(reported map[string]api.Status) (leader string, err error) {
+	for id, s := range reported {
+		if s.Role == raft.Leader.String() && (leader == "" || s.Term > reported[leader].Term) {
 			leader = id
 		}
 	}
@@ -134,9 +136,9 @@ func refusal(err error) error {
 }
 
 // one picks a random node among those that responded, excluding those in leave.
-func one(said map[string]api.Status, lot nemesis.Rand, leave ...string) (string, error) {
+func one(reported map[string]api.Status, lot nemesis.Rand, leave ...string) (string, error) {
 	var all []string
-	for id := range said {
+	for id := range reported {
 		if !slices.Contains(leave, id) {
 			all = append(all, id)
 		}
@@ -157,7 +159,7 @@ func proveStatus(ctx context.Context,
 }
 
 func takeSnapshot(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Order, error) {
-	return snapshotOf(ctx, t, t.said[t.node], t.node)
+	return snapshotOf(ctx, t, t.reported[t.node], t.node)
 }
 
 func snapshotOf(ctx context.Context, nodes operator, before api.Status, id string) (nemesis.Order, error) {
@@ -174,7 +176,7 @@ func snapshotOf(ctx context.Context, nodes operator, before api.Status, id strin
 }
 
 func truncateLog(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Order, error) {
-	before, id := t.said[t.node], t.node
+	before, id := t.reported[t.node], t.node
 	fresh, err := snapshotOf(ctx, t, before, id)
 	if err != nil {
 		return nemesis.Order{}, err
@@ -194,14 +196,14 @@ func truncateLog(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Or
 }
 
 func handOver(ctx context.Context, t nodeReports, lot nemesis.Rand) (nemesis.Order, error) {
-	before, leader := t.said[t.node], t.node
+	before, leader := t.reported[t.node], t.node
 	var others []string
 	for _, id := range nemesis.IDs(t.Cluster) {
 		if !before.Configuration.IsVoter(raft.NodeID(id)) {
 			others = append(others, id)
 		}
 	}
-	to, err := one(t.said, lot, append(others, leader)...)
+	to, err := one(t.reported, lot, append(others, leader)...)
 	if err != nil {
 		return nemesis.Order{}, &refusedError{err}
 	}
@@ -226,7 +228,7 @@ func led(ctx context.Context, nodes operator, order nemesis.Order, by string) (n
 }
 
 func giveUp(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Order, error) {
-	leader, term := t.node, t.said[t.node].Term
+	leader, term := t.node, t.reported[t.node].Term
 	if _, err := t.StepDown(ctx, leader); err != nil {
 		return nemesis.Order{}, refusal(err)
 	}

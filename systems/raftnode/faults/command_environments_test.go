@@ -62,7 +62,7 @@ func tryOrders(t *testing.T, c cluster.Cluster) {
 			continue
 		}
 		t.Run(fault.Name, func(t *testing.T) {
-			_, leader := said(t, c)
+			_, leader := reported(t, c)
 			nodes, _ := reach(t, c)
 			stop := load(t, nodes, []string{leader})
 			defer stop()
@@ -92,7 +92,7 @@ func tryOrders(t *testing.T, c cluster.Cluster) {
 			require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 			require.Positive(t, healed.Changes, healed.Reason)
 			stop()
-			_, leader = said(t, c)
+			_, leader = reported(t, c)
 			_, err := nodes.Write(t.Context(), leader, "k", fault.Name)
 			require.NoError(t, err)
 			require.Empty(t, c.(cluster.ExitReporter).Unexpected())
@@ -101,7 +101,7 @@ func tryOrders(t *testing.T, c cluster.Cluster) {
 }
 
 func tryAim(t *testing.T, c cluster.Cluster, list string) {
-	before, leader := said(t, c)
+	before, leader := reported(t, c)
 	faults, err := nemesis.Parse(list)
 	require.NoError(t, err)
 	installed, out := faults[0].Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, 7)))
@@ -130,7 +130,7 @@ func tryAim(t *testing.T, c cluster.Cluster, list string) {
 	healed := installed.Heal(t.Context())
 	require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 	require.Eventually(t, writes, 30*time.Second, 20*time.Millisecond)
-	after, _ := said(t, c)
+	after, _ := reported(t, c)
 	require.Equal(t, before, after)
 	require.Len(t, statuses(t, c), 3)
 	require.Empty(t, c.(cluster.ExitReporter).Unexpected())

@@ -36,10 +36,10 @@ func TestAdminCommandsRepeat(t *testing.T) {
 					require.Equal(t, order.Node, out.Targets[0])
 					switch fault.Name {
 					case "snapshot":
-						require.Equal(t, e.says[order.Node].Snapshot, order.After)
+						require.Equal(t, e.message[order.Node].Snapshot, order.After)
 					case "truncate":
-						require.Equal(t, e.says[order.Node].First, order.After)
-						require.Equal(t, e.says[order.Node].Snapshot+1, order.After)
+						require.Equal(t, e.message[order.Node].First, order.After)
+						require.Equal(t, e.message[order.Node].Snapshot+1, order.After)
 					case "transfer":
 						require.Equal(t, []string{"n1", order.To}, out.Targets)
 						require.Equal(t, e.head, order.To)

@@ -31,7 +31,7 @@ type fileCluster struct {
 	files    map[string]map[string][]byte
 	words    sync.Mutex // guards expected and said
 	expected map[string]string
-	said     map[string]string
+	reported map[string]string
 	binary   map[string]string
 	broken   map[string]bool // nodes whose reads fail
 	began    time.Time
@@ -49,8 +49,8 @@ type fileCluster struct {
 func newFileCluster(t *testing.T, nodes int, executor ...string) *fileCluster {
 	s := &fileCluster{
 		memberCluster: elect(t, nodes, executor...), files: map[string]map[string][]byte{}, expected: map[string]string{},
-		said:   map[string]string{},
-		binary: map[string]string{}, broken: map[string]bool{}, began: time.Now(), phase: api.PhaseRemoved,
+		reported: map[string]string{},
+		binary:   map[string]string{}, broken: map[string]bool{}, began: time.Now(), phase: api.PhaseRemoved,
 	}
 	for _, id := range nemesis.IDs(s) {
 		s.files[id] = map[string][]byte{
@@ -126,7 +126,7 @@ func (s *fileCluster) end(node, words string) {
 	s.words.Lock()
 	defer s.words.Unlock()
 	if !s.mute && s.expected[node] != "" {
-		s.said[node] = words
+		s.reported[node] = words
 	}
 }
 
@@ -162,13 +162,13 @@ func (s *fileCluster) SetBack(_ context.Context, node string, files map[string][
 func (s *fileCluster) ExpectExit(node, words string) {
 	s.words.Lock()
 	defer s.words.Unlock()
-	s.expected[node], s.said[node] = words, ""
+	s.expected[node], s.reported[node] = words, ""
 }
 
 func (s *fileCluster) ExitLine(node string) string {
 	s.words.Lock()
 	defer s.words.Unlock()
-	return s.said[node]
+	return s.reported[node]
 }
 
 func (s *fileCluster) Switch(_ context.Context, node, binary string) error {

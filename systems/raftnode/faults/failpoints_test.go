@@ -112,8 +112,8 @@ func TestFailpointsInDocker(t *testing.T) {
 		})
 }
 
-// says maps each fault to the text that must be in the log of a node that the fault made exit.
-var says = map[string]string{
+// message maps each fault to the text that must be in the log of a node that the fault made exit.
+var message = map[string]string{
 	"fail-fsync": "injected: fsync of", "fail-read": "injected: read of", "fail-write": "injected: write to",
 	"full-disk": "no space left on device", "torn-write": "injected: torn write",
 }
@@ -191,7 +191,7 @@ func tryFailpoints(t *testing.T, c cluster.Cluster, log func(node string) string
 
 			state, err := breaker.Process(ctx, target)
 			require.NoError(t, err)
-			words, ends := says[fault.Name]
+			words, ends := message[fault.Name]
 			if ends {
 				require.Equal(t, "dead", state.State)
 				require.Contains(t, log(target), words)

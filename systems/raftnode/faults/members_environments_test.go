@@ -54,8 +54,8 @@ func reach(t *testing.T, c cluster.Cluster) (*client.Client, []string) {
 	return nodes, names
 }
 
-// said returns the voters and the leader, as reported by the first node that knows them.
-func said(t *testing.T, c cluster.Cluster) (voters []string, leader string) {
+// reported returns the voters and the leader, as reported by the first node that knows them.
+func reported(t *testing.T, c cluster.Cluster) (voters []string, leader string) {
 	nodes, names := reach(t, c)
 	require.Eventually(t, func() bool {
 		voters = nil
@@ -80,7 +80,7 @@ type leads string
 func (l leads) Leaders(context.Context) []string { return []string{string(l)} }
 
 func tryMembers(t *testing.T, c cluster.Cluster, fault nemesis.Fault) {
-	before, leader := said(t, c)
+	before, leader := reported(t, c)
 	nodes, names := reach(t, c)
 	require.Equal(t, names, before)
 	for _, id := range names { // a node that has just started would not handle SIGTERM yet
@@ -92,7 +92,7 @@ func tryMembers(t *testing.T, c cluster.Cluster, fault nemesis.Fault) {
 	require.NoError(t, fault.Check(c))
 	installed, out := fault.Install(t.Context(), c, asked{nodes, names}, rand.New(rand.NewPCG(7, 7)))
 	require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
-	voters, _ := said(t, c)
+	voters, _ := reported(t, c)
 	if fault.Name == "rehang" {
 		require.Equal(t, before, voters)
 		nodes, _ := reach(t, c)
@@ -116,7 +116,7 @@ func tryMembers(t *testing.T, c cluster.Cluster, fault nemesis.Fault) {
 	healed := installed.Heal(t.Context())
 	require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 	require.Empty(t, healed.Reason+healed.Breach)
-	after, leader := said(t, c)
+	after, leader := reported(t, c)
 	require.Equal(t, before, after)
 	nodes, names = reach(t, c)
 	require.Equal(t, before, names)
@@ -138,7 +138,7 @@ func TestAbsenceInNamespaces(t *testing.T) {
 				if fault.Name != "amnesia" && fault.Name != "strangers" {
 					continue
 				}
-				before, leader := said(t, c)
+				before, leader := reported(t, c)
 				installed, out := fault.Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, 7)))
 				require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 				nodes, _ := reach(t, c)
@@ -160,7 +160,7 @@ func TestAbsenceInNamespaces(t *testing.T) {
 				}
 				healed := installed.Heal(t.Context())
 				require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
-				after, _ := said(t, c)
+				after, _ := reported(t, c)
 				require.Equal(t, before, after)
 			}
 		})

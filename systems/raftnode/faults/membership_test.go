@@ -40,14 +40,14 @@ type memberCluster struct {
 
 	head     string // the current leader
 	term     uint64
-	says     map[string]*api.Status // the rest of each node's status
+	message  map[string]*api.Status // the rest of each node's status
 	upstream string                 // of the read-only peer
 	lying    []string               // commands that are acknowledged but not carried out
 }
 
 func elect(t *testing.T, nodes int, executor ...string) *memberCluster {
 	e := &memberCluster{fake: newFake(nodes), t: t, index: 1, next: nodes, executor: executor, term: 1, head: "n1",
-		says: map[string]*api.Status{}}
+		message: map[string]*api.Status{}}
 	for _, id := range nemesis.IDs(e) {
 		e.config.Voters = append(e.config.Voters, raft.NodeID(id))
 	}
@@ -175,13 +175,13 @@ func (e *memberCluster) AddReadOnly(ctx context.Context) (cluster.Node, error) {
 
 // self returns the node-specific part of a node's status.
 func (e *memberCluster) self(node string) *api.Status {
-	if e.says[node] == nil {
-		e.says[node] = &api.Status{First: 1}
+	if e.message[node] == nil {
+		e.message[node] = &api.Status{First: 1}
 		if node == e.head {
-			e.says[node].Reigns = []api.Leadership{{Term: e.term}}
+			e.message[node].Reigns = []api.Leadership{{Term: e.term}}
 		}
 	}
-	return e.says[node]
+	return e.message[node]
 }
 
 // reign makes another node the leader.

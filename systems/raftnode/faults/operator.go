@@ -45,12 +45,12 @@ var connect = func(nodes []cluster.Node) (operator, error) {
 	for _, n := range nodes {
 		urls[n.ID] = n.ClientURL
 	}
-	return client.New(urls, client.Options{Timeout: askTime, DialTimeout: time.Second, ForceChanges: true})
+	return client.New(urls, client.Options{Timeout: requestTime, DialTimeout: time.Second, ForceChanges: true})
 }
 
 const (
-	// askTime is the timeout of one request to one node. It is longer than a node's --request-timeout.
-	askTime = 5 * time.Second
+	// requestTime is the timeout of one request to one node. It is longer than a node's --request-timeout.
+	requestTime = 5 * time.Second
 	// pendingTime is how long a request that got no response may still take effect. A node drops a request that has
 	// waited longer than its --request-timeout, so after that the configuration shows whether the request took effect.
 	pendingTime = 5 * time.Second
@@ -130,11 +130,11 @@ func (o *adminSession) agreed(ctx context.Context) (agreed raft.Configuration, e
 		}
 		var with, against int
 		for _, voter := range now.Voters {
-			said, err := nodes.Configuration(ctx, string(voter))
+			reported, err := nodes.Configuration(ctx, string(voter))
 			// Configuration indexes cannot be compared, because after truncating its log a node reports the log's first
 			// index. But a node that has committed up to now.Index has this configuration, and not an earlier equal
 			// one.
-			if err == nil && said.Committed && said.Commit >= now.Index && said.Equal(now.Configuration) {
+			if err == nil && reported.Committed && reported.Commit >= now.Index && reported.Equal(now.Configuration) {
 				with++
 			} else {
 				against++
@@ -291,15 +291,15 @@ func (m raftnodes) statuses(ctx context.Context, nodes operator) map[string]api.
 }
 
 func queryStatuses(ctx context.Context, asked operator, nodes []cluster.Node) map[string]api.Status {
-	said := map[string]api.Status{}
+	reported := map[string]api.Status{}
 	for _, n := range nodes {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		if s, err := asked.Status(ctx, n.ID); err == nil {
-			said[n.ID] = s
+			reported[n.ID] = s
 		}
 		cancel()
 	}
-	return said
+	return reported
 }
 
 // Members returns the configuration that the leader reports, and its log index, which is at least 1. If no node is
@@ -310,11 +310,11 @@ func Members(ctx context.Context, nodes []cluster.Node, leader string) (*cluster
 		return nil, 0, err
 	}
 	defer asked.Close()
-	said := queryStatuses(ctx, asked, nodes)
-	if leads, err := leading(said); err == nil {
+	reported := queryStatuses(ctx, asked, nodes)
+	if leads, err := leading(reported); err == nil {
 		leader = leads
 	}
-	now := said[leader]
+	now := reported[leader]
 	if len(now.Configuration.Voters) == 0 {
 		return nil, 0, fmt.Errorf("%s is leader, but does not report the voters", leader)
 	}
@@ -344,8 +344,8 @@ func (m raftnodes) status(ctx context.Context, id string) (s api.Status, err err
 }
 
 // highestCommit returns the highest commit index that any node reports.
-func highestCommit(said map[string]api.Status) (most uint64) {
-	for _, s := range said {
+func highestCommit(reported map[string]api.Status) (most uint64) {
+	for _, s := range reported {
 		most = max(most, s.Commit)
 	}
 	return most
@@ -355,12 +355,12 @@ func highestCommit(said map[string]api.Status) (most uint64) {
 func awaitStatus(ctx context.Context,
 	nodes operator, id string, right func(api.Status) error) (s api.Status, err error) {
 	err = nemesis.Eventually(ctx, operatorPause, func() error {
-		said, failure := nodes.Status(ctx, id)
+		reported, failure := nodes.Status(ctx, id)
 		if failure != nil {
 			return failure
 		}
-		s = said
-		return right(said)
+		s = reported
+		return right(reported)
 	})
 	return s, err
 }

@@ -45,13 +45,13 @@ func joint(t *testing.T, c cluster.Cluster, other string) bool {
 		if id == other {
 			return false
 		}
-		said, err := nodes.Configuration(t.Context(), id)
-		return err == nil && said.Joint()
+		reported, err := nodes.Configuration(t.Context(), id)
+		return err == nil && reported.Joint()
 	})
 }
 
 func tryEvent(t *testing.T, c cluster.Cluster, name string) {
-	before, leader := said(t, c)
+	before, leader := reported(t, c)
 	nodes, names := reach(t, c)
 	require.Equal(t, names, before)
 	defer load(t, nodes, []string{leader})()
@@ -64,7 +64,7 @@ func tryEvent(t *testing.T, c cluster.Cluster, name string) {
 	var seen bool
 	// On a busy machine, the proof may take longer than the hold, or the query longer than an election.
 	for try := range uint64(5) {
-		_, leader = said(t, c)
+		_, leader = reported(t, c)
 		installed, out = fault.Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, try)))
 		seen = joint(t, c, leader)
 		if out.Result == nemesis.ResultInstalled && (seen || len(out.Sprung.Configuration.Outgoing) == 0) {
@@ -84,7 +84,7 @@ func tryEvent(t *testing.T, c cluster.Cluster, name string) {
 	require.Equal(t, name == "kill-leader@leader", out.Sprung.Node != leader)
 	healed := installed.Heal(t.Context())
 	require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
-	after, leader := said(t, c)
+	after, leader := reported(t, c)
 	require.Equal(t, before, after)
 	_, err = nodes.Write(t.Context(), leader, "k", "after")
 	require.NoError(t, err)
@@ -92,7 +92,7 @@ func tryEvent(t *testing.T, c cluster.Cluster, name string) {
 }
 
 func tryAdministrators(t *testing.T, c cluster.Cluster) {
-	before, leader := said(t, c)
+	before, leader := reported(t, c)
 	faults, err := nemesis.Parse("administrators")
 	require.NoError(t, err)
 	installed, out := faults[0].Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, 7)))
@@ -104,7 +104,7 @@ func tryAdministrators(t *testing.T, c cluster.Cluster) {
 	require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 	require.Positive(t, healed.Joint.Entered)
 	require.Positive(t, healed.Joint.Killed+healed.Joint.Cut+healed.Joint.Late)
-	after, _ := said(t, c)
+	after, _ := reported(t, c)
 	require.Equal(t, before, after)
 	require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 }

@@ -48,7 +48,7 @@ var many = map[string]func(t *testing.T, is odd) (code int, text string, want in
 // single lists the commands whose result describes one run, or none.
 var single = []string{"verify", "run", "replay", "bisect", "explore", "scenario", "shrink", "judge", "repl", "report",
 	"logs", "check", "export", "diagram", "explain", "clean", "doctor", "faults", "systems", "bench", "mutants", "version",
-	"packet-agent", "host-agent", "completion", "help"}
+	"init", "packet-agent", "host-agent", "completion", "help"}
 
 // Catches a result that hides one odd run among passing ones, and a new command that has not been tested for this.
 func TestOneOddRunAmongManyShows(t *testing.T) {

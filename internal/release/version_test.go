@@ -95,7 +95,8 @@ func TestPackagedFilesAreUpToDate(t *testing.T) {
 		if path.Ext(f.name) != ".md" {
 			continue
 		}
-		for _, link := range regexp.MustCompile(`\]\(([^):#]+)[)#]`).FindAllSubmatch(f.content, -1) {
+		prose := regexp.MustCompile("(?ms)^```.*?^```").ReplaceAll(f.content, nil) // a generic call looks like a link
+		for _, link := range regexp.MustCompile(`\]\(([^):#]+)[)#]`).FindAllSubmatch(prose, -1) {
 			links++
 			if to := path.Join(path.Dir(f.name), string(link[1])); !packed[to] {
 				t.Errorf("%s leads to %s: name it without a link, or add it to documents", f.name, to)

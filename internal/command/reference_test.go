@@ -48,7 +48,8 @@ func reference(commands []*cobra.Command) string {
 	var b strings.Builder
 	b.WriteString("| command | purpose |\n|---|---|\n")
 	for _, cmd := range commands {
-		fmt.Fprintf(&b, "| [`%s`](#%s) | %s |\n", cmd.CommandPath(), strings.ReplaceAll(cmd.CommandPath(), " ", "-"), cmd.Short)
+		name := cmd.CommandPath()
+		fmt.Fprintf(&b, "| [`%s`](#%s) | %s |\n", name, strings.ReplaceAll(name, " ", "-"), cmd.Short)
 	}
 	shared := sharedFlags(commands)
 	for _, cmd := range commands {

@@ -71,7 +71,8 @@ func Plan(dir string, o Options) (files []File, err error) {
 	if _, err := os.Lstat(filepath.Join(dir, SystemFile)); err == nil && o.Protocol == "" {
 		files = nil
 	}
-	return append(files, File{".github/workflows/coup.yml", "runs the test on every change", template("workflow.yml")}), nil
+	workflow := File{".github/workflows/coup.yml", "runs the test on every change", template("workflow.yml")}
+	return append(files, workflow), nil
 }
 
 const (

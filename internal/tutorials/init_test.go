@@ -29,7 +29,8 @@ func TestInitInNamespaces(t *testing.T) {
 		{"redis", "redis-server", "coup init --protocol redis" + run, "PASS"},
 		// A server of which coup knows only the start command, and that does not sync.
 		{"redis-compatible", "redis-server", `coup init --protocol redis && sed -i ` +
-			`-e 's/^exec redis-server.*/exec redis-server --protected-mode no --dir {data} --appendonly yes --appendfsync no/' ` +
+			`-e 's/^exec redis-server.*/exec redis-server --protected-mode no --dir {data} ` +
+			`--appendonly yes --appendfsync no/' ` +
 			`-e 's/"coup_client.py"/&, "basic"/' coup.toml` + powerLoss, "VIOLATION"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -70,20 +70,13 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 		}
 	}
 	addCircumstances(symptoms, run)
-	// Each first start is a cluster of its own, so a known failure of one must not cover another cause in the next.
-	if len(run.Known) > 0 && slices.ContainsFunc(symptoms, func(s *symptom) bool { return s.firstStart }) {
-		for _, s := range symptoms {
-			alone := []checker.Failure{describe([]*symptom{s}, faults, run)}
-			Label(alone, run.Known)
-			s.known = alone[0].Known
-		}
-	}
 	slices.SortStableFunc(symptoms, func(a, b *symptom) int {
 		return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(a.strength(), b.strength()), cmp.Compare(a.at, b.at))
 	})
 	var groups [][]*symptom
+	known := knownSymptoms{run: run, faults: faults, alone: map[*symptom]checker.Failure{}}
 	for _, s := range symptoms {
-		i := s.findGroup(groups)
+		i := s.findGroup(groups, known)
 		if i < 0 {
 			groups = append(groups, []*symptom{s})
 		} else {
@@ -102,19 +95,53 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 }
 
 // findGroup returns the index of the group that s belongs to, or -1.
-func (s *symptom) findGroup(groups [][]*symptom) int {
+func (s *symptom) findGroup(groups [][]*symptom, known knownSymptoms) int {
 	same := slices.IndexFunc(groups, func(g []*symptom) bool {
-		return g[0].signature() == s.signature() && (g[0].known == s.known || !s.firstStart && !g[0].firstStart)
+		return g[0].signature() == s.signature() && !known.wouldHide(g[0], s)
 	})
 	cause := slices.IndexFunc(groups, func(g []*symptom) bool {
 		return slices.ContainsFunc(g, func(other *symptom) bool { // a consequence explains nothing further
 			return (other.role == g[0].role || s.role == summary) && s.followsFrom(other)
-		})
+		}) && (s.role >= outage || !known.wouldHide(g[0], s))
 	})
 	if same < 0 || cause >= 0 && s.role >= outage {
 		return cause
 	}
 	return same
+}
+
+// knownSymptoms matches single symptoms against the known failures of a run.
+type knownSymptoms struct {
+	run    Run
+	faults []*fault
+	alone  map[*symptom]checker.Failure // caches describe, which reads the logs
+}
+
+func (k knownSymptoms) failure(s *symptom) checker.Failure {
+	if _, done := k.alone[s]; !done {
+		k.alone[s] = describe([]*symptom{s}, k.faults, k.run)
+	}
+	return k.alone[s]
+}
+
+// wouldHide reports whether s must stay out of the group that begins with first. A group has the cause of its first
+// symptom, so an entry for that cause would also excuse a symptom with a cause that the entry does not list.
+func (k knownSymptoms) wouldHide(first, s *symptom) (hides bool) {
+	if s.role == summary || s.suspect() == first.suspect() {
+		return false
+	}
+	for _, entry := range k.run.Known {
+		anyLog := entry
+		anyLog.Log = "" // the group's proof may come from a later symptom
+		if entry.Signature != first.signature() || !Matches(anyLog, k.failure(first)) {
+			continue
+		}
+		if entry.Signature = s.signature(); Matches(entry, k.failure(s)) {
+			return false
+		}
+		hides = true
+	}
+	return hides
 }
 
 // Similar reports whether two failures may be one bug in different circumstances. It is true for equal signatures, and

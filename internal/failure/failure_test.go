@@ -257,6 +257,40 @@ func TestAKnownFirstStartDoesNotCoverAnother(t *testing.T) {
 	require.Equal(t, []string{"x", ""}, []string{found[0].Known, found[1].Known})
 }
 
+func TestAnEntryDoesNotHideAnotherCauseInTheSameRun(t *testing.T) {
+	const panicked = "panic: tocommit(9) is out of range"
+	violation := func(text string, at float64) checker.Reason {
+		return checker.Reason{Verdict: checker.Violation, Checker: checker.NameObjects, Text: text, At: seconds(at)}
+	}
+	faults := events(injected(1, "kill-node", 10, 11, "n1"), injected(2, "kill-node", 30, 31, "n2"),
+		injected(3, "isolate-follower", 50, 51, "n3"))
+	for name, symptom := range map[string]func(node string, at float64) checker.Reason{
+		"the same signature": func(node string, at float64) checker.Reason { return exited(node, panicked, at) },
+		"an unclassified anomaly": func(node string, at float64) checker.Reason {
+			if node == "n1" {
+				return violation("A write through n1 had failed, but took effect.", at)
+			}
+			return violation("For a read through "+node+", no ordering of the earlier operations fits.", at)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			reasons := []checker.Reason{symptom("n1", 11), symptom("n2", 31), symptom("n3", 51)}
+			run := Run{Members: members, Events: faults}
+			found := Group(reasons, run)
+			require.Len(t, found, 1)
+			run.Known = []checker.KnownFailure{{Signature: found[0].Signature, Causes: []string{PowerLoss}, Link: "x"}}
+			found = Group(reasons, run)
+			require.Len(t, found, 2)
+			require.Equal(t, []string{"x", ""}, []string{found[0].Known, found[1].Known})
+			require.Equal(t, []int{0, 1}, found[0].Reasons, "another power loss belongs to the known failure")
+			require.Equal(t, Partition, found[1].Cause)
+
+			run.Known[0].Causes = append(run.Known[0].Causes, Partition)
+			require.Len(t, Group(reasons, run), 1)
+		})
+	}
+}
+
 func TestInvalidEntries(t *testing.T) {
 	for want, entry := range map[string]checker.KnownFailure{
 		"signature is missing":       {Link: "x"},

@@ -38,7 +38,6 @@ type symptom struct {
 	count        int
 	nodes        []string // the most affected one first
 	firstStart   bool
-	known        string // the link of the entry that matches it; set only in a run with a failed first start
 	// since and at enclose the evidence. For a missed write, since is the time of that write. Both are checker.Never
 	// if the time is unknown.
 	since, at time.Duration
@@ -155,11 +154,32 @@ var historyPatterns = []pattern{
 	match(`^invented\b|no client ever wrote|did not begin until|before its \w+ began`, primary, unwritten,
 		"A client saw a value that nobody had written"),
 	match(`^doubled\b| twice in | \d+ times in |had already dequeued`, primary, duplicate, "A write took effect twice"),
-	match(`^The store's revision decreased|^Revision \d+ of `, secondary, "revisions contradict each other",
+	match(`^The (store's revision|revision of .*) decreased|^Revision \d+ of |with revision \d+, which process|`+
+		`that revision \d+ of|although it had become .* right before`, secondary, "revisions contradict each other",
 		"The revisions that the nodes reported contradict each other"),
-	match(`^\S+ is not linearizable\.|^[\w-]+-(realtime|process)\b|^(incompatible-order|lost)[ :]|had been acknowledged|`+
-		`fewer elements|reads diverge|as entry \d+ of|had been non-empty|had been at least|no client changed it`,
+	match(`^\S+ is not linearizable\.|^[\w-]+-(realtime|process)\b|^(incompatible-order|lost)[ :,]|`+
+		`had been acknowledged|fewer elements|reads diverge|as entry \d+ of|had been non-empty|had been at least|`+
+		`no client changed it`,
 		primary, staleValue, "A client saw a stale value"),
+	match(` had been at most `, primary, "counter too high", "A counter was higher than its changes allow"),
+	match(`, but the total must be `, primary, "wrong total", "The balances did not add up to the total"),
+	match(` had received the same ID `, primary, "duplicate ID", "Two clients received the same ID"),
+	match(` missed revision `, primary, "watch missed a change", "A watcher missed a change"),
+	match(` was notified of revision .* after revision `, primary, "watch out of order",
+		"A watcher received a change twice or out of order"),
+	match(` was notified by .*, but no write `, primary, "watch invented a change",
+		"A watcher received a change that cannot have happened"),
+	match(` had held it with the lower token `, primary, "lock held twice", "Two clients held a lock at once"),
+	match(` with token .* (had received the higher token|also received at) `, primary, "fencing token did not increase",
+		"A lock's fencing token did not increase"),
+	match(` because it was reported as held`, primary, "free lock reported as held", "A free lock was reported as held"),
+	match(` gone at .*, although .*session`, primary, "key of a live session gone",
+		"A key was gone while its session was alive"),
+	match(`although it was gone for | had ended its session `, primary, "key outlived its session",
+		"A key outlived its session"),
+	match(` was ahead of it and was not dequeued before `, primary, "queue out of order",
+		"A queue delivered elements out of order"),
+	match(` was ahead of it and `, primary, "queue skipped an element", "A queue skipped an element"),
 	match(`no ordering of the earlier operations`, secondary, "not linearizable", "The history is not linearizable"),
 }
 
@@ -171,8 +191,10 @@ var outagePatterns = []pattern{
 		"The cluster stopped serving"),
 	match(`stopped serving after`, partial, "node does not recover", "A node stopped serving"),
 	match(`did not settle`, partial, "node does not recover", "The nodes did not converge after all faults were healed"),
-	match(`^No \S+ succeeded|final reads never succeeded|did not all succeed`, partial, "some operations never succeed",
-		"Some operations never succeeded"),
+	match(`^No [\w -]+ succeeded|final reads never succeeded|did not all succeed`, partial,
+		"some operations never succeed", "Some operations never succeeded"),
+	match(` notified too late `, primary, "late notification", "Clients were notified of changes too late"),
+	match(` was still held at `, primary, "lease does not expire", "A session or lease did not expire"),
 }
 
 var (
@@ -210,6 +232,11 @@ func classify(index int, r checker.Reason, nodes []string) *symptom {
 	case r.Checker == checker.NameProcesses && r.Rule == "":
 		s.classifyExit(nodes)
 		return s
+	case r.Checker == checker.NameResponses && strings.Contains(r.Text, impossibleResponse):
+		_, response, _ := strings.Cut(firstSentence(r.Text), impossibleResponse) // the operation depends on the seed
+		s.anomaly = r.Checker + ": " + cmp.Or(shorten(mask(response, nodes)), "*")
+		s.headline = "A client got an impossible response: " + shorten(response)
+		return s
 	case r.Verdict == checker.Violation && raftRule.MatchString(r.Rule):
 		s.role, s.headline = invariant, "The invariant "+r.Rule+" does not hold"
 	case r.Verdict == checker.Unavailable:
@@ -235,6 +262,9 @@ func classify(index int, r checker.Reason, nodes []string) *symptom {
 	}
 	return s
 }
+
+// impossibleResponse precedes the response in a reason of the checker of responses.
+const impossibleResponse = "no correct system could give: "
 
 var raftRule = regexp.MustCompile(`^[IL]\d+$`)
 

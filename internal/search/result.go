@@ -134,10 +134,16 @@ func (c Cluster) counts(reason checker.Reason, enough bool) bool {
 	switch {
 	case reason.Verdict == checker.Harness:
 		return true
-	case reason.Verdict != checker.Inconclusive || len(c.Report.DistinctFailures) > 0: // a failure cuts everything short
+	case reason.Verdict != checker.Inconclusive:
+		return false
+	case c.stalled && reason.Checker == runner.NameRun: // an anomaly in the history does not explain a stall
+		return !slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool {
+			return f.Verdict == checker.Unavailable || f.Checker == checker.NameProcesses
+		})
+	case len(c.Report.DistinctFailures) > 0: // a failure cuts everything short
 		return false
 	}
-	onlyShort := reason.Checker == checker.NameCoverage || reason.Checker == runner.NameRun && !c.stalled
+	onlyShort := reason.Checker == checker.NameCoverage || reason.Checker == runner.NameRun
 	return !onlyShort || !enough
 }
 

@@ -185,3 +185,12 @@ func TestTheWatchdogEndsAStalledCluster(t *testing.T) {
 	require.Equal(t, 1, stops)
 	require.True(t, w.stalled)
 }
+
+func TestAKnownAnomalyDoesNotExcuseAStall(t *testing.T) {
+	ended := checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: "Interrupted after 2m0s."}
+	for name, counts := range map[string]bool{checker.NameLinearizability: true, checker.NameProcesses: false} {
+		c := Cluster{stalled: true}
+		c.Report.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Checker: name, Known: "x"}}
+		require.Equal(t, counts, c.counts(ended, true), name)
+	}
+}

@@ -312,7 +312,9 @@ const windowsDir = "windows"
 // addWindow adds a window to the report, and removes its directory unless it is needed as evidence.
 func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
 	k.recorded = w.Number
-	w.Report.Reasons = append(slices.Clip(w.Report.Reasons), k.across(w)...)
+	across := k.across(w)
+	w.Report.Reasons = append(slices.Clip(w.Report.Reasons), across...)
+	w.Report.DistinctFailures = slices.Concat(w.Report.DistinctFailures, report.HistoryFailures(across))
 	w.Verdict = w.checked(plan)
 	stays := k.again && w.Dir != "" || w.Verdict != checker.Pass &&
 		(w.Verdict != checker.Inconclusive || k.kept < maxKeptWindows)

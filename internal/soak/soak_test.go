@@ -128,6 +128,8 @@ func TestAnOutageCountsAcrossWindows(t *testing.T) {
 		require.NoError(t, k.addWindow(Window{Number: 2, OK: 5, Before: c.before}, nil))
 		require.Equal(t, c.want, k.report.Verdict)
 		require.Equal(t, c.want, k.report.Windows[1].Verdict)
+		_, listed := k.total.report.FindFailure("outage") // otherwise a known failure of the window would excuse it
+		require.Equal(t, c.want == checker.Unavailable, listed)
 	}
 }
 

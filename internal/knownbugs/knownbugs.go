@@ -30,6 +30,11 @@ type Bug struct {
 	Checkers []string        `toml:"checkers"` // that report it
 	Says     string          `toml:"says"`     // a regular expression that the reason must match; empty matches any
 
+	// Signatures lists the signatures that runs have shown for this bug. Listed is true if the system has a known
+	// failure with the same link, which can also name the cause. Without either, a default run is matched by checker.
+	Signatures []string `toml:"signatures"`
+	Listed     bool     `toml:"listed"`
+
 	Run     string `toml:"run"`     // the arguments of "coup run" that show the bug
 	Control string `toml:"control"` // the arguments of a similar run that must not show it
 	// Campaign is how long the profile "campaign" runs it, such as 3m. Empty leaves it out.
@@ -72,7 +77,7 @@ func (b Bug) System() string {
 var subjectFlags = []string{"--system", "--nodes", "--workload", "--isolation", "--node-flag"}
 
 // DefaultRun returns the arguments of "coup run" that test the same system as Run for ten minutes, with the default
-// faults and load. The nodes run in namespaces, where all faults are available.
+// faults and load, and past any failure. The nodes run in namespaces, where all faults are available.
 func (b Bug) DefaultRun() string {
 	var kept []string
 	keep := false
@@ -84,11 +89,22 @@ func (b Bug) DefaultRun() string {
 			kept = append(kept, word)
 		}
 	}
-	return strings.Join(kept, " ") + " --env netns --duration 10m --stop-at-violation"
+	return strings.Join(kept, " ") + " --env netns --duration 10m --keep-going"
 }
 
 // Matches reports whether a verdict and its first reason are those of this bug.
 func (b Bug) Matches(verdict checker.Verdict, reason checker.Reason) bool {
 	return verdict == b.Verdict && slices.Contains(b.Checkers, reason.Checker) &&
 		regexp.MustCompile(b.Says).MatchString(reason.Text)
+}
+
+// HasSignature reports whether the bug can be told from others that the same checker reports.
+func (b Bug) HasSignature() bool { return len(b.Signatures) > 0 || b.Listed }
+
+// Is reports whether a failure is this bug.
+func (b Bug) Is(f checker.Failure) bool {
+	if b.HasSignature() {
+		return slices.Contains(b.Signatures, f.Signature) || b.Listed && f.Known == b.Link
+	}
+	return len(f.Proof) > 0 && b.Matches(f.Verdict, checker.Reason{Checker: f.Checker, Text: f.Proof[0]})
 }

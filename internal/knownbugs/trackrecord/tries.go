@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log"
-	"math"
 	"os"
 	"slices"
 	"strings"
@@ -23,9 +22,10 @@ type try struct {
 	Run     string          `json:"run"` // the arguments of coup
 	Verdict checker.Verdict `json:"verdict"`
 	Reason  checker.Reason  `json:"reason"` // the first one
-	// Others are the remaining reasons. A default run continues after a failure, so it may find several bugs.
-	Others []checker.Reason `json:"others,omitempty"`
-	Took   time.Duration    `json:"took_ns"`
+	// Failures include the known ones, which do not fail a default run. The record keeps them, so that a signature
+	// that is added to a bug later can be looked up without another run.
+	Failures []checker.Failure `json:"failures,omitempty"`
+	Took     time.Duration     `json:"took_ns"`
 }
 
 // counts reports whether the try says anything about the bug. Other verdicts mean that the run itself went wrong.
@@ -67,16 +67,19 @@ func (r *runner) measure(b knownbugs.Bug, count int) (measured rates, err error)
 
 // tryDefault runs the default command once, and returns the text for its column.
 func (r *runner) tryDefault(b knownbugs.Bug) (string, error) {
-	t, err := r.try("run "+b.DefaultRun()+" --seed 1", func(t try) bool { return t.Verdict != checker.Harness })
-	switch {
+	t, err := r.try("run "+b.DefaultRun()+" --seed 1",
+		func(t try) bool { return t.Verdict != checker.Harness || len(t.Failures) > 0 })
+	switch found := slices.ContainsFunc(t.Failures, b.Is); {
 	case err != nil:
 		return "", err
-	case slices.ContainsFunc(append(t.Others, t.Reason), func(r checker.Reason) bool { return b.Matches(r.Verdict, r) }):
-		return fmt.Sprintf("found (%.0f min)", math.Ceil(t.Took.Minutes())), nil
+	case found && b.HasSignature():
+		return "found by signature", nil
+	case found:
+		return "found by checker", nil
+	case len(t.Failures) > 0:
+		return "another failure", nil
 	case t.Verdict == checker.Pass:
 		return "missed", nil
-	case t.Verdict == checker.Violation || t.Verdict == checker.Unavailable:
-		return "another failure", nil
 	}
 	return string(t.Verdict), nil
 }
@@ -126,11 +129,14 @@ func (r *runner) try(arguments string, counts func(try) bool) (t try, err error)
 	if err != nil {
 		return t, fmt.Errorf("no verdict: %w", err)
 	}
-	t = try{Run: arguments, Verdict: report.Verdict, Took: child.Took}
+	t = try{Run: arguments, Verdict: report.Verdict, Failures: report.DistinctFailures, Took: child.Took}
 	if len(report.Reasons) > 0 {
-		t.Reason, t.Others = report.Reasons[0], report.Reasons[1:]
+		t.Reason = report.Reasons[0]
 	}
 	log.Printf("  %s after %.0f s. %s", t.Verdict, t.Took.Seconds(), t.Reason.Text)
+	for _, f := range t.Failures {
+		log.Printf("  signature %q, cause %q", f.Signature, f.Cause)
+	}
 	if !counts(t) || r.path == "" {
 		return t, nil
 	}

@@ -5,13 +5,16 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/failure"
 	"coup/internal/knownbugs"
+	"coup/systems/catalogue"
 )
 
 // fakeCoup returns a program whose verdict depends on the seed, and the file in which it logs its calls.
@@ -23,9 +26,10 @@ echo "$*" >>"$(dirname "$0")/calls"
 reason() { echo '{"verdict":"'$1'","reasons":[{"checker":"'$2'","text":"'$3'"}]}'; }
 case "$*" in
 *fixed*) echo '{"verdict":"pass"}' ;;
-*stuck*) reason unavailable run stuck ;;
-*several*) echo '{"verdict":"violation","reasons":[{"verdict":"violation","checker":"processes","text":"crash"},
-  {"verdict":"violation","checker":"objects","text":"twice"}]}' ;;
+*several*) echo '{"verdict":"violation","distinct_failures":[
+  {"verdict":"violation","checker":"processes","signature":"crash: a","proof":["crash"]},
+  {"verdict":"violation","checker":"objects","signature":"write took effect twice","proof":["twice"]}]}' ;;
+*listed*) echo '{"verdict":"pass","distinct_failures":[{"signature":"outage","known":"link"}]}' ;;
 *"--seed 1"*) reason violation objects twice ;;
 *"--seed 2"*) reason inconclusive coverage gap ;;
 *"--seed 3"*) reason violation objects missing ;;
@@ -89,18 +93,42 @@ func TestTheDefaultRunKeepsOnlyWhatDescribesTheSystem(t *testing.T) {
 	b := knownbugs.Bug{Run: "--system a@v1 --env docker --overlap --workload log --faults kill-all --rate 5 " +
 		"--lose-unsynced=true --node-flag=--fast --nodes 3 --duration 2s"}
 	require.Equal(t, "--system a@v1 --workload log --node-flag=--fast --nodes 3 --env netns --duration 10m "+
-		"--stop-at-violation", b.DefaultRun())
+		"--keep-going", b.DefaultRun())
 }
 
-func TestADefaultRunFindsTheBugOnlyIfOneOfItsReasonsMatches(t *testing.T) {
+func TestADefaultRunFindsTheBugOnlyIfOneOfItsFailuresMatches(t *testing.T) {
 	program, _ := fakeCoup(t)
 	r, err := open(program, "")
 	require.NoError(t, err)
-	for system, want := range map[string]string{"several": "found (1 min)", "fixed": "missed", "stuck": "another failure"} {
+	for _, c := range []struct{ system, signature, link, want string }{
+		{"several", "", "", "found by checker"},
+		{"several", "write took effect twice", "", "found by signature"},
+		{"several", "stale value", "", "another failure"},
+		{"several", "", "link", "another failure"},
+		{"listed", "", "link", "found by signature"},
+		{"listed", "", "", "another failure"},
+		{"fixed", "", "", "missed"},
+	} {
 		b := duplicate
-		b.Run = "--system " + system
+		if b.Run, b.Link, b.Listed = "--system "+c.system, c.link, c.link != ""; c.signature != "" {
+			b.Signatures = []string{c.signature}
+		}
 		got, err := r.tryDefault(b)
 		require.NoError(t, err)
-		require.Equal(t, want, got, system)
+		require.Equal(t, c.want, got, "%+v", c)
+	}
+}
+
+func TestSignaturesAndEntriesExist(t *testing.T) {
+	for _, b := range knownbugs.All() {
+		for _, signature := range b.Signatures {
+			require.NoError(t, failure.Validate([]checker.KnownFailure{{Signature: signature, Link: b.Link}}), b.ID)
+		}
+		if b.Listed {
+			product, _, _ := strings.Cut(b.System(), "/")
+			text, err := catalogue.ReadFile(product, filepath.Base(b.System())+".toml")
+			require.NoError(t, err)
+			require.Contains(t, text, strconv.Quote(b.Link), b.ID)
+		}
 	}
 }

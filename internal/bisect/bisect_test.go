@@ -245,3 +245,14 @@ func TestALaterSearchDoesNotReplaceABetterResult(t *testing.T) {
 		require.Equal(t, s.Run, saved.Run)
 	}
 }
+
+func TestAnInterruptedSearchDoesNotReplaceAFinishedOne(t *testing.T) {
+	dir := t.TempDir()
+	for _, finished := range []bool{true, false} {
+		s := Summary{Schema: 1, Signature: "crash: a", Faults: make([]replay.Step, 1), Run: dir, Finished: finished}
+		require.NoError(t, s.Save(dir))
+	}
+	saved, err := LoadSummary(dir)
+	require.NoError(t, err)
+	require.True(t, saved.Finished)
+}

@@ -97,9 +97,11 @@ func (s Summary) Remarks() (remarks []string) {
 // directory.
 const summaryFile = report.FileMinimized
 
-// Save stores the summary with the run that was minimized, unless an earlier search has found fewer faults.
+// Save stores the summary with the run that was minimized, unless an earlier search has a better result: fewer
+// faults, or as many from a search that finished.
 func (s Summary) Save(dir string) error {
-	if old, err := LoadSummary(dir); err == nil && old.Signature == s.Signature && len(old.Faults) < len(s.Faults) {
+	if old, err := LoadSummary(dir); err == nil && old.Signature == s.Signature &&
+		(len(old.Faults) < len(s.Faults) || len(old.Faults) == len(s.Faults) && old.Finished && !s.Finished) {
 		return nil
 	}
 	run, err := filepath.Abs(s.Run)

@@ -75,8 +75,8 @@ func (b *bisection) run(cmd *cobra.Command, args []string) (err error) {
 	if b.tries < 0 || b.jobs < 0 || b.budget <= 0 {
 		return cli.Usagef("--tries and --jobs must not be negative, and --budget must be positive")
 	}
-	if b.dir, err = cli.FindSingleRun(b.options.Results, cli.RunArgument(args)); err != nil {
-		return cli.Usage(err)
+	if err := b.find(cmd, args); err != nil {
+		return err
 	}
 	t := b.app.terminal(cli.HumanOutput(b.json || b.toStderr))
 	target, err := b.target(cmd)
@@ -159,7 +159,7 @@ func (b *bisection) prepare(cmd *cobra.Command, t *terminal.Terminal,
 	t.Printf("%s  seed %s\n", t.Paint(terminal.Bold, string(b.app.program)+" bisect"),
 		t.Paint(terminal.Bold, fmt.Sprint(b.options.Seed)))
 	t.Wrapf("%s of %s, on %s", format.Of(recorded.Size(), "fault"), terminal.RelativePath(b.dir), b.options.Environment)
-	t.Wrapf("looking for: %s", target.Title)
+	t.Wrapf("looking for: %s", format.Readable(target.Title))
 	for _, note := range notes {
 		t.Wrapf("%s", note)
 	}

@@ -1,13 +1,17 @@
 package command
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"coup/checker"
 	"coup/internal/cli"
+	"coup/internal/report"
 )
 
 // Catches a name from the list of runs that a command does not accept. The name of a soak refers to the window that was
@@ -52,4 +56,37 @@ func TestANameStandsForItsNewestRun(t *testing.T) {
 	require.NoError(t, os.WriteFile("stuck", nil, 0o644))
 	require.Equal(t, "20260102T000000Z", find("stuck"))
 	require.Equal(t, "20260101T000000Z", find("stuck/20260101T000000Z"))
+}
+
+// Catches a command that looks for another failure than the one that the verdict of a search gives that number.
+func TestASearchStandsForTheRunOfItsFailure(t *testing.T) {
+	results, err := filepath.EvalSymlinks(t.TempDir())
+	require.NoError(t, err)
+	known := checker.Failure{Title: "known", Signature: "outage", Known: "x", In: "../a", Proof: []string{"x"}}
+	fresh := checker.Failure{Title: "new", Signature: "outage", In: "../a", Proof: []string{"x"}}
+	last := checker.Failure{Title: "last", Signature: "stale value", In: "../b", Proof: []string{"x"}}
+	verdictOf := func(failures ...checker.Failure) *checker.Report {
+		return &checker.Report{Verdict: checker.Violation, DistinctFailures: failures}
+	}
+	search := filepath.Join(results, "search")
+	require.NoError(t, os.Mkdir(search, 0o755))
+	require.NoError(t, report.Series{Verdict: checker.Violation, Checked: verdictOf(known, fresh, last)}.Write(search))
+	for name, verdict := range map[string]*checker.Report{"a": verdictOf(known, fresh), "b": verdictOf(last)} {
+		dir := filepath.Join(results, name)
+		require.NoError(t, os.Mkdir(dir, 0o755))
+		require.NoError(t, report.Series{Verdict: checker.Violation, Checked: verdict}.Write(dir))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "run.json"), []byte(`{"schema":1}`), 0o644))
+	}
+	for number, want := range map[string]string{"": "new", "1": "known", "2": "new", "3": "last"} {
+		var f replayFlags
+		cmd := new(cobra.Command)
+		cmd.Flags().IntVar(&f.failure.Number, "failure", 1, "")
+		if number != "" {
+			require.NoError(t, cmd.Flags().Set("failure", number))
+		}
+		require.NoError(t, f.find(cmd, []string{search}))
+		target, err := f.target(cmd)
+		require.NoError(t, err)
+		require.Equal(t, want, target.Title, cmp.Or(number, "by default"))
+	}
 }

@@ -2,8 +2,10 @@ package command
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -24,9 +26,8 @@ import (
 // replayFlags holds the flags and state of the commands that replay a recorded run.
 type replayFlags struct {
 	runFlags
-	failure      int    // the number of the failure to look for
-	signature    string // if not empty, it selects the failure instead
-	currentBuild bool   // test the system's program as it is now, and not the one that the run tested
+	failure      replay.Choice
+	currentBuild bool // test the system's program as it is now, and not the one that the run tested
 
 	dir          string // the recorded run's directory
 	recording    *replay.Recording
@@ -49,7 +50,7 @@ func (f *replayFlags) bind(cmd *cobra.Command, name string) {
 	flags.StringVar(&f.givenSystem, "system", "", "the system file, if it has moved (default: the run's system)")
 	flags.BoolVar(&f.options.ActionLog, "action-log", false,
 		"record every node's actions in the run directory, for coup diagram")
-	flags.IntVar(&f.failure, "failure", 1, failureUsage)
+	flags.IntVar(&f.failure.Number, "failure", 1, failureUsage)
 	flags.BoolVar(&f.json, "json", false, cli.JSONUsage)
 }
 
@@ -86,6 +87,41 @@ func (f *replayFlags) again(dir, environment string) string {
 	return line
 }
 
+// find sets the directory of the run that the user named.
+func (f *replayFlags) find(cmd *cobra.Command, args []string) (err error) {
+	f.dir, err = findFailedRun(cmd, f.options.Results, cli.RunArgument(args), &f.failure)
+	return err
+}
+
+// findFailedRun returns the directory of the run that the user named. A series stands for the run that showed the
+// failure with the number in its own verdict, by default the first that is not known. choice then selects that failure.
+func findFailedRun(cmd *cobra.Command, results, name string, choice *replay.Choice) (string, error) {
+	dir, err := cli.FindRun(results, name)
+	if err != nil {
+		return "", cli.Usage(err)
+	}
+	if verdict, _ := report.LoadVerdict(dir); !cli.IsRun(dir) && len(verdict.DistinctFailures) > 0 {
+		all, number, given := verdict.DistinctFailures, choice.Number, cmd.Flags().Changed("failure")
+		if !given {
+			number = 1 + max(0, slices.IndexFunc(all, func(f checker.Failure) bool { return f.Known == "" }))
+		}
+		listed, err := replay.Choice{Number: number}.Pick(all)
+		if err != nil {
+			return "", cli.Usage(err)
+		}
+		if run := filepath.Join(dir, filepath.FromSlash(listed.In)); cli.IsRun(run) {
+			choice.Signature, choice.Known = listed.Signature, listed.Known
+			return run, nil
+		} else if given {
+			return "", cli.Usagef("--failure %d: the run that showed it was not kept", number)
+		}
+	}
+	if dir, err = cli.FindSingleRun(results, name); err != nil {
+		return "", cli.Usage(err)
+	}
+	return dir, nil
+}
+
 // target returns the failure to look for, or nil if the run has none.
 func (f *replayFlags) target(cmd *cobra.Command) (*checker.Failure, error) {
 	failures, err := replay.Failures(cmd.Context(), f.dir)
@@ -95,10 +131,7 @@ func (f *replayFlags) target(cmd *cobra.Command) (*checker.Failure, error) {
 	if len(failures) == 0 && !cmd.Flags().Changed("failure") {
 		return nil, nil
 	}
-	if i := slices.IndexFunc(failures, func(g checker.Failure) bool { return g.Signature == f.signature }); i >= 0 {
-		return &failures[i], nil
-	}
-	picked, err := replay.Pick(failures, f.failure)
+	picked, err := f.failure.Pick(failures)
 	if err != nil {
 		return nil, cli.Usage(err)
 	}
@@ -138,7 +171,15 @@ func (f *replayFlags) load(cmd *cobra.Command) (e environment, notes []string, e
 	if err := f.checkRealNodes(e.name); err != nil {
 		return e, nil, cli.Usage(err)
 	}
-	return e, notes, f.possible(cmd, e)
+	powerLoss := f.options.LoseUnsynced
+	if err := f.possible(cmd, e); err != nil || powerLoss == f.options.LoseUnsynced {
+		return e, notes, err
+	}
+	difference := "killed nodes lost their unsynced data in the recorded run, which " + e.name + " cannot do here"
+	if f.currentBuild { // a pass would not show that the commit is good
+		return e, nil, errors.New(difference)
+	}
+	return e, append(notes, difference), nil
 }
 
 // useProgram selects the program that the run tested. The system's own comes first if it is identical: in a checkout

@@ -67,8 +67,8 @@ func (f *replayCommand) run(cmd *cobra.Command, args []string) (err error) {
 	if f.budget < 0 || f.budget > 0 && f.once {
 		return cli.Usagef("--budget must be positive, and cannot be combined with --once")
 	}
-	if f.dir, err = cli.FindSingleRun(f.options.Results, cli.RunArgument(args)); err != nil {
-		return cli.Usage(err)
+	if err := f.find(cmd, args); err != nil {
+		return err
 	}
 	var target *checker.Failure
 	if f.script == "" {
@@ -132,7 +132,7 @@ func (f *replayCommand) replay(cmd *cobra.Command, target *checker.Failure) erro
 	if target == nil {
 		return f.play(cmd, e, t)
 	}
-	t.Wrapf("looking for: %s", target.Title)
+	t.Wrapf("looking for: %s", format.Readable(target.Title))
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	result, err := f.reproduce(stopCtx, killCtx, e, t, *target)
@@ -146,7 +146,7 @@ func (f *replayCommand) replay(cmd *cobra.Command, target *checker.Failure) erro
 	switch {
 	case !f.gitBisect:
 		return err
-	case stopCtx.Err() != nil && result.Match < replay.Similar:
+	case stopCtx.Err() != nil && result.Match != replay.Same:
 		return cli.ExitCode(cli.ExitHarness) // this ends the bisection
 	}
 	return exitWith(result.GitBisectCode())

@@ -35,8 +35,12 @@ func (f *replayFlags) loadTest(ctx context.Context, dir string) (*exactreplay.Re
 		return nil, err
 	}
 	t := f.app.terminal(cli.HumanOutput(f.json))
-	recording, err := exactreplay.Load(ctx, dir, scratch, func(test exactreplay.Test) {
-		t.Wrapf("This run came from go test, so the tests in %s are built from their current source. %s",
+	load, why := exactreplay.Load, "This run came from go test"
+	if f.currentBuild {
+		load, why = exactreplay.LoadCurrent, "--git-bisect tests the current commit"
+	}
+	recording, err := load(ctx, dir, scratch, func(test exactreplay.Test) {
+		t.Wrapf("%s, so the tests in %s are built from their current source. %s", why,
 			terminal.RelativePath(test.Folder), firstBuildNote)
 	})
 	if err != nil {
@@ -105,16 +109,18 @@ func partly(ctx context.Context, order exactreplay.Order, part []nemesis.Planned
 	if err != nil {
 		return checker.Report{}, "", err
 	}
-	return verdictOf(done)
+	return verdictOf(context.WithoutCancel(ctx), done)
 }
 
 // verdictOf returns the verdict of a test's run, and its directory if it failed.
-func verdictOf(done exactreplay.Outcome) (verdict checker.Report, dir string, err error) {
+func verdictOf(ctx context.Context, done exactreplay.Outcome) (verdict checker.Report, dir string, err error) {
 	if done.Report == "" || !done.Failed() {
 		return checker.Report{Verdict: done.Verdict, Reasons: done.Reasons}, "", nil
 	}
 	dir = filepath.Dir(done.Report)
-	verdict, err = report.LoadVerdict(dir)
+	if verdict, err = report.LoadVerdict(dir); err == nil { // a test binary of an earlier release lists no failures
+		verdict.DistinctFailures, err = replay.Failures(ctx, dir)
+	}
 	return verdict, dir, err
 }
 
@@ -126,7 +132,7 @@ func (f *replayFlags) gitBisectTest(cmd *cobra.Command, test *exactreplay.Record
 		return err
 	}
 	var result replay.Result
-	if result.Report, _, err = verdictOf(done); err != nil {
+	if result.Report, _, err = verdictOf(cmd.Context(), done); err != nil {
 		return err
 	}
 	result.Failure, result.Match = replay.Compare(target, result.Report)

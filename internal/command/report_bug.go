@@ -18,21 +18,21 @@ import (
 // bugReportFlags holds the flags with which `coup report` writes a bug report.
 type bugReportFlags struct {
 	into, system string
-	failure      int
+	failure      replay.Choice
 }
 
 func (f *bugReportFlags) bind(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.into, "bug-report", "", "write a report for the product's issue tracker to this new `directory`")
-	flags.IntVar(&f.failure, "failure", 1, "with --bug-report: "+failureUsage)
+	flags.IntVar(&f.failure.Number, "failure", 1, "with --bug-report: "+failureUsage)
 	flags.StringVar(&f.system, "system", "", "with --bug-report: the system file, if it has moved")
 }
 
 // writeBugReport writes the bug report for the run that the user named.
 func (a *app) writeBugReport(cmd *cobra.Command, f bugReportFlags, results, name string) error {
-	dir, err := cli.FindSingleRun(results, name)
+	dir, err := findFailedRun(cmd, results, name, &f.failure)
 	if err != nil {
-		return cli.Usage(err)
+		return err
 	}
 	unusable := func(err error) error {
 		return cli.Usagef("there is no bug report for %s: %w", terminal.RelativePath(dir), err)
@@ -44,7 +44,7 @@ func (a *app) writeBugReport(cmd *cobra.Command, f bugReportFlags, results, name
 	if len(failures) == 0 {
 		return cli.Usagef("%s has no failure to report", terminal.RelativePath(dir))
 	}
-	failure, err := replay.Pick(failures, f.failure)
+	failure, err := f.failure.Pick(failures)
 	if err != nil {
 		return cli.Usage(err)
 	}

@@ -47,7 +47,7 @@ func (f *runFlags) runAndMinimize(cmd *cobra.Command) error {
 		bisect.SetContext(cmd.Context())
 		b.app.containers.DiskHelper, b.app.machines.Names = f.app.containers.DiskHelper, f.app.machines.Names
 		b.options.Results, b.options.ActionLog = f.options.Results, f.options.ActionLog
-		b.signature, b.toStderr = failure.Signature, f.json
+		b.failure.Signature, b.toStderr = failure.Signature, f.json
 		fmt.Fprintln(cli.HumanOutput(f.json))
 		if warnUnminimized(b.run(bisect, []string{failure.Dir})); b.interrupted {
 			break

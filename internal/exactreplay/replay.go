@@ -34,6 +34,16 @@ type Recording struct {
 // Load reads a run directory. It unpacks the run's test binary into scratch. A run of plain "go test" has none, so Load
 // calls building and builds the package as it is now.
 func Load(ctx context.Context, dir, scratch string, building func(Test)) (*Recording, error) {
+	return load(ctx, dir, scratch, building, false)
+}
+
+// LoadCurrent is like Load, but always builds the package as it is now. Other code has another history, so the
+// recording is not exact.
+func LoadCurrent(ctx context.Context, dir, scratch string, building func(Test)) (*Recording, error) {
+	return load(ctx, dir, scratch, building, true)
+}
+
+func load(ctx context.Context, dir, scratch string, building func(Test), current bool) (*Recording, error) {
 	rec, err := readRecord(dir)
 	if err != nil {
 		return nil, err
@@ -50,7 +60,7 @@ func Load(ctx context.Context, dir, scratch string, building func(Test)) (*Recor
 		return nil, err
 	}
 	r := &Recording{Order: Order{Test: rec.Test, Seed: info.Seed, Schedule: rec.Schedule, Conditions: rec.Conditions},
-		Faults: options.Schedule, Exact: rec.Inexact == "", trace: Trace(dir), variables: rec.Variables}
+		Faults: options.Schedule, Exact: rec.Inexact == "" && !current, trace: Trace(dir), variables: rec.Variables}
 	if r.verdict, err = report.LoadVerdict(dir); err != nil {
 		return nil, err
 	}
@@ -68,7 +78,7 @@ func Load(ctx context.Context, dir, scratch string, building func(Test)) (*Recor
 			return nil, errors.New("run.json does not name its test binary")
 		}
 	}
-	if program.SHA256 == "" {
+	if program.SHA256 == "" || current {
 		building(rec.Test)
 		r.Order.Test, err = Build(ctx, rec.Folder, ".", rec.Run, scratch)
 	} else {

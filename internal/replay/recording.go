@@ -79,18 +79,36 @@ func Load(dir string) (*Recording, error) {
 func Failures(ctx context.Context, dir string) ([]checker.Failure, error) {
 	verdict, err := report.LoadVerdict(dir)
 	failed := verdict.Verdict == checker.Violation || verdict.Verdict == checker.Unavailable
-	if err != nil || failed && len(verdict.DistinctFailures) == 0 {
-		verdict, err = report.Diagnose(ctx, dir)
+	if err == nil && (!failed || len(verdict.DistinctFailures) > 0) {
+		return verdict.DistinctFailures, nil
 	}
-	return verdict.DistinctFailures, err
+	again, err := report.Diagnose(ctx, dir)
+	if failed && len(again.DistinctFailures) == 0 { // the history is gone, or only a Go test has the model for it
+		return report.RecordedFailures(dir, verdict.Reasons), nil
+	}
+	return again.DistinctFailures, err
 }
 
-// Pick returns the failure with the given number, counting from 1 as the verdict does.
-func Pick(failures []checker.Failure, number int) (checker.Failure, error) {
-	if number < 1 || number > len(failures) {
-		return checker.Failure{}, fmt.Errorf("--failure %d: the run has %s", number, format.Of(len(failures), "failure"))
+// A Choice selects one of the failures of a run.
+type Choice struct {
+	Number int // counting from 1, as the verdict does
+	// Signature, if a failure has it, takes precedence. Known tells apart a known and a new failure that share it.
+	Signature, Known string
+}
+
+// Pick returns the chosen failure.
+func (c Choice) Pick(failures []checker.Failure) (checker.Failure, error) {
+	for _, anyLabel := range []bool{false, true} {
+		if i := slices.IndexFunc(failures, func(f checker.Failure) bool {
+			return f.Signature == c.Signature && (anyLabel || f.Known == c.Known)
+		}); i >= 0 {
+			return failures[i], nil
+		}
 	}
-	return failures[number-1], nil
+	if c.Number < 1 || c.Number > len(failures) {
+		return checker.Failure{}, fmt.Errorf("--failure %d: the run has %s", c.Number, format.Of(len(failures), "failure"))
+	}
+	return failures[c.Number-1], nil
 }
 
 // Focus prepares to reproduce one of the run's failures. It reads the history.

@@ -94,10 +94,13 @@ func TestOverlappingFaultsAreRepeatedByTime(t *testing.T) {
 }
 
 func TestReproduce(t *testing.T) {
-	recorded := checker.Failure{Signature: "crash: a"}
+	recorded := checker.Failure{Signature: "lost write after a crash", Anomaly: "lost write"}
+	similar := checker.Failure{Signature: "stale value after a partition or pause", Anomaly: "stale value"}
 	reports := map[rune]checker.Report{
 		'p': {Verdict: checker.Pass}, 'i': {Verdict: checker.Inconclusive}, 'h': {Verdict: checker.Harness},
 		's': {Verdict: checker.Violation, DistinctFailures: []checker.Failure{recorded}},
+		'm': {Verdict: checker.Violation, DistinctFailures: []checker.Failure{similar}},
+		'x': {Verdict: checker.Pass, Faults: []checker.FaultCount{{Fault: nemesis.CrashPointSearch, Missed: 2}}},
 		'd': {Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Signature: "crash: b"}}},
 	}
 	for name, c := range map[string]struct {
@@ -116,6 +119,8 @@ func TestReproduce(t *testing.T) {
 		"late, fixed":              {20, "pp", []int{4, 20}, NoFailure, GitGood},
 		"hidden by another":        {2, "dds", []int{2, 2, 2}, Same, GitBad},
 		"another, and then a pass": {2, "dp", []int{2, 2}, Different, GitSkip},
+		"only a similar one":       {2, "mmmmm", []int{2, 2, 2, 2, 2}, Similar, GitSkip},
+		"crash point not reached":  {2, "x", []int{2}, NoFailure, GitSkip},
 		"always another":           {2, "ddddd", []int{2, 2, 2, 2, 2}, Different, GitSkip},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -147,4 +152,20 @@ func TestLocate(t *testing.T) {
 	require.Equal(t, "other.toml", Locate("other.toml", run))
 	t.Chdir(checkout)
 	require.Equal(t, filepath.Join("test", "store.toml"), Locate("/ci/test/store.toml", t.TempDir()), "a downloaded run")
+}
+
+// Catches a run of an earlier release that can no longer be replayed because its history was deleted.
+func TestFailuresOfAnOldVerdictNeedNoHistory(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"run.json": `{"schema":1}`, "faults.jsonl": "",
+		"verdict.json": `{"schema":1,"verdict":"unavailable","reasons":[{"verdict":"unavailable","checker":"availability",
+			"text":"No operation succeeded from 2.000 s to 13.000 s."}]}`,
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	failures, err := Failures(t.Context(), dir)
+	require.NoError(t, err)
+	require.Len(t, failures, 1)
+	require.Equal(t, "outage", failures[0].Signature)
 }

@@ -120,15 +120,27 @@ const (
 )
 
 // GitBisectCode returns whether the program under test has the recorded failure. A commit is good only if the replay
-// passed. One that fails in another way cannot be tested, since that failure may hide the recorded one.
+// passed. One that fails in another way cannot be tested, since that failure may hide the recorded one. That includes a
+// similar failure, which another bug can cause just as well.
 func (r Result) GitBisectCode() int {
 	switch {
-	case r.Match >= Similar:
+	case r.Match == Same:
 		return GitBad
-	case r.Report.Verdict == checker.Pass:
+	case r.Report.Verdict == checker.Pass && r.missed() == "":
 		return GitGood
 	}
 	return GitSkip
+}
+
+// missed returns a fault type that never hit its recorded crash point or role, or "". The replay then passes without
+// having tested it: the program may no longer have the operation, but it may also only have renamed the file.
+func (r Result) missed() string {
+	for _, f := range r.Report.Faults {
+		if f.Missed > 0 && f.Installed == 0 {
+			return f.Fault
+		}
+	}
+	return ""
 }
 
 // String returns none, different, similar or same.
@@ -143,6 +155,8 @@ func (r Result) String() string {
 		return "A failure with a different signature appeared, which the same bug may cause: " + r.Failure.Signature
 	case r.Match == Different:
 		return "Not reproduced, but a different failure appeared: " + r.Failure.Signature
+	case r.missed() != "":
+		return "The failure did not appear, but " + r.missed() + " never hit the recorded crash point or role."
 	}
 	return "The failure did not appear."
 }

@@ -59,6 +59,7 @@ func TestSweepOutside(t *testing.T) {
 	plain := []string{"VOLATILE=1", "RESULTS=" + results}
 	require.Contains(t, command(t, 1, plain, "go", "test", "-run", "TestRestart", "./testdata/sweep"), "coup replay")
 	require.Contains(t, again(0, "bisect", "VOLATILE=1"), "which failed in 1 of 1 run")
+	require.FileExists(t, filepath.Join(results, "runs", "latest", "run.json"))
 }
 
 // TestTheTwoNewestGoReleasesOutside downloads both toolchains. It fails after a new release until the patch in package

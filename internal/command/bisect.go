@@ -170,6 +170,8 @@ func (b *bisection) prepare(cmd *cobra.Command, t *terminal.Terminal,
 func (b *bisection) prepareTest(search *bisect.Search, test *exactreplay.Recording, target checker.Failure) {
 	b.options.Environment, b.options.Seed, b.options.Schedule = memory.Name, test.Order.Seed, test.Faults
 	search.Recorded, search.Exact = bisect.Candidate{Faults: test.Faults}, true
+	// The search deletes most of its runs, so none of them may become the user's latest run.
+	test.Order.Results = filepath.Join(test.Order.Results, replay.MinimizedName)
 	if test.Exact {
 		search.Tries = cmp.Or(b.tries, 1)
 	}

@@ -43,6 +43,19 @@ func TestJepsenHistories(t *testing.T) {
 		"drain logs its dequeues": {queue() + `{:process 5 :type :invoke :f :drain}
 			{:process 5 :type :invoke :f :dequeue} {:process 5 :type :fail :f :dequeue :value :exhausted}
 			{:process 5 :type :ok :f :drain :value :exhausted}`, Violation, "queue"},
+		"drain ends with a plain failure": {queue() + `{:process 5 :type :invoke :f :drain}
+			{:process 5 :type :invoke :f :dequeue} {:process 5 :type :fail :f :dequeue}
+			{:process 5 :type :ok :f :drain :value :exhausted}`, Violation, "queue"},
+		"drain repeats its invocation": {queue() + `{:process 5 :type :invoke :f :drain}
+			{:process 5 :type :ok :f :dequeue :value 2} {:process 5 :type :invoke :f :drain}
+			{:process 5 :type :ok :f :drain :value :exhausted}`, Pass, ""},
+		"logged drain times out": {queue() + `{:process 5 :type :invoke :f :drain}
+			{:process 5 :type :invoke :f :dequeue} {:process 5 :type :ok :f :dequeue :value 2}
+			{:process 5 :type :info :f :drain :value :timeout}`, Pass, ""},
+		"enqueue during a logged drain": {queue() + `{:process 5 :type :invoke :f :drain}
+			{:process 5 :type :ok :f :dequeue :value 2}
+			{:process 6 :type :invoke :f :enqueue :value 3} {:process 6 :type :ok :f :enqueue :value 3}
+			{:process 5 :type :ok :f :drain :value :exhausted}`, Pass, ""},
 		"drain of a key": {jepsenHistory("enqueue|[7 1]|"+ok+"[7 1]", "drain|[7 nil]|"+ok+"[7 []]"), Violation, "queue"},
 
 		"counter":            {jepsenHistory("add|1|"+ok+"1", "add|1|:type :info", "read|nil|"+ok+"2"), Pass, ""},

@@ -91,7 +91,7 @@ func ScanEDN(r io.Reader, yield func([]Event) error) error {
 		}
 		return operations(bufio.NewReaderSize(plaintext.NewReader(file), 1<<16), yield)
 	}
-	seen := firstPass{of: objects{keyed: true}, timed: true}
+	seen := firstPass{of: objects{keyed: true, draining: make(map[string]bool)}, timed: true}
 	if err := each(seen.observe); err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func ScanEDN(r io.Reader, yield func([]Event) error) error {
 	}
 	s := ednScan{firstPass: seen, yield: yield, keys: keys{kinds: make(map[string]byte), invoked: make(map[int]Event),
 		objects: seen.of.others || !seen.named, keyed: seen.of.keyed && seen.of.asked && seen.named,
-		pairs: seen.of.pairsAreValues()}, index: -1, last: -1}
+		pairs: seen.of.pairsAreValues()}, drains: make(loggedDrains), index: -1, last: -1}
 	if seen.onlyCompletions() {
 		s.ahead = true
 		if err := each(s.event); err != nil {
@@ -169,6 +169,7 @@ func (l *firstPass) onlyCompletions() bool { return !l.invoked && !l.named }
 type ednScan struct {
 	firstPass
 	keys    keys
+	drains  loggedDrains
 	yield   func([]Event) error
 	events  []Event // not yet passed to yield
 	joiner  Joiner
@@ -180,7 +181,7 @@ type ednScan struct {
 }
 
 func (s *ednScan) event(m element) error {
-	if isNemesis(m.field(":process")) || s.of.loggedDrain && function(m.field(":f").name()) == Drain {
+	if isNemesis(m.field(":process")) {
 		return nil
 	}
 	if !s.named { // Elle's examples omit :f, because all operations are transactions
@@ -202,6 +203,26 @@ func (s *ednScan) event(m element) error {
 		err = fmt.Errorf("index %d comes after %d: the operations are out of order", e.Index, s.index)
 	}
 	s.index = max(s.index, e.Index)
+	events := []Event{e}
+	if err == nil && s.of.loggedDrain {
+		events, err = s.drains.convert(e)
+	}
+	for i := 0; err == nil && i < len(events); i++ {
+		err = s.add(events[i])
+	}
+	if err != nil {
+		return &FormatError{Line: m.line, What: err.Error()}
+	}
+	if len(s.events) < 1000 {
+		return nil
+	}
+	err = s.yield(s.events)
+	s.events = s.events[:0]
+	return err
+}
+
+// add gives an event its position and time, and adds it to the current batch.
+func (s *ednScan) add(e Event) error {
 	if e.Index >= 0 && e.Index != s.joiner.next {
 		e.Filed = e.Index
 	}
@@ -214,17 +235,8 @@ func (s *ednScan) event(m element) error {
 	}
 	e.Time = max(e.Time, s.last+1)
 	s.last = e.Time
-	if err == nil {
-		_, err = s.joiner.Take(&e)
-	}
-	if err != nil {
-		return &FormatError{Line: m.line, What: err.Error()}
-	}
-	if s.events = append(s.events, e); len(s.events) < 1000 {
-		return nil
-	}
-	err = s.yield(s.events)
-	s.events = s.events[:0]
+	_, err := s.joiner.Take(&e)
+	s.events = append(s.events, e)
 	return err
 }
 

@@ -15,9 +15,9 @@ type objects struct {
 	// A read takes no argument, so its invocation shows whether pairs are tuples: it has either [key nil] or nil.
 	keyedRead, bareRead bool
 	keyedCAS            bool // a cas has the value [key [old new]]
-	// loggedDrain is true if a drain succeeded without returning a list. Early Jepsen tests record each dequeue of a
-	// drain as an operation of its own.
+	// loggedDrain is true if a drain succeeded without returning a list, or contains dequeues; see loggedDrains.
 	loggedDrain bool
+	draining    map[string]bool // by process
 }
 
 // pairsAreValues reports whether a pair in a history of registers is a value, and not a [key value] tuple.
@@ -29,6 +29,11 @@ func (o *objects) observe(m element) {
 		return
 	}
 	o.others = o.others || !f.OfRegister()
+	if f == Drain {
+		o.draining[strings.Clone(m.field(":process").text)] = m.field(":type").text == ":invoke"
+	} else if f == Dequeue && o.draining[m.field(":process").text] {
+		o.loggedDrain = true
+	}
 	switch value := m.field(":value"); m.field(":type").text {
 	case ":invoke":
 		if !o.keyed && f != Read && f != CAS {

@@ -64,7 +64,7 @@ var checkers = []row{
 	{
 		name:     NameDurability,
 		applies:  func(j checkState) bool { return len(j.evidence.Looks) > 0 },
-		conclude: func(j checkState) (string, []Reason) { return record.Conclude(Durability(j.evidence)) },
+		conclude: func(j checkState) (string, []Reason) { return record.Conclude(j.durability()) },
 	},
 	membershipRow,
 	finding(NameLeaders, func(j *checkState) { j.findings.Leaders = Leaders(j.evidence) },

@@ -11,9 +11,9 @@ import (
 // queue empty. They all span the whole drain, so their order is lost; drainOrder checks that separately.
 //
 // A drain of unknown outcome may have removed any number of elements. It becomes one dequeue of unknown outcome for
-// each element that nobody received. expandDrains returns the successful drains, and whether there is such an unknown
-// one.
-func (j *objectCheck) expandDrains() (drains []*history.Op, unknown bool) {
+// each element that nobody received, or for every element if elements may be delivered again. expandDrains returns the
+// successful drains, and whether an unknown one may hide the loss of an element.
+func (j *objectCheck) expandDrains(g QueueGuarantee) (drains []*history.Op, unknown bool) {
 	if !slices.ContainsFunc(j.ops, func(op *history.Op) bool { return op.F == history.Drain }) {
 		return nil, false
 	}
@@ -46,6 +46,9 @@ func (j *objectCheck) expandDrains() (drains []*history.Op, unknown bool) {
 			left[op.In]++
 		} else if op.F == history.Dequeue && op.Outcome == history.OK {
 			left[op.Out]--
+			if first != nil && op.Out != nil && g.Delivery == AtLeastOnce {
+				dequeue(first, nil)
+			}
 		}
 	}
 	for _, n := range left {
@@ -59,10 +62,18 @@ func (j *objectCheck) expandDrains() (drains []*history.Op, unknown bool) {
 }
 
 // drainOrder reports a drain that returned an element before another one that was certainly ahead of it. It ignores
-// elements that were enqueued or delivered more than once.
+// elements that were enqueued or delivered more than once. If elements may be delivered again, each dequeue of unknown
+// outcome excuses one late element, whose first delivery it may have received.
 func (j *objectCheck) drainOrder(drains []*history.Op, g QueueGuarantee) {
 	added, delivered := j.writers(history.Enqueue), j.deliveries()
 	for _, drain := range drains {
+		excused := 0
+		for _, op := range j.ops {
+			if g.Delivery == AtLeastOnce && op.F == history.Dequeue && op.Outcome == history.Info &&
+				op.Invoke <= drain.Return {
+				excused++
+			}
+		}
 		latest := make(map[int]*history.Op) // by lane, the enqueue that began last among the elements so far
 		for _, element := range hist.Elements(drain.Out) {
 			if len(added.by[element]) != 1 || len(delivered[element]) != 1 {
@@ -71,6 +82,9 @@ func (j *objectCheck) drainOrder(drains []*history.Op, g QueueGuarantee) {
 			in := added.by[element][0]
 			before := latest[g.lane(in)]
 			if before != nil && in.Return < before.Invoke {
+				if excused--; excused >= 0 {
+					continue
+				}
 				j.addViolation(drain, "%s drained %s from %s before %s at %s, although the enqueue of %[4]s had been acknowledged "+
 					"at %[6]s, before the other began.", subject(drain), hist.Value(before.In), j.key, hist.Value(element),
 					hist.Time(drain.Return), hist.Time(in.Return))

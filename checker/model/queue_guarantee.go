@@ -82,7 +82,7 @@ func checkQueues(ops []history.Op, c conditions) record.Finding {
 
 func (j *objectCheck) checkQueue(c conditions) {
 	g := c.queue
-	drains, unknown := j.expandDrains()
+	drains, unknown := j.expandDrains(g)
 	if g.strict() && j.model == "" {
 		checkFIFOByTime(j) // the dequeues of a drain have no process order
 	} else if g.strict() {

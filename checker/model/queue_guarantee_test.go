@@ -165,3 +165,33 @@ func TestQueueGuarantees(t *testing.T) {
 	require.Empty(t, checkQueues(waiting, conditions{queue: guarantees[2], run: true}).Broken, "the run goes on")
 	require.NotEmpty(t, checkQueues(waiting, conditions{queue: guarantees[2], run: true, settled: at(6)}).Broken)
 }
+
+// Catches a redelivery that is taken for a first delivery out of order, although a request of unknown outcome may have
+// received the element before.
+func TestRedeliveryAroundADrain(t *testing.T) {
+	drain := func(elements ...history.Int) history.List {
+		var values []history.Value
+		for _, e := range elements {
+			values = append(values, e)
+		}
+		return history.ListOf(values...)
+	}
+	timedOut := sequentialQueue(1, 2, 3, nil, -3, -2, -1, 0)
+	timedOut[3].F = history.Drain
+	for name, c := range map[string]struct {
+		ops        []history.Op
+		delivery   string
+		violations int
+	}{
+		"unknown dequeue":          {sequentialQueue(1, 2, nil, drain(2, 1)), AtLeastOnce, 0},
+		"no unknown dequeue":       {sequentialQueue(1, 2, drain(2, 1)), AtLeastOnce, 1},
+		"too few unknown dequeues": {sequentialQueue(1, 2, 3, nil, drain(3, 1, 2)), AtLeastOnce, 1},
+		"no redelivery":            {sequentialQueue(1, 2, nil, drain(2, 1)), AtMostOnce, 1},
+		"unknown drain":            {timedOut, AtLeastOnce, 0},
+	} {
+		j := objectCheck{key: "o", ops: hist.Pointers(c.ops)}
+		j.checkQueue(conditions{queue: QueueGuarantee{Delivery: c.delivery}})
+		require.Len(t, j.violations, c.violations, name)
+		require.Empty(t, j.undecided, name)
+	}
+}

@@ -1,0 +1,23 @@
+package checker
+
+import (
+	"slices"
+
+	"coup/checker/model"
+	"coup/history"
+)
+
+// durability is like Durability, but allows for the guarantee of queues. With at-least-once delivery, an element may
+// come out of a drained queue again, for example after a crash has lost the record of its acknowledgment.
+func (j checkState) durability() Finding {
+	evidence := j.evidence
+	if j.options.Queue.Delivery == model.AtLeastOnce {
+		evidence.Looks = slices.Clone(evidence.Looks)
+		for i := range evidence.Looks {
+			if look := &evidence.Looks[i]; look.Again.F == history.Dequeue {
+				look.Again.Value = nil
+			}
+		}
+	}
+	return Durability(evidence)
+}

@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -44,8 +45,8 @@ type response struct {
 	Result   history.Type    `json:"result"`
 	Value    json.RawMessage `json:"value"`
 	Error    string          `json:"error"`
-	Revision uint64          `json:"revision"`
-	Store    uint64          `json:"store_revision"`
+	Revision counter         `json:"revision"`
+	Store    counter         `json:"store_revision"`
 	Node     any             `json:"node"` // the node that responded, if it is not the one addressed
 	// Mismatch means that a cas failed because the register held an unexpected value, or that an acquire failed because
 	// another client holds the lock.
@@ -62,6 +63,28 @@ type response struct {
 	// Knows, in the response to hello, declares the operations and optional requests that the program supports.
 	Knows []history.F `json:"knows"`
 }
+
+// A counter is a revision or a term. Like a value, it may be quoted, as in the responses of etcd's JSON gateway.
+type counter uint64
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (c *counter) UnmarshalJSON(data []byte) error {
+	value, err := history.DecodeValue(data)
+	var n uint64
+	switch value := value.(type) {
+	case nil:
+	case history.Text:
+		n, err = strconv.ParseUint(string(value), 10, 64)
+	default:
+		n, err = strconv.ParseUint(fmt.Sprint(value), 10, 64)
+	}
+	if *c = counter(n); err != nil {
+		return fmt.Errorf("%w, not %.80s", errCounter, data)
+	}
+	return nil
+}
+
+var errCounter = errors.New("a revision must be a whole number of 0 or more")
 
 // responseMargin is the part of an operation's timeout that is reserved for the client program to report that it got no
 // response.
@@ -135,7 +158,7 @@ func (a response) fill(done *history.Event) error {
 	default:
 		return fmt.Errorf("returned the result %q: it must be ok, fail or info", a.Result)
 	}
-	done.Type, done.Error, done.Revision, done.StoreRevision = a.Result, a.Error, a.Revision, a.Store
+	done.Type, done.Error, done.Revision, done.StoreRevision = a.Result, a.Error, uint64(a.Revision), uint64(a.Store)
 	if other, named := a.Node.(string); named {
 		done.Node = cmp.Or(other, done.Node)
 	}
@@ -254,7 +277,9 @@ func (p *program) response(ctx context.Context) (a response, err error) {
 		if !open {
 			return a, errors.New("exited without a response")
 		}
-		if err := json.Unmarshal(line, &a); err != nil {
+		if err := json.Unmarshal(line, &a); errors.Is(err, errCounter) {
+			return a, fmt.Errorf("returned an invalid response: %w", err)
+		} else if err != nil {
 			return a, fmt.Errorf("returned a line that is not valid JSON: %.200q", line)
 		}
 		return a, nil

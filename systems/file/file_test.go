@@ -377,8 +377,8 @@ func TestTheClientReportsRoleAndReadiness(t *testing.T) {
 *role*n5*) echo '{"result":"ok","value":"leader","of":["shard 1","shard 2"]}';;
 *role*n6*) echo '{"result":"ok","value":"replica","of":"shard 3"}';;
 *role*n7*) echo '{"result":"ok","value":"leader","of":3}';;
-*role*n8*) echo '{"result":"ok","value":"leader","term":7}';;
-*role*n9*) echo '{"result":"ok","value":"leader","term":"7"}';;
+*role*n8*) echo '{"result":"ok","value":"leader","term":"7"}';;
+*role*n9*) echo '{"result":"ok","value":"leader","term":"seven"}';;
 *role*n0*) echo '{"result":"ok","value":"leader","term":7,"of":"shard 3"}';;
 *) echo '{"result":"ok","value":"replica"}';; esac; done`
 	path := write(t, `start = ["sh"]
@@ -412,7 +412,7 @@ client = ["sh", "asks.sh"]`)
 	require.Equal(t, "n4", seen("n6").Leader, "of the same part")
 	require.Contains(t, seen("n7").Error, "has of = 3: it must be a string")
 	require.Equal(t, checker.Observation{Node: "n8", Role: "leader", Leader: "n8", Term: 7, Unsaved: true}, seen("n8"))
-	require.Contains(t, seen("n9").Error, `has term = "7": it must be a whole number`)
+	require.Contains(t, seen("n9").Error, `has term = "seven": it must be a whole number`)
 	require.Contains(t, seen("n0").Error, "has both of and term")
 }
 

@@ -126,7 +126,7 @@ func partsOf(output any) (parts []string, err error) {
 
 // termOf decodes the field "term" of a response to role. It returns 0 if there is none.
 func termOf(a response) (term uint64, err error) {
-	if len(a.Term) > 0 && json.Unmarshal(a.Term, &term) != nil {
+	if len(a.Term) > 0 && json.Unmarshal(a.Term, (*counter)(&term)) != nil {
 		return 0, fmt.Errorf("the response to role has term = %.80s: it must be a whole number of 0 or more", a.Term)
 	}
 	if term > 0 && a.Of != nil {

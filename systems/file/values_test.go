@@ -22,13 +22,14 @@ func TestResultsOfThePythonKit(t *testing.T) {
 		t.Skip("no python3")
 	}
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "client.py"), []byte(`import coup
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "client.py"), []byte(`import coup, decimal
 class Store:
     def __init__(self, host, port): pass
     def close(self): pass
     def read(self, key): return {b"7"}
     def dequeue(self, key): return "7"
     def generate(self, key): return 2**63
+    def write(self, key, value): return {"revision": "18446744073709551615", "store_revision": decimal.Decimal("9.0")}
     def acquire(self, key): return True
     def txn(self, steps): return [["r", "k", ["7"]]]
     def add(self, key, value): raise coup.Impossible("no such table")
@@ -53,6 +54,8 @@ coup.serve(Store)
 		require.Equal(t, history.OK, done.Type, "%s: %s", f, done.Error)
 		require.Equal(t, want, done.Value, f)
 	}
-	done := c.Client().Do(t.Context(), workload.Op{F: history.Add, Key: "k", Value: seven, Node: "n1"})
+	done := c.Client().Do(t.Context(), workload.Op{F: history.Write, Key: "k", Value: seven, Node: "n1"})
+	require.Equal(t, []uint64{1<<64 - 1, 9}, []uint64{done.Revision, done.StoreRevision}, done.Error)
+	done = c.Client().Do(t.Context(), workload.Op{F: history.Add, Key: "k", Value: seven, Node: "n1"})
 	require.True(t, strings.HasPrefix(done.Error, history.ErrorImpossible), done.Error)
 }

@@ -31,10 +31,12 @@ add_learner(member) and promote_member(member). A member is a dict with the keys
 returns the IDs or addresses of the voters, or {"value": voters, "learners": learners}.
 """
 import contextlib
+import decimal
 import json
 import socket
 import sys
 import time
+import uuid
 from urllib.parse import urlsplit
 
 connections = {}  # by address
@@ -164,7 +166,12 @@ def answer():
 
 
 def plain(value: object) -> object:
-    """Converts a result that JSON lacks: bytes become a string, and a set becomes a list."""
+    """Converts a result that JSON lacks: bytes or a UUID become a string, a set becomes a list, and a whole Decimal,
+    which SQL drivers return for a sum, becomes an integer."""
+    if isinstance(value, decimal.Decimal) and value.is_finite() and value == int(value):
+        return int(value)
+    if isinstance(value, uuid.UUID):
+        return str(value)
     if isinstance(value, (bytes, bytearray)):
         return value.decode(errors="backslashreplace")
     if isinstance(value, (set, frozenset)):

@@ -114,12 +114,18 @@ var unmistakable = []string{"panic: ", "fatal error: ", "thread 'main' panicked 
 // maxReportLines is the maximum number of log lines in one crash report.
 const maxReportLines = 100
 
+// maxLogLine is the length in bytes at which findCrash splits a line.
+const maxLogLine = 16 << 20
+
 // findCrash searches the log of a node that was never seen to exit. It finds a crash after which the node's own
 // script restarted the server, or a message that the node's state is corrupt. It returns the line that describes the
 // error, or "" if there is none, and the log lines of the report.
 func findCrash(log io.Reader, patterns systems.ExitPatterns) (message string, report []string) {
 	lines := bufio.NewScanner(log)
-	lines.Buffer(nil, 16<<20)
+	lines.Buffer(nil, maxLogLine)
+	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) { // a longer line must not end the search
+		return bufio.ScanLines(data, atEOF || len(data) >= maxLogLine)
+	})
 	for lines.Scan() {
 		line := lines.Text()
 		broken := mentions(line, patterns.Broken)

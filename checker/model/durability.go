@@ -215,8 +215,10 @@ func mayBecome(was microOp, now history.Value, all, open []microOp) bool {
 	switch {
 	case kind == history.Acquire:
 		_, token := history.CompareIntegers(was.value, was.value)
-		order, _ := history.CompareIntegers(now, was.value)
-		return !token || order > 0
+		order, numbers := history.CompareIntegers(now, was.value)
+		_, wasText := was.value.(history.Text)
+		_, isText := now.(history.Text)
+		return !token || order > 0 || !numbers && wasText && isText // opaque strings; see checkLock
 	case kind == history.Dequeue:
 		return true // see describeConflict
 	case kind == history.Append:

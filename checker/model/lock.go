@@ -99,6 +99,12 @@ func (j *objectCheck) checkLock(minimum leaseMinimum) {
 			without = op
 		}
 	}
+	if without != nil && !slices.ContainsFunc(j.ops, func(op *history.Op) bool {
+		_, text := op.Out.(history.Text)
+		return op.F == history.Acquire && op.Outcome == history.OK && !text
+	}) {
+		tokens = nil // the lock returns opaque strings, of which some may happen to consist of digits
+	}
 	if tokens != nil && without != nil {
 		j.addViolation(without, "%s acquired %s at %s without a fencing token, although other acquisitions returned one.",
 			subject(without),

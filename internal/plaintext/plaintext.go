@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"strings"
 	"unicode"
@@ -44,6 +45,13 @@ func readFile(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
+	return read(file, path, limit)
+}
+
+// ReadOpen is like ReadFile for a file that is already open. name is used in errors.
+func ReadOpen(file fs.File, name string) ([]byte, error) { return read(file, name, maxFileSize) }
+
+func read(file fs.File, path string, limit int64) ([]byte, error) {
 	tooLarge := fmt.Errorf("%s is larger than the limit of %d MiB", path, limit>>20)
 	if info, err := file.Stat(); err == nil && info.Size() > limit {
 		return nil, tooLarge

@@ -143,3 +143,13 @@ func TestErrorsOfTOMLSayWhatToWrite(t *testing.T) {
 		require.NotContains(t, err.Error(), "struct", text)
 	}
 }
+
+// Catches an open file, such as standard input, that is read without a limit.
+func TestReadOpenIsLimited(t *testing.T) {
+	file, err := os.Create(filepath.Join(t.TempDir(), "large"))
+	require.NoError(t, err)
+	defer file.Close()
+	require.NoError(t, file.Truncate(maxFileSize+1))
+	_, err = ReadOpen(file, "standard input")
+	require.EqualError(t, err, "standard input is larger than the limit of 256 MiB")
+}

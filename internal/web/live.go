@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/internal/archive"
+	"coup/internal/plaintext"
 	"coup/internal/report"
 )
 
@@ -43,7 +44,7 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 	defer tick.Stop()
 	last := ""
 	for {
-		text, err := fs.ReadFile(s.runs, path.Join(name, report.FileLive))
+		text, err := s.readLive(name)
 		switch {
 		case err != nil && !s.underWay(name):
 			fmt.Fprint(w, "event: end\ndata: {}\n\n")
@@ -67,4 +68,14 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 func (s *server) underWay(name string) bool {
 	run, err := archive.Find(s.results, name)
 	return err == nil && run.Verdict == archive.UnderWay
+}
+
+// readLive returns the latest progress report of a run.
+func (s *server) readLive(run string) ([]byte, error) {
+	file, err := s.runs.Open(path.Join(run, report.FileLive))
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return plaintext.ReadOpen(file, report.FileLive)
 }

@@ -124,9 +124,9 @@ func keepActions(s *scenario.Scenario, path, format string) (err error) {
 
 func parseScenario(file string) (*scenario.Scenario, error) {
 	if file == scenario.StandardInput {
-		text, err := io.ReadAll(plaintext.NewReader(os.Stdin))
+		text, err := plaintext.ReadOpen(os.Stdin, "standard input")
 		if err != nil {
-			return nil, fmt.Errorf("standard input: %w", err)
+			return nil, err
 		}
 		return scenario.Parse("standard input", string(text))
 	}

@@ -66,8 +66,8 @@ func canaries() []canary {
 			Timeline:     Timeline{Load: at(1), Quiet: at(90), Final: at(100), End: at(130)},
 		}
 	}
-	// reported returns the correct history plus a later observation in the first leader's term.
-	reported := func(later Observation) Evidence {
+	// observing returns the correct history plus a later observation in the first leader's term.
+	observing := func(later Observation) Evidence {
 		e := passingRun()
 		later.Asked, later.Time, later.Term = 70*time.Millisecond, 71*time.Millisecond, 1
 		e.Observations = append(e.Observations, later)
@@ -75,11 +75,11 @@ func canaries() []canary {
 	}
 	stale, renumbered := passingRun(), passingRun()
 	stale.Ops[2].Out, stale.Ops[2].Revision = history.Int(1), 0
-	usurped := reported(Observation{Node: "n2", Role: "leader"})
+	usurped := observing(Observation{Node: "n2", Role: "leader"})
 	renumbered.Ops[2].Revision = 5
-	forgetful := reported(Observation{Node: "n1", Role: "follower"})
+	forgetful := observing(Observation{Node: "n1", Role: "follower"})
 	forgetful.Observations[0].Vote = "n1"
-	astray := reported(Observation{Node: "n2", Role: "follower", Applied: 6, State: 2})
+	astray := observing(Observation{Node: "n2", Role: "follower", Applied: 6, State: 2})
 	astray.Observations[0].Applied, astray.Observations[0].State = 6, 1
 	slow := []Fault{{
 		Name: "clock-rate", Attempt: Installed, Healing: Healed, Begun: 30 * time.Millisecond, From: 35 * time.Millisecond,

@@ -37,13 +37,13 @@ func compose(ctx context.Context, arguments ...string) ([]byte, error) {
 		command = []string{"docker-compose"}
 	}
 	var out process.Output
-	var reported process.Tail
+	var stderr process.Tail
 	c := exec.CommandContext(ctx, command[0], append(command[1:], arguments...)...)
-	c.Stdout, c.Stderr = &out, &reported
+	c.Stdout, c.Stderr = &out, &stderr
 	if err := c.Run(); err != nil {
 		err = cmp.Or(out.Err(), err)
 		return nil, fmt.Errorf("docker: %s %s: %w: %s", strings.Join(command, " "), strings.Join(arguments, " "), err,
-			cluster.SummarizeOutput(reported.String()))
+			cluster.SummarizeOutput(stderr.String()))
 	}
 	return []byte(out.String()), nil
 }

@@ -95,9 +95,9 @@ func find(ctx context.Context, c *client.Client, a cluster.Attachment) (nodes []
 		})
 		if err := checkFaultable(node.parts[0]); err != nil {
 			if state := node.parts[0].State; state.Status == container.StateExited {
-				reported := strings.Join(lastLines(ctx, c, owner.ID, 0), "\n")
+				output := strings.Join(lastLines(ctx, c, owner.ID, 0), "\n")
 				return nil, fmt.Errorf("%w. It exited with %s. Last log lines: %s", err, exitText(state.ExitCode),
-					cluster.SummarizeOutput(reported))
+					cluster.SummarizeOutput(output))
 			}
 			return nil, err
 		}

@@ -75,14 +75,15 @@ func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluste
 		if err != nil {
 			return
 		}
-		killed, reported := l.killed.Load() && code == 128+int(syscall.SIGKILL), l.stopped.Load()
-		if !killed && !(reported && order.IsCleanExit(code)) {
+		killed, stopRequested := l.killed.Load() && code == 128+int(syscall.SIGKILL), l.stopped.Load()
+		if !killed && !(stopRequested && order.IsCleanExit(code)) {
 			found, _ := inspect(ctx, b.engine, id)
 			if restartedBy(found) != "" {
 				code = exitOf(ctx, b.engine, id, begun, code)
 			}
-			died(cluster.Death{Node: b.node, Life: before, Began: begun, At: time.Now(), Exit: exitText(code), Told: reported,
-				Killed: explainOOMKill(found), Again: restartedBy(found), Log: lastLines(ctx, b.engine, id, begun.Unix())})
+			died(cluster.Death{Node: b.node, Life: before, Began: begun, At: time.Now(), Exit: exitText(code),
+				Told: stopRequested, Killed: explainOOMKill(found), Again: restartedBy(found),
+				Log: lastLines(ctx, b.engine, id, begun.Unix())})
 		}
 		l.code = code
 		close(l.ended)
@@ -141,14 +142,14 @@ const eventTimeout = 5 * time.Second
 func eventOf(ctx context.Context, c *client.Client, id, what string, since time.Time) (e events.Message, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, eventTimeout)
 	defer cancel()
-	reported := c.Events(ctx, client.EventsListOptions{
+	stream := c.Events(ctx, client.EventsListOptions{
 		Since: fmt.Sprintf("%d.%09d", since.Unix(), since.Nanosecond()), Until: fmt.Sprint(time.Now().Unix() + 1),
 		Filters: client.Filters{}.Add("container", id).Add("event", what),
 	})
 	select {
-	case e = <-reported.Messages:
+	case e = <-stream.Messages:
 		return e, true
-	case <-reported.Err:
+	case <-stream.Err:
 		return e, false
 	}
 }

@@ -55,15 +55,15 @@ func leaveVolumes(ctx context.Context, c *client.Client, helper container.Summar
 	if err != nil || found.State.Running || found.State.ExitCode == 0 {
 		return found.State.Running, err
 	}
-	reported, err := c.ContainerAttach(ctx, helper.ID, client.ContainerAttachOptions{Stream: true, Stdin: true})
+	stream, err := c.ContainerAttach(ctx, helper.ID, client.ContainerAttachOptions{Stream: true, Stdin: true})
 	if err != nil {
 		return true, err
 	}
-	defer reported.Close()
+	defer stream.Close()
 	if _, err := c.ContainerStart(ctx, helper.ID, client.ContainerStartOptions{}); err != nil {
 		return true, err
 	}
-	if err := reported.CloseWrite(); err != nil { // tells the helper that coup is gone
+	if err := stream.CloseWrite(); err != nil { // tells the helper that coup is gone
 		return true, err
 	}
 	_, err = wait(ctx, c, helper.ID)

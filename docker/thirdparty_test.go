@@ -98,9 +98,9 @@ func TestFilesEnvironmentAndImagesInDocker(t *testing.T) {
 				return c.Command(ctx, "n1",
 					func(l cluster.Launch) []string { return append([]string{program, "say"}, append(words, l.ID)...) })
 			}
-			reported, err := command("0")
+			output, err := command("0")
 			require.NoError(t, err)
-			require.Equal(t, "n1 red\n", reported, "it has the node's variables")
+			require.Equal(t, "n1 red\n", output, "it has the node's variables")
 			var failed *cluster.CommandError
 			_, err = command("3")
 			require.ErrorAs(t, err, &failed)

@@ -54,7 +54,7 @@ var (
 
 	// toSlowSyncs requires that the environment can delay an fsync.
 	toSlowSyncs Ability = func(c cluster.Cluster) error {
-		if s, message := c.(interface{ SlowsSyncs() error }); message {
+		if s, limited := c.(interface{ SlowsSyncs() error }); limited {
 			return s.SlowsSyncs()
 		}
 		return nil

@@ -67,7 +67,7 @@ func changing(draw DrawChange, keepsData bool, f Fault) Fault {
 	}
 	f.Uses = slices.Concat([]Ability{toChangeMembers(keepsData)}, f.Uses, []Ability{ToGrow, ToKill})
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
-		if running, message := s.Cluster.(cluster.Running); message {
+		if running, ok := s.Cluster.(cluster.Running); ok {
 			if own, can := running.Software().(Reforming); can {
 				return own.Reform(ctx, s, draw)
 			}

@@ -117,16 +117,16 @@ func (u *upgraded) versioned() cluster.Versioned {
 	if running == nil {
 		return nil
 	}
-	message, _ := running.Software().(cluster.Versioned)
-	return message
+	versioned, _ := running.Software().(cluster.Versioned)
+	return versioned
 }
 
 // release returns the release that a node reports, or the zero Release if it reports none.
 func (u *upgraded) release(ctx context.Context, node string) (r cluster.Release) {
-	message := u.versioned()
+	versioned := u.versioned()
 	for _, n := range u.Cluster.Nodes() {
-		if message != nil && n.ID == node {
-			r, _ = message.Release(ctx, n) // the node may be down
+		if versioned != nil && n.ID == node {
+			r, _ = versioned.Release(ctx, n) // the node may be down
 		}
 	}
 	return r

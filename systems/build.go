@@ -113,11 +113,12 @@ func (s Source) buildIn(ctx context.Context, dir string) error {
 	build.Dir = dir
 	// GOFLAGS must not be empty, or the flags from "go env -w" would apply, and those may request dynamic linking.
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-mod=mod", "GOWORK=off", "GOOS=linux")
-	reported := &compiling{of: s.Name + "@" + s.Version, report: progressOf(ctx)}
-	build.Stdout, build.Stderr = reported, reported
-	ReportProgress(ctx, fmt.Sprintf("building %s (first use only)", reported.of)) // the go command may be silent for a long time
+	progress := &compiling{of: s.Name + "@" + s.Version, report: progressOf(ctx)}
+	build.Stdout, build.Stderr = progress, progress
+	// The go command may be silent for a long time.
+	ReportProgress(ctx, fmt.Sprintf("building %s (first use only)", progress.of))
 	if err := process.RunBuild(build); err != nil {
-		return fmt.Errorf("build %s@%s: %w: %s", s.Name, s.Version, err, format.LastLine(reported.text.String()))
+		return fmt.Errorf("build %s@%s: %w: %s", s.Name, s.Version, err, format.LastLine(progress.text.String()))
 	}
 	return nil
 }

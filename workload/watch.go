@@ -150,8 +150,8 @@ func (g *watches) Completed(e history.Event) {
 	if w := &g.watching[slots.slot(e.Process)]; e.Type == history.OK && e.Revision > 0 {
 		w.from = e.Revision + 1
 	}
-	if reported, ok := e.Value.(history.List); ok && e.Type == history.OK && g.byValue {
-		for _, change := range reported.Elements() {
+	if changes, ok := e.Value.(history.List); ok && e.Type == history.OK && g.byValue {
+		for _, change := range changes.Elements() {
 			if pair, ok := change.(history.List); ok && len(pair.Elements()) == 2 {
 				delete(g.watching[slots.slot(e.Process)].unreported, pair.Elements()[1])
 			}

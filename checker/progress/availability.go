@@ -166,15 +166,15 @@ func (a *availability) afterHealing() {
 	served := func(op history.Op) bool { return op.Outcome == history.OK && op.Invoke >= t.Quiet }
 	if t.Quiet > 0 && !slices.ContainsFunc(a.evidence.Ops, served) {
 		healed := record.Span{From: a.evidence.HealedAt(), To: t.End}
-		reported := slices.DeleteFunc(slices.Clone(a.evidence.Observations),
+		observations := slices.DeleteFunc(slices.Clone(a.evidence.Observations),
 			func(o record.Observation) bool { return o.Asked < healed.From || o.Error != "" })
-		led := slices.ContainsFunc(reported, func(o record.Observation) bool { return o.Role == "leader" })
+		led := slices.ContainsFunc(observations, func(o record.Observation) bool { return o.Role == "leader" })
 		switch _, count := invokedWithin(a.evidence.Ops, hist.AnyKind, record.Span{From: t.Quiet, To: record.Never}); {
 		case count > 0:
 			a.report(healed, "After all faults were healed at %s, none of %d operations succeeded.", hist.Time(healed.From),
 				count)
 			return
-		case len(reported) > 0 && !led && healed.Length() >= a.options.MaxGap/2:
+		case len(observations) > 0 && !led && healed.Length() >= a.options.MaxGap/2:
 			a.report(healed, "No node was the leader from %s, when all faults were healed, to %s.", hist.Time(healed.From),
 				hist.Time(t.End))
 			return

@@ -35,17 +35,17 @@ type Control struct {
 	off    bool
 	nodes  func() []cluster.Node
 
-	mu       sync.Mutex
-	expected map[string]string
-	reported map[string]string        // by node: the last log line of an expected exit
-	died     map[string]cluster.Death // by node: the latest exit
+	mu        sync.Mutex
+	expected  map[string]string
+	exitLines map[string]string        // by node: the last log line of an expected exit
+	died      map[string]cluster.Death // by node: the latest exit
 }
 
 // New returns a Control. on reports whether the nodes were started with Flag. nodes is called for each request, to find
 // the node's current URL.
 func New(on bool, nodes func() []cluster.Node) *Control {
 	return &Control{client: &http.Client{Timeout: requestTimeout}, off: !on, nodes: nodes, expected: map[string]string{},
-		reported: map[string]string{}, died: map[string]cluster.Death{}}
+		exitLines: map[string]string{}, died: map[string]cluster.Death{}}
 }
 
 // Breakable is defined by cluster.Breaker.
@@ -129,7 +129,7 @@ func (c *Control) request(ctx context.Context,
 func (c *Control) ExpectExit(node, words string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.reported, node)
+	delete(c.exitLines, node)
 	if words == "" {
 		delete(c.expected, node)
 		return
@@ -141,14 +141,14 @@ func (c *Control) ExpectExit(node, words string) {
 func (c *Control) ExitLine(node string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.reported[node]
+	return c.exitLines[node]
 }
 
 // ExpectedDeath is defined by cluster.ExitRecorder.
 func (c *Control) ExpectedDeath(node string) *cluster.Death {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.reported[node] == "" {
+	if c.exitLines[node] == "" {
 		return nil
 	}
 	return new(c.died[node])
@@ -167,7 +167,7 @@ func (c *Control) ExpectedExit(d cluster.Death) bool {
 	d.Log = end
 	c.died[d.Node] = d
 	if words == cluster.AnyExit {
-		c.reported[d.Node] = cmp.Or(strings.Join(end[max(0, len(end)-1):], ""), d.Exit)
+		c.exitLines[d.Node] = cmp.Or(strings.Join(end[max(0, len(end)-1):], ""), d.Exit)
 		return true
 	}
 	if words == "" ||
@@ -176,7 +176,7 @@ func (c *Control) ExpectedExit(d cluster.Death) bool {
 	}
 	for _, line := range slices.Backward(end) {
 		if strings.Contains(line, words) {
-			c.reported[d.Node] = line
+			c.exitLines[d.Node] = line
 			return true
 		}
 		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {

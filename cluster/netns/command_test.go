@@ -22,12 +22,12 @@ func TestCommandsInNamespaces(t *testing.T) {
 		defer cancel()
 		return c.Command(ctx, "n1", func(l cluster.Launch) []string { return append(words, l.Address) })
 	}
-	reported, err := command(program, "say", "0")
+	output, err := command(program, "say", "0")
 	require.NoError(t, err)
-	require.Equal(t, c.Nodes()[0].Address+" \n", reported)
-	reported, err = command("sh", "-c", `ip -4 -o address show | grep -c "$0"`)
+	require.Equal(t, c.Nodes()[0].Address+" \n", output)
+	output, err = command("sh", "-c", `ip -4 -o address show | grep -c "$0"`)
 	require.NoError(t, err, "it has the node's network")
-	require.Equal(t, "1\n", reported)
+	require.Equal(t, "1\n", output)
 	var failed *cluster.CommandError
 	_, err = command(program, "say", "3")
 	require.ErrorAs(t, err, &failed)

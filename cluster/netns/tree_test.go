@@ -194,11 +194,11 @@ func TestNodeExitsWithItsLastServerInNamespaces(t *testing.T) {
 
 // startToEnd starts a node whose server exits with code 0 soon after it has served. The script then runs rest.
 func startToEnd(t *testing.T, rest string) *local {
-	reported := filepath.Join(t.TempDir(), "told")
+	marker := filepath.Join(t.TempDir(), "told")
 	c := startScript(t, fmt.Sprintf(`("$node" "$@" & echo $! > "$0.pid"; exec sleep 1000) &
-until [ -e '%s' ]; do sleep 0.05; done; sleep 1; kill "$(cat "$0.pid")"; %s`, reported, rest))
+until [ -e '%s' ]; do sleep 0.05; done; sleep 1; kill "$(cat "$0.pid")"; %s`, marker, rest))
 	ask(t, c.Nodes()[0])
-	require.NoError(t, os.WriteFile(reported, nil, 0o644))
+	require.NoError(t, os.WriteFile(marker, nil, 0o644))
 	return c
 }
 

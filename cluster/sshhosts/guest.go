@@ -100,16 +100,16 @@ func (g *guest) Processes() (all []tree.Process, err error) {
 		if err != nil {
 			return nil, err
 		}
-		reported := map[string]string{}
+		properties := map[string]string{}
 		for line := range strings.Lines(said) {
 			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-			reported[key] = value
+			properties[key] = value
 		}
-		main, err := strconv.Atoi(reported["MainPID"])
+		main, err := strconv.Atoi(properties["MainPID"])
 		if err != nil {
 			return nil, fmt.Errorf("systemctl reports no state for %s: %q", g.Unit, said)
 		}
-		if group := reported["ControlGroup"]; group != "" {
+		if group := properties["ControlGroup"]; group != "" {
 			if all, err = tree.InGroup(group); err != nil {
 				return nil, err
 			}

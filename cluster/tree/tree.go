@@ -90,11 +90,11 @@ func Start(l Life) (*Tree, error) {
 		status, byItself := p.Wait()
 		p.exit = exitText(status)
 		killed := p.killed.Load() && !byItself
-		reported := p.stopped.Load()
-		p.cleanExit = reported && l.Process.Stop.IsCleanExit(codeOf(status))
+		stopRequested := p.stopped.Load()
+		p.cleanExit = stopRequested && l.Process.Stop.IsCleanExit(codeOf(status))
 		if !killed && !p.cleanExit {
-			l.Died(cluster.Death{Node: l.Node, Life: l.Before, Began: began, At: time.Now(), Exit: p.exit, Told: reported,
-				Killed: explainOOMKill(p.exit, kills), Log: disk.Lines(path, before)})
+			l.Died(cluster.Death{Node: l.Node, Life: l.Before, Began: began, At: time.Now(), Exit: p.exit,
+				Told: stopRequested, Killed: explainOOMKill(p.exit, kills), Log: disk.Lines(path, before)})
 		}
 	}()
 	if l.Port != 0 {

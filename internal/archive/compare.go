@@ -329,9 +329,9 @@ func valuesOf(runs []Run, of func(Run) []string) (all []string) {
 	return all
 }
 
-// reported lists the options that settings omits, because they are derived or are already fields of Run.
-var reported = []string{"name", "environment", "system", "workload", "nodes", "faults", "seed", "repeat", "schedule",
-	"key_prefix", "overtime_ns"}
+// omittedOptions lists the options that settings omits, because they are derived or are already fields of Run.
+var omittedOptions = []string{"name", "environment", "system", "workload", "nodes", "faults", "seed",
+	"repeat", "schedule", "key_prefix", "overtime_ns"}
 
 // settings returns the run's other options, formatted for display.
 func (r Run) settings() map[string][]string {
@@ -341,7 +341,7 @@ func (r Run) settings() map[string][]string {
 	}
 	all := map[string][]string{}
 	for name, value := range options {
-		if slices.Contains(reported, name) {
+		if slices.Contains(omittedOptions, name) {
 			continue
 		}
 		values, isList := value.([]any)

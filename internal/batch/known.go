@@ -70,8 +70,8 @@ func readKnown(keys map[string]any) (k Known, err error) {
 			err = fmt.Errorf("lasts = %q: use a duration such as 10m", lasts)
 		}
 	}
-	if bug, reported := keys["bug"]; reported {
-		if k.Bug, reported = bug.(bool); !reported {
+	if bug, ok := keys["bug"]; ok {
+		if k.Bug, ok = bug.(bool); !ok {
 			err = errors.New("bug: must be true or false")
 		}
 		delete(keys, "bug")
@@ -106,8 +106,8 @@ func (r Result) AsExpected() bool {
 	if r.Listed != nil {
 		return true
 	}
-	message, err := regexp.Compile(r.Says)
-	if err != nil || r.Untested != "" || r.Says != "" && !slices.ContainsFunc(r.Reasons, message.MatchString) {
+	pattern, err := regexp.Compile(r.Says)
+	if err != nil || r.Untested != "" || r.Says != "" && !slices.ContainsFunc(r.Reasons, pattern.MatchString) {
 		return false
 	}
 	other := func(name string) bool { return !slices.Contains(r.Checkers, name) }
@@ -167,9 +167,9 @@ func (b Batch) prepare(ctx context.Context, c Cell, done map[string]bool) error 
 	if line == "" || done[line] {
 		return nil
 	}
-	reported, err := process.CombinedTail(exec.CommandContext(ctx, c.Prepare[0], c.Prepare[1:]...))
+	output, err := process.CombinedTail(exec.CommandContext(ctx, c.Prepare[0], c.Prepare[1:]...))
 	if err != nil {
-		return fmt.Errorf("%s: %w: %s", line, err, format.LastLine(string(reported)))
+		return fmt.Errorf("%s: %w: %s", line, err, format.LastLine(string(output)))
 	}
 	done[line] = true
 	return nil

@@ -80,8 +80,8 @@ func failed(cell Cell, arguments []string, t runSummary) (cells []Cell) {
 // window returns the window length of a soak cell, or the default if the cell sets none.
 func window(soak Cell) time.Duration {
 	for _, a := range soak.Command {
-		if reported, is := strings.CutPrefix(a, "--window="); is {
-			if w, err := time.ParseDuration(reported); err == nil {
+		if value, is := strings.CutPrefix(a, "--window="); is {
+			if w, err := time.ParseDuration(value); err == nil {
 				return w
 			}
 		}

@@ -56,8 +56,8 @@ func playSession(text string) string {
 			b.WriteString(line)
 			answered = true
 			out, _ := exec.Command("coup", strings.Fields(command)...).CombinedOutput() // the exit code reflects the verdict
-			for reported := range strings.Lines(stopwatch.ReplaceAllString(strings.Trim(string(out), "\n"), "$1")) {
-				b.WriteString(strings.TrimRight("    "+reported, " \n") + "\n")
+			for printed := range strings.Lines(stopwatch.ReplaceAllString(strings.Trim(string(out), "\n"), "$1")) {
+				b.WriteString(strings.TrimRight("    "+printed, " \n") + "\n")
 			}
 			b.WriteString("\n")
 		case answered && (strings.TrimSpace(line) == "" || strings.HasPrefix(line, "    ")):

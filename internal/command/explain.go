@@ -35,7 +35,7 @@ name, all terms are listed.`,
 			}
 			t := a.terminal(os.Stdout)
 			t.Out = cmd.OutOrStdout()
-			var reported []rules.Rule
+			var matches []rules.Rule
 			for _, name := range names {
 				r, found := rules.Find(name)
 				if !found {
@@ -47,13 +47,13 @@ name, all terms are listed.`,
 					}
 					return cli.Usagef("unknown term %q; run `coup explain` for a list", name)
 				}
-				reported = append(reported, r)
+				matches = append(matches, r)
 			}
 			if len(names) == 0 {
 				printRules(t)
 				return nil
 			}
-			for _, r := range reported {
+			for _, r := range matches {
 				t.Printf("%s  %s\n", t.Paint(terminal.Bold, r.Name), t.Paint(terminal.Dim, string(r.Kind)))
 				t.Wrapf("%s", r.Says)
 				for i, line := range r.Example() {

@@ -96,7 +96,7 @@ func TestStagingPathsHaveOneLength(t *testing.T) {
 }
 
 // Catches a sweep that passes although its binary performed no run, and one that blames a node for a broken test.
-func TestHowAChildEnds(t *testing.T) {
+func TestChildExitStatuses(t *testing.T) {
 	for name, c := range map[string]struct {
 		script, inexact string
 		verdict         checker.Verdict

@@ -65,11 +65,11 @@ func (r Rules) mayGuardClock(e Exit) bool {
 }
 
 // underSkew revises the finding for an exit during a clock fault. said describes the exit without judging it.
-func (r Rules) underSkew(e Exit, reported string, found checker.Reason) checker.Reason {
+func (r Rules) underSkew(e Exit, text string, found checker.Reason) checker.Reason {
 	if e.skew.fault == "" || found.Verdict == checker.Pass {
 		return found
 	}
-	reported = fmt.Sprintf("%s. %s had changed its clock", strings.TrimSuffix(reported, "."), e.skew.fault)
+	text = fmt.Sprintf("%s. %s had changed its clock", strings.TrimSuffix(text, "."), e.skew.fault)
 	switch {
 	case !r.mayGuardClock(e) || e.skew.offset <= r.MaxClockOffset:
 		found.Text += fmt.Sprintf(" %s had changed its clock.", e.skew.fault)
@@ -79,7 +79,7 @@ func (r Rules) underSkew(e Exit, reported string, found checker.Reason) checker.
 			e.skew.fault, r.MaxClockOffset)
 	default:
 		found.Verdict = checker.Inconclusive
-		found.Text = reported + ". If nodes stop on purpose when their clock is wrong, declare the limit: set " +
+		found.Text = text + ". If nodes stop on purpose when their clock is wrong, declare the limit: set " +
 			"max_clock_offset in the system file, or Server.MaxClockOffset."
 	}
 	return found

@@ -99,12 +99,12 @@ func (r Rules) worst(all []Exit, answered time.Duration) checker.Reason {
 	for i, e := range all {
 		back := i == len(all)-1 && answered > e.at || i < len(all)-1 && all[i+1].answered
 		found, denied := e.diagnose(r)
-		reported := found.Text
+		text := found.Text
 		found.Verdict, found.Text = e.verdict(found, denied, back, e.defective(r.Patterns), FailedStarts(all[:i+1], e.Node))
 		if i == 0 || e.answered || all[i-1].answered || e.repeats == 0 { // otherwise it continues a series of failed starts
 			since = e.at
 		}
-		if found = r.underSkew(e, reported, found); found.Verdict == checker.Violation {
+		if found = r.underSkew(e, text, found); found.Verdict == checker.Violation {
 			found.At = max(since, 0)
 		}
 		if i == 0 || checker.Compare(found.Verdict, worst.Verdict) <= 0 {

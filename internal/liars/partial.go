@@ -94,8 +94,8 @@ func (s *store) distort(e entry, done *history.Event) {
 	case (s.lie == "falls-silent" || s.lie == "no-revisions") && done.F != history.Watch:
 		done.Revision = 0
 	case s.lie == "falls-silent":
-		reported, _ := done.Value.(history.List)
-		done.Value = history.ListOf(slices.DeleteFunc(reported.Elements(), func(change history.Value) bool {
+		changes, _ := done.Value.(history.List)
+		done.Value = history.ListOf(slices.DeleteFunc(changes.Elements(), func(change history.Value) bool {
 			return change.(history.List).Elements()[0].(history.Int) > silentAfter
 		})...)
 	case s.lie == "one-byte" && done.F == history.Read && number:

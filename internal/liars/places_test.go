@@ -30,7 +30,7 @@ import (
 // A place is where cells run: a command that checks a cluster, and an environment.
 type place struct {
 	command, environment string
-	play                 func(*testing.T, place, cell, uint64) (verdict checker.Verdict, reported string)
+	play                 func(*testing.T, place, cell, uint64) (verdict checker.Verdict, match string)
 	lies                 []guarantee
 	why                  string // why it runs only these bugs, or none
 }
@@ -159,17 +159,17 @@ func expect(t *testing.T, p place, c cell) {
 		t.Skip("no Docker daemon")
 	}
 	var verdict checker.Verdict
-	var reported string
-	explained := func() bool { return strings.Contains(strings.Join(strings.Fields(reported), " "), because[c.lie]) }
+	var match string
+	explained := func() bool { return strings.Contains(strings.Join(strings.Fields(match), " "), because[c.lie]) }
 	for _, seed := range c.seeds() { // a busy machine may make a run inconclusive
-		verdict, reported = p.play(t, p, c, seed)
+		verdict, match = p.play(t, p, c, seed)
 		if verdict != checker.Inconclusive || because[c.lie] != "" && explained() {
 			break
 		}
 	}
 	_, name, _ := strings.Cut(t.Name(), "/")
-	require.Equal(t, c.verdict, verdict, "%s\n\nto reproduce it: make liars CELLS='%s'", reported, name)
-	require.True(t, explained(), "the output lacks %q:\n%s", because[c.lie], reported)
+	require.Equal(t, c.verdict, verdict, "%s\n\nto reproduce it: make liars CELLS='%s'", match, name)
+	require.True(t, explained(), "the output lacks %q:\n%s", because[c.lie], match)
 }
 
 // command runs a cell from the command line.
@@ -265,11 +265,11 @@ func inTest(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, string
 	run := exec.Command(os.Args[0], "-test.run", "^TestCell$", "-test.v")
 	run.Env = append(os.Environ(), "CELL="+c.String(), fmt.Sprintf("SEED=%d", seed), "TMPDIR="+t.TempDir())
 	out, _ := run.CombinedOutput() // the test fails if it finds a bug
-	reported := regexp.MustCompile(`(\w+) after \d+ operations`).FindSubmatch(out)
-	if reported == nil {
+	match := regexp.MustCompile(`(\w+) after \d+ operations`).FindSubmatch(out)
+	if match == nil {
 		return checker.Harness, string(out)
 	}
-	return checker.Verdict(reported[1]), string(out)
+	return checker.Verdict(match[1]), string(out)
 }
 
 // TestCell is run by inTest.

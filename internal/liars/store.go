@@ -210,20 +210,20 @@ func (s *store) watch(e entry, done *history.Event) {
 	if from == 0 {
 		return
 	}
-	var reported []history.Value
+	var delivered []history.Value
 	for _, c := range s.changes[done.Key] {
 		if c.revision < uint64(from) || c.revision > done.Revision || s.lie == "skips" && c.revision%20 == 0 {
 			continue
 		}
-		reported = append(reported, history.ListOf(history.Int(c.revision), c.value))
+		delivered = append(delivered, history.ListOf(history.Int(c.revision), c.value))
 		if s.lie == "doubles" && c.revision%20 == 0 {
-			reported = append(reported, reported[len(reported)-1])
+			delivered = append(delivered, delivered[len(delivered)-1])
 		}
 	}
-	if n := len(reported); s.lie == "reorders" && n > 1 {
-		reported[n-1], reported[n-2] = reported[n-2], reported[n-1]
+	if n := len(delivered); s.lie == "reorders" && n > 1 {
+		delivered[n-1], delivered[n-2] = delivered[n-2], delivered[n-1]
 	}
-	done.Value, done.Revision = history.ListOf(reported...), max(done.Revision, uint64(from)-1)
+	done.Value, done.Revision = history.ListOf(delivered...), max(done.Revision, uint64(from)-1)
 }
 
 // expires returns when a lease expires if its holder renews it now.

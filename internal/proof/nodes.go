@@ -67,10 +67,10 @@ func (v *verifier) alive(installed nemesis.Event) {
 // failpointsSet checks disk, clock and message faults against the nodes' failpoint reports.
 func (v *verifier) failpointsSet(class string) {
 	for _, node := range slices.Sorted(maps.Keys(v.Clocks)) {
-		r, reported := v.Failpoints[node]
+		r, responded := v.Failpoints[node]
 		switch set := v.Clocks[node]; {
 		case node == v.StoppedByClock:
-		case !reported:
+		case !responded:
 			v.missing("%s does not report its clock", node)
 		case r.Clock.Faults != set || set == (cluster.ClockFaults{}):
 			v.contradict("the clock of %s should have the faults %+v, but reports %+v", node, set, r.Clock.Faults)
@@ -113,7 +113,7 @@ func (v *verifier) failpointsCleared(class string, installed nemesis.Event) {
 	// custom faults may not use failpoints
 	if v.Kind == nil && (class == nemesis.ClassDisk || class == nemesis.ClassClock) {
 		for _, node := range installed.Targets {
-			if _, reported := v.Failpoints[node]; !reported {
+			if _, responded := v.Failpoints[node]; !responded {
 				v.missing("%s does not report its failpoints", node)
 			}
 		}

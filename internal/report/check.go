@@ -110,7 +110,7 @@ func checkAndWrite(ctx context.Context, dir string, info Info, onlyFailures bool
 	seen.Faults, seen.Plan = format.Texts(slices.Concat(evidence.FirstStart, evidence.Faults), format.Readable),
 		format.Texts(evidence.Plan, format.Readable)
 	seen.Observations = format.Texts(evidence.Observations, format.Readable)
-	draw := func(reported checker.Report) template.HTML { return drawTimeline(seen, reported) }
+	draw := func(readable checker.Report) template.HTML { return drawTimeline(seen, readable) }
 	if unwritten := errors.Join(old, write(dir, info, seen, report, draw, nil)); unwritten != nil {
 		return report, &UnwrittenError{unwritten}
 	}
@@ -121,22 +121,22 @@ func checkAndWrite(ctx context.Context, dir string, info Info, onlyFailures bool
 // same files as for a single run: verdict.json, report.html, summary.md and junit.xml. parts is a table of the runs,
 // with a header row.
 func WriteSeries(dir string, info Info, report checker.Report, course *Course, parts [][]string) error {
-	draw := func(reported checker.Report) template.HTML { return drawCourse(course, reported, info.Timeline.End) }
+	draw := func(readable checker.Report) template.HTML { return drawCourse(course, readable, info.Timeline.End) }
 	return write(dir, info, checker.Evidence{}, report, draw, parts) // the evidence stays with the individual runs
 }
 
 // write writes all report files. draw renders the timeline from the display form of the report.
 func write(dir string, info Info, seen checker.Evidence, report checker.Report, draw func(checker.Report) template.HTML,
 	parts [][]string) error {
-	reported := format.Texts(report, format.Readable)
+	readable := format.Texts(report, format.Readable)
 	return errors.Join(
 		WriteJSON(filepath.Join(dir, fileVerdict), Verdict{schema, report.Bounded()}),
 		WriteWhole(Page(dir), func(w io.Writer) error {
-			return writeReport(w, dir, info, seen, reported, draw(reported),
+			return writeReport(w, dir, info, seen, readable, draw(readable),
 				parts)
 		}),
 		WriteWhole(filepath.Join(dir, fileSummary),
-			func(w io.Writer) error { return writeSummary(w, info, seen, reported, parts) }),
-		WriteWhole(filepath.Join(dir, fileJUnit), func(w io.Writer) error { return writeJUnit(w, info, reported) }),
+			func(w io.Writer) error { return writeSummary(w, info, seen, readable, parts) }),
+		WriteWhole(filepath.Join(dir, fileJUnit), func(w io.Writer) error { return writeJUnit(w, info, readable) }),
 	)
 }

@@ -113,14 +113,14 @@ func writeJUnit(w io.Writer, info Info, report checker.Report) error {
 
 func (s *junitSuite) add(class, name string, verdict checker.Verdict, message string, texts []string) {
 	c := junitCase{Class: s.Name + "." + class, Name: name}
-	reported := &junitMessage{Type: string(verdict), Message: message, Text: strings.Join(texts, "\n")}
+	problem := &junitMessage{Type: string(verdict), Message: message, Text: strings.Join(texts, "\n")}
 	switch verdict {
 	case checker.Pass:
 	case checker.Violation, checker.Unavailable:
-		c.Failure = reported
+		c.Failure = problem
 		s.Failures++
 	default:
-		c.Error = reported
+		c.Error = problem
 		s.Errors++
 	}
 	s.Tests++

@@ -36,7 +36,7 @@ type LogReader interface {
 	// members lists the nodes that must have written one. clock is the wall-clock time at which the run's clock was
 	// zero, and may be unknown.
 	Judge(dir string, clock time.Time, events []nemesis.Event, members []string,
-		reported []checker.Observation) (*checker.Finding, error)
+		observations []checker.Observation) (*checker.Finding, error)
 	// Draw returns an SVG diagram of the period around at, or "" if the logs have nothing to show.
 	Draw(dir string, clock time.Time, at time.Duration) string
 }
@@ -279,15 +279,15 @@ func derive(faults []checker.Fault, events []nemesis.Event, info Info) (problems
 		if i < 0 {
 			continue // JoinFaults reports this
 		}
-		f, reported := &faults[i], "injected"
+		f, action := &faults[i], "injected"
 		if d.Phase == nemesis.Heal {
-			reported = "healed"
+			action = "healed"
 		}
-		why := fmt.Sprintf("%s has no proof that it was %s: %s", fileFaults, reported, d.Text)
+		why := fmt.Sprintf("%s has no proof that it was %s: %s", fileFaults, action, d.Text)
 		if !d.Missing {
 			why = fmt.Sprintf("%s contradicts itself: %s", fileFaults, d.Text)
 			problems = append(problems, fmt.Sprintf("%s has contradictory records for %s, recorded as %s at %s: %s.",
-				fileFaults, f.Title(), reported, inSeconds(cmp.Or(f.Begun, f.From)), d.Text))
+				fileFaults, f.Title(), action, inSeconds(cmp.Or(f.Begun, f.From)), d.Text))
 		}
 		switch {
 		case d.Phase == nemesis.Install && f.Attempt == checker.Installed:

@@ -263,7 +263,7 @@ func TestAKilledRunIsChecked(t *testing.T) {
 
 // Catches a run that was killed after its last read, and passes because its own findings, such as a node's crash, were
 // never saved.
-func TestARunThatNeverSaidWhatItNoticedProvesNothing(t *testing.T) {
+func TestARunWithoutItsFindingsDoesNotPass(t *testing.T) {
 	run, i := record(t, 0)
 	i.Ended = nil
 	require.NoError(t, run.Update(i))

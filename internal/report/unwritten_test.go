@@ -57,12 +57,12 @@ func TestTheCheckersGetTheRunsRequirements(t *testing.T) {
 		Lease: &checker.LeaseBound{Drift: 4}, LeaseReads: true, Operations: []history.F{history.Read},
 		SelfContained: true, Queue: checker.QueueGuarantee{Delivery: checker.AtLeastOnce}, Start: 7,
 	}
-	from, reported := reflect.ValueOf(wanted), reflect.ValueOf((Info{Check: wanted}).options())
+	from, to := reflect.ValueOf(wanted), reflect.ValueOf((Info{Check: wanted}).options())
 	for i := range from.NumField() {
 		name := from.Type().Field(i).Name
 		require.False(t, from.Field(i).IsZero(), "%s: set it here, too", name)
 		if name != "ActionLogs" { // loadEvidence handles this one
-			require.Equal(t, from.Field(i).Interface(), reported.FieldByName(name).Interface(), name)
+			require.Equal(t, from.Field(i).Interface(), to.FieldByName(name).Interface(), name)
 		}
 	}
 }
@@ -106,7 +106,7 @@ func TestALostPartOfTheHistoryIsNoOutage(t *testing.T) {
 	}
 }
 
-func TestARunThatGoesOnIsSaidToGoOn(t *testing.T) {
+func TestARunInProgressIsReportedAsRunning(t *testing.T) {
 	begun := info()
 	run, err := Create(t.TempDir(), begun)
 	require.NoError(t, err)

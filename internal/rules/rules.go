@@ -107,11 +107,11 @@ func Markdown(kinds []Kind) string {
 
 // Passes returns a Markdown table of whether a pass at each isolation level is a proof.
 func Passes() string {
-	reported := map[bool]string{true: "the history is valid", false: "no anomaly was found"}
+	meaning := map[bool]string{true: "the history is valid", false: "no anomaly was found"}
 	var b strings.Builder
 	b.WriteString("| isolation level | a pass on lists means | a pass on registers means |\n|---|---|---|\n")
 	for _, l := range txn.Levels() {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", l.Name, reported[l.Proves(true)], reported[l.Proves(false)])
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", l.Name, meaning[l.Proves(true)], meaning[l.Proves(false)])
 	}
 	return b.String()
 }

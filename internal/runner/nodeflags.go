@@ -35,22 +35,22 @@ func isFlag(flag string) func(word string) bool {
 // the node exited before the workload started and its last message names the argument. found is the finding for the
 // exit.
 func (r *running) refused(death cluster.Death, found checker.Reason) error {
-	response, denied := r.exitRules().Complaint(death)
-	if r.info.Timeline.Load > 0 || found.Verdict != checker.Harness || response == "" {
+	complaint, denied := r.exitRules().Complaint(death)
+	if r.info.Timeline.Load > 0 || found.Verdict != checker.Harness || complaint == "" {
 		return nil
 	}
 	for _, flag := range r.Options.NodeFlags {
 		name, _, _ := strings.Cut(strings.TrimLeft(flag, "-"), "=")
-		if name != "" && strings.Contains(response, name) {
-			return &NodeFlagError{Of: "--node-flag=", Flag: flag, Node: death.Node, Message: response}
+		if name != "" && strings.Contains(complaint, name) {
+			return &NodeFlagError{Of: "--node-flag=", Flag: flag, Node: death.Node, Message: complaint}
 		}
 	}
 	if own, has := r.System.(systems.OwnArguments); has && !denied {
 		for _, argument := range own.Arguments() {
 			flag, _, _ := strings.Cut(argument, "=")
 			if name := strings.TrimLeft(flag, "-"); name != "" && name != flag &&
-				slices.ContainsFunc(strings.Fields(response), isFlag(name)) {
-				return &NodeFlagError{Of: "start in the system file: ", Flag: argument, Node: death.Node, Message: response}
+				slices.ContainsFunc(strings.Fields(complaint), isFlag(name)) {
+				return &NodeFlagError{Of: "start in the system file: ", Flag: argument, Node: death.Node, Message: complaint}
 			}
 		}
 	}

@@ -184,8 +184,9 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 		if child.ExitCode == checker.Violation.ExitCode() {
 			one.Verdict = checker.Violation // it was reported, but not written
 		}
-		reported := bytes.Split(bytes.TrimSpace(output), []byte("\n"))
-		return fail(output, fmt.Errorf("the run produced no verdict (%w); its last output was: %s", err, reported[len(reported)-1]))
+		lines := bytes.Split(bytes.TrimSpace(output), []byte("\n"))
+		return fail(output, fmt.Errorf("the run produced no verdict (%w); its last output was: %s", err,
+			lines[len(lines)-1]))
 	}
 	info, _, err := report.LoadFaults(dir)
 	if err != nil {

@@ -75,10 +75,10 @@ func TestFromAFailureToItsCommitInNamespaces(t *testing.T) {
 		return string(out)
 	}
 	sh(0, history)
-	reported := sh(1, `coup run --system "$PWD/store.toml" --env netns --seed 1 --rate 100 --concurrency 3 --warm-up 1s `+
+	output := sh(1, `coup run --system "$PWD/store.toml" --env netns --seed 1 --rate 100 --concurrency 3 --warm-up 1s `+
 		`--duration 8s --interval 2s --window 500ms --faults kill-all,jump-clock --minimize`)
-	require.Contains(t, reported, "which failed in 3 of 3 runs")
-	require.Contains(t, reported, "discard unsynced data", "a plain kill does not cause this failure")
+	require.Contains(t, output, "which failed in 3 of 3 runs")
+	require.Contains(t, output, "discard unsynced data", "a plain kill does not cause this failure")
 	var minimized struct {
 		Faults        []struct{ Fault string }
 		Failed, Tries int
@@ -104,8 +104,8 @@ func TestFromAFailureToItsCommitInNamespaces(t *testing.T) {
 	const replay = "coup replay ../failed-run --git-bisect --budget 2s"
 	require.Contains(t, sh(1, replay), "Reproduced: crash")
 	sh(125, "git checkout -q broken && "+replay)
-	reported = sh(0, "git checkout -q - && git bisect start HEAD first && git bisect run "+replay)
-	require.Contains(t, reported, "PASS")
+	output = sh(0, "git checkout -q - && git bisect start HEAD first && git bisect run "+replay)
+	require.Contains(t, output, "PASS")
 	require.Equal(t, "bug\n", sh(0, "git log -1 --format=%s refs/bisect/bad"))
-	require.Contains(t, reported, "is the first bad commit")
+	require.Contains(t, output, "is the first bad commit")
 }

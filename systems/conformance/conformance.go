@@ -184,7 +184,7 @@ func (k Kit) try(ctx context.Context,
 		value, lookups = history.Pair{1, 2}, k.Lookups
 	}
 	p.setModeAfter(lookups, m)
-	reported := tested.do(ctx, f, key, value)
+	completion := tested.do(ctx, f, key, value)
 	p.setMode(pass)
 	p.release()
 	held, err := k.await(ctx, check, key, takes)
@@ -194,12 +194,12 @@ func (k Kit) try(ctx context.Context,
 	switch changed := changed(held); {
 	case takes && !changed:
 		return "", fmt.Errorf("the server still holds %v, but should hold 2", held)
-	case changed && reported.Type == history.Fail:
-		return fmt.Sprintf("fail (%s), but it took effect", reported.Error), nil
-	case !changed && reported.Type == history.OK:
+	case changed && completion.Type == history.Fail:
+		return fmt.Sprintf("fail (%s), but it took effect", completion.Error), nil
+	case !changed && completion.Type == history.OK:
 		return "ok, but it had no effect", nil
-	case m == pass && reported.Type != history.OK:
-		return fmt.Sprintf("%s (%s), but the server reported success", reported.Type, reported.Error), nil
+	case m == pass && completion.Type != history.OK:
+		return fmt.Sprintf("%s (%s), but the server reported success", completion.Type, completion.Error), nil
 	}
 	return "", nil
 }

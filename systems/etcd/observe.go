@@ -64,10 +64,10 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 		o.Error = err.Error()
 		return o
 	}
-	reported := c.ballots[node.ID].after(raft)
-	c.ballots[node.ID], c.members[raft.ID] = reported, node.ID
+	current := c.ballots[node.ID].after(raft)
+	c.ballots[node.ID], c.members[raft.ID] = current, node.ID
 	o.Role, o.Leader, o.Term, o.Vote, o.Unsaved = roles[raft.Role], c.members[raft.Lead], raft.Term,
-		c.members[raft.Vote], !reported.saved
+		c.members[raft.Vote], !current.saved
 	o.Commit, o.Applied = uint64(store.Index), uint64(store.Applied)
 	return o
 }

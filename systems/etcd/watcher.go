@@ -154,11 +154,11 @@ func (s *stream) collect() (changes []history.Value, err error) {
 			if !open {
 				return nil, fmt.Errorf("the watch has ended")
 			}
-			reported, err := s.changesIn(r)
+			received, err := s.changesIn(r)
 			if err != nil {
 				return nil, err
 			}
-			if changes = append(changes, reported...); len(s.reports) == 0 && len(changes) > 0 {
+			if changes = append(changes, received...); len(s.reports) == 0 && len(changes) > 0 {
 				return changes, nil
 			}
 		case <-patience.C:

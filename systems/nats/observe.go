@@ -52,13 +52,13 @@ type group struct {
 // meta leader. The first call that sees a leader creates the stream.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	o := checker.Observation{Node: node.ID, Role: "follower", Unsaved: true}
-	var reported server
-	if err := c.monitor(ctx, node, "JSZ", object{"accounts": true, "streams": true}, &reported); err != nil {
+	var status server
+	if err := c.monitor(ctx, node, "JSZ", object{"accounts": true, "streams": true}, &status); err != nil {
 		return checker.Observation{Node: node.ID, Error: err.Error()}
 	}
-	o.Leader = nodeOf(reported.Meta.Leader)
+	o.Leader = nodeOf(status.Meta.Leader)
 	name := ""
-	for _, account := range reported.Accounts {
+	for _, account := range status.Accounts {
 		for _, s := range account.Streams {
 			if s.Name == stream {
 				name, o.Leader, o.Commit, o.Applied = s.Cluster.Group, nodeOf(s.Cluster.Leader), s.State.Last, s.State.Last
@@ -93,12 +93,12 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 
 // group queries a server's state in a Raft group. It returns the zero group if there is none of that name.
 func (c *connection) group(ctx context.Context, node cluster.Node, account, name string) (group, error) {
-	var reported map[string]map[string]group
+	var groups map[string]map[string]group
 	if name == "" {
 		return group{}, nil
 	}
-	err := c.monitor(ctx, node, "RAFTZ", object{"account": account, "group": name}, &reported)
-	g := reported[account][name]
+	err := c.monitor(ctx, node, "RAFTZ", object{"account": account, "group": name}, &groups)
+	g := groups[account][name]
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if g.ID != "" {

@@ -144,28 +144,28 @@ func (d *documents) lookBack(ctx context.Context, op workload.Op, before, now do
 		return &tornError{fmt.Sprintf("the document went back from revision %d to %d", before.revision, now.revision)}
 	}
 	for after := before.seen; ; {
-		reported, err := d.nodes.Changes(ctx, op.Node, client.Range{Prefix: op.Key + "/"}, after)
+		page, err := d.nodes.Changes(ctx, op.Node, client.Range{Prefix: op.Key + "/"}, after)
 		if err != nil {
 			return nil // the node is down or has dropped its history; the read is still valid
 		}
-		for i, c := range reported.Changes {
+		for i, c := range page.Changes {
 			first := i - i%len(parts)
 			switch {
 			case c.Revision > now.revision:
 				return &tornError{fmt.Sprintf("a watch after revision %d skipped revision %d", before.seen, now.revision)}
-			case c.Key != op.Key+parts[i%len(parts)] || c.Revision != reported.Changes[first].Revision ||
-				c.Value != reported.Changes[first].Value || c.Revision <= after:
+			case c.Key != op.Key+parts[i%len(parts)] || c.Revision != page.Changes[first].Revision ||
+				c.Value != page.Changes[first].Value || c.Revision <= after:
 				return &tornError{fmt.Sprintf("a watch after revision %d reported an incomplete transaction: %+v", after,
-					reported.Changes)}
+					page.Changes)}
 			case c.Revision == now.revision && c.Value != now.value:
 				return &tornError{fmt.Sprintf("a watch disagrees with a read: it reported revision %d as %s", c.Revision, c.Value)}
 			case c.Revision == now.revision && i%len(parts) == len(parts)-1:
 				return nil
 			}
 		}
-		if reported.Revision >= now.revision {
+		if page.Revision >= now.revision {
 			return &tornError{fmt.Sprintf("a watch after revision %d skipped revision %d", before.seen, now.revision)}
 		}
-		after = reported.Revision
+		after = page.Revision
 	}
 }

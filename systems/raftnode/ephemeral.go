@@ -39,8 +39,9 @@ func (e *ephemeral) put(ctx context.Context, op workload.Op) history.Event {
 		e.key, e.session = op.Key, session
 	}
 	value := text(int64(op.Value.(history.Int)))
-	reported, err := e.session.Transact(ctx, op.Node, api.TransactionRequest{
+	response, err := e.session.Transact(ctx, op.Node, api.TransactionRequest{
 		Then: []api.Operation{{Put: &op.Key, Value: &value, LivesWith: e.session.ID()}},
 	})
-	return Complete(op, client.Result{Revision: reported.Revision, Term: reported.Term, Node: string(reported.Node)}, err)
+	return Complete(op,
+		client.Result{Revision: response.Revision, Term: response.Term, Node: string(response.Node)}, err)
 }

@@ -82,8 +82,8 @@ func (c *contender) query(ctx context.Context, limit time.Duration, into any, na
 		return 0, ctx.Err()
 	}
 	if err := json.Unmarshal(output, into); err != nil {
-		reported, _ := os.ReadFile(log.Name())
-		return 0, fmt.Errorf("coup %s gave no result (%v): %s", name, failed, reported)
+		logged, _ := os.ReadFile(log.Name())
+		return 0, fmt.Errorf("coup %s gave no result (%v): %s", name, failed, logged)
 	}
 	return time.Since(begun), nil
 }

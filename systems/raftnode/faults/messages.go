@@ -120,14 +120,14 @@ type messageFault struct {
 // order sets the faults on every affected running node, and returns the nodes' reports. A node that restarts has no
 // faults until the next call.
 func (a *messageFault) order(ctx context.Context, f cluster.MessageFaults) (map[string]cluster.Failpoints, error) {
-	reported := map[string]cluster.Failpoints{}
+	failpoints := map[string]cluster.Failpoints{}
 	for i, id := range nemesis.IDs(a.Cluster) {
 		if a.only != "" && id != a.only {
 			continue
 		}
 		state, err := a.breaker.Process(ctx, id)
 		if err != nil {
-			return reported, err
+			return failpoints, err
 		}
 		if state.State == "dead" || state.State == "paused" && f != (cluster.MessageFaults{}) {
 			continue
@@ -144,11 +144,11 @@ func (a *messageFault) order(ctx context.Context, f cluster.MessageFaults) (map[
 			err = fmt.Errorf("the message faults of %s should be %+v, but are %+v", id, own, r.Messages.Faults)
 		}
 		if err != nil {
-			return reported, err
+			return failpoints, err
 		}
-		reported[id] = r
+		failpoints[id] = r
 	}
-	return reported, nil
+	return failpoints, nil
 }
 
 // set applies the faults, including to nodes that have been added or restarted.

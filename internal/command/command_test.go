@@ -16,7 +16,8 @@ func execute(args []string) int { return testApp().execute(args) }
 
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
-		"coup": func() { os.Exit(execute(os.Args[1:])) },
+		"coup":              func() { os.Exit(execute(os.Args[1:])) },
+		"coup-with-own-set": mainWithOwnSet,
 		// A static executable that is not a node.
 		"raftnode": func() { os.Exit(7) },
 	})

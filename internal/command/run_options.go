@@ -22,6 +22,9 @@ func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 		return cli.Usagef("--system: %w", err)
 	}
 	o.Workload = systems.WorkloadOf(f.system, o.Workload)
+	if err := f.app.checkOwnWorkload(*o); err != nil {
+		return cli.Usage(err)
+	}
 	if err := f.app.countNodes(cmd.Context(), o, f.system, cmd.Flags().Changed("nodes")); err != nil {
 		return cli.Usage(err)
 	}

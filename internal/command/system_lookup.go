@@ -1,9 +1,11 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
+	"slices"
 
 	"coup/cluster"
 	"coup/docker"
@@ -12,6 +14,8 @@ import (
 	"coup/systems"
 	"coup/systems/builtin"
 	"coup/systems/file"
+	"coup/systems/raftnode"
+	"coup/workload"
 )
 
 // ownName returns the --system name of the system passed to Main, or "" if there is none.
@@ -42,6 +46,18 @@ func (a *app) findSystem(name string, containers ...string) (systems.System, err
 		return a.own, nil
 	}
 	return builtin.Find(name)
+}
+
+// checkOwnWorkload rejects a user's workload on a system that comes with coup. Such a system knows workloads by name,
+// so its clients would misread the operations of one that replaces a built-in workload, and the system would get the
+// blame. raftnode is the exception, because it chooses its client by the model.
+func (a *app) checkOwnWorkload(o runner.Options) error {
+	if !workload.IsUserDefined(o.Workload) || file.Is(o.System) ||
+		slices.Contains([]string{"", raftnode.Name, a.ownName()}, o.System) {
+		return nil
+	}
+	return fmt.Errorf("--workload: this program defines its own %s, which the clients of %s do not support: "+
+		"choose another workload, or run the command with coup", cmp.Or(o.Workload, workload.Default), o.System)
 }
 
 // countNodes sets o.Nodes if the system or --hosts determines the cluster size. chosen means that the user passed

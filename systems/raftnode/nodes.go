@@ -81,7 +81,7 @@ var clients = map[string]func(Nodes) workload.Client{
 
 // WorkloadClient returns the client for one process of the named workload. An empty name means the default workload.
 func WorkloadClient(name string, nodes Nodes) workload.Client {
-	if own := clients[name]; own != nil {
+	if own := clients[name]; own != nil && !workload.IsUserDefined(name) {
 		return own(nodes)
 	}
 	kind, err := workload.Find(name)

@@ -30,15 +30,17 @@ type Schedule interface {
 	// Lanes returns the lanes, in the order in which they are healed at the end.
 	Lanes() []*Lane
 	// Next returns the fault that is due in an idle lane. It keeps returning that fault until it has been Injected. If
-	// none is due, it returns nil and the latest time at which to ask again. The run also asks after every event.
+	// none is due, it returns nil and the latest time at which to ask again, which may be workload.Never. The run also
+	// asks after every event.
 	Next(l *Lane, now time.Duration) (due *Step, wake time.Duration)
 	// Retry reports whether a fault that had to be skipped will be due again. It was first tried at since.
 	Retry(l *Lane, since, now time.Duration) bool
 	// HealAt returns when to heal a lane's active fault, given what has been observed so far.
 	HealAt(l *Lane, now time.Duration) time.Duration
-	// Over reports whether the workload should end. expired means that its duration has passed.
+	// Over reports whether the workload should end. expired means that its duration has passed. A schedule may outlast
+	// the duration to finish its faults, and a reproduction ends early once the cluster has stopped recovering.
 	Over(now time.Duration, expired bool) bool
-	// Summary describes what the schedule covered.
+	// Summary describes what the schedule covered, or which recorded faults it could not inject.
 	Summary() Summary
 
 	Observer

@@ -4,6 +4,7 @@ package tree
 
 import (
 	"encoding/binary"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,12 +27,14 @@ const (
 // stay where they are, so they remain subject to disk faults, and PrepareWorkDir hides the links from other nodes.
 //
 // If several nodes create the same name, the link leads to the node that started first. A Publisher never replaces a
-// file of the user. It ignores all errors, because most clients need no such file. The zero value is ready to use.
+// file of the user, or a link of another run that is still going on. It ignores all errors, because most clients need
+// no such file. The zero value is ready to use.
 type Publisher struct {
 	mu      sync.Mutex
 	own     string            // this process's working directory
 	events  *os.File          // from inotify; nil before the first Watch
 	dirs    []string          // the nodes' working directories
+	locks   *os.File          // own, with a lock for each of dirs; see lockOf
 	watched map[int32]string  // relative paths of directories, by watch descriptor
 	links   map[string]string // targets, by relative path
 	closed  bool
@@ -46,6 +49,7 @@ func (p *Publisher) Watch(dir string) {
 	}
 	if !slices.Contains(p.dirs, dir) {
 		p.dirs = append(p.dirs, dir)
+		_ = unix.FcntlFlock(p.locks.Fd(), unix.F_OFD_SETLK, lockOf(dir, unix.F_RDLCK))
 	}
 	raw, err := p.events.SyscallConn()
 	if err != nil {
@@ -76,8 +80,12 @@ func (p *Publisher) open() (err error) {
 	if p.own, err = os.Getwd(); err != nil {
 		return err
 	}
+	if p.locks, err = os.Open(p.own); err != nil {
+		return err
+	}
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
+		_ = p.locks.Close()
 		return err
 	}
 	p.events, p.watched, p.links = os.NewFile(uintptr(fd), "inotify"), map[int32]string{}, map[string]string{}
@@ -122,9 +130,7 @@ func (p *Publisher) update(name string) {
 	if target == "" || len(p.links) == maxPublished {
 		return
 	}
-	if isPublished(link) { // by a run that was killed
-		_ = os.Remove(link)
-	}
+	removeAbandoned(p.own, name)
 	if os.Symlink(target, link) == nil {
 		p.links[name] = target
 	}
@@ -141,16 +147,42 @@ func (p *Publisher) withdraw(name string) {
 func (p *Publisher) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed = true; p.events != nil {
-		_ = p.events.Close()
-	}
 	for name := range p.links {
 		p.withdraw(name)
 	}
+	if p.closed = true; p.events != nil {
+		_, _ = p.events.Close(), p.locks.Close()
+	}
 }
 
-// isPublished reports whether a path is a link that any Publisher has made.
-func isPublished(path string) bool {
-	target, err := os.Readlink(path)
-	return err == nil && strings.Contains(target, publishedMark)
+// publisherOf returns the working directory of the node to which a link in own leads. ok is false unless a Publisher
+// has made the link.
+func publisherOf(own, name string) (dir string, ok bool) {
+	target, _ := os.Readlink(filepath.Join(own, name))
+	dir, ok = strings.CutSuffix(target, publishedMark+name)
+	return dir, ok && filepath.IsAbs(dir)
+}
+
+// lockOf returns the lock that a Publisher holds on this process's working directory while it publishes dir. The kernel
+// releases it even if coup is killed. Whether dir exists shows nothing: a killed run leaves it behind, and another
+// run's may be in a different mount namespace.
+func lockOf(dir string, kind int16) *unix.Flock_t {
+	return &unix.Flock_t{Type: kind, Start: int64(crc32.ChecksumIEEE([]byte(dir))), Len: 1}
+}
+
+// removeAbandoned removes a link in own if a run that was killed has left it there.
+func removeAbandoned(own, name string) {
+	dir, published := publisherOf(own, name)
+	if !published {
+		return
+	}
+	file, err := os.Open(own)
+	if err != nil {
+		return
+	}
+	defer file.Close()
+	if lock := lockOf(dir, unix.F_WRLCK); unix.FcntlFlock(file.Fd(), unix.F_OFD_GETLK, lock) != nil ||
+		lock.Type == unix.F_UNLCK {
+		_ = os.Remove(filepath.Join(own, name))
+	}
 }

@@ -64,3 +64,37 @@ func TestClientsSeeTheFilesOfNodes(t *testing.T) {
 	require.Equal(t, []string{"config", "run"}, left)
 	require.NoFileExists(t, "run/n1.port")
 }
+
+// Catches a run that takes over the link of a concurrent one, keeps that of a killed one, or removes one of the user.
+func TestOnlyAbandonedLinksAreRemoved(t *testing.T) {
+	t.Chdir(t.TempDir())
+	killedRun := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(killedRun, "stale"), nil, 0o644))
+	require.NoError(t, os.Symlink(killedRun+publishedMark+"stale", "stale"))
+	require.NoError(t, os.Symlink("/missing"+publishedMark+"file", "of-the-user"))
+	run := func(p *Publisher, names ...string) (dir string) {
+		dir = filepath.Join(t.TempDir(), "work")
+		require.NoError(t, PrepareWorkDir(dir, true))
+		p.Watch(dir)
+		for _, name := range names {
+			require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(dir), 0o644))
+		}
+		require.Eventually(t, func() bool {
+			_, err := os.Stat(names[len(names)-1])
+			return err == nil
+		}, time.Minute, time.Millisecond)
+		return dir
+	}
+	var first, second Publisher
+	defer first.Close()
+	defer second.Close()
+	dir := run(&first, "token")
+	run(&second, "token", "last")
+	second.Close()
+	text, err := os.ReadFile("token")
+	require.NoError(t, err)
+	require.Equal(t, dir, string(text))
+	left, err := filepath.Glob("*")
+	require.NoError(t, err)
+	require.Equal(t, []string{"of-the-user", "token"}, left)
+}

@@ -70,10 +70,8 @@ func PrepareWorkDir(dir string, first bool) error {
 	}
 	for left := maxMirrored; len(queue) > 0; queue = queue[1:] {
 		from, to := filepath.Join(own, queue[0]), filepath.Join(dir, queue[0])
-		if isPublished(from) { // another node's file
-			if _, err := os.Stat(from); errors.Is(err, fs.ErrNotExist) {
-				_ = os.Remove(from) // left by a run that was killed
-			}
+		if _, published := publisherOf(own, queue[0]); published { // another node's file
+			removeAbandoned(own, queue[0])
 			continue
 		}
 		var names []string

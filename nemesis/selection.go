@@ -81,8 +81,11 @@ func Choose(list string, own ...Fault) (Selection, error) {
 // CustomAmong returns those of a system's faults that are not registered with [Know], and marks them as custom.
 func CustomAmong(own []Fault) (custom []Fault) {
 	for _, f := range own {
-		if f.custom || !slices.Contains(Names(every[len(faults):]), f.Name) {
+		// A user's fault may have the name of a registered one. Functions cannot be compared, so the summary decides.
+		same := func(known Fault) bool { return known.Name == f.Name && known.Summary == f.Summary }
+		if f.custom || !slices.ContainsFunc(every[len(faults):], same) {
 			f.custom = true
+			faultname.Keep(f.Name)
 			custom = append(custom, f)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"sync"
 )
 
 // printed maps the stored name of each renamed fault to its current name.
@@ -18,8 +19,24 @@ var printed = map[string]string{
 // former maps other names that input may use to the stored name of a fault, or to the name of a group.
 var former = map[string]string{"concurrent-reconfiguration": "administrators", "rest": "corruption"}
 
+// kept holds the stored names that belong to a user's faults.
+var kept sync.Map
+
+// Keep makes [Printed] leave a name unchanged from now on, because a user's fault has it. Most records do not say whose
+// fault they name, so this applies to the whole process. At worst, a built-in fault is then shown by its older name.
+func Keep(name string) {
+	if printed[name] != "" {
+		kept.Store(name, true)
+	}
+}
+
 // Printed returns the name to show for a stored name.
-func Printed(stored string) string { return cmp.Or(printed[stored], stored) }
+func Printed(stored string) string {
+	if _, custom := kept.Load(stored); custom {
+		return stored
+	}
+	return cmp.Or(printed[stored], stored)
+}
 
 // AllPrinted applies [Printed] to each name.
 func AllPrinted(stored []string) (names []string) {

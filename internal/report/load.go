@@ -14,6 +14,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/faultname"
 	"coup/internal/plaintext"
 	"coup/internal/proof"
 	"coup/nemesis"
@@ -201,6 +202,9 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 // Installed returns the fault as known from its install event alone, whatever the event's result.
 func Installed(e nemesis.Event) checker.Fault {
 	fault := nemesis.Recorded(e)
+	if fault.Custom() {
+		faultname.Keep(fault.Name)
+	}
 	f := checker.Fault{
 		ID: e.ID, Name: e.Fault, Class: fault.Class, Targets: e.Targets, Attempt: checker.Attempt(e.Result),
 		Healing: checker.Unhealed, Reason: e.Reason, Breach: e.Breach, Begun: e.Start, From: e.End, To: checker.Never,

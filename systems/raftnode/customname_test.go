@@ -1,0 +1,21 @@
+package raftnode
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/internal/faultname"
+	"coup/nemesis"
+)
+
+// raftnode's faults are registered in every program that links it. A fault written in Go must still replace them.
+func TestACustomFaultReplacesOneOfRaftnode(t *testing.T) {
+	require.Empty(t, nemesis.CustomAmong(System{}.Faults()))
+	faults, err := nemesis.Parse("island", nemesis.Fault{Name: "island", Summary: "of the user"})
+	require.NoError(t, err)
+	require.Len(t, faults, 1)
+	require.True(t, faults[0].Custom())
+	require.Equal(t, "of the user", faults[0].Summary)
+	require.Equal(t, "island", faultname.Printed(faults[0].Name))
+}

@@ -3,12 +3,15 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/plan"
 	"coup/internal/runner"
 	"coup/nemesis"
 )
@@ -81,7 +84,7 @@ func TestALeaderFaultVisitsEveryNodeIfRolesAreUnknown(t *testing.T) {
 		trial := runner.Trial{Options: o, Faults: []nemesis.Fault{kill}, World: newMemory(o.Workload, "no-failover")}
 		return trial.Judge(t.Context(), trial.Play(t.Context()))
 	}
-	passes := 0
+	missed := 0
 	for seed := range uint64(5) {
 		for name, change := range map[string]func(*runner.Options){
 			"fixed":    func(*runner.Options) {},
@@ -91,11 +94,34 @@ func TestALeaderFaultVisitsEveryNodeIfRolesAreUnknown(t *testing.T) {
 			require.Equal(t, checker.Unavailable, report.Verdict, "%s, seed %d: %v", name, seed, report.Reasons)
 			require.Equal(t, []string{"n1", "n2", "n3"}, report.Scope.UnknownRoles[kill.Name])
 		}
-		if report := play(seed, func(o *runner.Options) { o.Overtime = 0 }); report.Verdict == checker.Pass {
-			passes++
-			require.Len(t, report.Scope.UnknownRoles[kill.Name], 1)
-			require.Contains(t, fmt.Sprint(report.Scope.Notes), "do not report their roles")
+		report := play(seed, func(o *runner.Options) { o.Overtime = 0 })
+		require.Equal(t, checker.Inconclusive, report.Verdict, "seed %d: %v", seed, report.Reasons)
+		require.Contains(t, fmt.Sprint(report.Reasons), "may never have hit the leader")
+		require.Contains(t, fmt.Sprint(report.Scope.Notes), "do not report their roles")
+		if !slices.Contains(report.Scope.UnknownRoles[kill.Name], "n1") {
+			missed++
 		}
 	}
-	require.Positive(t, passes, "without overtime, some run must miss n1")
+	require.Positive(t, missed, "without overtime, some run must miss n1")
+}
+
+// The planned overtime must suffice to reach every node and to prove an outage there, however short the run is.
+func TestThePlannedOvertimeFinishesATour(t *testing.T) {
+	for _, faults := range []string{"kill-leader", "kill=leader", "kill-leader,isolate-follower"} {
+		for seed := range uint64(4) {
+			o := runner.Defaults()
+			o.Environment, o.System, o.Nodes, o.Seed = "sim", system{}.Name(), 3, seed
+			o.Duration, o.Rate, o.Overlap = 10*time.Second, 20, strings.Contains(faults, ",")
+			m := newMemory(o.Workload, "no-failover")
+			chosen, err := nemesis.Choose(faults)
+			require.NoError(t, err)
+			p, err := plan.Make(plan.Request{Options: o, System: system{lie: "no-failover"}, Cluster: m.Cluster(),
+				Selection: chosen, Chosen: plan.Chosen{Duration: true, Rate: true}})
+			require.NoError(t, err)
+			p.Options.Overtime /= 4 // a simulation gets four times as much
+			trial := runner.Trial{Options: p.Options, Faults: p.Faults, World: m}
+			report := trial.Judge(t.Context(), trial.Play(t.Context()))
+			require.Equal(t, checker.Unavailable, report.Verdict, "%s, seed %d: %v", faults, seed, report.Reasons)
+		}
+	}
 }

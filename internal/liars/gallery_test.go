@@ -74,10 +74,6 @@ func (c cell) seeds() []uint64 {
 		// Only damage to the files of n1 can lose data. With these seeds, the first two faults of a run and of a soak
 		// both hit n1.
 		return []uint64{9, 20, 49}
-	case "no-failover":
-		// A kill of n1 in overtime may come too late to prove an outage, and leave the run inconclusive. With these seeds,
-		// both a run and the first window of a soak kill n1 first and another node next.
-		return []uint64{25, 72, 85}
 	}
 	return []uint64{1, 2, 3}
 }

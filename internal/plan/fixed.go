@@ -9,6 +9,7 @@ import (
 
 	"coup/internal/random"
 	"coup/internal/runner"
+	"coup/internal/schedule"
 	"coup/nemesis"
 )
 
@@ -27,6 +28,8 @@ func (p *Plan) fix(r Request) {
 	paced := r.Chosen.Interval || slowDown(&p.Options, r.System.Traits().Failover)
 	faults, late := stretch(&p.Options, p.Faults, r.Selection.Named, r.Chosen.Duration, paced)
 	p.Possible, p.Faults, p.Skipped = p.Faults, faults, append(p.Skipped, late...)
+	// A soak takes turns with all possible faults.
+	p.Options.Overtime = max(p.Options.Overtime, schedule.TourTime(p.Options.Spec(p.Possible), r.System.Traits()))
 }
 
 // The shortest fault intervals that stretch chooses: minInterval when it must fit faults into a given duration, and

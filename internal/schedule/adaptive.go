@@ -38,12 +38,14 @@ type adaptive struct {
 // Required returns the faults that an adaptive run must test: one that forces a failover, and those that the user
 // named.
 func Required(faults []nemesis.Fault, named func(nemesis.Fault) bool) (required []string) {
-	all := nemesis.Names(faults)
-	for _, name := range slices.Concat(failoverFaults, all) {
-		if slices.Contains(all, name) {
+	for _, name := range failoverFaults {
+		if slices.ContainsFunc(faults, func(f nemesis.Fault) bool { return f.Name == name && !f.Custom() }) {
 			required = []string{name}
 			break
 		}
+	}
+	if required == nil && len(faults) > 0 {
+		required = []string{faults[0].Name}
 	}
 	for _, f := range faults {
 		if named(f) && f.Name != required[0] {

@@ -40,3 +40,8 @@ func TestBuiltInStrategiesIgnoreACustomFaultOfTheSameName(t *testing.T) {
 	require.Equal(t, fallback, turn.Name)
 	require.Equal(t, move{Fault: "crash-point"}, first)
 }
+
+func TestACustomFaultDoesNotStandInForAFailover(t *testing.T) {
+	faults := append(nemesis.CustomAmong([]nemesis.Fault{{Name: "kill-leader"}}), nemesis.IsolateLeader)
+	require.Equal(t, []string{"isolate-leader"}, Required(faults, func(nemesis.Fault) bool { return false }))
+}

@@ -24,7 +24,10 @@ type fixed struct {
 func newFixed(spec Spec, run Run, lanes ...*Lane) *fixed {
 	f := &fixed{spec: spec, nodes: run.Nodes, faults: spec.ByName(), lanes: lanes}
 	if spec.Overtime > 0 && spec.Recorded == nil {
-		f.coverage, f.tour = newCoverage(spec, run), newTour(spec, run)
+		f.coverage = newCoverage(spec, run)
+	}
+	if spec.Recorded == nil && spec.Recipe == "" {
+		f.tour = newTour(spec, run)
 	}
 	return f
 }
@@ -46,6 +49,7 @@ func (f *fixed) Next(l *Lane, now time.Duration) (*Step, time.Duration) {
 	if entry == nil {
 		return nil, at
 	}
+	*entry = f.tour.aim(*entry)
 	return &Step{*entry, f.faults[entry.Fault].As(*entry)}, at
 }
 
@@ -83,8 +87,8 @@ func (*fixed) Healing(*Lane) {}
 func (f *fixed) Healed(l *Lane, install, heal nemesis.Event) {
 	if f.coverage != nil && install.Result == nemesis.ResultInstalled {
 		f.coverage.healed(install, heal)
-		f.tour.visit(install)
 	}
+	f.tour.visit(install)
 	for i := l.next; i < len(l.plan); i++ {
 		l.plan[i].At += l.extended
 		l.plan[i].HealAt += l.extended
@@ -119,8 +123,8 @@ func (f *fixed) Over(now time.Duration, expired bool) bool {
 	})
 }
 
-// Summary implements Schedule. The coverage checker says everything about a fixed schedule.
-func (*fixed) Summary() Summary { return Summary{} }
+// Summary implements Schedule. The coverage checker says everything else about a fixed schedule.
+func (f *fixed) Summary() Summary { return Summary{Gaps: f.tour.gaps()} }
 
 // LastID returns the highest ID in a plan, or 0 if it has no positive one.
 func LastID(plan []nemesis.Planned) (id int) {

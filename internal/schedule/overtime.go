@@ -83,5 +83,5 @@ func (f *fixed) repeat(l *Lane, fault string, now time.Duration) {
 		timing.Window *= time.Duration(1 + f.coverage.repeats[fault])
 	}
 	l.plan = append(l.plan,
-		f.tour.aim(nemesis.Planned{ID: f.lastID, Seed: f.spec.Seed, Fault: fault, At: at, HealAt: at + timing.Window}))
+		nemesis.Planned{ID: f.lastID, Seed: f.spec.Seed, Fault: fault, At: at, HealAt: at + timing.Window})
 }

@@ -11,6 +11,7 @@ import (
 
 // Summary implements Schedule. It says what the run covered, and whether a longer one is likely to cover more.
 func (a *adaptive) Summary() (s Summary) {
+	s.Gaps = a.tour.gaps()
 	total, unreached, seldom := 0, 0, 0
 	for name := range a.plans {
 		count := a.injected[name]

@@ -4,8 +4,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
+	"time"
 
 	"coup/checker"
+	"coup/cluster"
+	"coup/internal/faultname"
 	"coup/internal/random"
 	"coup/nemesis"
 )
@@ -32,11 +36,38 @@ func newTour(spec Spec, run Run) tour {
 	faults, plans := spec.ByName(), spec.Requirements()
 	for _, name := range slices.Concat(failoverFaults, nemesis.Names(spec.Faults)) {
 		required := func(p checker.Plan) bool { return p.Fault == name && p.Count > 0 && p.KeepsQuorum }
-		if f := faults[name]; f.Role.Is == nemesis.RoleLeader && !f.Custom() && slices.ContainsFunc(plans, required) {
+		if canTour(faults[name]) && slices.ContainsFunc(plans, required) {
 			return tour{name, run.Nodes, slices.Clone(run.Nodes)}
 		}
 	}
 	return tour{}
+}
+
+// canTour reports whether a fault is a built-in one for the leader, by its name or by its value, as in kill=leader.
+func canTour(f nemesis.Fault) bool {
+	return !f.Custom() && (f.Role.Is == nemesis.RoleLeader || f.Role.Did != "" && f.Value.Now == nemesis.RoleLeader)
+}
+
+// TourTime returns the overtime that a fixed schedule needs to take a leader fault to every node, and to prove an
+// outage at the last one. It is 0 if the system reports its leader, or if there is no such fault.
+func TourTime(spec Spec, traits cluster.Traits) time.Duration {
+	if traits.Leader || !slices.ContainsFunc(spec.Faults, canTour) {
+		return 0
+	}
+	timing := nemesis.Timing{Interval: spec.Interval, Window: spec.Window}.WithDefaults()
+	stop := timing.Interval + maxExtension*timing.Window + traits.Start
+	return time.Duration(spec.Nodes)*stop + checker.MaxGap + 2*traits.Failover
+}
+
+// gaps returns why the run cannot pass if the tour has not finished. If it has not even begun, the coverage checker
+// says so.
+func (t *tour) gaps() []string {
+	if len(t.unvisited) == 0 || len(t.unvisited) == len(t.nodes) {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s may never have hit the leader: the nodes do not report their roles, and it did not "+
+		"reach %s. Use a longer --duration or --overtime, or let the client report roles.", faultname.Printed(t.fault),
+		strings.Join(t.unvisited, " "))}
 }
 
 // unfinished reports whether a fault has yet to visit some node.

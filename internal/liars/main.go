@@ -52,10 +52,17 @@ func serve(arguments []string) error {
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
-	if *lie == "no-downgrade" {
-		if err := migrate(*data, *upgraded); err != nil {
-			return err
-		}
+	var err error
+	switch {
+	case *lie == "no-downgrade":
+		err = migrate(*data, *upgraded)
+	case *lie == sharesAToken && *id == "n1":
+		err = writeToken()
+	case *lie == ownKillNode:
+		*lie = "alone"
+	}
+	if err != nil {
+		return err
 	}
 	path := filepath.Join(*data, "log")
 	if *lie == "data-elsewhere" {

@@ -39,20 +39,20 @@ const (
 	unnamed      = "none by default: name the machines with `--hosts a,b,c`"
 	raftnodes    = "only raftnode is simulated: one [injected bug](node/mutants.md) for each workload"
 	theirs       = "all but copies, trusts-its-files, data-elsewhere, asks-n1, misconfigured and no-downgrade"
-	readOnlyRoot = "all but data-elsewhere: a node can write only to its data directory"
+	readOnlyRoot = "all but data-elsewhere and shares-a-token: a node can write only to its data directory"
 )
 
 var (
 	untouched = slices.Concat(gallery, processes, clocked, powerless, unproven)
 	places    = []place{
 		{"run", "netns", command, lies, ""},
-		{"run", "docker", command, except(lies, "data-elsewhere"), readOnlyRoot},
+		{"run", "docker", command, except(lies, "data-elsewhere", sharesAToken), readOnlyRoot},
 		{"run --containers", "docker", inContainers,
 			except(untouched, "data-elsewhere", "asks-n1", "misconfigured", "no-downgrade"), theirs},
 		{"run", "hosts", nil, nil, unnamed},
 		{"run", "sim", nil, nil, "none: `sweep` covers the same runs"},
 		{"soak", "netns", command, slices.Concat(lies, soaked), ""},
-		{"soak", "docker", command, except(lies, "data-elsewhere"), readOnlyRoot},
+		{"soak", "docker", command, except(lies, "data-elsewhere", sharesAToken), readOnlyRoot},
 		{"soak", "hosts", nil, nil, unnamed},
 		{"coup.Test", "netns", inTest, lies, ""},
 		{"sweep", "sim", simulated, ofRaftnode(), raftnodes},

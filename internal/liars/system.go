@@ -130,6 +130,11 @@ func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
 			return done
 		}
 	}
+	if c.lie == sharesAToken && !canReadToken() {
+		done := op.Invocation(0)
+		done.Type, done.Error = history.Fail, "no token"
+		return done
+	}
 	for _, n := range c.nodes() {
 		if n.ID == asks(c.lie, op.Node) {
 			done, _ := sendRequest(ctx, n.ClientURL, entry{Workload: c.workload, Event: op.Invocation(0)})

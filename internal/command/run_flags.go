@@ -93,8 +93,8 @@ finds the fewest faults that cause it.`,
 		"how long clients work (default: "+format.Short(o.Duration)+", or longer if the faults need it)")
 	flags.Lookup("duration").DefValue = "0s" // hide the default, which the usage text explains
 	flags.DurationVar(&o.Overtime, "overtime", o.Overtime,
-		"extra time allowed for retrying untested faults; four times as much in sim (default: the same as --duration, "+
-			"but at least 1m with the default faults, and enough to hit every node if the leader is unknown)")
+		"extra time allowed for retrying untested faults; four times as much in sim (default: at least --duration, "+
+			"and at least 1m with the default faults)")
 	flags.DurationVar(&o.WarmUp, "warm-up", o.WarmUp, "time before the first fault")
 	flags.Float64Var(&o.Rate, "rate", o.Rate,
 		"total operations per second across all clients; if set, the adaptive schedule does not vary the rate")

@@ -20,7 +20,7 @@ type commandFunc func(ctx context.Context, t nodeReports, lot nemesis.Rand) (nem
 type nodeReports struct {
 	raftnodes
 	operator
-	reported map[string]api.Status
+	statusOf map[string]api.Status
 	node     string
 }
 
@@ -35,7 +35,7 @@ func repeating(which nodeChooser, order commandFunc, f nemesis.Fault) nemesis.Fa
 		}
 		o := adminSession{raftnodes: raftnodesOf(s.Cluster)}
 		another := func(ctx context.Context) (given nemesis.Order, err error) {
-			err = o.reached(ctx, func(reported map[string]api.Status) (string, error) { return which(reported, s.Rand) },
+			err = o.reached(ctx, func(statusOf map[string]api.Status) (string, error) { return which(statusOf, s.Rand) },
 				func(t nodeReports) (err error) {
 					given, err = order(ctx, t, s.Rand)
 					return err
@@ -94,30 +94,30 @@ const commandTimeout = 3 * time.Second
 
 // reached queries the status of all nodes, picks a node with which, and calls do. If no node can be picked, it returns
 // a *refusedError.
-func (m raftnodes) reached(ctx context.Context, which func(reported map[string]api.Status) (string, error),
+func (m raftnodes) reached(ctx context.Context, which func(statusOf map[string]api.Status) (string, error),
 	do func(nodeReports) error) error {
 	return m.with(func(nodes operator) error {
-		reported := m.statuses(ctx, nodes)
-		id, err := which(reported)
+		statusOf := m.statuses(ctx, nodes)
+		id, err := which(statusOf)
 		if err != nil {
 			return &refusedError{err}
 		}
-		return do(nodeReports{m, nodes, reported, id})
+		return do(nodeReports{m, nodes, statusOf, id})
 	})
 }
 
 // A nodeChooser chooses the node that receives a command.
-type nodeChooser func(reported map[string]api.Status, lot nemesis.Rand) (string, error)
+type nodeChooser func(statusOf map[string]api.Status, lot nemesis.Rand) (string, error)
 
-func anyNode(reported map[string]api.Status, lot nemesis.Rand) (string, error) {
-	return one(reported, lot)
+func anyNode(statusOf map[string]api.Status, lot nemesis.Rand) (string, error) {
+	return one(statusOf, lot)
 }
-func leads(reported map[string]api.Status, _ nemesis.Rand) (string, error) { return leading(reported) }
+func leads(statusOf map[string]api.Status, _ nemesis.Rand) (string, error) { return leading(statusOf) }
 
 // leading returns the self-reported leader with the highest term.
-func leading(reported map[string]api.Status) (leader string, err error) {
-	for id, s := range reported {
-		if s.Role == raft.Leader.String() && (leader == "" || s.Term > reported[leader].Term) {
+func leading(statusOf map[string]api.Status) (leader string, err error) {
+	for id, s := range statusOf {
+		if s.Role == raft.Leader.String() && (leader == "" || s.Term > statusOf[leader].Term) {
 			leader = id
 		}
 	}
@@ -136,9 +136,9 @@ func refusal(err error) error {
 }
 
 // one picks a random node among those that responded, excluding those in leave.
-func one(reported map[string]api.Status, lot nemesis.Rand, leave ...string) (string, error) {
+func one(statusOf map[string]api.Status, lot nemesis.Rand, leave ...string) (string, error) {
 	var all []string
-	for id := range reported {
+	for id := range statusOf {
 		if !slices.Contains(leave, id) {
 			all = append(all, id)
 		}
@@ -159,7 +159,7 @@ func proveStatus(ctx context.Context,
 }
 
 func takeSnapshot(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Order, error) {
-	return snapshotOf(ctx, t, t.reported[t.node], t.node)
+	return snapshotOf(ctx, t, t.statusOf[t.node], t.node)
 }
 
 func snapshotOf(ctx context.Context, nodes operator, before api.Status, id string) (nemesis.Order, error) {
@@ -176,7 +176,7 @@ func snapshotOf(ctx context.Context, nodes operator, before api.Status, id strin
 }
 
 func truncateLog(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Order, error) {
-	before, id := t.reported[t.node], t.node
+	before, id := t.statusOf[t.node], t.node
 	fresh, err := snapshotOf(ctx, t, before, id)
 	if err != nil {
 		return nemesis.Order{}, err
@@ -196,14 +196,14 @@ func truncateLog(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Or
 }
 
 func handOver(ctx context.Context, t nodeReports, lot nemesis.Rand) (nemesis.Order, error) {
-	before, leader := t.reported[t.node], t.node
+	before, leader := t.statusOf[t.node], t.node
 	var others []string
 	for _, id := range nemesis.IDs(t.Cluster) {
 		if !before.Configuration.IsVoter(raft.NodeID(id)) {
 			others = append(others, id)
 		}
 	}
-	to, err := one(t.reported, lot, append(others, leader)...)
+	to, err := one(t.statusOf, lot, append(others, leader)...)
 	if err != nil {
 		return nemesis.Order{}, &refusedError{err}
 	}
@@ -228,7 +228,7 @@ func led(ctx context.Context, nodes operator, order nemesis.Order, by string) (n
 }
 
 func giveUp(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Order, error) {
-	leader, term := t.node, t.reported[t.node].Term
+	leader, term := t.node, t.statusOf[t.node].Term
 	if _, err := t.StepDown(ctx, leader); err != nil {
 		return nemesis.Order{}, refusal(err)
 	}

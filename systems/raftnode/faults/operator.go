@@ -130,11 +130,11 @@ func (o *adminSession) agreed(ctx context.Context) (agreed raft.Configuration, e
 		}
 		var with, against int
 		for _, voter := range now.Voters {
-			reported, err := nodes.Configuration(ctx, string(voter))
+			seen, err := nodes.Configuration(ctx, string(voter))
 			// Configuration indexes cannot be compared, because after truncating its log a node reports the log's first
 			// index. But a node that has committed up to now.Index has this configuration, and not an earlier equal
 			// one.
-			if err == nil && reported.Committed && reported.Commit >= now.Index && reported.Equal(now.Configuration) {
+			if err == nil && seen.Committed && seen.Commit >= now.Index && seen.Equal(now.Configuration) {
 				with++
 			} else {
 				against++
@@ -291,15 +291,15 @@ func (m raftnodes) statuses(ctx context.Context, nodes operator) map[string]api.
 }
 
 func queryStatuses(ctx context.Context, asked operator, nodes []cluster.Node) map[string]api.Status {
-	reported := map[string]api.Status{}
+	statusOf := map[string]api.Status{}
 	for _, n := range nodes {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		if s, err := asked.Status(ctx, n.ID); err == nil {
-			reported[n.ID] = s
+			statusOf[n.ID] = s
 		}
 		cancel()
 	}
-	return reported
+	return statusOf
 }
 
 // Members returns the configuration that the leader reports, and its log index, which is at least 1. If no node is
@@ -310,11 +310,11 @@ func Members(ctx context.Context, nodes []cluster.Node, leader string) (*cluster
 		return nil, 0, err
 	}
 	defer asked.Close()
-	reported := queryStatuses(ctx, asked, nodes)
-	if leads, err := leading(reported); err == nil {
+	statusOf := queryStatuses(ctx, asked, nodes)
+	if leads, err := leading(statusOf); err == nil {
 		leader = leads
 	}
-	now := reported[leader]
+	now := statusOf[leader]
 	if len(now.Configuration.Voters) == 0 {
 		return nil, 0, fmt.Errorf("%s is leader, but does not report the voters", leader)
 	}
@@ -344,8 +344,8 @@ func (m raftnodes) status(ctx context.Context, id string) (s api.Status, err err
 }
 
 // highestCommit returns the highest commit index that any node reports.
-func highestCommit(reported map[string]api.Status) (most uint64) {
-	for _, s := range reported {
+func highestCommit(statusOf map[string]api.Status) (most uint64) {
+	for _, s := range statusOf {
 		most = max(most, s.Commit)
 	}
 	return most
@@ -355,12 +355,12 @@ func highestCommit(reported map[string]api.Status) (most uint64) {
 func awaitStatus(ctx context.Context,
 	nodes operator, id string, right func(api.Status) error) (s api.Status, err error) {
 	err = nemesis.Eventually(ctx, operatorPause, func() error {
-		reported, failure := nodes.Status(ctx, id)
+		status, failure := nodes.Status(ctx, id)
 		if failure != nil {
 			return failure
 		}
-		s = reported
-		return right(reported)
+		s = status
+		return right(status)
 	})
 	return s, err
 }

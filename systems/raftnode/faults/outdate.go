@@ -68,8 +68,8 @@ func claimFollower(ctx context.Context, c cluster.Cluster, view nemesis.View, rn
 	}
 	err := errors.New("no follower of the leader is available as a target")
 	for _, id := range nemesis.Shuffled(nemesis.IDs(c), rng) {
-		if _, replies := t.reported[id]; replies && id != t.node &&
-			t.reported[t.node].Progress[raft.NodeID(id)].RecentActive {
+		if _, replies := t.statusOf[id]; replies && id != t.node &&
+			t.statusOf[t.node].Progress[raft.NodeID(id)].RecentActive {
 			err = nemesis.Claim(view, nemesis.ClaimLinks, nemesis.Resource{Kind: nemesis.TheProcess, Node: id},
 				nemesis.Resource{Kind: nemesis.TheMembership, Node: id})
 			if err == nil {
@@ -97,7 +97,7 @@ func (o *outdatedSnapshot) turn(ctx context.Context) error {
 	}
 	return raftnodesOf(o.Cluster).reached(ctx, leading, func(t nodeReports) error {
 		leader := t.node
-		follower, known := t.reported[o.away]
+		follower, known := t.statusOf[o.away]
 		if !known || leader == o.away {
 			return fmt.Errorf("%s does not respond, or is the leader", o.away)
 		}

@@ -6,14 +6,15 @@ import (
 	"os"
 	"reflect"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 
 	"coup/cluster"
 )
 
-// A fingerprint holds the parts of a plan that can be compared between two processes, by name. Functions cannot be
-// compared, so different plans may have the same fingerprint.
+// A fingerprint holds the parts of a plan that can be compared between two processes, by name. The variables that a
+// function has captured cannot be compared, so different plans may have the same fingerprint.
 type fingerprint map[string]string
 
 // fingerprint omits Seed and Results, which often differ between two executions and do not change what is tested.
@@ -31,6 +32,11 @@ func (p Plan) fingerprint() fingerprint {
 	}
 	if s, ok := p.System.(*Server); ok {
 		f["Path"], f["Source"] = s.Path, s.Source.Name+"@"+s.Source.Version
+		for field, value := range reflect.ValueOf(s).Elem().Fields() {
+			if value.Kind() == reflect.Func {
+				f["function "+field.Name] = runtime.FuncForPC(value.Pointer()).Name() // empty for nil
+			}
+		}
 	}
 	// Each execution has its own temporary directories, such as those of t.TempDir.
 	temporary := regexp.MustCompile(regexp.QuoteMeta(os.TempDir()) + `/?[^/\s]*\d[^/\s]*(/\d{3}\b)?`)

@@ -106,6 +106,14 @@ func TestEachPlanIsTestedOnce(t *testing.T) {
 	}
 }
 
+// Subtests that are numbered in map order have one child each, which must not take the other's plan for its own.
+func TestPlansWithDifferentFunctionsAreToldApart(t *testing.T) {
+	correct := Plan{System: &Server{Arguments: func(cluster.Launch) []string { return nil }}}
+	broken := Plan{System: &Server{Arguments: func(cluster.Launch) []string { return []string{} }}}
+	require.True(t, correct.fingerprint().matches(correct.fingerprint()))
+	require.False(t, correct.fingerprint().matches(broken.fingerprint()))
+}
+
 // Catches a simulation that slows down the user's other tests, or makes them use more memory.
 func TestSimulateLeavesTheRuntimeAlone(t *testing.T) {
 	settings := func() [2]uint64 {

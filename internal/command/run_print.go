@@ -61,6 +61,15 @@ func inBrief(names []string) string {
 	return strings.Join(names, ", ")
 }
 
+// printedFaults returns the items of Options.Faults, which may have a value and a weight, with their printed names.
+func printedFaults(items []string) (printed []string) {
+	for _, item := range items {
+		end := strings.IndexAny(item+"=", "=:")
+		printed = append(printed, faultname.Printed(item[:end])+item[end:])
+	}
+	return printed
+}
+
 // printPlan prints the fault schedule. For a recipe it omits the times, which only determine the order of the steps.
 func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options) {
 	t.Printf("\n")
@@ -84,9 +93,9 @@ func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options) {
 // printHeader prints the settings of a run, starting with the seed. Only a dry run lists many faults by name.
 func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why string) {
 	faults, duration := "no faults", o.Duration.Round(100*time.Millisecond).String()
-	names := inBrief(o.Faults)
+	names := inBrief(printedFaults(o.Faults))
 	if dryRun, _ := cmd.Flags().GetBool("dry-run"); dryRun {
-		names = strings.Join(o.Faults, ", ")
+		names = strings.Join(printedFaults(o.Faults), ", ")
 	} else if len(o.Faults) > mostNames && cmd.Flags().Lookup("dry-run") != nil {
 		names += " (--dry-run lists them)"
 	}

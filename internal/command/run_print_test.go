@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/internal/faultname"
 	"coup/internal/scaffold"
 	"coup/internal/terminal"
 	"coup/nemesis"
@@ -47,4 +48,10 @@ func TestAProgramWithItsOwnSystemIgnoresTheLocalFile(t *testing.T) {
 	a := testApp()
 	a.own = raftnode.System{}
 	require.Zero(t, a.execute([]string{"run", "--env", "sim", "--dry-run"}))
+}
+
+func TestThePlanPrintsStandardFaultNames(t *testing.T) {
+	printed := printedFaults([]string{"island:2", "loss=10%", "rehang"})
+	require.Equal(t, []string{faultname.Printed("island") + ":2", "loss=10%", faultname.Printed("rehang")}, printed)
+	require.NotContains(t, printed, "rehang")
 }

@@ -91,13 +91,13 @@ func TestChurnReportsALeaderThatStays(t *testing.T) {
 		in, out := leaderChurn.Install(t.Context(), f, leaders{"n1"}, random(1))
 		require.Equal(t, ResultInstalled, out.Result, out.Reason)
 		r := in.(*shortLeaderships)
-		f.Lies, r.view = []string{lie}, leaders{"n2"}
+		f.Pretends, r.view = []string{lie}, leaders{"n2"}
 		for range 2 {
 			r.Act(t.Context())
 		}
 		require.Error(t, r.Failure, lie)
 		require.Negative(t, r.Rest())
-		f.Lies = nil
+		f.Pretends = nil
 		healed := in.Heal(t.Context())
 		if lie == "restore" {
 			require.Equal(t, ResultNotHealed, healed.Result, "what was said to be restored is cut")

@@ -75,8 +75,8 @@ func TestNoFaultTrustsTheCluster(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						f := newFake(5)
 						lies := []string{lie}
-						if f.Lies = lies; fails {
-							f.Lies, f.Fails = nil, lies
+						if f.Pretends = lies; fails {
+							f.Pretends, f.Fails = nil, lies
 						}
 						in, out := fault.Install(t.Context(), f, leaders{"n2"}, random(1))
 						if slices.Contains(f.Asked, lie) {
@@ -151,7 +151,7 @@ func TestIneffectiveFaultsAreDetected(t *testing.T) {
 				for _, how := range []string{"lies", "fails"} {
 					f := reporters(5)
 					if how == "lies" {
-						f.Lies = []string{c.lie}
+						f.Pretends = []string{c.lie}
 					} else {
 						f.Fails = []string{c.lie}
 					}
@@ -340,7 +340,7 @@ func TestUnderVirtualTimeNothingWaits(t *testing.T) {
 			{"degrade"}, {"repair"}} {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFake(5)
-				f.Virtual, f.Lies = true, lies
+				f.Virtual, f.Pretends = true, lies
 				begun := time.Now()
 				in, out := fault.Install(t.Context(), f, leaders{"n2"}, random(1))
 				require.Contains(t, []Result{ResultInstalled, ResultIndeterminate}, out.Result)

@@ -204,11 +204,11 @@ func TestAFailedStepIsReported(t *testing.T) {
 	f.Virtual = true
 	in, out := named("flapping").Install(t.Context(), f, leaders{"n1"}, random(1))
 	require.Equal(t, ResultInstalled, out.Result, out.Reason)
-	f.Lies = []string{"restore"}
+	f.Pretends = []string{"restore"}
 	play(t, in, 3)
 	require.Negative(t, in.(Periodic).Rest())
 	require.Equal(t, ResultNotHealed, in.Heal(t.Context()).Result)
-	f.Lies = nil
+	f.Pretends = nil
 	for l := range f.Cuts {
 		delete(f.Cuts, l)
 	}

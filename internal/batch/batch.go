@@ -33,10 +33,10 @@ type Result struct {
 	// Untested explains why the cell cannot have reached the failure that it expects. It is empty if the cell can have.
 	Untested string `json:"untested,omitempty"`
 	// Dir holds the cell's records, relative to the batch's directory. It is empty if none were kept.
-	Dir    string `json:"dir,omitempty"`
-	Run    string `json:"run,omitempty"`    // the run's directory, for coup bisect
-	Story  string `json:"story,omitempty"`  // the minimized reproduction of the failure
-	Failed []Cell `json:"failed,omitempty"` // commands that repeat only what failed
+	Dir       string `json:"dir,omitempty"`
+	Run       string `json:"run,omitempty"`    // the run's directory, for coup bisect
+	Minimized string `json:"story,omitempty"`  // the minimized reproduction of the failure
+	Failed    []Cell `json:"failed,omitempty"` // commands that repeat only what failed
 }
 
 // A Report is the outcome of a batch.
@@ -56,10 +56,10 @@ type Report struct {
 // A Batch is one execution of a profile.
 type Batch struct {
 	Profile
-	Dir     string // the batch's directory
-	Program string // path of the coup binary
-	Before  Report // the results so far, if the batch is resumed
-	Told    func(Result)
+	Dir      string // the batch's directory
+	Program  string // path of the coup binary
+	Before   Report // the results so far, if the batch is resumed
+	OnResult func(Result)
 }
 
 // Run runs the cells in order. If stopCtx is canceled, the current cell is stopped and checked, and the others are
@@ -108,9 +108,9 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 			r.Begun = &result
 		}
 		keep(r.Begun, b.Cells[i+1:])
-		b.Told(result)
+		b.OnResult(result)
 	}
-	b.stories(stopCtx, killCtx, &r, ends)
+	b.minimizeFailures(stopCtx, killCtx, &r, ends)
 	b.bound(r)
 	r.Took = b.Budget - time.Until(ends)
 	r.decideVerdict()

@@ -117,7 +117,7 @@ func TestAnExpectedFailureDoesNotFailTheBatch(t *testing.T) {
 	night := func(verdict checker.Verdict, code int) Report {
 		cell := Cell{Name: "a", Command: []string{"sweep"}, Program: standIn(t, verdict, code), Known: known}
 		b := Batch{Profile: Profile{Name: "mine", Budget: time.Hour, Disk: 1e9, Cells: []Cell{cell, cell}}, Dir: t.TempDir(),
-			Told: func(Result) {}}
+			OnResult: func(Result) {}}
 		return b.Run(t.Context(), t.Context())
 	}
 	r := night(checker.Violation, checker.Violation.ExitCode())
@@ -189,7 +189,7 @@ func TestAKilledBatchGoesOn(t *testing.T) {
 	_, err := Interrupted(b.Dir)
 	require.Error(t, err)
 	killed := b
-	killed.Told = func(r Result) {
+	killed.OnResult = func(r Result) {
 		if r.Name == "b" {
 			panic("killed")
 		}
@@ -201,7 +201,7 @@ func TestAKilledBatchGoesOn(t *testing.T) {
 	before, err := Interrupted(b.Dir)
 	require.NoError(t, err)
 	b.Resume(before)
-	b.Told = func(r Result) { require.Equal(t, "c", r.Name) }
+	b.OnResult = func(r Result) { require.Equal(t, "c", r.Name) }
 	r := b.Run(t.Context(), t.Context())
 	require.Equal(t, checker.Pass, r.Verdict)
 	require.Len(t, r.Cells, 3)
@@ -247,7 +247,7 @@ esac
 		t.Run(name, func(t *testing.T) {
 			cells := []Cell{{Name: "soak", Command: []string{"soak"}, Program: program}}
 			b := Batch{Profile: Profile{Name: "soak", Budget: time.Hour, Disk: 1e9, Cells: cells},
-				Dir: t.TempDir(), Told: func(Result) {}}
+				Dir: t.TempDir(), OnResult: func(Result) {}}
 			var record []string
 			stopCtx, stop := context.WithCancel(t.Context())
 			killed := make(chan Report, 1)
@@ -294,9 +294,9 @@ esac
 	require.NoError(t, os.WriteFile(program, []byte(soak), 0o755))
 	cells := []Cell{{Name: "soak", Command: []string{"soak", "--nodes=3"}, Program: program}}
 	b := Batch{Profile: Profile{Name: "soak", Budget: time.Hour, Disk: 1e9, Cells: cells},
-		Dir: t.TempDir(), Told: func(Result) {}}
+		Dir: t.TempDir(), OnResult: func(Result) {}}
 	r := b.Run(t.Context(), t.Context())
-	require.Equal(t, "one fault", r.Cells[0].Story)
+	require.Equal(t, "one fault", r.Cells[0].Minimized)
 	require.Len(t, r.Cells[0].Failed, 1)
 	require.Equal(t, []string{"soak", "--nodes=3", "--seed=5", "--duration=3m0s"}, r.Cells[0].Failed[0].Command)
 
@@ -315,7 +315,7 @@ func TestBatch(t *testing.T) {
 	good, bad, lying := cell("good", checker.Pass, 0), cell("bad", checker.Violation, 1), cell("lying", checker.Pass, 1)
 	run := func(cells ...Cell) Report {
 		b := Batch{Profile: Profile{Name: "mine", Budget: time.Hour, Disk: 1e9, Cells: cells},
-			Dir: t.TempDir(), Told: func(Result) {}}
+			Dir: t.TempDir(), OnResult: func(Result) {}}
 		r := b.Run(t.Context(), t.Context())
 		require.NoError(t, r.Write(b.Dir))
 		require.NoError(t, r.Learn(results))
@@ -326,7 +326,7 @@ func TestBatch(t *testing.T) {
 	r := run(bad, good)
 	require.Equal(t, checker.Violation, r.Verdict)
 	require.Len(t, r.Cells, 2)
-	require.Equal(t, "one line", r.Cells[0].Story)
+	require.Equal(t, "one line", r.Cells[0].Minimized)
 	require.Equal(t, checker.Pass, r.Cells[1].Verdict)
 
 	next := Profile{Cells: []Cell{good}}
@@ -353,8 +353,8 @@ func TestBatch(t *testing.T) {
 	require.ErrorIs(t, err, errTimeUp, "a busy machine is no failure of the suite")
 
 	late := Batch{Profile: Profile{Budget: time.Hour, Cells: []Cell{good}}, Before: Report{Took: 55 * time.Minute},
-		Dir: t.TempDir(), Told: func(Result) {}}
-	require.Empty(t, late.Run(t.Context(), t.Context()).Undone, "time is kept for stories, and a cell goes without")
+		Dir: t.TempDir(), OnResult: func(Result) {}}
+	require.Empty(t, late.Run(t.Context(), t.Context()).Undone, "time is kept for minimizing, and a cell goes without")
 
 	undone := Report{Cells: []Result{{Verdict: checker.Pass}}, Undone: []Cell{good}}
 	require.Equal(t, checker.Inconclusive, Merge([]Report{undone}).Verdict)

@@ -27,8 +27,8 @@ type Known struct {
 	Bug    bool            `json:"bug,omitempty"`  // a published bug, as opposed to a documented limitation
 	// Checkers lists the checkers that detect the problem; empty means any. A finding of another checker is unexpected.
 	Checkers []string `json:"checkers,omitempty"`
-	// Says is a regular expression that at least one reason must match. Empty matches any reason.
-	Says string `json:"says,omitempty"`
+	// ReasonPattern is a regular expression that at least one reason must match. Empty matches any reason.
+	ReasonPattern string `json:"says,omitempty"`
 	// Entries lists known failures by signature: those of the cell, and then those of the whole profile.
 	Entries []checker.KnownFailure `json:"known_failures,omitempty"`
 	// Prepare is a command that runs once, before the first cell that names it.
@@ -48,9 +48,9 @@ func readKnown(keys map[string]any) (k Known, err error) {
 		return value
 	}
 	k.Expect, k.Link = checker.Verdict(text("expect")), text("link")
-	k.Says = text("says")
-	if _, invalid := regexp.Compile(k.Says); invalid != nil {
-		err = fmt.Errorf("says = %q: %w", k.Says, invalid)
+	k.ReasonPattern = text("says")
+	if _, invalid := regexp.Compile(k.ReasonPattern); invalid != nil {
+		err = fmt.Errorf("says = %q: %w", k.ReasonPattern, invalid)
 	}
 	texts := func(name string) (all []string) {
 		values, is := keys[name].([]any)
@@ -86,7 +86,7 @@ func readKnown(keys map[string]any) (k Known, err error) {
 	switch {
 	case err != nil:
 		return k, err
-	case id != "" && (k.Expect != "" || k.Link != "" || k.Checkers != nil || k.Says != "" || k.Bug):
+	case id != "" && (k.Expect != "" || k.Link != "" || k.Checkers != nil || k.ReasonPattern != "" || k.Bug):
 		return k, errors.New("known replaces expect, link, checkers, says and bug: remove those keys")
 	case id != "":
 		bug, err := knownbugs.Find(id)
@@ -95,7 +95,7 @@ func readKnown(keys map[string]any) (k Known, err error) {
 		return known, err
 	case k.Expect != "" && !slices.Contains([]checker.Verdict{checker.Violation, checker.Unavailable}, k.Expect):
 		return k, fmt.Errorf("expect = %q: use %s or %s", k.Expect, checker.Violation, checker.Unavailable)
-	case (k.Expect == "") != (k.Link == "") || k.Expect == "" && (k.Checkers != nil || k.Says != "" || k.Bug):
+	case (k.Expect == "") != (k.Link == "") || k.Expect == "" && (k.Checkers != nil || k.ReasonPattern != "" || k.Bug):
 		return k, fmt.Errorf("expect and link must be set together: the expected verdict, and where the failure is documented")
 	}
 	return k, nil
@@ -106,8 +106,8 @@ func (r Result) AsExpected() bool {
 	if r.Listed != nil {
 		return true
 	}
-	pattern, err := regexp.Compile(r.Says)
-	if err != nil || r.Untested != "" || r.Says != "" && !slices.ContainsFunc(r.Reasons, pattern.MatchString) {
+	pattern, err := regexp.Compile(r.ReasonPattern)
+	if err != nil || r.Untested != "" || r.ReasonPattern != "" && !slices.ContainsFunc(r.Reasons, pattern.MatchString) {
 		return false
 	}
 	other := func(name string) bool { return !slices.Contains(r.Checkers, name) }

@@ -9,7 +9,8 @@ import (
 
 // expectation returns what a cell that reproduces a known bug expects.
 func expectation(b knownbugs.Bug) Known {
-	return Known{Expect: b.Verdict, Link: b.Link, Bug: !b.Documented, Checkers: b.Checkers, Says: b.Says}
+	return Known{Expect: b.Verdict, Link: b.Link, Bug: !b.Documented, Checkers: b.Checkers,
+		ReasonPattern: b.ReasonPattern}
 }
 
 // knownBugCells returns a cell for each known bug that is marked for the campaign. The cells run in network namespaces,

@@ -16,7 +16,7 @@ func TestCellsTakeTheirExpectationFromKnownBugs(t *testing.T) {
 	first := p.Cells[0]
 	require.Equal(t, []string{"run"}, first.Command)
 	require.Equal(t, checker.Violation, first.Expect)
-	require.Equal(t, "segmentation fault", first.Says)
+	require.Equal(t, "segmentation fault", first.ReasonPattern)
 	require.Equal(t, 2*time.Minute, first.Lasts)
 
 	commands := map[string][]string{}

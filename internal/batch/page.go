@@ -116,7 +116,7 @@ func (r Report) Write(dir string) error {
 	}
 	for _, c := range r.Broken() {
 		found := report.Finding{Name: c.Name, Verdict: c.Verdict, Reasons: c.Reasons[:min(len(c.Reasons), mostReasons)],
-			Story: c.Story, Page: c.page(dir)}
+			Minimized: c.Minimized, Page: c.page(dir)}
 		found.Ways = append(found.Ways, report.Way{To: "To reproduce", Command: c.Again()})
 		page.Findings = append(page.Findings, found)
 	}

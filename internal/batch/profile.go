@@ -124,7 +124,7 @@ func Read(name string, text []byte) (p Profile, err error) {
 // Warnings names the cells whose expectation is so broad that it could hide a new bug.
 func (p Profile) Warnings() (warnings []string) {
 	for _, c := range p.Cells {
-		if c.Expect != "" && c.Says == "" && len(c.Checkers) == 0 {
+		if c.Expect != "" && c.ReasonPattern == "" && len(c.Checkers) == 0 {
 			warnings = append(warnings, fmt.Sprintf("%s, cell %q: expect = %q matches every failure with that verdict, "+
 				"including a new bug: add says or checkers", p.Name, c.Name, c.Expect))
 		}

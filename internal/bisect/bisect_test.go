@@ -225,11 +225,11 @@ func TestADifferentFailureDoesNotCount(t *testing.T) {
 	recorded := checker.Failure{Signature: "crash: a"}
 	run := checker.Report{Verdict: checker.Violation,
 		DistinctFailures: []checker.Failure{{Signature: "crash: b", Title: "B"}}}
-	o, _ := Judge(recorded, run)
+	o, _ := Classify(recorded, run)
 	require.False(t, o.Failed)
 	require.Equal(t, "B", o.Other)
 	run.DistinctFailures = append(run.DistinctFailures, recorded)
-	o, _ = Judge(recorded, run)
+	o, _ = Classify(recorded, run)
 	require.True(t, o.Failed)
 }
 

@@ -58,7 +58,7 @@ func (p Processes) Run(ctx context.Context, c Candidate, repeatFor time.Duration
 	if err := ended.Decode(&result); err != nil {
 		return Outcome{Problem: err.Error()}, nil
 	}
-	o, failure := Judge(p.Recording.Failure, result.Report)
+	o, failure := Classify(p.Recording.Failure, result.Report)
 	if !o.Failed {
 		return o, nil
 	}
@@ -73,9 +73,9 @@ func (p Processes) Run(ctx context.Context, c Candidate, repeatFor time.Duration
 	return o, moveContents(result.Run, o.Dir)
 }
 
-// Judge returns the outcome of a run, and the failure in it that is closest to the recorded one. A similar failure
+// Classify returns the outcome of a run, and the failure in it that is closest to the recorded one. A similar failure
 // counts, because the symptom of one bug can change with the faults.
-func Judge(recorded checker.Failure, run checker.Report) (o Outcome, closest checker.Failure) {
+func Classify(recorded checker.Failure, run checker.Report) (o Outcome, closest checker.Failure) {
 	closest, match := replay.Compare(recorded, run)
 	o.Failed, o.Rounds = match >= replay.Similar, 1
 	if match == replay.Different {

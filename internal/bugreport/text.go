@@ -158,7 +158,7 @@ func expected(f checker.Failure) string {
 		return "Once a majority of the nodes is running and connected, the cluster serves requests and all nodes catch up."
 	}
 	if rule, ok := rules.Find(f.Checker); ok {
-		return rule.Says
+		return rule.Meaning
 	}
 	return "The cluster keeps its consistency guarantees."
 }

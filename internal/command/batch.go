@@ -136,7 +136,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 			t.Printf("  %8s  %-12s  %s: %s\n", "", "skipped", c.Name, c.Missing)
 		}
 	}
-	b.Told = func(r batch.Result) {
+	b.OnResult = func(r batch.Result) {
 		t.Printf("  %8s  %s  %s\n", time.Since(begun).Round(time.Second),
 			t.Paint(terminal.VerdictColor(string(r.Verdict)), fmt.Sprintf("%-12s", r.Verdict)), r.Name)
 	}

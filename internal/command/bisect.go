@@ -177,7 +177,7 @@ func (b *bisection) prepareTest(search *bisect.Search, test *exactreplay.Recordi
 	}
 	search.Run = func(ctx context.Context, c bisect.Candidate, _ time.Duration) (bisect.Outcome, error) {
 		verdict, dir, err := partly(ctx, test.Order, c.Faults)
-		o, _ := bisect.Judge(target, verdict)
+		o, _ := bisect.Classify(target, verdict)
 		o.Dir = dir
 		return o, err
 	}
@@ -204,7 +204,7 @@ func (b *bisection) prepareRun(cmd *cobra.Command, search *bisect.Search, target
 				return bisect.Outcome{}, err
 			}
 			conclusion, err := f.conclude(ctx, cmd.Context(), e, nil)
-			o, _ := bisect.Judge(target, conclusion.Report)
+			o, _ := bisect.Classify(target, conclusion.Report)
 			o.Dir = conclusion.Dir
 			return o, err
 		}

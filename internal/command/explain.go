@@ -55,7 +55,7 @@ name, all terms are listed.`,
 			}
 			for _, r := range matches {
 				t.Printf("%s  %s\n", t.Paint(terminal.Bold, r.Name), t.Paint(terminal.Dim, string(r.Kind)))
-				t.Wrapf("%s", r.Says)
+				t.Wrapf("%s", r.Meaning)
 				for i, line := range r.Example() {
 					if i == 0 {
 						t.Printf("  Example, with concurrent transactions:\n")
@@ -89,7 +89,7 @@ func printRules(t *terminal.Terminal) {
 		t.Printf("%s\n", t.Paint(terminal.Bold, string(kind)))
 		for _, r := range rules.All() {
 			if r.Kind == kind {
-				t.Printf("  %-18s %s\n", r.Name, t.Hanging(r.Says, 21))
+				t.Printf("  %-18s %s\n", r.Name, t.Hanging(r.Meaning, 21))
 			}
 		}
 	}

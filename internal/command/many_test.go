@@ -123,7 +123,7 @@ func mergeFour(t *testing.T, is odd) (code int, text string, want int, message s
 		case is == stuck:
 			do(number, "", false)
 		case is == damaged:
-			put(t, filepath.Join(results, shard.Folder, "batch-3-of-4.json"), `{"schema":1,`)
+			put(t, filepath.Join(results, shard.Dir, "batch-3-of-4.json"), `{"schema":1,`)
 		case is == repeated:
 			do(number, checker.Violation, true)
 			do(number, checker.Pass, true)

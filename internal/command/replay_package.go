@@ -41,7 +41,7 @@ func (f *replayFlags) loadTest(ctx context.Context, dir string) (*exactreplay.Re
 	}
 	recording, err := load(ctx, dir, scratch, func(test exactreplay.Test) {
 		t.Wrapf("%s, so the tests in %s are built from their current source. %s", why,
-			terminal.RelativePath(test.Folder), firstBuildNote)
+			terminal.RelativePath(test.Dir), firstBuildNote)
 	})
 	if err != nil {
 		return nil, cli.Usagef("%s cannot be replayed: %w", terminal.RelativePath(dir), err)

@@ -17,7 +17,7 @@ import (
 // A Test is a test function that calls couptest.Simulate, and the binary that contains it.
 type Test struct {
 	Program string `json:"program"`
-	Folder  string `json:"folder"` // the directory of its package, in which it runs
+	Dir     string `json:"folder"` // the directory of its package, in which it runs
 	Run     string `json:"run"`    // as for "go test -run"
 	// Inexact explains why the binary does not have the patched runtime. It is empty if it does.
 	Inexact string `json:"inexact,omitempty"`
@@ -102,7 +102,7 @@ func Build(ctx context.Context, from, name, run, dir string) (Test, error) {
 	if runtime.GOOS == "windows" {
 		binary += ".exe"
 	}
-	t := Test{Program: filepath.Join(dir, binary), Folder: string(directory), Run: run}
+	t := Test{Program: filepath.Join(dir, binary), Dir: string(directory), Run: run}
 	build := exec.CommandContext(ctx, filepath.Join(root, "bin", "go"), "test", "-c", "-vet=off", "-o", t.Program)
 	build.Dir, build.Env = from, append(os.Environ(), "GOROOT="+root, "GOTOOLCHAIN=local")
 	switch overlay, err := writeOverlay(root, tools.GOVERSION, dir); {
@@ -117,7 +117,7 @@ func Build(ctx context.Context, from, name, run, dir string) (Test, error) {
 
 	// The go command skips linking if its target is up to date, and otherwise replaces the file without changing it. So
 	// the build starts from a link to the last binary of this package. The cache is only an optimization.
-	cache, err := cacheDir("tests", t.Folder, dir)
+	cache, err := cacheDir("tests", t.Dir, dir)
 	if err != nil {
 		return t, err
 	}

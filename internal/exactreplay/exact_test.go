@@ -82,7 +82,7 @@ func fakeTest(t *testing.T, script string) Test {
 OUTCOME=${COUP_SIMULATE%\"\}} && OUTCOME=${OUTCOME##*\"}
 begin() { mkdir "${OUTCOME%/*}/runs" && cp -R runs/run "${OUTCOME%/*}/runs"; }
 `+script+"\n"), 0o755))
-	return Test{Program: program, Folder: root, Run: "TestIt"}
+	return Test{Program: program, Dir: root, Run: "TestIt"}
 }
 
 func TestStagingPathsHaveOneLength(t *testing.T) {
@@ -196,7 +196,7 @@ echo '{"Seed":7,"Verdict":"violation","Reasons":[{"verdict":"violation","checker
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(info.Program.Keep(run.Dir()), os.Remove(test.Program), report.WriteJSON(
 		filepath.Join(run.Dir(), recordFile),
-		map[string]string{"program": test.Program, "folder": test.Folder, "run": "It"})))
+		map[string]string{"program": test.Program, "folder": test.Dir, "run": "It"})))
 
 	recording, err := Load(t.Context(), run.Dir(), t.TempDir(), nil)
 	require.NoError(t, err)

@@ -69,7 +69,7 @@ func load(ctx context.Context, dir, scratch string, building func(Test), current
 			return nil, err
 		}
 	}
-	if _, err := os.Stat(rec.Folder); err != nil {
+	if _, err := os.Stat(rec.Dir); err != nil {
 		return nil, fmt.Errorf("its test must run in the directory of its package: %w", err)
 	}
 	program := &report.Program{Path: rec.Program, SHA256: rec.SHA256}
@@ -80,7 +80,7 @@ func load(ctx context.Context, dir, scratch string, building func(Test), current
 	}
 	if program.SHA256 == "" || current {
 		building(rec.Test)
-		r.Order.Test, err = Build(ctx, rec.Folder, ".", rec.Run, scratch)
+		r.Order.Test, err = Build(ctx, rec.Dir, ".", rec.Run, scratch)
 	} else {
 		r.Order.Test.Program, err = program.Again(dir, func() (string, error) { return scratch, nil })
 	}

@@ -110,7 +110,7 @@ func (t Test) Do(ctx context.Context, o Order) (done Outcome, err error) {
 	child := exec.CommandContext(bounded, t.Program, "-test.run="+t.Run, "-test.count=1")
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGQUIT) } // Go then prints all stacks
 	child.WaitDelay = 10 * time.Second
-	child.Dir, child.Env = t.Folder, append(os.Environ(), orderVariable+"="+string(text))
+	child.Dir, child.Env = t.Dir, append(os.Environ(), orderVariable+"="+string(text))
 	if t.Inexact == "" {
 		child.Env = append(child.Env, runtimeEnvironment(o.Seed^o.Interleaving<<32)...)
 	}

@@ -26,11 +26,11 @@ type Cluster struct {
 	PIDs      int
 	Bad       map[cluster.Link][]cluster.Degradation
 	dice      *rand.Rand
-	// Lies lists the actions that report success but do nothing: any of "cut", "restore", "kill", "restart", "pause",
-	// "resume", "degrade" and "repair".
-	Lies  []string
-	Fails []string // actions that return an error
-	Asked []string // the actions requested so far
+	// Pretends lists the actions that report success but do nothing: any of "cut", "restore", "kill", "restart",
+	// "pause", "resume", "degrade" and "repair".
+	Pretends []string
+	Fails    []string // actions that return an error
+	Asked    []string // the actions requested so far
 
 	Gone    string // a node that cannot be restarted
 	Virtual bool
@@ -87,7 +87,7 @@ func (f *Cluster) Do(what string, change func()) error {
 	if slices.Contains(f.Fails, what) {
 		return errors.New(what + " failed")
 	}
-	if !slices.Contains(f.Lies, what) {
+	if !slices.Contains(f.Pretends, what) {
 		change()
 	}
 	return nil

@@ -26,9 +26,9 @@ type Bug struct {
 	// Documented is true if the maintainers document the behavior and do not consider it a bug.
 	Documented bool `toml:"documented"`
 
-	Verdict  checker.Verdict `toml:"verdict"`  // that the bug causes; default violation
-	Checkers []string        `toml:"checkers"` // that report it
-	Says     string          `toml:"says"`     // a regular expression that the reason must match; empty matches any
+	Verdict       checker.Verdict `toml:"verdict"`  // that the bug causes; default violation
+	Checkers      []string        `toml:"checkers"` // that report it
+	ReasonPattern string          `toml:"says"`     // a regular expression that the reason must match; empty matches any
 
 	// Signatures lists the signatures that runs have shown for this bug. Listed is true if the system has a known
 	// failure with the same link, which can also name the cause. Without either, a default run is matched by checker.
@@ -95,7 +95,7 @@ func (b Bug) DefaultRun() string {
 // Matches reports whether a verdict and its first reason are those of this bug.
 func (b Bug) Matches(verdict checker.Verdict, reason checker.Reason) bool {
 	return verdict == b.Verdict && slices.Contains(b.Checkers, reason.Checker) &&
-		regexp.MustCompile(b.Says).MatchString(reason.Text)
+		regexp.MustCompile(b.ReasonPattern).MatchString(reason.Text)
 }
 
 // HasSignature reports whether the bug can be told from others that the same checker reports.

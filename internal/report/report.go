@@ -34,26 +34,26 @@ var reportPage = template.Must(template.New("report").Funcs(template.FuncMap{
 	},
 	"rule": func(r checker.Reason) string {
 		rule, _ := rules.Find(Explained(r))
-		return rule.Says
+		return rule.Meaning
 	},
 }).Parse(reportText))
 
 // reported is the data for the report.html template.
 type reported struct {
-	Info     Info
-	Report   checker.Report
-	Faults   []checker.Fault
-	Nodes    int
-	Timeline template.HTML
-	Files    []string // the run's other files that exist
-	Repeat   string
-	Distinct []failureView
-	Told     []reasonView // the reasons that support the verdict, except the proofs of Distinct
-	Weaker   []reasonView // the other reasons
-	Scope    []ScopeLine
-	Tables   struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership [][]string }
-	Joint    []string // outcomes of concurrent membership changes
-	Ops      string   // see packed
+	Info       Info
+	Report     checker.Report
+	Faults     []checker.Fault
+	Nodes      int
+	Timeline   template.HTML
+	Files      []string // the run's other files that exist
+	Repeat     string
+	Distinct   []failureView
+	Supporting []reasonView // the reasons that support the verdict, except the proofs of Distinct
+	Weaker     []reasonView // the other reasons
+	Scope      []ScopeLine
+	Tables     struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership [][]string }
+	Joint      []string // outcomes of concurrent membership changes
+	Ops        string   // see packed
 }
 
 // writeReport writes a self-contained HTML report with the given timeline drawing. parts is the table of runs in a
@@ -74,7 +74,7 @@ func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, 
 		switch {
 		case slices.ContainsFunc(r.Distinct, func(f failureView) bool { return f.Shown == &reasons[i] }):
 		case reason.R.Verdict == report.Verdict:
-			r.Told = append(r.Told, reason)
+			r.Supporting = append(r.Supporting, reason)
 		default:
 			r.Weaker = append(r.Weaker, reason)
 		}

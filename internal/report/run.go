@@ -88,7 +88,7 @@ type CheckOptions struct {
 	Restart time.Duration `json:"restart_ns,omitempty"`
 	// Start is the time that the system declares a node needs to serve after its process has started.
 	Start    time.Duration `json:"start_ns,omitempty"`
-	Troubled bool          `json:"troubled,omitempty"`
+	Troubled bool          `json:"troubled,omitempty"` // background faults were always active
 	// ActionLogs means that the nodes were asked to write action logs, so the logs must exist.
 	ActionLogs bool     `json:"action_logs,omitempty"`
 	Members    []string `json:"members,omitempty"`   // the members when no fault is active

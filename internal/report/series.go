@@ -33,12 +33,12 @@ type Series struct {
 
 // A Finding is a run or other part of a series that did not pass.
 type Finding struct {
-	Name    string
-	Verdict checker.Verdict
-	Reasons []string
-	Story   string `text:"whole"` // the minimized reproduction
-	Page    string // the run's own report, relative to the series; may be empty
-	Ways    []Way
+	Name      string
+	Verdict   checker.Verdict
+	Reasons   []string
+	Minimized string `text:"whole"` // the minimized reproduction
+	Page      string // the run's own report, relative to the series; may be empty
+	Ways      []Way
 }
 
 // A Way is a suggested next command.

@@ -21,7 +21,7 @@ func TestPageOfManyRuns(t *testing.T) {
 	require.NoError(t, Series{
 		Info: Info{Name: "sweep", Started: time.Now(), Options: []byte(`{"faults":["split"]}`)}, Verdict: checker.Violation,
 		Line: hostile,
-		Findings: []Finding{{Name: hostile, Verdict: checker.Violation, Reasons: []string{hostile}, Story: hostile,
+		Findings: []Finding{{Name: hostile, Verdict: checker.Violation, Reasons: []string{hostile}, Minimized: hostile,
 			Ways: []Way{{"To do it again", long}}}},
 		Tables: []Table{{Name: hostile, Rows: [][]string{{"a", hostile}, {"1", hostile}}}},
 	}.Write(dir))

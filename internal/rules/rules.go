@@ -14,11 +14,11 @@ import (
 
 // Rule explains a name that a report uses.
 type Rule struct {
-	Name string // such as I9, leaders or not_leader
-	Kind Kind
-	Says string // the guarantee or meaning, in a sentence or two
-	Look string // where to start investigating a violation; may be empty
-	From string // the source; empty if the rule is this project's own
+	Name    string // such as I9, leaders or not_leader
+	Kind    Kind
+	Meaning string // the guarantee or meaning, in a sentence or two
+	Look    string // where to start investigating a violation; may be empty
+	From    string // the source; empty if the rule is this project's own
 }
 
 // Kind groups rules.
@@ -52,7 +52,7 @@ func Kinds() []Kind {
 func All() []Rule {
 	rules := slices.Clone(all)
 	for _, l := range txn.Levels() {
-		rules = append(rules, Rule{Name: l.Name, Kind: Level, Says: strings.ToUpper(l.Means[:1]) + l.Means[1:] + "."})
+		rules = append(rules, Rule{Name: l.Name, Kind: Level, Meaning: strings.ToUpper(l.Means[:1]) + l.Means[1:] + "."})
 	}
 	return rules
 }
@@ -94,7 +94,7 @@ func Markdown(kinds []Kind) string {
 			if r.Kind != kind {
 				continue
 			}
-			message := r.Says
+			message := r.Meaning
 			if r.From != "" {
 				message += " (" + r.From + ")"
 			}

@@ -19,8 +19,8 @@ import (
 	"coup/internal/series"
 )
 
-// Folder is the subdirectory of the results directory that holds the shards' records.
-const Folder = "shards"
+// Dir is the subdirectory of the results directory that holds the shards' records.
+const Dir = "shards"
 
 // A Record holds a shard's result. It is written when the shard starts and again when it ends, so that a killed shard
 // can be detected.
@@ -45,7 +45,7 @@ type Record struct {
 
 // Write stores the record in a results directory, replacing any earlier record of the same shard.
 func (r Record) Write(results string) error {
-	dir := filepath.Join(results, Folder)
+	dir := filepath.Join(results, Dir)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (r Record) Write(results string) error {
 }
 
 func (r Record) path(results string) string {
-	return filepath.Join(results, Folder, fmt.Sprintf("%s-%d-of-%d.json", r.Command[0], r.Shard.Number, r.Shard.Of))
+	return filepath.Join(results, Dir, fmt.Sprintf("%s-%d-of-%d.json", r.Command[0], r.Shard.Number, r.Shard.Of))
 }
 
 var isRecord = regexp.MustCompile(`^[a-z]+-\d+-of-\d+\.json$`)

@@ -44,7 +44,7 @@ func (r *Record) Begin(results string, getenv func(string) string) error {
 // next returns the shard's round number, based on the records of all shards.
 func (r *Record) next(results string) string {
 	// The pattern is well formed, and a damaged record belongs to no round.
-	files, _ := filepath.Glob(filepath.Join(results, Folder, fmt.Sprintf("%s-*-of-%d.json", r.Command[0], r.Shard.Of)))
+	files, _ := filepath.Glob(filepath.Join(results, Dir, fmt.Sprintf("%s-*-of-%d.json", r.Command[0], r.Shard.Of)))
 	latest, began, done := 0, time.Time{}, false
 	for _, file := range files {
 		other, err := read(file)

@@ -69,7 +69,7 @@ func TestFailureSurvivesARerunOfItsShard(t *testing.T) {
 		r.Ended, r.Cells = true, &batch.Report{Verdict: verdict}
 		require.NoError(t, r.Write(results))
 	}
-	require.NoError(t, os.WriteFile(filepath.Join(results, Folder, "batch-2-of-2.json"), []byte("{"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(results, Dir, "batch-2-of-2.json"), []byte("{"), 0o644))
 	all, left, err := Read([]string{results})
 	require.NoError(t, err)
 	require.Len(t, all, 1)

@@ -40,7 +40,8 @@ esac
 	return program, calls
 }
 
-var duplicate = knownbugs.Bug{Verdict: checker.Violation, Checkers: []string{"objects"}, Says: "twice", Run: "buggy",
+var duplicate = knownbugs.Bug{Verdict: checker.Violation, Checkers: []string{"objects"}, ReasonPattern: "twice",
+	Run:     "buggy",
 	Control: "fixed"}
 
 func TestOnlyTheBugItselfIsCounted(t *testing.T) {

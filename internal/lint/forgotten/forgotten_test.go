@@ -82,7 +82,7 @@ func TestRules(t *testing.T) {
 	seen := map[string]bool{}
 	for _, r := range rules.All() {
 		name := strings.ToLower(r.Name)
-		if seen[name] || !slices.Contains(rules.Kinds(), r.Kind) || !strings.HasSuffix(r.Says, ".") {
+		if seen[name] || !slices.Contains(rules.Kinds(), r.Kind) || !strings.HasSuffix(r.Meaning, ".") {
 			t.Errorf("%s needs one row in internal/rules/text.go, of a kind that there is, that says a sentence", r.Name)
 		}
 		seen[name] = true

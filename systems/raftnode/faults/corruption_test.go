@@ -92,7 +92,7 @@ func (s *fileCluster) entries() uint64 {
 }
 
 func (s *fileCluster) Kill(ctx context.Context, node string) error {
-	if s.Processes[node].State == "running" && !s.idle && !slices.Contains(s.Lies, "kill") {
+	if s.Processes[node].State == "running" && !s.idle && !slices.Contains(s.Pretends, "kill") {
 		s.files[node]["000004.sst"] = append(s.files[node]["000004.sst"], fmt.Sprintf("%d.", s.entries())...)
 	}
 	return s.memberCluster.Kill(ctx, node)
@@ -290,7 +290,8 @@ func TestIneffectiveCorruptionIsDetected(t *testing.T) {
 		breach  string
 		heal    nemesis.Result
 	}{
-		{"nothing was damaged", func(s *fileCluster) { s.Lies = []string{"overwrite"} }, nemesis.ResultIndeterminate,
+		{"nothing was damaged", func(s *fileCluster) { s.Pretends = []string{"overwrite"} },
+			nemesis.ResultIndeterminate,
 			"does not hold the written files", "", nemesis.ResultHealed},
 		{"it could not be damaged", func(s *fileCluster) { s.Fails = []string{"overwrite"} }, nemesis.ResultIndeterminate,
 			"overwrite failed", "", nemesis.ResultHealed},
@@ -299,7 +300,7 @@ func TestIneffectiveCorruptionIsDetected(t *testing.T) {
 			"", nemesis.ResultHealed},
 		{"its disk was never emptied", func(s *fileCluster) { s.Fails = []string{"remove"} }, nemesis.ResultInstalled,
 			"", "", nemesis.ResultNotHealed},
-		{"it was never killed", func(s *fileCluster) { s.Lies = []string{"kill"} }, nemesis.ResultIndeterminate,
+		{"it was never killed", func(s *fileCluster) { s.Pretends = []string{"kill"} }, nemesis.ResultIndeterminate,
 			"should be dead", "", nemesis.ResultNotHealed},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -341,7 +342,8 @@ func TestOldCopy(t *testing.T) {
 		{"a node that knows", func(*fileCluster) {}, nemesis.ResultInstalled, "", "", nemesis.ResultHealed},
 		{"nothing was written since", func(s *fileCluster) { s.idle = true }, nemesis.ResultIndeterminate, "the log has not grown", "",
 			nemesis.ResultHealed},
-		{"it was never set back", func(s *fileCluster) { s.Lies = []string{"set back"} }, nemesis.ResultIndeterminate,
+		{"it was never set back", func(s *fileCluster) { s.Pretends = []string{"set back"} },
+			nemesis.ResultIndeterminate,
 			"does not hold the written files", "", nemesis.ResultHealed},
 		{"it takes itself for a member", func(s *fileCluster) { s.phase = api.PhaseMember }, nemesis.ResultIndeterminate,
 			"does not know yet", "", nemesis.ResultHealed},
@@ -402,7 +404,7 @@ func TestKillStarting(t *testing.T) {
 	for lie, heal := range map[string]nemesis.Result{"kill": nemesis.ResultNotHealed, "restart": nemesis.ResultNotHealed} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newFileCluster(t, 3)
-			s.Lies = []string{lie}
+			s.Pretends = []string{lie}
 			in, out := named("kill-starting").Install(t.Context(), s, asking{leaders{"n2"}, counter{s}}, random(1))
 			require.Equal(t, nemesis.ResultIndeterminate, out.Result)
 			require.Negative(t, in.(nemesis.Periodic).Rest())
@@ -430,7 +432,7 @@ func TestFailRead(t *testing.T) {
 			nemesis.ResultIndeterminate, "served every read from memory", ""},
 		{"it makes something up", func(s *fileCluster) { s.recall = func(string, string) (string, bool) { return "", true } },
 			nemesis.ResultIndeterminate, "", "told another value"},
-		{"it was never broken", func(s *fileCluster) { s.Lies = []string{"break"} }, nemesis.ResultIndeterminate,
+		{"it was never broken", func(s *fileCluster) { s.Pretends = []string{"break"} }, nemesis.ResultIndeterminate,
 			"served every read from memory", ""},
 		{"it ends by something else", func(s *fileCluster) { s.mute = true }, nemesis.ResultIndeterminate,
 			"does not end with the expected error", ""},
@@ -477,11 +479,12 @@ func TestRollingUpgrade(t *testing.T) {
 	}{
 		{"there and back", func(*fileCluster) {}, nemesis.ResultInstalled, "", "", nemesis.ResultHealed},
 		{"one way", func(s *fileCluster) { s.oneWay = true }, nemesis.ResultInstalled, "", "cannot be rolled back", nemesis.ResultHealed},
-		{"it was never switched", func(s *fileCluster) { s.Lies = []string{"switch"} }, nemesis.ResultIndeterminate,
+		{"it was never switched", func(s *fileCluster) { s.Pretends = []string{"switch"} }, nemesis.ResultIndeterminate,
 			"still runs the program", "still runs the program", nemesis.ResultHealed},
 		{"the same program", func(s *fileCluster) { s.original = self }, nemesis.ResultIndeterminate, "still runs the program",
 			"still runs the program", nemesis.ResultHealed},
-		{"it was never stopped", func(s *fileCluster) { s.Lies = []string{"stop"} }, nemesis.ResultIndeterminate, "should be dead",
+		{"it was never stopped", func(s *fileCluster) { s.Pretends = []string{"stop"} },
+			nemesis.ResultIndeterminate, "should be dead",
 			"should be dead", nemesis.ResultHealed},
 	} {
 		t.Run(c.name, func(t *testing.T) {

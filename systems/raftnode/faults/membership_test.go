@@ -548,7 +548,7 @@ func TestStopsAreProvenAndHealed(t *testing.T) {
 			require.Empty(t, healed.Reason)
 			require.True(t, e.Whole())
 
-			e.Lies = []string{"stop"}
+			e.Pretends = []string{"stop"}
 			_, out = fault.Install(t.Context(), e, asking{leaders{"n2"}, memberOperator{e}}, random(1))
 			require.Equal(t, nemesis.ResultIndeterminate, out.Result)
 		})

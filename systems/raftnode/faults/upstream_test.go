@@ -77,7 +77,7 @@ func TestUnchangedUpstreamIsDetected(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				seed := drawing(t, c.lies != "kill")
 				e := elect(t, 3, c.executor)
-				e.lying, e.Lies = []string{c.lying}, []string{c.lies}
+				e.lying, e.Pretends = []string{c.lying}, []string{c.lies}
 				in, out := rehang.Install(t.Context(), e, leaders{"n1"}, random(seed))
 				require.Equal(t, c.install, out.Result, out.Reason)
 				if c.install != nemesis.ResultInstalled {

@@ -13,35 +13,35 @@ import (
 	"coup/internal/plaintext"
 )
 
-// longestStory is the maximum number of lines of a minimized simulator failure in the report.
-const longestStory = 60
+// maxMinimizedLines is the maximum number of lines of a minimized simulator failure in the report.
+const maxMinimizedLines = 60
 
-// leastForStory is the least time in which a minimization is worth starting.
-const leastForStory = 10 * time.Second
+// minMinimizeBudget is the least time in which a minimization is worth starting.
+const minMinimizeBudget = 10 * time.Second
 
-// stories minimizes each unexpected failure while time remains: with coup shrink for simulator sweeps, and with coup
-// bisect for the others.
-func (b Batch) stories(stopCtx, killCtx context.Context, r *Report, ends time.Time) {
+// minimizeFailures minimizes each unexpected failure while time remains: with coup shrink for simulator sweeps,
+// and with coup bisect for the others.
+func (b Batch) minimizeFailures(stopCtx, killCtx context.Context, r *Report, ends time.Time) {
 	var broken []*Result
 	for i := range r.Cells {
 		if v := r.Cells[i].Verdict; (v == checker.Violation || v == checker.Unavailable) && !r.Cells[i].AsExpected() &&
-			r.Cells[i].Story == "" {
+			r.Cells[i].Minimized == "" {
 			broken = append(broken, &r.Cells[i])
 		}
 	}
 	for i, c := range broken {
 		budget := (time.Until(ends) / time.Duration(len(broken)-i)).Truncate(time.Second)
-		if stopCtx.Err() != nil || budget < leastForStory {
+		if stopCtx.Err() != nil || budget < minMinimizeBudget {
 			return
 		}
-		c.Story = b.story(stopCtx, killCtx, *c, budget)
+		c.Minimized = b.minimize(stopCtx, killCtx, *c, budget)
 	}
 }
 
-func (b Batch) story(stopCtx, killCtx context.Context, c Result, budget time.Duration) string {
+func (b Batch) minimize(stopCtx, killCtx context.Context, c Result, budget time.Duration) string {
 	// Leave the command some time to finish after its own budget ends.
 	bounded := fmt.Sprintf("--budget=%v", (budget * 8 / 10).Truncate(time.Second))
-	file := filepath.Join(b.Dir, "story.txt")
+	file := filepath.Join(b.Dir, "minimized.txt")
 	defer os.Remove(file)
 	if c.Run != "" {
 		runs := filepath.Join(b.Dir, filepath.FromSlash(c.Dir), "bisect") // the smallest failing run stays there
@@ -71,9 +71,9 @@ func (b Batch) story(stopCtx, killCtx context.Context, c Result, budget time.Dur
 	}
 	text, _ := plaintext.ReadFile(file) // missing if the failure could not be minimized
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	if more := len(lines) - longestStory; more > 0 {
-		lines = append(lines[:longestStory], fmt.Sprintf("... and %d more lines: there was not enough time to minimize it",
-			more))
+	if more := len(lines) - maxMinimizedLines; more > 0 {
+		lines = append(lines[:maxMinimizedLines],
+			fmt.Sprintf("... and %d more lines: there was not enough time to minimize it", more))
 	}
 	return strings.Join(lines, "\n")
 }

@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"coup/cluster"
+	"coup/internal/plaintext"
 	"coup/internal/process"
 )
 
@@ -50,6 +51,10 @@ func compose(ctx context.Context, arguments ...string) ([]byte, error) {
 
 // readCompose returns a Compose file as resolved by `docker compose config`.
 func readCompose(ctx context.Context, path string, options ...string) (f composeFile, err error) {
+	written, err := plaintext.ReadConfig(path) // first, so that Compose never gets a file that is too large
+	if err != nil {
+		return f, fmt.Errorf("docker: %w", err)
+	}
 	text, err := compose(ctx, append(options, "-f", path, "config")...)
 	if err != nil {
 		return f, err
@@ -61,10 +66,7 @@ func readCompose(ctx context.Context, path string, options ...string) (f compose
 	var own struct {
 		Version string `yaml:"version"`
 	}
-	written, err := os.ReadFile(path)
-	if err == nil {
-		err = yaml.Unmarshal(written, &own)
-	}
+	err = yaml.Unmarshal(written, &own)
 	f.Version = own.Version
 	return f, err
 }

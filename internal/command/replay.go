@@ -13,6 +13,7 @@ import (
 	"coup/checker"
 	"coup/internal/cli"
 	"coup/internal/format"
+	"coup/internal/plaintext"
 	"coup/internal/process"
 	"coup/internal/replay"
 	"coup/internal/runner"
@@ -191,7 +192,7 @@ func (f *replayCommand) reproduce(stopCtx, killCtx context.Context, e environmen
 // playScript does one run for coup bisect.
 func (f *replayCommand) playScript(cmd *cobra.Command, e environment, t *terminal.Terminal) error {
 	var script replay.Script
-	text, err := os.ReadFile(f.script)
+	text, err := plaintext.ReadFile(f.script)
 	if err == nil {
 		err = json.Unmarshal(text, &script)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/systems"
 )
 
 // windowOnly lists the checkers that do not compare windows.
@@ -25,6 +26,9 @@ func (k *soaking) noteLimits(window int, r checker.Report) {
 	}) {
 		r.Scope.Note("Leaders, terms, indexes and revisions were compared only within each window.")
 	}
+	if k.redelivers() {
+		r.Scope.Note("Delivery is at least once, so any element was accepted from the queues of earlier windows.")
+	}
 	if k.past.Generated.Level > 0 {
 		r.Scope.Note(fmt.Sprintf("Each ID was compared with the latest %s, and with only a sample of the earlier ones.",
 			format.Count(maxIDs/2)))
@@ -35,4 +39,10 @@ func (k *soaking) noteLimits(window int, r checker.Report) {
 	if window == k.first && (k.System == nil || k.System.Traits().Attached == nil) {
 		r.Scope.Note("The soak was resumed on a new cluster, so the data of the windows before that was not checked again.")
 	}
+}
+
+// redelivers reports whether the workload uses queues with at-least-once delivery.
+func (k *soaking) redelivers() bool {
+	return systems.QueueGuarantee(k.System).Delivery == checker.AtLeastOnce &&
+		checker.PropertiesOf(k.Options.Model()).Consumes
 }

@@ -22,7 +22,6 @@ import (
 	"coup/internal/report"
 	"coup/internal/runner"
 	"coup/nemesis"
-	"coup/systems"
 	"coup/workload"
 )
 
@@ -284,7 +283,7 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	since := info.Clock.Sub(k.begun)
 	before, after := checker.Idle(evidence)
 	k.course.Add(evidence, since)
-	if systems.QueueGuarantee(k.System).Delivery == checker.AtLeastOnce && model.Consumes {
+	if k.redelivers() {
 		back.read = nil // any element may come out again
 	}
 	k.past.addWindow(n, back, evidence)

@@ -1,0 +1,34 @@
+package soak
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/systems"
+)
+
+type queueSystem struct {
+	systems.System
+	delivery string
+}
+
+func (s queueSystem) QueueGuarantee() checker.QueueGuarantee {
+	return checker.QueueGuarantee{Delivery: s.delivery}
+}
+
+func TestTheScopeMentionsUncheckedRedeliveries(t *testing.T) {
+	for _, c := range []struct {
+		workload, delivery string
+		want               bool
+	}{{"queue", checker.AtLeastOnce, true}, {"queue", "", false}, {"set", checker.AtLeastOnce, false}} {
+		k := new(soaking)
+		k.System, k.Options.Workload = queueSystem{delivery: c.delivery}, c.workload
+		r := checker.Report{Scope: new(checker.Scope)}
+		k.noteLimits(2, r)
+		require.Equal(t, c.want, strings.Contains(fmt.Sprintf("%#v", *r.Scope), "any element was accepted"), c)
+	}
+}

@@ -87,3 +87,32 @@ func TestBadDirectoriesAreRefused(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, left)
 }
+
+// storeWithFiles is a program whose arguments are paths.
+type storeWithFiles struct {
+	store
+	paths []string
+}
+
+func (s storeWithFiles) Process(cluster.Launch) (cluster.Process, error) {
+	return cluster.Process{Arguments: s.paths}, nil
+}
+
+func TestSecretFilesAreOmitted(t *testing.T) {
+	dir, out, r := t.TempDir(), t.TempDir(), crashed(t)
+	file := func(name, text string, mode os.FileMode) string {
+		path := filepath.Join(dir, name)
+		require.NoError(t, os.WriteFile(path, []byte(text), mode))
+		require.NoError(t, os.Chmod(path, mode)) // regardless of the umask
+		return path
+	}
+	key, token := file("key", "x\n-----BEGIN EC PRIVATE KEY-----\n", 0o644), file("token", "x", 0o640)
+	r.Software = storeWithFiles{paths: []string{key, file("cert", "-----BEGIN CERTIFICATE-----\n", 0o644), token}}
+	require.NoError(t, r.Write(out))
+	copied, err := filepath.Glob(filepath.Join(out, "files", "*"))
+	require.NoError(t, err)
+	require.Equal(t, []string{filepath.Join(out, "files", "cert")}, copied)
+	text, err := os.ReadFile(filepath.Join(out, TextFile))
+	require.NoError(t, err)
+	require.Contains(t, string(text), "credentials:\n\n```\n"+key+"\n"+token+"\n```")
+}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -23,8 +24,9 @@ const workDir = "/coup-work-directory"
 
 // A restart describes the files with which a node that crashed can be started again.
 type restart struct {
-	node   string
-	script bool // scriptFile exists
+	node    string
+	script  bool     // scriptFile exists
+	omitted []string // files that the command names, and that were not copied because they may be secret
 }
 
 // writeRestart adds the data directory and the script, if the failure is a crash and the node's data was kept.
@@ -57,11 +59,12 @@ func (r *Report) writeRestart(run fs.FS, dir string) (*restart, error) {
 	if !ok || p.Image != "" && !slices.ContainsFunc(slices.Concat(p.Arguments, p.Environment), usesData) {
 		return &restart{node: node}, nil
 	}
-	script, err := writeScript(p, dir)
+	script, omitted, err := writeScript(p, dir)
 	if err != nil {
 		return nil, err
 	}
-	return &restart{node: node, script: true}, os.WriteFile(filepath.Join(dir, scriptFile), []byte(script), 0o755)
+	return &restart{node: node, script: true, omitted: omitted},
+		os.WriteFile(filepath.Join(dir, scriptFile), []byte(script), 0o755)
 }
 
 // process returns how a node starts on one machine, where node N has the address 127.0.0.N.
@@ -96,8 +99,8 @@ func (r *Report) process(node string) (p cluster.Process, ok bool) {
 const maxArgumentFile = 1 << 20
 
 // writeScript returns the text of scriptFile. It copies the files that the command names, such as a server written in
-// Python, to dir.
-func writeScript(p cluster.Process, dir string) (string, error) {
+// Python, to dir. It omits those that may be secret, and the script refers to them by their original paths.
+func writeScript(p cluster.Process, dir string) (script string, omitted []string, err error) {
 	var b strings.Builder
 	b.WriteString(`#!/bin/sh
 # Starts the node on a copy of the directory "data". Set PROGRAM to try another build.
@@ -129,20 +132,36 @@ cd "$work"
 		word := shellWord(argument)
 		if info, err := os.Stat(argument); err == nil && p.Image == "" && filepath.IsAbs(argument) &&
 			info.Mode().IsRegular() && info.Size() <= maxArgumentFile {
+			if mayBeSecret(argument, info) {
+				command, omitted = append(command, word), append(omitted, argument)
+				continue
+			}
 			name := filepath.Base(argument)
 			to := filepath.Join(dir, "files", name)
 			if err := copyFile(os.DirFS(filepath.Dir(argument)), name, to); err != nil {
-				return "", err
+				return "", nil, err
 			}
 			if err := os.Chmod(to, info.Mode().Perm()); err != nil {
-				return "", err
+				return "", nil, err
 			}
 			word = `"$here"/files/` + report.Quote(name)
 		}
 		command = append(command, word)
 	}
-	return b.String() + strings.Join(command, " ") + "\n", nil
+	return b.String() + strings.Join(command, " ") + "\n", omitted, nil
 }
+
+// mayBeSecret reports whether a file looks like a key or a credential: other users cannot read it, or it holds a
+// private key in the PEM format, which includes those of OpenSSH and PGP.
+func mayBeSecret(file string, info fs.FileInfo) bool {
+	if info.Mode().Perm()&0o004 == 0 {
+		return true
+	}
+	content, err := os.ReadFile(file)
+	return err != nil || privateKey.Match(content)
+}
+
+var privateKey = regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*PRIVATE KEY`)
 
 // shellWord quotes text for the script, in which workDir is a variable.
 func shellWord(text string) string {

@@ -69,6 +69,10 @@ func (r *Report) text(run fs.FS, logs bool, restart *restart) string {
 		if restart.script {
 			p.printf(" This command starts the node on a copy of them, without any other node:\n\n")
 			p.code("PROGRAM=/path/to/your/build sh " + scriptFile)
+			if len(restart.omitted) > 0 {
+				p.printf("\nIt needs these files, which were omitted because they may hold keys or credentials:\n\n")
+				p.code(restart.omitted...)
+			}
 			if !strings.Contains(f.Title, "cannot restart") {
 				p.printf("\nA crash that needs a request, or a message from another node, does not recur in this way.\n")
 			}

@@ -362,3 +362,28 @@ func (r Run) settings() map[string][]string {
 	}
 	return all
 }
+
+// Evaluate returns Violation if a condition holds, Inconclusive if one cannot be decided, and otherwise Pass. If there
+// are conditions, it first checks the verdicts of the runs in B, because the measurements of a failed run mean nothing.
+func Evaluate(conditions []Condition, rows []Row, runsOfB []Run) (verdict checker.Verdict, reasons []string) {
+	for _, r := range runsOfB {
+		if len(conditions) == 0 || r.Verdict == string(checker.Pass) {
+			continue
+		}
+		reasons = append(reasons, fmt.Sprintf("%s did not pass: %s", r.Name, r.Verdict))
+		if v := checker.Verdict(r.Verdict); v == checker.Violation || v == checker.Unavailable {
+			return checker.Violation, reasons
+		}
+	}
+	for _, c := range conditions {
+		if holds, value, err := c.Holds(rows); err != nil {
+			reasons = append(reasons, err.Error())
+		} else if holds {
+			return checker.Violation, append(reasons, fmt.Sprintf("%s: it is %s", c, value))
+		}
+	}
+	if len(reasons) > 0 {
+		return checker.Inconclusive, reasons
+	}
+	return checker.Pass, nil
+}

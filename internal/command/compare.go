@@ -168,33 +168,17 @@ func printComparison(sets, without [2][]archive.Run, rows []archive.Row) error {
 		"without_verdict": slices.Concat([]archive.Run{}, without[0], without[1])})
 }
 
-// comparisonExitCode returns the exit code for the --fail-if conditions. It first checks the verdicts of the runs in B,
-// because the measurements of a failed run mean nothing.
+// comparisonExitCode prints why the --fail-if conditions fail or cannot be decided, and returns the exit code.
 func comparisonExitCode(conditions []archive.Condition, rows []archive.Row, runsOfB []archive.Run) error {
-	code := cli.ExitCode(0)
-	for _, r := range runsOfB {
-		if len(conditions) == 0 || r.Verdict == string(checker.Pass) {
-			continue
-		}
-		cli.Warnf("%s did not pass: %s", r.Name, r.Verdict)
-		if v := checker.Verdict(r.Verdict); v == checker.Violation || v == checker.Unavailable {
-			return cli.ExitCode(1)
-		}
-		code = 2
+	verdict, reasons := archive.Evaluate(conditions, rows, runsOfB)
+	for _, reason := range reasons {
+		cli.Warnf("%s", reason)
 	}
-	for _, c := range conditions {
-		holds, value, err := c.Holds(rows)
-		switch {
-		case err != nil:
-			cli.Warnf("%v", err)
-			code = 2
-		case holds:
-			cli.Warnf("%s: it is %s", c, value)
-			return cli.ExitCode(1)
-		}
-	}
-	if code != 0 {
-		return code
+	switch verdict {
+	case checker.Violation:
+		return cli.ExitCode(1)
+	case checker.Inconclusive:
+		return cli.ExitCode(2)
 	}
 	return nil
 }

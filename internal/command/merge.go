@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
-	"coup/internal/batch"
 	"coup/internal/cli"
 	"coup/internal/format"
 	"coup/internal/report"
@@ -135,36 +134,14 @@ func notPassed(r series.Report) (n int) {
 	return n
 }
 
-// printMerged prints the merged result of all shards and returns its exit code. A missing shard prevents a pass.
+// printMerged prints the merged result of all shards and returns its exit code.
 func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results string, asJSON bool) error {
-	var sweeps []sweep.Result
-	var reals []series.Report
-	var cells []batch.Report
-	for _, r := range all {
-		if r.Sweep != nil {
-			sweeps = append(sweeps, sweepOf(r))
-		}
-		if r.Cells != nil {
-			cells = append(cells, *r.Cells)
-		}
-		if r.Series != nil {
-			reals = append(reals, *r.Series)
-		}
-	}
-	least := checker.Pass
-	if len(shard.Missing(all)) > 0 {
-		least = checker.Inconclusive
-	}
 	command, lost := string(t.Program)+" "+strings.Join(all[0].Command, " "), []string{}
 	for _, s := range shard.Missing(all) {
 		lost = append(lost, fmt.Sprintf("Shard %s is missing: %s --shard %s --results %s", s, command, s, report.Quote(results)))
 	}
 	if all[0].Command[0] == "batch" {
-		merged := batch.Merge(cells)
-		for _, s := range shard.Missing(all) {
-			merged.Undone = append(merged.Undone, batch.Cell{Name: "shard " + s.String(), Command: all[0].Command})
-		}
-		merged.Verdict = checker.Worst(merged.Verdict, least)
+		merged := shard.MergeCells(all)
 		dir, err := report.CreateSeries(filepath.Join(results, "runs"), "batch", time.Now())
 		unwritten := errors.Join(err, merged.Write(dir))
 		printBatch(t, merged, dir)
@@ -173,9 +150,7 @@ func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results stri
 		}
 		return cli.Finish(merged.Verdict, unwritten, asJSON, merged)
 	}
-	if len(reals) > 0 {
-		merged := series.Merge(reals)
-		merged.Verdict = checker.Worst(merged.Verdict, least)
+	if merged, ok := shard.MergeSeries(all); ok {
 		t.Printf("%s\n  %s\n\n", t.Table(merged.Kinds()), merged.Summary())
 		for _, run := range merged.Runs {
 			if run.Verdict != checker.Pass {
@@ -188,9 +163,15 @@ func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results stri
 		}
 		return cli.Finish(merged.Verdict, nil, asJSON, merged)
 	}
+	var sweeps []sweep.Result
+	for _, r := range all {
+		if r.Sweep != nil {
+			sweeps = append(sweeps, sweepOf(r))
+		}
+	}
 	merged := sweep.Merge(sweeps)
-	verdict, reasons := commands.SweepVerdict(merged, all[0].Everything && len(lost) == 0, false)
-	verdict, reasons = checker.Worst(verdict, least), append(reasons, lost...)
+	verdict, reasons := commands.SweepVerdict(merged, shard.AllFaults(all), false)
+	verdict, reasons = shard.Verdict(all, verdict), append(reasons, lost...)
 	settings := settingsOf(all[0].Command)
 	again := func(seed uint64) string {
 		return fmt.Sprintf("%s sweep --first %d --seeds 1%s", t.Program, seed, settings)

@@ -26,13 +26,13 @@ import (
 // automatic is the value of --resume that selects the latest soak with the same command line.
 const automatic = "auto"
 
-// findSoak sets f.folder to the soak that --resume selects, if any, and returns a note for the user.
+// findSoak sets f.directory to the soak that --resume selects, if any, and returns a note for the user.
 func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	switch f.resume {
 	case "":
 		return "", nil
 	case automatic:
-		return f.findOwn()
+		return f.resumeLatest()
 	}
 	var more []string
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
@@ -63,24 +63,17 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	return "resuming " + terminal.RelativePath(dir), err
 }
 
-// findOwn finds the latest soak with the same command line. If it cannot be resumed, a new soak starts.
-func (f *soakFlags) findOwn() (why string, err error) {
-	soaks, err := soak.List(f.options.Results)
-	if err != nil {
+// resumeLatest selects the latest soak with the same command line. If it cannot be resumed, a new soak starts.
+func (f *soakFlags) resumeLatest() (why string, err error) {
+	dir, err := soak.Latest(f.options.Results, os.Args[1:])
+	if err != nil || dir == "" {
 		return "", err
 	}
-	for _, dir := range soaks {
-		if info, _, err := soak.Recorded(dir); err != nil || len(info.Command) == 0 ||
-			!slices.Equal(info.Command[1:], os.Args[1:]) {
-			continue
-		}
-		if err := soak.Resumable(dir); err != nil {
-			return fmt.Sprintf("starting a new soak, because %s cannot be resumed: %v", terminal.RelativePath(dir), err), nil
-		}
-		f.directory, err = filepath.Abs(dir)
-		return "resuming " + terminal.RelativePath(dir), err
+	if err := soak.Resumable(dir); err != nil {
+		return fmt.Sprintf("starting a new soak, because %s cannot be resumed: %v", terminal.RelativePath(dir), err), nil
 	}
-	return "", nil
+	f.directory, err = filepath.Abs(dir)
+	return "resuming " + terminal.RelativePath(dir), err
 }
 
 // recorded loads the settings of the soak to resume. The node binary must be unchanged.

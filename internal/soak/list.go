@@ -1,6 +1,10 @@
 package soak
 
-import "coup/internal/archive"
+import (
+	"slices"
+
+	"coup/internal/archive"
+)
 
 // List returns the directories of all soaks in a results directory, newest first.
 func List(results string) (dirs []string, err error) {
@@ -11,4 +15,19 @@ func List(results string) (dirs []string, err error) {
 		}
 	}
 	return dirs, err
+}
+
+// Latest returns the directory of the newest soak that was started with the given arguments, or "" if there is none.
+func Latest(results string, arguments []string) (string, error) {
+	dirs, err := List(results)
+	if err != nil {
+		return "", err
+	}
+	for _, dir := range dirs {
+		info, _, err := Recorded(dir)
+		if err == nil && len(info.Command) > 0 && slices.Equal(info.Command[1:], arguments) {
+			return dir, nil
+		}
+	}
+	return "", nil
 }

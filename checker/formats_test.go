@@ -58,6 +58,15 @@ func TestJepsenHistories(t *testing.T) {
 			{:process 5 :type :ok :f :drain :value :exhausted}`, Pass, ""},
 		"drain of a key": {jepsenHistory("enqueue|[7 1]|"+ok+"[7 1]", "drain|[7 nil]|"+ok+"[7 []]"), Violation, "queue"},
 
+		"drain out of order":   {queue("enqueue|3|"+ok+"3", "drain|nil|"+ok+"[3 2]"), Violation, "queue"},
+		"drain of a set":       {queue("enqueue|0|"+ok+"0", "drain|nil|"+ok+"#{0 2}"), Pass, ""},
+		"drain of a set loses": {queue("enqueue|3|"+ok+"3", "drain|nil|"+ok+"#{3}"), Violation, "queue"},
+
+		"decrements": {jepsenHistory("init|5|"+ok+"5", "decr|2|"+ok+"2", "decr|nil|:type :info", "read|nil|"+ok+"2"),
+			Pass, ""},
+		"lost decrement": {jepsenHistory("init|nil|"+ok+"nil", "decr|2|"+ok+"2", "read|nil|"+ok+"0"),
+			Violation, "counter"},
+
 		"counter":            {jepsenHistory("add|1|"+ok+"1", "add|1|:type :info", "read|nil|"+ok+"2"), Pass, ""},
 		"counter loses":      {jepsenHistory("add|1|"+ok+"1", "add|1|"+ok+"1", "read|nil|"+ok+"1"), Violation, "counter"},
 		"set":                {jepsenHistory("add|1|"+ok+"1", "final-read|nil|"+ok+"#{1}"), Pass, ""},

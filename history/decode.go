@@ -169,6 +169,17 @@ func (u *Unquoter) Result(e *Event) {
 	}
 }
 
+// sameArgument reports whether two arguments are equal, apart from quotation marks around integers.
+func sameArgument(a, b Value) bool {
+	plain := func(v Value) Value {
+		if change, ok := v.(Change); ok {
+			return ChangeOf(unquote(change.Old), unquote(change.New))
+		}
+		return unquote(v)
+	}
+	return a == b || plain(a) == plain(b)
+}
+
 // unquote replaces each Text in v that is the canonical form of an Int by that Int.
 func unquote(v Value) Value {
 	switch v := v.(type) {

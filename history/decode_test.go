@@ -70,3 +70,30 @@ func TestCompareIntegers(t *testing.T) {
 	_, ok := CompareIntegers(Text("a"), Int(1))
 	require.False(t, ok)
 }
+
+func TestCompletionsMayQuoteIntegers(t *testing.T) {
+	join := func(f, in, out string) error {
+		events, _, err := Decode(strings.NewReader(`{"process":0,"type":"invoke","f":"` + f + `","value":` + in + "}\n" +
+			`{"process":0,"type":"ok","f":"` + f + `","value":` + out + "}\n"))
+		require.NoError(t, err)
+		return Validate(events)
+	}
+	require.NoError(t, join("write", `1`, `"1"`))
+	require.NoError(t, join("write", `"1"`, `1`))
+	require.NoError(t, join("cas", `[1,2]`, `["1","2"]`))
+	require.ErrorContains(t, join("write", `1`, `"2"`), "completes one of 2")
+}
+
+func TestRevisionsMayBeQuoted(t *testing.T) {
+	var e Event
+	const start = `{"process":0,"type":"ok","f":"read",`
+	require.NoError(t, e.UnmarshalJSON([]byte(start+`"revision":"18446744073709551615","store_revision":"9","term":3}`)))
+	require.Equal(t, []uint64{1<<64 - 1, 9, 3}, []uint64{e.Revision, e.StoreRevision, e.Term})
+	for _, bad := range []string{`"x"`, `-1`, `""`, `true`, `[1]`} {
+		require.ErrorContains(t, e.UnmarshalJSON([]byte(start+`"revision":`+bad+`}`)), "must be a whole number", bad)
+	}
+	h, err := DecodeEDN(strings.NewReader(`{:process 0 :type :invoke :f :read}
+		{:process 0 :type :ok :f :read :coup/revision "5"}`))
+	require.NoError(t, err)
+	require.EqualValues(t, 5, h.Events[1].Revision)
+}

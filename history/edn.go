@@ -101,6 +101,12 @@ func ScanEDN(r io.Reader, yield func([]Event) error) error {
 	s := ednScan{firstPass: seen, yield: yield, keys: keys{kinds: make(map[string]byte), invoked: make(map[int]Event),
 		objects: seen.of.others || !seen.named, keyed: seen.of.keyed && seen.of.asked && seen.named,
 		pairs: seen.of.pairsAreValues()}, drains: make(loggedDrains), index: -1, last: -1}
+	if seen.of.setDrain {
+		s.keys.enqueued = make(enqueueOrder)
+	}
+	if seen.of.inits && seen.of.adds && !seen.of.collections {
+		s.inits = make(initializations)
+	}
 	if seen.onlyCompletions() {
 		s.ahead = true
 		if err := each(s.event); err != nil {
@@ -170,6 +176,7 @@ type ednScan struct {
 	firstPass
 	keys    keys
 	drains  loggedDrains
+	inits   initializations // nil unless the history initializes counters
 	yield   func([]Event) error
 	events  []Event // not yet passed to yield
 	joiner  Joiner
@@ -198,7 +205,14 @@ func (s *ednScan) event(m element) error {
 		m.items = append([]element{{text: ":process"}, {text: strconv.Itoa(process)}}, m.items...)
 	}
 	s.count++
+	isInit := m.field(":f").name() == initName
+	if isInit && s.inits == nil {
+		return &FormatError{Line: m.line, What: "its :f is :init, which is supported only for counters"}
+	}
 	e, err := m.event(&s.keys)
+	if err == nil && s.inits != nil {
+		err = s.inits.check(e, isInit)
+	}
 	if err == nil && e.Index >= 0 && e.Index <= s.index {
 		err = fmt.Errorf("index %d comes after %d: the operations are out of order", e.Index, s.index)
 	}
@@ -284,7 +298,7 @@ func operations(r *bufio.Reader, yield func(element) error) error {
 // event converts an operation to an Event. Index is -1 if the operation has no :index.
 func (e element) event(keys *keys) (event Event, err error) {
 	event = Event{
-		Type: Type(e.field(":type").name()), F: function(e.field(":f").name()), Node: e.field(":node").name(),
+		Type: Type(e.field(":type").name()), F: ednFunction(e.field(":f").name()), Node: e.field(":node").name(),
 		Lease: e.field(ednLease).text == "true", Repeated: e.field(ednRepeated).text == "true",
 		Class: e.field(ednClass).name(),
 	}
@@ -301,6 +315,9 @@ func (e element) event(keys *keys) (event Event, err error) {
 	}
 	number := func(name string, missing int64) int64 {
 		value := e.field(name)
+		if value.kind == '"' && isDecimal(value.text) && (name == ednRevision || name == ednStore || name == ednTerm) {
+			value.kind = 0
+		}
 		n, ok := value.integer()
 		switch {
 		case value.isNil():
@@ -378,6 +395,7 @@ type keys struct {
 	objects, keyed bool            // see the type objects
 	pairs          bool            // a pair is a register's value, and not a tuple
 	invoked        map[int]Event   // the latest invocation, by process
+	enqueued       enqueueOrder    // nil unless a drain returns a set
 }
 
 // split separates the key from a value that is a jepsen.independent tuple, [key value].

@@ -1,6 +1,10 @@
 package history
 
-import "errors"
+import (
+	"cmp"
+	"errors"
+	"slices"
+)
 
 // loggedDrains converts the drains of early Jepsen tests, which record each dequeue of a drain as an event of the
 // draining process. Some record the invocations of these dequeues, and others repeat the invocation of the drain. The
@@ -33,4 +37,30 @@ func (draining loggedDrains) convert(e Event) ([]Event, error) {
 		return []Event{e, next}, nil
 	}
 	return []Event{e}, nil
+}
+
+// enqueueOrder numbers the enqueued elements in order of invocation.
+type enqueueOrder map[queuedElement]int
+
+type queuedElement struct {
+	key   string
+	value Value // unquoted
+}
+
+// order records an enqueue, and returns the value of e. A drain that returned a set says nothing about the order of its
+// elements, so they are sorted by their enqueues, which every ordering guarantee allows.
+func (numbers enqueueOrder) order(e Event, isSet bool) Value {
+	element := func(v Value) queuedElement { return queuedElement{e.Key, unquote(v)} }
+	if e.F == Enqueue && e.Type == Invoke {
+		if _, seen := numbers[element(e.Value)]; !seen {
+			numbers[element(e.Value)] = len(numbers)
+		}
+	}
+	list, ok := e.Value.(List)
+	if !ok || !isSet || e.F != Drain {
+		return e.Value
+	}
+	all := list.Elements()
+	slices.SortStableFunc(all, func(a, b Value) int { return cmp.Compare(numbers[element(a)], numbers[element(b)]) })
+	return ListOf(all...)
 }

@@ -18,16 +18,25 @@ type objects struct {
 	// loggedDrain is true if a drain succeeded without returning a list, or contains dequeues; see loggedDrains.
 	loggedDrain bool
 	draining    map[string]bool // by process
+	setDrain    bool            // a drain returned a set
+	adds, inits bool            // the history has additions, or initializations
+	collections bool            // a read returned a collection, so the objects are not counters
 }
 
 // pairsAreValues reports whether a pair in a history of registers is a value, and not a [key value] tuple.
 func (o *objects) pairsAreValues() bool { return o.bareRead && !o.keyedRead && !o.keyedCAS }
 
 func (o *objects) observe(m element) {
-	f := function(m.field(":f").name())
+	name := m.field(":f").name()
+	if name == initName {
+		o.inits = true
+		return
+	}
+	f := ednFunction(name)
 	if !f.known() {
 		return
 	}
+	o.adds = o.adds || f == Add
 	o.others = o.others || !f.OfRegister()
 	if f == Drain {
 		o.draining[strings.Clone(m.field(":process").text)] = m.field(":type").text == ":invoke"
@@ -47,10 +56,12 @@ func (o *objects) observe(m element) {
 		o.keyedRead, o.bareRead = o.keyedRead || f == Read && tuple, o.bareRead || f == Read && value.isNil()
 		o.keyedCAS = o.keyedCAS || f == CAS && tuple && change
 	case ":ok":
-		if _, second, pair := value.pair(); f == Drain && pair && o.keyed {
+		if _, second, pair := value.pair(); (f == Drain || f == Read) && pair && o.keyed {
 			value = second
 		}
 		o.loggedDrain = o.loggedDrain || f == Drain && value.kind == 0 && !value.isNil()
+		o.collections = o.collections || f == Read && value.kind != 0 && value.kind != '"'
+		o.setDrain = o.setDrain || f == Drain && value.kind == 's'
 	}
 }
 
@@ -86,8 +97,14 @@ func (k *keys) object(event Event, e element) (Event, error) {
 	default:
 		event.Value = value.item()
 	}
-	if event.Type == Invoke && event.F == Add && event.Value == nil {
-		event.Value = Int(1) // an add without a value increments
+	if event.Type == Invoke && event.F == Add {
+		var err error
+		if event.Value, err = addend(e.field(":f").name(), event.Value); err != nil {
+			return event, err
+		}
+	}
+	if k.enqueued != nil {
+		event.Value = k.enqueued.order(event, value.kind == 's')
 	}
 	if event.Type == Invoke && !fits(event.F, event.Value) {
 		return event, fmt.Errorf("its :value is %s, which a %s cannot take", value, event.F)

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +23,10 @@ type line struct {
 	Key     json.RawMessage `json:"key"`
 	Value   json.RawMessage `json:"value"`
 	Held    json.RawMessage `json:"held"`
+	// These may be quoted, as in the responses of client programs.
+	Revision      json.RawMessage `json:"revision"`
+	StoreRevision json.RawMessage `json:"store_revision"`
+	Term          json.RawMessage `json:"term"`
 }
 
 // fields is Event without its methods, so that decoding it does not call UnmarshalJSON.
@@ -127,6 +132,18 @@ func parseKey(data json.RawMessage) (key string, err error) {
 	return "", fmt.Errorf(`"key" must be a string or a whole number, not %.40s`, data)
 }
 
+// parseNatural reads the revision or term with the given name into n. It may be quoted or missing.
+func parseNatural(name string, data json.RawMessage, n *uint64) error {
+	v, err := DecodeValue(data)
+	if err == nil && v != nil {
+		*n, err = strconv.ParseUint(decimal(v), 10, 64)
+	}
+	if err != nil {
+		return fmt.Errorf("%q must be a whole number of 0 or more, not %.40s", name, data)
+	}
+	return nil
+}
+
 // checkUnknownField returns an error if the name of an unknown field looks like a misspelling of a known one, because
 // ignoring it would lose data. Other unknown fields are annotations, and are ignored.
 func checkUnknownField(name string) error {
@@ -172,7 +189,11 @@ func (e *Event) UnmarshalJSON(data []byte) error {
 	if !e.Untimed {
 		e.Time = *l.Time
 	}
-	var err error
+	err := cmp.Or(parseNatural("revision", l.Revision, &e.Revision), parseNatural("term", l.Term, &e.Term),
+		parseNatural("store_revision", l.StoreRevision, &e.StoreRevision))
+	if err != nil {
+		return err
+	}
 	if e.Key, err = parseKey(l.Key); err != nil {
 		return err
 	}

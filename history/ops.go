@@ -170,7 +170,7 @@ func (op *Op) end(e *Event) error {
 			return fmt.Errorf("a %s cannot return %v", e.F, e.Value)
 		}
 		op.Out = e.Value
-	case e.Type == OK && e.Value != op.In && e.Value != nil: // a completion may omit the argument
+	case e.Type == OK && e.Value != nil && !sameArgument(e.Value, op.In): // a completion may omit the argument
 		return fmt.Errorf("process %d invoked a %s of %v but completes one of %v", e.Process, op.F, op.In, e.Value)
 	}
 	op.Filed = e.Filed

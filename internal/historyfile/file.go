@@ -45,15 +45,16 @@ type File struct {
 	Timed  bool // its events have timestamps, not just an order
 	Leases bool // some reads were served under a lease
 
-	torn    bool          // its last line is truncated
-	initial history.Value // see checker.Options.Initial
+	torn      bool              // its last line is truncated
+	initial   history.Value     // see checker.Options.Initial
+	arguments *history.Unquoter // has seen all arguments in the file; nil until writesStrings needs it
 }
 
 // scan passes the history's events to handleBatch, in batches.
 func (h *File) scan(handleBatch func([]history.Event) error) error {
 	var values history.Unquoter
 	values.Argument(h.initial)
-	named := func(events []history.Event) error {
+	return h.read(func(events []history.Event) error {
 		for i := range events {
 			e := &events[i]
 			e.Key = cmp.Or(e.Key, register)
@@ -61,23 +62,51 @@ func (h *File) scan(handleBatch func([]history.Event) error) error {
 			h.Timed = !e.Untimed
 			if e.Type == history.Invoke {
 				values.Argument(e.Value)
-			} else {
-				values.Result(e)
+				continue
+			}
+			value, held := e.Value, e.Held
+			if values.Result(e); (e.Value != value || e.Held != held) && h.writesStrings() {
+				e.Value, e.Held = value, held
 			}
 		}
 		return handleBatch(events)
+	})
+}
+
+// writesStrings reports whether any argument in the file is a quoted integer. Such a history distinguishes 7 from "7",
+// also before that argument. Only the first call reads the file, and a pipe cannot be read ahead.
+func (h *File) writesStrings() bool {
+	if h.arguments == nil {
+		h.arguments = new(history.Unquoter)
+		if info, err := os.Stat(h.Path); err == nil && info.Mode().IsRegular() {
+			_ = (&File{Path: h.Path}).read(func(events []history.Event) error { // the main pass reports any error
+				for _, e := range events {
+					if e.Type == history.Invoke {
+						h.arguments.Argument(e.Value)
+					}
+				}
+				return nil
+			})
+		}
 	}
+	probe := history.Event{Held: history.Text("0")}
+	h.arguments.Result(&probe)
+	return probe.Held != history.Int(0)
+}
+
+// read passes the events to yield as the file has them, in batches.
+func (h *File) read(yield func([]history.Event) error) error {
 	file, err := openHistory(h.Path)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	if !slices.Contains(jsonLines, extension(h.Path)) {
-		return history.ScanEDN(file, named)
+		return history.ScanEDN(file, yield)
 	}
 	lines := eventLines(file)
 	defer lines.Close()
-	h.torn, err = history.Scan(lines, h.Path, named)
+	h.torn, err = history.Scan(lines, h.Path, yield)
 	return err
 }
 

@@ -2,7 +2,7 @@
 import sys
 
 import psycopg2
-from psycopg2.errors import DeadlockDetected, SerializationFailure, UniqueViolation
+from psycopg2.errors import DeadlockDetected, SerializationFailure, UndefinedTable, UniqueViolation
 
 import coup
 
@@ -54,6 +54,8 @@ class Server:
         except (SerializationFailure, DeadlockDetected) as error:
             self.connection.rollback()
             raise coup.Refused(f"{type(error).__name__}: {error}") from None
+        except UndefinedTable as error:  # this connection has created or seen the tables, and nothing drops them
+            raise coup.Impossible(f"UndefinedTable: {error}") from error
         except psycopg2.Error as error:  # nothing was committed, and nothing will be
             raise coup.Refused(f"{type(error).__name__}: {error}") from error
         try:

@@ -28,6 +28,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/disk"
+	"coup/internal/dockerlock"
 	"coup/internal/fakenode"
 )
 
@@ -359,6 +360,7 @@ func TestCloseLeavesNothingInDocker(t *testing.T) {
 // Catches a cleanup that removes resources in use, or leaves those of a dead run.
 func TestCleanRemovesDeadRunsOnlyInDocker(t *testing.T) {
 	engine := needDocker(t)
+	dockerlock.Hold(t)
 	labels, err := runLabels(fmt.Sprintf("alive-%d", os.Getpid()))
 	require.NoError(t, err)
 	dead, err := runLabels(fmt.Sprintf("dead-%d", os.Getpid()))

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/dockerlock"
 )
 
 // engine runs the docker command, and returns its output lines.
@@ -79,6 +80,7 @@ func TestARunLeavesContainersAsTheyWereInDocker(t *testing.T) {
 		{"pause=all", 3, syscall.SIGKILL, -1},
 	} {
 		t.Run(c.fault+" "+c.signal.String(), func(t *testing.T) {
+			dockerlock.Hold(t)
 			run := exec.Command("coup", "run", "--system", system, "--containers", strings.Join(all[:c.nodes], ","),
 				"--faults", c.fault, "--seed", "5", "--rate", "50",
 				"--duration", "8s", "--warm-up", "1s", "--interval", "4s", "--window", "2s",

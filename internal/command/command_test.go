@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"coup/cluster/netns"
 )
 
 // testApp returns the state of a program that is called "coup" and has no system of its own.
@@ -15,6 +17,7 @@ func testApp() *app { return &app{program: "coup"} }
 func execute(args []string) int { return testApp().execute(args) }
 
 func TestMain(m *testing.M) {
+	netns.Init() // a probe of namespaces starts this program again, which must not run the tests there
 	testscript.Main(m, map[string]func(){
 		"coup":              func() { os.Exit(execute(os.Args[1:])) },
 		"coup-with-own-set": mainWithOwnSet,

@@ -17,7 +17,7 @@ func TestCommandLinesOfEarlierReleases(t *testing.T) {
 
 // Catches a run directory from an earlier release that can no longer be checked.
 func TestRunsOfEarlierReleases(t *testing.T) {
-	for _, archive := range []string{"run.tar.gz", "run-b038794.tar.gz", "run-68a2bfc.tar.gz"} {
+	for _, archive := range []string{"run.tar.gz", "run-b038794.tar.gz", "run-68a2bfc.tar.gz", "run-eaa66fc.tar.gz"} {
 		directory := t.TempDir()
 		require.NoError(t, compat.Unpack(archive, directory))
 		require.Zero(t, execute([]string{"check", directory}), archive)

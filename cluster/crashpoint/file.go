@@ -45,6 +45,26 @@ func (c *Coverage) Import(path, build string) error {
 	return err
 }
 
+// Summarize returns the combined coverage in the files of one system, which it leaves unchanged, for the build that ran
+// last in the last file.
+func Summarize(paths ...string) (Summary, error) {
+	var c Coverage
+	var all []record
+	for _, path := range paths {
+		stored, err := readRecord(path, "")
+		if err != nil {
+			return Summary{}, err
+		}
+		if all = append(all, stored); len(stored.Builds) > 0 {
+			c.build = stored.Builds[len(stored.Builds)-1].ID
+		}
+	}
+	for _, stored := range all {
+		c.add(stored)
+	}
+	return c.Summary(), nil
+}
+
 // readRecord reads a coverage file. The record of a missing file has version 0.
 func readRecord(path, buildOfVersion1 string) (r record, err error) {
 	text, err := plaintext.ReadFile(path)

@@ -14,11 +14,8 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/plaintext"
 	"coup/internal/process"
-	"coup/internal/report"
 	"coup/internal/series"
-	"coup/internal/soak"
 )
 
 // A Result is the outcome of a cell.
@@ -51,6 +48,8 @@ type Report struct {
 	Budget  time.Duration   `json:"budget_ns"`
 	// Begun is the cell that was running when the batch was killed or interrupted.
 	Begun *Result `json:"begun,omitempty"`
+	// CrashPoints is the coverage that this batch and earlier runs have reached, for each system that has any.
+	CrashPoints []CrashPoints `json:"crash_points,omitempty"`
 }
 
 // A Batch is one execution of a profile.
@@ -60,6 +59,11 @@ type Batch struct {
 	Program  string // path of the coup binary
 	Before   Report // the results so far, if the batch is resumed
 	OnResult func(Result)
+
+	// Results is the results directory whose crash point coverage the cells share. If it is empty, each starts over.
+	Results string
+	// OnProgress, if not nil, is called before and after each cell with the report that would remain after a kill.
+	OnProgress func(Report)
 }
 
 // Run runs the cells in order. If stopCtx is canceled, the current cell is stopped and checked, and the others are
@@ -78,6 +82,9 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 		soFar.Begun, soFar.Undone = begun, append(slices.Clip(r.Undone), rest...)
 		soFar.decideVerdict()
 		_ = soFar.Write(b.Dir)
+		if b.OnProgress != nil {
+			b.OnProgress(soFar)
+		}
 	}
 	prepared := map[string]bool{}
 	for i, cell := range b.Cells {
@@ -112,6 +119,9 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	}
 	b.minimizeFailures(stopCtx, killCtx, &r, ends)
 	b.bound(r)
+	if b.Results != "" {
+		r.CrashPoints = ReadCrashPoints(b.Results)
+	}
 	r.Took = b.Budget - time.Until(ends)
 	r.decideVerdict()
 	return r
@@ -193,6 +203,7 @@ func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot, limit time.
 		arguments = again
 	}
 	arguments = append(arguments, "--json", "--results="+dir)
+	b.shareCrashPoints(dir)
 	known, err := r.knownFlag(dir)
 	if err != nil {
 		r.Verdict, r.Reasons = checker.Harness, []string{"The known failures could not be passed on: " + err.Error()}
@@ -338,55 +349,3 @@ func sizeOf(dir string) (bytes int64) {
 	})
 	return bytes
 }
-
-// Interrupted returns the report of the unfinished batch in dir, or an error if the batch is complete.
-func Interrupted(dir string) (r Report, err error) {
-	text, err := plaintext.ReadFile(filepath.Join(dir, FileReport))
-	if err != nil {
-		return r, err
-	}
-	if err := json.Unmarshal(text, &r); err != nil {
-		return r, err
-	}
-	if len(r.Undone) == 0 && r.Begun == nil {
-		return r, errors.New("all of its cells are done")
-	}
-	return r, nil
-}
-
-// Resume continues an interrupted batch from its report, and skips the cells that are complete.
-func (b *Batch) Resume(before Report) {
-	before.Cells = slices.DeleteFunc(before.Cells,
-		func(r Result) bool { return before.Begun != nil && before.Begun.same(r.Cell) })
-	for _, done := range before.Cells { // each result removes one cell, even if several are identical
-		if i := slices.IndexFunc(b.Cells, done.same); i >= 0 {
-			b.Cells = slices.Delete(b.Cells, i, i+1)
-		}
-	}
-	b.Before, b.Before.Undone = before, nil
-}
-
-// takeUp returns the arguments that resume a cell that was running when the batch was killed, or nil if it must start
-// over. Only a soak can be resumed. If the orphaned command is still shutting down, takeUp waits for it first.
-func takeUp(ctx context.Context, c Cell, directory string) []string {
-	dir, err := report.Latest(filepath.Join(directory, "runs"))
-	if err != nil {
-		return nil
-	}
-	for deadline := time.Now().Add(longestEnd); report.UnderWay(dir) && time.Now().Before(deadline); {
-		if process.Sleep(ctx, 100*time.Millisecond) != nil {
-			break
-		}
-	}
-	switch {
-	case c.Command[0] != "soak" || !soak.Exists(dir):
-		_ = os.RemoveAll(directory) // its partial records are of no use
-		return nil
-	case soak.Resumable(dir) != nil: // it finished, but its result was not collected
-		return []string{"check", dir}
-	}
-	return []string{"soak", "--resume=" + dir}
-}
-
-// longestEnd is how long an interrupted command may take to heal the cluster and check its records.
-const longestEnd = 5 * time.Minute

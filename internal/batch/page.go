@@ -106,6 +106,9 @@ func (r Report) Write(dir string) error {
 			Options: []byte(`{"faults":["by cell"]}`)}, Verdict: r.Verdict, Line: r.Line() + ".",
 		Tables: append(r.news(), report.Table{Name: "All cells", Rows: r.Rows()}), Files: []string{FileReport},
 	}
+	if len(r.CrashPoints) > 0 {
+		page.Tables = append(page.Tables, report.Table{Name: "Crash point coverage", Rows: crashPointRows(r.CrashPoints)})
+	}
 	for _, c := range r.Cells {
 		if own := c.page(dir); own != "" && c.Verdict == checker.Pass {
 			page.Files = append(page.Files, own)

@@ -62,7 +62,8 @@ in the next batch. The exit code is that of the most severe verdict.`,
 	flags.StringVar(&f.shard, "shard", "",
 		"run only this share of the cells, such as 3/8; auto or auto/8 reads the share from the CI job's environment")
 	flags.StringVar(&f.resume, "resume", "",
-		"resume an interrupted batch with its profile and budget: a `RUN`, or latest")
+		"resume an interrupted batch with its profile and budget: a `RUN`, or latest; auto resumes a --shard that this job "+
+			"has started before")
 	flags.BoolVar(&f.print, "print", false, "print the profile instead of running it")
 	flags.BoolVar(&f.json, "json", false, cli.JSONUsage)
 	return cmd
@@ -102,6 +103,9 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 		if record, err = f.divide(cmd, &profile); err != nil {
 			return cli.Usagef("--shard: %w", err)
 		}
+		if record.Batch != "" {
+			before, dir = f.earlierAttempt(record)
+		}
 	}
 	if err := profile.Fits(); err != nil {
 		return cli.Usagef("--budget: %w", err)
@@ -111,7 +115,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	b := batch.Batch{Profile: profile}
+	b := batch.Batch{Profile: profile, Results: f.results}
 	if b.Program, err = os.Executable(); err != nil {
 		return fmt.Errorf("locate the coup executable: %w", err)
 	}
@@ -125,7 +129,21 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	} else if b.Dir, err = report.CreateSeries(filepath.Join(f.results, "runs"), "batch", time.Now()); err != nil {
 		return err
 	}
+	if record != nil {
+		results, err := filepath.Abs(f.results)
+		if err != nil {
+			return err
+		}
+		record.Batch = report.Within(results, b.Dir)
+		b.OnProgress = func(soFar batch.Report) {
+			record.Cells = &soFar
+			_ = record.Write(f.results) // an error is reported by the last write
+		}
+	}
 	t := f.app.terminal(cli.HumanOutput(f.json))
+	if dir != "" {
+		t.Printf("resuming %s, with %s done\n", terminal.RelativePath(dir), format.Of(len(b.Before.Cells), "cell"))
+	}
 	t.Printf("%s  %s in %v\n", t.Paint(terminal.Bold, cmd.CommandPath()+" "+f.profile), format.Of(len(b.Cells), "cell"),
 		b.Budget-b.Before.Took)
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
@@ -143,7 +161,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	result := b.Run(stopCtx, killCtx)
 	unwritten := errors.Join(result.Write(b.Dir), result.Learn(f.results))
 	if record != nil {
-		record.Cells, record.Ended = &result, len(result.Undone) == 0
+		record.Cells, record.Ended = &result, result.Complete()
 		unwritten = errors.Join(unwritten, record.Write(f.results))
 	}
 	printBatch(t, result, b.Dir)
@@ -213,6 +231,11 @@ func (f *batchFlags) interrupted(cmd *cobra.Command) (r batch.Report, dir string
 	switch f.resume {
 	case "":
 		return r, "", nil
+	case automatic: // see earlierAttempt
+		if f.shard == "" {
+			err = errors.New("auto resumes a shard: add --shard, or use latest")
+		}
+		return r, "", err
 	case "latest":
 		dirs, _ := filepath.Glob(filepath.Join(f.results, "runs", "batch", "*", batch.FileReport)) // sorted by time
 		if len(dirs) == 0 {
@@ -251,7 +274,25 @@ func (f *batchFlags) divide(cmd *cobra.Command, p *batch.Profile) (*shard.Record
 		return nil, err
 	}
 	p.Cells = p.Cells[from : from+record.Seeds]
+	if f.resume == automatic {
+		return record, record.Resume(f.results, os.Getenv)
+	}
 	return record, record.Begin(f.results, os.Getenv)
+}
+
+// earlierAttempt returns the report and directory of the batch that a shard resumes. If the report is lost, the
+// directory is empty and the shard starts over, because a job that is retried could never get past an error.
+func (f *batchFlags) earlierAttempt(record *shard.Record) (r batch.Report, dir string) {
+	dir, err := filepath.Abs(filepath.Join(f.results, filepath.FromSlash(record.Batch)))
+	if err == nil {
+		r, err = batch.Load(dir)
+	}
+	if err != nil {
+		cli.Warnf("shard %s starts over, because it cannot be resumed: %v", record.Shard, err)
+		record.Resumed = 0
+		return batch.Report{}, ""
+	}
+	return r, dir
 }
 
 // printBatch prints the verdict of a batch, and the cells that failed or did not run.

@@ -110,6 +110,9 @@ func printShards(t *terminal.Terminal, all []shard.Record) {
 		if !r.Ended && (r.Sweep != nil || r.Series != nil || r.Cells != nil) {
 			failed += ", incomplete"
 		}
+		if r.Resumed > 0 {
+			failed += "; resumed " + format.Of(r.Resumed, "time")
+		}
 		if r.Times > 1 {
 			failed += fmt.Sprintf("; started %d times, and every failure counts", r.Times)
 		}
@@ -141,8 +144,8 @@ func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results stri
 		lost = append(lost, fmt.Sprintf("Shard %s is missing: %s --shard %s --results %s", s, command, s, report.Quote(results)))
 	}
 	if all[0].Command[0] == "batch" {
-		merged := shard.MergeCells(all)
 		dir, err := report.CreateSeries(filepath.Join(results, "runs"), "batch", time.Now())
+		merged := shard.MergeCells(all, dir)
 		unwritten := errors.Join(err, merged.Write(dir))
 		printBatch(t, merged, dir)
 		for _, line := range lost {

@@ -1,8 +1,12 @@
 package shard
 
 import (
+	"path/filepath"
+	"slices"
+
 	"coup/checker"
 	"coup/internal/batch"
+	"coup/internal/report"
 	"coup/internal/series"
 )
 
@@ -18,20 +22,42 @@ func Verdict(all []Record, recorded checker.Verdict) checker.Verdict {
 // AllFaults reports whether a round must have covered all faults: they were all selected, and no shard is missing.
 func AllFaults(all []Record) bool { return all[0].Everything && len(Missing(all)) == 0 }
 
-// MergeCells merges the shards of a batch. Each missing shard becomes a cell that was not run.
-func MergeCells(all []Record) batch.Report {
+// MergeCells merges the shards of a batch into a report for the absolute directory dir. Each missing shard becomes a
+// cell that was not run.
+func MergeCells(all []Record, dir string) batch.Report {
 	var parts []batch.Report
+	var results []string
 	for _, r := range all {
 		if r.Cells != nil {
-			parts = append(parts, *r.Cells)
+			parts = append(parts, r.cellsFrom(dir))
+		}
+		if r.results != "" && !slices.Contains(results, r.results) {
+			results = append(results, r.results)
 		}
 	}
 	merged := batch.Merge(parts)
+	merged.CrashPoints = batch.ReadCrashPoints(results...)
 	for _, s := range Missing(all) {
 		merged.Undone = append(merged.Undone, batch.Cell{Name: "shard " + s.String(), Command: all[0].Command})
 	}
 	merged.Verdict = Verdict(all, merged.Verdict)
 	return merged
+}
+
+// cellsFrom returns the shard's report with the directories of its cells relative to dir.
+func (r Record) cellsFrom(dir string) batch.Report {
+	moved := *r.Cells
+	own, err := filepath.Abs(filepath.Join(r.results, filepath.FromSlash(r.Batch)))
+	if err != nil || r.results == "" || r.Batch == "" {
+		return moved
+	}
+	moved.Cells = slices.Clone(moved.Cells)
+	for i, c := range moved.Cells {
+		if c.Dir != "" {
+			moved.Cells[i].Dir = report.Within(dir, filepath.Join(own, filepath.FromSlash(c.Dir)))
+		}
+	}
+	return moved
 }
 
 // MergeSeries merges the shards of a sweep on real nodes. ok is false if no shard has such a result.

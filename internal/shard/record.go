@@ -23,7 +23,7 @@ import (
 const Dir = "shards"
 
 // A Record holds a shard's result. It is written when the shard starts and again when it ends, so that a killed shard
-// can be detected.
+// can be detected. A batch also writes it after each cell.
 type Record struct {
 	Schema  int       `json:"schema"` // 1
 	Shard   Shard     `json:"shard"`
@@ -41,6 +41,12 @@ type Record struct {
 	Series     *series.Report  `json:"series,omitempty"` // real nodes only
 	Cells      *batch.Report   `json:"cells,omitempty"`  // coup batch only
 	Times      int             `json:"-"`                // how many times the shard was started in its round
+
+	// Batch is the directory of the shard's batch, relative to the results directory and with slashes.
+	Batch   string `json:"batch,omitempty"`
+	Resumed int    `json:"resumed,omitempty"` // how many times the batch was continued after an interruption
+
+	results string // the results directory from which the record was read; empty if it is not in one
 }
 
 // Write stores the record in a results directory, replacing any earlier record of the same shard.
@@ -122,6 +128,14 @@ func read(path string) (r Record, err error) {
 	if r.Schema != 1 || r.Shard.Of < 1 || r.Shard.Number < 1 || r.Shard.Number > r.Shard.Of || len(r.Command) == 0 {
 		return r, fmt.Errorf("%s is not a shard record that this version of coup can read", path)
 	}
+	if !filepath.IsLocal(filepath.FromSlash(r.Batch)) {
+		r.Batch = ""
+	}
+	for _, dir := range []string{filepath.Dir(path), filepath.Dir(filepath.Dir(path))} { // see Begin for the latter
+		if r.results == "" && filepath.Base(dir) == Dir {
+			r.results = filepath.Dir(dir)
+		}
+	}
 	return r, nil
 }
 
@@ -129,12 +143,14 @@ func read(path string) (r Record, err error) {
 // then a complete run.
 func rank(r Record) int {
 	switch {
-	case r.failed():
+	case r.failed() && r.Ended:
 		return 0
-	case r.Ended:
+	case r.failed():
 		return 1
+	case r.Ended:
+		return 2
 	}
-	return 2
+	return 3
 }
 
 // failed reports whether the shard found a failure of the system under test.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -22,6 +23,16 @@ const longestRound = 12 * time.Hour
 // Without a job ID, rounds are numbered, and a shard starts a new round if the latest round has already completed it or
 // is older than longestRound.
 func (r *Record) Begin(results string, getenv func(string) string) error {
+	return r.begin(results, getenv, false)
+}
+
+// Resume is like Begin, but if the same program has started the shard with the same command in this round, the record
+// takes over the batch of that attempt.
+func (r *Record) Resume(results string, getenv func(string) string) error {
+	return r.begin(results, getenv, true)
+}
+
+func (r *Record) begin(results string, getenv func(string) string, resume bool) error {
 	for _, name := range jobs {
 		if r.Round = getenv(name); r.Round != "" {
 			break
@@ -32,7 +43,12 @@ func (r *Record) Begin(results string, getenv func(string) string) error {
 	}
 	// A shard may be retried within its round. Keep the record of an earlier failure.
 	path := r.path(results)
-	if before, err := read(path); err == nil && before.Round == r.Round && before.failed() {
+	before, err := read(path)
+	retried := err == nil && before.Round == r.Round
+	if retried && resume && before.Batch != "" && before.Program == r.Program && slices.Equal(before.Command, r.Command) {
+		r.Batch, r.Cells, r.Resumed = before.Batch, before.Cells, before.Resumed+1
+	}
+	if retried && before.failed() {
 		dir := filepath.Join(filepath.Dir(path), "before-"+before.Began.UTC().Format("20060102T150405.000"))
 		if err := errors.Join(os.MkdirAll(dir, 0o755), os.Rename(path, filepath.Join(dir, filepath.Base(path)))); err != nil {
 			return err

@@ -18,7 +18,8 @@ const (
 func (r Report) Bounded() Report {
 	if more := len(r.Reasons) - maxEntries; more > 1 {
 		r.Reasons = append(slices.Clip(r.Reasons[:maxEntries]), Reason{Verdict: r.Reasons[maxEntries].Verdict,
-			Checker: r.Reasons[maxEntries].Checker, Text: fmt.Sprintf("And %d more.", more), More: more})
+			Checker: r.Reasons[maxEntries].Checker, Text: fmt.Sprintf("And %d more.", more), More: more,
+			Omitted: r.Reasons[maxEntries:]})
 	}
 	if keys := r.Linearizability.Suspect; len(keys) > maxEntries {
 		keys = slices.Clone(keys)

@@ -24,15 +24,25 @@ type Failure struct {
 	Nodes []string      `json:"nodes,omitempty"` // the nodes involved in the first symptom, the most affected one first
 	// Proof is the shortest evidence for the failure: a sentence, and then the operations or log lines that show it.
 	Proof []string `json:"proof"`
-	// Reasons are the indexes of the symptoms in [Report.Reasons]. The first is the source of Proof.
+	// Reasons are the indexes of the symptoms in [Report.Reasons]. The first is the source of Proof. It is empty if the
+	// report only counts these symptoms.
 	Reasons  []int     `json:"reasons,omitempty"`
 	Suspects []Suspect `json:"suspects,omitempty"` // most likely first
+	// Variants lists the other causes that symptoms of this failure had. Each may be another bug, so the failure is only
+	// known if they are too.
+	Variants []Variant `json:"variants,omitempty"`
 	// Data lists copies of the nodes' data as it was before the failing start, relative to the run's directory.
 	Data []string `json:"data,omitempty"`
 	// Known is the link of the entry that lists this failure as known, or empty if there is none.
 	Known string `json:"known,omitempty"`
 	// In is the directory of the run that showed the failure, relative to the directory of a series of runs.
 	In string `json:"in,omitempty"`
+}
+
+// A Variant is the signature and the cause by which a symptom is matched against known failures.
+type Variant struct {
+	Signature string `json:"signature"`
+	Cause     string `json:"cause"`
 }
 
 // A Suspect is a fault that may have caused a failure. It is inferred from the record of the run, without a rerun.

@@ -163,10 +163,7 @@ func Durability(evidence record.Evidence) (finding record.Finding) {
 	}
 	finding.Summary = fmt.Sprintf("Reread %s from earlier windows, up to %s after the previous read.",
 		format.Of(len(places), "key"), format.Time(oldest))
-	if more := len(finding.Told) - record.MaxReasons; more > 0 {
-		finding.Told = append(finding.Told[:record.MaxReasons], record.Reason{Verdict: record.Violation, More: more,
-			Text: fmt.Sprintf("And %d more of the same kind.", more)})
-	}
+	finding.Told = record.Limit(finding.Told)
 	return finding
 }
 

@@ -12,40 +12,63 @@ import (
 // otherwise produce one for every operation.
 const MaxReasons = 10
 
+// maxOmitted limits [Reason.Omitted].
+const maxOmitted = 20_000
+
 // Conclude converts a finding to reasons: Broken becomes Violation, Disputed becomes Harness, and Unknown becomes
 // Inconclusive. If a checker has several rules, its sentences start with the rule's name, as in "I9: ...".
 func Conclude(f Finding) (summary string, reasons []Reason) {
-	reasons = TimedReasons(Violation, f)
-	for i := range reasons[:min(len(reasons), MaxReasons)] {
-		if rule, _, found := strings.Cut(reasons[i].Text, ": "); found && ruleName.MatchString(rule) {
-			reasons[i].Rule = rule
+	reasons = limited(len(f.Broken), func(i int) Reason {
+		r := f.timed(Violation, i)
+		if rule, _, found := strings.Cut(r.Text, ": "); found && ruleName.MatchString(rule) {
+			r.Rule = rule
 		}
-	}
+		return r
+	})
 	return f.Summary, slices.Concat(f.Told, reasons, Reasons(Harness, f.Disputed), Reasons(Inconclusive, f.Unknown))
 }
 
 // TimedReasons converts the entries of f.Broken to reasons with the given verdict, each with its time if that is known.
 func TimedReasons(verdict Verdict, f Finding) []Reason {
-	reasons := Reasons(verdict, f.Broken)
-	for i := range min(len(reasons), MaxReasons, len(f.At)) {
-		reasons[i].At = f.At[i]
+	return limited(len(f.Broken), func(i int) Reason { return f.timed(verdict, i) })
+}
+
+func (f Finding) timed(verdict Verdict, i int) Reason {
+	r := Reason{Verdict: verdict, Text: f.Broken[i]}
+	if i < len(f.At) {
+		r.At = f.At[i]
 	}
-	return reasons
+	return r
 }
 
 var ruleName = regexp.MustCompile(`^[IL][0-9]+$`)
 
 // Reasons converts texts to reasons. Beyond MaxReasons, a final reason counts the omitted ones.
 func Reasons(verdict Verdict, texts []string) []Reason {
-	var reasons []Reason
-	for _, text := range texts[:min(len(texts), MaxReasons)] {
-		reasons = append(reasons, Reason{Verdict: verdict, Text: text})
+	return TimedReasons(verdict, Finding{Broken: texts})
+}
+
+// Limit returns the first MaxReasons of some reasons, and a final one that counts the others.
+func Limit(reasons []Reason) []Reason {
+	return limited(len(reasons), func(i int) Reason { return reasons[i] })
+}
+
+// limited is like Limit for n reasons, and builds only those that it keeps.
+func limited(n int, reason func(i int) Reason) (reasons []Reason) {
+	for i := range min(n, MaxReasons) {
+		reasons = append(reasons, reason(i))
 	}
-	if more := len(texts) - MaxReasons; more > 0 {
-		reasons = append(reasons, Reason{Verdict: verdict, Text: fmt.Sprintf("And %d more of the same kind.", more),
-			More: more})
+	if n <= MaxReasons {
+		return reasons
 	}
-	return reasons
+	rest := Reason{Verdict: reasons[0].Verdict, More: n - MaxReasons}
+	rest.Text = fmt.Sprintf("And %d more of the same kind.", rest.More)
+	if rest.Verdict == Violation || rest.Verdict == Unavailable {
+		for i := range min(rest.More, maxOmitted) {
+			rest.Omitted = append(rest.Omitted, reason(MaxReasons+i))
+		}
+	}
+	return append(reasons, rest)
 }
 
 // A Finding is the result of one checker.

@@ -24,6 +24,9 @@ type Reason struct {
 	In string `json:"in,omitempty"`
 	// More is the number of omitted reasons that this one summarizes, or 0 for an ordinary reason.
 	More int `json:"more,omitempty"`
+	// Omitted holds the anomalies that this reason stands for, as far as they were described, so that each can be
+	// assigned to a failure. It is not stored.
+	Omitted []Reason `json:"-"`
 }
 
 // An Operation is one operation of a counterexample. To is 0 if there was no response.

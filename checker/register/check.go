@@ -58,6 +58,7 @@ type KeyResult struct {
 	searched bool               // Porcupine decided the key
 	proving  []record.Operation // the counterexample, if it is short
 	conflict *conflict          // nil if a search must find the counterexample
+	omitted  []record.Reason    // the violation of a key that has no Explanation; empty if it was not described
 }
 
 // Linearizability checks each register separately, which is equivalent to checking all of them together (Herlihy and
@@ -93,7 +94,36 @@ func Linearizability(ctx context.Context, evidence record.Evidence, options Opti
 		}
 		total.Suspect = append(total.Suspect, r)
 	}
+	if evidence.Timeline.Load > 0 { // a history by itself has no known failures that could hide another one
+		describeOmitted(ctx, total.Suspect, keys, evidence, options)
+	}
 	return total
+}
+
+// describeOmitted describes the violations beyond those that the report explains, for at most maxProofTime.
+func describeOmitted(ctx context.Context, suspects []KeyResult, keys []hist.KeyOps, evidence record.Evidence,
+	options Options) {
+	ctx, cancel := context.WithTimeout(ctx, maxProofTime)
+	defer cancel()
+	for i, r := range suspects {
+		if r.Outcome != NotLinearizable || len(r.Explanation) > 0 {
+			continue
+		}
+		keys = keys[slices.IndexFunc(keys, func(k hist.KeyOps) bool { return k.Key == r.Key }):] // both are in one order
+		found := prove(ctx, keys[0].Ops, r.conflict, options.budget())
+		if ctx.Err() != nil { // an unfinished proof may blame the wrong operation
+			return
+		}
+		if r.Explanation, r.proving, r.At = found.explain(evidence); len(r.Explanation) > 0 {
+			suspects[i].omitted = []record.Reason{r.reason()}
+		}
+	}
+}
+
+// reason returns the violation of a key that has an explanation.
+func (r KeyResult) reason() record.Reason {
+	return record.Reason{Verdict: record.Violation, Text: fmt.Sprintf("%s is not linearizable. %s", r.Key, r.Explanation[0]),
+		Details: r.Explanation[1:], Proof: r.proving, At: r.At}
 }
 
 // checkKeys checks the keys concurrently, with options.Workers goroutines.
@@ -111,8 +141,7 @@ func checkKeys(ctx context.Context, keys []hist.KeyOps, options Options) []KeyRe
 	return results
 }
 
-// maxExplained is how many non-linearizable keys are explained and visualized. If there are more, they probably have
-// the same cause.
+// maxExplained is how many non-linearizable keys the report explains and visualizes.
 const maxExplained = 10
 
 func checkKey(ctx context.Context, key hist.KeyOps, options Options) KeyResult {
@@ -317,30 +346,26 @@ func findUnwrittenValue(ops []history.Op) (first *conflict) {
 // Conclude returns the summary of a result, and the reasons why it does not pass.
 func Conclude(result LinearizabilityResult) (summary string, reasons []record.Reason) {
 	var unknown, unexplained []string
+	var omitted []record.Reason
 	for _, key := range result.Suspect {
 		switch {
 		case key.Outcome == Unknown:
 			unknown = append(unknown, fmt.Sprintf("Whether %s is linearizable is unknown: %s.", key.Key, key.Reason))
 		case key.Contested:
 		case len(key.Explanation) > 0:
-			reasons = append(reasons, record.Reason{
-				Verdict: record.Violation,
-				Text:    fmt.Sprintf("%s is not linearizable. %s", key.Key, key.Explanation[0]),
-				Details: key.Explanation[1:], Proof: key.proving, At: key.At,
-			})
+			reasons = append(reasons, key.reason())
 		default:
-			unexplained = append(unexplained, key.Key)
+			unexplained, omitted = append(unexplained, key.Key), append(omitted, key.omitted...)
 		}
 	}
 	switch names := hist.List(unexplained, record.MaxReasons); len(unexplained) {
 	case 0:
 	case 1:
-		reasons = append(reasons, record.Reason{Verdict: record.Violation, Text: fmt.Sprintf("%s is not linearizable either.",
-			names)})
+		reasons = append(reasons, record.Reason{Verdict: record.Violation, Omitted: omitted,
+			Text: fmt.Sprintf("%s is not linearizable either.", names)})
 	default:
-		reasons = append(reasons, record.Reason{Verdict: record.Violation,
-			Text: fmt.Sprintf("Further keys that are not linearizable (%d): %s.",
-				len(unexplained), names)})
+		reasons = append(reasons, record.Reason{Verdict: record.Violation, Omitted: omitted,
+			Text: fmt.Sprintf("Further keys that are not linearizable (%d): %s.", len(unexplained), names)})
 	}
 	reasons = append(reasons, record.Reasons(record.Inconclusive, unknown)...)
 	summary = fmt.Sprintf("%d of %d keys are linearizable, %d operations.", result.OK, result.Keys, result.Ops)

@@ -33,9 +33,10 @@ func (c Cell) searches() bool {
 	return c.Command[0] == "run" && slices.Contains(c.Command, "--keep-going=true")
 }
 
-// knownFlag returns the argument that passes the cell's entries to a search, after writing them into folder.
+// knownFlag returns the argument that passes the cell's entries to a run, after writing them into dir. The run then
+// reports the symptoms that they do not cover as failures of their own.
 func (c Cell) knownFlag(dir string) ([]string, error) {
-	if !c.searches() || len(c.Entries) == 0 {
+	if c.Command[0] != "run" || len(c.Entries) == 0 {
 		return nil, nil
 	}
 	path := filepath.Join(dir, "known.toml")

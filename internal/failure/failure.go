@@ -47,31 +47,20 @@ func IsSymptom(r checker.Reason) bool {
 // Group returns the distinct failures among the reasons of a verdict, the most severe and earliest first. It labels
 // those that are known.
 func Group(reasons []checker.Reason, run Run) []checker.Failure {
+	if !slices.ContainsFunc(reasons, IsSymptom) {
+		return nil
+	}
+	faults, nodes := joinFaults(run.Events), run.nodes()
 	var symptoms []*symptom
-	var faults []*fault
-	var nodes []string
 	for i, reason := range reasons {
-		if !IsSymptom(reason) {
-			continue
-		}
-		if symptoms == nil {
-			faults, nodes = joinFaults(run.Events), run.nodes()
-		}
-		symptoms = append(symptoms, classify(i, reason, nodes))
+		symptoms = append(symptoms, expand(i, reason, nodes)...)
 	}
-	for _, firstStart := range []bool{true, false} { // the failed first starts decide which faults the others can have
-		for _, s := range symptoms {
-			if s.firstStart != firstStart {
-				continue
-			}
-			if s.suspects = rank(s, faults); firstStart && s.suspect() != nil {
-				s.suspect().discarded = true
-			}
-		}
-	}
+	addSuspects(symptoms, faults)
 	addCircumstances(symptoms, run)
+	symptoms = mergeOmitted(symptoms)
 	slices.SortStableFunc(symptoms, func(a, b *symptom) int {
-		return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(a.strength(), b.strength()), cmp.Compare(a.at, b.at))
+		return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(a.strength(), b.strength()),
+			cmp.Compare(min(b.index, 0), min(a.index, 0)), cmp.Compare(a.at, b.at)) // omitted ones come last
 	})
 	var groups [][]*symptom
 	known := knownSymptoms{run: run, faults: faults, alone: map[*symptom]checker.Failure{}}
@@ -96,18 +85,37 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 
 // findGroup returns the index of the group that s belongs to, or -1.
 func (s *symptom) findGroup(groups [][]*symptom, known knownSymptoms) int {
-	same := slices.IndexFunc(groups, func(g []*symptom) bool {
-		return g[0].signature() == s.signature() && !known.wouldHide(g[0], s)
-	})
-	cause := slices.IndexFunc(groups, func(g []*symptom) bool {
+	find := func(fits func(g []*symptom) bool) int {
+		return slices.IndexFunc(groups, func(g []*symptom) bool { return fits(g) && !known.wouldHide(g[0], s) })
+	}
+	same := find(func(g []*symptom) bool { return g[0].signature() == s.signature() })
+	cause := find(func(g []*symptom) bool {
 		return slices.ContainsFunc(g, func(other *symptom) bool { // a consequence explains nothing further
 			return (other.role == g[0].role || s.role == summary) && s.followsFrom(other)
-		}) && (s.role >= outage || !known.wouldHide(g[0], s))
+		})
 	})
-	if same < 0 || cause >= 0 && s.role >= outage {
+	switch {
+	case same < 0 && cause < 0 && s.index == omitted: // lasting damage shows again during every later fault
+		return find(func(g []*symptom) bool { return isMissedWrite(s.anomaly) && isMissedWrite(g[0].anomaly) })
+	case same < 0 || cause >= 0 && s.role >= outage:
 		return cause
 	}
 	return same
+}
+
+// variant returns what a known failure must list to cover s in the group that begins with first. ok is false if the
+// entry for first covers s in any case.
+func (s *symptom) variant(first *symptom, faults []*fault) (v checker.Variant, ok bool) {
+	v = checker.Variant{Signature: s.signature(), Cause: s.cause(faults)}
+	switch {
+	case s.role == summary:
+		return v, s.count > 0
+	case s.role >= outage && s.signature() != first.signature() || s.suspect() == first.suspect() && !s.firstStart:
+		return v, false
+	case s.role == secondary: // it accompanies many anomalies, so only its cause says anything
+		v.Signature = first.signature()
+	}
+	return v, true
 }
 
 // knownSymptoms matches single symptoms against the known failures of a run.
@@ -124,38 +132,31 @@ func (k knownSymptoms) failure(s *symptom) checker.Failure {
 	return k.alone[s]
 }
 
-// wouldHide reports whether s must stay out of the group that begins with first. A group has the cause of its first
-// symptom, so an entry for that cause would also excuse a symptom with a cause that the entry does not list.
-func (k knownSymptoms) wouldHide(first, s *symptom) (hides bool) {
-	if s.role == summary || s.suspect() == first.suspect() {
+// wouldHide reports whether s must stay out of the group that begins with first, because an entry for first would also
+// excuse s although no entry describes it.
+func (k knownSymptoms) wouldHide(first, s *symptom) bool {
+	v, needed := s.variant(first, k.faults)
+	// The group's proof may come from a later symptom, so the entry's log does not count yet.
+	if !needed || !lists(k.run.Known, checker.Variant{Signature: first.signature(), Cause: first.cause(k.faults)}) {
 		return false
 	}
-	for _, entry := range k.run.Known {
-		anyLog := entry
-		anyLog.Log = "" // the group's proof may come from a later symptom
-		if entry.Signature != first.signature() || !Matches(anyLog, k.failure(first)) {
-			continue
-		}
-		if entry.Signature = s.signature(); Matches(entry, k.failure(s)) {
-			return false
-		}
-		hides = true
-	}
-	return hides
+	return !slices.ContainsFunc(k.run.Known, func(entry checker.KnownFailure) bool {
+		return hasVariant(entry, v) && (entry.Log == "" || hasLog(entry, k.failure(s)))
+	})
 }
 
 // Similar reports whether two failures may be one bug in different circumstances. It is true for equal signatures, and
 // for all stale values and lost writes: which of those a bug causes can depend on the faults and on when the run stops.
 func Similar(a, b checker.Failure) bool {
-	missedWrite := func(f checker.Failure) bool { return f.Anomaly == staleValue || f.Anomaly == lostWrite }
-	return a.Signature == b.Signature || missedWrite(a) && missedWrite(b)
+	return a.Signature == b.Signature || isMissedWrite(a.Anomaly) && isMissedWrite(b.Anomaly)
 }
 
-// HidesSymptoms reports whether a reason stands for anomalies that the verdict does not describe, and which therefore
-// count toward a failure without having been classified.
+func isMissedWrite(anomaly string) bool { return anomaly == staleValue || anomaly == lostWrite }
+
+// HidesSymptoms reports whether a reason stands for anomalies that were not described, and so could not be classified.
 func HidesSymptoms(r checker.Reason) bool {
 	s := classify(0, r, nil)
-	return s.role == summary && s.count > 0
+	return s.role == summary && s.count > len(r.Omitted)
 }
 
 // nodes returns the names of all nodes that the run mentions.
@@ -185,35 +186,35 @@ const mostSuspects = 3
 // describe returns the failure for a group of symptoms, of which the first is the primary one.
 func describe(group []*symptom, faults []*fault, run Run) checker.Failure {
 	first, proof := group[0], group[0]
-	f := checker.Failure{Title: first.title(), Signature: first.signature(), Anomaly: first.anomaly, Cause: NoFault,
-		Verdict: first.Verdict, Checker: first.Checker, At: first.At, Nodes: first.nodes}
+	f := checker.Failure{Title: first.title(), Signature: first.signature(), Anomaly: first.anomaly,
+		Cause: first.cause(faults), Verdict: first.Verdict, Checker: first.Checker, At: first.At, Nodes: first.nodes}
+	own := checker.Variant{Signature: f.Signature, Cause: f.Cause}
 	for _, s := range group {
 		f.Symptoms += s.count
 		// The proof must fit the suspects, which are those of the first symptom.
 		if s.signature() == f.Signature && s.role == first.role && s.suspect() == first.suspect() &&
-			len(s.Proof) > 0 && len(s.Proof) < len(proof.Proof) {
+			s.index != omitted && len(s.Proof) > 0 && len(s.Proof) < len(proof.Proof) {
 			proof = s
 		}
+		if v, needed := s.variant(first, faults); needed && v != own && !slices.Contains(f.Variants, v) {
+			f.Variants = append(f.Variants, v)
+		}
 	}
-	f.Proof, f.Reasons = proof.evidence(), []int{proof.index}
-	for _, s := range group {
-		if s != proof {
-			f.Reasons = append(f.Reasons, s.index)
+	if f.Proof = proof.evidence(); proof.index != omitted {
+		f.Reasons = []int{proof.index}
+		for _, s := range group {
+			if s != proof && s.index != omitted {
+				f.Reasons = append(f.Reasons, s.index)
+			}
 		}
 	}
 	suspects := first.suspects
 	if len(suspects) == 0 {
 		return f
 	}
-	f.Cause = suspects[0].cause
 	if earlier := suspects[0].precursor(faults, first.nodes); earlier != nil {
-		f.Cause = earlier.cause + ", then " + f.Cause
 		rest := slices.DeleteFunc(slices.Clone(suspects[1:]), func(s *fault) bool { return s == earlier })
 		suspects = append([]*fault{suspects[0], earlier}, rest...)
-	}
-	// If the node complains about the very file that was damaged, it does not matter which fault cut the power.
-	if file := suspects[0].damagedFile(first); file != "" {
-		f.Cause = PowerLoss + " damaged " + mask(file, nil)
 	}
 	for _, s := range suspects[:min(len(suspects), mostSuspects)] {
 		f.Suspects = append(f.Suspects, s.describe(first))

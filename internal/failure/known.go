@@ -60,28 +60,42 @@ func isSignature(text string) bool {
 		slices.ContainsFunc(slices.Concat(historyPatterns, outagePatterns), is)
 }
 
-// Matches reports whether an entry describes a failure.
+// Matches reports whether an entry describes a failure, apart from its variants.
 func Matches(k checker.KnownFailure, f checker.Failure) bool {
-	isCause := func(cause string) bool {
+	return hasVariant(k, checker.Variant{Signature: f.Signature, Cause: f.Cause}) && (k.Log == "" || hasLog(k, f))
+}
+
+func hasVariant(k checker.KnownFailure, v checker.Variant) bool {
+	return k.Signature == v.Signature && (len(k.Causes) == 0 || slices.ContainsFunc(k.Causes, func(cause string) bool {
 		prefix, open := strings.CutSuffix(cause, "...")
-		return cause == f.Cause || open && strings.HasPrefix(f.Cause, prefix)
-	}
-	if k.Signature != f.Signature || len(k.Causes) > 0 && !slices.ContainsFunc(k.Causes, isCause) {
-		return false
-	}
+		return cause == v.Cause || open && strings.HasPrefix(v.Cause, prefix)
+	}))
+}
+
+func lists(known []checker.KnownFailure, v checker.Variant) bool {
+	return slices.ContainsFunc(known, func(k checker.KnownFailure) bool { return hasVariant(k, v) })
+}
+
+func hasLog(k checker.KnownFailure, f checker.Failure) bool {
 	lines := f.Proof
 	if len(f.Suspects) > 0 {
 		lines = slices.Concat(lines, []string{f.Suspects[0].Text}, f.Suspects[0].Log)
 	}
 	log, err := regexp.Compile(k.Log)
-	return k.Log == "" || err == nil && slices.ContainsFunc(lines, log.MatchString)
+	return err == nil && slices.ContainsFunc(lines, log.MatchString)
 }
 
-// Label sets Known on each failure that an entry describes, and clears it on the others.
+// unlisted returns the index of the first variant of a failure that no entry lists, or -1.
+func unlisted(f checker.Failure, known []checker.KnownFailure) int {
+	return slices.IndexFunc(f.Variants, func(v checker.Variant) bool { return !lists(known, v) })
+}
+
+// Label sets Known on each failure that entries describe with all its variants, and clears it on the others.
 func Label(failures []checker.Failure, known []checker.KnownFailure) {
 	for i, f := range failures {
 		failures[i].Known = ""
-		if j := slices.IndexFunc(known, func(k checker.KnownFailure) bool { return Matches(k, f) }); j >= 0 {
+		j := slices.IndexFunc(known, func(k checker.KnownFailure) bool { return Matches(k, f) })
+		if j >= 0 && unlisted(f, known) < 0 {
 			failures[i].Known = known[j].Link
 		}
 	}
@@ -94,9 +108,15 @@ func NearMisses(failures []checker.Failure, known []checker.KnownFailure) (sente
 			if k.Signature != f.Signature || f.Known != "" {
 				continue
 			}
-			text := fmt.Sprintf("The known failure %s has the same signature, but another cause. If this is the same bug, "+
-				"add %s to its causes.", k.Link, tomlString(f.Cause))
-			if k.Log = ""; Matches(k, f) {
+			var text string
+			switch i := unlisted(f, known); {
+			case !hasVariant(k, checker.Variant{Signature: f.Signature, Cause: f.Cause}):
+				text = fmt.Sprintf("The known failure %s has the same signature, but another cause. If this is the same bug, "+
+					"add %s to its causes.", k.Link, tomlString(f.Cause))
+			case Matches(k, f) && i >= 0:
+				text = fmt.Sprintf("The known failure %s does not cover the symptoms with the signature %s and the cause %s.",
+					k.Link, tomlString(f.Variants[i].Signature), tomlString(f.Variants[i].Cause))
+			default:
 				text = fmt.Sprintf("The known failure %s has the same signature, but its log matches no line here.", k.Link)
 			}
 			if !slices.Contains(sentences, text) {

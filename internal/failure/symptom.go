@@ -30,7 +30,7 @@ const (
 // A symptom is a classified reason.
 type symptom struct {
 	checker.Reason
-	index        int // in the verdict's reasons
+	index        int // in the verdict's reasons, or omitted
 	role         role
 	anomaly      string
 	circumstance string // completes the signature; may be empty
@@ -201,6 +201,7 @@ var (
 	timeInText   = regexp.MustCompile(`\b(?:at|from|to|after|by|since) (\d+\.\d+) s\b`)
 	furtherKeys  = regexp.MustCompile(`^Further keys .*?\((\d+)\)`)
 	repetitions  = regexp.MustCompile(`^[\w-]+, ([\d,]+) times: `)
+	stringValue  = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 	notWordChars = func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '_' }
 )
 
@@ -247,14 +248,15 @@ func classify(index int, r checker.Reason, nodes []string) *symptom {
 	case r.Checker == checker.NameRevisions || r.Checker == checker.NameStates:
 		s.role = secondary
 	}
-	if i := slices.IndexFunc(patterns, func(p pattern) bool { return p.text.MatchString(r.Text) }); i >= 0 &&
+	wording := stringValue.ReplaceAllString(r.Text, `""`) // the system under test chooses what it returns
+	if i := slices.IndexFunc(patterns, func(p pattern) bool { return p.text.MatchString(wording) }); i >= 0 &&
 		!raftRule.MatchString(r.Rule) {
 		s.role, s.anomaly, s.headline = patterns[i].role, patterns[i].anomaly, patterns[i].headline
 	} else if s.strength() > 0 {
 		s.role = secondary // a lost write also forms cycles of transactions
 		s.headline = "Transactions show the anomaly " + r.Rule
 	}
-	if s.role == summary && strings.Contains(r.Text, "elements are missing") {
+	if s.role == summary && strings.Contains(wording, "elements are missing") {
 		s.count = 0 // it sums up anomalies that other reasons count
 	}
 	if s.anomaly == failedOp && len(s.nodes) > 1 { // the node that gave the wrong response is named last

@@ -116,7 +116,7 @@ type Timeline struct {
 	Again time.Duration `json:"again,omitempty"`
 	Final time.Duration `json:"final"` // the final reads start
 	End   time.Duration `json:"end"`
-	// Interrupted is true if the run was interrupted, so the cluster may not have had time to complete the last phase.
+	// Interrupted is true if an interrupt or a violation ended the run, so its last phase may not have had enough time.
 	Interrupted bool `json:"interrupted,omitempty"`
 }
 

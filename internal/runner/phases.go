@@ -29,7 +29,7 @@ func (l *loop) run() {
 		}
 	}
 	l.drain()
-	l.timeline.End, l.timeline.Interrupted = l.world.Now(), l.interrupted
+	l.timeline.End, l.timeline.Interrupted = l.world.Now(), l.interrupted || l.live.stopped()
 	l.phase()
 }
 

@@ -259,8 +259,8 @@ benchmark: build ## test the default run against each bug in benchmark/ and comp
 	cd benchmark && go build -o bin/ ./cmd/... && bin/measure -baseline ../bin/coup-baseline -duration $(DURATION) $(MEASURE)
 
 .PHONY: benchmark-triage
-benchmark-triage: build ## replay and minimize the failures that the default run finds in benchmark/, with two seeds per bug; takes about two hours
-	cd benchmark && go build -o bin/ ./cmd/... && bin/measure -triage -seeds 2 -duration $(DURATION) $(MEASURE)
+benchmark-triage: build ## replay and minimize the failures that the default run finds in benchmark/, with two seeds per bug; takes about two hours, and resumes if interrupted
+	cd benchmark && go build -o bin/ ./cmd/... && bin/measure -triage -keep bin/triage -seeds 2 -duration $(DURATION) $(MEASURE)
 
 SEARCH_BUGS ?= snapshot-not-synced+torn-tail-fatal+leader-read-unconfirmed+fail-on-leader-change+read-before-recovery
 .PHONY: benchmark-search

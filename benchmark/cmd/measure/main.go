@@ -38,7 +38,8 @@ func main() {
 	flag.DurationVar(&o.search, "search", 0, "with -simulate, run the default plan with consecutive seeds for this much "+
 		"CPU time")
 	flag.BoolVar(&o.triage, "triage", false, "also measure coup replay and coup bisect on each failure")
-	flag.StringVar(&o.keep, "keep", "", "`directory` that keeps the runs (default: remove them)")
+	flag.StringVar(&o.keep, "keep", "", "`directory` that keeps the runs (default: remove them); -triage reuses the "+
+		"runs and results in it")
 	first, seeds := flag.Int("first", 1, "the first seed"), flag.Int("seeds", 3, "runs per bug")
 	names := flag.String("bugs", "", "comma-separated bugs, with none for the correct node (default: all, and none)")
 	flag.Parse()
@@ -97,6 +98,8 @@ func (c *contender) try(ctx context.Context, bug node.Bug, seed int, o options) 
 	run := c.run
 	if o.search > 0 {
 		run = c.search
+	} else if o.triage {
+		run = c.resume
 	}
 	o.duration = cmp.Or(c.duration, o.duration)
 	r, err := run(ctx, bug, seed, o)

@@ -99,10 +99,8 @@ func (c *contender) run(ctx context.Context, bug node.Bug, seed int, o options) 
 	}
 	err = r.read(filepath.Join(results, "runs", "latest"))
 	switch {
-	case err == nil && o.triage && r.found():
-		t, err := c.triage(ctx, results)
-		r.triage = &t
-		return r, err
+	case err == nil && o.triage:
+		return r, c.triage(ctx, &r, results)
 	case !errors.Is(err, fs.ErrNotExist):
 		return r, err
 	case c.simulated && failed == nil: // Simulate keeps only runs that fail

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"coup/benchmark/node"
 )
 
 // The limits within which a failure counts as reproduced and as minimized.
@@ -21,29 +24,72 @@ const (
 
 // A triage is what coup replay and coup bisect made of one failure.
 type triage struct {
-	reproduced    bool // the replay showed the same signature
-	replayTook    time.Duration
-	minimal       bool // bisect found a schedule that fails
-	faults        int
-	failed, tries int
-	bisectTook    time.Duration
-	firstSuspect  bool // the run's first suspect is among those faults
+	Reproduced    bool // the replay showed the same signature
+	ReplayTook    time.Duration
+	Minimal       bool // bisect found a schedule that fails
+	Faults        int
+	Failed, Tries int
+	BisectTook    time.Duration
+	FirstSuspect  bool // the run's first suspect is among those faults
 }
 
-func (t triage) replayed() bool { return t.reproduced && t.replayTook <= replayLimit }
+// triageFile holds the triage in the results directory of a run. Without it, the failure is measured again.
+const triageFile = "triage.json"
+
+func (t triage) replayed() bool { return t.Reproduced && t.ReplayTook <= replayLimit }
 
 func (t triage) minimized() bool {
-	return t.minimal && t.faults <= smallEnough && t.bisectTook <= minimizeLimit
+	return t.Minimal && t.Faults <= smallEnough && t.BisectTook <= minimizeLimit
 }
 
-// triage replays and minimizes the latest run in a results directory.
-func (c *contender) triage(ctx context.Context, results string) (t triage, err error) {
+// resume is like run, but continues with a finished run in the directory of -keep if there is one.
+func (c *contender) resume(ctx context.Context, bug node.Bug, seed int, o options) (result, error) {
+	if o.keep == "" {
+		return c.run(ctx, bug, seed, o)
+	}
+	kept, _ := os.ReadDir(o.keep) // run creates it
+	for _, dir := range kept {
+		if !strings.HasPrefix(dir.Name(), fmt.Sprintf("%s-%s-%d-", c.name, title(bug), seed)) {
+			continue
+		}
+		r, results := result{bug: bug, seed: seed, took: o.duration}, filepath.Join(o.keep, dir.Name())
+		// An interrupted run is inconclusive.
+		if r.read(filepath.Join(results, "runs", "latest")) == nil && (r.found() || r.verdict == "pass") {
+			return r, c.triage(ctx, &r, results)
+		}
+	}
+	return c.run(ctx, bug, seed, o)
+}
+
+// triage sets the triage of a run that failed, from its results directory or else by measuring it.
+func (c *contender) triage(ctx context.Context, r *result, results string) error {
+	if !r.found() {
+		return nil
+	}
+	if r.triage = new(triage); readJSON(results, triageFile, r.triage) == nil {
+		return nil
+	}
+	t, err := c.measureTriage(ctx, results)
+	if err != nil {
+		return err
+	}
+	*r.triage = t
+	text, _ := json.Marshal(t) // plain data always encodes
+	return os.WriteFile(filepath.Join(results, triageFile), text, 0o644)
+}
+
+// measureTriage replays and minimizes the latest run in a results directory.
+func (c *contender) measureTriage(ctx context.Context, results string) (t triage, err error) {
 	run, err := filepath.EvalSymlinks(filepath.Join(results, "runs", "latest"))
 	if err != nil {
 		return t, err
 	}
+	results = filepath.Join(results, "triage") // a replay must not become the latest run
+	if err := errors.Join(os.RemoveAll(results), os.Mkdir(results, 0o755)); err != nil {
+		return t, err
+	}
 	var replay struct{ Reproduced bool }
-	if t.replayTook, err = c.query(ctx, replayLimit, &replay, "replay", run, results); err != nil {
+	if t.ReplayTook, err = c.query(ctx, replayLimit, &replay, "replay", run, results); err != nil {
 		return t, err
 	}
 	type fault struct{ ID int }
@@ -53,12 +99,12 @@ func (c *contender) triage(ctx context.Context, results string) (t triage, err e
 		Failed, Tries int
 		Suspects      []int
 	}
-	if t.bisectTook, err = c.query(ctx, minimizeLimit, &bisect, "bisect", run, results); err != nil {
+	if t.BisectTook, err = c.query(ctx, minimizeLimit, &bisect, "bisect", run, results); err != nil {
 		return t, err
 	}
-	t.reproduced, t.minimal, t.faults = replay.Reproduced, bisect.Reproduced, len(bisect.Faults)
-	t.failed, t.tries = bisect.Failed, bisect.Tries
-	t.firstSuspect = len(bisect.Suspects) > 0 && slices.Contains(bisect.Faults, fault{bisect.Suspects[0]})
+	t.Reproduced, t.Minimal, t.Faults = replay.Reproduced, bisect.Reproduced, len(bisect.Faults)
+	t.Failed, t.Tries = bisect.Failed, bisect.Tries
+	t.FirstSuspect = len(bisect.Suspects) > 0 && slices.Contains(bisect.Faults, fault{bisect.Suspects[0]})
 	return t, nil
 }
 
@@ -104,18 +150,18 @@ func triageTable(results []result) string {
 		t, replay, size := r.triage, "not reproduced", "not reproduced"
 		if t.replayed() {
 			replayed++
-			replay = fmt.Sprintf("%.0f s", t.replayTook.Seconds())
+			replay = fmt.Sprintf("%.0f s", t.ReplayTook.Seconds())
 		}
-		if t.minimal {
-			size = fmt.Sprint(t.faults)
+		if t.Minimal {
+			size = fmt.Sprint(t.Faults)
 		}
 		if t.minimized() {
-			if times = append(times, t.bisectTook); t.firstSuspect {
+			if times = append(times, t.BisectTook); t.FirstSuspect {
 				suspected++
 			}
 		}
 		fmt.Fprintf(&out, "| `%s` | %d | %s | %s | %d of %d | %.0f s | %t |\n", title(r.bug), r.seed, replay, size,
-			t.failed, t.tries, t.bisectTook.Seconds(), t.firstSuspect)
+			t.Failed, t.Tries, t.BisectTook.Seconds(), t.FirstSuspect)
 	}
 	slices.Sort(times)
 	median := fmt.Sprintf("over %v", minimizeLimit) // a failure that was not minimized is slower than any other

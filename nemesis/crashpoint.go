@@ -106,6 +106,7 @@ type CrashFault struct {
 
 	Coverage *crashpoint.Coverage // nil until the fault belongs to a run
 	Repeat   *CrashHits           // nil unless it is replayed
+	Seek     time.Duration        // see State.Seek
 }
 
 const searchRunning = "running"
@@ -285,7 +286,11 @@ func (f Fault) As(p Planned) Fault {
 	if p.CrashHits == nil || p.CrashHits.Install == nil {
 		return f
 	}
-	return f.changed(func(c *CrashFault) { c.Repeat = p.CrashHits })
+	return f.changed(func(c *CrashFault) {
+		if c.Repeat = p.CrashHits; p.State != nil {
+			c.Seek = p.State.Seek
+		}
+	})
 }
 
 // CanTrigger returns why the fault cannot use a trigger on a cluster, or nil if it can.

@@ -24,6 +24,11 @@ type State struct {
 	Held   time.Duration `json:"held_ns,omitempty"` // how long it was active
 	Writes int           `json:"writes,omitempty"`  // in that time
 	Tail   time.Duration `json:"tail_ns,omitempty"` // the part of Held after the last write
+
+	// Linger is how long clients get to reveal the damage after the fault is healed, before a new episode may repair it.
+	Linger time.Duration `json:"linger_ns,omitempty"`
+	// Seek is how long to keep trying to reach a recorded crash point. 0 means as long as for a point that a user names.
+	Seek time.Duration `json:"seek_ns,omitempty"`
 }
 
 // Again returns another round of recorded faults, with IDs from firstID on. Even rounds repeat the recorded random

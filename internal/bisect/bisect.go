@@ -140,6 +140,8 @@ func (s *Search) next() (next Candidate, ok bool) {
 		if candidates = s.reductions(s.best.Smallest); s.Quick && s.best.Smallest.Size() <= smallEnough {
 			limit = 1
 		}
+	} else if t := s.tally(candidates[0]); s.Jobs > 1 && t.running == 0 && t.finished < limit {
+		return candidates[0], true // a rare failure is more likely than a wrong suspect, so one job stays with it
 	}
 	for _, c := range candidates {
 		if t := s.tally(c); t.running+t.finished < limit {
@@ -155,7 +157,7 @@ func (s *Search) next() (next Candidate, ok bool) {
 
 // useful reports whether a run of c can still change the result.
 func (s *Search) useful(c Candidate) bool {
-	return !s.best.Reproduced || c.simplerThan(s.best.Smallest) || c.key() == s.best.Smallest.key()
+	return !s.best.Reproduced || s.better(c, s.best.Smallest) || c.key() == s.best.Smallest.key()
 }
 
 func (s *Search) start(ctx context.Context, c Candidate, ended chan<- *trial) *trial {
@@ -212,7 +214,7 @@ func (s *Search) count(t *trial, cutShort bool) error {
 	s.problems = 0
 	s.best.Runs++
 	switch best := &s.best; {
-	case o.Failed && (!best.Reproduced || t.simplerThan(best.Smallest)):
+	case o.Failed && (!best.Reproduced || s.better(t.Candidate, best.Smallest)):
 		discard, s.slowest = best.Dir, o.After
 		*best = Result{Reproduced: true, Smallest: t.Candidate, Failed: 1, Tries: counts.finished - counts.problems,
 			Rounds: o.Rounds, Dir: o.Dir, Runs: best.Runs}

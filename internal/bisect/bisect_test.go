@@ -88,6 +88,19 @@ func TestARightSuspectSavesTheSearch(t *testing.T) {
 	require.Equal(t, 4, find(t, s).Runs, "three with the suspect, and one without any fault")
 }
 
+// Catches a result that depends on which of two concurrent runs happens to fail first.
+func TestTheFirstSuspectWinsOverAnotherFaultThatFailsSooner(t *testing.T) {
+	s := newSearch(20, func(c Candidate) bool { return needs(20)(c) || needs(40)(c) })
+	run := s.Run
+	s.Run = func(ctx context.Context, c Candidate, d time.Duration) (Outcome, error) {
+		if needs(20)(c) && !nemesis.Pause(ctx, 3*time.Second) {
+			return Outcome{}, nil
+		}
+		return run(ctx, c, d)
+	}
+	require.Equal(t, []int{20}, ids(find(t, s).Smallest))
+}
+
 func TestRunsAreConcurrent(t *testing.T) {
 	s := newSearch(20, needs(1, 40))
 	run, running, most := s.Run, 0, 0

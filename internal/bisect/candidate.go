@@ -1,6 +1,7 @@
 package bisect
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -24,8 +25,11 @@ func (c Candidate) Size() (size int) {
 	return size
 }
 
-func (c Candidate) simplerThan(other Candidate) bool {
-	return c.Size() < other.Size() || c.Size() == other.Size() && c.simplified > other.simplified
+// better reports whether c would be a better result than other. Of two with the same size, the one with the first
+// suspect explains the recorded run, whereas the other may only show that there are several ways to such a failure.
+func (s *Search) better(c, other Candidate) bool {
+	return cmp.Or(cmp.Compare(c.Size(), other.Size()), len(s.firstSuspect(other))-len(s.firstSuspect(c)),
+		cmp.Compare(other.simplified, c.simplified)) < 0
 }
 
 // key identifies the runs that are alike.
@@ -59,7 +63,7 @@ func (s *Search) guesses() []Candidate {
 	if len(episodes) == 0 {
 		return []Candidate{s.Recorded}
 	}
-	all := append([]Candidate{s.only(episodes[0])}, s.firstSuspect(s.only(s.Recorded.Faults))...)
+	all := s.suspectGuesses()
 	for _, episode := range episodes[1:] {
 		all = append(all, s.only(episode))
 	}
@@ -69,6 +73,14 @@ func (s *Search) guesses() []Candidate {
 		all = append(all, s.only(slices.Concat(episodes, recorded[len(recorded)-n:])...))
 	}
 	return append(all, s.only(s.Recorded.Faults), s.Recorded) // the failure may need the idle time
+}
+
+// suspectGuesses returns the first suspect with and without the rest of its episode.
+func (s *Search) suspectGuesses() (all []Candidate) {
+	if episodes := replay.SuspectEpisodes(s.Recorded.Faults, s.Suspects); len(episodes) > 0 {
+		all = append(all, s.only(episodes[0]))
+	}
+	return append(all, s.firstSuspect(s.only(s.Recorded.Faults))...)
 }
 
 // firstSuspect returns the candidate that has nothing but the first suspect, if c has that fault.
@@ -86,7 +98,9 @@ func (s *Search) reductions(best Candidate) (all []Candidate) {
 	without := func(from, to int) Candidate {
 		return best.filter(func(i int, _ nemesis.Planned) bool { return i < from || i >= to })
 	}
-	all = s.firstSuspect(best)
+	if all = s.firstSuspect(best); len(all) == 0 && !s.Exact { // another guess failed sooner
+		all = s.suspectGuesses()
+	}
 	// As in delta debugging, remove halves, then quarters, and finally single faults.
 	for chunk := (n + 1) / 2; chunk > 0; chunk /= 2 {
 		for from := 0; from < n; from += chunk {
@@ -96,7 +110,7 @@ func (s *Search) reductions(best Candidate) (all []Candidate) {
 	if !s.Exact {
 		all = slices.Concat(withoutIdleTime(best), fewerHits(best), all, s.simplifications(best))
 	}
-	return slices.DeleteFunc(all, func(c Candidate) bool { return !c.simplerThan(best) })
+	return slices.DeleteFunc(all, func(c Candidate) bool { return !s.better(c, best) })
 }
 
 // withoutIdleTime returns the candidate that does not wait between episodes, if c does.

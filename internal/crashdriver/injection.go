@@ -76,7 +76,7 @@ func (driver) Install(ctx context.Context, c nemesis.CrashFault,
 	var record *nemesis.CrashPoint
 	var outcome nemesis.Outcome
 	var err error
-	for try, end := 0, time.Now().Add(seekTime); ; try++ {
+	for try, end := 0, time.Now().Add(cmp.Or(r.Seek, seekTime)); ; try++ {
 		a := r.chooser.attempt(triggers, try)
 		a.Plan.Seed = r.seed
 		r.node = r.subject(a.Trigger)

@@ -121,6 +121,7 @@ func (r *Recording) Focus(f checker.Failure) error {
 	faults := slices.Clone(r.Options.Schedule)
 	addStates(faults, r.events, evidence.Ops, r.Info.Timeline.Load, r.Options.WarmUp)
 	r.Faults = r.possibleCauses(faults)
+	r.addPatience()
 	return nil
 }
 
@@ -138,6 +139,13 @@ func (r *Recording) beforeWorkload() bool {
 	f, load := r.Failure, r.Info.Timeline.Load
 	return len(f.Suspects) > 0 && f.Suspects[0].FirstStart &&
 		(f.Checker == checker.NameCrashPoints || load == 0 || f.At > 0 && f.At < load)
+}
+
+// afterWorkload reports whether only the final reads showed the failure. Repeating a fault in one cluster may then not
+// help, because the next round can repair the damage before anything reads it.
+func (r *Recording) afterWorkload() bool {
+	final := r.Info.Timeline.Final
+	return final > 0 && r.Failure.At >= final && r.Failure.Verdict == checker.Violation
 }
 
 // possibleCauses drops the faults that came after the failure, and those that hit another cluster: each first start

@@ -113,10 +113,10 @@ func TestReproduce(t *testing.T) {
 		"early failure":            {2, "s", []int{2}, Same, GitBad},
 		"fixed":                    {2, "p", []int{2}, NoFailure, GitGood},
 		"untested":                 {2, "i", []int{2}, NoFailure, GitSkip},
-		"does not start":           {20, "h", []int{4}, NoFailure, GitSkip},
-		"late, suspects suffice":   {20, "s", []int{4}, Same, GitBad},
-		"late, needs all faults":   {20, "ps", []int{4, 20}, Same, GitBad},
-		"late, fixed":              {20, "pp", []int{4, 20}, NoFailure, GitGood},
+		"does not start":           {20, "h", []int{2}, NoFailure, GitSkip},
+		"late, suspects suffice":   {20, "s", []int{2}, Same, GitBad},
+		"late, needs all faults":   {20, "pps", []int{2, 4, 20}, Same, GitBad},
+		"late, fixed":              {20, "ppp", []int{2, 4, 20}, NoFailure, GitGood},
 		"hidden by another":        {2, "dds", []int{2, 2, 2}, Same, GitBad},
 		"another, and then a pass": {2, "dp", []int{2, 2}, Different, GitSkip},
 		"only a similar one":       {2, "mmmmm", []int{2, 2, 2, 2, 2}, Similar, GitSkip},
@@ -139,6 +139,21 @@ func TestReproduce(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Catches a replay in which each round of a fault repairs what only the final reads would have seen.
+func TestAFailureOfTheFinalReadsGetsManyShortClusters(t *testing.T) {
+	r := Recording{Failure: checker.Failure{Verdict: checker.Violation, At: time.Hour}, Faults: everyTenSeconds(20),
+		Suspects: []int{2}}
+	r.Info.Timeline.Final = time.Hour
+	var lengths []int
+	_, err := r.Reproduce(t.Context(), time.Minute, func(s Script) (runner.Conclusion, error) {
+		require.Zero(t, s.For)
+		lengths = append(lengths, len(s.Faults))
+		return runner.Conclusion{Report: checker.Report{Verdict: checker.Pass}}, nil
+	}, func(Result) {})
+	require.NoError(t, err)
+	require.Equal(t, []int{2, 2, 2, 2, 20}, lengths)
 }
 
 func TestLocate(t *testing.T) {

@@ -47,12 +47,16 @@ type Result struct {
 
 const (
 	// longLeadUp is the longest time to the failure for which a replay begins with the recorded faults. If the failure
-	// came later, the suspects get a cluster of their own first, for suspectsShare of the budget.
-	longLeadUp    = 25 * time.Second
-	suspectsShare = 0.6
+	// came later, the suspects get clusters of their own first.
+	longLeadUp = 25 * time.Second
+	// shortShare is the part of the budget for the first of those clusters. Some failures need a young cluster, or are
+	// seen only by the final reads, and others need many rounds.
+	shortShare = 0.25
+	// endShare is the part of the budget that is left for a cluster to start and to be checked.
+	endShare = 0.1
 	// minRounds is how often a replay has time to repeat the first suspect after the recorded faults, at least.
 	minRounds = 2
-	// maxAttempts limits the clusters of a replay in which other failures keep coming first.
+	// maxAttempts limits the clusters of a replay, apart from the one that has all recorded faults.
 	maxAttempts = 5
 )
 
@@ -71,19 +75,27 @@ func (r *Recording) Reproduce(ctx context.Context, budget time.Duration,
 	}
 	// The latest episodes stand in for suspects, but more than one of them takes too much time from a real one.
 	episodes = episodes[:min(len(episodes), max(2, len(r.Suspects)))]
-	suspects, repeated := slices.Concat(episodes...), interleave(episodes)
+	suspects, repeated := WithoutIdleTime(slices.Concat(episodes...)), interleave(episodes)
+	var first []nemesis.Planned
+	if len(episodes) > 0 {
+		first = WithoutIdleTime(episodes[0])
+	}
+	suspectsFirst := Span(r.Faults) > longLeadUp && len(first) < len(r.Faults)
 	complete := false // an attempt had all recorded faults
 	for attempt := 1; ; attempt++ {
 		left := time.Until(deadline) - r.Options.WarmUp
-		script := r.Script(WithoutIdleTime(suspects), repeated, left)
-		switch {
-		case attempt == 1 && Span(r.Faults) > longLeadUp && len(suspects) < len(r.Faults):
-			script.For = time.Duration(suspectsShare * float64(left))
+		script := r.Script(suspects, repeated, left)
+		switch spare := left - time.Duration(endShare*float64(budget)); {
+		case suspectsFirst && r.afterWorkload() && attempt < maxAttempts && spare > Span(first):
+			script = r.Script(first, first, 0)
+		case suspectsFirst && attempt == 1:
+			script = r.Script(first, first, time.Duration(shortShare*float64(budget)))
+		case suspectsFirst && attempt == 2 && spare > Span(first):
+			script.For = spare
+		case !complete && r.afterWorkload():
+			script, complete = r.Script(r.Faults, repeated, 0), true
 		case !complete:
-			if len(episodes) > 0 {
-				left = max(left, Span(r.Faults)+minRounds*Span(episodes[0]))
-			}
-			script, complete = r.Script(r.Faults, repeated, left), true
+			script, complete = r.Script(r.Faults, repeated, max(left, Span(r.Faults)+minRounds*Span(first))), true
 		}
 		var result Result
 		if result.Conclusion, err = play(script); err != nil {
@@ -92,7 +104,8 @@ func (r *Recording) Reproduce(ctx context.Context, budget time.Duration,
 		if result.Failure, result.Match = Compare(r.Failure, result.Report); result.Match >= best.Match {
 			best = result
 		}
-		endedEarly := result.Match != NoFailure && time.Until(deadline) > r.Options.WarmUp && attempt < maxAttempts
+		endedEarly := (result.Match != NoFailure || script.For == 0 && r.afterWorkload()) &&
+			time.Until(deadline) > r.Options.WarmUp && attempt < maxAttempts
 		if result.Match == Same || result.Report.Verdict == checker.Harness || ctx.Err() != nil || complete && !endedEarly {
 			return best, nil
 		}

@@ -9,6 +9,37 @@ import (
 	"coup/nemesis"
 )
 
+const (
+	// A crash point is sought for twice as long as it took to reach, and at least for minSeek, or suspectSeek if it is a
+	// suspect. Some points occur only in a state that a shorter schedule never has.
+	minSeek     = 3 * time.Second
+	suspectSeek = 10 * time.Second
+	// maxLinger limits the wait for a symptom that came long after its fault, which was then mostly a matter of chance.
+	maxLinger = 3 * time.Second
+)
+
+// addPatience gives the suspects time to reach their crash points, and the last fault before a failure the time that
+// clients then needed to see it. All faults must have their State.
+func (r *Recording) addPatience() {
+	for i, p := range r.Faults {
+		if p.State == nil {
+			continue
+		}
+		if p.CrashHits != nil && slices.Contains(r.Suspects, p.ID) {
+			p.State.Seek = max(p.State.Seek, suspectSeek)
+		}
+		if i == len(r.Faults)-1 && !r.afterWorkload() {
+			healed := r.Info.Timeline.Load + p.HealAt
+			for _, e := range r.events {
+				if e.ID == p.ID && e.Phase == nemesis.Heal {
+					healed = e.End
+				}
+			}
+			p.State.Linger = min(maxLinger, max(0, r.Failure.At-healed))
+		}
+	}
+}
+
 // addStates sets the State of each fault from what clients saw around it. It needs nothing from the schedule that
 // chose the faults, so it works for the runs of any schedule and release.
 func addStates(faults []nemesis.Planned, events []nemesis.Event, ops []history.Op, load, warmUp time.Duration) {
@@ -31,6 +62,9 @@ func addStates(faults []nemesis.Planned, events []nemesis.Event, ops []history.O
 		before := between(ops, healed, install.Start)
 		state := &nemesis.State{Target: roleOf(install), Delay: max(0, install.Start-healed),
 			Held: max(0, load+p.HealAt-install.End)}
+		if p.CrashHits != nil {
+			state.Seek = max(minSeek, 2*(install.End-install.Start))
+		}
 		state.WritesBefore, _ = writes(before)
 		var last time.Duration
 		state.Writes, last = writes(between(ops, install.End, load+p.HealAt))

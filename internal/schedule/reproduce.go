@@ -58,6 +58,9 @@ func (r *reproduction) nextEntry(now time.Duration) (wake time.Duration) {
 	switch waited := now - r.progress.since; {
 	case entry.Follows == 0:
 		r.load.endLull()
+		if waited < stateOf(r.lane.current).Linger {
+			return now + pollInterval
+		}
 		// A cluster that is slower than the recorded one gets more time for the same writes, but not without end.
 		if r.previous.ID != 0 && !r.recovered(now) || r.progress.writes < state.WritesBefore && waited < 2*state.Delay {
 			return now + pollInterval

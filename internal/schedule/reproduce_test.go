@@ -81,6 +81,12 @@ func TestReproductionRepeatsTheSuspectsUntilItsTimeIsOver(t *testing.T) {
 	require.Equal(t, played[11].HealAt+time.Millisecond, end, "the last episode is completed, and nothing follows")
 }
 
+func TestReproductionLetsClientsSeeTheDamageBeforeTheNextRound(t *testing.T) {
+	episode := []nemesis.Planned{{ID: 1, Fault: "kill-node", Brief: true, State: &nemesis.State{Linger: time.Second}}}
+	played, _ := playReproduction(t, episode, episode, 2*time.Second, 10*time.Millisecond, neverDown)
+	require.Equal(t, time.Second, played[1].At-played[0].HealAt)
+}
+
 // Catches a replay that keeps injecting faults into a cluster that is down, and so hides the outage or wastes its time.
 func TestReproductionEndsAtAnOutage(t *testing.T) {
 	played, end := playReproduction(t, recordedEpisode, recordedEpisode, 4*time.Minute, 10*time.Millisecond,

@@ -17,6 +17,11 @@ const ClientPort = "4100"
 // requestTimeout bounds the time for which a node works on a request whose client stays connected.
 const requestTimeout = 5 * time.Second
 
+const readRoute = "GET /kv/{key...}"
+
+// idempotentHeader in a response tells clients that they may repeat any request. Only ClientRetriesAfterReset sets it.
+const idempotentHeader = "Idempotent"
+
 // statusError is a response other than 200.
 type statusError int
 
@@ -57,7 +62,7 @@ func (n *node) routes() http.Handler {
 			n.propose(r, command{Op: op, Key: key, Old: old, Value: body})
 		})
 	}
-	route("GET /kv/{key...}", func(r *request, key, _, _ string) {
+	route(readRoute, func(r *request, key, _, _ string) {
 		n.startRead(r, func() (string, error) { return n.get(key) })
 	})
 	route("GET /members", func(r *request, _, _, _ string) { n.startRead(r, n.voters) })
@@ -84,10 +89,20 @@ func (n *node) serveHTTP(w http.ResponseWriter, r *http.Request, start func(r *r
 	}
 	waiting, got := &request{ctx, make(chan response, 1)}, response{err: errUnknown}
 	key, old := r.PathValue("key"), r.URL.Query().Get("old")
-	n.post(func() { start(waiting, key, old, string(body)) })
+	if n.bug.Has(LeaseDuringStall) && r.Pattern == readRoute {
+		select {
+		case n.queries <- &read{request: waiting, query: func() (string, error) { return n.get(key) }}:
+		case <-ctx.Done():
+		}
+	} else {
+		n.post(func() { start(waiting, key, old, string(body)) })
+	}
 	select {
 	case got = <-waiting.response:
 	case <-ctx.Done():
+	}
+	if n.bug.Has(ClientRetriesAfterReset) {
+		w.Header().Set(idempotentHeader, "true")
 	}
 	if status, ok := errors.AsType[statusError](got.err); ok {
 		w.WriteHeader(int(status))

@@ -50,6 +50,19 @@ const (
 	MembersFromFlags          Bug = "members-from-flags"
 	RemoveBeforeCommit        Bug = "remove-before-commit"
 	DroppedChangeAcknowledged Bug = "dropped-change-acknowledged"
+
+	LateAppendLogged        Bug = "late-append-logged"
+	LateAckPanics           Bug = "late-ack-panics"
+	LateReadIndexAccepted   Bug = "late-read-index-accepted"
+	LateResultMisdelivered  Bug = "late-result-misdelivered"
+	ForwardTimeoutFails     Bug = "forward-timeout-fails"
+	RetryWindowTooShort     Bug = "retry-window-too-short"
+	ClientRetriesAfterReset Bug = "client-retries-after-reset"
+
+	HeartbeatsDuringStall Bug = "heartbeats-during-stall"
+	LeaseDuringStall      Bug = "lease-during-stall"
+	TermChangeDuringWrite Bug = "term-change-during-write"
+	SlowSyncAbandoned     Bug = "slow-sync-abandoned"
 )
 
 // A Description says what a bug does and where the idea comes from.
@@ -137,6 +150,31 @@ var Bugs = []Description{
 		github + "RedisLabs/redisraft/issues/17"},
 	{DroppedChangeAcknowledged, "reconfiguration", "A change that overlaps another is dropped but acknowledged.",
 		github + "etcd-io/raft/issues/354"},
+
+	{LateAppendLogged, "late messages",
+		"An append from an earlier term reaches the WAL, and replaces newer entries at a restart.",
+		github + "ktoso/akka-raft/issues/66"},
+	{LateAckPanics, "late messages", "A former leader panics at a response to one of its appends.",
+		github + "andreev-io/little-raft/pull/23"},
+	{LateReadIndexAccepted, "late messages", "The read index for an earlier read confirms later ones.",
+		github + "etcd-io/etcd/issues/20418"},
+	{LateResultMisdelivered, "late messages", "The result of a write that has timed out goes to the next write.",
+		github + "appcues/mojito/issues/32"},
+	{ForwardTimeoutFails, "late messages", "A forwarded write is reported as failed after a second, but may commit.",
+		github + "ArcadeData/arcadedb/issues/4790"},
+	{RetryWindowTooShort, "late messages", "A repeated command is recognized only within ten entries.",
+		github + "apache/ratis/pull/915"},
+	{ClientRetriesAfterReset, "late messages", "The client repeats a write whose connection broke before the response.",
+		github + "etcd-io/etcd/issues/14890"},
+
+	{HeartbeatsDuringStall, "stalls", "A leader that waits for its disk keeps sending heartbeats.",
+		github + "hashicorp/raft/issues/503"},
+	{LeaseDuringStall, "stalls", "The leader's read lease does not expire while it waits for its disk.",
+		github + "etcd-io/etcd/issues/15247"},
+	{TermChangeDuringWrite, "stalls", "A leader panics if it is replaced while it writes entries.",
+		github + "canonical/raft/pull/367"},
+	{SlowSyncAbandoned, "stalls", "An fsync that is still in progress after 400 ms counts as done.",
+		github + "mulgadc/viperblock/pull/95"},
 }
 
 // ParseBug returns the bug with a name, or the combination of several whose names are joined by "+". The empty name

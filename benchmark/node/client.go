@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 )
 
 // After these errors a request had no effect and never will. After any other error its outcome is unknown.
@@ -25,11 +26,14 @@ type Status struct {
 	Leader string `json:"leader"` // its address; empty if unknown
 }
 
-// A Client sends requests to the node at URL, and never repeats one.
+// A Client sends requests to the node at URL. It never repeats one, unless the nodes have declared that safe.
 type Client struct {
 	HTTP *http.Client
 	URL  string // http://HOST:PORT
 }
+
+// mayRepeat is what the latest response to any client of this process has said in its idempotentHeader.
+var mayRepeat atomic.Bool
 
 // Get returns the value of a key, or "" if the key is absent.
 func (c Client) Get(ctx context.Context, key string) (string, error) {
@@ -84,6 +88,11 @@ func (c Client) Status(ctx context.Context) (status Status, err error) {
 // do sends a request. It follows one redirect to the leader, which only membership changes get.
 func (c Client) do(ctx context.Context, method, path, body string) (string, error) {
 	status, text, err := c.send(ctx, method, c.URL+path, body)
+	if err != nil && ctx.Err() == nil && mayRepeat.Load() {
+		if again, response, failed := c.send(ctx, method, c.URL+path, body); failed == nil && again != errUnavailable {
+			status, text, err = again, response, nil
+		}
+	}
 	if status == errRedirect {
 		status, text, err = c.send(ctx, method, "http://"+net.JoinHostPort(text, ClientPort)+path, body)
 	}
@@ -113,6 +122,7 @@ func (c Client) send(ctx context.Context, method, url, body string) (statusError
 		return 0, "", err
 	}
 	defer response.Body.Close()
+	mayRepeat.Store(response.Header.Get(idempotentHeader) != "")
 	text, err := io.ReadAll(response.Body)
 	if err != nil {
 		return 0, "", err

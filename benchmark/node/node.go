@@ -15,6 +15,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -30,7 +31,7 @@ const (
 	trailing      = 100 // entries before the snapshot that stay in memory for slow followers
 )
 
-// node is one member of the cluster. The fields below events belong to the event loop.
+// node is one member of the cluster. The fields from raft on belong to the event loop.
 type node struct {
 	host    host.Host
 	bug     Bug
@@ -39,6 +40,9 @@ type node struct {
 	ctx     context.Context // ends when the node stops
 	running sync.WaitGroup
 	events  chan func()
+
+	queries  chan *read    // reads that bypass events; only LeaseDuringStall uses it
+	peerTerm atomic.Uint64 // the term of the newest leader whose heartbeat was received
 
 	raft      *raft.RawNode
 	storage   *storage
@@ -69,7 +73,7 @@ func Start(bug Bug) host.Start {
 	return func(h host.Host) (stop func(), err error) {
 		n := &node{host: h, bug: bug, id: idOf(h.Name()), log: log.New(h.Log(), "", log.Lmicroseconds),
 			events: make(chan func(), 1024), addresses: map[uint64]string{}, queues: map[uint64]chan *raftpb.Message{},
-			state: newState(), members: &raftpb.ConfState{}, incarnation: rand.Uint32()}
+			state: newState(), members: &raftpb.ConfState{}, incarnation: rand.Uint32(), queries: make(chan *read)}
 		if bug.Has(RequestIDReused) {
 			n.incarnation = 0
 		}
@@ -163,6 +167,8 @@ func (n *node) loop() {
 			return
 		case <-ticker.C:
 			n.tick()
+		case r := <-n.queries:
+			n.startRead(r.request, r.query)
 		case event := <-n.events:
 			event()
 			for range len(n.events) { // one fsync serves them all
@@ -203,13 +209,14 @@ func (n *node) step(m *raftpb.Message) {
 			m.Index = &index
 		}
 	}
+	n.mishandleOldTerm(m)
 	_ = n.raft.Step(m) // Raft tolerates lost messages
 }
 
 // handle does the work of one Ready.
 func (n *node) handle(ready raft.Ready) {
 	status := n.raft.BasicStatus()
-	n.check(n.storage.save(ready, status.RaftState == raft.StateLeader))
+	n.check(n.save(ready, status))
 	if !raft.IsEmptySnap(ready.Snapshot) {
 		n.install(ready.Snapshot)
 	}
@@ -255,7 +262,8 @@ func (n *node) apply(e *raftpb.Entry) {
 		n.applyChange(e)
 		due = true // a new member accepts only a snapshot that lists it
 	case json.Unmarshal(e.GetData(), &c) == nil: // a leader's first entry is empty
-		n.finishWrite(c.ID, n.state.apply(c, n.applied, !n.bug.Has(RetryNotDeduplicated)))
+		recipient := n.recipient(c.ID)
+		n.finishWrite(recipient, n.state.apply(c, n.applied, n.memory()))
 	}
 	n.finishWritesByIndex()
 	if due && n.applied > n.snapshotted {
@@ -301,8 +309,11 @@ func (n *node) restore(snapshot *raftpb.Snapshot, into *state) {
 // nextID returns an ID that no other request in the cluster has.
 func (n *node) nextID() string {
 	n.sequence++
-	return fmt.Sprintf("%x.%x.%x", n.id, n.incarnation, n.sequence)
+	return fmt.Sprintf("%s%x", n.idPrefix(), n.sequence)
 }
+
+// idPrefix returns the start of the request IDs of this process.
+func (n *node) idPrefix() string { return fmt.Sprintf("%x.%x.", n.id, n.incarnation) }
 
 func encode(value any) []byte {
 	data, err := json.Marshal(value)

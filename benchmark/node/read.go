@@ -89,6 +89,7 @@ func (n *node) retryReads(leaderChanged bool) {
 
 func (n *node) confirmReads(states []raft.ReadState) {
 	for _, s := range states {
+		n.adoptReadIndex(s)
 		for _, r := range n.reads {
 			if r.id != string(s.RequestCtx) || r.index != 0 {
 				continue

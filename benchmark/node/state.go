@@ -40,13 +40,14 @@ func newState() *state {
 	return &state{Values: map[string]string{}, Results: map[string]result{}, Addresses: map[uint64]string{}}
 }
 
-// apply executes the command at an index and returns the error for its client.
-func (s *state) apply(c command, index uint64, deduplicate bool) error {
+// apply executes the command at an index and returns the error for its client. It recognizes a repetition within
+// memory entries, which must be retryWindow for the state to be correct.
+func (s *state) apply(c command, index, memory uint64) error {
 	if index > c.After+retryWindow {
 		return errUnknown
 	}
 	r, seen := s.Results[c.ID]
-	if !seen || !deduplicate || index > r.Index+retryWindow {
+	if !seen || index > r.Index+memory {
 		value, found := s.Values[c.Key]
 		r = result{Index: index, Mismatch: c.Op == opCAS && (!found || value != c.Old)}
 		s.Results[c.ID] = r

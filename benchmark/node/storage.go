@@ -10,6 +10,7 @@ import (
 	"math"
 	"os"
 	"strings"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -26,6 +27,8 @@ type storage struct {
 	bug   Bug
 	wal   host.File
 	dirty bool // the WAL has records that must still be synced
+
+	syncing atomic.Bool // an fsync is in progress; only SlowSyncAbandoned sets it
 }
 
 const walName = "wal"
@@ -215,7 +218,9 @@ func (s *storage) sync() error {
 	if !s.dirty {
 		return nil
 	}
-	s.dirty = false
+	if s.dirty = false; s.bug.Has(SlowSyncAbandoned) {
+		return s.syncImpatiently()
+	}
 	if err := s.wal.Sync(); !s.bug.Has(SyncErrorIgnored) {
 		return err
 	}

@@ -136,6 +136,9 @@ func (n *node) receive(conn net.Conn) {
 		if (protodelim.UnmarshalOptions{MaxSize: 1 << 30}).UnmarshalFrom(in, m) != nil {
 			return
 		}
+		if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() > n.peerTerm.Load() {
+			n.peerTerm.Store(m.GetTerm())
+		}
 		n.post(func() { n.step(m) })
 	}
 }

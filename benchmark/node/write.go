@@ -16,6 +16,9 @@ type write struct {
 	command  command
 	proposed int    // the tick of the latest proposal
 	index    uint64 // where this node appended it as leader; only AckByIndex sets it
+
+	arrived     int    // the tick of the first proposal
+	forwardedIn uint64 // the term in which that went to another node; 0 if this node was the leader
 }
 
 // propose starts a command. A follower forwards it to the leader.
@@ -25,7 +28,11 @@ func (n *node) propose(r *request, c command) {
 		r.reply("", errUnavailable)
 		return
 	}
-	n.writes = append(n.writes, &write{request: r, command: c, proposed: n.ticks})
+	w := &write{request: r, command: c, proposed: n.ticks, arrived: n.ticks}
+	if !n.leads() {
+		w.forwardedIn = n.term
+	}
+	n.writes = append(n.writes, w)
 }
 
 // retryWrites proposes commands again that may have been lost.
@@ -34,7 +41,7 @@ func (n *node) retryWrites(leaderChanged bool) {
 		switch {
 		case w.abandoned():
 			return true
-		case leaderChanged && n.bug.Has(FailOnLeaderChange):
+		case leaderChanged && n.bug.Has(FailOnLeaderChange), n.forwardTimedOut(w):
 			w.reply("", errUnavailable)
 			return true
 		case w.index == 0 && (leaderChanged || n.ticks >= w.proposed+retryTicks):

@@ -34,6 +34,7 @@ func main() {
 	flag.DurationVar(&o.duration, "duration", time.Minute, "length of each run")
 	flag.IntVar(&o.jobs, "jobs", 1, "number of concurrent runs")
 	flag.Float64Var(&o.rate, "rate", 0, "operations per second (default: coup's default)")
+	flag.IntVar(&current.workers, "workers", 1, "clusters in each run of -coup, as for coup run --workers")
 	flag.BoolVar(&o.recipes, "recipes", false, "use each bug's own faults instead of the default, to show that it is real")
 	flag.DurationVar(&o.search, "search", 0, "with -simulate, run the default plan with consecutive seeds for this much "+
 		"CPU time")
@@ -44,11 +45,14 @@ func main() {
 	names := flag.String("bugs", "", "comma-separated bugs, with none for the correct node (default: all, and none)")
 	flag.Parse()
 	bugs, err := parseBugs(*names)
-	if err == nil && (*seeds < 1 || *first < 1 || o.jobs < 1 || flag.NArg() > 0) {
-		err = errors.New("-seeds, -first and -jobs must be at least 1, and there are no positional arguments")
+	if err == nil && (min(*seeds, *first, o.jobs, current.workers) < 1 || flag.NArg() > 0) {
+		err = errors.New("-seeds, -first, -jobs and -workers must be at least 1, and there are no positional arguments")
 	}
 	if err == nil && o.search > 0 && (!current.simulated || baseline.program != "") {
 		err = errors.New("-search needs -simulate, and cannot be combined with -baseline")
+	}
+	if err == nil && current.workers > 1 && (current.simulated || o.triage) {
+		err = errors.New("-workers cannot be combined with -simulate or -triage")
 	}
 	if err == nil && o.triage && (current.simulated || baseline.program != "") {
 		err = errors.New("-triage cannot be combined with -simulate or -baseline")

@@ -46,6 +46,19 @@ var recipes = map[node.Bug]string{
 	node.MembersFromFlags:          "concurrent-reconfig",
 	node.RemoveBeforeCommit:        "concurrent-reconfig",
 	node.DroppedChangeAcknowledged: "concurrent-reconfig",
+
+	node.LateAppendLogged:        "late-after-election,kill-all",
+	node.LateAckPanics:           "late-after-election",
+	node.LateReadIndexAccepted:   "late-after-election,late-after-snapshot",
+	node.LateResultMisdelivered:  "late-after-election,late-after-snapshot",
+	node.ForwardTimeoutFails:     "late-after-snapshot",
+	node.RetryWindowTooShort:     "late-after-election",
+	node.ClientRetriesAfterReset: "lose-response=clients",
+
+	node.HeartbeatsDuringStall: "stall@fsync wal=load",
+	node.LeaseDuringStall:      "stall@fsync wal=load",
+	node.TermChangeDuringWrite: "stall@fsync wal=load",
+	node.SlowSyncAbandoned:     "slow-fsync",
 }
 
 // recipeFlags has the further flags that some recipes need. A snapshot repairs a damaged WAL, so a low rate and a short

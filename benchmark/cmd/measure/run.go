@@ -21,6 +21,7 @@ type contender struct {
 	name, program, system string
 	simulated             bool
 	duration              time.Duration // of each run; 0 means the duration in the options
+	workers               int           // clusters in each run; 0 means 1
 
 	mu      sync.Mutex // guards results while runs are in progress
 	results []result
@@ -56,6 +57,9 @@ func (c *contender) arguments(bug node.Bug, seed int, results string, o options)
 	args := []string{"--seed", fmt.Sprint(seed), "--duration", o.duration.String(), "--results", results}
 	if o.rate > 0 {
 		args = append(args, "--rate", fmt.Sprint(o.rate))
+	}
+	if c.workers > 1 {
+		args = append(args, "--workers", fmt.Sprint(c.workers))
 	}
 	if o.recipes {
 		args = append(args, "--faults", recipes[bug])

@@ -104,7 +104,7 @@ func (c Client) do(ctx context.Context, method, path, body string) (string, erro
 		return "", err
 	case status == http.StatusOK || status == errNotFound:
 		return text, nil
-	case status == errMismatch:
+	case status == errMismatch && method == "POST": // a bug may send it for any command
 		return "", ErrMismatch
 	case status == errUnavailable || status == errRedirect:
 		return "", ErrRefused

@@ -19,7 +19,7 @@ import (
 // Server describes the store to couptest. To run it as processes, set Path to the benchnode program.
 func Server() *couptest.Server {
 	return &couptest.Server{SystemName: "benchmark", Arguments: arguments, Ask: perform, Status: status,
-		Membership: members, Operations: []string{"delete", workload.LargeValues}}
+		Membership: members, Operations: []string{"delete", workload.LargeValues}, SurvivesDiskStall: true}
 }
 
 func arguments(l cluster.Launch) []string {

@@ -57,6 +57,8 @@ type Traits struct {
 	MaxValueSize int
 	// MaxClockOffset is the error of its clock beyond which a node may stop on purpose. Zero means that it never does.
 	MaxClockOffset time.Duration
+	// SurvivesDiskStall is true if the cluster must stay available while the disk of one node hangs, even the leader's.
+	SurvivesDiskStall bool
 }
 
 // An Attachment identifies existing nodes, which coup tests in place and leaves as it found them. They are either

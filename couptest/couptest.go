@@ -214,11 +214,13 @@ func (p Plan) runAt(ctx context.Context, at place) outcome {
 	return done
 }
 
+const defaultDuration = 30 * time.Second
+
 func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err error) {
 	o := runner.Defaults()
 	o.Environment, o.System, o.Workload = at.name, p.System.Name(), systems.WorkloadOf(p.System, p.Workload)
 	o.Containers, o.Nodes = p.Containers, cmp.Or(at.nodes, p.Nodes, p.System.Traits().Nodes, 3)
-	o.Duration = cmp.Or(p.Duration, 30*time.Second)
+	o.Duration = cmp.Or(p.Duration, defaultDuration)
 	if at.order != nil {
 		o.Rate = simulatedRate
 	}
@@ -243,6 +245,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	o.LoseUnsynced, o.PosixNames = p.Unsynced != "kept", p.Unsynced == "posix"
 	planned, err := plan.Make(plan.Request{
 		Options: o, System: p.System, Cluster: at.dryRun(ctx, o.Nodes, p.System), Selection: chosen,
+		DefaultDuration: defaultDuration,
 		Chosen: plan.Chosen{Duration: p.Duration > 0, Rate: p.Rate > 0,
 			PowerLoss: p.DiskHelper || p.Unsynced != "" && o.LoseUnsynced},
 	})

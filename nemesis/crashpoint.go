@@ -100,7 +100,7 @@ func (o crashOptions) String() string {
 // A CrashFault configures a fault that uses crash points.
 type CrashFault struct {
 	Action  string // kill, fail, stall, pause or isolate
-	Pattern string // empty for the search
+	Pattern string // empty for the search, and for stall-point
 	crashOptions
 	onlyRunning bool // the search omits the first start
 
@@ -169,8 +169,8 @@ func (c CrashFault) possible(on cluster.Cluster) error {
 	if err := points.CrashPointsPossible(cmp.Or(crashpoint.OpOf(c.Pattern), crashpoint.Write)); err != nil {
 		return fmt.Errorf("crash points: %w", err)
 	}
-	if c.Action == "stall" && on.Environment() == "memory" {
-		return errors.New("real processes, because a blocked call can stop virtual time")
+	if err := toSlowSyncs(on); err != nil && c.Action == "stall" {
+		return err
 	}
 	if c.Trigger == "" {
 		return nil

@@ -250,7 +250,8 @@ func (s *Scene) broken(node string) Broken {
 	return Broken{Executor: Executor{s.Cluster}, Breaker: s.Cluster.(cluster.Breaker), Node: node}
 }
 
-// victim picks and claims a node from eligible that no other fault is using. Half of the time it prefers the leader.
+// victim picks and claims a node from eligible that no other fault is using. A follow-up prefers the previous
+// targets. Otherwise it prefers the leader half of the time.
 func (s *Scene) victim(eligible []string, kinds ...ResourceKind) (node string, err error) {
 	candidates := []string{s.Leader}
 	if s.Rand.IntN(2) > 0 {
@@ -258,5 +259,6 @@ func (s *Scene) victim(eligible []string, kinds ...ResourceKind) (node string, e
 	} else {
 		candidates = append(candidates, s.others()...)
 	}
-	return claimOne(s.View, s.preferred(candidates), eligible, kinds...)
+	others := Without(s.preferred(candidates), s.PreviousTargets()...)
+	return claimOne(s.View, append(Without(s.preferred(candidates), others...), others...), eligible, kinds...)
 }

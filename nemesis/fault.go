@@ -63,6 +63,7 @@ type Fault struct {
 
 	crash  *CrashFault // nil unless it uses crash points
 	custom bool        // see Custom
+	stalls bool        // see Stalls
 }
 
 // Value describes the parameter of a fault, as in --faults loss=20%. The zero Value means that there is no parameter.

@@ -21,14 +21,20 @@ var killAllSyncing = Fault{
 		"that acknowledges a write before a majority has synced it then loses the write.",
 	Class: ClassProcess, OnRequest: true, Halts: true, Leaderless: true, Minimum: 1,
 	Failpoints: true, Below: cluster.Disk, Uses: []Ability{ToBreak, toSlowSyncs, ToKill}, Takes: ClaimEverything,
-	Proof: killProof, Do: killWhileSyncing,
+	Proof: killProof,
+	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
+		sometimes := func() bool { return s.Rand.IntN(2) == 0 }
+		return killWhileSyncing(ctx, s, sometimes, 60*time.Millisecond, 250*time.Millisecond)
+	},
 }
 
-func killWhileSyncing(ctx context.Context, s *Scene) (Installed, Outcome) {
+// killWhileSyncing blocks fsyncs for a random time from least to most, and then kills all nodes.
+func killWhileSyncing(ctx context.Context, s *Scene, sparesLeader func() bool,
+	least, most time.Duration) (Installed, Outcome) {
 	m, nodes, breaker := Executor{s.Cluster}, IDs(s.Cluster), s.Cluster.(cluster.Breaker)
 	followers := Shuffled(Without(nodes, s.Leader), s.Rand)
 	blocked := nodes
-	if s.Rand.IntN(2) == 0 && len(followers) > len(nodes)/2 {
+	if sparesLeader() && len(followers) > len(nodes)/2 {
 		blocked = followers
 	}
 	unblocked := m.Each(blocked, func(id string) error {
@@ -38,7 +44,7 @@ func killWhileSyncing(ctx context.Context, s *Scene) (Installed, Outcome) {
 		}
 		return err
 	})
-	Pause(ctx, DrawTime(s.Rand, 60*time.Millisecond, 250*time.Millisecond))
+	Pause(ctx, DrawTime(s.Rand, least, most))
 	// A kill also repairs the node's disk, so it must happen even if the run has just been interrupted.
 	lasting, cancel := m.Healing(ctx)
 	defer cancel()

@@ -149,6 +149,8 @@ type Event struct {
 	Brief bool `json:"brief,omitempty"`
 	// Load is how clients worked during a Brief fault; see strategy.Load. It is empty in older records.
 	Load string `json:"load,omitempty"`
+	// Prefer is the role at which the schedule aimed a fault that may hit any node; see Scene.Prefer.
+	Prefer string `json:"prefer,omitempty"`
 	// Like is the ID of the fault whose random choices this one repeated; 0 if it made its own.
 	Like int `json:"like,omitempty"`
 	// FirstStart marks a fault in the first phase of a run. Use InFirstStart, which also handles older records.

@@ -111,7 +111,7 @@ var faults = []Fault{
 	}),
 
 	killStarting, killNode, killAllSyncing, killIsolatedLeader, pauseIsolatedLeader, staleCandidate, deposedCandidate,
-	killVoters,
+	killVoters, stallLeader, stallPoint, killAllStalled,
 	stopping(theLeader, Fault{Name: "stop-leader", Role: Role{RoleLeader, "stopped"},
 		Summary: "stop the leader with SIGTERM; it restarts later"}),
 	stopping(inTurn, Fault{Name: "rolling-restart",

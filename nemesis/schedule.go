@@ -10,10 +10,11 @@ import (
 // Planned is one entry of a schedule. Its times are relative to the start of the workload. The fault's random choices,
 // such as its targets, depend only on Seed and ID, so an entry behaves the same in any schedule.
 type Planned struct {
-	// Follows, Brief and Load are set by the adaptive schedule; see Event.
+	// Follows, Brief, Load and Prefer are set by the adaptive schedule; see Event.
 	Follows int    `json:"follows,omitempty"`
 	Brief   bool   `json:"brief,omitempty"`
 	Load    string `json:"load,omitempty"`
+	Prefer  string `json:"prefer,omitempty"`
 
 	ID     int           `json:"id"`
 	Seed   uint64        `json:"seed"`
@@ -44,7 +45,7 @@ func Schedule(events []Event, load, workload time.Duration) ([]Planned, error) {
 		case e.Phase == Install && !known:
 			at[e.ID] = len(plan)
 			plan = append(plan, Planned{ID: e.ID, Seed: *e.Seed, Fault: e.Fault, At: e.Start - load, HealAt: workload,
-				Follows: e.Follows, Brief: e.Brief, Load: e.Load, Like: e.Like})
+				Follows: e.Follows, Brief: e.Brief, Load: e.Load, Prefer: e.Prefer, Like: e.Like})
 			if e.CrashPoint != nil {
 				plan[len(plan)-1].CrashHits = &CrashHits{Install: e.CrashPoint}
 			}

@@ -68,6 +68,8 @@ type Server struct {
 	// Start, MaxClockOffset and MaxValueSize declare limits of the system; see [cluster.Traits].
 	Start, MaxClockOffset time.Duration
 	MaxValueSize          int
+	// SurvivesDiskStall makes the default run require progress while the disk of one node hangs.
+	SurvivesDiskStall bool
 	// API is the name of the API that the client uses. It is the only value that --api accepts.
 	API string
 	// Grows is true if the type that embeds the Server implements cluster.Administered itself, so that nodes can join.
@@ -131,7 +133,8 @@ func (s *Server) Name() string { return cmp.Or(s.SystemName, s.Called) }
 // Traits implements cluster.Software.
 func (s *Server) Traits() cluster.Traits {
 	return cluster.Traits{Port: s.Port, Leader: s.Leads || s.Status != nil, Failover: s.Failover, PeerWait: s.PeerWait,
-		Start: s.Start, MaxClockOffset: s.MaxClockOffset, MaxValueSize: s.MaxValueSize}
+		Start: s.Start, MaxClockOffset: s.MaxClockOffset, MaxValueSize: s.MaxValueSize,
+		SurvivesDiskStall: s.SurvivesDiskStall}
 }
 
 // Process implements cluster.Software.

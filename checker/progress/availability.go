@@ -32,7 +32,7 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 	recovering := recoveries(evidence, a.options)
 	a.disturbed = evidence
 	a.disturbed.Faults = inStartOrder(evidence.Faults, recovering)
-	a.found.Notes = describeRecoveries(recovering, a.options)
+	a.found.Notes = append(describeRecoveries(recovering, a.options), describeStalledDisks(evidence, a.options)...)
 	healthy := healthySpans(evidence, a.options)
 	a.outages(healthy)
 	if evidence.Timeline.Final > 0 {

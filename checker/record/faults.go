@@ -86,6 +86,9 @@ type Plan struct {
 	Joint bool `json:"joint,omitempty"`
 	// Optional means that an adaptive schedule chose from this fault type but did not have to inject it. Count is 0.
 	Optional bool `json:"optional,omitempty"`
+	// MayBlock means that the fault stalls one disk and leaves a healthy majority, but that the cluster may wait for
+	// that disk. KeepsQuorum is false.
+	MayBlock bool `json:"may_block,omitempty"`
 }
 
 // An Attempt is the result of trying to inject a fault.

@@ -9,6 +9,7 @@ import (
 
 // simpler lists, for a fault, those that do a part of what it does and are easier to cause by hand.
 var simpler = map[string][]string{
+	"kill-all-stalled":       {"kill-all-syncing", "kill-all"},
 	"kill-all-syncing":       {"kill-all"},
 	"kill-all":               {"kill-leader", "kill-node"},
 	"power-off":              {"kill-all"},

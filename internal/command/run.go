@@ -53,7 +53,7 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 		t := f.app.terminal(os.Stdout)
 		printHeader(t, cmd, f.options, environment.why)
 		f.limits(t)
-		printPlan(t, f.options.Spec(f.selected).Plan(), f.options)
+		printPlan(t, f.options.Spec(f.selected).Plan(), f.options, f.selected)
 		return nil
 	}
 	if err := f.enter(cmd.Context(), environment); err != nil {

@@ -71,7 +71,7 @@ func printedFaults(items []string) (printed []string) {
 }
 
 // printPlan prints the fault schedule. For a recipe it omits the times, which only determine the order of the steps.
-func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options) {
+func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options, faults []nemesis.Fault) {
 	t.Printf("\n")
 	for _, p := range plan {
 		if o.Recipe != "" {
@@ -81,8 +81,12 @@ func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options) {
 		t.Printf("  %7.1fs to %6.1fs  %s\n", p.At.Seconds(), p.HealAt.Seconds(), faultname.Printed(p.Fault))
 	}
 	if o.Adaptive && len(o.Required) > 0 {
+		required := o.Required
+		if spec := o.Spec(faults); spec.RequiresEssentials() {
+			required = slices.Concat(required, nemesis.Without(spec.Essentials(), required...))
+		}
 		t.Wrapf("The schedule adapts to the cluster, so its times are not known in advance. It starts with %s, which "+
-			"must be tested, and injects the other faults as time allows.", strings.Join(faultname.AllPrinted(o.Required), ", "))
+			"must be tested, and injects the other faults as time allows.", strings.Join(faultname.AllPrinted(required), ", "))
 	}
 	if o.Overtime > 0 && len(plan) > 0 {
 		t.Wrapf("The run then continues for up to %s, until every fault has been tested.", format.Short(o.Overtime))

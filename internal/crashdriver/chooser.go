@@ -37,6 +37,8 @@ func newChooser(c nemesis.CrashFault, rng crashpoint.Rand) chooser {
 		return named{c}
 	case c.Repeat != nil:
 		return replayed{c.Repeat}
+	case c.Action == "stall": // stallAnyCall makes the attempts
+		return named{c}
 	}
 	return &search{coverage: c.Coverage, rng: rng}
 }

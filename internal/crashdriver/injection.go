@@ -72,6 +72,9 @@ func (driver) Install(ctx context.Context, c nemesis.CrashFault,
 	if err := r.collect(ctx, crashpoint.Load); err != nil {
 		return nil, nemesis.Skipped(err)
 	}
+	if r.choosesStall() && r.Repeat == nil {
+		return r.stallAnyCall(ctx)
+	}
 	triggers := r.Triggers(s.Cluster)
 	var record *nemesis.CrashPoint
 	var outcome nemesis.Outcome
@@ -210,6 +213,9 @@ func (r *injection) awaitHit(ctx context.Context, node string, wait time.Duratio
 // count adds a finished attempt to the coverage.
 func (r *injection) count(ctx context.Context, a crashpoint.Attempt, record *nemesis.CrashPoint) error {
 	err := r.collect(ctx, a.Trigger)
+	if r.choosesStall() { // the search has yet to cut the power at that point
+		return err
+	}
 	r.Coverage.Record(a, record.Hit)
 	counted := map[string]bool{}
 	for i, c := range record.AttemptHits() {

@@ -1,11 +1,47 @@
 package crashdriver
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"slices"
 
 	"coup/cluster/crashpoint"
 	"coup/nemesis"
 )
+
+// armedStalls is how many classes of calls stall-point arms at first. With more, it would nearly always stall the most
+// frequent call. With fewer, it would often wait for one that only a starting node makes.
+const armedStalls = 3
+
+var errNothingToStall = errors.New("the node made no file operation that could be stalled")
+
+// choosesStall reports whether the fault is stall-point.
+func (r *injection) choosesStall() bool { return r.Action == "stall" && r.Pattern == "" }
+
+// stallAnyCall stalls a call from a few random classes or, if the node makes none of those, its next call.
+func (r *injection) stallAnyCall(ctx context.Context) (nemesis.Installed, nemesis.Outcome) {
+	classes := slices.DeleteFunc(r.Coverage.Summary().SeenNow,
+		func(class string) bool { return crashpoint.OpOf(class) == crashpoint.Log })
+	classes = nemesis.Shuffled(classes, r.scene.Rand)
+	r.node = cmp.Or(r.subject(crashpoint.Load), r.order[0])
+	for _, armed := range [][]string{classes[:min(armedStalls, len(classes))], classes} {
+		a := crashpoint.Attempt{Trigger: crashpoint.Load, Plan: crashpoint.Plan{Points: map[string]crashpoint.Mode{}}}
+		for _, class := range armed {
+			a.Plan.Points[class] = crashpoint.Stall
+		}
+		var outcome nemesis.Outcome
+		record, err := r.attempt(ctx, a, func(hit *nemesis.CrashPoint) { outcome = r.act(ctx, hit) })
+		switch {
+		case record.Hit != nil:
+			outcome.CrashPoint = record
+			return r, outcome.Unless(err)
+		case err != nil: // the node may still be armed, and healing releases a call that it has stalled since
+			return stalledCall{r.Executor, r.points, r.node}, nemesis.Outcome{Targets: []string{r.node}}.Unless(err)
+		}
+	}
+	return nil, nemesis.Skipped(errNothingToStall)
+}
 
 // A stalledCall is a file operation that a node's disk is blocking.
 type stalledCall struct {

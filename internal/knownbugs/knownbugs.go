@@ -34,6 +34,8 @@ type Bug struct {
 	// failure with the same link, which can also name the cause. Without either, a default run is matched by checker.
 	Signatures []string `toml:"signatures"`
 	Listed     bool     `toml:"listed"`
+	// Note is a part of the note with which a default run reports the bug, if that is not a failure there.
+	Note string `toml:"note"`
 
 	Run     string `toml:"run"`     // the arguments of "coup run" that show the bug
 	Control string `toml:"control"` // the arguments of a similar run that must not show it

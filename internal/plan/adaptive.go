@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -19,8 +20,8 @@ const (
 	overtimeFailovers = 5
 )
 
-// adapt selects the adaptive schedule. The run must test the named faults and one that forces a failover; the others
-// are injected as time allows.
+// adapt selects the adaptive schedule. The run must test the named faults and one that forces a failover. Unless it
+// is shorter than the default, it must also test the essentials. The other faults are injected as time allows.
 func (p *Plan) adapt(r Request) error {
 	if err := schedule.CheckStrategies(systems.Strategies(r.System), systems.Faults(r.System)); err != nil {
 		return &runner.OptionError{Option: "system", Problem: err.Error()}
@@ -34,6 +35,13 @@ func (p *Plan) adapt(r Request) error {
 	})
 	p.Possible = p.Faults
 	o.Adaptive, o.Bursts, o.Required = true, !r.Chosen.Rate, schedule.Required(p.Faults, r.Selection.Named)
+	o.EssentialsFrom = max(cmp.Or(r.DefaultDuration, runner.Defaults().Duration), durationFailovers*failover)
+	o.MayBlock = nil
+	for _, f := range p.Faults {
+		if f.Stalls() && !r.Selection.Named(f) && !r.System.Traits().SurvivesDiskStall {
+			o.MayBlock = append(o.MayBlock, f.Name)
+		}
+	}
 	if !r.Chosen.Duration {
 		o.Duration = max(o.Duration, durationFailovers*failover)
 	}

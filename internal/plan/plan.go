@@ -5,6 +5,7 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"coup/cluster"
 	"coup/internal/runner"
@@ -21,6 +22,8 @@ type Request struct {
 	// IfPossible lists further faults for a fixed schedule. One that the cluster does not support is skipped.
 	IfPossible []nemesis.Fault
 	Chosen     Chosen
+	// DefaultDuration is the duration of a run for which the user chooses none. 0 means that of runner.Defaults.
+	DefaultDuration time.Duration
 }
 
 // Chosen says which options the user has set. Planning adjusts only the others.

@@ -102,3 +102,37 @@ func TestAnInvalidStrategyIsRefused(t *testing.T) {
 	_, err := Make(r)
 	require.ErrorContains(t, err, `"mine" has no first move`)
 }
+
+func TestTheEssentialsAreRequiredFromTheDefaultLengthOn(t *testing.T) {
+	for _, c := range []struct {
+		duration, usual, failover time.Duration
+		want                      bool
+	}{
+		{time.Minute, 0, 0, true}, {59 * time.Second, 0, 0, false}, {30 * time.Second, 30 * time.Second, 0, true},
+		{time.Minute, 0, 10 * time.Second, false}, {150 * time.Second, 0, 10 * time.Second, true},
+	} {
+		r := request(t, "default")
+		r.Options.Duration, r.Chosen.Duration, r.DefaultDuration = c.duration, true, c.usual
+		r.System.(*systems.Server).Failover = c.failover
+		p, err := Make(r)
+		require.NoError(t, err)
+		require.Equal(t, c.want, p.Options.Spec(p.Faults).RequiresEssentials(), "%+v", c)
+	}
+}
+
+func TestAStallMayBlockUnlessItIsNamedOrTheSystemSurvivesIt(t *testing.T) {
+	mayBlock := func(faults string, survives bool) []string {
+		r := request(t, faults)
+		server := r.System.(*systems.Server)
+		server.SurvivesDiskStall = survives
+		r.Cluster = memory.New(cluster.Options{Nodes: 3, Software: server}, time.Millisecond, nil)
+		p, err := Make(r)
+		require.NoError(t, err)
+		require.Contains(t, p.Options.Faults, "stall-leader")
+		return p.Options.MayBlock
+	}
+	require.Equal(t, []string{"stall-leader", "stall-point"}, mayBlock("default", false))
+	require.Equal(t, []string{"stall-point"}, mayBlock("default,stall-leader", false))
+	require.Empty(t, mayBlock("default", true))
+	require.Empty(t, mayBlock("stall-leader", false))
+}

@@ -82,7 +82,8 @@ func (v *verifier) failpointsSet(class string) {
 	for _, node := range slices.Sorted(maps.Keys(v.Failpoints)) {
 		r := v.Failpoints[node]
 		switch {
-		case v.name() == "slow-fsync" && (r.Disk.Faults == (cluster.DiskFaults{}) || r.Disk.Counts.SyncsDelayed == 0):
+		case (v.name() == "slow-fsync" || v.name() == "stall-leader") &&
+			(r.Disk.Faults == (cluster.DiskFaults{}) || r.Disk.Counts.SyncsDelayed == 0):
 			v.contradict("the disk of %s is recorded as slow, but delayed %d fsyncs", node, r.Disk.Counts.SyncsDelayed)
 		case class == nemesis.ClassMessages && r.Messages.Faults == (cluster.MessageFaults{}):
 			v.contradict("messages of %s should have faults, but it reports none", node)

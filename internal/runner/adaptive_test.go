@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -306,4 +307,76 @@ func TestFaultIDsContinueAfterTheFirstStart(t *testing.T) {
 	require.Equal(t, 5, recorded.faults[0].ID)
 	require.Equal(t, 3*time.Second, l.timeline.Formed)
 	require.Greater(t, l.timeline.Load, l.timeline.Formed)
+}
+
+var essentialFaults = []string{"kill-leader", "isolate-leader", "kill-all-syncing", nemesis.ConcurrentReconfig}
+
+// Catches a slow machine on which the run passes after fewer kinds of faults, instead of taking longer.
+func TestTheEssentialsComeFirstAndOutlastTheDuration(t *testing.T) {
+	for _, required := range []bool{true, false} {
+		a := newAdaptiveTest(slices.Concat([]string{"pause-leader", "split"}, essentialFaults)...)
+		a.failover, a.options.Duration, a.options.EssentialsFrom = 8*time.Second, 10*time.Second, time.Minute
+		want := essentialFaults[:1]
+		if required {
+			a.options.EssentialsFrom, want = a.options.Duration, essentialFaults
+		}
+		evidence, report := a.play(t)
+		require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
+		var got []string
+		for _, f := range evidence.Faults {
+			got = append(got, f.Name)
+		}
+		require.Equal(t, want, got)
+	}
+}
+
+func TestARunWithoutAnEssentialIsInconclusive(t *testing.T) {
+	for name, c := range map[string]struct {
+		from   time.Duration
+		misses int
+		want   checker.Verdict
+	}{
+		"never proven":      {40 * time.Second, 1000, checker.Inconclusive},
+		"proven at a retry": {40 * time.Second, 2, checker.Pass},
+		"a short run":       {time.Minute, 1000, checker.Pass},
+	} {
+		a := newAdaptiveTest(essentialFaults...)
+		a.options.EssentialsFrom = c.from
+		a.outcome = func(fault string, attempt int) nemesis.Result {
+			if fault == nemesis.ConcurrentReconfig && attempt <= c.misses {
+				return nemesis.ResultIndeterminate
+			}
+			return nemesis.ResultInstalled
+		}
+		_, report := a.play(t)
+		require.Equal(t, c.want, report.Verdict, "%s: %v", name, report.Reasons)
+		if c.want != checker.Pass {
+			require.Contains(t, report.Reasons[0].Text, "--faults default,-concurrent-reconfig")
+		}
+	}
+}
+
+// Catches a default run that accuses a system of waiting for its disk, and one that keeps quiet about it.
+func TestWaitingForAStalledDiskIsOnlyANoteUnlessProgressIsRequired(t *testing.T) {
+	for _, c := range []struct{ waits, mayBlock bool }{{true, true}, {true, false}, {false, true}} {
+		a := newAdaptiveTest("kill-leader", "stall-leader")
+		a.options.Duration = 15 * time.Second
+		if c.mayBlock {
+			a.options.MayBlock = []string{"stall-leader"}
+		}
+		a.outcome = func(fault string, _ int) nemesis.Result {
+			if a.failover = 500 * time.Millisecond; fault == "stall-leader" && c.waits {
+				a.failover = time.Hour
+			}
+			return nemesis.ResultInstalled
+		}
+		_, report := a.play(t)
+		want := checker.Pass
+		if !c.mayBlock {
+			want = checker.Unavailable
+		}
+		require.Equal(t, want, report.Verdict, "%+v: %v", c, report.Reasons)
+		noted := slices.ContainsFunc(report.Scope.Notes, func(n string) bool { return strings.Contains(n, "stalled disk") })
+		require.Equal(t, c.waits && c.mayBlock, noted, "%+v: %v", c, report.Scope.Notes)
+	}
 }

@@ -237,7 +237,8 @@ func targetChoices(p nemesis.Planned) *rand.Rand {
 func (s *injector) install(l *lane, fault nemesis.Fault, planned nemesis.Planned) {
 	var installed nemesis.Installed
 	event := nemesis.Event{ID: planned.ID, Fault: planned.Fault, Kind: nemesis.KindOf(fault), Seed: &planned.Seed,
-		Phase: nemesis.Install, Follows: planned.Follows, Brief: planned.Brief, Load: planned.Load, Like: planned.Like}
+		Phase: nemesis.Install, Follows: planned.Follows, Brief: planned.Brief, Load: planned.Load, Like: planned.Like,
+		Prefer: planned.Prefer}
 	if !slices.ContainsFunc(s.lanes, func(other *lane) bool { return other.Busy }) {
 		s.listener.injecting()
 	}

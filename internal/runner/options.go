@@ -54,6 +54,12 @@ type Options struct {
 	Bursts bool `json:"bursts,omitempty"`
 	// Required names the faults that an adaptive run must test. It injects the other Faults as time allows.
 	Required []string `json:"required,omitempty"`
+	// EssentialsFrom is the Duration from which an adaptive run must also test the essential faults. 0 means never.
+	EssentialsFrom time.Duration `json:"essentials_from_ns,omitempty"`
+	// Continues makes an adaptive run omit the essentials and the opening, as the later windows of a soak do.
+	Continues bool `json:"continues,omitempty"`
+	// MayBlock names the faults that stall a disk, and during which the cluster need not make progress.
+	MayBlock []string `json:"may_block,omitempty"`
 	// Overlap gives each fault class its own schedule, so that faults of different classes overlap.
 	Overlap   bool          `json:"overlap,omitempty"`
 	Interval  time.Duration `json:"interval_ns"` // mean time from one fault to the next
@@ -138,7 +144,8 @@ func (o Options) Spec(faults []nemesis.Fault) schedule.Spec {
 		Reproduce: o.Reproduce, Repeated: o.Repeated,
 		Recipe: o.Recipe, Overlap: o.Overlap, Interval: o.Interval, Window: o.Window,
 		Adaptive: o.Adaptive, Required: o.Required, Bursts: o.Bursts, MaxLeadership: o.MaxReign,
-		Shuffle: o.Environment == simulatedEnvironment,
+		EssentialsFrom: o.EssentialsFrom, MayBlock: o.MayBlock, Continues: o.Continues,
+		Shuffle: o.Environment == simulatedEnvironment || o.Continues,
 	}
 }
 
@@ -205,6 +212,8 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 		return refuse("duration", "%v: it must be from %v to %v", o.Duration, minDuration, maxDuration)
 	case o.Overtime < 0 || o.Overtime > maxDuration:
 		return refuse("overtime", "%v: it must be from 0 to %v", o.Overtime, maxDuration)
+	case o.EssentialsFrom < 0 || o.EssentialsFrom > maxDuration:
+		return refuse("duration", "the default of %v is not from 0 to %v", o.EssentialsFrom, maxDuration)
 	case o.WarmUp < 0:
 		return refuse("warm-up", "%v: it cannot be negative", o.WarmUp)
 	case o.WarmUp >= o.Duration:

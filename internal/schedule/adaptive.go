@@ -13,16 +13,18 @@ import (
 	"coup/nemesis/strategy"
 )
 
-// adaptive chooses each fault while the run goes on. It first tests the required faults, and then plays episodes of the
-// strategies.
+// adaptive chooses each fault while the run goes on. It first tests the required faults and the essentials, and then
+// plays episodes of the strategies.
 type adaptive struct {
 	pacer
 	rotation *rotation
 	required []string // faults that must still be tested
+	duties   duties
 	lastID   int
 	tour     tour
 
 	turn         *turn // the strategy of the current episode; nil for a required fault
+	duty         *duty // what the current episode is for, if it is for an essential
 	episodeBegan time.Duration
 	moves        []strategy.Move // the rest of the episode
 	inEpisode    bool            // its first move has been made
@@ -58,7 +60,7 @@ func Required(faults []nemesis.Fault, named func(nemesis.Fault) bool) (required 
 func newAdaptive(spec Spec, run Run) *adaptive {
 	a := &adaptive{pacer: newPacer(spec, run), required: slices.Clone(spec.Required), misses: map[string]int{},
 		rotation: newRotation(random.Stream(spec.Seed, "adaptive schedule"), withBuiltIn(run.Strategies, spec), spec),
-		tour:     newTour(spec, run)}
+		tour:     newTour(spec, run), duties: newDuties(spec)}
 	if spec.Shuffle {
 		a.rotation.shuffle()
 	}
@@ -107,7 +109,8 @@ func (a *adaptive) nextMove(now time.Duration) (wake time.Duration) {
 		return a.cued + move.Delay
 	}
 	a.lastID++
-	entry := nemesis.Planned{ID: a.lastID, Seed: a.spec.Seed, Fault: move.Fault, At: now - a.start, HealAt: now - a.start}
+	entry := nemesis.Planned{ID: a.lastID, Seed: a.spec.Seed, Fault: move.Fault, At: now - a.start, HealAt: now - a.start,
+		Prefer: move.Prefer}
 	if !move.Hold.Tested {
 		entry.Brief, entry.Load = true, string(cmp.Or(move.Load, strategy.Steady))
 	}
@@ -123,7 +126,7 @@ func (a *adaptive) nextMove(now time.Duration) (wake time.Duration) {
 func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 	elapsed := now - a.start
 	switch limit := a.spec.MaxLeadership; {
-	case now >= a.end() && len(a.required) == 0, a.previous.ID != 0 && (!a.recovered(now) || a.starved(now)):
+	case now >= a.end() && !a.owes(), a.previous.ID != 0 && (!a.recovered(now) || a.starved(now)):
 		return nil
 	case limit > 0 && a.status.SelfExits == 0 && elapsed < min(a.spec.WarmUp+limit, a.spec.Duration/2):
 		return nil // faults come so often that no later leader may last until it exits by itself
@@ -131,7 +134,8 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 	if a.turn != nil {
 		a.turn.spent += (now - a.episodeBegan).Seconds() / a.turn.Share
 	}
-	a.turn, a.episodeBegan = nil, now
+	duty := a.nextDuty(now)
+	a.turn, a.duty, a.episodeBegan = nil, nil, now
 	// A required fault that keeps missing alternates with the other faults, so that it does not take all the time.
 	if len(a.required) > 0 && (a.previous.Fault != a.required[0] || now >= a.end()) {
 		fault := a.required[0]
@@ -140,20 +144,26 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 			Hold: strategy.Hold{AtLeast: time.Duration(a.misses[fault]) * a.failover, Tested: true}}}
 	}
 	var first strategy.Move
-	if a.turn, first = a.rotation.next(elapsed, a.spec.Duration-elapsed); a.turn == nil {
+	opening := a.rotation.opens()
+	if duty != nil {
+		a.duties.attempt(duty)
+		a.turn, first = a.rotation.take(duty.fault)
+		if a.duty, first.Hold.Tested = duty, duty.held; a.turn == nil || a.isOwn(a.turn) {
+			return []strategy.Move{first}
+		}
+	} else if a.turn, first = a.rotation.next(elapsed, a.spec.Duration-elapsed); a.turn == nil {
 		return nil
 	}
 	dice := strategy.Dice{Rand: random.Stream(a.spec.Seed, fmt.Sprint("episode ", len(a.lane.plan))),
-		Failover: a.failover, Elapsed: elapsed}
+		Failover: a.failover, Elapsed: elapsed, Opening: opening}
 	moves, err := a.turn.play(dice, first)
 	if err != nil {
 		a.run.Fail("The strategy %q failed: %v.", a.turn.Name, err)
 	}
 	// A built-in strategy means the built-in fault, even if a custom one has taken its name.
-	own := slices.ContainsFunc(a.run.Strategies, func(s strategy.Strategy) bool { return s.Name == a.turn.Name })
 	missing := func(m strategy.Move) bool {
 		f := a.faults[m.Fault]
-		return f.Name == "" || f.Custom() && !own && m.Fault != first.Fault
+		return f.Name == "" || f.Custom() && !a.isOwn(a.turn) && m.Fault != first.Fault
 	}
 	if i := slices.IndexFunc(moves, missing); i >= 0 {
 		a.unavailable = append(nemesis.Without(a.unavailable, moves[i].Fault), moves[i].Fault)
@@ -162,10 +172,33 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 	return moves
 }
 
+// isOwn reports whether a strategy comes from the system under test.
+func (a *adaptive) isOwn(t *turn) bool {
+	return slices.ContainsFunc(a.run.Strategies, func(s strategy.Strategy) bool { return s.Name == t.Name })
+}
+
+// owes reports whether the run must go on past its duration.
+func (a *adaptive) owes() bool {
+	return len(a.required) > 0 || a.spec.RequiresEssentials() && a.duties.open() != nil
+}
+
+// nextDuty returns the essential that the next episode should test, if any. One that keeps missing alternates with
+// other faults. A run that does not require it starts no episode for it that would outlast the run.
+func (a *adaptive) nextDuty(now time.Duration) *duty {
+	d := a.duties.open()
+	switch {
+	case d == nil || d == a.duty && now < a.end():
+		return nil
+	case !a.spec.RequiresEssentials() && now+a.rotation.length(d.fault) > a.end():
+		return nil
+	}
+	return d
+}
+
 // starved reports whether clients need more time without a fault. That time is at most as long as the last episode was.
 func (a *adaptive) starved(now time.Duration) bool {
-	return a.reachesShare && now-a.progress.since < a.progress.since-a.episodeBegan &&
-		float64(a.ok) < minSuccessShare*float64(a.all)
+	return a.reachesShare && now-a.start >= min(successShareFrom, a.spec.Duration/3) &&
+		now-a.progress.since < a.progress.since-a.episodeBegan && float64(a.ok) < minSuccessShare*float64(a.all)
 }
 
 // Injected implements Schedule. A fault without a proven effect ends its episode.
@@ -180,6 +213,7 @@ func (a *adaptive) Injected(l *Lane, e nemesis.Event, waited time.Duration) {
 		}
 		return
 	}
+	a.duties.missed(e.Fault, e.Reason)
 	if a.moves = nil; e.Reason == nemesis.ErrNoLeader.Error() {
 		return
 	}
@@ -198,6 +232,13 @@ func (a *adaptive) HealAt(l *Lane, now time.Duration) time.Duration {
 // node if the leader is unknown.
 func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
 	a.pacer.Healed(l, install, heal)
+	switch {
+	case len(a.duties) == 0 || install.Result != nemesis.ResultInstalled || install.Custom():
+	case report.Missed(install, a.observations):
+		a.duties.missed(install.Fault, "it hit a node that was not the leader")
+	default:
+		a.duties.tested(install.Fault, a.hold.Tested)
+	}
 	if !a.hold.Tested || !slices.Contains(a.required, install.Fault) {
 		return
 	}
@@ -213,12 +254,12 @@ func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
 // Polled implements Schedule.
 func (a *adaptive) Polled(s Status) {
 	a.pacer.Polled(s)
-	if len(a.required) > 0 {
+	if len(a.required) > 0 || slices.ContainsFunc(a.duties, func(d *duty) bool { return d.held }) {
 		a.observations = append(a.observations, s.Changes...)
 	}
 }
 
 // Over implements Schedule. The workload outlasts its duration for an active fault, and for the required ones.
 func (a *adaptive) Over(now time.Duration, expired bool) bool {
-	return expired && a.lane.Idle() && (len(a.required) == 0 || now >= a.end()+a.spec.Overtime)
+	return expired && a.lane.Idle() && (!a.owes() || now >= a.end()+a.spec.Overtime)
 }

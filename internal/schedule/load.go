@@ -13,6 +13,7 @@ type loadShape struct {
 	mayChangeRate bool // the user has not chosen the rate
 
 	burst, lull bool
+	lullFollows bool          // the current move has begun with a burst
 	focusUntil  time.Duration // when the focus ends at the latest; 0 if there is none
 }
 
@@ -20,6 +21,7 @@ type loadShape struct {
 func (s *loadShape) set(load strategy.Load, focusLimit time.Duration) {
 	s.setRate(&s.burst, load == strategy.Burst, workload.BurstBegan, workload.BurstEnded)
 	s.setRate(&s.lull, load == strategy.Lull, workload.LullBegan, workload.LullEnded)
+	s.lullFollows = load == strategy.Burst
 	s.endFocusAt(workload.Never)
 	if load == strategy.Focus {
 		s.focusUntil = focusLimit
@@ -27,8 +29,12 @@ func (s *loadShape) set(load strategy.Load, focusLimit time.Duration) {
 	}
 }
 
-// healed lets a focus end soon after its fault.
+// healed lets a focus end soon after its fault. A lull follows a burst, because the next snapshot would replace the one
+// that the burst has brought about before a follow-up could test it.
 func (s *loadShape) healed(now time.Duration) {
+	if s.lullFollows {
+		s.setRate(&s.lull, true, workload.LullBegan, workload.LullEnded)
+	}
 	s.focusUntil = min(s.focusUntil, now+focusAfterHealing)
 }
 

@@ -73,7 +73,7 @@ func (p *pacer) next(now time.Duration) (*Step, time.Duration) {
 	if entry == nil {
 		return nil, at
 	}
-	f := p.faults[entry.Fault].As(*entry)
+	f := p.faults[entry.Fault].As(*entry).AimedAt(entry.Prefer)
 	if f.Class == nemesis.ClassDisk && p.plans[f.Name].Optional {
 		f = f.Within(diskPatience + p.run.Traits.Restart(p.spec.Nodes) + p.run.Traits.Failover)
 	}
@@ -107,7 +107,8 @@ func (p *pacer) Injected(l *Lane, e nemesis.Event, _ time.Duration) {
 // held until clients make progress, or until the availability checker would report that they did not.
 func (p *pacer) healAt(earliest, now time.Duration) time.Duration {
 	satisfied := p.progress.writes >= p.hold.Writes && (p.tested || !p.hold.Tested)
-	cutShort := !p.hold.Tested && now >= p.end() && now < p.progress.since
+	// A stall that ended with the run would be reported as one that the cluster has waited for.
+	cutShort := !p.hold.Tested && now >= p.end() && now < p.progress.since && !p.faults[p.window.Fault].Stalls()
 	switch {
 	case now < earliest || satisfied || cutShort:
 		return earliest

@@ -12,7 +12,8 @@ import (
 )
 
 // A rotation divides a run's time among the strategies by their shares, and a strategy's episodes among its first
-// moves.
+// moves. It begins with an opening, which tries the most productive moves once each. Most bugs show at the first or
+// second try of the right move, and shares alone would let a few slow episodes crowd the others out of a short run.
 type rotation struct {
 	random   *rand.Rand
 	turns    []*turn
@@ -24,23 +25,37 @@ type turn struct {
 	strategy.Strategy
 	spent float64 // seconds, divided by the share
 	deck  []move  // first moves that are still to come before any repeats
+
+	opening int     // how many moves at the top of the deck belong to the opening
+	cost    float64 // the expected addition to spent for one episode
 }
 
 func newRotation(rng *rand.Rand, strategies []strategy.Strategy, spec Spec) *rotation {
 	r, faults := &rotation{random: rng, episodes: map[string]int{}}, spec.ByName()
 	for _, s := range withUnlistedFaults(strategies, spec.Faults) {
 		listed := s.First
+		var distinct []move
 		s.First, s.Share, s.Length = nil, cmp.Or(s.Share, defaultShare), cmp.Or(s.Length, defaultLength)
 		for _, m := range listed {
 			if f, ok := faults[m.Fault]; ok && spec.Nodes >= s.MinNodes {
 				s.First = append(s.First, slices.Repeat([]move{m}, max(m.Weight, 1)*nemesis.Slots(f))...)
+				distinct = append(distinct, m)
 			}
 		}
 		// Strategies with long episodes start later, so that a short run has time for many short ones.
-		t := &turn{Strategy: s, spent: (1 - startJitter + startJitter*rng.Float64()) * s.Length.Seconds() / s.Share}
+		t := &turn{Strategy: s, cost: (1 - startJitter + startJitter*rng.Float64()) * s.Length.Seconds() / s.Share}
+		t.spent, t.opening = t.cost, min(max(cmp.Or(s.Opening, 1), 0), len(distinct))
 		t.deal(rng)
-		if i := slices.IndexFunc(t.deck, func(m move) bool { return m == listed[0] }); i >= 0 && s.Name != fallback {
-			t.deck[0], t.deck[i] = t.deck[i], t.deck[0]
+		inOrder := max(t.opening, min(1, len(distinct)))
+		if spec.Shuffle { // many short runs must not all start alike
+			inOrder = min(1, inOrder)
+			if s.Name == fallback {
+				inOrder = 0
+			}
+		}
+		for to, m := range distinct[:inOrder] {
+			from := to + slices.Index(t.deck[to:], m)
+			t.deck[to], t.deck[from] = t.deck[from], t.deck[to]
 		}
 		r.turns = append(r.turns, t)
 	}
@@ -88,24 +103,34 @@ func (t *turn) play(d dice, first move) (moves []move, err error) {
 	return t.Episode(d, first), nil
 }
 
-// shuffle makes the strategies start in a random order.
+// shuffle makes the strategies start in a random order, without an opening.
 func (r *rotation) shuffle() {
 	for _, t := range r.turns {
-		t.spent = r.random.Float64() * shuffleRange
+		t.spent, t.opening = r.random.Float64()*shuffleRange, 0
 	}
 }
 
-// next returns the strategy that is furthest behind its share, and its next first move. It returns nil if no fault is
-// left. A strategy that has had no episode yet gets a last call when the time left is about to become too short for
-// one.
+// opens reports whether the opening is still going on.
+func (r *rotation) opens() bool {
+	return slices.ContainsFunc(r.turns, func(t *turn) bool { return t.opening > 0 })
+}
+
+// next returns the next strategy of the opening, or else the one that is furthest behind its share, and its next first
+// move. It returns nil if no fault is left. A strategy that has had no episode yet gets a last call when the time left
+// is about to become too short for one.
 func (r *rotation) next(elapsed, left time.Duration) (*turn, move) {
 	r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return len(t.First) == 0 })
 	if len(r.turns) == 0 {
 		return nil, move{}
 	}
 	t := slices.MinFunc(r.turns, func(a, b *turn) int { return cmp.Compare(a.spent, b.spent) })
+	if r.opens() {
+		rank := func(t *turn) float64 { return float64(1+r.episodes[t.Name]) * t.cost }
+		t = slices.MinFunc(slices.DeleteFunc(slices.Clone(r.turns), func(t *turn) bool { return t.opening == 0 }),
+			func(a, b *turn) int { return cmp.Compare(rank(a), rank(b)) })
+	}
 	lastCall := slices.DeleteFunc(slices.Clone(r.turns), func(t *turn) bool {
-		return r.episodes[t.Name] > 0 || left >= t.Length || elapsed+left < lastCallFrom*t.Length
+		return r.episodes[t.Name] > 0 || t.Opening < 0 || left >= t.Length || elapsed+left < lastCallFrom*t.Length
 	})
 	if len(lastCall) > 0 {
 		t = slices.MaxFunc(lastCall, func(a, b *turn) int { return cmp.Compare(a.Share, b.Share) })
@@ -114,15 +139,56 @@ func (r *rotation) next(elapsed, left time.Duration) (*turn, move) {
 		t.deal(r.random)
 	}
 	first := t.deck[0]
-	t.deck = t.deck[1:]
+	t.remove(0)
 	r.episodes[t.Name]++
 	return t, first
+}
+
+// remove takes a move out of the deck.
+func (t *turn) remove(i int) {
+	if t.deck = slices.Delete(t.deck, i, i+1); i < t.opening {
+		t.opening--
+	}
+}
+
+// find returns the first strategy that starts episodes with a fault, and that move. Without one it returns nil and a
+// plain move.
+func (r *rotation) find(fault string) (*turn, move) {
+	for _, t := range r.turns {
+		if i := slices.IndexFunc(t.First, func(m move) bool { return m.Fault == fault }); i >= 0 {
+			return t, t.First[i]
+		}
+	}
+	return nil, move{Fault: fault}
+}
+
+// take is like find, but counts the move as played out of turn.
+func (r *rotation) take(fault string) (*turn, move) {
+	t, first := r.find(fault)
+	if t != nil {
+		if i := slices.Index(t.deck, first); i >= 0 {
+			t.remove(i)
+		}
+		r.episodes[t.Name]++
+	}
+	return t, first
+}
+
+// length returns roughly how long an episode takes that starts with a fault.
+func (r *rotation) length(fault string) time.Duration {
+	if t, _ := r.find(fault); t != nil {
+		return t.Length
+	}
+	return defaultLength
 }
 
 // drop takes a fault out of the rotation.
 func (r *rotation) drop(fault string) {
 	is := func(m move) bool { return m.Fault == fault }
 	for _, t := range r.turns {
-		t.First, t.deck = slices.DeleteFunc(t.First, is), slices.DeleteFunc(t.deck, is)
+		t.First = slices.DeleteFunc(t.First, is)
+		for i := slices.IndexFunc(t.deck, is); i >= 0; i = slices.IndexFunc(t.deck, is) {
+			t.remove(i)
+		}
 	}
 }

@@ -79,3 +79,31 @@ func TestALongEpisodeStartsBeforeTheRunEndsUnlessTheRunIsShort(t *testing.T) {
 	require.Equal(t, "reconfiguration", next(55*time.Second, 5*time.Second))
 	require.Equal(t, "failover", next(15*time.Second, 5*time.Second))
 }
+
+// Catches a strategy with a large share that repeats its moves while another has had no episode.
+func TestTheOpeningPlaysNoMoveTwice(t *testing.T) {
+	r := newRotation(random.Stream(1, "test"), builtIn, defaultSpec(t, 5))
+	_, taken := r.take("isolate-leader")
+	played := []string{taken.Fault}
+	for r.opens() {
+		turn, first := r.next(0, time.Hour)
+		require.NotContains(t, played, first.Fault)
+		require.GreaterOrEqual(t, turn.Opening, 0, turn.Name)
+		played = append(played, first.Fault)
+	}
+	require.Subset(t, played, []string{"rewind-leader", "fail-fsync", "kill-voters", "stall-leader", "split"})
+}
+
+func TestTheEssentialsAreThoseThatTheRunHas(t *testing.T) {
+	for list, want := range map[string][]string{
+		"default":             {"isolate-leader", "kill-all-syncing", "concurrent-reconfig"},
+		"default,-disk":       {"isolate-leader", "kill-all", "concurrent-reconfig"},
+		"default,-membership": {"isolate-leader", "kill-all-syncing"},
+		"crash-point":         nil,
+	} {
+		faults, err := nemesis.Parse(list)
+		require.NoError(t, err)
+		require.Equal(t, want, Spec{Faults: faults}.Essentials(), list)
+		require.Empty(t, Spec{Faults: faults, Continues: true}.Essentials(), list)
+	}
+}

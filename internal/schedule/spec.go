@@ -34,6 +34,11 @@ type Spec struct {
 	Adaptive bool
 	Required []string // the faults that an adaptive schedule must test
 	Bursts   bool     // an adaptive schedule may change the rate
+	// EssentialsFrom is the Duration from which an adaptive schedule must also test its essentials. 0 means never.
+	EssentialsFrom time.Duration
+	MayBlock       []string // the faults that stall a disk, and during which the cluster need not make progress
+	// Continues means that an earlier run on the same cluster has had the essentials. It should be used with Shuffle.
+	Continues bool
 	// Shuffle starts the strategies in a random order. A search of many short runs needs that, because none of its runs
 	// would otherwise reach the strategies with long episodes.
 	Shuffle bool
@@ -77,6 +82,9 @@ func (s Spec) Requirements() []checker.Plan {
 	for _, f := range s.Faults {
 		p := checker.Plan{Fault: f.Name, Count: counts[f.Name], Joint: f.CountsJoint,
 			KeepsQuorum: f.KeepsQuorum && !s.Background && s.Nodes >= 3}
+		if p.KeepsQuorum && slices.Contains(s.MayBlock, f.Name) {
+			p.KeepsQuorum, p.MayBlock = false, true
+		}
 		if s.Adaptive && s.Recorded == nil && slices.Contains(s.Required, f.Name) {
 			p.Count = 1
 		} else {

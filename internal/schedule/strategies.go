@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"coup/nemesis"
 	"coup/nemesis/strategy"
 )
 
@@ -20,19 +21,28 @@ var failoverFaults = []string{"kill-leader", "isolate-leader", "kill-all"}
 // fallback names the strategy that gets all faults which no other strategy has.
 const fallback = "other"
 
+// auditTime is how long clients get to read from a node that has caught up.
+const auditTime = 800 * time.Millisecond
+
 // builtIn holds the strategies of the default run. They rely only on what replicated systems have in common. A fault
 // also joins the strategy that its field Strategy names.
 var builtIn = []strategy.Strategy{
 	{
-		Name: "failover", Share: 30, Length: 2 * time.Second,
-		First: []move{{Fault: "pause-isolated-leader"}, {Fault: "pause-leader"}, {Fault: "isolate-leader"},
+		Name: "failover", Share: 30, Length: 2 * time.Second, Opening: 4,
+		First: []move{{Fault: "pause-isolated-leader"}, {Fault: "isolate-leader"},
 			// A quick failover must not end the partition before the kill.
 			{Fault: "kill-isolated-leader", Load: strategy.Focus, Hold: hold{AtLeast: 450 * time.Millisecond, Writes: 1}},
-			{Fault: "rewind-leader"}},
+			{Fault: "rewind-leader"}, {Fault: "pause-leader"}},
 		Episode: func(d dice, first move) []move {
 			// Healing as soon as the next leader commits lets the old one act on requests and leases that are still valid.
 			first.Hold = cmp.Or(first.Hold, hold{Writes: strategy.Pick(d, 1, 4, 12)})
-			return append([]move{first}, strategy.Pick(d, nil, killAgain(d), killAgain(d), hitNewLeader(d))...)
+			switch {
+			case !d.Opening:
+				return append([]move{first}, strategy.Pick(d, nil, killAgain(d), killAgain(d), hitNewLeader(d))...)
+			case first.Load == strategy.Focus || first.Hold.Tested: // these leave the most conflicting entries behind
+				return restartTwice(d, first)
+			}
+			return []move{first}
 		},
 	},
 	{
@@ -40,6 +50,9 @@ var builtIn = []strategy.Strategy{
 		First: []move{{Fault: "kill-all-syncing"}, {Fault: "kill-all"}},
 		Episode: func(d dice, first move) []move {
 			again := []move{{Fault: "kill-all", After: strategy.WhenServing, Delay: d.UpTo(200 * time.Millisecond)}}
+			if d.Opening {
+				return append([]move{first}, again...)
+			}
 			return slices.Concat([]move{first}, again, strategy.Pick(d, nil, again, hitNewLeader(d), killRecovering(d)))
 		},
 	},
@@ -53,9 +66,13 @@ var builtIn = []strategy.Strategy{
 			first.Hold = hold{AtLeast: 5*time.Second + time.Duration(4*growth*float64(time.Second)),
 				Backlog: 700 + int(2500*growth), Writes: 1}
 			// A restart would repair what is wrong only in memory, so clients need time to read the keys that the node
-			// missed. But its next snapshot would repair what is wrong only on disk, so half of the episodes do not wait.
+			// missed. But a background task may repair what is wrong only on disk, so half of the episodes do not wait.
 			again := killAgain(d)
-			again[0].Delay += strategy.Pick(d, 0, 800*time.Millisecond)
+			if d.Opening {
+				first.Prefer, again[0].Delay = nemesis.RoleFollower, again[0].Delay+auditTime
+				return append([]move{first}, again...)
+			}
+			again[0].Delay += strategy.Pick(d, 0, auditTime)
 			return slices.Concat([]move{first}, again, strategy.Pick(d, nil, killAgain(d), killRecovering(d)))
 		},
 	},
@@ -69,7 +86,8 @@ var builtIn = []strategy.Strategy{
 	},
 	{Name: "forgotten vote", Share: 7, Length: 2500 * time.Millisecond, First: []move{{Fault: "kill-voters"}}},
 	{
-		Name: "short leaderships", Share: 5, Length: 3 * time.Second, First: []move{{Fault: "leader-churn"}},
+		Name: "short leaderships", Share: 5, Length: 3 * time.Second, Opening: -1,
+		First: []move{{Fault: "leader-churn"}},
 		Episode: func(d dice, first move) []move {
 			first.Hold.AtLeast = 2*d.Failover + d.UpTo(d.Failover)
 			return []move{first}
@@ -77,16 +95,21 @@ var builtIn = []strategy.Strategy{
 	},
 	{
 		Name: "torn write", Share: 6, Length: time.Second,
-		First: []move{{Fault: "torn-write", Load: strategy.Lull}}, Episode: restartTwice,
+		First: []move{{Fault: "torn-write", Load: strategy.Lull}},
+		Episode: func(d dice, first move) []move {
+			// Many tears happen to leave a valid file. Each further one is also the restart that tests the one before.
+			again := move{Fault: first.Fault, After: strategy.WhenServing, Load: strategy.Lull}
+			return slices.Concat([]move{atFollower(d, first), again, again}, killAgain(d))
+		},
 	},
 	{
 		// Programs handle a failed fsync wrongly more often than a failed write.
 		Name: "disk error", Share: 6, Length: time.Second,
 		First:   []move{{Fault: "fail-fsync", Weight: 3, Load: strategy.Lull}, {Fault: "fail-write"}, {Fault: "full-disk"}},
-		Episode: restartTwice,
+		Episode: func(d dice, first move) []move { return restartTwice(d, atFollower(d, first)) },
 	},
 	{
-		Name: "clock", Share: 3, Length: 1500 * time.Millisecond,
+		Name: "clock", Share: 3, Length: 1500 * time.Millisecond, Opening: -1,
 		First: []move{{Fault: "jump-clock"}, {Fault: "strobe-clock"}},
 		Episode: func(_ dice, first move) []move {
 			first.Hold.Writes = 12
@@ -102,6 +125,9 @@ var builtIn = []strategy.Strategy{
 		Name: "reconfiguration", Share: 14, Length: 8 * time.Second, First: []move{{Fault: "concurrent-reconfig"}},
 		Episode: func(d dice, first move) []move {
 			// Injection plays several rounds. Further ones have random scenarios, for which a short run has no time.
+			if d.Opening { // the fault restarts a node itself
+				return []move{first}
+			}
 			if d.Elapsed > time.Minute {
 				first.Hold.AtLeast = 6 * d.Failover
 			}
@@ -110,14 +136,29 @@ var builtIn = []strategy.Strategy{
 	},
 	{
 		// A system whose leader's disk hangs may wait for that disk, so this hold does not wait for clients.
-		Name: "slow disk", Share: 1, Length: 2 * time.Second, First: []move{{Fault: "slow-fsync"}},
+		Name: "slow disk", Share: 1, Length: 2 * time.Second, Opening: -1, First: []move{{Fault: "slow-fsync"}},
 		Episode: func(d dice, first move) []move {
 			first.Hold.AtLeast = d.Failover + d.UpTo(d.Failover)
 			return []move{first}
 		},
 	},
 	{
-		Name: fallback, Share: 8, Length: 3 * time.Second,
+		Name: "stalled disk", Share: 12, Length: 2 * time.Second, Opening: 2,
+		First: []move{{Fault: "stall-leader"}, {Fault: "kill-all-stalled"},
+			{Fault: "stall-point", Weight: 2, Load: strategy.Burst}},
+		Episode: func(d dice, first move) []move {
+			if first.Fault == "kill-all-stalled" {
+				return []move{first}
+			}
+			// The node resumes with work that began before the others moved on.
+			if first.Hold = (hold{AtLeast: 2 * d.Failover, Writes: 4}); d.Opening {
+				return []move{first}
+			}
+			return append([]move{first}, strategy.Pick(d, killAgain(d), killRecovering(d), hitNewLeader(d))...)
+		},
+	},
+	{
+		Name: fallback, Share: 14, Length: 4 * time.Second, First: []move{{Fault: "split"}},
 		Episode: func(d dice, first move) []move {
 			first.Hold = hold{AtLeast: d.Failover + d.UpTo(d.Failover), Tested: true}
 			return []move{first}
@@ -130,6 +171,15 @@ var builtIn = []strategy.Strategy{
 func awaitCandidate(d dice, first move) []move {
 	first.Hold.AtLeast = 700*time.Millisecond + 2*d.Failover
 	return []move{first}
+}
+
+// atFollower aims the opening's disk fault at a follower. That needs no election, and the leader remembers what the
+// follower has acknowledged, so it notices a loss that a new leader would silently repair.
+func atFollower(d dice, first move) move {
+	if d.Opening {
+		first.Prefer = nemesis.RoleFollower
+	}
+	return first
 }
 
 // restartTwice follows a disk fault or a crash with a second restart, to show whether the first repaired the files.

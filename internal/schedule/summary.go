@@ -11,7 +11,9 @@ import (
 
 // Summary implements Schedule. It says what the run covered, and whether a longer one is likely to cover more.
 func (a *adaptive) Summary() (s Summary) {
-	s.Gaps = a.tour.gaps()
+	if s.Gaps = a.tour.gaps(); a.spec.RequiresEssentials() {
+		s.Gaps = append(s.Gaps, a.duties.gaps()...)
+	}
 	total, unreached, seldom := 0, 0, 0
 	for name := range a.plans {
 		count := a.injected[name]

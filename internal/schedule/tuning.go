@@ -57,6 +57,8 @@ const (
 	diskPatience = 6 * time.Second
 	// maxMisses is how often in a row an optional fault may have no effect before the run stops spending time on it.
 	maxMisses = 2
+	// maxEssentialTries is how many episodes an essential gets before it is left to its strategy.
+	maxEssentialTries = 3
 	// holdFailovers bounds the wait for writes during a fault that may leave no quorum, in failovers.
 	holdFailovers = 3
 
@@ -70,6 +72,9 @@ const (
 	// minSuccessShare is the share of all operations that should take effect in a run. Fewer leave the checkers too
 	// little to compare.
 	minSuccessShare = 0.6
+	// successShareFrom is when that share begins to matter, in runs of at least three times that length. Before then,
+	// one outage outweighs the little that has happened, and the rest of the run makes up for it anyway.
+	successShareFrom = 20 * time.Second
 
 	// focusFailovers limits a focus, in failovers. A cluster that is slow to recover then gets the usual load, so the
 	// availability checker does not blame it for operations that went only to a partitioned node.

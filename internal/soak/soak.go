@@ -257,7 +257,10 @@ type soaking struct {
 func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Duration, last bool) error {
 	setup := k.Setup
 	o := &setup.Options
-	o.Duration = length
+	if o.Duration >= o.EssentialsFrom { // the length of the whole soak counts
+		o.EssentialsFrom = min(o.EssentialsFrom, length)
+	}
+	o.Duration, o.Continues = length, o.Adaptive && n > 1
 	o.Seed = k.seed(n)
 	model := checker.PropertiesOf(o.Model())
 	if !model.SharesKeys {

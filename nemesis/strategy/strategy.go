@@ -14,7 +14,7 @@ import (
 type Strategy struct {
 	// Name identifies the strategy. A strategy of a system replaces a built-in one of the same name.
 	Name string
-	// Share is the strategy's part of the run's time, relative to the others. The built-in shares add up to about 150.
+	// Share is the strategy's part of the run's time, relative to the others. The built-in shares add up to about 200.
 	// 0 means 20.
 	Share float64
 	// Length is roughly how long an episode takes. Strategies with long episodes start later in a run. 0 means 2 s.
@@ -22,8 +22,11 @@ type Strategy struct {
 	// MinNodes is the smallest cluster on which the strategy is useful. 0 means any cluster.
 	MinNodes int
 	// First lists the moves that start an episode. The first one starts the first episode, since a short run may have no
-	// other. The rest take turns in a random order. A move whose fault the run does not have is omitted.
+	// other. After the opening, they take turns in a random order. A move whose fault the run does not have is omitted.
 	First []Move
+	// Opening is how many of the moves in First belong to the opening of a run, in which each gets one episode before
+	// any move gets a second. 0 means 1, and a negative number means none.
+	Opening int
 	// Episode returns the moves of one episode, starting with first, which it may adjust. The episode ends before the
 	// first move whose fault the run does not have. If Episode is nil, an episode consists of first alone.
 	Episode func(d Dice, first Move) []Move
@@ -37,6 +40,7 @@ type Move struct {
 	Delay  time.Duration // from the cue to the fault
 	Hold   Hold          // when it is healed
 	Load   Load          // what clients do meanwhile
+	Prefer string        // "leader" or "follower", for a fault that may hit any node; empty leaves that to chance
 }
 
 // A Cue is the condition on which a fault is injected.
@@ -64,7 +68,7 @@ type Load string
 // The loads. The zero Load means Steady.
 const (
 	Steady Load = "steady" // the usual rate and mix
-	Burst  Load = "burst"  // many writes until the fault is healed, so that the system compacts its log
+	Burst  Load = "burst"  // many writes until the fault is healed, so that the system compacts its log; then as Lull
 	Lull   Load = "lull"   // few writes until the next move, so that no snapshot replaces a damaged log
 	Focus  Load = "focus"  // requests concentrate on the fault's targets, to leave uncommitted entries in their logs
 )
@@ -74,6 +78,9 @@ type Dice struct {
 	*rand.Rand
 	Failover time.Duration // from a fault of the leader to the next successful write, as measured so far
 	Elapsed  time.Duration // since the workload began
+	// Opening is set for an episode of the run's opening. A short run has time for no other episode with this move, so
+	// a strategy should play its most productive variant, and keep it short.
+	Opening bool
 }
 
 // UpTo returns a random duration from 0 to limit.

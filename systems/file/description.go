@@ -59,6 +59,8 @@ type description struct {
 	MaxValueSize   int    `toml:"max_value_size"`   // see cluster.Traits
 	MaxClockOffset string `toml:"max_clock_offset"` // see cluster.Traits; such as 500ms
 
+	SurvivesDiskStall bool `toml:"survives_disk_stall"` // see cluster.Traits
+
 	Known []checker.KnownFailure `toml:"known_failures"`
 }
 

@@ -55,10 +55,10 @@ var recipes = map[node.Bug]string{
 	node.RetryWindowTooShort:     "late-after-election",
 	node.ClientRetriesAfterReset: "lose-response=clients",
 
-	node.HeartbeatsDuringStall: "stall@fsync wal=load",
-	node.LeaseDuringStall:      "stall@fsync wal=load",
+	node.HeartbeatsDuringStall: "stall-leader",
+	node.LeaseDuringStall:      "stall-leader",
 	node.TermChangeDuringWrite: "stall@fsync wal=load",
-	node.SlowSyncAbandoned:     "slow-fsync",
+	node.SlowSyncAbandoned:     "kill-all-stalled",
 }
 
 // recipeFlags has the further flags that some recipes need. A snapshot repairs a damaged WAL, so a low rate and a short

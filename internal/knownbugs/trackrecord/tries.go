@@ -25,6 +25,7 @@ type try struct {
 	// Failures include the known ones, which do not fail a default run. The record keeps them, so that a signature
 	// that is added to a bug later can be looked up without another run.
 	Failures []checker.Failure `json:"failures,omitempty"`
+	Notes    []string          `json:"notes,omitempty"` // of the verdict's scope
 	Took     time.Duration     `json:"took_ns"`
 }
 
@@ -76,6 +77,8 @@ func (r *runner) tryDefault(b knownbugs.Bug) (string, error) {
 		return "found by signature", nil
 	case found:
 		return "found by checker", nil
+	case b.Note != "" && slices.ContainsFunc(t.Notes, func(note string) bool { return strings.Contains(note, b.Note) }):
+		return "found as a note", nil
 	case len(t.Failures) > 0:
 		return "another failure", nil
 	case t.Verdict == checker.Pass:
@@ -132,6 +135,9 @@ func (r *runner) try(arguments string, counts func(try) bool) (t try, err error)
 	t = try{Run: arguments, Verdict: report.Verdict, Failures: report.DistinctFailures, Took: child.Took}
 	if len(report.Reasons) > 0 {
 		t.Reason = report.Reasons[0]
+	}
+	if report.Scope != nil {
+		t.Notes = report.Scope.Notes
 	}
 	log.Printf("  %s after %.0f s. %s", t.Verdict, t.Took.Seconds(), t.Reason.Text)
 	for _, f := range t.Failures {

@@ -176,8 +176,8 @@ func TestSystems(t *testing.T) {
 	}
 }
 
-// unbounded lists the options that accept any number, and chosen is the option that only coup sets.
-var unbounded, chosen = []string{"Seed", "Like", "Overtime"}, "KeyPrefix"
+// unbounded lists the options that accept any number, and chosen those that only coup sets.
+var unbounded, chosen = []string{"Seed", "Like", "Overtime"}, []string{"KeyPrefix", "Continues"}
 
 func TestOptions(t *testing.T) {
 	var commands string
@@ -185,7 +185,7 @@ func TestOptions(t *testing.T) {
 		commands += strings.Join(slices.Collect(maps.Values(source(t, setter))), "")
 	}
 	for field := range reflect.TypeFor[runner.Options]().Fields() {
-		if field.Name != chosen && !strings.Contains(commands, "."+field.Name) {
+		if !slices.Contains(chosen, field.Name) && !strings.Contains(commands, "."+field.Name) {
 			t.Errorf("nobody can choose Options.%s: it needs its flag in internal/command/run_flags.go", field.Name)
 		}
 		for _, wrong := range []any{-1, math.MinInt64, math.MaxInt64, math.NaN(), math.Inf(1)} {

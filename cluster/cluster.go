@@ -4,7 +4,7 @@
 // which lists the nodes, collects their logs and cleans up. Each further capability is a small, optional interface:
 //
 //   - Processes: [Killer], [Stopper], [Pauser], [Rebooter], [Upgrader], [Commander] and [ExitReporter].
-//   - Network: [Partitioner] and [Degrader].
+//   - Network: [Partitioner], [Degrader] and [Interceptor].
 //   - Disks, clocks and failpoints: [DiskAccess], [DiskCopier], [DiskThrottler], [Breaker] and [FailpointSetter].
 //   - Adding and removing nodes: [Grower].
 //

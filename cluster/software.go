@@ -81,6 +81,9 @@ func (a Attachment) OnMachines() bool { return a.Unit != "" || a.PIDFile != "" }
 // ServingPort returns the port on which a node serves clients.
 func (t Traits) ServingPort() int { return cmp.Or(t.Port, ClientPort) }
 
+// ClientPorts returns all ports on which a node serves clients.
+func (t Traits) ClientPorts() []int { return append([]int{t.ServingPort()}, t.Ports...) }
+
 // A Member is a node's ID and the address at which its peers reach it.
 type Member struct {
 	ID      string

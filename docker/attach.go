@@ -42,6 +42,7 @@ type (
 		cluster.Pauser
 		cluster.Partitioner
 		cluster.Degrader
+		cluster.Interceptor
 		cluster.ExitReporter
 		cluster.Commander
 		cluster.Running
@@ -193,7 +194,7 @@ func (n *guest) join(ctx context.Context) (reached cluster.Node, err error) {
 	if err != nil {
 		return reached, err
 	}
-	n.member.Endpoint, n.helper = h.agent, h.container
+	n.member.Endpoint, n.member.Ports, n.member.Relayed, n.helper = h.agent, h.ports, h.tunnelled, h.container
 	return cluster.Node{Address: n.member.Address.String(), ClientURL: h.clientURL, Further: h.further}, nil
 }
 

@@ -42,6 +42,7 @@ type containers struct {
 var _ interface {
 	nodes.Real
 	cluster.Partitioner
+	cluster.Interceptor
 	cluster.MachineBreaker
 } = (*containers)(nil)
 
@@ -171,7 +172,8 @@ func (n *node) Reached() cluster.Node {
 }
 
 func (n *node) Member() packet.Member {
-	return packet.Member{Address: n.address, Endpoint: n.helper.agent}
+	return packet.Member{Address: n.address, Endpoint: n.helper.agent, Ports: n.helper.ports,
+		Relayed: n.helper.tunnelled}
 }
 
 func (n *node) Folders() (data, kept string) {

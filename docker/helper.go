@@ -35,12 +35,13 @@ type helper struct {
 	agent     *packet.Client
 	clientURL string       // the node's URL for clients
 	further   cluster.URLs // the URLs of the node's additional ports
+	ports     []int        // on which the node serves clients
 	tunnelled bool         // the agent and the node are reached through the Docker API
 }
 
 // portsOf returns the ports that coup must reach: the agent's, then the client port, then any additional ones.
 func portsOf(serves cluster.Traits) (all []network.Port) {
-	for _, number := range append([]int{agentPort, serves.ServingPort()}, serves.Ports...) {
+	for _, number := range append([]int{agentPort}, serves.ClientPorts()...) {
 		port, _ := network.PortFrom(uint16(number), network.TCP)
 		all = append(all, port)
 	}
@@ -70,7 +71,7 @@ func (r *run) startHelper(ctx context.Context, o client.ContainerCreateOptions, 
 	if err != nil {
 		return nil, fmt.Errorf("docker: inspect %s: %w", o.Name, err)
 	}
-	h := &helper{container: made.ID}
+	h := &helper{container: made.ID, ports: serves.ClientPorts()}
 	direct := func(port network.Port) (string, error) {
 		// Prefer the container's own address. On a published port, the daemon's proxy accepts connections even if
 		// nothing listens, so a client could not tell that its connection was refused.

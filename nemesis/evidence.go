@@ -16,6 +16,8 @@ const (
 	OfDamage     Evidence = "damage"     // changed files
 	OfBinaries   Evidence = "binaries"   // the binaries that nodes run
 	OfCommand    Evidence = "command"    // the output of a custom fault's proof command
+	// OfConnections is what the ends of caught connections have sent and acknowledged.
+	OfConnections Evidence = "connections"
 )
 
 // defaultEvidence is the default evidence for each class.

@@ -71,6 +71,8 @@ type Outcome struct {
 	Degradation  *cluster.Degradation            `json:"degradation,omitempty"`  // the degradation applied to Links
 	Measurements []cluster.Measurement           `json:"measurements,omitempty"` // measurements of degraded links
 	Processes    map[string]cluster.ProcessState `json:"processes,omitempty"`    // process states by node
+	// Connections holds the single connections that the fault has held or reset.
+	Connections *Connections `json:"connections,omitempty"`
 	// Failpoints holds each node's failpoint report.
 	Failpoints map[string]cluster.Failpoints `json:"seams,omitempty"`
 	// Crashes is set on healing to the number of times that a process was killed.

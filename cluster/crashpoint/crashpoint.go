@@ -119,6 +119,8 @@ type Request struct {
 	Arm *Plan `json:"arm,omitempty"`
 	// Release lets a call proceed that is blocked in the mode Stall. A new plan does not.
 	Release bool `json:"release,omitempty"`
+	// Peek asks for Report.Seen without a new plan, which would reset it.
+	Peek bool `json:"peek,omitempty"`
 	// Wait is how long to wait for a hit.
 	Wait time.Duration `json:"wait_ns,omitempty"`
 }
@@ -127,7 +129,7 @@ type Request struct {
 type Report struct {
 	// Hit is the hit of the current plan, or of the plan that the request replaced; nil if there was none.
 	Hit *Hit `json:"hit,omitempty"`
-	// Seen counts the points reached since the previous request with a plan. Only such requests return it.
+	// Seen counts the points reached since the previous request with a plan. Only such requests, and Peek, return it.
 	Seen map[string]int `json:"seen,omitempty"`
 	// Released is set if the request has released a stalled call.
 	Released bool `json:"released,omitempty"`

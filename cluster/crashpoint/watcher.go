@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -365,7 +366,10 @@ func (w *Watcher) Do(ctx context.Context, r Request) (report Report) {
 		}
 		w.mu.Lock()
 	}
-	return Report{Hit: w.hit, Released: released}
+	if report = (Report{Hit: w.hit, Released: released}); r.Peek {
+		report.Seen = maps.Clone(w.seen)
+	}
+	return report
 }
 
 // A logTail reads the lines that are appended to a file.

@@ -28,7 +28,7 @@ import (
 // Name is the name of this environment.
 const Name = "memory"
 
-// clients is the address from which clients connect. No fault affects their links.
+// clients is the address from which clients connect. No fault cuts or degrades their links.
 const clients = "127.77.1.1"
 
 // clusterNetwork contains the addresses of all nodes and clients.

@@ -33,6 +33,7 @@ type conn struct {
 	peer          *conn
 	local, remote *net.TCPAddr
 	probes        *listener // the listener that was dialed, if this end belongs to one of coup's clients
+	flow          *flow     // nil unless a trap has caught the connection
 
 	reader, writer waiter
 
@@ -103,8 +104,15 @@ func (c *conn) retransmit() {
 	c.resetWith(syscall.ETIMEDOUT, time.Now())
 }
 
-// deliver hands a segment to the peer, which sees it after the link's latency and after all earlier segments.
+// deliver hands a segment to the peer, unless a trap takes it.
 func (c *conn) deliver(s segment) {
+	if !c.intercept(s) {
+		c.arrive(s)
+	}
+}
+
+// arrive hands a segment to the peer, which sees it after the link's latency and after all earlier segments.
+func (c *conn) arrive(s segment) {
 	peer, now := c.peer, time.Now()
 	s.arrives = now.Add(c.net.latency(c.link) + c.net.queue(c.link, len(s.data), now))
 	if s.arrives.Before(peer.lastArrival) {

@@ -34,6 +34,7 @@ type Network struct {
 	limited    bool          // linkBurst and linkRate apply
 	links      map[cluster.Link]*link
 	hosts      map[string]*sockets
+	traps      []*trap
 	conns      int // created so far
 }
 

@@ -35,6 +35,7 @@ var _ interface {
 	cluster.MachineBreaker
 	cluster.Disks
 	cluster.Partitioner
+	cluster.Interceptor
 } = (*local)(nil)
 
 // node implements nodes.Host for a node in its own network namespace.
@@ -130,7 +131,10 @@ func (n *node) Reached() cluster.Node {
 	return v
 }
 
-func (n *node) Member() packet.Member        { return packet.Member{Address: n.address, Endpoint: n.agent} }
+func (n *node) Member() packet.Member {
+	return packet.Member{Address: n.address, Endpoint: n.agent, Ports: cluster.TraitsOf(n.cluster).ClientPorts()}
+}
+
 func (n *node) Folders() (data, kept string) { return string(n.Folder), n.kept }
 
 func (n *node) Start(ctx context.Context, l cluster.Launch) error {

@@ -24,6 +24,7 @@ type Agent struct {
 	mu     sync.Mutex
 	rules  *rules
 	queues *queues
+	traps  traps
 }
 
 // New returns an agent for the network namespace of the calling OS thread. A caller that has changed the thread's
@@ -58,11 +59,12 @@ func (a *Agent) Spare(port uint16, from netip.Addr) {
 	a.rules.spare(port, from)
 }
 
-// Close stops the agent. Cuts and disturbances stay active until the namespace is destroyed.
+// Close stops the agent, and drops the packets that it holds. Cuts and disturbances stay active until the namespace is
+// destroyed.
 func (a *Agent) Close() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var failures []error
+	failures := []error{a.traps.close()}
 	if a.connections != nil {
 		failures = append(failures, a.connections.close())
 	}

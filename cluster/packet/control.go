@@ -18,6 +18,9 @@ const PathVariable = "COUP_AGENT_PATH"
 func Handler(e Endpoint) http.Handler {
 	mux := http.NewServeMux()
 	rpc.Serve(mux, struct{ Endpoint }{e})
+	if t, can := e.(Trapper); can {
+		rpc.Serve(mux, struct{ Trapper }{t})
+	}
 	return mux
 }
 
@@ -27,7 +30,10 @@ type Client struct {
 	HTTP *http.Client
 }
 
-var _ Endpoint = (*Client)(nil)
+var _ interface {
+	Endpoint
+	Trapper
+} = (*Client)(nil)
 
 func (c *Client) agent() rpc.Agent { return rpc.Agent{Name: "packet agent", URL: c.URL, HTTP: c.HTTP} }
 
@@ -79,4 +85,19 @@ func (c *Client) Connect(ctx context.Context, to netip.Addr) error {
 // Talk implements [Endpoint].
 func (c *Client) Talk(ctx context.Context, to netip.Addr, fresh bool) (cluster.Passage, error) {
 	return rpc.Call[cluster.Passage](ctx, c.agent(), "Talk", to, fresh)
+}
+
+// SetTraps implements [Trapper].
+func (c *Client) SetTraps(ctx context.Context, traps []Trap) error {
+	return c.agent().Order(ctx, "SetTraps", traps)
+}
+
+// Catches implements [Trapper].
+func (c *Client) Catches(ctx context.Context) ([]cluster.Catch, error) {
+	return rpc.Call[[]cluster.Catch](ctx, c.agent(), "Catches")
+}
+
+// Release implements [Trapper].
+func (c *Client) Release(ctx context.Context) ([]cluster.Catch, error) {
+	return rpc.Call[[]cluster.Catch](ctx, c.agent(), "Release")
 }

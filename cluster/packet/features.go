@@ -16,6 +16,7 @@ const (
 	featureDuplicate = "nft_dup_ipv4"
 	featureDamage    = "nf_tables_netdev"
 	featureNetem     = "sch_netem"
+	featureQueue     = "nfnetlink_queue"
 )
 
 // needs lists the kernel features for each disturbance.
@@ -36,6 +37,15 @@ func Offers(features []cluster.Capability, d cluster.Disturbance) error {
 	if !known {
 		return &Missing{Feature: "support for " + string(d)}
 	}
+	return offersAll(features, wanted...)
+}
+
+// OffersTraps returns an error if a kernel with these features cannot catch connections.
+func OffersTraps(features []cluster.Capability) error {
+	return offersAll(features, featureReject, featureQueue)
+}
+
+func offersAll(features []cluster.Capability, wanted ...string) error {
 	for _, name := range wanted {
 		found := cluster.Capability{Detail: "not tested"}
 		for _, f := range features {

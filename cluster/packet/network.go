@@ -29,13 +29,15 @@ type Member struct {
 	Address netip.Addr
 	Endpoint
 	Networks map[string]netip.Addr // addresses by network, if it is in several; includes Address
+	Ports    []int                 // those on which it serves clients
+	Relayed  bool                  // clients reach it through a relay in its own network namespace
 
 	interfaces map[string][]netip.Prefix // as of the last change to its links
 }
 
-// A Network implements cluster.Partitioner and cluster.Degrader with the agents of all nodes. It remembers the active
-// faults, so that it can reapply them to a node whose network namespace does not survive a restart; see Lose and
-// Return. It is safe for concurrent use.
+// A Network implements cluster.Partitioner, cluster.Degrader and cluster.Interceptor with the agents of all nodes. It
+// remembers the active faults of links, so that it can reapply them to a node whose network namespace does not survive
+// a restart; see Lose and Return. It is safe for concurrent use.
 type Network struct {
 	nonce atomic.Uint64
 
@@ -44,7 +46,8 @@ type Network struct {
 
 	mu      sync.Mutex
 	known   map[string]memberRecord
-	carried map[linkPath]bool // optional paths that have delivered a probe; see ways
+	carried map[linkPath]bool    // optional paths that have delivered a probe; see ways
+	sites   map[string]*trapSite // by node
 }
 
 // memberRecord is a current or former member.
@@ -67,7 +70,8 @@ var _ interface {
 
 // NewNetwork returns a Network of the given members, keyed by node ID.
 func NewNetwork(members map[string]Member) *Network {
-	n := &Network{known: map[string]memberRecord{}, force: map[rule]cluster.Degradation{}, carried: map[linkPath]bool{}}
+	n := &Network{known: map[string]memberRecord{}, force: map[rule]cluster.Degradation{}, carried: map[linkPath]bool{},
+		sites: map[string]*trapSite{}}
 	n.nonce.Store(rand.Uint64() >> 1) // agents may remember the nonces of an earlier Network
 	for id, m := range members {
 		n.known[id] = memberRecord{Member: m}

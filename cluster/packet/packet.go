@@ -9,6 +9,8 @@
 // IPv6 neighbor discovery are never affected, because blocking them would also break the link B>A.
 //
 // Cuts and disturbances are verified with UDP datagrams and TCP connections from A's agent to B's.
+//
+// Single TCP connections are held and reset through a netfilter queue; see [Trap].
 package packet
 
 import (

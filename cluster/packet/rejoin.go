@@ -24,6 +24,7 @@ func (n *Network) Lose(ctx context.Context, id string) error {
 		return err
 	})
 	n.note(id, func(k *memberRecord) { k.gone = true })
+	n.loseSite(id)
 	return err
 }
 

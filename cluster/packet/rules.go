@@ -31,6 +31,8 @@ type rules struct {
 	socket   *netlink.Conn              // the socket that conn uses
 	arriving *nftables.Chain            // all incoming packets, including those to be forwarded
 	entering *nftables.Chain            // packets for this namespace itself
+	trapsIn  *nftables.Chain            // the same, for traps
+	trapsOut *nftables.Chain            // outgoing packets, for traps
 	leaving  map[bool]*nftables.Chain   // outgoing packets; the key is true for IPv4
 	ingress  map[string]*nftables.Chain // by interface: packets before the kernel validates them
 	spared   [][]expr.Any               // matches for the packets that are exempt from incoming rules
@@ -72,6 +74,8 @@ func openRules() (*rules, error) {
 		conn: conn, socket: socket, made: map[purpose][]installedRule{}, laid: map[*nftables.Chain]bool{},
 		arriving: chain(nftables.TableFamilyINet, "arriving", nftables.ChainHookPrerouting),
 		entering: chain(nftables.TableFamilyINet, "entering", nftables.ChainHookInput),
+		trapsIn:  chain(nftables.TableFamilyINet, "traps-in", nftables.ChainHookInput),
+		trapsOut: chain(nftables.TableFamilyINet, "traps-out", nftables.ChainHookOutput),
 		leaving: map[bool]*nftables.Chain{true: chain(nftables.TableFamilyIPv4, "leaving", nftables.ChainHookOutput),
 			false: chain(nftables.TableFamilyIPv6, "leaving", nftables.ChainHookOutput)},
 		ingress: map[string]*nftables.Chain{}, spared: [][]expr.Any{neighbours},
@@ -270,16 +274,11 @@ func (r *rules) disturb(peers []Peer, d cluster.Degradation) error {
 // spare exempts from the incoming rules the TCP packets that from sends to port, and all TCP packets with that source
 // port.
 func (r *rules) spare(port uint16, from netip.Addr) {
-	is := func(offset uint32) []expr.Any {
-		return append(isTCP[:2:2],
-			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: offset, Len: 2},
-			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: binary.BigEndian.AppendUint16(nil, port)})
-	}
-	used := is(2) // the destination port
+	used := isPort(destinationPort, port)
 	if from.IsValid() {
 		used = append(isFrom(from), used...)
 	}
-	r.spared = append(r.spared, used, is(0))
+	r.spared = append(r.spared, used, isPort(sourcePort, port))
 }
 
 // duplicate sends a share of the packets for the peers twice. That includes broadcasts and multicasts, whose copy goes
@@ -419,6 +418,7 @@ func flip(a netip.Addr) []expr.Any {
 
 // The flags of TCP.
 const (
+	fin = 0x01
 	syn = 0x02
 	rst = 0x04
 	ack = 0x10
@@ -429,6 +429,19 @@ func flags(mask, value byte) []expr.Any {
 		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 13, Len: 1},
 		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 1, Mask: []byte{mask}, Xor: []byte{0}},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{value}})
+}
+
+// The offsets of the ports in a TCP header.
+const (
+	sourcePort      = 0
+	destinationPort = 2
+)
+
+// isPort is "tcp sport <port>" or "tcp dport <port>".
+func isPort(offset uint32, port uint16) []expr.Any {
+	return append(isTCP[:2:2],
+		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: offset, Len: 2},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: binary.BigEndian.AppendUint16(nil, port)})
 }
 
 // isFrom is "ip saddr <a>" and isTo is "ip daddr <a>", or their ip6 equivalents.

@@ -47,6 +47,8 @@ func (a *Agent) tryFeatures() []cluster.Capability {
 			try(cluster.Duplicate, "127.77.77.77")),
 		cluster.NewCapability(featureDamage, true, "corrupt incoming packets, so that their checksums fail",
 			damageRemedy, damageErr),
+		cluster.NewCapability(featureQueue, true, "hold and reset single connections",
+			"a kernel with the modules nfnetlink_queue and nft_queue", a.tryTraps(netip.MustParseAddr(nobody))),
 		cluster.NewCapability(featureNetem, true, "delay and reorder packets",
 			"a kernel with the modules sch_netem, sch_htb and cls_u32", try(cluster.Delay, "127.0.0.1")),
 	}

@@ -110,8 +110,7 @@ const settleTimeout = 15 * time.Second
 // on returns a node for a machine, with its doors closed.
 func (c *hosts) on(m *machine, id string) *node {
 	n := &node{machine: m, id: id, cluster: c}
-	t := c.Options.Software.Traits()
-	for _, port := range append([]int{t.ServingPort()}, t.Ports...) {
+	for _, port := range c.Options.Software.Traits().ClientPorts() {
 		n.doors = append(n.doors, &forwardedPort{port: port, at: "127.0.0.1:0"})
 	}
 	_ = n.setReachable(false)
@@ -119,7 +118,12 @@ func (c *hosts) on(m *machine, id string) *node {
 }
 
 func (n *node) Reached() cluster.Node { return *n.reached.Load() }
-func (n *node) Member() packet.Member { return n.member() }
+
+func (n *node) Member() packet.Member {
+	m := n.member()
+	m.Ports, m.Relayed = n.cluster.Options.Software.Traits().ClientPorts(), true
+	return m
+}
 
 func (n *node) Folders() (data, kept string) {
 	return path.Join(n.about.Folder, dataDir), path.Join(n.about.Folder, keptDir)

@@ -180,7 +180,7 @@ func (c *hosts) with(network *packet.Network, machines []*machine) cluster.Clust
 	}
 	l := &linked{hosts: c, Network: network}
 	if runs {
-		return linkedAttached{l, l, l}
+		return linkedAttached{l, l, l, l}
 	}
 	return l
 }
@@ -205,6 +205,7 @@ type (
 		guests
 		cluster.Partitioner
 		cluster.Degrader
+		cluster.Interceptor
 	}
 )
 
@@ -218,6 +219,9 @@ type linked struct {
 func (l *linked) Degrades(_ context.Context, d cluster.Disturbance) error {
 	return packet.Offers(l.abilities, d)
 }
+
+// Intercepts implements cluster.Interceptor. Every machine must support it.
+func (l *linked) Intercepts(context.Context) error { return packet.OffersTraps(l.abilities) }
 
 // member returns the machine's entry in the packet.Network.
 func (m *machine) member() packet.Member {

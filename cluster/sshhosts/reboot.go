@@ -78,7 +78,7 @@ func (n *node) reconnect(ctx context.Context) error {
 			n.down = false
 			n.boots++
 			go c.watch(m)
-			return c.network.Return(ctx, n.id, m.member(), settleTimeout)
+			return c.network.Return(ctx, n.id, n.Member(), settleTimeout)
 		}
 		if process.Sleep(ctx, reconnectDelay) != nil {
 			return fmt.Errorf("%s is not back yet: %w", n.name, err)

@@ -151,6 +151,8 @@ var evidence = map[nemesis.Evidence]struct {
 	nemesis.OfDamage:   {func(v *verifier) bool { return v.Damage != nil }, "no file was changed"},
 	nemesis.OfBinaries: {func(v *verifier) bool { return len(v.Binaries) > 0 }, "no binary was inspected"},
 	nemesis.OfCommand:  {func(v *verifier) bool { return v.Shown != nil }, "its proof was not run"},
+	nemesis.OfConnections: {func(v *verifier) bool { return v.Connections != nil && len(v.Connections.Catches) > 0 },
+		"no connection was caught"},
 }
 
 func (v *verifier) has(e nemesis.Evidence) bool { return evidence[e].present(v) }
@@ -181,6 +183,7 @@ func (v *verifier) install() {
 	}
 	v.linksCut()
 	v.measured(isDegraded, "degraded")
+	v.intercepted(wanted)
 	v.stopped(class, wanted)
 	v.failpointsSet(class)
 	v.membersChanged(class)
@@ -234,6 +237,7 @@ func (v *verifier) heal() {
 	}
 	v.linksRestored()
 	v.measured(isRestored, "restored")
+	v.released(installed)
 	v.alive(installed)
 	v.failpointsCleared(class, installed)
 	v.restored(class)

@@ -224,7 +224,8 @@ func Installed(e nemesis.Event) checker.Fault {
 		f.Cut = append(f.Cut, checker.Link(l))
 	}
 	// A system's custom fault is not required to record when it changes its links.
-	f.Severs = f.Class == nemesis.ClassNetwork && len(e.Links) > 0 && e.Degradation == nil && e.Kind == nil
+	f.Severs = f.Class == nemesis.ClassNetwork && len(e.Links) > 0 && e.Degradation == nil && e.Kind == nil &&
+		e.Connections == nil // held bytes cross a partition
 	if f.Class != nemesis.ClassNetwork {
 		f.Down = e.Targets // for network faults, the links are more precise
 	}
@@ -245,6 +246,7 @@ func Installed(e nemesis.Event) checker.Fault {
 		f.Of = e.Of
 	}
 	f.Unclear = e.Result == nemesis.ResultIndeterminate || f.Class == nemesis.ClassOther || nothing ||
+		e.Connections != nil || // any node may be waiting for a held message
 		f.Class == nemesis.ClassMembership && (f.Voters == nil || len(e.Orders) > 0 || e.Membership != nil)
 	return f
 }

@@ -1,0 +1,45 @@
+package schedule
+
+import (
+	"slices"
+	"time"
+
+	"coup/nemesis/strategy"
+)
+
+func init() {
+	// The fallback stays last.
+	builtIn = slices.Insert(builtIn, len(builtIn)-1, messageStrategies...)
+}
+
+// messageStrategies are the built-in strategies for bugs that need a late or lost message.
+var messageStrategies = []strategy.Strategy{
+	{
+		Name: "late message", Share: 18, Length: 2 * time.Second,
+		First: []move{{Fault: "late-after-election", Weight: 2}, {Fault: "late-after-restart"}}, Episode: deliverLate,
+	},
+	{
+		Name: "late message after a snapshot", Share: 6, Length: 4 * time.Second,
+		First: []move{{Fault: "late-after-snapshot", Load: strategy.Burst}}, Episode: deliverLate,
+	},
+	{
+		Name: "late message after a reconfiguration", Share: 3, Length: 5 * time.Second,
+		First: []move{{Fault: "late-after-reconfig"}}, Episode: deliverLate,
+	},
+	{
+		Name: "lost response", Share: 9, Length: time.Second,
+		First: []move{{Fault: "lose-response", Weight: 2}, {Fault: "reset-connection"}},
+		Episode: func(d dice, first move) []move {
+			// Injection ends with the first loss. The other traps need a moment, and so do the retries.
+			first.Hold.AtLeast = 300*time.Millisecond + d.UpTo(400*time.Millisecond)
+			return append([]move{first}, strategy.Pick(d, nil, nil, hitNewLeader(d))...)
+		},
+	},
+}
+
+// deliverLate holds a fault with late messages until newer writes have overtaken them. A late message may damage only a
+// node's log, which shows after that node has restarted or the leader has changed.
+func deliverLate(d dice, first move) []move {
+	first.Hold = hold{AtLeast: d.UpTo(400 * time.Millisecond), Writes: strategy.Pick(d, 1, 4, 12)}
+	return append([]move{first}, strategy.Pick(d, nil, nil, killAgain(d), hitNewLeader(d))...)
+}

@@ -39,6 +39,7 @@ type fault struct {
 	hitAgain                 bool                  // it has a hit in the recovery, whose loss is not recorded
 	discarded                bool                  // it hit a first start that failed, and was replaced
 	lost                     map[string]*cluster.LostData
+	catches                  []cluster.Catch // as of the latest event
 }
 
 // joinFaults returns the faults that may have had an effect, in the order of their injection.
@@ -57,6 +58,9 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 			continue
 		default:
 			f.cleared = e.End
+		}
+		if f.Connections != nil && e.Connections != nil {
+			f.catches = e.Connections.Catches
 		}
 		f.hits = append(f.hits, e.CrashPoint.Hits()...)
 		f.hitAgain = f.hitAgain || e.Phase == nemesis.Heal && len(e.CrashPoint.Hits()) > 0
@@ -84,6 +88,8 @@ func (f *fault) findCause() string {
 	switch {
 	case len(f.hits) > 0:
 		return crashPoint + " " + f.hits[len(f.hits)-1].Hit.Point
+	case len(f.catches) > 0:
+		return f.connectionCause()
 	case f.class == nemesis.ClassMembership:
 		return "membership change"
 	case f.class == nemesis.ClassClock:

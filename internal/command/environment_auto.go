@@ -121,5 +121,8 @@ func gapsOf(capabilities []cluster.Capability, failpoints bool) (gaps []string) 
 	for _, d := range packet.Unsupported(capabilities) {
 		gaps = append(gaps, string(d))
 	}
+	if packet.OffersTraps(capabilities) != nil {
+		gaps = append(gaps, "late messages")
+	}
 	return gaps
 }

@@ -13,13 +13,15 @@ import (
 
 // Catches a default run that passes a store without fsync, although another environment on the machine would fail it.
 func TestAutoChoosesTheEnvironmentThatTestsTheMost(t *testing.T) {
-	const all = "required power clocks nf_tables nft_numgen nft_limit nft_reject nft_dup_ipv4 nf_tables_netdev sch_netem"
+	const all = "required power clocks nf_tables nft_numgen nft_limit nft_reject nft_dup_ipv4 nf_tables_netdev sch_netem " +
+		"nfnetlink_queue"
 	for _, c := range []struct {
 		netnsLacks, dockerLacks string
 		failpoints, verify      bool
 		want, probed            string
 	}{
 		{"", "power", false, false, "netns (it can test the most here)", "netns"},
+		{"nfnetlink_queue", "power", false, false, "netns (it can test the most here; left out: late messages)", "netns"},
 		{"clocks nf_tables_netdev sch_netem", "power", false, false,
 			"netns (it can test the most here; left out: clock faults, corrupt, delay, reorder)", "netns"},
 		{"power nf_tables_netdev", "power", false, false,

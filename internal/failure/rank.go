@@ -72,7 +72,7 @@ func (f *fault) touch(nodes []string) float64 {
 		return firstNode
 	case len(f.Targets) == 0 || slices.ContainsFunc(f.Targets, involved) || f.class == nemesis.ClassMembership:
 		return secondNode
-	case f.class == nemesis.ClassNetwork && !f.isolatesOnlyTargets():
+	case f.class == nemesis.ClassNetwork && !f.isolatesOnlyTargets(), len(f.catches) > 0:
 		return secondNode
 	case f.hitLeader():
 		return leaderOnly

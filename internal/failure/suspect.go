@@ -176,6 +176,9 @@ func (f *fault) describe(s *symptom) checker.Suspect {
 
 // action describes what the fault did, without the final period.
 func (f *fault) action() string {
+	if len(f.catches) > 0 {
+		return f.connectionAction()
+	}
 	when := "at " + format.Time(f.begun)
 	if f.InFirstStart() {
 		when = "in the first start"

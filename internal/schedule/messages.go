@@ -15,15 +15,15 @@ func init() {
 // messageStrategies are the built-in strategies for bugs that need a late or lost message.
 var messageStrategies = []strategy.Strategy{
 	{
-		Name: "late message", Share: 18, Length: 2 * time.Second,
+		Name: "late message", Share: 18, Length: 2 * time.Second, Opening: 2,
 		First: []move{{Fault: "late-after-election", Weight: 2}, {Fault: "late-after-restart"}}, Episode: deliverLate,
 	},
 	{
-		Name: "late message after a snapshot", Share: 6, Length: 4 * time.Second,
+		Name: "late message after a snapshot", Share: 6, Length: 4 * time.Second, Opening: -1,
 		First: []move{{Fault: "late-after-snapshot", Load: strategy.Burst}}, Episode: deliverLate,
 	},
 	{
-		Name: "late message after a reconfiguration", Share: 3, Length: 5 * time.Second,
+		Name: "late message after a reconfiguration", Share: 3, Length: 5 * time.Second, Opening: -1,
 		First: []move{{Fault: "late-after-reconfig"}}, Episode: deliverLate,
 	},
 	{

@@ -25,6 +25,8 @@ type Search struct {
 	// Quick tries each reduction only once if the best candidate is small already.
 	Quick bool
 	Jobs  int // concurrent runs, at least 1
+	// AtEnd means that only the final reads showed the failure, so that one round may be as good as many.
+	AtEnd bool
 
 	// Run plays a candidate, and repeats it in the same cluster until it fails or the time is over. It is called from
 	// several goroutines. An error ends the search.
@@ -99,7 +101,7 @@ func (s *Search) Find(ctx context.Context) (Result, error) {
 	var failure error
 	ended := make(chan *trial)
 	for {
-		for failure == nil && ctx.Err() == nil && len(running) < s.Jobs {
+		for failure == nil && ctx.Err() == nil && len(running) < s.jobs() {
 			c, ok := s.next()
 			if !ok {
 				break
@@ -125,12 +127,31 @@ func (s *Search) Find(ctx context.Context) (Result, error) {
 	}
 }
 
+// jobs returns how many runs may be in progress. The first guesses are by far the likeliest, so they get more CPU.
+func (s *Search) jobs() int {
+	if s.best.Runs == 0 && !s.Exact {
+		return max(1, s.Jobs-1)
+	}
+	return s.Jobs
+}
+
 func (s *Search) tally(c Candidate) *tally {
 	key := c.key()
 	if s.tallies[key] == nil {
 		s.tallies[key] = new(tally)
 	}
 	return s.tallies[key]
+}
+
+// runs returns how often a candidate has been started. Fewer faults that did not fail even with power losses need no
+// further run with plain kills.
+func (s *Search) runs(c Candidate) int {
+	t := s.tally(c)
+	if c.PowerLoss || !s.Recorded.PowerLoss || c.Size() >= s.best.Smallest.Size() {
+		return t.running + t.finished
+	}
+	c.PowerLoss = true
+	return t.running + t.finished + s.runs(c)
 }
 
 // next returns the candidate to run: the first of those with the fewest runs. If none is left, it measures the best.
@@ -144,13 +165,12 @@ func (s *Search) next() (next Candidate, ok bool) {
 		return candidates[0], true // a rare failure is more likely than a wrong suspect, so one job stays with it
 	}
 	for _, c := range candidates {
-		if t := s.tally(c); t.running+t.finished < limit {
-			next, ok, limit = c, true, t.running+t.finished
+		if runs := s.runs(c); runs < limit {
+			next, ok, limit = c, true, runs
 		}
 	}
 	if !ok && s.best.Reproduced {
-		t := s.tally(s.best.Smallest)
-		return s.best.Smallest, t.running+t.finished < s.Tries
+		return s.best.Smallest, s.runs(s.best.Smallest) < s.Tries
 	}
 	return next, ok
 }
@@ -174,6 +194,9 @@ func (s *Search) start(ctx context.Context, c Candidate, ended chan<- *trial) *t
 
 // repeatTime returns how long to repeat a candidate that has had the given number of runs.
 func (s *Search) repeatTime(c Candidate, runs int) time.Duration {
+	if s.AtEnd && (s.best.Rounds == 1 || !s.best.Reproduced && runs == 0) {
+		return 0
+	}
 	if !s.best.Reproduced {
 		base := firstRepeat
 		if len(replay.Episodes(c.Faults)) == 1 { // a slow episode needs a second round, too

@@ -225,7 +225,7 @@ func (b *bisection) prepareRun(cmd *cobra.Command, search *bisect.Search, target
 		search.Jobs = 1 // there is only one set of nodes
 	}
 	search.Recorded = bisect.Candidate{Faults: b.recording.Faults, PowerLoss: b.options.LoseUnsynced}
-	search.Nodes = b.options.Nodes
+	search.Nodes, search.AtEnd = b.options.Nodes, b.recording.AfterWorkload()
 	search.Run = bisect.Processes{Recording: b.recording, Program: self, Arguments: arguments, Results: results}.Run
 	return notes, err
 }

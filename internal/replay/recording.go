@@ -141,9 +141,9 @@ func (r *Recording) beforeWorkload() bool {
 		(f.Checker == checker.NameCrashPoints || load == 0 || f.At > 0 && f.At < load)
 }
 
-// afterWorkload reports whether only the final reads showed the failure. Repeating a fault in one cluster may then not
+// AfterWorkload reports whether only the final reads showed the failure. Repeating a fault in one cluster may then not
 // help, because the next round can repair the damage before anything reads it.
-func (r *Recording) afterWorkload() bool {
+func (r *Recording) AfterWorkload() bool {
 	final := r.Info.Timeline.Final
 	return final > 0 && r.Failure.At >= final && r.Failure.Verdict == checker.Violation
 }

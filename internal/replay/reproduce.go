@@ -86,13 +86,13 @@ func (r *Recording) Reproduce(ctx context.Context, budget time.Duration,
 		left := time.Until(deadline) - r.Options.WarmUp
 		script := r.Script(suspects, repeated, left)
 		switch spare := left - time.Duration(endShare*float64(budget)); {
-		case suspectsFirst && r.afterWorkload() && attempt < maxAttempts && spare > Span(first):
+		case suspectsFirst && r.AfterWorkload() && attempt < maxAttempts && spare > Span(first):
 			script = r.Script(first, first, 0)
 		case suspectsFirst && attempt == 1:
 			script = r.Script(first, first, time.Duration(shortShare*float64(budget)))
 		case suspectsFirst && attempt == 2 && spare > Span(first):
 			script.For = spare
-		case !complete && r.afterWorkload():
+		case !complete && r.AfterWorkload():
 			script, complete = r.Script(r.Faults, repeated, 0), true
 		case !complete:
 			script, complete = r.Script(r.Faults, repeated, max(left, Span(r.Faults)+minRounds*Span(first))), true
@@ -104,7 +104,7 @@ func (r *Recording) Reproduce(ctx context.Context, budget time.Duration,
 		if result.Failure, result.Match = Compare(r.Failure, result.Report); result.Match >= best.Match {
 			best = result
 		}
-		endedEarly := (result.Match != NoFailure || script.For == 0 && r.afterWorkload()) &&
+		endedEarly := (result.Match != NoFailure || script.For == 0 && r.AfterWorkload()) &&
 			time.Until(deadline) > r.Options.WarmUp && attempt < maxAttempts
 		if result.Match == Same || result.Report.Verdict == checker.Harness || ctx.Err() != nil || complete && !endedEarly {
 			return best, nil

@@ -28,7 +28,7 @@ func (r *Recording) addPatience() {
 		if p.CrashHits != nil && slices.Contains(r.Suspects, p.ID) {
 			p.State.Seek = max(p.State.Seek, suspectSeek)
 		}
-		if i == len(r.Faults)-1 && !r.afterWorkload() {
+		if i == len(r.Faults)-1 && !r.AfterWorkload() {
 			healed := r.Info.Timeline.Load + p.HealAt
 			for _, e := range r.events {
 				if e.ID == p.ID && e.Phase == nemesis.Heal {

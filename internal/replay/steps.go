@@ -119,6 +119,7 @@ var modes = map[crashpoint.Mode]string{
 	crashpoint.Undone:  "cut the power of %s shortly after %s, before new file names are durable",
 	crashpoint.Fail:    "make %[2]s fail with EIO, and cut the power of %[1]s a second later",
 	crashpoint.Hold:    "pause or partition %s at %s",
+	crashpoint.Stall:   "block the disk of %s at %s, while the rest of the node runs",
 }
 
 func describeHit(p nemesis.Planned, hit *nemesis.CrashPoint, later bool) string {
@@ -131,7 +132,7 @@ func describeHit(p nemesis.Planned, hit *nemesis.CrashPoint, later bool) string 
 	nodes := cmp.Or(map[crashpoint.Scope]string{crashpoint.All: "all nodes", crashpoint.Majority: "a majority"}[hit.Scope],
 		"one node")
 	action := fmt.Sprintf(cmp.Or(modes[hit.Hit.Mode], "stop %s at %s"), nodes, fmt.Sprintf("%q", hit.Hit.Point))
-	if hit.Hit.Mode == crashpoint.Hold {
+	if hit.Hit.Mode == crashpoint.Hold || hit.Hit.Mode == crashpoint.Stall {
 		return fmt.Sprintf("%s, %s. Undo that after %s.", situation, action, roughly(p.HealAt-p.At))
 	}
 	return fmt.Sprintf("%s, %s. Restart what is down.", situation, action)

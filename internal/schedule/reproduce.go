@@ -16,8 +16,13 @@ type reproduction struct {
 	lastID  int
 	cued    time.Duration // when the state for the next fault was reached; 0 until then
 	written time.Duration // when clients had completed the writes of the active fault; 0 until then
+	writes  int           // that clients have completed under the active fault
+	wroteAt time.Duration // when that number last changed
 	stalled bool          // the cluster did not recover, which more faults would only hide
 }
+
+// maxSlowdown is how many times longer than recorded a fault is held while clients are still writing.
+const maxSlowdown = 6
 
 func newReproduction(spec Spec, run Run) *reproduction {
 	return &reproduction{replay: *newReplay(spec, run), lastID: LastID(spec.Recorded)}
@@ -106,8 +111,13 @@ func (r *reproduction) HealAt(l *Lane, now time.Duration) time.Duration {
 	case r.written == 0 && r.progress.writes >= state.Writes:
 		r.written = now
 	}
-	// Under some faults clients write only for a while, so the recorded number may never be reached.
+	if r.progress.writes != r.writes {
+		r.writes, r.wroteAt = r.progress.writes, now
+	}
+	// Under some faults clients write only for a while, so the recorded number may never be reached. But a cluster that
+	// is merely slow, as several on one machine are, gets more time.
 	at := installed.End + state.Held + max(state.Held, holdFailovers*r.failover)
+	at = max(at, min(r.wroteAt+r.failover, installed.End+maxSlowdown*state.Held))
 	if r.written != 0 {
 		at = min(at, r.written+state.Tail)
 	}

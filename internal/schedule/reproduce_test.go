@@ -59,7 +59,7 @@ var recordedEpisode = []nemesis.Planned{
 
 // Catches a replay that goes by the recorded times, which on a faster or slower machine are other states.
 func TestReproductionWaitsForTheRecordedStates(t *testing.T) {
-	for _, every := range []time.Duration{5 * time.Millisecond, 40 * time.Millisecond} {
+	for _, every := range []time.Duration{5 * time.Millisecond, 40 * time.Millisecond, 100 * time.Millisecond} {
 		played, _ := playReproduction(t, recordedEpisode, nil, time.Second, every, neverDown)
 		require.Len(t, played, 2)
 		require.Equal(t, 20*every, played[0].At)

@@ -66,7 +66,7 @@ type Suspect struct {
 
 // A KnownFailure is an entry in a list of failures that have already been reported.
 type KnownFailure struct {
-	// Signature must equal the failure's signature.
+	// Signature must equal the failure's signature. If it ends in "...", it matches any with that prefix.
 	Signature string `json:"signature" toml:"signature"`
 	// Causes, unless empty, must include the failure's cause. A cause that ends in "..." matches any with that prefix.
 	Causes []string `json:"causes,omitempty" toml:"causes"`

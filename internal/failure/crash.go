@@ -58,11 +58,26 @@ func (s *symptom) classifyFirstStart(nodes []string) {
 
 // nameCrash sets the anomaly and the headline from an exit status and the runner's summary of the log.
 func (s *symptom) nameCrash(subject, exit, summary string, nodes []string) {
-	message := crashMessage(exit, summary, s.Details)
+	message, trace := rootCause(crashMessage(exit, summary, s.Details), s.Details)
 	s.anomaly, s.headline = "crash: "+shorten(mask(message, nodes)), subject+": "+shorten(message)
-	if frame := topFrame(message, s.Details); frame != "" {
+	if frame := topFrame(message, trace); frame != "" {
 		s.anomaly += " in " + shorten(mask(frame, nodes))
 	}
+}
+
+// rootCause returns the innermost exception that a Java exception wraps, and its part of the log. The outer one is the
+// same for every error of, say, a server's start. Any other message is returned as it is.
+func rootCause(message string, log []string) (cause string, trace []string) {
+	cause, trace = message, log
+	from := slices.IndexFunc(log, func(line string) bool { return strings.Contains(line, message) })
+	for i := from + 1; from >= 0 && i < len(log); i++ {
+		if inner, wraps := strings.CutPrefix(log[i], "Caused by: "); wraps {
+			cause, trace = strings.TrimRight(inner, ". "), log[i:]
+		} else if strings.TrimLeft(log[i], " \t") == log[i] { // the stack trace has ended
+			break
+		}
+	}
+	return cause, trace
 }
 
 var (
@@ -111,9 +126,9 @@ func whole(quoted string, log []string) string {
 }
 
 var (
-	// logPrefix matches the time, process ID and source position that start a log line.
-	logPrefix = regexp.MustCompile(`^(?:\s*[\[(<]?(?:(?:[IWEF]?\d[\d\-/:.,+TZ|MCSX]*|UTC|` + calendar + `)[\])>|:,]*` +
-		`(?:\s+|$)|[\w.]+\.(?:go|cc|cpp|c|rs|py):\d+[\]:]* +|[#*-] ))+`)
+	// logPrefix matches the time, process or thread ID and source position that start a log line.
+	logPrefix = regexp.MustCompile(`^(?:\s*[\[(<]?(?:(?:[IWEF]?\d[\d\-/:.,+TZ|MCSX]*|UTC|` + calendar +
+		`|0x[\da-f]+|[\da-f]{8}\.[\da-f]+)[\])>|:,]*(?:\s+|$)|[\w.]+\.(?:go|cc|cpp|c|rs|py):\d+[\]:]* +|[#*-] ))+`)
 	logfmtField = regexp.MustCompile(`\b(?:msg|error|err)=("(?:[^"\\]|\\.)*"|\S+)`)
 )
 
@@ -142,9 +157,9 @@ func message(line string) string {
 
 var (
 	// generic matches the messages of language runtimes, which any number of bugs can produce.
-	generic     = regexp.MustCompile(`runtime error|nil map|^fatal error: |NullPointer|OutOfBounds|IllegalState`)
+	generic     = regexp.MustCompile(`runtime error|nil map|^fatal error: |NullPointer|OutOfBounds|IllegalState|Exception$`)
 	goFrame     = regexp.MustCompile(`^([\w./@-]+\.[\w.()*\[\]]+)\(.*\)$`)
-	javaFrame   = regexp.MustCompile(`^\s+at ([\w.$<>]+)\(`)
+	javaFrame   = regexp.MustCompile(`^\s+at (?:[\w.]+/)?([\w.$<>]+)\(`)
 	pythonFrame = regexp.MustCompile(`^\s+File "(.*)", line \d+, in (.*)$`)
 	library     = regexp.MustCompile(`^(runtime|internal|sync|java|jdk)[./]|^<frozen |/lib/python[\d.]+/`)
 )

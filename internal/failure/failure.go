@@ -55,6 +55,9 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 	for i, reason := range reasons {
 		symptoms = append(symptoms, expand(i, reason, nodes)...)
 	}
+	for _, s := range symptoms {
+		run.Logs.addTime(s, faults)
+	}
 	addSuspects(symptoms, faults)
 	addCircumstances(symptoms, run)
 	symptoms = mergeOmitted(symptoms)
@@ -110,6 +113,8 @@ func (s *symptom) variant(first *symptom, faults []*fault) (v checker.Variant, o
 	switch {
 	case s.role == summary:
 		return v, s.count > 0
+	case s.strength() > 0 && first.strength() == 0 && first.role == primary && first.anomaly != lostWrite:
+		return v, true // a weak isolation level causes these without any other anomaly
 	case s.role >= outage && s.signature() != first.signature() || s.suspect() == first.suspect() && !s.firstStart:
 		return v, false
 	case s.role == secondary: // it accompanies many anomalies, so only its cause says anything

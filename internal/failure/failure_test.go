@@ -120,6 +120,17 @@ func TestHistoryAnomaliesAndTheirSuspects(t *testing.T) {
 	}
 }
 
+func TestAStallIsNotTakenForACrash(t *testing.T) {
+	atPoint := injected(1, "stall-point", 5, 7, "n1")
+	atPoint[0].CrashPoint = &nemesis.CrashPoint{Node: "n1", Hit: &crashpoint.Hit{Point: "fsync wal", Mode: crashpoint.Stall}}
+	for _, stall := range [][]nemesis.Event{atPoint, injected(1, "stall-leader", 5, 7, "n1")} {
+		found := groupHistory("", stall, op(history.Write, "k", history.Int(1), "n2", 6), op(history.Read, "k", nil, "n1", 6.5))
+		require.Equal(t, []string{"stale value after a disk stall"}, signatures(found))
+		require.Regexp(t, "^The disk of n1.* was stalled", found[0].Suspects[0].Text)
+		require.NoError(t, Validate([]checker.KnownFailure{{Signature: found[0].Signature, Link: "x"}}))
+	}
+}
+
 func TestManySymptomsFormOneFailureAndAnotherBugItsOwn(t *testing.T) {
 	var ops []history.Op
 	for i := range 40 {
@@ -164,6 +175,38 @@ func TestCrashSignatures(t *testing.T) {
 		require.False(t, seen[want])
 		seen[want] = true
 	}
+}
+
+func TestAWrappedExceptionIsIdentifiedByItsCause(t *testing.T) {
+	const outer = "java.lang.RuntimeException: Unable to run quorum server"
+	because := func(node, cause string) checker.Reason {
+		return exited(node, outer, 3, outer+" ", "\tat org.example.Peer.start(Peer.java:1)", "Caused by: "+cause,
+			"\tat java.base/java.io.Stream.readInt(Stream.java:2)", "\tat org.example.Header.read(Header.java:3)",
+			"[main] exiting", "Caused by: an unrelated one")
+	}
+	found := Group([]checker.Reason{because("n1", "java.io.IOException: No snapshot found."),
+		because("n2", "java.io.EOFException")}, Run{Members: members})
+	require.Equal(t, []string{"crash: java.io.IOException: No snapshot found",
+		"crash: java.io.EOFException in org.example.Header.read"}, signatures(found))
+}
+
+func TestAFaultAfterALoggedCrashIsNoSuspect(t *testing.T) {
+	logged := checker.Reason{Verdict: checker.Violation, Checker: checker.NameProcesses,
+		Text: "n1 detected that its state was corrupt and kept running: 12 corrupted file"}
+	logs := Logs{Time: func(line string) (time.Duration, bool) { return seconds(12), strings.HasPrefix(line, "12 ") }}
+	found := Group([]checker.Reason{logged}, Run{Members: members, Logs: logs,
+		Events: events(injected(1, "kill-node", 10, 11, "n1"), injected(2, "kill-node", 20, 21, "n1"))})
+	require.Len(t, found[0].Suspects, 1)
+	require.Equal(t, 1, found[0].Suspects[0].ID)
+}
+
+func TestAKnownStaleReadDoesNotCoverALostUpdate(t *testing.T) {
+	anomaly := func(rule string) checker.Reason {
+		return checker.Reason{Verdict: checker.Violation, Checker: checker.NameObjects, Rule: rule, Text: rule + ": a cycle."}
+	}
+	found := Group([]checker.Reason{anomaly("G-single-realtime"), anomaly("lost-update"), anomaly("G2")},
+		Run{Known: []checker.KnownFailure{{Signature: staleValue, Link: "x"}}})
+	require.Equal(t, map[string]string{staleValue: "x", "objects: lost-update": ""}, labels(found))
 }
 
 func TestAGenericPanicIsIdentifiedByItsFunction(t *testing.T) {
@@ -234,6 +277,8 @@ func TestAnEntryDoesNotHideAnotherCause(t *testing.T) {
 
 	known[0].Causes = []string{"torn-write..."}
 	require.True(t, Matches(known[0], torn[0]))
+	known[0].Signature = "crash: panic: tocommit..."
+	require.True(t, Matches(known[0], torn[0]))
 	known[0].Log = "checksum"
 	require.False(t, Matches(known[0], torn[0]))
 }
@@ -298,6 +343,7 @@ func TestInvalidEntries(t *testing.T) {
 		"no failure can have":        {Signature: "n2 cannot restart: boom", Link: "x"},
 		"come from another release":  {Signature: "stale read", Link: "x"},
 		"copy the entry":             {Signature: "crash: index 7 is out of range", Link: "x"},
+		"would hide unrelated":       {Signature: "crash: ...", Link: "x"},
 		"not a regular expression":   {Signature: "outage", Log: "(", Link: "x"},
 		"causes has an empty string": {Signature: "outage", Causes: []string{""}, Link: "x"},
 	} {

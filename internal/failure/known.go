@@ -34,6 +34,8 @@ func validate(k checker.KnownFailure) error {
 		return errors.New("signature is missing: copy it from the verdict of a run that shows the failure")
 	case strings.TrimSpace(k.Link) == "":
 		return errors.New("link is missing: say where the failure is reported or documented")
+	case strings.HasSuffix(k.Signature, ": ...") && k.Log == "":
+		return fmt.Errorf("the signature %q would hide unrelated failures: make it longer, or add log", k.Signature)
 	case !isSignature(k.Signature):
 		return fmt.Errorf("no failure can have the signature %q: it may be a title, or come from another release; "+
 			"run `coup check` on a run that shows the failure, and copy the entry that it prints", k.Signature)
@@ -52,7 +54,8 @@ func isSignature(text string) bool {
 		return rest != "" && (checker != "crash" || !strings.ContainsAny(rest, "0123456789")) &&
 			!strings.ContainsAny(checker, "0123456789") && checker == strings.ToLower(checker)
 	}
-	for _, circumstance := range []string{afterCrash, afterRestart, afterIsolation, afterFailover, afterFirstStart} {
+	text = strings.TrimSuffix(text, "...")
+	for _, circumstance := range circumstances {
 		text = strings.TrimSuffix(text, " "+circumstance)
 	}
 	is := func(p pattern) bool { return p.anomaly == text }
@@ -66,10 +69,14 @@ func Matches(k checker.KnownFailure, f checker.Failure) bool {
 }
 
 func hasVariant(k checker.KnownFailure, v checker.Variant) bool {
-	return k.Signature == v.Signature && (len(k.Causes) == 0 || slices.ContainsFunc(k.Causes, func(cause string) bool {
-		prefix, open := strings.CutSuffix(cause, "...")
-		return cause == v.Cause || open && strings.HasPrefix(v.Cause, prefix)
-	}))
+	isCause := func(cause string) bool { return covers(cause, v.Cause) }
+	return covers(k.Signature, v.Signature) && (len(k.Causes) == 0 || slices.ContainsFunc(k.Causes, isCause))
+}
+
+// covers reports whether a signature or cause of an entry equals a text, or ends in "..." and is a prefix of it.
+func covers(listed, text string) bool {
+	prefix, open := strings.CutSuffix(listed, "...")
+	return listed == text || open && strings.HasPrefix(text, prefix)
 }
 
 func lists(known []checker.KnownFailure, v checker.Variant) bool {
@@ -105,7 +112,7 @@ func Label(failures []checker.Failure, known []checker.KnownFailure) {
 func NearMisses(failures []checker.Failure, known []checker.KnownFailure) (sentences []string) {
 	for _, f := range failures {
 		for _, k := range known {
-			if k.Signature != f.Signature || f.Known != "" {
+			if !covers(k.Signature, f.Signature) || f.Known != "" {
 				continue
 			}
 			var text string

@@ -76,6 +76,19 @@ func (l Logs) unusual(suspect *fault, s *symptom, faults []*fault) []string {
 	return quotes
 }
 
+// addTime dates a crash that was only found in a log by the timestamp of its line. Faults that came later are then no
+// suspects.
+func (l Logs) addTime(s *symptom, faults []*fault) {
+	if s.role != crash || s.at != checker.Never || l.Time == nil || len(faults) == 0 {
+		return
+	}
+	_, line, _ := strings.Cut(s.Text, ": ")
+	// A node's clock or time zone may differ, so a time that no fault is near proves nothing.
+	if at, ok := l.Time(line); ok && at > faults[0].begun && at < faults[len(faults)-1].injected {
+		s.since, s.at, s.At = at, at, at
+	}
+}
+
 // weight ranks a line by how likely it is to explain a failure.
 func (f *fault) weight(line logLine) (weight int) {
 	if f.namesLostFile(line) {

@@ -26,6 +26,7 @@ const (
 	Partition       = "partition"
 	DegradedNetwork = "degraded network"
 	crashPoint      = "crash point"
+	stalledDisk     = "stalled disk"
 )
 
 // A fault is one injection, from its install event to its heal event.
@@ -86,6 +87,8 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 
 func (f *fault) findCause() string {
 	switch {
+	case nemesis.Recorded(f.Event).Stalls() || f.hitsIn(crashpoint.Stall):
+		return stalledDisk
 	case len(f.hits) > 0:
 		return crashPoint + " " + f.hits[len(f.hits)-1].Hit.Point
 	case len(f.catches) > 0:
@@ -114,7 +117,13 @@ func (f *fault) findCause() string {
 
 // restarts reports whether the fault makes a node read its files again.
 func (f *fault) restarts() bool {
-	return len(f.killed) > 0 || len(f.hits) > 0 || f.class == nemesis.ClassDisk
+	keepsRunning := f.cause == stalledDisk || f.hitsIn(crashpoint.Hold)
+	return len(f.killed) > 0 || !keepsRunning && (len(f.hits) > 0 || f.class == nemesis.ClassDisk)
+}
+
+// hitsIn reports whether the fault hit a crash point in the given mode.
+func (f *fault) hitsIn(mode crashpoint.Mode) bool {
+	return len(f.hits) > 0 && f.hits[0].Hit.Mode == mode
 }
 
 // isolates reports whether the fault keeps messages from a running node.
@@ -219,6 +228,8 @@ func (f *fault) action() string {
 		who, did = "The network", "was partitioned"
 	case f.Degradation != nil:
 		who, did = "The network", "was degraded"
+	case f.cause == stalledDisk:
+		who, did = "The disk of "+who, "was stalled"
 	case f.class == nemesis.ClassDisk:
 		who, did = "The disk of "+who, "was faulty"
 	case f.class == nemesis.ClassClock:
@@ -262,6 +273,8 @@ func describeHit(c *nemesis.CrashPoint) string {
 		return fmt.Sprintf("%s got an I/O error from %s", who, call)
 	case crashpoint.Hold:
 		return fmt.Sprintf("%s was held at %s", who, call)
+	case crashpoint.Stall:
+		return fmt.Sprintf("The disk of %s was stalled at %s", who, call)
 	case crashpoint.Process:
 		return fmt.Sprintf("%s was killed just after %s", who, call)
 	case crashpoint.Before:

@@ -129,9 +129,12 @@ const (
 	afterCrash      = "after a crash"
 	afterRestart    = "after a restart"
 	afterIsolation  = "after a partition or pause"
+	afterStall      = "after a disk stall"
 	afterFailover   = "after a leader change"
 	afterFirstStart = "after a crash in the first start"
 )
+
+var circumstances = []string{afterCrash, afterRestart, afterIsolation, afterStall, afterFailover, afterFirstStart}
 
 // A pattern recognizes an anomaly by the sentence that a checker uses for it. The patterns keep signatures short, and
 // the same for all the ways in which one bug shows. Any other sentence is its own signature, after masking.
@@ -326,6 +329,8 @@ func addCircumstances(symptoms []*symptom, run Run) {
 		case f.deposes(s):
 			s.circumstance = afterFailover
 		case f.touch(s.nodes) < secondNode:
+		case f.cause == stalledDisk:
+			s.circumstance = afterStall
 		case f.restarts():
 			s.circumstance = afterRestart
 		case f.isolates():

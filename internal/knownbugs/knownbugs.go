@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"coup/checker"
+	"coup/internal/failure"
 	"coup/internal/plaintext"
 )
 
@@ -30,10 +31,10 @@ type Bug struct {
 	Checkers      []string        `toml:"checkers"` // that report it
 	ReasonPattern string          `toml:"says"`     // a regular expression that the reason must match; empty matches any
 
-	// Signatures lists the signatures that runs have shown for this bug. Listed is true if the system has a known
-	// failure with the same link, which can also name the cause. Without either, a default run is matched by checker.
+	// Signatures, Causes and Log tell the bug from other failures of a default run, as the keys of a known failure do.
 	Signatures []string `toml:"signatures"`
-	Listed     bool     `toml:"listed"`
+	Causes     []string `toml:"causes"`
+	Log        string   `toml:"log"`
 	// Note is a part of the note with which a default run reports the bug, if that is not a failure there.
 	Note string `toml:"note"`
 
@@ -100,13 +101,15 @@ func (b Bug) Matches(verdict checker.Verdict, reason checker.Reason) bool {
 		regexp.MustCompile(b.ReasonPattern).MatchString(reason.Text)
 }
 
-// HasSignature reports whether the bug can be told from others that the same checker reports.
-func (b Bug) HasSignature() bool { return len(b.Signatures) > 0 || b.Listed }
+// Entries returns a known failure for each of the bug's signatures.
+func (b Bug) Entries() (entries []checker.KnownFailure) {
+	for _, signature := range b.Signatures {
+		entries = append(entries, checker.KnownFailure{Signature: signature, Causes: b.Causes, Log: b.Log, Link: b.Link})
+	}
+	return entries
+}
 
 // Is reports whether a failure is this bug.
 func (b Bug) Is(f checker.Failure) bool {
-	if b.HasSignature() {
-		return slices.Contains(b.Signatures, f.Signature) || b.Listed && f.Known == b.Link
-	}
-	return len(f.Proof) > 0 && b.Matches(f.Verdict, checker.Reason{Checker: f.Checker, Text: f.Proof[0]})
+	return slices.ContainsFunc(b.Entries(), func(k checker.KnownFailure) bool { return failure.Matches(k, f) })
 }

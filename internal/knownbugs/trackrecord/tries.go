@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -27,6 +28,7 @@ type try struct {
 	Failures []checker.Failure `json:"failures,omitempty"`
 	Notes    []string          `json:"notes,omitempty"` // of the verdict's scope
 	Took     time.Duration     `json:"took_ns"`
+	Stopped  bool              `json:"stopped,omitempty"` // it was interrupted because it had shown the bug
 }
 
 // counts reports whether the try says anything about the bug. Other verdicts mean that the run itself went wrong.
@@ -66,17 +68,18 @@ func (r *runner) measure(b knownbugs.Bug, count int) (measured rates, err error)
 	return measured, err
 }
 
-// tryDefault runs the default command once, and returns the text for its column.
+// tryDefault runs the default command until it shows the bug, and returns the text for its column.
 func (r *runner) tryDefault(b knownbugs.Bug) (string, error) {
-	t, err := r.try("run "+b.DefaultRun()+" --seed 1",
-		func(t try) bool { return t.Verdict != checker.Harness || len(t.Failures) > 0 })
-	switch found := slices.ContainsFunc(t.Failures, b.Is); {
+	arguments := "run " + b.DefaultRun() + " --seed 1"
+	if t := r.done[arguments]; t.Stopped && !slices.ContainsFunc(t.Failures, b.Is) { // the bug's signature has changed
+		delete(r.done, arguments)
+	}
+	t, err := r.try(arguments, b.Is, func(t try) bool { return t.Verdict != checker.Harness || len(t.Failures) > 0 })
+	switch {
 	case err != nil:
 		return "", err
-	case found && b.HasSignature():
-		return "found by signature", nil
-	case found:
-		return "found by checker", nil
+	case slices.ContainsFunc(t.Failures, b.Is):
+		return fmt.Sprintf("found by signature (%.0f min)", math.Ceil(t.Took.Minutes())), nil
 	case b.Note != "" && slices.ContainsFunc(t.Notes, func(note string) bool { return strings.Contains(note, b.Note) }):
 		return "found as a note", nil
 	case len(t.Failures) > 0:
@@ -91,7 +94,7 @@ func (r *runner) tryDefault(b knownbugs.Bug) (string, error) {
 func (r *runner) rate(b knownbugs.Bug, arguments string, count int) (string, error) {
 	detected, counted := 0, 0
 	for seed := 1; counted < count && seed <= 2*count; seed++ {
-		t, err := r.try(fmt.Sprintf("run %s --seed %d", arguments, seed), func(t try) bool { return t.counts(b) })
+		t, err := r.try(fmt.Sprintf("run %s --seed %d", arguments, seed), nil, func(t try) bool { return t.counts(b) })
 		if err != nil {
 			return "", err
 		}
@@ -105,8 +108,9 @@ func (r *runner) rate(b knownbugs.Bug, arguments string, count int) (string, err
 	return fmt.Sprintf("%d of %d", detected, counted), nil
 }
 
-// try runs coup unless the record has the result. It records the result if counts accepts it.
-func (r *runner) try(arguments string, counts func(try) bool) (t try, err error) {
+// try runs coup unless the record has the result. It records the result if counts accepts it. Unless wanted is nil, the
+// run is a search, which ends as soon as it has found such a failure.
+func (r *runner) try(arguments string, wanted func(checker.Failure) bool, counts func(try) bool) (t try, err error) {
 	if t, found := r.done[arguments]; found {
 		return t, nil
 	}
@@ -123,8 +127,16 @@ func (r *runner) try(arguments string, counts func(try) bool) (t try, err error)
 		return t, err
 	}
 	log.Printf("coup %s", arguments)
-	child, err := process.Child{Program: r.coup, Arguments: append(strings.Fields(arguments), "--json", "--results", results)}.
-		Run(context.Background(), context.Background())
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	if wanted != nil {
+		go func() {
+			defer stop()
+			await(ctx, results, wanted)
+		}()
+	}
+	child, err := process.Child{Program: r.coup,
+		Arguments: append(strings.Fields(arguments), "--json", "--results", results)}.Run(ctx, context.Background())
 	var report checker.Report
 	if err == nil {
 		err = child.Decode(&report)
@@ -132,7 +144,13 @@ func (r *runner) try(arguments string, counts func(try) bool) (t try, err error)
 	if err != nil {
 		return t, fmt.Errorf("no verdict: %w", err)
 	}
-	t = try{Run: arguments, Verdict: report.Verdict, Failures: report.DistinctFailures, Took: child.Took}
+	t = try{Run: arguments, Verdict: report.Verdict, Failures: report.DistinctFailures, Took: child.Took,
+		Stopped: ctx.Err() != nil}
+	if wanted != nil { // the verdict of a search has only the first cause of each signature
+		t.Failures = append(t.Failures, slices.DeleteFunc(failuresIn(results), func(f checker.Failure) bool {
+			return !wanted(f)
+		})...)
+	}
 	if len(report.Reasons) > 0 {
 		t.Reason = report.Reasons[0]
 	}
@@ -147,6 +165,29 @@ func (r *runner) try(arguments string, counts func(try) bool) (t try, err error)
 		return t, nil
 	}
 	return t, r.record(t)
+}
+
+// await returns when a run in a results directory has a wanted failure, or ctx is done.
+func await(ctx context.Context, results string, wanted func(checker.Failure) bool) {
+	for ctx.Err() == nil && !slices.ContainsFunc(failuresIn(results), wanted) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// failuresIn returns the failures of all finished runs in a results directory.
+func failuresIn(results string) (all []checker.Failure) {
+	dir := os.DirFS(results)
+	verdicts, _ := fs.Glob(dir, "runs/*/*/verdict.json")
+	for _, path := range verdicts {
+		var report checker.Report
+		if text, err := fs.ReadFile(dir, path); err == nil && json.Unmarshal(text, &report) == nil {
+			all = append(all, report.DistinctFailures...)
+		}
+	}
+	return all
 }
 
 func (r *runner) record(t try) error {

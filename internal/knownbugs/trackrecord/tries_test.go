@@ -29,7 +29,12 @@ case "$*" in
 *several*) echo '{"verdict":"violation","distinct_failures":[
   {"verdict":"violation","checker":"processes","signature":"crash: a","proof":["crash"]},
   {"verdict":"violation","checker":"objects","signature":"write took effect twice","proof":["twice"]}]}' ;;
-*listed*) echo '{"verdict":"pass","distinct_failures":[{"signature":"outage","known":"link"}]}' ;;
+*endless*)
+  for results; do :; done
+  trap 'echo "{\"verdict\":\"inconclusive\"}"; exit' INT TERM
+  mkdir -p "$results/runs/run/1"
+  echo '{"distinct_failures":[{"signature":"outage","cause":"pause"}]}' >"$results/runs/run/1/verdict.json"
+  for _ in $(seq 600); do sleep 0.1; done ;;
 *"--seed 1"*) reason violation objects twice ;;
 *"--seed 2"*) reason inconclusive coverage gap ;;
 *"--seed 3"*) reason violation objects missing ;;
@@ -101,35 +106,35 @@ func TestADefaultRunFindsTheBugOnlyIfOneOfItsFailuresMatches(t *testing.T) {
 	program, _ := fakeCoup(t)
 	r, err := open(program, "")
 	require.NoError(t, err)
-	for _, c := range []struct{ system, signature, link, want string }{
-		{"several", "", "", "found by checker"},
-		{"several", "write took effect twice", "", "found by signature"},
+	for _, c := range []struct{ system, signature, cause, want string }{
+		{"several", "write took effect twice", "", "found by signature (1 min)"},
+		{"several", "write took effect twice", "pause", "another failure"},
 		{"several", "stale value", "", "another failure"},
-		{"several", "", "link", "another failure"},
-		{"listed", "", "link", "found by signature"},
-		{"listed", "", "", "another failure"},
-		{"fixed", "", "", "missed"},
+		{"endless", "outage", "pause", "found by signature (1 min)"},
+		{"fixed", "outage", "", "missed"},
 	} {
-		b := duplicate
-		if b.Run, b.Link, b.Listed = "--system "+c.system, c.link, c.link != ""; c.signature != "" {
-			b.Signatures = []string{c.signature}
-		}
-		got, err := r.tryDefault(b)
+		got, err := r.tryDefault(knownbugs.Bug{Run: "--system " + c.system, Signatures: []string{c.signature},
+			Causes: strings.Fields(c.cause)})
 		require.NoError(t, err)
 		require.Equal(t, c.want, got, "%+v", c)
 	}
 }
 
-func TestSignaturesAndEntriesExist(t *testing.T) {
+func TestEveryBugHasASignature(t *testing.T) {
 	for _, b := range knownbugs.All() {
-		for _, signature := range b.Signatures {
-			require.NoError(t, failure.Validate([]checker.KnownFailure{{Signature: signature, Link: b.Link}}), b.ID)
-		}
-		if b.Listed {
-			product, _, _ := strings.Cut(b.System(), "/")
-			text, err := catalogue.ReadFile(product, filepath.Base(b.System())+".toml")
-			require.NoError(t, err)
-			require.Contains(t, text, strconv.Quote(b.Link), b.ID)
+		require.NotEmpty(t, b.Signatures, b.ID)
+		require.NoError(t, failure.Validate(b.Entries()), b.ID)
+	}
+}
+
+// Catches a bug that the track record knows, and that a user of the catalogue would take for a new one.
+func TestTheCatalogueListsTheBugsOfItsProducts(t *testing.T) {
+	for _, b := range knownbugs.All() {
+		product, _, _ := strings.Cut(b.System(), "/")
+		text, err := catalogue.ReadFile(product, filepath.Base(b.System())+".toml")
+		changed := strings.Contains(b.Run, "--isolation") || strings.Contains(b.Run, "--node-flag")
+		if err == nil && !changed { // built-in systems and other versions have no file
+			require.Contains(t, text, strings.TrimPrefix(strconv.Quote(b.Link), `"`), b.ID)
 		}
 	}
 }

@@ -30,13 +30,18 @@ const (
 // file of the user, or a link of another run that is still going on. It ignores all errors, because most clients need
 // no such file. The zero value is ready to use.
 type Publisher struct {
+	// OwnMounts says that this process and its clients have a mount namespace of their own. Concurrent runs can then
+	// publish the same name; see sharedName. Otherwise the first of them gets it.
+	OwnMounts bool
+
 	mu      sync.Mutex
 	own     string            // this process's working directory
 	events  *os.File          // from inotify; nil before the first Watch
 	dirs    []string          // the nodes' working directories
-	locks   *os.File          // own, with a lock for each of dirs; see lockOf
+	locks   *os.File          // own, with a lock for each of dirs and each shared link; see lockOf
 	watched map[int32]string  // relative paths of directories, by watch descriptor
 	links   map[string]string // targets, by relative path
+	mounted bool              // all links lead through sharedName
 	closed  bool
 }
 
@@ -49,7 +54,7 @@ func (p *Publisher) Watch(dir string) {
 	}
 	if !slices.Contains(p.dirs, dir) {
 		p.dirs = append(p.dirs, dir)
-		_ = unix.FcntlFlock(p.locks.Fd(), unix.F_OFD_SETLK, lockOf(dir, unix.F_RDLCK))
+		p.hold(dir, unix.F_RDLCK)
 	}
 	raw, err := p.events.SyscallConn()
 	if err != nil {
@@ -126,18 +131,36 @@ func (p *Publisher) update(name string) {
 	if target == p.links[name] {
 		return
 	}
-	p.withdraw(name)
-	if target == "" || len(p.links) == maxPublished {
+	if p.links[name] == "" && len(p.links) == maxPublished {
 		return
 	}
+	exclusively(p.own, func() {
+		if p.withdraw(name); target != "" && p.publish(name, target) {
+			p.links[name] = target
+		}
+	})
+}
+
+// publish makes a relative path lead to target, and reports whether that worked.
+func (p *Publisher) publish(name, target string) bool {
 	removeAbandoned(p.own, name)
-	if os.Symlink(target, link) == nil {
-		p.links[name] = target
+	link := filepath.Join(p.own, name)
+	if _, err := os.Lstat(link); err == nil {
+		if dir, _ := publisherOf(p.own, name); dir != sharedDir(p.own) {
+			return false
+		}
 	}
+	if p.mountShared() {
+		return p.publishShared(name, target)
+	}
+	p.OwnMounts = false // the links must all be of one kind
+	return os.Symlink(target, link) == nil
 }
 
 func (p *Publisher) withdraw(name string) {
-	if target, err := os.Readlink(filepath.Join(p.own, name)); err == nil && target == p.links[name] {
+	if p.mounted && p.links[name] != "" {
+		p.withdrawShared(name)
+	} else if target, err := os.Readlink(filepath.Join(p.own, name)); err == nil && target == p.links[name] {
 		_ = os.Remove(filepath.Join(p.own, name))
 	}
 	delete(p.links, name)
@@ -147,8 +170,13 @@ func (p *Publisher) withdraw(name string) {
 func (p *Publisher) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for name := range p.links {
-		p.withdraw(name)
+	if len(p.links) > 0 || p.mounted {
+		exclusively(p.own, func() {
+			for name := range p.links {
+				p.withdraw(name)
+			}
+			p.unmountShared()
+		})
 	}
 	if p.closed = true; p.events != nil {
 		_, _ = p.events.Close(), p.locks.Close()
@@ -163,26 +191,37 @@ func publisherOf(own, name string) (dir string, ok bool) {
 	return dir, ok && filepath.IsAbs(dir)
 }
 
-// lockOf returns the lock that a Publisher holds on this process's working directory while it publishes dir. The kernel
-// releases it even if coup is killed. Whether dir exists shows nothing: a killed run leaves it behind, and another
+// lockOf returns the lock that a Publisher holds on this process's working directory while it uses a path. The kernel
+// releases it even if coup is killed. Whether the path exists shows nothing: a killed run leaves it behind, and another
 // run's may be in a different mount namespace.
-func lockOf(dir string, kind int16) *unix.Flock_t {
-	return &unix.Flock_t{Type: kind, Start: int64(crc32.ChecksumIEEE([]byte(dir))), Len: 1}
+func lockOf(path string, kind int16) *unix.Flock_t {
+	return &unix.Flock_t{Type: kind, Start: int64(crc32.ChecksumIEEE([]byte(path))), Len: 1}
 }
 
-// removeAbandoned removes a link in own if a run that was killed has left it there.
+// hold takes or releases the lock for a path.
+func (p *Publisher) hold(path string, kind int16) {
+	_ = unix.FcntlFlock(p.locks.Fd(), unix.F_OFD_SETLK, lockOf(path, kind))
+}
+
+// removeAbandoned removes a link of a Publisher, or sharedName, from own if no run uses it. Call it exclusively.
 func removeAbandoned(own, name string) {
-	dir, published := publisherOf(own, name)
-	if !published {
+	used, published := publisherOf(own, name)
+	remove := unix.Unlink
+	switch {
+	case name == sharedName:
+		used, remove = sharedDir(own), unix.Rmdir
+	case !published:
 		return
+	case used == sharedDir(own):
+		used = sharedTarget(own, name)
 	}
 	file, err := os.Open(own)
 	if err != nil {
 		return
 	}
 	defer file.Close()
-	if lock := lockOf(dir, unix.F_WRLCK); unix.FcntlFlock(file.Fd(), unix.F_OFD_GETLK, lock) != nil ||
+	if lock := lockOf(used, unix.F_WRLCK); unix.FcntlFlock(file.Fd(), unix.F_OFD_GETLK, lock) != nil ||
 		lock.Type == unix.F_UNLCK {
-		_ = os.Remove(filepath.Join(own, name))
+		_ = remove(filepath.Join(own, name))
 	}
 }

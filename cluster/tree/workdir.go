@@ -70,12 +70,15 @@ func PrepareWorkDir(dir string, first bool) error {
 	}
 	for left := maxMirrored; len(queue) > 0; queue = queue[1:] {
 		from, to := filepath.Join(own, queue[0]), filepath.Join(dir, queue[0])
-		if _, published := publisherOf(own, queue[0]); published { // another node's file
-			removeAbandoned(own, queue[0])
+		if _, published := publisherOf(own, queue[0]); published || queue[0] == sharedName { // another node's file
+			exclusively(own, func() { removeAbandoned(own, queue[0]) })
 			continue
 		}
 		var names []string
 		info, err := os.Lstat(from)
+		if errors.Is(err, fs.ErrNotExist) { // a link that another run has just withdrawn
+			continue
+		}
 		mirrored := err == nil && info.IsDir()
 		if mirrored {
 			names, mirrored = listAtMost(from, left)

@@ -251,8 +251,7 @@ func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot, limit time.
 	if r.Expect != "" && r.Verdict == r.Expect {
 		r.Untested = t.untested()
 	}
-	r.Listed = r.listed(t)
-	if !r.AsExpected() {
+	if r.acceptListed(t, arguments) && !r.AsExpected() {
 		r.Failed = failed(r.Cell, arguments, t)
 	}
 	if r.Verdict == checker.Pass && r.Command[0] != "soak" { // a soak's own report is worth keeping

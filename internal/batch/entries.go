@@ -2,15 +2,19 @@ package batch
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"coup/checker"
+	"coup/internal/archive"
 	"coup/internal/failure"
+	"coup/internal/format"
 )
 
 // readEntries converts the decoded known_failures tables of a cell.
@@ -44,6 +48,49 @@ func (c Cell) knownFlag(dir string) ([]string, error) {
 		return nil, err
 	}
 	return []string{"--known=" + path}, os.WriteFile(path, []byte(strings.Join(failure.Format(c.Entries), "\n")), 0o644)
+}
+
+// enoughShare is the part of its duration that a cell must have lasted to be accepted with a listed failure. A search
+// requires as much.
+const enoughShare = 4
+
+// acceptListed sets Listed if the cell's entries explain its failures. If those left the cell with too little tested, it
+// makes the cell inconclusive instead, and returns false.
+func (r *Result) acceptListed(t runSummary, arguments []string) (verdictStands bool) {
+	links := r.listed(t)
+	why := cmp.Or(t.untested(), t.cutShort(arguments))
+	if links == nil || why == "" {
+		r.Listed = links
+		return true
+	}
+	if r.AsExpected() { // the cell exists to show this failure
+		return true
+	}
+	text := fmt.Sprintf("All failures are known (%s), but too little was tested besides them: %s.",
+		strings.Join(links, ", "), why)
+	if r.Command[0] == "run" {
+		text += " Set keep-going = true to continue after them."
+	}
+	r.Verdict, r.Reasons = checker.Inconclusive, slices.Insert(r.Reasons, 0, text)
+	return false
+}
+
+// cutShort says how early a run or soak with these arguments ended. It returns "" if it lasted long enough.
+func (t runSummary) cutShort(arguments []string) string {
+	var planned time.Duration
+	for _, a := range arguments {
+		if value, is := strings.CutPrefix(a, "--duration="); is {
+			planned, _ = time.ParseDuration(value) // the command has accepted it
+		}
+	}
+	lasted := t.Took
+	if t.Windows == nil {
+		lasted = archive.At(t.Run).Length
+	}
+	if lasted >= planned/enoughShare || hasFlag(arguments, "recipe") { // the duration of a recipe is only a limit
+		return ""
+	}
+	return fmt.Sprintf("it ended after %s of %s", format.Time(lasted), format.Time(planned))
 }
 
 // listed returns the links of the command's failures, or nil unless the cell's entries explain everything that went

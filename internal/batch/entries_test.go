@@ -2,13 +2,16 @@ package batch
 
 import (
 	"encoding/json"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
 	"coup/internal/failure"
+	"coup/internal/report"
 )
 
 const listingProfile = `
@@ -42,7 +45,7 @@ func TestACellIsExpectedOnlyIfEntriesExplainAllFailures(t *testing.T) {
 	require.Nil(t, p.Cells[0].listed(runSummary{Verdict: checker.Violation, Distinct: []checker.Failure{lost},
 		Reasons: []json.RawMessage{json.RawMessage(`{"verdict":"harness"}`)}}))
 
-	// A search merges the causes of a signature, so it has to do the matching itself.
+	// A search merges some causes of a signature, so it has to do the matching itself.
 	require.Nil(t, listed(p.Cells[1], outage))
 	flag, err := p.Cells[1].knownFlag(t.TempDir())
 	require.NoError(t, err)
@@ -52,6 +55,30 @@ func TestACellIsExpectedOnlyIfEntriesExplainAllFailures(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, passed, 1)
 	require.True(t, failure.Matches(passed[0], outage))
+}
+
+func TestAListedFailureDoesNotExcuseACellThatTestedLittle(t *testing.T) {
+	p, err := Read("p", []byte(listingProfile))
+	require.NoError(t, err)
+	for name, c := range map[string]struct {
+		lasted   time.Duration
+		ok       int
+		accepted bool
+	}{
+		"long enough":  {3 * time.Minute, 9, true},
+		"ended early":  {5 * time.Second, 9, false},
+		"never served": {10 * time.Minute, 0, false},
+	} {
+		dir := t.TempDir()
+		require.NoError(t, report.WriteJSON(filepath.Join(dir, "run.json"), report.Info{Timeline: checker.Timeline{End: c.lasted}}))
+		r := Result{Cell: p.Cells[0], Verdict: checker.Violation}
+		r.acceptListed(runSummary{Verdict: r.Verdict, Run: dir, Stats: &checker.Stats{OK: c.ok},
+			Distinct: []checker.Failure{{Signature: "lost write after a crash", Cause: "power loss"}}},
+			[]string{"run", "--duration=10m"})
+		batch := Report{Cells: []Result{r}}
+		batch.decideVerdict()
+		require.Equal(t, map[bool]checker.Verdict{true: checker.Pass, false: checker.Inconclusive}[c.accepted], batch.Verdict, name)
+	}
 }
 
 func TestInvalidEntriesOfAProfileAreRefused(t *testing.T) {

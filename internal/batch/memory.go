@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/archive"
 	"coup/internal/plaintext"
 	"coup/internal/report"
 )
@@ -72,6 +73,8 @@ func failed(cell Cell, arguments []string, t runSummary) (cells []Cell) {
 	if t.Run != "" && bad(t.Verdict) {
 		if info, _, err := report.LoadFaults(t.Run); err == nil {
 			add(info.Seed, cell.Name, fmt.Sprintf("--seed=%d", info.Seed))
+		} else if run := archive.At(t.Run); run.Environment != "" && !cell.searches() { // it had several workers
+			add(run.Seed, cell.Name, fmt.Sprintf("--seed=%d", run.Seed))
 		}
 	}
 	return cells

@@ -134,19 +134,19 @@ func NearMisses(failures []checker.Failure, known []checker.KnownFailure) (sente
 	return sentences
 }
 
-// Entries returns the lines of TOML that list the unknown failures as known, with one entry for each signature.
+// Entries returns the lines of TOML that list the unknown failures as known, with one entry for each group of
+// [Distinguish].
 func Entries(failures []checker.Failure) []string {
 	var entries []checker.KnownFailure
-	for _, f := range failures {
-		if f.Known != "" {
-			continue
+	for _, group := range Distinguish(failures) {
+		entry := checker.KnownFailure{Signature: failures[group[0]].Signature, Link: placeholderLink}
+		for _, i := range group {
+			if !slices.Contains(entry.Causes, failures[i].Cause) {
+				entry.Causes = append(entry.Causes, failures[i].Cause)
+			}
 		}
-		i := slices.IndexFunc(entries, func(k checker.KnownFailure) bool { return k.Signature == f.Signature })
-		if i < 0 {
-			entries = append(entries, checker.KnownFailure{Signature: f.Signature, Causes: []string{f.Cause},
-				Link: placeholderLink})
-		} else if !slices.Contains(entries[i].Causes, f.Cause) {
-			entries[i].Causes = append(entries[i].Causes, f.Cause)
+		if failures[group[0]].Known == "" {
+			entries = append(entries, entry)
 		}
 	}
 	return Format(entries)

@@ -9,6 +9,7 @@ import (
 
 	"coup/internal/archive"
 	"coup/internal/report"
+	"coup/internal/search"
 	"coup/internal/terminal"
 )
 
@@ -64,6 +65,12 @@ func FindSingleRun(directory, name string) (string, error) {
 		return run, nil
 	}
 	var kept []string
+	clusters, _ := search.Load(dir) // other series have none
+	for _, c := range clusters.Clusters {
+		if c.Dir != "" && IsRun(c.Dir) {
+			kept = append(kept, c.Dir)
+		}
+	}
 	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.IsDir() && IsRun(path) {
 			kept = append(kept, path)

@@ -19,6 +19,7 @@ import (
 	"coup/internal/historyfile"
 	"coup/internal/report"
 	"coup/internal/runner"
+	"coup/internal/search"
 	"coup/internal/soak"
 	"coup/internal/terminal"
 )
@@ -68,14 +69,14 @@ coup infers the model of each object from its operations, unless --model names o
 			if historyfile.Is(name) {
 				return a.checkHistory(cmd.Context(), name, options, asJSON)
 			}
-			soakDir := name
-			if found, err := cli.FindRun(directory, name); err == nil {
-				soakDir = found
+			found := name
+			if dir, err := cli.FindRun(directory, name); err == nil {
+				found = dir
 			}
-			if soak.Exists(soakDir) {
-				return a.checkSoak(cmd.Context(), soakDir, asJSON)
+			if soak.Exists(found) {
+				return a.checkSoak(cmd.Context(), found, asJSON)
 			}
-			if info, err := os.Stat(name); err == nil && info.IsDir() && !cli.IsRun(name) {
+			if info, err := os.Stat(name); err == nil && info.IsDir() && !cli.IsRun(name) && !search.Exists(found) {
 				if asJSON {
 					return cli.Usagef("--json applies to a single run or history, not to a directory of them; to list runs, use `coup runs --json`")
 				}
@@ -88,6 +89,9 @@ coup infers the model of each object from its operations, unless --model names o
 				if f := cmd.Flags().Lookup(flag[0]); f.Changed && (f.Value.String() != "" || f.Name == "initial") {
 					return cli.Usagef("--%s applies only to a history file; %s", flag[0], flag[1])
 				}
+			}
+			if search.Exists(found) {
+				return a.checkClusters(cmd.Context(), found, asJSON)
 			}
 			dir, err := cli.FindSingleRun(directory, name)
 			if err != nil {

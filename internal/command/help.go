@@ -20,7 +20,7 @@ const otherFlags = "Other flags"
 
 // flagGroups divides the flags of the commands that start a run. A command shows those that it has.
 var flagGroups = []flagGroup{
-	{"Common flags", []string{"system", "nodes", "duration", "faults", "workload", "env", "dry-run"}},
+	{"Common flags", []string{"system", "nodes", "duration", "faults", "workload", "env", "workers", "dry-run"}},
 	{"After a failure", []string{"keep-going", "known", "minimize", "stop-at-violation"}},
 	{"Faults", []string{"faults-file", "lose-unsynced", "upgrade-to", "warm-up", "overtime", "interval", "window",
 		"overlap", "recipe"}},

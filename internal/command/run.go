@@ -24,10 +24,14 @@ import (
 
 // run executes a run and returns the exit code of its verdict. All validation happens before anything is started.
 func (f *runFlags) run(cmd *cobra.Command) error {
+	if f.assignment != "" {
+		return f.runAssignment(cmd)
+	}
 	err := f.parse(cmd)
 	if err != nil {
 		return err
 	}
+	f.namedBinary = f.options.Binary
 	// Report an unusable binary before probing Docker. A missing binary is reported later, and only if one is needed.
 	if cmd.Flags().Changed("binary") && f.environment != simulated {
 		if f.options.Binary, err = f.app.prepareProgram(cmd.Context(), f.system, f.options.Binary); err != nil {
@@ -36,6 +40,9 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	}
 	environment, err := f.app.chooseFor(cmd.Context(), f.environment, f.system)
 	if err != nil {
+		return err
+	}
+	if err := f.checkWorkers(environment.name); err != nil {
 		return err
 	}
 	if err := f.fit(cmd, environment); err != nil {
@@ -52,6 +59,7 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 		f.options.Environment = environment.name
 		t := f.app.terminal(os.Stdout)
 		printHeader(t, cmd, f.options, environment.why)
+		f.printWorkers(t)
 		f.limits(t)
 		printPlan(t, f.options.Spec(f.selected).Plan(), f.options, f.selected)
 		return nil
@@ -61,7 +69,8 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	}
 	t := f.app.terminal(cli.HumanOutput(f.json))
 	printHeader(t, cmd, f.options, environment.why)
-	if environment.warn != nil {
+	f.printWorkers(t)
+	if environment.warn != nil && f.workers == 1 {
 		if err := environment.warn(f.system); err != nil {
 			t.Wrapf("%s", err.Error())
 		}
@@ -100,7 +109,9 @@ func (f *runFlags) enter(ctx context.Context, e environment) error {
 			return err
 		}
 	}
-	f.options.Environment = e.name
+	if f.options.Environment = e.name; f.workers > 1 {
+		return nil // each cluster enters it by itself
+	}
 	return e.enter()
 }
 
@@ -108,7 +119,7 @@ func (f *runFlags) enter(ctx context.Context, e environment) error {
 func (f *runFlags) play(cmd *cobra.Command, e environment, t *terminal.Terminal) error {
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
-	if f.keepGoing {
+	if f.keepGoing || f.workers > 1 {
 		result, err := f.runSearch(stopCtx, killCtx, e, t)
 		if err != nil {
 			return err

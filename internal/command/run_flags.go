@@ -36,9 +36,12 @@ type runFlags struct {
 	selected    []nemesis.Fault   // the supported faults that fit into the run
 	left        []nemesis.LeftOut // the selected faults that are skipped
 
-	keepGoing bool
-	knownFile string
-	known     []checker.KnownFailure // the content of knownFile
+	workers     int
+	assignment  string // see assignmentFlag
+	namedBinary string // the value of --binary, before the program is built
+	keepGoing   bool
+	knownFile   string
+	known       []checker.KnownFailure // the content of knownFile
 
 	minimize     bool // minimize the failures of the run
 	onlyFailures bool // write reports only if the run fails
@@ -46,7 +49,9 @@ type runFlags struct {
 
 func (a *app) newRun() *cobra.Command { return a.newRunFlags().command() }
 
-func (a *app) newRunFlags() *runFlags { return &runFlags{app: a, options: runner.Defaults()} }
+func (a *app) newRunFlags() *runFlags {
+	return &runFlags{app: a, options: runner.Defaults(), workers: 1}
+}
 
 func (f *runFlags) command() *cobra.Command {
 	cmd := &cobra.Command{
@@ -62,6 +67,7 @@ finds the fewest faults that cause it.`,
 		Example: `  coup run --system coup.toml                                # your system, for a minute
   coup run --system coup.toml --faults none --duration 20s   # check your client first
   coup run --system coup.toml --duration 10m                 # more faults, and more tries of each
+  coup run --system coup.toml --workers 4                    # four clusters at once, on four CPUs
   coup run --system etcd --nodes 3                           # a product that comes with coup
   coup run --system etcd --faults kill-leader,split          # only these faults`,
 		Args:    cli.NoArguments,

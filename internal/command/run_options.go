@@ -25,6 +25,9 @@ func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	if err := f.app.checkOwnWorkload(*o); err != nil {
 		return cli.Usage(err)
 	}
+	if err := f.checkWorkers(f.environment); err != nil { // before any machine is contacted
+		return err
+	}
 	if err := f.app.countNodes(cmd.Context(), o, f.system, cmd.Flags().Changed("nodes")); err != nil {
 		return cli.Usage(err)
 	}

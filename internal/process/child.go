@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"runtime"
@@ -24,6 +25,8 @@ type Child struct {
 	// Grace is how long the child may take after an interrupt to heal its cluster, check the history and clean up. It is
 	// then killed. Zero means 20 minutes.
 	Grace time.Duration
+	// Stdout, if not nil, gets the child's output as it is written, in place of Result.Stdout.
+	Stdout io.Writer
 }
 
 // Result describes how a Child ended.
@@ -50,6 +53,9 @@ func (c Child) Run(stopCtx, killCtx context.Context) (Result, error) {
 	child := exec.CommandContext(killCtx, c.Program, c.Arguments...)
 	child.Env, child.Stdout, child.Stderr = append(os.Environ(), c.Environment...), &stdout, &stderr
 	child.Env = append(child.Env, ChildVariable+"=1")
+	if c.Stdout != nil {
+		child.Stdout = c.Stdout
+	}
 	child.Cancel = func() error { return Interrupt(child.Process) }
 	child.SysProcAttr = OwnGroup() // so that a Ctrl-C reaches it once, through stopCtx
 	endWithParent(child.SysProcAttr)

@@ -52,6 +52,8 @@ type Table struct {
 	Name   string
 	Rows   [][]string
 	Folded bool // collapsed by default
+	// Pages holds, by the index of a row, the report to which its first cell links.
+	Pages map[int]string `text:"whole"`
 }
 
 //go:embed series.html

@@ -60,6 +60,8 @@ type Options struct {
 	Continues bool `json:"continues,omitempty"`
 	// MayBlock names the faults that stall a disk, and during which the cluster need not make progress.
 	MayBlock []string `json:"may_block,omitempty"`
+	// Share is this cluster's part of the strategies, if several clusters perform an adaptive run together.
+	Share schedule.Share `json:"share,omitzero"`
 	// Overlap gives each fault class its own schedule, so that faults of different classes overlap.
 	Overlap   bool          `json:"overlap,omitempty"`
 	Interval  time.Duration `json:"interval_ns"` // mean time from one fault to the next
@@ -145,7 +147,7 @@ func (o Options) Spec(faults []nemesis.Fault) schedule.Spec {
 		Recipe: o.Recipe, Overlap: o.Overlap, Interval: o.Interval, Window: o.Window,
 		Adaptive: o.Adaptive, Required: o.Required, Bursts: o.Bursts, MaxLeadership: o.MaxReign,
 		EssentialsFrom: o.EssentialsFrom, MayBlock: o.MayBlock, Continues: o.Continues,
-		Shuffle: o.Environment == simulatedEnvironment || o.Continues,
+		Shuffle: o.Environment == simulatedEnvironment || o.Continues, Share: o.Share,
 	}
 }
 

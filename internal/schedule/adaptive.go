@@ -61,6 +61,7 @@ func newAdaptive(spec Spec, run Run) *adaptive {
 	a := &adaptive{pacer: newPacer(spec, run), required: slices.Clone(spec.Required), misses: map[string]int{},
 		rotation: newRotation(random.Stream(spec.Seed, "adaptive schedule"), withBuiltIn(run.Strategies, spec), spec),
 		tour:     newTour(spec, run), duties: newDuties(spec)}
+	a.rotation.divide(spec.Share)
 	if spec.Shuffle {
 		a.rotation.shuffle()
 	}

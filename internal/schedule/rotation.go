@@ -17,6 +17,7 @@ import (
 type rotation struct {
 	random   *rand.Rand
 	turns    []*turn
+	reserve  []*turn        // the strategies of other workers, for when none of turns is left
 	episodes map[string]int // by strategy, including the current one
 }
 
@@ -119,7 +120,9 @@ func (r *rotation) opens() bool {
 // move. It returns nil if no fault is left. A strategy that has had no episode yet gets a last call when the time left
 // is about to become too short for one.
 func (r *rotation) next(elapsed, left time.Duration) (*turn, move) {
-	r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return len(t.First) == 0 })
+	if r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return len(t.First) == 0 }); len(r.turns) == 0 {
+		r.turns, r.reserve = slices.DeleteFunc(r.reserve, func(t *turn) bool { return len(t.First) == 0 }), nil
+	}
 	if len(r.turns) == 0 {
 		return nil, move{}
 	}
@@ -185,7 +188,7 @@ func (r *rotation) length(fault string) time.Duration {
 // drop takes a fault out of the rotation.
 func (r *rotation) drop(fault string) {
 	is := func(m move) bool { return m.Fault == fault }
-	for _, t := range r.turns {
+	for _, t := range slices.Concat(r.turns, r.reserve) {
 		t.First = slices.DeleteFunc(t.First, is)
 		for i := slices.IndexFunc(t.deck, is); i >= 0; i = slices.IndexFunc(t.deck, is) {
 			t.remove(i)

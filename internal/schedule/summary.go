@@ -45,7 +45,8 @@ func (a *adaptive) Summary() (s Summary) {
 			strings.Join(slices.Sorted(slices.Values(a.unavailable)), ", ")))
 	}
 	for _, own := range a.run.Strategies {
-		if a.rotation.episodes[own.Name] == 0 {
+		elsewhere := slices.ContainsFunc(a.rotation.reserve, func(t *turn) bool { return t.Name == own.Name })
+		if a.rotation.episodes[own.Name] == 0 && !elsewhere {
 			s.Notes = append(s.Notes, fmt.Sprintf("The strategy %q had no episode.", own.Name))
 		}
 	}

@@ -1,11 +1,9 @@
 package search
 
 import (
-	"errors"
 	"fmt"
-	"path"
-	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/checker"
@@ -15,22 +13,47 @@ import (
 	"coup/internal/runner"
 )
 
-// A Result is the outcome of a search.
+// A Result is the outcome of a search. Its JSON form is the content of FileClusters.
 type Result struct {
 	// Conclusion has the verdict of the whole search. Its directory is that of a series of runs, next to the directories
-	// of the clusters, unless the first cluster had no failure.
-	runner.Conclusion
-	Clusters []Cluster
+	// of the clusters, unless the result is Ordinary.
+	runner.Conclusion `json:"-"`
 
-	setup   runner.Setup
+	Schema    int           `json:"schema"` // 1
+	KeepGoing bool          `json:"keep_going"`
+	Workers   int           `json:"workers"`
+	Duration  time.Duration `json:"duration_ns"` // as planned
+	Repeat    string        `json:"repeat"`
+	// Unfinished says why the search did not finish. It is empty if it did.
+	Unfinished string    `json:"unfinished,omitempty"`
+	Warnings   []string  `json:"warnings,omitempty"` // see Search.Overload
+	Clusters   []Cluster `json:"clusters"`
+
+	Known []checker.KnownFailure `json:"-"` // the entries that it was given
+
+	info    report.Info
 	started time.Time
 	took    time.Duration
 }
 
+func newResult(s Search) Result {
+	return Result{Schema: schema, KeepGoing: s.KeepGoing, Workers: s.Workers, Duration: s.Setup.Options.Duration,
+		Repeat: s.Setup.Options.Repeat, Known: s.Setup.KnownFailures(), started: s.Now()}
+}
+
+// Ordinary reports whether the result is that of a single cluster without a failure.
+func (r Result) Ordinary() bool { return r.Workers == 1 && len(r.Occurrences()) == 0 }
+
+// searched reports whether the search went on past a failure. Otherwise each worker had one cluster, and all must pass.
+func (r Result) searched() bool { return r.KeepGoing && len(r.Occurrences()) > 0 }
+
 // Occurrences returns the failures of all clusters, in order, including repetitions.
 func (r Result) Occurrences() (all []checker.Failure) {
 	for _, c := range r.Clusters {
-		all = append(all, c.Report.DistinctFailures...)
+		for _, f := range c.Report.DistinctFailures {
+			f.In, f.Reasons = report.Within(r.Dir, c.Dir), nil
+			all = append(all, f)
+		}
 	}
 	return all
 }
@@ -38,7 +61,7 @@ func (r Result) Occurrences() (all []checker.Failure) {
 // Unseen returns the known failures that no cluster showed.
 func (r Result) Unseen() []checker.KnownFailure {
 	seen := r.Occurrences()
-	return slices.DeleteFunc(slices.Clone(r.setup.KnownFailures()), func(k checker.KnownFailure) bool {
+	return slices.DeleteFunc(slices.Clone(r.Known), func(k checker.KnownFailure) bool {
 		return slices.ContainsFunc(seen, func(f checker.Failure) bool { return failure.Matches(k, f) })
 	})
 }
@@ -47,171 +70,234 @@ func (r Result) allKnown() bool {
 	return !slices.ContainsFunc(r.Occurrences(), func(f checker.Failure) bool { return f.Known == "" })
 }
 
-// enoughShare is the part of the duration that clusters must have tested properly for a search to pass. Without it, one
-// short cluster that happened to miss the known failure would suffice.
+// enoughShare is the part of the duration that each worker's clusters must have tested properly for a search to pass.
+// Without it, one short cluster that happened to miss the known failure would suffice.
 const enoughShare = 4
 
-func (r Result) testedEnough() bool {
+func (r Result) workerTestedEnough(worker int) bool {
 	var tested time.Duration
 	for _, c := range r.Clusters {
-		if c.testedEnough() {
+		if c.Worker == worker && c.testedEnough() {
 			tested += c.Took
 		}
 	}
-	return tested > 0 && tested >= r.setup.Options.Duration/enoughShare
+	return tested > 0 && tested >= r.Duration/enoughShare
 }
 
-// combine returns the report of the whole search. unfinished, unless empty, says why the search did not finish.
-func (r Result) combine(unfinished string) checker.Report {
-	all := checker.Report{Verdict: checker.Pass, Reasons: []checker.Reason{}, Faults: []checker.FaultCount{}}
-	var others []checker.Reason
-	enough := r.testedEnough()
-	for i, c := range r.Clusters {
-		in := report.Within(r.Dir, c.Dir)
-		all.Scope = all.Scope.Merge(c.Report.Scope)
-		all.Stats.Invoked, all.Stats.OK = all.Stats.Invoked+c.Report.Stats.Invoked, all.Stats.OK+c.Report.Stats.OK
-		for _, f := range c.Report.DistinctFailures {
-			// A known failure and an unknown one with its signature stay apart.
-			same := func(other checker.Failure) bool { return other.Signature == f.Signature && other.Known == f.Known }
-			if j := slices.IndexFunc(all.DistinctFailures, same); j >= 0 {
-				all.DistinctFailures[j].Symptoms += f.Symptoms
-				continue
-			}
-			f.In, f.Reasons = in, nil
-			all.DistinctFailures = append(all.DistinctFailures, f)
+// everyWorker reports whether a condition holds for all workers.
+func (r Result) everyWorker(holds func(worker int) bool) bool {
+	for worker := range r.Workers {
+		if !holds(worker) {
+			return false
+		}
+	}
+	return true
+}
+
+// distinctFailures returns one failure for each bug that the clusters probably showed.
+func (r Result) distinctFailures() (distinct []checker.Failure) {
+	all := r.Occurrences()
+	for _, group := range failure.Distinguish(all) {
+		f := all[group[0]]
+		for _, i := range group[1:] {
+			f.Symptoms += all[i].Symptoms
+		}
+		distinct = append(distinct, f)
+	}
+	return distinct
+}
+
+// gaps returns the reasons other than failures for which the search cannot pass.
+func (r Result) gaps() (gaps []checker.Reason) {
+	enough := r.searched() && r.everyWorker(r.workerTestedEnough)
+	for _, c := range r.Clusters {
+		add := func(reason checker.Reason) {
+			reason.Text, reason.At = fmt.Sprintf("Cluster %d: %s", c.Number, reason.Text), 0
+			reason.In = report.Within(r.Dir, c.Dir)
+			gaps = append(gaps, reason)
 		}
 		for _, reason := range c.Report.Reasons {
 			if c.counts(reason, enough) {
-				reason.Text, reason.In, reason.At = fmt.Sprintf("Cluster %d: %s", i+1, reason.Text), in, 0
-				others = append(others, reason)
+				add(reason)
 			}
+		}
+		if c.Stopped && len(r.Occurrences()) == 0 {
+			add(checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun,
+				Text: "It was stopped, because another cluster seemed to fail."})
 		}
 	}
 	inconclusive := func(text string) {
-		others = append(others, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: text})
+		gaps = append(gaps, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: text})
 	}
-	if unfinished != "" {
-		inconclusive(unfinished)
-	} else if !enough && r.allKnown() {
+	switch {
+	case r.Unfinished != "":
+		inconclusive(r.Unfinished)
+	case r.searched() && !enough && r.allKnown():
 		inconclusive("All failures are known, but too little was tested besides them. Use a longer --duration, or " +
 			"leave the faults that cause them out of --faults.")
+	case !r.everyWorker(func(worker int) bool {
+		return slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.Worker == worker })
+	}):
+		inconclusive("Not every worker has a cluster in the record.")
 	}
+	return gaps
+}
+
+// combine returns the report of the whole search.
+func (r Result) combine() checker.Report {
+	all := checker.Report{Verdict: checker.Pass, Reasons: []checker.Reason{}, Faults: []checker.FaultCount{},
+		DistinctFailures: r.distinctFailures(), Scope: r.scope()}
+	fails := func(f checker.Failure) bool { return f.Known == "" || !r.KeepGoing }
 	for _, f := range all.DistinctFailures {
-		if f.Known == "" {
+		if fails(f) {
 			all.Reasons = append(all.Reasons, checker.Reason{Verdict: f.Verdict, Checker: f.Checker, Text: f.Proof[0],
 				Details: f.Proof[1:], In: f.In})
 		}
 	}
-	all.Reasons = append(all.Reasons, others...)
+	all.Reasons = append(all.Reasons, r.gaps()...)
 	slices.SortStableFunc(all.Reasons, func(a, b checker.Reason) int { return checker.Compare(a.Verdict, b.Verdict) })
 	for i, f := range all.DistinctFailures {
 		isProof := func(r checker.Reason) bool { return r.In == f.In && r.Text == f.Proof[0] }
-		if j := slices.IndexFunc(all.Reasons, isProof); j >= 0 && f.Known == "" {
+		if j := slices.IndexFunc(all.Reasons, isProof); j >= 0 && fails(f) {
 			all.DistinctFailures[i].Reasons = []int{j}
 		}
 	}
 	if len(all.Reasons) > 0 {
 		all.Verdict = all.Reasons[0].Verdict
 	}
-	if all.Scope != nil && len(r.Clusters) > 1 {
-		scope := *all.Scope
-		scope.Notes = slices.DeleteFunc(slices.Clone(scope.Notes), func(note string) bool { // most are about one cluster
-			return slices.ContainsFunc(r.Clusters, func(c Cluster) bool {
-				return c.Report.Scope != nil && !slices.Contains(c.Report.Scope.Notes, note)
-			})
-		})
-		scope.Note("Clusters avoided the suspects of earlier failures, which may hide other bugs. The report of each " +
-			"cluster has its own scope.")
-		all.Scope = &scope
+	for _, c := range r.Clusters {
+		all.Stats.Invoked, all.Stats.OK = all.Stats.Invoked+c.Report.Stats.Invoked, all.Stats.OK+c.Report.Stats.OK
+		if !r.searched() { // the clusters of a search that passes may have failed
+			all.Verdict = checker.Worst(all.Verdict, c.Report.Verdict)
+			addDetails(&all, c)
+		}
 	}
-	all.Checkers = []checker.Result{{Name: "runs", Verdict: all.Verdict, Summary: r.summary(all.DistinctFailures)}}
+	all.Checkers = slices.Insert(all.Checkers, 0, checker.Result{Name: "runs", Verdict: all.Verdict, Summary: r.summary(all)})
 	return all
 }
 
-// counts reports whether a reason of the cluster, other than a failure, bears on the verdict of the search. enough says
-// whether the clusters together have tested enough.
-func (c Cluster) counts(reason checker.Reason, enough bool) bool {
-	switch {
-	case reason.Verdict == checker.Harness:
-		return true
-	case reason.Verdict != checker.Inconclusive:
-		return false
-	case c.stalled && reason.Checker == runner.NameRun: // an anomaly in the history does not explain a stall
-		return !slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool {
-			return f.Verdict == checker.Unavailable || f.Checker == checker.NameProcesses
-		})
-	case len(c.Report.DistinctFailures) > 0: // a failure cuts everything short
-		return false
+// addDetails adds the results of a cluster's checkers and faults to a report. Each checker is represented by the
+// cluster in which it did worst.
+func addDetails(all *checker.Report, c Cluster) {
+	for _, result := range c.Report.Checkers {
+		result.Summary = fmt.Sprintf("Cluster %d: %s", c.Number, result.Summary)
+		i := slices.IndexFunc(all.Checkers, func(r checker.Result) bool { return r.Name == result.Name })
+		if i < 0 {
+			all.Checkers = append(all.Checkers, result)
+		} else if all.Checkers[i].Skipped || checker.Compare(result.Verdict, all.Checkers[i].Verdict) < 0 {
+			all.Checkers[i] = result
+		}
 	}
-	onlyShort := reason.Checker == checker.NameCoverage || reason.Checker == runner.NameRun
-	return !onlyShort || !enough
+	for _, f := range c.Report.Faults {
+		i := slices.IndexFunc(all.Faults, func(sum checker.FaultCount) bool { return sum.Fault == f.Fault })
+		if i < 0 {
+			all.Faults = append(all.Faults, f)
+			continue
+		}
+		sum := &all.Faults[i]
+		sum.Planned, sum.Installed, sum.Skipped = sum.Planned+f.Planned, sum.Installed+f.Installed, sum.Skipped+f.Skipped
+		sum.Indeterminate, sum.Missed = sum.Indeterminate+f.Indeterminate, sum.Missed+f.Missed
+		sum.Healed, sum.NotHealed = sum.Healed+f.Healed, sum.NotHealed+f.NotHealed
+		sum.Reasons, sum.Verdict = slices.Concat(sum.Reasons, f.Reasons), checker.Worst(sum.Verdict, f.Verdict)
+	}
+	coverage := &all.Coverage
+	for _, row := range c.Report.Coverage.Rows {
+		i := slices.IndexFunc(coverage.Rows, func(sum checker.CoverageRow) bool { return sum.Fault == row.Fault })
+		if i < 0 {
+			i = len(coverage.Rows)
+			coverage.Rows = append(coverage.Rows, checker.CoverageRow{Fault: row.Fault, KeepsQuorum: row.KeepsQuorum})
+		}
+		coverage.Rows[i].Add(row)
+	}
+	coverage.Calm.Add(c.Report.Coverage.Calm)
+	coverage.Holes = append(coverage.Holes, c.Report.Coverage.Holes...)
 }
 
-func (r Result) summary(failures []checker.Failure) string {
+// scope returns what the clusters covered together.
+func (r Result) scope() *checker.Scope {
+	var merged *checker.Scope
+	for _, c := range r.Clusters {
+		merged = merged.Merge(c.Report.Scope)
+	}
+	if merged == nil {
+		return nil
+	}
+	scope := *merged
+	scope.Notes = nil
+	shared := slices.DeleteFunc(slices.Clone(merged.Notes), func(note string) bool {
+		return slices.ContainsFunc(r.Clusters, func(c Cluster) bool {
+			return c.Report.Scope != nil && !slices.Contains(c.Report.Scope.Notes, note)
+		})
+	})
+	scope.Note(slices.Concat(r.Warnings, shared)...)
+	if r.searched() && len(r.Clusters) > 1 { // its many clusters have too many notes of their own
+		scope.Note("Clusters avoided the suspects of earlier failures, which may hide other bugs. The report of each " +
+			"cluster has its own scope.")
+		return &scope
+	}
+	for _, c := range r.Clusters {
+		if c.Report.Scope == nil {
+			continue
+		}
+		for _, note := range c.Report.Scope.Notes {
+			if !slices.Contains(shared, note) {
+				scope.Note(fmt.Sprintf("Cluster %d: %s", c.Number, note))
+			}
+		}
+	}
+	return &scope
+}
+
+func (r Result) summary(all checker.Report) string {
+	text := fmt.Sprintf("%s in %s", format.Of(len(r.Clusters), "cluster"), format.Time(r.took))
+	if len(all.DistinctFailures) == 0 {
+		return fmt.Sprintf("%s had %s and %s, and showed no failure.", text, format.Of(all.Stats.Invoked, "operation"),
+			format.Of(injected(all), "fault"))
+	}
 	known := 0
-	for _, f := range failures {
+	for _, f := range all.DistinctFailures {
 		if f.Known != "" {
 			known++
 		}
 	}
-	return fmt.Sprintf("%s in %s showed %s, %d of them known.", format.Of(len(r.Clusters), "cluster"), format.Time(r.took),
-		format.Of(len(failures), "distinct failure"), known)
+	return fmt.Sprintf("%s showed %s, %d of them known.", text, format.Of(len(all.DistinctFailures), "distinct failure"),
+		known)
 }
 
-// Table returns a header row, followed by one row for each cluster.
+// injected returns the number of faults that were proven active.
+func injected(r checker.Report) (n int) {
+	for _, f := range r.Faults {
+		n += f.Installed
+	}
+	return n
+}
+
+// Table returns a header row, followed by one row for each cluster. It gives the cause of each occurrence of a failure,
+// because a distinct failure has only the most general one.
 func (r Result) Table() [][]string {
-	rows := [][]string{{"cluster", "verdict", "took", "run", "failures", "avoiding"}}
-	for i, c := range r.Clusters {
-		found := ""
-		for _, f := range c.Report.DistinctFailures {
-			if n := slices.IndexFunc(r.Report.DistinctFailures, func(other checker.Failure) bool {
-				return other.Signature == f.Signature && other.Known == f.Known
-			}); n >= 0 {
-				found += fmt.Sprintf("#%d ", n+1)
-			}
+	all := r.Occurrences()
+	found := make([]string, len(all))
+	for n, group := range failure.Distinguish(all) {
+		for _, i := range group {
+			found[i] = fmt.Sprintf("#%d (%s)", n+1, all[i].Cause)
 		}
-		rows = append(rows, []string{fmt.Sprint(i + 1), string(c.Report.Verdict), format.Time(c.Took),
-			filepath.Base(c.Dir), found, c.Avoiding})
+	}
+	rows := [][]string{{"cluster", "verdict", "took", "faults", "run", "failures", "avoiding"}}
+	for _, c := range r.Clusters {
+		verdict, own := string(c.Report.Verdict), len(c.Report.DistinctFailures)
+		if c.Stopped && c.Report.Verdict == checker.Inconclusive {
+			verdict = "stopped"
+		}
+		rows = append(rows, []string{fmt.Sprint(c.Number), verdict, format.Time(c.Took), fmt.Sprint(injected(c.Report)),
+			c.Name, strings.Join(found[:own], ", "), c.Avoiding})
+		found = found[own:]
+	}
+	for i := range rows {
+		if len(all) == 0 {
+			rows[i] = rows[i][:5]
+		} else if !r.KeepGoing {
+			rows[i] = rows[i][:6]
+		}
 	}
 	return rows
-}
-
-// publish sets the conclusion and writes its reports. unfinished is as for combine.
-func (r *Result) publish(unfinished string) {
-	root := filepath.Join(r.setup.Options.Results, "runs")
-	var err error
-	if r.Dir == "" {
-		r.Dir, err = report.MakeDirectory(filepath.Join(root, r.setup.Options.Name), r.started)
-	}
-	r.Report = r.combine(unfinished)
-	info, noInfo := r.setup.Info(r.started)
-	if r.Unwritten = errors.Join(err, noInfo); r.Unwritten != nil {
-		return
-	}
-	info.Timeline.End = r.took
-	series := report.Series{Info: info, Verdict: r.Report.Verdict, Checked: &r.Report, Line: r.Report.Checkers[0].Summary,
-		Repeat: r.setup.Options.Repeat, Tables: []report.Table{{Name: "Clusters", Rows: r.Table()}}}
-	for i, f := range r.Report.DistinctFailures {
-		finding := report.Finding{Name: fmt.Sprintf("#%d %s", i+1, f.Title), Verdict: f.Verdict,
-			Page: path.Join(f.In, "report.html"), Reasons: []string{f.Proof[0]}}
-		for _, line := range report.FailureLines(f) {
-			finding.Reasons = slices.Concat(finding.Reasons, []string{line.Label + ": " + line.Text}, line.Quotes)
-		}
-		series.Findings = append(series.Findings, finding)
-	}
-	for _, reason := range r.Report.Reasons {
-		if reason.Verdict == checker.Harness || reason.Verdict == checker.Inconclusive {
-			series.Notes = append(series.Notes, reason.Text)
-		}
-	}
-	scope := [][]string{{"", "all clusters together"}}
-	for _, line := range report.ScopeLines(r.Report.Scope, false) {
-		scope = append(scope, []string{line.Label, line.Text})
-	}
-	series.Tables = append(series.Tables, report.Table{Name: "Scope", Rows: scope})
-	r.Unwritten = series.Write(r.Dir)
-	for _, c := range r.Clusters {
-		r.Unwritten = errors.Join(r.Unwritten, c.Unwritten)
-	}
-	report.PointTo(root, r.Dir)
 }

@@ -66,7 +66,7 @@ func (w *world) search(t *testing.T, ctx context.Context, faults string, known .
 	o := runner.Defaults()
 	o.Duration, o.Overtime, o.Adaptive, o.Required, o.Results = 10*time.Minute, time.Minute, true,
 		[]string{all[0].Name}, t.TempDir()
-	r, err := Search{Run: w.run, Starting: func(int, string) {}, Now: func() time.Time { return w.now },
+	r, err := Search{KeepGoing: true, Run: w.run, Starting: func(int, string) {}, Now: func() time.Time { return w.now },
 		Setup: runner.Setup{Options: o, Faults: all, System: inprocess.NewRegisters(), Observer: runner.Silent{},
 			Known: known}}.Do(ctx, t.Context())
 	require.NoError(t, err)
@@ -106,6 +106,13 @@ func TestOneBugDoesNotHideTheNext(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, checker.Violation, stored.Verdict, "latest must not be the last cluster, which passed")
 	require.Len(t, stored.DistinctFailures, 3)
+}
+
+func TestBugsWithOneSignatureStayApart(t *testing.T) {
+	torn := bug{unsynced.signature, "torn-write", []string{"torn-write"}, 5 * time.Second}
+	r := (&world{bugs: []bug{unsynced, torn}}).search(t, t.Context(), faults+",torn-write")
+	require.Equal(t, []string{unsynced.signature, unsynced.signature}, signatures(r))
+	require.Equal(t, []string{"#1 (torn-write)", "#2 (power loss)"}, []string{r.Table()[1][5], r.Table()[2][5]})
 }
 
 func TestWithoutAFailureASearchIsAnOrdinaryRun(t *testing.T) {
@@ -176,7 +183,7 @@ func TestAnInterruptKeepsTheFailuresAndPreventsAPass(t *testing.T) {
 
 func TestTheWatchdogEndsAStalledCluster(t *testing.T) {
 	stops := 0
-	w := &watchdog{Observer: runner.Silent{}, stop: func() { stops++ },
+	w := &watchdog{Observer: runner.Silent{}, stop: func() { stops++ }, failed: func() {},
 		patience: time.Minute}
 	w.Progress(runner.Progress{Now: time.Second, Left: time.Hour, OK: 5})
 	w.Progress(runner.Progress{Now: time.Minute, Left: time.Hour, OK: 5})
@@ -189,7 +196,7 @@ func TestTheWatchdogEndsAStalledCluster(t *testing.T) {
 func TestAKnownAnomalyDoesNotExcuseAStall(t *testing.T) {
 	ended := checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: "Interrupted after 2m0s."}
 	for name, counts := range map[string]bool{checker.NameLinearizability: true, checker.NameProcesses: false} {
-		c := Cluster{stalled: true}
+		c := Cluster{Stalled: true}
 		c.Report.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Checker: name, Known: "x"}}
 		require.Equal(t, counts, c.counts(ended, true), name)
 	}

@@ -84,7 +84,7 @@ func (t *Terminal) failures(r checker.Report) string {
 	return b.String()
 }
 
-// Entries prints how to list the unknown ones among failures as known. It merges those with the same signature.
+// Entries prints how to list the unknown ones among failures as known.
 func (t *Terminal) Entries(failures []checker.Failure, known []checker.KnownFailure) {
 	lines := failure.Entries(failures)
 	if len(lines) == 0 {

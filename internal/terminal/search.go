@@ -20,10 +20,10 @@ func (t *Terminal) NextCluster(number int, avoiding string) {
 	t.Wrapf("Cluster %d, avoiding %s:", number, format.Readable(avoiding))
 }
 
-// Search prints the result of a search. known lists the entries that it was given.
-func (t *Terminal) Search(r search.Result, o runner.Options, known []checker.KnownFailure, interrupted bool) {
-	if len(r.Occurrences()) == 0 {
-		t.Conclusion(r.Conclusion, o, interrupted)
+// Search prints the result of a search.
+func (t *Terminal) Search(r search.Result, interrupted bool) {
+	if r.Ordinary() {
+		t.Conclusion(r.Conclusion, runner.Options{Repeat: r.Repeat}, interrupted)
 		t.unseen(r.Unseen(), interrupted)
 		return
 	}
@@ -38,10 +38,12 @@ func (t *Terminal) Search(r search.Result, o runner.Options, known []checker.Kno
 	t.Printf("\n%s", t.verdict(shown))
 	t.Wrapf("%s", shown.Checkers[0].Summary)
 	t.Scope(shown.Scope)
-	t.unseen(r.Unseen(), interrupted)
+	if r.KeepGoing {
+		t.unseen(r.Unseen(), interrupted)
+	}
 	t.Printf("\n")
-	t.Entries(r.Occurrences(), known)
-	t.Printf("  %-7s %s\n  %-7s %s\n", "report", RelativePath(report.Page(r.Dir)), "repeat", o.Repeat)
+	t.Entries(r.Occurrences(), r.Known)
+	t.Printf("  %-7s %s\n  %-7s %s\n", "report", RelativePath(report.Page(r.Dir)), "repeat", r.Repeat)
 }
 
 // unseen names the known failures that a whole search did not show.

@@ -54,7 +54,7 @@ func (c Cell) knownFlag(dir string) ([]string, error) {
 // requires as much.
 const enoughShare = 4
 
-// acceptListed sets Listed if the cell's entries explain its failures. If those left the cell with too little tested, it
+// acceptListed sets Listed if the cell's entries explain its failures. If too little was tested besides them, it
 // makes the cell inconclusive instead, and returns false.
 func (r *Result) acceptListed(t runSummary, arguments []string) (verdictStands bool) {
 	links := r.listed(t)

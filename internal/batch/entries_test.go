@@ -61,13 +61,13 @@ func TestAListedFailureDoesNotExcuseACellThatTestedLittle(t *testing.T) {
 	p, err := Read("p", []byte(listingProfile))
 	require.NoError(t, err)
 	for name, c := range map[string]struct {
-		lasted   time.Duration
-		ok       int
-		accepted bool
+		lasted time.Duration
+		ok     int
+		want   checker.Verdict
 	}{
-		"long enough":  {3 * time.Minute, 9, true},
-		"ended early":  {5 * time.Second, 9, false},
-		"never served": {10 * time.Minute, 0, false},
+		"long enough":  {3 * time.Minute, 9, checker.Pass},
+		"ended early":  {5 * time.Second, 9, checker.Inconclusive},
+		"never served": {10 * time.Minute, 0, checker.Inconclusive},
 	} {
 		dir := t.TempDir()
 		require.NoError(t, report.WriteJSON(filepath.Join(dir, "run.json"), report.Info{Timeline: checker.Timeline{End: c.lasted}}))
@@ -77,7 +77,7 @@ func TestAListedFailureDoesNotExcuseACellThatTestedLittle(t *testing.T) {
 			[]string{"run", "--duration=10m"})
 		batch := Report{Cells: []Result{r}}
 		batch.decideVerdict()
-		require.Equal(t, map[bool]checker.Verdict{true: checker.Pass, false: checker.Inconclusive}[c.accepted], batch.Verdict, name)
+		require.Equal(t, c.want, batch.Verdict, name)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"coup/internal/search"
 	"coup/internal/terminal"
 	"coup/internal/web"
+	"coup/systems"
 )
 
 // assignmentFlag makes `coup run` execute one cluster for a run with --workers.
@@ -129,8 +130,11 @@ func (f *runFlags) runAssignment(cmd *cobra.Command) error {
 	if f.system, err = f.app.findSystem(f.options.System); err != nil {
 		return err
 	}
-	if e, err = f.app.chooseFor(cmd.Context(), e.name, f.system); err != nil {
-		return err
+	// The environment is not probed again, which takes seconds in Docker.
+	if u, can := f.system.(systems.Unpackable); can && e.name != dockerName && f.system.Traits().Containers {
+		if err := u.Unpack(); err != nil {
+			return err
+		}
 	}
 	if f.selected, err = a.Faults(f.system); err != nil {
 		return err

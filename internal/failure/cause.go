@@ -16,12 +16,12 @@ const anyCrash = "crash"
 // faults that damage different things.
 func mechanism(cause string) string {
 	cause, _, _ = strings.Cut(cause, ", then ") // the restart only revealed the damage
-	switch cause {
-	case PowerLoss, Kill, Shutdown:
+	switch {
+	case cause == Kill, cause == Shutdown, strings.HasPrefix(cause, PowerLoss): // a damaged file is in the signature
 		return anyCrash
-	case Partition, DegradedNetwork, Pause:
+	case cause == Partition, cause == DegradedNetwork, cause == Pause:
 		return Partition
-	case "full-disk":
+	case cause == "full-disk":
 		return "fail-write"
 	}
 	point, is := strings.CutPrefix(cause, crashPoint+" ")
@@ -57,7 +57,7 @@ func explains(cause, other string) bool {
 	case a == b, a == NoFault:
 		return true
 	case a == anyCrash: // a crash point is a crash at a chosen moment
-		return atPoint(b) || strings.HasPrefix(b, PowerLoss+" damaged ")
+		return atPoint(b)
 	}
 	return atPoint(a) && b == crashPoint+" " // a log line says nothing about the file
 }
@@ -65,8 +65,9 @@ func explains(cause, other string) bool {
 // Distinguish groups the failures of several clusters by the bug that they probably show. It returns the indexes of
 // each group, in the order of their first occurrence. A group begins with its most general cause.
 //
-// Unrelated bugs can end in the same panic, so failures with one signature stay apart unless the cause of one explains
-// the other. A known failure also stays apart from one that is not known, or known as another bug.
+// Unrelated bugs can end in the same panic, so crashes with one signature stay apart unless the cause of one explains
+// the other. Other signatures already name their circumstances, and one such bug shows after any fault that changes the
+// leader. A known failure always stays apart from one that is not known, or known as another bug.
 func Distinguish(failures []checker.Failure) (groups [][]int) {
 	order := make([]int, len(failures))
 	for i := range order {
@@ -79,7 +80,8 @@ func Distinguish(failures []checker.Failure) (groups [][]int) {
 		f := failures[i]
 		if g := slices.IndexFunc(groups, func(group []int) bool {
 			first := failures[group[0]]
-			return first.Signature == f.Signature && first.Known == f.Known && (f.Known != "" || explains(first.Cause, f.Cause))
+			return first.Signature == f.Signature && first.Known == f.Known &&
+				(f.Known != "" || !strings.HasPrefix(f.Signature, "crash: ") || explains(first.Cause, f.Cause))
 		}); g >= 0 {
 			groups[g] = append(groups[g], i)
 		} else {

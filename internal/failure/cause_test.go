@@ -24,6 +24,10 @@ func TestOneSignatureCanBeSeveralBugs(t *testing.T) {
 	require.Equal(t, [][]int{{1, 3, 0}, {2}}, Distinguish(after("crash point fsync wal/*.log", PowerLoss, "torn-write", Kill)),
 		"a bug that any crash shows needs no crash point")
 	require.Len(t, Distinguish(after(Partition, NoFault, PowerLoss)), 1)
+	require.Len(t, Distinguish(after("crash point rename wal.tmp to wal", "power loss damaged *.snap")), 1)
+	anomalies := after(Partition, PowerLoss)
+	anomalies[0].Signature, anomalies[1].Signature = "failed write took effect", "failed write took effect"
+	require.Len(t, Distinguish(anomalies), 1)
 
 	labeled := after(PowerLoss, Kill, Partition)
 	labeled[0].Known, labeled[2].Known = "link", "link"

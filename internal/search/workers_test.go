@@ -62,8 +62,9 @@ func TestAPassNeedsEveryWorker(t *testing.T) {
 		err     error
 		want    checker.Verdict
 	}{
-		"all pass":      {want: checker.Pass},
-		"a gap":         {reasons: []checker.Reason{{Verdict: checker.Inconclusive, Checker: checker.NameCoverage}}, want: checker.Inconclusive},
+		"all pass": {want: checker.Pass},
+		"a gap": {reasons: []checker.Reason{{Verdict: checker.Inconclusive, Checker: checker.NameCoverage}},
+			want: checker.Inconclusive},
 		"ungrouped":     {reasons: []checker.Reason{{Verdict: checker.Unavailable}}, want: checker.Unavailable},
 		"no verdict":    {err: errors.New("killed"), want: checker.Harness},
 		"never started": {err: errNotStarted, want: checker.Inconclusive},

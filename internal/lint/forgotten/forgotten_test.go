@@ -181,7 +181,7 @@ var unbounded, chosen = []string{"Seed", "Like", "Overtime"}, []string{"KeyPrefi
 
 func TestOptions(t *testing.T) {
 	var commands string
-	for _, setter := range []string{"internal/command", "internal/plan", "internal/replay"} {
+	for _, setter := range []string{"internal/command", "internal/plan", "internal/replay", "internal/search"} {
 		commands += strings.Join(slices.Collect(maps.Values(source(t, setter))), "")
 	}
 	for field := range reflect.TypeFor[runner.Options]().Fields() {

@@ -59,7 +59,7 @@ type duty struct {
 type duties []*duty
 
 func newDuties(spec Spec) (all duties) {
-	own := spec.Essentials()
+	own := spec.Share.Of(spec.Essentials())
 	for _, e := range allEssentials {
 		if name := e.fault(spec.ByName()); slices.Contains(own, name) {
 			all = append(all, &duty{essential: e, fault: name, why: "the run ended before its turn"})

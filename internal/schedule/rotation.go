@@ -157,7 +157,7 @@ func (t *turn) remove(i int) {
 // find returns the first strategy that starts episodes with a fault, and that move. Without one it returns nil and a
 // plain move.
 func (r *rotation) find(fault string) (*turn, move) {
-	for _, t := range r.turns {
+	for _, t := range slices.Concat(r.turns, r.reserve) {
 		if i := slices.IndexFunc(t.First, func(m move) bool { return m.Fault == fault }); i >= 0 {
 			return t, t.First[i]
 		}

@@ -13,12 +13,15 @@ type Share struct {
 	Workers int `json:"workers"`
 	// Seed is the same for all workers. It decides which strategies meet in one cluster.
 	Seed uint64 `json:"seed"`
+	// TestsAll leaves the required faults and the essentials undivided. That is for clusters whose lists of faults
+	// differ, since a fault might otherwise fall to none of them.
+	TestsAll bool `json:"tests_all,omitempty"`
 }
 
 // Of returns the worker's part of a list of faults that the run as a whole must test. Each fault goes to some worker,
 // and each worker gets at least one, so that none can pass without a fault.
 func (s Share) Of(faults []string) (own []string) {
-	if s.Workers < 2 || len(faults) == 0 {
+	if s.Workers < 2 || s.TestsAll || len(faults) == 0 {
 		return faults
 	}
 	for i := s.Worker % len(faults); i < len(faults); i += s.Workers {
@@ -50,8 +53,12 @@ func (r *rotation) divide(s Share) {
 		start := end
 		end += t.Share
 		const rounding = 1e-9
-		if own := min(end, to) - max(start, from); own > rounding*t.Share {
-			t.spent, t.Share = t.spent*t.Share/own, own
+		own := min(end, to) - max(start, from)
+		if 2*own < (1-rounding)*min(t.Share, to-from) { // a neighbor has more of it, and opens with it
+			t.opening = 0
+		}
+		if own > rounding*t.Share {
+			t.spent, t.cost, t.Share = t.spent*t.Share/own, t.cost*t.Share/own, own
 			r.turns = append(r.turns, t)
 		} else {
 			r.reserve = append(r.reserve, t)

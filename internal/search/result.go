@@ -11,6 +11,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/report"
 	"coup/internal/runner"
+	"coup/nemesis"
 )
 
 // A Result is the outcome of a search. Its JSON form is the content of FileClusters.
@@ -229,24 +230,29 @@ func (r Result) scope() *checker.Scope {
 			return c.Report.Scope != nil && !slices.Contains(c.Report.Scope.Notes, note)
 		})
 	})
-	scope.Note(slices.Concat(r.Warnings, shared)...)
-	if r.searched() && len(r.Clusters) > 1 { // its many clusters have too many notes of their own
-		scope.Note("Clusters avoided the suspects of earlier failures, which may hide other bugs. The report of each " +
-			"cluster has its own scope.")
-		return &scope
-	}
+	var urgent, others []string
 	for _, c := range r.Clusters {
 		if c.Report.Scope == nil {
 			continue
 		}
-		for _, note := range c.Report.Scope.Notes {
-			if !slices.Contains(shared, note) {
-				scope.Note(fmt.Sprintf("Cluster %d: %s", c.Number, note))
+		for _, note := range nemesis.Without(c.Report.Scope.Notes, shared...) {
+			if text := fmt.Sprintf("Cluster %d: %s", c.Number, note); strings.HasPrefix(note, stalledDisk) {
+				urgent = append(urgent, text)
+			} else {
+				others = append(others, text)
 			}
 		}
 	}
+	if r.searched() && len(r.Clusters) > 1 { // its many clusters have too many notes of their own
+		others = []string{"Clusters avoided the suspects of earlier failures, which may hide other bugs. The report of " +
+			"each cluster has its own scope."}
+	}
+	scope.Note(slices.Concat(urgent, r.Warnings, shared, others)...)
 	return &scope
 }
+
+// stalledDisk begins the note that reports a weakness of the system, and not only a limit of the test.
+const stalledDisk = "The cluster waited for a stalled disk"
 
 func (r Result) summary(all checker.Report) string {
 	text := fmt.Sprintf("%s in %s", format.Of(len(r.Clusters), "cluster"), format.Time(r.took))

@@ -162,9 +162,12 @@ func (g *searching) plan(w *worker) *attempt {
 	setup, avoiding := g.avoid.setup(broad)
 	setup.Options.StopAtViolation = len(g.avoid.tolerated) == 0
 	setup.Options.Duration = max(length, shortest).Round(time.Millisecond)
+	if o.Duration >= o.EssentialsFrom { // the length of the whole search counts
+		setup.Options.EssentialsFrom = min(o.EssentialsFrom, setup.Options.Duration)
+	}
 	setup.Options.Seed = seedThatFits(setup, g.nextSeed)
 	if g.Workers > 1 && o.Adaptive {
-		share := schedule.Share{Worker: w.index, Workers: g.Workers, Seed: o.Seed}
+		share := schedule.Share{Worker: w.index, Workers: g.Workers, Seed: o.Seed, TestsAll: w.clusters > 0}
 		setup.Options.Share, setup.Options.Required = share, share.Of(setup.Options.Required)
 	}
 	g.nextSeed, g.begun, w.clusters = setup.Options.Seed+1, g.begun+1, w.clusters+1

@@ -66,6 +66,7 @@ func (w *world) search(t *testing.T, ctx context.Context, faults string, known .
 	o := runner.Defaults()
 	o.Duration, o.Overtime, o.Adaptive, o.Required, o.Results = 10*time.Minute, time.Minute, true,
 		[]string{all[0].Name}, t.TempDir()
+	o.EssentialsFrom = o.Duration
 	r, err := Search{KeepGoing: true, Run: w.run, Starting: func(int, string) {}, Now: func() time.Time { return w.now },
 		Setup: runner.Setup{Options: o, Faults: all, System: inprocess.NewRegisters(), Observer: runner.Silent{},
 			Known: known}}.Do(ctx, t.Context())
@@ -113,6 +114,14 @@ func TestBugsWithOneSignatureStayApart(t *testing.T) {
 	r := (&world{bugs: []bug{unsynced, torn}}).search(t, t.Context(), faults+",torn-write")
 	require.Equal(t, []string{unsynced.signature, unsynced.signature}, signatures(r))
 	require.Equal(t, []string{"#1 (torn-write)", "#2 (power loss)"}, []string{r.Table()[1][5], r.Table()[2][5]})
+}
+
+func TestLaterClustersStillOweTheEssentials(t *testing.T) {
+	w := &world{bugs: []bug{unsynced}}
+	w.search(t, t.Context(), faults, entry(unsynced))
+	for i, s := range w.setups {
+		require.True(t, s.Options.Spec(s.Faults).RequiresEssentials(), "cluster %d", i+1)
+	}
 }
 
 func TestWithoutAFailureASearchIsAnOrdinaryRun(t *testing.T) {

@@ -100,6 +100,7 @@ func (f *runFlags) runSearch(stopCtx, killCtx context.Context, e environment,
 		defer watch.Close()
 		s.Observe, s.Overload = t.Workers(f.workers), watch.Overload
 		s.Run = search.Processes{Program: self, Binary: f.namedBinary, Stderr: os.Stderr,
+			CPUs:      search.ThisMachine().CPUsOfWorker(f.workers),
 			Arguments: []string{"run", fmt.Sprint("--disk-helper=", f.app.containers.DiskHelper), "--" + assignmentFlag}}.Run
 	}
 	result, err := s.Do(stopCtx, killCtx)

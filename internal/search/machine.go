@@ -37,6 +37,10 @@ const (
 	nodeMemory      = 60 << 20
 )
 
+// CPUsOfWorker returns how many CPUs coup's own process may keep busy in each worker. It is at least 2, so that a long
+// check does not hold up the clients and the nodes' disks.
+func (m Machine) CPUsOfWorker(workers int) int { return max(2, (m.CPUs+workers-1)/workers) }
+
 // Warnings returns a sentence for each resource that is unlikely to suffice for the clusters.
 func (m Machine) Warnings(workers, nodes int) (warnings []string) {
 	lacks := func(resource string, most int) {

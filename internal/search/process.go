@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -37,6 +38,7 @@ type Processes struct {
 	// Arguments, followed by a directory, is the command line that calls ReadAssignment and Assignment.Run.
 	Arguments []string
 	Binary    string    // the program for the nodes that the user named; may be empty
+	CPUs      int       // the GOMAXPROCS of each process; 0 for the default
 	Stderr    io.Writer // gets the messages of a process that produced no verdict
 }
 
@@ -48,13 +50,17 @@ type Assignment struct {
 	Command         []string
 	Keep            map[string][]byte
 	Known           []checker.KnownFailure
+	CPUs            int
 
 	dir string
 }
 
 // An outcome is a runner.Conclusion, or the error that takes its place.
 type outcome struct {
-	Report           checker.Report
+	Report checker.Report
+	// Omitted holds the length of Reason.Omitted, which has no JSON form, by the index of the reason. A search needs only
+	// to know how many anomalies were classified.
+	Omitted          map[int]int
 	Dir              string
 	Unwritten, Error string
 }
@@ -67,7 +73,7 @@ func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup) (runner.Con
 	}
 	defer os.RemoveAll(dir)
 	a := Assignment{Options: s.Options, Results: s.Options.Results, Binary: p.Binary, Command: s.Command, Keep: s.Keep,
-		Known: s.Known}
+		Known: s.Known, CPUs: p.CPUs}
 	for _, l := range s.Skipped {
 		a.Skipped = append(a.Skipped, checker.SkippedFault{Fault: l.Fault.Name,
 			Reason: strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")})
@@ -97,6 +103,9 @@ func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup) (runner.Con
 			cmp.Or(last, "it printed nothing"))
 	case o.Error != "":
 		return runner.Conclusion{}, errors.New(o.Error)
+	}
+	for i := range o.Report.Reasons {
+		o.Report.Reasons[i].Omitted = make([]checker.Reason, o.Omitted[i])
 	}
 	c := runner.Conclusion{Report: o.Report, Dir: o.Dir}
 	if o.Unwritten != "" {
@@ -136,6 +145,7 @@ func (a Assignment) Run(ctx, killCtx context.Context, s runner.Setup, stdout io.
 	if _, err := os.Stat(filepath.Join(a.dir, fileStop)); err == nil {
 		return errNotStarted
 	}
+	runtime.GOMAXPROCS(a.CPUs) // the environment variable would also limit the nodes
 	events := newSender(stdout)
 	s.Observer, s.Command, s.Keep, s.Known, s.Skipped = events, a.Command, a.Keep, a.Known, nil
 	for _, f := range a.Skipped {
@@ -143,7 +153,10 @@ func (a Assignment) Run(ctx, killCtx context.Context, s runner.Setup, stdout io.
 	}
 	c, err := run(ctx, killCtx, s)
 	events.close()
-	o := outcome{Report: c.Report.Bounded(), Dir: c.Dir}
+	o := outcome{Report: c.Report.Bounded(), Omitted: map[int]int{}, Dir: c.Dir}
+	for i, reason := range o.Report.Reasons {
+		o.Omitted[i] = len(reason.Omitted)
+	}
 	if err != nil {
 		o.Error = err.Error()
 	}

@@ -192,7 +192,10 @@ func TestMain(m *testing.M) {
 				if os.Args[2] == "die" {
 					panic("boom")
 				}
-				return crashing(s), nil
+				c := crashing(s)
+				c.Report.Reasons = append(c.Report.Reasons, checker.Reason{Verdict: checker.Violation, More: 2,
+					Text: "And 2 more of the same kind.", Omitted: make([]checker.Reason, 2)})
+				return c, nil
 			})
 	}
 	if err != nil {
@@ -223,6 +226,7 @@ func TestAClusterInAProcessOfItsOwn(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, crashing(s).Dir, c.Dir)
 	require.Equal(t, "link", c.Report.DistinctFailures[0].Known)
+	require.False(t, failure.HidesSymptoms(c.Report.Reasons[1]), "the process had classified them")
 	require.Equal(t, []string{"is impossible"}, taker.notes)
 
 	_, err = run("die")

@@ -103,6 +103,7 @@ nightly: build ## run store crash tests, fuzzing, all tests under the race detec
 	$(MAKE) crash-tests SEEDS=10000
 	$(MAKE) disk-tests
 	$(MAKE) manual-tests
+	$(MAKE) throttled
 	$(MAKE) fuzz FUZZTIME=1m
 	$(MAKE) race RACE=./... COUP_WHOLE_SEEDS=12
 	COUP_OUTSIDE=1 go test -count=1 -run Outside ./couptest ./internal/release ./systems/builtin
@@ -257,6 +258,11 @@ benchmark: build ## test the default run against each bug in benchmark/ and comp
 	rm -rf bin/baseline && mkdir bin/baseline && git archive $(BASELINE) | tar -x -C bin/baseline
 	cd bin/baseline && go build -o ../coup-baseline ./cmd/coup && cd .. && rm -rf baseline
 	cd benchmark && go build -o bin/ ./cmd/... && bin/measure -baseline ../bin/coup-baseline -duration $(DURATION) $(MEASURE)
+
+.PHONY: throttled
+throttled: build ## check that correct systems are not accused with 10% of a CPU, and pass with 30%; takes about 12 minutes; needs sudo
+	cd benchmark && go build -o bin/ ./cmd/benchnode
+	.ci/throttled
 
 .PHONY: benchmark-triage
 benchmark-triage: build ## replay and minimize the failures that the default run finds in benchmark/, with two seeds per bug; takes about two hours, and resumes if interrupted

@@ -145,11 +145,20 @@ func TestVerdicts(t *testing.T) {
 			e.Timeline.End = e.Timeline.Final + at(20_000)
 			e.Stalls = []Span{{From: e.Timeline.Final + at(1000), To: e.Timeline.Final + at(16_000)}}
 		}, Options{}, Inconclusive, ""},
-		"a machine that mostly stood still": {func(e *Evidence) {
-			for s := time.Duration(0); s < 61; s++ {
-				e.Stalls = append(e.Stalls, Span{From: s * time.Second, To: s*time.Second + at(900)})
-			}
-		}, Options{}, Inconclusive, ""},
+		"served throughout on a throttled machine": {throttle, Options{Failover: 2 * time.Second}, Pass, ""},
+		"a long gap on a throttled machine": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
+			e.Ops = append(e.Ops, failed(read(90, 20_100, 26_000, 0)))
+			throttle(e)
+		}, Options{MaxGap: 5 * time.Second}, Inconclusive, ""},
+		"a gap that is within the failover limit only without the throttled time": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(22_000) && op.Invoke < at(28_000) })
+			e.Ops = append(e.Ops, failed(read(90, 22_100, 28_000, 0)))
+			throttle(e)
+		}, Options{Failover: 2 * time.Second}, Inconclusive,
+			"No operation succeeded from 22.100 s to 28.010 s, although no fault was active. The failover limit is 2s. " +
+				"However, coup was stalled for 55.8 of the run's 62.0 s: its process or the whole machine stood still. " +
+				"Repeat the run on a less busy machine."},
 		"not healed while the machine stood still": {func(e *Evidence) {
 			f := &e.Faults[0]
 			f.Healing, f.Reason, e.Stalls = NotHealed, "no answer in time", []Span{{From: f.To + 1, To: f.To + at(15_000)}}
@@ -348,4 +357,11 @@ func TestCheckersThatDisagree(t *testing.T) {
 	require.Equal(t, Harness, report.Verdict)
 	require.Equal(t, "The checkers disagree on k4: the search finds no linearization, but ordering the operations by revision gives one.",
 		report.Reasons[0].Text)
+}
+
+// throttle stalls coup for nine tenths of a run, as a CPU quota does.
+func throttle(e *Evidence) {
+	for from := time.Duration(0); from < e.Timeline.End; from += at(100) {
+		e.Stalls = append(e.Stalls, Span{From: from, To: from + at(90)})
+	}
 }

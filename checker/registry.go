@@ -165,7 +165,8 @@ func concludeRecipe(j checkState) (string, []Reason) {
 	recipe := *j.options.Recipe
 	recipe.Steps = Steps(j.evidence)
 	j.report.Recipe = &recipe
-	return recipe.Bound(), record.Reasons(Unavailable, progress.LateSteps(recipe))
+	return recipe.Bound(), append(record.Reasons(Unavailable, progress.LateSteps(recipe)),
+		record.Reasons(Inconclusive, progress.ExcusedSteps(j.evidence, recipe))...)
 }
 
 func concludeBreaches(j checkState) (string, []Reason) {

@@ -25,7 +25,7 @@ import (
 //   - watchers that were notified too late, and sessions or locks that did not expire.
 //
 // If coup itself was stalled for much of such a period, the result is unknown, because the nodes were probably stalled
-// with it.
+// with it. A run that met every limit despite its stalls needs no such excuse.
 func Availability(evidence record.Evidence, options Options) record.Finding {
 	evidence.Timeline = atHistoryResolution(evidence.Timeline, evidence.Ops)
 	a := availability{evidence: evidence, options: options.withDefaults()}
@@ -68,10 +68,10 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 	if len(a.found.Broken) > 0 || a.found.Summary == "" {
 		a.summarizeOutages()
 	}
-	whole := record.Span{To: evidence.Timeline.End}
-	if still := evidence.Stalled(whole); still >= minStall && still > whole.Length()/2 {
-		a.found.Unknown = append(a.found.Unknown,
-			"Availability could not be determined: "+record.StallExcuse(evidence, whole))
+	if len(a.found.Broken)+len(a.found.Unknown) == 0 && oftenStalled(evidence) {
+		if delay := excusedDelay(evidence, options); delay != "" {
+			a.found.Unknown = append(a.found.Unknown, undecided(evidence, delay))
+		}
 	}
 	a.found.Summary += describeStalls(evidence)
 	return a.found
@@ -437,39 +437,4 @@ func finalTransactions(ops []history.Op, since time.Duration) (count int, missin
 		}
 	}
 	return len(written), missing
-}
-
-// minStall is the shortest stall that a run reports.
-const minStall = 2 * time.Second
-
-// Idle returns the time before the first successful operation and the time after the last one. Both exclude stalls of
-// coup or the machine.
-func Idle(e record.Evidence) (before, after time.Duration) {
-	end := max(e.Timeline.End, hist.LastEvent(e.Ops))
-	first, last := end, time.Duration(0)
-	for _, op := range e.Ops {
-		if op.Outcome == history.OK {
-			first, last = min(first, op.Return), max(last, op.Return)
-		}
-	}
-	for _, look := range e.Looks {
-		last = max(last, look.Again.Time)
-	}
-	return first - e.Stalled(record.Span{To: first}), end - last - e.Stalled(record.Span{From: last, To: end})
-}
-
-// describeStalls returns sentences about the total stall time of coup or the machine and about clock jumps, or "" if
-// there was nothing significant.
-func describeStalls(e record.Evidence) (text string) {
-	whole := record.Span{To: max(e.Timeline.End, hist.LastEvent(e.Ops))}
-	if all := e.Stalled(whole); all >= minStall {
-		longest := slices.MaxFunc(e.Stalls, func(a, b record.Span) int { return int(a.Length() - b.Length()) })
-		text = fmt.Sprintf(" coup was stalled for %.1f s in total and for up to %.1f s at a time: its process or the whole machine stood still.",
-			all.Seconds(), longest.Length().Seconds())
-	}
-	for _, j := range e.Jumps {
-		text += fmt.Sprintf(" At %s the machine's clock jumped by %v, as happens when a suspended machine resumes.",
-			hist.Time(j.At), j.By.Round(time.Second))
-	}
-	return text
 }

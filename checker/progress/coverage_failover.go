@@ -47,11 +47,12 @@ const servingBefore = 2 * time.Second
 // the cluster recovered. The outage may be too short to prove unavailability, but recovery from that fault is unproven.
 //
 // Only an equivalent injection under which the cluster made progress makes up for it: one of the same class that hit
-// the same nodes, or that hit the leader if this one did.
+// the same nodes, or that hit the leader if this one did. A stall of coup excuses it, unless stalls were common.
 func UnprovenRecoveries(e record.Evidence, options Options) (gaps []string) {
 	healthy, keeps, end := healthySpans(e, options), keepsQuorum(e), record.LoadPhase(e).To
 	stopped := map[int]string{} // by index in e.Faults
 	var recovered []record.Fault
+	throttled := oftenStalled(e)
 	for i, f := range e.Faults {
 		w := record.Span{From: f.From, To: min(f.To, end)}
 		if f.Attempt != record.Installed || !keeps[f.Name] || w.Length() <= 0 {
@@ -72,7 +73,8 @@ func UnprovenRecoveries(e record.Evidence, options Options) (gaps []string) {
 		switch {
 		case progress.Recovered():
 			recovered = append(recovered, f)
-		case progress.lacks() != "" && !f.Brief && required && served && record.StallExcuse(e, w) == "":
+		case !throttled && record.StallExcuse(e, w) != "":
+		case progress.lacks() != "" && !f.Brief && required && served:
 			stopped[i] = fmt.Sprintf("%s succeeded from %s to %s while %s was active on %s, although a quorum was healthy. "+
 				"The run does not show that the cluster recovers from this; use a longer --window, or --overtime.",
 				progress.lacks(), hist.Time(w.From), hist.Time(w.To), faultname.Printed(f.Name), strings.Join(f.Targets, " "))

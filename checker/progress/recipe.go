@@ -89,11 +89,15 @@ func (r Recipe) late(s Step) bool {
 func LateSteps(r Recipe) (late []string) {
 	for _, s := range r.Steps {
 		if r.late(s) {
-			late = append(late, fmt.Sprintf("During %s, no operation succeeded for %s, starting at %s. The limit is two election timeouts, %v.",
-				s.Name, millis(s.Unavailable.Length()), hist.Time(s.Unavailable.From), r.maxOutage()))
+			late = append(late, r.describeLate(s))
 		}
 	}
 	return late
+}
+
+func (r Recipe) describeLate(s Step) string {
+	return fmt.Sprintf("During %s, no operation succeeded for %s, starting at %s. The limit is two election timeouts, %v.",
+		s.Name, millis(s.Unavailable.Length()), hist.Time(s.Unavailable.From), r.maxOutage())
 }
 
 // Bound returns a sentence that states the bound and whether the steps met it.

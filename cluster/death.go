@@ -21,6 +21,9 @@ type Death struct {
 	// Again names the supervisor that restarts the process without coup, such as RestartedByParent. It is empty if
 	// there is none.
 	Again string `json:"again,omitempty"`
+	// Setup is true if the process may have been a step of the node's start script instead of its server: it listened
+	// on the node's port, but its parent then went on to another command.
+	Setup bool `json:"setup,omitempty"`
 	// Killed describes what killed the process, such as the kernel's OOM killer. It is empty if the environment does
 	// not know.
 	Killed string `json:"killed,omitempty"`
@@ -29,6 +32,9 @@ type Death struct {
 // RestartedByParent is the value of Death.Again for a server that is not the node's main process, and that its parent
 // process restarts.
 const RestartedByParent = "its own parent"
+
+// UnknownExit is the value of Death.Exit for a process whose status only its parent knows.
+const UnknownExit = "exit code unknown"
 
 // UnreadableLog is the prefix of the message that replaces a node's log if the environment cannot read the log.
 const UnreadableLog = "coup cannot read this log: "

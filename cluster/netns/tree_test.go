@@ -163,7 +163,8 @@ func TestSupervisedServerInNamespaces(t *testing.T) {
 	}, time.Minute, 100*time.Millisecond)
 	for _, death := range c.Unexpected() {
 		require.Equal(t, cluster.RestartedByParent, death.Again)
-		require.Contains(t, []string{"exit status 7", tree.UnknownExit}, death.Exit) // the kernel may not report it
+		require.False(t, death.Setup)
+		require.Contains(t, []string{"exit status 7", cluster.UnknownExit}, death.Exit) // the kernel may not report it
 		require.Contains(t, death.Log, "panic: the test asked for it")
 	}
 	require.NoError(t, c.Kill(t.Context(), "n1"))
@@ -190,6 +191,22 @@ func TestNodeExitsWithItsLastServerInNamespaces(t *testing.T) {
 	require.NoError(t, c.Restart(t.Context(), "n1"))
 	ask(t, n)
 	require.Len(t, c.Unexpected(), 1)
+}
+
+// Catches a step of a start script that listens on the node's port and is taken for the server, and a node that is killed
+// because its real server needs long to listen.
+func TestASetupStepIsNotTheServerInNamespaces(t *testing.T) {
+	for _, delay := range []string{"0", "6"} {
+		t.Run(delay, func(t *testing.T) {
+			t.Parallel()
+			c := startScript(t, `"$node" "$@" --extra recover & sleep 2; kill $!; wait $!; sleep `+delay+
+				`; exec "$node" "$@"`)
+			require.Eventually(t, func() bool { return len(c.Unexpected()) > 0 }, time.Minute, 100*time.Millisecond)
+			ask(t, c.Nodes()[0])
+			require.Len(t, c.Unexpected(), 1)
+			require.True(t, c.Unexpected()[0].Setup)
+		})
+	}
 }
 
 // startToEnd starts a node whose server exits with code 0 soon after it has served. The script then runs rest.

@@ -26,6 +26,8 @@ const (
 	// orderedBound replaces replaceBound for a server that exited with code 0. Its parent may have stopped it in order
 	// to repair its files.
 	orderedBound = time.Minute
+	// setupBound is how long a step of a start script, such as a recovery, is expected to listen at most.
+	setupBound = 10 * time.Second
 	// reapBound is how long a parent may take to reap its child.
 	reapBound = time.Second
 )
@@ -45,20 +47,34 @@ type Served struct {
 	Died      func(d cluster.Death) // reports an exit; the callee fills in Node and Life
 }
 
+// A departure is the exit of a process that was taken for the server.
+type departure struct {
+	cluster.Death
+	command string
+	brief   bool            // it listened for less than setupBound
+	others  map[string]bool // the command lines of the node's other processes while it ran
+}
+
 // Watch reports each exit of the server, until the node itself exits.
 func (n Served) Watch() {
-	var ended *cluster.Death // the latest exit, until a new server appears
+	var ended *departure // the latest exit, until a new server appears
 	for ; !n.Over(); time.Sleep(lookEvery) {
 		pid, socket := n.server()
 		if pid == 0 {
 			pid = n.starting()
 		}
-		if ended != nil && (pid != 0 || overdue(ended)) {
-			if pid != 0 {
-				ended.Again = cluster.RestartedByParent
-			}
-			n.Died(*ended)
+		command := commandOf(strconv.Itoa(pid))
+		switch {
+		case ended == nil:
+		case pid != 0:
+			ended.Again, ended.Setup = cluster.RestartedByParent, command != "" && command != ended.command
+			n.Died(ended.Death)
 			ended = nil
+		case overdue(&ended.Death):
+			n.giveUp(ended)
+			ended = nil
+		default: // the real server may need long to listen
+			ended.Setup = ended.brief && n.startedSince(ended)
 		}
 		if pid == 0 {
 			continue
@@ -66,21 +82,52 @@ func (n Served) Watch() {
 		if pid == n.Program {
 			return
 		}
-		if command := commandOf(strconv.Itoa(pid)); socket != "" && command != "" {
+		if socket != "" && command != "" {
 			n.Command.Store(&command)
 		}
+		seen, others := time.Now(), n.commands()
 		began, _ := Began(pid)
 		kills := memoryKills()
 		exit := await(pid)
 		// Other processes may share the socket and keep serving.
 		left := n.listening()
 		if !slices.Contains(left, socket) && (socket != "" || len(left) == 0) && !n.Over() {
-			ended = &cluster.Death{Began: began, At: time.Now(), Exit: exit, Killed: explainOOMKill(exit, kills), Log: n.Wrote()}
+			ended = &departure{command: command, brief: time.Since(seen) < setupBound, others: others,
+				Death: cluster.Death{Began: began, At: time.Now(), Exit: exit, Killed: explainOOMKill(exit, kills),
+					Log: n.Wrote()}}
 		}
 	}
 	if ended != nil && time.Since(ended.At) > replaceBound { // a fault ended the wait, but must not hide the exit
-		n.Died(*ended)
+		n.giveUp(ended)
 	}
+}
+
+// giveUp reports an exit after which no server has appeared. A start script that has gone on is left running.
+func (n Served) giveUp(ended *departure) {
+	if ended.Setup {
+		ended.Again = cluster.RestartedByParent
+	}
+	n.Died(ended.Death)
+}
+
+// commands returns the command lines of the node's processes.
+func (n Served) commands() map[string]bool {
+	commands := map[string]bool{"": true} // a process that has just exited has none
+	all, _ := n.Processes()
+	for _, process := range all {
+		commands[commandOf(filepath.Base(process.Dir))] = true
+	}
+	return commands
+}
+
+// startedSince reports whether the node runs a command that it did not run beside a process that has exited.
+func (n Served) startedSince(ended *departure) bool {
+	for command := range n.commands() {
+		if !ended.others[command] {
+			return true
+		}
+	}
+	return false
 }
 
 // overdue reports whether the time allowed for restarting the server has passed.
@@ -174,13 +221,13 @@ func (n Served) listening() (inodes []string) {
 func await(pid int) (exit string) {
 	handle, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
-		return UnknownExit
+		return cluster.UnknownExit
 	}
 	defer unix.Close(handle)
 	for ready := 0; ready == 0; {
 		ready, err = unix.Poll([]unix.PollFd{{Fd: int32(handle), Events: unix.POLLIN}}, -1)
 		if err != nil && err != unix.EINTR {
-			return UnknownExit
+			return cluster.UnknownExit
 		}
 		ready = max(ready, 0)
 	}
@@ -199,8 +246,5 @@ func await(pid int) (exit string) {
 			return exitText(syscall.WaitStatus(info.Exit_code))
 		}
 	}
-	return UnknownExit
+	return cluster.UnknownExit
 }
-
-// UnknownExit describes the exit of a process whose status only its parent knows.
-const UnknownExit = "exit code unknown"

@@ -52,6 +52,14 @@ func (r Rules) EndsRun(all []Exit) bool {
 	return !e.served || FailedStarts(all, e.Node) >= MaxStarts
 }
 
+// IsSetup reports whether an exit was only the end of a step in the node's start script, such as a recovery that listens
+// on the server's port for a moment. A process that served a request or crashed was no such step.
+func (r Rules) IsSetup(e Exit) bool {
+	found, _ := e.diagnose(r)
+	return e.Setup && !e.answered && e.Killed == "" && found.Verdict != checker.Violation &&
+		(e.Exit == cluster.UnknownExit || slices.Contains(requestedExits, e.Exit))
+}
+
 // FailedStarts counts a node's most recent consecutive exits before it responded to any request. Exits under a fault
 // are not counted, because the fault may have kept the node from reaching its peers.
 func FailedStarts(all []Exit, node string) (n int) {

@@ -165,3 +165,22 @@ func TestALaterFaultExplainsOnlyACleanExit(t *testing.T) {
 	require.Empty(t, under(cleanExit, 2*time.Minute))
 	require.Empty(t, under("exit status 1", time.Minute))
 }
+
+// Catches a recovery step that is reported as a server's exit, and a real exit that is dismissed as such a step.
+func TestOnlyAQuietProcessThatNeverServedIsASetupStep(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Exit)
+		want   bool
+	}{
+		"a clean exit":      {func(*Exit) {}, true},
+		"an unknown status": {func(e *Exit) { e.Exit = cluster.UnknownExit }, true},
+		"the same command":  {func(e *Exit) { e.Setup = false }, false},
+		"it served":         {func(e *Exit) { e.answered = true }, false},
+		"it failed":         {func(e *Exit) { e.Exit = "exit status 1" }, false},
+		"it crashed":        {func(e *Exit) { e.Exit, e.Log = cluster.UnknownExit, []string{"panic: gap"} }, false},
+	} {
+		e := Exit{Death: cluster.Death{Node: "n1", Exit: cleanExit, Again: cluster.RestartedByParent, Setup: true}}
+		c.change(&e)
+		require.Equal(t, c.want, common.IsSetup(e), name)
+	}
+}

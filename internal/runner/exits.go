@@ -33,6 +33,9 @@ func (l *loop) handleExits(deaths []cluster.Death) {
 			continue
 		}
 		e := l.exit(death)
+		if l.exitRules.IsSetup(e) {
+			continue
+		}
 		l.deaths = append(l.deaths, e)
 		if exits.FailedStarts(l.deaths, death.Node) <= exits.MaxStarts { // limit the notes about a node in a restart loop
 			l.observer.Note(l.world.Now(), fmt.Sprintf("%s exited unexpectedly: %s", death.Node, death.Exit))

@@ -25,6 +25,7 @@ def number(value):
 
 class Server(coup.Connection):
     complete = False  # the cluster has all its members, and the table
+    used_table = False  # a statement of this connection has
 
     def __init__(self, host, port):
         super().__init__(host, port)
@@ -39,6 +40,8 @@ class Server(coup.Connection):
         code, said = struct.unpack_from("<Q", body)[0], body[8:].split(b"\0")[0].decode()
         if code == BUSY:
             raise coup.Refused(said)
+        if self.used_table and said.startswith("no such table"):
+            raise coup.Impossible(said)
         error = ConnectionError(f"{said} ({code})")  # the server may have closed the database of this connection
         if code == CLOSED or said == "not leader":  # with the same code and another text it may have been done
             raise coup.Refused(said) from error
@@ -56,7 +59,9 @@ class Server(coup.Connection):
 
     def execute(self, command):
         """Returns how many rows it changed."""
-        return struct.unpack_from("<QQ", self.sql(EXECUTE, command))[1]
+        rows = struct.unpack_from("<QQ", self.sql(EXECUTE, command))[1]
+        self.used_table = True
+        return rows
 
     def leader(self):
         """Returns whom the server takes for the leader; an empty text if it knows none."""

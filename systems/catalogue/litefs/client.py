@@ -5,11 +5,16 @@ import coup
 
 
 class Database(coup.Connection):
+    used_table = False  # a statement of this connection has
+
     def do(self, statement, *values):
         self.send(json.dumps([statement, values]).encode() + b"\n")
         answer = json.loads(self.line())
+        if self.used_table and answer.get("error", "").startswith("no such table"):
+            raise coup.Impossible(answer["error"])
         if "error" in answer:
             raise ConnectionError(answer["error"])
+        self.used_table = True
         return answer["rows"]
 
     def ready(self):

@@ -18,13 +18,23 @@ def numbers(elements):
     return [int(e) for e in elements.split(",")]
 
 
+def require_table(error: Exception) -> None:
+    """The first node creates the table before it listens, and the others copy it before they serve."""
+    if error.args and error.args[0] in (ER.NO_SUCH_TABLE, ER.BAD_DB_ERROR):
+        raise coup.Impossible(f"{type(error).__name__} {error.args[0]}: {error.args[-1]}") from error
+
+
 class Server:
     scan = True
 
     def __init__(self, host, port):
-        self.connection = pymysql.connect(host=host, port=port, user="coup", database="coup", connect_timeout=2,
-                                          read_timeout=coup.left(),
-                                          init_command=f"set session transaction isolation level {sys.argv[1]}")
+        try:
+            self.connection = pymysql.connect(host=host, port=port, user="coup", database="coup", connect_timeout=2,
+                                              read_timeout=coup.left(),
+                                              init_command=f"set session transaction isolation level {sys.argv[1]}")
+        except pymysql.Error as error:
+            require_table(error)
+            raise
 
     def close(self):
         self.connection.close()
@@ -48,6 +58,7 @@ class Server:
         try:
             found = self.transact(operations)
         except pymysql.Error as error:  # nothing has taken effect, and nothing will
+            require_table(error)
             self.refuse(error)
         try:
             self.connection.commit()

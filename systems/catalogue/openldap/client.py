@@ -36,7 +36,8 @@ class Server:
         name, text = f"cn={key},{BASE}", str(value).encode()
         if self.ask("modify", name, [(ldap.MOD_REPLACE, "description", text)]) is None:
             try:
-                self.ask("add", name, [("objectClass", b"device"), ("description", text)])
+                if self.ask("add", name, [("objectClass", b"device"), ("description", text)]) is None:
+                    raise coup.Impossible(f"{BASE} is missing")  # no request is sent before every node has it
             except ldap.ALREADY_EXISTS:
                 self.write(key, value)
 

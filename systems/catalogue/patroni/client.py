@@ -61,9 +61,15 @@ class Server:
         except (OSError, psycopg2.Error) as error:
             raise coup.Refused(f"unreachable: {error}") from error
         try:
-            return self.ask(command, *values)
+            found = self.ask(command, *values)
         except REPLICA as error:
             raise coup.Refused(f"replica: {error}") from error
+        except errors.UndefinedTable as error:
+            if self.table:  # this connection has created or used it
+                raise coup.Impossible(f"UndefinedTable: {error}") from error
+            raise
+        self.table = True
+        return found
 
     def read(self, key):
         return self.change(READ, key)[1]

@@ -32,6 +32,7 @@ class Server(coup.Connection):
     def __init__(self, host, port):
         super().__init__(host, port)
         self.known = set()  # queues
+        self.stored = set()  # queues that have confirmed a message: a queue that was only declared may still be abandoned
         self.send(b"AMQP\0\0\x09\x01")
         self.expect(10, 10)
         self.tell(0, 10, 11, table() + short("PLAIN") + struct.pack(">I", 12) + b"\0guest\0guest" + short("en_US"))
@@ -53,7 +54,10 @@ class Server(coup.Connection):
             kind, _, size = struct.unpack(">BHI", self.receive(7))
             payload = self.receive(size + 1)[:-1]
             if kind == METHOD and payload[:4] in (struct.pack(">HH", 10, 50), struct.pack(">HH", 20, 40)):
-                raise ConnectionError("closed: " + payload[7:7 + payload[6]].decode())
+                reason = payload[7:7 + payload[6]].decode()
+                if any(reason.startswith(f"NOT_FOUND - no queue '{queue}'") for queue in self.stored):
+                    raise coup.Impossible(reason)
+                raise ConnectionError("closed: " + reason)
             if kind != HEARTBEAT:
                 return kind, payload
 
@@ -96,9 +100,12 @@ class Server(coup.Connection):
             if method == (60, 50):
                 returned = True
             elif method == (60, 80):
+                if returned and queue in self.stored and KIND == "quorum":  # a classic queue is gone while its node is down
+                    raise coup.Impossible(f"no such queue: {queue}")
                 if returned:
                     self.known.clear()
                     raise coup.Refused("no such queue")
+                self.stored.add(queue)
                 return
             elif method == (60, 120):
                 raise ConnectionError("RabbitMQ could not tell whether the message is in the queue")

@@ -14,6 +14,8 @@ class Console(coup.Connection):
         while (line := self.line().decode()) != "...":
             lines.append(line)
         said = " ".join(lines[1:]).removeprefix("- ")
+        if said.startswith("error") and "attempt to index field" in said and "registers" in said:
+            raise coup.Impossible(said)  # init.lua creates the space before it listens
         if said.startswith("error"):
             raise ConnectionError(said)
         return said

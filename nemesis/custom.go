@@ -82,7 +82,10 @@ func (o Own) Fault() (Fault, error) {
 		return f, nil
 	}
 	if o.Side == nil { // the node that runs Side is not necessarily a target
-		f.Role = Role{Is: o.On, Did: "hit by " + o.Name}
+		f.Role = Role{Is: o.On, Did: "applied " + o.Name + " to"}
+	}
+	if f.Role.Is == RoleLeader {
+		return f, nil // if the leader is unknown, the schedule takes the fault to every node
 	}
 	f.Suits = func(c cluster.Cluster) error {
 		if !cluster.TraitsOf(c).Leader {

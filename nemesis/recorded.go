@@ -11,6 +11,7 @@ type Kind struct {
 	Class    string     `json:"class"`
 	Halts    bool       `json:"halts,omitempty"`
 	Evidence []Evidence `json:"evidence,omitempty"`
+	Role     Role       `json:"role,omitzero"`
 }
 
 // KindOf returns the Kind to record for a fault, or nil if the fault can be looked up by name.
@@ -18,7 +19,7 @@ func KindOf(f Fault) *Kind {
 	if _, known := Find(f.Name); known && !f.custom {
 		return nil
 	}
-	return &Kind{Class: cmp.Or(f.Class, ClassOther), Halts: f.Halts, Evidence: f.Evidence}
+	return &Kind{Class: cmp.Or(f.Class, ClassOther), Halts: f.Halts, Evidence: f.Evidence, Role: f.Role}
 }
 
 // Custom reports whether the event is that of a system's custom fault, even if a built-in fault has its name.
@@ -33,7 +34,7 @@ func Recorded(e Event) Fault {
 	f := Fault{Name: e.Fault, custom: e.Custom()}
 	switch {
 	case e.Kind != nil:
-		f.Class, f.Halts, f.Evidence = e.Kind.Class, e.Kind.Halts, e.Kind.Evidence
+		f.Class, f.Halts, f.Evidence, f.Role = e.Kind.Class, e.Kind.Halts, e.Kind.Evidence, e.Kind.Role
 	case e.Shown != nil: // earlier releases recorded no kind
 		f.Class = ClassOperator
 	default:

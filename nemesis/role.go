@@ -7,8 +7,8 @@ import (
 
 // Role describes, for reports, the role that a fault's targets have at injection and what the fault does to them.
 type Role struct {
-	Is  string // "leader" or "follower"; empty for any node
-	Did string // the action in the past tense, e.g. "killed"
+	Is  string `json:"is"`  // "leader" or "follower"; empty for any node
+	Did string `json:"did"` // the action in the past tense, e.g. "killed"
 }
 
 const (

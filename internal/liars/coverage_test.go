@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/cluster"
 	"coup/internal/plan"
 	"coup/internal/runner"
 	"coup/nemesis"
@@ -123,5 +124,24 @@ func TestThePlannedOvertimeFinishesATour(t *testing.T) {
 			report := trial.Judge(t.Context(), trial.Play(t.Context()))
 			require.Equal(t, checker.Unavailable, report.Verdict, "%s, seed %d: %v", faults, seed, report.Reasons)
 		}
+	}
+}
+
+// A custom fault for the leader has no stand-in: it must reach n1 itself, although a built-in leader fault tours too.
+func TestACustomLeaderFaultVisitsEveryNodeIfRolesAreUnknown(t *testing.T) {
+	command := func(word string) nemesis.Command { return func(cluster.Launch) []string { return []string{word} } }
+	crash, err := nemesis.Own{Name: "crash", On: nemesis.RoleLeader, KeepsQuorum: true, Begin: command("kill"),
+		End: command("restart"), Proof: command("state")}.Fault()
+	require.NoError(t, err)
+	kill, _ := nemesis.Find("kill-leader")
+	for seed := range uint64(4) {
+		o := runner.Defaults()
+		o.Environment, o.System, o.Nodes, o.Seed = "sim", system{}.Name(), 3, seed
+		o.Duration, o.Overtime, o.Rate = 15*time.Second, time.Minute, 20
+		trial := runner.Trial{Options: o, Faults: []nemesis.Fault{crash, kill}, World: newMemory(o.Workload, "no-failover")}
+		report := trial.Judge(t.Context(), trial.Play(t.Context()))
+		require.Equal(t, checker.Unavailable, report.Verdict, "seed %d: %v", seed, report.Reasons)
+		all := []string{"n1", "n2", "n3"}
+		require.Equal(t, map[string][]string{"crash": all, "kill-leader": all}, report.Scope.UnknownRoles)
 	}
 }

@@ -196,6 +196,18 @@ func (c members) Process(_ context.Context, id string) (cluster.ProcessState, er
 	return cluster.ProcessState{State: "running", PID: 10*c.of.lives[index(id)] + index(id), Processes: 1}, nil
 }
 
+// Command runs the commands of a custom fault: kill, restart, or state.
+func (c members) Command(ctx context.Context, id string, command func(cluster.Launch) []string) (string, error) {
+	switch command(cluster.Launch{})[0] {
+	case "kill":
+		return "", c.Kill(ctx, id)
+	case "restart":
+		return "", c.Restart(ctx, id)
+	}
+	process, err := c.Process(ctx, id)
+	return process.State, err
+}
+
 func (c members) Cut(_ context.Context, links []cluster.Link) error {
 	if c.of.beforeCut != nil {
 		if err := c.of.beforeCut(); err != nil {

@@ -149,7 +149,7 @@ func (p *pacer) completed(op *history.Op, now time.Duration) {
 		}
 	}
 	if writes == 0 && p.progress.writes == 1 && p.hold.AtLeast == 0 && !p.spec.Background &&
-		nemesis.RoleOf(active.Install).Is == nemesis.RoleLeader {
+		nemesis.RoleOf(active.Install).Is == nemesis.RoleLeader && !active.Install.Custom() {
 		p.failover = max((p.failover+now-active.Install.End)/2, minFailover)
 	}
 	if p.hold.Tested && !p.tested {

@@ -442,8 +442,11 @@ func (k *soaking) cover(r checker.Report, plan []checker.Plan) {
 	}
 	for _, fault := range r.Faults {
 		if fault.Indeterminate > 0 && (!k.Options.Adaptive || fault.Verdict != checker.Pass) {
-			k.addReason(checker.Inconclusive, checker.NameCoverage, fmt.Sprintf("%s was not proven active in %d attempts.",
-				fault.Fault, fault.Indeterminate))
+			text := fmt.Sprintf("%s was not proven active in %d attempts.", fault.Fault, fault.Indeterminate)
+			if len(fault.Reasons) > 0 {
+				text += fmt.Sprintf(" In that window, at %s.", fault.Reasons[len(fault.Reasons)-1])
+			}
+			k.addReason(checker.Inconclusive, checker.NameCoverage, text)
 		}
 	}
 }

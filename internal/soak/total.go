@@ -50,13 +50,12 @@ func (t *total) add(r checker.Report, since time.Duration) {
 		t.impacts = append(t.impacts, checker.Impact{Fault: i.Fault, Recovery: i.Recovery, Healed: i.Healed, P99: i.P99})
 	}
 	for _, f := range r.Faults {
-		fresh := checker.FaultCount{Fault: f.Fault, KeepsQuorum: f.KeepsQuorum, Missed: f.Missed,
-			Title: f.Title, Verdict: f.Verdict}
+		fresh := checker.FaultCount{Fault: f.Fault, KeepsQuorum: f.KeepsQuorum, Title: f.Title, Verdict: f.Verdict}
 		sum := entry(&t.report.Faults, fresh, func(o checker.FaultCount) bool { return o.Fault == f.Fault })
 		sum.Planned, sum.Installed, sum.Skipped = sum.Planned+f.Planned, sum.Installed+f.Installed, sum.Skipped+f.Skipped
 		sum.Indeterminate, sum.Healed, sum.NotHealed = sum.Indeterminate+f.Indeterminate, sum.Healed+f.Healed,
 			sum.NotHealed+f.NotHealed
-		sum.Verdict = checker.Worst(sum.Verdict, f.Verdict)
+		sum.Missed, sum.Verdict = sum.Missed+f.Missed, checker.Worst(sum.Verdict, f.Verdict)
 	}
 	for _, c := range r.Checkers {
 		if t.passed == nil {

@@ -61,18 +61,24 @@ const MembersProof = "a majority reports the change as committed; after healing,
 // keepsData means that removed nodes must be able to rejoin with their existing data.
 func changing(draw DrawChange, keepsData bool, f Fault) Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.RealNodes, f.Proof = ClassMembership, []string{"membership"}, true, true, MembersProof
-	f.Systems = "any system with a membership API"
+	f.Systems, f.Patience = "any system with a membership API", ReconfigPatience
 	if keepsData {
 		f.Systems = "any system with a membership API whose removed nodes keep running"
 	}
 	f.Uses = slices.Concat([]Ability{toChangeMembers(keepsData)}, f.Uses, []Ability{ToGrow, ToKill})
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
+		change, cancel := context.WithTimeout(ctx, changeTime) // the rest of the patience is for the proof
+		defer cancel()
 		if running, ok := s.Cluster.(cluster.Running); ok {
 			if own, can := running.Software().(Reforming); can {
-				return own.Reform(ctx, s, draw)
+				return own.Reform(change, s, draw)
 			}
 		}
-		return changeMembers(ctx, s, draw)
+		installed, outcome := changeMembers(change, s, draw)
+		if r, active := installed.(*membershipFault); active && outcome.Result == ResultInstalled {
+			outcome = outcome.WithQuorum(r.proveEffect(ctx))
+		}
+		return installed, outcome
 	}
 	return f
 }
@@ -130,6 +136,8 @@ type membershipFault struct {
 const (
 	// adminTimeout is the timeout of one membership request.
 	adminTimeout = 5 * time.Second
+	// changeTime is how long a fault may take to change the members.
+	changeTime = 30 * time.Second
 	// PendingTime is how long a command that got no response may still take effect.
 	PendingTime = 5 * time.Second
 )
@@ -173,23 +181,7 @@ func changeMembers(ctx context.Context, s *Scene, draw DrawChange) (Installed, O
 			return nil, Skipped(err)
 		}
 	}
-	if err == nil && !r.Wipe { // a node that rejoins with an empty disk has to serve again in any case
-		err = r.proveEffect(ctx, &outcome)
-	}
 	return r, outcome.Unless(err)
-}
-
-// proveEffect verifies the change by its effect on the quorum or, if it has none that is observable, by the service of
-// the new nodes.
-func (r *membershipFault) proveEffect(ctx context.Context, o *Outcome) (err error) {
-	o.Quorum, err = r.scene.ProveQuorum(ctx, r.before, r.members, &r.partition)
-	if errors.Is(err, ErrNotObservable) && len(r.added) > 0 {
-		err = r.scene.proveServing(ctx, r.added)
-	}
-	if errors.Is(err, ErrNotObservable) {
-		o.Notes, err = []string{UnobservedNote(err)}, nil
-	}
-	return err
 }
 
 // install starts and adds the new nodes, and then removes the nodes in r.Remove.
@@ -224,6 +216,8 @@ func (r *membershipFault) install(ctx context.Context) error {
 }
 
 func (r *membershipFault) removeAndRejoin(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTime)
+	defer cancel()
 	err := r.setMember(ctx, r.Remove[0], r.absent)
 	if err == nil {
 		r.absent = !r.absent

@@ -92,6 +92,9 @@ type Outcome struct {
 	Membership *membership.History `json:"membership,omitempty"`
 	// Quorum shows that a membership change affected the quorum. It is nil if that was not observed.
 	Quorum *QuorumProof `json:"quorum,omitempty"`
+	// Untested is set if the fault does not count, because its effect could not be observed. It completes a sentence
+	// that starts with "it".
+	Untested string `json:"untested,omitempty"`
 	// Changes is set on healing to the number of times that the membership or the partition changed.
 	Changes  int               `json:"changes,omitempty"`
 	Damage   *Damage           `json:"damage,omitempty"`   // the corruption of a dead node's files

@@ -20,9 +20,14 @@ type ClientWatcher interface {
 
 // Service summarizes the results of client operations.
 type Service struct {
-	Tried   bool     // an operation has completed, with any outcome
-	Changed bool     // a change was acknowledged
-	Nodes   []string // the nodes at which an operation succeeded
+	Tried   bool // an operation has completed, with any outcome
+	Changed bool // a change was acknowledged
+}
+
+// An ExclusiveView is a View that lets a fault have the cluster to itself for a while.
+type ExclusiveView interface {
+	// Exclude waits until all other faults are healed, and keeps new ones from starting until release is called.
+	Exclude(ctx context.Context) (release func(), err error)
 }
 
 // A QuorumProof shows that a membership change had an effect. The cluster acknowledged a client's change while all
@@ -37,26 +42,34 @@ type QuorumProof struct {
 // ErrNotObservable means that the effect of a membership change could not be tested. It says nothing about the system.
 var ErrNotObservable = errors.New("its effect on the quorum could not be observed")
 
-// UnobservedNote returns the note for the scope of a verdict, given an error that wraps ErrNotObservable.
-func UnobservedNote(err error) string {
-	return fmt.Sprintf("A membership change was verified only by the member list that the system reported: %v.", err)
+// WithQuorum returns o with the result of ProveQuorum. A change whose effect is not observable stays installed, but does
+// not count as tested.
+func (o Outcome) WithQuorum(proof *QuorumProof, err error) Outcome {
+	if o.Quorum = proof; errors.Is(err, ErrNotObservable) {
+		o.Untested, err = "changed the member list, but "+err.Error(), nil
+	}
+	return o.Unless(err)
 }
 
 func notObservable(why string) error { return fmt.Errorf("%w, because %s", ErrNotObservable, why) }
 
-// serviceTime is how long a new configuration may take to serve, in addition to two failovers.
-const serviceTime = 15 * time.Second
+const (
+	// serviceTime is how long a new configuration may take to serve, in addition to two failovers.
+	serviceTime = 15 * time.Second
+	// excludeTime is how long a proof waits for overlapping faults to be healed.
+	excludeTime = 30 * time.Second
+)
 
-// decisiveQuorum returns a smallest majority of voters that is not a majority of before, or nil if there is none. There
-// is none after most changes of a single member, which is what makes those safe. It includes the leader if it can, so
-// that no election is needed.
+// decisiveQuorum returns a smallest majority of voters that would be no majority if any one addition or removal since
+// before had no effect. Only an odd number of voters has one; otherwise it returns nil. The majority includes the leader
+// if it can, so that no election is needed.
 func decisiveQuorum(before, voters []string, leader string) []string {
 	kept := Without(voters, Without(voters, before...)...)
 	if i := slices.Index(kept, leader); i > 0 {
 		kept[0], kept[i] = kept[i], kept[0]
 	}
 	quorum := append(Without(voters, before...), kept...)[:len(voters)/2+1]
-	if old := len(quorum) - len(Without(quorum, before...)); 2*old > len(before) {
+	if old := len(quorum) - len(Without(quorum, before...)); 2*old > len(before) || len(voters)%2 == 0 {
 		return nil
 	}
 	return slices.Sorted(slices.Values(quorum))
@@ -64,18 +77,40 @@ func decisiveQuorum(before, voters []string, leader string) []string {
 
 // CanProveQuorum returns an error that wraps ErrNotObservable if ProveQuorum cannot test a change of the voters.
 func (s *Scene) CanProveQuorum(before, voters []string) error {
-	_, watched := s.service(time.Now())
-	admin := MembershipAPI(s.Cluster).Administer(nil)
-	defer admin.Close()
-	switch r, hasFeatures := admin.(cluster.Reconfigurer); {
-	case hasFeatures && r.Features().JoinsOnStart:
-		return notObservable("the system decides by itself which members hold its data")
-	case !watched || ToCut(s.Cluster) != nil:
-		return notObservable("coup could not isolate nodes without disturbing other faults")
-	case decisiveQuorum(before, voters, "") == nil:
-		return notObservable("every majority of the new voters was also a majority of the old ones")
+	if decisiveQuorum(before, voters, "") == nil {
+		return notObservable("every majority of the new voters might also have been one without the change")
+	}
+	return s.canIsolate()
+}
+
+func (s *Scene) canIsolate() error {
+	if _, watched := s.service(time.Now()); !watched || ToCut(s.Cluster) != nil {
+		return notObservable("coup could not isolate nodes and watch the clients")
 	}
 	return nil
+}
+
+// joinsOnStart reports whether nodes add themselves. Such a system may also decide by itself which members hold its
+// data, so that a majority of the members need not be enough to serve.
+func (s *Scene) joinsOnStart() bool {
+	admin := MembershipAPI(s.Cluster).Administer(nil)
+	defer admin.Close()
+	r, hasFeatures := admin.(cluster.Reconfigurer)
+	return hasFeatures && r.Features().JoinsOnStart
+}
+
+// exclude keeps other faults away until release is called.
+func (s *Scene) exclude(ctx context.Context) (release func(), err error) {
+	v, overlaps := s.View.(ExclusiveView)
+	if !overlaps {
+		return func() {}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, excludeTime)
+	defer cancel()
+	if release, err = v.Exclude(ctx); err != nil {
+		return nil, notObservable("other faults stayed active")
+	}
+	return release, nil
 }
 
 // ProveQuorum verifies by its effect that the voters have changed: the cluster must serve with only a majority of the
@@ -101,14 +136,7 @@ func (s *Scene) ProveQuorum(ctx context.Context, before, voters []string, held *
 		}
 	}
 	if err == nil {
-		err = s.awaitService(ctx, cutAt, func(now Service) error {
-			if now.Changed {
-				return nil
-			}
-			return fmt.Errorf("the membership change had no effect on the quorum: the system lists the voters %s, but "+
-				"acknowledged no change while only %s were connected", strings.Join(voters, " "),
-				strings.Join(proof.Connected, " "))
-		})
+		err = s.awaitChange(ctx, cutAt, proof)
 	}
 	if unhealed := held.End(ctx); unhealed != nil {
 		return nil, unhealed
@@ -119,36 +147,26 @@ func (s *Scene) ProveQuorum(ctx context.Context, before, voters []string, held *
 	return proof, nil
 }
 
-// proveServing verifies that new members serve clients. That is observable only if followers serve at all.
-func (s *Scene) proveServing(ctx context.Context, added []string) error {
-	begun := time.Now()
-	return s.awaitService(ctx, begun, func(now Service) error {
-		switch idle := Without(added, now.Nodes...); {
-		case len(idle) == 0:
-			return nil
-		case len(now.Nodes) > 1 || time.Since(begun) < ProofTime:
-			return fmt.Errorf("the membership change had no effect: the system lists %s as a voter, but it served no "+
-				"client while the other nodes did", idle[0])
-		}
-		return notObservable("only one node serves clients")
-	})
-}
-
-// awaitService waits until check accepts the operations since a time, or finds that they cannot show anything.
-func (s *Scene) awaitService(ctx context.Context, since time.Time, check func(Service) error) error {
-	deadline := time.Now().Add(serviceTime + 2*cluster.TraitsOf(s.Cluster).Failover)
+// awaitChange waits until the cluster acknowledges a change that was invoked after the nodes of a proof were isolated.
+func (s *Scene) awaitChange(ctx context.Context, since time.Time, proof *QuorumProof) error {
+	silence := fmt.Sprintf("the system lists the voters %s, but acknowledged no change while only %s were connected",
+		strings.Join(proof.Voters, " "), strings.Join(proof.Connected, " "))
+	failure, patience := errors.New("the membership change had no effect on the quorum: "+silence), serviceTime
+	if s.joinsOnStart() { // a correct system may stop here, so leave it time to recover before that counts as an outage
+		failure, patience = notObservable(silence+"; it may keep its data on other members"), serviceTime/2
+	}
+	deadline := time.Now().Add(patience + 2*cluster.TraitsOf(s.Cluster).Failover)
 	for {
 		now, watched := s.service(since)
-		err := check(now)
-		switch recent, _ := s.service(deadline.Add(-serviceTime / 2)); {
+		switch recent, _ := s.service(deadline.Add(-patience / 2)); {
 		case !watched:
 			return notObservable("other faults may have been active")
-		case err == nil || errors.Is(err, ErrNotObservable):
-			return err
+		case now.Changed:
+			return nil
 		case time.Now().After(deadline) && !recent.Tried:
 			return notObservable("the clients had stopped")
 		case time.Now().After(deadline):
-			return err
+			return failure
 		case !Pause(ctx, ProofPause/5):
 			return notObservable("the fault ran out of time")
 		}

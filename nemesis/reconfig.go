@@ -33,7 +33,7 @@ func toReconfigure(c cluster.Cluster) error {
 	return nil
 }
 
-// ReconfigPatience is the Patience of concurrent-reconfig.
+// ReconfigPatience is the Patience of the faults that prove a membership change by its effect.
 const ReconfigPatience = 2 * time.Minute
 
 // A JoinWaiter is software whose new nodes must not be added as soon as they have started.

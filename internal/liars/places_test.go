@@ -101,6 +101,7 @@ var because = map[string]string{
 
 	"pretends-to-reconfigure": "had no effect",
 	"removed-members-vote":    "had no effect",
+	"pretends-to-remove":      "had no effect",
 	"limits-values":           "max_value_size",
 	"guards-its-clock":        "max_clock_offset",
 	resurrects:                "deleted the key",

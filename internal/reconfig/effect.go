@@ -1,6 +1,7 @@
 package reconfig
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,28 +12,29 @@ import (
 )
 
 // proveEffect shows that membership changes affect the quorum, before the rounds rely on what the system lists. It
-// replaces a voter with a spare node, or adds two, and lets the cluster serve with only a majority of the new voters.
-// It comes first, because no request can still be pending then.
+// replaces one or two voters with a spare node, which leaves an odd number, and lets the cluster serve with only a
+// majority of them. It comes first, because no request can still be pending then.
 func (r *injection) proveEffect(ctx context.Context) (*nemesis.QuorumProof, error) {
-	spares := nemesis.Without(r.movable, r.original...)
+	spares, fixed := nemesis.Without(r.movable, r.original...), nemesis.Without(r.original, r.movable...)
 	// Removing the leader would cost an election, and some systems refuse it.
-	removable := nemesis.Without(r.movable, append(spares, r.scene.Leader)...)
-	borrowed := len(removable) == 0 && !r.stopsWhenRemoved()
-	if borrowed {
-		removable = nemesis.Without(r.original, r.scene.Leader)
-	}
-	voters := slices.Concat(r.original, spares)
-	if len(removable) > 0 {
-		voters = append(nemesis.Without(r.original, removable[0]), spares[0])
-	}
+	removed := nemesis.Without(slices.Concat(r.movable, fixed), append(spares, r.scene.Leader)...)[:2-len(r.original)%2]
+	voters := append(nemesis.Without(r.original, removed...), spares[0])
 	if err := r.scene.CanProveQuorum(r.original, voters); err != nil {
 		return nil, err
 	}
+	// Only movable nodes are wiped and started again, but the rounds rely on the others being voters.
+	borrowed := nemesis.Without(removed, r.movable...)
+	r.movable = slices.Concat(r.movable, borrowed)
+	defer func() {
+		r.movable = slices.DeleteFunc(r.movable, func(id string) bool {
+			return slices.Contains(borrowed, id) && slices.Contains(r.runningVoters(), id)
+		})
+	}()
 	if err := r.moveTo(ctx, voters); err != nil {
 		return nil, err
 	}
 	proof, err := r.scene.ProveQuorum(ctx, r.original, voters, &r.failure)
-	if borrowed { // the rounds rely on every node that is not movable being a voter
+	if len(borrowed) > 0 {
 		if unrestored := r.moveTo(ctx, r.original); unrestored != nil {
 			return nil, unrestored
 		}
@@ -50,7 +52,15 @@ func (r *injection) moveTo(ctx context.Context, voters []string) error {
 				return err
 			}
 			c := r.nextChangeToward(voters)
+			joining := slices.IndexFunc(voters, func(id string) bool {
+				_, offline := r.offline[id]
+				return r.features.JoinsOnStart && !offline && !r.config.Contains(id)
+			})
 			switch starting := nemesis.Without(r.config.Voters, nemesis.IDs(r.Cluster)...); {
+			case joining >= 0:
+				return fmt.Errorf("%s has not joined yet", voters[joining])
+			case c.op == membership.Join:
+				return cmp.Or(r.join(ctx, c.member), fmt.Errorf("%s has not joined yet", c.member))
 			case len(starting) > 0:
 				return fmt.Errorf("%s has not started yet", starting[0])
 			case c.op == "" && r.mayStillChange():

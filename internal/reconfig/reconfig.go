@@ -89,10 +89,10 @@ func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 	}
 	outcome := r.outcome(nemesis.ResultInstalled)
 	r.reportedRequests, r.reportedFailures = len(r.history.Requests), len(r.history.Failures)
-	if outcome.Quorum = quorum; errors.Is(ineffective, nemesis.ErrNotObservable) {
-		outcome.Notes, ineffective = []string{nemesis.UnobservedNote(ineffective)}, nil
+	if outcome = outcome.WithQuorum(quorum, ineffective); outcome.Result != nemesis.ResultInstalled {
+		return r, outcome
 	}
-	return r, outcome.Unless(cmp.Or(ineffective, err, r.unproven()))
+	return r, outcome.Unless(cmp.Or(err, r.unproven()))
 }
 
 // checkInitial returns an error unless exactly the running nodes are voters.

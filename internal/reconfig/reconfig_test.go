@@ -21,6 +21,7 @@ import (
 	"coup/history/membership"
 	"coup/internal/fakecluster"
 	"coup/internal/proof"
+	"coup/internal/report"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -186,7 +187,7 @@ func (s *memberStore) Service(time.Time) (nemesis.Service, bool) {
 	service := nemesis.Service{Tried: true}
 	for _, n := range s.Present {
 		if s.hasQuorum(n.ID) {
-			service.Changed, service.Nodes = true, append(service.Nodes, n.ID)
+			service.Changed = true
 		}
 	}
 	return service, true
@@ -298,8 +299,7 @@ func TestConcurrentReconfigPassesACorrectSystem(t *testing.T) {
 					require.ElementsMatch(t, before, nemesis.IDs(s))
 					require.ElementsMatch(t, before, slices.Collect(maps.Keys(s.members)))
 					require.True(t, s.Whole())
-					require.Equal(t, style == "joins", installed.Quorum == nil, installed.Notes)
-					require.Equal(t, style == "joins", len(installed.Notes) > 0)
+					require.NotNil(t, installed.Quorum, installed.Untested)
 
 					events := []nemesis.Event{
 						{ID: 1, Fault: nemesis.ConcurrentReconfig, Phase: nemesis.Install, Outcome: installed},
@@ -445,33 +445,72 @@ func TestConcurrentReconfigRestartsANodeThatExited(t *testing.T) {
 	}
 }
 
+// full is a cluster that has no room for another node.
+type full struct {
+	*memberStore
+	most int
+}
+
+func (f full) Most() int { return f.most }
+
 func TestAMembershipChangeCountsOnlyIfItHasAnEffect(t *testing.T) {
-	for _, name := range []string{nemesis.ConcurrentReconfig, "swap", "grow"} {
-		for _, bug := range []string{"", "pretends", "removed members vote"} {
-			for seed := range uint64(6) {
-				synctest.Test(t, func(t *testing.T) {
-					s := newMemberStore(t, 3+2*int(seed%2), "linearizable", bug, seed)
-					before := nemesis.IDs(s)
-					fault, _ := nemesis.Find(name)
-					active, installed := fault.Install(t.Context(), s, s, rand.New(rand.NewPCG(seed, 1)))
-					if bug == "" || name == "grow" && bug == "removed members vote" {
-						require.Equal(t, nemesis.ResultInstalled, installed.Result, installed.Reason)
-						require.Empty(t, installed.Notes)
-					} else {
-						require.Equal(t, nemesis.ResultIndeterminate, installed.Result, "%s, %s, seed %d", name, bug, seed)
-						require.Contains(t, installed.Reason, "had no effect")
-					}
-					require.Equal(t, nemesis.ResultHealed, active.Heal(t.Context()).Result)
-					require.True(t, s.Whole())
-					if installed.Quorum != nil {
-						events := []nemesis.Event{{ID: 1, Fault: name, Phase: nemesis.Install, Outcome: installed}}
-						require.Empty(t, proof.Examine(events, proof.Run{Members: before}))
-						installed.Quorum.Connected = installed.Quorum.Voters
-						require.NotEmpty(t, proof.Examine(events, proof.Run{Members: before}))
-					}
-					time.Sleep(time.Hour)
-				})
+	check := func(t *testing.T, name, style, bug string, room int, seed uint64) {
+		s := newMemberStore(t, 3+int(seed%3), style, bug, seed)
+		before := nemesis.IDs(s)
+		var c cluster.Cluster = full{s, len(before) + room}
+		fault, _ := nemesis.Find(name)
+		if fault.Check(c) != nil {
+			return
+		}
+		active, installed := fault.Install(t.Context(), c, s, rand.New(rand.NewPCG(seed, 1)))
+		// Every removal is ineffective in both faulty stores, but the second does add members.
+		onlyAdded := installed.Quorum != nil && len(nemesis.Without(before, installed.Quorum.Voters...)) == 0
+		switch {
+		case bug == "" || bug == "removed members vote" && name == "grow" && onlyAdded:
+			require.Equal(t, nemesis.ResultInstalled, installed.Result, installed.Reason)
+			require.Empty(t, installed.Untested)
+			require.NotNil(t, installed.Quorum)
+			require.ElementsMatch(t, installed.Members.Voters, s.voters(), "the second change is undone")
+		case style == "joins":
+			require.Equal(t, nemesis.ResultInstalled, installed.Result, installed.Reason)
+			require.Contains(t, installed.Untested, "acknowledged no change")
+		default:
+			require.Equal(t, nemesis.ResultIndeterminate, installed.Result)
+			require.Contains(t, installed.Reason, "had no effect")
+		}
+		event := nemesis.Event{ID: 1, Fault: name, Phase: nemesis.Install, Outcome: installed}
+		require.Equal(t, installed.Untested != "", report.Missed(event, nil))
+		healed := active.Heal(t.Context())
+		require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
+		require.True(t, s.Whole())
+		require.ElementsMatch(t, before, nemesis.IDs(s))
+		if installed.Quorum != nil {
+			require.Empty(t, proof.Examine([]nemesis.Event{event}, proof.Run{Members: before}))
+			installed.Quorum.Connected = before
+			require.NotEmpty(t, proof.Examine([]nemesis.Event{event}, proof.Run{Members: before}))
+		}
+		time.Sleep(time.Hour)
+	}
+	for _, name := range []string{nemesis.ConcurrentReconfig, "swap", "grow", "shrink", "remove-leader", "readd", "replace"} {
+		for _, style := range []string{"linearizable", "added first", "joins"} {
+			for _, bug := range []string{"", "pretends", "removed members vote"} {
+				for seed, room := range []int{9, 9, 9, 0} {
+					t.Run(fmt.Sprint(name, "/", style, "/", bug, "/", seed), func(t *testing.T) {
+						synctest.Test(t, func(t *testing.T) { check(t, name, style, bug, room, uint64(seed)) })
+					})
+				}
 			}
 		}
 	}
+}
+
+func (s *memberStore) voters() (voters []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, votes := range s.members {
+		if votes {
+			voters = append(voters, id)
+		}
+	}
+	return voters
 }

@@ -12,11 +12,13 @@ import (
 )
 
 // aim sets Missed on each fault that was meant for a leader or a follower and hit a node in the other role. It uses the
-// leaders that the nodes reported when the fault chose its targets, and the recorded status observations.
+// leaders that the nodes reported when the fault chose its targets, and the recorded status observations. It also sets
+// Missed on each fault that reports itself as untested.
 func aim(faults []checker.Fault, events []nemesis.Event, observations []checker.Observation) {
 	for i := range faults {
 		f := &faults[i]
 		at := slices.IndexFunc(events, func(e nemesis.Event) bool { return e.ID == f.ID && e.Phase == nemesis.Install })
+		f.Missed = events[at].Untested
 		if c := events[at].CrashPoint; c != nil {
 			f.Missed = c.Missed
 		}

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -15,7 +16,6 @@ import (
 type serviceLog struct {
 	mu             sync.Mutex
 	tried, changed time.Time
-	served         map[string]time.Time // by node
 }
 
 // add records an operation that was invoked at the given time.
@@ -23,13 +23,7 @@ func (l *serviceLog) add(op workload.Op, invoked time.Time, outcome history.Type
 	later := func(t time.Time) time.Time { return slices.MaxFunc([]time.Time{t, invoked}, time.Time.Compare) }
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.tried = later(l.tried); outcome != history.OK {
-		return
-	}
-	if l.served == nil {
-		l.served = map[string]time.Time{}
-	}
-	if l.served[op.Node] = later(l.served[op.Node]); needsQuorum(op) {
+	if l.tried = later(l.tried); outcome == history.OK && needsQuorum(op) {
 		l.changed = later(l.changed)
 	}
 }
@@ -47,14 +41,7 @@ func needsQuorum(op workload.Op) bool {
 func (l *serviceLog) since(t time.Time) nemesis.Service {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := nemesis.Service{Tried: l.tried.After(t), Changed: l.changed.After(t)}
-	for node, last := range l.served {
-		if last.After(t) {
-			s.Nodes = append(s.Nodes, node)
-		}
-	}
-	slices.Sort(s.Nodes)
-	return s
+	return nemesis.Service{Tried: l.tried.After(t), Changed: l.changed.After(t)}
 }
 
 // Submit implements World.
@@ -84,4 +71,26 @@ func (c *claims) holdsEverything(lane string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Contains(c.held[lane], nemesis.Resource{Kind: nemesis.Everything})
+}
+
+var _ nemesis.ExclusiveView = (*laneView)(nil)
+
+// Exclude implements nemesis.ExclusiveView. While it waits, its claim is queued, which keeps new faults from starting.
+func (c *laneView) Exclude(ctx context.Context) (release func(), err error) {
+	if c.lane == "" || c.claims.holdsEverything(c.lane) {
+		return func() {}, nil
+	}
+	err = nemesis.Eventually(ctx, pollInterval, func() error { return c.claims.acquire(c.lane, nemesis.ClaimEverything) })
+	if err != nil {
+		c.claims.giveUp(c.lane)
+		return nil, err
+	}
+	return func() { c.claims.releaseEverything(c.lane) }, nil
+}
+
+// releaseEverything undoes a lane's claim of all resources. The lane keeps those that it has claimed by name.
+func (c *claims) releaseEverything(lane string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.held[lane] = slices.DeleteFunc(c.held[lane], func(r nemesis.Resource) bool { return r.Kind == nemesis.Everything })
 }

@@ -198,9 +198,11 @@ func TestNodeExitsWithItsLastServerInNamespaces(t *testing.T) {
 func TestASetupStepIsNotTheServerInNamespaces(t *testing.T) {
 	for _, delay := range []string{"0", "6"} {
 		t.Run(delay, func(t *testing.T) {
-			t.Parallel()
-			c := startScript(t, `"$node" "$@" --extra recover & sleep 2; kill $!; wait $!; sleep `+delay+
-				`; exec "$node" "$@"`)
+			marker := filepath.Join(t.TempDir(), "seen")
+			c := startScript(t, fmt.Sprintf(`"$node" "$@" --extra recover &
+until [ -e '%s' ]; do sleep 0.05; done; sleep 1; kill $!; wait $!; sleep %s; exec "$node" "$@"`, marker, delay))
+			ask(t, c.Nodes()[0])
+			require.NoError(t, os.WriteFile(marker, nil, 0o644))
 			require.Eventually(t, func() bool { return len(c.Unexpected()) > 0 }, time.Minute, 100*time.Millisecond)
 			ask(t, c.Nodes()[0])
 			require.Len(t, c.Unexpected(), 1)

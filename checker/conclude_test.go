@@ -145,6 +145,11 @@ func TestVerdicts(t *testing.T) {
 			e.Timeline.End = e.Timeline.Final + at(20_000)
 			e.Stalls = []Span{{From: e.Timeline.Final + at(1000), To: e.Timeline.Final + at(16_000)}}
 		}, Options{}, Inconclusive, ""},
+		"a long gap while coup isolated nodes to test a quorum": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
+			e.Ops = append(e.Ops, failed(read(90, 20_100, 26_000, 0)))
+			e.Faults[0].Isolation = Span{From: at(20_000), To: at(25_000)}
+		}, Options{MaxGap: 5 * time.Second}, Pass, ""},
 		"served throughout on a throttled machine": {throttle, Options{Failover: 2 * time.Second}, Pass, ""},
 		"a long gap on a throttled machine": {func(e *Evidence) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })

@@ -274,7 +274,7 @@ var lateAfterReconfig = connectionFault{
 	event: func(ctx context.Context, s *Scene, follower string, f *lateMessages) (string, Outcome) {
 		addBack := s.Rand.IntN(3) > 0
 		remove := func([]string, string, Rand) Change { return Change{Remove: []string{follower}} }
-		removed, outcome := changing(remove, false, Fault{}).Do(ctx, s)
+		removed, outcome := s.reform(ctx, remove)
 		if removed != nil {
 			f.Parts = append(f.Parts, removed)
 		}

@@ -67,20 +67,25 @@ func changing(draw DrawChange, keepsData bool, f Fault) Fault {
 	}
 	f.Uses = slices.Concat([]Ability{toChangeMembers(keepsData)}, f.Uses, []Ability{ToGrow, ToKill})
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
-		change, cancel := context.WithTimeout(ctx, changeTime) // the rest of the patience is for the proof
-		defer cancel()
-		if running, ok := s.Cluster.(cluster.Running); ok {
-			if own, can := running.Software().(Reforming); can {
-				return own.Reform(change, s, draw)
-			}
-		}
-		installed, outcome := changeMembers(change, s, draw)
+		installed, outcome := s.reform(ctx, draw)
 		if r, active := installed.(*membershipFault); active && outcome.Result == ResultInstalled {
 			outcome = outcome.WithQuorum(r.proveEffect(ctx))
 		}
 		return installed, outcome
 	}
 	return f
+}
+
+// reform changes the members in the system's own way if it has one. It does not prove the effect of the change.
+func (s *Scene) reform(ctx context.Context, draw DrawChange) (Installed, Outcome) {
+	ctx, cancel := context.WithTimeout(ctx, changeTime)
+	defer cancel()
+	if running, ok := s.Cluster.(cluster.Running); ok {
+		if own, can := running.Software().(Reforming); can {
+			return own.Reform(ctx, s, draw)
+		}
+	}
+	return changeMembers(ctx, s, draw)
 }
 
 // toChangeMembers requires a membership API and, if keepsData is set, that removed nodes can rejoin with their

@@ -12,15 +12,15 @@ import (
 
 // proveEffect verifies an installed change by its effect on the quorum. That takes an odd number of voters, so it may
 // make further changes for as long as the proof takes.
-func (r *membershipFault) proveEffect(ctx context.Context) (proof *QuorumProof, err error) {
+func (r *membershipFault) proveEffect(ctx context.Context) (test QuorumTest, err error) {
 	s := r.scene
 	release, err := s.exclude(ctx)
 	if err != nil {
-		return nil, err
+		return test, err
 	}
 	defer release()
 	if err := s.canIsolate(); err != nil {
-		return nil, err
+		return test, err
 	}
 	most := math.MaxInt
 	if b, bounded := r.Cluster.(cluster.Bounded); bounded && len(r.before)+len(r.added) >= b.Most() {
@@ -39,17 +39,17 @@ func (r *membershipFault) proveEffect(ctx context.Context) (proof *QuorumProof, 
 		if errors.Is(err, ErrNotObservable) {
 			break // ProveQuorum does what it can with the present voters
 		} else if err != nil {
-			return nil, fmt.Errorf("make a further change to test the first: %w", err)
+			return test, fmt.Errorf("make a further change to test the first: %w", err)
 		}
 		undos = append(undos, undo)
 	}
-	proof, err = s.ProveQuorum(ctx, r.before, r.members, &r.partition)
+	test, err = s.ProveQuorum(ctx, r.before, r.members, &r.partition)
 	for _, undo := range undos {
 		if err := undo(ctx); err != nil {
-			return nil, fmt.Errorf("undo the change that tested the first: %w", err)
+			return test, fmt.Errorf("undo the change that tested the first: %w", err)
 		}
 	}
-	return proof, err
+	return test, err
 }
 
 // addSpare adds a new node as a voter. Heal removes it if undo does not.

@@ -92,6 +92,8 @@ type Outcome struct {
 	Membership *membership.History `json:"membership,omitempty"`
 	// Quorum shows that a membership change affected the quorum. It is nil if that was not observed.
 	Quorum *QuorumProof `json:"quorum,omitempty"`
+	// Isolation is when nodes were isolated in order to test the quorum, so that the cluster did not have to serve.
+	Isolation Period `json:"isolation,omitzero"`
 	// Untested is set if the fault does not count, because its effect could not be observed. It completes a sentence
 	// that starts with "it".
 	Untested string `json:"untested,omitempty"`

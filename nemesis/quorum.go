@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,10 +43,22 @@ type QuorumProof struct {
 // ErrNotObservable means that the effect of a membership change could not be tested. It says nothing about the system.
 var ErrNotObservable = errors.New("its effect on the quorum could not be observed")
 
-// WithQuorum returns o with the result of ProveQuorum. A change whose effect is not observable stays installed, but does
-// not count as tested.
-func (o Outcome) WithQuorum(proof *QuorumProof, err error) Outcome {
-	if o.Quorum = proof; errors.Is(err, ErrNotObservable) {
+// A QuorumTest is the result of ProveQuorum.
+type QuorumTest struct {
+	Proof     *QuorumProof // nil if the test failed
+	Isolation Period       // zero if no node was isolated
+}
+
+// A Period is an interval on the run's clock.
+type Period struct {
+	From time.Duration `json:"from_ns"`
+	To   time.Duration `json:"to_ns"`
+}
+
+// WithQuorum returns o with the results of ProveQuorum. A change whose effect is not observable stays installed, but
+// does not count as tested.
+func (o Outcome) WithQuorum(test QuorumTest, err error) Outcome {
+	if o.Quorum, o.Isolation = test.Proof, test.Isolation; errors.Is(err, ErrNotObservable) {
 		o.Untested, err = "changed the member list, but "+err.Error(), nil
 	}
 	return o.Unless(err)
@@ -61,8 +74,8 @@ const (
 )
 
 // decisiveQuorum returns a smallest majority of voters that would be no majority if any one addition or removal since
-// before had no effect. Only an odd number of voters has one; otherwise it returns nil. The majority includes the leader
-// if it can, so that no election is needed.
+// before had no effect. Only an odd number of voters has one; otherwise it returns nil. The majority includes the
+// leader if it can, so that no election is needed.
 func decisiveQuorum(before, voters []string, leader string) []string {
 	kept := Without(voters, Without(voters, before...)...)
 	if i := slices.Index(kept, leader); i > 0 {
@@ -116,15 +129,21 @@ func (s *Scene) exclude(ctx context.Context) (release func(), err error) {
 // ProveQuorum verifies by its effect that the voters have changed: the cluster must serve with only a majority of the
 // new voters connected. That fails if an added node has no vote, or if a removed one still has its vote. The partition
 // is active in held until it has been healed, which the caller must repeat if held is not empty afterward.
-func (s *Scene) ProveQuorum(ctx context.Context, before, voters []string, held *Successive) (*QuorumProof, error) {
+func (s *Scene) ProveQuorum(ctx context.Context, before, voters []string, held *Successive) (QuorumTest, error) {
+	var test QuorumTest
 	if err := s.CanProveQuorum(before, voters); err != nil {
-		return nil, err
+		return test, err
+	}
+	for _, id := range Without(voters, before...) { // a node may need all of its peers in order to start
+		if err := s.AwaitResponse(ctx, id); err != nil {
+			return test, fmt.Errorf("the system lists %s as a voter, but it does not respond: %w", id, err)
+		}
 	}
 	leader, _ := CurrentLeader(ctx, s.View)
 	nodes := IDs(s.Cluster)
 	proof := &QuorumProof{Before: before, Voters: voters, Connected: decisiveQuorum(before, voters, leader)}
 	var err error
-	cutAt := time.Now()
+	cutAt, begun := time.Now(), s.elapsed()
 	if apart := Without(nodes, proof.Connected...); len(apart) > 0 {
 		links := isolated(nodes, apart)
 		p := &Partition{Executor: Executor{s.Cluster}, Network: s.Cluster.(cluster.Partitioner), Nodes: nodes,
@@ -138,27 +157,36 @@ func (s *Scene) ProveQuorum(ctx context.Context, before, voters []string, held *
 	if err == nil {
 		err = s.awaitChange(ctx, cutAt, proof)
 	}
-	if unhealed := held.End(ctx); unhealed != nil {
-		return nil, unhealed
+	unhealed := held.End(ctx)
+	if len(proof.Connected) < len(nodes) {
+		test.Isolation = Period{begun, s.elapsed()}
 	}
-	if err != nil {
-		return nil, err
+	if err = cmp.Or(unhealed, err); err == nil {
+		test.Proof = proof
 	}
-	return proof, nil
+	return test, err
+}
+
+// elapsed returns the time on the run's clock, or 0 if the view has none.
+func (s *Scene) elapsed() time.Duration {
+	if clock, has := s.View.(RunClock); has {
+		return clock.Elapsed()
+	}
+	return 0
 }
 
 // awaitChange waits until the cluster acknowledges a change that was invoked after the nodes of a proof were isolated.
 func (s *Scene) awaitChange(ctx context.Context, since time.Time, proof *QuorumProof) error {
 	silence := fmt.Sprintf("the system lists the voters %s, but acknowledged no change while only %s were connected",
 		strings.Join(proof.Voters, " "), strings.Join(proof.Connected, " "))
-	failure, patience := errors.New("the membership change had no effect on the quorum: "+silence), serviceTime
-	if s.joinsOnStart() { // a correct system may stop here, so leave it time to recover before that counts as an outage
-		failure, patience = notObservable(silence+"; it may keep its data on other members"), serviceTime/2
+	failure := errors.New("the membership change had no effect on the quorum: " + silence)
+	if s.joinsOnStart() {
+		failure = notObservable(silence + "; it may keep its data on other members")
 	}
-	deadline := time.Now().Add(patience + 2*cluster.TraitsOf(s.Cluster).Failover)
+	deadline := time.Now().Add(serviceTime + 2*cluster.TraitsOf(s.Cluster).Failover)
 	for {
 		now, watched := s.service(since)
-		switch recent, _ := s.service(deadline.Add(-patience / 2)); {
+		switch recent, _ := s.service(deadline.Add(-serviceTime / 2)); {
 		case !watched:
 			return notObservable("other faults may have been active")
 		case now.Changed:

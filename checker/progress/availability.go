@@ -346,15 +346,20 @@ func keepsQuorum(e record.Evidence) map[string]bool {
 }
 
 // withRestarts returns the faults, with those that left no quorum extended by the time that the cluster needs to
-// restart, and the recoveries of nodes.
+// restart, and the recoveries of nodes. The test of a membership change is a fault of its own, without a quorum.
 func withRestarts(e record.Evidence, options Options) []record.Fault {
 	keeps, faults := keepsQuorum(e), slices.Clone(e.Faults)
+	more := recoveries(e, options)
 	for i, f := range faults {
 		if !keeps[f.Name] && f.Cleared != record.Never {
 			faults[i].Cleared += options.Restart
 		}
+		if test := f.Isolation; test.Length() > 0 {
+			more = append(more, record.Fault{Name: "quorum test", Attempt: record.Installed, Healing: record.Healed,
+				Begun: test.From, From: test.From, To: test.To, Cleared: test.To})
+		}
 	}
-	return inStartOrder(faults, recoveries(e, options))
+	return inStartOrder(faults, more)
 }
 
 // invokedWithin counts the operations of one type that were invoked within a span. It also returns the part of the span

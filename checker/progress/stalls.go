@@ -25,7 +25,8 @@ func oftenStalled(e record.Evidence) bool {
 func undecided(e record.Evidence, delay string) string {
 	whole := record.Span{To: e.Timeline.End}
 	return fmt.Sprintf("%s However, coup was stalled for %.1f of the run's %.1f s: its process or the whole machine "+
-		"stood still. Repeat the run on a less busy machine.", delay, e.Stalled(whole).Seconds(), whole.Length().Seconds())
+		"stood still. Repeat the run on a less busy machine.",
+		delay, e.Stalled(whole).Seconds(), whole.Length().Seconds())
 }
 
 // excusedDelay describes the first limit that a run would have missed if its stalls were ignored, or returns "".

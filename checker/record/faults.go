@@ -138,6 +138,9 @@ type Fault struct {
 	Killed  []string // the nodes in Halted that were dead
 	Severs  bool     // the links in Cut dropped every packet from From to To
 
+	// Isolation is when it isolated nodes in order to test a membership change. It is zero if it did not.
+	Isolation Span
+
 	// StepError is the error of a step that the fault performed while it was active, or empty if no step failed.
 	StepError string
 
@@ -145,7 +148,7 @@ type Fault struct {
 	// leader, and it is unknown whether the targets had that role.
 	Did    string
 	Lost   string // the unsynced data that its targets lost; empty if unknown
-	Missed string // what it did instead, if status reports show that it hit the wrong role; else empty
+	Missed string // what it did instead, if it hit the wrong role or its effect was not observable; else empty
 
 	Begun   time.Duration // injection began
 	From    time.Duration // it was verified to be active

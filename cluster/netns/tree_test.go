@@ -193,8 +193,8 @@ func TestNodeExitsWithItsLastServerInNamespaces(t *testing.T) {
 	require.Len(t, c.Unexpected(), 1)
 }
 
-// Catches a step of a start script that listens on the node's port and is taken for the server, and a node that is killed
-// because its real server needs long to listen.
+// Catches a step of a start script that listens on the node's port and is taken for the server, and a node that is
+// killed because its real server needs long to listen.
 func TestASetupStepIsNotTheServerInNamespaces(t *testing.T) {
 	for _, delay := range []string{"0", "6"} {
 		t.Run(delay, func(t *testing.T) {

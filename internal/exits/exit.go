@@ -52,8 +52,8 @@ func (r Rules) EndsRun(all []Exit) bool {
 	return !e.served || FailedStarts(all, e.Node) >= MaxStarts
 }
 
-// IsSetup reports whether an exit was only the end of a step in the node's start script, such as a recovery that listens
-// on the server's port for a moment. A process that served a request or crashed was no such step.
+// IsSetup reports whether an exit was only the end of a step in the node's start script, such as a recovery that
+// listens on the server's port for a moment. A process that served a request or crashed was no such step.
 func (r Rules) IsSetup(e Exit) bool {
 	found, _ := e.diagnose(r)
 	return e.Setup && !e.answered && e.Killed == "" && found.Verdict != checker.Violation &&

@@ -138,7 +138,8 @@ func TestACustomLeaderFaultVisitsEveryNodeIfRolesAreUnknown(t *testing.T) {
 		o := runner.Defaults()
 		o.Environment, o.System, o.Nodes, o.Seed = "sim", system{}.Name(), 3, seed
 		o.Duration, o.Overtime, o.Rate = 15*time.Second, time.Minute, 20
-		trial := runner.Trial{Options: o, Faults: []nemesis.Fault{crash, kill}, World: newMemory(o.Workload, "no-failover")}
+		m := newMemory(o.Workload, "no-failover")
+		trial := runner.Trial{Options: o, Faults: []nemesis.Fault{crash, kill}, World: m}
 		report := trial.Judge(t.Context(), trial.Play(t.Context()))
 		require.Equal(t, checker.Unavailable, report.Verdict, "seed %d: %v", seed, report.Reasons)
 		all := []string{"n1", "n2", "n3"}

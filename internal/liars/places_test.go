@@ -177,7 +177,7 @@ func expect(t *testing.T, p place, c cell) {
 func command(t *testing.T, p place, c cell, seed uint64) (checker.Verdict, string) {
 	arguments := []string{p.command, "--env", p.environment, "--nodes", "3", "--rate", "100", "--workload", c.workload,
 		"--faults", c.faults, "--seed", fmt.Sprint(seed), "--duration"}
-	if c.lie == "one-refuses-the-lock" {
+	if c.lie == "one-refuses-the-lock" && p.command != "soak" { // a soak has no such flag
 		arguments = append([]string{p.command, "--keys", "1"}, arguments[1:]...)
 	}
 	if p.environment == "docker" {

@@ -14,13 +14,13 @@ import (
 // proveEffect shows that membership changes affect the quorum, before the rounds rely on what the system lists. It
 // replaces one or two voters with a spare node, which leaves an odd number, and lets the cluster serve with only a
 // majority of them. It comes first, because no request can still be pending then.
-func (r *injection) proveEffect(ctx context.Context) (*nemesis.QuorumProof, error) {
+func (r *injection) proveEffect(ctx context.Context) (test nemesis.QuorumTest, err error) {
 	spares, fixed := nemesis.Without(r.movable, r.original...), nemesis.Without(r.original, r.movable...)
 	// Removing the leader would cost an election, and some systems refuse it.
 	removed := nemesis.Without(slices.Concat(r.movable, fixed), append(spares, r.scene.Leader)...)[:2-len(r.original)%2]
 	voters := append(nemesis.Without(r.original, removed...), spares[0])
 	if err := r.scene.CanProveQuorum(r.original, voters); err != nil {
-		return nil, err
+		return test, err
 	}
 	// Only movable nodes are wiped and started again, but the rounds rely on the others being voters.
 	borrowed := nemesis.Without(removed, r.movable...)
@@ -31,15 +31,15 @@ func (r *injection) proveEffect(ctx context.Context) (*nemesis.QuorumProof, erro
 		})
 	}()
 	if err := r.moveTo(ctx, voters); err != nil {
-		return nil, err
+		return test, err
 	}
-	proof, err := r.scene.ProveQuorum(ctx, r.original, voters, &r.failure)
+	test, err = r.scene.ProveQuorum(ctx, r.original, voters, &r.failure)
 	if len(borrowed) > 0 {
 		if unrestored := r.moveTo(ctx, r.original); unrestored != nil {
-			return nil, unrestored
+			return test, unrestored
 		}
 	}
-	return proof, err
+	return test, err
 }
 
 // moveTo changes one member at a time until the given nodes are the voters, and all of them run.

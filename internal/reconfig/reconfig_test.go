@@ -491,7 +491,8 @@ func TestAMembershipChangeCountsOnlyIfItHasAnEffect(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 	}
-	for _, name := range []string{nemesis.ConcurrentReconfig, "swap", "grow", "shrink", "remove-leader", "readd", "replace"} {
+	names := []string{nemesis.ConcurrentReconfig, "swap", "grow", "shrink", "remove-leader", "readd", "replace"}
+	for _, name := range names {
 		for _, style := range []string{"linearizable", "added first", "joins"} {
 			for _, bug := range []string{"", "pretends", "removed members vote"} {
 				for seed, room := range []int{9, 9, 9, 0} {

@@ -235,7 +235,7 @@ func Installed(e nemesis.Event) checker.Fault {
 			f.Voters = append(f.Voters, string(id))
 		}
 	}
-	f.Membership = e.Membership
+	f.Membership, f.Isolation = e.Membership, checker.Span(e.Isolation)
 	// message faults affect no node or link as a whole
 	nothing := len(f.Down)+len(f.Cut) == 0 && f.Class != nemesis.ClassMessages
 	role := nemesis.RoleOf(e)

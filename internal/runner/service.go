@@ -80,8 +80,8 @@ func (c *laneView) Exclude(ctx context.Context) (release func(), err error) {
 	if c.lane == "" || c.claims.holdsEverything(c.lane) {
 		return func() {}, nil
 	}
-	err = nemesis.Eventually(ctx, pollInterval, func() error { return c.claims.acquire(c.lane, nemesis.ClaimEverything) })
-	if err != nil {
+	claim := func() error { return c.claims.acquire(c.lane, nemesis.ClaimEverything) }
+	if err := nemesis.Eventually(ctx, pollInterval, claim); err != nil {
 		c.claims.giveUp(c.lane)
 		return nil, err
 	}

@@ -31,6 +31,8 @@ type Node struct {
 	// Wiped counts how often the node's disk was emptied (by Grower.Remove) or replaced with an older copy (by
 	// DiskAccess.SetBack). Each time, the node lost durable state, such as its votes and acknowledged writes.
 	Wiped int
+	// Name is what the node is called outside coup, such as the name of its pod. It is empty if it has no other name.
+	Name string
 }
 
 // URLs maps a node's port numbers to URLs. It is encoded as a single string, such as "26379=http://127.0.0.1:32768 ",

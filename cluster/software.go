@@ -62,7 +62,7 @@ type Traits struct {
 }
 
 // An Attachment identifies existing nodes, which coup tests in place and leaves as it found them. They are either
-// containers or, on dedicated machines, processes identified by Unit or PIDFile.
+// pods, containers or, on dedicated machines, processes identified by Unit or PIDFile.
 type Attachment struct {
 	Unit    string   // name of a systemd unit
 	PIDFile string   // file that holds the PID of the main process
@@ -73,6 +73,8 @@ type Attachment struct {
 	Project    string   // a running Compose project
 	Compose    string   // a Compose file, whose services are started for the run and removed afterward
 	Services   []string // the services of Project or Compose that are nodes; empty means all
+
+	Pods *Pods // pods of a Kubernetes cluster; nil for other nodes
 }
 
 // OnMachines reports whether the nodes run directly on dedicated machines, not in containers.

@@ -31,6 +31,9 @@ const (
 var (
 	// These are function literals, so that Fault.uses can tell them apart.
 	ToFreeze Ability = func(c cluster.Cluster) error {
+		if p, ok := c.(interface{ Pausable() error }); ok {
+			return p.Pausable()
+		}
 		return requires[cluster.Pauser]("to freeze processes", otherEnvironment)(c)
 	}
 	ToStop Ability = func(c cluster.Cluster) error {
@@ -78,6 +81,9 @@ var (
 		err := requires[cluster.Killer]("to kill processes", otherEnvironment)(c)
 		if f, ok := c.(interface{ Fleeting() string }); ok {
 			return errors.New(f.Fleeting())
+		}
+		if k, ok := c.(interface{ Killable() error }); ok {
+			return k.Killable()
 		}
 		return err
 	}

@@ -73,11 +73,14 @@ func Eventually(ctx context.Context, rest time.Duration, check func() error) (er
 }
 
 // Healing returns a context that is not canceled with ctx, because an interrupted run must still heal its faults. With
-// real nodes it times out after healTime.
+// real nodes it times out after healTime, or after the time that a supervisor needs for a restart.
 func (m Executor) Healing(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx = context.WithoutCancel(ctx)
 	if cluster.IsSequential(m.Cluster) {
 		return ctx, func() {}
+	}
+	if s, ok := m.Cluster.(cluster.Supervised); ok {
+		return context.WithTimeout(ctx, max(healTime, s.RestartTime()))
 	}
 	return context.WithTimeout(ctx, healTime)
 }

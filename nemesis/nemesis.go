@@ -107,6 +107,10 @@ type Outcome struct {
 	Shown *Shown `json:"shown,omitempty"`
 	// CrashPoint is the attempt to stop a node at a crash point; on healing, a hit during the node's recovery.
 	CrashPoint *CrashPoint `json:"crash_point,omitempty"`
+	// Pods holds the pods that were shut down; on healing, those that replaced them.
+	Pods         []cluster.PodState `json:"pods,omitempty"`
+	ControlPlane *ControlPlaneProof `json:"control_plane,omitempty"`
+	Lapses       []Lapse            `json:"lapses,omitempty"` // set on healing
 	// Breach describes forbidden behavior by a node. It makes the run's verdict a violation.
 	Breach string `json:"breach,omitempty"`
 	// Notes are complete sentences that the verdict lists in its scope, such as a step that could not be tested.

@@ -177,6 +177,8 @@ var faults = []Fault{
 	changing(removeAndReadd, true, Fault{Name: "readd", Role: Role{RoleFollower, "removed"}, Minimum: 3,
 		Summary: "repeatedly remove a follower and add it back with its data"}),
 	concurrentReconfig,
+
+	deletePod, evictPod, partitionControlPlane, isolatePod, killOperator,
 }
 
 // every lists the generic faults, followed by those of registered products. It has no fault@event variants.

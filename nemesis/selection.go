@@ -217,6 +217,7 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 			faults = append(faults, f)
 		case s.named[f.Name]:
 			return nil, nil, err
+		case f.foreignTo(c) && s.adaptive:
 		default:
 			left = append(left, LeftOut{f, err})
 		}

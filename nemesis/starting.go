@@ -14,7 +14,7 @@ import (
 var killStarting = Fault{
 	Name: "kill-starting", Summary: "kill one node, and kill it again within 300 ms of each restart, repeatedly",
 	Class: ClassProcess, Groups: []string{"process", "kill"}, KeepsQuorum: true, Minimum: 1, RealNodes: true,
-	Uses: []Ability{ToOrder, ToKill},
+	Uses: []Ability{ToOrder, ToKill, toRestartAtOnce},
 	Proof: "the process has a new PID after each restart and is dead after each kill; after healing, it runs with a new " +
 		"PID and has caught up",
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {

@@ -3,6 +3,7 @@ package systems
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"coup/cluster"
 	"coup/nemesis"
@@ -21,8 +22,16 @@ type attached struct {
 func (a attached) Traits() cluster.Traits {
 	t := a.System.Traits()
 	t.Containers, t.Attached, t.Failpoints = true, &a.to, false
+	if a.to.Pods != nil {
+		// Admin commands name nodes by coup's IDs, which pods do not have. And a new pod is not found by its peers at once.
+		t = t.WithAdminAPI(false)
+		t.Start = max(t.Start, podStart)
+	}
 	return t
 }
+
+// podStart is how long a node in a new pod may take to serve.
+const podStart = time.Minute
 
 // Faults implements FaultProvider.
 func (a attached) Faults() []nemesis.Fault { return Faults(a.System) }

@@ -1,18 +1,20 @@
 // Package agent is the part of coup that runs in helper containers. Depending on its role, it applies packet rules,
 // relays connections where the daemon's published ports are unreachable, skews clocks, or serves volumes that can lose
-// unsynced data.
+// unsynced data. Package helper has its roles in pods.
 package agent
 
 import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"coup/cluster"
 	"coup/cluster/packet"
 	"coup/cluster/relay"
 	"coup/cluster/rpc"
+	"coup/internal/kubernetes/helper"
 )
 
 // Command is the subcommand that starts the agent in a container, and Address is where the packet agent listens.
@@ -45,6 +47,8 @@ func Main(ctx context.Context, control string, role ...string) error {
 		return keepTime(ctx)
 	case role[0] == Disks:
 		return keepDisks(ctx)
+	case slices.Contains([]string{helper.Server, helper.Guard, helper.Relay, helper.Features}, role[0]):
+		return helper.Main(ctx, role[0])
 	case role[0] == Answer:
 		return rpc.Listen(ctx, fmt.Sprintf(":%d", cluster.ClientPort), http.HandlerFunc(
 			func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))

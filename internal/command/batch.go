@@ -195,7 +195,7 @@ func (a *app) missingFor(ctx context.Context, cmd *cobra.Command) string {
 	name, _ := cmd.Flags().GetString("system")
 	environment, _ := cmd.Flags().GetString("env")
 	system, err := a.findSystem(name)
-	if err != nil || cmd.Flags().Changed("containers") || cmd.Flags().Changed("binary") {
+	if err != nil || cmd.Flags().Changed("containers") || cmd.Flags().Changed("pods") || cmd.Flags().Changed("binary") {
 		return "" // the cell does not use the installed programs, or will report its own error
 	}
 	if cmd.Flags().Changed("hosts") {

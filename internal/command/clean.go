@@ -9,6 +9,7 @@ import (
 
 	"coup/docker"
 	"coup/internal/cli"
+	"coup/internal/kubernetes"
 )
 
 // skipped is the reason why an environment was not cleaned. It does not make the command fail.
@@ -16,20 +17,29 @@ type skipped struct{ error }
 
 func (a *app) newClean() *cobra.Command {
 	var o docker.CleanOptions
+	var only string
 	cmd := &cobra.Command{
 		Use:   "clean",
 		Short: "Remove what killed runs left behind",
 		Long: `Remove the containers, networks and processes of runs that were killed before they could clean up.
-Resources of runs that are still active are kept, unless you pass --force.`,
+Resources of runs that are still active are kept, unless you pass --force. With --namespace, end the
+helpers and faults that such runs left in the pods of that Kubernetes namespace.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out, did := cmd.OutOrStdout(), "removed"
 			if o.DryRun {
 				did = "would remove"
 			}
+			cleaned, err := a.onlyEnvironment(only, a.environments())
+			if err != nil {
+				return err
+			}
+			if (only == kubernetes.Name || a.namesPods()) && a.pods.Pods.Namespace == "" {
+				return cli.Usagef("--namespace must name the namespace to clean")
+			}
 			var failures []error
 			count := 0
-			for _, e := range a.environments() {
+			for _, e := range cleaned {
 				if e.clean == nil {
 					continue
 				}
@@ -54,7 +64,9 @@ Resources of runs that are still active are kept, unless you pass --force.`,
 		},
 	}
 	flags := cmd.Flags()
+	flags.StringVar(&only, "env", "", "clean only this environment: "+named(func(e environment) bool { return e.clean != nil }))
 	a.bindHosts(flags)
+	a.bindPodAccess(flags)
 	flags.BoolVar(&o.Force, "force", false, "also remove resources of active runs, and of runs started on another machine")
 	flags.BoolVar(&o.Images, "images", false, "also remove the images that runs built")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "list what would be removed without removing it")

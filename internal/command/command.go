@@ -17,6 +17,7 @@ import (
 	"coup/cluster/sshhosts"
 	"coup/docker"
 	"coup/internal/cli"
+	"coup/internal/kubernetes"
 	"coup/internal/report"
 	"coup/internal/runner"
 	"coup/internal/terminal"
@@ -37,10 +38,11 @@ func Main(mine systems.System) {
 // An app holds the state that the commands of one command line share.
 type app struct {
 	program      terminal.Program
-	own          systems.System     // the system passed to Main, or nil
-	containers   docker.Environment // configured by --disk-helper
-	preferDocker bool               // --env auto chooses Docker if it works
-	machines     sshhosts.Fleet     // configured by --hosts
+	own          systems.System         // the system passed to Main, or nil
+	containers   docker.Environment     // configured by --disk-helper
+	preferDocker bool                   // --env auto chooses Docker if it works
+	machines     sshhosts.Fleet         // configured by --hosts
+	pods         kubernetes.Environment // configured by the flags of bindPods
 }
 
 // fresh returns an app for another command line in the same program, with no flags set.

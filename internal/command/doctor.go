@@ -14,6 +14,7 @@ import (
 
 func (a *app) newDoctor() *cobra.Command {
 	var asJSON bool
+	var only string
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Check which environments work on this machine",
@@ -24,14 +25,21 @@ func (a *app) newDoctor() *cobra.Command {
 			if asJSON {
 				t = a.terminal(os.Stderr)
 			}
+			tried, err := a.onlyEnvironment(only, a.reachableEnvironments())
+			if err != nil {
+				return err
+			}
 			usable := false
 			var found diagnosis
-			for _, e := range a.reachableEnvironments() {
+			for _, e := range tried {
 				t.Step(runner.Step{Name: "try " + e.name, State: runner.StepBegan})
 				capabilities := e.capabilities(cmd.Context())
 				works := diagnose(t, e.name, capabilities)
 				found.Environments = append(found.Environments, diagnosed{e.name, works, capabilities})
-				usable = works && realOf(e) || usable
+				usable = works && (realOf(e) || len(tried) == 1) || usable
+			}
+			if only != "" || a.namesPods() { // the question is not about the default system
+				return concludeDiagnosis(found, usable, asJSON)
 			}
 			tested, err := a.findSystem(a.ownName())
 			if err != nil {
@@ -59,10 +67,25 @@ func (a *app) newDoctor() *cobra.Command {
 			return nil
 		},
 	}
+	cmd.Flags().StringVar(&only, "env", "", "check only this environment: "+named(anyOf))
 	a.bindHosts(cmd.Flags())
+	a.bindPods(cmd.Flags())
 	a.bindDiskHelper(cmd.Flags())
 	cmd.Flags().BoolVar(&asJSON, "json", false, cli.JSONUsage)
 	return cmd
+}
+
+// concludeDiagnosis ends the check of a single environment.
+func concludeDiagnosis(found diagnosis, usable, asJSON bool) error {
+	if asJSON {
+		if err := cli.PrintJSON(found); err != nil {
+			return err
+		}
+	}
+	if !usable {
+		return fmt.Errorf("%s cannot be used: apply the remedies above", found.Environments[0].Name)
+	}
+	return nil
 }
 
 // diagnosis is what `coup doctor --json` prints.

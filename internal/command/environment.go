@@ -10,6 +10,7 @@ import (
 	"coup/cluster"
 	"coup/docker"
 	"coup/internal/cli"
+	"coup/internal/kubernetes"
 	"coup/systems"
 	"coup/systems/raftnode"
 )
@@ -17,7 +18,7 @@ import (
 // environments returns all environments. To add one, define it in its own file and list it here. Flags, error messages,
 // and the doctor, clean and faults commands all use this list.
 func (a *app) environments() []environment {
-	return []environment{a.inDocker(), inNamespaces, inSimulator, a.onHosts()}
+	return []environment{a.inDocker(), inNamespaces, inSimulator, a.onHosts(), a.inPods()}
 }
 
 // An environment is a place where nodes can run.
@@ -65,10 +66,25 @@ func named(which func(environment) bool, more ...string) string {
 	return strings.Join(names[:last], ", ") + " or " + names[last]
 }
 
-// reachableEnvironments returns the environments that can be probed. That excludes hosts unless --hosts names machines.
+// reachableEnvironments returns the environments that can be probed. Those of hosts and pods need flags that name some.
 func (a *app) reachableEnvironments() []environment {
-	return slices.DeleteFunc(a.environments(),
-		func(e environment) bool { return e.name == hostsName && len(a.machines.Names) == 0 })
+	return slices.DeleteFunc(a.environments(), func(e environment) bool {
+		return e.name == hostsName && len(a.machines.Names) == 0 || e.name == kubernetes.Name && !a.namesPods()
+	})
+}
+
+// onlyEnvironment returns just the environment that --env or the flags for pods select, and otherwise all.
+func (a *app) onlyEnvironment(name string, all []environment) ([]environment, error) {
+	if a.namesPods() && name != "" && name != kubernetes.Name {
+		return nil, a.checkPodFlags(name)
+	} else if a.namesPods() {
+		name = kubernetes.Name
+	}
+	if name == "" {
+		return all, nil
+	}
+	e, err := a.findEnvironment(name)
+	return []environment{e}, err
 }
 
 func anyOf(environment) bool    { return true }
@@ -95,6 +111,12 @@ func (e environment) missing(ctx context.Context) error {
 // available without the image, it can also run in netns or on hosts, and auto falls back to netns when Docker is
 // unusable.
 func (a *app) chooseFor(ctx context.Context, name string, runs systems.System) (environment, error) {
+	if err := a.checkPodFlags(name); err != nil {
+		return environment{}, err
+	}
+	if a.namesPods() {
+		return a.resolve(ctx, kubernetes.Name, runs)
+	}
 	if name == "auto" && len(a.machines.Names) > 0 {
 		name = hostsName
 	}
@@ -155,7 +177,13 @@ func (a *app) resolve(ctx context.Context, name string, runs systems.System) (en
 	if err != nil {
 		return e, err
 	}
-	if err := e.missing(ctx); err != nil {
+	if err := a.checkPodFlags(name); err != nil {
+		return e, err
+	}
+	if err := e.missing(ctx); err != nil && name == kubernetes.Name {
+		return environment{}, fmt.Errorf("the pods cannot be tested: %w. Run `coup doctor --env %s` with the same flags "+
+			"to see all that is missing", err, name)
+	} else if err != nil {
 		return environment{}, fmt.Errorf("%s cannot be used here: %w. Run `coup doctor` to see what is missing", name, err)
 	}
 	return e, nil

@@ -15,6 +15,7 @@ import (
 	"coup/internal/docgen"
 	"coup/internal/faultdoc"
 	"coup/internal/faultname"
+	"coup/internal/kubernetes"
 	"coup/internal/report"
 	"coup/internal/terminal"
 	"coup/nemesis"
@@ -174,6 +175,10 @@ func describeFaults(ctx context.Context, faults []nemesis.Fault, where []environ
 	system systems.System) []faultInfo {
 	dryRuns, missing := map[string]cluster.Cluster{}, map[string]error{}
 	for _, e := range where {
+		if e.name == kubernetes.Name { // this command names no pods, so it shows what any pods could support
+			dryRuns[e.name] = e.dryRun(ctx, nodes, systems.Attach(system, cluster.Attachment{Pods: &cluster.Pods{}}))
+			continue
+		}
 		dryRuns[e.name], missing[e.name] = e.dryRun(ctx, nodes, system), e.missing(ctx)
 	}
 	var infos []faultInfo

@@ -26,6 +26,7 @@ var flagGroups = []flagGroup{
 		"overlap", "recipe"}},
 	{"Clients", []string{"concurrency", "rate", "keys", "value-size", "op-timeout", "isolation", "mix"}},
 	{"Nodes", []string{"binary", "node-flag", "containers", "disk-helper", "hosts"}},
+	{"Pods in Kubernetes", podFlags},
 	{otherFlags, nil},
 	{"Only for raftnode, the Raft node that comes with coup", []string{"api", "reads", "sessions", "action-log", "store",
 		"like", "max-leadership"}},

@@ -15,6 +15,7 @@ import (
 	"coup/cluster"
 	"coup/internal/cli"
 	"coup/internal/exactreplay"
+	"coup/internal/kubernetes"
 	"coup/internal/replay"
 	"coup/internal/report"
 	"coup/internal/terminal"
@@ -43,6 +44,7 @@ func (f *replayFlags) bind(cmd *cobra.Command, name string) {
 	flags.StringVar(&f.environment, "env", "", "where the nodes run: "+named(anyOf, "auto")+
 		" (default: the run's environment)")
 	f.app.bindHosts(flags)
+	f.app.bindPods(flags)
 	f.app.bindDiskHelper(flags)
 	flags.StringVar(&f.options.Results, "results", f.options.Results, "directory that holds runs")
 	flags.StringVar(&f.givenBinary, "binary", "",
@@ -71,6 +73,10 @@ func (f *replayFlags) passedOn(environment string) []string {
 	}
 	if f.app.containers.DiskHelper {
 		flags = append(flags, "--disk-helper")
+	}
+	if f.app.namesPods() && (f.recording == nil || f.recording.Options.Pods == nil ||
+		*f.recording.Options.Pods != f.app.pods.Pods) {
+		flags = append(flags, f.app.podArguments()...)
 	}
 	if f.options.ActionLog {
 		flags = append(flags, "--action-log")
@@ -235,6 +241,12 @@ func (f *replayFlags) adopt() (err error) {
 		return err
 	}
 	o, given := f.recording.Options, f.options
+	if o.Pods != nil && (f.environment == "" || f.environment == kubernetes.Name) {
+		f.app.usePods(o.Pods)
+	}
+	if o.Pods = nil; f.app.namesPods() {
+		o.Pods, f.environment = &f.app.pods.Pods, cmp.Or(f.environment, kubernetes.Name)
+	}
 	if o.System, f.system, err = f.app.recordedSystem(f.recording, f.givenSystem); err != nil {
 		return err
 	}

@@ -147,6 +147,7 @@ func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(environment) boo
 	flags.StringVar(&f.environment, "env", "auto", "where the nodes run: "+named(usable)+
 		", or auto for the one that can test the most")
 	f.app.bindHosts(flags)
+	f.app.bindPods(flags)
 	f.app.bindDiskHelper(flags)
 	flags.StringVar(&f.seed, "seed", "", "`number` that determines all random choices (default: a new random seed)")
 	flags.StringVar(&f.options.Results, "results", f.options.Results, "directory that holds runs")

@@ -18,6 +18,9 @@ import (
 // parse turns the flags into options, and does the validation that does not depend on the environment.
 func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	o := &f.options
+	if err := f.app.checkPodFlags(f.environment); err != nil {
+		return err
+	}
 	if f.system, err = f.app.findSystem(o.System, o.Containers...); err != nil {
 		return cli.Usagef("--system: %w", err)
 	}

@@ -90,6 +90,13 @@ func (f *soakFlags) recorded(cmd *cobra.Command) (e environment, err error) {
 		return e, refuse(err)
 	}
 	o.Results, f.window, f.always = f.options.Results, recorded.Window, recorded.Always
+	if o.Pods != nil {
+		f.app.usePods(o.Pods)
+		// The helpers of the killed soak would keep the pods from being used.
+		if _, err := f.app.pods.Clean(cmd.Context(), false, false); err != nil {
+			return e, err
+		}
+	}
 	if f.system, err = f.app.findSystem(o.System, o.Containers...); err != nil {
 		return e, refuse(err)
 	}

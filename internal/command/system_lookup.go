@@ -28,6 +28,9 @@ func (a *app) ownName() string {
 
 // findSystem returns the system that --system names. If containers are given, it attaches to them as the nodes.
 func (a *app) findSystem(name string, containers ...string) (systems.System, error) {
+	if a.namesPods() {
+		return a.findSystemInPods(name, containers)
+	}
 	if len(containers) > 0 {
 		path, err := builtin.File(name)
 		if err != nil {
@@ -79,6 +82,9 @@ func (a *app) countNodes(ctx context.Context, o *runner.Options, s systems.Syste
 	}
 	if chosen {
 		return fmt.Errorf("--nodes: the running instances of %s are the nodes: omit --nodes", s.Name())
+	}
+	if to.Pods != nil {
+		return a.countPods(ctx, o)
 	}
 	if o.Nodes = len(a.machines.Names); o.Nodes > 0 {
 		return nil

@@ -38,6 +38,7 @@ const (
 
 var rules = []rule{
 	// Commands that are skipped, or that run only in part.
+	{match: `guides/kubernetes.md: `, skip: "it needs a Kubernetes cluster, on which the nightly job runs such commands"},
 	{match: `reproduce.md: git bisect`, skip: "TestFromAFailureToItsCommitInNamespaces runs it"},
 	{match: `reproduce.md: \$ `, skip: "TestAFailedRunIsExplained runs it and compares its output"},
 	{match: `: coup (soak --window|scenario --diagram|batch --profile)$`, skip: "the text only names a flag"},

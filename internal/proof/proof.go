@@ -153,6 +153,9 @@ var evidence = map[nemesis.Evidence]struct {
 	nemesis.OfCommand:  {func(v *verifier) bool { return v.Shown != nil }, "its proof was not run"},
 	nemesis.OfConnections: {func(v *verifier) bool { return v.Connections != nil && len(v.Connections.Catches) > 0 },
 		"no connection was caught"},
+	nemesis.OfPods: {func(v *verifier) bool { return len(v.Pods) > 0 }, "no pod was inspected"},
+	nemesis.OfControlPlane: {func(v *verifier) bool { return v.ControlPlane != nil },
+		"no connection with the control plane was tried"},
 }
 
 func (v *verifier) has(e nemesis.Evidence) bool { return evidence[e].present(v) }
@@ -189,6 +192,7 @@ func (v *verifier) install() {
 	v.membersChanged(class)
 	v.reconfigured()
 	v.quorumChanged()
+	v.podsHit()
 	for _, o := range v.Orders {
 		if o.After < o.Before || o.After == o.Before && o.What != "applied" {
 			v.contradict("%s received an admin command to change its %s, but the value is still %d", o.Node, o.What, o.After)
@@ -241,6 +245,7 @@ func (v *verifier) heal() {
 	v.alive(installed)
 	v.failpointsCleared(class, installed)
 	v.restored(class)
+	v.podsRestored(installed)
 }
 
 func at(t time.Duration) string { return fmt.Sprintf("%.3f s", t.Seconds()) }

@@ -182,6 +182,9 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 		case e.Phase == nemesis.Heal && known && faults[i].Name == e.Fault && faults[i].Healing == checker.Unhealed:
 			f := &faults[i]
 			f.To, f.Joint = e.Start, (*checker.JointChanges)(e.Joint)
+			for _, lapse := range e.Lapses { // from then on, the fault may have been active, but is not proven
+				f.To = min(f.To, max(f.From, lapse.From))
+			}
 			f.Breach = cmp.Or(f.Breach, e.Breach)
 			f.CrashHits = append(f.CrashHits, crashHits(e)...)
 			f.Membership = f.Membership.Append(e.Membership)

@@ -51,7 +51,7 @@ type reported struct {
 	Supporting []reasonView // the reasons that support the verdict, except the proofs of Distinct
 	Weaker     []reasonView // the other reasons
 	Scope      []ScopeLine
-	Tables     struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership [][]string }
+	Tables     struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership, PodEvents [][]string }
 	Joint      []string // outcomes of concurrent membership changes
 	Ops        string   // see packed
 }
@@ -85,6 +85,7 @@ func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, 
 	r.Tables.Operations, r.Tables.Failures, r.Tables.Faults = Operations(report.Stats),
 		Failures(report.Stats), Faults(report)
 	r.Tables.Membership = membershipTable(evidence.Faults)
+	r.Tables.PodEvents = podEvents(dir, where)
 	r.Tables.Parts, r.Ops = parts, packed(evidence.Ops, report)
 	if report.Recipe != nil {
 		r.Tables.Recipe = report.Recipe.Table()

@@ -352,6 +352,9 @@ func (s *injector) heal(l *lane) {
 		s.claims.release(l.Class)
 		event := nemesis.Event{ID: install.ID, Fault: install.Fault, Kind: install.Kind, Seed: install.Seed,
 			Phase: nemesis.Heal, Start: cure.began, End: i.End, Outcome: outcome}
+		if real, ok := s.world.(*realtime); ok {
+			real.noteLapses(install, &event)
+		}
 		s.schedule.Healed(l.Lane, install, event)
 		s.record(event, i)
 	})

@@ -247,6 +247,9 @@ func (l *loop) observed(round Round) {
 	l.notifyLeader(round.Nodes)
 	l.notifySilence(round.Nodes)
 	l.handleExits(round.Deaths)
+	if round.Failure != nil {
+		l.problem("coup has lost control of the nodes: %v.", round.Failure)
+	}
 	l.injector.schedule.Polled(schedule.Status{Nodes: l.nodes, Responses: round.Nodes, Changes: news,
 		Agreed: l.lacks(disagreement) == "", SelfExits: l.selfExits})
 	for _, o := range round.Nodes {

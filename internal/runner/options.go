@@ -21,10 +21,12 @@ import (
 // Options are the user's settings for a run. Start from Defaults, because the zero values are not the defaults.
 type Options struct {
 	Name        string   `json:"name"`                 // the run is stored under runs/NAME in the results directory
-	Environment string   `json:"environment"`          // docker, netns, hosts or sim
+	Environment string   `json:"environment"`          // docker, netns, hosts, kubernetes or sim
 	System      string   `json:"system,omitempty"`     // the system under test, as given to --system; empty for raftnode
 	Workload    string   `json:"workload,omitempty"`   // empty for workload.Default
 	Containers  []string `json:"containers,omitempty"` // existing containers to use as the nodes
+	// Pods selects existing pods as the nodes. It is nil for other nodes.
+	Pods *cluster.Pods `json:"pods,omitempty"`
 	// Isolation is the level that transactions are checked against. Empty means the level that the system guarantees.
 	Isolation string        `json:"isolation,omitempty"`
 	Nodes     int           `json:"nodes"`

@@ -34,8 +34,10 @@ type realtime struct {
 func newRealtime(ctx context.Context, c cluster.Cluster, opTimeout time.Duration, connect func() workload.Client,
 	observe func(context.Context, cluster.Node) checker.Observation) *realtime {
 	clients := NewClients(ctx, opTimeout, connect)
-	return &realtime{Clients: clients, cluster: c, observe: observe, lanes: map[string]chan task{},
+	w := &realtime{Clients: clients, cluster: c, observe: observe, lanes: map[string]chan task{},
 		stalls: detectStalls(clients.start)}
+	w.supervise()
+	return w
 }
 
 // Close cancels everything in progress and waits for it to return.
@@ -69,6 +71,9 @@ func (w *realtime) Observe(done func(Round)) {
 		round := Round{Nodes: w.queryStatuses(w.ended), Present: names(w.cluster)}
 		if watcher, ok := w.cluster.(cluster.ExitReporter); ok {
 			round.Deaths = watcher.Unexpected()
+		}
+		if supervised, ok := w.cluster.(cluster.Supervised); ok {
+			round.Failure = supervised.Failure()
 		}
 		w.Wake(func() { done(round) })
 	})

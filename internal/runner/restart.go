@@ -59,7 +59,11 @@ func (s *injector) restartExited(now time.Duration) time.Duration {
 func (s *injector) repair(nodes []string) {
 	s.repairing = true
 	s.world.Inject(restartLane, func(ctx context.Context, c cluster.Cluster, _ nemesis.View) error {
-		ctx, cancel := within(ctx, nemesis.Fault{})
+		var restart nemesis.Fault
+		if supervised, ok := c.(cluster.Supervised); ok {
+			restart.Patience = supervised.RestartTime()
+		}
+		ctx, cancel := within(ctx, restart)
 		defer cancel()
 		killer, ok := c.(cluster.Killer)
 		if !ok {

@@ -357,6 +357,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 		l.handleExits(watcher.Unexpected()) // exits since the latest round
 	}
 	r.note(l)
+	r.noteSupervised()
 	r.info.Stalls, r.info.Jumps = world.stalls.seen()
 }
 

@@ -24,12 +24,20 @@ type stallDetector struct {
 	begun time.Time // has a monotonic reading
 	ended chan struct{}
 
-	mu    sync.Mutex
-	awake time.Duration // monotonic time of the last sample, relative to begun
-	day   time.Duration // wall-clock time of the last sample, relative to begun
-	spans []checker.Span
-	total time.Duration
-	jumps []checker.Jump
+	mu     sync.Mutex
+	awake  time.Duration // monotonic time of the last sample, relative to begun
+	day    time.Duration // wall-clock time of the last sample, relative to begun
+	spans  []checker.Span
+	total  time.Duration
+	jumps  []checker.Jump
+	cutOff func() bool // see alsoWhile; may be nil
+}
+
+// alsoWhile makes all time count as a stall in which coup is cut off from the nodes.
+func (s *stallDetector) alsoWhile(cutOff func() bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cutOff = cutOff
 }
 
 func detectStalls(begun time.Time) *stallDetector {
@@ -65,8 +73,12 @@ func (s *stallDetector) takeSample() {
 
 // note records a sample: the time since begun on the monotonic clock (awake) and on the wall clock (day).
 func (s *stallDetector) note(awake, day time.Duration) {
-	if awake-s.awake >= stallFrom {
-		s.spans = append(s.spans, checker.Span{From: s.awake, To: awake})
+	if cutOff := s.cutOff != nil && s.cutOff(); cutOff || awake-s.awake >= stallFrom {
+		if last := len(s.spans) - 1; cutOff && last >= 0 && s.spans[last].To == s.awake {
+			s.spans[last].To = awake
+		} else {
+			s.spans = append(s.spans, checker.Span{From: s.awake, To: awake})
+		}
 		s.total += awake - s.awake
 	}
 	if jump := day - s.day - (awake - s.awake); jump.Abs() >= jumpFrom {

@@ -66,4 +66,5 @@ type Round struct {
 	// Present lists the nodes that clients can use. It is nil if the set of nodes never changes.
 	Present []string
 	Deaths  []cluster.Death // all unexpected exits so far
+	Failure error           // why coup has lost control of the cluster
 }

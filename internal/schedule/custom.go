@@ -40,7 +40,7 @@ func withBuiltIn(own []strategy.Strategy, spec Spec) []strategy.Strategy {
 	replaced := func(s strategy.Strategy) bool {
 		return slices.ContainsFunc(own, func(o strategy.Strategy) bool { return o.Name == s.Name })
 	}
-	all, faults := slices.DeleteFunc(slices.Clone(builtIn), replaced), spec.ByName()
+	all, faults := slices.DeleteFunc(slices.Concat(builtIn, podStrategies(spec.Faults)), replaced), spec.ByName()
 	for i, s := range all {
 		all[i].First = slices.DeleteFunc(slices.Clone(s.First), func(m move) bool { return faults[m.Fault].Custom() })
 	}

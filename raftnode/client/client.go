@@ -71,6 +71,8 @@ const DefaultRedirects = 3
 
 // A Client sends requests to the nodes of one cluster. It is safe for concurrent use.
 type Client struct {
+	aliases sync.Map // see Alias
+
 	options   Options
 	transport *transport
 	name      string        // prefix of HTTP request IDs
@@ -119,6 +121,9 @@ func New(nodes map[string]string, o Options) (*Client, error) {
 
 // Learn adds a node to the client, or replaces the URL of a known node.
 func (c *Client) Learn(node, raw string) error { return c.learn(node, raw, false) }
+
+// Alias makes the client follow a redirect to name by contacting the known node that it calls node.
+func (c *Client) Alias(name, node string) { c.aliases.Store(name, node) }
 
 func (c *Client) learn(node, raw string, hinted bool) error {
 	u, err := url.Parse(raw)
@@ -254,6 +259,9 @@ func (c *Client) follow(node string, attempt func(node string) *Error) (last str
 			return node, nil
 		}
 		leader := err.Elsewhere()
+		if known, aliased := c.aliases.Load(leader); aliased {
+			leader = known.(string)
+		}
 		if hops >= c.options.MaxRedirects || leader == "" || !c.knows(leader, err.LeaderURL) ||
 			c.turns.isSilent(c.host(leader)) {
 			return node, err

@@ -75,6 +75,12 @@ func File(name string) (path string, err error) {
 	if file.Is(name) {
 		return name, nil
 	}
+	base, _, _ := strings.Cut(name, "@")
+	for _, s := range all { // the catalogue has further configurations of some built-in systems
+		if s.name == base || base == nats.Default {
+			return "", nil
+		}
+	}
 	return catalogue.Find(name)
 }
 

@@ -139,6 +139,13 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 	if err == nil {
 		err = a.fill(&done)
 	}
+	if done.Node != op.Node { // the client may know the responding node only by its own name
+		for _, n := range c.connection.nodes() {
+			if n.Name != "" && n.Name == done.Node {
+				done.Node = n.ID
+			}
+		}
+	}
 	if c.connection.back(p, err); err == nil {
 		c.connection.values.Result(&done)
 		return done

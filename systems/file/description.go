@@ -121,6 +121,9 @@ func ReadFor(path string, containers []string) (*System, error) {
 	return read(path, cluster.Attachment{Containers: containers})
 }
 
+// ReadAttached is like [ReadFor], for containers or pods.
+func ReadAttached(path string, to cluster.Attachment) (*System, error) { return read(path, to) }
+
 func read(path string, to cluster.Attachment) (*System, error) {
 	s := &System{to: to, made: map[string]string{}, admins: &adminPrograms{idle: map[*program]*time.Timer{}},
 		description: description{Peer: "{id}={address}", Separator: ",",
@@ -140,7 +143,7 @@ func read(path string, to cluster.Attachment) (*System, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if len(to.Containers) == 0 {
+	if !s.nodesGiven() {
 		s.to = cluster.Attachment{Project: s.Project, Services: services, Unit: s.Unit, PIDFile: s.PIDFile, Data: s.Data}
 		if s.PIDFile != "" {
 			for _, word := range s.Start {

@@ -47,8 +47,11 @@ func (s *System) containers() bool { return !s.bare && (s.Image != "" || s.Build
 
 // attached reports whether the nodes are started by something other than coup.
 func (s *System) attached() bool {
-	return len(s.to.Containers) > 0 || s.to.Project != "" || s.to.Compose != "" || s.to.OnMachines()
+	return s.nodesGiven() || s.to.Project != "" || s.to.Compose != "" || s.to.OnMachines()
 }
+
+// nodesGiven reports whether the caller has named the nodes, which then replace those of the file.
+func (s *System) nodesGiven() bool { return len(s.to.Containers) > 0 || s.to.Pods != nil }
 
 // Name implements cluster.Software.
 func (s *System) Name() string { return s.description.Name }

@@ -41,7 +41,7 @@ func (s *System) validate() error {
 	case s.PIDFile != "" && checkPlaceholders(strings.Join(s.Start, " "), []string{"lbrace", "rbrace"}) != nil:
 		return errors.New("with pidfile, start runs unchanged on each machine: it has no placeholders except {lbrace} and {rbrace}")
 	case s.PIDFile != "" && len(s.Environment)+len(s.description.Files) == 0:
-	case s.attached() && len(s.Start)+len(s.Environment)+len(s.description.Files) > 0 && len(s.to.Containers) == 0:
+	case s.attached() && len(s.Start)+len(s.Environment)+len(s.description.Files) > 0 && !s.nodesGiven():
 		return fmt.Errorf("%s defines how nodes start: remove start, environment and files", given[0])
 	case s.attached():
 	case !s.containers() && s.User != "":

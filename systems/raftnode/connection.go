@@ -3,12 +3,15 @@ package raftnode
 import (
 	"cmp"
 	"context"
+	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"coup/checker"
 	"coup/cluster"
 	"coup/raftnode/client"
+	"coup/raftnode/raft"
 	"coup/systems"
 	"coup/workload"
 )
@@ -20,6 +23,7 @@ const dialTimeout = 400 * time.Millisecond
 type connection struct {
 	client   *client.Client
 	settings systems.Settings
+	ids      sync.Map // the IDs of nodes, by the names that they call themselves
 }
 
 // Connect implements systems.System. The HTTP and gRPC APIs share one port.
@@ -60,14 +64,33 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	if err != nil {
 		return failed(err)
 	}
+	id := c.translator(node, string(s.ID))
 	o := checker.Observation{
-		Node: node.ID, Role: s.Role, Term: s.Term, Leader: string(s.Leader), Vote: string(s.Vote), Commit: s.Commit,
+		Node: node.ID, Role: s.Role, Term: s.Term, Leader: id(s.Leader), Vote: id(s.Vote), Commit: s.Commit,
 		Applied: s.Applied, State: s.StateHash,
 	}
 	for _, led := range s.Reigns {
 		o.Reigns = append(o.Reigns, checker.Leadership(led))
 	}
 	return o
+}
+
+// coupID matches the names that coup gives to the nodes that it starts.
+var coupID = regexp.MustCompile(`^n[0-9]+$`)
+
+// translator learns the name that a node calls itself. It returns a function that turns the names in that node's status
+// into IDs, or into "" for a node that has not responded yet.
+func (c *connection) translator(node cluster.Node, name string) func(raft.NodeID) string {
+	if node.Name == "" && coupID.MatchString(name) {
+		return func(other raft.NodeID) string { return string(other) }
+	}
+	c.ids.Store(name, node.ID)
+	c.client.Alias(name, node.ID)
+	return func(other raft.NodeID) string {
+		id, _ := c.ids.Load(string(other))
+		known, _ := id.(string)
+		return known
+	}
 }
 
 func (c *connection) Close() { c.client.Close() }

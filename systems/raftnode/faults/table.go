@@ -100,6 +100,9 @@ func ofRaftnode(f nemesis.Fault) nemesis.Fault {
 		if cluster.TraitsOf(c).AdminAPI() {
 			return nil
 		}
+		if to := cluster.TraitsOf(c).Attached; to != nil && to.Pods != nil {
+			return errors.New("raftnode's admin commands, which coup does not send to pods")
+		}
 		return errors.New("raftnode: other systems do not accept these admin commands")
 	}}, f.Uses...)
 	if with := f.Value.With; with != nil {

@@ -1,0 +1,71 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"coup/cluster"
+	"coup/internal/kubernetes/kubeapi"
+)
+
+// deathLines is how many lines of a container's log a Death has.
+const deathLines = 500
+
+// reportExits reports the containers that have exited without being told to.
+func (n *node) reportExits(ctx context.Context) {
+	s, a := n.state(), n.cluster
+	if s.leaving() || s.killed == s.pod.UID {
+		return
+	}
+	for _, c := range s.pod.Containers() {
+		status := s.pod.StatusOf(c.Name)
+		for _, exit := range []*kubeapi.Termination{status.LastState.Terminated, status.State.Terminated} {
+			if exit == nil || n.exited[exit.ContainerID] {
+				continue
+			}
+			n.exited[exit.ContainerID] = true
+			a.events.record(n.id, "the container %s exited with status %d (%s)", c.Name, exit.ExitCode, exit.Reason)
+			switch {
+			case a.events.takeProbeKill(s.pod, c.Name): // the expected response to a pause or a partition
+				a.note("The kubelet restarted the container %s of %s, because it failed a probe.", c.Name, n.id)
+			case c.Name != n.mainContainer(s.pod):
+				a.note("The container %s of %s exited with status %d.", c.Name, n.id, exit.ExitCode)
+			default:
+				death := deathOf(*exit)
+				death.Node, death.Life = n.id, s.lives
+				death.Log = a.lastLines(ctx, s.pod, c.Name, exit == status.LastState.Terminated)
+				a.Died(death)
+			}
+		}
+	}
+}
+
+// deathOf describes an exit that has just been noticed. It does not compare the kubelet's clock with this machine's.
+func deathOf(exit kubeapi.Termination) cluster.Death {
+	d := cluster.Death{At: time.Now(), Exit: fmt.Sprint("exit status ", exit.ExitCode), Again: "the kubelet"}
+	if !exit.StartedAt.IsZero() && !exit.FinishedAt.Before(exit.StartedAt) {
+		d.Began = d.At.Add(exit.StartedAt.Sub(exit.FinishedAt) - time.Second) // the times are whole seconds
+	}
+	switch {
+	case exit.Reason == "OOMKilled":
+		d.Killed = "the kernel, because the container was out of memory"
+	case exit.ExitCode == 0: // operators have a container exit to restart it in another role
+		d.Again = cluster.RestartedByParent
+	}
+	return d
+}
+
+// lastLines returns the end of the log of a container's current instance, or of the previous one.
+func (a *attached) lastLines(ctx context.Context, p kubeapi.Pod, container string, previous bool) []string {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	query := url.Values{"container": {container}, "previous": {fmt.Sprint(previous)}, "tailLines": {fmt.Sprint(deathLines)}}
+	var text []byte
+	if err := a.api.Get(ctx, p.Path("log")+"?"+query.Encode(), &text); err != nil {
+		return []string{cluster.UnreadableLog + err.Error()}
+	}
+	return strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
+}

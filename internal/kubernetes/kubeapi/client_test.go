@@ -1,0 +1,129 @@
+package kubeapi
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/net/websocket"
+)
+
+func serve(t *testing.T, handler http.Handler) *Client {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return New(func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", server.Listener.Addr().String())
+	})
+}
+
+func TestOnlyTemporaryErrorsAreRetried(t *testing.T) {
+	for _, c := range []struct {
+		code     int
+		message  string
+		attempts int32
+	}{
+		{http.StatusTooManyRequests, "Too many requests", 2},
+		{http.StatusGatewayTimeout, "Timeout", 2},
+		{http.StatusForbidden, "forbidden", 1},
+		{http.StatusTooManyRequests, "Cannot evict pod as it would violate the pod's disruption budget.", 1},
+	} {
+		var attempts atomic.Int32
+		client := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if attempts.Add(1) == 1 {
+				http.Error(w, fmt.Sprintf(`{"message":%q}`, c.message), c.code)
+			}
+		}))
+		err := client.EvictPod(t.Context(), Pod{Metadata: Metadata{Name: "p", Namespace: "test"}})
+		require.Equal(t, c.attempts, attempts.Load(), c.message)
+		if c.attempts == 1 {
+			require.EqualError(t, err, c.message)
+		} else {
+			require.NoError(t, err)
+		}
+	}
+}
+
+func TestAMirrorCatchesUpAfterItsWatchHasExpired(t *testing.T) {
+	var lists atomic.Int32
+	client := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch version := r.FormValue("resourceVersion"); {
+		case version == "1":
+			fmt.Fprint(w, `{"type":"ERROR","object":{"kind":"Status","status":"Failure","code":410}}`)
+		case version == "2":
+			fmt.Fprint(w, `{"type":"ADDED","object":{"metadata":{"uid":"watched"}}}`)
+			w.(http.Flusher).Flush()
+			<-r.Context().Done()
+		case lists.Add(1) == 1:
+			fmt.Fprint(w, `{"metadata":{"resourceVersion":"1"},"items":[{"metadata":{"uid":"old"}}]}`)
+		default:
+			fmt.Fprint(w, `{"metadata":{"resourceVersion":"2"},"items":[{"metadata":{"uid":"missed","resourceVersion":"2"}}]}`)
+		}
+	}))
+	changed := make(chan string, 2)
+	m, err := Watch(t.Context(), t.Context(), client, Path("test", "pods"), func(p Pod) { changed <- p.UID })
+	require.NoError(t, err)
+	require.Equal(t, []string{"missed", "watched"}, []string{<-changed, <-changed})
+	_, exists := m.Get("old")
+	require.False(t, exists)
+}
+
+func TestExecCarriesStreamsAndTheExitStatus(t *testing.T) {
+	client := serve(t, websocket.Server{Handler: func(ws *websocket.Conn) {
+		var message []byte
+		for websocket.Message.Receive(ws, &message) == nil && string(message[1:]) != "exit" {
+			_ = websocket.Message.Send(ws, []byte("\x02complaint"))
+			_ = websocket.Message.Send(ws, append([]byte{stdoutChannel}, message[1:]...))
+		}
+		if status := ws.Request().FormValue("command"); status != "" {
+			_ = websocket.Message.Send(ws, []byte("\x03"+status))
+		}
+	}})
+	for status, check := range map[string]func(error){
+		`{"status":"Success"}`: func(err error) { require.NoError(t, err) },
+		`{"status":"Failure","message":"exit code 3"}`: func(err error) {
+			require.Equal(t, &ExitError{"exit code 3", "complaintcomplaintcomplaint"}, err)
+		},
+		"": func(err error) { require.ErrorContains(t, err, "ended before the command did") },
+	} {
+		p, err := client.Exec(t.Context(), Pod{Metadata: Metadata{Name: "p", Namespace: "test"}}, "c", []string{status}, true)
+		require.NoError(t, err)
+		for _, size := range []int{5, 300, 70_000} { // one for each encoding of a frame's length
+			sent, echo := bytes.Repeat([]byte("abcde"), size/5), make([]byte, size)
+			_, err = p.Write(sent)
+			require.NoError(t, err)
+			_, err = io.ReadFull(p, echo)
+			require.NoError(t, err)
+			require.Equal(t, sent, echo)
+		}
+		_, _ = io.WriteString(p, "exit")
+		_, err = io.ReadAll(p)
+		check(err)
+		require.NoError(t, p.Close())
+	}
+}
+
+func TestKubectlsComplaintIsReportedAtOnce(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the stand-in for kubectl is a shell script")
+	}
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "kubectl"),
+		[]byte("#!/bin/sh\necho \"error: no context $5\" >&2; exit 1\n"), 0o755))
+	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
+	client := Open("staging")
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	require.EqualError(t, client.Get(ctx, "/version", nil), "kubectl proxy: error: no context --context=staging")
+}

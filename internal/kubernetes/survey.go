@@ -1,0 +1,261 @@
+package kubernetes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"coup/cluster"
+	"coup/internal/kubernetes/helper"
+	"coup/internal/kubernetes/kubeapi"
+)
+
+// The label that a namespace needs before coup touches its pods.
+const (
+	OptInLabel = "coup.test/faults"
+	OptInValue = "allowed"
+)
+
+// A permission is a verb on a resource.
+type permission struct{ verb, group, resource string }
+
+// permissions lists what deploy/kubernetes/role.yaml grants. The last two are needed only for a Service.
+var permissions = []permission{
+	{"get", "", "namespaces"}, {"get", "", "pods"}, {"list", "", "pods"}, {"watch", "", "pods"}, {"delete", "", "pods"},
+	{"patch", "", "pods/ephemeralcontainers"}, {"get", "", "pods/exec"}, {"create", "", "pods/exec"},
+	{"get", "", "pods/log"}, {"create", "", "pods/eviction"}, {"list", "", "events"}, {"watch", "", "events"},
+	{"list", "discovery.k8s.io", "endpointslices"}, {"watch", "discovery.k8s.io", "endpointslices"},
+}
+
+// limits holds the reasons why some faults are impossible. Each completes the sentence "NAME needs ...".
+type limits struct{ signals, replacement, operator error }
+
+// Pausable returns nil if the nodes can be paused.
+func (l limits) Pausable() error { return l.signals }
+
+// Killable returns nil if the nodes can be killed.
+func (l limits) Killable() error { return cmp.Or(l.signals, l.replacement) }
+
+// Replaceable implements cluster.PodBreaker.
+func (l limits) Replaceable() error { return l.replacement }
+
+// OperatorKillable implements cluster.PodBreaker.
+func (l limits) OperatorKillable() error { return l.operator }
+
+// A survey is the result of checking everything that a run needs. It changes nothing in the cluster.
+type survey struct {
+	limits
+	pods         []kubeapi.Pod // the nodes, in order
+	capabilities []cluster.Capability
+}
+
+func (s *survey) add(name string, optional bool, detail, remedy string, err error) {
+	s.capabilities = append(s.capabilities, cluster.NewCapability(name, optional, detail, remedy, err))
+}
+
+func podsPath(s cluster.Pods) string {
+	return kubeapi.Selecting(kubeapi.Path(s.Namespace, "pods"), s.Labels)
+}
+
+// operatorOf returns the settings that select the operator's pods instead of the nodes.
+func operatorOf(s cluster.Pods) cluster.Pods {
+	s.Namespace, s.Labels, _ = strings.Cut(s.Operator, "/")
+	s.Service = ""
+	return s
+}
+
+// isNode reports whether a pod with the right labels is a server, unlike those of the Jobs that set it up.
+func isNode(p kubeapi.Pod) bool {
+	return p.Controller().Kind != "Job" && p.Status.Phase != "Succeeded" && p.Status.Phase != "Failed"
+}
+
+// listNodes returns the selected pods in the order of their names, with store-2 before store-10.
+func listNodes(ctx context.Context, api *kubeapi.Client, s cluster.Pods) ([]kubeapi.Pod, error) {
+	pods, err := kubeapi.List[kubeapi.Pod](ctx, api, podsPath(s))
+	if err != nil {
+		return nil, err
+	}
+	pods = slices.DeleteFunc(pods, func(p kubeapi.Pod) bool { return !isNode(p) })
+	if len(pods) == 0 {
+		return nil, fmt.Errorf("no pod in the namespace %s has the labels %s", s.Namespace, s.Labels)
+	}
+	slices.SortFunc(pods, func(a, b kubeapi.Pod) int {
+		stem := func(p kubeapi.Pod) string { return strings.TrimRight(p.Name, "0123456789") }
+		return cmp.Or(strings.Compare(stem(a), stem(b)), len(a.Name)-len(b.Name), strings.Compare(a.Name, b.Name))
+	})
+	return pods, nil
+}
+
+// checkIsolation returns an error if a fault in a pod could affect its whole machine.
+func checkIsolation(p kubeapi.Pod) error {
+	switch {
+	case p.Spec.HostNetwork:
+		return fmt.Errorf("%s uses the host's network, where a partition would hit the whole machine", p.Name)
+	case p.Spec.HostPID:
+		return fmt.Errorf("%s uses the host's PID namespace, where a helper could signal any process", p.Name)
+	}
+	return nil
+}
+
+// checkOptIn returns an error unless a namespace has OptInLabel.
+func checkOptIn(ctx context.Context, api *kubeapi.Client, name string) error {
+	var namespace struct{ Metadata kubeapi.Metadata }
+	if err := api.Get(ctx, kubeapi.Path(name), &namespace); err != nil {
+		return err
+	}
+	if namespace.Metadata.Labels[OptInLabel] != OptInValue {
+		return fmt.Errorf("the namespace %s lacks the label %s=%s", name, OptInLabel, OptInValue)
+	}
+	return nil
+}
+
+func optInRemedy(namespace string) string {
+	return fmt.Sprintf("if its pods may be broken, run `kubectl label namespace %s %s=%s`", namespace, OptInLabel, OptInValue)
+}
+
+func checkPermissions(ctx context.Context, api *kubeapi.Client, s cluster.Pods) error {
+	needed := permissions
+	if s.Service == "" {
+		needed = needed[:len(needed)-2]
+	}
+	denied, failures := make([]string, len(needed)), make([]error, len(needed))
+	var group sync.WaitGroup
+	for i, p := range needed {
+		group.Go(func() {
+			allowed, err := api.Allowed(ctx, s.Namespace, p.verb, p.group, p.resource)
+			if failures[i] = err; !allowed {
+				denied[i] = p.verb + " " + p.resource
+			}
+		})
+	}
+	group.Wait()
+	if err := cmp.Or(failures...); err != nil {
+		return err
+	}
+	if denied = slices.DeleteFunc(denied, func(text string) bool { return text == "" }); len(denied) > 0 {
+		return fmt.Errorf("in the namespace %s, you may not %s", s.Namespace, strings.Join(denied, ", "))
+	}
+	return nil
+}
+
+// firstError returns the first error that check finds in a pod.
+func firstError(pods []kubeapi.Pod, check func(kubeapi.Pod) error) error {
+	for _, p := range pods {
+		if err := check(p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// survey checks all requirements, and goes on after a failure as far as it can.
+func (e *Environment) survey(ctx context.Context, api *kubeapi.Client) (found survey) {
+	s := e.Pods
+	var version struct{ GitVersion string }
+	err := api.Get(ctx, "/version", &version)
+	found.add("API server", false, fmt.Sprintf("%s, context %s", version.GitVersion, cmp.Or(s.Context, "of this pod")),
+		"install kubectl, log in, and check --context with `kubectl get pods`", err)
+	reachable := err == nil
+	found.add("selection", false, s.Labels+" in "+s.Namespace, "pass --namespace and --pods", Validate(s))
+	err = nil
+	if s.HelperImage == "" {
+		err = errors.New("none is named")
+	}
+	found.add("helper image", false, s.HelperImage,
+		"build an image with coup at /coup, and pass it with --helper-image or $"+ImageVariable, err)
+	found.operator = errors.New("the operator's pods: name them with --operator")
+	if !reachable || Validate(s) != nil {
+		return found
+	}
+	found.pods = found.inspect(ctx, api, s, "")
+	if found.signals = signalsError(s, found.pods); len(found.pods) > 0 {
+		found.add("signals", true, "pause and kill the pods' processes", "pass --ptrace", found.signals)
+	}
+	found.replacement = firstError(found.pods, func(p kubeapi.Pod) error {
+		switch {
+		case p.Controller().Kind == "":
+			return fmt.Errorf("pods that are replaced, but %s has no controller", p.Name)
+		case len(p.Claims()) == 0:
+			return fmt.Errorf("pods that keep their data when they are replaced, but %s has no PersistentVolumeClaim", p.Name)
+		}
+		return nil
+	})
+	if len(found.pods) > 0 {
+		found.add("replacement", true, "kill, delete and evict pods", "give each pod a controller and a persistent volume",
+			found.replacement)
+	}
+	if s.Service != "" {
+		endpoints, err := kubeapi.List[kubeapi.EndpointSlice](ctx, api, endpointsPath(s))
+		if err == nil && len(endpoints) == 0 {
+			err = fmt.Errorf("there is no Service %s with endpoints in the namespace %s", s.Service, s.Namespace)
+		}
+		found.add("service", false, s.Service, "correct --service", err)
+	}
+	if s.Operator != "" {
+		found.operator = signalsError(s, found.inspect(ctx, api, operatorOf(s), "operator "))
+	}
+	return found
+}
+
+func signalsError(s cluster.Pods, pods []kubeapi.Pod) error {
+	return firstError(pods, func(p kubeapi.Pod) error {
+		if canSignal(s, p) {
+			return nil
+		}
+		return fmt.Errorf("--ptrace, because only a tracer can signal the first process of a container in %s", p.Name)
+	})
+}
+
+// inspect checks a namespace and its selected pods, and returns them. prefix distinguishes the operator's.
+func (found *survey) inspect(ctx context.Context, api *kubeapi.Client, s cluster.Pods, prefix string) []kubeapi.Pod {
+	err := checkOptIn(ctx, api, s.Namespace)
+	remedy := optInRemedy(s.Namespace)
+	if kubeapi.HasCode(err, http.StatusNotFound, http.StatusForbidden) {
+		remedy = "correct the name of the namespace, or get the permission to read it"
+	}
+	found.add(prefix+"opt-in", false, "the namespace "+s.Namespace+" allows faults", remedy, err)
+	found.add(prefix+"permissions", false, "those of the Role coup",
+		"apply deploy/kubernetes/role.yaml in that namespace, and bind it to your user", checkPermissions(ctx, api, s))
+	pods, err := listNodes(ctx, api, s)
+	var names []string
+	for _, p := range pods {
+		names = append(names, p.Name)
+	}
+	found.add(prefix+"pods", false, strings.Join(names, " "), "compare with `kubectl get pods --show-labels`",
+		cmp.Or(err, firstError(pods, func(p kubeapi.Pod) error {
+			if p.Terminating() {
+				return fmt.Errorf("%s is terminating", p.Name)
+			} else if !p.Running() {
+				return fmt.Errorf("%s is not running (%s)", p.Name, whyNotRunning(p))
+			}
+			return nil
+		})))
+	if len(pods) == 0 {
+		return nil
+	}
+	found.add(prefix+"isolation", false, "no pod shares its machine's network or processes",
+		"select only pods without hostNetwork and hostPID", firstError(pods, checkIsolation))
+	found.add(prefix+"other runs", false, "none",
+		fmt.Sprintf("wait for that run; if it was killed, wait %v or run `coup clean --env %s`", helper.Lease, Name),
+		firstError(pods, func(p kubeapi.Pod) error {
+			if len(runningServers(p)) > 0 {
+				return fmt.Errorf("%s has the helper of another run", p.Name)
+			}
+			return nil
+		}))
+	s.HelperImage = cmp.Or(s.HelperImage, "coup")
+	p, name := pods[0], newName(serverPrefix)
+	specs := []kubeapi.Object{serverSpec(s, p, name, prefix == "")}
+	if !p.Spec.ShareProcessNamespace {
+		specs = append(specs, guardSpec(s, name, kubeapi.ContainerStatus{Name: p.Spec.Containers[0].Name, ContainerID: "://0"}))
+	}
+	found.add(prefix+"admission", false, "the pods accept coup's ephemeral containers",
+		fmt.Sprintf("allow root with NET_ADMIN there, as with `kubectl label --overwrite namespace %s "+
+			"pod-security.kubernetes.io/enforce=privileged`", s.Namespace), addEphemeral(ctx, api, p, true, specs...))
+	return pods
+}

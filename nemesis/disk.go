@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"coup/cluster"
@@ -131,7 +132,7 @@ func (b *BrokenDisk) begin(ctx context.Context, f cluster.DiskFaults) (map[strin
 
 // graceTimes are the choices for how long a program may keep running after a disk error before it is killed. A short
 // time keeps a later snapshot from replacing the data that the error has cost, and a long one lets the program act on
-// it.
+// it. The shortest comes first.
 var graceTimes = []time.Duration{300 * time.Millisecond, 300 * time.Millisecond, time.Second, 3 * time.Second}
 
 // errNoFailedCall means that the node made no call that the fault could fail. The disk has been repaired.
@@ -140,8 +141,8 @@ var errNoFailedCall = errors.New("made no disk call that could fail")
 // errUnrelatedExit means that the node exited for a reason other than the disk fault.
 var errUnrelatedExit = errors.New("no call to its disk failed")
 
-// fail waits until the disk has failed a call, and then until the node exits. A node that keeps running is killed, so
-// that data it wrongly considers durable is really lost.
+// fail waits until the disk has failed a call, and then until the node exits. A node that does not exit at once
+// loses power, so that data it wrongly considers durable is really lost.
 func (b *BrokenDisk) fail(ctx context.Context, grace time.Duration) (map[string]cluster.Failpoints, error) {
 	failed := func(c cluster.DiskCounts) uint64 {
 		return c.SyncsFailed + c.WritesFailed + c.BytesRefused + c.ReadsFailed
@@ -169,8 +170,15 @@ func (b *BrokenDisk) fail(ctx context.Context, grace time.Duration) (map[string]
 	if err != nil {
 		return output, err
 	}
-	if _, err := b.statesWithin(ctx, grace, []string{b.Node}, is("dead")); err != nil {
-		return output, b.Breaker.Kill(ctx, b.Node)
+	if _, err := b.statesWithin(ctx, graceTimes[0], []string{b.Node}, is("dead")); err == nil {
+		return output, nil
+	}
+	if grace > graceTimes[0] {
+		_, _ = b.statesWithin(ctx, grace-graceTimes[0], []string{b.Node}, is("dead"))
+	}
+	// If it has exited by now, the page cache still holds what it has acknowledged since the error.
+	if err := b.Breaker.Kill(ctx, b.Node); !errors.Is(err, os.ErrProcessDone) || cluster.IsLossError(err) {
+		return output, err
 	}
 	return output, nil
 }

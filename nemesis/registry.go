@@ -126,7 +126,7 @@ var faults = []Fault{
 	DiskFault{Draw: only(cluster.DiskFaults{SyncFails: true}), Ends: "injected: fsync"}.On(Fault{
 		Name: "fail-fsync", Strategy: "disk error",
 		Summary: "fail every fsync on one node with EIO; the node exits or is killed, and restarts later",
-		Details: "Data that the failed fsync should have persisted is lost when the process exits, even if a later fsync " +
+		Details: "Data that the failed fsync should have persisted is lost if the node runs on, even if a later fsync " +
 			"succeeds.",
 	}),
 	DiskFault{Draw: only(cluster.DiskFaults{WriteFails: true}), Ends: "injected: write"}.On(Fault{

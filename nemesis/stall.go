@@ -8,7 +8,7 @@ import (
 	"coup/cluster/crashpoint"
 )
 
-// stalledDisk names the strategy of the faults in this file.
+// stalledDisk names the strategy of the faults that stall one node.
 const stalledDisk = "stalled disk"
 
 const stallDetails = "If the cluster stays unavailable meanwhile, the default run only adds a note to the verdict, " +
@@ -45,7 +45,7 @@ var killAllStalled = newKillAllStalled()
 
 func newKillAllStalled() Fault {
 	f := killAllSyncing
-	f.Name, f.Strategy, f.RealNodes = "kill-all-stalled", stalledDisk, true
+	f.Name, f.Strategy, f.RealNodes = "kill-all-stalled", "stalled power loss", true
 	f.Summary = "block the followers' fsyncs for one to two seconds, then kill all nodes; they restart later"
 	f.Details = "The nodes restart as after `kill-all-syncing`. With fewer than three nodes, all are blocked."
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {

@@ -197,9 +197,10 @@ func (a *adaptive) nextDuty(now time.Duration) *duty {
 }
 
 // starved reports whether clients need more time without a fault. That time is at most as long as the last episode was.
+// The opening does not wait, because a system that refuses requests during a failover would get through half of it.
 func (a *adaptive) starved(now time.Duration) bool {
-	return a.reachesShare && now-a.start >= min(successShareFrom, a.spec.Duration/3) &&
-		now-a.progress.since < a.progress.since-a.episodeBegan && float64(a.ok) < minSuccessShare*float64(a.all)
+	return a.reachesShare && !a.rotation.opens() && now-a.progress.since < a.progress.since-a.episodeBegan &&
+		float64(a.ok) < minSuccessShare*float64(a.all)
 }
 
 // Injected implements Schedule. A fault without a proven effect ends its episode.

@@ -117,8 +117,8 @@ func (r *rotation) opens() bool {
 }
 
 // next returns the next strategy of the opening, or else the one that is furthest behind its share, and its next first
-// move. It returns nil if no fault is left. A strategy that has had no episode yet gets a last call when the time left
-// is about to become too short for one.
+// move. It returns nil if no fault is left. A strategy with long episodes that has had none yet gets a last call when
+// the time left is about to become too short for one.
 func (r *rotation) next(elapsed, left time.Duration) (*turn, move) {
 	if r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return len(t.First) == 0 }); len(r.turns) == 0 {
 		r.turns, r.reserve = slices.DeleteFunc(r.reserve, func(t *turn) bool { return len(t.First) == 0 }), nil
@@ -133,7 +133,7 @@ func (r *rotation) next(elapsed, left time.Duration) (*turn, move) {
 			func(a, b *turn) int { return cmp.Compare(rank(a), rank(b)) })
 	}
 	lastCall := slices.DeleteFunc(slices.Clone(r.turns), func(t *turn) bool {
-		return r.episodes[t.Name] > 0 || t.Opening < 0 || left >= t.Length || elapsed+left < lastCallFrom*t.Length
+		return r.episodes[t.Name] > 0 || t.Length <= longEpisode || left >= t.Length || elapsed+left < lastCallFrom*t.Length
 	})
 	if len(lastCall) > 0 {
 		t = slices.MaxFunc(lastCall, func(a, b *turn) int { return cmp.Compare(a.Share, b.Share) })

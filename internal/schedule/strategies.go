@@ -143,13 +143,9 @@ var builtIn = []strategy.Strategy{
 		},
 	},
 	{
-		Name: "stalled disk", Share: 12, Length: 2 * time.Second, Opening: 2,
-		First: []move{{Fault: "stall-leader"}, {Fault: "kill-all-stalled"},
-			{Fault: "stall-point", Weight: 2, Load: strategy.Burst}},
+		Name: "stalled disk", Share: 13, Length: 1500 * time.Millisecond,
+		First: []move{{Fault: "stall-leader"}, {Fault: "stall-point", Weight: 2, Load: strategy.Burst}},
 		Episode: func(d dice, first move) []move {
-			if first.Fault == "kill-all-stalled" {
-				return []move{first}
-			}
 			// The node resumes with work that began before the others moved on.
 			if first.Hold = (hold{AtLeast: 2 * d.Failover, Writes: 4}); d.Opening {
 				return []move{first}
@@ -157,8 +153,9 @@ var builtIn = []strategy.Strategy{
 			return append([]move{first}, strategy.Pick(d, killAgain(d), killRecovering(d), hitNewLeader(d))...)
 		},
 	},
+	{Name: "stalled power loss", Share: 5, Length: 3 * time.Second, First: []move{{Fault: "kill-all-stalled"}}},
 	{
-		Name: fallback, Share: 14, Length: 4 * time.Second, First: []move{{Fault: "split"}},
+		Name: fallback, Share: 12, Length: 5 * time.Second, First: []move{{Fault: "split"}},
 		Episode: func(d dice, first move) []move {
 			first.Hold = hold{AtLeast: d.Failover + d.UpTo(d.Failover), Tested: true}
 			return []move{first}

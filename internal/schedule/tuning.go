@@ -39,6 +39,8 @@ const (
 	startJitter = 0.3
 	// shuffleRange is about how far a 30-second run advances turn.spent, so that any strategy can come first.
 	shuffleRange = 0.3
+	// longEpisode is the length above which an episode gets a last call. It would otherwise always be last in the opening.
+	longEpisode = 5 * time.Second
 	// lastCallFrom is how many times as long as an episode a run must be for that episode to get a last call. In a
 	// shorter run, it would prolong the run noticeably.
 	lastCallFrom = 6
@@ -72,9 +74,6 @@ const (
 	// minSuccessShare is the share of all operations that should take effect in a run. Fewer leave the checkers too
 	// little to compare.
 	minSuccessShare = 0.6
-	// successShareFrom is when that share begins to matter, in runs of at least three times that length. Before then,
-	// one outage outweighs the little that has happened, and the rest of the run makes up for it anyway.
-	successShareFrom = 20 * time.Second
 
 	// focusFailovers limits a focus, in failovers. A cluster that is slow to recover then gets the usual load, so the
 	// availability checker does not blame it for operations that went only to a partitioned node.

@@ -252,7 +252,7 @@ bench-recipes: build ## measure how rolling restarts and growth affect clients, 
 	done ; done
 
 # The commit of coup that the benchmark compares against.
-BASELINE ?= b038794e
+BASELINE ?= 68a2bfc4
 .PHONY: benchmark
 benchmark: build ## test the default run against each bug in benchmark/ and compare with BASELINE; takes hours. MEASURE="-bugs NAME -seeds 1" selects a subset
 	rm -rf bin/baseline && mkdir bin/baseline && git archive $(BASELINE) | tar -x -C bin/baseline

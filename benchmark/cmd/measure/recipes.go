@@ -5,7 +5,7 @@ import "coup/benchmark/node"
 // recipes has, for each bug, a list of faults that exposes it under a fixed schedule. That shows that the bug is real,
 // whether or not the default run finds it. The correct node gets a sample of them.
 var recipes = map[node.Bug]string{
-	"": "kill-all,isolate-leader,torn-write,stale-candidate",
+	"": "kill-all,isolate-leader,torn-write,stale-candidate,late-after-election,lose-response,stall-leader",
 
 	node.SyncOnTimer:            "kill-all-syncing",
 	node.FollowerAcksBeforeSync: "kill-all-syncing",
@@ -64,6 +64,7 @@ var recipes = map[node.Bug]string{
 // recipeFlags has the further flags that some recipes need. A snapshot repairs a damaged WAL, so a low rate and a short
 // interval make the next restart come first. More clients leave more uncommitted entries at a partitioned leader.
 var recipeFlags = map[node.Bug]string{
+	node.LateAppendLogged:         "--rate 30 --interval 4s",
 	node.TornTailKept:             "--rate 20 --interval 2s",
 	node.OverwrittenEntriesReturn: "--rate 30 --interval 4s --concurrency 30",
 	node.ReplayUncommitted:        "--interval 4s --concurrency 50",

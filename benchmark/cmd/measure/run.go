@@ -142,15 +142,21 @@ func (r *result) read(dir string) error {
 		Reasons []struct {
 			Verdict, Text string
 			At            time.Duration `json:"at_ns"`
+			In            string        // with several workers, the directory of the cluster
 		}
 	}
-	var info struct {
-		Timeline struct{ Quiet, End time.Duration }
+	dir, err := filepath.EvalSymlinks(dir) // In is relative to the real directory
+	if err == nil {
+		err = readJSON(dir, "verdict.json", &verdict)
 	}
-	if err := errors.Join(readJSON(dir, "verdict.json", &verdict), readJSON(dir, "run.json", &info)); err != nil {
+	if err != nil {
 		return err
 	}
-	if r.verdict = verdict.Verdict; r.found() {
+	if r.verdict = verdict.Verdict; r.found() && len(verdict.Reasons) > 0 {
+		var info struct{ Timeline struct{ End time.Duration } }
+		if err := readJSON(filepath.Join(dir, verdict.Reasons[0].In), "run.json", &info); err != nil {
+			return err
+		}
 		r.took = info.Timeline.End // a crash has no time of its own, but ends the run
 	}
 	for _, reason := range verdict.Reasons {

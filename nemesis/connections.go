@@ -105,12 +105,12 @@ func (c connectionFault) install(ctx context.Context, s *Scene) (Installed, Outc
 	if err := Claim(s.View, Resource{TheProcess, node}); err != nil {
 		return nil, Skipped(err)
 	}
-	traps := &trapSet{Executor: Executor{s.Cluster}, network: s.Cluster.(cluster.Interceptor)}
-	wanted := c.party.only(c.traps(s, node))
+	traps := &trapSet{Executor: Executor{s.Cluster}, network: s.Cluster.(cluster.Interceptor),
+		set: c.party.only(c.traps(s, node))}
 	outcome := Outcome{Result: ResultInstalled, Targets: []string{node}}
-	err := traps.network.SetTraps(ctx, wanted)
+	err := traps.network.SetTraps(ctx, traps.set)
 	if err == nil {
-		err = traps.await(ctx, wanted)
+		err = traps.await(ctx)
 	}
 	if errors.Is(err, errNoTraffic) && traps.Heal(ctx).Result == ResultHealed && len(traps.catches) == 0 {
 		return nil, Skipped(err)
@@ -135,6 +135,7 @@ func (c connectionFault) install(ctx context.Context, s *Scene) (Installed, Outc
 type trapSet struct {
 	Executor
 	network  cluster.Interceptor
+	set      []cluster.Trap
 	catches  []cluster.Catch // as last seen
 	released bool
 }
@@ -160,7 +161,7 @@ func hadEffect(c cluster.Catch) bool {
 
 // await waits until a trap has had an effect. If traps hold bytes, it also waits until they have caught what they will,
 // and have reset the senders.
-func (t *trapSet) await(ctx context.Context, traps []cluster.Trap) error {
+func (t *trapSet) await(ctx context.Context) error {
 	until := func(bound time.Duration, done func() bool) error {
 		ctx, cancel := context.WithTimeout(ctx, bound)
 		defer cancel()
@@ -174,11 +175,11 @@ func (t *trapSet) await(ctx context.Context, traps []cluster.Trap) error {
 	if err := until(catchTime, func() bool { return slices.ContainsFunc(t.catches, hadEffect) }); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(traps, func(t cluster.Trap) bool { return t.Action == cluster.Hold }) {
+	if slices.ContainsFunc(t.set, func(t cluster.Trap) bool { return t.Action == cluster.Hold }) {
 		Pause(ctx, cluster.CatchWindow)
 		_ = until(senderResetTime, func() bool { // a sender that is reset later does no harm
 			return !slices.ContainsFunc(t.catches, func(c cluster.Catch) bool {
-				return !c.SenderGone && slices.ContainsFunc(traps,
+				return !c.SenderGone && slices.ContainsFunc(t.set,
 					func(t cluster.Trap) bool { return t.ResetSender && t.Link == c.Link })
 			})
 		})

@@ -33,6 +33,11 @@ type lateMessages struct {
 	party party
 }
 
+// resetsSenders reports whether a trap resets the senders of the bytes that it holds.
+func (f *lateMessages) resetsSenders() bool {
+	return slices.ContainsFunc(f.traps.set, func(t cluster.Trap) bool { return t.ResetSender })
+}
+
 // newLateMessages usually schedules the release for shortly after the event, while the nodes are still adapting to it.
 // Otherwise the bytes are held until the fault is healed.
 func newLateMessages(s *Scene, traps *trapSet, p party) *lateMessages {
@@ -66,6 +71,14 @@ func holds(s *Scene, links []cluster.Link) (all []cluster.Trap) {
 		all = append(all, t)
 	}
 	return all
+}
+
+// resetting makes all traps reset the senders.
+func resetting(traps []cluster.Trap) []cluster.Trap {
+	for i := range traps {
+		traps[i].ResetSender = true
+	}
+	return traps
 }
 
 // eitherWay returns one direction of the links between a node and each of the others. If both directions of a connection
@@ -116,32 +129,34 @@ var lateAfterElection = connectionFault{
 	event: replaceLeader,
 }.on(Fault{
 	Name: "late-after-election", Strategy: "late message",
-	Summary: "hold messages from and to the leader, partition it until it is replaced, and then deliver them",
+	Summary: "hold messages from and to the leader, and partition it until it is replaced; they then arrive",
 	Details: "At the delivery, the former leader is still partitioned, follows its successor, or has been elected again.",
 	Role:    Role{RoleLeader, "isolated"}, Minimum: 3, Uses: []Ability{ToCut, toWait}, Patience: 2 * time.Minute,
 	Proof: holdProof + "; " + cutProof, Evidence: []Evidence{OfLinks},
 })
 
-func replaceLeader(ctx context.Context, s *Scene, leader string, f *lateMessages) (string, Outcome) {
-	const stayApart, rejoin, leadAgain = 0, 1, 2
-	then, traits, former := s.Rand.IntN(3), cluster.TraitsOf(s.Cluster), []string{leader}
+func replaceLeader(ctx context.Context, s *Scene, leader string, f *lateMessages) (after string, _ Outcome) {
+	leadAgain, traits, former := s.Rand.IntN(3) == 0, cluster.TraitsOf(s.Cluster), []string{leader}
 	partition, outcome := CutLinks(ctx, s.Cluster, former, isolated(IDs(s.Cluster), former))
 	if f.Parts = append(f.Parts, partition); outcome.Result != ResultInstalled {
 		return "", outcome
 	}
+	var successor string
 	if !traits.Leader {
 		Pause(ctx, max(traits.Failover, ElectionWait/2))
-		return leader + " was partitioned", outcome
+		after = leader + " was partitioned"
+	} else if successor = s.AwaitLeaderOtherThan(ctx, ElectionWait+traits.Failover, leader); successor == "" {
+		outcome = outcome.and(withoutEvent("no new leader was elected in time"))
+	} else {
+		Pause(ctx, commitTime)
+		after = successor + " was elected"
 	}
-	successor := s.AwaitLeaderOtherThan(ctx, ElectionWait+traits.Failover, leader)
-	if successor == "" {
-		return "", outcome.and(withoutEvent("no new leader was elected in time"))
-	}
-	after := successor + " was elected"
-	if Pause(ctx, commitTime); then == stayApart {
+	// A receiver learns that its sender was reset only if its acknowledgment reaches the sender's kernel. Behind a
+	// partition it would keep a half-open connection, perhaps forever.
+	if !f.resetsSenders() {
 		return after, outcome
 	}
-	if err := healNow(ctx, partition); err != nil || then == rejoin {
+	if err := healNow(ctx, partition); err != nil || !leadAgain || successor == "" {
 		return after, outcome.Unless(err)
 	}
 	s.awaitRejoin(ctx, leader)
@@ -187,7 +202,7 @@ var lateAfterRestart = connectionFault{
 	},
 }.on(Fault{
 	Name: "late-after-restart", Strategy: "late message",
-	Summary: "hold messages from one node and from clients, kill and restart that node, and then deliver them",
+	Summary: "hold messages from clients and from one node, and kill and restart that node; they then arrive",
 	Minimum: 2, Uses: []Ability{ToKill, toWait}, Patience: 2 * time.Minute,
 	Proof: holdProof + "; " + killProof, Evidence: []Evidence{OfDeath},
 })
@@ -197,16 +212,13 @@ var lateAfterSnapshot = connectionFault{
 	traps: func(s *Scene, follower string) []cluster.Trap {
 		ends := Shuffled([]string{follower, s.Leader}, s.Rand)
 		others := eitherWay(s, s.Leader, Shuffled(Without(s.others(), follower), s.Rand)[:1])
-		all := holds(s, slices.Concat(towards(ends[:1], ends[1:]), others, requests(s, IDs(s.Cluster))))
-		for i := range all {
-			all[i].ResetSender = true // a snapshot needs many writes, so nobody may wait
-		}
-		return all
+		// A snapshot needs many writes, so no sender may wait.
+		return resetting(holds(s, slices.Concat(towards(ends[:1], ends[1:]), others, requests(s, IDs(s.Cluster)))))
 	},
 	event: lagBehindSnapshot,
 }.on(Fault{
 	Name: "late-after-snapshot", Strategy: "late message after a snapshot",
-	Summary: "hold messages of a follower, partition it until the leader takes a snapshot, and deliver them once it " +
+	Summary: "hold messages of a follower, and partition it until the leader takes a snapshot; they arrive once it " +
 		"has caught up",
 	Details: "The first large transfer to the follower after the partition is held, too. coup takes it for a snapshot " +
 		"if the leader creates, renames or deletes a file, and waits for that for 5 s.",
@@ -264,12 +276,13 @@ func awaitSnapshots(ctx context.Context, c cluster.Cluster, node string, count i
 	return call
 }
 
-// lateAfterReconfig leaves clients alone, because admin commands may share their connections.
+// lateAfterReconfig must not hold its own admin commands, or one could undo the healing. It therefore leaves clients
+// alone, and resets the senders before the first command, which a follower might forward.
 var lateAfterReconfig = connectionFault{
 	noValue: true,
 	focus:   func(s *Scene) string { return aFollower(s)[0] },
 	traps: func(s *Scene, follower string) []cluster.Trap {
-		return holds(s, eitherWay(s, s.Leader, []string{follower}))
+		return resetting(holds(s, eitherWay(s, s.Leader, []string{follower})))
 	},
 	event: func(ctx context.Context, s *Scene, follower string, f *lateMessages) (string, Outcome) {
 		addBack := s.Rand.IntN(3) > 0
@@ -288,7 +301,7 @@ var lateAfterReconfig = connectionFault{
 	},
 }.on(Fault{
 	Name: "late-after-reconfig", Strategy: "late message after a reconfiguration",
-	Summary: "hold messages between the leader and a follower, remove the follower, and deliver them before or after " +
+	Summary: "hold messages between the leader and a follower, and remove the follower; they arrive before or after " +
 		"it is added again",
 	Class: ClassMembership, Role: Role{RoleFollower, "removed"}, Minimum: 3, Patience: 2 * time.Minute,
 	Systems: "any system with a membership API", Uses: []Ability{toChangeMembers(false), ToGrow, ToKill, ToCut, toWait},

@@ -29,7 +29,7 @@ const Clients = "clients"
 type TrapAction string
 
 const (
-	// Hold withholds the bytes of one direction until they are released. The other direction keeps working.
+	// Hold withholds the bytes of one direction until they are released. The other can carry 32 KiB or more meanwhile.
 	Hold TrapAction = "hold"
 	// LoseResponse lets bytes arrive, discards those that the receiver sends back, and then resets both ends. It gives
 	// up a connection on which nothing comes back within ResponseWait.
@@ -54,7 +54,7 @@ type Trap struct {
 	Action TrapAction `json:"action"`
 	Link              // either end may be Clients
 	Most   int        `json:"most"`           // the number of connections to catch
-	Skip   int        `json:"skip,omitempty"` // packets with data that pass before each catch; for Hold, before the first
+	Skip   int        `json:"skip,omitempty"` // packets with data that pass before each catch; for Hold, the first
 	// MinSize makes the trap ignore packets with fewer bytes of data, so that it catches a bulk transfer.
 	MinSize int `json:"min_size,omitempty"`
 	// ResetSender makes Hold reset the sender's end, so that it reconnects and its newer bytes overtake the held ones.
@@ -62,7 +62,7 @@ type Trap struct {
 }
 
 // A Catch describes a connection that a trap has caught. For real nodes, its counts come from the sequence and
-// acknowledgment numbers that the kernels of the two ends have sent, so they do not depend on what the trap meant to do.
+// acknowledgment numbers that the kernels of the two ends have sent, and not from what the trap meant to do.
 type Catch struct {
 	Action     TrapAction `json:"action"`
 	Link                  // as in the Trap

@@ -81,8 +81,8 @@ func resetting(traps []cluster.Trap) []cluster.Trap {
 	return traps
 }
 
-// eitherWay returns one direction of the links between a node and each of the others. If both directions of a connection
-// were held and both senders were reset, no socket would be left to receive anything.
+// eitherWay returns one direction of the links between a node and each of the others. If both directions of a
+// connection were held and both senders were reset, no socket would be left to receive anything.
 func eitherWay(s *Scene, node string, others []string) (links []cluster.Link) {
 	for _, other := range others {
 		if s.Rand.IntN(3) == 0 {
@@ -181,7 +181,7 @@ func electAgain(ctx context.Context, s *Scene, p *Partition, candidate, leader s
 	return s.AwaitLeaderOtherThan(ctx, patience, Without(IDs(s.Cluster), candidate)...) != "", nil
 }
 
-// lateAfterRestart holds nothing that goes to the restarted node, because a new process has none of the old connections.
+// lateAfterRestart holds nothing that goes to the restarted node, because a new process has no old connections.
 var lateAfterRestart = connectionFault{
 	focus: anyNode,
 	traps: func(s *Scene, node string) []cluster.Trap {

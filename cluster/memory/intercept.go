@@ -189,6 +189,9 @@ func (c *Cluster) Release(ctx context.Context) ([]cluster.Catch, error) {
 		for _, s := range f.closing {
 			f.sender.arrive(s)
 		}
+		if !f.broken { // a later trap may catch it again
+			f.sender.flow, f.sender.peer.flow = nil, nil
+		}
 	}
 	return catchesOf(flows), nil
 }

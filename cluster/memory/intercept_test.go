@@ -74,6 +74,21 @@ func TestHeldBytesOutliveTheirSender(t *testing.T) {
 	}
 }
 
+// Catches a long-lived connection that only the first fault of a run can hit.
+func TestAConnectionCanBeCaughtAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		trap := cluster.Trap{Action: cluster.Hold, Link: cluster.Link{From: "n1", To: "n2"}, Most: 1}
+		c, near, _ := trapped(t, trap)
+		for range 2 {
+			say(t, near, "old")
+			all, err := c.Release(t.Context())
+			require.NoError(t, err)
+			require.Len(t, all, 1)
+			require.NoError(t, c.SetTraps(t.Context(), []cluster.Trap{trap}))
+		}
+	})
+}
+
 // Catches a request that is lost with its response, a response that arrives, and an end that stays half open.
 func TestBothEndsAreResetAfterALoss(t *testing.T) {
 	for action, arrives := range map[cluster.TrapAction]string{cluster.LoseResponse: "request!", cluster.Reset: "requ"} {

@@ -172,6 +172,23 @@ func TestHeldBytesArriveLateInNamespaces(t *testing.T) {
 	}
 }
 
+// Catches held packets that the receiver's kernel discards as stale, because it has sent much in the meantime.
+func TestHeldBytesSurviveABusyOtherDirectionInNamespaces(t *testing.T) {
+	b := newTrapBench(t)
+	near, far := b.connect("n1")
+	b.set(cluster.Trap{Action: cluster.Hold}, "n1", "n2")
+	b.write(near, "old")
+	b.awaitCatch(func(c cluster.Catch) bool { return c.Withheld == 3 })
+	go func() { _, _ = io.Copy(io.Discard, near) }()
+	require.NoError(t, far.SetWriteDeadline(time.Now().Add(300*time.Millisecond)))
+	_, _ = far.Write(make([]byte, 32<<20))
+	require.NoError(t, b.Cut(t.Context(), []cluster.Link{{From: "n1", To: "n2"}}))
+	all, err := b.Release(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, 3, all[0].Late)
+	b.reads(far, "old")
+}
+
 // Catches bytes that count as delivered although their receiver had gone.
 func TestHeldBytesDieWithTheirReceiverInNamespaces(t *testing.T) {
 	b := newTrapBench(t)

@@ -8,8 +8,13 @@ import (
 	"coup/cluster"
 )
 
-// maxHeld is the most packets that are kept of one connection. The sender's congestion window is usually far smaller.
-const maxHeld = 512
+const (
+	// maxHeld is the most packets that are kept of one connection. The sender's congestion window is usually smaller.
+	maxHeld = 512
+	// maxAhead is how many bytes of the other direction may be acknowledged while packets are held. A kernel discards a
+	// packet whose acknowledgment is more than a window old (RFC 5961), and the first window has about 64 KiB.
+	maxAhead = 32 << 10
+)
 
 // A flow is a caught connection. It decides about each of its packets. Forward is the direction from the trap's From to
 // its To.
@@ -28,7 +33,7 @@ type flow struct {
 	withheld, passed int
 
 	held    []segment // data, in order: forward for Hold, and backward otherwise
-	lastAck *segment  // the latest backward packet without data, which LoseResponse and Reset withhold
+	lastAck *segment  // the latest withheld packet of that direction without new data
 	// lastFin and lastReset are the latest forward packets of their kind, which Hold delivers last.
 	lastFin, lastReset *segment
 
@@ -117,11 +122,13 @@ func (f *flow) hold(s segment, now time.Time) {
 		f.bounce(s)
 	case s.flags&fin != 0:
 		f.replace(&f.lastFin, s)
-	case !holding || s.size == 0 || !after(s.end(), f.forward.start): // acknowledgments keep the other direction going
+	case holding && s.size == 0 && after(s.ack, f.back.start+maxAhead):
+		f.replace(&f.lastAck, s)
+	case !holding || s.size == 0 || !after(s.end(), f.forward.start): // the other direction needs its acknowledgments
 		f.decide(s, deliver)
-	case len(f.held) < maxHeld && f.forward.send(s):
+	case len(f.held) < maxHeld && !after(s.seq, f.forward.sent) && f.forward.send(s):
 		f.held = append(f.held, s)
-	default: // a retransmission
+	default: // a retransmission, or data behind a gap, which the receiver could not read
 		f.decide(s, discard)
 	}
 }

@@ -149,7 +149,8 @@ func (n *Network) atSites(do func(node string, agent Trapper) ([]cluster.Catch, 
 			failures[i] = nil
 			for j := range s.catches {
 				c := &s.catches[j]
-				c.Released, c.ReceiverGone, c.SenderGone = true, c.ReceiverGone || c.To == node, c.SenderGone || c.From == node
+				c.Released = true
+				c.SenderGone, c.ReceiverGone = c.SenderGone || c.From == node, c.ReceiverGone || c.To == node
 			}
 		case failures[i] != nil:
 			failures[i] = fmt.Errorf("the traps at %s: %w", node, failures[i])

@@ -105,7 +105,8 @@ func openKernelQueue() (*kernelQueue, error) {
 
 func bigEndian(n uint32) []byte { return binary.BigEndian.AppendUint32(nil, n) }
 
-func (q *kernelQueue) message(kind netlink.HeaderType, flags netlink.HeaderFlags, all ...netlink.Attribute) netlink.Message {
+func (q *kernelQueue) message(kind netlink.HeaderType, flags netlink.HeaderFlags,
+	all ...netlink.Attribute) netlink.Message {
 	attributes, _ := netlink.MarshalAttributes(all) // fails only for attributes of 64 KiB
 	head := binary.BigEndian.AppendUint16([]byte{unix.AF_UNSPEC, unix.NFNETLINK_V0}, q.number)
 	return netlink.Message{Header: netlink.Header{Type: kind, Flags: netlink.Request | flags},

@@ -85,6 +85,10 @@ type traps struct {
 	over  bool // the traps were released. They are kept, so that Release can be repeated.
 }
 
+func (t *traps) open(in *Namespace) error {
+	return in.Do(func() (err error) { t.queue, err = openKernelQueue(); return })
+}
+
 func (t *traps) close() error {
 	if t.queue == nil {
 		return nil
@@ -125,13 +129,17 @@ func (t *traps) each(do func(f *flow, now time.Time)) {
 	}
 }
 
-// await waits until done holds for every flow, for at most bound.
-func (t *traps) await(ctx context.Context, bound time.Duration, done func(f *flow, now time.Time) bool) {
-	ctx, cancel := context.WithTimeout(ctx, bound)
-	defer cancel()
-	for {
+// awaitSettled waits until the outcome of every flow is known, or has taken too long.
+func (t *traps) awaitSettled(ctx context.Context) {
+	for begun := time.Now(); ; {
 		all := true
-		t.each(func(f *flow, now time.Time) { all = all && done(f, now) })
+		t.each(func(f *flow, now time.Time) {
+			bound := breakTime
+			if f.trap.Action == cluster.Hold {
+				bound = arrivalTime
+			}
+			all = all && (f.settled(now) || now.Sub(begun) > bound)
+		})
 		if all || process.Sleep(ctx, 10*time.Millisecond) != nil {
 			return
 		}
@@ -144,7 +152,7 @@ func (a *Agent) SetTraps(_ context.Context, all []Trap) error {
 	defer a.mu.Unlock()
 	t := &a.traps
 	if t.queue == nil {
-		if err := a.connections.namespace.Do(func() (err error) { t.queue, err = openKernelQueue(); return }); err != nil {
+		if err := t.open(a.connections.namespace); err != nil {
 			return err
 		}
 		t.serving.Go(func() { t.queue.serve(t.handle) })
@@ -249,8 +257,7 @@ func (a *Agent) Release(ctx context.Context) ([]cluster.Catch, error) {
 			closing = now.Add(cluster.CloseDelay)
 		}
 	})
-	t.await(ctx, breakTime, func(f *flow, now time.Time) bool { return f.trap.Action == cluster.Hold || f.settled(now) })
-	t.await(ctx, arrivalTime, func(f *flow, now time.Time) bool { return f.trap.Action != cluster.Hold || f.settled(now) })
+	t.awaitSettled(ctx)
 	interrupted := process.Sleep(ctx, time.Until(closing))
 	t.each(func(f *flow, now time.Time) {
 		f.release(now)
@@ -274,7 +281,7 @@ func (a *Agent) tryTraps(nobody netip.Addr) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t := &traps{}
-	if err := a.connections.namespace.Do(func() (err error) { t.queue, err = openKernelQueue(); return }); err != nil {
+	if err := t.open(a.connections.namespace); err != nil {
 		return err
 	}
 	defer t.close()

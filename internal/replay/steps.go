@@ -47,7 +47,7 @@ func Steps(faults []nemesis.Planned, own []nemesis.Fault, powerLoss bool) []Step
 		if kills && powerLoss {
 			text += ", and discard unsynced data as in a power loss"
 		}
-		steps = append(steps, Step{ID: p.ID, Fault: p.Fault, Text: text + ". " + healing(p, kills)})
+		steps = append(steps, Step{ID: p.ID, Fault: p.Fault, Text: text + ". " + healing(p, fault, kills)})
 	}
 	return steps
 }
@@ -76,9 +76,11 @@ func target(p nemesis.Planned, fault nemesis.Fault, follows bool) string {
 	return " (a follower)"
 }
 
-func healing(p nemesis.Planned, kills bool) string {
+func healing(p nemesis.Planned, fault nemesis.Fault, kills bool) string {
 	verb := "Undo that"
-	if kills {
+	if slices.Contains(fault.Wants(), nemesis.OfConnections) && strings.HasPrefix(fault.Name, "late-") {
+		verb = "Deliver the held messages"
+	} else if kills {
 		verb = "Restart what is down"
 	}
 	switch s := p.State; {

@@ -189,6 +189,23 @@ func TestHeldBytesSurviveABusyOtherDirectionInNamespaces(t *testing.T) {
 	b.reads(far, "old")
 }
 
+// Catches held packets that the receiver's kernel discards as stale, because a later retransmission was let through.
+func TestHeldBytesBehindAGapArriveInNamespaces(t *testing.T) {
+	b, cut := newTrapBench(t), []cluster.Link{{From: "n1", To: "n2"}}
+	near, far := b.connect("n1")
+	b.set(cluster.Trap{Action: cluster.Hold, MinSize: 4}, "n1", "n2")
+	require.NoError(t, b.Cut(t.Context(), cut))
+	b.write(near, "gap")
+	require.NoError(t, b.Restore(t.Context(), cut))
+	b.write(near, "held")
+	b.awaitCatch(func(c cluster.Catch) bool { return c.Withheld >= 4 })
+	time.Sleep(time.Second) // for retransmissions
+	require.NoError(t, b.Cut(t.Context(), cut))
+	_, err := b.Release(t.Context())
+	require.NoError(t, err)
+	b.reads(far, "gapheld")
+}
+
 // Catches bytes that count as delivered although their receiver had gone.
 func TestHeldBytesDieWithTheirReceiverInNamespaces(t *testing.T) {
 	b := newTrapBench(t)

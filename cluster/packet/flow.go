@@ -124,11 +124,14 @@ func (f *flow) hold(s segment, now time.Time) {
 		f.replace(&f.lastFin, s)
 	case holding && s.size == 0 && after(s.ack, f.back.start+maxAhead):
 		f.replace(&f.lastAck, s)
-	case !holding || s.size == 0 || !after(s.end(), f.forward.start): // the other direction needs its acknowledgments
+	case !holding || s.size == 0: // the other direction needs its acknowledgments
 		f.decide(s, deliver)
-	case len(f.held) < maxHeld && !after(s.seq, f.forward.sent) && f.forward.send(s):
+	case len(f.held) < maxHeld:
+		// Retransmissions are held, too. One may fill a gap before the held data, and if it passed, its newer timestamp
+		// would make the receiver's kernel discard that data (RFC 7323).
+		f.forward.send(s)
 		f.held = append(f.held, s)
-	default: // a retransmission, or data behind a gap, which the receiver could not read
+	default:
 		f.decide(s, discard)
 	}
 }
@@ -242,7 +245,8 @@ func (f *flow) settled(now time.Time) bool {
 	if f.trap.Action != cluster.Hold {
 		return f.finished || f.receiverReset
 	}
-	return f.forward.missing() == 0 || f.receiverReset || f.senderReset && now.Sub(f.released) > time.Second
+	return f.forward.missing() == 0 || f.receiverReset ||
+		(f.senderReset || f.bounced) && now.Sub(f.released) > time.Second
 }
 
 // report describes the flow. It returns false for one that was given up without a loss.

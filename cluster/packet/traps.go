@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"sync"
@@ -259,10 +260,16 @@ func (a *Agent) Release(ctx context.Context) ([]cluster.Catch, error) {
 	})
 	t.awaitSettled(ctx)
 	interrupted := process.Sleep(ctx, time.Until(closing))
+	var pending error
 	t.each(func(f *flow, now time.Time) {
 		f.release(now)
-		f.finish()
+		if f.finish(); f.trap.Action == cluster.Hold && !f.settled(now) {
+			pending = fmt.Errorf("%d released bytes from %s have not arrived yet", f.forward.missing(), f.trap.From)
+		}
 	})
+	if pending != nil { // the rules stay, so that the next attempt sees whether a retransmission has delivered them
+		return nil, pending
+	}
 
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"coup/cluster"
 	"coup/cluster/nodes"
@@ -204,6 +205,29 @@ func TestHeldBytesBehindAGapArriveInNamespaces(t *testing.T) {
 	_, err := b.Release(t.Context())
 	require.NoError(t, err)
 	b.reads(far, "gapheld")
+}
+
+// Catches a fault that never heals, because both ends have timed out without sending a reset.
+func TestHeldBytesOfASilentlyDeadConnectionInNamespaces(t *testing.T) {
+	b, cut := newTrapBench(t), []cluster.Link{{From: "n2", To: "n1"}}
+	near, far := b.connect("n1")
+	b.set(cluster.Trap{Action: cluster.Hold}, "n1", "n2")
+	require.NoError(t, b.Cut(t.Context(), cut))
+	for _, c := range []net.Conn{near, far} {
+		raw, err := c.(*net.TCPConn).SyscallConn()
+		require.NoError(t, err)
+		require.NoError(t, raw.Control(func(fd uintptr) {
+			require.NoError(t, unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, 100))
+		}))
+	}
+	b.write(near, "old")
+	b.fails(near, syscall.ETIMEDOUT)
+	b.write(far, "back")
+	b.fails(far, syscall.ETIMEDOUT)
+	require.NoError(t, b.Restore(t.Context(), cut))
+	c := b.release("n1")
+	require.True(t, c.ReceiverGone)
+	require.Zero(t, c.Late)
 }
 
 // Catches bytes that count as delivered although their receiver had gone.

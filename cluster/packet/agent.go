@@ -19,7 +19,7 @@ type Agent struct {
 	connections *connections
 	features    func() []cluster.Capability
 
-	counters counters // needed only for packet corruption
+	counters counters // needed only for packet corruption and traps
 
 	mu     sync.Mutex
 	rules  *rules

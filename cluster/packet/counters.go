@@ -13,17 +13,40 @@ import (
 )
 
 // counters holds the kernel's statistics files for one network namespace. A file is nil if it cannot be opened.
-type counters struct{ netstat, snmp6 *os.File }
+type counters struct{ netstat, snmp6, tcp, tcp6 *os.File }
 
 // openCounters opens the counters of the calling thread's network namespace.
 func openCounters() (c counters) {
 	c.netstat, _ = os.Open("/proc/thread-self/net/netstat")
 	c.snmp6, _ = os.Open("/proc/thread-self/net/snmp6")
+	c.tcp, _ = os.Open("/proc/thread-self/net/tcp")
+	c.tcp6, _ = os.Open("/proc/thread-self/net/tcp6")
 	return c
 }
 
 func (c counters) close() {
-	_, _ = c.netstat.Close(), c.snmp6.Close()
+	_, _, _, _ = c.netstat.Close(), c.snmp6.Close(), c.tcp.Close(), c.tcp6.Close()
+}
+
+// connected returns the local and remote port of each TCP socket, or nil if the kernel does not list them.
+func (c counters) connected() map[[2]uint16]bool {
+	four, err := read(c.tcp)
+	six, failed := read(c.tcp6)
+	if err != nil || failed != nil && c.tcp6 != nil {
+		return nil
+	}
+	port := func(address string) uint16 {
+		_, digits, _ := strings.Cut(address, ":")
+		n, _ := strconv.ParseUint(digits, 16, 16)
+		return uint16(n)
+	}
+	all := map[[2]uint16]bool{}
+	for _, fields := range slices.Concat(four, six) {
+		if len(fields) > 2 {
+			all[[2]uint16{port(fields[1]), port(fields[2])}] = true
+		}
+	}
+	return all
 }
 
 // damaged returns the number of packets dropped for a bad IPv4 header checksum or, since IPv6 has no such checksum, for

@@ -41,7 +41,7 @@ type flow struct {
 	bounces       int  // such resets that have not come through the queue yet
 	senderClosed  bool // the sender has sent a FIN
 	senderReset   bool // the sender's kernel has sent a reset, so its socket no longer exists
-	receiverReset bool
+	receiverReset bool // the same for the receiver, or its socket has disappeared otherwise
 	finished      bool // all packets pass
 }
 

@@ -25,6 +25,8 @@ const (
 	trapKind = "trap"
 	// breakTime bounds the wait for a connection that is being reset at the release. It covers two retransmissions.
 	breakTime = time.Second
+	// ackTime is the longest that a kernel delays an acknowledgment.
+	ackTime = 200 * time.Millisecond
 	// arrivalTime bounds the wait until receivers have acknowledged the released bytes.
 	arrivalTime = 5 * time.Second
 )
@@ -131,17 +133,28 @@ func (t *traps) each(do func(f *flow, now time.Time)) {
 }
 
 // awaitSettled waits until the outcome of every flow is known, or has taken too long.
-func (t *traps) awaitSettled(ctx context.Context) {
-	for begun := time.Now(); ; {
+//
+// A receiver's socket may have timed out without a word. Held packets still refer to it, so the kernel discards them
+// without a reset, and only its list of sockets shows that they can never arrive.
+func (t *traps) awaitSettled(ctx context.Context, kernel counters) {
+	for begun, rest := time.Now(), 10*time.Millisecond; ; {
+		var sockets map[[2]uint16]bool
+		if time.Since(begun) > ackTime {
+			sockets, rest = kernel.connected(), ackTime
+		}
 		all := true
 		t.each(func(f *flow, now time.Time) {
 			bound := breakTime
 			if f.trap.Action == cluster.Hold {
 				bound = arrivalTime
+				if sockets != nil && f.trap.incoming() && f.forward.missing() > 0 &&
+					!sockets[[2]uint16{f.ends.local.Port(), f.ends.remote.Port()}] {
+					f.receiverReset = true
+				}
 			}
 			all = all && (f.settled(now) || now.Sub(begun) > bound)
 		})
-		if all || process.Sleep(ctx, 10*time.Millisecond) != nil {
+		if all || process.Sleep(ctx, rest) != nil {
 			return
 		}
 	}
@@ -258,7 +271,7 @@ func (a *Agent) Release(ctx context.Context) ([]cluster.Catch, error) {
 			closing = now.Add(cluster.CloseDelay)
 		}
 	})
-	t.awaitSettled(ctx)
+	t.awaitSettled(ctx, a.counters)
 	interrupted := process.Sleep(ctx, time.Until(closing))
 	var pending error
 	t.each(func(f *flow, now time.Time) {

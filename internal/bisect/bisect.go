@@ -80,6 +80,8 @@ const (
 	// best candidate needed, so that one that fails as often as the best is missed in about one of ten runs.
 	minRepeat      = 7 * time.Second
 	patienceFactor = 2.5
+	// simplifyFactor replaces it for a simpler fault. Most of those pass, and little is lost if one is missed.
+	simplifyFactor = 1.25
 	// maxProblems is how many runs in a row may end without a result. One may just be unlucky, or have faults that the
 	// cluster does not support.
 	maxProblems = 4
@@ -205,12 +207,16 @@ func (s *Search) repeatTime(c Candidate, runs int) time.Duration {
 		return base << min(runs, 3)
 	}
 	// A candidate with fewer faults goes through its rounds sooner.
-	share := float64(max(c.Size(), 1)) / float64(max(s.best.Smallest.Size(), 1))
-	d := max(minRepeat, time.Duration(patienceFactor*share*float64(s.slowest)))
-	if c.key() == s.best.Smallest.key() {
-		return 2 * d // this costs time only if the failure does not show
+	factor := patienceFactor * float64(c.Size()) / float64(max(s.best.Smallest.Size(), 1))
+	switch {
+	case c.key() == s.best.Smallest.key():
+		factor = patienceFactor
+	case c.Size() == 0:
+		factor = 1
+	case c.Size() == s.best.Smallest.Size():
+		factor = simplifyFactor
 	}
-	return d
+	return max(minRepeat, time.Duration(factor*float64(s.slowest)))
 }
 
 // count adds a finished run to the result. A run that was cut short counts only if it failed.

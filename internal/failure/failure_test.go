@@ -120,6 +120,13 @@ func TestHistoryAnomaliesAndTheirSuspects(t *testing.T) {
 	}
 }
 
+func TestAFaultOfTheVotersIsASuspectForTwoLeaders(t *testing.T) {
+	found := Group([]checker.Reason{{Verdict: checker.Violation, Checker: checker.NameLeaders, At: seconds(16),
+		Text: "Term 5 had two leaders: n3 at 14.000 s, and n1 at 16.000 s."}}, Run{Members: members,
+		Events: events(injected(1, "kill-leader", 7, 8, "n1"), injected(2, "kill-voters", 12, 13, "n2"))})
+	require.Equal(t, 2, found[0].Suspects[0].ID)
+}
+
 func TestAStallIsNotTakenForACrash(t *testing.T) {
 	atPoint := injected(1, "stall-point", 5, 7, "n1")
 	atPoint[0].CrashPoint = &nemesis.CrashPoint{Node: "n1", Hit: &crashpoint.Hit{Point: "fsync wal", Mode: crashpoint.Stall}}

@@ -128,6 +128,10 @@ func rank(s *symptom, faults []*fault) []*fault {
 	if s.since == 0 {
 		since = at
 	}
+	nodes := s.nodes
+	if s.Checker == checker.NameLeaders { // it names the leaders, but the voters decide an election
+		nodes = nil
+	}
 	scores, restarted := map[*fault]float64{}, false
 	for _, f := range slices.Backward(candidates) {
 		score := f.nearness(since) + f.nearness(at)
@@ -137,11 +141,11 @@ func rank(s *symptom, faults []*fault) []*fault {
 		case f.cleared >= since:
 			score += 0.3
 		}
-		touch := f.touch(s.nodes)
+		touch := f.touch(nodes)
 		if touch == leaderOnly && s.anomaly == failedOp { // the node only passed on the leader's response
 			touch = firstNode
 		}
-		if f.restarts() && f.touch(s.nodes) >= secondNode && !restarted { // its effect lasts until the next restart
+		if f.restarts() && f.touch(nodes) >= secondNode && !restarted { // its effect lasts until the next restart
 			restarted, score = true, score+0.3
 			if s.role == crash {
 				score++

@@ -95,7 +95,7 @@ func healing(p nemesis.Planned, fault nemesis.Fault, kills bool) string {
 }
 
 func roughly(d time.Duration) string {
-	if d < time.Second {
+	if d.Round(10*time.Millisecond) < time.Second {
 		return fmt.Sprintf("%d ms", max(10, d.Round(10*time.Millisecond).Milliseconds()))
 	}
 	return fmt.Sprintf("%.1f s", d.Seconds())

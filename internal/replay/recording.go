@@ -80,6 +80,7 @@ func Failures(ctx context.Context, dir string) ([]checker.Failure, error) {
 	verdict, err := report.LoadVerdict(dir)
 	failed := verdict.Verdict == checker.Violation || verdict.Verdict == checker.Unavailable
 	if err == nil && (!failed || len(verdict.DistinctFailures) > 0) {
+		updateSignatures(dir, verdict)
 		return verdict.DistinctFailures, nil
 	}
 	again, err := report.Diagnose(ctx, dir)
@@ -87,6 +88,21 @@ func Failures(ctx context.Context, dir string) ([]checker.Failure, error) {
 		return report.RecordedFailures(dir, verdict.Reasons), nil
 	}
 	return again.DistinctFailures, err
+}
+
+// updateSignatures gives the crashes of a verdict the signatures that this release would give them. Another release may
+// have chosen a different part of the log, and a replay would then not recognize the crash.
+func updateSignatures(dir string, verdict checker.Report) {
+	for i, f := range verdict.DistinctFailures {
+		if !strings.HasPrefix(f.Signature, "crash: ") || len(f.Reasons) == 0 {
+			continue
+		}
+		if proof := f.Reasons[0]; proof >= 0 && proof < len(verdict.Reasons) {
+			for _, now := range report.RecordedFailures(dir, verdict.Reasons[proof:proof+1]) {
+				verdict.DistinctFailures[i].Signature = now.Signature
+			}
+		}
+	}
 }
 
 // A Choice selects one of the failures of a run.

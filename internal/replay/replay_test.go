@@ -169,6 +169,20 @@ func TestLocate(t *testing.T) {
 	require.Equal(t, filepath.Join("test", "store.toml"), Locate("/ci/test/store.toml", t.TempDir()), "a downloaded run")
 }
 
+func TestACrashGetsTheSignatureOfThisRelease(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"run.json": `{"schema":1}`, "faults.jsonl": "",
+		"verdict.json": `{"schema":1,"verdict":"violation","distinct_failures":[{"signature":"crash: old","reasons":[0]}],
+			"reasons":[{"verdict":"violation","checker":"processes","text":"n1 exited unexpectedly (exit status 2): panic: a."}]}`,
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	failures, err := Failures(t.Context(), dir)
+	require.NoError(t, err)
+	require.Equal(t, "crash: panic: a", failures[0].Signature)
+}
+
 // Catches a run of an earlier release that can no longer be replayed because its history was deleted.
 func TestFailuresOfAnOldVerdictNeedNoHistory(t *testing.T) {
 	dir := t.TempDir()

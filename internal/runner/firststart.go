@@ -180,7 +180,8 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 		s.fail(checker.Inconclusive, "%s never happened: %s.", f.Name, skipped)
 	}
 	s.Observer.Step(Step{Name: step, Detail: format.Of(hits, "start"), State: state, Took: s.world.Now() - begun})
-	return healthy
+	reproduced := failures > 0 && s.Options.Reproduce && len(s.Options.Schedule) == 0 // the workload would add nothing
+	return healthy && !reproduced
 }
 
 // expectExits calls ExpectExit for all nodes, which also forgets their earlier exits.

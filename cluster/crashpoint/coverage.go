@@ -126,6 +126,9 @@ type Summary struct {
 	FirstHit []string // in this run and in no other of this build
 	// HitInOtherBuilds has the classes in NeverHit that another build has hit.
 	HitInOtherBuilds []string
+	// Imaged has the classes in Seen of which a crash image was checked, and PartlyImaged those of which images were
+	// only partly checked.
+	Imaged, PartlyImaged []string
 	// Discarded has the classes that need no hit, because they are inside a directory that a recovery deletes without
 	// reading it. They are in no other list.
 	Discarded []string
@@ -157,6 +160,8 @@ func (c *Coverage) Summary() (s Summary) {
 		addIf(&s.HitNow, hitsNow > 0)
 		addIf(&s.FirstHit, hitsNow > 0 && hitsNow == hits)
 		addIf(&s.HitInOtherBuilds, hits == 0 && p.hits() > 0)
+		addIf(&s.Imaged, p.Images[c.build] > 0)
+		addIf(&s.PartlyImaged, p.Images[c.build] == 0 && p.PartlyChecked[c.build] > 0)
 	}
 	s.Dropped = c.run.dropped
 	return s

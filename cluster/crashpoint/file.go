@@ -107,6 +107,7 @@ func (r record) validate() error {
 		}
 		numbers = slices.AppendSeq(append(numbers, p.Misses, p.LastHit), maps.Values(p.Builds))
 		numbers = slices.AppendSeq(slices.AppendSeq(numbers, maps.Values(p.Seen)), maps.Values(p.Hits))
+		numbers = slices.AppendSeq(slices.AppendSeq(numbers, maps.Values(p.Images)), maps.Values(p.PartlyChecked))
 	}
 	if i := slices.IndexFunc(numbers, func(n int) bool { return n < 0 || int64(n) > 1<<50 }); i >= 0 {
 		return fmt.Errorf("%d is not a valid count", numbers[i])

@@ -39,6 +39,9 @@ type classCounts struct {
 	Builds map[string]int `json:"builds,omitempty"`
 	// LastHit is the number of attempts, on all builds, that preceded the last hit.
 	LastHit int `json:"last_hit,omitempty"`
+	// Images and PartlyChecked count, by build, the crash images of the class that were checked fully and partly.
+	Images        map[string]int `json:"images,omitempty"`
+	PartlyChecked map[string]int `json:"partly_checked,omitempty"`
 }
 
 func (p classCounts) seen() int { return sum(p.Seen) }
@@ -54,6 +57,8 @@ func (p classCounts) plus(more classCounts) classCounts {
 	addCounts(&p.Seen, more.Seen)
 	addCounts(&p.Hits, more.Hits)
 	addCounts(&p.Builds, more.Builds)
+	addCounts(&p.Images, more.Images)
+	addCounts(&p.PartlyChecked, more.PartlyChecked)
 	p.Misses, p.LastHit = p.Misses+more.Misses, max(p.LastHit, more.LastHit)
 	return p
 }
@@ -116,6 +121,8 @@ func (r *record) forgetOldBuilds() {
 	for ; len(r.Builds) > maxBuilds; r.Builds = r.Builds[1:] {
 		maps.DeleteFunc(r.Classes, func(_ string, p classCounts) bool {
 			delete(p.Builds, r.Builds[0].ID)
+			delete(p.Images, r.Builds[0].ID)
+			delete(p.PartlyChecked, r.Builds[0].ID)
 			return len(p.Builds) == 0
 		})
 	}

@@ -150,7 +150,7 @@ func (w *Watcher) Call(power context.Context, c Call, tear func()) Decision {
 		w.called = true
 		w.count(point)
 		if mode := w.armed(point, operand(point)); mode != "" {
-			hit := &Hit{Point: point, Mode: mode, Seen: shorten(string(c.Op) + " " + c.Path + " " + c.To)}
+			hit := &Hit{Point: point, Mode: mode, Seen: Describe(c)}
 			switch {
 			case mode == Torn && c.Op == Fsync:
 				tear()
@@ -248,19 +248,23 @@ func (w *Watcher) holdBack(power context.Context, hit *Hit) {
 }
 
 // runsOn reports whether a node may make further calls after it has reached a point in this mode.
-func (m Mode) runsOn() bool { return m == Later || m == Undone }
+func (m Mode) runsOn() bool { return m.RunTime() > 0 }
+
+// RunTime returns how long a node goes on making calls after it has reached a point in this mode.
+func (m Mode) RunTime() time.Duration {
+	switch m {
+	case Later:
+		return laterDelay
+	case Undone:
+		return undoneDelay
+	}
+	return 0
+}
 
 // pass lets the node run past an armed point, and stops it soon afterwards.
 func (w *Watcher) pass(hit *Hit) {
-	delay := afterDelay
-	switch hit.Mode {
-	case Later:
-		delay = laterDelay
-	case Undone:
-		delay = undoneDelay
-	}
 	w.passing = hit
-	time.AfterFunc(delay, func() {
+	time.AfterFunc(cmp.Or(hit.Mode.RunTime(), afterDelay), func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.passing == hit {

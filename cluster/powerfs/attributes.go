@@ -4,6 +4,7 @@ package powerfs
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"syscall"
 	"time"
@@ -11,6 +12,9 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"coup/cluster/crashpoint"
+	"coup/internal/disktrace"
 )
 
 var _ interface {
@@ -71,10 +75,14 @@ func (n *node) Setattr(ctx context.Context, _ fs.FileHandle, in *fuse.SetAttrIn,
 		errno = n.before(ctx, OpSetattr)
 	}
 	if errno == 0 && truncates {
-		errno = n.locked(func(d *Disk) error { return d.truncate(n.inode, int64(size)) })
+		errno = n.locked(func(d *Disk) error {
+			err := d.truncate(n.inode, int64(size))
+			d.traceChange(disktrace.Entry{Kind: disktrace.Truncate, Length: int64(size)}, crashpoint.Truncate, n.inode, err)
+			return err
+		})
 	}
 	if errno == 0 && others {
-		errno = n.locked(func(d *Disk) error { return d.setAttributes(n.inode, in) })
+		errno = n.locked(func(d *Disk) error { return d.setAttributes(n.inode, requestedAttributes(in)) })
 	}
 	if errno != 0 {
 		return errno
@@ -82,44 +90,73 @@ func (n *node) Setattr(ctx context.Context, _ fs.FileHandle, in *fuse.SetAttrIn,
 	return n.Getattr(ctx, nil, out)
 }
 
-// setAttributes changes the owner, the mode and the times of an inode.
-func (d *Disk) setAttributes(n *inode, in *fuse.SetAttrIn) error {
+// attributes is a change of the owner, the mode and the times of an inode.
+type attributes struct {
+	UID, GID, Mode int64            // -1 if it stays
+	Times          [2]unix.Timespec // of the last access and the last modification; UTIME_OMIT if it stays
+}
+
+func requestedAttributes(in *fuse.SetAttrIn) attributes {
+	a := attributes{UID: -1, GID: -1, Mode: -1, Times: [2]unix.Timespec{{Nsec: unix.UTIME_OMIT}, {Nsec: unix.UTIME_OMIT}}}
+	if uid, set := in.GetUID(); set {
+		a.UID = int64(uid)
+	}
+	if gid, set := in.GetGID(); set {
+		a.GID = int64(gid)
+	}
+	if mode, set := in.GetMode(); set {
+		a.Mode = int64(mode & 0o7777)
+	}
+	for i, get := range [...]func() (time.Time, bool){in.GetATime, in.GetMTime} {
+		t, set := get()
+		if spec, err := unix.TimeToTimespec(t); set && err == nil {
+			a.Times[i] = spec
+		}
+	}
+	return a
+}
+
+func (a attributes) apply(path string) (err error) {
+	if a.UID >= 0 || a.GID >= 0 {
+		err = syscall.Lchown(path, int(a.UID), int(a.GID))
+	}
+	if err == nil && a.Mode >= 0 {
+		err = syscall.Chmod(path, uint32(a.Mode))
+	}
+	if err == nil && (a.Times[0].Nsec != unix.UTIME_OMIT || a.Times[1].Nsec != unix.UTIME_OMIT) {
+		err = unix.UtimesNanoAt(unix.AT_FDCWD, path, a.Times[:], unix.AT_SYMLINK_NOFOLLOW)
+	}
+	return err
+}
+
+// inverse returns the change that undoes a, given the attributes before it.
+func (a attributes) inverse(old *syscall.Stat_t) attributes {
+	if a.UID >= 0 || a.GID >= 0 {
+		a.UID, a.GID = int64(old.Uid), int64(old.Gid)
+	}
+	if a.Mode >= 0 {
+		a.Mode = int64(old.Mode & 0o7777)
+	}
+	for i, t := range [...]syscall.Timespec{old.Atim, old.Mtim} {
+		if a.Times[i].Nsec != unix.UTIME_OMIT {
+			a.Times[i] = unix.Timespec(t)
+		}
+	}
+	return a
+}
+
+func (d *Disk) setAttributes(n *inode, a attributes) error {
 	var old syscall.Stat_t
 	if err := d.stat(n, &old); err != nil {
 		return err
 	}
-	uid, setsUID := in.GetUID() // all ones if it is not set, as chown expects
-	gid, setsGID := in.GetGID()
-	mode, setsMode := in.GetMode()
-	atime, setsAtime := in.GetATime()
-	mtime, setsMtime := in.GetMTime()
-	apply := func(path string, uid, gid, mode uint32, atime, mtime time.Time) (err error) {
-		if setsUID || setsGID {
-			err = syscall.Lchown(path, int(int32(uid)), int(int32(gid)))
-		}
-		if err == nil && setsMode {
-			err = syscall.Chmod(path, mode&0o7777)
-		}
-		if err == nil && (setsAtime || setsMtime) {
-			err = unix.UtimesNanoAt(unix.AT_FDCWD, path,
-				[]unix.Timespec{timespec(atime, setsAtime), timespec(mtime, setsMtime)}, unix.AT_SYMLINK_NOFOLLOW)
-		}
+	if err := a.apply(d.path(n)); err != nil {
 		return err
 	}
-	if err := apply(d.path(n), uid, gid, mode, atime, mtime); err != nil {
-		return err
-	}
-	d.logAttributes(n, func(path string) error {
-		return apply(path, old.Uid, old.Gid, old.Mode, time.Unix(old.Atim.Unix()), time.Unix(old.Mtim.Unix()))
-	})
+	d.logAttributes(n, a.inverse(&old).apply)
+	encoded, _ := binary.Append(nil, binary.LittleEndian, a) // its size is fixed
+	d.trace(disktrace.Entry{Kind: disktrace.Attributes, Data: encoded}, n)
 	return nil
-}
-
-func timespec(t time.Time, set bool) unix.Timespec {
-	if spec, err := unix.TimeToTimespec(t); set && err == nil {
-		return spec
-	}
-	return unix.Timespec{Nsec: unix.UTIME_OMIT}
 }
 
 func (n *node) Getxattr(_ context.Context, name string, to []byte) (uint32, syscall.Errno) {
@@ -138,38 +175,54 @@ func (n *node) Setxattr(ctx context.Context, name string, value []byte, flags ui
 	if n.inode.root && name == SyncAttribute {
 		return n.syncfs(ctx)
 	}
-	return n.changeXattr(ctx, name, func(path string) error { return unix.Lsetxattr(path, name, value, int(flags)) })
+	return n.changeXattr(ctx, disktrace.Entry{Kind: disktrace.SetXattr, Name: name, Data: value, Mode: flags})
 }
 
 func (n *node) Removexattr(ctx context.Context, name string) syscall.Errno {
-	return n.changeXattr(ctx, name, func(path string) error { return unix.Lremovexattr(path, name) })
+	return n.changeXattr(ctx, disktrace.Entry{Kind: disktrace.RemoveXattr, Name: name})
 }
 
-func (n *node) changeXattr(ctx context.Context, name string, change func(path string) error) syscall.Errno {
+func (n *node) changeXattr(ctx context.Context, change disktrace.Entry) syscall.Errno {
 	if errno := n.before(ctx, OpSetattr); errno != 0 {
 		return errno
 	}
-	return n.locked(func(d *Disk) error {
-		path := d.path(n.inode)
-		undo := func(path string) error { return unix.Lremovexattr(path, name) }
-		size, err := unix.Lgetxattr(path, name, nil)
-		if err == nil {
-			old := make([]byte, size)
-			_, err = unix.Lgetxattr(path, name, old)
-			undo = func(path string) error { return unix.Lsetxattr(path, name, old, 0) }
-		}
-		if err != nil && !errors.Is(err, unix.ENODATA) {
+	return n.locked(func(d *Disk) error { return d.changeXattr(n.inode, change) })
+}
+
+// changeXattr sets or removes an extended attribute.
+func (d *Disk) changeXattr(n *inode, change disktrace.Entry) error {
+	path, name := d.path(n), change.Name
+	undo := func(path string) error { return unix.Lremovexattr(path, name) }
+	old, err := getXattr(path, name)
+	if err == nil {
+		undo = func(path string) error { return unix.Lsetxattr(path, name, old, 0) }
+	} else if !errors.Is(err, unix.ENODATA) {
+		return err
+	}
+	if change.Kind == disktrace.SetXattr {
+		err = unix.Lsetxattr(path, name, change.Data, int(change.Mode))
+	} else {
+		err = unix.Lremovexattr(path, name)
+	}
+	if err != nil {
+		return err
+	}
+	d.logAttributes(n, func(path string) error {
+		if err := undo(path); !errors.Is(err, unix.ENODATA) { // a write removes security.capability by itself
 			return err
 		}
-		if err := change(path); err != nil {
-			return err
-		}
-		d.logAttributes(n.inode, func(path string) error {
-			if err := undo(path); !errors.Is(err, unix.ENODATA) { // a write removes security.capability by itself
-				return err
-			}
-			return nil
-		})
 		return nil
 	})
+	d.trace(change, n)
+	return nil
+}
+
+func getXattr(path, name string) ([]byte, error) {
+	size, err := unix.Lgetxattr(path, name, nil)
+	if err != nil {
+		return nil, err
+	}
+	value := make([]byte, size)
+	_, err = unix.Lgetxattr(path, name, value)
+	return value, err
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"coup/cluster/crashpoint"
+	"coup/internal/disktrace"
 )
 
 // A node serves the kernel's requests for one inode. This file has the requests for file content; names.go and
@@ -70,6 +73,9 @@ func (n *node) Read(_ context.Context, h fs.FileHandle, to []byte, offset int64)
 	if errno := n.disk.Faults.Read(); errno != 0 {
 		return nil, errno
 	}
+	if n.disk.reads != nil {
+		_ = n.locked(func(d *Disk) error { d.noteRead(n.inode); return nil })
+	}
 	return fuse.ReadResultFd(uintptr(h.(*handle).fd), offset, len(to)), 0
 }
 
@@ -86,9 +92,11 @@ func (n *node) Write(ctx context.Context, _ fs.FileHandle, data []byte, offset i
 		if n.inode.waitedForSync(ctx) {
 			d.blockedWrite.Store(true)
 		}
-		if count, err = d.write(n.inode, data, offset); count > 0 && !d.rules.POSIX && d.isDirect(ctx) {
+		direct := !d.rules.POSIX && d.isDirect(ctx)
+		if count, err = d.write(n.inode, data, offset); count > 0 && direct {
 			d.writeDirect(n.inode, offset, offset+int64(count))
 		}
+		d.traceWrite(n.inode, data[:count], offset, direct, err)
 		return err
 	})
 	return uint32(count), errno
@@ -98,7 +106,12 @@ func (n *node) Allocate(ctx context.Context, _ fs.FileHandle, offset, length uin
 	if errno := n.before(ctx, OpFallocate); errno != 0 {
 		return errno
 	}
-	return n.locked(func(d *Disk) error { return d.fallocate(n.inode, mode, int64(offset), int64(offset+length)) })
+	return n.locked(func(d *Disk) error {
+		err := d.fallocate(n.inode, mode, int64(offset), int64(offset+length))
+		d.traceChange(disktrace.Entry{Kind: disktrace.Allocate, Offset: int64(offset), Length: int64(length), Mode: mode},
+			crashpoint.Allocate, n.inode, err)
+		return err
+	})
 }
 
 func (n *node) Lseek(_ context.Context, h fs.FileHandle, offset uint64, whence uint32) (uint64, syscall.Errno) {
@@ -119,6 +132,7 @@ func (n *node) Flush(_ context.Context, h fs.FileHandle) syscall.Errno {
 		if c := n.inode.content; c != nil && c.emptied != 0 {
 			h.(*handle).emptied = c.emptied
 			d.flushOnReplace(n.inode)
+			d.trace(disktrace.Entry{Kind: disktrace.Flush}, n.inode)
 		}
 		return nil
 	})

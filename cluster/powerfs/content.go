@@ -178,9 +178,10 @@ func (d *Disk) write(n *inode, data []byte, offset int64) (count int, err error)
 // logMapping records a change of a file's size or blocks on disk. replaced is the disk content that it destroys.
 func (d *Disk) logMapping(n *inode, diskSize int64, replaced pageMap) {
 	c, before := n.content, n.content.diskSize
-	d.log(&record{keys: []*inode{n}, inodes: []*inode{n}, pages: replaced, undo: func(lost *cluster.LostData) error {
-		return d.restore(n, before, replaced, lost, func(int64, savedPage) sectorMask { return 0 })
-	}})
+	d.log(&record{keys: []*inode{n}, inodes: []*inode{n}, pages: replaced,
+		undo: func(d *Disk, r *record, lost *cluster.LostData) error {
+			return d.restore(r.inodes[0], before, r.pages, lost, func(int64, savedPage) sectorMask { return 0 })
+		}})
 	c.diskSize, c.mapped = diskSize, d.clock
 }
 

@@ -8,6 +8,9 @@
 // uncommitted records of the metadata journal (journal.go). Making something durable only discards undo information, so
 // it cannot overwrite newer data. A power loss applies the undo log (loss.go).
 //
+// A Disk can record its changes (trace.go). A Replay performs them again on a second Disk, and applies a power loss to
+// a copy of that (image.go).
+//
 // The rules are those of package durability, against which this package is tested.
 package powerfs
 
@@ -24,6 +27,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/disk"
+	"coup/internal/disktrace"
 )
 
 // Rules specify which changes become durable without being synced themselves.
@@ -51,6 +55,7 @@ type Disk struct {
 	tear    func(seed uint64)
 	hook    atomic.Pointer[Hook]
 	opened  func(path string) // unless nil, called when a file is opened for reading
+	reads   *reads            // nil unless they are tracked
 	// unmounted is closed when the latest mount is gone; nil before the first.
 	unmounted      chan struct{}
 	directRequests sync.Map // the write requests in progress that have O_DIRECT, by their Done channel
@@ -74,6 +79,7 @@ type Disk struct {
 	// update it.
 	lastChange time.Time
 	changing   bool
+	recorder
 }
 
 // New returns a disk that keeps its data in the directory backing, which nothing else may change while it is mounted.
@@ -134,23 +140,13 @@ func (d *Disk) sync(request context.Context, call Call, n *inode, h *handle) sys
 	}
 	d.mu.Lock()
 	defer d.unlock()
-	if errno == 0 {
-		d.flushDevice()
-	}
 	switch {
-	case errno != 0 && d.dirty[n]:
+	case errno == 0:
+		d.finishSync(n, call.Op == OpFdatasync)
+	case d.dirty[n]:
 		n.content.fail()
 		n.failedSyncs++
-	case errno != 0:
-	case n == nil:
-		for file := range d.dirty {
-			d.syncFile(file, false)
-		}
-		d.commitPrefix(len(d.journal))
-	case n.isDir():
-		d.commit(n, d.clock)
-	default:
-		d.syncFile(n, call.Op == OpFdatasync)
+		d.trace(disktrace.Entry{Kind: disktrace.FailedSync}, n)
 	}
 	if h == nil {
 		return errno
@@ -162,6 +158,23 @@ func (d *Disk) sync(request context.Context, call Call, n *inode, h *handle) sys
 	}
 	h.failedSyncs = n.failedSyncs
 	return errno
+}
+
+// finishSync makes a sync take effect. n is nil for syncfs.
+func (d *Disk) finishSync(n *inode, dataOnly bool) {
+	d.traceSync(n, dataOnly)
+	d.flushDevice()
+	switch {
+	case n == nil:
+		for file := range d.dirty {
+			d.syncFile(file, false)
+		}
+		d.commitPrefix(len(d.journal))
+	case n.isDir():
+		d.commit(n, d.clock)
+	default:
+		d.syncFile(n, dataOnly)
+	}
 }
 
 // age calls writeBackOld. d.mu must not be held.
@@ -176,13 +189,22 @@ func (d *Disk) writeBackOld(now time.Time) {
 	for n := range d.dirty {
 		if d.rules.Data > 0 && now.Sub(n.content.dirtySince) > d.rules.Data {
 			d.writeBack(n)
+			d.trace(disktrace.Entry{Kind: disktrace.WriteBack}, n)
 		}
 	}
 	old := 0
 	for old < len(d.journal) && d.rules.Names > 0 && now.Sub(d.journal[old].created) > d.rules.Names {
 		old++
 	}
-	d.commitPrefix(old)
+	d.commitOldest(old)
+}
+
+// commitOldest is commitPrefix for a commit that no call has requested.
+func (d *Disk) commitOldest(count int) {
+	if count > 0 {
+		d.trace(disktrace.Entry{Kind: disktrace.Commit, Length: int64(count)}, nil)
+		d.commitPrefix(count)
+	}
 }
 
 // closeAll releases the handles of the last mount. The kernel drops the requests that close files if the mount goes
@@ -208,6 +230,7 @@ func (d *Disk) reset() error {
 	d.inodes, d.dirty = map[uint64]*inode{}, map[*inode]bool{}
 	d.journal, d.torn = nil, 0
 	d.pages.close()
+	defer d.traceReset()
 	left, err := os.ReadDir(d.trash)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

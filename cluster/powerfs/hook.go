@@ -76,7 +76,7 @@ func (d *Disk) TearSync(call Call) {
 func (d *Disk) CommitJournal() {
 	d.mu.Lock()
 	defer d.unlock()
-	d.commitPrefix(len(d.journal))
+	d.commitOldest(len(d.journal))
 }
 
 // before counts a call and runs the hook. request is the context of the kernel's request. d.mu must not be held.

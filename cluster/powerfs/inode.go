@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"coup/internal/disktrace"
 )
 
 // An inode is a file or directory that the kernel has looked up since the disk was mounted.
@@ -18,6 +20,7 @@ type inode struct {
 	kind       uint32 // the S_IFMT bits
 	root       bool
 	links      []entry // the names that are known; a file may have more
+	origin     string  // its path before the first mount, while reads are tracked; empty if it is newer
 
 	// pinned means that the inode is in the trash because it lost a name: a file by an extra hard link, a directory by
 	// having been moved there.
@@ -91,16 +94,18 @@ func (d *Disk) pinPath(n *inode) string {
 
 // lookup returns the inode that an entry names, and fills in stat.
 func (d *Disk) lookup(e entry, stat *syscall.Stat_t) (*inode, error) {
+	origin := d.noteLookup(e)
 	if err := syscall.Lstat(d.entryPath(e), stat); err != nil {
 		return nil, err
 	}
 	n := d.inodes[stat.Ino]
 	if n == nil {
-		n = &inode{number: stat.Ino, generation: d.tick(), kind: stat.Mode & syscall.S_IFMT}
+		n = &inode{number: stat.Ino, generation: d.tick(), kind: stat.Mode & syscall.S_IFMT, origin: origin}
 		d.inodes[n.number] = n
 	}
 	if !slices.Contains(n.links, e) {
 		n.links = append(n.links, e)
+		d.trace(disktrace.Entry{Kind: disktrace.Lookup, Dir: e.dir.generation, Name: e.name}, n)
 	}
 	return n, nil
 }
@@ -167,6 +172,7 @@ func (d *Disk) unpin(n *inode) {
 		}
 		delete(d.dirty, n)
 		delete(d.inodes, n.number)
+		d.trace(disktrace.Entry{Kind: disktrace.Drop}, n)
 	}
 	remove := syscall.Unlink
 	if n.isDir() {

@@ -18,7 +18,10 @@ type record struct {
 	keys   []*inode
 	inodes []*inode // those that the change affects
 	pages  pageMap  // disk content that the change replaced
-	undo   func(lost *cluster.LostData) error
+	// from and to are the directory entries that a change of names has removed and added.
+	from, to entry
+	// undo must take the disk and the inodes from its arguments, because it is also applied to copies of them.
+	undo func(d *Disk, r *record, lost *cluster.LostData) error
 	// inDevice marks a direct overwrite, which has no undo function. It is not metadata, but is kept in the journal
 	// because committing a later record makes it durable. So does every sync.
 	inDevice bool
@@ -38,18 +41,19 @@ func (d *Disk) log(r *record) {
 }
 
 // logNames records a change of directory entries.
-func (d *Disk) logNames(keys, inodes []*inode, undo func() error) {
-	d.log(&record{keys: keys, inodes: inodes, undo: func(lost *cluster.LostData) error {
-		lost.Names++
-		return undo()
-	}})
+func (d *Disk) logNames(keys, inodes []*inode, from, to entry, undo func(d *Disk, r *record) error) {
+	d.log(&record{keys: keys, inodes: inodes, from: from, to: to,
+		undo: func(d *Disk, r *record, lost *cluster.LostData) error {
+			lost.Names++
+			return undo(d, r)
+		}})
 }
 
 // logAttributes records a change of the mode, the owner, the times or the extended attributes of an inode.
 func (d *Disk) logAttributes(n *inode, undo func(path string) error) {
-	d.log(&record{keys: []*inode{n}, inodes: []*inode{n}, undo: func(lost *cluster.LostData) error {
+	d.log(&record{keys: []*inode{n}, inodes: []*inode{n}, undo: func(d *Disk, r *record, lost *cluster.LostData) error {
 		lost.Attributes++
-		return undo(d.path(n))
+		return undo(d.path(r.inodes[0]))
 	}})
 }
 

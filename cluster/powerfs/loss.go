@@ -21,6 +21,7 @@ import (
 // undo applies a power loss to the backing directory. If chance is nil, everything that is not durable is lost.
 func (d *Disk) undo(chance *rand.Rand) (lost cluster.LostData, err error) {
 	describe := d.observeFiles()
+	d.effects = 0
 	records, committed := d.lostRecords(chance)
 	lostKeys := keySet{}
 	for _, r := range records {
@@ -54,12 +55,13 @@ func (d *Disk) undo(chance *rand.Rand) (lost cluster.LostData, err error) {
 		if r.inDevice {
 			err = d.loseDirectWrite(r, chance, &lost)
 		} else {
-			err = r.undo(&lost)
+			err = r.undo(d, r, &lost)
 		}
 		if err != nil {
 			return lost, fmt.Errorf("undo an unsynced change of %s: %w", d.path(r.inodes[0]), err)
 		}
 	}
+	d.noteEffect(nil, int64(lost.Names), 0)
 	disk.ListLostFiles(&lost, describe())
 	return lost, nil
 }
@@ -195,6 +197,7 @@ func (d *Disk) restore(
 		if err := syscall.Ftruncate(n.fd, size); err != nil {
 			return err
 		}
+		d.noteEffect(nil, size, n.content.size)
 		lost.Appended += max(0, n.content.size-size)
 		if size > n.content.size {
 			lost.Attributes++
@@ -212,6 +215,7 @@ func (d *Disk) restore(
 			}
 			if c := n.content; !bytes.Equal(old[:length], current[:length]) {
 				c.lostWrites, c.keptWrites = c.lostWrites || kept != wholePage, c.keptWrites || kept != 0
+				d.noteEffect(old[:length], page, int64(kept))
 			}
 			if kept == wholePage {
 				continue

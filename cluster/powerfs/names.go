@@ -12,6 +12,9 @@ import (
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"coup/cluster/crashpoint"
+	"coup/internal/disktrace"
 )
 
 var _ interface {
@@ -48,14 +51,23 @@ func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (fou
 	return found, errno
 }
 
-// create makes an inode in the directory n by calling make with its backing path. An empty name creates it in the
-// trash. opened, unless nil, receives a handle for it.
+// A newInode describes a file, directory or other inode that is to be created.
+type newInode struct {
+	mode, device uint32
+	target       string // of a symbolic link
+	owner        fuse.Owner
+}
+
+// create makes an inode in the directory n. An empty name creates it in the trash. opened, unless nil, receives a
+// handle for it.
 func (n *node) create(
-	ctx context.Context, name string, mode uint32, out *fuse.EntryOut,
-	make func(path string) error, opened func(*inode),
+	ctx context.Context, name string, what newInode, out *fuse.EntryOut, opened func(*inode),
 ) (created *fs.Inode, errno syscall.Errno) {
+	if caller, ok := fuse.FromContext(ctx); ok {
+		what.owner = caller.Owner
+	}
 	call := Call{Op: OpCreate}
-	switch mode & syscall.S_IFMT {
+	switch what.mode & syscall.S_IFMT {
 	case syscall.S_IFDIR:
 		call.Op, call.Dir = OpMkdir, true
 	case syscall.S_IFLNK:
@@ -73,25 +85,10 @@ func (n *node) create(
 		if _, errno := d.Faults.Write(0, 1); errno != 0 {
 			return errno
 		}
-		child, at := &inode{generation: d.tick(), kind: mode & syscall.S_IFMT, pinned: name == ""}, entry{n.inode, name}
-		if name != "" {
-			child.links = []entry{at}
-		}
 		var stat syscall.Stat_t
-		if err := make(d.path(child)); err != nil {
+		child, err := d.create(entry{n.inode, name}, what, &stat)
+		if err != nil {
 			return err
-		}
-		if err := d.adopt(ctx, n.inode, d.path(child), mode, &stat); err != nil {
-			return err
-		}
-		child.number, d.inodes[stat.Ino] = stat.Ino, child
-		if name != "" {
-			d.logNames([]*inode{n.inode}, []*inode{child}, func() error { return d.detach(child, at) })
-		}
-		if child.kind == syscall.S_IFREG {
-			delete(d.reserved, child.number)
-			child.content = newContent(0)
-			child.content.mapped = d.clock
 		}
 		if opened != nil {
 			if err := d.open(child); err != nil {
@@ -105,17 +102,54 @@ func (n *node) create(
 	return created, errno
 }
 
+// create makes an inode, and fills in stat.
+func (d *Disk) create(at entry, what newInode, stat *syscall.Stat_t) (child *inode, err error) {
+	child = &inode{generation: d.tick(), kind: what.mode & syscall.S_IFMT, pinned: at.name == ""}
+	if at.name != "" {
+		child.links = []entry{at}
+	}
+	op, path := crashpoint.Create, d.path(child)
+	switch child.kind {
+	case syscall.S_IFDIR:
+		op, err = crashpoint.Mkdir, syscall.Mkdir(path, what.mode&0o7777)
+	case syscall.S_IFLNK:
+		op, err = crashpoint.Link, syscall.Symlink(what.target, path)
+	default:
+		err = syscall.Mknod(path, what.mode, int(what.device))
+	}
+	if err == nil {
+		err = d.adopt(what.owner, at.dir, path, what.mode, stat)
+	}
+	if err != nil {
+		return nil, err
+	}
+	child.number, d.inodes[stat.Ino] = stat.Ino, child
+	if at.name != "" {
+		d.logNames([]*inode{at.dir}, []*inode{child}, entry{}, at, undoLink)
+	}
+	if child.kind == syscall.S_IFREG {
+		delete(d.reserved, child.number)
+		child.content = newContent(0)
+		child.content.mapped = d.clock
+	}
+	d.traceChange(disktrace.Entry{Kind: disktrace.Create, Dir: at.dir.generation, Name: at.name, Mode: what.mode,
+		Offset: int64(what.device), Length: int64(what.owner.Uid)<<32 | int64(what.owner.Gid), ToName: what.target},
+		op, child, nil)
+	return child, nil
+}
+
+func undoLink(d *Disk, r *record) error { return d.detach(r.inodes[0], r.to) }
+
 // adopt gives a new backing inode the owner and the mode that it would have if the caller had created it, and fills in
 // stat. The kernel has applied the caller's umask to mode already, and coup's own must not count.
-func (d *Disk) adopt(ctx context.Context, parent *inode, path string, mode uint32, stat *syscall.Stat_t) error {
+func (d *Disk) adopt(caller fuse.Owner, parent *inode, path string, mode uint32, stat *syscall.Stat_t) error {
 	if err := syscall.Lstat(path, stat); err != nil {
 		return err
 	}
 	if mode&syscall.S_IFMT == syscall.S_IFDIR {
 		mode |= stat.Mode & syscall.S_ISGID // inherited
 	}
-	caller, ok := fuse.FromContext(ctx)
-	chown := ok && (caller.Uid != stat.Uid || caller.Gid != stat.Gid)
+	chown := caller.Uid != stat.Uid || caller.Gid != stat.Gid
 	if chown {
 		var dir syscall.Stat_t
 		group := int(caller.Gid)
@@ -137,8 +171,7 @@ func (d *Disk) adopt(ctx context.Context, parent *inode, path string, mode uint3
 
 func (n *node) Create(ctx context.Context, name string, _, mode uint32, out *fuse.EntryOut) (created *fs.Inode,
 	h fs.FileHandle, _ uint32, errno syscall.Errno) {
-	mode = mode&0o7777 | syscall.S_IFREG
-	created, errno = n.create(ctx, name, mode, out, func(path string) error { return syscall.Mknod(path, mode, 0) },
+	created, errno = n.create(ctx, name, newInode{mode: mode&0o7777 | syscall.S_IFREG}, out,
 		func(file *inode) { h = newHandle(file) })
 	return created, h, fuse.FOPEN_KEEP_CACHE, errno
 }
@@ -150,20 +183,17 @@ func (n *node) Tmpfile(
 }
 
 func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	return n.create(ctx, name, mode&0o7777|syscall.S_IFDIR, out,
-		func(path string) error { return syscall.Mkdir(path, mode) }, nil)
+	return n.create(ctx, name, newInode{mode: mode&0o7777 | syscall.S_IFDIR}, out, nil)
 }
 
 func (n *node) Mknod(
 	ctx context.Context, name string, mode, device uint32, out *fuse.EntryOut,
 ) (*fs.Inode, syscall.Errno) {
-	return n.create(ctx, name, mode, out,
-		func(path string) error { return syscall.Mknod(path, mode, int(device)) }, nil)
+	return n.create(ctx, name, newInode{mode: mode, device: device}, out, nil)
 }
 
 func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	return n.create(ctx, name, 0o777|syscall.S_IFLNK, out,
-		func(path string) error { return syscall.Symlink(target, path) }, nil)
+	return n.create(ctx, name, newInode{mode: 0o777 | syscall.S_IFLNK, target: target}, out, nil)
 }
 
 func (n *node) Readlink(context.Context) (target []byte, errno syscall.Errno) {
@@ -189,17 +219,26 @@ func (n *node) Link(
 		if _, errno := d.Faults.Write(0, 1); errno != 0 {
 			return errno
 		}
-		child, at := target.(*node).inode, entry{n.inode, name}
-		if err := d.attach(child, at); err != nil {
+		child := target.(*node).inode
+		if err := d.link(child, entry{n.inode, name}); err != nil {
 			return err
 		}
-		d.logNames([]*inode{n.inode}, []*inode{child}, func() error { return d.detach(child, at) })
 		var stat syscall.Stat_t
 		err := d.stat(child, &stat)
 		linked = n.reply(ctx, child, &stat, out)
 		return err
 	})
 	return linked, errno
+}
+
+func (d *Disk) link(n *inode, at entry) error {
+	call := crashpoint.Call{Op: crashpoint.Link, Path: n.name(), To: at.path()}
+	if err := d.attach(n, at); err != nil {
+		return err
+	}
+	d.logNames([]*inode{at.dir}, []*inode{n}, entry{}, at, undoLink)
+	d.trace(disktrace.Entry{Kind: disktrace.Link, Dir: at.dir.generation, Name: at.name, Call: call}, n)
+	return nil
 }
 
 func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
@@ -215,18 +254,26 @@ func (n *node) remove(ctx context.Context, op Op, name string) syscall.Errno {
 	if errno := n.disk.before(ctx, func() Call { return n.entryCall(op, name) }); errno != 0 {
 		return errno
 	}
-	return n.locked(func(d *Disk) error {
-		at := entry{n.inode, name}
-		child, err := d.lookup(at, new(syscall.Stat_t))
-		if err != nil {
-			return err
-		}
-		keys, err := d.unlink(child, at)
-		if err == nil {
-			d.logNames(keys, []*inode{child}, func() error { return d.attach(child, at) })
-		}
+	return n.locked(func(d *Disk) error { return d.remove(entry{n.inode, name}) })
+}
+
+func (d *Disk) remove(at entry) error {
+	child, err := d.lookup(at, new(syscall.Stat_t))
+	if err != nil {
 		return err
-	})
+	}
+	keys, err := d.unlink(child, at)
+	if err != nil {
+		return err
+	}
+	d.logNames(keys, []*inode{child}, at, entry{}, func(d *Disk, r *record) error { return d.attach(r.inodes[0], r.from) })
+	call := crashpoint.Call{Op: crashpoint.Unlink, Path: at.path()}
+	if child.isDir() {
+		call.Op = crashpoint.Rmdir
+		d.noteRemoval(child)
+	}
+	d.trace(disktrace.Entry{Kind: disktrace.Remove, Dir: at.dir.generation, Name: at.name, Call: call}, child)
+	return nil
 }
 
 // unlink detaches a file or an empty directory, and returns the keys for the record.
@@ -234,6 +281,7 @@ func (d *Disk) unlink(n *inode, at entry) ([]*inode, error) {
 	if !n.isDir() {
 		return []*inode{at.dir}, d.detach(n, at)
 	}
+	d.noteRead(n)
 	dir, err := os.Open(d.path(n))
 	if err != nil {
 		return nil, err
@@ -261,33 +309,43 @@ func (n *node) Rename(
 		return errno
 	}
 	return n.locked(func(d *Disk) error {
-		from, to := entry{n.inode, name}, entry{parent.(*node).inode, newName}
-		moved, err := d.lookup(from, new(syscall.Stat_t))
-		if err != nil {
-			return err
-		}
-		other, err := d.lookup(to, new(syscall.Stat_t))
-		if err != nil && !errors.Is(err, syscall.ENOENT) {
-			return err
-		}
-		keys := []*inode{from.dir, to.dir}
-		if from.dir != to.dir && (moved.isDir() || other != nil && other.isDir()) {
-			keys = append(keys, directoryMoves)
-		}
-		switch { // the kernel has checked the flags against the existence of the target
-		case other == nil:
-			if err = d.move(moved, from, to); err == nil {
-				d.logNames(keys, []*inode{moved}, func() error { return d.move(moved, to, from) })
-			}
-		case flags&unix.RENAME_EXCHANGE != 0:
-			if err = d.exchange(moved, other, from, to); err == nil {
-				d.logNames(keys, []*inode{moved, other}, func() error { return d.exchange(moved, other, to, from) })
-			}
-		default:
-			err = d.replace(moved, other, from, to, keys)
-		}
-		return err
+		return d.rename(entry{n.inode, name}, entry{parent.(*node).inode, newName}, flags)
 	})
+}
+
+func (d *Disk) rename(from, to entry, flags uint32) error {
+	moved, err := d.lookup(from, new(syscall.Stat_t))
+	if err != nil {
+		return err
+	}
+	other, err := d.lookup(to, new(syscall.Stat_t))
+	if err != nil && !errors.Is(err, syscall.ENOENT) {
+		return err
+	}
+	keys := []*inode{from.dir, to.dir}
+	if from.dir != to.dir && (moved.isDir() || other != nil && other.isDir()) {
+		keys = append(keys, directoryMoves)
+	}
+	switch { // the kernel has checked the flags against the existence of the target
+	case other == nil:
+		if err = d.move(moved, from, to); err == nil {
+			d.logNames(keys, []*inode{moved}, from, to,
+				func(d *Disk, r *record) error { return d.move(r.inodes[0], r.to, r.from) })
+		}
+	case flags&unix.RENAME_EXCHANGE != 0:
+		if err = d.exchange(moved, other, from, to); err == nil {
+			d.logNames(keys, []*inode{moved, other}, from, to,
+				func(d *Disk, r *record) error { return d.exchange(r.inodes[0], r.inodes[1], r.to, r.from) })
+		}
+	default:
+		err = d.replace(moved, other, from, to, keys)
+	}
+	if err == nil {
+		d.trace(disktrace.Entry{Kind: disktrace.Rename, Dir: from.dir.generation, Name: from.name,
+			ToDir: to.dir.generation, ToName: to.name, Mode: flags,
+			Call: crashpoint.Call{Op: crashpoint.Rename, Path: from.path(), To: to.path()}}, moved)
+	}
+	return err
 }
 
 // replace renames an inode over another. The target name exists throughout, unless it names a directory, so that a
@@ -315,8 +373,8 @@ func (d *Disk) replace(moved, replaced *inode, from, to entry, keys []*inode) er
 		replaced.removeLink(to)
 		d.flushOnReplace(moved)
 	}
-	d.logNames(keys, []*inode{moved, replaced}, func() error {
-		return errors.Join(d.move(moved, to, from), d.attach(replaced, to))
+	d.logNames(keys, []*inode{moved, replaced}, from, to, func(d *Disk, r *record) error {
+		return errors.Join(d.move(r.inodes[0], r.to, r.from), d.attach(r.inodes[1], r.to))
 	})
 	return nil
 }
@@ -330,36 +388,4 @@ func (d *Disk) exchange(a, b *inode, ofA, ofB entry) error {
 		a.links, b.links = append(a.links, ofB), append(b.links, ofA)
 	}
 	return err
-}
-
-// A listing is an open directory. It hides the Fsyncdir method of go-fuse's stream, so that syncs reach node.Fsync.
-type listing struct {
-	directoryReader
-	stream fs.DirStream
-	disk   *Disk
-}
-
-type directoryReader interface {
-	fs.FileReaddirenter
-	fs.FileSeekdirer
-}
-
-func (n *node) OpendirHandle(context.Context, uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	n.disk.mu.Lock()
-	defer n.disk.mu.Unlock()
-	stream, errno := fs.NewLoopbackDirStream(n.disk.path(n.inode))
-	if errno != 0 {
-		return nil, 0, errno
-	}
-	l := &listing{stream.(directoryReader), stream, n.disk}
-	n.disk.listings[l] = true
-	return l, 0, 0
-}
-
-// Releasedir implements fs.FileReleasedirer.
-func (l *listing) Releasedir(context.Context, uint32) {
-	l.disk.mu.Lock()
-	defer l.disk.mu.Unlock()
-	delete(l.disk.listings, l)
-	l.stream.Close()
 }

@@ -51,6 +51,8 @@ type pageStore struct {
 	spill  *os.File
 	slots  uint32   // the highest slot that was handed out
 	unused []uint32 // slots below it that are free again
+	// borrowed marks a copy of another store, from which pages may only be loaded.
+	borrowed bool
 }
 
 // save stores consecutive pages and returns their slots.
@@ -117,6 +119,9 @@ func (s *pageStore) load(slot uint32, page []byte) (err error) {
 }
 
 func (s *pageStore) free(pages pageMap) {
+	if s.borrowed {
+		return
+	}
 	for _, p := range pages {
 		if p.slot != 0 {
 			s.unused = append(s.unused, p.slot)

@@ -6,6 +6,8 @@ import (
 	"context"
 	"syscall"
 	"time"
+
+	"coup/internal/disktrace"
 )
 
 // Restart waits until the mount is gone, and prepares for the next Serve when only the program has exited. Dirty data
@@ -22,14 +24,21 @@ func (d *Disk) Restart(ctx context.Context) error {
 	if err := d.afterExit(); err != nil {
 		return err
 	}
+	d.redirtyAll()
+	d.trace(disktrace.Entry{Kind: disktrace.Restart}, nil)
 	for _, n := range d.inodes {
-		if n.content != nil && !d.rules.POSIX && n.content.redirty() && !d.dirty[n] {
-			d.dirty[n], n.content.dirtySince = true, time.Now()
-		}
 		n.forgotten = true
 		d.unpin(n)
 	}
 	return nil
+}
+
+func (d *Disk) redirtyAll() {
+	for _, n := range d.inodes {
+		if n.content != nil && !d.rules.POSIX && n.content.redirty() && !d.dirty[n] {
+			d.dirty[n], n.content.dirtySince = true, time.Now()
+		}
+	}
 }
 
 // afterExit brings the undo log up to date once the mount is gone.
@@ -37,6 +46,7 @@ func (d *Disk) afterExit() error {
 	d.closeAll()
 	if d.changedFromOutside() {
 		clear(d.reserved)
+		d.needsBase = true
 		return d.reset()
 	}
 	d.writeBackOld(time.Now())

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
+	"coup/internal/disktrace"
 )
 
 // Device is the kernel's FUSE device.
@@ -49,10 +50,9 @@ func (d *Disk) Serve(device *os.File) error {
 		return &os.PathError{Op: "stat", Path: d.backing, Err: err}
 	}
 	d.mu.Lock()
-	if d.inodes[stat.Ino] == nil {
-		d.inodes[stat.Ino] = &inode{number: stat.Ino, generation: d.tick(), kind: syscall.S_IFDIR, root: true}
-	}
-	root := &node{disk: d, inode: d.inodes[stat.Ino]}
+	d.traceBase()
+	root := &node{disk: d, inode: d.rootInode(stat.Ino)}
+	d.trace(disktrace.Entry{Kind: disktrace.Mount}, root.inode)
 	d.unlock()
 	fd, err := unix.FcntlInt(device.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
@@ -96,6 +96,14 @@ func (d *Disk) Serve(device *os.File) error {
 	return nil
 }
 
+// rootInode returns the inode of the backing directory, which has the given number.
+func (d *Disk) rootInode(number uint64) *inode {
+	if d.inodes[number] == nil {
+		d.inodes[number] = &inode{number: number, generation: d.tick(), kind: syscall.S_IFDIR, root: true, origin: "."}
+	}
+	return d.inodes[number]
+}
+
 // Release fails all calls that are waiting for the disk, and all later syncs. Call it after killing the node,
 // because a process cannot exit while it waits for a FUSE file system.
 func (d *Disk) Release() { d.Off() }
@@ -111,7 +119,7 @@ func (d *Disk) Lose(ctx context.Context, chance *rand.Rand) (cluster.LostData, e
 	if err := d.afterExit(); err != nil {
 		return cluster.LostData{}, err
 	}
-	lost, err := d.undo(chance)
+	lost, err := d.traceLoss(chance)
 	for _, n := range d.inodes {
 		if n.content != nil && len(n.content.reserved) > 0 && len(n.links) > 0 {
 			d.reserved[n.number] = n.content.reserved

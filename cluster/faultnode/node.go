@@ -5,6 +5,7 @@
 package faultnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -23,15 +24,24 @@ import (
 
 // Options configure the disk of a node.
 type Options struct {
-	Data  string // the data directory; Data+".removed" holds deleted files that may return
-	Plain bool   // use the machine's disk directly
-	Loses bool   // a kill discards unsynced data
-	Posix bool   // it also discards new file names whose directory was not synced
+	Data string // the data directory; Data+".removed" holds deleted files that may return
+	// MountedAt is where the node sees the data directory, if that is not Data. It needs coup's file system.
+	MountedAt string
+	Plain     bool // use the machine's disk directly
+	Loses     bool // a kill discards unsynced data
+	Posix     bool // it also discards new file names whose directory was not synced
 	// Through passes each fsync on to the machine's disk.
 	Through bool
 	// Seed and Name, together with the number of starts, determine which unsynced data survives a kill.
 	Seed uint64
 	Name string
+}
+
+// Rules returns the rules of the node's disk.
+func (o Options) Rules() powerfs.Rules {
+	rules := powerfs.Ext4
+	rules.POSIX, rules.Through = o.Posix, o.Through
+	return rules
 }
 
 // A Node is a node that can be started repeatedly, with its disk and clock.
@@ -69,10 +79,8 @@ func New(o Options, processes func() ([]tree.Process, error), alone func(do func
 			_ = alone(func() error { return n.Cut(ctx, rand.New(rand.NewPCG(seed, 0))) })
 		}()
 	}
-	rules := powerfs.Ext4
-	rules.POSIX, rules.Through = o.Posix, o.Through
 	var err error
-	n.disk, err = powerfs.New(o.Data, o.Data+".removed", rules, tear)
+	n.disk, err = powerfs.New(o.Data, o.Data+".removed", o.Rules(), tear)
 	n.watchDisk()
 	return n, err
 }
@@ -131,7 +139,7 @@ func (n *Node) mount(ctx context.Context) (*pid1.Mount, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &pid1.Mount{Over: n.options.Data, Device: device, Options: powerfs.MountOptions,
+	return &pid1.Mount{Over: cmp.Or(n.options.MountedAt, n.options.Data), Device: device, Options: powerfs.MountOptions,
 		SyncAttribute: powerfs.SyncAttribute, Serve: func() error { return n.disk.Serve(device) }}, nil
 }
 

@@ -18,6 +18,7 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/cluster/tree"
+	"coup/internal/disktrace"
 )
 
 // local is a cluster of processes in network namespaces.
@@ -28,6 +29,8 @@ type local struct {
 	network   *network
 	published tree.Publisher // the files that nodes create in their working directories
 	closing   sync.Once
+	recording *disktrace.Recording // nil unless the disks are recorded
+	hosts     sync.Map             // has the *node of each ID, including those of services
 }
 
 var _ interface {
@@ -48,6 +51,7 @@ type node struct {
 	work    string // its working directory; empty for coup's
 	lives   int    // number of starts so far
 	server  atomic.Pointer[string]
+	trace   *disktrace.Trace // nil unless its disk is recorded
 }
 
 // Start creates the bridge, the namespaces and the processes. The nodes may not respond yet when it returns. It must be
@@ -62,7 +66,8 @@ func Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 	if o.Software == nil {
 		return nil, errors.New("netns: no program is specified for the nodes")
 	}
-	c := &local{Cluster: nodes.New[*node]("netns", o), published: tree.Publisher{OwnMounts: true}}
+	c := &local{Cluster: nodes.New[*node]("netns", o), published: tree.Publisher{OwnMounts: true},
+		recording: disktrace.FromContext(ctx)}
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("netns: %w", err), c.Close(context.WithoutCancel(ctx)))
 	}
@@ -118,6 +123,9 @@ func (c *local) prepareNode(_ context.Context, id string) (*node, error) {
 		func(do func() error) error {
 			return c.On(id, "tear a write of", func(*nodes.Node[*node]) error { return do() })
 		})
+	if err == nil {
+		c.record(id, n)
+	}
 	return n, err
 }
 
@@ -154,6 +162,9 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 		return fmt.Errorf("create the working directory: %w", err)
 	}
 	n.cluster.published.Watch(n.work)
+	if n.trace != nil {
+		n.trace.Started(&l)
+	}
 	err = n.Node.Start(ctx, tree.Life{Process: p, Node: l.ID, Kept: n.kept, Before: n.lives, Server: &n.server, In: n.Do,
 		Dir:       n.work,
 		Processes: func(int) ([]tree.Process, error) { return tree.InNetwork(n.Link) }, Died: n.cluster.Died})
@@ -182,6 +193,9 @@ func (n *node) Command(words, environment []string) func(context.Context) (strin
 }
 
 func (n *node) Leave(ctx context.Context, wipe bool) error {
+	if n.trace != nil {
+		n.trace.Started(nil)
+	}
 	if !wipe {
 		return nil
 	}
@@ -209,6 +223,7 @@ func (c *local) Close(ctx context.Context) (err error) {
 			}
 			return nil
 		})
+		c.removeTraces()
 		if c.network != nil {
 			err = errors.Join(err, c.network.close())
 		}

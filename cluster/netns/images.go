@@ -1,0 +1,54 @@
+//go:build linux
+
+package netns
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"coup/cluster/faultnode"
+	"coup/cluster/nodes"
+	"coup/cluster/powerfs"
+	"coup/internal/disktrace"
+)
+
+var _ disktrace.Environment = (*local)(nil)
+
+// record gives a new node a trace, if the run records disks.
+func (c *local) record(id string, n *node) {
+	c.hosts.Store(id, n)
+	if c.recording != nil && n.Powered() {
+		n.trace = c.recording.NewTrace(id, filepath.Join(c.temp, id+".trace"))
+		n.Disk().Record(n.trace, true)
+	}
+}
+
+func (c *local) removeTraces() {
+	if c.recording != nil {
+		c.recording.Finish()
+		for _, t := range c.recording.Traces() {
+			t.Remove()
+		}
+	}
+}
+
+// EndRun implements disktrace.Environment.
+func (c *local) EndRun(ctx context.Context) (dir string, err error) {
+	dir = filepath.Join(c.temp, "images")
+	return dir, errors.Join(os.Mkdir(dir, 0o755), c.Every(func(n *nodes.Node[*node]) error {
+		if n.Host.Tree == nil || n.Host.Dead() {
+			return nil
+		}
+		if err := n.Host.Kill(ctx); !errors.Is(err, os.ErrProcessDone) {
+			return err
+		}
+		return nil
+	}))
+}
+
+// Replay implements disktrace.Environment.
+func (c *local) Replay(t *disktrace.Trace, dir string) (disktrace.Replay, error) {
+	return powerfs.NewReplay(t, dir, faultnode.Options{Posix: c.Options.PosixNames}.Rules())
+}

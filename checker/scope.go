@@ -114,6 +114,7 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 		s.Note("Values crossed a partition, so the client does not always use the node that coup chose. Responses from " +
 			"isolated nodes may not have been tested.")
 	}
+	s.CrashImages = known.CrashImages
 	s.Note(known.Notes...)
 	return s
 }

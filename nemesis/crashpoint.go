@@ -29,6 +29,8 @@ type CrashPoint struct {
 	Also *CrashPoint `json:"also,omitempty"`
 	// Hit is the node's report. It is nil if no armed point was reached, and the fault then acted at an arbitrary time.
 	Hit *crashpoint.Hit `json:"hit,omitempty"`
+	// Image is set if the hit was simulated with a crash image, after the workload had ended.
+	Image bool `json:"image,omitempty"`
 	// Missed is set if a particular point was wanted and not reached. It completes a sentence that starts with "it".
 	Missed string `json:"missed,omitempty"`
 	// Then is the next hit, during the recovery from this one. Only hits in a heal event have one.
@@ -103,13 +105,14 @@ type CrashFault struct {
 	Pattern string // empty for the search, and for stall-point
 	crashOptions
 	onlyRunning bool // the search omits the first start
+	onlyLive    bool // the search omits crash images
 
 	Coverage *crashpoint.Coverage // nil until the fault belongs to a run
 	Repeat   *CrashHits           // nil unless it is replayed
 	Seek     time.Duration        // see State.Seek
 }
 
-const searchRunning = "running"
+const searchRunning, searchLive = "running", "live"
 
 // crashPointSearch is the row of the search in the table of faults.
 var crashPointSearch = CrashFault{Action: "kill"}.fault()
@@ -149,6 +152,8 @@ func (c CrashFault) fault() Fault {
 			"directory, so that the next run continues the search."
 		if c.onlyRunning {
 			f.Value.Now = searchRunning
+		} else if c.onlyLive {
+			f.Value.Now = searchLive
 		}
 	}
 	return f
@@ -191,8 +196,8 @@ func wordList[T ~string](all []T) string {
 
 func (c CrashFault) optionsInWords() string {
 	if c.Pattern == "" {
-		return searchRunning + " (omit the first start), or one way to provoke file operations: " +
-			wordList(crashpoint.Triggers())
+		return searchRunning + " (omit the first start), " + searchLive + " (omit crash images), " +
+			"or one way to provoke file operations: " + wordList(crashpoint.Triggers())
 	}
 	if c.Action == "stall" {
 		return "a trigger: " + wordList(crashpoint.Triggers())
@@ -206,7 +211,7 @@ func (c CrashFault) optionsInWords() string {
 
 // with implements Value.With.
 func (c CrashFault) with(value string) (Fault, error) {
-	c.crashOptions, c.onlyRunning = crashOptions{}, false
+	c.crashOptions, c.onlyRunning, c.onlyLive = crashOptions{}, false, false
 	given := map[string]string{}
 	for word := range strings.SplitSeq(strings.ToLower(value), "+") {
 		var kind string
@@ -215,6 +220,8 @@ func (c CrashFault) with(value string) (Fault, error) {
 			kind, c.Trigger = "trigger", crashpoint.Trigger(word)
 		case c.Pattern == "" && word == searchRunning:
 			kind, c.onlyRunning = "trigger", true
+		case c.Pattern == "" && word == searchLive:
+			kind, c.onlyLive = "trigger", true
 		case c.Pattern != "" && word == "one":
 			kind = "nodes"
 		case c.Pattern != "" && c.Action != "stall" &&
@@ -256,6 +263,11 @@ func findAtCrashPoint(action, pattern string) (f Fault, found bool, err error) {
 
 // UsesCrashPoints reports whether the fault is the search or acts at a crash point.
 func (f Fault) UsesCrashPoints() bool { return f.crash != nil }
+
+// UsesCrashImages reports whether the fault is a search that may also check crash images.
+func (f Fault) UsesCrashImages() bool {
+	return f.crash != nil && f.crash.Pattern == "" && f.crash.Trigger == "" && !f.crash.onlyLive
+}
 
 // CrashPattern returns the pattern of a fault at a named crash point, or "" for any other fault.
 func (f Fault) CrashPattern() string {

@@ -33,6 +33,8 @@ type Scope struct {
 	PorcupineKeys int `json:"porcupine_keys"`
 	// SkippedChecks lists the checkers that had nothing to compare.
 	SkippedChecks []string `json:"skipped_checks,omitempty"`
+	// CrashImages counts the crash states that were rebuilt from recorded file operations. It is nil if there were none.
+	CrashImages *CrashImages `json:"crash_images,omitempty"`
 	// Notes are complete sentences about waived requirements and anything else that limits the verdict.
 	Notes []string `json:"notes,omitempty"`
 }
@@ -73,6 +75,7 @@ func (s *Scope) Merge(other *Scope) *Scope {
 		Keys:            s.Keys + other.Keys,
 		PorcupineKeys:   s.PorcupineKeys + other.PorcupineKeys,
 		SkippedChecks:   Intersection(s.SkippedChecks, other.SkippedChecks),
+		CrashImages:     mergeCrashImages(s.CrashImages, other.CrashImages),
 	}
 	for _, part := range []*Scope{s, other} {
 		AddValueSize(merged, part.MinValueSize)

@@ -84,8 +84,11 @@ func (r *Report) Write(dir string) error {
 }
 
 func (r *Report) write(run fs.FS, dir string) error {
-	logs, err := copyLogs(run, dir)
+	logs, err := r.copyLogs(run, dir)
 	if err != nil {
+		return err
+	}
+	if err := r.copyImages(run, dir); err != nil {
 		return err
 	}
 	restart, err := r.writeRestart(run, dir)

@@ -10,16 +10,22 @@ import (
 	"path/filepath"
 	"time"
 
+	"coup/internal/crashimage"
 	"coup/internal/report"
 )
 
 // copyLogs copies the logs of all nodes to logs/NODE in dir. It reports whether there were any.
-func copyLogs(run fs.FS, dir string) (found bool, err error) {
+func (r *Report) copyLogs(run fs.FS, dir string) (found bool, err error) {
+	for node, image := range r.images() {
+		if copyFile(run, image+crashimage.LogSuffix, filepath.Join(dir, "logs", node, "after-crash.log")) == nil {
+			found = true
+		}
+	}
 	logs, err := fs.Glob(run, "nodes/*/*.log")
 	for _, log := range logs {
 		err = errors.Join(err, copyFile(run, log, filepath.Join(dir, "logs", path.Base(path.Dir(log)), path.Base(log))))
 	}
-	return len(logs) > 0, err
+	return found || len(logs) > 0, err
 }
 
 func copyFile(files fs.FS, name, to string) error {
@@ -53,7 +59,10 @@ func (r *Report) excerpt(run fs.FS, node string) (lines []string) {
 		}
 		lines = append(lines[max(0, len(lines)-excerptLines+1):], line)
 	}
-	if at := r.failure.At; at > 0 && !isCrash(r.failure) {
+	name := path.Join("nodes", node, "node.log")
+	if image, ok := r.images()[node]; ok {
+		name = image + crashimage.LogSuffix
+	} else if at := r.failure.At; at > 0 && !isCrash(r.failure) {
 		// Many logs have a resolution of one second.
 		timed, _, _ := report.Logs(r.run.Dir, r.run.Info, at-time.Minute, at+time.Second)
 		for _, line := range timed {
@@ -65,7 +74,7 @@ func (r *Report) excerpt(run fs.FS, node string) (lines []string) {
 	if len(lines) > 0 {
 		return lines
 	}
-	log, err := run.Open(path.Join("nodes", node, "node.log"))
+	log, err := run.Open(name)
 	if err != nil {
 		return nil
 	}

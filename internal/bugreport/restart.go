@@ -29,15 +29,20 @@ type restart struct {
 	omitted []string // files that the command names, and that were not copied because they may be secret
 }
 
-// writeRestart adds the data directory and the script, if the failure is a crash and the node's data was kept.
-// Otherwise it returns nil. Any crash qualifies, because a run ends at one that has a stack trace, without finding out
-// whether the node could start again.
+// writeRestart adds the data directory and the script, if the failure is a crash or comes from a crash image, and the
+// node's data was kept. Otherwise it returns nil. Any crash qualifies, because a run ends at one that has a stack
+// trace, without finding out whether the node could start again.
 func (r *Report) writeRestart(run fs.FS, dir string) (*restart, error) {
 	f := r.failure
-	if len(f.Nodes) == 0 || !isCrash(f) {
+	var node string
+	switch {
+	case len(f.Nodes) > 0 && isCrash(f):
+		node = f.Nodes[0]
+	case len(r.images()) > 0:
+		node = path.Base(path.Dir(f.Data[0]))
+	default:
 		return nil, nil
 	}
-	node := f.Nodes[0]
 	// A failed start may itself change the files, so a copy from before it comes first.
 	candidates := append(slices.Clone(f.Data), path.Join("nodes", node, "data"))
 	i := slices.IndexFunc(candidates, func(data string) bool {

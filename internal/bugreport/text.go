@@ -73,12 +73,15 @@ func (r *Report) text(run fs.FS, logs bool, restart *restart) string {
 				p.printf("\nIt needs these files, which were omitted because they may hold keys or credentials:\n\n")
 				p.code(restart.omitted...)
 			}
-			if !strings.Contains(f.Title, "cannot restart") {
+			if isCrash(f) && !strings.Contains(f.Title, "cannot restart") {
 				p.printf("\nA crash that needs a request, or a message from another node, does not recur in this way.\n")
 			}
 		} else {
 			p.printf(" Start a node with it as its data directory.\n")
 		}
+	}
+	if len(r.images()) > 1 {
+		p.printf("\nThe directory `images` holds the files that each node had at that instant.\n")
 	}
 	if logs {
 		r.logs(p, run)
@@ -160,6 +163,8 @@ func expected(f checker.Failure) string {
 		return "No node exits by itself, and a node that was stopped starts again with its own data."
 	case f.Verdict == checker.Unavailable:
 		return "Once a majority of the nodes is running and connected, the cluster serves requests and all nodes catch up."
+	case f.Checker == checker.NameCrashPoints:
+		return "After a crash and a restart, the data holds every change that was acknowledged before the crash."
 	}
 	if rule, ok := rules.Find(f.Checker); ok {
 		return rule.Meaning
@@ -171,6 +176,9 @@ func (r *Report) logs(p *page, run fs.FS) {
 	f := r.failure
 	p.heading("Logs")
 	p.printf("The directory `logs` has the complete logs of all nodes.\n")
+	if len(r.images()) > 0 {
+		p.printf("Each node.log covers the whole recorded run, and after-crash.log the start on the files above.\n")
+	}
 	if len(f.Suspects) > 0 && len(f.Suspects[0].Log) > 0 {
 		p.printf("\nThese lines appear only after the suspected fault:\n\n")
 		p.code(f.Suspects[0].Log...)

@@ -134,6 +134,11 @@ func (r *Recording) Focus(f checker.Failure) error {
 		return err
 	}
 	r.Failure, r.Suspects = f, SuspectIDs(f)
+	if image, ok := r.Info.ImageFailureOf(f); ok {
+		if err := r.addSimulatedCrash(image.Events); err != nil {
+			return err
+		}
+	}
 	faults := slices.Clone(r.Options.Schedule)
 	addStates(faults, r.events, evidence.Ops, r.Info.Timeline.Load, r.Options.WarmUp)
 	r.Faults = r.possibleCauses(faults)

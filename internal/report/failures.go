@@ -42,7 +42,7 @@ func distinctFailures(dir string, info Info, ops []history.Op, reasons []checker
 			return at.Sub(clock), ok
 		}}
 	}
-	failures := failure.Group(reasons, run)
+	failures := info.groupFailures(reasons, run)
 	confirm(dir, failures)
 	for i, f := range failures {
 		for _, kept := range info.KeptData {
@@ -132,7 +132,7 @@ func RecordedFailures(dir string, reasons []checker.Reason) []checker.Failure {
 	if err != nil {
 		return nil
 	}
-	return failure.Group(reasons, failure.Run{Members: info.Check.Members, Events: events})
+	return info.groupFailures(reasons, failure.Run{Members: info.Check.Members, Events: events})
 }
 
 // KnownFailures returns the failures that the run in dir lists as known, or nil if it cannot be read.

@@ -58,6 +58,8 @@ type Info struct {
 	// Known lists the failures that were known when the run started.
 	Known    []checker.KnownFailure `json:"known_failures,omitempty"`
 	KeptData []KeptData             `json:"kept_data,omitempty"`
+	// ImageFailures describes the findings that come from crash images.
+	ImageFailures []ImageFailure `json:"image_failures,omitempty"`
 	// LogSizes holds, by fault ID and path, the length of each node's log once the fault had been injected. It is empty
 	// if the logs are only collected at the end.
 	LogSizes map[int]map[string]int64 `json:"log_sizes,omitempty"`

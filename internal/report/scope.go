@@ -63,6 +63,7 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 	if s.Keys > 0 {
 		add("checked", fmt.Sprintf("%s, %s with Porcupine", format.Of(s.Keys, "key"), format.Count(s.PorcupineKeys)))
 	}
+	lines = append(lines, imageLines(s.CrashImages, brief)...)
 	add("not checked", s.SkippedChecks...)
 	const briefNotes = 3
 	for i, note := range s.Notes {

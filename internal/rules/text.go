@@ -102,7 +102,8 @@ var all = []Rule{
 	{"run", Checker, "Events that affect the run itself, such as an interrupt.", "", ""},
 	{"processes", Checker, "No node crashes or exits unexpectedly, and each can restart with its own data.",
 		"The first error or stack trace in the report, and the node's full log under nodes/ in the run directory.", ""},
-	{"crash points", Checker, "A cluster forms even if a node crashes at a crash point during its first start.",
+	{"crash points", Checker, "A cluster forms even if a node crashes at a crash point during its first start, " +
+		"and recovers with its data from each crash image.",
 		"The suspect's crash point, and the node's data before the failing start, under nodes/ in the run directory.", ""},
 	{"runs", Checker, "Every run of a sweep, batch or search passes.", "The report of the run that failed.", ""},
 	{"invariants", Checker, "All Raft invariants hold after every step of every simulated node.",

@@ -82,7 +82,8 @@ func (r *running) reportCrashPoints(ctx context.Context) {
 	}
 	s := coverage.Summary()
 	text := describeCoverage(s, coverage.Path() != "")
-	if len(s.NeverHit) > 0 && slices.Contains(nemesis.Names(r.Faults), nemesis.CrashPointSearch) {
+	unchecked := nemesis.Without(s.NeverHit, s.Imaged...)
+	if len(unchecked) > 0 && slices.Contains(nemesis.Names(r.Faults), nemesis.CrashPointSearch) {
 		text += " More time is likely to cover more."
 	}
 	if err := os.WriteFile(filepath.Join(r.Run.Dir(), fileCrashPoints), listCrashPoints(s), 0o644); err != nil {
@@ -110,6 +111,10 @@ func describeCoverage(s crashpoint.Summary, saved bool) string {
 	if n := len(s.HitInOtherBuilds); n > 0 {
 		text += fmt.Sprintf(" Earlier builds hit %d of those.", n)
 	}
+	if len(s.Imaged)+len(s.PartlyImaged) > 0 {
+		text += fmt.Sprintf(" Of the %d classes of this build, crash images have checked %d, and partly checked %d.",
+			len(s.Seen), len(s.Imaged), len(s.PartlyImaged))
+	}
 	if n := len(s.Discarded); n > 0 {
 		text += fmt.Sprintf(" Not counted: %d in directories that a recovery deletes without reading them.", n)
 	}
@@ -118,12 +123,16 @@ func describeCoverage(s crashpoint.Summary, saved bool) string {
 
 // listCrashPoints returns one line for each class, grouped by coverage.
 func listCrashPoints(s crashpoint.Summary) (text []byte) {
+	hit := nemesis.Without(s.Seen, s.NeverHit...)
+	imaged, partly := nemesis.Without(s.Imaged, hit...), nemesis.Without(s.PartlyImaged, hit...)
 	for _, group := range []struct {
 		label   string
 		classes []string
 	}{
-		{"never hit", nemesis.Without(s.NeverHit, s.HitInOtherBuilds...)},
-		{"hit only in another build", s.HitInOtherBuilds},
+		{"never hit", nemesis.Without(s.NeverHit, slices.Concat(s.HitInOtherBuilds, imaged, partly)...)},
+		{"hit only in another build", nemesis.Without(s.HitInOtherBuilds, slices.Concat(imaged, partly)...)},
+		{"partly checked on an image", partly},
+		{"checked on an image", imaged},
 		{"hit", s.HitNow},
 		{"hit earlier", nemesis.Without(s.Seen, slices.Concat(s.NeverHit, s.HitNow)...)},
 		{"not read by a recovery", s.Discarded},

@@ -21,7 +21,8 @@ import (
 
 const (
 	// The search spends an eighth of the duration on first starts, in addition to the duration, but only in a run that
-	// is simulated or at least searchesFirstStartFrom long. It spends a quarter if the run has no other fault.
+	// is simulated or at least searchesFirstStartFrom long. It spends a quarter if the run has no other fault and no
+	// crash images.
 	firstStartShare        = 8
 	soleFirstStartShare    = 4
 	searchesFirstStartFrom = 2 * time.Minute
@@ -86,6 +87,7 @@ func (r *running) crashFirstStarts(ctx context.Context, world *realtime, l *loop
 		return true // the loop explains what is wrong
 	}
 	_ = nemesis.CollectCrashPoints(ctx, r.cluster, r.crash.coverage, crashpoint.FirstStart) // faults report a failure
+	defer r.images.repeatFirstStart(world.Now())()
 	for _, f := range r.crash.covered(r.crash.firstStart) {
 		_, only := f.FirstStart()
 		err := f.CanRepeatFirstStart(r.cluster)
@@ -125,7 +127,7 @@ func (s *firstStarts) next(f nemesis.Fault, hits int, spent time.Duration) (p ne
 	if _, only := f.FirstStart(); only {
 		return p, spent < s.Options.Duration
 	}
-	if len(s.Faults) == 1 {
+	if len(s.Faults) == 1 && !s.hasImages() {
 		return p, spent < s.Options.Duration/soleFirstStartShare
 	}
 	return p, spent < s.Options.Duration/firstStartShare

@@ -82,18 +82,21 @@ type loop struct {
 
 	timeline     checker.Timeline
 	lives        exits.Lives
-	firstStart   func() bool      // crashes the first start, and reports whether a cluster is left; may be nil
-	lastID       int              // of the faults in the first start
-	markLogs     func()           // notes the length of the nodes' logs before a fault; may be nil
-	deaths       []exits.Exit     // unexpected exits
-	dead         bool             // one of the exits ends the run
-	exitsSeen    int              // how many of the World's reported exits have been handled
-	selfExits    int              // leaders that exited after Options.MaxReign
-	clocks       bool             // a clock fault has been injected
-	problems     []string         // harness errors
-	unavailable  []string         // cases in which a healthy cluster made no progress
-	inconclusive []string         // failures during a machine stall, which prove nothing
-	rollbacks    []checker.Reason // crashes of the old release during a downgrade
+	firstStart   func() bool          // crashes the first start, and reports whether a cluster is left; may be nil
+	lastID       int                  // of the faults in the first start
+	duration     func() time.Duration // of the workload, if that can be less than in the options; it may grow
+	ranFor       time.Duration        // its last value
+	loaded       workload.Load        // the generator of the workload
+	markLogs     func()               // notes the length of the nodes' logs before a fault; may be nil
+	deaths       []exits.Exit         // unexpected exits
+	dead         bool                 // one of the exits ends the run
+	exitsSeen    int                  // how many of the World's reported exits have been handled
+	selfExits    int                  // leaders that exited after Options.MaxReign
+	clocks       bool                 // a clock fault has been injected
+	problems     []string             // harness errors
+	unavailable  []string             // cases in which a healthy cluster made no progress
+	inconclusive []string             // failures during a machine stall, which prove nothing
+	rollbacks    []checker.Reason     // crashes of the old release during a downgrade
 	interrupted  bool
 	successes    successes
 	live         liveCheck

@@ -119,12 +119,25 @@ func (l *loop) load() workload.Load {
 	if l.warm(warm) {
 		l.injector.begin(schedule.Baseline{Start: begun, Now: l.world.Now(), OneServer: l.successes.before.Alone(),
 			LastID: l.lastID})
-		l.drive(g, l.left)
+		l.driveFaults(g, begun)
 	}
 	l.injector.finish()
 	l.drain()
 	l.left = 0
 	return g
+}
+
+// driveFaults runs the workload for its duration, which is counted from begun.
+func (l *loop) driveFaults(g workload.Load, begun time.Duration) {
+	if l.loaded = g; l.duration == nil {
+		l.drive(g, l.left)
+		return
+	}
+	for l.duration() > l.ranFor {
+		l.ranFor = l.duration()
+		l.left = begun + l.ranFor
+		l.drive(g, l.left)
+	}
 }
 
 // serves reports whether at least a tenth of the warm-up's operations succeeded. Clients of some systems take seconds

@@ -63,6 +63,10 @@ func (r *running) Fault(e nemesis.Event) error {
 		}
 		r.disks.faulted, r.disks.mostOff = true, max(r.disks.mostOff, off)
 	}
+	if r.images.recording != nil {
+		r.images.events = append(r.images.events, e)
+		r.announceEndOfRecording()
+	}
 	return r.Run.Fault(e)
 }
 

@@ -64,6 +64,7 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 		s.Observer = Silent{}
 	}
 	s.IsolateKeys(time.Now())
+	images := s.planImages()
 	crash := s.splitFirstStart()
 	info, err := s.Info(time.Now())
 	if err != nil {
@@ -74,7 +75,7 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 		return Conclusion{}, err
 	}
 	run.ReportOnlyFailures = s.ReportOnlyFailures
-	r := &running{Setup: s, Run: run, info: info, dir: run.Dir(), crash: crash}
+	r := &running{Setup: s, Run: run, info: info, dir: run.Dir(), crash: crash, images: images}
 	defer r.close()
 	if r.Observer != (Silent{}) {
 		r.Observer = PublishProgress(r.Observer, run.Dir())
@@ -121,6 +122,8 @@ type running struct {
 	deaths      []exits.Exit // unexpected exits
 	earlier     Rereader     // nil unless the run is part of a Session
 	crash       crashPoints
+	images      crashImages
+	clock       time.Time // the zero of the run's times, with a monotonic reading
 
 	announcer *announcer // nil unless the observer is a FailureObserver
 	unwritten error      // see Conclusion
@@ -270,7 +273,7 @@ func (r *running) play(ctx, killCtx context.Context) {
 		return
 	}
 	defer nodes.Close()
-	r.loop(ctx, killCtx, nodes)
+	r.exploreImages(ctx, r.loop(ctx, killCtx, nodes))
 }
 
 // startNodes starts the cluster and connects to it. If the cluster is unusable, it records why and returns nil.
@@ -286,7 +289,7 @@ func (r *running) startNodes(ctx context.Context) systems.Connection {
 	start.Failpoints = r.System.Traits().Failpoints &&
 		slices.ContainsFunc(r.Faults, func(f nemesis.Fault) bool { return f.Failpoints })
 	start.Progress = func(text string) { r.Observer.Step(Step{Name: step, Detail: text, State: StepUnderWay}) }
-	c, err := r.Start(ctx, start)
+	c, err := r.Start(r.images.context(ctx), start)
 	r.cluster = c
 	if err != nil {
 		r.Observer.Step(Step{Name: step, Detail: "failed", State: StepFailed, Took: time.Since(begun)})
@@ -327,15 +330,15 @@ func (r *running) reconnect() bool {
 	return err == nil
 }
 
-// loop runs the loop in real time.
-func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
+// loop runs the loop in real time, and returns it.
+func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *loop {
 	world := newRealtime(killCtx, r.cluster, r.Options.OpTimeout, r.clients(nodes), nodes.Observe)
 	defer world.Close()
 	if r.Options.Environment == simulatedEnvironment { // virtual time cannot stall, and sampling it is expensive
 		world.stalls.Close()
 		world.stalls = nil
 	}
-	r.info.Clock = world.start.UTC()
+	r.clock, r.info.Clock = world.start, world.start.UTC()
 	if r.earlier != nil {
 		r.earlier.Begin(r.info.Clock)
 	}
@@ -345,7 +348,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System)},
 		r.crash.covered(r.Faults), r, r.Observer)
 	l.exitsSeen, l.exitRules, l.earlier, l.lives = r.exitsSeen, r.exitRules(), r.earlier, r.lives
-	l.announce = r.announce
+	l.announce, l.duration = r.announce, r.liveDuration
 	l.markLogs = func() { r.lives.MarkLogs(r.Run.Dir()) }
 	if r.crash.coverage != nil && r.earlier == nil { // the runs of a Session share one first start
 		l.firstStart = func() bool { return r.crashFirstStarts(ctx, world, l) }
@@ -359,6 +362,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) {
 	r.note(l)
 	r.noteSupervised()
 	r.info.Stalls, r.info.Jumps = world.stalls.seen()
+	return l
 }
 
 // fit reports whether all faults are possible on the cluster.

@@ -18,7 +18,7 @@ import (
 var suite = []string{
 	"checker/...", "cluster/...", "couptest", "docker/...", "history/...", "host/...", "nemesis", "workload",
 	"internal/crashdriver", "internal/faultdoc", "internal/faultlist", "internal/reconfig",
-	"internal/bugreport", "internal/replay",
+	"internal/bugreport", "internal/crashimage", "internal/replay",
 	"internal/archive", "internal/batch", "internal/bisect", "internal/cli", "internal/proof", "internal/report",
 	"internal/runner", "internal/series", "internal/shard", "internal/terminal", "internal/web",
 	"systems", "systems/catalogue", "systems/conformance", "systems/etcd", "systems/file/...", "systems/hashicorp",

@@ -1,0 +1,244 @@
+package crashimage
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sort"
+	"sync"
+	"time"
+
+	"coup/checker"
+	"coup/history"
+	"coup/workload"
+)
+
+// A data check reads the keys that were changed last, and some others at random.
+const recentKeys, olderKeys = 24, 8
+
+// A dataIndex prepares the checks of the data at any instant of a history.
+type dataIndex struct {
+	ops     []history.Op // by invocation
+	load    workload.Load
+	options checker.Options
+	seed    uint64
+	returns []time.Duration // of the operations that completed, in order
+	loadMu  sync.Mutex      // a Load is not safe for concurrent use
+	process int             // the first that is unused
+
+	// These are nil unless the keys are independent, so that a sample of them can be checked.
+	keys  [][]string // of each operation
+	byKey map[string][]int
+}
+
+func newDataIndex(ops []history.Op, load workload.Load, options checker.Options, seed uint64) *dataIndex {
+	options.Model = cmp.Or(options.Model, checker.Register)
+	observer := checker.PropertiesOf(options.Model).Observer
+	if observer != "" { // watchers do not outlive the run, but the registers do
+		options.Model = checker.Register
+	}
+	options.Workers, options.SkipCrossCheck, options.AllowNoFaults, options.KeyTimeout = 1, true, true, 10*time.Second
+	d := &dataIndex{load: load, options: options, seed: seed}
+	for _, op := range ops {
+		if d.process = max(d.process, op.Process+1); op.F == observer || op.AskedLease { // a fault may excuse such a read
+			continue
+		}
+		if d.ops = append(d.ops, op); op.Return != history.Never {
+			d.returns = append(d.returns, op.Return)
+		}
+	}
+	slices.Sort(d.returns)
+	if slices.Contains([]string{checker.Register, "set", "log", "counter", checker.Transactions}, options.Model) {
+		d.indexKeys()
+	}
+	return d
+}
+
+func (d *dataIndex) indexKeys() {
+	keys, byKey := make([][]string, len(d.ops)), map[string][]int{}
+	for i, op := range d.ops {
+		if op.F != history.Txn {
+			keys[i] = []string{op.Key}
+		}
+		for _, step := range steps(op.F, op.In) {
+			key, ok := keyOf(step)
+			if !ok {
+				return
+			}
+			if key != "" && !slices.Contains(keys[i], key) {
+				keys[i] = append(keys[i], key)
+			}
+		}
+		for _, key := range keys[i] {
+			byKey[key] = append(byKey[key], i)
+		}
+	}
+	d.keys, d.byKey = keys, byKey
+}
+
+// steps returns the micro-operations of a transaction.
+func steps(f history.F, value history.Value) []history.Value {
+	if list, ok := value.(history.List); ok && f == history.Txn {
+		return list.Elements()
+	}
+	return nil
+}
+
+// keyOf returns the key of a micro-operation, or "" for a scan. ok is false if it has another form.
+func keyOf(step history.Value) (key string, ok bool) {
+	list, _ := step.(history.List)
+	parts := list.Elements()
+	if len(parts) != 3 {
+		return "", false
+	}
+	text, ok := parts[1].(history.Text)
+	if parts[0] == history.Value(history.Text("scan")) {
+		return "", ok
+	}
+	return string(text), ok
+}
+
+// completedBy returns the number of operations that had completed at an instant.
+func (d *dataIndex) completedBy(at time.Duration) int {
+	return sort.Search(len(d.returns), func(i int) bool { return d.returns[i] > at })
+}
+
+// A dataCheck compares the data after a crash with the history before it.
+type dataCheck struct {
+	index *dataIndex
+	at    time.Duration
+	keys  []string // nil for all
+}
+
+// at returns the check for a crash at an instant, or nil if there is nothing to check: no operation has succeeded yet,
+// or the objects expire by themselves.
+func (d *dataIndex) at(at time.Duration) *dataCheck {
+	c, older := &dataCheck{index: d, at: at}, []string(nil)
+	succeeded := func(i int) bool { return d.ops[i].Outcome == history.OK && d.ops[i].Return <= at }
+	if checker.PropertiesOf(d.options.Model).Leases {
+		return nil
+	}
+	for i, seen := c.invoked()-1, map[string]bool{}; i >= 0; i-- {
+		if !succeeded(i) {
+			continue
+		} else if d.keys == nil {
+			return c
+		}
+		for _, key := range d.keys[i] {
+			switch {
+			case seen[key]:
+			case len(c.keys) < recentKeys:
+				c.keys = append(c.keys, key)
+			default:
+				older = append(older, key)
+			}
+			seen[key] = true
+		}
+	}
+	if len(c.keys) == 0 {
+		return nil
+	}
+	chance := rand.New(rand.NewPCG(d.seed, uint64(d.completedBy(at))))
+	chance.Shuffle(len(older), func(i, j int) { older[i], older[j] = older[j], older[i] })
+	c.keys = append(c.keys, older[:min(len(older), olderKeys)]...)
+	return c
+}
+
+// invoked returns the number of operations that had been invoked at the crash.
+func (c *dataCheck) invoked() int {
+	return sort.Search(len(c.index.ops), func(i int) bool { return c.index.ops[i].Invoke > c.at })
+}
+
+// reads returns the generator of the reads.
+func (c *dataCheck) reads(nodes []string) workload.Final {
+	o := workload.FinalReadOptions{Seed: c.index.seed, Nodes: nodes, Alone: true, Concurrency: 1, Pause: time.Millisecond}
+	if c.keys == nil {
+		c.index.loadMu.Lock()
+		defer c.index.loadMu.Unlock()
+		return c.index.load.Final(o)
+	}
+	if o.Keys, o.FirstProcess = c.keys, c.index.process; c.index.options.Model == checker.Transactions {
+		o.F = history.Txn
+	}
+	return workload.NewFinalReads(o)
+}
+
+// before returns the history of the checked keys as it would be if the run had ended at the crash. An operation that
+// was in flight then may or may not have taken effect, whatever became of it in the run.
+func (c *dataCheck) before() (ops []history.Op) {
+	d, invoked := c.index, c.invoked()
+	var chosen []int
+	for _, key := range c.keys {
+		all := d.byKey[key]
+		chosen = append(chosen, all[:sort.SearchInts(all, invoked)]...)
+	}
+	for i := 0; c.keys == nil && i < invoked; i++ {
+		chosen = append(chosen, i)
+	}
+	slices.Sort(chosen)
+	for _, i := range slices.Compact(chosen) {
+		op := d.ops[i]
+		if op.Return > c.at {
+			if !op.F.Changes() {
+				continue
+			}
+			op = history.Op{Index: op.Index, Process: op.Process, F: op.F, Key: op.Key, In: op.In, Invoke: op.Invoke,
+				Return: history.Never, Outcome: history.Info, Node: op.Asked, Asked: op.Asked, Class: op.Class}
+		}
+		if c.keys != nil && op.F == history.Txn {
+			op.In, op.Out = c.project(op.In), c.project(op.Out)
+		}
+		ops = append(ops, op)
+	}
+	return ops
+}
+
+// project removes the micro-operations on other keys from a transaction. That only removes dependencies, so it cannot
+// create an anomaly.
+func (c *dataCheck) project(value history.Value) history.Value {
+	if value == nil {
+		return nil
+	}
+	return history.ListOf(slices.DeleteFunc(steps(history.Txn, value), func(step history.Value) bool {
+		key, _ := keyOf(step)
+		return !slices.Contains(c.keys, key)
+	})...)
+}
+
+// check checks the reads after the crash, whose events have the run's clock. It returns the violations with the history
+// that shows them, and whether it could decide.
+func (c *dataCheck) check(ctx context.Context, events []history.Event) (violations []checker.Reason, ops []history.Op,
+	decided bool) {
+	reads, err := history.Ops(events)
+	before := c.before()
+	if err != nil || len(reads) == 0 || len(before) == 0 {
+		return nil, nil, false
+	}
+	last := c.index.ops[len(c.index.ops)-1]
+	ops = slices.Clip(before)
+	for _, op := range reads {
+		// No more completions can follow the last invocation than there are processes.
+		offset := last.Index + int64(c.index.process) + 1
+		op.Index, op.Completion = op.Index+offset, op.Completion+offset
+		ops = append(ops, op)
+	}
+	timeline := checker.Timeline{Load: before[0].Invoke, Quiet: reads[0].Invoke, Final: reads[0].Invoke,
+		End: events[len(events)-1].Time}
+	if violations, decided = c.judge(ctx, ops, timeline); len(violations) > 0 {
+		if earlier, _ := c.judge(ctx, before, checker.Timeline{Load: timeline.Load, End: c.at}); len(earlier) > 0 {
+			return nil, nil, false // the crash is not to blame, and the run's own check reports it
+		}
+	}
+	return violations, ops, decided
+}
+
+func (c *dataCheck) judge(ctx context.Context, ops []history.Op, t checker.Timeline) (violations []checker.Reason,
+	decided bool) {
+	report := checker.Judge(ctx, checker.Evidence{Ops: ops, Timeline: t}, c.index.options)
+	violations = slices.DeleteFunc(report.Reasons, func(r checker.Reason) bool { return r.Verdict != checker.Violation })
+	return violations, !slices.ContainsFunc(report.Checkers, func(r checker.Result) bool {
+		return (r.Name == checker.NameLinearizability || r.Name == checker.NameObjects) &&
+			r.Verdict != checker.Pass && r.Verdict != checker.Violation
+	})
+}

@@ -1,0 +1,87 @@
+package crashimage
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/history"
+	"coup/nemesis"
+	"coup/workload"
+)
+
+// checkAfter checks one read after a crash at an instant. The history has a change of x to 1 from 1 s to 2 s, one to 2
+// from 3 s to 5 s with the given outcome, and one to 3 from 6 s to 7 s.
+func checkAfter(t *testing.T, model string, second history.Type, at time.Duration, read history.Value) bool {
+	var events []history.Event
+	add := func(op workload.Op, from, to time.Duration, outcome history.Type, result history.Value) {
+		invoked, done := op.Invocation(from*time.Second), op.Invocation(to*time.Second)
+		invoked.Index, done.Index, done.Type, done.Value = int64(len(events)), int64(len(events)+1), outcome, result
+		events = append(events, invoked, done)
+	}
+	change := func(n int) workload.Op {
+		if model == checker.Transactions {
+			return workload.Op{F: history.Txn, Value: history.ListOf(
+				history.ListOf(history.Text("append"), history.Text("x"), history.Int(n)))}
+		}
+		return workload.Op{F: history.Write, Key: "x", Value: history.Int(n)}
+	}
+	add(change(1), 1, 2, history.OK, change(1).Value)
+	add(change(2), 3, 5, second, change(2).Value)
+	add(change(3), 6, 7, history.OK, change(3).Value)
+	ops, err := history.Ops(events)
+	require.NoError(t, err)
+	c := newDataIndex(ops, nil, checker.Options{Model: model, Isolation: "serializable"}, 1).at(at)
+	op := c.reads([]string{"n1"}).Next(0).Op
+	if events = nil; op.F == history.Txn {
+		read = history.ListOf(history.ListOf(history.Text("r"), history.Text("x"), read))
+	}
+	add(op, 100, 101, history.OK, read)
+	violations, _, decided := c.check(t.Context(), events)
+	require.True(t, decided)
+	return len(violations) == 0
+}
+
+func TestOnlyWhatWasAcknowledgedBeforeTheCrashMustSurvive(t *testing.T) {
+	const s = time.Second
+	for i, c := range []struct {
+		second history.Type
+		at     time.Duration
+		last   int // the last change that the read shows
+		valid  bool
+	}{
+		{history.OK, 4 * s, 1, true},
+		{history.OK, 4 * s, 2, true},
+		{history.Fail, 4 * s, 2, true}, // it had not failed yet
+		{history.Fail, 5 * s, 2, false},
+		{history.OK, 5 * s, 1, false},
+		{history.OK, 5 * s, 2, true},
+		{history.OK, 5 * s, 3, false}, // it had not been invoked yet
+	} {
+		var elements []history.Value
+		for n := 1; n <= c.last; n++ {
+			elements = append(elements, history.Int(n))
+		}
+		require.Equal(t, c.valid, checkAfter(t, checker.Register, c.second, c.at, history.Int(c.last)), i)
+		require.Equal(t, c.valid, checkAfter(t, checker.Transactions, c.second, c.at, history.ListOf(elements...)), i)
+	}
+}
+
+func TestFaultsThatExcuseAFailureHaveNoImages(t *testing.T) {
+	var events []nemesis.Event
+	for i, name := range []string{"kill-node", "fail-fsync", "pause-leader", "kill-node", "jump-clock", "torn-write"} {
+		_, known := nemesis.Find(name)
+		require.True(t, known, name)
+		e := nemesis.Event{ID: i, Fault: name, Phase: nemesis.Install, Start: time.Duration(10 * i)}
+		if e.Result, e.Targets = nemesis.ResultInstalled, []string{"n1"}; name == "kill-node" {
+			e.Processes = map[string]cluster.ProcessState{"n1": {Lost: new(cluster.LostData)}}
+		}
+		healed := nemesis.Event{ID: i, Fault: name, Phase: nemesis.Heal, End: e.Start + 5}
+		healed.Result = nemesis.ResultHealed
+		events = append(events, e, healed)
+	}
+	require.Equal(t, []checker.Span{{From: 10, To: 35}, {From: 40, To: 45}}, Excluded(events))
+}

@@ -1,0 +1,123 @@
+package crashimage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"coup/cluster"
+	"coup/history"
+	"coup/systems"
+	"coup/workload"
+)
+
+// storeCommand is the first argument with which the test binary is a node.
+const storeCommand = "store"
+
+// newStore returns a store of registers that keeps a log on n1. outside is a directory that is not the node's.
+func newStore(behavior, outside string) *systems.Server {
+	return &systems.Server{SystemName: "store",
+		Arguments: func(l cluster.Launch) []string {
+			return []string{storeCommand, behavior, l.Data, outside, l.Address, l.Peers[0].Address}
+		},
+		Ask: func(ctx context.Context, url string, op workload.Op) (history.Value, error) {
+			if op.F == history.Write {
+				url += fmt.Sprint("/", op.Key, "?", op.Value)
+			} else {
+				url += "/" + op.Key
+			}
+			request, _ := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+			request.Close = true
+			response, err := http.DefaultClient.Do(request)
+			if err != nil {
+				return nil, err
+			}
+			defer response.Body.Close()
+			text, err := io.ReadAll(response.Body)
+			if n, invalid := strconv.Atoi(string(text)); invalid == nil {
+				return history.Int(n), err
+			}
+			return nil, err
+		}}
+}
+
+func must(errs ...error) {
+	if err := errors.Join(errs...); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// serveStore runs a node. Any other than the first redirects to that one, and exits if it is not there.
+func serveStore(behavior, dir, outside, address, first string) {
+	port := fmt.Sprint(":", cluster.ClientPort)
+	if address != first {
+		for try := 0; ; try++ {
+			if _, err := net.DialTimeout("tcp", first+port, 20*time.Millisecond); err == nil {
+				must(os.WriteFile(dir+"/joined", nil, 0o644))
+				must(http.ListenAndServe(port, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					http.Redirect(w, r, "http://"+first+port+r.URL.RequestURI(), http.StatusTemporaryRedirect)
+				})))
+			} else if try == 2 && behavior == "impatient" {
+				log.Fatal("error: the first node is not there")
+			}
+		}
+	}
+	if must(os.Chdir(dir)); behavior == "outside" {
+		must(os.Chdir(outside))
+	}
+	if _, err := os.Stat("log.tmp"); err == nil && behavior == "refuses" {
+		log.Fatal("error: log.tmp is in the way")
+	}
+	values := map[string]string{}
+	text, missing := os.ReadFile("log")
+	for line := range strings.Lines(string(text)) {
+		if key, value, ok := strings.Cut(line, "="); ok && strings.HasSuffix(value, "\n") && !strings.Contains(line, "\x00") {
+			values[key] = strings.TrimSpace(value)
+		}
+	}
+	rewrite := func(name string) *os.File {
+		file, err := os.Create(name)
+		for key, value := range values {
+			must(err)
+			_, err = fmt.Fprintf(file, "%s=%s\n", key, value)
+		}
+		root, failed := os.Open(".")
+		must(err, failed, file.Sync(), os.Rename(name, "log"), root.Sync(), root.Close())
+		return file
+	}
+	name := "log.tmp"
+	if behavior == "in-place" && missing == nil {
+		name = "log"
+	}
+	var mu sync.Mutex
+	file, writes := rewrite(name), 0
+	must(http.ListenAndServe(port, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		key, value := r.URL.Path[1:], r.URL.RawQuery
+		if value == "" {
+			fmt.Fprint(w, values[key])
+			return
+		}
+		_, err := fmt.Fprintf(file, "%s=%s\n", key, value)
+		if must(err); behavior != "unsynced" {
+			must(file.Sync())
+		}
+		if behavior == "outside" {
+			must(os.WriteFile(dir+"/last-write", []byte(value), 0o644))
+		}
+		if values[key], writes = value, writes+1; writes%8 == 0 {
+			must(file.Close())
+			file = rewrite("log.tmp")
+		}
+	})))
+}

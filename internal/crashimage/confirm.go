@@ -25,6 +25,9 @@ type controls struct {
 	took          time.Duration // the slowest that has passed
 }
 
+// isolatedPatience is how long a control waits for an idle server that clients may be unable to use through a proxy.
+const isolatedPatience = 10 * time.Second
+
 // patience returns how long a trial waits for idle nodes before it is a suspect. Its confirmation waits longer.
 func (e *explorer) patience() time.Duration {
 	patience := 2*time.Second + 2*e.controls.took
@@ -58,7 +61,9 @@ func (e *explorer) control(ctx context.Context, w *worker, node string, latest t
 		} else if t == nil {
 			continue
 		}
-		t.patience = e.Formation
+		if t.patience = e.Formation; w != e.shared {
+			t.patience = isolatedPatience
+		}
 		e.progress("starting on a harmless image")
 		w.run(ctx, t)
 		if e.release(t); t.passed() && t.complete {
@@ -100,10 +105,8 @@ func (e *explorer) controlEarly(ctx context.Context) (passed bool, err error) {
 // redirects clients to its own address, the lane gets the network of the run.
 func (e *explorer) controlIsolation(ctx context.Context, l *lane) error {
 	i := slices.IndexFunc(e.traces, func(t *disktrace.Trace) bool { return !slices.Contains(e.Traits.Services, t.Node) })
-	limited, cancel := context.WithTimeout(ctx, max(e.Budget/4, 5*time.Second))
-	defer cancel()
-	t, err := e.control(limited, l.workers[0], e.traces[i].Node, e.end)
-	if err != nil || t.passed() {
+	t, err := e.control(ctx, l.workers[0], e.traces[i].Node, e.end)
+	if err != nil || t.problem == nil {
 		return err
 	}
 	l.workers = []*worker{e.shared}

@@ -64,6 +64,9 @@ func (c cell) lasts() time.Duration {
 	if c.lie == "fades" {
 		return 3 * fading // on a busy machine, keys take longer to become idle
 	}
+	if c.lie == "wraps-ids" {
+		return idPeriod + 15*time.Second
+	}
 	return 20 * time.Second
 }
 

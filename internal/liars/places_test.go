@@ -104,7 +104,7 @@ var because = map[string]string{
 	"pretends-to-remove":      "had no effect",
 	"limits-values":           "max_value_size",
 	"guards-its-clock":        "max_clock_offset",
-	resurrects:                "deleted the key",
+	resurrects:                "delete had been acknowledged",
 	"wraps-ids":               "had received the same ID",
 	"ignores-stop":            "SIGTERM",
 }

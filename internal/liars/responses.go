@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math"
+	"time"
 
 	"coup/checker"
 	"coup/history"
@@ -37,9 +38,12 @@ var deleting = []guarantee{
 
 // soaked lists the bugs that show only across the windows of a soak.
 var soaked = []guarantee{
-	{"wraps-ids", "repeats its IDs after 2,500, which is more than one window has", checker.Violation, cuts, "unique-ids",
+	{"wraps-ids", "repeats its IDs after 45 s, which is longer than a window", checker.Violation, cuts, "unique-ids",
 		"they have no IDs"},
 }
+
+// idPeriod is the time after which wraps-ids repeats its IDs, however many requests it gets.
+const idPeriod = 45 * time.Second
 
 // QueueGuarantee implements systems.Queueing.
 func (s system) QueueGuarantee() (g checker.QueueGuarantee) {
@@ -59,7 +63,9 @@ func (s *store) misreport(e entry, done *history.Event) {
 		l.value = history.Text(fmt.Sprint(s.asked - s.replayed))
 		s.leases[done.Key], done.Value = l, l.value
 	case s.lie == "wraps-ids" && number:
-		done.Value = n % 2500
+		second := fmt.Sprint(done.Key, " at ", e.At.Truncate(time.Second))
+		s.numbers[second]++
+		done.Value = history.Int(e.At%idPeriod/time.Second)*1_000_000 + s.numbers[second]
 	case s.lie == resurrects:
 		done.Revision = 0
 		if all := s.changes[done.Key]; done.F == history.Read && done.Value == nil && e.Node == "n3" && len(all) > 1 {

@@ -132,6 +132,7 @@ type membershipFault struct {
 	before  []string  // the original nodes, all of which were members
 	added   []string  // the nodes that this fault started
 	members []string  // the latest membership confirmed by a majority
+	lister  string    // the node that reported it
 	pending time.Time // until then, a command that got no response may still take effect
 	absent  bool      // with Again: the nodes are currently removed
 
@@ -276,7 +277,7 @@ func (r *membershipFault) withMembers(ctx context.Context,
 			failure = cluster.NameRequest("list members", node, err)
 			continue
 		}
-		r.members = slices.Sorted(slices.Values(now))
+		r.members, r.lister = slices.Sorted(slices.Values(now)), node
 		return do(ctx, orders, node)
 	}
 	return failure

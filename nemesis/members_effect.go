@@ -37,13 +37,13 @@ func (r *membershipFault) proveEffect(ctx context.Context) (test QuorumTest, err
 		}
 		undo, err := further(ctx)
 		if errors.Is(err, ErrNotObservable) {
-			break // ProveQuorum does what it can with the present voters
+			break // TestQuorum does what it can with the present voters
 		} else if err != nil {
 			return test, fmt.Errorf("make a further change to test the first: %w", err)
 		}
 		undos = append(undos, undo)
 	}
-	test, err = s.ProveQuorum(ctx, r.before, r.members, &r.partition)
+	test, err = s.TestQuorum(ctx, r.before, r.members, &r.partition)
 	for _, undo := range undos {
 		if err := undo(ctx); err != nil {
 			return test, fmt.Errorf("undo the change that tested the first: %w", err)
@@ -69,7 +69,10 @@ func (r *membershipFault) addSpare(ctx context.Context) (undo func(context.Conte
 // removeFollower removes one of the original members. Heal adds it again if undo does not.
 func (r *membershipFault) removeFollower(ctx context.Context) (undo func(context.Context) error, err error) {
 	leader, _ := CurrentLeader(ctx, r.scene.View)
-	i := slices.IndexFunc(r.before, func(id string) bool { return id != leader && slices.Contains(r.members, id) })
+	// The membership may have a leader of its own, which may be unable to remove itself.
+	i := slices.IndexFunc(r.before, func(id string) bool {
+		return id != leader && id != r.lister && slices.Contains(r.members, id)
+	})
 	if i < 0 {
 		return nil, ErrNotObservable
 	}

@@ -43,7 +43,7 @@ type QuorumProof struct {
 // ErrNotObservable means that the effect of a membership change could not be tested. It says nothing about the system.
 var ErrNotObservable = errors.New("its effect on the quorum could not be observed")
 
-// A QuorumTest is the result of ProveQuorum.
+// A QuorumTest is the result of TestQuorum.
 type QuorumTest struct {
 	Proof     *QuorumProof // nil if the test failed
 	Isolation Period       // zero if no node was isolated
@@ -55,7 +55,7 @@ type Period struct {
 	To   time.Duration `json:"to_ns"`
 }
 
-// WithQuorum returns o with the results of ProveQuorum. A change whose effect is not observable stays installed, but
+// WithQuorum returns o with the results of TestQuorum. A change whose effect is not observable stays installed, but
 // does not count as tested.
 func (o Outcome) WithQuorum(test QuorumTest, err error) Outcome {
 	if o.Quorum, o.Isolation = test.Proof, test.Isolation; errors.Is(err, ErrNotObservable) {
@@ -129,7 +129,14 @@ func (s *Scene) exclude(ctx context.Context) (release func(), err error) {
 // ProveQuorum verifies by its effect that the voters have changed: the cluster must serve with only a majority of the
 // new voters connected. That fails if an added node has no vote, or if a removed one still has its vote. The partition
 // is active in held until it has been healed, which the caller must repeat if held is not empty afterward.
-func (s *Scene) ProveQuorum(ctx context.Context, before, voters []string, held *Successive) (QuorumTest, error) {
+func (s *Scene) ProveQuorum(ctx context.Context, before, voters []string, held *Successive) (*QuorumProof, error) {
+	test, err := s.TestQuorum(ctx, before, voters, held)
+	return test.Proof, err
+}
+
+// TestQuorum is like ProveQuorum, but also returns when nodes were isolated, which the fault should record with
+// Outcome.WithQuorum.
+func (s *Scene) TestQuorum(ctx context.Context, before, voters []string, held *Successive) (QuorumTest, error) {
 	var test QuorumTest
 	if err := s.CanProveQuorum(before, voters); err != nil {
 		return test, err

@@ -33,7 +33,7 @@ func (r *injection) proveEffect(ctx context.Context) (test nemesis.QuorumTest, e
 	if err := r.moveTo(ctx, voters); err != nil {
 		return test, err
 	}
-	test, err = r.scene.ProveQuorum(ctx, r.original, voters, &r.failure)
+	test, err = r.scene.TestQuorum(ctx, r.original, voters, &r.failure)
 	if len(borrowed) > 0 {
 		if unrestored := r.moveTo(ctx, r.original); unrestored != nil {
 			return test, unrestored

@@ -54,7 +54,11 @@ func (a *app) writeBugReport(cmd *cobra.Command, f bugReportFlags, results, name
 	}
 	var own []nemesis.Fault
 	var system systems.System
-	if recording.Info.Program != nil || recording.Info.Environment == dockerName { // simulated nodes have no command
+	if recording.Options.Pods != nil {
+		a.usePods(recording.Options.Pods)
+	}
+	// Simulated nodes have no command.
+	if recording.Info.Program != nil || recording.Info.Environment == dockerName || a.namesPods() {
 		if _, system, err = a.recordedSystem(recording, f.system); err != nil {
 			cli.Warnf("the report lacks the nodes' command: %v", err)
 			system = nil

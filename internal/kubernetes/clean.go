@@ -53,7 +53,7 @@ type cleaner struct {
 func (c cleaner) clean(ctx context.Context, p kubeapi.Pod) (removed []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, attachTime)
 	defer cancel()
-	held := p.Terminating() && p.DeletionGracePeriodSeconds == holdSeconds
+	held := hasHoldPeriod(p)
 	for _, name := range runningServers(p) {
 		active, err := c.endServer(ctx, p, name)
 		if active || err != nil && !held { // the status of a held pod is stale

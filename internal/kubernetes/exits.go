@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 // deathLines is how many lines of a container's log a Death has.
 const deathLines = 500
 
+const exitBySIGTERM = 128 + 15
+
 // reportExits reports the containers that have exited without being told to.
 func (n *node) reportExits(ctx context.Context) {
 	s, a := n.state(), n.cluster
@@ -23,24 +26,38 @@ func (n *node) reportExits(ctx context.Context) {
 	for _, c := range s.pod.Containers() {
 		status := s.pod.StatusOf(c.Name)
 		for _, exit := range []*kubeapi.Termination{status.LastState.Terminated, status.State.Terminated} {
-			if exit == nil || n.exited[exit.ContainerID] {
+			if exit == nil || n.exited[exit.ContainerID] || slices.Contains(s.signaled, idOf(exit)) {
 				continue
 			}
+			death, probed := deathOf(*exit), c.LivenessProbe != nil || c.StartupProbe != nil
 			n.exited[exit.ContainerID] = true
 			a.events.record(n.id, "the container %s exited with status %d (%s)", c.Name, exit.ExitCode, exit.Reason)
 			switch {
-			case a.events.takeProbeKill(s.pod, c.Name): // the expected response to a pause or a partition
+			case probed && a.awaitProbeKill(ctx, s.pod, c.Name): // the expected response to a pause or a partition
 				a.note("The kubelet restarted the container %s of %s, because it failed a probe.", c.Name, n.id)
 			case c.Name != n.mainContainer(s.pod):
 				a.note("The container %s of %s exited with status %d.", c.Name, n.id, exit.ExitCode)
 			default:
-				death := deathOf(*exit)
+				if probed && exit.ExitCode == exitBySIGTERM { // the kubelet drops events if a pod has many
+					death.Killed = "SIGTERM, probably from the kubelet after a failed probe"
+				}
 				death.Node, death.Life = n.id, s.lives
 				death.Log = a.lastLines(ctx, s.pod, c.Name, exit == status.LastState.Terminated)
 				a.Died(death)
 			}
 		}
 	}
+}
+
+func idOf(exit *kubeapi.Termination) string {
+	return kubeapi.ContainerStatus{ContainerID: exit.ContainerID}.ID()
+}
+
+// awaitProbeKill reports whether the kubelet has killed a container for failing a probe. Its event may arrive late.
+func (a *attached) awaitProbeKill(ctx context.Context, p kubeapi.Pod, container string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	return await(ctx, func() (bool, error) { return a.events.takeProbeKill(p, container), nil }) == nil
 }
 
 // deathOf describes an exit that has just been noticed. It does not compare the kubelet's clock with this machine's.

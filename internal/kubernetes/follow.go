@@ -33,7 +33,7 @@ const (
 type follower struct {
 	exited     map[string]bool // the IDs of the containers whose exit has been handled
 	goneAt     time.Time       // when the pod was seen to be gone
-	releasedAt time.Time       // when coup released the pod; zero once it has cut its grace period short
+	releasedAt time.Time       // since when a pod that is no longer held has had the long grace period
 	waiting    time.Time       // since when the pod has been running without being ready
 }
 
@@ -96,7 +96,7 @@ func (n *node) watchLink(ctx context.Context) {
 	case s.gone || s.pod.StatusOf(l.server).State.Terminated != nil:
 		if !s.leaving() {
 			n.cluster.fail(helperFailure(s.pod, l.server))
-		} else if s.deleted != s.pod.UID {
+		} else if s.deleted != s.pod.UID && !hasHoldPeriod(s.pod) {
 			n.cluster.note("Something other than coup, such as an operator, deleted the pod of %s.", n.id)
 		}
 		n.beginLapse(beat, true, s.held || s.killed == "", "its pod was replaced")
@@ -104,7 +104,6 @@ func (n *node) watchLink(ctx context.Context) {
 	case s.killed == s.pod.UID && !s.held:
 		n.beginLapse(time.Now(), true, false, "its pod was replaced")
 		_ = l.quit(ctx) // otherwise, the lease expires
-		n.releasedAt = time.Now()
 		n.detach(ctx)
 	case s.held && s.pod.Running() &&
 		slices.ContainsFunc(containerIDs(s.pod), func(id string) bool { return !l.guarded[id] }):
@@ -132,7 +131,10 @@ func (n *node) watchReachability(s nodeState) {
 		down, silence = s.link.down()
 	}
 	waited := time.Since(cmp.Or(n.waiting, time.Now()))
-	n.update(func(s *nodeState) { s.unreachable = down || !s.joined && s.killed == "" && waited > slowAttach })
+	n.update(func(s *nodeState) {
+		// A node whose pod coup has deleted counts as faulty until it is ready, so its absence needs no excuse.
+		s.unreachable = down || !s.joined && s.deleted == "" && waited > slowAttach
+	})
 	switch {
 	case down && silence > maxOutage:
 		n.cluster.fail(fmt.Errorf("there has been no connection for %v: %w", maxOutage, s.link.problem(s.pod)))
@@ -180,6 +182,9 @@ func (n *node) attach(ctx context.Context, s nodeState) error {
 			}
 			if s.ready = true; s.killed != "" {
 				s.killed, s.lives = "", s.lives+1
+			}
+			if s.deleted != s.pod.UID {
+				s.deleted = ""
 			}
 			if s.lapse != nil {
 				s.lapse.Until, s.lapse = time.Now(), nil
@@ -241,11 +246,14 @@ func (n *node) beginLapse(from time.Time, network, process bool, why string) {
 // awaitSuccessor moves the node to the pod that replaces its deleted one, if there is one yet.
 func (n *node) awaitSuccessor(ctx context.Context, s nodeState) error {
 	a := n.cluster
-	if !s.gone && !n.releasedAt.IsZero() && time.Since(n.releasedAt) > releaseTime {
-		if err := a.api.DeletePod(ctx, s.pod, new(1)); err != nil {
-			return err
+	// This also covers a deletion that took effect although its request failed.
+	if !s.gone && !s.held && hasHoldPeriod(s.pod) {
+		if n.releasedAt = cmp.Or(n.releasedAt, time.Now()); time.Since(n.releasedAt) > releaseTime {
+			if err := a.api.DeletePod(ctx, s.pod, new(1)); err != nil {
+				return err
+			}
+			n.releasedAt = time.Time{}
 		}
-		n.releasedAt = time.Time{}
 	}
 	free := s.link == nil && !s.held
 	next, found := n.successor(s, free)

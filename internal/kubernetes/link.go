@@ -302,7 +302,7 @@ func (l *link) crash(ctx context.Context, p kubeapi.Pod, grace int) (deleted boo
 	// Stopped processes cannot handle the SIGTERM of the deletion. But a preStop hook would run beside them, so then
 	// they are killed first, and the deletion races against the kubelet's restart.
 	first := helper.Doom
-	if slices.ContainsFunc(p.Containers(), func(c kubeapi.Container) bool { return c.Lifecycle.PreStop != nil }) {
+	if hasPreStop(p) {
 		first = helper.Kill
 	}
 	ids := containerIDs(p)
@@ -317,6 +317,15 @@ func (l *link) crash(ctx context.Context, p kubeapi.Pod, grace int) (deleted boo
 	}
 	_, err = l.Apply(ctx, helper.Kill, ids)
 	return true, err
+}
+
+func hasPreStop(p kubeapi.Pod) bool {
+	return slices.ContainsFunc(p.Containers(), func(c kubeapi.Container) bool { return c.Lifecycle.PreStop != nil })
+}
+
+// hasHoldPeriod reports whether coup has deleted a pod in order to hold it.
+func hasHoldPeriod(p kubeapi.Pod) bool {
+	return p.Terminating() && p.DeletionGracePeriodSeconds == holdSeconds
 }
 
 // quit makes the helpers undo their faults and exit, and closes the link.

@@ -41,10 +41,11 @@ type nodeState struct {
 	ready   bool        // it has joined, and all of its containers run and are guarded
 	trouble error       // why the follower's latest step failed
 
-	killed  string // the UID of the pod that coup has killed; empty once the node is ready again
-	held    bool   // that pod must stay, so that it is not replaced
-	deleted string // the UID of the latest pod that coup has deleted or evicted
-	blocked bool   // it is partitioned from the control plane
+	killed   string   // the UID of the pod that coup has killed; empty once the node is ready again
+	held     bool     // that pod must stay, so that it is not replaced
+	deleted  string   // the UID of the pod that coup has deleted or evicted; empty once another is ready
+	signaled []string // the IDs of the containers that coup has killed without deleting their pod
+	blocked  bool     // it is partitioned from the control plane
 
 	wiped, lives int
 	unreachable  bool // see cluster.Supervised
@@ -183,7 +184,13 @@ func (n *node) Kill(ctx context.Context) error {
 		n.update(func(now *nodeState) { now.deleted, now.held = s.pod.UID, false })
 		n.beginLapse(time.Now(), true, true, "coup could not hold its pod")
 	default:
-		n.update(func(s *nodeState) { s.killed, s.held = "", false })
+		n.update(func(now *nodeState) {
+			if now.killed, now.held = "", false; hasPreStop(s.pod) {
+				now.signaled = containerIDs(s.pod)
+			}
+		})
+		n.beginLapse(time.Now(), false, true, "coup could not delete its pod")
+		n.update(func(s *nodeState) { s.ready = false }) // the follower ends the lapse
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), beatTimeout)
 		defer cancel()
 		err = errors.Join(err, s.link.Hold(ctx, false))
@@ -295,7 +302,7 @@ func (n *node) leave(ctx context.Context) error {
 		return fmt.Errorf("%s: the helper in %s cannot be reached, and ends its faults within %v: %w", Name, s.pod.Name,
 			helper.Lease, err)
 	}
-	if s.killed == s.pod.UID {
+	if s.killed == s.pod.UID || hasHoldPeriod(s.pod) {
 		return a.api.DeletePod(ctx, s.pod, new(1))
 	}
 	// The next run refuses a pod in which a helper still seems to run.

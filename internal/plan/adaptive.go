@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"coup/cluster"
 	"coup/internal/runner"
 	"coup/internal/schedule"
 	"coup/nemesis"
@@ -19,6 +20,9 @@ const (
 	durationFailovers = 15
 	overtimeFailovers = 5
 )
+
+// supervisedDuration is the length of an adaptive run in which every restart takes many seconds.
+const supervisedDuration = 5 * time.Minute
 
 // adapt selects the adaptive schedule. The run must test the named faults and one that forces a failover. Unless it
 // is shorter than the default, it must also test the essentials. The other faults are injected as time allows.
@@ -44,6 +48,9 @@ func (p *Plan) adapt(r Request) error {
 	}
 	if !r.Chosen.Duration {
 		o.Duration = max(o.Duration, durationFailovers*failover)
+		if _, slow := r.Cluster.(cluster.Supervised); slow {
+			o.Duration = max(o.Duration, supervisedDuration)
+		}
 	}
 	o.Overtime = max(o.Duration, time.Minute+overtimeFailovers*failover)
 	return nil

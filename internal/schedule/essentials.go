@@ -18,6 +18,7 @@ type essential struct {
 
 var allEssentials = []essential{
 	{"a partition of the leader", []string{"isolate-leader"}, true},
+	{"a partition of the leader from the control plane", []string{"isolate-pod"}, true},
 	{"a power loss", []string{"kill-all-syncing", "kill-all", "kill-all-stalled"}, false},
 	{"a concurrent reconfiguration", []string{nemesis.ConcurrentReconfig}, false},
 }

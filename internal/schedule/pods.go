@@ -20,7 +20,9 @@ func podStrategies(faults []nemesis.Fault) []strategy.Strategy {
 		return nil
 	}
 	return []strategy.Strategy{{
-		Name: nemesis.PodStrategy, Share: 50, Length: 4 * time.Second, First: []move{{Fault: "isolate-pod"}},
+		Name: nemesis.PodStrategy, Share: 50, Length: 4 * time.Second, Opening: 5,
+		First: []move{{Fault: "isolate-pod"}, {Fault: "kill-operator"}, {Fault: "partition-control-plane"},
+			{Fault: "delete-pod"}, {Fault: "evict-pod"}},
 		Episode: func(d dice, first move) []move {
 			// A leader that is cut off from the operator may keep serving, so writes do not show that a failover is over.
 			switch first.Fault {

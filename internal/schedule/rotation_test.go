@@ -96,10 +96,10 @@ func TestTheOpeningPlaysNoMoveTwice(t *testing.T) {
 
 func TestTheEssentialsAreThoseThatTheRunHas(t *testing.T) {
 	for list, want := range map[string][]string{
-		"default":             {"isolate-leader", "kill-all-syncing", "concurrent-reconfig"},
-		"default,-disk":       {"isolate-leader", "kill-all", "concurrent-reconfig"},
-		"default,-membership": {"isolate-leader", "kill-all-syncing"},
-		"crash-point":         nil,
+		"default":                         {"isolate-leader", "isolate-pod", "kill-all-syncing", "concurrent-reconfig"},
+		"default,-disk,-kubernetes":       {"isolate-leader", "kill-all", "concurrent-reconfig"},
+		"default,-membership,-kubernetes": {"isolate-leader", "kill-all-syncing"},
+		"crash-point":                     nil,
 	} {
 		faults, err := nemesis.Parse(list)
 		require.NoError(t, err)

@@ -2,6 +2,7 @@ package helper
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -19,18 +20,26 @@ import (
 // rulesPerBatch keeps the kernel's responses within the buffer of the netlink socket.
 const rulesPerBatch = 60
 
-// setRules replaces the table that holds a pod's Rules. api is the address and port of the API server.
+var table = &nftables.Table{Name: "coup-pod", Family: nftables.TableFamilyINet}
+
+// clearRules removes the rules of this package and those of package packet.
+func clearRules() error {
+	conn, err := nftables.New()
+	if err != nil {
+		return fmt.Errorf("open nf_tables: %w", err)
+	}
+	conn.DelTable(conn.AddTable(table)) // deleting a missing table would be an error
+	return errors.Join(conn.Flush(), packet.Clear())
+}
+
+// setRules replaces a pod's Rules. api is the address and port of the API server. The chains stay, because removing a
+// hook makes the kernel drop all queued packets, which another fault may be holding.
 func setRules(r Rules, api string) error {
 	conn, err := nftables.New()
 	if err != nil {
 		return fmt.Errorf("open nf_tables: %w", err)
 	}
-	table := &nftables.Table{Name: "coup-pod", Family: nftables.TableFamilyINet}
-	conn.DelTable(conn.AddTable(table)) // deleting a missing table would be an error
-	if len(r.Muted) == 0 && !r.Blocked {
-		return conn.Flush()
-	}
-	conn.AddTable(table)
+	conn.FlushTable(conn.AddTable(table))
 	chain := func(name string, hook *nftables.ChainHook) *nftables.Chain {
 		return conn.AddChain(&nftables.Chain{Name: name, Table: table, Type: nftables.ChainTypeFilter, Hooknum: hook,
 			Priority: nftables.ChainPriorityRaw})
@@ -63,13 +72,13 @@ func setRules(r Rules, api string) error {
 		}
 		add(in, expr.VerdictDrop, isTCP(), opensConnection())
 	}
-	for batch := range slices.Chunk(rules, rulesPerBatch) {
-		for _, rule := range batch {
-			conn.AddRule(rule)
+	for i, rule := range rules {
+		if conn.AddRule(rule); i%rulesPerBatch == rulesPerBatch-1 {
+			err = errors.Join(err, conn.Flush())
 		}
-		if err := conn.Flush(); err != nil {
-			return fmt.Errorf("set the packet rules: %w", err)
-		}
+	}
+	if err = errors.Join(err, conn.Flush()); err != nil {
+		return fmt.Errorf("set the packet rules: %w", err)
 	}
 	return nil
 }

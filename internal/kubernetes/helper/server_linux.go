@@ -129,7 +129,7 @@ func (s *server) undo() (err error) {
 		g.dismiss()
 	}
 	if s.agent != nil {
-		err = errors.Join(packet.Clear(), setRules(Rules{}, ""))
+		err = clearRules()
 	}
 	return err
 }
@@ -203,7 +203,7 @@ func (s *server) Reset(context.Context) error {
 	if s.agent != nil {
 		_ = s.agent.Close() // the next one reports a port that is still taken
 	}
-	if err := errors.Join(packet.Clear(), setRules(Rules{}, "")); err != nil {
+	if err := clearRules(); err != nil {
 		return err
 	}
 	agent, err := packet.New()

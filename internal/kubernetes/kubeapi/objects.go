@@ -52,6 +52,8 @@ type Container struct {
 	RestartPolicy string
 	Ports         []Port
 	Lifecycle     struct{ PreStop any }
+
+	LivenessProbe, StartupProbe any
 }
 
 // A Port is a port that a container declares.

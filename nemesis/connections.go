@@ -112,7 +112,7 @@ func (c connectionFault) install(ctx context.Context, s *Scene) (Installed, Outc
 	if err == nil {
 		err = traps.await(ctx)
 	}
-	if errors.Is(err, errNoTraffic) && traps.Heal(ctx).Result == ResultHealed && len(traps.catches) == 0 {
+	if errors.Is(err, errNoTraffic) && traps.Heal(ctx).Result == ResultHealed {
 		return nil, Skipped(err)
 	}
 	var installed Installed = traps
@@ -121,8 +121,8 @@ func (c connectionFault) install(ctx context.Context, s *Scene) (Installed, Outc
 		late := newLateMessages(s, traps, c.party)
 		var caused Outcome
 		after, caused = c.event(ctx, s, node, late)
-		if caused.Result == ResultSkipped { // the messages are late nevertheless
-			caused = withoutEvent("the event was skipped, because " + caused.Reason)
+		if caused.Result == ResultSkipped {
+			caused = Outcome{Result: ResultInstalled, Untested: "held messages, but skipped its event: " + caused.Reason}
 		}
 		installed, outcome = late, outcome.and(caused)
 		err = traps.look(ctx)
@@ -210,7 +210,13 @@ func (t *trapSet) Heal(ctx context.Context) Outcome {
 	ctx, cancel := t.Healing(ctx)
 	defer cancel()
 	err := t.release(ctx)
-	return Outcome{Result: ResultHealed, Connections: &Connections{Catches: t.catches}}.Unless(err)
+	outcome := Outcome{Result: ResultHealed, Connections: &Connections{Catches: t.catches}}
+	if slices.ContainsFunc(t.catches, func(c cluster.Catch) bool { return c.Action == cluster.Hold }) &&
+		!slices.ContainsFunc(t.catches, func(c cluster.Catch) bool { return c.Late > 0 }) {
+		outcome.Notes = []string{"In some injections no held message arrived, because its connection no longer existed. " +
+			"They tested only lost messages, not late ones."}
+	}
+	return outcome.Unless(err)
 }
 
 // trap returns a trap for the data from one party to another, which lets a few random packets pass.

@@ -99,7 +99,10 @@ func TestTrapsAreProvenByWhatTheyCatch(t *testing.T) {
 		c = newTrapping()
 		c.stuck = true
 		active, _ := installOn(t, c, "late-after-election", 1)
-		require.Equal(t, nemesis.ResultNotHealed, active.Heal(t.Context()).Result)
+		healed := active.Heal(t.Context())
+		require.Equal(t, nemesis.ResultNotHealed, healed.Result)
+		require.Len(t, healed.Notes, 1)
+		require.True(t, c.Whole(), "a partition must not keep the bytes from arriving")
 	})
 }
 

@@ -46,10 +46,20 @@ func newLateMessages(s *Scene, traps *trapSet, p party) *lateMessages {
 	if s.Rand.IntN(3) > 0 {
 		f.Step = func(ctx context.Context) error {
 			f.Step = nil
-			return traps.release(ctx)
+			_ = traps.release(ctx) // healing tries again, and reports a failure
+			return nil
 		}
 	}
 	return f
+}
+
+// Heal implements Installed. If released bytes are missing, it undoes the rest first, because a partition may keep the
+// sender from retransmitting them.
+func (f *lateMessages) Heal(ctx context.Context) Outcome {
+	if f.traps.Heal(ctx).Result != ResultHealed {
+		Compose(f.By.Cluster, f.Parts[1:]...).Heal(ctx) // the next call reports the result
+	}
+	return f.CompositeFault.Heal(ctx)
 }
 
 // withoutEvent is the outcome of a fault whose event did not happen.
@@ -218,8 +228,7 @@ var lateAfterSnapshot = connectionFault{
 	event: lagBehindSnapshot,
 }.on(Fault{
 	Name: "late-after-snapshot", Strategy: "late message after a snapshot",
-	Summary: "hold messages of a follower, and partition it until the leader takes a snapshot; they arrive once it " +
-		"has caught up",
+	Summary: "hold messages of a follower, and partition it until the leader takes a snapshot; they then arrive",
 	Details: "The first large transfer to the follower after the partition is held, too. coup takes it for a snapshot " +
 		"if the leader creates, renames or deletes a file, and waits for that for 5 s.",
 	Role: Role{RoleFollower, "isolated"}, Minimum: 3, Uses: []Ability{ToCut, toWait}, Patience: 2 * time.Minute,
@@ -301,9 +310,9 @@ var lateAfterReconfig = connectionFault{
 	},
 }.on(Fault{
 	Name: "late-after-reconfig", Strategy: "late message after a reconfiguration",
-	Summary: "hold messages between the leader and a follower, and remove the follower; they arrive before or after " +
-		"it is added again",
-	Class: ClassMembership, Role: Role{RoleFollower, "removed"}, Minimum: 3, Patience: 2 * time.Minute,
+	Summary: "hold messages between the leader and a follower, and remove the follower; they then arrive",
+	Details: "They arrive before or after it is added again.",
+	Class:   ClassMembership, Role: Role{RoleFollower, "removed"}, Minimum: 3, Patience: 2 * time.Minute,
 	Systems: "any system with a membership API", Uses: []Ability{toChangeMembers(false), ToGrow, ToKill, ToCut, toWait},
 	Proof: holdProof + "; " + MembersProof,
 })

@@ -15,7 +15,7 @@ STORES = "internal/durability/stores/server/"
 CASES = {
     "postgresql": ["--system", "postgresql/serializable", "--rate", "50"],
     "mariadb": ["--system", "mariadb/snapshot", "--nodes", "1", "--rate", "50"],
-    "rabbitmq": ["--system", "rabbitmq", "--nodes", "1", "--rate", "50"],
+    "rabbitmq": ["--system", "rabbitmq/quorum", "--nodes", "1", "--rate", "50"],
     "patroni-3": ["--system", "patroni/synchronous", "--nodes", "3", "--rate", "50"],
     "mariadb-3": ["--system", "mariadb/snapshot", "--nodes", "3", "--rate", "50"],
     "sqlite": ["--system", STORES + "sqlite.toml"],

@@ -35,6 +35,9 @@ func Impacts(evidence record.Evidence) []Impact {
 			continue
 		}
 		impact := Impact{Fault: f.Name, Targets: f.Targets, At: f.Begun, Recovery: longestWait(kinds, f.Begun, f.From)}
+		if end := evidence.Timeline.Quiet; f.Begun < end && end < f.From { // nobody waited once the clients had stopped
+			impact.Recovery = longestWait(until(kinds, end), f.Begun, end)
+		}
 		if f.To != record.Never {
 			impact.Healed = longestWait(kinds, f.To, f.To)
 		}
@@ -76,6 +79,15 @@ func (s succeeded) since(at time.Duration) int {
 	i, _ := slices.BinarySearchFunc(s.ops, at,
 		func(op success, at time.Duration) int { return cmp.Compare(op.invoke, at) })
 	return i
+}
+
+// until returns the successes that were invoked before the clients stopped, followed by one that ends any wait then.
+func until(kinds []succeeded, end time.Duration) (cut []succeeded) {
+	for _, kind := range kinds {
+		kind.ops = append(slices.Clip(kind.ops[:kind.since(end)]), success{invoke: end, first: end})
+		cut = append(cut, kind)
+	}
+	return cut
 }
 
 // longestWait returns the longest time, from any moment between from and to, until both a read and a write that were

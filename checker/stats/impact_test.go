@@ -69,3 +69,16 @@ func TestRecoveryOmitsTimeInWhichClientsWereServed(t *testing.T) {
 	}
 	require.Equal(t, 1001*ms, Impacts(evidence)[0].Recovery)
 }
+
+// Catches the pause of the clients after the workload, counted as the recovery from a slow injection.
+func TestRecoveryEndsWithTheWorkload(t *testing.T) {
+	const ms = time.Millisecond
+	evidence := record.Evidence{Timeline: record.Timeline{Quiet: 3050 * ms},
+		Faults: []record.Fault{{Attempt: record.Installed, From: 8000 * ms, To: record.Never}}}
+	for at := 100 * ms; at < 10000*ms; at += 100 * ms {
+		if at <= 3000*ms || at >= 9000*ms {
+			evidence.Ops = append(evidence.Ops, history.Op{F: history.Write, Invoke: at, Return: at + ms, Outcome: history.OK})
+		}
+	}
+	require.Equal(t, 101*ms, Impacts(evidence)[0].Recovery)
+}

@@ -267,7 +267,7 @@ benchmark: build ## test the default run against each bug in benchmark/ and comp
 
 .PHONY: throttled
 throttled: build ## check that correct systems are not accused with 10% of a CPU, and pass with 30%; takes about 12 minutes; needs sudo
-	cd benchmark && go build -o bin/ ./cmd/benchnode
+	cd benchmark && go build -o bin/ ./cmd/...
 	.ci/throttled
 
 .PHONY: benchmark-triage

@@ -6,7 +6,7 @@
 package main
 
 import (
-	"bufio"
+	"bytes"
 	"flag"
 	"fmt"
 	"io"
@@ -27,8 +27,17 @@ func main() {
 	}
 	var mu sync.Mutex
 	values := map[string]string{}
-	for lines := bufio.NewScanner(file); lines.Scan(); {
-		if key, value, whole := strings.Cut(lines.Text(), "="); whole {
+	text, err := io.ReadAll(file)
+	if err != nil {
+		log.Fatal(err)
+	}
+	// A power loss can leave a part of the last line, which the next write must not continue.
+	text = text[:bytes.LastIndexByte(text, '\n')+1]
+	if err := file.Truncate(int64(len(text))); err != nil || file.Sync() != nil {
+		log.Fatal("the log cannot be repaired: ", err)
+	}
+	for line := range strings.SplitSeq(string(text), "\n") {
+		if key, value, whole := strings.Cut(line, "="); whole {
 			values[key] = value
 		}
 	}

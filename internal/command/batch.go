@@ -145,7 +145,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 		t.Printf("resuming %s, with %s done\n", terminal.RelativePath(dir), format.Of(len(b.Before.Cells), "cell"))
 	}
 	t.Printf("%s  %s in %v\n", t.Paint(terminal.Bold, cmd.CommandPath()+" "+f.profile), format.Of(len(b.Cells), "cell"),
-		b.Budget-b.Before.Took)
+		(b.Budget - b.Before.Took).Round(time.Second))
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	begun := time.Now()

@@ -24,7 +24,7 @@ help: ## list the targets
 # the shipped code. They are exported because some tests build programs. internal/version/flags.go explains them.
 RELEASE_FLAGS = -trimpath -ldflags=-s -tags=grpcnotrace,nethttpomithttp2
 build install linux check docs api test cluster-tests manual-tests seeded-tests checker-mutants crash-tests liars agreement \
-  sweep-whole refresh-mutants: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS))
+  sweep-whole refresh-mutants kubernetes-tests: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS))
 # The tag browser adds the tests that drive Chromium, whose library make test does not need to compile.
 browser-tests lint: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS),browser)
 
@@ -97,7 +97,7 @@ explore: build ## explore all schedules of small clusters on the real Raft core;
 # If DURATION is set, nightly runs only the profile.
 PROFILE ?= nightly
 ifeq ($(origin DURATION),file)
-nightly: build ## run store crash tests, fuzzing, all tests under the race detector, the manual's commands, the README's commands on a bare Debian, and hours of runs that must all pass; writes results/mutants.md. With DURATION=30m, run only the cells of PROFILE within that time
+nightly: build ## run store crash tests, fuzzing, all tests under the race detector, the manual's commands, the README's commands on a bare Debian, the tests on Kubernetes, and hours of runs that must all pass; writes results/mutants.md. With DURATION=30m, run only the cells of PROFILE within that time
 	$(MAKE) manifests
 	.ci/kernels
 	$(MAKE) crash-tests SEEDS=10000
@@ -111,6 +111,7 @@ nightly: build ## run store crash tests, fuzzing, all tests under the race detec
 	bin/coup sweep --env docker --first 1 --seeds 40 --faults all,disk,clock,messages,superseded-snapshot --keep-going --failed-first --write results/mutants.md
 	.ci/bare $$(date +%j | awk '{print $$1 % 2 ? "bookworm" : "trixie"}')
 	bin/coup batch --profile $(PROFILE) --budget 30m
+	$(MAKE) kubernetes-tests
 else
 nightly: build
 	bin/coup batch --profile $(PROFILE) --budget $(DURATION)
@@ -188,6 +189,12 @@ lint: ## run the linters for Go, Python, shell and workflows, check API compatib
 manifests: ## decode the manifests in deploy strictly with Kubernetes' own types, and test the alert rules if promtool is installed
 	cd internal/lint/kubernetes && go test .
 	if command -v promtool ; then promtool test rules deploy/prometheus-rules.test.yaml ; fi
+
+# The first use compiles Kubernetes, etcd and CloudNativePG into the user's cache.
+.PHONY: kubernetes-tests
+kubernetes-tests: build ## start a real Kubernetes cluster and run the acceptance tests on it; needs sudo and containerd. TESTS=Etcd selects tests, and FLAGS="-times 1 -duration 1m" shortens them
+	go build -o bin/ ./internal/liars ./examples/stores/single
+	go test -vet=off ./internal/kubetest -count=1 -v -timeout 4h $(if $(filter 0,$(shell id -u)),,-exec $(CURDIR)/internal/kubetest/sudo.sh) -run '$(TESTS)' -cluster new $(FLAGS)
 
 .PHONY: disk-tests
 disk-tests: ## test coup's file system against the durability model, real ext4 and five real stores; needs sudo, sqlite3 and redis-server

@@ -28,6 +28,11 @@ jobs:
           path: ${{ env.FAILED }}
           key: failed-${{ github.run_id }}
           restore-keys: failed-
+      - name: Cache the programs of the Kubernetes tests
+        uses: actions/cache@v5
+        with:
+          path: ~/.cache/coup
+          key: programs-${{ hashFiles('internal/kubetest/programs.go', 'internal/kubetest/cloudnativepg_test.go') }}
       - run: .ci/run nightly
       - name: Show the report
         if: always()

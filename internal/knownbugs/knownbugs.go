@@ -75,6 +75,9 @@ func (b Bug) System() string {
 	return words[slices.Index(words, "--system")+1]
 }
 
+// InKubernetes reports whether the bug's runs need pods that already exist, as internal/kubetest creates them.
+func (b Bug) InKubernetes() bool { return strings.Contains(b.Run, "--env kubernetes") }
+
 // subjectFlags are the flags of "coup run" that describe the system under test and its guarantees, and not how to
 // provoke a bug.
 var subjectFlags = []string{"--system", "--nodes", "--workload", "--isolation", "--node-flag"}

@@ -49,10 +49,10 @@ func main() {
 		measured[id], defaults[id] = rates{row[3], row[4]}, row[5]
 	}
 	for _, b := range knownbugs.All() {
-		if len(chosen) > 0 && !slices.Contains(chosen, b.ID) {
+		if (len(chosen) > 0 || b.InKubernetes()) && !slices.Contains(chosen, b.ID) {
 			continue
 		}
-		if *byDefault {
+		if *byDefault && !b.InKubernetes() { // that run starts its own nodes
 			if defaults[b.ID], err = runner.tryDefault(b); err != nil {
 				log.Fatal(err)
 			}

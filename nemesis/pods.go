@@ -143,9 +143,22 @@ var isolatePod = ofPods(Fault{
 			return block, blocked
 		}
 		partition, outcome := CutLinks(ctx, s.Cluster, blocked.Targets, Between(blocked.Targets, s.others()))
-		return Compose(s.Cluster, partition, block), blocked.and(outcome)
+		return Compose(s.Cluster, Cleanup{Executor{s.Cluster}, noteMissingFailover(s)}, partition, block),
+			blocked.and(outcome)
 	},
 })
+
+// noteMissingFailover returns the first step of healing an isolated leader. An operator may take longer to react than
+// the fault lasts, and a pass then says nothing about its failover.
+func noteMissingFailover(s *Scene) UndoFunc {
+	return func(ctx context.Context, healed *Outcome) error {
+		if cluster.TraitsOf(s.Cluster).Leader && len(Without(s.View.Leaders(ctx), s.Leader)) == 0 {
+			healed.Notes = []string{"At the end of an isolate-pod, no other node was the leader, so that injection may " +
+				"not have tested a failover. Raise failover in the system file, or hold the fault longer with --window."}
+		}
+		return nil
+	}
+}
 
 // ControlPlaneProof holds the probes of a partition from the control plane.
 type ControlPlaneProof struct {

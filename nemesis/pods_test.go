@@ -70,3 +70,12 @@ func TestAnEvictionSkipsProtectedPods(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIsolationWithoutAFailoverIsNoted(t *testing.T) {
+	for isolated, notes := range map[string]int{"n1": 1, "n2": 0} {
+		var healed Outcome
+		c := &fakePods{}
+		require.NoError(t, noteMissingFailover(&Scene{Cluster: c, View: c, Leader: isolated})(t.Context(), &healed))
+		require.Len(t, healed.Notes, notes)
+	}
+}

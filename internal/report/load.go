@@ -182,9 +182,6 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 		case e.Phase == nemesis.Heal && known && faults[i].Name == e.Fault && faults[i].Healing == checker.Unhealed:
 			f := &faults[i]
 			f.To, f.Joint = e.Start, (*checker.JointChanges)(e.Joint)
-			for _, lapse := range e.Lapses { // from then on, the fault may have been active, but is not proven
-				f.To = min(f.To, max(f.From, lapse.From))
-			}
 			f.Breach = cmp.Or(f.Breach, e.Breach)
 			f.CrashHits = append(f.CrashHits, crashHits(e)...)
 			f.Membership = f.Membership.Append(e.Membership)
@@ -193,6 +190,9 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 				f.Healing, f.Cleared, f.StepError = checker.Healed, e.End, e.StepError()
 			} else {
 				f.Healing, f.Reason = checker.NotHealed, e.Reason
+			}
+			for _, lapse := range e.Lapses { // from then on, the fault may have been active, but is not proven
+				f.To = min(f.To, max(f.From, lapse.From))
 			}
 		case err == nil:
 			err = fmt.Errorf("the %s event of fault %d (%s) matches no earlier event", e.Phase, e.ID, e.Fault)

@@ -10,9 +10,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
+	"time"
 	"unicode"
 
 	"coup/internal/plaintext"
+	"coup/internal/process"
 )
 
 // coverageVersion is the version of the coverage file's format, including the way points are named. A file of version 1
@@ -132,15 +135,15 @@ func setAside(path string, cause error) error {
 // Path returns the path of the coverage file, or "" if there is none.
 func (c *Coverage) Path() string { return c.path }
 
-// Save adds the counts since the last Save to the file, and loads those that concurrent runs have added. If two runs
-// save at the same instant, one may lose those counts, and some points are then hit once more than necessary. A file
-// that has been damaged since it was opened is renamed, and the next Save writes a new one.
+// Save adds the counts since the last Save to the file, and loads those that concurrent runs have added. A file that
+// has been damaged since it was opened is renamed, and the next Save writes a new one.
 func (c *Coverage) Save() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.path == "" {
 		return nil
 	}
+	defer lockDirectory(filepath.Dir(c.path))()
 	merged, err := readRecord(c.path, c.build)
 	switch {
 	case err != nil:
@@ -160,6 +163,21 @@ func (c *Coverage) Save() error {
 		c.total, c.unsaved = merged, record{}
 	}
 	return err
+}
+
+// lockDirectory keeps other processes from saving coverage in dir. It gives up if the directory cannot be locked, or
+// if a stopped process holds the lock: a lost update only makes the search hit some points again.
+func lockDirectory(dir string) (unlock func()) {
+	const pause, tries = 5 * time.Millisecond, 1000
+	_ = os.MkdirAll(dir, 0o755) // replaceFile reports the error
+	file, err := os.Open(dir)
+	if err != nil {
+		return func() {}
+	}
+	for try := 0; try < tries && errors.Is(process.Lock(file), syscall.EWOULDBLOCK); try++ {
+		time.Sleep(pause)
+	}
+	return func() { _ = file.Close() }
 }
 
 func replaceFile(path string, content []byte) error {

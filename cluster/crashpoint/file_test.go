@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -73,4 +74,27 @@ func TestAFileOfVersion1IsMigrated(t *testing.T) {
 			require.NoError(t, c.Save())
 		}
 	}
+}
+
+// The workers of a run save after every crash point. Catches a save that overwrites the counts of another.
+func TestConcurrentSavesLoseNoCounts(t *testing.T) {
+	const workers, saves = 4, 10
+	path := filepath.Join(t.TempDir(), "coverage", "system.json")
+	var running sync.WaitGroup
+	for range workers {
+		c, err := Open(path)
+		require.NoError(t, err)
+		running.Go(func() {
+			for range saves {
+				c.Saw(Load, map[string]int{"mkdir a": 1})
+				if err := c.Save(); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	running.Wait()
+	c, err := Open(path)
+	require.NoError(t, err)
+	require.Equal(t, workers*saves, c.total.Classes["mkdir a"].seen())
 }

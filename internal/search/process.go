@@ -63,6 +63,7 @@ type outcome struct {
 	Omitted          map[int]int
 	Dir              string
 	Unwritten, Error string
+	InvalidOption    *runner.OptionError // set if that is the kind of Error
 }
 
 // Run implements [Search.Run].
@@ -101,6 +102,8 @@ func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup) (runner.Con
 		last := format.LastLine(string(bytes.TrimSpace(ended.Stderr)))
 		return runner.Conclusion{}, fmt.Errorf("its process ended with exit code %d: %s", ended.ExitCode,
 			cmp.Or(last, "it printed nothing"))
+	case o.InvalidOption != nil:
+		return runner.Conclusion{}, o.InvalidOption
 	case o.Error != "":
 		return runner.Conclusion{}, errors.New(o.Error)
 	}
@@ -159,6 +162,7 @@ func (a Assignment) Run(ctx, killCtx context.Context, s runner.Setup, stdout io.
 	}
 	if err != nil {
 		o.Error = err.Error()
+		o.InvalidOption, _ = errors.AsType[*runner.OptionError](err)
 	}
 	if c.Unwritten != nil {
 		o.Unwritten = c.Unwritten.Error()

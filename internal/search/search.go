@@ -90,7 +90,7 @@ type searching struct {
 	begun         int // clusters
 	nextSeed      uint64
 	harnessErrors int
-	err           error // why the only cluster has no verdict
+	err           error // an invalid option, or why the only cluster has no verdict
 }
 
 // Do performs the search. The contexts are those of runner.Run. If there is one worker, and its first cluster has no
@@ -196,8 +196,12 @@ func (g *searching) record(w *worker, a *attempt, c Cluster, err error) *attempt
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	r := &g.result
-	if err != nil && g.begun == 1 {
+	_, invalid := errors.AsType[*runner.OptionError](err)
+	if err != nil && g.begun == 1 || invalid && w.clusters == 1 {
 		g.err = err
+		for _, other := range g.workers {
+			other.stop(errStopped)
+		}
 		return nil
 	} else if err != nil {
 		c.withoutVerdict(err)

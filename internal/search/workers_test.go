@@ -192,6 +192,9 @@ func TestMain(m *testing.M) {
 				if os.Args[2] == "die" {
 					panic("boom")
 				}
+				if os.Args[2] == "refuse" {
+					return runner.Conclusion{}, &runner.OptionError{Option: "nodes", Problem: "too many"}
+				}
 				c := crashing(s)
 				c.Report.Reasons = append(c.Report.Reasons, checker.Reason{Verdict: checker.Violation, More: 2,
 					Text: "And 2 more of the same kind.", Omitted: make([]checker.Reason, 2)})
@@ -228,6 +231,12 @@ func TestAClusterInAProcessOfItsOwn(t *testing.T) {
 	require.Equal(t, "link", c.Report.DistinctFailures[0].Known)
 	require.False(t, failure.HidesSymptoms(c.Report.Reasons[1]), "the process had classified them")
 	require.Equal(t, []string{"is impossible"}, taker.notes)
+
+	refuse := Processes{Program: self, Arguments: []string{asCluster, "refuse"}, Stderr: stderr}
+	search := withWorkers(t, refuse.Run)
+	search.Setup.Skipped = s.Skipped
+	_, err = search.Do(t.Context(), t.Context())
+	require.Equal(t, &runner.OptionError{Option: "nodes", Problem: "too many"}, err, "a usage error, not a verdict")
 
 	_, err = run("die")
 	require.ErrorContains(t, err, "exit code 2")

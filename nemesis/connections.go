@@ -213,8 +213,7 @@ func (t *trapSet) Heal(ctx context.Context) Outcome {
 	outcome := Outcome{Result: ResultHealed, Connections: &Connections{Catches: t.catches}}
 	if slices.ContainsFunc(t.catches, func(c cluster.Catch) bool { return c.Action == cluster.Hold }) &&
 		!slices.ContainsFunc(t.catches, func(c cluster.Catch) bool { return c.Late > 0 }) {
-		outcome.Notes = []string{"In some injections no held message arrived, because its connection no longer existed. " +
-			"They tested only lost messages, not late ones."}
+		outcome.Untested = "delivered no late message, because the held connections no longer existed"
 	}
 	return outcome.Unless(err)
 }

@@ -101,7 +101,7 @@ func TestTrapsAreProvenByWhatTheyCatch(t *testing.T) {
 		active, _ := installOn(t, c, "late-after-election", 1)
 		healed := active.Heal(t.Context())
 		require.Equal(t, nemesis.ResultNotHealed, healed.Result)
-		require.Len(t, healed.Notes, 1)
+		require.Contains(t, healed.Untested, "delivered no late message")
 		require.True(t, c.Whole(), "a partition must not keep the bytes from arriving")
 	})
 }

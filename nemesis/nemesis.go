@@ -95,7 +95,7 @@ type Outcome struct {
 	// Isolation is when nodes were isolated in order to test the quorum, so that the cluster did not have to serve.
 	Isolation Period `json:"isolation,omitzero"`
 	// Untested is set if the fault does not count, because its effect could not be observed. It completes a sentence
-	// that starts with "it".
+	// that starts with "it". It may be set on healing.
 	Untested string `json:"untested,omitempty"`
 	// Changes is set on healing to the number of times that the membership or the partition changed.
 	Changes  int               `json:"changes,omitempty"`

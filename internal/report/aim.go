@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -15,6 +16,12 @@ import (
 // leaders that the nodes reported when the fault chose its targets, and the recorded status observations. It also sets
 // Missed on each fault that reports itself as untested.
 func aim(faults []checker.Fault, events []nemesis.Event, observations []checker.Observation) {
+	untestedAtHealing := map[int]string{} // by ID
+	for _, e := range events {
+		if e.Phase == nemesis.Heal && e.Untested != "" {
+			untestedAtHealing[e.ID] = e.Untested
+		}
+	}
 	for i := range faults {
 		f := &faults[i]
 		at := slices.IndexFunc(events, func(e nemesis.Event) bool { return e.ID == f.ID && e.Phase == nemesis.Install })
@@ -22,6 +29,7 @@ func aim(faults []checker.Fault, events []nemesis.Event, observations []checker.
 		if c := events[at].CrashPoint; c != nil {
 			f.Missed = c.Missed
 		}
+		f.Missed = cmp.Or(f.Missed, untestedAtHealing[f.ID])
 		role := nemesis.RoleOf(events[at])
 		if role.Is == "" || f.Attempt == checker.Skipped || len(f.Targets) == 0 {
 			continue

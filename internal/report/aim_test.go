@@ -64,3 +64,16 @@ func TestAFaultCountsForTheRoleOfItsTargets(t *testing.T) {
 		})
 	}
 }
+
+// Only healing shows whether a held message arrives. Catches a fault that counts although none did.
+func TestAFaultThatHealingShowsAsUntestedDoesNotCount(t *testing.T) {
+	install := nemesis.Event{ID: 1, Fault: "late-after-restart", Phase: nemesis.Install,
+		Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n1"}}}
+	other, heal := install, install
+	other.ID = 2
+	heal.Phase, heal.Outcome = nemesis.Heal, nemesis.Outcome{Result: nemesis.ResultHealed, Untested: "delivered nothing"}
+	faults := []checker.Fault{Installed(install), Installed(other)}
+	aim(faults, []nemesis.Event{install, heal, other}, nil)
+	require.Equal(t, "delivered nothing", faults[0].Missed)
+	require.Empty(t, faults[1].Missed)
+}

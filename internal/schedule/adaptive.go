@@ -246,7 +246,7 @@ func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
 	}
 	joint := !a.plans[install.Fault].Joint || heal.Joint != nil && heal.Joint.Killed+heal.Joint.Cut > 0
 	switch a.tour.visit(install); {
-	case !joint || report.Missed(install, a.observations):
+	case !joint || heal.Untested != "" || report.Missed(install, a.observations):
 		a.misses[install.Fault]++
 	case !a.tour.unfinished(install.Fault):
 		a.required = nemesis.Without(a.required, install.Fault)

@@ -90,7 +90,7 @@ func (c *coverage) healed(install, heal nemesis.Event) {
 	fault.To = heal.Start
 	c.past.Faults = append(c.past.Faults, fault)
 	untested := !c.background && (heal.StepError() != "" || c.past.KilledIdle(fault))
-	if !untested && !report.Missed(install, c.past.Observations) {
+	if !untested && heal.Untested == "" && !report.Missed(install, c.past.Observations) {
 		return
 	}
 	if row := c.rows[install.Fault]; row.Windows > 1 {

@@ -50,6 +50,7 @@ var (
 		{"run --containers", "docker", inContainers,
 			except(untouched, "data-elsewhere", "asks-n1", "misconfigured", "no-downgrade"), theirs},
 		{"run", "hosts", nil, nil, unnamed},
+		{"run", "kubernetes", nil, nil, "none: `make kubernetes-tests` runs one store with two leaders"},
 		{"run", "sim", nil, nil, "none: `sweep` covers the same runs"},
 		{"soak", "netns", command, slices.Concat(lies, soaked), ""},
 		{"soak", "docker", command, except(lies, "data-elsewhere", sharesAToken), readOnlyRoot},

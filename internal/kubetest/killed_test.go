@@ -39,9 +39,13 @@ func TestFaultsEndAfterCoupIsKilledInKubernetes(t *testing.T) {
 			coup.WaitDelay = time.Second // its children may hold its output
 			require.NoError(t, coup.Start())
 			defer func() { _, _ = coup.Process.Kill(), coup.Wait() }()
-			n.await(fault, 6*time.Minute, func() bool { return active(n) })
-			time.Sleep(5 * time.Second)
-			require.True(t, active(n), "the fault lasts while coup runs")
+			polls := 0 // an ordinary election looks like a partition for a moment
+			n.await(fault, 6*time.Minute, func() bool {
+				if polls++; !active(n) {
+					polls = 0
+				}
+				return polls == 5
+			})
 			t.Logf("before the kill: %q", n.remains())
 			require.NoError(t, coup.Process.Kill())
 

@@ -34,7 +34,9 @@ func TestCloudNativePGInKubernetes(t *testing.T) {
 			t.Run("synchronous", func(t *testing.T) {
 				n := startPostgreSQL(t, "synchronous")
 				before := n.primary()
-				n.expect(checker.Pass, n.command("bin/coup", strings.Fields(bug.Control+" --seed 1")...))
+				// Commits can wait for minutes, while the remaining replica still tries to connect to the old primary.
+				r := n.verdict(n.command("bin/coup", strings.Fields(bug.Control+" --seed 1")...))
+				require.Contains(t, []checker.Verdict{checker.Pass, checker.Unavailable}, r.Verdict, "%+v", r.Reasons)
 				require.NotEqual(t, before, n.primary(), "a control without a failover proves nothing")
 			})
 		})

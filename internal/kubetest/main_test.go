@@ -50,7 +50,7 @@ func TestMain(m *testing.M) {
 		err = kube.load(programImage(helperImage, "/coup", "bin/coup"))
 	}
 	if err != nil {
-		log.Fatal(err)
+		log.Fatal(err) // the cluster ends with this process
 	}
 	m.Run()
 	if kube.stop != nil {

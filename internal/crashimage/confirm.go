@@ -2,7 +2,6 @@ package crashimage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/bits"
 	"slices"
@@ -114,20 +113,20 @@ func (e *explorer) controlIsolation(ctx context.Context, l *lane) error {
 	return err
 }
 
-// canSampleWhole reports whether the whole cluster works on images. The control gets only a part of the budget.
-func (e *explorer) canSampleWhole(ctx context.Context) bool {
-	if !e.controls.tried && !e.controls.passed {
-		limited, cancel := context.WithTimeout(ctx, (e.Budget-time.Since(e.begun))/2)
-		defer cancel()
-		passed, err := e.controlWhole(limited, e.end)
-		switch e.controls.tried, e.controls.passed = true, passed; {
-		case err != nil:
-			e.note("No crash image was checked with the whole cluster: %v.", err)
-		case !passed:
-			e.note("No crash image was checked with the whole cluster, which takes too long to start for this run.")
-		}
+// controlSampling runs the control for samples of the whole cluster, once and with only a part of the budget. If it
+// fails, no suspect could be confirmed, so the error ends the search.
+func (e *explorer) controlSampling(ctx context.Context) (err error) {
+	if e.controls.tried || e.controls.passed {
+		return nil
 	}
-	return e.controls.passed
+	limited, cancel := context.WithTimeout(ctx, (e.Budget-time.Since(e.begun))/2)
+	defer cancel()
+	e.controls.tried = true
+	if e.controls.passed, err = e.controlWhole(limited, e.end); err == nil && !e.controls.passed {
+		e.note("No crash image was checked with the whole cluster, which takes too long to start for this run.")
+		e.over = e.LiveRate > 0
+	}
+	return err
 }
 
 // A symptom holds what is known about the problems that have one signature.
@@ -262,29 +261,25 @@ func (e *explorer) reviewOne(ctx context.Context, t *trial) (settled bool, err e
 	case e.signature(again) != signature:
 		s.refuted++
 		e.unconfirmed(t, "the whole cluster failed in another way")
-		return true, e.report(again, e.failureOf(again))
+		e.report(again, e.failureOf(again))
 	default:
 		f := e.failureOf(again)
 		s.confirmed, s.reported = append(s.confirmed, t.state.class), s.reported || f.Known == ""
 		e.countFailed(t.state)
-		return true, e.report(again, f)
+		e.report(again, f)
 	}
 	return true, nil
 }
 
 // report adds the failure that a confirmation has shown, unless an earlier one is like it.
-func (e *explorer) report(t *trial, f Failure) error {
-	if f.Signature == "" {
-		return errors.New("a confirmed failure could not be classified")
-	}
+func (e *explorer) report(t *trial, f Failure) {
 	if i := slices.IndexFunc(e.Failures, func(other Failure) bool {
 		return other.Signature == f.Signature && other.Known == f.Known
 	}); i >= 0 {
 		failure.Absorb(&e.Failures[i].Failure, f.Failure)
-		return nil
+		return
 	}
 	f.Data = e.keep(t)
 	e.Failures = append(e.Failures, f)
 	e.over = e.Confirmed(f.Failure)
-	return nil
 }

@@ -55,6 +55,9 @@ type Setup struct {
 	CPUs      int
 	Seed      uint64
 	Only      []string // if not empty, the only points to explore
+	// LiveRate is the number of states per second that live crashes would check instead. The search gives up if it stays
+	// below that. 0 means that it takes no time from them.
+	LiveRate float64
 
 	// Stalled returns the total time for which this process has been stalled. Any goroutine may call it.
 	Stalled func() time.Duration
@@ -74,6 +77,8 @@ type Result struct {
 	Counts   checker.CrashImages
 	Failures []Failure
 	Notes    []string // limits that were reached, in complete sentences
+	// Worthwhile reports whether the images have worked, at least once with all nodes, and have kept up with LiveRate.
+	Worthwhile bool
 }
 
 // An explorer holds the state of Explore. Only its workers run on other goroutines.
@@ -85,6 +90,7 @@ type explorer struct {
 	scratch string // directory for images
 	names   int    // the number of files in it so far
 	over    bool   // nothing more is to be explored
+	slow    bool   // it has given up, because live crashes are faster
 
 	traces   []*disktrace.Trace
 	end      time.Time // of the usable part of the traces
@@ -109,12 +115,31 @@ func Explore(ctx context.Context, s Setup) Result {
 	e := &explorer{Setup: s, rand: random.Stream(s.Seed, "crash images"), begun: time.Now(),
 		cursors: map[*disktrace.Trace]*cursor{}, sources: map[*disktrace.Trace]*source{},
 		symptoms: map[string]*symptom{}, spare: map[string][]disktrace.Image{}}
-	if err := errors.Join(e.explore(ctx), e.close()); err != nil && ctx.Err() == nil {
+	err := e.explore(ctx)
+	e.Worthwhile = err == nil && e.Counts.Checked+e.Counts.Failed > 0 && !e.slow && !e.isBehind()
+	if err = errors.Join(err, e.close()); err != nil && ctx.Err() == nil {
 		e.note("The search of crash images ended early: %v.", err)
 	}
 	e.pool.count(e.Coverage, &e.Counts)
 	e.Counts.Took = time.Since(e.begun)
 	return e.Result
+}
+
+// probationShare is the part of the budget after which the search must keep up with live crashes. Its controls and its
+// first passes are slow.
+const probationShare = 3
+
+// isBehind reports whether live crashes would have checked more states by now.
+func (e *explorer) isBehind() bool {
+	return float64(e.Counts.Checked+e.Counts.PartlyChecked+e.Counts.Failed) < e.LiveRate*time.Since(e.begun).Seconds()
+}
+
+// outOfTime reports whether no further trial may begin.
+func (e *explorer) outOfTime() bool {
+	spent := time.Since(e.begun)
+	// The confirmation of a failure takes long, and is time well spent.
+	e.slow = e.slow || spent >= e.Budget/probationShare && len(e.Failures) == 0 && e.isBehind()
+	return e.slow || spent >= e.Budget
 }
 
 func (e *explorer) note(format string, args ...any) {
@@ -150,6 +175,7 @@ func (e *explorer) explore(ctx context.Context) (err error) {
 	if err := errors.Join(e.startWorkers(), e.scan()); err != nil {
 		return err
 	}
+	e.noteExcluded()
 	limited, cancel := context.WithDeadline(ctx, e.begun.Add(e.Budget))
 	defer cancel()
 	// A trial that hangs must get to its end, or a short search would miss exactly those that matter.
@@ -161,10 +187,16 @@ func (e *explorer) explore(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	for scans := 1; limited.Err() == nil && !e.over; {
+	for scans := 1; ctx.Err() == nil && !e.outOfTime() && !e.over; {
 		l := alone
-		if !e.single && whole.isDue(alone) && e.canSampleWhole(limited) {
-			l = whole
+		if !e.single && whole.isDue(alone) {
+			if err := e.controlSampling(limited); err != nil {
+				return err
+			} else if e.over {
+				break
+			} else if e.controls.passed {
+				l = whole
+			}
 		}
 		states := e.choose(l, l.batchSize(alone, e.Budget-time.Since(e.begun)))
 		switch {
@@ -279,7 +311,7 @@ func (e *explorer) pass(ctx context.Context, l *lane, states []*state) (err erro
 		l.trials++
 	}
 	for i, s := range states {
-		if err != nil || urgent || ctx.Err() != nil || time.Since(e.begun) >= e.Budget {
+		if err != nil || urgent || ctx.Err() != nil || e.outOfTime() {
 			e.pool.putBack(l.whole, states[i:])
 			break
 		}
@@ -293,7 +325,7 @@ func (e *explorer) pass(ctx context.Context, l *lane, states []*state) (err erro
 		if len(idle) == 0 {
 			collect()
 		}
-		if urgent || time.Since(e.begun) >= e.Budget {
+		if urgent || e.outOfTime() {
 			e.release(t)
 			e.pool.putBack(l.whole, states[i:])
 			break

@@ -41,7 +41,8 @@ func TestMain(m *testing.M) {
 
 // exploreStore records a store while a client writes to it, without any fault. It then explores the images until a
 // failure is confirmed, or the counts are enough.
-func exploreStore(t *testing.T, behavior string, nodes int, enough func(checker.CrashImages) bool) (Result, string) {
+func exploreStore(t *testing.T, behavior string, nodes int, enough func(checker.CrashImages) bool,
+	changes ...func(*Setup)) (Result, string) {
 	dir, store := t.TempDir(), newStore(behavior, t.TempDir())
 	binary, err := os.Executable()
 	require.NoError(t, err)
@@ -81,6 +82,9 @@ func exploreStore(t *testing.T, behavior string, nodes int, enough func(checker.
 			cancel()
 		}
 	}
+	for _, change := range changes {
+		change(&s)
+	}
 	return Explore(ctx, s), dir
 }
 
@@ -98,6 +102,11 @@ func TestImagesInNamespaces(t *testing.T) {
 		require.GreaterOrEqual(t, r.Counts.WithData, 20)
 		require.Positive(t, r.Counts.InRecovery*r.Counts.Skipped)
 		require.Equal(t, r.Counts.Classes, r.Counts.CheckedClasses)
+		require.True(t, r.Worthwhile)
+	})
+	t.Run("faster live crashes", func(t *testing.T) {
+		r, _ := exploreStore(t, "correct", 1, nil, func(s *Setup) { s.Budget, s.LiveRate = 3*time.Second, 1e6 })
+		require.False(t, r.Worthwhile)
 	})
 	// The images of this bug are all equal to the correct one after the last compaction.
 	t.Run("a missing fsync", func(t *testing.T) {
@@ -125,6 +134,7 @@ func TestImagesInNamespaces(t *testing.T) {
 		require.Empty(t, r.Failures)
 		require.Positive(t, r.Counts.Unconfirmed)
 		require.Contains(t, strings.Join(r.Notes, " "), "state outside its data directory")
+		require.False(t, r.Worthwhile)
 	})
 	t.Run("a node that exits without its peer", func(t *testing.T) {
 		r, _ := exploreStore(t, "impatient", 2, func(c checker.CrashImages) bool {

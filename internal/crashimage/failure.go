@@ -121,8 +121,10 @@ func (e *explorer) events(t *trial) []nemesis.Event {
 func (e *explorer) failureOf(t *trial) (f Failure) {
 	f.Events = e.events(t)
 	found := failure.Group(e.reasons(t), failure.Run{Members: t.members, Ops: t.problem.ops, Events: f.Events})
-	if len(found) == 0 {
-		return f
+	if len(found) == 0 { // a failure that cannot be classified must still reach the verdict
+		title := e.summary(t)
+		found = []checker.Failure{{Verdict: e.reasons(t)[0].Verdict, Title: title, Signature: title,
+			Proof: []string{title + "."}}}
 	}
 	f.Failure = found[0]
 	f.At, f.Checker, f.Reasons = f.Events[0].Start, checker.NameCrashPoints, nil

@@ -20,7 +20,8 @@ func Excluded(events []nemesis.Event) (periods []checker.Span) {
 		switch {
 		case e.Damage != nil || e.Shown != nil || f.Custom() && f.Class != nemesis.ClassNetwork:
 			period.To = checker.Never // the node may not have read the damaged part yet
-		case f.UsesCrashPoints() && !e.CrashPoint.FailedCall(), e.Fault == "slow-fsync", e.Fault == "torn-write":
+		case f.UsesCrashPoints() && !e.CrashPoint.FailedCall(), f.Stalls(), e.Fault == "slow-fsync",
+			e.Fault == "torn-write":
 			continue
 		case f.UsesCrashPoints() || f.Class == nemesis.ClassDisk:
 			// The files are known to be intact once the node has recovered from a later power loss.
@@ -60,6 +61,21 @@ func (e *explorer) usable(at time.Time) bool {
 	since := at.Sub(e.Clock)
 	return !at.After(e.end) &&
 		!slices.ContainsFunc(e.Excluded, func(s checker.Span) bool { return s.From < since && since < s.To })
+}
+
+// noteExcluded tells the user if faults have left most of the recorded workload without images.
+func (e *explorer) noteExcluded() {
+	const samples = 100
+	loaded, excluded := e.Clock.Add(e.Timeline.Load), 0
+	for i := 1; i <= samples && e.end.After(loaded); i++ {
+		if !e.usable(loaded.Add(e.end.Sub(loaded) / samples * time.Duration(i))) {
+			excluded++
+		}
+	}
+	if excluded > samples/2 {
+		e.note("About %d%% of the workload has no crash images, because of faults after which a correct system need not "+
+			"survive a power loss.", excluded)
+	}
 }
 
 // lastUsable returns the latest usable instant up to a time.

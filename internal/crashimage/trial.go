@@ -124,8 +124,8 @@ func (w *worker) run(ctx context.Context, t *trial) {
 	usage, err := w.sandbox.Stop(stopping)
 	t.usage, t.err = usage, errors.Join(t.err, err)
 	if t.passed() && len(events) > 0 {
-		violations, ops, decided := t.data.check(context.WithoutCancel(ctx), events)
-		if t.withData = decided; len(violations) > 0 {
+		violations, ops, decided := t.data.check(ctx, events)
+		if t.withData, t.finished = decided, ctx.Err() == nil; t.finished && len(violations) > 0 {
 			t.problem = &problem{reasons: violations, ops: ops}
 		}
 	}

@@ -44,13 +44,15 @@ type crashImages struct {
 	formed     time.Duration        // when the cluster had formed for the first time
 	announced  bool                 // the early end of the recording has been reported
 	events     []nemesis.Event
+	handover   *handover // nil unless a part of the duration is left for live crashes
 }
 
 // planImages decides whether a run uses crash images. It must precede splitFirstStart.
 func (s Setup) planImages() (images crashImages) {
 	o := s.Options
 	i := slices.IndexFunc(s.Faults, nemesis.Fault.UsesCrashImages)
-	if i < 0 || s.Simulate != nil || o.Environment != "netns" || !o.LoseUnsynced || o.MaxReign > 0 {
+	if i < 0 || s.Simulate != nil || o.Environment != "netns" || !o.LoseUnsynced || o.MaxReign > 0 ||
+		s.continues != nil {
 		return images
 	}
 	for _, p := range o.Schedule {
@@ -96,9 +98,9 @@ func (r *running) hasImages() bool {
 }
 
 // liveDuration returns how long the workload runs, as far as is known now.
-func (r *running) liveDuration() time.Duration {
+func (r *running) liveDuration(l *loop) time.Duration {
 	d := r.Options.Duration
-	if !r.images.sole || !r.hasImages() {
+	if !r.images.sole || !r.hasImages() || l.live.found != "" { // a run that has failed checks no images
 		return d
 	}
 	end, cause := r.images.recording.Stopped()
@@ -143,7 +145,10 @@ func (r *running) exploreImages(ctx context.Context, l *loop) {
 	if r.images.only != nil { // a failed first start does not end the loop
 		failed = failed || slices.ContainsFunc(r.info.Findings, failure.IsSymptom)
 	}
-	if !r.hasImages() || failed || ctx.Err() != nil || r.imageBudget(l) <= 0 {
+	if !r.hasImages() || ctx.Err() != nil || r.imageBudget(l) <= 0 {
+		return
+	} else if failed {
+		r.handOver(crashimage.Result{}, r.imageBudget(l)) // the verdict may still be a pass
 		return
 	}
 	const step = "check crash images"
@@ -184,6 +189,9 @@ func (r *running) exploreImages(ctx context.Context, l *loop) {
 	}
 	r.info.Scope.CrashImages = &result.Counts
 	r.info.Scope.Note(result.Notes...)
+	if state == StepDone && ctx.Err() == nil {
+		r.handOver(result, setup.Budget)
+	}
 	r.Observer.Step(Step{Name: step, Detail: imageProgress(result.Counts, "", 0), State: state, Took: result.Counts.Took})
 }
 
@@ -215,6 +223,9 @@ func (r *running) imageSetup(l *loop) (crashimage.Setup, error) {
 	}
 	for _, e := range r.images.events {
 		s.LastID = max(s.LastID, e.ID)
+	}
+	if r.images.sole {
+		s.LiveRate = liveRate(r.images.events, l.timeline)
 	}
 	if !r.images.firstStart {
 		s.Excluded = append(s.Excluded, checker.Span{From: math.MinInt64, To: l.timeline.Load})

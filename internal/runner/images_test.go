@@ -7,7 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker"
 	"coup/cluster"
+	"coup/cluster/crashpoint"
+	"coup/internal/crashimage"
 	"coup/internal/disktrace"
 	"coup/nemesis"
 )
@@ -46,13 +49,55 @@ type recordedCluster struct {
 func TestAFullTraceLeavesMoreTimeToLiveCrashes(t *testing.T) {
 	s := imageSetupFor(t, 3*time.Minute, "")
 	r := &running{Setup: s, images: s.planImages(), cluster: recordedCluster{}, clock: time.Now().Add(-time.Minute)}
-	require.Equal(t, 3*time.Minute, r.liveDuration(), "nothing is recorded")
+	require.Equal(t, 3*time.Minute, r.liveDuration(new(loop)), "nothing is recorded")
 	trace := r.images.recording.NewTrace("n1", filepath.Join(t.TempDir(), "trace"))
 	defer trace.Remove()
-	require.Equal(t, time.Minute, r.liveDuration())
+	require.Equal(t, time.Minute, r.liveDuration(new(loop)))
+	require.Equal(t, 3*time.Minute, r.liveDuration(&loop{live: liveCheck{found: "a write was lost"}}))
 	r.images.recording.Limit = 1 << 20
 	trace.Append(disktrace.Entry{Kind: disktrace.Write, Data: make([]byte, 2<<20)})
-	require.GreaterOrEqual(t, r.liveDuration(), 2*time.Minute)
+	require.GreaterOrEqual(t, r.liveDuration(new(loop)), 2*time.Minute)
 	r.announceEndOfRecording()
 	require.Contains(t, r.info.Scope.Notes[0], "limit of 1 MiB")
+}
+
+// Catches a search that passes after a third of its duration, because its images came to nothing.
+func TestTimeThatImagesDoNotUseGoesBackToLiveCrashes(t *testing.T) {
+	const budget = 2 * time.Minute
+	took := func(d time.Duration, worthwhile bool) crashimage.Result {
+		return crashimage.Result{Counts: checker.CrashImages{Took: d}, Worthwhile: worthwhile}
+	}
+	for name, c := range map[string]struct {
+		images      crashimage.Result
+		first, want checker.Verdict
+		live        time.Duration // of the second run, which hits nothing
+	}{
+		"unusable":   {took(time.Second, false), checker.Pass, checker.Inconclusive, budget},
+		"slow":       {took(budget, false), checker.Pass, checker.Inconclusive, budget},
+		"exhausted":  {took(budget/4, true), checker.Pass, checker.Inconclusive, budget * 3 / 4},
+		"worthwhile": {took(budget-time.Second, true), checker.Pass, checker.Pass, 0},
+		"failed":     {took(time.Second, false), checker.Violation, checker.Violation, 0},
+	} {
+		var live time.Duration
+		done, err := continueLive(imageSetupFor(t, 3*time.Minute, ""), func(s Setup) (Conclusion, *handover, error) {
+			r := &running{Setup: s, images: s.planImages()}
+			if r.images.recording == nil {
+				s.continues.describe(&r.info.Scope)
+				require.Equal(t, &c.images.Counts, r.info.Scope.CrashImages, name)
+				live = s.Options.Duration - s.Options.WarmUp
+				return Conclusion{Report: checker.Report{Verdict: checker.Inconclusive}}, nil, nil
+			}
+			r.handOver(c.images, budget)
+			return Conclusion{Report: checker.Report{Verdict: c.first}}, r.images.handover, nil
+		})
+		require.NoError(t, err, name)
+		require.Equal(t, c.live, live, name)
+		require.Equal(t, c.want, done.Report.Verdict, name)
+	}
+}
+
+func TestLiveRateCountsTheHitsOfTheWorkload(t *testing.T) {
+	hit := nemesis.Outcome{CrashPoint: &nemesis.CrashPoint{Hit: new(crashpoint.Hit)}}
+	events := []nemesis.Event{{Outcome: hit, FirstStart: true}, {Outcome: hit}, {}, {Outcome: hit}}
+	require.Equal(t, 0.5, liveRate(events, checker.Timeline{Load: time.Second, Quiet: 5 * time.Second}))
 }

@@ -39,6 +39,8 @@ type Setup struct {
 	Known    []checker.KnownFailure // besides those that System lists
 	// ReportOnlyFailures omits the reports of a run that passes or is inconclusive, for a caller that deletes such runs.
 	ReportOnlyFailures bool
+
+	continues *handover // nil unless the run continues the search of another with live crashes
 }
 
 // Conclusion is the result of a run.
@@ -59,7 +61,14 @@ const NameRun = "run"
 // Run executes a complete run. Canceling ctx stops the workload, after which the faults are healed and the records are
 // checked. Canceling killCtx as well skips everything but the removal of the cluster, which always happens. An error
 // means that there is no verdict.
+//
+// If crash images have left a search time for live crashes, a second run follows, and the conclusion is that run's.
 func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
+	return continueLive(s, func(s Setup) (Conclusion, *handover, error) { return runCluster(ctx, killCtx, s) })
+}
+
+// runCluster executes a run on one cluster. The handover is nil unless it has left time for live crashes.
+func runCluster(ctx, killCtx context.Context, s Setup) (Conclusion, *handover, error) {
 	if s.Observer == nil {
 		s.Observer = Silent{}
 	}
@@ -68,11 +77,12 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 	crash := s.splitFirstStart()
 	info, err := s.Info(time.Now())
 	if err != nil {
-		return Conclusion{}, err
+		return Conclusion{}, nil, err
 	}
+	s.continues.describe(&info.Scope)
 	run, err := report.Create(filepath.Join(s.Options.Results, "runs"), info)
 	if err != nil {
-		return Conclusion{}, err
+		return Conclusion{}, nil, err
 	}
 	run.ReportOnlyFailures = s.ReportOnlyFailures
 	r := &running{Setup: s, Run: run, info: info, dir: run.Dir(), crash: crash, images: images}
@@ -91,7 +101,8 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 	}
 	r.play(ctx, killCtx)
 	r.announcer.close()
-	return r.conclude(killCtx)
+	conclusion, err := r.conclude(killCtx)
+	return conclusion, r.images.handover, err
 }
 
 // ResourceName returns the name for the resources that a run creates on the machine. It includes the process ID, so
@@ -348,7 +359,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *
 	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System)},
 		r.crash.covered(r.Faults), r, r.Observer)
 	l.exitsSeen, l.exitRules, l.earlier, l.lives = r.exitsSeen, r.exitRules(), r.earlier, r.lives
-	l.announce, l.duration = r.announce, r.liveDuration
+	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
 	l.markLogs = func() { r.lives.MarkLogs(r.Run.Dir()) }
 	if r.crash.coverage != nil && r.earlier == nil { // the runs of a Session share one first start
 		l.firstStart = func() bool { return r.crashFirstStarts(ctx, world, l) }

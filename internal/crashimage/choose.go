@@ -30,7 +30,8 @@ func modes(op crashpoint.Op) []crashpoint.Mode {
 const maxFailures = 2
 
 // choose returns up to count states for a lane, in the order in which the traces reach them. It takes the classes that
-// have had the fewest images, and among those renames and then the rarest.
+// have had the fewest images. Among those, the workload's come first, because an image of the first start may repeat a
+// slow initialization. Within each group it takes renames, and then the rarest.
 func (e *explorer) choose(l *lane, count int) []*state {
 	lane := laneIndex(l.whole)
 	states := e.pool.returned[lane]
@@ -47,11 +48,14 @@ func (e *explorer) choose(l *lane, count int) []*state {
 		classes = slices.DeleteFunc(classes, func(c *class) bool { return !c.inWorkload })
 	}
 	e.rand.Shuffle(len(classes), func(i, j int) { classes[i], classes[j] = classes[j], classes[i] })
-	rank := func(c *class) int {
-		if crashpoint.OpOf(c.name) == crashpoint.Rename {
-			return 0
+	rank := func(c *class) (rank int) {
+		if crashpoint.OpOf(c.name) != crashpoint.Rename {
+			rank = min(c.calls, sampleSize)
 		}
-		return min(c.calls, sampleSize)
+		if !c.inWorkload {
+			rank += sampleSize + 1
+		}
+		return rank
 	}
 	for len(states) < count && len(classes) > 0 {
 		// Every class gets one image in each run, if there is time. Earlier runs only decide the order.

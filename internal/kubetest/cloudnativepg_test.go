@@ -90,6 +90,10 @@ func startPostgreSQL(t *testing.T, replication string) namespace {
 		create.Stdin, create.Stderr = strings.NewReader(manifest), t.Output()
 		return create.Run() == nil
 	})
+	t.Cleanup(func() { // the namespace would wait for half of the pods' grace period, which is 30 minutes
+		n.kubectl("delete", "cluster/orders")
+		n.kubectl("delete", "pods", "--all", "--grace-period=1")
+	})
 	n.kubectl("wait", "cluster/orders", "--for=jsonpath={.status.readyInstances}=3", "--timeout=15m")
 	n.kubectl("wait", "cluster/orders", "--for=condition=Ready", "--timeout=5m")
 	return n

@@ -13,7 +13,7 @@ BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell go env GOBIN),$(she
 
 # Packages that start goroutines, and are tested under the race detector.
 RACE = ./raftnode/actionlog ./raftnode/bus ./raftnode/client ./raftnode/faultfs ./raftnode/gossip ./raftnode/membership ./raftnode/failpoint ./raftnode/server \
-  ./systems ./systems/etcd ./systems/file ./systems/hashicorp ./systems/nats ./systems/raftnode/... ./systems/conformance ./workload/... ./internal/runner/... ./internal/soak ./nemesis/... ./cluster/... ./raftlab/sweep/whole ./raftlab/explore
+  ./systems ./systems/etcd ./systems/file ./systems/hashicorp ./systems/nats ./systems/raftnode/... ./systems/conformance ./workload/... ./internal/runner/... ./internal/soak ./internal/search ./internal/crashimage ./internal/kubernetes/... ./nemesis/... ./cluster/... ./raftlab/sweep/whole ./raftlab/explore
 
 .PHONY: help check docs build linux install dist module verify run soak sweep nightly scenarios fuzz test cluster-tests browser-tests agreement seeded-tests checker-mutants race lint manifests crash-tests mutants mutants-real bench bench-peers bench-checkers bench-snapshot bench-start bench-recipes track-record image clean
 

@@ -15,7 +15,7 @@ import (
 
 // The messages, attributes and values of linux/netfilter/nfnetlink_queue.h.
 const (
-	queueMsgPacket  = unix.NFNL_SUBSYS_QUEUE<<8 | 0
+	queueMsgPacket  = unix.NFNL_SUBSYS_QUEUE << 8
 	queueMsgVerdict = unix.NFNL_SUBSYS_QUEUE<<8 | 1
 	queueMsgConfig  = unix.NFNL_SUBSYS_QUEUE<<8 | 2
 

@@ -201,7 +201,7 @@ func (a *Agent) SetTraps(_ context.Context, all []Trap) error {
 // clientScope stands for the clients where rules need a peer.
 var clientScope = Peer{netip.IPv4Unspecified()}
 
-// addRules sends the TCP packets from and to some peers through the queue. ports are those of the clients.
+// addRules sends the TCP packets from and to some peers through the queue. ports lists the client ports.
 func (t *traps) addRules(r *rules, scopes []Peer, ports []int) error {
 	statements := []expr.Any{t.enqueue}
 	if t.enqueue == nil { // some kernels have only the target of iptables

@@ -139,7 +139,7 @@ func (a *app) checkPodFlags(environment string) error {
 	return nil
 }
 
-// countPods sets the number of nodes to that of the selected pods, and records the selection.
+// countPods sets the number of nodes to the number of selected pods, and records the selection.
 func (a *app) countPods(ctx context.Context, o *runner.Options) (err error) {
 	o.Pods = &a.pods.Pods
 	if ctx.Value(onlyChecked{}) != nil { // an earlier cell of the batch may create the pods

@@ -12,7 +12,7 @@ import (
 	"coup/internal/disktrace"
 )
 
-// A source is a trace: that of a node in the run, or that of a recovery from an image.
+// A source is the trace of a node in the run, or of a recovery from an image.
 type source struct {
 	trace  *disktrace.Trace
 	parent *state // the image that the recovery began with; nil for a trace of the run

@@ -114,7 +114,7 @@ func decode(fields []byte) (e Entry, err error) {
 
 // A Reader reads the entries of a trace in order.
 type Reader struct {
-	// Position is that of the next entry.
+	// Position is where the next entry starts.
 	Position int64
 
 	in     *bufio.Reader

@@ -26,7 +26,7 @@ func (w *realtime) noteLapses(install nemesis.Event, heal *nemesis.Event) {
 	}
 }
 
-// lapsesOf returns those of a cluster's lapses that concern a fault, on the clock that began at zero.
+// lapsesOf returns the cluster's lapses that concern a fault, on the clock that began at zero.
 func lapsesOf(install, heal nemesis.Event, zero time.Time, all []cluster.Lapse) (found []nemesis.Lapse) {
 	for _, l := range all {
 		lapse := nemesis.Lapse{Node: l.Node, From: l.From.Sub(zero), Why: l.Why}

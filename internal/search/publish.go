@@ -42,7 +42,7 @@ func (r *Result) publish(setup runner.Setup) {
 	report.PointTo(root, r.Dir)
 }
 
-// write writes the reports of the conclusion. The error includes those of the clusters' reports.
+// write writes the reports of the conclusion. The error also covers the clusters' reports.
 func (r *Result) write() error {
 	r.info.Timeline.End = r.took
 	clusters := report.Table{Name: "Clusters", Rows: r.Table(), Pages: map[int]string{}}

@@ -42,7 +42,7 @@ func newResult(s Search) Result {
 		Repeat: s.Setup.Options.Repeat, Known: s.Setup.KnownFailures(), started: s.Now()}
 }
 
-// Ordinary reports whether the result is that of a single cluster without a failure.
+// Ordinary reports whether the result comes from a single cluster without a failure.
 func (r Result) Ordinary() bool { return r.Workers == 1 && len(r.Occurrences()) == 0 }
 
 // searched reports whether the search went on past a failure. Otherwise each worker had one cluster, and all must pass.

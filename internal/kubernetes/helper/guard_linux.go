@@ -140,7 +140,7 @@ func (g *remoteGuard) apply(a Action) (cluster.ProcessState, error) {
 		return dead, nil
 	}
 	if err != nil {
-		g.dismiss() // a late reply would be taken for that of the next action
+		g.dismiss() // a late reply would be mistaken for the reply to the next action
 		return reply.State, fmt.Errorf("the guard of the container %.12s is gone: %w", g.id, err)
 	}
 	return reply.State, fmt.Errorf("the first process of the container %.12s has not exited", g.id)

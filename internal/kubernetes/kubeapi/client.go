@@ -104,7 +104,7 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 	}
 	response, err := c.http.Do(request)
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
-		return nil, wrapped.Err // the URL is that of the proxy
+		return nil, wrapped.Err // drop the URL, which only names the proxy
 	}
 	if err != nil || response.StatusCode < 300 {
 		return response, err

@@ -232,9 +232,11 @@ func TestStoppedServerMayRestartLateInNamespaces(t *testing.T) {
 
 // Catches a server exit that goes unreported because a fault kills the node while the server might still come back.
 func TestKillHidesNoEarlierExitInNamespaces(t *testing.T) {
-	late := filepath.Join(t.TempDir(), "late")
-	c := startToEnd(t, fmt.Sprintf(`sleep 6; touch '%s'; sleep 1000`, late))
-	require.Eventually(t, func() bool { _, err := os.Stat(late); return err == nil }, time.Minute, 100*time.Millisecond)
+	// The script stays in a command that it already ran. A new one would make the server look like one of its steps.
+	ended := filepath.Join(t.TempDir(), "ended")
+	c := startToEnd(t, fmt.Sprintf(`: > '%s'; sleep 1000`, ended))
+	require.Eventually(t, func() bool { _, err := os.Stat(ended); return err == nil }, time.Minute, 100*time.Millisecond)
+	time.Sleep(7 * time.Second) // longer than a server may take to come back
 	require.NoError(t, c.Kill(t.Context(), "n1"))
 	require.Eventually(t, func() bool { return len(c.Unexpected()) == 1 }, 10*time.Second, 100*time.Millisecond)
 	require.Equal(t, "exit status 0", c.Unexpected()[0].Exit)

@@ -7,6 +7,10 @@
 //
 // No container is privileged. The network helper has only NET_ADMIN, the clock helper SYS_PTRACE and DAC_OVERRIDE, and
 // a node with such an image no capabilities. Only [Environment.DiskHelper] needs more.
+//
+// The package does not pull images. docker pull already knows the user's registries and credentials, and this way a
+// mistyped image name is rejected at once. Nor does it kill a container that Docker removes on exit (--rm), because
+// that could only be recreated without its data, which is not what a crash does.
 package docker
 
 // Environment starts clusters in Docker. The zero value is ready to use.

@@ -3,6 +3,13 @@
 //
 // The package takes all time from package time, so a whole run can take place in a bubble of testing/synctest. Tests
 // use it through couptest.Simulate.
+//
+// Connections behave like TCP. A write blocks when the buffer is full. Lost data is retransmitted with exponential
+// backoff from 200 ms to 2 minutes, and the connection fails after about 15 minutes. A link between two nodes carries a
+// burst of 16 MiB at once, and 100 Mbit/s after that.
+//
+// To kill a node, coup waits up to 100 ms for its next fsync, and cuts the power as that fsync begins. Such a kill is
+// more likely to tear a long append than a short one. The fault torn-write tears writes of any length.
 package memory
 
 import (

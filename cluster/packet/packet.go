@@ -11,6 +11,22 @@
 // Cuts and disturbances are verified with UDP datagrams and TCP connections from A's agent to B's.
 //
 // Single TCP connections are held and reset through a netfilter queue; see [Trap].
+//
+// The corrupt fault damages packets at the receiver's network interface, before the kernel verifies their checksums.
+// The kernel then drops them, as it would on a real network. In Docker, a packet that was damaged any later would reach
+// the process undetected.
+//
+// # Traps
+//
+// A trap catches the connections that carry data when it is set. Meanwhile, the packets between the two parties pass
+// through the queue. A trap does one of three things:
+//
+//   - It holds the bytes of one direction in the receiver's kernel. Usually the sender gets a reset. The receiver
+//     learns of that 300 ms after the bytes, or it would cancel the request. The evidence is that the receiver
+//     acknowledges the bytes only after the release.
+//   - It loses a response. The evidence is that the receiver acknowledges the request, while the sender never
+//     acknowledges the response, and its kernel responds with a reset.
+//   - It resets the connection after one packet. The evidence is that the sender's kernel responds with a reset.
 package packet
 
 import (

@@ -7,4 +7,7 @@
 //
 // When the session ends, for whatever reason, the agent kills the node, removes its packet rules and deletes its
 // directory. A second process, the keeper, cleans up if the agent dies.
+//
+// The package does not use port forwarding, because many SSH servers forbid it. It does not use OpenSSH's shared master
+// connections either, because they would outlive the run.
 package sshhosts

@@ -13,4 +13,13 @@
 //
 // The tracer is the current program, started again with an environment variable that this package's init function
 // recognizes. docs/design/clocks.md describes the guarantees and limits.
+//
+// The two obvious alternatives are worse. LD_PRELOAD has no effect on static binaries. Turning each clock reading into
+// an intercepted system call would make it 30 to 1,000 times slower.
+//
+// # Tests
+//
+// make test skews the clocks of real processes on the current kernel. On Linux amd64, it fails if that does not work.
+// make nightly also runs the script .ci/kernels, which boots the kernels of Debian 11, 12 and 13 and the newest
+// backported kernel in qemu, and runs the same tests on each.
 package vdso

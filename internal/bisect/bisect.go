@@ -1,5 +1,9 @@
 // Package bisect minimizes the faults of a failed run: it finds the fewest and simplest that still cause the failure.
 // Its delta debugging algorithm, [Reduce], minimizes scenarios.
+//
+// The search replays each candidate in a cluster of its own. It tries ever larger sets around the suspects until one
+// fails. It then removes faults as in delta debugging, removes crash point hits, and tries simpler faults. A lost write
+// and a stale value count as the same failure, because one bug can cause both.
 package bisect
 
 import (

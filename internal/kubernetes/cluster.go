@@ -1,6 +1,3 @@
-// Package kubernetes is the environment whose nodes are the running pods of a Kubernetes cluster. It needs nothing but
-// the API server: ephemeral containers inject the faults, and exec streams carry the clients' connections. The design
-// is in docs/design/kubernetes.md.
 package kubernetes
 
 import (

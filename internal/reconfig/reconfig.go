@@ -1,6 +1,25 @@
 // Package reconfig is the driver of the fault concurrent-reconfig, which package nemesis declares. It sends conflicting
 // membership changes in rounds while the leader fails, records them for package membership to check, and restores the
 // original members.
+//
+// After one or two spare nodes have started, each round has these steps:
+//
+//  1. Two or three admin clients send membership changes to different nodes at the same time. A change adds a node,
+//     removes a node, or promotes a learner (a member without a vote) to a voter. The changes may concern different
+//     nodes, or conflict over the same node. If a follower refuses a change, the client sends it to the leader.
+//  2. In most rounds, coup kills, pauses or partitions the leader. It often first partitions the leader from the
+//     majority, so that it can append a change to its log but cannot commit it.
+//  3. In most rounds, the clients ask the new leader for the member list and send it more changes.
+//  4. coup restores the failed leader and asks the nodes for the member list. If it killed the leader and the system's
+//     member list is linearizable, it also queries that node after its restart. It then checks all requests so far.
+//
+// If the changes have canceled each other out, coup sends more. Once the members differ from the original ones, it lets
+// clients write for a few seconds, and kills and restarts the leader once more without sending a change. The node must
+// recover the new members from its log or its snapshot, and must not take them from its start command.
+//
+// coup limits which nodes it removes. It always keeps at least two of the original members. In some systems, a node
+// exits when it is removed. For such a system, coup removes so few nodes that the cluster keeps a quorum under any
+// combination of the changes.
 package reconfig
 
 import (

@@ -8,6 +8,13 @@
 //
 // The core of a run is a single-threaded loop over a [World], and is the same in real and in virtual time. The loop
 // itself reads no clock, starts no goroutine and performs no I/O except through the interfaces it is given.
+//
+// # Overlapping faults
+//
+// Classes of faults are healed independently. If healing fails twice, no new fault starts until it succeeds. At the end
+// of a run, membership faults are healed last, because they need a working majority. The classes have separate queues,
+// because a membership change that waits for a quorum would otherwise block the healing of the partition that it is
+// waiting on.
 package runner
 
 import (

@@ -11,6 +11,13 @@
 //
 // A Watcher runs next to the disk, wherever that is, and decides inside each call whether to block it. Coverage runs in
 // coup's main process and decides which points to arm. The package depends on no environment.
+//
+// The search prefers points that it has not hit yet: renames first, then other calls, then log lines, and the rarest of
+// each. Some points occur only by chance, so later attempts stop any node at any point that was never hit. A new build
+// of a system first tries the points that no earlier build had, then those never hit, and then those hit longest ago.
+//
+// If a recovery deletes a directory and no recovery has read a file in it, the calls inside it are not counted, and are
+// tried last. couptest.Simulate does not detect such directories.
 package crashpoint
 
 import (

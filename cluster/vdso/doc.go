@@ -14,7 +14,7 @@
 // The tracer is the current program, started again with an environment variable that this package's init function
 // recognizes. docs/design/clocks.md describes the guarantees and limits.
 //
-// The two obvious alternatives are worse. LD_PRELOAD has no effect on static binaries. Turning each clock reading into
+// Two alternatives to the vDSO are worse. LD_PRELOAD has no effect on static binaries. Turning each clock reading into
 // an intercepted system call would make it 30 to 1,000 times slower.
 //
 // # Tests

@@ -43,6 +43,23 @@ func TestCommandLineReferenceIsUpToDate(t *testing.T) {
 
 const flagTableHeader = "| flag | default | description |\n|---|---|---|\n"
 
+// guides names the page that covers the details of a command's help. The reference links to it instead of repeating
+// them.
+var guides = map[string]string{
+	"coup batch":   "../guides/ci.md#nightly-batches",
+	"coup check":   "../checking.md",
+	"coup compare": "../guides/results.md#compare-runs",
+	"coup export":  "../checking.md#export-to-jepsen-and-knossos",
+	"coup faults":  "../faults.md",
+	"coup init":    "../guides/your-system.md",
+	"coup replay":  "../guides/reproduce.md#reproduce-the-failure",
+	"coup report":  "../guides/reproduce.md",
+	"coup run":     "../guides/your-system.md",
+	"coup runs":    "../guides/results.md#list-runs",
+	"coup soak":    "../guides/ci.md#soak-tests",
+	"coup systems": "../guides/catalogue.md",
+}
+
 // reference returns a section for each command. A flag that is the same in several commands is described once.
 func reference(commands []*cobra.Command) string {
 	var b strings.Builder
@@ -53,14 +70,7 @@ func reference(commands []*cobra.Command) string {
 	}
 	shared := sharedFlags(commands)
 	for _, cmd := range commands {
-		fmt.Fprintf(&b, "\n## %s\n\n```text\n%s\n", cmd.CommandPath(), cmd.UseLine())
-		if cmd.Long != "" {
-			fmt.Fprintf(&b, "\n%s\n", strings.TrimSpace(cmd.Long))
-		}
-		if cmd.Example != "" {
-			fmt.Fprintf(&b, "\n%s\n", cmd.Example)
-		}
-		b.WriteString("```\n")
+		b.WriteString(description(cmd))
 		var own, names []string
 		for _, f := range visibleFlags(cmd) {
 			if row := flagRow(f); shared[f.Name] == row {
@@ -83,6 +93,18 @@ func reference(commands []*cobra.Command) string {
 		b.WriteString(shared[name])
 	}
 	return b.String()
+}
+
+// description returns the heading and the help text of a command. If it has a guide, that replaces all but the first
+// paragraph.
+func description(cmd *cobra.Command) string {
+	long, example, link := strings.TrimSpace(cmd.Long), cmd.Example, ""
+	if guide := guides[cmd.CommandPath()]; guide != "" {
+		long, _, _ = strings.Cut(long, "\n\n")
+		example, link = "", "\n[Details and examples]("+guide+")\n"
+	}
+	paragraphs := slices.DeleteFunc([]string{cmd.UseLine(), long, example}, func(s string) bool { return s == "" })
+	return fmt.Sprintf("\n## %s\n\n```text\n%s\n```\n%s", cmd.CommandPath(), strings.Join(paragraphs, "\n\n"), link)
 }
 
 // sharedFlags returns, for each flag name, the row that the most commands have, if there are at least two.

@@ -11,6 +11,10 @@ import (
 	"coup/nemesis"
 )
 
+// needsDisk is what [nemesis.Fault.WorksWith] returns for a fault that needs coup's file system. The reference marks
+// those with a sign, which docs/faults.md explains.
+const needsDisk = "any system; containers need --disk-helper"
+
 // Reference returns the Markdown reference of the faults and their values. If others is true, it covers the faults that
 // work with systems other than raftnode. Otherwise it covers the raftnode-only faults.
 func Reference(others bool) string {
@@ -32,7 +36,9 @@ func Reference(others bool) string {
 			if !f.KeepsQuorum && !inGroup(f, "aimed") {
 				text += " †"
 			}
-			if with := f.WorksWith(); others && with != "any system" {
+			if with := f.WorksWith(); others && with == needsDisk {
+				text += " ‡"
+			} else if others && with != "any system" {
 				text += " *Systems:* " + with + "."
 			}
 			if value := valueOf(f); value != "" {

@@ -108,10 +108,19 @@ func Markdown(kinds []Kind) string {
 // Passes returns a Markdown table of whether a pass at each isolation level is a proof.
 func Passes() string {
 	meaning := map[bool]string{true: "the history is valid", false: "no anomaly was found"}
-	var b strings.Builder
-	b.WriteString("| isolation level | a pass on lists means | a pass on registers means |\n|---|---|---|\n")
+	var order []string
+	levels := map[string][]string{} // by the rest of their row
 	for _, l := range txn.Levels() {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", l.Name, meaning[l.Proves(true)], meaning[l.Proves(false)])
+		cells := meaning[l.Proves(true)] + " | " + meaning[l.Proves(false)]
+		if levels[cells] == nil {
+			order = append(order, cells)
+		}
+		levels[cells] = append(levels[cells], l.Name)
+	}
+	var b strings.Builder
+	b.WriteString("| isolation levels | a pass on lists means | a pass on registers means |\n|---|---|---|\n")
+	for _, cells := range order {
+		fmt.Fprintf(&b, "| %s | %s |\n", strings.Join(levels[cells], ", "), cells)
 	}
 	return b.String()
 }

@@ -8,6 +8,31 @@
 //
 // Generators are deterministic: they do no I/O and read no clock. The package depends on package history, but not on
 // any environment, fault or checker.
+//
+// # Exposing lost writes
+//
+// In the registers workload, coup does two more things when it injects a fault or writes stop:
+//
+//   - It stops overwriting the most recently written keys. If one of those writes was lost, no later write can hide the
+//     loss.
+//   - It sends a write to the first node that serves again. If a deposed leader is still serving reads, those reads are
+//     now visibly stale.
+//
+// Some registers are left out of the reads of old keys until the final reads. In many systems a read repairs other
+// replicas or fills a cache, which would hide that a replica has lost the key.
+//
+// A deleted key stays deleted unless it is active. Values are numbers of up to 31 bits. If the client declares
+// large-values, some are padded, also to sizes just around powers of two.
+//
+// # Unknown outcomes
+//
+// If a write times out, it may or may not have taken effect, and the checker must allow for both. Each such write
+// therefore makes more histories look valid, and can hide a real anomaly. coup limits this in two ways:
+//
+//   - After a few writes with an unknown outcome, it stops using that register, counter, queue or bank, and starts a
+//     new one.
+//   - In bank and counter, amounts range up to a million. It is then unlikely that some unknown writes add up to
+//     exactly the amount of a lost write.
 package workload
 
 import (

@@ -15,6 +15,11 @@
 // of a run, membership faults are healed last, because they need a working majority. The classes have separate queues,
 // because a membership change that waits for a quorum would otherwise block the healing of the partition that it is
 // waiting on.
+//
+// Before a fault starts, it reserves the resources that it needs: a node's process or membership, the network links, or
+// the set of added nodes. Disk faults and kills both reserve the process, so a node is not killed while its disk is
+// slow, but it may be killed while it is partitioned. If a resource is taken, the fault chooses another node, or waits
+// and is eventually skipped. Later faults do not overtake it.
 package runner
 
 import (

@@ -10,6 +10,24 @@
 //   - reproduction: recorded faults in their recorded states of the cluster, and then the suspects over and over.
 //
 // All times are on the run's clock, except those of a [nemesis.Planned], which count from the start of the workload.
+//
+// # Write bursts
+//
+// Most systems take a snapshot and compact their log only after a certain number of writes. To make that happen sooner,
+// clients write in a burst on two occasions: while coup keeps a node down so that the node falls behind, and while coup
+// waits for a crash point. During a burst, clients send almost only writes, at a higher rate.
+//
+// A snapshot can also hide a bug, because it replaces a damaged log. So from a torn-write or fail-fsync until the
+// follow-up kill, clients slow down. They also do between a burst and its follow-up.
+//
+// Only the workload registers changes its rate. It keeps a rate that the user has set.
+//
+// # Conflicting logs
+//
+// Some bugs need a former leader whose log ends in many entries that were never committed. So during
+// kill-isolated-leader and deposed-candidate, the ordinary clients send only writes, and only to the partitioned
+// leader. The read-only clients send a few writes to its successor. The usual load resumes just after the fault is
+// healed. This happens only in the workload registers, and only if the nodes report their leader.
 package schedule
 
 import (

@@ -126,7 +126,7 @@ func nameOf(c container.Summary) string {
 	return strings.TrimPrefix(c.Names[0], "/")
 }
 
-// removeImages removes those of coup's images that satisfy which and that no container uses. A dry run also lists the
+// removeImages removes coup's images that satisfy which and that no container uses. A dry run also lists the
 // images that are in use.
 func removeImages(ctx context.Context, c *client.Client, dryRun bool,
 	which func(names []string) bool) (removed []string, err error) {

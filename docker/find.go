@@ -151,7 +151,8 @@ func chosen(all []container.Summary, a cluster.Attachment) (wanted []container.S
 	return wanted, nil
 }
 
-// ownerOf returns the container that owns c's network namespace, which is c itself unless it joined that of another.
+// ownerOf returns the container that owns c's network namespace, which is c itself unless it joined another container's
+// namespace.
 func ownerOf(all []container.Summary, c container.Summary) (container.Summary, error) {
 	for range all {
 		id, joined := strings.CutPrefix(c.HostConfig.NetworkMode, "container:")

@@ -39,7 +39,7 @@ type Operation struct {
 	Answers bool
 	// Changes is true if the operation may modify the object, so that its outcome is unknown if there is no response.
 	Changes bool
-	// Register is true if the value read or written is the key's entire content, and the revision is that of this
+	// Register is true if the value read or written is the key's entire content, and the revision belongs to this
 	// value.
 	Register bool
 	// Final is true if the operation can be used after a run to observe the object's final state.

@@ -45,7 +45,7 @@ type Server struct {
 	Membership *Membership
 	// Members is a short form of Membership, which takes precedence. It asks the node at url to add the voter whose
 	// address is add, or to remove the one whose address is remove, and returns the addresses of all voters. With both
-	// empty it only lists them, which must be a linearizable read. Errors are those of Ask.
+	// empty it only lists them, which must be a linearizable read. Errors mean the same as for Ask.
 	Members func(ctx context.Context, url, add, remove string) (voters []string, err error)
 	// Workloads lists the workloads that Ask supports. The default is "registers". Without that one, the first is
 	// the default workload of a run.

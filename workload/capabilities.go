@@ -20,7 +20,7 @@ type Capabilities struct {
 }
 
 // ParseCapabilities interprets the words that a client declares. If they include any of read, write and cas, the client
-// has only those of the three. Words that do not concern registers, such as role, are ignored.
+// supports only the listed ones among these three. Words that do not concern registers, such as role, are ignored.
 func ParseCapabilities(declared []string) (Capabilities, error) {
 	has := func(f history.F) bool { return slices.Contains(declared, string(f)) }
 	c := Capabilities{Delete: has(history.Delete), LargeValues: slices.Contains(declared, LargeValues)}

@@ -325,7 +325,7 @@ func (g *Registers) Final(o FinalReadOptions) Final {
 }
 
 // basicFinalReads returns final reads that try every node, so that a replica that has lost a key is noticed. Options
-// without SwitchOnFailure are those of raftnode, whose replicas are compared by their state hashes instead.
+// without SwitchOnFailure belong to raftnode, whose replicas are compared by their state hashes instead.
 func (g *Registers) basicFinalReads(o FinalReadOptions) Final {
 	if o.Everywhere || !g.options.SwitchOnFailure {
 		return NewFinalReads(o)

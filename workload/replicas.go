@@ -132,7 +132,7 @@ func (s *servers) completed(e history.Event) {
 	}
 }
 
-// reliable returns those of the nodes that served nearly all of their reads, if there are several. A node that serves
+// reliable returns the nodes that served nearly all of their reads, if there are several. A node that serves
 // only its own shard is not among them.
 func (s *servers) reliable(nodes []string) []string {
 	const enough = 10

@@ -97,7 +97,7 @@ func (m Mode) Kills() bool { return slices.Contains(PowerModes(), m) }
 
 // A Plan lists the crash points at which a node is stopped. It is used for one hit. The zero Plan stops nowhere.
 type Plan struct {
-	// Points are armed by their exact names, or by those of their classes.
+	// Points are armed by their exact names, or by their class names.
 	Points map[string]Mode `json:"points,omitempty"`
 	// Pattern arms every point that it matches, in PatternMode. See Match.
 	Pattern     string `json:"pattern,omitempty"`

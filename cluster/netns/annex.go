@@ -15,8 +15,8 @@ import (
 	"coup/cluster/packet"
 )
 
-// An annex is a further network with the same addresses as that of the run. Clients reach its nodes through proxies on
-// loopback addresses of the run's own namespace.
+// An annex is a further network with the same addresses as the run's network. Clients reach its nodes through proxies
+// on loopback addresses of the run's own namespace.
 type annex struct {
 	number    byte
 	hub       *packet.Namespace // has the bridge

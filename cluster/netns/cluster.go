@@ -30,7 +30,7 @@ type local struct {
 	published tree.Publisher // the files that nodes create in their working directories
 	closing   sync.Once
 	recording *disktrace.Recording // nil unless the disks are recorded
-	hosts     sync.Map             // has the *node of each ID, including those of services
+	hosts     sync.Map             // has the *node of each ID, including service IDs
 }
 
 var _ interface {

@@ -20,7 +20,7 @@ const bridgeName = "coup0"
 
 var (
 	bridgeAddress = netip.MustParsePrefix("10.77.0.1/24")
-	// Without a fixed MAC address, a bridge takes that of one of its ports, and changes it as ports come and go.
+	// Without a fixed MAC address, a bridge takes the address of one of its ports, and changes it as ports come and go.
 	bridgeHardware = net.HardwareAddr{0x02, 0x63, 0x6f, 0x75, 0x70, 0x01}
 )
 

@@ -24,7 +24,7 @@ type Real interface {
 }
 
 // A Host is the place where one node runs, such as a container. Each environment implements it. Calls never overlap,
-// except those of Reached and BreakDisk.
+// except for calls to Reached and BreakDisk.
 type Host interface {
 	// Reached returns the node's current addresses for clients and peers. It leaves ID and Wiped unset.
 	Reached() cluster.Node
@@ -33,7 +33,7 @@ type Host interface {
 	// Folders returns the Data and Kept directories for the node's cluster.Launch.
 	Folders() (data, kept string)
 
-	// Start starts the node on its existing data. The program may differ from that of the previous start.
+	// Start starts the node on its existing data. The program may have changed since the previous start.
 	Start(ctx context.Context, l cluster.Launch) error
 	// State returns the state of the node's processes. If the node is exiting, State waits until it has, so a node that
 	// is reported dead can be started immediately.

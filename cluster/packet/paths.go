@@ -36,8 +36,8 @@ func (n *Network) refreshAddresses(ctx context.Context, links []cluster.Link) er
 	return group.Wait()
 }
 
-// peerView returns the addresses of other from m's point of view. It omits addresses that m also has, such as that of a
-// local bridge that exists on every machine.
+// peerView returns the addresses of other from m's point of view. It omits addresses that m also has, such as the
+// address of a local bridge that exists on every machine.
 func (m Member) peerView(other Member) Peer {
 	peer, own := Peer{other.Address}, slices.Concat(slices.Collect(maps.Values(m.interfaces))...)
 	add := func(a netip.Addr) {

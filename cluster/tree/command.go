@@ -45,7 +45,7 @@ func (p *Tree) Enter() error {
 
 // Run runs a command inside a node, as cluster.Commander specifies. in must call its argument on a thread that has
 // entered the node. The command's process group is killed when ctx is done. dir is the working directory; if it is
-// empty, that of this process is used.
+// empty, the command inherits this process's directory.
 func Run(ctx context.Context, words, environment []string, dir string, in func(func() error) error) (string, error) {
 	var out process.Output
 	var wrote process.Tail

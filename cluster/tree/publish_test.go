@@ -65,7 +65,7 @@ func TestClientsSeeTheFilesOfNodes(t *testing.T) {
 	require.NoFileExists(t, "run/n1.port")
 }
 
-// Catches a run that takes over the link of a concurrent one, keeps that of a killed one, or removes one of the user.
+// Catches a run that takes over a concurrent run's link, keeps a killed run's link, or removes a user's link.
 func TestOnlyAbandonedLinksAreRemoved(t *testing.T) {
 	t.Chdir(t.TempDir())
 	killedRun := t.TempDir()

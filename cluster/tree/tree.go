@@ -40,7 +40,7 @@ type Life struct {
 	cluster.Process        // Program must be a path on this machine
 	Node            string // the node's ID
 	Kept            string // directory for its files and LogFile; existing contents are kept
-	Dir             string // working directory; empty for that of this process
+	Dir             string // working directory; empty to inherit it from this process
 	Before          int    // number of earlier starts
 	// Server is used as Served.Command, and is shared by all starts of a node.
 	Server *atomic.Pointer[string]

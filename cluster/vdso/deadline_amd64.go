@@ -67,7 +67,7 @@ func (th *thread) adjustSyscall(s skew) (startsTracer bool) {
 type deadline struct {
 	argument int
 	clock    int32
-	timer    bool // it points to a struct itimerspec, and the clock is that of the timer
+	timer    bool // it points to a struct itimerspec, and the timer's clock applies
 }
 
 // deadlineOf reports whether a system call has an absolute deadline, and where.

@@ -102,7 +102,7 @@ func enterTimeNamespace() {
 	answerWithTheTime()
 }
 
-// Catches a skew that is computed from the tracer's clocks, and so makes those of the program jump back.
+// Catches a skew that is computed from the tracer's clocks, and so makes the program's clocks jump back.
 func TestATimeNamespaceKeepsItsOffset(t *testing.T) {
 	inUserNamespace := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER,
 		UidMappings: []syscall.SysProcIDMap{{HostID: os.Geteuid(), Size: 1}}}

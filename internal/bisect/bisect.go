@@ -52,7 +52,7 @@ type Outcome struct {
 	Rounds int           // how many times it had begun the candidate's faults by then
 	// Problem says why the run has no result, such as a harness error.
 	Problem string
-	Dir     string // the run's directory, if it has one. The search removes all but that of its result.
+	Dir     string // the run's directory, if it has one. The search removes all but the directory of its result.
 }
 
 // A Result is the outcome of a search.

@@ -69,7 +69,7 @@ func (a *app) bindPodAccess(flags *pflag.FlagSet) {
 // namesPods reports whether any flag of bindPods is set.
 func (a *app) namesPods() bool { return a.pods.Pods != cluster.Pods{} }
 
-// usePods fills in the settings that no flag gave from those of a recorded run, unless that is nil.
+// usePods fills in the settings that no flag gave from a recorded run, unless that is nil.
 func (a *app) usePods(recorded *cluster.Pods) {
 	p := &a.pods.Pods
 	if r := recorded; r != nil {

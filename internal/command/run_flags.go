@@ -25,7 +25,7 @@ type runFlags struct {
 	environment string
 	seed        string
 	system      systems.System // the system that options.System names
-	local       bool           // the system is that of coup.toml, which the user did not name
+	local       bool           // the system comes from coup.toml, which the user did not name
 	faults      cli.FaultFlags
 	write       string            // page to update with a recipe's results
 	dryRun      bool              // only print the plan

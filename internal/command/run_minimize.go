@@ -21,7 +21,7 @@ const failuresVariable = "COUP_FAILURES_TO_MINIMIZE"
 // A failureToMinimize is one entry of that file.
 type failureToMinimize struct{ Dir, Signature string }
 
-// runAndMinimize executes a run, and then minimizes its failures. The exit code remains that of the run.
+// runAndMinimize executes a run, and then minimizes its failures. The run determines the exit code.
 func (f *runFlags) runAndMinimize(cmd *cobra.Command) error {
 	if !f.minimize || os.Getenv(failuresVariable) != "" {
 		return f.run(cmd)

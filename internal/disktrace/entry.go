@@ -64,7 +64,7 @@ type Entry struct {
 // origin is the zero of stored times. They are read from the monotonic clock, like those of a history.
 var origin = time.Now()
 
-// prefixSize is the size of the two lengths that begin an entry: that of its fields, and that of its data.
+// prefixSize is the size of the two lengths that begin an entry: one for its fields, and one for its data.
 const prefixSize = 8
 
 func (e *Entry) appendTo(buffer []byte) []byte {

@@ -13,7 +13,7 @@ type item struct {
 	excluded    bool
 	name, value string
 	weight      int
-	custom      bool // name is that of a custom fault
+	custom      bool // name refers to a custom fault
 }
 
 // cutWeight splits the ":weight" suffix from an item. The colon in a path such as C:\raftnode does not start a weight.

@@ -98,7 +98,7 @@ func (b Bug) DefaultRun() string {
 	return strings.Join(kept, " ") + " --env netns --duration 10m --keep-going"
 }
 
-// Matches reports whether a verdict and its first reason are those of this bug.
+// Matches reports whether a verdict and its first reason indicate this bug.
 func (b Bug) Matches(verdict checker.Verdict, reason checker.Reason) bool {
 	return verdict == b.Verdict && slices.Contains(b.Checkers, reason.Checker) &&
 		regexp.MustCompile(b.ReasonPattern).MatchString(reason.Text)

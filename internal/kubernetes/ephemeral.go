@@ -14,7 +14,7 @@ import (
 	"coup/internal/kubernetes/kubeapi"
 )
 
-// The prefixes of the names of coup's ephemeral containers. A guard's name is that of its server with a suffix.
+// The prefixes of the names of coup's ephemeral containers. A guard's name is its server's name with a suffix.
 const (
 	serverPrefix = "coup-helper-"
 	trialPrefix  = "coup-trial-"

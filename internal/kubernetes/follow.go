@@ -119,7 +119,7 @@ func (n *node) detach(ctx context.Context) {
 	_ = n.cluster.Lose(ctx, n.id)
 }
 
-// watchReachability tells failures of coup's own access from those of the node.
+// watchReachability distinguishes failures of coup's own access from node failures.
 func (n *node) watchReachability(s nodeState) {
 	if s.ready || s.leaving() || !s.pod.Running() {
 		n.waiting = time.Time{}

@@ -69,7 +69,7 @@ func operatorOf(s cluster.Pods) cluster.Pods {
 	return s
 }
 
-// isNode reports whether a pod with the right labels is a server, unlike those of the Jobs that set it up.
+// isNode reports whether a pod with the right labels is a server, unlike the pods of the Jobs that set it up.
 func isNode(p kubeapi.Pod) bool {
 	return p.Controller().Kind != "Job" && p.Status.Phase != "Succeeded" && p.Status.Phase != "Failed"
 }

@@ -88,7 +88,7 @@ func oneLine(err error) string {
 	return strings.ReplaceAll(strings.TrimPrefix(err.Error(), "toml: "), "\n", " ")
 }
 
-// follow returns the type of the value at key. If the key does not exist, whole is false and the type is that of the
+// follow returns the type of the value at key. If the key does not exist, whole is false and it returns the type of the
 // last table on its path.
 func follow(t reflect.Type, key []string) (at reflect.Type, whole bool) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice && len(key) > 0 {

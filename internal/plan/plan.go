@@ -22,7 +22,8 @@ type Request struct {
 	// IfPossible lists further faults for a fixed schedule. One that the cluster does not support is skipped.
 	IfPossible []nemesis.Fault
 	Chosen     Chosen
-	// DefaultDuration is the duration of a run for which the user chooses none. 0 means that of runner.Defaults.
+	// DefaultDuration is the duration of a run for which the user chooses none. 0 means the duration in
+	// runner.Defaults.
 	DefaultDuration time.Duration
 }
 

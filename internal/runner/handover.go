@@ -51,7 +51,7 @@ func (r *running) handOver(result crashimage.Result, budget time.Duration) {
 }
 
 // continueLive executes a run, and then the one that it hands over to. The first must have passed, so that the verdict
-// of the second is that of both.
+// of the second applies to both.
 func continueLive(s Setup, run func(Setup) (Conclusion, *handover, error)) (Conclusion, error) {
 	first, h, err := run(s)
 	if err != nil || h == nil || first.Report.Verdict != checker.Pass {

@@ -60,7 +60,7 @@ func (l *loop) measure(done *history.Op) {
 	}
 }
 
-// capabilities returns those of the client's capabilities that the run's workload uses.
+// capabilities returns the client's capabilities that the run's workload uses.
 func (s Setup) capabilities() workload.Capabilities {
 	if !workload.UsesRegisters(s.Options.Workload) {
 		return workload.Capabilities{}

@@ -41,7 +41,7 @@ type SessionRun struct {
 }
 
 // Run executes and checks one run, and stores it below the subdirectory name of the session's directory. The contexts
-// are those of the function Run. An error means that there is no verdict.
+// work as in the function Run. An error means that there is no verdict.
 func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, earlier Rereader) (SessionRun, error) {
 	info, err := setup.Info(time.Now())
 	if err != nil {

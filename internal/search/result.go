@@ -16,7 +16,7 @@ import (
 
 // A Result is the outcome of a search. Its JSON form is the content of FileClusters.
 type Result struct {
-	// Conclusion has the verdict of the whole search. Its directory is that of a series of runs, next to the directories
+	// Conclusion has the verdict of the whole search. It is stored like a series of runs, next to the directories
 	// of the clusters, unless the result is Ordinary.
 	runner.Conclusion `json:"-"`
 

@@ -93,8 +93,8 @@ type searching struct {
 	err           error // an invalid option, or why the only cluster has no verdict
 }
 
-// Do performs the search. The contexts are those of runner.Run. If there is one worker, and its first cluster has no
-// failure, the result is that of an ordinary run. An error means that there is no verdict.
+// Do performs the search. The contexts work as in runner.Run. If there is one worker, and its first cluster has no
+// failure, the result is the same as for an ordinary run. An error means that there is no verdict.
 func (s Search) Do(ctx, killCtx context.Context) (Result, error) {
 	if s.Now == nil {
 		s.Now = time.Now

@@ -12,7 +12,7 @@ import (
 )
 
 // RunOther runs another shard of the same round in a child process, and stores its record in results. The contexts are
-// those of process.Child.Run.
+// used as in process.Child.Run.
 func (r Record) RunOther(stopCtx, killCtx context.Context, s Shard, results string) error {
 	program, err := os.Executable()
 	if err != nil {

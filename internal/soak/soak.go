@@ -72,7 +72,7 @@ type Report struct {
 	Seed    uint64           `json:"seed"`
 	Verdict checker.Verdict  `json:"verdict"`
 	Reasons []checker.Reason `json:"reasons"` // most severe first
-	// DistinctFailures are those of the windows. Their suspects have the times and IDs of their window.
+	// DistinctFailures combines the windows' failures. Their suspects have the times and IDs of their window.
 	DistinctFailures []checker.Failure `json:"distinct_failures,omitempty"`
 	// Took covers all windows that count, and excludes the time between an interruption and the resumption.
 	Took      time.Duration         `json:"took_ns"`

@@ -22,7 +22,7 @@ type total struct {
 }
 
 // add merges a window's report. since is the soak time at which the window's clock was zero. Each latency percentile is
-// that of the worst window.
+// taken from the worst window.
 func (t *total) add(r checker.Report, since time.Duration) {
 	t.windows++
 	t.report.Scope = t.report.Scope.Merge(r.Scope)

@@ -232,7 +232,7 @@ func (c *Campaign) repeat(mutant string, arguments []string) string {
 }
 
 // reasons returns the names of the checkers that produced a run's verdict, and their first three messages. For a
-// violation in the action logs, the name is that of the rule.
+// violation in the action logs, it returns the rule's name.
 func reasons(report checker.Report) (checkers, texts []string) {
 	for _, r := range report.Reasons {
 		if r.Verdict != report.Verdict {

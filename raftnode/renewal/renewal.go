@@ -33,7 +33,7 @@ const (
 // how often. This needs no shared state, only a clock that is not behind the one used for an earlier renewal. Until the
 // year 2255 the index fits into 53 bits, so JSON parsers do not round it.
 //
-// timed is false if the clock is behind the log. The index then exceeds only those of this log.
+// timed is false if the clock is behind the log. The index then exceeds only the indexes in this log.
 func Beyond(last uint64, now time.Time) (index uint64, timed bool) {
 	if index = uint64(max(0, now.UnixMilli())) * perMillisecond; index > last {
 		return index, true
@@ -120,9 +120,9 @@ func (r *Renewal) Install(into store.Store, term uint64) error {
 // ErrNothing means that a store has no entries to recover.
 var ErrNothing = errors.New("renewal: there is no entry")
 
-// Recover turns a surviving node's store into that of the only member of a new cluster, keeping everything in its log.
-// table holds the node's state, or is nil for an in-memory state. If Recover fails, it must be repeated before the node
-// starts, because the log may not have been renumbered yet.
+// Recover turns a surviving node's store into the store of the only member of a new cluster, keeping everything in its
+// log. table holds the node's state, or is nil for an in-memory state. If Recover fails, it must be repeated before the
+// node starts, because the log may not have been renumbered yet.
 func Recover(s store.Store, table fsm.Table, c raft.Configuration, now time.Time) (*Renewal, error) {
 	last, err := appendAlone(s, c)
 	if err != nil {

@@ -143,8 +143,9 @@ func (s *Server) openFor(who access.Rights, q *request) order {
 	}
 }
 
-// inOwnSessions executes a command only if the client's permissions cover those of the owners of the given sessions.
-// Other sessions are reported as not open. A session's owner never changes, so the check cannot race with the command.
+// inOwnSessions executes a command only if the client's permissions cover the permissions of the owners of the given
+// sessions. Other sessions are reported as not open. A session's owner never changes, so the check cannot race with the
+// command.
 func (s *Server) inOwnSessions(who access.Rights, q *request, sessions []uint64) order {
 	sure := false // set once a linearizable read has brought the local state up to date
 	return func(r Replica, done func(replica.Result, error)) {

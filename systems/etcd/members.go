@@ -128,7 +128,7 @@ func (a administrator) Promote(ctx context.Context, node, name string) error {
 		return &cluster.RefusedError{Err: cmp.Or(err, fmt.Errorf("%s is not a member", name))}
 	}
 	err = a.sendChange(ctx, node, "/v3/cluster/member/promote", object{"ID": m.ID})
-	// A follower forwards a promotion, and repeats it if the leader fails. The error may thus be that of the repetition,
+	// A follower forwards a promotion, and repeats it if the leader fails. The error may thus come from the repetition,
 	// although the first attempt took effect.
 	if rejected, ok := errors.AsType[*refusal](err); ok && rejected.Code == failedPrecondition {
 		return rejected

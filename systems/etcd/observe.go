@@ -44,7 +44,7 @@ func (b ballot) after(s status) ballot {
 }
 
 // Observe implements systems.Connection. It reads the term from /debug/vars, because the term in the status API is only
-// that of the last applied entry.
+// the term of the last applied entry.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	o := checker.Observation{Node: node.ID}
 	raft, err := c.raft(ctx, node.ClientURL)

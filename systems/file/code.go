@@ -22,7 +22,7 @@ const maxCodeFiles = 1000
 // them.
 func (s *System) Code() (description string, files []string) {
 	description = fmt.Sprintf("%q %q %q %q %q", s.Start, s.Environment, s.description.Files, s.Image, s.built)
-	if s.containers() { // the paths are those of the image
+	if s.containers() { // the paths are inside the image
 		return description, nil
 	}
 	for _, text := range slices.Concat(s.arguments(), slices.Collect(maps.Values(s.Environment))) {

@@ -50,7 +50,7 @@ func (s *System) attached() bool {
 	return s.nodesGiven() || s.to.Project != "" || s.to.Compose != "" || s.to.OnMachines()
 }
 
-// nodesGiven reports whether the caller has named the nodes, which then replace those of the file.
+// nodesGiven reports whether the caller has named the nodes, which then replace the file's nodes.
 func (s *System) nodesGiven() bool { return len(s.to.Containers) > 0 || s.to.Pods != nil }
 
 // Name implements cluster.Software.

@@ -137,7 +137,7 @@ func termOf(a response) (term uint64, err error) {
 }
 
 // role decodes a node's role, and returns it with the node that most recently claimed to be leader. If shards have
-// separate leaders, a follower's leader is that of one of its shards, or of any shard if it names none.
+// separate leaders, a follower's leader is the leader of one of its shards, or of any shard if it names none.
 func (c *connection) role(node string, value json.RawMessage, parts []string) (role, leader string) {
 	if json.Unmarshal(value, &role) != nil || role != "leader" {
 		role = "follower"

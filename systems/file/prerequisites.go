@@ -40,7 +40,7 @@ func (e *MissingError) add(missing string, packages ...string) {
 }
 
 // Missing returns a [*MissingError] that lists everything the system needs and this machine lacks, or nil. It checks
-// the client's needs, and those of the nodes if local is true, that is, if they would not run from an image. It starts
+// the client's needs, and the nodes' needs if local is true, that is, if they would not run from an image. It starts
 // neither a node nor the client.
 func (s *System) Missing(ctx context.Context, local bool) error {
 	e := &MissingError{System: s.Name()}
@@ -100,7 +100,7 @@ var pythonPackages = map[string]string{
 
 var pythonImport = regexp.MustCompile(`(?m)^(?:import|from) (\w+)`)
 
-// absentModules prints those of its arguments that cannot be imported, without importing them.
+// absentModules prints each argument that cannot be imported, without importing any.
 const absentModules = `import importlib.util, sys; print(*(m for m in sys.argv[1:] if not importlib.util.find_spec(m)))`
 
 func (s *System) missingForClient(ctx context.Context, e *MissingError) {

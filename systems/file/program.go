@@ -31,7 +31,7 @@ func (s *System) checkPrograms() error {
 	return nil
 }
 
-// buildPrograms builds those of the file's programs that are not in the user's cache, except the one named given. A
+// buildPrograms builds the file's programs that are not in the user's cache, except the one named given. A
 // program is rebuilt if its command changes, or a file that the command names.
 func (s *System) buildPrograms(ctx context.Context, given string) error {
 	for name := range s.Programs {

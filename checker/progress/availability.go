@@ -46,9 +46,10 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 				len(missing), written, hist.List(missing, 5), silentHolder(evidence, missing[0]))
 		}
 	}
-	a.afterHealing()
+	before, since, whole := workBeforeAndAfter(evidence, a.options)
+	a.afterHealing(&before, &since, whole)
 	if len(a.found.Broken)+len(a.found.Unknown) == 0 {
-		a.refusals()
+		a.refusals(&before, &since)
 	}
 	if late := lateNotifications(a.disturbed, a.options); late != "" {
 		a.found.AddViolation(0, "%s", late)
@@ -160,8 +161,9 @@ func (a *availability) outage(healthy record.Span, kind history.F, what string, 
 	return found
 }
 
-// afterHealing reports a cluster, an operation type or a node that did not work after all faults were healed.
-func (a *availability) afterHealing() {
+// afterHealing reports a cluster, an operation type or a node that did not work after all faults were healed. Its
+// arguments are the results of workBeforeAndAfter.
+func (a *availability) afterHealing(before, since *Work, whole time.Duration) {
 	t := a.evidence.Timeline
 	served := func(op history.Op) bool { return op.Outcome == history.OK && op.Invoke >= t.Quiet }
 	if t.Quiet > 0 && !slices.ContainsFunc(a.evidence.Ops, served) {
@@ -180,9 +182,8 @@ func (a *availability) afterHealing() {
 			return
 		}
 	}
-	before, since, whole := workBeforeAndAfter(a.evidence, a.options)
 	idle := make(map[string][]Lack) // by node
-	for _, lack := range Lacks(&before, &since, since.nodes(), a.options) {
+	for _, lack := range Lacks(before, since, since.nodes(), a.options) {
 		switch {
 		case lack.class && lack.Asked < minSample && t.Final > 0:
 			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf(

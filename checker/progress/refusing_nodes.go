@@ -24,7 +24,7 @@ type second map[string]*Tried
 // refusals reports each node that permanently stopped serving one operation type, or never served it, while other nodes
 // served it concurrently. It compares success rates over the whole run, so it also works for operations that rarely
 // succeed anywhere, such as acquiring a contended lock.
-func (a *availability) refusals() {
+func (a *availability) refusals(before, since *Work) {
 	if a.options.Troubled {
 		return
 	}
@@ -56,8 +56,8 @@ func (a *availability) refusals() {
 	}
 	for _, node := range a.options.Members {
 		for _, kind := range kinds(a.options) {
-			if kind != hist.ReadOnly && kind.Changes() && reads[node] && !writes[node] {
-				continue // a read-only replica
+			if changes(kind) && reads[node] && !writes[node] || onlyPrimaryServes(kind, before, since) {
+				continue // a replica
 			}
 			last, served := lastSuccess[job{kind, node}]
 			asked, expected := a.missedSuccesses(seconds[kind], node, last)

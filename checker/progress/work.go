@@ -88,6 +88,7 @@ type Work struct {
 	// lock.
 	locks   served
 	granted map[string]bool
+	held    map[string]bool // the nodes that found a lock held
 }
 
 // Expect notes that the workload generates a class of work, which Lacks then requires to succeed. An empty class is
@@ -108,6 +109,9 @@ type served struct {
 	refuses map[string]bool // nodes whose latest operation failed
 	turns   int             // successes at a different node than the last, where that node had not been failing
 	worked  int
+
+	previous string // the node that served before latest
+	threes   int    // turns to a third node, while neither latest nor previous was failing
 }
 
 // A job is an operation type at one node, or at any node if node is empty.
@@ -124,7 +128,10 @@ type trials struct {
 // Take counts an operation.
 func (w *Work) Take(op *history.Op) {
 	if w.tried == nil {
-		w.tried, w.writers = make(map[job]*trials), make(map[string]bool)
+		w.tried, w.writers, w.held = make(map[job]*trials), make(map[string]bool), make(map[string]bool)
+	}
+	if op.F == history.Acquire && findsHeld(op) {
+		w.held[op.Asked] = true
 	}
 	if op.Outcome == history.OK && hist.IsChange(op) {
 		w.writers[op.Asked] = true
@@ -185,12 +192,51 @@ func (s *served) add(node string, success, refusal bool) {
 	}
 	if s.worked++; s.latest != node && !refused { // a node that failed until now may be a new leader
 		s.turns++
+		if s.previous != "" && s.previous != node && !s.refuses[s.previous] && !s.refuses[s.latest] {
+			s.threes++
+		}
 	}
-	s.latest = node
+	if s.latest != node {
+		s.previous, s.latest = s.latest, node
+	}
 }
 
 // shared reports whether several nodes served concurrently. If only the leader serves, the serving node rarely changes.
 func (s *served) shared() bool { return s != nil && s.turns > max(minSample, s.worked/20) }
+
+// changes reports whether operations of a type change an object.
+func changes(kind history.F) bool { return kind != hist.ReadOnly && kind.Changes() }
+
+// servers counts the nodes that received changes, or else reads, and those of them that served one.
+func (w *Work) servers(ofChanges bool) (asked, serving int) {
+	serves := make(map[string]bool)
+	for j, of := range w.tried {
+		if j.node != "" && changes(j.kind) == ofChanges {
+			serves[j.node] = serves[j.node] || of.Worked > 0 || j.kind == history.Acquire && w.held[j.node]
+		}
+	}
+	for _, did := range serves {
+		if did {
+			serving++
+		}
+	}
+	return len(serves), serving
+}
+
+// onlyPrimaryServes reports whether an operation type is meant to be served by one node at a time, even if two nodes
+// served it concurrently under a fault. That is a split brain, which the safety checkers judge, and which rightly ends
+// with one of the two refusing requests. It takes three observations: all nodes but one refused before the first fault,
+// three never served concurrently, and no second node served after the last fault.
+func onlyPrimaryServes(kind history.F, before, since *Work) bool {
+	for other, s := range before.served {
+		if changes(other) == changes(kind) && max(s.threes, before.locks.threes) > minSample {
+			return false
+		}
+	}
+	asked, first := before.servers(changes(kind))
+	_, last := since.servers(changes(kind))
+	return asked > 1 && first == 1 && last <= 1
+}
 
 func (w *Work) of(kind history.F, node string) trials {
 	if of := w.tried[job{kind, node}]; of != nil {
@@ -242,18 +288,19 @@ type Lack struct {
 // Each operation type must have worked Options.MinOps times, and each class of work once. If several nodes served a
 // type concurrently before the first fault, every node must also serve it, except that a node that served no change of
 // any type may be a read-only replica, if the workload has reads. Nothing is therefore required of followers that
-// reject requests, or of individual nodes in a run with background faults, whose membership may change at any time.
+// reject requests, even after a split brain, or of individual nodes in a run with background faults, whose membership
+// may change at any time.
 func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
 	// The stricter rules for locks would prolong simulated runs, whose seeds must keep their traces.
 	readable := options.Simulated ||
-		slices.ContainsFunc(kinds(options), func(f history.F) bool { return !f.Changes() || f == hist.ReadOnly })
+		slices.ContainsFunc(kinds(options), func(f history.F) bool { return !changes(f) })
 	for _, kind := range kinds(options) {
 		of := since.of(kind, "")
 		if owed := options.withDefaults().MinOps - of.Worked; owed > 0 {
 			all = append(all, Lack{Kind: kind, Owed: owed, trials: of})
 		}
 		shared := before.served[kind].shared() || kind == history.Acquire && !options.Simulated && before.locks.shared()
-		if options.Troubled || !shared {
+		if options.Troubled || !shared || !options.Simulated && onlyPrimaryServes(kind, before, since) {
 			continue
 		}
 		for _, node := range nodes {

@@ -51,6 +51,15 @@ var faultClasses = []struct {
 	{"membership", []string{"membership"}, func(Fault) bool { return false }},
 }
 
+// testedClass returns the class that a fault tests by belonging to it, or "" if it lacks the effect of that class. A
+// disturbed connection leaves every link intact, and a list of members is only what the client program says.
+func testedClass(f Fault) string {
+	if f.Class == "network" && f.Connections || f.Class == "membership" && !f.QuorumProven {
+		return ""
+	}
+	return f.Class
+}
+
 // firstStart has the effects of a fault that hit a first start, which the checkers know only by its name.
 var firstStart = Fault{Halted: []string{"a node"}, CrashHits: []record.CrashHit{{}}}
 
@@ -86,11 +95,21 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	}
 	for _, class := range faultClasses {
 		injected := func(f Fault) bool {
-			return f.Attempt == Installed && f.Missed == "" && (f.Class == class.name || class.shown(f))
+			return f.Attempt == Installed && f.Missed == "" && (testedClass(f) == class.name || class.shown(f))
 		}
 		if !slices.ContainsFunc(faults, injected) && len(record.Intersection(class.background, s.Background)) == 0 &&
 			!(class.shown(firstStart) && len(known.Injected) > 0) {
 			s.UntestedClasses = append(s.UntestedClasses, class.name)
+		}
+	}
+	for _, f := range faults {
+		switch {
+		case f.Attempt != Installed || testedClass(f) == f.Class:
+		case f.Class == "membership":
+			s.Note("Some membership changes were confirmed only by the list of members. Their effect on the quorum was " +
+				"not tested, so they do not count as a test of membership faults.")
+		case slices.Contains(s.UntestedClasses, f.Class):
+			s.Note("Faults that disturb only single connections do not count as a test of network faults.")
 		}
 	}
 	for _, op := range evidence.Ops {

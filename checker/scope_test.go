@@ -1,6 +1,8 @@
 package checker
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -83,4 +85,28 @@ func TestAFaultTestsEveryClassWhoseEffectItShowed(t *testing.T) {
 	require.Equal(t, []string{"network", "process", "clock", "membership"}, untested(), "it only failed a call")
 	e.Faults[0].Halted, e.Faults[1].Cut = []string{"n1"}, []Link{{From: "n1", To: "n2"}}
 	require.Equal(t, []string{"clock", "membership"}, untested())
+}
+
+// Catches a class that counts as tested by a fault that disturbed only single connections, or by a membership change
+// that a client may only have pretended to make.
+func TestAFaultWithoutTheEffectOfItsClassDoesNotTestIt(t *testing.T) {
+	for _, c := range []struct {
+		fault Fault
+		note  string // empty if the class was tested
+	}{
+		{Fault{Class: "network", Connections: true}, "single connections"},
+		{Fault{Class: "network", Connections: true, Cut: []Link{{From: "n1", To: "n2"}}}, ""},
+		{Fault{Class: "membership"}, "effect on the quorum was not tested"},
+		{Fault{Class: "membership", Connections: true}, "effect on the quorum was not tested"},
+		{Fault{Class: "membership", QuorumProven: true}, ""},
+	} {
+		e := passingRun()
+		f := &e.Faults[0]
+		f.Class, f.Connections, f.Cut, f.QuorumProven = c.fault.Class, c.fault.Connections, c.fault.Cut, c.fault.QuorumProven
+		r := Conclude(e, Findings{}, Options{})
+		require.Contains(t, r.Scope.Injected, f.Name)
+		require.Equal(t, c.note != "", slices.Contains(r.Scope.UntestedClasses, f.Class), "%+v", c.fault)
+		require.Equal(t, c.note != "", len(r.Scope.Notes) > 0, "%+v: %q", c.fault, r.Scope.Notes)
+		require.Contains(t, strings.Join(r.Scope.Notes, " "), c.note)
+	}
 }

@@ -141,6 +141,11 @@ type Fault struct {
 	// Isolation is when it isolated nodes in order to test a membership change. It is zero if it did not.
 	Isolation Span
 
+	// QuorumProven means that the cluster served with a majority that only the changed membership has.
+	QuorumProven bool
+	// Connections means that it disturbed single connections. Links that it also cut are in Cut.
+	Connections bool
+
 	// StepError is the error of a step that the fault performed while it was active, or empty if no step failed.
 	StepError string
 

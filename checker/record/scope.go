@@ -19,7 +19,7 @@ type Scope struct {
 	Background []string `json:"background_faults,omitempty"`
 	// Skipped lists the fault types that were selected but never injected.
 	Skipped []SkippedFault `json:"skipped_faults,omitempty"`
-	// UntestedClasses lists the classes of faults, such as "disk", of which none was injected.
+	// UntestedClasses lists the classes of faults, such as "disk", of which none was seen to have its effect.
 	UntestedClasses []string `json:"untested_fault_classes,omitempty"`
 	// Operations lists the operation types that clients invoked.
 	Operations []history.F `json:"operations,omitempty"`

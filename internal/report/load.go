@@ -239,6 +239,7 @@ func Installed(e nemesis.Event) checker.Fault {
 		}
 	}
 	f.Membership, f.Isolation = e.Membership, checker.Span(e.Isolation)
+	f.QuorumProven, f.Connections = e.Quorum != nil, e.Connections != nil
 	// message faults affect no node or link as a whole
 	nothing := len(f.Down)+len(f.Cut) == 0 && f.Class != nemesis.ClassMessages
 	role := nemesis.RoleOf(e)

@@ -55,6 +55,9 @@ func ReadEDN(path string) (EDN, error) {
 func DecodeEDN(r io.Reader) (h EDN, err error) {
 	h.Timed = true
 	err = ScanEDN(r, func(events []Event) error {
+		if len(h.Events)+len(events) > MaxEventsInMemory {
+			return tooManyEvents(MaxEventsInMemory)
+		}
 		h.Events = append(h.Events, events...)
 		h.Timed = !events[0].Untimed
 		return nil
@@ -71,7 +74,7 @@ func DecodeEDN(r io.Reader) (h EDN, err error) {
 // As in Jepsen's own checkers, the order in the file is the order in which the events happened. If an event's timestamp
 // is not later than that of the previous event, it is moved to one nanosecond after it.
 //
-// ScanEDN reads its input more than once. If r cannot seek, it is held in memory.
+// ScanEDN reads its input more than once. If r cannot seek, it is held in memory, up to 16 GiB.
 func ScanEDN(r io.Reader, yield func([]Event) error) error {
 	file, again := r.(io.ReadSeeker)
 	if again {
@@ -79,7 +82,7 @@ func ScanEDN(r io.Reader, yield func([]Event) error) error {
 		again = err == nil
 	}
 	if !again {
-		text, err := io.ReadAll(r)
+		text, err := io.ReadAll(plaintext.Limit(r, maxTextInMemory))
 		if err != nil {
 			return readError("", err)
 		}

@@ -78,11 +78,17 @@ func (w *Writer) Flush() error {
 //
 // If the last line is truncated, as when the writer was killed, Decode drops it and sets torn. Any other malformed
 // input results in a *FormatError.
-func Decode(r io.Reader) (events []Event, torn bool, err error) { return decode(r, "") }
+func Decode(r io.Reader) (events []Event, torn bool, err error) {
+	return decode(r, "", MaxEventsInMemory)
+}
 
-func decode(r io.Reader, path string) (events []Event, torn bool, err error) {
+func decode(r io.Reader, path string, limit int) (events []Event, torn bool, err error) {
+	count := 0
 	var batches [][]Event // joined at the end, because append would copy a long history about five times
 	torn, err = Scan(r, path, func(more []Event) error {
+		if count += len(more); count > limit {
+			return readError(path, tooManyEvents(limit))
+		}
 		batches = append(batches, slices.Clone(more))
 		return nil
 	})
@@ -99,13 +105,13 @@ func ReadFile(path string) (events []Event, torn bool, err error) {
 		return nil, false, err
 	}
 	defer file.Close()
-	return decode(file, path)
+	return decode(file, path, MaxEventsInMemory)
 }
 
 // DecodeLines reads one JSON value per line from r, and rejects unknown fields. path is used only in errors. If the
 // last line is truncated, DecodeLines drops it and sets torn. Any other malformed input results in a *FormatError.
 func DecodeLines[T any](r io.Reader, path string) (values []T, torn bool, err error) {
-	data, err := io.ReadAll(&lineLimiter{r: plaintext.NewReader(r)})
+	data, err := io.ReadAll(&lineLimiter{r: plaintext.NewReader(plaintext.Limit(r, maxTextInMemory))})
 	if err != nil {
 		return nil, false, readError(path, err)
 	}

@@ -13,6 +13,17 @@ import (
 // history or a Jepsen log, and to one top-level element of an EDN history.
 const MaxEventSize = 32 << 20
 
+// MaxEventsInMemory is the largest number of events that are read in order to be held in memory together. That many
+// take tens of GiB. It does not apply to [Scan] and [ScanEDN].
+const MaxEventsInMemory = 200_000_000
+
+// maxTextInMemory is the size of the largest input that is held in memory as text, in bytes.
+const maxTextInMemory = 16 << 30
+
+func tooManyEvents(limit int) error {
+	return fmt.Errorf("the history has more than %d events, which is the limit for reading it into memory", limit)
+}
+
 var errTooLong = fmt.Errorf("the event is larger than the limit of %d MiB: the file is damaged or is not a history",
 	MaxEventSize>>20)
 

@@ -79,3 +79,11 @@ func TestAnEndlessLineIsRejected(t *testing.T) {
 		require.ErrorContains(t, err, "the event is larger than the limit", start)
 	}
 }
+
+func TestTooManyEventsForMemoryAreRejected(t *testing.T) {
+	const text = invokeLine + "\n" + okLine + "\n"
+	_, _, err := decode(strings.NewReader(text), "f", 2)
+	require.NoError(t, err)
+	_, _, err = decode(strings.NewReader(text), "f", 1)
+	require.ErrorContains(t, err, "f: the history has more than 1 events")
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -174,6 +175,10 @@ func explainLive(ctx context.Context, scan Scanner, broken []*liveKey, options O
 
 // ReadOps reads the operations on the given keys, or all operations if keys is empty.
 func ReadOps(scan Scanner, keys []string) ([]history.Op, error) {
+	return readOps(scan, keys, history.MaxEventsInMemory)
+}
+
+func readOps(scan Scanner, keys []string, limit int) ([]history.Op, error) {
 	wanted := make(map[string]bool, len(keys))
 	for _, key := range keys {
 		wanted[key] = true
@@ -181,6 +186,10 @@ func ReadOps(scan Scanner, keys []string) ([]history.Op, error) {
 	var events []history.Event
 	err := scan.Each(context.Background(), func(e *history.Event) error {
 		if len(keys) == 0 || wanted[e.Key] {
+			if len(events) == limit {
+				return fmt.Errorf("this check needs the history in memory, and it has more than the limit of %d events: "+
+					"split it by key", limit)
+			}
 			events = append(events, *e)
 		}
 		if wanted[e.Key] {

@@ -8,8 +8,8 @@ import (
 	"os"
 )
 
-// openHistory opens a history file, and decompresses it if it is a gzip file. The result can be rewound.
-func openHistory(path string) (io.ReadSeekCloser, error) {
+// openPlain opens a file, and decompresses it if it is a gzip file. The result can be rewound.
+func openPlain(path string) (io.ReadSeekCloser, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err

@@ -18,8 +18,12 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/plaintext"
 	"coup/internal/process"
 )
+
+// maxResponse is the size of the largest response that is read whole, in bytes.
+const maxResponse = 256 << 20
 
 const (
 	// attemptTimeout bounds one attempt at a request, and retryTime all of them.
@@ -140,7 +144,7 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) (err 
 			return err
 		}
 		defer response.Body.Close()
-		text, err := io.ReadAll(response.Body)
+		text, err := io.ReadAll(plaintext.Limit(response.Body, maxResponse))
 		if raw, ok := out.(*[]byte); ok {
 			*raw = text
 		} else if err == nil && out != nil {

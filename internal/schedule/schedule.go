@@ -15,7 +15,8 @@
 //
 // Most systems take a snapshot and compact their log only after a certain number of writes. To make that happen sooner,
 // clients write in a burst on two occasions: while coup keeps a node down so that the node falls behind, and while coup
-// waits for a crash point. During a burst, clients send almost only writes, at a higher rate.
+// waits for a crash point. During a burst, clients send almost only writes, at a higher rate. They also do during
+// kill-all-syncing, which can lose only the writes of a few milliseconds.
 //
 // A snapshot can also hide a bug, because it replaces a damaged log. So from a torn-write or fail-fsync until the
 // follow-up kill, clients slow down. They also do between a burst and its follow-up.
@@ -28,6 +29,9 @@
 // kill-isolated-leader and deposed-candidate, the ordinary clients send only writes, and only to the partitioned
 // leader. The read-only clients send a few writes to its successor. The usual load resumes just after the fault is
 // healed. This happens only in the workload registers, and only if the nodes report their leader.
+//
+// Clients also write only to the leader during kill-all-stalled, because a stalled follower may be unable to pass on
+// the acknowledgment of a write that is then lost.
 package schedule
 
 import (

@@ -47,7 +47,7 @@ var builtIn = []strategy.Strategy{
 	},
 	{
 		Name: "power loss", Share: 15, Length: 2 * time.Second,
-		First: []move{{Fault: "kill-all-syncing"}, {Fault: "kill-all"}},
+		First: []move{{Fault: "kill-all-syncing", Load: strategy.Burst}, {Fault: "kill-all"}},
 		Episode: func(d dice, first move) []move {
 			again := []move{{Fault: "kill-all", After: strategy.WhenServing, Delay: d.UpTo(200 * time.Millisecond)}}
 			if d.Opening {
@@ -153,7 +153,7 @@ var builtIn = []strategy.Strategy{
 			return append([]move{first}, strategy.Pick(d, killAgain(d), killRecovering(d), hitNewLeader(d))...)
 		},
 	},
-	{Name: "stalled power loss", Share: 5, Length: 3 * time.Second, First: []move{{Fault: "kill-all-stalled"}}},
+	{Name: "stalled power loss", Share: 5, Length: 3 * time.Second, First: []move{{Fault: "kill-all-stalled", Load: strategy.Focus}}},
 	{
 		Name: fallback, Share: 12, Length: 5 * time.Second, First: []move{{Fault: "split"}},
 		Episode: func(d dice, first move) []move {

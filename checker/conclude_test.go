@@ -150,6 +150,12 @@ func TestVerdicts(t *testing.T) {
 			e.Ops = append(e.Ops, failed(read(90, 20_100, 26_000, 0)))
 			e.Faults[0].Isolation = Span{From: at(20_000), To: at(25_000)}
 		}, Options{MaxGap: 5 * time.Second}, Pass, ""},
+		"a long gap after the test of a quorum has failed": {func(e *Evidence) {
+			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
+			e.Ops = append(e.Ops, failed(read(90, 20_100, 26_000, 0)))
+			f := &e.Faults[0]
+			f.Attempt, f.Isolation, f.Cleared = Indeterminate, Span{From: at(19_000), To: at(20_000)}, at(25_000)
+		}, Options{MaxGap: 5 * time.Second}, Inconclusive, ""},
 		"served throughout on a throttled machine": {throttle, Options{Failover: 2 * time.Second}, Pass, ""},
 		"a long gap on a throttled machine": {func(e *Evidence) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })

@@ -347,7 +347,8 @@ func keepsQuorum(e record.Evidence) map[string]bool {
 }
 
 // withRestarts returns the faults, with those that left no quorum extended by the time that the cluster needs to
-// restart, and the recoveries of nodes. The test of a membership change is a fault of its own, without a quorum.
+// restart, and the recoveries of nodes. The test of a membership change is a fault of its own, without a quorum. If
+// that test fails, the real voters are unknown until the change has been undone.
 func withRestarts(e record.Evidence, options Options) []record.Fault {
 	keeps, faults := keepsQuorum(e), slices.Clone(e.Faults)
 	more := recoveries(e, options)
@@ -356,6 +357,9 @@ func withRestarts(e record.Evidence, options Options) []record.Fault {
 			faults[i].Cleared += options.Restart
 		}
 		if test := f.Isolation; test.Length() > 0 {
+			if f.Attempt != record.Installed {
+				test.To = max(test.To, f.Cleared)
+			}
 			more = append(more, record.Fault{Name: "quorum test", Attempt: record.Installed, Healing: record.Healed,
 				Begun: test.From, From: test.From, To: test.To, Cleared: test.To})
 		}

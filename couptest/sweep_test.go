@@ -47,6 +47,8 @@ func TestSweepOutside(t *testing.T) {
 
 	sweep(1, "TestRestart", "VOLATILE=1")
 	require.Contains(t, again(1, "replay", "VOLATILE=1"), "the history is identical")
+	require.Contains(t, command(t, 1, []string{"VOLATILE=1"}, coup, "replay", "--json", "--results", results),
+		`"match": "same"`)
 	require.Contains(t, again(2, "replay"), "VOLATILE")
 	require.Contains(t, command(t, 1, []string{"VOLATILE=1"}, coup, "replay", "--git-bisect", "--results", results),
 		"--git-bisect tests the current commit", "the binary saved with the run is the same for every commit")

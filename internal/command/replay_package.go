@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -53,7 +52,7 @@ func (f *replayFlags) loadTest(ctx context.Context, dir string) (*exactreplay.Re
 
 // replayTest replays a run that couptest.Simulate wrote. A replay that does not reproduce the run never passes.
 func (f *replayFlags) replayTest(cmd *cobra.Command, recording *exactreplay.Recording) error {
-	t := f.app.terminal(os.Stdout)
+	t := f.app.terminal(cli.HumanOutput(f.json))
 	ctx, _, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	t.Printf("%s  seed %s\n", t.Paint(terminal.Bold, cmd.CommandPath()),
@@ -65,6 +64,11 @@ func (f *replayFlags) replayTest(cmd *cobra.Command, recording *exactreplay.Reco
 	if done.Failed() {
 		t.Printf("%s", seedSummary(t, done))
 	}
+	if f.json {
+		if err := printTestReplay(ctx, done, difference == ""); err != nil {
+			return err
+		}
+	}
 	switch {
 	case difference != "":
 		return notReproduced(t, done, difference)
@@ -74,6 +78,20 @@ func (f *replayFlags) replayTest(cmd *cobra.Command, recording *exactreplay.Reco
 		t.Printf("\nReproduced: the same checker fails, with a different history.\n")
 	}
 	return cli.ExitCode(done.Verdict.ExitCode())
+}
+
+// printTestReplay prints the output of --json.
+func printTestReplay(ctx context.Context, done exactreplay.Outcome, reproduced bool) (err error) {
+	var result replay.Result
+	if result.Report, result.Dir, err = verdictOf(ctx, done); err != nil {
+		return err
+	}
+	if reproduced {
+		result.Match = replay.Same
+	} else if done.Failed() {
+		result.Match = replay.Different
+	}
+	return cli.PrintJSON(replayResultOf(result))
 }
 
 func notReproduced(t *terminal.Terminal, done exactreplay.Outcome, difference string) error {
@@ -93,7 +111,7 @@ func (f *replayFlags) exactly(ctx context.Context, r *exactreplay.Recording) (*e
 		return nil, err
 	}
 	if difference != "" {
-		return nil, notReproduced(f.app.terminal(os.Stdout), done, difference)
+		return nil, notReproduced(f.app.terminal(cli.HumanOutput(f.json)), done, difference)
 	}
 	again, err := exactreplay.Load(ctx, filepath.Dir(done.Report), f.temporaryDir, func(exactreplay.Test) {})
 	if err == nil {
@@ -132,10 +150,15 @@ func (f *replayFlags) gitBisectTest(cmd *cobra.Command, test *exactreplay.Record
 		return err
 	}
 	var result replay.Result
-	if result.Report, _, err = verdictOf(cmd.Context(), done); err != nil {
+	if result.Report, result.Dir, err = verdictOf(cmd.Context(), done); err != nil {
 		return err
 	}
 	result.Failure, result.Match = replay.Compare(target, result.Report)
-	f.app.terminal(os.Stdout).Wrapf("%s", result)
+	f.app.terminal(cli.HumanOutput(f.json)).Wrapf("%s", result)
+	if f.json {
+		if err := cli.PrintJSON(replayResultOf(result)); err != nil {
+			return err
+		}
+	}
 	return exitWith(result.GitBisectCode())
 }

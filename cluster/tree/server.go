@@ -67,7 +67,8 @@ func (n Served) Watch() {
 		switch {
 		case ended == nil:
 		case pid != 0:
-			ended.Again, ended.Setup = cluster.RestartedByParent, command != "" && command != ended.command
+			known := command != "" && ended.command != "" // a process that has just exited has none
+			ended.Again, ended.Setup = cluster.RestartedByParent, known && command != ended.command
 			n.Died(ended.Death)
 			ended = nil
 		case overdue(&ended.Death):

@@ -34,9 +34,14 @@ func TestCloudNativePGInKubernetes(t *testing.T) {
 			t.Run("synchronous", func(t *testing.T) {
 				n := startPostgreSQL(t, "synchronous")
 				before := n.primary()
-				// Commits can wait for minutes, while the remaining replica still tries to connect to the old primary.
 				r := n.verdict(n.command("bin/coup", strings.Fields(bug.Control+" --seed 1")...))
-				require.Contains(t, []checker.Verdict{checker.Pass, checker.Unavailable}, r.Verdict, "%+v", r.Reasons)
+				// In 1.25.1, commits can wait for minutes while the remaining replica tries to connect to the old primary.
+				if version == "v1.25.1" && r.Verdict == checker.Unavailable {
+					require.Len(t, r.Reasons, 1)
+					require.Equal(t, "outage", r.DistinctFailures[0].Signature)
+				} else {
+					require.Equal(t, checker.Pass, r.Verdict, "%+v", r.Reasons)
+				}
 				require.NotEqual(t, before, n.primary(), "a control without a failover proves nothing")
 			})
 		})

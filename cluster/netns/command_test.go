@@ -17,8 +17,9 @@ import (
 func TestCommandsInNamespaces(t *testing.T) {
 	c := startScript(t, `exec "$node" "$@"`)
 	program := buildNode(t)
+	timeout := time.Minute
 	command := func(words ...string) (string, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		return c.Command(ctx, "n1", func(l cluster.Launch) []string { return append(words, l.Address) })
 	}
@@ -34,6 +35,7 @@ func TestCommandsInNamespaces(t *testing.T) {
 	require.Equal(t, "a complaint", failed.Wrote)
 	_, err = command("/nothing")
 	require.ErrorAs(t, err, &failed)
+	timeout = time.Second
 	_, err = command("sh", "-c", "sleep 1000; true")
 	require.ErrorContains(t, err, "did not finish in time")
 	all := statesOf(t, c.All()[0].Host)

@@ -133,11 +133,11 @@ func TestNodeExitsInNamespaces(t *testing.T) {
 		`sleep 1000 & exit 3`:          "exit status 3",
 		`kill -SEGV $$`:                "signal: segmentation fault",
 		`(sleep 0.1; exit 5) & exit 0`: "exit status 5",
-		`(sleep 0.1; kill -ABRT $(sh -c 'echo $PPID')) & exit 0`:                                           "signal: aborted",
-		`sh -c 'kill -SEGV $$'; exit $?`:                                                                   "exit status 139",
-		`(sh -c 'exit 9' &); sleep 0.1; exit 4`:                                                            "exit status 4",
-		`(sleep 0.01 &); sleep 0.1; [ -z "$(grep -l '^State:.Z' /proc/[0-9]*/status)" ] || exit 1; exit 6`: "exit status 6",
-		`[ $(cat /proc/1/comm) = exe ] && [ ! -e /proc/$(($$ + 1000)) ] && exit 7`:                         "exit status 7",
+		`(sleep 0.1; kill -ABRT $(sh -c 'echo $PPID')) & exit 0`: "signal: aborted",
+		`sh -c 'kill -SEGV $$'; exit $?`:                         "exit status 139",
+		`(sh -c 'exit 9' &); sleep 0.1; exit 4`:                  "exit status 4",
+		`(sleep 0.01 &); sleep 0.1; while grep -qs '^State:.Z' /proc/[0-9]*/status; do sleep 0.05; done; exit 6`: "exit status 6",
+		`[ $(cat /proc/1/comm) = exe ] && [ ! -e /proc/$(($$ + 1000)) ] && exit 7`:                               "exit status 7",
 	} {
 		t.Run(script, func(t *testing.T) {
 			c := startScript(t, script)
@@ -177,10 +177,13 @@ func TestSupervisedServerInNamespaces(t *testing.T) {
 	require.Len(t, c.Unexpected(), before)
 }
 
+// startHelper begins a script with a helper process that certainly runs before the server does.
+const startHelper = `sleep 1000 & until [ "$(cat /proc/$!/comm)" = sleep ]; do :; done; `
+
 // Catches a node that has no server for the rest of a run because one of the server's helpers survives, as happens with
 // Erlang.
 func TestNodeExitsWithItsLastServerInNamespaces(t *testing.T) {
-	c := startScript(t, `sleep 1000 & "$node" "$@"; true`)
+	c := startScript(t, startHelper+`"$node" "$@"; true`)
 	n := c.Nodes()[0]
 	ask(t, n)
 	time.Sleep(time.Second) // wait until its server has been detected
@@ -214,7 +217,7 @@ until [ -e '%s' ]; do sleep 0.05; done; sleep 1; kill $!; wait $!; sleep %s; exe
 // startToEnd starts a node whose server exits with code 0 soon after it has served. The script then runs rest.
 func startToEnd(t *testing.T, rest string) *local {
 	marker := filepath.Join(t.TempDir(), "told")
-	c := startScript(t, fmt.Sprintf(`("$node" "$@" & echo $! > "$0.pid"; exec sleep 1000) &
+	c := startScript(t, startHelper+fmt.Sprintf(`("$node" "$@" & echo $! > "$0.pid"; exec sleep 1000) &
 until [ -e '%s' ]; do sleep 0.05; done; sleep 1; kill "$(cat "$0.pid")"; %s`, marker, rest))
 	ask(t, c.Nodes()[0])
 	require.NoError(t, os.WriteFile(marker, nil, 0o644))

@@ -19,7 +19,7 @@ func TestInitInNamespaces(t *testing.T) {
 	out, err := exec.Command("go", "build", "-C", "../..", "-o", bin, "./cmd/coup").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	const (
-		run       = " && coup run --env netns --duration 6s --rate 50 --concurrency 3"
+		run       = " && coup run --env netns --duration 6s --rate 50 --concurrency 3 --seed 1"
 		powerLoss = run + " --faults kill-all --warm-up 1s --interval 2s --window 500ms"
 	)
 	for _, c := range []struct{ name, needs, script, want string }{

@@ -35,15 +35,16 @@ const (
 
 // A Client sends requests to one API server. It is safe for concurrent use.
 type Client struct {
-	http  *http.Client
-	close func()
+	http   *http.Client
+	close  func()
+	output process.Tail // of kubectl and its credential plugins
 }
 
 // Open returns a client for a context of the user's kubeconfig. An empty name means the current context.
 func Open(kubeContext string) *Client {
 	p := &proxy{kubeContext: kubeContext}
 	c := New(p.dial)
-	c.close = p.close
+	c.close, c.output.Size, p.output = p.close, maxKept, &c.output
 	return c
 }
 
@@ -67,9 +68,19 @@ type StatusError struct {
 	Message string
 
 	retryAfter time.Duration
+	hint       string // see Client.hint
 }
 
-func (e *StatusError) Error() string { return e.Message }
+func (e *StatusError) Error() string { return e.Message + e.hint }
+
+// hint returns the latest output of kubectl as a suffix for an error, or "" if there is none. Only that output says why
+// a credential plugin has failed.
+func (c *Client) hint() string {
+	if text := cluster.SummarizeOutput(c.output.String()); text != "" {
+		return " (kubectl's latest output: " + text + ")"
+	}
+	return ""
+}
 
 // HasCode reports whether err is a response with one of the HTTP status codes.
 func HasCode(err error, codes ...int) bool {
@@ -87,8 +98,8 @@ func IsBudgetRefusal(err error) bool {
 	return HasCode(err, http.StatusTooManyRequests) && strings.Contains(err.Error(), "disruption budget")
 }
 
-// temporary reports whether another attempt may succeed.
-func temporary(err error) bool {
+// IsTemporary reports whether another attempt may succeed.
+func IsTemporary(err error) bool {
 	if status, ok := errors.AsType[*StatusError](err); ok {
 		return status.Code >= 500 || status.Code == http.StatusTooManyRequests && !IsBudgetRefusal(err)
 	}
@@ -96,8 +107,18 @@ func temporary(err error) bool {
 	return !fatal
 }
 
-// send makes one attempt at a request. The caller closes the body of the response.
+// send makes one attempt at a request, and another if its credentials are rejected, because kubectl then refreshes
+// them. The caller closes the body of the response.
 func (c *Client) send(ctx context.Context, method, path string, header http.Header, body []byte) (*http.Response,
+	error) {
+	response, err := c.sendOnce(ctx, method, path, header, body)
+	if HasCode(err, http.StatusUnauthorized) {
+		return c.sendOnce(ctx, method, path, header, body)
+	}
+	return response, err
+}
+
+func (c *Client) sendOnce(ctx context.Context, method, path string, header http.Header, body []byte) (*http.Response,
 	error) {
 	request, err := http.NewRequestWithContext(ctx, method, "http://localhost"+path, bytes.NewReader(body))
 	if err != nil {
@@ -108,7 +129,7 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 	}
 	response, err := c.http.Do(request)
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
-		return nil, wrapped.Err // drop the URL, which only names the proxy
+		return nil, fmt.Errorf("%w%s", wrapped.Err, c.hint()) // drop the URL, which only names the proxy
 	}
 	if err != nil || response.StatusCode < 300 {
 		return response, err
@@ -118,8 +139,12 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 	var status struct{ Message string }
 	_ = json.Unmarshal(text, &status) // errors of the proxy itself are plain text
 	seconds, _ := strconv.Atoi(response.Header.Get("Retry-After"))
-	return nil, &StatusError{Code: response.StatusCode, retryAfter: time.Duration(seconds) * time.Second,
+	failure := &StatusError{Code: response.StatusCode, retryAfter: time.Duration(seconds) * time.Second,
 		Message: cmp.Or(status.Message, cluster.SummarizeOutput(string(text), response.Status))}
+	if status.Message == "" || failure.Code == http.StatusUnauthorized {
+		failure.hint = c.hint()
+	}
+	return nil, failure
 }
 
 // Do sends a request with a JSON body, unless in is nil, and decodes the response into out, unless that is nil. It
@@ -161,7 +186,7 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) (err 
 		if status, ok := errors.AsType[*StatusError](latest); ok {
 			wait = max(wait, status.retryAfter)
 		}
-		if err = latest; err == nil || !temporary(err) || time.Since(begun)+wait > retryTime ||
+		if err = latest; err == nil || !IsTemporary(err) || time.Since(begun)+wait > retryTime ||
 			process.Sleep(ctx, wait) != nil {
 			return err
 		}

@@ -35,6 +35,7 @@ func TestOnlyTemporaryErrorsAreRetried(t *testing.T) {
 	}{
 		{http.StatusTooManyRequests, "Too many requests", 2},
 		{http.StatusGatewayTimeout, "Timeout", 2},
+		{http.StatusUnauthorized, "Unauthorized", 2},
 		{http.StatusForbidden, "forbidden", 1},
 		{http.StatusTooManyRequests, "Cannot evict pod as it would violate the pod's disruption budget.", 1},
 	} {
@@ -76,6 +77,24 @@ func TestAMirrorCatchesUpAfterItsWatchHasExpired(t *testing.T) {
 	require.Equal(t, []string{"missed", "watched"}, []string{<-changed, <-changed})
 	_, exists := m.Get("old")
 	require.False(t, exists)
+}
+
+func TestAMirrorSaysWhyItIsStale(t *testing.T) {
+	var requests atomic.Int32
+	client := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if requests.Add(1) == 1 || r.FormValue("watch") != "" {
+			fmt.Fprint(w, "{}")
+		} else {
+			http.Error(w, `{"message":"Unauthorized"}`, http.StatusUnauthorized)
+		}
+	}))
+	fmt.Fprintln(&client.output, "please log in")
+	m, err := Watch[Pod](t.Context(), t.Context(), client, Path("test", "pods"), nil)
+	require.NoError(t, err)
+	require.Eventually(t, func() bool { _, err := m.Stale(); return err != nil }, time.Minute, 10*time.Millisecond)
+	age, err := m.Stale()
+	require.Positive(t, age)
+	require.EqualError(t, err, "Unauthorized (kubectl's latest output: please log in)")
 }
 
 func TestExecCarriesStreamsAndTheExitStatus(t *testing.T) {

@@ -12,6 +12,8 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 	"sync"
 )
 
@@ -75,6 +77,17 @@ func (c *Client) Exec(ctx context.Context, p Pod, container string, command []st
 		return nil, errors.New("the API server did not open a WebSocket for exec")
 	}
 	return &Process{conn: conn, frames: bufio.NewReaderSize(conn, 32<<10)}, nil
+}
+
+// goneMessages lists what the API server, the kubelet and the container runtimes say about a container that is gone.
+var goneMessages = []string{"is not valid for pod", "pod does not exist", "container not found", "CONTAINER_EXITED",
+	"container not running", "container is not created or running"}
+
+// IsContainerGone reports whether Exec failed because the container no longer runs. The status code does not show that.
+func IsContainerGone(err error) bool {
+	status, ok := errors.AsType[*StatusError](err)
+	return ok && (status.Code == http.StatusNotFound && strings.HasPrefix(status.Message, "pods ") ||
+		slices.ContainsFunc(goneMessages, func(text string) bool { return strings.Contains(status.Message, text) }))
 }
 
 // Close closes the streams. It does not end a command that ignores its standard input.

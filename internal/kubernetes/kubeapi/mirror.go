@@ -1,6 +1,7 @@
 package kubeapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -33,8 +34,10 @@ type Mirror[T object] struct {
 	path    string
 	changed func(T)
 
-	mu      sync.Mutex
-	objects map[string]T // by UID
+	mu         sync.Mutex
+	objects    map[string]T // by UID
+	staleSince time.Time    // when the latest watch ended; zero once a list has caught up
+	failure    error        // of the latest list
 }
 
 const (
@@ -53,18 +56,41 @@ func Watch[T object](ctx, life context.Context, c *Client, path string, changed 
 		return nil, err
 	}
 	m.changed = changed
-	go func() {
-		// However a watch ends, by its timeout, an expired version or a broken connection, a new list catches up.
-		for life.Err() == nil {
-			if err == nil {
-				m.watch(life, version)
-			}
-			if process.Sleep(life, relistDelay) == nil {
-				version, err = m.list(life)
-			}
-		}
-	}()
+	go m.follow(life, version)
 	return m, nil
+}
+
+// follow keeps the mirror up to date. However a watch ends, by its timeout, an expired version or a broken connection,
+// a new list catches up.
+func (m *Mirror[T]) follow(life context.Context, version string) {
+	var err error
+	for delay := relistDelay; ; {
+		if err == nil && m.watch(life, version) {
+			delay = relistDelay
+		} else {
+			delay = min(2*delay, maxBackoff)
+		}
+		m.mu.Lock()
+		m.staleSince, m.failure = cmp.Or(m.staleSince, time.Now()), err
+		m.mu.Unlock()
+		if process.Sleep(life, delay) != nil {
+			return
+		}
+		ctx, cancel := context.WithTimeout(life, attemptTimeout) // so that Stale soon has an error to report
+		version, err = m.list(ctx)
+		cancel()
+	}
+}
+
+// Stale returns for how long the mirror may have missed changes, and the latest error that kept it from catching up.
+// It is briefly stale between any two watches.
+func (m *Mirror[T]) Stale() (time.Duration, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.staleSince.IsZero() {
+		return 0, nil
+	}
+	return time.Since(m.staleSince), m.failure
 }
 
 func (m *Mirror[T]) list(ctx context.Context) (version string, err error) {
@@ -78,7 +104,7 @@ func (m *Mirror[T]) list(ctx context.Context) (version string, err error) {
 	}
 	m.mu.Lock()
 	before := m.objects
-	m.objects = objects
+	m.objects, m.staleSince = objects, time.Time{}
 	m.mu.Unlock()
 	for _, o := range l.Items {
 		if now := o.metadata(); m.changed != nil && before[now.UID].metadata().ResourceVersion != now.ResourceVersion {
@@ -88,7 +114,8 @@ func (m *Mirror[T]) list(ctx context.Context) (version string, err error) {
 	return l.Metadata.ResourceVersion, nil
 }
 
-func (m *Mirror[T]) watch(ctx context.Context, version string) {
+// watch applies changes until the watch ends. It reports whether the server accepted the watch.
+func (m *Mirror[T]) watch(ctx context.Context, version string) bool {
 	ctx, cancel := context.WithTimeout(ctx, watchTime+attemptTimeout)
 	defer cancel()
 	separator := "?"
@@ -98,7 +125,7 @@ func (m *Mirror[T]) watch(ctx context.Context, version string) {
 	stream, err := m.client.Stream(ctx, m.path+separator+"watch=true&timeoutSeconds=60&resourceVersion="+
 		url.QueryEscape(version))
 	if err != nil {
-		return
+		return false
 	}
 	defer stream.Close()
 	for changes := json.NewDecoder(stream); ; {
@@ -107,7 +134,7 @@ func (m *Mirror[T]) watch(ctx context.Context, version string) {
 			Object T
 		}
 		if changes.Decode(&change) != nil || change.Type == "ERROR" {
-			return
+			return true
 		}
 		uid, deleted := change.Object.metadata().UID, change.Type == "DELETED"
 		m.mu.Lock()

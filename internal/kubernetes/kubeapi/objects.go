@@ -29,11 +29,13 @@ type Pod struct {
 	Metadata `json:"metadata"`
 	Spec     struct {
 		Containers, InitContainers, EphemeralContainers []Container
+		RestartPolicy                                   string
 		HostNetwork, HostPID, ShareProcessNamespace     bool
 		Volumes                                         []Volume
 	}
 	Status struct {
 		Phase, PodIP string
+		Reason       string // why the kubelet has ended the pod, such as "Evicted"
 		PodIPs       []struct{ IP string }
 		Conditions   []struct{ Type, Status string }
 
@@ -96,6 +98,15 @@ func (p Pod) Path(subresource ...string) string {
 // Terminating reports whether the pod has been deleted.
 func (p Pod) Terminating() bool { return p.DeletionTimestamp != "" }
 
+// Ended reports whether the pod's containers have stopped for good.
+func (p Pod) Ended() bool { return p.Status.Phase == "Failed" || p.Status.Phase == "Succeeded" }
+
+// EndedByKubelet reports whether the pod has ended for a reason other than the exit of its containers, such as an
+// eviction or the shutdown of its machine.
+func (p Pod) EndedByKubelet() bool {
+	return p.Ended() && (p.Status.Reason != "" || p.Spec.RestartPolicy == "Always")
+}
+
 // Controller returns the owner that replaces the pod. Its Kind is empty if there is none.
 func (p Pod) Controller() Owner {
 	for _, owner := range p.OwnerReferences {
@@ -149,6 +160,7 @@ type Event struct {
 	Metadata              `json:"metadata"`
 	InvolvedObject        struct{ Kind, Name, UID, FieldPath string }
 	Type, Reason, Message string
+	LastTimestamp         time.Time // of its latest occurrence, in whole seconds of the reporter's clock
 }
 
 // An EndpointSlice lists some of the pods behind a Service.

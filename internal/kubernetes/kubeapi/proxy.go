@@ -30,6 +30,7 @@ func CurrentContext(ctx context.Context) (string, error) {
 // A proxy runs `kubectl proxy` on a Unix socket in a private directory, and restarts it if it exits.
 type proxy struct {
 	kubeContext string
+	output      io.Writer // receives what kubectl prints once it serves
 
 	mu      sync.Mutex
 	closed  bool
@@ -115,7 +116,7 @@ func (p *proxy) start(ctx context.Context) error {
 	go func() {
 		defer close(exited)
 		started <- awaitServing(output)
-		_, _ = io.Copy(io.Discard, output)
+		_, _ = io.Copy(p.output, output)
 	}()
 	select {
 	case err = <-started:

@@ -21,6 +21,10 @@ type Pods struct {
 // PodEventsLog is the name of the file in a node's directory that lists the events of its pods.
 const PodEventsLog = "pod.events.log"
 
+// SidecarLogSuffix ends the names of the logs of a pod's containers other than the system's own. A crash in such a log
+// does not count against the node. No container can have a plus sign in its name.
+const SidecarLogSuffix = "+sidecar.log"
+
 // A PodState is what was observed of a pod that a fault acted on.
 type PodState struct {
 	Node string `json:"node,omitempty"` // empty for a pod of the operator

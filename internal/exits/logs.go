@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"coup/checker"
 	"coup/cluster"
@@ -18,11 +19,13 @@ import (
 // A nodeLog is one log file of a node.
 type nodeLog struct{ node, path string }
 
-// nodeLogs returns the logs in a run directory.
+// nodeLogs returns the logs in a run directory, except those of sidecars.
 func nodeLogs(dir string) (logs []nodeLog) {
 	paths, _ := filepath.Glob(filepath.Join(dir, "nodes", "*", "*.log"))
 	for _, path := range paths {
-		logs = append(logs, nodeLog{filepath.Base(filepath.Dir(path)), path})
+		if !strings.HasSuffix(path, cluster.SidecarLogSuffix) {
+			logs = append(logs, nodeLog{filepath.Base(filepath.Dir(path)), path})
+		}
 	}
 	return logs
 }

@@ -90,3 +90,15 @@ func TestADiskFaultExcusesOnlyLaterCrashes(t *testing.T) {
 	l.MarkReported(dir)
 	require.Empty(t, common.LogFindings(dir, nil, l), "a failed first start reports its own crash")
 }
+
+// Catches a node that is blamed for the crash of another container in its pod.
+func TestTheCrashOfASidecarIsNotTheNodes(t *testing.T) {
+	dir := t.TempDir()
+	for node, name := range map[string]string{"n1": "exporter" + cluster.SidecarLogSuffix, "n2": "db.log"} {
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, "nodes", node), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "nodes", node, name), []byte("panic: nil map\n"), 0o644))
+	}
+	found := common.LogFindings(dir, nil, Lives{})
+	require.Len(t, found, 1)
+	require.Contains(t, found[0].Text, "n2 crashed")
+}

@@ -29,6 +29,7 @@ func (a *app) newDoctor() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.pods.NoWait = true
 			usable := false
 			var found diagnosis
 			for _, e := range tried {

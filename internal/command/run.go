@@ -38,6 +38,7 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 			return cli.Usage(err)
 		}
 	}
+	f.app.pods.NoTrial = f.dryRun
 	environment, err := f.app.chooseFor(cmd.Context(), f.environment, f.system)
 	if err != nil {
 		return err

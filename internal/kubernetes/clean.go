@@ -10,10 +10,14 @@ import (
 	"coup/cluster"
 	"coup/internal/kubernetes/helper"
 	"coup/internal/kubernetes/kubeapi"
+	"coup/internal/process"
 )
 
 // abandonedAfter is the time without a renewal after which a helper's run counts as dead.
 const abandonedAfter = 10 * time.Second
+
+// reachTime is how long Clean keeps trying to reach a helper after temporary errors.
+const reachTime = 10 * time.Second
 
 // Clean ends the helpers and faults that killed runs have left in the namespace, and in the operator's if it is named.
 // It returns what it has removed or, with dryRun, would remove. force includes the helpers of active runs.
@@ -56,7 +60,8 @@ func (c cleaner) clean(ctx context.Context, p kubeapi.Pod) (removed []string, er
 	held := hasHoldPeriod(p)
 	for _, name := range runningServers(p) {
 		active, err := c.endServer(ctx, p, name)
-		if active || err != nil && !held { // the status of a held pod is stale
+		// The status of a held pod is stale, so its helper may be gone. After any other error, its run may be active.
+		if active || err != nil && !(held && (c.force || kubeapi.IsContainerGone(err))) {
 			return removed, err
 		}
 		if err == nil {
@@ -80,19 +85,32 @@ func (c cleaner) clean(ctx context.Context, p kubeapi.Pod) (removed []string, er
 func (c cleaner) endServer(ctx context.Context, p kubeapi.Pod, name string) (active bool, err error) {
 	l := newLink(ctx, c.api, c.settings, p, name)
 	defer l.close()
+	for begun := time.Now(); ; {
+		active, err = c.isActive(ctx, l)
+		if err == nil || !kubeapi.IsTemporary(err) || kubeapi.IsContainerGone(err) ||
+			time.Since(begun) > reachTime || process.Sleep(ctx, retryDelay) != nil {
+			break
+		}
+	}
+	if err != nil || active || c.dryRun {
+		return active, err
+	}
+	return false, c.quit(ctx, l)
+}
+
+// isActive reports whether a run still renews a server's lease. With force, it only checks that the server responds.
+func (c cleaner) isActive(ctx context.Context, l *link) (active bool, err error) {
 	if _, err := l.connect(ctx); err != nil {
 		return false, err
 	}
 	// A run that was killed just now cannot be told from an active one, until it misses its renewals.
 	var idle time.Duration
-	if err := await(ctx, func() (bool, error) {
+	err = await(ctx, func() (bool, error) {
 		status, err := l.Status(ctx, false)
 		active, idle = status.Idle < idle, status.Idle
 		return active || idle > abandonedAfter || c.force, err
-	}); err != nil || active || c.dryRun {
-		return active, err
-	}
-	return false, c.quit(ctx, l)
+	})
+	return active && err == nil, err
 }
 
 // quit ends a server, and waits until the next run would no longer find it.

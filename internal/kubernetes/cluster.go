@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,8 +37,9 @@ type attached struct {
 	api      *kubeapi.Client
 	settings cluster.Pods
 	pods     *kubeapi.Mirror[kubeapi.Pod]
-	members  []*node // constant after the start
-	ports    []int   // on which the pods serve clients, the main one first
+	mirrors  []mirror // pods and all others; constant after the start
+	members  []*node  // constant after the start
+	ports    []int    // on which the pods serve clients, the main one first
 	events   *eventLog
 
 	life      context.Context // ends with Close
@@ -48,12 +50,18 @@ type attached struct {
 	closing   sync.Once
 	ruling    sync.Mutex // held while the helpers' Rules are sent
 
-	mu      sync.Mutex      // also guards the state of the nodes
-	seen    map[string]bool // the UIDs of all pods that have been nodes
+	mu      sync.Mutex             // also guards the state of the nodes
+	seen    map[string]bool        // the UIDs of all pods that have been nodes
+	final   map[string]kubeapi.Pod // by UID: the latest state of the nodes' pods that are leaving
 	cuts    map[cluster.Link]bool
 	lapses  []*cluster.Lapse
 	notes   []string
 	failure error
+}
+
+// A mirror is a kubeapi.Mirror of any kind of object.
+type mirror interface {
+	Stale() (time.Duration, error)
 }
 
 // capabilities lists what pods can do, and hides the rest of nodes.Cluster.
@@ -83,9 +91,10 @@ func (exposed) ByMachine(part cluster.Part) error {
 // Start attaches to the pods.
 func (e *Environment) Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 	api := e.open()
-	found := e.survey(ctx, api) // the opt-in must hold now, and not only when the command began
+	found := e.awaitSurvey(ctx, api, o.Nodes) // the opt-in must hold now, and not only when the command began
 	a := &attached{Cluster: nodes.New[*node](Name, o), Network: packet.NewNetwork(nil), limits: found.limits, api: api,
-		settings: e.Pods, seen: map[string]bool{}, cuts: map[cluster.Link]bool{}, unfollow: func() {}}
+		settings: e.Pods, seen: map[string]bool{}, final: map[string]kubeapi.Pod{}, cuts: map[cluster.Link]bool{},
+		unfollow: func() {}}
 	a.life, a.end = context.WithCancel(context.WithoutCancel(ctx))
 	a.events = newEventLog(o.Dir)
 	err := cluster.RequireCapabilities(found.capabilities)
@@ -105,7 +114,7 @@ func (a *attached) start(ctx context.Context, pods []kubeapi.Pod) (err error) {
 	if len(pods) != a.Options.Nodes {
 		return fmt.Errorf("found %d pods, but expected %d", len(pods), a.Options.Nodes)
 	}
-	if a.pods, err = kubeapi.Watch[kubeapi.Pod](ctx, a.life, a.api, podsPath(a.settings), nil); err != nil {
+	if a.pods, err = kubeapi.Watch(ctx, a.life, a.api, podsPath(a.settings), a.keepFinal); err != nil {
 		return err
 	}
 	a.ports = a.Options.Software.Traits().ClientPorts()
@@ -119,9 +128,11 @@ func (a *attached) start(ctx context.Context, pods []kubeapi.Pod) (err error) {
 		return err
 	}
 	a.Place(a.members)
-	if _, err := kubeapi.Watch(ctx, a.life, a.api, eventsPath(a.settings.Namespace), a.events.add); err != nil {
+	events, err := kubeapi.Watch(ctx, a.life, a.api, eventsPath(a.settings.Namespace), a.events.add)
+	if err != nil {
 		return err
 	}
+	a.mirrors = append(a.mirrors, a.pods, events)
 	var following context.Context
 	following, a.unfollow = context.WithCancel(a.life)
 	for _, n := range a.members {
@@ -197,7 +208,21 @@ func (a *attached) Lapses(since time.Time) (all []cluster.Lapse) {
 
 // Unreachable implements cluster.Supervised.
 func (a *attached) Unreachable() bool {
-	return a.Failure() == nil && slices.ContainsFunc(a.members, func(n *node) bool { return n.state().unreachable })
+	isStale := func(m mirror) bool { age, _ := m.Stale(); return age > silentAfter }
+	return a.Failure() == nil && (slices.ContainsFunc(a.mirrors, isStale) ||
+		slices.ContainsFunc(a.members, func(n *node) bool { return n.state().unreachable }))
+}
+
+// watchMirrors ends the run if coup's view of the cluster has been out of date for too long.
+func (a *attached) watchMirrors() {
+	for _, m := range a.mirrors {
+		if age, err := m.Stale(); age > maxOutage {
+			a.fail(fmt.Errorf("the API server has sent no updates for %v: %w", maxOutage,
+				cmp.Or(err, context.DeadlineExceeded)))
+		} else if age > silentAfter {
+			a.note("The API server's updates on the pods were interrupted, which counts as a stall.")
+		}
+	}
 }
 
 // Failure implements cluster.Supervised.

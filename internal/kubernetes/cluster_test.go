@@ -109,10 +109,12 @@ func TestALostConnectionIsAnOutageOfCoupAndNotOfTheNodes(t *testing.T) {
 func TestTheServiceLeadsToItsCurrentEndpoint(t *testing.T) {
 	t.Parallel()
 	s, e := newStandIn(t, "db-1", "db-2")
-	e.Pods.Service = "primary"
+	e.Pods.Service, s.endpoint = "primary", "uid1"
 	c, _ := start(t, s, e)
 	url := c.Nodes()[0].Further.ByPort()["service"]
-	require.Empty(t, greeting(t, url))
+	require.Equal(t, "db-1", greeting(t, url))
+	s.change(func() { s.endpoint = "" })
+	eventually(t, func() bool { return greeting(t, url) == "" })
 	s.change(func() { s.endpoint = "uid2" })
 	eventually(t, func() bool { return greeting(t, url) == "db-2" })
 }
@@ -155,6 +157,23 @@ func TestCleanEndsAbandonedHelpersAndHolds(t *testing.T) {
 		require.Equal(t, []string{"the helper coup-helper-abc in the pod db-1", "the hold on the pod db-2"}, removed)
 	}
 	s.read(func() { require.Equal(t, []string{"quit db-1", "delete db-2"}, s.writes) })
+}
+
+func TestCleanReleasesAHoldOnlyIfItsHelperIsKnownToBeGone(t *testing.T) {
+	t.Parallel()
+	s, e := newStandIn(t, "db-1")
+	held := s.pods[0]
+	held.hold, held.DeletionTimestamp, held.DeletionGracePeriodSeconds = true, "now", holdSeconds
+	held.Status.EphemeralContainerStatuses = []kubeapi.ContainerStatus{
+		{Name: "coup-helper-abc", State: kubeapi.ContainerState{Running: &struct{}{}}}}
+	s.refusals = []kubeapi.StatusError{{Code: 502, Message: "no route"}, {Code: 403, Message: "denied"},
+		{Code: 500, Message: `container not found ("coup-helper-abc")`}}
+	_, err := e.Clean(t.Context(), false, false)
+	require.ErrorContains(t, err, "denied")
+	s.read(func() { require.Empty(t, s.writes) })
+	_, err = e.Clean(t.Context(), false, false)
+	require.NoError(t, err)
+	s.read(func() { require.Equal(t, []string{"delete db-1"}, s.writes) })
 }
 
 func TestASuccessorIsNotTakenFromAnotherNode(t *testing.T) {

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -92,7 +93,7 @@ func (a *attached) ArmOperatorKill(ctx context.Context) (kill func(context.Conte
 		return nil, disarm, err
 	}
 	for _, p := range pods {
-		if err := checkIsolation(p); err != nil {
+		if err := cmp.Or(checkIsolation(p), checkController(p)); err != nil {
 			return nil, disarm, err
 		}
 		l := newLink(a.life, a.api, a.settings, p, newName(serverPrefix))

@@ -26,6 +26,10 @@ const ImageVariable = "COUP_HELPER_IMAGE"
 // An Environment tests the pods that Pods selects. It is not safe for concurrent use.
 type Environment struct {
 	Pods cluster.Pods
+	// NoWait reports pods that are starting or terminating at once, instead of waiting for them.
+	NoWait bool
+	// NoTrial keeps Capabilities from adding a container to a pod. The helper image and the kernel then stay untested.
+	NoTrial bool
 
 	connect func() *kubeapi.Client // replaces kubectl in tests
 	checked *survey                // the result of Capabilities
@@ -68,6 +72,10 @@ func (e *Environment) Count(ctx context.Context) (int, error) {
 	api := e.open()
 	defer api.Close()
 	pods, err := listNodes(ctx, api, e.Pods)
+	if firstError(pods, checkRunning) != nil { // a pod and its successor may both be listed
+		found := e.awaitSurvey(ctx, api, 0)
+		pods, err = found.pods, cluster.RequireCapabilities(found.capabilities)
+	}
 	return len(pods), err
 }
 
@@ -82,9 +90,12 @@ func (e *Environment) Capabilities(ctx context.Context, announce func(string)) [
 	}
 	api := e.open()
 	defer api.Close()
-	found := e.survey(ctx, api)
-	if cluster.RequireCapabilities(found.capabilities) == nil {
+	found := e.awaitSurvey(ctx, api, 0)
+	usable := cluster.RequireCapabilities(found.capabilities) == nil
+	if usable {
 		announce(describe(e.Pods, found.pods))
+	}
+	if usable && !e.NoTrial {
 		features, err := tryHelper(ctx, api, e.Pods.HelperImage, found.pods[0])
 		found.add("helper", false, "it runs in "+found.pods[0].Name,
 			"name an image that the cluster can pull, with a static build of this coup at /coup", err)
@@ -163,5 +174,15 @@ func (e *Environment) DryRun(_ context.Context, count int, runs cluster.Software
 		}
 		return slices.Clone(found.capabilities), cluster.RequireCapabilities(found.capabilities)
 	})
-	return exposed{&attached{Cluster: nodes.DryRun[*node](Name, count, runs), Network: network, limits: found.limits}}
+	c := exposed{&attached{Cluster: nodes.DryRun[*node](Name, count, runs), Network: network, limits: found.limits}}
+	if e.NoTrial {
+		return untried{c}
+	}
+	return c
 }
+
+// untried is a cluster whose kernel has not been tested, and is assumed to support all network faults.
+type untried struct{ exposed }
+
+func (untried) Degrades(context.Context, cluster.Disturbance) error { return nil }
+func (untried) Intercepts(context.Context) error                    { return nil }

@@ -17,23 +17,29 @@ const deathLines = 500
 
 const exitBySIGTERM = 128 + 15
 
-// reportExits reports the containers that have exited without being told to.
+// crashCodes lists the exit codes after SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE, SIGSEGV and SIGSYS. Neither coup nor
+// the kubelet sends these signals.
+var crashCodes = []int{132, 133, 134, 135, 136, 139, 159}
+
+// reportExits reports the containers that have crashed, or have exited without being told to.
 func (n *node) reportExits(ctx context.Context) {
 	s, a := n.state(), n.cluster
-	if s.leaving() || s.killed == s.pod.UID {
-		return
-	}
+	stopped := s.removed() || s.pod.EndedByKubelet() || s.killed == s.pod.UID
 	for _, c := range s.pod.Containers() {
 		status := s.pod.StatusOf(c.Name)
 		for _, exit := range []*kubeapi.Termination{status.LastState.Terminated, status.State.Terminated} {
-			if exit == nil || n.exited[exit.ContainerID] || slices.Contains(s.signaled, idOf(exit)) {
+			if exit == nil || n.exited[exit.ContainerID] {
+				continue
+			}
+			crashed := slices.Contains(crashCodes, exit.ExitCode)
+			if !crashed && (stopped || slices.Contains(s.signaled, idOf(exit))) {
 				continue
 			}
 			death, probed := deathOf(*exit), c.LivenessProbe != nil || c.StartupProbe != nil
 			n.exited[exit.ContainerID] = true
 			a.events.record(n.id, "the container %s exited with status %d (%s)", c.Name, exit.ExitCode, exit.Reason)
 			switch {
-			case probed && a.awaitProbeKill(ctx, s.pod, c.Name): // the expected response to a pause or a partition
+			case probed && !crashed && a.awaitProbeKill(ctx, s.pod, c.Name, *exit): // expected in a pause or a partition
 				a.note("The kubelet restarted the container %s of %s, because it failed a probe.", c.Name, n.id)
 			case c.Name != n.mainContainer(s.pod):
 				a.note("The container %s of %s exited with status %d.", c.Name, n.id, exit.ExitCode)
@@ -42,7 +48,9 @@ func (n *node) reportExits(ctx context.Context) {
 					death.Killed = "SIGTERM, probably from the kubelet after a failed probe"
 				}
 				death.Node, death.Life = n.id, s.lives
-				death.Log = a.lastLines(ctx, s.pod, c.Name, exit == status.LastState.Terminated)
+				if !s.gone { // otherwise, its name may belong to its successor
+					death.Log = a.lastLines(ctx, s.pod, c.Name, exit == status.LastState.Terminated)
+				}
 				a.Died(death)
 			}
 		}
@@ -54,10 +62,10 @@ func idOf(exit *kubeapi.Termination) string {
 }
 
 // awaitProbeKill reports whether the kubelet has killed a container for failing a probe. Its event may arrive late.
-func (a *attached) awaitProbeKill(ctx context.Context, p kubeapi.Pod, container string) bool {
+func (a *attached) awaitProbeKill(ctx context.Context, p kubeapi.Pod, container string, exit kubeapi.Termination) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	return await(ctx, func() (bool, error) { return a.events.takeProbeKill(p, container), nil }) == nil
+	return await(ctx, func() (bool, error) { return a.events.takeProbeKill(p, container, exit), nil }) == nil
 }
 
 // deathOf describes an exit that has just been noticed. It does not compare the kubelet's clock with this machine's.

@@ -58,13 +58,15 @@ func (n *node) step(ctx context.Context) error {
 	n.update(func(s *nodeState) {
 		if s.gone = !exists; exists {
 			s.pod = p
+		} else if final, kept := n.cluster.final[s.pod.UID]; kept {
+			s.pod = final
 		}
 	})
-	if exists {
-		n.reportExits(ctx)
-	} else if n.goneAt.IsZero() {
+	if !exists && n.goneAt.IsZero() {
 		n.goneAt = time.Now()
 	}
+	n.reportExits(ctx)
+	n.cluster.watchMirrors()
 	n.watchLink(ctx)
 	s := n.state()
 	n.watchReachability(s)
@@ -75,6 +77,16 @@ func (n *node) step(ctx context.Context) error {
 		return nil
 	}
 	return n.attach(ctx, s)
+}
+
+// keepFinal keeps the state of a node's pod that is about to go. The state that says how its containers exited may not
+// last until the next step.
+func (a *attached) keepFinal(p kubeapi.Pod) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if p.Terminating() && a.seen[p.UID] {
+		a.final[p.UID] = p
+	}
 }
 
 // watchLink notices that containers have died, and drops the link when its helper is gone or no longer wanted.
@@ -93,9 +105,11 @@ func (n *node) watchLink(ctx context.Context) {
 		}
 	}
 	switch {
-	case s.gone || s.pod.StatusOf(l.server).State.Terminated != nil:
+	case s.gone || s.pod.Ended() && !s.held || s.pod.StatusOf(l.server).State.Terminated != nil:
 		if !s.leaving() {
-			n.cluster.fail(helperFailure(s.pod, l.server))
+			n.cluster.fail(l.serverFailure(s.pod))
+		} else if !s.removed() {
+			n.cluster.note("The pod of %s ended (%s).", n.id, cmp.Or(s.pod.Status.Reason, s.pod.Status.Phase))
 		} else if s.deleted != s.pod.UID && !hasHoldPeriod(s.pod) {
 			n.cluster.note("Something other than coup, such as an operator, deleted the pod of %s.", n.id)
 		}
@@ -132,8 +146,8 @@ func (n *node) watchReachability(s nodeState) {
 	}
 	waited := time.Since(cmp.Or(n.waiting, time.Now()))
 	n.update(func(s *nodeState) {
-		// A node whose pod coup has deleted counts as faulty until it is ready, so its absence needs no excuse.
-		s.unreachable = down || !s.joined && s.deleted == "" && waited > slowAttach
+		// The wait begins only when the pod runs, so it excludes the time that the system needs to replace the pod.
+		s.unreachable = down || !s.joined && waited > slowAttach
 	})
 	switch {
 	case down && silence > maxOutage:
@@ -323,6 +337,7 @@ func (n *node) adopt(p kubeapi.Pod, first bool) {
 		if !first && !sharesClaim(p, s.pod) {
 			s.wiped++
 		}
+		delete(a.final, s.pod.UID)
 		s.pod, s.gone, a.seen[p.UID] = p, false, true
 	})
 	a.events.assign(p, n.id)
@@ -330,6 +345,10 @@ func (n *node) adopt(p kubeapi.Pod, first bool) {
 		if earlier := p.StatusOf(c.Name).LastState.Terminated; first && earlier != nil {
 			n.exited[earlier.ContainerID] = true
 		}
-		a.logs.Go(func() { a.copyLog(n.logs, p, c.Name, first) })
+		file := c.Name + cluster.SidecarLogSuffix
+		if c.Name == n.mainContainer(p) {
+			file = c.Name + ".log"
+		}
+		a.logs.Go(func() { a.copyLog(func(text string) { n.logs.append(file, text) }, p, c.Name, first) })
 	}
 }

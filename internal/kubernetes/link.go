@@ -225,9 +225,21 @@ func (l *link) problem(p kubeapi.Pod) error {
 	return fmt.Errorf("the helpers in %s have not started", p.Name)
 }
 
+// serverFailure is like helperFailure for the server. A server that coup cannot reach exits without an error when its
+// lease expires, so the error includes the reason why the lease was not renewed.
+func (l *link) serverFailure(p kubeapi.Pod) error {
+	err := helperFailure(p, l.server)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if exit := p.StatusOf(l.server).State.Terminated; exit != nil && exit.ExitCode == 0 && l.failure != nil {
+		return fmt.Errorf("%w; coup could not reach it through exec: %w", err, l.failure)
+	}
+	return err
+}
+
 // startFailure returns an error if the server, or the guard of a running container, has failed.
 func (l *link) startFailure(p kubeapi.Pod) error {
-	err := helperFailure(p, l.server)
+	err := l.serverFailure(p)
 	for _, id := range containerIDs(p) {
 		if err == nil && p.Running() {
 			err = helperFailure(p, guardName(l.server, id))

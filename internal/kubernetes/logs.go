@@ -52,7 +52,7 @@ func (f *logFiles) err() error {
 
 // copyLog copies the log of all instances of a pod's container, until the pod is gone. fromNow skips what it has logged
 // so far.
-func (a *attached) copyLog(to *logFiles, p kubeapi.Pod, container string, fromNow bool) {
+func (a *attached) copyLog(write func(string), p kubeapi.Pod, container string, fromNow bool) {
 	var last time.Time // of the latest line that was copied, on the kubelet's clock
 	finished := ""     // the instance whose whole log was copied
 	for begun := time.Now(); ; {
@@ -69,7 +69,7 @@ func (a *attached) copyLog(to *logFiles, p kubeapi.Pod, container string, fromNo
 			}
 			stream, err := a.api.Stream(a.life, p.Path("log")+"?"+query.Encode())
 			if err == nil {
-				last, err = copyLines(stream, last, func(text string) { to.append(container+".log", text) })
+				last, err = copyLines(stream, last, write)
 				_ = stream.Close()
 			}
 			// The status of a held pod is not updated, so its dead container still seems to run.
@@ -123,7 +123,7 @@ type eventLog struct {
 	files      map[string]*logFiles // by node
 	nodes      map[string]string    // by the name of a pod
 	early      []timedEvent         // the latest events of pods that belong to no node yet
-	probeKills map[string]bool      // by the pod's UID and the field path of the container
+	probeKills map[string]time.Time // the latest, by the pod's UID and the field path of the container
 }
 
 type timedEvent struct {
@@ -134,7 +134,8 @@ type timedEvent struct {
 const maxEarlyEvents = 200
 
 func newEventLog(dir string) *eventLog {
-	return &eventLog{dir: dir, files: map[string]*logFiles{}, nodes: map[string]string{}, probeKills: map[string]bool{}}
+	return &eventLog{dir: dir, files: map[string]*logFiles{}, nodes: map[string]string{},
+		probeKills: map[string]time.Time{}}
 }
 
 func eventsPath(namespace string) string {
@@ -167,7 +168,7 @@ func (l *eventLog) place(e timedEvent) {
 		l.early = append(l.early[max(0, len(l.early)-maxEarlyEvents):], e)
 	case e.Type == "Warning" || !strings.HasPrefix(about.FieldPath, "spec.ephemeralContainers{coup-"):
 		if e.Reason == "Killing" && strings.Contains(e.Message, " probe") {
-			l.probeKills[about.UID+about.FieldPath] = true
+			l.probeKills[about.UID+about.FieldPath] = e.LastTimestamp
 		}
 		l.write(node, e.at, fmt.Sprintf("%s: %s: %s", about.Name, e.Reason, e.Message))
 	}
@@ -188,13 +189,18 @@ func (l *eventLog) write(node string, at time.Time, text string) {
 		at.UTC().Format("2006-01-02T15:04:05.000Z ")+strings.Join(strings.Fields(text), " ")+"\n")
 }
 
-// takeProbeKill reports whether the kubelet has killed a container for failing a probe, since the previous call.
-func (l *eventLog) takeProbeKill(p kubeapi.Pod, container string) bool {
+// takeProbeKill reports whether the kubelet has killed the instance of a container that exited for failing a probe. An
+// event may arrive when the next instance already runs, so its time must lie within the life of this one. All these
+// times are on the kubelet's clock.
+func (l *eventLog) takeProbeKill(p kubeapi.Pod, container string, exit kubeapi.Termination) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	key := p.UID + "spec.containers{" + container + "}"
-	defer delete(l.probeKills, key)
-	return l.probeKills[key]
+	if at := l.probeKills[key]; !at.After(exit.StartedAt) || at.After(exit.FinishedAt) {
+		return false
+	}
+	delete(l.probeKills, key)
+	return true
 }
 
 func (l *eventLog) err() (err error) {

@@ -147,6 +147,7 @@ func (a *attached) listen(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
+		a.mirrors = append(a.mirrors, endpoints)
 		turn := 0
 		url, err := a.forward(func() (*node, int) { turn++; return a.endpoint(endpoints.All(), turn) })
 		if err != nil {

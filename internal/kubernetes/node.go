@@ -52,8 +52,11 @@ type nodeState struct {
 	lapse        *cluster.Lapse
 }
 
-// leaving reports whether the current pod has been deleted.
-func (s nodeState) leaving() bool { return s.gone || s.pod.Terminating() || s.pod.UID == s.deleted }
+// removed reports whether the current pod has been deleted.
+func (s nodeState) removed() bool { return s.gone || s.pod.Terminating() || s.pod.UID == s.deleted }
+
+// leaving reports whether the current pod has been deleted or has ended, so that the node needs another one.
+func (s nodeState) leaving() bool { return s.removed() || s.pod.Ended() }
 
 func newNode(a *attached, id string, p kubeapi.Pod) *node {
 	n := &node{cluster: a, id: id, logs: newLogFiles(a.Options.Dir, id)}
@@ -79,7 +82,7 @@ func (n *node) await(ctx context.Context, is func(nodeState) bool) (s nodeState,
 		return s, nil
 	}
 	switch {
-	case s.gone:
+	case s.gone || s.pod.Ended():
 		return s, fmt.Errorf("no pod has replaced %s", s.pod.Name)
 	case s.leaving():
 		return s, fmt.Errorf("the pod %s is still terminating", s.pod.Name)

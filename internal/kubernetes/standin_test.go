@@ -32,8 +32,10 @@ import (
 type standIn struct {
 	mu       sync.Mutex
 	optedIn  bool
-	denied   string // a resource
-	offline  bool   // exec fails
+	denied   string                // a resource
+	offline  bool                  // exec fails
+	refusals []kubeapi.StatusError // the responses to the next execs
+	listed   func()                // called with the lock after the pods have been listed; may be nil
 	pods     []*fakePod
 	created  int
 	version  int
@@ -125,7 +127,13 @@ func (s *standIn) handler() http.Handler {
 		return kubeapi.Object{"metadata": kubeapi.Object{"resourceVersion": fmt.Sprint(s.version)}, "items": items}
 	}
 	respond("GET /version", func(*http.Request) any { return nil })
-	respond("GET "+base+"/pods", func(*http.Request) any { return list(s.pods) })
+	respond("GET "+base+"/pods", func(*http.Request) any {
+		text, _ := json.Marshal(list(s.pods))
+		if s.listed != nil {
+			s.listed()
+		}
+		return json.RawMessage(text)
+	})
 	respond("GET "+base+"/events", func(*http.Request) any { return list(nil) })
 	respond("GET /apis/discovery.k8s.io/v1/namespaces/test/endpointslices", func(*http.Request) any {
 		return list([]kubeapi.Object{{"endpoints": []kubeapi.Object{{"targetRef": kubeapi.Object{"uid": s.endpoint}}}}})
@@ -211,9 +219,16 @@ func (s *execStream) Write(b []byte) (int, error) {
 
 // exec serves a relay. Every port other than the control port responds with the pod's name.
 func (p *fakePod) exec(w http.ResponseWriter, r *http.Request) {
-	offline := false
-	if p.s.read(func() { offline = p.s.offline }); offline {
-		http.Error(w, "the kubelet does not respond", http.StatusBadGateway)
+	var refusal kubeapi.StatusError
+	p.s.read(func() {
+		if p.s.offline {
+			refusal = kubeapi.StatusError{Code: http.StatusBadGateway, Message: "the kubelet does not respond"}
+		} else if len(p.s.refusals) > 0 {
+			refusal, p.s.refusals = p.s.refusals[0], p.s.refusals[1:]
+		}
+	})
+	if refusal.Code != 0 {
+		http.Error(w, refusal.Message, refusal.Code)
 		return
 	}
 	control := http.NewServeMux()

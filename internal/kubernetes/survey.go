@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"coup/cluster"
 	"coup/internal/kubernetes/helper"
 	"coup/internal/kubernetes/kubeapi"
+	"coup/internal/process"
 )
 
 // The label that a namespace needs before coup touches its pods.
@@ -20,6 +22,9 @@ const (
 	OptInLabel = "coup.test/faults"
 	OptInValue = "allowed"
 )
+
+// surveyInterval is the pause between two surveys of pods that are unsettled.
+const surveyInterval = time.Second
 
 // A permission is a verb on a resource.
 type permission struct{ verb, group, resource string }
@@ -52,6 +57,7 @@ type survey struct {
 	limits
 	pods         []kubeapi.Pod // the nodes, in order
 	capabilities []cluster.Capability
+	unsettled    bool // some pod is starting or terminating, or the Service is between two pods
 }
 
 func (s *survey) add(name string, optional bool, detail, remedy string, err error) {
@@ -71,7 +77,7 @@ func operatorOf(s cluster.Pods) cluster.Pods {
 
 // isNode reports whether a pod with the right labels is a server, unlike the pods of the Jobs that set it up.
 func isNode(p kubeapi.Pod) bool {
-	return p.Controller().Kind != "Job" && p.Status.Phase != "Succeeded" && p.Status.Phase != "Failed"
+	return p.Controller().Kind != "Job" && !p.Ended()
 }
 
 // listNodes returns the selected pods in the order of their names, with store-2 before store-10.
@@ -98,6 +104,24 @@ func checkIsolation(p kubeapi.Pod) error {
 		return fmt.Errorf("%s uses the host's network, where a partition would hit the whole machine", p.Name)
 	case p.Spec.HostPID:
 		return fmt.Errorf("%s uses the host's PID namespace, where a helper could signal any process", p.Name)
+	}
+	return nil
+}
+
+// checkRunning returns an error if a pod is terminating or does not run yet.
+func checkRunning(p kubeapi.Pod) error {
+	if p.Terminating() {
+		return fmt.Errorf("%s is terminating", p.Name)
+	} else if !p.Running() {
+		return fmt.Errorf("%s is not running (%s)", p.Name, whyNotRunning(p))
+	}
+	return nil
+}
+
+// checkController returns one of the limits if nothing would replace a deleted pod.
+func checkController(p kubeapi.Pod) error {
+	if p.Controller().Kind == "" {
+		return fmt.Errorf("pods that are replaced, but %s has no controller", p.Name)
 	}
 	return nil
 }
@@ -153,6 +177,22 @@ func firstError(pods []kubeapi.Pod, check func(kubeapi.Pod) error) error {
 	return nil
 }
 
+// awaitSurvey is like survey, but waits for up to attachTime while the pods are unsettled or fewer than count, as they
+// are after an earlier run. It does not wait if a requirement is missing that does not depend on that.
+func (e *Environment) awaitSurvey(ctx context.Context, api *kubeapi.Client, count int) survey {
+	lasting := func(c cluster.Capability) bool {
+		return !c.OK && !c.Optional &&
+			!slices.Contains([]string{"pods", "other runs", "admission", "service"}, strings.TrimPrefix(c.Name, "operator "))
+	}
+	for begun := time.Now(); ; {
+		found := e.survey(ctx, api)
+		if e.NoWait || !found.unsettled && len(found.pods) >= count || slices.ContainsFunc(found.capabilities, lasting) ||
+			time.Since(begun) > attachTime || process.Sleep(ctx, surveyInterval) != nil {
+			return found
+		}
+	}
+}
+
 // survey checks all requirements, and goes on after a failure as far as it can.
 func (e *Environment) survey(ctx context.Context, api *kubeapi.Client) (found survey) {
 	s := e.Pods
@@ -177,29 +217,45 @@ func (e *Environment) survey(ctx context.Context, api *kubeapi.Client) (found su
 		found.add("signals", true, "pause and kill the pods' processes", "pass --ptrace", found.signals)
 	}
 	found.replacement = firstError(found.pods, func(p kubeapi.Pod) error {
-		switch {
-		case p.Controller().Kind == "":
-			return fmt.Errorf("pods that are replaced, but %s has no controller", p.Name)
-		case len(p.Claims()) == 0:
-			return fmt.Errorf("pods that keep their data when they are replaced, but %s has no PersistentVolumeClaim", p.Name)
+		if err := checkController(p); err != nil || len(p.Claims()) > 0 {
+			return err
 		}
-		return nil
+		return fmt.Errorf("pods that keep their data when they are replaced, but %s has no PersistentVolumeClaim", p.Name)
 	})
 	if len(found.pods) > 0 {
 		found.add("replacement", true, "kill, delete and evict pods", "give each pod a controller and a persistent volume",
 			found.replacement)
 	}
 	if s.Service != "" {
-		endpoints, err := kubeapi.List[kubeapi.EndpointSlice](ctx, api, endpointsPath(s))
-		if err == nil && len(endpoints) == 0 {
-			err = fmt.Errorf("there is no Service %s with endpoints in the namespace %s", s.Service, s.Namespace)
-		}
-		found.add("service", false, s.Service, "correct --service", err)
+		found.add("service", false, s.Service, "pass a Service of the selected pods to --service",
+			found.checkService(ctx, api, s))
 	}
 	if s.Operator != "" {
-		found.operator = signalsError(s, found.inspect(ctx, api, operatorOf(s), "operator "))
+		pods := found.inspect(ctx, api, operatorOf(s), "operator ")
+		found.operator = cmp.Or(firstError(pods, checkController), signalsError(s, pods))
 	}
 	return found
+}
+
+// checkService returns an error unless the Service leads to one of the nodes. Clients can reach no other pod.
+func (found *survey) checkService(ctx context.Context, api *kubeapi.Client, s cluster.Pods) error {
+	all, err := kubeapi.List[kubeapi.EndpointSlice](ctx, api, endpointsPath(s))
+	if err != nil {
+		return err
+	} else if len(all) == 0 {
+		return fmt.Errorf("there is no Service %s with endpoints in the namespace %s", s.Service, s.Namespace)
+	}
+	empty := true
+	for _, slice := range all {
+		for _, e := range slice.Endpoints {
+			if slices.ContainsFunc(found.pods, func(p kubeapi.Pod) bool { return p.UID == e.TargetRef.UID }) {
+				return nil
+			}
+			empty = false
+		}
+	}
+	found.unsettled = found.unsettled || empty && len(found.pods) > 0 // as during a failover
+	return fmt.Errorf("no endpoint of the Service %s is one of the selected pods", s.Service)
 }
 
 func signalsError(s cluster.Pods, pods []kubeapi.Pod) error {
@@ -226,15 +282,10 @@ func (found *survey) inspect(ctx context.Context, api *kubeapi.Client, s cluster
 	for _, p := range pods {
 		names = append(names, p.Name)
 	}
+	notRunning := firstError(pods, checkRunning)
+	found.unsettled = found.unsettled || notRunning != nil
 	found.add(prefix+"pods", false, strings.Join(names, " "), "compare with `kubectl get pods --show-labels`",
-		cmp.Or(err, firstError(pods, func(p kubeapi.Pod) error {
-			if p.Terminating() {
-				return fmt.Errorf("%s is terminating", p.Name)
-			} else if !p.Running() {
-				return fmt.Errorf("%s is not running (%s)", p.Name, whyNotRunning(p))
-			}
-			return nil
-		})))
+		cmp.Or(err, notRunning))
 	if len(pods) == 0 {
 		return nil
 	}

@@ -182,10 +182,14 @@ func (f *replayCommand) reproduce(stopCtx, killCtx context.Context, e environmen
 		}
 		return attempt.conclude(stopCtx, killCtx, e, t)
 	}
+	nodes := "a new cluster"
+	if f.options.Pods != nil {
+		nodes = "the same pods"
+	}
 	return f.recording.Reproduce(stopCtx, f.budget, play, func(r replay.Result) {
 		t.Printf("\n")
 		t.Wrapf("%s", r)
-		t.Wrapf("That run is in %s. Trying again with a new cluster.", terminal.RelativePath(r.Dir))
+		t.Wrapf("That run is in %s. Trying again with %s.", terminal.RelativePath(r.Dir), nodes)
 	})
 }
 

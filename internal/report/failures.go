@@ -141,6 +141,12 @@ func KnownFailures(dir string) []checker.KnownFailure {
 	return info.Known
 }
 
+// OnPods reports whether the nodes of the run in dir were pods.
+func OnPods(dir string) bool {
+	info, _ := loadInfo(filepath.Join(dir, fileInfo))
+	return info.Environment == "kubernetes"
+}
+
 // A FailureLine is one labeled fact about a failure, for people.
 type FailureLine struct {
 	Label, Text string

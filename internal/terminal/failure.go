@@ -84,8 +84,9 @@ func (t *Terminal) failures(r checker.Report) string {
 	return b.String()
 }
 
-// Entries prints how to list the unknown ones among failures as known.
-func (t *Terminal) Entries(failures []checker.Failure, known []checker.KnownFailure) {
+// Entries prints how to list the unknown ones among failures as known. keepGoing is whether --keep-going is
+// possible.
+func (t *Terminal) Entries(failures []checker.Failure, known []checker.KnownFailure, keepGoing bool) {
 	lines := failure.Entries(failures)
 	if len(lines) == 0 {
 		return
@@ -93,8 +94,12 @@ func (t *Terminal) Entries(failures []checker.Failure, known []checker.KnownFail
 	for _, miss := range failure.NearMisses(failures, known) {
 		t.Wrapf("%s", format.Readable(miss))
 	}
-	t.Wrapf("Once you have reported a failure, add its entry and link to the end of the system file, or to a file for " +
-		"--known. --keep-going then accepts it:")
+	effect := "Later runs then mark it as known"
+	if keepGoing {
+		effect = "--keep-going then accepts it"
+	}
+	t.Wrapf("Once you have reported a failure, add its entry and link to the end of the system file, or to a file for "+
+		"--known. %s:", effect)
 	t.Printf("\n")
 	for _, line := range lines {
 		t.Printf("%s\n", strings.TrimRight("    "+line, " "))

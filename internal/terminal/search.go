@@ -42,7 +42,7 @@ func (t *Terminal) Search(r search.Result, interrupted bool) {
 		t.unseen(r.Unseen(), interrupted)
 	}
 	t.Printf("\n")
-	t.Entries(r.Occurrences(), r.Known)
+	t.Entries(r.Occurrences(), r.Known, true)
 	t.Printf("  %-7s %s\n  %-7s %s\n", "report", RelativePath(report.Page(r.Dir)), "repeat", r.Repeat)
 }
 

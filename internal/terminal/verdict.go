@@ -28,7 +28,7 @@ func (t *Terminal) Conclusion(c runner.Conclusion, o runner.Options, interrupted
 
 // Locations prints the next steps, and the paths of a run and its report.
 func (t *Terminal) Locations(dir string, r checker.Report) {
-	t.Entries(r.DistinctFailures, report.KnownFailures(dir))
+	t.Entries(r.DistinctFailures, report.KnownFailures(dir), !report.OnPods(dir))
 	t.NextSteps(dir, r)
 	t.Printf("  %-7s %s\n", "run", RelativePath(dir))
 	if _, err := os.Stat(report.Page(dir)); err == nil {

@@ -156,8 +156,9 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 	if err := f.parse(cmd); err != nil {
 		return e, ofWindow(err)
 	}
-	if !limitsLeadership(f.system) && !cmd.Flags().Changed("max-leadership") && !cmd.Flags().Changed("max-reign") {
-		f.options.MaxReign = 0
+	if systems.ExitPatternsOf(f.system).ReignOver == "" && !cmd.Flags().Changed("max-leadership") &&
+		!cmd.Flags().Changed("max-reign") {
+		f.options.MaxReign = 0 // this system's leaders cannot exit on a timer
 	}
 	if e, err = f.app.chooseFor(cmd.Context(), f.environment, f.system); err != nil {
 		return e, err
@@ -172,11 +173,6 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
 	f.options.Repeat = f.repeat(cmd, e.name)
 	f.allFaults()
 	return e, nil
-}
-
-// limitsLeadership reports whether coup can make a system's leaders exit on a timer, for which it must start the nodes.
-func limitsLeadership(s systems.System) bool {
-	return systems.ExitPatternsOf(s).ReignOver != "" && s.Traits().Attached == nil
 }
 
 // allFaults lets the windows rotate through all supported faults, not just those that fit into the first window.

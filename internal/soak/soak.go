@@ -467,8 +467,8 @@ func (k *soaking) checkWhole(interrupted bool) {
 		}
 	}
 	if k.Options.MaxReign > 0 && k.report.SelfExits == 0 {
-		k.addReason(checker.Inconclusive, runner.NameRun, fmt.Sprintf("No leader exited, although each was configured to exit after %v.",
-			k.Options.MaxReign))
+		k.addReason(checker.Inconclusive, runner.NameRun, fmt.Sprintf("No leader exited, although each was "+
+			"expected to exit after %v. If the nodes have no such limit, use --max-leadership 0.", k.Options.MaxReign))
 	}
 	if interrupted {
 		k.addReason(checker.Inconclusive, runner.NameRun, fmt.Sprintf("Interrupted after %v.", k.report.Took.Round(time.Second)))

@@ -109,7 +109,8 @@ var builtIn = []strategy.Strategy{
 		Episode: func(d dice, first move) []move { return restartTwice(d, atFollower(d, first)) },
 	},
 	{
-		Name: "clock", Share: 3, Length: 1500 * time.Millisecond, Opening: -1,
+		// It ends the opening, because it has the only clock faults for a cluster that is too small for rewind-leader.
+		Name: "clock", Share: 3, Length: 2500 * time.Millisecond,
 		First: []move{{Fault: "jump-clock"}, {Fault: "strobe-clock"}},
 		Episode: func(_ dice, first move) []move {
 			first.Hold.Writes = 12

@@ -81,6 +81,7 @@ var rules = []rule{
 	{match: `: sudo docs/findings/`, needs: "as_root true", replace: []string{"sudo ", `shows_bug "$ROOT"/`}},
 	{match: `findings/(README|tarantool-sync).md`, needs: "installed tarantool"},
 	{match: `findings/ovsdb-`, needs: "installed ovsdb"},
+	{match: `findings/rabbitmq-`, needs: "installed rabbitmq/quorum"},
 	{match: `findings/ceph-`, needs: "installed ceph && command -v ceph"},
 	{match: `findings/README.md: coup run `, skip: "a search takes 20 minutes"},
 	{match: `mariadb_\w+.py`, needs: "installed mariadb/snapshot"},

@@ -82,6 +82,8 @@ var rules = []rule{
 	{match: `findings/(README|tarantool-sync).md`, needs: "installed tarantool"},
 	{match: `findings/ovsdb-`, needs: "installed ovsdb"},
 	{match: `findings/rabbitmq-`, needs: "installed rabbitmq/quorum"},
+	{match: `rabbitmq_flags.py`, needs: "grep -qx VERSION_CODENAME=trixie /etc/os-release"},
+	{match: `findings/kine-`, needs: "installed kine/put"},
 	{match: `findings/ceph-`, needs: "installed ceph && command -v ceph"},
 	{match: `findings/README.md: coup run `, skip: "a search takes 20 minutes"},
 	{match: `mariadb_\w+.py`, needs: "installed mariadb/snapshot"},

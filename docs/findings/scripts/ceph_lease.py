@@ -2,6 +2,7 @@
 """Shows that a Ceph monitor that was paused and replaced as the leader serves stale reads when it resumes."""
 import argparse
 import json
+import threading
 import time
 import uuid
 
@@ -65,7 +66,7 @@ def experiment(control: bool) -> bool:
     network.partition(LEADER)
     write("n2", "new")
     print(f"the leader {LEADER} is partitioned, and the other monitors acknowledged the value 'new'")
-    servers[LEADER].resume()
+    threading.Timer(1, servers[LEADER].resume).start()  # the read must be waiting when the leader resumes
     value = read(client)
     print(f"a later read from {LEADER} " + ("did not succeed" if value is None else f"returned {value!r}"))
     return value == "old"

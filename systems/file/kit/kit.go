@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime"
 	"time"
 )
 
@@ -83,7 +84,15 @@ type Do func(ctx context.Context, r Request) (Answer, error)
 // Serve handles coup's requests until there are no more. knows declares the optional requests that do supports, such as
 // "role", "ready", "scan" and "delete", and "large-values" if it stores strings. A store without compare-and-set
 // declares "read" and "write": once any of "read", "write" and "cas" is named, only those named are used.
-func Serve(do Do, knows ...string) error { return serve(os.Stdin, os.Stdout, do, knows) }
+//
+// Serve handles one request at a time, so it sets GOMAXPROCS to 1 unless the environment sets it. coup runs dozens of
+// client programs beside the nodes, and each would otherwise spend much of its CPU time on waking idle threads.
+func Serve(do Do, knows ...string) error {
+	if os.Getenv("GOMAXPROCS") == "" {
+		runtime.GOMAXPROCS(1)
+	}
+	return serve(os.Stdin, os.Stdout, do, knows)
+}
 
 // Strings returns the value that a cas expects and the value that a write or cas stores, whether coup sent numbers or
 // strings. A value that the request does not have is empty.

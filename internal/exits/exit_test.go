@@ -184,3 +184,19 @@ func TestOnlyAQuietProcessThatNeverServedIsASetupStep(t *testing.T) {
 		require.Equal(t, c.want, common.IsSetup(e), name)
 	}
 }
+
+// Catches a fault of the default run, or one at a crash point, that hides the later crashes of its targets.
+func TestOnlyAFailedCallDamagesADiskInTheDefaultRun(t *testing.T) {
+	faults, err := nemesis.Parse("default,kill@fsync wal,stall@fsync wal,pause@fsync wal,isolate@fsync wal")
+	require.NoError(t, err)
+	var damaging []string
+	for _, f := range faults {
+		l := newLives()
+		l.RecordFault(nemesis.Event{Fault: f.Name, Phase: nemesis.Install,
+			Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n1"}}}, f.Class)
+		if l.damaged["n1"] != "" {
+			damaging = append(damaging, f.Name)
+		}
+	}
+	require.Equal(t, []string{"fail-fsync"}, damaging)
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/cluster"
@@ -111,10 +112,7 @@ func (l Lives) RecordFault(e nemesis.Event, class string) {
 	if l.recordSkew(e); e.Phase != nemesis.Install || e.Result == nemesis.ResultSkipped {
 		return
 	}
-	// A fault whose only evidence is the node's exit is a plain power loss, and modifies nothing else.
-	power := slices.Equal(nemesis.Recorded(e).Evidence, []nemesis.Evidence{nemesis.OfDeath})
-	// A node must be able to start after a slow disk, and after a write torn by a power loss.
-	harmless := power || e.Fault == "slow-fsync" || e.Fault == "torn-write"
+	harmless := leavesFilesIntact(e)
 	for _, node := range e.Targets {
 		l.hit[node] = faultHit{e.Fault, e.Start}
 		r, tracked := l.recovery[node]
@@ -133,6 +131,16 @@ func (l Lives) RecordFault(e nemesis.Event, class string) {
 			l.recovery[node] = diskRecovery{killedAt: e.End}
 		}
 	}
+}
+
+// leavesFilesIntact reports whether a node must be able to start after a fault, even though its class may damage disks.
+// That holds for a slow or stalled disk, and for any power loss, also one that tears a write.
+func leavesFilesIntact(e nemesis.Event) bool {
+	f := nemesis.Recorded(e)
+	// A fault whose only evidence is the node's exit is a plain power loss, and modifies nothing else.
+	return slices.Equal(f.Evidence, []nemesis.Evidence{nemesis.OfDeath}) || f.Stalls() ||
+		slices.Contains([]string{"slow-fsync", "torn-write", "kill-voters"}, e.Fault) ||
+		strings.HasPrefix(e.Fault, "stall@")
 }
 
 // suspectDisk returns the fault that may be the reason why a node cannot start, or "" if there is none.

@@ -60,6 +60,11 @@ func failed(o history.Op) history.Op {
 	return o
 }
 
+func unanswered(o history.Op) history.Op {
+	o.Outcome, o.Return = history.Info, checker.Never
+	return o
+}
+
 // groupHistory runs the real checkers, so that a change of their sentences cannot go unnoticed.
 func groupHistory(model string, faults []nemesis.Event, ops ...history.Op) []checker.Failure {
 	for i := range ops {
@@ -97,6 +102,9 @@ func TestHistoryAnomaliesAndTheirSuspects(t *testing.T) {
 		"found much late": {"", missed("n1", 24.98, "n2", 50), "lost write after a crash", 3},
 		"read before the recovery": {"", append(missed("n1", 24.9, "n2", 26.1), op(history.Read, "k", two, "n2", 28)),
 			"stale value after a restart", 3},
+		"value of a write without a response": {"", []history.Op{unanswered(op(history.Write, "k", one, "n1", 15)),
+			op(history.Read, "k", one, "n1", 24), op(history.Write, "k", two, "n1", 24.98),
+			op(history.Read, "k", one, "n2", 27)}, "lost write after a crash", 3},
 		"before any fault": {"", missed("n1", 2, "n2", 3), "stale value", 0},
 		"failed write": {"", []history.Op{failed(op(history.Write, "k", one, "n2", 6)), op(history.Read, "k", one, "n3", 30)},
 			"failed write took effect", 1},

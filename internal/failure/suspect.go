@@ -212,6 +212,8 @@ func (f *fault) action() string {
 		return fmt.Sprintf("The files of %s were damaged %s (%s): %s", who, when, faultname.Printed(f.Fault), f.Damage.What)
 	case f.Fault == "torn-write":
 		did = "lost power in the middle of a write"
+	case f.Fault == "power-off" && f.cause == PowerLoss:
+		did = was + " shut down and then lost power"
 	case f.cause == PowerLoss:
 		who, did = f.names(f.killed), "lost power"
 	case f.cause == Kill:

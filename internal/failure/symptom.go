@@ -281,8 +281,10 @@ func span(r checker.Reason) (since, at time.Duration) {
 			times = append(times, d)
 		}
 	}
-	if len(times) < 2 && len(r.Proof) > 1 {
-		times = append(times, r.Proof[len(r.Proof)-2].From)
+	// The last operation with a response contradicts the one before it.
+	answered := slices.DeleteFunc(slices.Clone(r.Proof), func(op checker.Operation) bool { return op.To == 0 })
+	if len(times) < 2 && len(answered) > 1 {
+		times = append(times, answered[len(answered)-2].From)
 	}
 	if r.At > 0 {
 		times = append(times, r.At)

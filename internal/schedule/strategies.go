@@ -32,7 +32,8 @@ var builtIn = []strategy.Strategy{
 		First: []move{{Fault: "pause-isolated-leader"}, {Fault: "isolate-leader"},
 			// A quick failover must not end the partition before the kill.
 			{Fault: "kill-isolated-leader", Load: strategy.Focus, Hold: hold{AtLeast: 450 * time.Millisecond, Writes: 1}},
-			{Fault: "rewind-leader"}, {Fault: "pause-leader"}},
+			// The old leader can serve a stale read only after the next one has committed, and readers need a moment.
+			{Fault: "rewind-leader", Hold: hold{Writes: 12}}, {Fault: "pause-leader"}},
 		Episode: func(d dice, first move) []move {
 			// Healing as soon as the next leader commits lets the old one act on requests and leases that are still valid.
 			first.Hold = cmp.Or(first.Hold, hold{Writes: strategy.Pick(d, 1, 4, 12)})

@@ -16,7 +16,7 @@ func (f Fault) effects() (groups []string) {
 		{f.Class != "", []string{f.Class}},
 		{f.Below != "", []string{string(f.Below)}},
 		{f.uses(ToCut), []string{ClassNetwork, "partition"}},
-		{f.uses(ToKill) || f.Class == ClassDisk && f.Halts, []string{ClassProcess, "kill"}},
+		{f.uses(ToKill) || f.Halts && (f.Class == ClassDisk || f.uses(toLosePower)), []string{ClassProcess, "kill"}},
 		{f.uses(ToFreeze), []string{ClassProcess}},
 		{f.uses(ToStop), []string{ClassProcess, "stop"}},
 		{f.UsesCrashPoints(), []string{ClassDisk}},

@@ -22,7 +22,8 @@ func TestAnExclusionFromDefaultRemovesTheWholeClass(t *testing.T) {
 	for group, c := range map[string]struct{ gone, kept []string }{
 		"clock": {[]string{"jump-clock", "rewind-leader", "clocks"}, []string{"isolate-leader", "torn-write"}},
 		"kill": {[]string{"kill-node", "kill-all-syncing", "kill-isolated-leader", "kill-voters", "crash-bridge",
-			"crash-point", "torn-write", "fail-fsync", "concurrent-reconfig"}, []string{"pause-leader", "stop-leader", "split"}},
+			"crash-point", "torn-write", "fail-fsync", "concurrent-reconfig", "power-off"},
+			[]string{"pause-leader", "stop-leader", "split"}},
 		"network": {[]string{"stale-candidate", "deposed-candidate", "pause-isolated-leader", "kill-voters", "rewind-leader",
 			"concurrent-reconfig", "loss"}, []string{"kill-node", "pause-leader", "jump-clock", "crash-point"}},
 		"process": {[]string{"kill-node", "kill-isolated-leader", "pause-isolated-leader"}, []string{"split", "jump-clock"}},

@@ -161,8 +161,9 @@ var faults = []Fault{
 		Fault{Name: "truncate-file", Summary: "kill one node, truncate one of its files, and restart it"}),
 	oldCopy, upgradeTo(""), tornJoin, crashPointSearch,
 	powerOff.to(EveryNode, Fault{Name: "power-off", Minimum: 1, OnRequest: true, Leaderless: true,
-		Summary: "stop all nodes with SIGTERM, and cut their power after they exit; they restart later",
-		Details: "This fault finds programs that do not sync the data that they write during shutdown."}),
+		Strategy: "clean shutdown",
+		Summary:  "stop all nodes with SIGTERM, and cut their power after they exit; they restart later",
+		Details:  "This fault finds programs that do not sync the data that they write during shutdown."}),
 
 	changing(newVoters, false, Fault{Name: "grow", Minimum: 1, Uses: []Ability{RoomForOne},
 		Summary: "add one or two new nodes as voters in one step, or as learners first; they are removed later"}),

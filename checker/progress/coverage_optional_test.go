@@ -27,3 +27,10 @@ func TestOptionalFaults(t *testing.T) {
 		require.Equal(t, c.gap, len(found) > 0, "%s: %v", name, found)
 	}
 }
+
+// Catches a default run that becomes inconclusive because the program ignores SIGTERM.
+func TestOnlyAnOptionalPowerOffNeedsNoCleanStop(t *testing.T) {
+	unproven := record.Fault{Name: "power-off", Class: "other", Attempt: record.Indeterminate}
+	require.True(t, IsExcused(record.Plan{Optional: true}, unproven))
+	require.False(t, IsExcused(record.Plan{Count: 1}, unproven))
+}

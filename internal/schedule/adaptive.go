@@ -61,6 +61,9 @@ func newAdaptive(spec Spec, run Run) *adaptive {
 	a := &adaptive{pacer: newPacer(spec, run), required: slices.Clone(spec.Required), misses: map[string]int{},
 		rotation: newRotation(random.Stream(spec.Seed, "adaptive schedule"), withBuiltIn(run.Strategies, spec), spec),
 		tour:     newTour(spec, run), duties: newDuties(spec)}
+	if spec.omitsShutdowns() {
+		a.rotation.drop(powerOff)
+	}
 	a.rotation.divide(spec.Share)
 	if spec.Shuffle {
 		a.rotation.shuffle()

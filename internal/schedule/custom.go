@@ -40,7 +40,8 @@ func withBuiltIn(own []strategy.Strategy, spec Spec) []strategy.Strategy {
 	replaced := func(s strategy.Strategy) bool {
 		return slices.ContainsFunc(own, func(o strategy.Strategy) bool { return o.Name == s.Name })
 	}
-	all, faults := slices.DeleteFunc(slices.Concat(builtIn, podStrategies(spec.Faults)), replaced), spec.ByName()
+	all := slices.DeleteFunc(slices.Concat(builtIn, podStrategies(spec.Faults), shutdownStrategies(spec)), replaced)
+	faults := spec.ByName()
 	for i, s := range all {
 		all[i].First = slices.DeleteFunc(slices.Clone(s.First), func(m move) bool { return faults[m.Fault].Custom() })
 	}

@@ -22,7 +22,7 @@ func defaultSpec(t *testing.T, nodes int) Spec {
 func TestStrategiesAndDefaultFaultsMatch(t *testing.T) {
 	spec := defaultSpec(t, 5)
 	names := []string{""}
-	for _, s := range append(podStrategies(spec.Faults), builtIn...) {
+	for _, s := range slices.Concat(builtIn, podStrategies(spec.Faults), shutdownStrategies(spec)) {
 		names = append(names, s.Name)
 		for _, m := range s.First {
 			require.Contains(t, nemesis.Names(spec.Faults), m.Fault)

@@ -3,6 +3,7 @@ package file
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,7 +24,8 @@ func (s *System) checkPrograms() error {
 		if name != filepath.Base(name) || strings.HasPrefix(name, ".") {
 			return fmt.Errorf("program: %q is not a valid program name", name)
 		}
-		if line := strings.Join(command, " "); !strings.Contains(line, programPlaceholder) && !strings.HasPrefix(line, "go install ") {
+		line := " " + strings.Join(command, " ")
+		if !strings.Contains(line, programPlaceholder) && !strings.Contains(line, " go install ") {
 			return fmt.Errorf(`program.%s: set it to the command that builds the program, such as ["cc", "-o", "%s", "%s.c"]`, name, programPlaceholder,
 				name)
 		}
@@ -47,8 +49,11 @@ func (s *System) buildPrograms(ctx context.Context, given string) error {
 
 // buildProgram builds one of the file's programs, unless it is in the user's cache.
 func (s *System) buildProgram(ctx context.Context, name string) error {
-	command := slices.Clone(s.Programs[name])
+	command, label := slices.Clone(s.Programs[name]), name
 	for i, word := range command {
+		if strings.Contains(word, versionPlaceholder) { // users look for a version in the cache by its name
+			label = name + "-" + url.PathEscape(s.description.Version)
+		}
 		command[i] = strings.ReplaceAll(word, versionPlaceholder, s.description.Version)
 	}
 	if s.release != "" {
@@ -59,7 +64,7 @@ func (s *System) buildProgram(ctx context.Context, name string) error {
 		text, _ := os.ReadFile(s.resolve(word))
 		of = append(of, string(text))
 	}
-	path, err := systems.Cached(filepath.Join(systems.CacheName(name, of...), name),
+	path, err := systems.Cached(filepath.Join(systems.CacheName(label, of...), name),
 		func(dir string) (string, error) {
 			systems.ReportProgress(ctx, fmt.Sprintf("building %s (first use only)", name))
 			words := slices.Clone(command)

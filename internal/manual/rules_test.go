@@ -38,12 +38,12 @@ const (
 
 var rules = []rule{
 	// Commands that are skipped, or that run only in part.
-	{match: `guides/kubernetes.md: `, skip: "it needs a Kubernetes cluster, on which the nightly job runs such commands"},
+	{match: `guides/kubernetes.md: `, skip: "TestTheGuideInKubernetes runs it"},
 	{match: `reproduce.md: git bisect`, skip: "TestFromAFailureToItsCommitInNamespaces runs it"},
 	{match: `reproduce.md: \$ `, skip: "TestAFailedRunIsExplained runs it and compares its output"},
 	{match: `: coup (soak --window|scenario --diagram|batch --profile)$`, skip: "the text only names a flag"},
 	{match: `--profile campaign`, add: "--print", partly: "the campaign builds and downloads many products"},
-	{match: `--system \S+@trixie`, needs: `command -v mmdebstrap && [ "$(id -u)" = 0 ]`},
+	{match: `--system \S+@trixie|rabbitmq_flags.py`, needs: `command -v mmdebstrap && [ "$(id -u)" = 0 ]`},
 	{match: `--system mariadb`, unless: `@trixie`, needs: "installed mariadb/repeatable-read"},
 	{match: `--system dqlite`, needs: "installed dqlite"},
 	{match: `--system patroni`, needs: "installed patroni/asynchronous"},
@@ -82,10 +82,11 @@ var rules = []rule{
 	{match: `findings/(README|tarantool-sync).md`, needs: "installed tarantool"},
 	{match: `findings/ovsdb-`, needs: "installed ovsdb"},
 	{match: `findings/rabbitmq-`, needs: "installed rabbitmq/quorum"},
-	{match: `rabbitmq_flags.py`, needs: "grep -qx VERSION_CODENAME=trixie /etc/os-release"},
+	{match: `rabbitmq_flags.py`, fixture: "debian_13 rabbitmq-server,python3-pika",
+		replace: []string{"shows_bug ", "shows_bug ./in-debian-13 "}},
 	{match: `findings/kine-`, needs: "installed kine/put"},
 	{match: `findings/ceph-`, needs: "installed ceph && command -v ceph"},
-	{match: `findings/README.md: coup run `, skip: "a search takes 20 minutes"},
+	{match: `--nodes N `, replace: []string{"NAME", "redis", "--nodes N", "--nodes 1"}, add: "--duration 20s"},
 	{match: `mariadb_\w+.py`, needs: "installed mariadb/snapshot"},
 	{match: `dqlite_\w+.py`, needs: "installed dqlite"},
 	{match: `ovsdb_join.py|dqlite_\w+.py`, needs: "command -v strace"},

@@ -138,6 +138,18 @@ shows_bug() {
   [ "$status" = 1 ]
 }
 
+# debian_13 PACKAGES unpacks Debian 13, and writes the script in-debian-13, which runs a command with its programs.
+debian_13() {
+  mmdebstrap --quiet --variant=essential --include="python3,iproute2,e2fsprogs,mount,$1" trixie "$TMPDIR/trixie"
+  cat >in-debian-13 <<EOF
+#!/bin/sh
+export PATH=/usr/sbin:/usr/bin
+exec unshare --mount sh -ec \\
+  'mount --bind "$TMPDIR/trixie/etc" /etc; mount --bind "$TMPDIR/trixie/usr" /usr; exec "\$@"' sh "\$@"
+EOF
+  chmod +x in-debian-13
+}
+
 # module_beside_checkout creates user/mine, a module that imports coup, next to the checkout user/coup.
 module_beside_checkout() {
   mkdir -p user/mine

@@ -10,7 +10,7 @@ func (l Lives) Clone() Lives {
 	l.answered, l.skews = cloneLists(l.answered), cloneLists(l.skews)
 	l.hit, l.damaged, l.refused = maps.Clone(l.hit), maps.Clone(l.damaged), maps.Clone(l.refused)
 	l.recovery = maps.Clone(l.recovery)
-	l.undamagedLog, l.reportedLog = maps.Clone(l.undamagedLog), maps.Clone(l.reportedLog)
+	l.faultlessLog, l.reportedLog = cloneLists(l.faultlessLog), maps.Clone(l.reportedLog)
 	return l
 }
 

@@ -25,12 +25,14 @@ type Lives struct {
 	answered map[string][]time.Duration
 	hit      map[string]faultHit // the latest fault that targeted each node
 	damaged  map[string]string   // the fault that may have modified each node's disk
-	refused  map[string]string   // the latest fault that only refused writes, after which a node must be able to start
+	// refused holds the latest fault that only refused writes, after which a node must be able to start. It is forgotten
+	// once the node has served after a later restart.
+	refused map[string]refusedWrites
 	// recovery tracks the nodes in damaged whose disk has only failed calls. Such a node's files are known to be intact
 	// once it has served after a later power loss, which discards whatever the failed calls left in the page cache.
 	recovery map[string]diskRecovery
-	// undamagedLog holds, by path, how many bytes of each log were written before the node's first diskFault.
-	undamagedLog map[string]int64
+	// faultlessLog holds, by path, the parts of each log that were written while the node had no diskFault.
+	faultlessLog map[string][]logPart
 	// reportedLog holds how many bytes of each log belong to first starts whose failure has been reported.
 	reportedLog map[string]int64
 	skews       map[string][]skew // by node, oldest first
@@ -42,6 +44,11 @@ type diskRecovery struct {
 	served   bool          // it responded after that
 }
 
+type refusedWrites struct {
+	fault    string
+	killedAt time.Duration // when the node was next killed; 0 until then
+}
+
 type faultHit struct {
 	fault string
 	at    time.Duration
@@ -49,8 +56,8 @@ type faultHit struct {
 
 func newLives() Lives {
 	return Lives{answered: map[string][]time.Duration{}, hit: map[string]faultHit{}, damaged: map[string]string{},
-		refused: map[string]string{}, recovery: map[string]diskRecovery{},
-		undamagedLog: map[string]int64{}, reportedLog: map[string]int64{}, skews: map[string][]skew{}}
+		refused: map[string]refusedWrites{}, recovery: map[string]diskRecovery{},
+		faultlessLog: map[string][]logPart{}, reportedLog: map[string]int64{}, skews: map[string][]skew{}}
 }
 
 // Rebase rebases all times on a new clock, for the next window of a soak.
@@ -78,6 +85,9 @@ func (l Lives) Responded(node string, asked time.Duration) {
 	l.answered[node] = append(l.answered[node], asked)
 	if r := l.recovery[node]; r.killedAt > 0 && asked > r.killedAt {
 		l.recovery[node] = diskRecovery{served: true}
+	}
+	if r := l.refused[node]; r.killedAt > 0 && asked > r.killedAt {
+		delete(l.refused, node)
 	}
 }
 
@@ -115,13 +125,16 @@ func (l Lives) RecordFault(e nemesis.Event, class string) {
 	harmless := leavesFilesIntact(e)
 	for _, node := range e.Targets {
 		l.hit[node] = faultHit{e.Fault, e.Start}
+		if r, is := l.refused[node]; is && e.Processes[node].State == "dead" {
+			l.refused[node] = refusedWrites{r.fault, e.End}
+		}
 		r, tracked := l.recovery[node]
 		switch {
 		case e.Damage != nil || e.Shown != nil || class == nemesis.ClassOther && !harmless:
 			l.damaged[node] = e.Fault
 			delete(l.recovery, node) // the node may not have read the damaged part yet
 		case e.Fault == "fail-write" || e.Fault == "full-disk":
-			l.refused[node] = e.Fault
+			l.refused[node] = refusedWrites{fault: e.Fault}
 		case class == nemesis.ClassDisk && !harmless || e.CrashPoint.FailedCall():
 			if tracked || l.damaged[node] == "" {
 				l.recovery[node] = diskRecovery{}

@@ -10,6 +10,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/nemesis"
 )
 
 // Catches a run that does not report what it could not check, or that fails because of it.
@@ -89,6 +90,44 @@ func TestADiskFaultExcusesOnlyLaterCrashes(t *testing.T) {
 
 	l.MarkReported(dir)
 	require.Empty(t, common.LogFindings(dir, nil, l), "a failed first start reports its own crash")
+}
+
+// Catches a disk fault that excuses everything that its target logs for the rest of the run.
+func TestADiskFaultExcusesNothingAfterTheRecovery(t *testing.T) {
+	const crash = "panic: runtime error: index out of range\n"
+	for _, fault := range []string{"fail-fsync", "fail-write", "full-disk"} {
+		dir, l, text := t.TempDir(), newLives(), ""
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, "nodes", "n1"), 0o755))
+		log := func(line string) checker.Verdict {
+			text += line
+			require.NoError(t, os.WriteFile(filepath.Join(dir, "nodes", "n1", "it.log"), []byte(text), 0o644))
+			verdict := checker.Pass
+			for _, reason := range common.LogFindings(dir, nil, l) {
+				verdict = reason.Verdict
+			}
+			return verdict
+		}
+		inject := func(name, state string, at time.Duration) {
+			l.MarkLogs(dir)
+			f, _ := nemesis.Find(name)
+			l.RecordFault(nemesis.Event{Fault: name, Phase: nemesis.Install, Start: at, End: at,
+				Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n1"},
+					Processes: map[string]cluster.ProcessState{"n1": {State: state}}}}, f.Class)
+		}
+		log("serving\n")
+		inject(fault, "running", 1*time.Second)
+		l.Responded("n1", 2*time.Second)
+		inject("split", "running", 3*time.Second)
+		require.Equal(t, checker.Pass, log(crash), "%s, before a restart", fault)
+		inject("kill-node", "dead", 4*time.Second)
+		require.Equal(t, checker.Pass, log(crash), "%s, during the restart", fault)
+		l.Responded("n1", 5*time.Second)
+		inject("split", "running", 6*time.Second)
+		require.Equal(t, checker.Pass, log("serving\n"), fault)
+		require.Equal(t, checker.Violation, log(crash), fault)
+		inject(fault, "running", 7*time.Second)
+		require.Equal(t, checker.Violation, log("serving\n"), "%s, which came again later", fault)
+	}
 }
 
 // Catches a node that is blamed for the crash of another container in its pod.

@@ -12,6 +12,9 @@ def prepare() -> None:
     """Prints the version, and creates the network."""
     print(sandbox.run("mariadbd", "--version"))
     os.chmod(".", 0o755)  # the servers run as the user mysql
+    os.mkdir("tmp")
+    shutil.chown("tmp", "mysql")
+    os.environ["TMPDIR"] = os.path.abspath("tmp")
     sandbox.Network(ADDRESSES).create()
 
 

@@ -104,7 +104,7 @@ var rules = []rule{
 	{match: `make benchmark`, replace: []string{`-bugs none -seeds 50`, `-bugs none -seeds 1`,
 		`-baseline-duration 150s`, `-baseline-duration 20s`,
 		`"-seeds 1`, `"-bugs lease-in-ticks -seeds 1`, `= -seeds 1`, `= -bugs lease-in-ticks -seeds 1`,
-		`-seeds 2`, `-bugs lease-in-ticks -seeds 1`, `-first 3`, `-bugs lease-in-ticks -first 3`},
+		`-seeds 2`, `-bugs lease-in-ticks -seeds 1`, `-first 4`, `-bugs snapshot-not-synced -seeds 1`},
 		add: "BASELINE=HEAD DURATION=20s"},
 	{match: `make benchmark #`, add: `MEASURE="-bugs lease-in-ticks -seeds 1"`},
 	{match: `benchmark.md: (go|\S*bin/)`, in: "benchmark"},

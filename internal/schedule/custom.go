@@ -34,13 +34,18 @@ func CheckStrategies(strategies []strategy.Strategy, own []nemesis.Fault) error 
 	return nil
 }
 
+// builtInFor returns the built-in strategies of a run, including those that only some runs have.
+func builtInFor(spec Spec) []strategy.Strategy {
+	return slices.Concat(builtIn, podStrategies(spec.Faults), shutdownStrategies(spec), longPartitionStrategies(spec))
+}
+
 // withBuiltIn returns the built-in strategies together with a system's own, which replace those of the same name. A
 // built-in strategy does not start with a custom fault that has taken the name of a built-in one.
 func withBuiltIn(own []strategy.Strategy, spec Spec) []strategy.Strategy {
 	replaced := func(s strategy.Strategy) bool {
 		return slices.ContainsFunc(own, func(o strategy.Strategy) bool { return o.Name == s.Name })
 	}
-	all := slices.DeleteFunc(slices.Concat(builtIn, podStrategies(spec.Faults), shutdownStrategies(spec)), replaced)
+	all := slices.DeleteFunc(builtInFor(spec), replaced)
 	faults := spec.ByName()
 	for i, s := range all {
 		all[i].First = slices.DeleteFunc(slices.Clone(s.First), func(m move) bool { return faults[m.Fault].Custom() })

@@ -21,8 +21,9 @@ func defaultSpec(t *testing.T, nodes int) Spec {
 // Catches a strategy that names a fault which the default run does not have, and a fault that names no strategy.
 func TestStrategiesAndDefaultFaultsMatch(t *testing.T) {
 	spec := defaultSpec(t, 5)
+	spec.Duration = time.Hour
 	names := []string{""}
-	for _, s := range slices.Concat(builtIn, podStrategies(spec.Faults), shutdownStrategies(spec)) {
+	for _, s := range builtInFor(spec) {
 		names = append(names, s.Name)
 		for _, m := range s.First {
 			require.Contains(t, nemesis.Names(spec.Faults), m.Fault)

@@ -1,0 +1,34 @@
+package schedule
+
+import (
+	"time"
+
+	"coup/nemesis/strategy"
+)
+
+const (
+	// longPartitionsFrom is the shortest run that has long partitions. One would take a third of a default run.
+	longPartitionsFrom = 2 * time.Minute
+	// longPartition outlasts the usual keepalive timeouts, so that nodes close their connections and open new ones.
+	longPartition = 15 * time.Second
+)
+
+// longPartitionStrategies returns the strategy for long partitions, if the run has time for them and a majority remains.
+func longPartitionStrategies(spec Spec) []strategy.Strategy {
+	if spec.Duration < longPartitionsFrom || spec.Nodes < 3 {
+		return nil
+	}
+	return []strategy.Strategy{{
+		Name: "long partition", Share: 36, Length: longPartition, Opening: -1,
+		// The leader collects entries that it must discard. The follower falls so far behind that it needs a snapshot,
+		// and unlike a node that was killed, it still has its clients when that arrives.
+		First: []move{{Fault: "isolate-leader", Load: strategy.Focus}, {Fault: "isolate-follower"}},
+		Episode: func(d dice, first move) []move {
+			first.Hold = hold{AtLeast: longPartition + d.Failover + d.UpTo(longPartition), Writes: 1}
+			if first.Fault == "isolate-follower" { // some systems keep thousands of entries for a follower
+				first.Hold.AtLeast += min(d.Elapsed/4, time.Minute)
+			}
+			return []move{first}
+		},
+	}}
+}

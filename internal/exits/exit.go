@@ -156,13 +156,14 @@ func (e Exit) verdict(found checker.Reason, denied, back, defective bool, starts
 	if e.Again != "" {
 		text += fmt.Sprintf(" It was restarted by %s.", e.Again)
 	}
+	requested := e.Again == cluster.RestartedByParent && slices.Contains(requestedExits, e.Exit) && e.Killed == ""
 	switch {
 	case found.Verdict == checker.Violation && (defective || back || e.answered || e.served || !e.early):
 		// An exception at the first start is a setup error, such as a missing module, and says nothing about the system.
 		return checker.Violation, text
 	case e.Told:
 		return checker.Pass, fmt.Sprintf("%s was asked to stop, but did not exit cleanly: %s.", e.Node, e.Exit)
-	case back && e.Again == cluster.RestartedByParent && slices.Contains(requestedExits, e.Exit) && e.Killed == "":
+	case back && requested:
 		if e.repeats >= maxParentRestarts {
 			return checker.Inconclusive, text + " No fault explains so many restarts."
 		}
@@ -176,7 +177,7 @@ func (e Exit) verdict(found checker.Reason, denied, back, defective bool, starts
 			return checker.Inconclusive, text + " It served again later."
 		}
 		return checker.Harness, text
-	case e.answered && e.under == "":
+	case e.answered && e.under == "" && !requested: // the parent's new server may still be starting
 		return checker.Violation, text + " It had been serving, and no fault was active."
 	case back && e.under != "":
 		return checker.Inconclusive, fmt.Sprintf("%s This happened during %s, and it served requests again later.", text, e.under)

@@ -50,6 +50,11 @@ func TestVerdictOfExits(t *testing.T) {
 			func(e *Exit) { e.Again = cluster.RestartedByParent })), later, checker.Violation, "It exited 3 times"},
 		"its parent may have ended it, to start it in another role": {thrice(with(serving,
 			func(e *Exit) { e.Again, e.Exit = cluster.RestartedByParent, "exit status 0" })), later, checker.Pass, "may have requested the exit"},
+		"its parent has restarted it, and it is still starting": {[]Exit{with(serving,
+			func(e *Exit) { e.Again, e.Exit = cluster.RestartedByParent, "exit status 0" })}, never, checker.Inconclusive,
+			"ended before it served again"},
+		"it failed, and its parent has restarted it": {[]Exit{with(serving,
+			func(e *Exit) { e.Again = cluster.RestartedByParent })}, never, checker.Violation, "no fault was active"},
 		"it exits again and again without a fault, and its parent starts it": {[]Exit{with(serving, func(e *Exit) {
 			e.Again, e.Exit, e.repeats = cluster.RestartedByParent, "exit status 0", maxParentRestarts
 		})}, later, checker.Inconclusive, "No fault explains"},

@@ -45,7 +45,7 @@ func (a *avoidance) learn(failures []checker.Failure) {
 		}
 		survivable := f.Verdict == checker.Violation && f.Checker != checker.NameProcesses &&
 			f.Checker != checker.NameCrashPoints
-		nothingLeft := len(a.planned.Faults) < 2 && a.count(f.Signature, culprit(f).Fault) > 1
+		nothingLeft := len(a.planned.Faults) < 2 && a.count(f) > 1
 		if survivable && (f.Cause == failure.NoFault || len(causes) >= unavoidableFrom || nothingLeft) &&
 			!slices.Contains(a.tolerated, f.Signature) {
 			a.tolerated = append(a.tolerated, f.Signature)
@@ -53,10 +53,12 @@ func (a *avoidance) learn(failures []checker.Failure) {
 	}
 }
 
-// count returns how often a fault was the culprit of a signature.
-func (a *avoidance) count(signature, fault string) (n int) {
+// count returns how often a failure's signature had the same culprit. Crashes during the first start count separately,
+// because they can be avoided without giving up the search for crash points.
+func (a *avoidance) count(of checker.Failure) (n int) {
+	want := culprit(of)
 	for _, f := range a.seen {
-		if f.Signature == signature && culprit(f).Fault == fault {
+		if c := culprit(f); f.Signature == of.Signature && c.Fault == want.Fault && c.FirstStart == want.FirstStart {
 			n++
 		}
 	}
@@ -144,7 +146,7 @@ func (a *avoidance) setup(broad bool) (runner.Setup, string) {
 		i := slices.IndexFunc(s.Faults, func(f nemesis.Fault) bool { return f.Name == c.Fault })
 		switch {
 		case i < 0 || c.Cause == failure.PowerLoss && !s.Options.LoseUnsynced && !s.System.Traits().Failpoints:
-		case c.Fault == nemesis.CrashPointSearch && !broad && a.count(f.Signature, c.Fault) == 1:
+		case c.Fault == nemesis.CrashPointSearch && !broad && a.count(f) == 1:
 			// The search for crash points moves on to other points by itself.
 		case c.Fault == nemesis.CrashPointSearch && c.FirstStart:
 			acts, only := s.Faults[i].FirstStart()

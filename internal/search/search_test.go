@@ -116,6 +116,22 @@ func TestBugsWithOneSignatureStayApart(t *testing.T) {
 	require.Equal(t, []string{"#1 (torn-write)", "#2 (power loss)"}, []string{r.Table()[1][5], r.Table()[2][5]})
 }
 
+// Catches a search that gives up all crash points because one bug showed both in the first start and later.
+func TestTheSearchForCrashPointsEndsOnlyWhenItRepeatsAFailure(t *testing.T) {
+	all, err := nemesis.Parse(faults + ",crash-point")
+	require.NoError(t, err)
+	a := newAvoidance(runner.Setup{Options: runner.Defaults(), Faults: all})
+	searchesAfter := func(firstStart bool) bool {
+		a.learn([]checker.Failure{{Signature: "crash: old epoch", Checker: checker.NameProcesses,
+			Suspects: []checker.Suspect{{Fault: nemesis.CrashPointSearch, FirstStart: firstStart}}}})
+		s, _ := a.setup(false)
+		return slices.ContainsFunc(s.Faults, nemesis.Fault.UsesCrashPoints)
+	}
+	require.True(t, searchesAfter(true))
+	require.True(t, searchesAfter(false))
+	require.False(t, searchesAfter(false))
+}
+
 func TestLaterClustersStillOweTheEssentials(t *testing.T) {
 	w := &world{bugs: []bug{unsynced}}
 	w.search(t, t.Context(), faults, entry(unsynced))

@@ -4,17 +4,21 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/cluster/crashpoint"
 	"coup/internal/disktrace"
 )
 
-// modes returns the modes in which a call is tried, the most revealing first.
-func modes(op crashpoint.Op) []crashpoint.Mode {
+// modes returns the modes in which a class is tried, the most revealing first.
+func modes(class string) []crashpoint.Mode {
 	const after, before, names, torn = crashpoint.After, crashpoint.Before, crashpoint.Names, crashpoint.Torn
-	switch op {
+	switch crashpoint.OpOf(class) {
 	case crashpoint.Fsync:
+		if strings.HasSuffix(class, " (new 1st)") { // few programs expect a file whose header is incomplete
+			return []crashpoint.Mode{torn, after, before, crashpoint.Later, names, crashpoint.Process}
+		}
 		return []crashpoint.Mode{after, torn, before, crashpoint.Later, names, crashpoint.Process}
 	case crashpoint.Write:
 		return []crashpoint.Mode{torn, crashpoint.Process, after, names, crashpoint.Later}
@@ -82,7 +86,7 @@ func (e *explorer) choose(l *lane, count int) []*state {
 
 // nextState returns a state of a class that has not been tried, or nil. Consecutive ones differ in call and mode.
 func (e *explorer) nextState(c *class, whole bool) *state {
-	lane, all := laneIndex(whole), modes(crashpoint.OpOf(c.name))
+	lane, all := laneIndex(whole), modes(c.name)
 	for ; c.next[lane] < len(c.points)*len(all); c.next[lane]++ {
 		i, round := c.next[lane]%len(c.points), c.next[lane]/len(c.points)
 		s := e.resolve(c.points[i], all[(i+round+c.earlier[lane])%len(all)])

@@ -8,6 +8,7 @@ import (
 	"math/bits"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -177,7 +178,7 @@ func (r *recovery) recover(ctx context.Context) []history.Event {
 			return nil
 		}
 	}
-	for why, node := r.missing(ctx); why != ""; why, node = r.missing(ctx) {
+	for why, node := r.poll(ctx); why != ""; why, node = r.poll(ctx) {
 		waits := !r.complete && len(r.down) == 0 && (r.idle() || time.Since(r.begun) > maxAlone)
 		if !r.pause(ctx) || waits && len(r.down) == 0 || r.complete && r.timedOut(why, node) {
 			return nil
@@ -197,6 +198,26 @@ func (r *recovery) recover(ctx context.Context) []history.Event {
 	}
 	r.supervise(ctx)
 	return events
+}
+
+// poll is like missing, but stops waiting for a node without its peers once it is idle. Such a node may accept a request
+// and never respond.
+func (r *recovery) poll(ctx context.Context) (why, node string) {
+	if r.complete {
+		return r.missing(ctx)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var sampling sync.WaitGroup
+	sampling.Go(func() {
+		for process.Sleep(ctx, sampleInterval) == nil {
+			if r.sample(); r.idle() {
+				cancel()
+			}
+		}
+	})
+	defer sampling.Wait()
+	defer cancel()
+	return r.missing(ctx)
 }
 
 // missing returns why the nodes are not up yet, or "". If that is due to a single node of a cluster, it names it.
@@ -257,14 +278,19 @@ func (r *recovery) timedOut(why, node string) bool {
 	return true
 }
 
-// supervise samples the activity of the nodes, and restarts those that have exited, as a run would. It reports whether
-// the trial goes on.
-func (r *recovery) supervise(ctx context.Context) bool {
+// sample records whether the nodes are busy, unless it has just done so.
+func (r *recovery) sample() {
 	if time.Since(r.sampled) >= sampleInterval {
 		if r.sampled, r.samples, r.busy = time.Now(), r.samples+1, r.busy<<1; r.sandbox.Busy() {
 			r.busy++
 		}
 	}
+}
+
+// supervise samples the activity of the nodes, and restarts those that have exited, as a run would. It reports whether
+// the trial goes on.
+func (r *recovery) supervise(ctx context.Context) bool {
+	r.sample()
 	deaths := r.sandbox.Deaths()
 	for ; r.deaths < len(deaths) && r.problem == nil; r.deaths++ {
 		r.handle(deaths[r.deaths])

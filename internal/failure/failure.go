@@ -57,6 +57,7 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 	}
 	for _, s := range symptoms {
 		run.Logs.addTime(s, faults)
+		s.ended = s.role == outage && run.succeededAfter(s.at)
 	}
 	addSuspects(symptoms, faults)
 	addCircumstances(symptoms, run)
@@ -162,6 +163,11 @@ func isMissedWrite(anomaly string) bool { return anomaly == staleValue || anomal
 func HidesSymptoms(r checker.Reason) bool {
 	s := classify(0, r, nil)
 	return s.role == summary && s.count > len(r.Omitted)
+}
+
+// succeededAfter reports whether an operation that began after a time has succeeded.
+func (r Run) succeededAfter(at time.Duration) bool {
+	return slices.ContainsFunc(r.Ops, func(op history.Op) bool { return op.Invoke > at && op.Outcome == history.OK })
 }
 
 // nodes returns the names of all nodes that the run mentions.

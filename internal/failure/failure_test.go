@@ -251,6 +251,20 @@ func TestAnOutageBelongsOnlyToAnEarlierCrashOfItsNode(t *testing.T) {
 	require.ElementsMatch(t, []int{0, 1, 2}, found[0].Reasons)
 }
 
+// Catches an entry for an early outage that also excuses a node which falls behind minutes later.
+func TestAnOutageThatEndedDoesNotExplainTheEndOfTheRun(t *testing.T) {
+	reasons := []checker.Reason{
+		{Verdict: checker.Unavailable, Checker: checker.NameAvailability, At: seconds(50),
+			Text: "No operation succeeded from 20.000 s to 50.000 s although a quorum was healthy."},
+		{Verdict: checker.Unavailable, Checker: "run", Text: "The cluster did not settle within 35s of healing: n1 is behind."},
+	}
+	lastSuccessAt := func(at float64) []string {
+		return signatures(Group(reasons, Run{Members: members, Ops: []history.Op{op(history.Read, "k", nil, "n2", at)}}))
+	}
+	require.Equal(t, []string{"outage"}, lastSuccessAt(19))
+	require.Equal(t, []string{"outage", "node does not recover"}, lastSuccessAt(200))
+}
+
 func TestASuspectSaysWhatWasLostAndWhatWasLogged(t *testing.T) {
 	faults := events(injected(1, "kill-node", 5, 6, "n1"), injected(2, nemesis.CrashPointSearch, 10, 11, "n1"),
 		injected(3, "isolate-follower", 11.5, 12, "n3"))

@@ -38,6 +38,7 @@ type symptom struct {
 	count        int
 	nodes        []string // the most affected one first
 	firstStart   bool
+	ended        bool // it is an outage after which operations succeeded again
 	// since and at enclose the evidence. For a missed write, since is the time of that write. Both are checker.Never
 	// if the time is unknown.
 	since, at time.Duration
@@ -94,7 +95,8 @@ func (s *symptom) followsFrom(other *symptom) bool {
 		return other.role == primary && (s.suspect() == other.suspect() || other.at <= s.at)
 	case outage, partial:
 		if other.role == outage {
-			return other.since <= s.at && s.since <= other.at
+			undated := s.since == 0 && s.at == checker.Never // it describes the end of the run
+			return other.since <= s.at && s.since <= other.at && !(undated && other.ended)
 		}
 		began := other.at
 		if other.suspect() != nil {

@@ -48,7 +48,8 @@ func lateNotifications(evidence record.Evidence, options Options) string {
 			if at == len(changes) {
 				continue
 			}
-			owed := record.Span{From: faultFreeSince(evidence, changes[at].by, op.Invoke, options), To: op.Invoke}
+			since := max(changes[at].by, reconnectedBy(evidence.Faults, op.Invoke))
+			owed := record.Span{From: faultFreeSince(evidence, since, op.Invoke, options), To: op.Invoke}
 			if owed.Length()-evidence.Stalled(owed) > options.maxWait() {
 				late(op, "process %d received the changes of %s only up to revision %d, although later ones had been acknowledged by %s",
 					op.Process, key.Key, hist.WatchRevision(op), hist.Time(changes[at].by))
@@ -61,6 +62,20 @@ func lateNotifications(evidence record.Evidence, options Options) string {
 	return fmt.Sprintf(
 		"%d clients that waited for a change were notified too late although the cluster was healthy, the first by %s at %s: %s.",
 		count, first.Node, hist.Time(first.Return), how)
+}
+
+// maxBackoff is the longest time for which TCP waits between two retransmissions.
+const maxBackoff = 2 * time.Minute
+
+// reconnectedBy returns when the connections between nodes work again after the partitions before a time. TCP doubles
+// its wait at each retransmission, so a partition may keep a connection silent for as long again as it lasted.
+func reconnectedBy(faults []record.Fault, before time.Duration) (at time.Duration) {
+	for _, f := range record.ActiveDuring(faults, record.Span{From: before - 2*maxBackoff, To: before}) {
+		if len(f.Cut) > 0 && f.Cleared != record.Never {
+			at = max(at, f.Cleared+min(f.Cleared-f.Begun, maxBackoff))
+		}
+	}
+	return at
 }
 
 // faultFreeSince returns the start of the fault-free period that ends at until, but no time earlier than from.

@@ -73,15 +73,23 @@ func TestWatchersAreNotifiedInTime(t *testing.T) {
 		return op
 	}
 	fault := record.Fault{Name: "split", Attempt: record.Installed, Begun: at(1500), Cleared: at(8000)}
+	cutFrom := func(ms int) func(*record.Evidence) {
+		return func(e *record.Evidence) {
+			e.Faults = []record.Fault{{Name: "split", Attempt: record.Installed, Begun: at(ms), Cleared: at(5000),
+				Cut: []record.Link{{From: "n1", To: "n2"}}}}
+		}
+	}
 	for name, c := range map[string]struct {
 		change  func(*record.Evidence)
 		options Options
 		late    bool
 	}{
-		"ten seconds late": {func(*record.Evidence) {}, Options{}, true},
-		"told by then":     {func(e *record.Evidence) { e.Ops[2].Revision = 4 }, Options{}, false},
-		"a slow system":    {func(*record.Evidence) {}, Options{Failover: 20 * time.Second}, false},
-		"after a fault":    {func(e *record.Evidence) { e.Faults = []record.Fault{fault} }, Options{}, false},
+		"ten seconds late":             {func(*record.Evidence) {}, Options{}, true},
+		"told by then":                 {func(e *record.Evidence) { e.Ops[2].Revision = 4 }, Options{}, false},
+		"a slow system":                {func(*record.Evidence) {}, Options{Failover: 20 * time.Second}, false},
+		"after a fault":                {func(e *record.Evidence) { e.Faults = []record.Fault{fault} }, Options{}, false},
+		"while TCP may still back off": {cutFrom(1500), Options{}, false},
+		"after a short partition":      {cutFrom(4500), Options{}, true},
 		"a standstill": {func(e *record.Evidence) { e.Stalls = []record.Span{{From: at(2000), To: at(9000)}} }, Options{},
 			false},
 		"a change of which only watchers know the revision": {func(e *record.Evidence) {

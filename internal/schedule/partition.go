@@ -3,6 +3,7 @@ package schedule
 import (
 	"time"
 
+	"coup/checker"
 	"coup/nemesis/strategy"
 )
 
@@ -19,15 +20,13 @@ func longPartitionStrategies(spec Spec) []strategy.Strategy {
 		return nil
 	}
 	return []strategy.Strategy{{
-		Name: "long partition", Share: 36, Length: longPartition, Opening: -1,
-		// The leader collects entries that it must discard. The follower falls so far behind that it needs a snapshot,
-		// and unlike a node that was killed, it still has its clients when that arrives.
+		Name: "long partition", Share: 30, Length: longPartition, Opening: -1,
+		// The leader collects entries that it must discard. The follower may fall so far behind that it needs a
+		// snapshot, and unlike a node that was killed, it still has its clients when that arrives.
 		First: []move{{Fault: "isolate-leader", Load: strategy.Focus}, {Fault: "isolate-follower"}},
 		Episode: func(d dice, first move) []move {
-			first.Hold = hold{AtLeast: longPartition + d.Failover + d.UpTo(longPartition), Writes: 1}
-			if first.Fault == "isolate-follower" { // some systems keep thousands of entries for a follower
-				first.Hold.AtLeast += min(d.Elapsed/4, time.Minute)
-			}
+			// TCP backs off, so a connection may stay silent for as long again. That must not count as an outage.
+			first.Hold = hold{AtLeast: longPartition + d.Failover + d.UpTo(checker.MaxGap-longPartition), Writes: 1}
 			return []move{first}
 		},
 	}}

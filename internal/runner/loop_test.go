@@ -789,6 +789,16 @@ func TestTheFloorOfTheWarmUp(t *testing.T) {
 	require.NotEmpty(t, recorded.faults)
 }
 
+// Catches a long run, or a search, that spends all its time on a cluster that never serves.
+func TestALongRunGivesUpOnAClusterThatServesNothing(t *testing.T) {
+	w, o := newFakeWorld(), testOptions()
+	w.refuse = func(int) bool { return true }
+	o.Duration, o.Overtime, o.Rate = time.Hour, time.Hour, 5
+	l, _ := play(t, w, o, &fakeFault{name: "stop"})
+	require.Contains(t, l.unavailable[0], "Without a fault, only 0 operations")
+	require.Less(t, w.Now(), 10*time.Minute)
+}
+
 // Catches a system that counts as unavailable because reading all keys takes longer than the limit for reading one.
 func TestSlowFinalReadsAreReads(t *testing.T) {
 	l, _ := play(t, newFakeWorld(), testOptions(), &fakeFault{name: "stop"})

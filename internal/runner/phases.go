@@ -112,9 +112,8 @@ func (l *loop) load() workload.Load {
 	}
 	begun = warm.end() - o.WarmUp
 	l.left = begun + o.Duration
-	for until := l.world.Now(); o.Overtime > 0 && l.counts.ok < checker.MinBefore && until < l.left && !l.broken(); {
-		until += pollInterval
-		l.drive(g, until)
+	if o.Overtime > 0 {
+		l.awaitBaseline(g)
 	}
 	if l.warm(warm) {
 		l.injector.begin(schedule.Baseline{Start: begun, Now: l.world.Now(), OneServer: l.successes.before.Alone(),
@@ -125,6 +124,16 @@ func (l *loop) load() workload.Load {
 	l.drain()
 	l.left = 0
 	return g
+}
+
+// awaitBaseline runs the workload until enough operations have succeeded for a first fault. A long run does not spend
+// all its time on a cluster that serves nothing.
+func (l *loop) awaitBaseline(g workload.Load) {
+	until, patience := l.world.Now(), l.deadline(max(time.Minute, l.settleTimeout()))
+	for l.counts.ok < checker.MinBefore && until < l.left && !l.broken() && (l.counts.ok > 0 || !patience.over()) {
+		until += pollInterval
+		l.drive(g, until)
+	}
 }
 
 // driveFaults runs the workload for its duration, which is counted from begun.

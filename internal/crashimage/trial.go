@@ -200,8 +200,8 @@ func (r *recovery) recover(ctx context.Context) []history.Event {
 	return events
 }
 
-// poll is like missing, but stops waiting for a node without its peers once it is idle. Such a node may accept a request
-// and never respond.
+// poll is like missing, but stops waiting for a node without its peers once it is idle. Such a node may accept a
+// request and never respond.
 func (r *recovery) poll(ctx context.Context) (why, node string) {
 	if r.complete {
 		return r.missing(ctx)

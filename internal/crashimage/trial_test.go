@@ -32,7 +32,7 @@ func (c *silentConnection) Observe(ctx context.Context, _ cluster.Node) checker.
 	return checker.Observation{Error: ctx.Err().Error()}
 }
 
-// Catches an image that takes maxAlone because its node, like etcd, responds to no request until it has found its peers.
+// Catches an image that takes maxAlone because its node, like etcd, does not respond until it has found its peers.
 func TestANodeThatWaitsForItsPeersIsWatchedDuringARequest(t *testing.T) {
 	connection := &silentConnection{}
 	w := &worker{sandbox: idleSandbox{}, connection: connection}

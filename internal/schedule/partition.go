@@ -14,7 +14,7 @@ const (
 	longPartition = 15 * time.Second
 )
 
-// longPartitionStrategies returns the strategy for long partitions, if the run has time for them and a majority remains.
+// longPartitionStrategies returns the strategy for long partitions, if the run has the time and three nodes.
 func longPartitionStrategies(spec Spec) []strategy.Strategy {
 	if spec.Duration < longPartitionsFrom || spec.Nodes < 3 {
 		return nil

@@ -177,7 +177,7 @@ lint: ## run the linters for Go, Python, shell and workflows, check API compatib
 	cd raftlab/bench && go mod tidy -diff
 	cd examples/raft && go mod tidy -diff
 	cd internal/durability/stores && go mod tidy -diff
-	cd benchmark && go mod tidy -diff
+	cd benchmark && go mod tidy -diff && go test -vet=off ./cmd/measure
 	go vet ./...
 	go tool staticcheck ./...
 	staticcheck=$$(go tool -n staticcheck) && for module in internal/durability/stores raftlab/bench examples/raft benchmark ; do (cd $$module && go vet ./... && $$staticcheck ./...) || exit 1 ; done

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -135,6 +136,22 @@ func (c *contender) search(ctx context.Context, bug node.Bug, number int, o opti
 	}
 }
 
+// runInfo is the part of run.json that dates a failure.
+type runInfo struct {
+	Timeline struct{ End time.Duration }
+	Scope    struct {
+		CrashImages struct {
+			Took time.Duration `json:"took_ns"`
+		} `json:"crash_images"`
+	}
+	ImageFailures []imageFailure `json:"image_failures"`
+}
+
+// An imageFailure has the time of its simulated crash, but was found only after the workload.
+type imageFailure struct {
+	At time.Duration `json:"at_ns"`
+}
+
 // read takes the verdict and its time from a run's directory.
 func (r *result) read(dir string) error {
 	var verdict struct {
@@ -152,12 +169,12 @@ func (r *result) read(dir string) error {
 	if err != nil {
 		return err
 	}
+	var info runInfo
 	if r.verdict = verdict.Verdict; r.found() && len(verdict.Reasons) > 0 {
-		var info struct{ Timeline struct{ End time.Duration } }
 		if err := readJSON(filepath.Join(dir, verdict.Reasons[0].In), "run.json", &info); err != nil {
 			return err
 		}
-		r.took = info.Timeline.End // a crash has no time of its own, but ends the run
+		r.took = info.Timeline.End + info.Scope.CrashImages.Took // a crash has no time of its own, but ends the run
 	}
 	for _, reason := range verdict.Reasons {
 		if reason.Verdict != r.verdict || r.verdict == "pass" {
@@ -166,7 +183,7 @@ func (r *result) read(dir string) error {
 		if r.reason == "" {
 			r.reason = reason.Text
 		}
-		if r.found() && reason.At > 0 {
+		if r.found() && reason.At > 0 && !slices.Contains(info.ImageFailures, imageFailure{reason.At}) {
 			r.took = min(r.took, reason.At)
 		}
 	}

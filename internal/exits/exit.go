@@ -186,8 +186,8 @@ func (e Exit) verdict(found checker.Reason, denied, back, defective bool, starts
 	case e.damaged != "":
 		return checker.Inconclusive, fmt.Sprintf("%s %s may have damaged its files earlier.", text, e.damaged)
 	case starts >= MaxStarts:
-		return checker.Violation, fmt.Sprintf(
-			"%s It had served requests, but cannot restart with its own data: %d consecutive starts failed.", text, starts)
+		return checker.Violation, fmt.Sprintf("%s It cannot restart with its own data: %d consecutive starts failed.",
+			text, starts)
 	}
 	return checker.Inconclusive, text + " The run ended before it served again."
 }

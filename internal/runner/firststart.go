@@ -76,7 +76,7 @@ type firstStarts struct {
 }
 
 // crashFirstStarts runs the faults that act during the first start, and leaves a healthy cluster that no client has
-// used yet. It returns false if it cannot provide such a cluster.
+// used yet. It returns false if it cannot provide such a cluster, or if the run must stop at a failure.
 func (r *running) crashFirstStarts(ctx context.Context, world *realtime, l *loop) bool {
 	l.lastID = schedule.LastID(r.Options.Spec(r.Faults).Plan())
 	s := &firstStarts{running: r, world: world, phases: l, scene: nemesis.Scene{Cluster: r.cluster, View: world}}
@@ -229,7 +229,7 @@ func (s *firstStarts) startFromScratch(ctx context.Context) bool {
 }
 
 // explain reports a cluster that did not form. The crash is blamed only if the cluster does form without one; that
-// restart also lets the run continue past the bug. It returns whether there is a healthy cluster again.
+// restart also lets the run continue past the bug. It returns whether the run continues, on a healthy cluster.
 func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, failure error, excuse string) bool {
 	text := strings.ReplaceAll(failure.Error(), "\n", "; ")
 	found := checker.Reason{Verdict: checker.Unavailable, Checker: checker.NameCrashPoints, At: s.world.Now()}
@@ -265,7 +265,11 @@ func (s *firstStarts) explain(ctx context.Context, hits []*nemesis.CrashPoint, f
 	s.lives.MarkReported(s.Run.Dir())
 	s.info.Findings = append(s.info.Findings, found)
 	s.running.announce(found)
-	return true
+	// A replay may be looking for a failure of the workload.
+	if found.Verdict != checker.Inconclusive && s.Options.StopAtViolation && !s.Options.Reproduce {
+		s.phases.live.report("the cluster did not survive a crash in its first start")
+	}
+	return !s.phases.live.stopped()
 }
 
 // describeFirstStart describes a cluster that did not form after the given hits. It offers the last hit first, because

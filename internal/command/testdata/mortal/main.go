@@ -7,6 +7,7 @@
 //	quits     exits a few seconds after each start
 //	leaves    like quits, but with exit code 0
 //	unable    never starts
+//	fragile   does not start again if its first start was interrupted
 //
 // With "parent" before the mode, it runs under a parent process that restarts it. With "workers", it also keeps
 // starting short-lived children. With the single argument "client", it is the client program.
@@ -65,9 +66,23 @@ func end(code int, why string) {
 	os.Exit(code)
 }
 
+// initialize takes an existing directory as proof that the file in it exists.
+func initialize(dir string) {
+	version := filepath.Join(dir, "version")
+	if os.Mkdir(dir, 0o755) == nil {
+		_ = os.WriteFile(version, nil, 0o644)
+	}
+	if _, err := os.Stat(version); err != nil {
+		end(1, err.Error())
+	}
+}
+
 type change struct{ Key, Value string }
 
 func serve(how, dir, at string) {
+	if how == "fragile" {
+		initialize(filepath.Join(dir, "tables"))
+	}
 	log, err := os.OpenFile(filepath.Join(dir, "log"), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
 	if err != nil {
 		end(1, err.Error())

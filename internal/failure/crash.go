@@ -15,7 +15,8 @@ import (
 // stay recognizable.
 var (
 	exitText = regexp.MustCompile(`(?s)^\S+ (?:exited unexpectedly \((.*?)\)|crashed, and started again by itself|` +
-		`detected that its state was corrupt and kept running): (.*?)(?:\. (?:It had |It was restarted|It exited).*)?$`)
+		`detected that its state was corrupt and kept running): (.*?)` +
+		`(?:\. It (?:had |cannot restart|was restarted|exited).*)?$`)
 	exitsAgain     = regexp.MustCompile(`(\S+) exits each time`)
 	firstStartExit = regexp.MustCompile(`(?s) \(([\w-]+): (?:((?:exit status|signal:) [^;]*); )?(.*?)\)` +
 		`(?: \([\w-]+: |\. To repeat|\.$)`)

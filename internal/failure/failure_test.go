@@ -162,7 +162,14 @@ func TestManySymptomsFormOneFailureAndAnotherBugItsOwn(t *testing.T) {
 func exited(node, summary string, at float64, log ...string) checker.Reason {
 	return checker.Reason{Verdict: checker.Violation, Checker: checker.NameProcesses, At: seconds(at), Details: log,
 		Text: node + " exited unexpectedly (exit status 1): " + summary +
-			". It had served requests, but cannot restart with its own data: 3 consecutive starts failed."}
+			". It cannot restart with its own data: 3 consecutive starts failed."}
+}
+
+// Stored runs of earlier releases explain a failed restart in other words.
+func TestAnEarlierWordingHasTheSameSignature(t *testing.T) {
+	r := exited("n1", "panic: boom", 1)
+	r.Text = strings.Replace(r.Text, "It cannot", "It had served requests, but cannot", 1)
+	require.Equal(t, []string{"crash: panic: boom"}, signatures(Group([]checker.Reason{r}, Run{Members: members})))
 }
 
 func TestCrashSignatures(t *testing.T) {

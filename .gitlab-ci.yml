@@ -86,6 +86,33 @@ nightly:
   script:
     - .ci/run nightly
 
+verdicts:
+  extends: .go
+  stage: long
+  timeout: 6h
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "schedule"
+  parallel:
+    matrix:
+      - STEPS: checkers
+      - STEPS: benchmark
+  script:
+    - .ci/run $STEPS
+
+gallery:
+  extends: .docker
+  stage: long
+  timeout: 6h
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "schedule"
+  parallel: 6
+  variables:
+    SHARD: auto
+  before_script:
+    - apt-get update -qq && apt-get install -y -qq docker.io
+  script:
+    - .ci/run gallery
+
 soak:
   extends: .docker
   stage: long

@@ -13,7 +13,7 @@ BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell go env GOBIN),$(she
 
 # Packages that start goroutines, and are tested under the race detector.
 RACE = ./raftnode/actionlog ./raftnode/bus ./raftnode/client ./raftnode/faultfs ./raftnode/gossip ./raftnode/membership ./raftnode/failpoint ./raftnode/server \
-  ./systems ./systems/etcd ./systems/file ./systems/hashicorp ./systems/nats ./systems/raftnode/... ./systems/conformance ./workload/... ./internal/runner/... ./internal/soak ./internal/search ./internal/crashimage ./internal/kubernetes/... ./nemesis/... ./cluster/... ./raftlab/sweep/whole ./raftlab/explore
+  ./systems ./systems/etcd ./systems/file ./systems/hashicorp ./systems/nats ./systems/raftnode/... ./systems/conformance ./workload/... ./internal/run/runner/... ./internal/campaign/soak ./internal/campaign/search ./internal/run/crashimage ./internal/kubernetes/... ./nemesis/... ./cluster/... ./raftlab/sweep/whole ./raftlab/explore
 
 .PHONY: help check docs build linux install dist module verify run soak sweep nightly scenarios fuzz test cluster-tests browser-tests agreement seeded-tests checker-mutants race lint manifests crash-tests mutants mutants-real bench bench-peers bench-checkers bench-snapshot bench-start bench-recipes track-record image clean
 
@@ -47,10 +47,10 @@ install: build ## install the programs into PREFIX/bin, or where go install woul
 	install -m 755 bin/coup* bin/raftnode* "$(BINDIR)"
 
 dist: ## build archives for Linux, macOS and Windows, Debian packages, images and checksums into dist/
-	go run ./internal/release
+	go run ./internal/tools/release
 
 module: ## copy the repository to DIR under a fetchable module path, e.g. make module MODULE=example.org/you/coup DIR=../coup-module
-	go run ./internal/release/module -module "$(MODULE)" -out "$(DIR)"
+	go run ./internal/tools/release/module -module "$(MODULE)" -out "$(DIR)"
 
 verify: build ## run a short test with common faults, on Docker or else in network namespaces
 	bin/coup verify --env $(ENV)
@@ -87,8 +87,8 @@ sweep-coverage: ## measure which lines of raftnode the sweeps cover; writes bin/
 	@awk -f raftlab/sweep/unreached.awk raftlab/sweep/unreached.txt bin/coverage-functions.txt
 
 docs: ## update the generated parts of the docs that need no measurement
-	go test -vet=off ./raftnode/server ./internal/liars ./raftlab/scenario -run 'UpToDate$$' -update
-	go test -vet=off ./internal/lint/forgotten -update
+	go test -vet=off ./raftnode/server ./internal/testing/liars ./raftlab/scenario -run 'UpToDate$$' -update
+	go test -vet=off ./internal/tools/lint/forgotten -update
 	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsUpToDate$$' -update
 
 explore: build ## explore all schedules of small clusters on the real Raft core; writes docs/node/explore.md
@@ -103,10 +103,11 @@ nightly: build ## run store crash tests, fuzzing, all tests under the race detec
 	$(MAKE) crash-tests SEEDS=10000
 	$(MAKE) disk-tests
 	$(MAKE) manual-tests
+	$(MAKE) setup-tests
 	$(MAKE) throttled
 	$(MAKE) fuzz FUZZTIME=1m
 	$(MAKE) race RACE=./... COUP_WHOLE_SEEDS=12
-	COUP_OUTSIDE=1 go test -count=1 -run Outside ./couptest ./internal/release ./systems/builtin
+	COUP_OUTSIDE=1 go test -count=1 -run Outside ./couptest ./internal/tools/release ./systems/builtin
 	bin/coup sweep --env netns --first 1 --seeds 110 --workers 2 --faults all,disk,clock,messages,amnesia,unknown-members,superseded-snapshot --keep-going --failed-first --write results/mutants.md
 	bin/coup sweep --env docker --first 1 --seeds 40 --faults all,disk,clock,messages,superseded-snapshot --keep-going --failed-first --write results/mutants.md
 	.ci/bare $$(date +%j | awk '{print $$1 % 2 ? "bookworm" : "trixie"}')
@@ -127,97 +128,103 @@ fuzz: ## run every fuzz test for FUZZTIME
 	  go test ./$$(dirname $$file) -run '^$$' -fuzz "^$${found#func }\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x || exit 1 ; \
 	done
 
-# Outside internal/lint, the names of tests that compare a page or table with the code end in UpToDate.
+# Outside internal/tools/lint, the names of tests that compare a page or table with the code end in UpToDate.
+# With CHECKED=1, make test and make lint omit what make check runs.
+CHECK_PACKAGES = ./internal/tools/lint/... ./raftlab/mutants
 check: ## find omissions in about a minute: a missing table row, an outdated page, an unrecorded public name, a patch that no longer applies, a line that is too long
-	go test -vet=off ./internal/lint/... ./raftlab/mutants
+	go test -vet=off $(CHECK_PACKAGES)
 	go test -vet=off -run 'UpToDate$$' $(call packages-with,UpToDate)
-	go -C internal/lint/api run .
+	go -C internal/tools/lint/api run .
 
 .PHONY: api
 api: ## record new public Go names, so that make check protects them from now on
-	go -C internal/lint/api run . -update
+	go -C internal/tools/lint/api run . -update
 
 # Many tests wait for timers, so two more packages and tests run at once than there are CPUs.
 JOBS ?= $(shell expr `getconf _NPROCESSORS_ONLN || echo 2` + 2)
-PACKAGES ?= ./...
+PACKAGES ?= $(if $(CHECKED),$(filter-out $(shell go list -e -find $(CHECK_PACKAGES)),$(shell go list -e -find ./...)),./...)
 # Tests that start whole clusters in Docker or in network namespaces.
 CLUSTERS = In(Docker|Namespaces)
 # Tests that open pages in a browser.
 PAGES = InChromium$$
 test: ## run all tests that need neither Docker nor root, or those of PACKAGES, e.g. make test PACKAGES=./nemesis
-	go test -vet=off -p $(JOBS) -parallel $(JOBS) -skip '$(CLUSTERS)$$' $(PACKAGES)
+	go test -vet=off -p $(JOBS) -parallel $(JOBS) -skip '$(CLUSTERS)$$$(if $(CHECKED),|UpToDate$$)' $(PACKAGES)
 
 cluster-tests: ## test faults on real clusters in containers and namespaces; a test that cannot run here is skipped with a reason
 	go test -vet=off -timeout 20m -run '$(CLUSTERS)$$' $(call packages-with,$(CLUSTERS))
 
 browser-tests: ## test the HTML pages and their speed in headless Chromium; skipped with a reason if it is missing. PICTURES=DIR saves screenshots
-	COUP_PICTURES="$(abspath $(PICTURES))" COUP_PAGE="$(COUP_PAGE)" go test -vet=off -count=1 -timeout 20m -v -run '$(PAGES)' ./internal/web
+	COUP_PICTURES="$(abspath $(PICTURES))" COUP_PAGE="$(COUP_PAGE)" go test -vet=off -count=1 -timeout 20m -v -run '$(PAGES)' ./internal/present/web
+
+.PHONY: setup-tests
+setup-tests: ## test what coup reports for ordinary setup mistakes; needs sudo, curl, and the servers and drivers of the four protocols
+	COUP_SETUP_TESTS=1 go test $(if $(filter 0,$(shell id -u)),,-exec 'sudo -E -H env "PATH=$(PATH)" GOFLAGS=-buildvcs=false') -vet=off -count=1 -timeout 30m -parallel 3 ./internal/testing/mistakes
 
 .PHONY: manual-tests
 manual-tests: build ## execute the commands that the manual shows, with shortened runs; PAGE=guides-hosts selects pages
-	COUP_MANUAL=1 go test -vet=off -count=1 -timeout 1h -v -parallel 4 -run '/$(PAGE)' ./internal/manual
+	COUP_MANUAL=1 go test -vet=off -count=1 -timeout 1h -v -parallel 4 -run '/$(PAGE)' ./internal/testing/manual
 
 agreement: ## compare each fast checker with a brute-force search on over a million random histories; writes docs/evidence.md
-	COUP_HISTORIES=100000 go test ./checker/register ./checker/model -count=1 -v -run "TestBlocksAgreeWithSearches|TestRefusalsAgree|TestFrontierAgrees|TestModelsAgreeWithReferenceCheckers"
-	COUP_HISTORIES=100000 COUP_PAGE=$(CURDIR)/docs/evidence.md go test ./checker/txn -count=1 -v -run TestAgreesWithAllOrders
+	COUP_HISTORIES=100000 go test ./checker/register ./checker/model -count=1 -v -timeout 1h -run "TestBlocksAgreeWithSearches|TestRefusalsAgree|TestFrontierAgrees|TestModelsAgreeWithReferenceCheckers"
+	COUP_HISTORIES=100000 COUP_PAGE=$(CURDIR)/docs/evidence.md go test ./checker/txn -count=1 -v -timeout 1h -run TestAgreesWithAllOrders
 
 seeded-tests: ## run the tests that build raftnode or coup with an injected bug, which are too slow for make test; EVERY=3 runs a third of them, which the commit selects
 	COUP_MUTANTS=$(or $(EVERY),1) go test -vet=off ./raftlab/mutants ./internal/command -count=1 -timeout 1h -run 'TestTestsCatchWhatNoRunShows|SeededBug$$'
 
-checker-mutants: ## check that a test catches each bug that checker/testdata/mutants injects into the history checkers
-	COUP_MUTANTS=1 go test ./raftlab/mutants -count=1 -v -timeout 1h -run TestCheckersMutants
+checker-mutants: ## check that a test catches each bug that checker/testdata/mutants injects into the code that decides verdicts
+	COUP_MUTANTS=1 go test ./raftlab/mutants -count=1 -v -timeout 3h -run TestCheckersMutants
 
 race: ## test the concurrent packages under the race detector
 	COUP_WHOLE_SEEDS=$(or $(COUP_WHOLE_SEEDS),4) CGO_ENABLED=1 go test -vet=off -race -short -timeout 2h $(RACE)
 
 lint: ## run the linters for Go, Python, shell and workflows, check API compatibility, and type-check for other platforms
 	@git ls-files --error-unmatch Makefile >/dev/null # outside a git checkout, no files would be linted
-	$(MAKE) check
+	$(if $(CHECKED),,$(MAKE) check)
 	go mod tidy -diff
 	cd raftlab/bench && go mod tidy -diff
 	cd examples/raft && go mod tidy -diff
-	cd internal/durability/stores && go mod tidy -diff
+	cd internal/testing/durability/stores && go mod tidy -diff
 	cd benchmark && go mod tidy -diff && go test -vet=off ./cmd/...
 	go vet ./...
 	go tool staticcheck ./...
-	staticcheck=$$(go tool -n staticcheck) && for module in internal/durability/stores raftlab/bench examples/raft benchmark ; do (cd $$module && go vet ./... && $$staticcheck ./...) || exit 1 ; done
-	cd internal/lint/api && go mod tidy -diff && go vet . && go test -vet=off .
+	staticcheck=$$(go tool -n staticcheck) && for module in internal/testing/durability/stores raftlab/bench examples/raft benchmark ; do (cd $$module && go vet ./... && $$staticcheck ./...) || exit 1 ; done
+	cd internal/tools/lint/api && go mod tidy -diff && go vet . && go test -vet=off .
 	.ci/lint-scripts
 	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yml
-	go run ./internal/lint/platforms linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
+	go run ./internal/tools/lint/platforms linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
 manifests: ## decode the manifests in deploy strictly with Kubernetes' own types, and test the alert rules if promtool is installed
-	cd internal/lint/kubernetes && go test .
+	cd internal/tools/lint/kubernetes && go test .
 	if command -v promtool ; then promtool test rules deploy/prometheus-rules.test.yaml ; fi
 
 # The first use compiles Kubernetes, etcd and CloudNativePG into the user's cache.
 .PHONY: kubernetes-tests
 kubernetes-tests: build ## start a real Kubernetes cluster and run the acceptance tests on it; needs sudo and containerd. TESTS=Etcd selects tests, and FLAGS="-times 1 -duration 1m" shortens them
-	go build -o bin/ ./internal/liars ./examples/stores/single
-	go test -vet=off ./internal/kubetest -count=1 -v -timeout 4h $(if $(filter 0,$(shell id -u)),,-exec $(CURDIR)/internal/kubetest/sudo.sh) -run '$(TESTS)' -cluster new $(FLAGS)
+	go build -o bin/ ./internal/testing/liars ./examples/stores/single
+	go test -vet=off ./internal/testing/kubetest -count=1 -v -timeout 4h $(if $(filter 0,$(shell id -u)),,-exec $(CURDIR)/internal/testing/kubetest/sudo.sh) -run '$(TESTS)' -cluster new $(FLAGS)
 
 .PHONY: disk-tests
 disk-tests: ## test coup's file system against the durability model, real ext4 and five real stores; needs sudo, sqlite3 and redis-server
 	COUP_DISK_SEQUENCES=50000 go test ./cluster/powerfs -count=1 -v -timeout 1h -run 'TestPowerLossFollows'
 	COUP_DISK_SEQUENCES=5000 COUP_LONG_DISK_TESTS=1 go test ./cluster/powerfs -count=1 -v -timeout 1h -run 'PlainDirectory|FourGiB'
-	COUP_DISK_SEQUENCES=2000 go test $(if $(filter 0,$(shell id -u)),,-exec 'sudo -E') ./internal/durability -count=1 -v -timeout 1h -run 'Ext4'
-	cd internal/durability/stores && go test -count=1 -v -timeout 1h .
+	COUP_DISK_SEQUENCES=2000 go test $(if $(filter 0,$(shell id -u)),,-exec 'sudo -E') ./internal/testing/durability -count=1 -v -timeout 1h -run 'Ext4'
+	cd internal/testing/durability/stores && go test -count=1 -v -timeout 1h .
 
 .PHONY: bench-images
 bench-images: build ## search the crash points of some products for ten minutes each, and print the figures of their crash images; CASES selects them, e.g. CASES='sqlite ovsdb' FOR=2m; needs root and their packages
 	$(if $(filter benchmark,$(CASES)),go -C benchmark build -o bin/ ./cmd/benchnode)
 	COUP_LONG_DISK_TESTS=1 go test ./cluster/powerfs -count=1 -v -run TestRecordingOverhead
-	python3 internal/crashimage/measure.py --duration $(or $(FOR),10m) $(or $(CASES),postgresql mariadb)
+	python3 internal/run/crashimage/measure.py --duration $(or $(FOR),10m) $(or $(CASES),postgresql mariadb)
 
 crash-tests: ## test SEEDS crashes of the store, and as many with failing file operations, e.g. make crash-tests SEEDS=20000
 	COUP_CRASH_SEEDS=$(SEEDS) go test -vet=off ./raftnode/store -run 'TestCrash$$|TestCrashOfTheState|TestErrorsAtEveryFileOperation' -v -timeout 2h
 
 # CELLS selects cases, such as run-netns/stale. FOR=2m sets a time limit, and DRAW=TEXT shuffles the cases with TEXT as the seed.
-# PARALLEL=8 runs eight cases at once, which keeps two CPUs busy.
+# PARALLEL=8 runs eight cases at once, which keeps two CPUs busy. SHARD=2/6 runs the second sixth of the cases.
 .PHONY: liars
 liars: ## check that each command that tests a cluster fails every faulty store and passes the correct one; takes hours; writes docs/evidence.md
-	go test -vet=off ./internal/liars -run TestEvidencePageIsUpToDate -update
-	go test -vet=off ./internal/liars -count=1 -timeout 24h -v -parallel $(or $(PARALLEL),2) -run 'TestLiars/$(CELLS)' -play -draw '$(DRAW)' -within '$(or $(FOR),0)'
+	go test -vet=off ./internal/testing/liars -run TestEvidencePageIsUpToDate -update
+	go test -vet=off ./internal/testing/liars -count=1 -timeout 24h -v -parallel $(or $(PARALLEL),2) -run 'TestLiars/$(CELLS)' -play -draw '$(DRAW)' -within '$(or $(FOR),0)' -shard '$(or $(SHARD),1/1)'
 
 mutants: build ## check that each injected bug is caught, and that unmodified raftnode passes the same run; MUTANTS=NAME selects bugs
 	bin/coup mutants --env sim --quick --seed 1 --benign-seeds 100 $(MUTANTS)
@@ -264,13 +271,15 @@ bench-recipes: build ## measure how rolling restarts and growth affect clients, 
 	  bin/coup run --env $$env --recipe $$recipe --write results/performance.md || exit 1 ; \
 	done ; done
 
-# The commit of coup that the benchmark compares against.
+# The commit of coup that the benchmark compares against; empty for none.
 BASELINE ?= 68a2bfc4
 .PHONY: benchmark
 benchmark: build ## test the default run against each bug in benchmark/ and compare with BASELINE; takes hours. MEASURE="-bugs NAME -seeds 1" selects a subset
+ifneq ($(BASELINE),)
 	rm -rf bin/baseline && mkdir bin/baseline && git archive $(BASELINE) | tar -x -C bin/baseline
 	cd bin/baseline && go build -o ../coup-baseline ./cmd/coup && cd .. && rm -rf baseline
-	cd benchmark && go build -o bin/ ./cmd/... && bin/measure -baseline ../bin/coup-baseline -duration $(DURATION) $(MEASURE)
+endif
+	cd benchmark && go build -o bin/ ./cmd/... && bin/measure $(if $(BASELINE),-baseline ../bin/coup-baseline) -duration $(DURATION) $(MEASURE)
 
 .PHONY: throttled
 throttled: build ## check that correct systems are not accused with 10% of a CPU, and pass with 30%; takes about 12 minutes; needs sudo
@@ -288,7 +297,7 @@ benchmark-search: build ## run --keep-going for ten minutes on a node in benchma
 	cd benchmark && { ../bin/coup run --system system.toml --env netns --node-flag=-bug=$(SEARCH_BUGS) --keep-going --duration 10m; [ $$? = 1 ]; }
 
 track-record: build ## reproduce known bugs of other products, or only BUG=ID, and update docs/track-record.md; DEFAULT=1 also tries the default run
-	go build -o bin/trackrecord ./internal/knownbugs/trackrecord
+	go build -o bin/trackrecord ./internal/testing/knownbugs/trackrecord
 	bin/trackrecord -tries $(or $(TRIES),3) -results "$(RESULTS)" $(if $(DEFAULT),-default) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md
 
 image: build ## build raftnode's image, coup/raftnode

@@ -20,7 +20,12 @@ type Jump = record.Jump
 // Excuse returns a sentence that blames a failure on a stall of coup or the whole machine, and suggests a remedy.
 // stalled is the length of the stall within a period of length took. The result is empty if the stall is less than a
 // fifth of that period, and so too short to explain the failure.
-func Excuse(stalled, took time.Duration) string { return record.Excuse(stalled, took) }
+func Excuse(stalled, took time.Duration) string { return record.BlameStall(stalled, took) }
+
+// An AppliedExcuse is a period in which a rule allowed what would otherwise be a failure.
+//
+// See [record.Excuse] for details.
+type AppliedExcuse = record.Excuse
 
 // JointChanges counts the results of concurrent membership changes by several admin clients, as the nodes reported
 // them. The fields have the same meaning as those of nemesis.JointChanges.
@@ -142,6 +147,11 @@ type Finding = record.Finding
 //
 // See [record.Reason] for details.
 type Reason = record.Reason
+
+// An Anomaly holds the facts behind a [Reason].
+//
+// See [record.Anomaly] for details, and for the kinds.
+type Anomaly = record.Anomaly
 
 // An Operation is one operation of a counterexample. To is 0 if there was no response.
 //

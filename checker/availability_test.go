@@ -32,6 +32,11 @@ func TestEveryOperationTypeMustSucceed(t *testing.T) {
 			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
 			e.Timeline.Quiet, e.Timeline.Again = at(50_000), at(50_000)
 		}, Unavailable, "No cas succeeded after 50.000 s, although no fault was active; 100 were attempted."},
+		"no cas at all": {func(e *Evidence) {
+			refuse(e, history.CAS, -1, "unknown command")
+			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
+			e.Timeline.Quiet, e.Timeline.Again = at(50_000), at(50_000)
+		}, Inconclusive, "unknown command"},
 		"no cas under a fault that leaves a majority": {func(e *Evidence) {
 			for i := range e.Ops {
 				if op := &e.Ops[i]; op.F == history.CAS && op.Invoke > at(10_000) && op.Invoke < at(15_000) {
@@ -47,7 +52,14 @@ func TestEveryOperationTypeMustSucceed(t *testing.T) {
 				}
 			}
 			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
-		}, Pass, ""},
+		}, Inconclusive, ""},
+		"no swap under a fault": {func(e *Evidence) {
+			for i := range e.Ops {
+				if op := &e.Ops[i]; op.F == history.CAS && op.Invoke > at(10_000) && op.Invoke < at(15_000) {
+					op.Outcome, op.Error, op.In = history.Fail, history.ErrorMismatch, history.Pair{-1, -2}
+				}
+			}
+		}, Inconclusive, ""},
 		"too few to tell": {func(e *Evidence) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.F == history.CAS && op.Invoke > at(40_400) })
 			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
@@ -59,8 +71,11 @@ func TestEveryOperationTypeMustSucceed(t *testing.T) {
 			c.change(&e)
 			report := Check(t.Context(), e, Options{MaxGap: time.Minute})
 			require.Equal(t, c.want, report.Verdict, "%v", report.Reasons)
+			if name == "no cas at all" { // unless it worked in an earlier window of a soak
+				require.Equal(t, Unavailable, Check(t.Context(), e, Options{MaxGap: time.Minute, Continued: true}).Verdict)
+			}
 			if c.reason != "" {
-				require.Equal(t, c.reason, report.Reasons[0].Text)
+				require.Contains(t, report.Reasons[0].Text, c.reason)
 			}
 		})
 	}
@@ -126,5 +141,25 @@ func TestProgressUnderFaultsThatOverlap(t *testing.T) {
 				require.Equal(t, c.reason, report.Reasons[0].Text)
 			}
 		})
+	}
+}
+
+// Catches a cluster without a leader that is reported as a failure of coup, and the reverse.
+func TestAnUnhealedMembershipChangeMayBeAnOutage(t *testing.T) {
+	nodes := []string{"n1", "n2", "n3"}
+	for roles, want := range map[string]Verdict{"candidate candidate follower": Unavailable,
+		"follower leader follower": Harness, "candidate down down": Harness} {
+		e := again()
+		e.Timeline = Timeline{Load: e.Timeline.Load, End: at(100_000)}
+		e.Faults[1].Healing, e.Faults[1].Cleared, e.Faults[1].Voters = NotHealed, Never, nodes
+		for i, role := range strings.Fields(roles) {
+			o := Observation{Node: nodes[i], Asked: at(62_000), Time: at(62_000), Role: role, Term: 3}
+			if role == "down" {
+				o.Role, o.Error = "", "refused"
+			}
+			e.Observations = append(e.Observations, o)
+		}
+		report := Judge(t.Context(), e, Options{Members: nodes})
+		require.Equal(t, want, report.Verdict, "%s: %v", roles, report.Reasons)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"coup/checker/record"
 	"coup/internal/format"
 )
 
@@ -19,7 +20,7 @@ func (r Report) Bounded() Report {
 	if more := len(r.Reasons) - maxEntries; more > 1 {
 		r.Reasons = append(slices.Clip(r.Reasons[:maxEntries]), Reason{Verdict: r.Reasons[maxEntries].Verdict,
 			Checker: r.Reasons[maxEntries].Checker, Text: fmt.Sprintf("And %d more.", more), More: more,
-			Omitted: r.Reasons[maxEntries:]})
+			Anomaly: &Anomaly{Kind: record.AnomalyMore, Count: more}, Omitted: r.Reasons[maxEntries:]})
 	}
 	if keys := r.Linearizability.Suspect; len(keys) > maxEntries {
 		keys = slices.Clone(keys)

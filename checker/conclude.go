@@ -18,6 +18,9 @@ import (
 // healTimeout is how long healing a fault may take.
 const healTimeout = 30 * time.Second
 
+// longestSummary is the length to which a finding is shortened where it sums up its checker.
+const longestSummary = 120
+
 // Conclude combines the findings of the checkers into a report. Its verdict is the first of these that applies:
 //
 //   - Violation: a key is not linearizable (excluding lease reads while clocks exceeded the lease's bound), a
@@ -32,6 +35,11 @@ const healTimeout = 30 * time.Second
 //     before the first fault, or the run ended early.
 //   - Pass otherwise.
 func Conclude(evidence Evidence, findings Findings, options Options) Report {
+	missed := progress.MissedDeadlines(evidence, options.forProgress())
+	for i := range missed {
+		missed[i].Checker = NameRun
+	}
+	evidence.Findings = append(missed, evidence.Findings...)
 	report := Report{
 		Linearizability: findings.Linearizability,
 		Faults:          countFaults(progress.WithUntestedFaults(evidence, options.forProgress())),
@@ -46,9 +54,13 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	for _, c := range checkers {
 		if c.applies == nil || c.applies(run) {
 			summary, reasons := c.conclude(run)
+			if slices.ContainsFunc(evidence.Findings, isSetupError) { // what never served cannot have stopped serving
+				reasons = slices.DeleteFunc(reasons, func(r Reason) bool { return r.Verdict == Unavailable })
+			}
 			report.conclude(c.name, summary, reasons)
 			if c.finding != nil {
 				found := c.finding(run)
+				record.AddExcuses(report.Scope, found.Excuses...)
 				if report.Scope.Note(found.Notes...); found.Skipped {
 					report.markSkipped()
 				}
@@ -70,16 +82,13 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 			return r.Verdict == Pass
 		})
 		if len(problems) > 0 {
-			were := "problem was"
-			if len(problems) > 1 {
-				were = "problems were"
-			}
-			remarks = append([]string{fmt.Sprintf("%d %s detected during the run.", len(problems), were)}, remarks...)
+			remarks = slices.Insert(remarks, 0, format.Shorten(format.FirstSentence(problems[0].Text), longestSummary))
 		}
 		report.conclude(r.Checker, strings.Join(remarks, " "), problems)
 	}
 
 	report.addLostWrites(evidence)
+	report.quoteErrors(evidence)
 	report.hintAtClient(evidence, options.Client)
 	report.decide()
 	return report.Bounded()
@@ -91,8 +100,9 @@ func (r *Report) addLostWrites(evidence Evidence) {
 	if first < 0 {
 		return
 	}
-	if text := model.DescribeLostWrites(evidence); text != "" {
-		r.Reasons = slices.Insert(r.Reasons, first+1, Reason{Verdict: Violation, Checker: NameObjects, Text: text})
+	if lost := model.LostWrites(evidence); lost.Anomaly != nil {
+		lost.Checker = NameObjects
+		r.Reasons = slices.Insert(r.Reasons, first+1, lost)
 	}
 }
 
@@ -119,7 +129,8 @@ func (r *Report) decide() {
 // endedEarly reports whether a run has not reached its final reads, for a reason that itself prevents a pass. Such a
 // run had no chance to meet the coverage requirements, so its coverage gaps would only restate that reason.
 func endedEarly(e Evidence) bool {
-	failed := slices.ContainsFunc(e.Findings, func(r Reason) bool { return r.Verdict != Pass })
+	failed := slices.ContainsFunc(e.Findings, func(r Reason) bool { return r.Verdict != Pass }) ||
+		slices.ContainsFunc(e.Faults, func(f Fault) bool { return f.Healing == NotHealed })
 	return e.Timeline.Final == 0 &&
 		(failed || len(e.Problems) > 0 || e.UnderWay || e.Timeline.Load == 0 || e.Timeline.End == 0)
 }
@@ -190,6 +201,10 @@ func concludeHarness(run checkState) (summary string, reasons []Reason) {
 	for _, f := range evidence.Faults {
 		switch excuse := record.StallExcuse(evidence, Span{From: f.To, To: f.To + healTimeout}); {
 		case f.Healing == NotHealed && dead && (f.Class == "process" || len(f.Down) > 0):
+		case progress.BlockedByOutage(evidence, f, run.options.forProgress()): // the availability checker reports it
+			if i := slices.IndexFunc(run.report.Faults, func(c FaultCount) bool { return c.Fault == f.Name }); i >= 0 {
+				run.report.Faults[i].Verdict = Inconclusive
+			}
 		case f.Healing == NotHealed && excuse != "":
 			reasons = append(reasons, Reason{Verdict: Inconclusive, Text: fmt.Sprintf(
 				"%s, injected at %s, did not heal: %s. However, %s", faultname.Printed(f.Name), hist.Time(f.Begun), f.Reason, excuse)})
@@ -225,11 +240,12 @@ func phaseOf(t Timeline) string {
 	return "during the workload"
 }
 
-// breaches returns a sentence for each fault that observed forbidden behavior in a node.
-func breaches(faults []Fault) (broken []string) {
+// breaches returns a reason for each fault that observed forbidden behavior in a node.
+func breaches(faults []Fault) (broken []Reason) {
 	for _, f := range faults {
 		if f.Breach != "" {
-			broken = append(broken, fmt.Sprintf("During %s, injected at %s: %s.", faultname.Printed(f.Name), hist.Time(f.Begun), f.Breach))
+			broken = append(broken, Anomaly{Kind: record.AnomalyBreach, Since: f.Begun, Message: f.Breach}.
+				Reason(Violation, "During %s, injected at %s: %s.", faultname.Printed(f.Name), hist.Time(f.Begun), f.Breach))
 		}
 	}
 	return broken

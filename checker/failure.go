@@ -3,6 +3,8 @@ package checker
 import (
 	"slices"
 	"time"
+
+	"coup/checker/record"
 )
 
 // A Failure is a group of reasons that appear to be symptoms of one bug. Only violations and outages form failures.
@@ -11,11 +13,25 @@ type Failure struct {
 	// Signature identifies the symptom across runs. It does not depend on seeds, nodes, keys, times, addresses or
 	// directories. Different bugs can have the same symptom; Cause may then tell them apart.
 	Signature string `json:"signature"`
-	// Anomaly is the signature without the circumstances, such as "stale value" for "stale value after a restart".
+	// Anomaly is the signature without the circumstances, such as "after a crash in the first start".
 	Anomaly string `json:"anomaly"`
+	// Kind is that of the first symptom. It is empty in the verdicts of earlier releases.
+	Kind record.AnomalyKind `json:"kind,omitempty"`
 	// Cause is the kind of fault that is suspected, such as "power loss" or "torn-write, then power loss". It is
 	// "no fault" if there is no suspect.
-	Cause    string  `json:"cause"`
+	Cause string `json:"cause"`
+	// FormerSignature and FormerCause are those that release 14945703 gave it. Known failures may list them instead.
+	FormerSignature string `json:"former_signature,omitempty"`
+	FormerCause     string `json:"former_cause,omitempty"`
+	// Transient is true if its first symptom missed a write that was seen again later.
+	Transient bool `json:"transient,omitempty"`
+	// Uncertain is true if the evidence does not single out a fault.
+	Uncertain bool `json:"uncertain,omitempty"`
+	// Specific is true if the signature, the cause and LogPattern tell it from other bugs, even without a rerun.
+	Specific bool `json:"specific,omitempty"`
+	// LogPattern is a value for [KnownFailure.Log] that names its log line or file. It may be empty.
+	LogPattern string `json:"log_pattern,omitempty"`
+
 	Verdict  Verdict `json:"verdict"` // Violation or Unavailable
 	Checker  string  `json:"checker"`
 	Symptoms int     `json:"symptoms"` // the number of anomalies, including those that no reason lists
@@ -41,8 +57,10 @@ type Failure struct {
 
 // A Variant is the signature and the cause by which a symptom is matched against known failures.
 type Variant struct {
-	Signature string `json:"signature"`
-	Cause     string `json:"cause"`
+	Signature       string `json:"signature"`
+	Cause           string `json:"cause"`
+	FormerSignature string `json:"former_signature,omitempty"`
+	FormerCause     string `json:"former_cause,omitempty"`
 }
 
 // A Suspect is a fault that may have caused a failure. It is inferred from the record of the run, without a rerun.
@@ -55,12 +73,14 @@ type Suspect struct {
 	Text  string        `json:"text"` // what it did, in one sentence
 	// FirstStart is true if it hit the first start of the cluster.
 	FirstStart bool `json:"first_start,omitempty"`
-	// Repeat holds, for each crash point that the search hit, a value of --faults that hits only that point. The last
+	// Repeat holds, for each crash point that may matter, a value of --faults that hits only that point. The last
 	// hit comes first.
 	Repeat []string `json:"repeat,omitempty"`
 	// Log quotes lines that the nodes involved logged after the fault, and that no healthy node logged.
 	Log []string `json:"log,omitempty"`
-	// Confirmed is true if a rerun has shown that the failure needs this fault.
+	// Latent is true if it may have done damage that only a later restart revealed.
+	Latent bool `json:"latent,omitempty"`
+	// Confirmed is true if a rerun has shown that this fault explains the failure.
 	Confirmed bool `json:"confirmed,omitempty"`
 }
 
@@ -76,9 +96,12 @@ type KnownFailure struct {
 	Link string `json:"link" toml:"link"` // where the failure is reported or documented
 }
 
-// FindFailure returns the distinct failure with the given signature.
+// FindFailure returns the distinct failure with the given signature, or else with that former signature.
 func (r Report) FindFailure(signature string) (f Failure, found bool) {
 	i := slices.IndexFunc(r.DistinctFailures, func(f Failure) bool { return f.Signature == signature })
+	if i < 0 && signature != "" {
+		i = slices.IndexFunc(r.DistinctFailures, func(f Failure) bool { return f.FormerSignature == signature })
+	}
 	if i < 0 {
 		return Failure{}, false
 	}

@@ -24,7 +24,8 @@ func Membership(faults []Fault) (finding Finding) {
 		}
 		err := f.Membership.Check()
 		if violation, ok := errors.AsType[*membership.Violation](err); ok {
-			finding.AddViolation(violation.Listing.Return, "%s.", "M"+strings.TrimPrefix(violation.Error(), "m"))
+			finding.Add(record.Anomaly{Kind: record.AnomalyMembership, Nodes: []string{violation.Listing.Node},
+				At: violation.Listing.Return}, "%s.", "M"+strings.TrimPrefix(violation.Error(), "m"))
 		} else if err != nil {
 			finding.Unknown = append(finding.Unknown,
 				fmt.Sprintf("The requests of %s at %s were not checked: %v.", f.Name, hist.Time(f.Begun), err))

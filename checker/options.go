@@ -61,6 +61,10 @@ type Options struct {
 	// SelfContained reports that the Members can share data only over their links to each other: there is no service
 	// beside them. Data that crosses a partition then shows that clients bypassed it.
 	SelfContained bool
+	// Continued reports that the cluster has served in an earlier run, such as the previous window of a soak.
+	Continued bool
+	// Servers lists, by operation type, the nodes that served beside others in those earlier runs.
+	Servers map[history.F][]string
 
 	// Once is the former name of SkipCrossCheck. Setting either has the same effect.
 	//
@@ -96,7 +100,8 @@ func (o Options) forProgress() progress.Options {
 	return progress.Options{
 		Model: o.Model, Operations: o.Operations, MaxGap: o.MaxGap, Failover: o.Failover, Restart: o.Restart,
 		MinOps: o.MinOps, MinBefore: o.MinBefore, Members: o.Members, Troubled: o.Troubled,
-		SelfContained: o.SelfContained, Start: o.Start, Simulated: o.Simulated,
+		SelfContained: o.SelfContained, Continued: o.Continued, Start: o.Start, Simulated: o.Simulated,
+		Servers: o.Servers,
 	}
 }
 

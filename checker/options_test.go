@@ -16,7 +16,9 @@ func TestOptionsReachEachPackage(t *testing.T) {
 		Workers: 1, KeyTimeout: 2, Timeout: 3, MaxMemory: 4, Pages: "pages", Search: true, SkipCrossCheck: true,
 		Model: "set", Initial: history.Int(5), Operations: []history.F{history.Add}, MaxGap: time.Hour, Failover: 6,
 		Restart: 7, MinOps: 8, MinBefore: 9, Members: []string{"n1"}, Lease: &LeaseBound{Drift: 10}, Troubled: true,
-		Simulated: true, SelfContained: true, Start: 11,
+		Simulated: true, SelfContained: true,
+		Continued: true,
+		Servers:   map[history.F][]string{history.Read: {"n1"}}, Start: 11,
 	}
 	for _, part := range []any{all.forRegister(), all.forProgress(), all.forRaftState()} {
 		for i, got := 0, reflect.ValueOf(part); i < got.NumField(); i++ {

@@ -165,12 +165,12 @@ func concludeRecipe(j checkState) (string, []Reason) {
 	recipe := *j.options.Recipe
 	recipe.Steps = Steps(j.evidence)
 	j.report.Recipe = &recipe
-	return recipe.Bound(), append(record.Reasons(Unavailable, progress.LateSteps(recipe)),
+	return recipe.Bound(), append(record.Limit(progress.SlowSteps(recipe)),
 		record.Reasons(Inconclusive, progress.ExcusedSteps(j.evidence, recipe))...)
 }
 
 func concludeBreaches(j checkState) (string, []Reason) {
 	broken := breaches(j.evidence.Faults)
 	return fmt.Sprintf("A node did something forbidden during %s.", format.Of(len(broken), "fault")),
-		record.Reasons(Violation, broken)
+		record.Limit(broken)
 }

@@ -26,6 +26,9 @@ type Report struct {
 
 // Meaning returns a phrase that explains what the verdict means for the system under test.
 func (r Report) Meaning() string {
+	if r.Verdict == Harness && slices.ContainsFunc(r.Reasons, isSetupError) {
+		return "the test's setup does not work, so the system was not tested"
+	}
 	if r.Verdict == Harness && !slices.ContainsFunc(r.Reasons, func(reason Reason) bool {
 		return reason.Verdict == Harness && reason.Checker != NameProcesses
 	}) {
@@ -61,6 +64,7 @@ const (
 	NameBreaches        = "breaches"
 	NameRecipe          = "recipe"
 	NameProcesses       = "processes"
+	NameRun             = "run"
 )
 
 // A FaultCount counts the results of the attempts to inject one fault type.

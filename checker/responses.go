@@ -58,9 +58,10 @@ func impossibleResponses(ops []history.Op, kinds map[string][]history.Op) (found
 		if at == Never {
 			at = r.op.Invoke
 		}
-		found.AddViolation(at, "Process %d's %s%s at %s got a response that no correct system could give: %s.",
-			r.op.Process, strings.TrimSuffix(fmt.Sprintf("%s of %s", r.op.F, r.op.Key), " of "), hist.Via(" through", *r.op),
-			hist.Time(at), strings.TrimSuffix(r.why, "."))
+		found.Add(record.Anomaly{Kind: record.AnomalyImpossible, Nodes: []string{r.op.Node}, Key: r.op.Key, At: at,
+			Message: r.why}, "Process %d's %s%s at %s got a response that no correct system could give: %s.",
+			r.op.Process, strings.TrimSuffix(fmt.Sprintf("%s of %s", r.op.F, r.op.Key), " of "),
+			hist.Via(" through", *r.op), hist.Time(at), strings.TrimSuffix(r.why, "."))
 	}
 	found.Summary = fmt.Sprintf("The clients received %s.", format.Of(len(all), "impossible response"))
 	return found

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"coup/checker/internal/hist"
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/history"
@@ -30,7 +31,7 @@ func writtenSize(v history.Value) int {
 func (r *Report) historyScope() *Scope {
 	s := &Scope{Keys: r.Linearizability.Keys, PorcupineKeys: r.Linearizability.Porcupine}
 	for _, op := range r.Stats.Ops {
-		if op.Invoked > 0 {
+		if op.OK > 0 {
 			s.Operations = append(s.Operations, op.F)
 		}
 	}
@@ -66,6 +67,9 @@ var firstStart = Fault{Halted: []string{"a node"}, CrashHits: []record.CrashHit{
 // runScope returns the scope of a run, apart from what individual checkers add.
 func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	s, known := r.historyScope(), evidence.Scope
+	s.Operations = slices.DeleteFunc(s.Operations, func(f history.F) bool {
+		return !slices.ContainsFunc(evidence.Ops, func(op history.Op) bool { return op.F == f && hist.HadEffect(&op) })
+	})
 	s.Background, s.Injected = known.Background, slices.Clone(known.Injected)
 	for _, count := range r.Faults {
 		if slices.Contains(s.Injected, count.Fault) {
@@ -135,6 +139,7 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	}
 	s.CrashImages = known.CrashImages
 	s.Note(known.Notes...)
+	record.AddExcuses(s, known.Excuses...)
 	return s
 }
 

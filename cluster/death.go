@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -27,11 +29,39 @@ type Death struct {
 	// Killed describes what killed the process, such as the kernel's OOM killer. It is empty if the environment does
 	// not know.
 	Killed string `json:"killed,omitempty"`
+	// Permit holds the words that a fault had passed to [ExitExplainer.ExpectExit] when the process exited, if any.
+	Permit string `json:"permit,omitempty"`
 }
 
 // RestartedByParent is the value of Death.Again for a server that is not the node's main process, and that its parent
 // process restarts.
 const RestartedByParent = "its own parent"
+
+// RestartedByCoup is the value of Death.Again for a server whose parent had not restarted it yet when coup stopped the
+// whole node.
+const RestartedByCoup = "coup"
+
+// ParentRestartTime is how long a parent process may take to restart a server that it has stopped, for example in order
+// to repair its files.
+const ParentRestartTime = time.Minute
+
+// IsRequestedExit reports whether a value of Death.Exit is that of a server that was asked to stop: code 0, SIGTERM or
+// SIGINT.
+func IsRequestedExit(exit string) bool {
+	return slices.Contains([]string{"exit status 0", "signal: terminated", "signal: interrupt", "exit status 143",
+		"exit status 130"}, exit)
+}
+
+// IsCrashExit reports whether a value of Death.Exit denotes a signal that only a bug in the program causes, such as
+// SIGSEGV. It also recognizes the status 128+N with which a wrapper shell reports signal N.
+func IsCrashExit(exit string) bool {
+	return slices.Contains([]string{
+		"signal: segmentation fault", "signal: aborted", "signal: bus error", "signal: illegal instruction",
+		"signal: floating point exception", "signal: trace/breakpoint trap", "signal: bad system call",
+		"exit status 139", "exit status 134", "exit status 135", "exit status 132", "exit status 136",
+		"exit status 133", "exit status 159",
+	}, strings.TrimSuffix(exit, " (core dumped)"))
+}
 
 // UnknownExit is the value of Death.Exit for a process whose status only its parent knows.
 const UnknownExit = "exit code unknown"

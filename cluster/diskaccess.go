@@ -2,7 +2,7 @@ package cluster
 
 import "context"
 
-// An ExitExplainer lets a fault declare that it may cause a node to exit, so that the exit is not reported as a crash.
+// An ExitExplainer lets a fault declare that it may cause a node to exit, so that the exit can be excused.
 // Only one caller at a time may use it for a given node.
 type ExitExplainer interface {
 	// ExpectExit allows the node to exit from now on, provided that the tail of its log contains words. An ExitReporter

@@ -68,10 +68,8 @@ func inherited(arguments []string) (all []string) {
 // has changed. The go command does not cache a test that opened a very recently modified file inside the module. It
 // compares paths lexically, so this path to /proc counts as such a file.
 func neverCached() {
-	if here, err := os.Getwd(); err == nil {
-		up := strings.Repeat("/..", strings.Count(here, "/"))
-		if f, err := os.Open(here + up + "/proc/self/stat"); err == nil {
-			_ = f.Close()
-		}
+	up := strings.Repeat("/..", strings.Count(packageDir, "/"))
+	if f, err := os.Open(packageDir + up + "/proc/self/stat"); err == nil {
+		_ = f.Close()
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"coup/cluster/netns"
 	"coup/docker"
 	"coup/docker/agent"
-	"coup/internal/exactreplay"
-	"coup/internal/runner"
+	"coup/internal/campaign/exactreplay"
+	"coup/internal/run/runner"
 	"coup/systems"
 )
 

@@ -22,8 +22,8 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/host"
-	"coup/internal/exactreplay"
-	"coup/internal/report"
+	"coup/internal/campaign/exactreplay"
+	"coup/internal/present/report"
 	"coup/nemesis"
 	"coup/systems"
 )

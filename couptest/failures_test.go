@@ -15,9 +15,9 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/host"
-	"coup/internal/exactreplay"
-	"coup/internal/report"
-	"coup/internal/runner"
+	"coup/internal/campaign/exactreplay"
+	"coup/internal/present/report"
+	"coup/internal/run/runner"
 	"coup/workload"
 )
 

@@ -67,7 +67,7 @@ func TestTheSimulatedExampleOutside(t *testing.T) {
 	}
 	out, code := run("..", "go", "build", "-o", program, "./cmd/coup")
 	require.Zero(t, code, out)
-	out, code = run("../examples/raft", "go", "test", "-run", "TestProcesses|TestMistakes", ".")
+	out, code = run("../examples/raft", "go", "test", "-run", "TestProcesses|TestMistakes|TestLaggingVoter", ".")
 	require.Zero(t, code, out)
 	out, code = run("../examples/raft", program, "sweep", ".", "-run", "TestSimulated", "--first", "1", "--results", results)
 	require.Equal(t, 1, code, out)

@@ -66,7 +66,7 @@ func TestAStoreIsTestedWithTheOperationsItDeclares(t *testing.T) {
 		"stale reads":          checker.Violation,
 		"ignores deletes":      checker.Violation,
 		"truncates values":     checker.Violation,
-		"refuses deletes":      checker.Unavailable,
+		"refuses deletes":      checker.Inconclusive,
 		"refuses large values": checker.Inconclusive, // it may be an undeclared limit
 	} {
 		server := &Server{SystemName: "store", Ask: storeWithoutCAS(bug),

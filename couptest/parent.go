@@ -140,9 +140,9 @@ func startChild(t *testing.T, a *assignment) *child {
 	exited := make(chan error, 1)
 	go func() {
 		err := netns.EnterWith(func(cmd *exec.Cmd) {
-			cmd.Args = args
+			cmd.Args, cmd.Dir = args, packageDir // the child repeats each change of directory
 			cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return strings.HasPrefix(v, "GOCOVERDIR=") })
-			cmd.Env = append(cmd.Env, assignmentVariable+"="+string(text))
+			cmd.Env = append(cmd.Env, "PWD="+packageDir, assignmentVariable+"="+string(text))
 			cmd.Stdout, cmd.Stderr = c.output, c.output
 			cmd.ExtraFiles = []*os.File{childProceed, childMessages}
 		})

@@ -20,7 +20,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/netns"
 	"coup/host"
-	"coup/internal/exactreplay"
+	"coup/internal/campaign/exactreplay"
 )
 
 // A namedFailure is a system that cannot start. Its error shows which plan was executed.
@@ -65,6 +65,11 @@ func TestUnsteadySpecimen(t *testing.T) {
 		name := fmt.Sprint("c", len(executions)%3)
 		Test(t, failingPlan(name, name))
 	})
+	t.Run("directory", func(t *testing.T) {
+		t.Chdir("..")
+		require.FileExists(t, "go.mod")
+		Test(t, failingPlan("moved"))
+	})
 	t.Run("state", func(t *testing.T) {
 		name := fmt.Sprint("inside-", netns.Inside())
 		Test(t, failingPlan(name, name))
@@ -93,7 +98,7 @@ func TestEachPlanIsTestedOnce(t *testing.T) {
 	output, err := cmd.CombinedOutput()
 	text := string(output)
 	require.Error(t, err, text)
-	executed := strings.Fields("a1 a2 f1 f2 f3 p1 p2 p3 c0 once")
+	executed := strings.Fields("a1 a2 f1 f2 f3 p1 p2 p3 c0 moved once")
 	for _, name := range executed {
 		require.Equal(t, 1, strings.Count(text, "executed <"+name+">"), "%s\n%s", name, text)
 	}

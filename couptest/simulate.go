@@ -22,11 +22,11 @@ import (
 	"coup/cluster"
 	"coup/cluster/memory"
 	"coup/host"
-	"coup/internal/exactreplay"
-	"coup/internal/exactreplay/simproc"
+	"coup/internal/campaign/exactreplay"
+	"coup/internal/campaign/exactreplay/simproc"
 	"coup/internal/format"
+	"coup/internal/present/report"
 	"coup/internal/process"
-	"coup/internal/report"
 )
 
 const (

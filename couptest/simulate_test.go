@@ -22,7 +22,7 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/host"
-	"coup/internal/exactreplay"
+	"coup/internal/campaign/exactreplay"
 	"coup/workload"
 )
 

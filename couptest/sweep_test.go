@@ -76,7 +76,7 @@ func TestTheTwoNewestGoReleasesOutside(t *testing.T) {
 	require.NoError(t, err)
 	for _, toolchain := range []string{newest, release(fmt.Sprint("1.", minor-1))} {
 		t.Run(toolchain, func(t *testing.T) {
-			command(t, 0, []string{"GOTOOLCHAIN=" + toolchain, "COUP_EXACT=1"}, "go", "test", "-count=1", "../internal/exactreplay")
+			command(t, 0, []string{"GOTOOLCHAIN=" + toolchain, "COUP_EXACT=1"}, "go", "test", "-count=1", "../internal/campaign/exactreplay")
 		})
 	}
 }

@@ -43,7 +43,8 @@ type (
 		cluster.Partitioner
 		cluster.Degrader
 		cluster.Interceptor
-		cluster.ExitReporter
+		nodes.ExitLog
+		KeepsLogsRemotely()
 		cluster.Commander
 		cluster.Running
 	}
@@ -406,3 +407,6 @@ func (n *guest) Collect(ctx context.Context, dir string, _ bool) error {
 	}
 	return errors.Join(failures...)
 }
+
+// KeepsLogsRemotely tells the runner that the logs reach the run's directory only through Collect.
+func (*attached) KeepsLogsRemotely() {}

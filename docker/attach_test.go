@@ -19,7 +19,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"coup/cluster"
-	"coup/internal/fakenode"
+	"coup/internal/testing/fakenode"
 )
 
 // attachedSoftware is software in containers that coup did not start.

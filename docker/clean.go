@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -76,6 +77,8 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 		defer mu.Unlock()
 		if err == nil {
 			removed = append(removed, what)
+		} else if errors.Is(err, errStaleEndpoints) {
+			fmt.Fprintf(os.Stderr, "warning: the %s remains: %v\n", what, err)
 		} else if !gone(err) {
 			failures = append(failures, fmt.Errorf("docker: remove the %s: %w", what, err))
 		}
@@ -100,10 +103,7 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 		failures = append(failures, fmt.Errorf("docker: list the networks: %w", err))
 	}
 	for _, network := range networks.Items {
-		sweep("network "+network.Name, network.Labels, func() error {
-			_, err := c.NetworkRemove(ctx, network.ID, client.NetworkRemoveOptions{})
-			return err
-		})
+		sweep("network "+network.Name, network.Labels, func() error { return removeNetwork(ctx, c, network.ID) })
 	}
 	volumes, err := c.VolumeList(ctx, client.VolumeListOptions{Filters: labelled})
 	if err != nil {
@@ -116,6 +116,23 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 		})
 	}
 	return removed, errors.Join(failures...)
+}
+
+// errStaleEndpoints means that the daemon has miscounted the endpoints of an empty network. Nothing runs in such a
+// network and no request can remove it, so it must not void a verdict or block every later cleanup.
+var errStaleEndpoints = errors.New("it is empty, but Docker still counts endpoints in it; " +
+	"restart the Docker daemon, and run `coup clean`")
+
+func removeNetwork(ctx context.Context, c *client.Client, id string) error {
+	_, err := c.NetworkRemove(ctx, id, client.NetworkRemoveOptions{})
+	if err == nil || !strings.Contains(err.Error(), "has active endpoints") {
+		return err
+	}
+	found, inspectErr := c.NetworkInspect(ctx, id, client.NetworkInspectOptions{})
+	if inspectErr == nil && len(found.Network.Containers) == 0 {
+		return errStaleEndpoints
+	}
+	return err
 }
 
 // nameOf returns a container's name, or its ID if the daemon lists no name.

@@ -378,3 +378,6 @@ func (n *node) Collect(ctx context.Context, dir string, data bool) error {
 	}
 	return nil
 }
+
+// KeepsLogsRemotely tells the runner that the logs reach the run's directory only through Collect.
+func (*containers) KeepsLogsRemotely() {}

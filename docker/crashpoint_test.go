@@ -9,7 +9,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
-	"coup/internal/fakenode"
+	"coup/internal/testing/fakenode"
 )
 
 func TestCrashPointsInDocker(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/nodes"
 	"coup/cluster/rpc"
-	"coup/internal/fakenode"
+	"coup/internal/testing/fakenode"
 )
 
 // write makes a node write a file, and returns its response.

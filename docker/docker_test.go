@@ -28,8 +28,8 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/disk"
-	"coup/internal/dockerlock"
-	"coup/internal/fakenode"
+	"coup/internal/testing/dockerlock"
+	"coup/internal/testing/fakenode"
 )
 
 // built holds the binaries that the tests put into images.

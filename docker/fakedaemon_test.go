@@ -27,7 +27,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/packet"
-	"coup/internal/fakenode"
+	"coup/internal/testing/fakenode"
 )
 
 // fakeDaemon is a fake Docker daemon. It runs nothing, records its requests, and rejects API versions as real daemons

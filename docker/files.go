@@ -38,6 +38,7 @@ func logs(ctx context.Context, c *client.Client, container string, o client.Cont
 // keepLog saves a container's log to a file. If since is not zero, it omits earlier output.
 func (b *instance) keepLog(ctx context.Context, file string, since time.Time) error {
 	o := client.ContainerLogsOptions{Tail: "all"}
+	since = b.copied.begin(file, since)
 	if !since.IsZero() {
 		o.Since = strconv.FormatInt(since.Unix(), 10)
 	}
@@ -58,7 +59,37 @@ func (b *instance) keepLog(ctx context.Context, file string, since time.Time) er
 	if err = errors.Join(err, log.Close()); err != nil {
 		return err
 	}
+	b.copied.finish(log.Name(), file)
 	return os.Rename(log.Name(), file)
+}
+
+// A logCopy describes the latest copy of a container's log. A soak copies the log after each window, and shortens
+// a long copy. Later copies then omit the old lines too, so that they do not take longer and longer.
+type logCopy struct {
+	file      string
+	size      int64
+	at, since time.Time
+}
+
+// logOverlap is how much of a shortened copy the next one repeats.
+const logOverlap = 10 * time.Minute
+
+// begin returns the time from which to copy the log, which is since at the earliest.
+func (c *logCopy) begin(file string, since time.Time) time.Time {
+	if info, err := os.Stat(file); err == nil && file == c.file && info.Size() < c.size {
+		c.since = c.at.Add(-logOverlap)
+	}
+	if c.since.After(since) {
+		return c.since
+	}
+	return since
+}
+
+// finish notes that the file written is about to become the given file.
+func (c *logCopy) finish(written, file string) {
+	if info, err := os.Stat(written); err == nil {
+		c.file, c.size, c.at = file, info.Size(), time.Now()
+	}
 }
 
 // lastLines returns the last lines that a container logged since a Unix time in seconds. They are enough for the stack

@@ -34,6 +34,7 @@ type instance struct {
 	time   *clockHelper // the latest clock helper; nil if none was needed
 	// volumes is nil unless the container uses the disk helper.
 	volumes *volumes
+	copied  logCopy
 }
 
 // An execution is one execution of a container, from its start to its exit.

@@ -34,6 +34,7 @@ func (b *instance) watch(ctx context.Context, l *execution, begun time.Time) {
 				return ctx.Err() != nil || l.killed.Load() || l.stopped.Load()
 			}
 		},
+		Stopped: func() bool { return l.killed.Load() || l.stopped.Load() },
 		Wrote: func() []string {
 			wrote := lastLines(ctx, b.engine, found.ID, begun.Unix())
 			begun = time.Now()

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/fakenode"
+	"coup/internal/testing/fakenode"
 )
 
 // imageSoftware is software with files and environment variables. If image is set, its nodes use that image.

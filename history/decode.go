@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 )
 
@@ -144,8 +146,35 @@ func decimal(v Value) string {
 // stops once an argument contains a quoted integer: the clients then write strings, and a string is what they must
 // read.
 //
+// The results of a [Qualified] operation keep one type, because a model compares them as they are. Its first result
+// with a quoted integer decides: they remain strings only if that result contains one that a client has sent.
+//
 // The zero value is ready to use. An Unquoter is safe for concurrent use.
-type Unquoter struct{ strings atomic.Bool }
+type Unquoter struct {
+	strings atomic.Bool
+
+	own atomic.Pointer[ownResults]
+}
+
+// ownResults holds what decides the result types of Qualified operations.
+type ownResults struct {
+	sync.Mutex
+	sent   []string   // the quoted integers in arguments
+	quoted map[F]bool // for each operation that is decided, whether its results remain strings
+}
+
+// lockOwn returns u.own, which the caller must unlock.
+func (u *Unquoter) lockOwn() *ownResults {
+	if u.own.Load() == nil {
+		u.own.CompareAndSwap(nil, &ownResults{quoted: map[F]bool{}})
+	}
+	own := u.own.Load()
+	own.Lock()
+	return own
+}
+
+// maxSent bounds the memory of an Unquoter. Beyond it, any quoted integer counts as sent.
+const maxSent = 1000
 
 // Argument records a value that a client is about to send.
 func (u *Unquoter) Argument(v Value) {
@@ -155,13 +184,43 @@ func (u *Unquoter) Argument(v Value) {
 	}
 	if unquote(v) != v {
 		u.strings.Store(true)
+		own := u.lockOwn()
+		defer own.Unlock()
+		if len(own.sent) < maxSent {
+			own.sent = append(own.sent, quotedIntegers(v)...)
+		}
 	}
+}
+
+// keepsStrings reports whether the quoted integers in a completion remain strings.
+func (u *Unquoter) keepsStrings(e *Event) bool {
+	if e.Type != OK || e.F.Workload() == "" || unquote(e.Value) == e.Value {
+		return u.strings.Load()
+	}
+	own := u.lockOwn()
+	defer own.Unlock()
+	if _, decided := own.quoted[e.F]; !decided {
+		result := strings.Join(quotedIntegers(e.Value), " ")
+		own.quoted[e.F] = len(own.sent) >= maxSent ||
+			slices.ContainsFunc(own.sent, func(sent string) bool { return strings.Contains(result, sent) })
+	}
+	return own.quoted[e.F]
+}
+
+// quotedIntegers returns the digits of each quoted integer in v.
+func quotedIntegers(v Value) (all []string) {
+	for i, part := range strings.Split(string(appendValue(nil, v)), `"`) {
+		if i > 0 && isDecimal(part) {
+			all = append(all, part)
+		}
+	}
+	return all
 }
 
 // Result decodes the values that a completion returned. It leaves a lock's token as it is, so that the release receives
 // what the acquire returned.
 func (u *Unquoter) Result(e *Event) {
-	if u.strings.Load() {
+	if u.keepsStrings(e) {
 		return
 	}
 	if e.Held = unquote(e.Held); e.Type == OK && e.F.HasResult() && e.F != Acquire {

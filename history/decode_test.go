@@ -54,6 +54,12 @@ func TestUnquoter(t *testing.T) {
 	require.Equal(t, Text("7"), result(&u, Acquire, Text("7")))
 	u.Argument(Change{Old: Absent{}, New: Text("8")})
 	require.Equal(t, Text("8"), result(&u, Read, Text("8")), "the clients write strings")
+
+	size, pop := Qualified("fifo", "size"), Qualified("fifo", "pop")
+	require.Equal(t, Int(1), result(&u, size, Text("1")), "no client has sent that")
+	require.Equal(t, Text("8"), result(&u, pop, Text("8")))
+	require.Equal(t, Int(8), result(&u, size, Text("8")), "an operation keeps its type")
+	require.Equal(t, Text("1"), result(&u, pop, Text("1")))
 }
 
 func TestCompareIntegers(t *testing.T) {

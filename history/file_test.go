@@ -51,7 +51,8 @@ func TestDecodeRejectsCorruptInput(t *testing.T) {
 	replace := func(old, new string) string { return strings.Replace(example, old, new, 1) }
 	for name, bad := range map[string]string{
 		"not JSON":                        "history",
-		"unknown field":                   replace(`"node"`, `"nodes":"n2","node"`),
+		"misspelled field":                replace(`"key"`, `"keys"`),
+		"swapped letters":                 replace(`"node"`, `"hled":1,"node"`),
 		"no index, where others have one": replace(`"index":0,`, ``),
 		"no time, where others have one":  replace(`"time":1200345,`, ``),
 		"no process":                      replace(`"process":3,`, ``),
@@ -171,5 +172,15 @@ func TestUnknownFieldsAreIgnored(t *testing.T) {
 			`{"process":1,` + remark + `,"type":"ok","f":"write","value":3}`))
 		require.NoError(t, err, remark)
 		require.Equal(t, []Value{Int(3), Int(3)}, []Value{events[0].Value, events[1].Value}, remark)
+	}
+}
+
+func TestExtraFieldsAreIgnored(t *testing.T) {
+	want, _, err := Decode(strings.NewReader(example + "\n"))
+	require.NoError(t, err)
+	for name := range strings.FieldsSeq("op-index nodes keys values mode test t errno field release final?") {
+		got, _, err := Decode(strings.NewReader(`{"` + name + `":{"a":[1.5]},` + example[1:] + "\n"))
+		require.NoError(t, err, name)
+		require.Equal(t, want, got, name)
 	}
 }

@@ -144,18 +144,30 @@ func parseNatural(name string, data json.RawMessage, n *uint64) error {
 	return nil
 }
 
-// checkUnknownField returns an error if the name of an unknown field looks like a misspelling of a known one, because
-// ignoring it would lose data. Other unknown fields are annotations, and are ignored.
-func checkUnknownField(name string) error {
-	if meant := plaintext.DidYouMean(name, names); meant != "" {
-		return fmt.Errorf("unknown field %q%s", name, meant)
+// checkedNames lists the fields that a verdict depends on, except for "f", which any short name resembles.
+var checkedNames = []string{"time", "process", "type", "key", "value", "lease", "revision", "store_revision", "error", "held"}
+
+// misspelledField returns the field in checkedNames from which an unknown name differs by one letter or by two swapped
+// letters, or "" if there is none. If the event lacks that field, ignoring the name would lose data. All other unknown
+// fields are annotations.
+func misspelledField(name string) string {
+	meant := plaintext.Nearest(name, checkedNames)
+	a, b := strings.ToLower(name), meant
+	for a != "" && b != "" && a[0] == b[0] {
+		a, b = a[1:], b[1:]
 	}
-	return nil
+	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	if max(len(a), len(b)) == 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0] {
+		return meant
+	}
+	return ""
 }
 
 // UnmarshalJSON decodes one line of history.jsonl. It rejects an unknown type or operation, an invalid value, and a
-// field whose name looks like a misspelling of a known one. The node and the value are optional. So are the index and
-// the time, but each must be present in all events of a history or in none.
+// field whose name looks like a misspelling of a missing one. The node and the value are optional. So are the index
+// and the time, but each must be present in all events of a history or in none.
 func (e *Event) UnmarshalJSON(data []byte) error {
 	l := line{fields: fields{Index: unnumbered}}
 	if err := json.Unmarshal(data, &l); err != nil {
@@ -166,10 +178,8 @@ func (e *Event) UnmarshalJSON(data []byte) error {
 		return err
 	}
 	for name := range all {
-		if !slices.ContainsFunc(names, func(known string) bool { return strings.EqualFold(known, name) }) {
-			if err := checkUnknownField(name); err != nil {
-				return err
-			}
+		if meant := misspelledField(name); meant != "" && all[meant] == nil {
+			return fmt.Errorf("unknown field %q; did you mean %q?", name, meant)
 		}
 	}
 	switch {

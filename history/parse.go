@@ -90,7 +90,7 @@ func (p *parser) fast(e *Event) bool {
 		default:
 			if !p.annotations[string(name)] {
 				if p.unsupported || slices.Contains(names, strings.ToLower(string(name))) ||
-					checkUnknownField(string(name)) != nil {
+					misspelledField(string(name)) != "" {
 					return false
 				}
 				if p.annotations == nil {
@@ -98,7 +98,9 @@ func (p *parser) fast(e *Event) bool {
 				}
 				p.annotations[string(name)] = len(p.annotations) < maxInterned
 			}
-			p.raw()
+			if !json.Valid(p.raw()) {
+				return false
+			}
 		}
 	}
 	p.expect('}')
@@ -252,6 +254,7 @@ func (p *parser) raw() []byte {
 			p.unsupported = true // an object, as in an annotation, needs the slow path
 		case ',', '}':
 			if depth == 0 {
+				p.unsupported = p.at == from
 				return p.line[from:p.at]
 			}
 		}

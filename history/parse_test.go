@@ -43,7 +43,7 @@ func TestFastFormatAgreesWithJSON(t *testing.T) {
 
 // Catches a fast reader that accepts numbers that are invalid in JSON, which random lines rarely contain.
 func TestFastFormatRejectsInvalidNumbers(t *testing.T) {
-	for _, value := range []string{"10.", "1.e2", ".5", "+1", "01.0", "0x10", "1_0"} {
+	for _, value := range []string{"10.", "1.e2", ".5", "+1", "01.0", "0x10", "1_0", "", `1,"note":-`} {
 		p := parser{line: []byte(`{"index":7,"time":1,"process":1,"type":"invoke","f":"write","key":"k","value":` +
 			value + `,"node":"n1"}`)}
 		require.False(t, p.fast(&Event{Index: unnumbered, Untimed: true}), value)

@@ -13,7 +13,8 @@ var crashBridge = Fault{
 		"repeatedly",
 	Details: "Each half can form a majority with the bridge node. If that node loses any state in a crash, two leaders " +
 		"can be elected.",
-	Class: ClassProcess, Evidence: []Evidence{OfDeath, OfLinks}, Groups: []string{"process"}, Instant: true,
+	Affects: SomeTargets,
+	Class:   ClassProcess, Evidence: []Evidence{OfDeath, OfLinks}, Groups: []string{"process"}, Instant: true,
 	Minimum: 3, Uses: []Ability{ToCut, ToKill}, Proof: ProbesProof + "; " + killProof,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		bridge, links := bridged(IDs(s.Cluster), s.Leader, s.Rand)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/proof"
+	"coup/internal/judge/proof"
 	"coup/nemesis"
 	"coup/systems"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/fakecluster"
+	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
 )
 

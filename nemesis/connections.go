@@ -18,6 +18,16 @@ type Connections struct {
 	After string `json:"after,omitempty"`
 }
 
+// Reached reports whether the fault disturbed a connection of a client, and one between two nodes.
+func (c Connections) Reached() (clients, nodes bool) {
+	for _, catch := range c.Catches {
+		if hadEffect(catch) {
+			clients, nodes = clients || ofClients(catch.Link), nodes || !ofClients(catch.Link)
+		}
+	}
+	return clients, nodes
+}
+
 // connectionsGroup selects the faults of single connections. They are not in the group "network", whose schedules would
 // change.
 const connectionsGroup = "connections"
@@ -50,7 +60,7 @@ var parties = Parameter[party]{
 // only returns the traps that concern the party.
 func (p party) only(traps []cluster.Trap) []cluster.Trap {
 	return slices.DeleteFunc(traps, func(t cluster.Trap) bool {
-		return p != "" && (t.From == cluster.Clients || t.To == cluster.Clients) != (p == partyClients)
+		return p != "" && ofClients(t.Link) != (p == partyClients)
 	})
 }
 
@@ -108,10 +118,7 @@ func (c connectionFault) install(ctx context.Context, s *Scene) (Installed, Outc
 	traps := &trapSet{Executor: Executor{s.Cluster}, network: s.Cluster.(cluster.Interceptor),
 		set: c.party.only(c.traps(s, node))}
 	outcome := Outcome{Result: ResultInstalled, Targets: []string{node}}
-	err := traps.network.SetTraps(ctx, traps.set)
-	if err == nil {
-		err = traps.await(ctx)
-	}
+	err := traps.arm(ctx, s.View)
 	if errors.Is(err, errNoTraffic) && traps.Heal(ctx).Result == ResultHealed {
 		return nil, Skipped(err)
 	}
@@ -139,6 +146,27 @@ type trapSet struct {
 	catches  []cluster.Catch // as last seen
 	released bool
 }
+
+// A StatusPauser is a View that can suspend coup's own status requests.
+type StatusPauser interface {
+	// PauseStatus waits for the requests in flight, and sends no others until resume is called.
+	PauseStatus(ctx context.Context) (resume func())
+}
+
+// arm sets the traps, and waits for their effect. A trap cannot tell a status request from an operation, so those
+// requests pause meanwhile. Otherwise they alone could prove the fault.
+func (t *trapSet) arm(ctx context.Context, view View) error {
+	if p, can := view.(StatusPauser); can &&
+		slices.ContainsFunc(t.set, func(t cluster.Trap) bool { return ofClients(t.Link) }) {
+		defer p.PauseStatus(ctx)()
+	}
+	if err := t.network.SetTraps(ctx, t.set); err != nil {
+		return err
+	}
+	return t.await(ctx)
+}
+
+func ofClients(l cluster.Link) bool { return l.From == cluster.Clients || l.To == cluster.Clients }
 
 func (t *trapSet) look(ctx context.Context) error {
 	catches, err := t.network.Catches(ctx)

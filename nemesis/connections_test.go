@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/fakecluster"
-	"coup/internal/proof"
+	"coup/internal/judge/proof"
+	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
 )
 
@@ -132,4 +132,22 @@ func TestFaultsOfConnectionsJoinOnlyTheDefaultRun(t *testing.T) {
 			require.NotContains(t, selected(t, list), name, list)
 		}
 	}
+}
+
+// polled is a cluster whose only TCP traffic is coup's status requests.
+type polled struct{ *trapping }
+
+func (c polled) PauseStatus(context.Context) func() {
+	c.idle = true
+	return func() { c.idle = false }
+}
+
+func TestStatusRequestsProveNoConnectionFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := polled{newTrapping()}
+		f, _ := nemesis.Find("lose-response")
+		_, outcome := f.Install(t.Context(), c, c, rand.New(rand.NewPCG(1, 1)))
+		require.Equal(t, nemesis.ResultSkipped, outcome.Result)
+		require.False(t, c.idle, "status requests resume")
+	})
 }

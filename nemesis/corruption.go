@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"coup/cluster"
+	"coup/internal/faultspec"
 )
 
 // A Spoil returns a corrupted copy of content, which must not be empty, and a description of the corruption.
@@ -35,6 +36,7 @@ func truncation(content []byte, rng Rand) ([]byte, string) {
 // cannot survive arbitrary data loss, so the other nodes must first hold everything that was acknowledged, and no other
 // fault may be active.
 func corruptingAtRest(how Spoil, f Fault) Fault {
+	f.Effect = mayExit(faultspec.FilesModified)
 	f.Class, f.Groups, f.OnRequest, f.KeepsQuorum = ClassOther, []string{"corruption"}, true, true
 	f.Minimum, f.RealNodes, f.Uses = 3, true, []Ability{ToWriteDisks, ToKill}
 	f.Evidence = []Evidence{OfDeath, OfDamage}

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/fakecluster"
+	"coup/internal/testing/fakecluster"
 )
 
 // shelves is a cluster whose nodes have in-memory disks.

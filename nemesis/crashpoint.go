@@ -11,6 +11,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/internal/faultspec"
 )
 
 // CrashPointSearch is the name of the fault that searches over crash points.
@@ -133,6 +134,7 @@ func (c CrashFault) fault() Fault {
 	case "fail":
 		f.Summary = "fail this call with EIO, and cut the node's power a second later; it restarts later"
 	case "stall":
+		f.Effect = Effect{Files: faultspec.FilesDelayed}
 		f.Summary = "block this call while the rest of the node runs; the call proceeds later"
 		f.Evidence, f.Uses, f.Halts, f.KeepsQuorum = []Evidence{}, []Ability{c.possible}, false, true
 		f.Proof = "the node's disk reports the blocked call; healing releases it"
@@ -379,3 +381,6 @@ func (f Fault) CanRepeatFirstStart(c cluster.Cluster) error {
 func (f Fault) HitFirstStart(ctx context.Context, s *Scene) (Installed, Outcome) {
 	return crashDriver.HitFirstStart(ctx, *f.crash, s)
 }
+
+// SearchesCrashPoints reports whether the fault is the search, which chooses its own crash points.
+func (f Fault) SearchesCrashPoints() bool { return f.crash != nil && f.Name == CrashPointSearch }

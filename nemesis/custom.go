@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/faultspec"
 )
 
 // Own describes a custom fault that a user defines by commands. The commands run in the target node, next to its
@@ -29,6 +30,7 @@ type Own struct {
 
 	Bound       time.Duration // timeout for each command, and for the verification after it; 0 means 10 s
 	KeepsQuorum bool          // see Fault.KeepsQuorum
+	Effect      Effect        // what the commands may do to the node
 }
 
 // A Command returns a command line, given the launch parameters of the node in which it will run.
@@ -63,6 +65,13 @@ func (o Own) Fault() (Fault, error) {
 	case !slices.Contains([]string{"", RoleLeader, RoleFollower}, o.On):
 		return Fault{}, fmt.Errorf("on: %q is neither %s nor %s", o.On, RoleLeader, RoleFollower)
 	}
+	if err := o.Effect.Validate(); err != nil {
+		return Fault{}, err
+	}
+	if o.KeepsQuorum && o.Effect.Quorum == faultspec.QuorumMayBeLost {
+		return Fault{}, errors.New("keeps_quorum contradicts effect.quorum: remove one of the two")
+	}
+	o.KeepsQuorum = o.KeepsQuorum || o.Effect.Quorum == faultspec.QuorumKept
 	if o.Bound == 0 {
 		o.Bound = customTimeout
 	}
@@ -70,6 +79,7 @@ func (o Own) Fault() (Fault, error) {
 		Name: o.Name, Summary: o.Does, Class: ClassOperator, Groups: []string{"operator"}, KeepsQuorum: o.KeepsQuorum,
 		// covers the command and the verification before and after it
 		Leaderless: o.On == "", Minimum: 1, Patience: 4 * o.Bound,
+		Effect: o.Effect, commands: o.Side == nil,
 		Uses: []Ability{toCommand}, Do: o.do, Proof: "the output of the system's proof command changes",
 	}
 	if f.custom = true; f.Summary == "" {
@@ -176,8 +186,22 @@ func (c *customFault) Heal(ctx context.Context) Outcome {
 	return outcome
 }
 
+// reviveIfDeclared restarts the node if it is dead and the fault's effect allows that. Commands need a running node.
+func (c *customFault) reviveIfDeclared(ctx context.Context) error {
+	_, restarts := c.Cluster.(cluster.Killer)
+	if !restarts || c.Effect.Process != faultspec.ProcessMayExit && c.Effect.Process != faultspec.ProcessKilled {
+		return nil
+	}
+	ctx, cancel := c.Healing(ctx)
+	defer cancel()
+	return c.Revive(ctx, c.node)
+}
+
 // run runs a command in the node and returns its trimmed output. key names the command in errors.
 func (c *customFault) run(ctx context.Context, key string, command Command) (string, error) {
+	if err := c.reviveIfDeclared(ctx); err != nil {
+		return "", fmt.Errorf("%s of %s: %w", key, c.Name, err)
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.Bound)
 	defer cancel()
 	output, err := c.in.Command(ctx, c.node, command)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
+	"coup/internal/faultspec"
 )
 
 // commander is a cluster whose nodes share one light. The commands are on, off and look, and script specifies which of
@@ -24,6 +25,9 @@ type commander struct {
 func (c *commander) Command(ctx context.Context, node string, command func(cluster.Launch) []string) (string, error) {
 	word := command(cluster.Launch{Member: cluster.Member{ID: node}})[0]
 	c.ran = append(c.ran, word+" "+node)
+	if state, _ := c.Process(ctx, node); state.State == "dead" {
+		return "", fmt.Errorf("%s is not running", node)
+	}
 	switch c.script[word] {
 	case "fails":
 		return "", &cluster.CommandError{Command: []string{word}, Exit: "exit status 1", Wrote: "no such switch"}
@@ -264,4 +268,20 @@ func TestCustomFaultsPartitionTheNamedSide(t *testing.T) {
 	side, err := sideOf("192.0.2.2", []cluster.Node{{ID: "n1", Address: "192.0.2.1"}, {ID: "n2", Address: "192.0.2.2"}})
 	require.NoError(t, err)
 	require.Equal(t, []string{"n2"}, side)
+}
+
+// Catches an end command that is sent to a node that has exited as the fault declares.
+func TestACustomFaultRestartsItsTargetBeforeItEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		own := lightSwitch()
+		own.Effect.Process = faultspec.ProcessMayExit
+		f, err := own.Fault()
+		require.NoError(t, err)
+		nodes := &commander{fake: newFake(3), light: "off"}
+		installed, outcome := f.Install(t.Context(), nodes, leaders{"n1"}, random(1))
+		require.NoError(t, nodes.Kill(t.Context(), outcome.Targets[0]))
+		healed := installed.Heal(t.Context())
+		require.Equal(t, ResultHealed, healed.Result, healed.Reason)
+		require.Equal(t, "off", nodes.light)
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"coup/cluster"
+	"coup/internal/faultspec"
 )
 
 // A degradation describes a fault that degrades links without cutting them.
@@ -30,6 +31,7 @@ func never(cluster.Degradation) bool  { return false }
 
 // on fills in f so that it degrades either all links or the links of one node.
 func (d degradation) on(f Fault) Fault {
+	f.Effect.Network = faultspec.NetworkDegraded
 	f.Class, f.Groups, f.KeepsQuorum, f.Minimum, f.Uses = ClassNetwork, []string{"network", "link"}, d.quorum(d.of),
 		3, []Ability{toDegrade}
 	f.Needs = "; real nodes also need kernel support (see `coup doctor`)"

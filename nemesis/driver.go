@@ -6,8 +6,8 @@ import "context"
 // known everywhere, and a driver injects them. A driver builds on this package, so it registers itself from its init
 // function, as with database/sql. Package systems imports both drivers.
 var (
-	crashDriver    CrashDriver                                        // internal/crashdriver
-	reconfigDriver func(context.Context, *Scene) (Installed, Outcome) // internal/reconfig
+	crashDriver    CrashDriver                                        // internal/run/crashdriver
+	reconfigDriver func(context.Context, *Scene) (Installed, Outcome) // internal/run/reconfig
 )
 
 // A CrashDriver injects the faults that use crash points.

@@ -41,3 +41,13 @@ func (f Fault) Wants() []Evidence {
 	}
 	return defaultEvidence[f.Class]
 }
+
+// A TargetProof states what the evidence must show about each target of a fault.
+type TargetProof int
+
+// The requirements for targets.
+const (
+	EveryTarget     TargetProof = iota // each has lost a link, or has gained or lost its vote
+	SomeTargets                        // a target may keep its links and its vote
+	ReadOnlyTargets                    // each is a read-only member
+)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/proof"
+	"coup/internal/judge/proof"
 	"coup/nemesis"
 )
 

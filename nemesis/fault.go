@@ -18,6 +18,10 @@ type Fault struct {
 	Proof   string // describes how injection and healing are verified
 	// Evidence lists what a run must record for the fault. Nil means the default for its class.
 	Evidence []Evidence
+	Affects  TargetProof // what the evidence shows about the targets
+	// Effect declares what the fault may do, as far as that does not follow from its other fields; see Declared. A
+	// fault of ClassDisk or ClassOther must set Files. KeepsQuorum sets Quorum.
+	Effect Effect
 
 	Class     string   // one of Classes; at most one fault per class is active at a time
 	Groups    []string // the groups besides "all" that select it, smallest last
@@ -34,6 +38,8 @@ type Fault struct {
 	Halts       bool // its targets stay dead or paused while it is active
 	Leaderless  bool // it can be injected while there is no leader
 	CountsJoint bool // it reports JointChanges when it is healed
+	Races       bool // it is proven by membership requests that overlap
+	Preferred   bool // it is the last to be dropped from a run that is too short for all faults
 	Ambient     bool // it is a background fault of the simulator, and is never installed
 
 	Minimum    int  // minimum number of nodes
@@ -61,9 +67,10 @@ type Fault struct {
 	// undoes the part that was done.
 	Do func(ctx context.Context, s *Scene) (Installed, Outcome)
 
-	crash  *CrashFault // nil unless it uses crash points
-	custom bool        // see Custom
-	stalls bool        // see Stalls
+	crash    *CrashFault // nil unless it uses crash points
+	custom   bool        // see Custom
+	commands bool        // it runs a user's commands
+	stalls   bool        // see Stalls
 }
 
 // Value describes the parameter of a fault, as in --faults loss=20%. The zero Value means that there is no parameter.

@@ -7,6 +7,7 @@ import (
 	"path"
 
 	"coup/cluster"
+	"coup/internal/faultspec"
 )
 
 // machineGroup is the group of faults that affect a node's whole machine. They are not in "all", because the machine
@@ -60,6 +61,7 @@ var stopTime = onMachine(
 	forTimeServices+`systemctl is-active --quiet $s && echo $s runs; done; true`,
 ).as(Fault{
 	Name: "stop-time", Class: ClassOperator, Proof: "the services running on the machine",
+	Effect:  Effect{Files: faultspec.FilesIntact},
 	Summary: "stop the time service of one machine, so that its clock drifts",
 })
 
@@ -69,6 +71,7 @@ var slowDisk = onMachine(
 	`exec "$COUP" host-agent time-disk "$0"`,
 ).as(Fault{
 	Name: "slow-disk", Class: ClassOperator, Proof: "the duration of a synced write on the machine",
+	Effect:  Effect{Files: faultspec.FilesDelayed},
 	Summary: "throttle the disk of one node to five writes per second, using the kernel of its machine",
 	Suits: func(c cluster.Cluster) error {
 		if err := c.(cluster.DiskThrottler).Slows(); err != nil {
@@ -88,6 +91,7 @@ while [ $k -ge 4 ]; do fallocate -l ${k}K "$0/ballast-$i" 2>/dev/null || { rm -f
 
 var noSpace = filling.as(Fault{
 	Name: "no-space", Class: ClassOperator, Proof: "whether 64 KiB can be written on the machine", Do: fill,
+	Effect:  mayExit(faultspec.FilesRefused),
 	Summary: "fill the disk of one machine with a file; the node may exit, and restarts later",
 	Suits: func(c cluster.Cluster) error {
 		if cluster.TraitsOf(c).Attached != nil {

@@ -101,6 +101,8 @@ type Outcome struct {
 	Changes  int               `json:"changes,omitempty"`
 	Damage   *Damage           `json:"damage,omitempty"`   // the corruption of a dead node's files
 	Binaries map[string]Binary `json:"binaries,omitempty"` // the binary that each node runs
+	// FailedStep is set on healing if Reason holds more than the error of a step. Use StepError to read it.
+	FailedStep *string `json:"failed_step,omitempty"`
 	// RollbackExit is set on healing an upgrade if the original program exited on the files of the new one.
 	RollbackExit *cluster.Death `json:"rollback_exit,omitempty"`
 	// Shown is the output of a custom fault's proof command.
@@ -166,6 +168,8 @@ type Event struct {
 	Like int `json:"like,omitempty"`
 	// FirstStart marks a fault in the first phase of a run. Use InFirstStart, which also handles older records.
 	FirstStart bool `json:"first_start,omitempty"`
+	// Effect is what the fault declared. Use EffectOf, which also handles older records.
+	Effect Effect `json:"effect,omitzero"`
 	Outcome
 }
 

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"coup/internal/fakecluster"
+	"coup/internal/testing/fakecluster"
 
 	"github.com/stretchr/testify/require"
 )

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"coup/cluster"
+	"coup/internal/faultspec"
 )
 
 // oldCopy restarts one node on an older copy of its files. According to that copy the node is a member, but it has
@@ -23,7 +24,8 @@ var oldCopy = Fault{
 		"it restarts. It may exit or keep running, but responses to clients must remain correct. Later, it rejoins with an " +
 		"empty disk. The check is stricter for raftnode: the node must discover that it was removed, stay passive, and " +
 		"rejoin with the files that it has.",
-	Class: ClassOther, Groups: []string{"corruption"}, OnRequest: true, KeepsQuorum: true, Minimum: 3, RealNodes: true,
+	Effect: mayExit(faultspec.FilesModified),
+	Class:  ClassOther, Groups: []string{"corruption"}, OnRequest: true, KeepsQuorum: true, Minimum: 3, RealNodes: true,
 	Patience: 3 * StartTime, Systems: "raftnode, etcd, nats, hashicorp",
 	Uses:     []Ability{toChangeMembers(false), ToWriteDisks, ToGrow, ToStop},
 	Evidence: []Evidence{OfDeath, OfDamage, OfMembers},

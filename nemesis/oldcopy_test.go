@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/fakecluster"
+	"coup/internal/testing/fakecluster"
 )
 
 // A club is a three-node cluster whose membership changes. Each start of a node appends to its log.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/faultspec"
 )
 
 func tornWrites(rng Rand) cluster.DiskFaults {
@@ -32,7 +33,8 @@ var fileName = Parameter[string]{
 func tornWrite(file string) Fault {
 	torn := DiskFault{Draw: tornWrites, Ends: "injected: torn write"}
 	f := torn.On(Fault{
-		Name: "torn-write", Strategy: "torn write", Patience: 2 * tearTime, Value: fileName.Value(file, tornWrite),
+		Name: "torn-write", Strategy: tornWriteStrategy, Patience: 2 * tearTime, Value: fileName.Value(file, tornWrite),
+		Effect:  Effect{Files: faultspec.FilesUnsynced},
 		Summary: "kill one node during an fsync, so that only some sectors are persisted; it restarts later",
 		Details: "If the fault is injected from outside the program, the node is restarted first in half of the cases, so " +
 			"that files created at startup are also affected. Appended data that was not persisted may read as zeros, as on " +
@@ -155,3 +157,8 @@ var toReplace Ability = func(c cluster.Cluster) error {
 	}
 	return nil
 }
+
+const tornWriteStrategy = "torn write"
+
+// TearsWrites reports whether the fault cuts the power in the middle of a write.
+func (f Fault) TearsWrites() bool { return f.Strategy == tornWriteStrategy }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/faultspec"
 )
 
 // A Recipe is a fixed sequence of faults, called steps. Each step is healed, and the cluster is given time to recover,
@@ -95,7 +96,8 @@ func restart(node string) Fault {
 	return Fault{
 		Name: "restart " + node, Summary: "stop " + node + " with SIGTERM and restart it", Class: ClassOther,
 		KeepsQuorum: true, Leaderless: true,
-		Uses: []Ability{ToStop},
+		Effect: Effect{Files: faultspec.FilesIntact},
+		Uses:   []Ability{ToStop},
 		Suits: func(c cluster.Cluster) error {
 			if !slices.Contains(IDs(c), node) {
 				return fmt.Errorf("there is no %s", node)

@@ -18,6 +18,7 @@ var concurrentReconfig = Fault{
 		"never takes effect.",
 	Proof: "the cluster served with only a majority of changed voters; changes overlapped, one was acknowledged, and " +
 		"the leader failed while one was in flight; after healing, the original members are listed and no other node runs",
+	Affects: SomeTargets, Races: true,
 	Class: ClassMembership, Groups: []string{"membership"}, Minimum: 3, RealNodes: true,
 	Systems: "any system with a membership API",
 	Uses:    []Ability{ToGrow, toReconfigure, ToKill, ToCut, ToFreeze, RoomForOne},

@@ -7,12 +7,13 @@ import (
 
 	"coup/cluster"
 	"coup/internal/faultname"
+	"coup/internal/faultspec"
 )
 
 // These faults are also used as parts of other faults and recipes.
 var (
 	KillLeader = Killing.to(theLeader, Fault{Name: "kill-leader", Role: Role{RoleLeader, "killed"}, KeepsQuorum: true,
-		Minimum: 3, Summary: "kill the leader with SIGKILL; it restarts later"})
+		Preferred: true, Minimum: 3, Summary: "kill the leader with SIGKILL; it restarts later"})
 	IsolateLeader = Isolating.to(theLeader, Fault{Name: "isolate-leader", Role: Role{RoleLeader, "isolated"},
 		KeepsQuorum: true, Minimum: 3, Summary: "partition the leader from all other nodes"})
 	PauseLeader = Freezing.to(theLeader, Fault{Name: "pause-leader", Role: Role{RoleLeader, "paused"}, KeepsQuorum: true,
@@ -36,7 +37,7 @@ var faults = []Fault{
 
 	Isolating.to(aFollower, Fault{Name: "isolate-follower", Role: Role{RoleFollower, "isolated"}, KeepsQuorum: true,
 		Minimum: 3, Summary: "partition a follower from all other nodes"}),
-	cut(bridged, Fault{Name: "bridge", KeepsQuorum: true,
+	cut(bridged, Fault{Name: "bridge", Affects: SomeTargets, KeepsQuorum: true,
 		Summary: "partition the cluster into two halves joined by a single node, which is initially a follower"}),
 	cut(ring, Fault{
 		Name: "majorities-ring", KeepsQuorum: true, Minimum: 4, // on a ring of three, every node is a neighbor of all others
@@ -122,19 +123,23 @@ var faults = []Fault{
 	slowDisk, noSpace, stopTime,
 
 	DiskFault{Draw: slowSyncs}.On(Fault{Name: "slow-fsync", Strategy: "slow disk", Uses: []Ability{toSlowSyncs},
+		Effect:  Effect{Files: faultspec.FilesDelayed},
 		Summary: "delay every fsync on one node by 20 to 220 ms, or until the fault is healed"}),
 	DiskFault{Draw: only(cluster.DiskFaults{SyncFails: true}), Ends: "injected: fsync"}.On(Fault{
 		Name: "fail-fsync", Strategy: "disk error",
+		Effect:  mayExit(faultspec.FilesFailedCall),
 		Summary: "fail every fsync on one node with EIO; the node exits or is killed, and restarts later",
 		Details: "Data that the failed fsync should have persisted is lost if the node runs on, even if a later fsync " +
 			"succeeds.",
 	}),
 	DiskFault{Draw: only(cluster.DiskFaults{WriteFails: true}), Ends: "injected: write"}.On(Fault{
 		Name: "fail-write", Strategy: "disk error",
+		Effect:  mayExit(faultspec.FilesRefused),
 		Summary: "fail every write and file creation on one node with EIO; the node exits or is killed, and restarts later",
 	}),
 	DiskFault{Draw: nearlyFullDisk, Ends: "no space left on device"}.On(Fault{
 		Name: "full-disk", Strategy: "disk error",
+		Effect:  mayExit(faultspec.FilesRefused),
 		Summary: "fill one node's disk (ENOSPC); the node exits or is killed, and restarts later with free space",
 		Details: "The disk accepts up to 8 KiB more. The last write is partial.",
 	}),

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"coup/cluster"
-	"coup/internal/faultlist"
 	"coup/internal/faultname"
+	"coup/internal/run/faultlist"
 )
 
 // Selection is the set of faults that a user chose.

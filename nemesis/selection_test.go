@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/faultlist"
+	"coup/internal/run/faultlist"
 )
 
 func spelled(faults []Fault) string {

@@ -6,6 +6,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/internal/faultspec"
 )
 
 // stalledDisk names the strategy of the faults that stall one node.
@@ -21,6 +22,7 @@ var stallLeader = newStallLeader()
 func newStallLeader() Fault {
 	f := DiskFault{Draw: only(cluster.DiskFaults{SyncTakes: time.Hour})}.On(Fault{
 		Name: "stall-leader", Strategy: stalledDisk, OnRequest: true, Role: Role{RoleLeader, "stalled"},
+		Effect:  Effect{Files: faultspec.FilesDelayed},
 		Summary: "block every fsync of the leader while the rest of the node runs; the calls proceed later",
 		Details: stallDetails, Uses: []Ability{toSlowSyncs},
 	})

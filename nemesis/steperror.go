@@ -14,7 +14,10 @@ func (o Outcome) StepError() string {
 	if o.Result != ResultHealed {
 		return ""
 	}
-	step, _, _ := strings.Cut(o.Reason, noRollback)
+	if o.FailedStep != nil {
+		return *o.FailedStep
+	}
+	step, _, _ := strings.Cut(o.Reason, noRollback) // earlier releases stored only the sentence
 	step, _, _ = strings.Cut(step, legacyNoRollback)
 	return strings.TrimSuffix(step, "; ")
 }

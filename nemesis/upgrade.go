@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"coup/cluster"
+	"coup/internal/faultspec"
 )
 
 // RollingUpgrade is the name of the fault that switches the nodes to a second program.
@@ -27,7 +28,8 @@ func upgradeTo(name string) Fault {
 		Summary: "stop each node in turn with SIGTERM and restart it with a second binary; the upgrade is rolled back later",
 		Details: "Each node catches up before the next is stopped. If the original binary cannot read the files that the " +
 			"second one wrote, all nodes stay on the second binary, and healing reports this.",
-		Class: ClassOther, Evidence: []Evidence{OfBinaries}, OnRequest: true, KeepsQuorum: true, Minimum: 3, RealNodes: true,
+		Effect: Effect{Files: faultspec.FilesIntact, Process: faultspec.ProcessKilled},
+		Class:  ClassOther, Evidence: []Evidence{OfBinaries}, OnRequest: true, KeepsQuorum: true, Minimum: 3, RealNodes: true,
 		Uses:  []Ability{toUpgrade},
 		Needs: ", and a second binary of the system",
 		Proof: "the SHA-256 of each process's binary has changed; the version that the node reports",
@@ -160,6 +162,9 @@ func (u *upgraded) next(ctx context.Context) error {
 	return err
 }
 
+// Incomplete reports whether nodes are still to be upgraded. The schedule then postpones the rollback.
+func (u *upgraded) Incomplete() bool { return u.Failure == nil && u.done < len(u.nodes) }
+
 // switchProgram restarts a node with the program to, or with its original program if to is empty, and verifies the
 // switch.
 func (u *upgraded) switchProgram(ctx context.Context, node, to string) error {
@@ -235,8 +240,12 @@ func (u *upgraded) caughtUpOrRefused(ctx context.Context, node string) error {
 func (u *upgraded) Heal(ctx context.Context) Outcome {
 	ctx = context.WithoutCancel(ctx)
 	outcome := Outcome{Result: ResultHealed, Targets: u.nodes, Changes: u.done, Reason: ErrorText(u.Failure)}
+	if u.Incomplete() {
+		outcome.Untested = fmt.Sprintf("upgraded only %d of %d nodes; use a longer --window", u.done, len(u.nodes))
+	}
 	err := u.back(ctx)
 	if u.oneWay != "" {
+		outcome.FailedStep = new(outcome.Reason)
 		outcome.Reason = strings.TrimPrefix(outcome.Reason+"; ", "; ") +
 			noRollback + u.oneWay
 		outcome.RollbackExit = u.exit

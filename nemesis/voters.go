@@ -8,6 +8,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/internal/faultspec"
 )
 
 const (
@@ -27,7 +28,8 @@ var killVoters = Fault{
 	Summary: "force an election, and cut the voters' power just after they vote; they restart apart from the winner",
 	Details: "The voters then elect a second leader. A system that forgets votes gives both leaders the same term, and " +
 		"their logs diverge.",
-	Class: ClassOther, OnRequest: true, Halts: true, Minimum: 3, RealNodes: true, Patience: 2 * time.Minute,
+	Effect: Effect{Files: faultspec.FilesUnsynced},
+	Class:  ClassOther, OnRequest: true, Halts: true, Minimum: 3, RealNodes: true, Patience: 2 * time.Minute,
 	Evidence: []Evidence{OfDeath, OfLinks},
 	Uses:     []Ability{CrashFault{}.possible, ToCut, ToKill, toReportLeader, toWait},
 	Systems:  "any system; containers need --disk-helper",

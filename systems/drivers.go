@@ -2,6 +2,6 @@ package systems
 
 // Every program that can start a cluster imports this package, so it links the drivers that package nemesis calls.
 import (
-	_ "coup/internal/crashdriver"
-	_ "coup/internal/reconfig"
+	_ "coup/internal/run/crashdriver"
+	_ "coup/internal/run/reconfig"
 )

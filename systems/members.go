@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"coup/cluster"
+	"coup/internal/run/witness"
 )
 
 // Membership is the API through which coup adds and removes the members of a [Server].
@@ -134,6 +135,9 @@ func send[T any](ctx context.Context, nodes []cluster.Node, node, operation stri
 	if err == nil {
 		return result, nil
 	}
+	if errors.As(err, new(impossible)) {
+		witness.Report(ctx, fmt.Sprintf("%s gave an impossible response to %s: %v", node, operation, err))
+	}
 	if met := (*url.Error)(nil); errors.As(err, &met) && !Harmless(err) {
 		err = errors.New(Reason(err))
 	}
@@ -151,14 +155,27 @@ func (a administrator) List(ctx context.Context, node string) (cluster.Members, 
 			return m, err
 		}
 		if len(voters) == 0 {
-			return m, errors.New("the response has no voters")
+			return m, fmt.Errorf("the response has no voters: %w", witness.ErrNoMembership)
 		}
 		ids, err := a.resolve(slices.Concat(voters, learners))
 		if err != nil {
 			return m, err
 		}
-		m.Voters = slices.Sorted(slices.Values(ids[:len(voters)]))
-		m.Learners = slices.Sorted(slices.Values(ids[len(voters):]))
+		for i, id := range ids {
+			role := &m.Voters
+			if i >= len(voters) {
+				role = &m.Learners
+			}
+			// Unless it is linearizable, a listing may come from two queries, between which a learner was promoted.
+			certain := a.api.LinearizableList || slices.Contains(*role, id)
+			if !slices.Contains(ids[:i], id) {
+				*role = append(*role, id)
+			} else if !certain || !witness.Report(ctx, fmt.Sprintf("%s listed the member %s twice", node, id)) {
+				return cluster.Members{}, fmt.Errorf("the response contains %s twice", id)
+			}
+		}
+		slices.Sort(m.Voters)
+		slices.Sort(m.Learners)
 		return m, nil
 	})
 }
@@ -171,11 +188,12 @@ func (a administrator) resolve(names []string) (ids []string, err error) {
 			host = name
 		}
 		i := slices.IndexFunc(a.nodes, func(n cluster.Node) bool { return n.ID == name || n.Address == host })
-		switch {
-		case i < 0:
-			return nil, fmt.Errorf("the response contains %.80q, which is neither the ID nor the address of a node", name)
-		case slices.Contains(ids, a.nodes[i].ID):
-			return nil, fmt.Errorf("the response contains %s twice", a.nodes[i].ID)
+		if i < 0 {
+			err = fmt.Errorf("the response contains %.80q, which is neither the ID nor the address of a node", name)
+			if name != "" { // some systems learn a member's name only when it starts
+				err = fmt.Errorf("%w: %w", err, witness.ErrNoMembership)
+			}
+			return nil, err
 		}
 		ids = append(ids, a.nodes[i].ID)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"coup/history"
-	"coup/internal/specification"
+	"coup/internal/judge/specification"
 )
 
 // A Definition describes a workload, whether it is built in or added with [Register].
@@ -115,8 +115,6 @@ func (d Definition) validate() error {
 		return nil
 	case d.Model.Init == nil || !steps:
 		return errors.New("its Model needs the functions Init and Step")
-	case d.Model.PartitionEvent != nil && d.Model.Partition == nil:
-		return errors.New("its Model has PartitionEvent, which coup cannot use: set Partition instead")
 	case len(d.Operations) == 0 || len(d.Operations) > maxOperations:
 		return fmt.Errorf("it needs 1 to %d Operations", maxOperations)
 	case d.OpsPerKey < 0 || d.MaxSteps < 0:

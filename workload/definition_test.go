@@ -100,22 +100,19 @@ func TestHistoryOfAnUnknownWorkloadIsNotPassed(t *testing.T) {
 
 func TestInvalidDefinitionsAreRefused(t *testing.T) {
 	for want, damage := range map[string]func(*Definition){
-		"Name is invalid":          func(d *Definition) { d.Name = "a/b" },
-		"both a Checker":           func(d *Definition) { d.Checker = "queue" },
-		"needs a Load":             func(d *Definition) { *d = Definition{Name: d.Name, Checker: "queue"} },
-		"Init and Step":            func(d *Definition) { d.Model.Step = nil },
-		"1 to 32 Operations":       func(d *Definition) { d.Operations = nil },
-		"must not be negative":     func(d *Definition) { d.MaxSteps = -1 },
-		`name "a b" is invalid`:    func(d *Definition) { d.Operations[0].Name = "a b" },
-		"of the client protocol":   func(d *Definition) { d.Operations[0].Name = "add_member" },
-		"two operations are named": func(d *Definition) { d.Operations[0].Name = "read" },
-		"the Weight of push":       func(d *Definition) { d.Operations[0].Weight = -1 },
-		"cannot have an Argument":  func(d *Definition) { d.Operations[0].Final = true },
-		"must be Final":            func(d *Definition) { d.Operations[2].Final = false },
-		"operations are ReadOnly":  func(d *Definition) { d.Operations = d.Operations[2:] },
-		"set Partition instead": func(d *Definition) {
-			d.Model.PartitionEvent = func([]porcupine.Event) [][]porcupine.Event { return nil }
-		},
+		"Name is invalid":           func(d *Definition) { d.Name = "a/b" },
+		"both a Checker":            func(d *Definition) { d.Checker = "queue" },
+		"needs a Load":              func(d *Definition) { *d = Definition{Name: d.Name, Checker: "queue"} },
+		"Init and Step":             func(d *Definition) { d.Model.Step = nil },
+		"1 to 32 Operations":        func(d *Definition) { d.Operations = nil },
+		"must not be negative":      func(d *Definition) { d.MaxSteps = -1 },
+		`name "a b" is invalid`:     func(d *Definition) { d.Operations[0].Name = "a b" },
+		"of the client protocol":    func(d *Definition) { d.Operations[0].Name = "add_member" },
+		"two operations are named":  func(d *Definition) { d.Operations[0].Name = "read" },
+		"the Weight of push":        func(d *Definition) { d.Operations[0].Weight = -1 },
+		"cannot have an Argument":   func(d *Definition) { d.Operations[0].Final = true },
+		"must be Final":             func(d *Definition) { d.Operations[2].Final = false },
+		"operations are ReadOnly":   func(d *Definition) { d.Operations = d.Operations[2:] },
 		"is not defined correctly:": func(d *Definition) { *d = Definition{Name: "queue"} },
 	} {
 		t.Run(want, func(t *testing.T) {

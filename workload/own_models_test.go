@@ -8,7 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/specification"
+	"coup/internal/judge/specification"
 )
 
 // A referenceStore executes one request against the objects that it holds.

@@ -32,7 +32,7 @@ jobs:
         uses: actions/cache@v5
         with:
           path: ~/.cache/coup
-          key: programs-${{ hashFiles('internal/kubetest/programs.go', 'internal/kubetest/cloudnativepg_test.go') }}
+          key: programs-${{ hashFiles('internal/testing/kubetest/programs.go', 'internal/testing/kubetest/cloudnativepg_test.go') }}
       - run: .ci/run nightly
       - name: Show the report
         if: always()
@@ -50,3 +50,41 @@ jobs:
         with:
           name: nightly
           path: ${{ env.FAILED }}
+
+  # Tests of coup's own verdicts. Together they exceed the time limit of one job.
+  verdicts:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - steps: checkers
+          - steps: benchmark
+    name: ${{ matrix.steps }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - name: Allow user namespaces
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/run ${{ matrix.steps }}
+
+  gallery:
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4, 5, 6]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - name: Allow user namespaces
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/run gallery
+        env:
+          SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}

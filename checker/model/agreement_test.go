@@ -27,8 +27,9 @@ func modelCases() []modelCase {
 		{"log", checkLog, referenceLog.Explains, generator(generateLog), 1},
 		{"queue", checkFIFO, referenceQueue.Explains, generator(generateQueue), 3},
 		{"counter", checkCounter, referenceCounter.Explains, generator(generateCounter), 0},
-		{"lock", func(j *objectCheck) { j.checkLock(nil) }, referenceLock(false), generator(generateLock(false)), 0},
-		{"tokens", func(j *objectCheck) { j.checkLock(nil) }, referenceLock(true),
+		{"lock", func(j *objectCheck) { j.checkLock(nil, false) }, referenceLock(false),
+			generator(generateLock(false)), 0},
+		{"tokens", func(j *objectCheck) { j.checkLock(nil, false) }, referenceLock(true),
 			having(generator(generateLock(true)), gaveToken), 0},
 		{"ids", checkIDs, referenceIDs.Explains, generator(generateIDs), 0},
 		{"ephemeral", func(j *objectCheck) { j.checkEphemeral(nil) }, referenceEphemeral.Explains, generator(generateEphemeral), 0},
@@ -102,7 +103,7 @@ func bySearch(model string) func(*objectCheck) {
 func checkBankObject(j *objectCheck) {
 	finding := Bank(j.copies())
 	for i, violations := range finding.Broken {
-		j.violations = append(j.violations, violation{finding.At[i], violations})
+		j.violations = append(j.violations, violation{finding.Anomalies[i], violations})
 	}
 	j.undecided = strings.Join(finding.Unknown, " ")
 }

@@ -110,9 +110,8 @@ func bank(ops []history.Op, level string) (finding record.Finding) {
 	for _, r := range found {
 		if must := right[r.group]; r.total != must {
 			wrong++
-			finding.AddViolation(r.op.Return, "Process %d found a total of %d%s at %s, but the total must be %d%s: %s.",
-				r.op.Process,
-				r.total,
+			finding.Add(record.Anomaly{Kind: record.AnomalyWrongTotal, Nodes: []string{r.op.Node}, At: r.op.Return},
+				"Process %d found a total of %d%s at %s, but the total must be %d%s: %s.", r.op.Process, r.total,
 				hist.Via(" at", *r.op), hist.Time(r.op.Return), must, why[r.group], hist.Value(r.op.Out))
 		}
 	}
@@ -132,7 +131,9 @@ func bank(ops []history.Op, level string) (finding record.Finding) {
 	if n := bounded.Load(); n > 0 {
 		finding.Summary += fmt.Sprintf(" For %d of them only the bounds of the balance could be checked.", n)
 	}
-	finding.Broken, finding.At = append(finding.Broken, accounts.Broken...), append(finding.At, accounts.At...)
+	for i, a := range accounts.Anomalies {
+		finding.Add(a, "%s", accounts.Broken[i])
+	}
 	finding.Unknown = append(finding.Unknown, accounts.Unknown...)
 	return finding
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"coup/checker/internal/hist"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -48,9 +49,10 @@ func checkLastBalances(j *objectCheck) (checked bool) {
 			}
 		}
 		if held, _ := read.Out.(history.Int); !slices.Contains(possible, held) {
-			j.addViolation(read, "%s read %d in %s at %s, but the acknowledged transfers add up to %d, and no subset of the "+
-				"%d concurrent or unacknowledged ones explains the difference.",
-				subject(read), held, j.key, hist.Time(read.Return), certain, len(uncertain))
+			j.addViolation(record.AnomalyWrongBalance, read, 0,
+				"%s read %d in %s at %s, but the acknowledged transfers add up to %d, and no subset of the "+
+					"%d concurrent or unacknowledged ones explains the difference.", subject(read), held, j.key,
+				hist.Time(read.Return), certain, len(uncertain))
 			break
 		}
 	}

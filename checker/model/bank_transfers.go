@@ -120,7 +120,7 @@ func checkUnknownOpening(j *objectCheck) {
 		all = append(all, refutation{opening, trial.violations})
 	}
 	// The balance that holds longest is the likeliest, but the proof must rule out the others too.
-	slices.SortStableFunc(all, func(a, b refutation) int { return cmp.Compare(b.violations[0].at, a.violations[0].at) })
+	slices.SortStableFunc(all, func(a, b refutation) int { return cmp.Compare(b.violations[0].At, a.violations[0].At) })
 	why := fmt.Sprintf(" This assumes an opening balance of %d, from the first read, by process %d at %s.", all[0].opening,
 		first.Process, hist.Time(first.Return))
 	for _, other := range all[1:min(len(all), shownOpenings)] {

@@ -61,12 +61,14 @@ func checkCounter(j *objectCheck) {
 			what := fmt.Sprintf("%s read %d in %s at %s, although", subject(op), held, j.key, hist.Time(op.Return))
 			switch {
 			case int64(held) < read.least:
-				j.addViolation(op, "%s the counter had been at least %d ever since %s.", what, read.least, hist.Time(op.Invoke))
+				j.addViolation(record.AnomalyMissedWrite, op, op.Invoke,
+					"%s the counter had been at least %d ever since %s.", what, read.least, hist.Time(op.Invoke))
 			case int64(held) > read.most:
-				j.addViolation(op, "%s the counter had been at most %d ever since %s.", what, read.most, hist.Time(op.Invoke))
+				j.addViolation(record.AnomalyCounterTooHigh, op, op.Invoke,
+					"%s the counter had been at most %d ever since %s.", what, read.most, hist.Time(op.Invoke))
 			case grows && read.before != nil && read.before.Out.(history.Int) > held:
-				j.addViolation(op, "%s process %d had read %s at %s.", what, read.before.Process, hist.Value(read.before.Out),
-					hist.Time(read.before.Return))
+				j.addViolation(record.AnomalyReadWentBack, op, read.before.Return, "%s process %d had read %s at %s.",
+					what, read.before.Process, hist.Value(read.before.Out), hist.Time(read.before.Return))
 			}
 			if _, number := op.Out.(history.Int); number && (greatest == nil || greatest.Out.(history.Int) < held) {
 				greatest = op

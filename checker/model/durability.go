@@ -135,9 +135,13 @@ func Durability(evidence record.Evidence) (finding record.Finding) {
 			between[f.Name]++
 		}
 	}
+	handles := mayBeHandles(evidence.Ops)
 	for _, look := range evidence.Looks {
-		if text := describeConflict(look); text != "" {
-			finding.Told = append(finding.Told, record.Reason{Verdict: record.Violation, At: look.Again.Time, Text: text})
+		if look.Read.F == history.Acquire && handles && look.Again.Error == "" {
+			continue
+		}
+		if a, text := describeConflict(look); text != "" {
+			finding.Told = append(finding.Told, a.Reason(record.Violation, "%s", text))
 			continue
 		}
 		was := splitMicroOps(look.Read.F, look.Read.Key, look.Read.Value)
@@ -168,22 +172,27 @@ func Durability(evidence record.Evidence) (finding record.Finding) {
 }
 
 // describeConflict returns a sentence if a later response is wrong in another way than by showing changed data.
-func describeConflict(l record.Look) string {
+func describeConflict(l record.Look) (a record.Anomaly, text string) {
+	a = record.Anomaly{Nodes: []string{l.Again.Node}, Key: l.Again.Key, At: l.Again.Time}
 	again, at := l.Again, format.Time(l.Clock+l.Again.Time)
 	who := subject(&history.Op{Process: again.Process, Node: again.Node})
 	switch why, impossible := strings.CutPrefix(again.Error, history.ErrorImpossible); {
 	case impossible:
-		return fmt.Sprintf("%s read data of window %d at %s, and got a response that no correct system could give%s.", who,
+		a.Kind, a.Message = record.AnomalyImpossible, strings.TrimLeft(why, ": ")
+		text = fmt.Sprintf("%s read data of window %d at %s, and got a response that no correct system could give%s.", who,
 			l.Run, at, why)
+		a.Wording = text
 	case again.F == history.Generate && again.Value == l.Read.Value:
-		return fmt.Sprintf("%s received the ID %s at %s, but process %d had received the same ID in window %d, at %s.", who,
+		a.Kind = record.AnomalyDuplicateID
+		text = fmt.Sprintf("%s received the ID %s at %s, but process %d had received the same ID in window %d, at %s.", who,
 			hist.Value(again.Value), at, l.Read.Process, l.Run, format.Time(l.Read.Time))
 	case again.F == history.Dequeue && again.Value != nil &&
 		!slices.ContainsFunc(l.Open, func(e history.Event) bool { return e.Value == again.Value }):
-		return fmt.Sprintf("%s dequeued %s from %s at %s, although window %d had drained that queue, and no such element "+
+		text = fmt.Sprintf("%s dequeued %s from %s at %s, although window %d had drained that queue, and no such element "+
 			"was undelivered.", who, hist.Value(again.Value), again.Key, at, l.Run)
+		a.Kind, a.Wording = record.AnomalyDuplicateWrite, text
 	}
-	return ""
+	return a, text
 }
 
 // writesIn returns the writes to key in the events.
@@ -277,7 +286,9 @@ func describeChange(l record.Look, was, now microOp, between map[string]int) rec
 	}
 	text := fmt.Sprintf("%s held %s at %s, and %s at %s, although no client changed it in between.",
 		strings.Trim(hist.Value(was.key), `"`), before, format.Time(l.Read.Time), after, format.Time(l.Clock+l.Again.Time))
+	a := record.Anomaly{Kind: record.AnomalyChangedData, Key: l.Read.Key, At: l.Again.Time}
 	if was.f == history.Acquire {
+		a.Kind = record.AnomalyTokenReset
 		text = fmt.Sprintf("%s was acquired at %s with token %s, and at %s with %s: tokens must increase.",
 			l.Read.Key, format.Time(l.Read.Time), before, format.Time(l.Clock+l.Again.Time), after)
 	}
@@ -289,6 +300,7 @@ func describeChange(l record.Look, was, now microOp, between map[string]int) rec
 			func(c microOp) bool { return len(lost) == 0 || c.value == lost[0] }) {
 			text += fmt.Sprintf(" Process %d had written it%s by %s.", made.Process,
 				hist.Via(" through", history.Op{Node: made.Node}), format.Time(made.Time))
+			a.Nodes = []string{made.Node}
 			break
 		}
 	}
@@ -303,6 +315,7 @@ func describeChange(l record.Look, was, now microOp, between map[string]int) rec
 	for i, fault := range slices.Sorted(maps.Keys(sum)) {
 		faults = append(faults[:i], fmt.Sprintf("%s (%d)", fault, sum[fault]))
 	}
-	return record.Reason{Verdict: record.Violation, At: l.Again.Time, Details: details,
-		Text: fmt.Sprintf("%s Faults in between: %s.", text, strings.Join(faults, ", "))}
+	reason := a.Reason(record.Violation, "%s Faults in between: %s.", text, strings.Join(faults, ", "))
+	reason.Details = details
+	return reason
 }

@@ -56,8 +56,8 @@ func (j *objectCheck) checkEphemeral(minimum leaseMinimum) {
 	rankFinds(finds, order, places)
 	for _, find := range finds {
 		if find.Rank == 0 {
-			j.addViolation(find.Op, "%s found %s in %s at %s, although no client ever wrote it.", subject(find.Op),
-				hist.Value(find.Op.Out),
+			j.addViolation(record.AnomalyUnwrittenValue, find.Op, 0,
+				"%s found %s in %s at %s, although no client ever wrote it.", subject(find.Op), hist.Value(find.Op.Out),
 				j.key, hist.Time(find.Op.Return))
 			return
 		}
@@ -82,7 +82,8 @@ func (j *objectCheck) early(read *history.Op, order []hist.Ranked, minimum lease
 	for _, r := range slices.Backward(order) {
 		if write := r.Op; write.F == history.Write && write.Outcome == history.OK && write.Before(read) {
 			if until := minimum.from(write.Invoke); read.Return < until {
-				j.addViolation(read, "%s found %s gone at %s, although process %d had written it at %s, and a session must last at least %v.",
+				j.addViolation(record.AnomalySessionKeyGone, read, write.Invoke,
+					"%s found %s gone at %s, although process %d had written it at %s, and a session must last at least %v.",
 					subject(read), j.key, hist.Time(read.Return), write.Process, hist.Time(write.Invoke), minLease)
 			}
 			return
@@ -132,24 +133,28 @@ func (j *objectCheck) misplaced(r hist.Reversal) {
 	}
 	switch {
 	case r.Earlier.F == history.Release:
-		j.addViolation(r.Later, "%s found %s at %s, although process %d had ended its session by %s.",
-			subject(r.Later), j.key, hist.Time(r.Later.Return), r.Earlier.Process, hist.Time(r.Earlier.Return))
+		j.addViolation(record.AnomalySessionKeyKept, r.Later, r.Earlier.Return,
+			"%s found %s at %s, although process %d had ended its session by %s.", subject(r.Later), j.key,
+			hist.Time(r.Later.Return), r.Earlier.Process, hist.Time(r.Earlier.Return))
 	case r.Later.F == history.Write && r.Earlier.Out == nil:
-		j.addViolation(r.Earlier, "%s found %s gone at %s, although its session was still alive: process %d wrote it again at %s.",
+		j.addViolation(record.AnomalySessionKeyGone, r.Earlier, 0,
+			"%s found %s gone at %s, although its session was still alive: process %d wrote it again at %s.",
 			subject(r.Earlier), j.key, hist.Time(r.Earlier.Return), r.Later.Process, hist.Time(r.Later.Return))
 	case r.Later.F == history.Write:
-		j.addViolation(r.Earlier, "%s found %s at %s, before its write began.", subject(r.Earlier), found(r.Earlier),
-			hist.Time(r.Earlier.Return))
+		j.addViolation(record.AnomalyUnwrittenValue, r.Earlier, 0, "%s found %s at %s, before its write began.",
+			subject(r.Earlier), found(r.Earlier), hist.Time(r.Earlier.Return))
 	case r.Earlier.F == history.Write:
-		j.addViolation(r.Later, "%s found %s at %s, although process %d's write of %s had been acknowledged at %s.",
-			subject(r.Later), found(r.Later), hist.Time(r.Later.Return), r.Earlier.Process, hist.Value(r.Earlier.In),
+		j.addViolation(record.AnomalyMissedWrite, r.Later, r.Earlier.Return,
+			"%s found %s at %s, although process %d's write of %s had been acknowledged at %s.", subject(r.Later),
+			found(r.Later), hist.Time(r.Later.Return), r.Earlier.Process, hist.Value(r.Earlier.In),
 			hist.Time(r.Earlier.Return))
 	case r.Earlier.Out == nil:
-		j.addViolation(r.Later, "%s found %s at %s, although it was gone for process %d at %s.",
-			subject(r.Later), j.key, hist.Time(r.Later.Return), r.Earlier.Process, hist.Time(r.Earlier.Return))
+		j.addViolation(record.AnomalySessionKeyKept, r.Later, r.Earlier.Return,
+			"%s found %s at %s, although it was gone for process %d at %s.", subject(r.Later), j.key,
+			hist.Time(r.Later.Return), r.Earlier.Process, hist.Time(r.Earlier.Return))
 	default:
-		j.addViolation(r.Later, "%s found %s at %s, although process %d had found %s by %s.",
-			subject(r.Later), found(r.Later), hist.Time(r.Later.Return), r.Earlier.Process, hist.Value(r.Earlier.Out),
-			hist.Time(r.Earlier.Return))
+		j.addViolation(record.AnomalyReadWentBack, r.Later, r.Earlier.Return,
+			"%s found %s at %s, although process %d had found %s by %s.", subject(r.Later), found(r.Later),
+			hist.Time(r.Later.Return), r.Earlier.Process, hist.Value(r.Earlier.Out), hist.Time(r.Earlier.Return))
 	}
 }

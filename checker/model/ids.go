@@ -23,8 +23,9 @@ func checkIDs(j *objectCheck) {
 			continue
 		}
 		if other := given[op.Out]; other != nil {
-			j.addContradiction(op, other, "%s received the ID %s at %s, but process %d had received the same ID at %s.",
-				subject(op), hist.Value(op.Out), hist.Time(op.Return), other.Process, hist.Time(other.Return))
+			j.addContradiction(record.AnomalyDuplicateID, op, other,
+				"%s received the ID %s at %s, but process %d had received the same ID at %s.", subject(op),
+				hist.Value(op.Out), hist.Time(op.Return), other.Process, hist.Time(other.Return))
 			continue
 		}
 		given[op.Out] = op

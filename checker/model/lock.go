@@ -22,7 +22,13 @@ import (
 func Lock(ops []history.Op) record.Finding { return lock(ops, nil) }
 
 func lock(ops []history.Op, minimum leaseMinimum) record.Finding {
-	found := each(ops, "locks", "", func(j *objectCheck) { j.checkLock(minimum) })
+	// In a run, a lock with handles may expire, so only the order of its tokens exposes a counter that was reset.
+	handles, counted := false, minimum != nil && !scattered(ops)
+	found := each(ops, "locks", "", func(j *objectCheck) { handles = j.checkLock(minimum, counted) || handles })
+	if handles {
+		found.Notes = append(found.Notes, "The strings that acquire returned do not increase, so they were taken for "+
+			"handles. If they are fencing tokens, return them as numbers.")
+	}
 	if minimum != nil && !outlived(ops) {
 		found.Summary += " No client went silent while holding a lock, so lock expiry was not tested."
 	}
@@ -87,7 +93,9 @@ type hold struct {
 	until time.Duration // the lock was certainly held until then; at most taken.Invoke if unknown
 }
 
-func (j *objectCheck) checkLock(minimum leaseMinimum) {
+// checkLock reports whether it took strings of digits for handles instead of fencing tokens. It never does if
+// counted is set.
+func (j *objectCheck) checkLock(minimum leaseMinimum, counted bool) (handles bool) {
 	var tokens, without *history.Op
 	for _, op := range j.ops {
 		if op.F != history.Acquire || op.Outcome != history.OK {
@@ -106,17 +114,75 @@ func (j *objectCheck) checkLock(minimum leaseMinimum) {
 		tokens = nil // the lock returns opaque strings, of which some may happen to consist of digits
 	}
 	if tokens != nil && without != nil {
-		j.addViolation(without, "%s acquired %s at %s without a fencing token, although other acquisitions returned one.",
-			subject(without),
-			j.key,
-			hist.Time(without.Return))
-		return
+		j.addViolation(record.AnomalyTokenMissing, without, 0,
+			"%s acquired %s at %s without a fencing token, although other acquisitions returned one.", subject(without),
+			j.key, hist.Time(without.Return))
+		return false
 	}
-	holds := j.holds(tokens != nil, minimum)
+	j.checkHolds(tokens != nil, minimum)
+	if tokens == nil || len(j.violations) == 0 || counted || !mayBeHandles(j.copies()) {
+		return false
+	}
+	opaque := objectCheck{key: j.key, ops: j.ops}
+	if opaque.checkHolds(false, minimum); len(opaque.violations) >= len(j.violations) {
+		return false
+	}
+	j.violations, j.undecided = opaque.violations, opaque.undecided
+	return true
+}
+
+// mayBeHandles reports whether the results of acquires may be random handles that merely consist of digits: they are
+// strings that are long enough to be unique, and do not increase often enough to rule out chance.
+func mayBeHandles(ops []history.Op) bool {
+	const shortestHandle, increasesPerException = 4, 12
+	longest, increases, exceptions, last := 0, 0, 0, map[string]history.Value{}
+	for _, op := range ops {
+		if op.F != history.Acquire || op.Outcome != history.OK {
+			continue
+		}
+		handle, text := op.Out.(history.Text)
+		if !text {
+			return false
+		}
+		longest = max(longest, len(handle))
+		if order, _ := history.CompareIntegers(op.Out, last[op.Key]); order > 0 {
+			increases++
+		} else if last[op.Key] != nil {
+			exceptions++
+		}
+		last[op.Key] = op.Out
+	}
+	return longest >= shortestHandle && increases < increasesPerException*max(1, exceptions)
+}
+
+// scattered reports whether the results of acquires look random. Unlike the values of a counter or a clock, they are
+// long, and most of them begin differently than the previous one from the same node for the same lock.
+func scattered(ops []history.Op) bool {
+	const shortest, prefix = 4, 2
+	balance, last := 0, map[[2]string]history.Text{}
+	for _, op := range ops {
+		if op.F != history.Acquire || op.Outcome != history.OK {
+			continue
+		}
+		handle, _ := op.Out.(history.Text)
+		source := [2]string{op.Node, op.Key}
+		before, seen := last[source]
+		if min(len(handle), len(before)) >= shortest && handle[:prefix] != before[:prefix] {
+			balance++
+		} else if seen {
+			balance--
+		}
+		last[source] = handle
+	}
+	return balance >= 0 && mayBeHandles(ops)
+}
+
+func (j *objectCheck) checkHolds(tokens bool, minimum leaseMinimum) {
+	holds := j.holds(tokens, minimum)
 	if len(j.violations) > 0 {
 		return
 	}
-	if tokens != nil {
+	if tokens {
 		j.checkTokens(holds)
 	} else {
 		j.checkMutex(holds)
@@ -138,9 +204,9 @@ func (j *objectCheck) holds(tokens bool, minimum leaseMinimum) (all []*hold) {
 				continue
 			}
 			if !tokens && h != nil && h.back == nil && !h.tried {
-				j.addViolation(op, "%s acquired %s at %s, although it had already acquired it by %s and never released it.", subject(op),
-					j.key,
-					hist.Time(op.Return), hist.Time(h.taken.Return))
+				j.addViolation(record.AnomalyMutexHeldTwice, op, h.taken.Return,
+					"%s acquired %s at %s, although it had already acquired it by %s and never released it.",
+					subject(op), j.key, hist.Time(op.Return), hist.Time(h.taken.Return))
 				return nil
 			}
 			h = &hold{taken: op, until: minimum.from(op.Invoke)}
@@ -153,7 +219,8 @@ func (j *objectCheck) holds(tokens bool, minimum leaseMinimum) (all []*hold) {
 		}
 		switch {
 		case op.Outcome == history.OK && (h == nil || h.back != nil):
-			j.addViolation(op, "%s released %s at %s, although it did not hold it.", subject(op), j.key, hist.Time(op.Return))
+			j.addViolation(record.AnomalyLockNotHeld, op, 0, "%s released %s at %s, although it did not hold it.",
+				subject(op), j.key, hist.Time(op.Return))
 			return nil
 		case op.Outcome == history.OK:
 			h.back, h.until = op, op.Invoke
@@ -164,7 +231,9 @@ func (j *objectCheck) holds(tokens bool, minimum leaseMinimum) (all []*hold) {
 		}
 	}
 	for _, h := range all {
-		if !tokens && h.back == nil && !h.tried {
+		// The workload abandons any lock whose acquire returns a value, and requires it to expire.
+		lease := tokens || minimum != nil && h.taken.Out != nil
+		if !lease && h.back == nil && !h.tried {
 			h.until = record.Never
 		}
 	}
@@ -182,8 +251,9 @@ func (j *objectCheck) checkTokens(holds []*hold) {
 		op := h.taken
 		if i > 0 && holds[i-1].taken.Out == op.Out {
 			first := holds[i-1].taken
-			j.addContradiction(op, first, "%s acquired %s at %s with token %s, which process %d also received at %s.",
-				subject(op), j.key, hist.Time(op.Return), hist.Value(op.Out), first.Process, hist.Time(first.Return))
+			j.addContradiction(record.AnomalyTokenOrder, op, first,
+				"%s acquired %s at %s with token %s, which process %d also received at %s.", subject(op), j.key,
+				hist.Time(op.Return), hist.Value(op.Out), first.Process, hist.Time(first.Return))
 		}
 		order = append(order, hist.Ranked{Rank: 2 * i, Op: op})
 		end := h.back
@@ -200,10 +270,10 @@ func (j *objectCheck) checkTokens(holds []*hold) {
 			j.reportOverlap(r.Earlier, h)
 			continue
 		}
-		j.addViolation(r.Later, "%s acquired %s at %s with token %s, although process %d had received the higher token %s by %s.",
+		j.addViolation(record.AnomalyTokenOrder, r.Later, r.Earlier.Return,
+			"%s acquired %s at %s with token %s, although process %d had received the higher token %s by %s.",
 			subject(r.Later), j.key, hist.Time(r.Later.Return), hist.Value(r.Later.Out), r.Earlier.Process,
-			hist.Value(r.Earlier.Out),
-			hist.Time(r.Earlier.Return))
+			hist.Value(r.Earlier.Out), hist.Time(r.Earlier.Return))
 	}
 }
 
@@ -216,18 +286,20 @@ func (j *objectCheck) reportOverlap(op *history.Op, from *hold) {
 	case from.until != record.Never:
 		until = fmt.Sprintf("a lease must last at least %v", minLease)
 	}
+	kind, held := record.AnomalyMutexHeldTwice, from.taken.Return
 	by, since := "", "since "+hist.Time(from.taken.Return)
 	if op.Out != nil { // the response with the lower token may have arrived later
+		kind, held = record.AnomalyLockHeldTwice, 0
 		by, since = " with token "+hist.Value(op.Out), "with the lower token "+hist.Value(from.taken.Out)
 	}
-	j.addViolation(op, "%s acquired %s at %s%s, although process %d had held it %s and %s.",
-		subject(op), j.key, hist.Time(op.Return), by, from.taken.Process, since, until)
+	j.addViolation(kind, op, held, "%s acquired %s at %s%s, although process %d had held it %s and %s.", subject(op),
+		j.key, hist.Time(op.Return), by, from.taken.Process, since, until)
 }
 
 // checkMutex finds pairs of overlapping holds: each acquired the lock before the other released it, so neither can have
 // come first.
 func (j *objectCheck) checkMutex(all []*hold) {
-	if !slices.ContainsFunc(all, func(h *hold) bool { return h.tried && h.back == nil }) {
+	if !slices.ContainsFunc(all, func(h *hold) bool { return h.back == nil && h.until != record.Never }) {
 		j.model = "mutex" // this model has no leases
 	}
 	slices.SortStableFunc(all, func(a, b *hold) int { return cmp.Compare(a.taken.Return, b.taken.Return) })
@@ -303,8 +375,9 @@ func (j *objectCheck) checkRefusals(holds []*hold) {
 		}
 		begun := sort.Search(len(could), func(k int) bool { return could[k].from > s.to })
 		if other := last(begun, i); other >= 0 && could[other].to < s.from {
-			j.addViolation(s.op, "%s failed at %s to acquire %s because it was reported as held, although no client can have held it since %s.", subject(s.op),
-				hist.Time(s.to), j.key, hist.Time(could[other].to))
+			j.addViolation(record.AnomalyLockNotFree, s.op, could[other].to,
+				"%s failed at %s to acquire %s because it was reported as held, although no client can have held it since %s.",
+				subject(s.op), hist.Time(s.to), j.key, hist.Time(could[other].to))
 		}
 	}
 }

@@ -28,9 +28,10 @@ func checkLog(j *objectCheck) {
 	for _, r := range reads {
 		for i, entry := range r.held {
 			if entry != longest.held[i] {
-				j.addContradiction(r.op, longest.op, "%s read %s as entry %d of %s at %s, and process %d read %s there at %s.",
-					subject(r.op), hist.Value(entry), i+1, j.key, hist.Time(r.op.Return),
-					longest.op.Process, hist.Value(longest.held[i]), hist.Time(longest.op.Return))
+				j.addContradiction(record.AnomalyDivergentReads, r.op, longest.op,
+					"%s read %s as entry %d of %s at %s, and process %d read %s there at %s.", subject(r.op),
+					hist.Value(entry), i+1, j.key, hist.Time(r.op.Return), longest.op.Process,
+					hist.Value(longest.held[i]), hist.Time(longest.op.Return))
 				return
 			}
 		}
@@ -43,8 +44,8 @@ func checkLog(j *objectCheck) {
 			return
 		}
 		if most := len(appended.by[entry]); times[entry] > most {
-			j.addViolation(longest.op, "%s read %s %s in %s at %s.", subject(longest.op), hist.Value(entry), formatTimes(most+1), j.key,
-				hist.Time(longest.op.Return))
+			j.addViolation(record.AnomalyDuplicateWrite, longest.op, 0, "%s read %s %s in %s at %s.",
+				subject(longest.op), hist.Value(entry), formatTimes(most+1), j.key, hist.Time(longest.op.Return))
 			return
 		}
 	}

@@ -16,7 +16,10 @@ import (
 // DescribeLostWrites describes how many acknowledged elements are missing from the last read of each key, which nodes
 // acknowledged them, and when. It returns "" if none is missing. It only adds detail to a violation: the object checker
 // reports a single contradiction, which does not show the extent of the loss.
-func DescribeLostWrites(evidence record.Evidence) string {
+func DescribeLostWrites(evidence record.Evidence) string { return LostWrites(evidence).Text }
+
+// LostWrites is like [DescribeLostWrites], but returns a reason. It has no anomaly if no element is missing.
+func LostWrites(evidence record.Evidence) record.Reason {
 	last := make(map[string]*history.Op) // by key
 	for i := range evidence.Ops {
 		op := &evidence.Ops[i]
@@ -48,7 +51,7 @@ func DescribeLostWrites(evidence record.Evidence) string {
 		}
 	}
 	if len(lost) == 0 {
-		return ""
+		return record.Reason{}
 	}
 	byEnd := func(a, b *history.Op) int { return cmp.Compare(a.Return, b.Return) }
 	first, latest := slices.MinFunc(lost, byEnd).Return, slices.MaxFunc(lost, byEnd).Return
@@ -58,7 +61,8 @@ func DescribeLostWrites(evidence record.Evidence) string {
 	if f := lastFault(evidence, latest); f != nil {
 		text += fmt.Sprintf(", and %s began at %s", faultname.Printed(f.Name), hist.Time(f.Begun))
 	}
-	return text + "."
+	return record.Anomaly{Kind: record.AnomalyLostElements, Since: first, Count: len(lost)}.
+		Reason(record.Violation, "%s.", text)
 }
 
 // lastFault returns the last verified fault that began no later than at, or nil.

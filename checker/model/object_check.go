@@ -33,19 +33,25 @@ func (j *objectCheck) copies() []history.Op {
 	return copies
 }
 
-// A violation is a violation and the time of the response that revealed it.
+// A violation is an anomaly and the sentence that describes it.
 type violation struct {
-	at   time.Duration
+	record.Anomaly
 	text string
 }
 
-func (j *objectCheck) addViolation(op *history.Op, format string, arguments ...any) {
-	j.violations = append(j.violations, violation{op.Return, fmt.Sprintf(format, arguments...)})
+// addViolation reports the result of an operation. since is the time of the observation that it contradicts, or 0. The
+// caller may add to the result.
+func (j *objectCheck) addViolation(kind record.AnomalyKind, op *history.Op, since time.Duration, format string,
+	arguments ...any) *record.Anomaly {
+	j.violations = append(j.violations, violation{record.Anomaly{Kind: kind, Nodes: []string{op.Node}, Key: j.key,
+		Since: max(0, min(since, op.Return)), At: op.Return}, fmt.Sprintf(format, arguments...)})
+	return &j.violations[len(j.violations)-1].Anomaly
 }
 
 // addContradiction reports two results that cannot both be correct. The violation has the time of the later one.
-func (j *objectCheck) addContradiction(one, other *history.Op, format string, arguments ...any) {
-	j.violations = append(j.violations, violation{max(one.Return, other.Return), fmt.Sprintf(format, arguments...)})
+func (j *objectCheck) addContradiction(kind record.AnomalyKind, one, other *history.Op, format string,
+	arguments ...any) {
+	j.addViolation(kind, one, other.Return, format, arguments...).At = max(one.Return, other.Return)
 }
 
 // each checks every object of a history separately with judge. what is the plural noun for the objects in the summary.
@@ -75,9 +81,9 @@ func each(ops []history.Op, what, model string, algorithm func(*objectCheck)) re
 		}
 		violations = append(violations, j.violations...)
 	}
-	slices.SortStableFunc(violations, func(a, b violation) int { return cmp.Compare(a.at, b.at) })
+	slices.SortStableFunc(violations, func(a, b violation) int { return cmp.Compare(a.At, b.At) })
 	for _, b := range violations {
-		finding.AddViolation(b.at, "%s", b.text)
+		finding.Add(b.Anomaly, "%s", b.text)
 	}
 	finding.Summary = fmt.Sprintf("%d of %d %s are consistent, %s.", good, len(keys), what,
 		format.Of(hist.CountReal(ops), "operation"))
@@ -105,7 +111,8 @@ func (j *objectCheck) crossCheck(spec register.Specification, outcome register.O
 }
 
 func (j *objectCheck) reportUnexplained(op *history.Op) {
-	j.addViolation(op, "%s %s at %s, which no ordering of the earlier operations explains.", subject(op), j.did(op),
+	j.addViolation(record.AnomalyNotLinearizable, op, 0,
+		"%s %s at %s, which no ordering of the earlier operations explains.", subject(op), j.did(op),
 		hist.Time(op.Return))
 }
 
@@ -195,12 +202,12 @@ func (w writers) unique() bool {
 
 // reportFabricated reports an operation that found an element that was never successfully written.
 func (j *objectCheck) reportFabricated(op *history.Op, element history.Value, w writers) {
-	why := "no client ever wrote it"
+	kind, why := record.AnomalyUnwrittenValue, "no client ever wrote it"
 	if change := w.failed[element]; change != nil {
-		why = fmt.Sprintf("process %d's %s of it had failed", change.Process, change.F)
+		kind, why = record.AnomalyFailedWrite, fmt.Sprintf("process %d's %s of it had failed", change.Process, change.F)
 	}
-	j.addViolation(op, "%s found %s in %s at %s, although %s.", subject(op), hist.Value(element), j.key, hist.Time(op.Return),
-		why)
+	j.addViolation(kind, op, 0, "%s found %s in %s at %s, although %s.", subject(op), hist.Value(element), j.key,
+		hist.Time(op.Return), why)
 }
 
 // reversed reports the operations whose ranks contradict their real-time order.
@@ -209,15 +216,18 @@ func (j *objectCheck) reversed(order []hist.Ranked) {
 		reads := [2]bool{r.Earlier.F == history.Read, r.Later.F == history.Read}
 		switch reads {
 		case [2]bool{true, true}:
-			j.addViolation(r.Later, "%s read %s at %s and found fewer elements than process %d had read by %s.",
-				subject(r.Later), j.key, hist.Time(r.Later.Return), r.Earlier.Process, hist.Time(r.Earlier.Return))
+			j.addViolation(record.AnomalyMissedWrite, r.Later, r.Earlier.Return,
+				"%s read %s at %s and found fewer elements than process %d had read by %s.", subject(r.Later), j.key,
+				hist.Time(r.Later.Return), r.Earlier.Process, hist.Time(r.Earlier.Return))
 		case [2]bool{true, false}:
-			j.addViolation(r.Earlier, "%s found %s in %s at %s, before its %s began.",
+			j.addViolation(record.AnomalyUnwrittenValue, r.Earlier, 0, "%s found %s in %s at %s, before its %s began.",
 				subject(r.Earlier), hist.Value(r.Later.In), j.key, hist.Time(r.Earlier.Return), r.Later.F)
 		case [2]bool{false, true}:
-			j.addViolation(r.Later, "%s read %s at %s without %s, although process %d's %s of it had been acknowledged%s at %s.",
-				subject(r.Later), j.key, hist.Time(r.Later.Return), hist.Value(r.Earlier.In), r.Earlier.Process, r.Earlier.F,
-				hist.Via(" by", *r.Earlier), hist.Time(r.Earlier.Return))
+			a := j.addViolation(record.AnomalyMissedWrite, r.Later, r.Earlier.Return,
+				"%s read %s at %s without %s, although process %d's %s of it had been acknowledged%s at %s.",
+				subject(r.Later), j.key, hist.Time(r.Later.Return), hist.Value(r.Earlier.In), r.Earlier.Process,
+				r.Earlier.F, hist.Via(" by", *r.Earlier), hist.Time(r.Earlier.Return))
+			a.Nodes = append(a.Nodes, r.Earlier.Node)
 		default:
 			j.reportOrder(r.Earlier, r.Later)
 		}
@@ -226,6 +236,7 @@ func (j *objectCheck) reversed(order []hist.Ranked) {
 
 // reportOrder reports two writes whose elements took effect in the wrong order, and names the read that shows it.
 func (j *objectCheck) reportOrder(earlier, later *history.Op) {
+	const kind = record.AnomalyReorderedWrites
 	// the others are only counted, and finding the read takes a pass over all reads
 	if len(j.violations) < record.MaxReasons {
 		for _, r := range j.listings() {
@@ -237,15 +248,17 @@ func (j *objectCheck) reportOrder(earlier, later *history.Op) {
 			if first < 0 {
 				how = "but not"
 			}
-			j.addViolation(r.op, "%s read %s in %s at %s %s %s, whose %s had been acknowledged at %s, before the other began.",
-				subject(r.op), hist.Value(later.In), j.key, hist.Time(r.op.Return), how, hist.Value(earlier.In), earlier.F,
-				hist.Time(earlier.Return))
+			j.addViolation(kind, r.op, earlier.Return,
+				"%s read %s in %s at %s %s %s, whose %s had been acknowledged at %s, before the other began.",
+				subject(r.op), hist.Value(later.In), j.key, hist.Time(r.op.Return), how, hist.Value(earlier.In),
+				earlier.F, hist.Time(earlier.Return))
 			return
 		}
 	}
 	// With equal elements, no single read may show it.
-	j.addViolation(later, "The reads of %s put %s before %s, whose %s had been acknowledged at %s, before the other began.",
-		j.key, hist.Value(later.In), hist.Value(earlier.In), earlier.F, hist.Time(earlier.Return))
+	j.addViolation(kind, later, earlier.Return,
+		"The reads of %s put %s before %s, whose %s had been acknowledged at %s, before the other began.", j.key,
+		hist.Value(later.In), hist.Value(earlier.In), earlier.F, hist.Time(earlier.Return)).Nodes = nil
 }
 
 func subject(op *history.Op) string {

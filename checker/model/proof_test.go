@@ -35,10 +35,10 @@ func TestPrintedViolationsAreContradictions(t *testing.T) {
 					}
 					all := strings.Contains(violation.text, "no ordering of the earlier operations")
 					if strings.HasPrefix(violation.text, "The reads of") {
-						all, violation.at = true, history.Never
+						all, violation.At = true, history.Never
 					}
 					proof := slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool {
-						return !hist.IsChange(&op) && !cited[op.Process] && !(all && op.Invoke <= violation.at)
+						return !hist.IsChange(&op) && !cited[op.Process] && !(all && op.Invoke <= violation.At)
 					})
 					require.False(t, c.reference(proof), "%q is no contradiction in %v", violation.text, ops)
 				}

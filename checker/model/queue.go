@@ -55,8 +55,9 @@ func checkFIFOByTime(j *objectCheck) {
 			j.reportFabricated(op, op.Out, added)
 		case len(takers[op.Out]) == len(added.by[op.Out]):
 			other := takers[op.Out][0]
-			j.addContradiction(op, other, "%s dequeued %s from %s at %s, which process %d had already dequeued by %s.",
-				subject(op), hist.Value(op.Out), j.key, hist.Time(op.Return), other.Process, hist.Time(other.Return))
+			j.addContradiction(record.AnomalyDuplicateWrite, op, other,
+				"%s dequeued %s from %s at %s, which process %d had already dequeued by %s.", subject(op),
+				hist.Value(op.Out), j.key, hist.Time(op.Return), other.Process, hist.Time(other.Return))
 		default:
 			takers[op.Out] = append(takers[op.Out], op)
 		}
@@ -86,8 +87,9 @@ func checkFIFOByTime(j *objectCheck) {
 		if s := &all[i]; s.out == nil && len(lost) > 0 {
 			s.out, lost = lost[0], lost[1:]
 		} else if s.out != nil && s.in.Invoke > s.out.Return {
-			j.addViolation(s.out, "%s dequeued %s from %s at %s, before its enqueue began.", subject(s.out), hist.Value(s.element),
-				j.key, hist.Time(s.out.Return))
+			j.addViolation(record.AnomalyUnwrittenValue, s.out, 0,
+				"%s dequeued %s from %s at %s, before its enqueue began.", subject(s.out), hist.Value(s.element), j.key,
+				hist.Time(s.out.Return))
 		}
 	}
 	if len(j.violations) == 0 {
@@ -130,17 +132,18 @@ func (j *objectCheck) overtaken(all []queueEntry) {
 		if s == nil || s.out.Return >= ahead.dequeueStart() {
 			continue
 		}
-		still := " and was never dequeued"
+		kind, still := record.AnomalyQueueSkipped, " and was never dequeued"
 		switch {
 		case ahead.out == nil:
 		case ahead.out.Outcome == history.Info:
 			still = fmt.Sprintf(" and cannot have been dequeued before %s", hist.Time(ahead.dequeueStart()))
 		default:
+			kind = record.AnomalyQueueOrder
 			still = fmt.Sprintf(" and was not dequeued before %s, by process %d", hist.Time(ahead.dequeueStart()),
 				ahead.out.Process)
 		}
-		j.addViolation(s.out, "%s dequeued %s from %s at %s, although %s was ahead of it%s.",
-			subject(s.out), hist.Value(s.element), j.key, hist.Time(s.out.Return), hist.Value(ahead.element), still)
+		j.addViolation(kind, s.out, 0, "%s dequeued %s from %s at %s, although %s was ahead of it%s.", subject(s.out),
+			hist.Value(s.element), j.key, hist.Time(s.out.Return), hist.Value(ahead.element), still)
 	}
 }
 
@@ -162,8 +165,9 @@ func (j *objectCheck) foundEmpty(all []queueEntry, empty []*history.Op) {
 		at, _ := slices.BinarySearchFunc(filled, op.Invoke,
 			func(s record.Span, begin time.Duration) int { return cmp.Compare(s.From, begin) })
 		if at > 0 && filled[at-1].To > op.Return {
-			j.addViolation(op, "%s found %s empty at %s, although it had been non-empty ever since %s.",
-				subject(op), j.key, hist.Time(op.Return), hist.Time(filled[at-1].From))
+			j.addViolation(record.AnomalyMissedWrite, op, filled[at-1].From,
+				"%s found %s empty at %s, although it had been non-empty ever since %s.", subject(op), j.key,
+				hist.Time(op.Return), hist.Time(filled[at-1].From))
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"coup/checker/internal/hist"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -85,9 +86,10 @@ func (j *objectCheck) drainOrder(drains []*history.Op, g QueueGuarantee) {
 				if excused--; excused >= 0 {
 					continue
 				}
-				j.addViolation(drain, "%s drained %s from %s before %s at %s, although the enqueue of %[4]s had been acknowledged "+
-					"at %[6]s, before the other began.", subject(drain), hist.Value(before.In), j.key, hist.Value(element),
-					hist.Time(drain.Return), hist.Time(in.Return))
+				j.addViolation(record.AnomalyReorderedWrites, drain, in.Return,
+					"%s drained %s from %s before %s at %s, although the enqueue of %[4]s had been acknowledged "+
+						"at %[6]s, before the other began.", subject(drain), hist.Value(before.In), j.key,
+					hist.Value(element), hist.Time(drain.Return), hist.Time(in.Return))
 				break
 			}
 			if before == nil || in.Invoke > before.Invoke {

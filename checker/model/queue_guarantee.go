@@ -191,11 +191,13 @@ func (j *objectCheck) checkDeliveries(g QueueGuarantee, added writers, delivered
 		case len(in) == 0:
 			j.reportFabricated(op, op.Out, added)
 		case in[0].Invoke > op.Return:
-			j.addViolation(op, "%s dequeued %s from %s at %s, before its enqueue began.", subject(op), hist.Value(op.Out), j.key,
+			j.addViolation(record.AnomalyUnwrittenValue, op, 0,
+				"%s dequeued %s from %s at %s, before its enqueue began.", subject(op), hist.Value(op.Out), j.key,
 				hist.Time(op.Return))
 		case g.Delivery != AtLeastOnce && len(out) > len(in) && out[len(in)] == op:
-			j.addContradiction(op, out[0], "%s dequeued %s from %s at %s, which process %d had already dequeued by %s.",
-				subject(op), hist.Value(op.Out), j.key, hist.Time(op.Return), out[0].Process, hist.Time(out[0].Return))
+			j.addContradiction(record.AnomalyDuplicateWrite, op, out[0],
+				"%s dequeued %s from %s at %s, which process %d had already dequeued by %s.", subject(op),
+				hist.Value(op.Out), j.key, hist.Time(op.Return), out[0].Process, hist.Time(out[0].Return))
 		}
 	}
 }
@@ -245,10 +247,13 @@ func (j *objectCheck) reportMissed(m missedDelivery, explained int) {
 	}
 	op := m.witness
 	if op.Out == nil {
-		j.addViolation(op, "%s found %s drained at %s, although %s, whose enqueue had been acknowledged at %s, was never "+
-			"delivered.%s", subject(op), j.key, hist.Time(op.Return), hist.Value(m.in.In), hist.Time(m.in.Return), others)
+		j.addViolation(record.AnomalyLostWrite, op, m.in.Return,
+			"%s found %s drained at %s, although %s, whose enqueue had been acknowledged at %s, was never "+
+				"delivered.%s", subject(op), j.key, hist.Time(op.Return), hist.Value(m.in.In), hist.Time(m.in.Return),
+			others)
 		return
 	}
-	j.addViolation(op, "%s dequeued %s from %s at %s, although %s was ahead of it and had not been delivered.%s", subject(op),
+	j.addViolation(record.AnomalyQueueSkipped, op, 0,
+		"%s dequeued %s from %s at %s, although %s was ahead of it and had not been delivered.%s", subject(op),
 		hist.Value(op.Out), j.key, hist.Time(op.Return), hist.Value(m.in.In), others)
 }

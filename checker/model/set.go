@@ -26,7 +26,8 @@ func checkSet(j *objectCheck) {
 	for i, r := range reads {
 		for _, element := range r.held {
 			if at, known := last[element]; known && at == i {
-				j.addViolation(r.op, "%s read %s twice in %s at %s.", subject(r.op), hist.Value(element), j.key, hist.Time(r.op.Return))
+				j.addViolation(record.AnomalyDuplicateWrite, r.op, 0, "%s read %s twice in %s at %s.", subject(r.op),
+					hist.Value(element), j.key, hist.Time(r.op.Return))
 				return
 			}
 			last[element] = i
@@ -46,7 +47,8 @@ func checkSet(j *objectCheck) {
 				}
 			}
 			other := reads[last[lost]].op
-			j.addContradiction(r.op, other, "%s read %s at %s without %s, while process %d saw that element at %s but missed one that the first read saw: the two reads diverge.",
+			j.addContradiction(record.AnomalyDivergentReads, r.op, other,
+				"%s read %s at %s without %s, while process %d saw that element at %s but missed one that the first read saw: the two reads diverge.",
 				subject(r.op), j.key, hist.Time(r.op.Return), hist.Value(lost), other.Process, hist.Time(other.Return))
 			return
 		}

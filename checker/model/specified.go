@@ -14,7 +14,7 @@ import (
 	"coup/checker/register"
 	"coup/history"
 	"coup/internal/format"
-	"coup/internal/specification"
+	"coup/internal/judge/specification"
 )
 
 // specified returns the Model for a workload's Porcupine model.
@@ -61,8 +61,7 @@ func checkSpecified(ctx context.Context, spec *specification.Specification, ops 
 	keys, consistent, results := hist.ByKey(ops), 0, 0
 	var found []counterexample
 	for i, key := range keys {
-		relevant := relevantTo(key.Ops)
-		c, undecided := g.checkObject(key.Key, relevant)
+		c, undecided := g.checkObject(key.Key, key.Ops)
 		if g.defect.Load() != nil { // none of the model's results can be trusted
 			return record.Finding{Summary: fmt.Sprintf("The model of %s is defective.", spec.Workload),
 				Disputed: []string{g.describeDefect()}}
@@ -74,7 +73,7 @@ func checkSpecified(ctx context.Context, spec *specification.Specification, ops 
 			finding.Unknown = append(finding.Unknown, g.describeUnsure(key.Key, undecided))
 		default:
 			consistent++
-			results += len(slices.DeleteFunc(relevant, func(op history.Op) bool { return op.Outcome != history.OK }))
+			results += len(slices.DeleteFunc(relevantTo(key.Ops), func(op history.Op) bool { return op.Outcome != history.OK }))
 		}
 		if rest := len(keys) - i - 1; rest > 0 && (g.abandoned || ctx.Err() != nil) {
 			finding.Unknown = append(finding.Unknown, fmt.Sprintf("The check ended with %s left.", format.Of(rest, "key")))
@@ -96,7 +95,7 @@ func checkSpecified(ctx context.Context, spec *specification.Specification, ops 
 		if i < maxExplained {
 			finding.Told = append(finding.Told, g.explain(c, evidence, options))
 		} else {
-			finding.AddViolation(c.culprit.Return, "%s", g.headline(c))
+			finding.Add(g.anomaly(c), "%s", g.headline(c))
 		}
 	}
 	if g.defect.Load() != nil { // it showed only in an explanation
@@ -114,9 +113,9 @@ func relevantTo(ops []history.Op) []history.Op {
 	})
 }
 
-// checkObject checks the relevant operations on one key. If it cannot decide, unsure says what the model did.
+// checkObject checks the operations on one key. If it cannot decide, undecided says what the model did.
 func (g *guard) checkObject(key string, ops []history.Op) (c *counterexample, undecided string) {
-	for _, part := range g.partition(ops) {
+	for _, part := range g.partition(relevantTo(ops)) {
 		s := g.search(part, routineAudits)
 		if s.result == porcupine.Illegal {
 			// Before the system is accused, the model is audited on every step that the accusation rests on.
@@ -126,11 +125,12 @@ func (g *guard) checkObject(key string, ops []history.Op) (c *counterexample, un
 		case porcupine.Unknown:
 			undecided = s.undecided
 		case porcupine.Illegal:
-			g.auditUnknownOutcomes(part)
 			culprit, _ := register.FirstViolation(part, func(prefix []history.Op) bool {
 				return g.search(relevantTo(prefix), 0).result == porcupine.Illegal
 			})
-			return &counterexample{key, relevantTo(register.Until(part, culprit.Return)), *culprit}, ""
+			c = &counterexample{key, relevantTo(register.Until(part, culprit.Return)), *culprit}
+			g.auditViolation(*c, part, ops)
+			return c, ""
 		}
 	}
 	return nil, undecided
@@ -144,6 +144,11 @@ func (g *guard) describeUnsure(key, undecided string) string {
 	return fmt.Sprintf("%s could not be checked: the model of the workload %s %s.", key, g.spec.Workload, undecided)
 }
 
+func (g *guard) anomaly(c counterexample) record.Anomaly {
+	return record.Anomaly{Kind: record.AnomalyModel, Nodes: []string{c.culprit.Node}, Key: c.key, At: c.culprit.Return,
+		Workload: g.spec.Workload, Operation: c.culprit.F.String()}
+}
+
 // headline describes a counterexample in one sentence.
 func (g *guard) headline(c counterexample) string {
 	return fmt.Sprintf("%s stopped being linearizable at %s: %s, which the model of %s allows in no ordering of the "+
@@ -153,12 +158,13 @@ func (g *guard) headline(c counterexample) string {
 // The limits of an explanation.
 const (
 	maxRemovalSearches = 200 // searches for operations that a counterexample does not need
-	maxListed          = 20  // operations; a longer counterexample is complete only in its visualization
+	maxListed          = 20  // operations in the text
+	maxProof           = 200 // operations in the diagram; a longer counterexample has only those of the text
 )
 
 // explain minimizes a counterexample, and describes and draws it.
 func (g *guard) explain(c counterexample, evidence record.Evidence, options register.Options) record.Reason {
-	reason := record.Reason{Verdict: record.Violation, Text: g.headline(c), At: c.culprit.Return}
+	reason := g.anomaly(c).Reason(record.Violation, "%s", g.headline(c))
 	ops := g.minimize(c)
 	s := g.newSearch(0)
 	s.culprit = c.culprit.Index
@@ -168,28 +174,61 @@ func (g *guard) explain(c counterexample, evidence record.Evidence, options regi
 				hist.List(s.culpritStates, maxStates)+".")
 	}
 	heading := fmt.Sprintf("The model forbids this history of %s on %s:", format.Of(len(ops), "operation"), c.key)
-	if len(ops) > maxListed {
-		heading = fmt.Sprintf("The model forbids a history of %d operations on %s, which ends with these:", len(ops), c.key)
-	}
-	reason.Details = append(reason.Details, heading)
-	listed := slices.SortedStableFunc(slices.Values(ops), func(a, b history.Op) int {
+	proof := slices.SortedStableFunc(slices.Values(ops), func(a, b history.Op) int {
 		return cmp.Compare(listedAt(a), listedAt(b))
 	})
-	for _, op := range listed[max(0, len(ops)-maxListed):] {
+	listed := proof
+	if len(ops) > maxListed {
+		heading = fmt.Sprintf("The model forbids a history of %d operations on %s. These matter most:", len(ops), c.key)
+		chosen := g.mostRelevant(ops, c.culprit)
+		listed = slices.DeleteFunc(slices.Clone(proof), func(op history.Op) bool { return !chosen[op.Index] })
+	}
+	reason.Details = append(reason.Details, heading)
+	for _, op := range listed {
 		reason.Details = append(reason.Details, "  "+hist.Describe(op)+".")
-		if len(ops) <= maxListed {
-			step := record.Operation{Text: hist.Action(op), From: op.Invoke}
-			if op.Outcome == history.OK {
-				step.To = op.Return
-			}
-			reason.Proof = append(reason.Proof, step)
+	}
+	if len(proof) > maxProof {
+		proof = listed
+	}
+	for _, op := range proof {
+		step := record.Operation{Text: hist.Action(op), From: op.Invoke}
+		if op.Outcome == history.OK {
+			step.To = op.Return
 		}
+		reason.Proof = append(reason.Proof, step)
 	}
 	if s.result == porcupine.Illegal {
 		s = g.newSearch(0)
 		reason.Page = register.Draw(s.model(), s.active, c.key, ops, evidence, options)
 	}
 	return reason
+}
+
+// mostRelevant selects maxListed operations of a counterexample, by Index. After the culprit, it prefers those whose
+// loss would explain the violation, then those that have the culprit's value, and then the latest.
+func (g *guard) mostRelevant(ops []history.Op, culprit history.Op) map[int64]bool {
+	scores, deadline := map[int64]int{}, time.Now().Add(g.timeout)
+	for i, op := range slices.Backward(ops) {
+		if op.Index == culprit.Index {
+			scores[op.Index] += 4
+		}
+		if op.Outcome == history.OK && time.Now().Before(deadline) && g.trial(slices.Delete(slices.Clone(ops), i, i+1), nil) {
+			scores[op.Index] += 2
+		}
+		if slices.ContainsFunc([]history.Value{op.In, op.Out}, func(v history.Value) bool {
+			return v != nil && (v == culprit.In || v == culprit.Out)
+		}) {
+			scores[op.Index]++
+		}
+	}
+	ranked := slices.SortedStableFunc(slices.Values(ops), func(a, b history.Op) int {
+		return cmp.Or(scores[b.Index]-scores[a.Index], cmp.Compare(listedAt(b), listedAt(a)))
+	})
+	chosen := map[int64]bool{}
+	for _, op := range ranked[:maxListed] {
+		chosen[op.Index] = true
+	}
+	return chosen
 }
 
 // listedAt returns an operation's position in an explanation: its completion, so that the culprit comes last, or its
@@ -211,7 +250,7 @@ func (g *guard) minimize(c counterexample) []history.Op {
 	}
 	removable := slices.DeleteFunc(slices.Clone(c.ops), func(op history.Op) bool {
 		modified, stepped := s.modified[op.Index]
-		return op.Index == c.culprit.Index || op.F.Changes() && (modified || !stepped || op.Outcome != history.OK)
+		return op.Index == c.culprit.Index || modified || op.F.Changes() && (!stepped || op.Outcome != history.OK)
 	})
 	ops, searches, deadline := c.ops, 0, time.Now().Add(g.timeout)
 	for size := len(removable); size > 0; size /= 2 {

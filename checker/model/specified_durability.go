@@ -10,7 +10,7 @@ import (
 	"coup/checker/register"
 	"coup/history"
 	"coup/internal/format"
-	"coup/internal/specification"
+	"coup/internal/judge/specification"
 )
 
 // The state of a workload's own model is opaque, and one result need not determine it. A soak therefore keeps all
@@ -74,9 +74,12 @@ func rereadSpecified(finding *record.Finding, look record.Look) {
 	case g.defect.Load() != nil:
 		finding.Disputed = append(finding.Disputed, g.describeDefect())
 	case c != nil:
-		finding.AddViolation(look.Again.Time, "%s of %s returned %s at %s, and %s at %s, although no client changed it in "+
-			"between. The model of %s does not allow that.", look.Read.F, look.Read.Key, hist.Value(look.Read.Value),
-			format.Time(look.Read.Time), hist.Value(look.Again.Value), format.Time(look.Clock+look.Again.Time), g.spec.Workload)
+		finding.Add(record.Anomaly{Kind: record.AnomalyChangedData, Key: look.Read.Key, At: look.Again.Time,
+			Workload: g.spec.Workload, Operation: look.Read.F.String()},
+			"%s of %s returned %s at %s, and %s at %s, although no client changed it in "+
+				"between. The model of %s does not allow that.", look.Read.F, look.Read.Key, hist.Value(look.Read.Value),
+			format.Time(look.Read.Time), hist.Value(look.Again.Value), format.Time(look.Clock+look.Again.Time),
+			g.spec.Workload)
 	case undecided != "":
 		finding.Unknown = append(finding.Unknown, g.describeUnsure(look.Read.Key, undecided))
 	}

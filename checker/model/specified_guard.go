@@ -16,7 +16,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/register"
 	"coup/history"
-	"coup/internal/specification"
+	"coup/internal/judge/specification"
 )
 
 // A guard runs a workload's Porcupine model without trusting it. A wrong model could pass a faulty system or accuse a
@@ -36,21 +36,21 @@ type guard struct {
 
 	rejects    bool // the model has rejected a result
 	challenges int  // accepted steps on which other results were tried
-	// ignoresUnknown holds the operation types that changed a state, but left it unchanged if their outcome was unknown.
-	ignoresUnknown map[history.F]bool
+	lacksEqual bool // repeating a step gave a state that was not equal to the first
+	// losesEffect holds the operation types whose effect the search misses if their outcome is unknown.
+	losesEffect   map[history.F]bool
+	modifies      map[history.F]bool  // the ReadOnly operation types that changed a state
+	acceptedTypes map[resultType]bool // of the audited steps
 }
 
 const (
-	routineAudits  = 100    // accepted steps that are audited in a search
-	thoroughAudits = 20_000 // the same, in a search that confirms a violation
-	maxChallenges  = 20_000
-	maxResults     = 8
-	maxStates      = 5 // states that an explanation lists
+	maxResults = 8
+	maxStates  = 5 // states that an explanation lists
 )
 
 func newGuard(ctx context.Context, spec *specification.Specification, ops []history.Op, timeout time.Duration) *guard {
 	g := &guard{ctx: ctx, spec: spec, timeout: timeout, results: map[history.F][]history.Value{},
-		ignoresUnknown: map[history.F]bool{}}
+		losesEffect: map[history.F]bool{}, modifies: map[history.F]bool{}, acceptedTypes: map[resultType]bool{}}
 	for _, op := range ops {
 		if seen := g.results[op.F]; op.Outcome == history.OK && len(seen) < maxResults && !slices.Contains(seen, op.Out) {
 			g.results[op.F] = append(seen, op.Out)
@@ -67,7 +67,16 @@ func (g *guard) fail(format string, arguments ...any) {
 // catch, if deferred, turns a panic in one of the model's functions into a defect.
 func (g *guard) catch(function string) {
 	if p := recover(); p != nil {
-		g.fail("panicked in %s%s: %.300s", function, panicSite(), fmt.Sprint(p))
+		text, remedy := fmt.Sprint(p), ""
+		switch {
+		case strings.Contains(text, "comparing uncomparable type"):
+			remedy = "; == cannot compare such states, so set Equal"
+		case strings.Contains(text, "history.Int, not history.Text"), strings.Contains(text, "history.Text, not history.Int"):
+			remedy = "; " + typeRemedy
+		case strings.Contains(text, "history.Value is "):
+			remedy = "; check a result's type before you use it, since it is nil if Output.Unknown is set"
+		}
+		g.fail("panicked in %s%s: %.300s%s", function, panicSite(), text, remedy)
 	}
 }
 
@@ -124,38 +133,6 @@ func (g *guard) describeState(state any) string {
 	return g.spec.Model.DescribeState(state)
 }
 
-// partition splits the operations on a key with the model's Partition, if it has one.
-func (g *guard) partition(ops []history.Op) (parts [][]history.Op) {
-	if g.spec.Model.Partition == nil || len(ops) == 0 {
-		return [][]history.Op{ops}
-	}
-	defer g.catch("Partition")
-	all, missing := make([]porcupine.Operation, len(ops)), map[int]bool{}
-	for i, op := range ops {
-		in, out := inputAndOutput(op)
-		all[i] = porcupine.Operation{ClientId: op.Process, Input: in, Output: out, Call: int64(op.Invoke),
-			Return: int64(op.Return), Metadata: i}
-		missing[i] = true
-	}
-	for _, group := range g.spec.Model.Partition(all) {
-		var positions []int
-		for _, operation := range group {
-			positions = append(positions, operation.Metadata.(int))
-		}
-		slices.Sort(positions)
-		var part []history.Op
-		for _, i := range positions {
-			part = append(part, ops[i])
-			delete(missing, i)
-		}
-		parts = append(parts, part)
-	}
-	if len(missing) > 0 {
-		g.fail("dropped %d operations in Partition, so they would not be checked", len(missing))
-	}
-	return parts
-}
-
 // A search is one attempt to linearize some operations.
 type search struct {
 	*guard
@@ -164,7 +141,14 @@ type search struct {
 
 	steps     atomic.Int64 // remaining budget
 	audits    int          // accepted steps that remain to be audited
+	probes    int          // remaining budget of covers
+	ops       []history.Op
 	snapshots []snapshot
+	audited   []auditedStep
+	// isTrial marks a search of operations that coup has altered. It takes a panic for a rejection, and merges only states
+	// that have the same contents.
+	isTrial bool
+	guesses map[history.F][]history.Value // see trial
 
 	modified        map[int64]bool // if not nil, whether each accepted operation ever changed the state, by Index
 	culprit         int64          // Index of the operation whose states are collected; -1 for none
@@ -172,14 +156,8 @@ type search struct {
 	culpritAccepted bool
 }
 
-// A snapshot is a state and its contents at the time that the model returned it.
-type snapshot struct {
-	state    any
-	contents string
-}
-
 func (g *guard) newSearch(audits int) *search {
-	s := &search{guard: g, audits: audits, culprit: -1}
+	s := &search{guard: g, audits: audits, probes: probesPerAudit * audits, culprit: -1}
 	s.steps.Store(int64(g.spec.MaxSteps))
 	return s
 }
@@ -197,25 +175,24 @@ func (s *search) active() bool {
 }
 
 func (s *search) run(ops []history.Op) {
-	if s.result = porcupine.Unknown; !s.abandoned {
+	if s.ops, s.result = ops, porcupine.Unknown; !s.abandoned {
 		s.result = register.Linearize(s.model(), ops, s.timeout)
 	}
 	if s.result == porcupine.Unknown {
 		s.abandoned, s.undecided = true, fmt.Sprintf("did not finish %d operations within %v", len(ops), s.timeout)
 		return
 	}
-	for _, was := range s.snapshots {
-		if fmt.Sprintf("%#v", was.state) != was.contents {
-			s.fail("modified a state that the search still needed: make Step copy a map or slice before changing it")
-		}
-	}
+	s.auditPurity()
 	if s.active() {
 		return
 	}
 	s.result, s.undecided = porcupine.Unknown, "was interrupted, or reached the time limit for all keys"
 	if s.steps.Load() < 0 {
-		s.undecided = fmt.Sprintf("exhausted its budget of %d steps on %d operations: lower OpsPerKey or raise MaxSteps",
-			s.spec.MaxSteps, len(ops))
+		remedy := "lower OpsPerKey or raise MaxSteps"
+		if s.lacksEqual {
+			remedy = "copies of a state are not equal, so set Equal to a function that compares their contents"
+		}
+		s.undecided = fmt.Sprintf("exhausted its budget of %d steps on %d operations: %s", s.spec.MaxSteps, len(ops), remedy)
 	}
 }
 
@@ -225,7 +202,9 @@ func (s *search) model() porcupine.Model {
 	return porcupine.Model{
 		Init: func() any {
 			defer s.catch("Init")
-			return s.keep(own.Init())
+			state := own.Init()
+			s.equal(state, state) // reports a missing Equal, even if the search compares no states
+			return s.keep(state)
 		},
 		Step: func(state, input, _ any) (bool, any) {
 			if s.steps.Add(-1); !s.active() {
@@ -235,10 +214,12 @@ func (s *search) model() porcupine.Model {
 		},
 		Equal: func(a, b any) bool {
 			s.steps.Add(-1)
-			return s.equal(a, b)
+			return s.equal(a, b) && (!s.isTrial || fingerprint(a) == fingerprint(b))
 		},
 		Hash: func(state any) uint64 {
 			switch {
+			case s.isTrial:
+				return fingerprint(state)
 			case own.Hash != nil:
 				defer s.catch("Hash")
 				return own.Hash(state)
@@ -260,19 +241,20 @@ func (s *search) model() porcupine.Model {
 	}
 }
 
-// keep returns state, and takes a snapshot of it while the search is audited.
-func (s *search) keep(state any) any {
-	if s.audits > 0 {
-		s.snapshots = append(s.snapshots, snapshot{state, fmt.Sprintf("%#v", state)})
-	}
-	return state
-}
-
 // take applies one operation to a state.
 func (s *search) take(state any, op history.Op) (ok bool, next any) {
 	defer s.catch("Step")
 	in, out := inputAndOutput(op)
-	ok, next = s.step(state, in, out)
+	switch {
+	case s.isTrial:
+		ok, next = s.trialStep(state, op)
+	case s.audits > 0:
+		was := snapshot{state, fingerprint(state)}
+		ok, next = s.step(state, in, out)
+		s.auditSnapshot(was)
+	default:
+		ok, next = s.step(state, in, out)
+	}
 	if op.Index == s.culprit {
 		s.culpritAccepted = s.culpritAccepted || ok
 		if text := fmt.Sprintf("%.200s", s.describeState(state)); len(s.culpritStates) < 100*maxStates &&
@@ -285,64 +267,11 @@ func (s *search) take(state any, op history.Op) (ok bool, next any) {
 		return out.Unknown, state // an operation of unknown outcome need not have taken effect
 	}
 	if s.modified != nil {
-		s.modified[op.Index] = s.modified[op.Index] || !s.equal(state, next)
+		s.modified[op.Index] = s.modified[op.Index] || !s.same(state, next)
 	}
-	if s.keep(next); !out.Unknown {
+	if s.keep(next); s.audits > 0 && !out.Unknown {
 		s.audit(state, next, op)
 	}
 	s.audits--
 	return true, next
-}
-
-// audit tests the model with variations of a step that it has accepted.
-func (s *search) audit(state, next any, op history.Op) {
-	in, out := inputAndOutput(op)
-	if s.audits > 0 && op.F.Changes() {
-		ok, after := s.step(state, in, history.Output{Unknown: true})
-		if !ok {
-			s.fail("accepts %s, but rejects the same request without a response: if Output.Unknown is set, make Step "+
-				"return true and apply the effect", hist.Call(op))
-		} else if s.equal(state, after) && !s.equal(state, next) {
-			s.ignoresUnknown[op.F] = true
-		}
-	}
-	if s.audits > 0 && !s.rejects && s.challenges < maxChallenges {
-		s.challenges++
-		s.rejects = s.refuses(next, in, out) // as if the request had been executed twice
-		for _, other := range append(altered(out.Value), s.results[op.F]...) {
-			s.rejects = s.rejects || s.refuses(state, in, history.Output{Value: other})
-		}
-	}
-}
-
-// refuses reports whether the model rejects a step that coup made up. A panic proves nothing about such a step.
-func (g *guard) refuses(state any, in history.Input, out history.Output) bool {
-	defer func() { _ = recover() }()
-	ok, _ := g.step(state, in, out)
-	return !ok
-}
-
-// altered returns values that differ from v but have its type.
-func altered(v history.Value) []history.Value {
-	switch v := v.(type) {
-	case history.Int:
-		return []history.Value{v + 1, v - 1, v + 1<<30, -v - 1}
-	case history.Text:
-		return []history.Value{v + "?"}
-	case history.List:
-		if elements := v.Elements(); len(elements) > 0 {
-			return []history.Value{history.ListOf(elements[1:]...), history.ListOf(append(elements, elements[0])...)}
-		}
-	}
-	return nil
-}
-
-// auditUnknownOutcomes reports a defect if the operations may only seem to have no linearization, because the model
-// ignores the effect of one that got no response.
-func (g *guard) auditUnknownOutcomes(ops []history.Op) {
-	for _, op := range ops {
-		if op.Outcome == history.Info && g.ignoresUnknown[op.F] {
-			g.fail("ignores the effect of a %s that got no response: if Output.Unknown is set, make Step apply it", op.F)
-		}
-	}
 }

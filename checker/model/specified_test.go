@@ -17,7 +17,7 @@ import (
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
-	"coup/internal/specification"
+	"coup/internal/judge/specification"
 )
 
 // The workload of these tests hands out three tickets per key. take returns how many it granted, and left the rest.
@@ -250,6 +250,29 @@ func TestPartitionedAndNondeterministicModels(t *testing.T) {
 	}
 	require.Empty(t, checkWith(t.Context(), partitioned, ops[:3], register.Options{}))
 	requireReason(t, checkWith(t.Context(), partitioned, ops, register.Options{}), record.Violation, "process 3")
+
+	byOperation := partitioned.Partition
+	copying, byEvent := ticketModel(), ticketModel()
+	copying.Partition = func(all []porcupine.Operation) [][]porcupine.Operation {
+		for i, o := range all {
+			all[i] = porcupine.Operation{Input: o.Input, Output: o.Output, Call: o.Call, Return: o.Return}
+		}
+		return byOperation(all)
+	}
+	byEvent.PartitionEvent = func(all []porcupine.Event) [][]porcupine.Event {
+		parts, partOf := make([][]porcupine.Event, 2), map[int]history.Int{}
+		for _, e := range all {
+			if e.Kind == porcupine.CallEvent {
+				partOf[e.Id] = e.Value.(history.Input).Argument.(history.Int)
+			}
+			parts[partOf[e.Id]] = append(parts[partOf[e.Id]], e)
+		}
+		return parts
+	}
+	for _, m := range []porcupine.Model{copying, byEvent} {
+		require.Empty(t, checkWith(t.Context(), m, ops[:3], register.Options{}))
+		requireReason(t, checkWith(t.Context(), m, ops, register.Options{}), record.Violation, "process 3")
+	}
 
 	// A take grants one or two tickets.
 	either := (&porcupine.NondeterministicModel{Init: func() []any { return []any{history.Int(9)} },

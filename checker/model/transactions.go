@@ -46,8 +46,10 @@ func ConcludeTransactions(result txn.Result, level string) (finding record.Findi
 		if guaranteed.Forbids(a) && a.Circle > 0 && !a.Short() && short {
 			longer = append(longer, a.Name)
 		} else if guaranteed.Forbids(a) {
-			finding.Told = append(finding.Told, record.Reason{Verdict: record.Violation, Rule: a.Name, At: a.At,
-				Text: a.Name + times(a) + ": " + a.Text, Details: a.Story, Drawing: a.Drawing})
+			reason := record.Anomaly{Kind: kindOf(a), Rule: a.Name, Since: a.Since, At: a.At, Count: a.Count}.
+				Reason(record.Violation, "%s%s: %s", a.Name, times(a), a.Text)
+			reason.Details, reason.Drawing = a.Story, a.Drawing
+			finding.Told = append(finding.Told, reason)
 		} else if !slices.Contains(allowed, a.Name) {
 			allowed = append(allowed, a.Name)
 		}
@@ -88,6 +90,28 @@ func ConcludeTransactions(result txn.Result, level string) (finding record.Findi
 		format.Of(result.Written, "write")))
 	finding.Summary = strings.Join(summary, " ")
 	return finding
+}
+
+// kindOf returns the kind that an anomaly of transactions shares with those of other objects, if there is one.
+func kindOf(a txn.Anomaly) record.AnomalyKind {
+	switch a.Name {
+	case "G1a", "dirty-update":
+		return record.AnomalyFailedWrite
+	case "invented":
+		return record.AnomalyUnwrittenValue
+	case "doubled":
+		return record.AnomalyDuplicateWrite
+	case "lost":
+		return record.AnomalyLostWrite
+	case "incompatible-order":
+		return record.AnomalyDivergentReads
+	case "G0-realtime", "G0-process":
+		return record.AnomalyReorderedWrites
+	}
+	if strings.HasSuffix(a.Name, "-realtime") || strings.HasSuffix(a.Name, "-process") {
+		return record.AnomalyMissedWrite
+	}
+	return record.AnomalyIsolation
 }
 
 // times returns a suffix with the number of occurrences of an anomaly, or "" if there was only one.

@@ -93,16 +93,17 @@ func (w *watched) learn(revision int64, value history.Value, op *history.Op) {
 	case !any:
 		w.changes[revision] = change{value, op}
 	case makes:
-		w.addViolation(op, "%s had its %s of %s in %s acknowledged at %s with revision %d, which process %d's %s also has.",
+		w.addViolation(record.AnomalyRevisions, op, 0,
+			"%s had its %s of %s in %s acknowledged at %s with revision %d, which process %d's %s also has.",
 			subject(op), op.F, hist.Value(value), w.key, hist.Time(op.Return), revision, known.by.Process, known.by.F)
 	case known.value != value:
 		saw := "was notified"
 		if op.F == history.Read {
 			saw = "read"
 		}
-		w.addViolation(op, "%s %s by %s that revision %d of %s is %s; for process %d it was %s.",
-			subject(op), saw, hist.Time(op.Return), revision, w.key, hist.Value(value), known.by.Process,
-			hist.Value(known.value))
+		w.addViolation(record.AnomalyRevisions, op, 0,
+			"%s %s by %s that revision %d of %s is %s; for process %d it was %s.", subject(op), saw,
+			hist.Time(op.Return), revision, w.key, hist.Value(value), known.by.Process, hist.Value(known.value))
 	}
 }
 
@@ -123,19 +124,19 @@ func (w *watched) report(op *history.Op) {
 		}
 		switch {
 		case revision <= before:
-			w.addViolation(op, "%s was notified of revision %d of %s after revision %d, by %s.", subject(op), revision, w.key,
-				before, hist.Time(op.Return))
+			w.addViolation(record.AnomalyWatchOrder, op, 0,
+				"%s was notified of revision %d of %s after revision %d, by %s.", subject(op), revision, w.key, before,
+				hist.Time(op.Return))
 			return
 		case value == history.Absent{}:
-			w.addViolation(op, "%s was notified by %s that %s was deleted, but no client deleted it.", subject(op),
-				hist.Time(op.Return),
-				w.key)
+			w.addViolation(record.AnomalyWatchDeletion, op, 0,
+				"%s was notified by %s that %s was deleted, but no client deleted it.", subject(op),
+				hist.Time(op.Return), w.key)
 			return
 		case !w.values[value]:
-			w.addViolation(op, "%s was notified by %s that %s became %s, which no client ever wrote.", subject(op),
-				hist.Time(op.Return),
-				w.key,
-				hist.Value(value))
+			w.addViolation(record.AnomalyUnwrittenValue, op, 0,
+				"%s was notified by %s that %s became %s, which no client ever wrote.", subject(op),
+				hist.Time(op.Return), w.key, hist.Value(value))
 			return
 		}
 		w.learn(revision, value, op)
@@ -167,7 +168,8 @@ func (w *watched) complete(revisions []int64) {
 		case history.Read:
 			did = "read"
 		}
-		w.addViolation(r.op, "%s missed revision %d of %s (value %s, which process %d %s), although it had received the surrounding revisions by %s.",
+		w.addViolation(record.AnomalyWatchMissed, r.op, 0,
+			"%s missed revision %d of %s (value %s, which process %d %s), although it had received the surrounding revisions by %s.",
 			subject(r.op), missed, w.key, hist.Value(change.value), change.by.Process, did, hist.Time(r.op.Return))
 	}
 }
@@ -216,9 +218,9 @@ func (w *watched) ordered(revisions []int64) {
 		}
 		if this.by.F == history.Write || this.by.F == history.CAS {
 			if old, _ := hist.Arguments(this.by); known && old != nil && old != before.value {
-				w.addViolation(this.by, "%s changed %s from %s to %s at %s, although it had become %s right before that.",
-					subject(this.by), w.key, hist.Value(old), hist.Value(this.value), hist.Time(this.by.Return),
-					hist.Value(before.value))
+				w.addViolation(record.AnomalyRevisions, this.by, 0,
+					"%s changed %s from %s to %s at %s, although it had become %s right before that.", subject(this.by),
+					w.key, hist.Value(old), hist.Value(this.value), hist.Time(this.by.Return), hist.Value(before.value))
 				return
 			}
 			continue
@@ -232,7 +234,8 @@ func (w *watched) ordered(revisions []int64) {
 			return
 		}
 		if takeWriter == nil {
-			w.addViolation(this.by, "%s was notified by %s that %s became %s at revision %d, but no write of that value can have taken effect then.",
+			w.addViolation(record.AnomalyWatchInvented, this.by, 0,
+				"%s was notified by %s that %s became %s at revision %d, but no write of that value can have taken effect then.",
 				subject(this.by), hist.Time(this.by.Return), w.key, hist.Value(this.value), revision)
 			return
 		}
@@ -242,11 +245,13 @@ func (w *watched) ordered(revisions []int64) {
 		r := all[0]
 		if r.Earlier.F == history.Watch || r.Earlier.F == history.Read {
 			_, value := hist.Arguments(r.Later)
-			w.addViolation(r.Earlier, "%s was notified of %s in %s by %s, before its %s began.",
-				subject(r.Earlier), hist.Value(value), w.key, hist.Time(r.Earlier.Return), r.Later.F)
+			w.addViolation(record.AnomalyUnwrittenValue, r.Earlier, 0,
+				"%s was notified of %s in %s by %s, before its %s began.", subject(r.Earlier), hist.Value(value), w.key,
+				hist.Time(r.Earlier.Return), r.Later.F)
 			return
 		}
-		w.addViolation(r.Later, "The revision of %s decreased: %s, and afterward %s, with a lower revision.", w.key,
+		w.addViolation(record.AnomalyRevisions, r.Later, r.Earlier.Return,
+			"The revision of %s decreased: %s, and afterward %s, with a lower revision.", w.key,
 			hist.Describe(*r.Earlier), hist.Describe(*r.Later))
 		return
 	}

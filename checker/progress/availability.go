@@ -14,6 +14,7 @@ import (
 	"coup/checker/txn"
 	"coup/history"
 	"coup/internal/format"
+	"coup/internal/judge/duty"
 )
 
 // Availability checks that the cluster made progress whenever it had a healthy quorum. It reports:
@@ -28,12 +29,9 @@ import (
 // with it. A run that met every limit despite its stalls needs no such excuse.
 func Availability(evidence record.Evidence, options Options) record.Finding {
 	evidence.Timeline = atHistoryResolution(evidence.Timeline, evidence.Ops)
-	a := availability{evidence: evidence, options: options.withDefaults()}
-	recovering := recoveries(evidence, a.options)
-	a.disturbed = evidence
-	a.disturbed.Faults = inStartOrder(evidence.Faults, recovering)
-	a.found.Notes = append(describeRecoveries(recovering, a.options), describeStalledDisks(evidence, a.options)...)
-	healthy := healthySpans(evidence, a.options)
+	a := newAvailability(evidence, options)
+	a.found.Notes = append(a.describeStarts(), describeStalledDisks(evidence, a.options)...)
+	healthy := healthySpans(a.excuses)
 	a.outages(healthy)
 	if evidence.Timeline.Final > 0 {
 		written, missing := finalReads(evidence)
@@ -41,9 +39,11 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 		if len(missing) > 0 && evidence.Timeline.Interrupted {
 			a.found.Unknown = append(a.found.Unknown, "The run was interrupted before its final reads had finished.")
 		} else if len(missing) > 0 {
-			a.report(record.Span{From: evidence.Timeline.Final, To: evidence.Timeline.End},
+			holder, held := silentHolder(evidence, missing[0])
+			a.report(record.Anomaly{Kind: record.AnomalyOperationOutage, Key: missing[0], Since: held},
+				record.Span{From: evidence.Timeline.Final, To: evidence.Timeline.End},
 				"%d of %d final reads never succeeded: %s.%s",
-				len(missing), written, hist.List(missing, 5), silentHolder(evidence, missing[0]))
+				len(missing), written, hist.List(missing, 5), holder)
 		}
 	}
 	before, since, whole := workBeforeAndAfter(evidence, a.options)
@@ -51,12 +51,9 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 	if len(a.found.Broken)+len(a.found.Unknown) == 0 {
 		a.refusals(&before, &since)
 	}
-	if late := lateNotifications(a.disturbed, a.options); late != "" {
-		a.found.AddViolation(0, "%s", late)
-	}
-	if held := unexpiredLease(a.disturbed, a.options); held != "" {
-		a.found.AddViolation(0, "%s", held)
-	}
+	a.lateNotifications()
+	a.unexpiredLease()
+	a.blockedHealing()
 	if record.Overlapping(evidence.Faults) {
 		var left time.Duration
 		for _, span := range healthy {
@@ -81,12 +78,59 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 // availability accumulates the result of the availability check.
 type availability struct {
 	evidence record.Evidence
-	// disturbed is the evidence with the recoveries of nodes among its faults.
-	disturbed record.Evidence
-	options   Options
-	found     record.Finding
+	excuses  *duty.Timeline
+	options  Options
+	found    record.Finding
 	// failing holds the operation types that had an outage while others succeeded.
 	failing []history.F
+}
+
+func newAvailability(e record.Evidence, options Options) *availability {
+	return &availability{evidence: e, excuses: options.excuses(e), options: options.withDefaults()}
+}
+
+// apply lists excuses without which the run would have missed a limit.
+func (a *availability) apply(excuses ...record.Excuse) {
+	for _, x := range excuses {
+		if !slices.Contains(a.found.Excuses, x) {
+			a.found.Excuses = append(a.found.Excuses, x)
+		}
+	}
+}
+
+// overdue reports whether a delay exceeds its limit. Only the time since the last excuse from a duty counts, and stalls
+// do not. If that is why it returns false, it applies those excuses.
+func (a *availability) overdue(d duty.Duty, delay record.Span, limit time.Duration) bool {
+	if delay.Length() <= limit {
+		return false
+	}
+	owed := a.excuses.Owed(delay, d)
+	if len(owed) == 0 || owed[len(owed)-1].To < delay.To || owed[len(owed)-1].Length() <= limit {
+		a.apply(a.excuses.Covering(record.Span{From: delay.To - limit - 1, To: delay.To}, d)...)
+		return false
+	}
+	return a.exceeds(owed[len(owed)-1], limit)
+}
+
+// exceeds reports whether a delay without its stalls is longer than a limit. If only the stalls keep it within the
+// limit, it applies their excuse.
+func (a *availability) exceeds(delay record.Span, limit time.Duration) bool {
+	if delay.Length()-a.evidence.Stalled(delay) > limit {
+		return true
+	}
+	if delay.Length() > limit {
+		a.apply(duty.Stall(delay))
+	}
+	return false
+}
+
+// describeStarts returns a note for the scope if a node took longer to start than any system is allowed.
+func (a *availability) describeStarts() []string {
+	if !slices.ContainsFunc(a.excuses.Starts(), func(x record.Excuse) bool { return x.Length() > a.options.maxWait() }) {
+		return nil
+	}
+	return []string{fmt.Sprintf("The system declares that a node may need %s to start, so slow recoveries within that "+
+		"time did not count as outages.", format.Short(a.options.Start))}
 }
 
 // summarizeOutages states the longest outage, and that of each operation type that had one of its own.
@@ -107,11 +151,17 @@ func (a *availability) summarizeOutages() {
 
 // report records a failure within a span. It records an unknown result instead if the machine was stalled during the
 // span, or if an interrupt ended the span before it was long enough to be an outage.
-func (a *availability) report(within record.Span, format string, arguments ...any) {
+func (a *availability) report(anomaly record.Anomaly, within record.Span, format string, arguments ...any) {
 	text := fmt.Sprintf(format, arguments...)
 	if size := a.evidence.Scope.MinValueSize; size > 0 && a.onlyReadsSucceeded() {
 		a.found.Unknown = append(a.found.Unknown, fmt.Sprintf("%s However, no write ever succeeded, and every value had "+
 			"at least %d bytes. If the system limits the size of values, lower --value-size.", text, size))
+		return
+	}
+	if never := a.neverSucceeded(anomaly); never != "" {
+		if !slices.Contains(a.found.Unknown, never) {
+			a.found.Unknown = append(a.found.Unknown, never)
+		}
 		return
 	}
 	if excuse := record.StallExcuse(a.evidence, within); excuse != "" {
@@ -122,43 +172,14 @@ func (a *availability) report(within record.Span, format string, arguments ...an
 		a.found.Unknown = append(a.found.Unknown, text+" However, the run was interrupted.")
 		return
 	}
-	var at time.Duration // a failure that outlasts the workload has no particular time
-	if within.To < record.LoadPhase(a.evidence).To {
-		at = within.To // no later fault can have caused it
+	if within.To < record.LoadPhase(a.evidence).To { // a failure that outlasts the workload has no particular time
+		anomaly.At = within.To // no later fault can have caused it
 	}
-	a.found.AddViolation(at, "%s", text)
+	a.found.Add(anomaly, "%s", text)
 }
 
 func (a *availability) summary(format string, arguments ...any) {
 	a.found.Summary = strings.TrimSpace(a.found.Summary + " " + fmt.Sprintf(format, arguments...))
-}
-
-// outages reports long periods with a healthy quorum in which no operation succeeded, or none of one type.
-func (a *availability) outages(healthy []record.Span) {
-	for _, span := range healthy {
-		if span.Length() < a.options.MaxGap || a.outage(span, hist.AnyKind, "operation", 1) {
-			continue
-		}
-		for _, kind := range kinds(a.options) {
-			if a.outage(span, kind, string(kind), minSample) && !slices.Contains(a.failing, kind) {
-				a.failing = append(a.failing, kind)
-			}
-		}
-	}
-}
-
-func (a *availability) outage(healthy record.Span, kind history.F, what string, least int) (found bool) {
-	for _, gap := range stats.Outages(a.evidence.Ops, kind, healthy) {
-		if gap.Length() < a.options.MaxGap {
-			continue
-		}
-		if gap, count := invokedWithin(a.evidence.Ops, kind, gap); count >= least && gap.Length() >= a.options.MaxGap {
-			found = true
-			a.report(gap, "No %s succeeded from %s to %s although a quorum was healthy; %d were attempted.",
-				what, hist.Time(gap.From), hist.Time(gap.To), count)
-		}
-	}
-	return found
 }
 
 // afterHealing reports a cluster, an operation type or a node that did not work after all faults were healed. Its
@@ -168,22 +189,32 @@ func (a *availability) afterHealing(before, since *Work, whole time.Duration) {
 	served := func(op history.Op) bool { return op.Outcome == history.OK && op.Invoke >= t.Quiet }
 	if t.Quiet > 0 && !slices.ContainsFunc(a.evidence.Ops, served) {
 		healed := record.Span{From: a.evidence.HealedAt(), To: t.End}
+		outage := record.Anomaly{Kind: record.AnomalyOutage, Since: healed.From}
 		observations := slices.DeleteFunc(slices.Clone(a.evidence.Observations),
 			func(o record.Observation) bool { return o.Asked < healed.From || o.Error != "" })
 		led := slices.ContainsFunc(observations, func(o record.Observation) bool { return o.Role == "leader" })
 		switch _, count := invokedWithin(a.evidence.Ops, hist.AnyKind, record.Span{From: t.Quiet, To: record.Never}); {
 		case count > 0:
-			a.report(healed, "After all faults were healed at %s, none of %d operations succeeded.", hist.Time(healed.From),
-				count)
+			a.report(outage, healed, "After all faults were healed at %s, none of %d operations succeeded.",
+				hist.Time(healed.From), count)
 			return
 		case len(observations) > 0 && !led && healed.Length() >= a.options.MaxGap/2:
-			a.report(healed, "No node was the leader from %s, when all faults were healed, to %s.", hist.Time(healed.From),
-				hist.Time(t.End))
+			a.report(outage, healed, "No node was the leader from %s, when all faults were healed, to %s.",
+				hist.Time(healed.From), hist.Time(t.End))
 			return
 		}
 	}
+	a.lacking(before, since, whole)
+}
+
+// lacking reports the operation types and the nodes that did not work in the last phase, which began at whole.
+func (a *availability) lacking(before, since *Work, whole time.Duration) {
+	t := a.evidence.Timeline
 	idle := make(map[string][]Lack) // by node
-	for _, lack := range Lacks(before, since, since.nodes(), a.options) {
+	var undecided []string
+	lacks, demotions := lacksOf(before, since, since.nodes(), a.options, a.excuses)
+	a.apply(demotions...)
+	for _, lack := range lacks {
 		switch {
 		case lack.class && lack.Asked < minSample && t.Final > 0:
 			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf(
@@ -195,12 +226,20 @@ func (a *availability) afterHealing(before, since *Work, whole time.Duration) {
 		case lack.Unseen && lack.Asked >= minSample:
 			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf(
 				"%s never completed a %s, although other nodes did: %d were sent to it.", lack.Node, lack.Kind, lack.Asked))
-		case lack.Unseen || lack.Worked > 0 || lack.Asked < minSample ||
-			lack.Length()-a.evidence.Stalled(lack.Span) <= a.options.maxWait():
+		case lack.Unseen || lack.effective() > 0:
+		case lack.Asked-lack.Worked < minSample || !a.exceeds(lack.Span, a.options.maxWait()):
+			// A run that did not wait for a single type ended early, or is older than the rule that requires it.
+			if gaveUp(a.evidence, GoalRecovered) || t.Again > 0 && t.Final > 0 && fellSilent(lack.Node, before, since) {
+				undecided = append(undecided, lack.String())
+			}
+		case lack.doubtful:
+			a.found.Unknown = append(a.found.Unknown, fmt.Sprintf("%s served %s operations beside another node around a "+
+				"fault, but none at the end. Either it stopped serving, or it was a second primary.", lack.Node, lack.Kind))
 		case lack.Node != "":
 			idle[lack.Node] = append(idle[lack.Node], lack)
 		default:
-			a.report(lack.Span, "No %s succeeded after %s, although no fault was active; %d were attempted.", lack.Kind,
+			a.report(outageOf(lack.Kind, whole), lack.Span,
+				"No %s succeeded after %s, although no fault was active; %d were attempted.", lack.Kind,
 				hist.Time(whole), lack.Asked)
 		}
 	}
@@ -209,10 +248,32 @@ func (a *availability) afterHealing(before, since *Work, whole time.Duration) {
 		for _, lack := range idle[node] {
 			all = append(all, fmt.Sprintf("%d %s", lack.Asked, lack.Kind))
 		}
-		a.report(idle[node][0].Span,
+		a.report(record.Anomaly{Kind: record.AnomalyNodeOutage, Nodes: []string{node}, Since: whole}, idle[node][0].Span,
 			"%s stopped serving after %s, although no fault was active: none of its %s operations succeeded, "+
 				"while other nodes kept serving.",
 			node, hist.Time(whole), strings.Join(all, " and "))
+	}
+	if len(undecided) > 0 && len(a.found.Broken)+len(a.found.Unknown) == 0 {
+		a.found.Unknown = append(a.found.Unknown, fmt.Sprintf("The run does not show that these operations work after "+
+			"the last fault: %s.", hist.List(undecided, 5)))
+	}
+	a.excuseSlowNodes(since, whole)
+}
+
+// fellSilent reports whether a node was one of several that served before the first fault, and served nothing at the
+// end.
+func fellSilent(node string, before, since *Work) bool {
+	_, atFirst := before.first[node]
+	_, atLast := since.first[node]
+	return atFirst && len(before.first) > 1 && !atLast && !since.held[node]
+}
+
+// excuseSlowNodes applies the excuses of the nodes that served in the last phase only after a long wait.
+func (a *availability) excuseSlowNodes(since *Work, whole time.Duration) {
+	for _, node := range since.nodes() {
+		if at, served := since.first[node]; served && at-whole > a.options.maxWait() {
+			a.apply(a.excuses.OwnExcuses(node, record.Span{From: at, To: at})...)
+		}
 	}
 }
 
@@ -236,56 +297,6 @@ func (a *availability) onlyReadsSucceeded() (served bool) {
 	return served
 }
 
-// unexplainedOutages counts the periods in which no operation succeeded although no fault was active. Such a period is
-// a failure only if it exceeds a failover time that the system has declared.
-func (a *availability) unexplainedOutages() {
-	count, longest := 0, time.Duration(0)
-	for _, span := range a.faultFreeSpans() {
-		for _, gap := range stats.Outages(a.evidence.Ops, hist.AnyKind, span) {
-			if gap.Length() < minStall { // there is a gap after every success, so most must not cost a scan of the history
-				continue
-			}
-			gap, any := invokedWithin(a.evidence.Ops, hist.AnyKind, gap)
-			waited := gap.Length() - a.evidence.Stalled(gap)
-			if any == 0 || waited < minStall {
-				continue
-			}
-			count, longest = count+1, max(longest, waited)
-			if a.options.Failover > 0 && waited > a.options.Failover {
-				a.report(gap, "No operation succeeded from %s to %s, although no fault was active. The failover limit is %v.",
-					hist.Time(gap.From), hist.Time(gap.To), a.options.Failover)
-			}
-		}
-	}
-	if count > 0 {
-		a.summary("While no fault was active, all clients were blocked %s for more than %v; the longest outage was %.1f s.",
-			format.Of(count, "time"), minStall, longest.Seconds())
-	}
-}
-
-// faultFreeSpans returns the parts of the workload phase, from its first success on, in which no fault was active or
-// had recently been healed.
-func (a *availability) faultFreeSpans() (spans []record.Span) {
-	if a.options.Troubled {
-		return nil
-	}
-	load := record.LoadPhase(a.evidence)
-	from := stats.Outages(a.evidence.Ops, hist.AnyKind, load)[0].To
-	for _, f := range withRestarts(a.evidence, a.options) {
-		if f.Attempt == record.Skipped {
-			continue
-		}
-		if f.Begun > from {
-			spans = append(spans, record.Span{From: from, To: min(f.Begun, load.To)})
-		}
-		from = max(from, min(f.Cleared, load.To)+recovery+a.options.Failover)
-	}
-	if load.To > from {
-		spans = append(spans, record.Span{From: from, To: load.To})
-	}
-	return spans
-}
-
 // atHistoryResolution truncates the start times of the phases to the resolution of the history, if all of its times are
 // whole milliseconds or microseconds. Otherwise a phase's first operations would appear to precede the phase.
 func atHistoryResolution(t record.Timeline, ops []history.Op) record.Timeline {
@@ -298,87 +309,6 @@ func atHistoryResolution(t record.Timeline, ops []history.Op) record.Timeline {
 		}
 	}
 	return t
-}
-
-// healthySpans returns, in order, the parts of the workload phase in which the cluster had to make progress: no fault
-// was active, or the records show that the active faults together left a quorum. A run with background faults has no
-// such spans.
-func healthySpans(evidence record.Evidence, options Options) (spans []record.Span) {
-	if options.Troubled {
-		return nil
-	}
-	load := record.LoadPhase(evidence)
-	keeps := keepsQuorum(evidence)
-	faults := withRestarts(evidence, options)
-	times := []time.Duration{load.From, load.To}
-	for _, f := range faults {
-		for _, t := range []time.Duration{f.Begun, f.Cleared} {
-			if f.Attempt != record.Skipped && t > load.From && t < load.To {
-				times = append(times, t)
-			}
-		}
-	}
-	slices.Sort(times)
-	times = slices.Compact(times)
-	for i, to := range times[1:] {
-		part := record.Span{From: times[i], To: to}
-		together := record.ActiveDuring(faults, part)
-		lone := len(together) <= 1 && !slices.ContainsFunc(together, isRecovery)
-		if slices.ContainsFunc(together, func(f record.Fault) bool { return !keeps[f.Name] && !isRecovery(f) }) ||
-			!lone && Serving(options.Members, together) == nil {
-			continue
-		}
-		if n := len(spans); n > 0 && spans[n-1].To == part.From {
-			spans[n-1].To = part.To
-			continue
-		}
-		spans = append(spans, part)
-	}
-	return spans
-}
-
-// keepsQuorum returns, for each planned fault type, whether it leaves a quorum.
-func keepsQuorum(e record.Evidence) map[string]bool {
-	keeps := make(map[string]bool)
-	for _, plan := range e.Plan {
-		keeps[plan.Fault] = plan.KeepsQuorum
-	}
-	return keeps
-}
-
-// withRestarts returns the faults, with those that left no quorum extended by the time that the cluster needs to
-// restart, and the recoveries of nodes. The test of a membership change is a fault of its own, without a quorum. If
-// that test fails, the real voters are unknown until the change has been undone.
-func withRestarts(e record.Evidence, options Options) []record.Fault {
-	keeps, faults := keepsQuorum(e), slices.Clone(e.Faults)
-	more := recoveries(e, options)
-	for i, f := range faults {
-		if !keeps[f.Name] && f.Cleared != record.Never {
-			faults[i].Cleared += options.Restart
-		}
-		if test := f.Isolation; test.Length() > 0 {
-			if f.Attempt != record.Installed {
-				test.To = max(test.To, f.Cleared)
-			}
-			more = append(more, record.Fault{Name: "quorum test", Attempt: record.Installed, Healing: record.Healed,
-				Begun: test.From, From: test.From, To: test.To, Cleared: test.To})
-		}
-	}
-	return inStartOrder(faults, more)
-}
-
-// invokedWithin counts the operations of one type that were invoked within a span. It also returns the part of the span
-// from the first of them on.
-func invokedWithin(ops []history.Op, kind history.F, within record.Span) (record.Span, int) {
-	left, count := record.Span{From: within.To, To: within.To}, 0
-	for i := range ops {
-		op := &ops[i]
-		if op.Invoke >= within.From && op.Invoke < within.To && (kind == hist.AnyKind || hist.KindOf(op) == kind) {
-			left.From = min(left.From, op.Invoke)
-			count++
-		}
-	}
-	return left, count
 }
 
 // finalReads counts the keys that were or may have been written, and lists those without a successful read in the final
@@ -406,8 +336,8 @@ func finalReads(evidence record.Evidence) (written int, missing []string) {
 }
 
 // silentHolder returns a sentence about the client that last acquired a lock and never released it, so that its lease
-// should have expired. It returns "" if there is no such client.
-func silentHolder(evidence record.Evidence, lock string) string {
+// should have expired. It also returns when that was. The sentence is empty if there is no such client.
+func silentHolder(evidence record.Evidence, lock string) (string, time.Duration) {
 	var last *history.Op
 	for i := range evidence.Ops {
 		op := &evidence.Ops[i]
@@ -419,11 +349,11 @@ func silentHolder(evidence record.Evidence, lock string) string {
 		}
 	}
 	if last == nil {
-		return ""
+		return "", 0
 	}
 	return fmt.Sprintf(" Process %d acquired %s at %s and never released it, and no client has been able to acquire it since.",
 		last.Process, lock,
-		hist.Time(last.Return))
+		hist.Time(last.Return)), last.Return
 }
 
 // finalTransactions is like finalReads, for the keys that transactions access.

@@ -10,6 +10,7 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/faultname"
+	"coup/internal/judge/duty"
 )
 
 // Coverage describes how much work clients did while faults were active.
@@ -72,7 +73,7 @@ func (r *CoverageRow) Of(f history.F) *Count {
 // under returns the counts for one operation type while the fault was active.
 func (r *CoverageRow) under(kind history.F) Tried {
 	if r.Under == nil {
-		return Tried{r.Of(kind).Invoked, r.Of(kind).OK}
+		return Tried{Asked: r.Of(kind).Invoked, Worked: r.Of(kind).OK}
 	}
 	return r.Under.of(kind)
 }
@@ -108,7 +109,7 @@ func Cover(evidence record.Evidence, options Options) Coverage {
 	end := record.LoadPhase(evidence).To
 	coverage := Coverage{Holes: []string{}, Rows: []CoverageRow{}}
 	var all []window
-	healthy := healthySpans(evidence, options)
+	healthy := healthySpans(options.excuses(evidence))
 	if before, until := okBeforeFaults(evidence); before < options.MinBefore {
 		coverage.Holes = append(coverage.Holes, fmt.Sprintf("Too few operations succeeded before %[2]s: %[1]d, and %[3]d are required.", before,
 			until, options.MinBefore))
@@ -157,6 +158,9 @@ func Cover(evidence record.Evidence, options Options) Coverage {
 			}
 		}
 	}
+	if len(coverage.Holes) == 0 {
+		coverage.Holes = append(coverage.Holes, ineffectiveTypes(evidence.Ops, options)...)
+	}
 	return coverage
 }
 
@@ -177,10 +181,6 @@ func windowsOf(name string, faults []record.Fault, end time.Duration) []window {
 	return windows
 }
 
-// recovery is how long a cluster may take to resume after another fault is injected, or after a fault that removed its
-// quorum is healed.
-const recovery = 3 * time.Second
-
 // windowsRequiringProgress counts the windows in which the cluster had to make progress: either no other fault was
 // active, or the faults together left a quorum for long enough, with no further injection.
 func windowsRequiringProgress(windows []window, healthy []record.Span, faults []record.Fault) (count int) {
@@ -193,7 +193,7 @@ func windowsRequiringProgress(windows []window, healthy []record.Span, faults []
 				parts[len(parts)-2].To = f.Begun
 			}
 		}
-		least := recovery
+		least := duty.ResumeTime
 		if len(beside) <= 1 {
 			least = w.to - w.from
 		}
@@ -289,8 +289,8 @@ func coverageGaps(plan record.Plan, row CoverageRow, faults []record.Fault, opti
 	}
 	var after []string
 	for _, kind := range kinds(options) {
-		if of := row.After.of(kind); of.Worked < options.MinOps {
-			after = append(after, fmt.Sprintf("%d of %d %s", of.Worked, of.Asked, kind))
+		if of := row.After.of(kind); of.effective() < options.MinOps {
+			after = append(after, fmt.Sprintf("%d of %d %s", of.effective(), of.Asked, kind))
 		}
 	}
 	switch {
@@ -346,9 +346,9 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 	for _, kind := range all {
 		of := row.under(kind)
 		switch {
-		case row.requiresProgress(plan) && of.Worked < options.MinOps:
+		case row.requiresProgress(plan) && of.effective() < options.MinOps:
 			addGap("Too few %[3]s operations succeeded while %[4]s was active: %[1]d of %[2]d, and %[5]d are required.",
-				of.Worked, of.Asked, kind, faultname.Printed(plan.Fault), options.MinOps)
+				of.effective(), of.Asked, kind, faultname.Printed(plan.Fault), options.MinOps)
 		case !row.requiresProgress(plan) && of.Asked < options.MinOps && !needsEarlierSuccess(kind):
 			addGap("Too few %[2]s operations were attempted while %[3]s was active: %[1]d, and %[4]d are required.",
 				of.Asked, kind, faultname.Printed(plan.Fault), options.MinOps)

@@ -20,9 +20,9 @@ type WindowProgress struct{ changes, reads Tried }
 // Take counts an operation. within reports whether it also ended while the fault was active.
 func (p *WindowProgress) Take(op *history.Op, within bool) {
 	if hist.IsChange(op) {
-		p.changes.count(within && op.Outcome == history.OK)
+		p.changes.count(op, within && op.Outcome == history.OK)
 	} else {
-		p.reads.count(within && hist.Worked(op))
+		p.reads.count(op, within && hist.Worked(op))
 	}
 }
 
@@ -49,13 +49,14 @@ const servingBefore = 2 * time.Second
 // Only an equivalent injection under which the cluster made progress makes up for it: one of the same class that hit
 // the same nodes, or that hit the leader if this one did. A stall of coup excuses it, unless stalls were common.
 func UnprovenRecoveries(e record.Evidence, options Options) (gaps []string) {
-	healthy, keeps, end := healthySpans(e, options), keepsQuorum(e), record.LoadPhase(e).To
+	excuses := options.excuses(e)
+	healthy, end := healthySpans(excuses), record.LoadPhase(e).To
 	stopped := map[int]string{} // by index in e.Faults
 	var recovered []record.Fault
 	throttled := oftenStalled(e)
 	for i, f := range e.Faults {
 		w := record.Span{From: f.From, To: min(f.To, end)}
-		if f.Attempt != record.Installed || !keeps[f.Name] || w.Length() <= 0 {
+		if f.Attempt != record.Installed || !excuses.KeepsQuorum(f) || w.Length() <= 0 {
 			continue
 		}
 		var progress WindowProgress

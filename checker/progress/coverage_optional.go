@@ -37,10 +37,7 @@ func required(plan record.Plan) record.Plan {
 
 // IsExcused reports whether an attempt that could not be proven leaves no gap. A disk or clock fault takes effect only
 // if the program syncs its files or reads that clock. The default run tries such faults on every program, and does not
-// count them as tested where they had no effect. Likewise, concurrent-reconfig is proven only if it wins a race, and
-// power-off only if the program stops cleanly when it is asked to.
+// count them as tested where they had no effect. The same holds for a fault whose proof is uncertain by nature.
 func IsExcused(p record.Plan, f record.Fault) bool {
-	return p.Optional && f.Attempt == record.Indeterminate &&
-		(f.Class == "disk" || f.Class == "clock" ||
-			(f.Name == "concurrent-reconfig" || f.Name == "power-off") && f.Class != "operator")
+	return p.Optional && f.Attempt == record.Indeterminate && (f.Class == "disk" || f.Class == "clock" || f.MayNotTakeEffect)
 }

@@ -30,7 +30,7 @@ func TestOptionalFaults(t *testing.T) {
 
 // Catches a default run that becomes inconclusive because the program ignores SIGTERM.
 func TestOnlyAnOptionalPowerOffNeedsNoCleanStop(t *testing.T) {
-	unproven := record.Fault{Name: "power-off", Class: "other", Attempt: record.Indeterminate}
+	unproven := record.Fault{MayNotTakeEffect: true, Class: "other", Attempt: record.Indeterminate}
 	require.True(t, IsExcused(record.Plan{Optional: true}, unproven))
 	require.False(t, IsExcused(record.Plan{Count: 1}, unproven))
 }

@@ -68,7 +68,8 @@ func TestAnUndeclaredLimitOnValuesIsNoOutage(t *testing.T) {
 
 	e := twoKills()
 	refuse(&e, 0, 30_000, history.Write, history.CAS)
-	found := Availability(e, Options{})
+	require.Empty(t, Availability(e, Options{}).Broken, "writes never worked")
+	found := Availability(e, Options{Continued: true})
 	require.Contains(t, found.Summary, "without a successful write was 29.0 s")
 	require.NotContains(t, found.Summary, "without success was")
 	e.Scope.MinValueSize = 100_000
@@ -101,4 +102,14 @@ func TestANodeThatGrantedALockMustGrantOneAgain(t *testing.T) {
 		play(&since, c.after, 20)
 		require.Equal(t, c.lacks, fmt.Sprint(Lacks(&before, &since, nodes, options)), c)
 	}
+}
+
+// Catches an outage that goes unnoticed because it follows the last fault of a run.
+func TestTheFailoverLimitHoldsAfterTheWorkload(t *testing.T) {
+	e := slowRestarts(40_000)
+	e.Timeline.Quiet, e.Timeline.Again = at(17_000), at(18_000)
+	o := Options{Members: []string{"n1", "n2", "n3"}, Failover: 2 * time.Second, Start: 30 * time.Second}
+	require.Empty(t, Availability(e, o).Broken)
+	o.Start = 4 * time.Second
+	require.Len(t, Availability(e, o).Broken, 1)
 }

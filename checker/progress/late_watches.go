@@ -10,31 +10,32 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/judge/duty"
 )
 
-// reconnectTime is how long after a fault a client may still be blocked on a connection that the fault broke.
-const reconnectTime = 2 * time.Second
-
-// lateNotifications returns a sentence about watchers that were notified of a change too late, although neither a fault
-// nor a stall explains the delay. It returns "" if there were none.
-func lateNotifications(evidence record.Evidence, options Options) string {
+// lateNotifications reports watchers that were notified of a change too late.
+func (a *availability) lateNotifications() {
+	var since time.Duration // when the change that first missed was acknowledged, or else when first returned
 	var first *history.Op
 	var how string
 	count := 0
-	late := func(op *history.Op, format string, arguments ...any) {
+	late := func(op *history.Op, from time.Duration, format string, arguments ...any) {
 		if count++; first == nil || op.Return < first.Return {
-			first, how = op, fmt.Sprintf(format, arguments...)
+			first, since, how = op, from, fmt.Sprintf(format, arguments...)
 		}
 	}
-	for _, key := range record.Keys(evidence) {
+	for _, key := range record.Keys(a.evidence) {
 		var changes []acknowledged
 		for i := range key.Ops {
 			op := &key.Ops[i]
 			if strings.HasPrefix(op.Error, history.ErrorLate) {
 				waited := record.Span{From: op.Invoke, To: op.Return}
-				exposed := record.Span{From: waited.From - reconnectTime, To: waited.To}
-				if len(record.ActiveDuring(evidence.Faults, exposed)) == 0 && record.StallExcuse(evidence, waited) == "" {
-					late(op, "%s", strings.TrimPrefix(op.Error, history.ErrorLate+": "))
+				if excuses := a.excuses.Covering(waited, duty.RespondInTime); len(excuses) > 0 {
+					a.apply(excuses...)
+				} else if record.StallExcuse(a.evidence, waited) != "" {
+					a.apply(duty.Stall(waited))
+				} else {
+					late(op, op.Return, "%s", strings.TrimPrefix(op.Error, history.ErrorLate+": "))
 				}
 			}
 			if op.F != history.Watch || op.Outcome != history.OK || hist.WatchRevision(op) == 0 {
@@ -48,45 +49,20 @@ func lateNotifications(evidence record.Evidence, options Options) string {
 			if at == len(changes) {
 				continue
 			}
-			since := max(changes[at].by, reconnectedBy(evidence.Faults, op.Invoke))
-			owed := record.Span{From: faultFreeSince(evidence, since, op.Invoke, options), To: op.Invoke}
-			if owed.Length()-evidence.Stalled(owed) > options.maxWait() {
-				late(op, "process %d received the changes of %s only up to revision %d, although later ones had been acknowledged by %s",
+			if a.overdue(duty.Notify, record.Span{From: changes[at].by, To: op.Invoke}, a.options.maxWait()) {
+				late(op, changes[at].by,
+					"process %d received the changes of %s only up to revision %d, although later ones had been acknowledged by %s",
 					op.Process, key.Key, hist.WatchRevision(op), hist.Time(changes[at].by))
 			}
 		}
 	}
 	if count == 0 {
-		return ""
+		return
 	}
-	return fmt.Sprintf(
+	a.found.Add(record.Anomaly{Kind: record.AnomalyLateNotification, Nodes: []string{first.Node}, Key: first.Key,
+		Since: since, Count: count},
 		"%d clients that waited for a change were notified too late although the cluster was healthy, the first by %s at %s: %s.",
 		count, first.Node, hist.Time(first.Return), how)
-}
-
-// maxBackoff is the longest time for which TCP waits between two retransmissions.
-const maxBackoff = 2 * time.Minute
-
-// reconnectedBy returns when the connections between nodes work again after the partitions before a time. TCP doubles
-// its wait at each retransmission, so a partition may keep a connection silent for as long again as it lasted.
-func reconnectedBy(faults []record.Fault, before time.Duration) (at time.Duration) {
-	for _, f := range record.ActiveDuring(faults, record.Span{From: before - 2*maxBackoff, To: before}) {
-		if len(f.Cut) > 0 && f.Cleared != record.Never {
-			at = max(at, f.Cleared+min(f.Cleared-f.Begun, maxBackoff))
-		}
-	}
-	return at
-}
-
-// faultFreeSince returns the start of the fault-free period that ends at until, but no time earlier than from.
-func faultFreeSince(e record.Evidence, from, until time.Duration, options Options) time.Duration {
-	if options.Troubled {
-		from = max(from, cmp.Or(e.Timeline.Again, e.Timeline.Final, record.Never))
-	}
-	for _, f := range record.ActiveDuring(e.Faults, record.Span{From: from, To: until}) {
-		from = max(from, f.Cleared)
-	}
-	return min(from, until)
 }
 
 // acknowledged records that a write with this revision or a higher one had been acknowledged by a given time.

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"coup/checker/model"
+	"coup/checker/record"
 	"coup/history"
+	"coup/internal/judge/duty"
 )
 
 // The defaults of the options with the same names.
@@ -35,6 +37,10 @@ type Options struct {
 	Simulated bool     // the run took place in a simulator, which has compared the states of the nodes directly
 	// SelfContained reports that the Members can share data only over their links to each other.
 	SelfContained bool
+	// Continued reports that the cluster has served in an earlier run, such as the previous window of a soak.
+	Continued bool
+	// Servers lists, by operation type, the nodes that served beside others in those earlier runs.
+	Servers map[history.F][]string
 }
 
 func (o Options) withDefaults() Options {
@@ -54,3 +60,9 @@ func (o Options) required() []history.F {
 
 // maxWait returns how long clients may have to wait for a healthy cluster.
 func (o Options) maxWait() time.Duration { return cmp.Or(o.Failover, 5*time.Second) }
+
+// excuses returns the excuses of a run.
+func (o Options) excuses(e record.Evidence) *duty.Timeline {
+	return duty.Build(e, duty.Limits{Members: o.Members, Failover: o.Failover, Restart: o.Restart, Start: o.Start,
+		MaxOutage: o.withDefaults().MaxGap, Background: o.Troubled})
+}

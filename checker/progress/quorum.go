@@ -1,10 +1,8 @@
 package progress
 
 import (
-	"math/bits"
-	"slices"
-
 	"coup/checker/record"
+	"coup/internal/judge/duty"
 )
 
 // Serving returns the members that can still make progress while all the given faults are active. They are healthy, can
@@ -13,68 +11,10 @@ import (
 //
 // members is the membership without any fault, and may have at most 64 nodes.
 func Serving(members []string, together []record.Fault) []string {
-	if len(members) == 0 || len(members) > 64 ||
-		slices.ContainsFunc(together, func(f record.Fault) bool { return f.Unclear }) {
-		return nil
-	}
-	index := make(map[string]int, len(members))
-	for i, id := range members {
-		index[id] = i
-	}
-	healthy := uint64(1)<<len(members) - 1
-	connected := slices.Repeat([]uint64{healthy}, len(members)) // bit sets of the peers reachable in both directions
-	for _, f := range together {
-		for _, id := range f.Down {
-			if i, known := index[id]; known {
-				healthy &^= 1 << i
-			}
-		}
-		for _, l := range f.Cut {
-			from, known := index[l.From]
-			if to, also := index[l.To]; known && also {
-				connected[from] &^= 1 << to
-				connected[to] &^= 1 << from
-			}
-		}
-	}
-	var serving []string
-	for i, best := 0, largest(connected, 0, healthy); i < len(members); i++ {
-		if best&(1<<i) != 0 {
-			serving = append(serving, members[i])
-		}
-	}
-	if !majority(serving, members) {
-		return nil
-	}
-	for _, f := range together {
-		if f.Voters != nil && !majority(serving, f.Voters) {
-			return nil
-		}
-	}
-	return serving
+	return duty.Serving(members, together)
 }
 
-// largest returns the largest clique that consists of chosen and a subset of others. Every node in others must be
-// connected to all nodes in chosen.
-func largest(connected []uint64, chosen, others uint64) uint64 {
-	best := chosen
-	for others != 0 && bits.OnesCount64(chosen)+bits.OnesCount64(others) > bits.OnesCount64(best) {
-		i := bits.TrailingZeros64(others)
-		others &^= 1 << i
-		if found := largest(connected, chosen|1<<i, others&connected[i]); bits.OnesCount64(found) > bits.OnesCount64(best) {
-			best = found
-		}
-	}
-	return best
-}
-
-// majority reports whether more than half of the voters are among these nodes.
-func majority(nodes, voters []string) bool {
-	with := 0
-	for _, v := range voters {
-		if slices.Contains(nodes, v) {
-			with++
-		}
-	}
-	return 2*with > len(voters)
+// healthySpans returns, in order, the parts of the workload phase in which the cluster had to make progress.
+func healthySpans(t *duty.Timeline) []record.Span {
+	return t.Owed(record.LoadPhase(t.Evidence), duty.Serve)
 }

@@ -87,12 +87,21 @@ func (r Recipe) late(s Step) bool {
 
 // LateSteps returns a sentence for each step that exceeded the bound.
 func LateSteps(r Recipe) (late []string) {
-	for _, s := range r.Steps {
-		if r.late(s) {
-			late = append(late, r.describeLate(s))
-		}
+	for _, reason := range SlowSteps(r) {
+		late = append(late, reason.Text)
 	}
 	return late
+}
+
+// SlowSteps is like LateSteps, with the anomaly of each step.
+func SlowSteps(r Recipe) (reasons []record.Reason) {
+	for _, s := range r.Steps {
+		if r.late(s) {
+			slow := record.Anomaly{Kind: record.AnomalySlowStep, Since: s.Unavailable.From}
+			reasons = append(reasons, slow.Reason(record.Unavailable, "%s", r.describeLate(s)))
+		}
+	}
+	return reasons
 }
 
 func (r Recipe) describeLate(s Step) string {

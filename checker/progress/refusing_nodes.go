@@ -47,7 +47,7 @@ func (a *availability) refusals(before, since *Work) {
 		if seconds[kind][at][op.Asked] == nil {
 			seconds[kind][at][op.Asked] = new(Tried)
 		}
-		seconds[kind][at][op.Asked].count(hist.Worked(op))
+		seconds[kind][at][op.Asked].count(op, hist.Worked(op))
 		if hist.Worked(op) {
 			lastSuccess[job{kind, op.Asked}] = op.Invoke
 			reads[op.Asked] = reads[op.Asked] || !hist.IsChange(op)
@@ -60,11 +60,16 @@ func (a *availability) refusals(before, since *Work) {
 				continue // a replica
 			}
 			last, served := lastSuccess[job{kind, node}]
-			asked, expected := a.missedSuccesses(seconds[kind], node, last)
+			excuses := a.excuses.OwnExcuses(node, record.Span{From: last, To: record.Never})
+			asked, expected := a.missedSuccesses(seconds[kind], node, last, excuses)
 			switch {
 			case expected < minExpected:
+				if _, unexcused := a.missedSuccesses(seconds[kind], node, last, nil); unexcused >= minExpected {
+					a.apply(excuses...)
+				}
 			case served:
-				a.report(record.Span{From: last, To: a.evidence.Timeline.End},
+				a.report(record.Anomaly{Kind: record.AnomalyNodeRefuses, Nodes: []string{node}, Operation: string(kind),
+					Since: last}, record.Span{From: last, To: a.evidence.Timeline.End},
 					"%s served no %s after %s: at the success rate of the other nodes, "+
 						"about %.0f of its %d would have succeeded.", node, kind, hist.Time(last), expected, asked)
 			default:
@@ -75,15 +80,17 @@ func (a *availability) refusals(before, since *Work) {
 	}
 }
 
-// missedSuccesses returns how many operations a node received after its last success, while no fault affected it, and
+// missedSuccesses returns how many operations a node received after its last success, while it had no excuse, and
 // how many of them would have succeeded at the other nodes. Both are 0 if that time was short, or if the other nodes
 // did not serve concurrently, as when only a leader serves.
-func (a *availability) missedSuccesses(seconds map[int]second, node string, last time.Duration) (int, float64) {
+func (a *availability) missedSuccesses(seconds map[int]second, node string, last time.Duration,
+	excuses []record.Excuse) (int, float64) {
 	var own, others Tried
 	counted, serving, shared := 0, 0, 0 // seconds
 	for at, nodes := range seconds {
 		from := time.Duration(at) * time.Second
-		if from <= last || nodes[node] == nil || a.affected(node, record.Span{From: from, To: from + time.Second}) {
+		if from <= last || nodes[node] == nil ||
+			slices.ContainsFunc(excuses, func(x record.Excuse) bool { return x.From < from+time.Second && x.To > from }) {
 			continue
 		}
 		counted++
@@ -101,15 +108,4 @@ func (a *availability) missedSuccesses(seconds map[int]second, node string, last
 		return 0, 0
 	}
 	return own.Asked, float64(own.Asked) * float64(others.Worked) / float64(others.Asked)
-}
-
-// affected reports whether a fault may have kept a node from serving within a span, or the node was still recovering.
-func (a *availability) affected(node string, within record.Span) bool {
-	within.From -= recovery + a.options.Failover
-	return slices.ContainsFunc(record.ActiveDuring(a.disturbed.Faults, within), func(f record.Fault) bool {
-		return f.Unclear || slices.Contains(f.Targets, node) || slices.Contains(f.Down, node) ||
-			slices.ContainsFunc(f.Cut, func(l record.Link) bool {
-				return (l.From == node || l.To == node) && !slices.Contains(Serving(a.options.Members, []record.Fault{f}), node)
-			})
-	})
 }

@@ -1,8 +1,6 @@
 package progress
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -10,18 +8,19 @@ import (
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/judge/duty"
 )
 
 // longestLease is how long a session or a lock with a lease may outlive its silent holder in a healthy cluster, in
 // addition to two failovers.
 const longestLease = 15 * time.Second
 
-// unexpiredLease returns a sentence about the first session or lock that outlived its silent holder for too long, or ""
-// if there is none. Only time without faults counts, because a new leader may restart every lease.
-func unexpiredLease(evidence record.Evidence, options Options) string {
-	if !model.PropertiesOf(options.Model).Leases ||
-		slices.ContainsFunc(evidence.Faults, func(f record.Fault) bool { return len(f.Clocks) > 0 }) {
-		return ""
+// unexpiredLease reports the first session or lock that outlived its silent holder for too long. Only time without
+// faults counts, because a new leader may restart every lease.
+func (a *availability) unexpiredLease() {
+	evidence, options := a.evidence, a.options
+	if !model.PropertiesOf(options.Model).Leases {
+		return
 	}
 	for _, key := range record.Keys(evidence) {
 		var lastSign time.Duration // latest activity of any client that may hold the key
@@ -38,18 +37,16 @@ func unexpiredLease(evidence record.Evidence, options Options) string {
 				leased = leased || op.Outcome == history.OK && (op.F == history.Write || op.F == history.Acquire && op.Out != nil)
 				continue
 			}
-			if !leased || op.Invoke-lastSign <= longestLease {
+			bound := longestLease + 2*options.Failover
+			if !leased || !a.overdue(duty.Expire, record.Span{From: lastSign, To: op.Invoke}, bound) {
 				continue
 			}
-			silent := record.Span{From: faultFreeSince(evidence, lastSign, op.Invoke, options), To: op.Invoke}
-			if bound := longestLease + 2*options.Failover; silent.Length()-evidence.Stalled(silent) > bound {
-				return fmt.Sprintf("%s was still held at %s, although its holder had been silent since %s: "+
-					"without a fault, a session or lease must expire within %v.", key.Key, hist.Time(op.Invoke), hist.Time(lastSign),
-					bound)
-			}
+			a.found.Add(record.Anomaly{Kind: record.AnomalyUnexpiredLease, Key: key.Key, Since: lastSign},
+				"%s was still held at %s, although its holder had been silent since %s: without a fault, a session or lease "+
+					"must expire within %v.", key.Key, hist.Time(op.Invoke), hist.Time(lastSign), bound)
+			return
 		}
 	}
-	return ""
 }
 
 // findsHeld reports whether an operation found an ephemeral key present, or a lock taken.

@@ -10,6 +10,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/judge/duty"
 )
 
 // kinds returns the operation types that must be seen to work, with read-only transactions as a separate type.
@@ -30,15 +31,29 @@ func needsEarlierSuccess(kind history.F) bool { return kind == history.Release }
 type Tried struct {
 	Asked  int `json:"asked"`
 	Worked int `json:"worked"`
+	// Mismatched is how many of those that worked were a cas that found another value.
+	Mismatched int `json:"mismatched,omitempty"`
 }
 
-func (t *Tried) count(worked bool) {
+func (t *Tried) count(op *history.Op, worked bool) {
 	if t.Asked++; worked {
-		t.Worked++
+		if t.Worked++; op.Outcome != history.OK {
+			t.Mismatched++
+		}
 	}
 }
 
-func (t Tried) plus(o Tried) Tried { return Tried{t.Asked + o.Asked, t.Worked + o.Worked} }
+// effective returns how many operations count as tested. Mismatches count only beside a cas that swapped.
+func (t Tried) effective() int {
+	if t.Worked == t.Mismatched {
+		return 0
+	}
+	return t.Worked
+}
+
+func (t Tried) plus(o Tried) Tried {
+	return Tried{t.Asked + o.Asked, t.Worked + o.Worked, t.Mismatched + o.Mismatched}
+}
 
 // Tries holds the counts for each operation type.
 type Tries map[history.F]*Tried
@@ -52,7 +67,7 @@ func (t Tries) add(op *history.Op, worked bool) {
 	if t[kind] == nil {
 		t[kind] = new(Tried)
 	}
-	t[kind].count(worked)
+	t[kind].count(op, worked)
 }
 
 func (t Tries) of(kind history.F) Tried {
@@ -88,7 +103,10 @@ type Work struct {
 	// lock.
 	locks   served
 	granted map[string]bool
-	held    map[string]bool // the nodes that found a lock held
+	held    map[string]bool          // the nodes that found a lock held
+	first   map[string]time.Duration // when each node first completed an operation
+	// successes holds when the first and the latest success of each job were in progress.
+	successes map[job]successTimes
 }
 
 // Expect notes that the workload generates a class of work, which Lacks then requires to succeed. An empty class is
@@ -112,6 +130,8 @@ type served struct {
 
 	previous string // the node that served before latest
 	threes   int    // turns to a third node, while neither latest nor previous was failing
+
+	beside sideBySide
 }
 
 // A job is an operation type at one node, or at any node if node is empty.
@@ -129,6 +149,10 @@ type trials struct {
 func (w *Work) Take(op *history.Op) {
 	if w.tried == nil {
 		w.tried, w.writers, w.held = make(map[job]*trials), make(map[string]bool), make(map[string]bool)
+		w.first = make(map[string]time.Duration)
+	}
+	if _, served := w.first[op.Asked]; !served && op.Outcome == history.OK {
+		w.first[op.Asked] = op.Return
 	}
 	if op.F == history.Acquire && findsHeld(op) {
 		w.held[op.Asked] = true
@@ -143,7 +167,7 @@ func (w *Work) Take(op *history.Op) {
 			of.From = op.Invoke
 		}
 		of.From, of.To = min(of.From, op.Invoke), max(of.To, op.Invoke)
-		of.count(success)
+		of.count(op, success)
 	}
 	for _, j := range []job{{kind, ""}, {kind, op.Asked}} {
 		of := w.tried[j]
@@ -152,11 +176,12 @@ func (w *Work) Take(op *history.Op) {
 			w.tried[j] = of
 		}
 		of.From, of.To = min(of.From, op.Invoke), max(of.To, op.Invoke)
-		of.count(success)
+		of.count(op, success)
 		if op.Asked == "" {
 			return
 		}
 	}
+	w.noteSuccess(op)
 	w.Follow(op)
 }
 
@@ -175,6 +200,9 @@ func (w *Work) Follow(op *history.Op) {
 	}
 	worked := hist.Worked(op)
 	w.served[kind].add(op.Asked, worked, !worked && !strings.HasPrefix(op.Error, history.ErrorMismatch))
+	if showsService(op) {
+		w.served[kind].beside.add(op, worked)
+	}
 	if kind == history.Acquire {
 		w.granted[op.Asked] = w.granted[op.Asked] || worked
 		w.locks.add(op.Asked, worked || findsHeld(op) && w.granted[op.Asked], !worked && !findsHeld(op))
@@ -279,6 +307,8 @@ type Lack struct {
 	// Unseen is true if the node never served this type, although other nodes served it concurrently.
 	Unseen bool
 	class  bool // Kind names a class of work
+	// doubtful means that the node served only when it may have been a second primary.
+	doubtful bool
 	trials
 }
 
@@ -289,25 +319,66 @@ type Lack struct {
 // type concurrently before the first fault, every node must also serve it, except that a node that served no change of
 // any type may be a read-only replica, if the workload has reads. Nothing is therefore required of followers that
 // reject requests, even after a split brain, or of individual nodes in a run with background faults, whose membership
-// may change at any time.
+// may change at any time. A node that served beside others at any other time must serve again too.
 func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
+	return LacksAfter(record.Evidence{}, before, since, nodes, options)
+}
+
+// LacksAfter is like [Lacks], but knows from the faults of e when a split brain was possible.
+func LacksAfter(e record.Evidence, before, since *Work, nodes []string, options Options) []Lack {
+	all, _ := lacksOf(before, since, nodes, options, options.excuses(e))
+	return all
+}
+
+// ExcusedUntil returns when the last excuse from serving ends that the healed faults of e give to one of the nodes.
+func ExcusedUntil(e record.Evidence, nodes []string, options Options) (until time.Duration) {
+	excuses := options.excuses(e)
+	for _, node := range nodes {
+		for _, x := range excuses.OwnExcuses(node, record.Span{To: record.Never}) {
+			if x.To != record.Never {
+				until = max(until, x.To)
+			}
+		}
+	}
+	return until
+}
+
+// lacksOf also returns the excuses of the former primaries that no longer serve.
+func lacksOf(before, since *Work, nodes []string, options Options, t *duty.Timeline) (all []Lack,
+	demotions []record.Excuse) {
 	// The stricter rules for locks would prolong simulated runs, whose seeds must keep their traces.
 	readable := options.Simulated ||
 		slices.ContainsFunc(kinds(options), func(f history.F) bool { return !changes(f) })
 	for _, kind := range kinds(options) {
 		of := since.of(kind, "")
-		if owed := options.withDefaults().MinOps - of.Worked; owed > 0 {
+		if owed := options.withDefaults().MinOps - of.effective(); owed > 0 {
 			all = append(all, Lack{Kind: kind, Owed: owed, trials: of})
 		}
 		shared := before.served[kind].shared() || kind == history.Acquire && !options.Simulated && before.locks.shared()
-		if options.Troubled || !shared || !options.Simulated && onlyPrimaryServes(kind, before, since) {
+		if options.Troubled {
 			continue
 		}
+		shared = shared && (options.Simulated || !onlyPrimaryServes(kind, before, since))
 		for _, node := range nodes {
 			of, first := since.of(kind, node), before.of(kind, node)
-			lack := Lack{Kind: kind, Node: node, Owed: 1, Unseen: first.Worked == 0, trials: of}
-			if of.Worked > 0 || lack.Unseen && kind.Changes() && readable && !before.writers[node] {
+			if of.effective() > 0 || options.Simulated && of.Worked > 0 && of.Worked == of.Asked {
 				continue
+			}
+			beside, excuses := before.mustServe(kind, node, t, options)
+			lack := Lack{Kind: kind, Node: node, Owed: 1, Unseen: first.Worked == 0 && !beside, trials: of}
+			replica := lack.Unseen && kind.Changes() && readable && !before.writers[node]
+			switch {
+			case beside:
+			case of.Worked > 0: // only mismatches, which even a read-only replica may report
+				if writes, _ := before.mustServe(history.Write, node, t, options); !writes {
+					continue
+				}
+			case shared && !replica:
+			case len(excuses) == 0 || before.wasPrimary(node, changes(kind)):
+				demotions = append(demotions, excuses...)
+				continue
+			default:
+				lack.Unseen, lack.doubtful = false, true
 			}
 			if lack.Unseen {
 				lack.Tried = of.plus(first.Tried)
@@ -320,7 +391,7 @@ func Lacks(before, since *Work, nodes []string, options Options) (all []Lack) {
 			all = append(all, Lack{Kind: history.F(class), Owed: 1, class: true, trials: *of})
 		}
 	}
-	return all
+	return all, demotions
 }
 
 // String returns the operation type and the node.

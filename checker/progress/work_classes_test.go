@@ -37,12 +37,14 @@ func TestALeaseMustExpireWithoutFaults(t *testing.T) {
 		"lock": {{F: history.Acquire, Outcome: history.OK, Out: history.Int(1)},
 			{F: history.Acquire, Outcome: history.Fail, Error: history.ErrorHeld}},
 	} {
-		check := func(seen int, faults ...record.Fault) string {
-			return unexpiredLease(record.Evidence{Ops: []history.Op{at(1, ops[0]), at(seen, ops[1])}, Faults: faults},
+		check := func(seen int, faults ...record.Fault) []record.Anomaly {
+			a := newAvailability(record.Evidence{Ops: []history.Op{at(1, ops[0]), at(seen, ops[1])}, Faults: faults},
 				Options{Model: model})
+			a.unexpiredLease()
+			return a.found.Anomalies
 		}
 		require.Empty(t, check(15), model)
-		require.Contains(t, check(18), "still held", model)
+		require.Equal(t, record.AnomalyUnexpiredLease, check(18)[0].Kind, model)
 		require.Empty(t, check(18, record.Fault{Attempt: record.Installed, Begun: 5 * time.Second, Cleared: 6 * time.Second}),
 			model)
 	}

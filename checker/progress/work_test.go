@@ -103,12 +103,12 @@ func TestWatchersAreNotifiedInTime(t *testing.T) {
 	} {
 		e := record.Evidence{Ops: []history.Op{changed(1000, 3), changed(1100, 4), watched(11_000, 4, 3)}}
 		c.change(&e)
-		late := lateNotifications(e, c.options)
-		require.Equal(t, c.late, late != "", "%s: %s", name, late)
+		a := newAvailability(e, c.options)
+		a.lateNotifications()
+		require.Equal(t, c.late, len(a.found.Broken) > 0, "%s: %s", name, a.found.Broken)
 		if c.late {
-			require.Equal(t, "1 clients that waited for a change were notified too late although the cluster was healthy, the first by n1 at "+
-				"11.001 s: process 5 received the changes of k only up to revision 3, although later ones had been acknowledged by 1.101 s.",
-				late)
+			require.Equal(t, []record.Anomaly{{Kind: record.AnomalyLateNotification, Nodes: []string{"n1"}, Key: "k",
+				Since: at(1101), Count: 1}}, a.found.Anomalies)
 		}
 	}
 }

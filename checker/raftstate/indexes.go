@@ -31,14 +31,16 @@ func Indexes(evidence record.Evidence, options Options) record.Finding {
 			continue
 		}
 		if o.Applied > o.Commit {
-			finding.AddViolation(o.Time, "I8: %s had applied %d entries at %s, but its commit index was only %d.", o.Node,
-				o.Applied,
+			finding.Add(invariant("I8", 0, o.Time, o.Node),
+				"I8: %s had applied %d entries at %s, but its commit index was only %d.", o.Node, o.Applied,
 				hist.Time(o.Time), o.Commit)
 		}
-		if known && o.Asked >= was.Time && !options.Troubled && !restarted(evidence.Faults, o.Node, was.Asked, o.Time) {
+		if known && o.Asked >= was.Time && !options.Troubled && !restarted(evidence.Faults, o.Node, was.Asked, o.Time) &&
+			!exitedAsPlanned(evidence, o.Node, record.Span{From: was.Asked, To: o.Time}) {
 			compared++
 			if o.Commit < was.Commit {
-				finding.AddViolation(o.Time, "I8: the commit index of %s decreased from %d at %s to %d at %s.", o.Node, was.Commit,
+				finding.Add(invariant("I8", was.Time, o.Time, o.Node),
+					"I8: the commit index of %s decreased from %d at %s to %d at %s.", o.Node, was.Commit,
 					hist.Time(was.Time), o.Commit, hist.Time(o.Time))
 			}
 		}
@@ -54,16 +56,20 @@ func Indexes(evidence record.Evidence, options Options) record.Finding {
 			if len(options.Members) > 0 && !slices.Contains(options.Members, o.Node) {
 				continue // a spare node receives the log only while it is a member
 			}
+			if exitedAsPlanned(evidence, o.Node, record.Span{From: evidence.HealedAt(), To: o.Time}) {
+				o = furthest(evidence, o) // it may be catching up again
+			}
 			compared++
 			switch {
 			case o.Commit < most.Commit:
-				finding.AddViolation(o.Time, "I8: the commit index of %s was %d at %s, but that of %s was only %d at %s, after all faults had healed.",
+				finding.Add(invariant("I8", most.Time, o.Time, most.Node, o.Node),
+					"I8: the commit index of %s was %d at %s, but that of %s was only %d at %s, after all faults had healed.",
 					most.Node, most.Commit, hist.Time(most.Time), o.Node, o.Commit, hist.Time(o.Time))
 			case o.Applied < acknowledged.Revision:
-				finding.AddViolation(o.Time,
+				finding.Add(invariant("I8", acknowledged.Return, o.Time, acknowledged.Node, o.Node),
 					"I8: entry %d was acknowledged at %s (%s), but %s had applied only %d at %s, after all faults had healed.",
-					acknowledged.Revision, hist.Time(acknowledged.Return), hist.Describe(acknowledged), o.Node, o.Applied,
-					hist.Time(o.Time))
+					acknowledged.Revision, hist.Time(acknowledged.Return), hist.Describe(acknowledged), o.Node,
+					o.Applied, hist.Time(o.Time))
 			}
 		}
 	}
@@ -79,6 +85,24 @@ func restarted(faults []record.Fault, node string, from, to time.Duration) bool 
 		return f.Attempt != record.Skipped && f.Begun <= to && f.Cleared >= from && (slices.Contains(f.Targets, node) ||
 			f.Unclear)
 	})
+}
+
+// exitedAsPlanned reports whether a node reached its leadership limit within a span.
+func exitedAsPlanned(e record.Evidence, node string, within record.Span) bool {
+	return slices.ContainsFunc(e.Incidents, func(i record.Incident) bool {
+		return i.Node == node && i.Exit != nil && i.Exit.Planned && i.At >= within.From && i.At <= within.To
+	})
+}
+
+// furthest returns the observation in which the node of last had applied the most since all faults were healed.
+func furthest(e record.Evidence, last record.Observation) record.Observation {
+	healed := e.HealedAt()
+	for _, o := range e.Observations {
+		if o.Node == last.Node && o.Asked >= healed && o.Applied > last.Applied {
+			last = o
+		}
+	}
+	return last
 }
 
 // lastSince returns each node's last successful observation, among those requested at or after a time.

@@ -40,8 +40,9 @@ func Leaders(evidence record.Evidence) record.Finding {
 			first[c.term] = c
 		case holder.node != c.node && !conflicts[pair]:
 			conflicts[pair] = true
-			finding.AddViolation(c.at, "Term %d had two leaders: %s %s at %s, and %s %s at %s.",
-				c.term, holder.node, holder.how, hist.Time(holder.at), c.node, c.how, hist.Time(c.at))
+			finding.Add(contradiction(record.AnomalyTwoLeaders, holder.at, c.at, holder.node, c.node),
+				"Term %d had two leaders: %s %s at %s, and %s %s at %s.", c.term, holder.node, holder.how,
+				hist.Time(holder.at), c.node, c.how, hist.Time(c.at))
 		}
 	}
 	// A response reflects some moment after its request, so only a request sent after a claim can contradict it.
@@ -55,8 +56,9 @@ func Leaders(evidence record.Evidence) record.Finding {
 		}
 		if was := highest[s.incarnation]; s.term < was.term && !reported[s.incarnation] {
 			reported[s.incarnation] = true
-			finding.AddViolation(s.at, "%s went back to an earlier term: it %s of term %d at %s, and was in term %d at %s.",
-				s.node, was.how, was.term, hist.Time(was.at), s.term, hist.Time(s.at))
+			finding.Add(contradiction(record.AnomalyTermWentBack, was.at, s.at, s.node),
+				"%s went back to an earlier term: it %s of term %d at %s, and was in term %d at %s.", s.node, was.how,
+				was.term, hist.Time(was.at), s.term, hist.Time(s.at))
 		}
 	}
 	finding.Skipped = len(first) == 0

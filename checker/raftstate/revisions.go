@@ -57,6 +57,7 @@ type StoreViolation struct {
 	Earlier, Later uint64 // the two revisions, in the order of the responses
 	At             time.Duration
 	text           string
+	floor          response // the write with the earlier revision
 }
 
 func (v *StoreViolation) String() string { return v.text }
@@ -90,7 +91,7 @@ func (s *StoreRevisions) Take(e *history.Event) *StoreViolation {
 		asked.floor.node, asked.floor.process, asked.floor.revision, hist.Time(asked.floor.at), e.Node,
 		hist.Time(asked.begun),
 		e.Process, e.StoreRevision)}
-	if s.broken == nil {
+	if broken.floor = asked.floor; s.broken == nil {
 		s.broken = broken
 	}
 	return broken
@@ -144,7 +145,8 @@ func (f *RevisionChecker) Add(e *history.Event) {
 		f.keys, f.open, f.last = make(map[string]*keyRevisions), make(map[int]response), make(map[int]keyedResponse)
 	}
 	if broken := f.store.Take(e); broken != nil {
-		f.finding.AddViolation(broken.At, "%s", broken)
+		f.finding.Add(contradiction(record.AnomalyRevisions, broken.floor.at, broken.At, broken.floor.node, e.Node),
+			"%s", broken)
 	}
 	key := f.keys[e.Key]
 	if key == nil {
@@ -185,15 +187,17 @@ func (f *RevisionChecker) Add(e *history.Event) {
 	}
 	switch {
 	case now.revision < asked.revision:
-		f.finding.AddViolation(e.Time,
+		f.finding.Add(record.Anomaly{Kind: record.AnomalyRevisions, Key: e.Key, Since: asked.at, At: e.Time},
 			"The revision of %s decreased: process %d received revision %d by %s, but process %d, whose request began later, received %d at %s.",
 			e.Key, asked.process, asked.revision, hist.Time(asked.at), e.Process, e.Revision, hist.Time(e.Time))
 	case changes && (now.revision == asked.revision || now.revision == key.changed):
-		f.finding.AddViolation(e.Time, "Revision %d of %s already existed, but process %d's %s received the same revision at %s.",
-			e.Revision, e.Key, e.Process, e.F, hist.Time(e.Time))
+		f.finding.Add(record.Anomaly{Kind: record.AnomalyRevisions, Key: e.Key, At: e.Time},
+			"Revision %d of %s already existed, but process %d's %s received the same revision at %s.", e.Revision,
+			e.Key, e.Process, e.F, hist.Time(e.Time))
 	case now.revision == key.late.revision && held != nil && key.value != nil && held != key.value:
-		f.finding.AddViolation(e.Time, "Revision %d of %s has two values: %s for process %d by %s, and %s for process %d at %s.",
-			e.Revision, e.Key, hist.Value(key.value), key.late.process, hist.Time(key.late.at), hist.Value(held), e.Process,
+		f.finding.Add(record.Anomaly{Kind: record.AnomalyRevisions, Key: e.Key, Since: key.late.at, At: e.Time},
+			"Revision %d of %s has two values: %s for process %d by %s, and %s for process %d at %s.", e.Revision,
+			e.Key, hist.Value(key.value), key.late.process, hist.Time(key.late.at), hist.Value(held), e.Process,
 			hist.Time(e.Time))
 	}
 	if changes {

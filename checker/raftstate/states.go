@@ -37,8 +37,9 @@ func States(observations []record.Observation) record.Finding {
 		}
 		if pair := was.Node + " " + o.Node; o.State != was.State && !reported[pair] {
 			reported[pair] = true
-			finding.AddViolation(o.Time, "After applying entry %d, %s had state hash %016x at %s, but %s had %016x at %s.",
-				o.Applied, was.Node, was.State, hist.Time(was.Time), o.Node, o.State, hist.Time(o.Time))
+			finding.Add(contradiction(record.AnomalyDivergentState, was.Time, o.Time, was.Node, o.Node),
+				"After applying entry %d, %s had state hash %016x at %s, but %s had %016x at %s.", o.Applied, was.Node,
+				was.State, hist.Time(was.Time), o.Node, o.State, hist.Time(o.Time))
 		}
 	}
 	finding.Skipped = compared == 0

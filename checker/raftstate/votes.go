@@ -31,13 +31,13 @@ func Votes(observations []record.Observation) record.Finding {
 		switch {
 		case !known || o.Term > was.Term:
 		case o.Term < was.Term:
-			finding.AddViolation(o.Time, "%s was in term %d at %s, but in the earlier term %d at %s.", o.Node, was.Term,
-				hist.Time(was.Time),
-				o.Term,
-				hist.Time(o.Time))
+			finding.Add(contradiction(record.AnomalyTermWentBack, was.Time, o.Time, o.Node),
+				"%s was in term %d at %s, but in the earlier term %d at %s.", o.Node, was.Term, hist.Time(was.Time),
+				o.Term, hist.Time(o.Time))
 		case was.Vote != "" && o.Vote != was.Vote:
-			finding.AddViolation(o.Time, "%s had voted for %s in term %d at %s, but at %s it reported a vote for %s.",
-				o.Node, was.Vote, o.Term, hist.Time(was.Time), hist.Time(o.Time), cmp.Or(o.Vote, "no candidate"))
+			finding.Add(contradiction(record.AnomalyVoteChanged, was.Time, o.Time, o.Node, was.Vote, o.Vote),
+				"%s had voted for %s in term %d at %s, but at %s it reported a vote for %s.", o.Node, was.Vote, o.Term,
+				hist.Time(was.Time), hist.Time(o.Time), cmp.Or(o.Vote, "no candidate"))
 		}
 		if o.Vote != "" {
 			cast[[3]string{o.Incarnation(), fmt.Sprint(o.Term), o.Vote}] = true
@@ -80,9 +80,9 @@ func CheckElections(finding *record.Finding, evidence record.Evidence, options O
 		}
 		if o.Node == leader.node && o.Role == "leader" {
 			reported[o.Term] = true
-			finding.AddViolation(o.Time, "I1: %s was the leader of term %d at %s, although it had voted for %s.", o.Node, o.Term,
-				hist.Time(o.Time),
-				cmp.Or(o.Vote, "no candidate"))
+			finding.Add(invariant("I1", 0, o.Time, o.Node, o.Vote),
+				"I1: %s was the leader of term %d at %s, although it had voted for %s.", o.Node, o.Term,
+				hist.Time(o.Time), cmp.Or(o.Vote, "no candidate"))
 			continue
 		}
 		if !fixed || !slices.Contains(options.Members, o.Node) {
@@ -94,8 +94,8 @@ func CheckElections(finding *record.Finding, evidence record.Evidence, options O
 		against[o.Term][o.Node] = true
 		if n := len(against[o.Term]); 2*(len(options.Members)-n) <= len(options.Members) {
 			reported[o.Term] = true
-			finding.AddViolation(o.Time, "I1: %s was the leader of term %d, although %d of %d nodes had not voted for it.",
-				leader.node, o.Term,
+			finding.Add(invariant("I1", 0, o.Time, leader.node),
+				"I1: %s was the leader of term %d, although %d of %d nodes had not voted for it.", leader.node, o.Term,
 				n, len(options.Members))
 		}
 	}

@@ -16,6 +16,7 @@ type Evidence struct {
 	Faults       []Fault // in order of start time
 	Plan         []Plan  // one per planned fault type
 	Observations []Observation
+	Incidents    []Incident // in the order in which they were noticed
 	Timeline     Timeline
 	// FirstStart holds the faults that hit the first start. They hit clusters that were discarded or that no client had
 	// used, so they count toward no coverage.

@@ -125,8 +125,14 @@ type Fault struct {
 	Joint   *JointChanges // nil if it makes no joint changes
 	// Brief means that the schedule healed it without waiting for clients, so its window need not contain operations.
 	Brief bool
+	// MayNotTakeEffect means that it is proven only if it wins a race, or if the program stops cleanly when asked to.
+	MayNotTakeEffect bool
 	// CrashHits are the crash points at which it stopped a node, including one during the recovery.
 	CrashHits []CrashHit
+
+	// Effect is what the fault declared that it may do.
+	Effect Effect
+	Custom bool // the system under test defines it
 
 	// The following fields describe the fault's effect on the cluster while it is active. They err toward overstating
 	// it.

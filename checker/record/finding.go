@@ -16,31 +16,31 @@ const MaxReasons = 10
 const maxOmitted = 20_000
 
 // Conclude converts a finding to reasons: Broken becomes Violation, Disputed becomes Harness, and Unknown becomes
-// Inconclusive. If a checker has several rules, its sentences start with the rule's name, as in "I9: ...".
+// Inconclusive.
 func Conclude(f Finding) (summary string, reasons []Reason) {
-	reasons = limited(len(f.Broken), func(i int) Reason {
-		r := f.timed(Violation, i)
-		if rule, _, found := strings.Cut(r.Text, ": "); found && ruleName.MatchString(rule) {
-			r.Rule = rule
-		}
-		return r
-	})
-	return f.Summary, slices.Concat(f.Told, reasons, Reasons(Harness, f.Disputed), Reasons(Inconclusive, f.Unknown))
+	return f.Summary, slices.Concat(f.Told, TimedReasons(Violation, f), Reasons(Harness, f.Disputed),
+		Reasons(Inconclusive, f.Unknown))
 }
 
-// TimedReasons converts the entries of f.Broken to reasons with the given verdict, each with its time if that is known.
+// TimedReasons converts the entries of f.Broken to reasons with the given verdict, each with its time and anomaly.
 func TimedReasons(verdict Verdict, f Finding) []Reason {
 	return limited(len(f.Broken), func(i int) Reason { return f.timed(verdict, i) })
 }
 
 func (f Finding) timed(verdict Verdict, i int) Reason {
 	r := Reason{Verdict: verdict, Text: f.Broken[i]}
+	if i < len(f.Anomalies) && f.Anomalies[i].Kind != "" {
+		r = f.Anomalies[i].Reason(verdict, "%s", f.Broken[i])
+	} else if rule, _, found := strings.Cut(r.Text, ": "); found && verdict == Violation && ruleName.MatchString(rule) {
+		r.Rule = rule
+	}
 	if i < len(f.At) {
 		r.At = f.At[i]
 	}
 	return r
 }
 
+// ruleName matches the rule with which a user's checker may start a sentence that has no anomaly, as in "I9: ...".
 var ruleName = regexp.MustCompile(`^[IL][0-9]+$`)
 
 // Reasons converts texts to reasons. Beyond MaxReasons, a final reason counts the omitted ones.
@@ -64,6 +64,7 @@ func limited(n int, reason func(i int) Reason) (reasons []Reason) {
 	rest := Reason{Verdict: reasons[0].Verdict, More: n - MaxReasons}
 	rest.Text = fmt.Sprintf("And %d more of the same kind.", rest.More)
 	if rest.Verdict == Violation || rest.Verdict == Unavailable {
+		rest.Anomaly = &Anomaly{Kind: AnomalyMore, Count: rest.More}
 		for i := range min(rest.More, maxOmitted) {
 			rest.Omitted = append(rest.Omitted, reason(MaxReasons+i))
 		}
@@ -76,8 +77,10 @@ type Finding struct {
 	Summary string   // what was checked
 	Broken  []string // violations, one sentence each
 	// At holds the time at which each entry of Broken appeared, since the run began. It may be shorter than Broken.
-	At      []time.Duration
-	Unknown []string // what could not be checked, one sentence each
+	At []time.Duration
+	// Anomalies holds the facts behind each entry of Broken. It may be shorter than Broken.
+	Anomalies []Anomaly
+	Unknown   []string // what could not be checked, one sentence each
 	// Disputed describes disagreements between two algorithms, one sentence each. They indicate a bug in coup, not in
 	// the system under test.
 	Disputed []string
@@ -87,9 +90,18 @@ type Finding struct {
 	Skipped bool
 	// Notes are sentences for the scope of the verdict, such as a requirement that was waived.
 	Notes []string
+	// Excuses are the excuses that the checker applied. The scope of the verdict lists them.
+	Excuses []Excuse
 }
 
-// AddViolation records a violation and the time at which it appeared.
+// Add records an anomaly, and a sentence that describes it.
+func (f *Finding) Add(a Anomaly, format string, arguments ...any) {
+	f.Anomalies = append(append(f.Anomalies, make([]Anomaly, max(0, len(f.Broken)-len(f.Anomalies)))...), a)
+	f.AddViolation(a.At, format, arguments...)
+}
+
+// AddViolation records a violation and the time at which it appeared. Its signature then depends on the sentence, so
+// prefer [Finding.Add].
 func (f *Finding) AddViolation(at time.Duration, format string, arguments ...any) {
 	f.Broken, f.At = append(f.Broken, fmt.Sprintf(format, arguments...)), append(f.At, at)
 }

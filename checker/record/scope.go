@@ -21,7 +21,7 @@ type Scope struct {
 	Skipped []SkippedFault `json:"skipped_faults,omitempty"`
 	// UntestedClasses lists the classes of faults, such as "disk", of which none was seen to have its effect.
 	UntestedClasses []string `json:"untested_fault_classes,omitempty"`
-	// Operations lists the operation types that clients invoked.
+	// Operations lists the operation types that had their intended effect at least once.
 	Operations []history.F `json:"operations,omitempty"`
 	// MinValueSize and MaxValueSize bound the values in successful register writes, in bytes. A number counts by its
 	// decimal digits. Both are zero if no register was written.
@@ -37,6 +37,10 @@ type Scope struct {
 	CrashImages *CrashImages `json:"crash_images,omitempty"`
 	// Notes are complete sentences about waived requirements and anything else that limits the verdict.
 	Notes []string `json:"notes,omitempty"`
+	// Excuses lists the excuses that the verdict applied, and ExcuseCounts counts them by rule. A verdict that combines
+	// several runs counts them all, but lists only the first 50 of each rule.
+	Excuses      []Excuse       `json:"excuses,omitempty"`
+	ExcuseCounts map[string]int `json:"excuse_counts,omitempty"`
 }
 
 // A SkippedFault is a fault type that was selected but never injected.
@@ -81,6 +85,7 @@ func (s *Scope) Merge(other *Scope) *Scope {
 		AddValueSize(merged, part.MinValueSize)
 		AddValueSize(merged, part.MaxValueSize)
 		merged.Note(part.Notes...)
+		merged.mergeExcuses(part)
 		for fault, nodes := range part.UnknownRoles {
 			AddUnknownRoles(merged, fault, nodes)
 		}

@@ -12,10 +12,10 @@ type Jump struct {
 	By time.Duration `json:"by_ns"` // negative if the clock was set back
 }
 
-// Excuse returns a sentence that blames a failure on a stall of coup or the whole machine, and suggests a remedy.
+// BlameStall returns a sentence that blames a failure on a stall of coup or the whole machine, and suggests a remedy.
 // stalled is the length of the stall within a period of length took. The result is empty if the stall is less than a
 // fifth of that period, and so too short to explain the failure.
-func Excuse(stalled, took time.Duration) string {
+func BlameStall(stalled, took time.Duration) string {
 	if stalled <= 0 || stalled < took/5 {
 		return ""
 	}
@@ -24,8 +24,10 @@ func Excuse(stalled, took time.Duration) string {
 		stalled.Seconds(), took.Seconds())
 }
 
-// StallExcuse is Excuse for a span of the run.
-func StallExcuse(e Evidence, within Span) string { return Excuse(e.Stalled(within), within.Length()) }
+// StallExcuse is BlameStall for a span of the run.
+func StallExcuse(e Evidence, within Span) string {
+	return BlameStall(e.Stalled(within), within.Length())
+}
 
 // SpoiledByStall reports whether a stall of coup or the machine may be the only reason that a fault could not be
 // verified. Its type still counts as tested if another injection was verified.

@@ -10,6 +10,8 @@ type Reason struct {
 	Verdict Verdict `json:"verdict"`
 	Checker string  `json:"checker"` // name of the checker that found it
 	Text    string  `json:"text"`    // one sentence, with the relevant numbers
+	// Anomaly holds the facts of a violation or an outage. It is nil in the verdicts of earlier releases.
+	Anomaly *Anomaly `json:"anomaly,omitempty"`
 	// Rule names the violated invariant, such as I9, and is empty if the checker has only one. At is when the violation
 	// appeared, since the run began, or 0 if that is unknown.
 	Rule    string        `json:"rule,omitempty"`
@@ -55,7 +57,7 @@ var verdicts = []struct {
 	meaning  string
 }{
 	{Violation, 1, "the system violated a guarantee"},
-	{Harness, 255, "coup itself failed, so this run proves nothing about the system"},
+	{Harness, 255, "coup or the test's setup failed, so this run proves nothing"},
 	{Unavailable, 3, "no violation was found, but a healthy cluster stopped serving"},
 	{Inconclusive, 2, "no violation was found, but too little was tested"},
 	{Pass, 0, "no violation was found in what was tested"},

@@ -57,6 +57,7 @@ type KeyResult struct {
 
 	searched bool               // Porcupine decided the key
 	proving  []record.Operation // the counterexample, if it is short
+	anomaly  record.Anomaly     // the facts behind Explanation
 	conflict *conflict          // nil if a search must find the counterexample
 	omitted  []record.Reason    // the violation of a key that has no Explanation; empty if it was not described
 }
@@ -88,8 +89,7 @@ func Linearizability(ctx context.Context, evidence record.Evidence, options Opti
 		if r.Outcome == NotLinearizable && explained < maxExplained {
 			explained++
 			found := prove(ctx, keys[i].Ops, r.conflict, options.budget())
-			r.Explanation, r.proving, r.At = found.explain(evidence)
-			r.Proof = len(found.ops)
+			r.explain(found, evidence)
 			r.Page = visualize(ctx, r.Key, found.ops, evidence, options)
 		}
 		total.Suspect = append(total.Suspect, r)
@@ -114,7 +114,7 @@ func describeOmitted(ctx context.Context, suspects []KeyResult, keys []hist.KeyO
 		if ctx.Err() != nil { // an unfinished proof may blame the wrong operation
 			return
 		}
-		if r.Explanation, r.proving, r.At = found.explain(evidence); len(r.Explanation) > 0 {
+		if r.explain(found, evidence); len(r.Explanation) > 0 {
 			suspects[i].omitted = []record.Reason{r.reason()}
 		}
 	}
@@ -122,8 +122,14 @@ func describeOmitted(ctx context.Context, suspects []KeyResult, keys []hist.KeyO
 
 // reason returns the violation of a key that has an explanation.
 func (r KeyResult) reason() record.Reason {
-	return record.Reason{Verdict: record.Violation, Text: fmt.Sprintf("%s is not linearizable. %s", r.Key, r.Explanation[0]),
-		Details: r.Explanation[1:], Proof: r.proving, At: r.At}
+	reason := r.anomaly.Reason(record.Violation, "%s is not linearizable. %s", r.Key, r.Explanation[0])
+	reason.Details, reason.Proof, reason.At = r.Explanation[1:], r.proving, r.At
+	return reason
+}
+
+func (r *KeyResult) explain(p proof, evidence record.Evidence) {
+	r.Explanation, r.proving, r.anomaly = p.explain(evidence)
+	r.At, r.Proof = r.anomaly.At, len(p.ops)
 }
 
 // checkKeys checks the keys concurrently, with options.Workers goroutines.
@@ -358,13 +364,14 @@ func Conclude(result LinearizabilityResult) (summary string, reasons []record.Re
 			unexplained, omitted = append(unexplained, key.Key), append(omitted, key.omitted...)
 		}
 	}
+	more := &record.Anomaly{Kind: record.AnomalyMore, Count: len(unexplained)}
 	switch names := hist.List(unexplained, record.MaxReasons); len(unexplained) {
 	case 0:
 	case 1:
-		reasons = append(reasons, record.Reason{Verdict: record.Violation, Omitted: omitted,
+		reasons = append(reasons, record.Reason{Verdict: record.Violation, Anomaly: more, Omitted: omitted,
 			Text: fmt.Sprintf("%s is not linearizable either.", names)})
 	default:
-		reasons = append(reasons, record.Reason{Verdict: record.Violation, Omitted: omitted,
+		reasons = append(reasons, record.Reason{Verdict: record.Violation, Anomaly: more, Omitted: omitted,
 			Text: fmt.Sprintf("Further keys that are not linearizable (%d): %s.", len(unexplained), names)})
 	}
 	reasons = append(reasons, record.Reasons(record.Inconclusive, unknown)...)

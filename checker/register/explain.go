@@ -20,19 +20,21 @@ const maxInProof = 20
 
 // explain describes a violation in plain language: what the last operation contradicts, what it could legally have
 // returned, who the leader was, and the operations of the counterexample. proving holds those operations in structured
-// form, and at is when the last one completed.
-func (p proof) explain(evidence record.Evidence) (lines []string, proving []record.Operation, at time.Duration) {
+// form, and a the facts.
+func (p proof) explain(evidence record.Evidence) (lines []string, proving []record.Operation, a record.Anomaly) {
 	shown := slices.Clone(p.ops)
 	slices.SortStableFunc(shown, func(a, b history.Op) int {
 		return cmp.Or(cmp.Compare(a.Return, b.Return), cmp.Compare(a.Invoke, b.Invoke))
 	})
 	ended := slices.DeleteFunc(slices.Clone(shown), func(op history.Op) bool { return op.Return == history.Never })
 	if len(ended) == 0 {
-		return nil, nil, 0
+		return nil, nil, a
 	}
 	culprit := ended[len(ended)-1]
 	addLine := func(format string, arguments ...any) { lines = append(lines, fmt.Sprintf(format, arguments...)) }
-	addLine("%s", contradiction(culprit, p.ops))
+	a = record.Anomaly{Kind: record.AnomalyMissedWrite, Nodes: []string{culprit.Node}, Key: culprit.Key,
+		At: culprit.Return}
+	addLine("%s", contradiction(culprit, p.ops, &a))
 	if len(p.could) > 0 {
 		addLine("It could have read %s.", p.alternatives())
 	}
@@ -43,7 +45,7 @@ func (p proof) explain(evidence record.Evidence) (lines []string, proving []reco
 	case len(shown) > maxShown:
 		addLine("It contradicts some of the %d operations before it. The search for a smaller counterexample timed out.",
 			len(shown)-1)
-		return lines, nil, culprit.Return
+		return lines, nil, a
 	case len(shown) == 1:
 		addLine("One operation on %s, at %s, is impossible by itself:", key, when)
 	case p.whole == 0:
@@ -66,7 +68,7 @@ func (p proof) explain(evidence record.Evidence) (lines []string, proving []reco
 	if len(proving) > maxInProof {
 		proving = nil
 	}
-	return lines, proving, culprit.Return
+	return lines, proving, a
 }
 
 // alternatives formats the values that the read could legally have returned.
@@ -90,8 +92,8 @@ func leadersAt(observations []record.Observation, at time.Duration) string {
 }
 
 // contradiction returns a sentence about the culprit and the most direct evidence against it. Values need not be
-// unique: the sentence is true whichever write of a value was observed.
-func contradiction(culprit history.Op, ops []history.Op) string {
+// unique: the sentence is true whichever write of a value was observed. It adds that evidence to a.
+func contradiction(culprit history.Op, ops []history.Op, a *record.Anomaly) string {
 	opening := fmt.Sprintf("%s%s at %s", describeResult(culprit), hist.Via(" from", culprit), hist.Time(culprit.Return))
 	held := before(culprit)
 	present := held != history.Value(history.Absent{})
@@ -106,13 +108,16 @@ func contradiction(culprit history.Op, ops []history.Op) string {
 	if present && writer == nil {
 		for _, op := range others {
 			if _, value := hist.Arguments(&op); op.F != history.Read && value == held {
+				a.Kind, a.Nodes, a.Since = record.AnomalyFailedWrite, []string{op.Node, culprit.Node}, min(op.Return, a.At)
 				return fmt.Sprintf("%s, although process %d's %s of %s had failed%s at %s.",
 					opening, op.Process, op.F, hist.Value(held), hist.Via(" at", op), hist.Time(op.Return))
 			}
 		}
+		a.Kind = record.AnomalyUnwrittenValue
 		return fmt.Sprintf("%s, although no client ever wrote %s to %s.", opening, hist.Value(held), culprit.Key)
 	}
 	if present && source.From > culprit.Return {
+		a.Kind = record.AnomalyUnwrittenValue
 		return fmt.Sprintf("%s, although the first write of %s did not begin until %s.", opening, hist.Value(held),
 			hist.Time(source.From))
 	}
@@ -144,6 +149,7 @@ func contradiction(culprit history.Op, ops []history.Op) string {
 	if newest.Process == hist.NoProcess {
 		return fmt.Sprintf("%s, although the key held %s at first.", opening, hist.Value(value))
 	}
+	a.Nodes, a.Since = append(a.Nodes, newest.Node), newest.Return
 	if newest.F == history.Read {
 		return fmt.Sprintf("%s, although process %d had read %s%s at %s.",
 			opening, newest.Process, hist.Value(value), hist.Via(" from", newest), hist.Time(newest.Return))

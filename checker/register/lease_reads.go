@@ -95,6 +95,8 @@ type LeaseReads struct {
 	Unknown []string `json:"unknown,omitempty"`
 	// Broken describes excused reads that even staleness cannot explain, one sentence each.
 	Broken []string `json:"broken,omitempty"`
+
+	anomalies []record.Anomaly // the facts behind Broken
 }
 
 // ExcuseLeaseReads removes the reads that need not be linearizable from the history: those that requested a lease, and
@@ -146,7 +148,7 @@ func CheckLeaseReads(ctx context.Context, evidence record.Evidence, excused []hi
 		}
 		for _, op := range excused {
 			if op.Key == key.Key {
-				found.Broken = append(found.Broken, impossible(op, key.Ops)...)
+				found.checkPossible(op, key.Ops)
 			}
 		}
 	}
@@ -162,30 +164,32 @@ func CheckLeaseReads(ctx context.Context, evidence record.Evidence, excused []hi
 	return found
 }
 
-// impossible returns a sentence if even staleness cannot explain a read, because no write of its value had been invoked
-// or because its revision does not match that write.
-func impossible(read history.Op, ops []history.Op) []string {
+// checkPossible reports a read that even staleness cannot explain, because no write of its value had been invoked or
+// because its revision does not match that write.
+func (l *LeaseReads) checkPossible(read history.Op, ops []history.Op) {
 	held, present := hist.ValueAfter(read)
 	if !present {
-		return nil // the initial state is always a valid stale result
+		return // the initial state is always a valid stale result
+	}
+	add := func(kind record.AnomalyKind, why string) {
+		l.Broken = append(l.Broken, fmt.Sprintf("On %s, %s, %s.", read.Key, hist.Describe(read), why))
+		l.anomalies = append(l.anomalies, record.Anomaly{Kind: kind, Nodes: []string{read.Node}, Key: read.Key,
+			At: read.Return})
 	}
 	switch _, writer := writing(held, ops); { // a run never writes a value twice
 	case writer == nil:
-		return []string{fmt.Sprintf("On %s, %s, which no client ever wrote: even a stale read cannot return that.",
-			read.Key, hist.Describe(read))}
+		add(record.AnomalyUnwrittenValue, "which no client ever wrote: even a stale read cannot return that")
 	case writer.Invoke > read.Return:
-		return []string{fmt.Sprintf("On %s, %s, before any client wrote it: even a stale read cannot return that.",
-			read.Key, hist.Describe(read))}
+		add(record.AnomalyLeaseRead, "before any client wrote it: even a stale read cannot return that")
 	case writer.Outcome == history.OK && writer.Revision != read.Revision:
-		return []string{fmt.Sprintf("On %s, %s, at revision %d; but %s, at revision %d.",
-			read.Key, hist.Describe(read), read.Revision, hist.Describe(*writer), writer.Revision)}
+		add(record.AnomalyLeaseRead,
+			fmt.Sprintf("at revision %d; but %s, at revision %d", read.Revision, hist.Describe(*writer), writer.Revision))
 	}
-	return nil
 }
 
 // ConcludeLeaseReads returns the summary of the lease read check, and the reasons why it does not pass.
 func ConcludeLeaseReads(found LeaseReads) (summary string, reasons []record.Reason) {
-	reasons = record.Reasons(record.Violation, found.Broken)
+	reasons = record.TimedReasons(record.Violation, record.Finding{Broken: found.Broken, Anomalies: found.anomalies})
 	if found.ByLease == 0 {
 		reasons = append(reasons, record.Reason{
 			Verdict: record.Inconclusive,

@@ -164,8 +164,7 @@ func explainLive(ctx context.Context, scan Scanner, broken []*liveKey, options O
 			if key.blocks.broken.first {
 				found.could = again.keys[key.name].blocks.could
 			}
-			r.Explanation, r.proving, r.At = found.explain(record.Evidence{})
-			r.Proof = len(found.ops)
+			r.explain(found, record.Evidence{})
 			r.Page = visualize(ctx, r.Key, found.ops, record.Evidence{}, options)
 		}
 		results = append(results, r)

@@ -56,15 +56,14 @@ func Summarise(evidence record.Evidence) Stats {
 	return stats
 }
 
-// Outages returns the periods within a span between completions of operations of one type that worked. For AnyKind,
-// only successful operations count.
+// Outages returns the periods within a span between completions of operations of one type that succeeded.
 func Outages(ops []history.Op, kind history.F, within record.Span) (all []record.Span) {
 	var ends []time.Duration
 	for i := range ops {
 		op := &ops[i]
 		if op.Return > within.From && op.Return < within.To &&
 			(kind == hist.AnyKind && op.Outcome == history.OK || kind != hist.AnyKind && hist.KindOf(op) == kind &&
-				hist.Worked(op)) {
+				hist.Succeeded(op)) {
 			ends = append(ends, op.Return)
 		}
 	}

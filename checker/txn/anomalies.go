@@ -25,8 +25,9 @@ type Anomaly struct {
 	// Circle is the number of transactions in the cycle, or 0 if the anomaly is not a cycle.
 	Circle int
 	At     time.Duration
-	Text   string   // one-sentence summary
-	Story  []string // detailed explanation, one line per element
+	Since  time.Duration // when the first lost append was acknowledged; 0 for other anomalies
+	Text   string        // one-sentence summary
+	Story  []string      // detailed explanation, one line per element
 	// Drawing is an SVG of the cycle, or empty if there is nothing to draw.
 	Drawing string
 
@@ -486,6 +487,7 @@ func (j *analysis) lost() {
 				return fmt.Sprintf("A transaction appended %s to %s, but the final read did not contain it.",
 					h.elements.name(op.arg), shown(k.name)), h.describe(id, l.by)
 			})
+			j.found["lost"].Since = cmp.Or(j.found["lost"].Since, h.txns[id].end)
 		}
 	})
 }

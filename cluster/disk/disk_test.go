@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -22,4 +23,18 @@ func TestACopyKeepsDirectoriesAndModes(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, os.ModeDir|0o700, info.Mode())
 	require.NoFileExists(t, filepath.Join(string(dir), "new"))
+}
+
+// Catches kept data on which the node fails for another reason, or that leads to files outside the run.
+func TestKeptDataHasItsModesAndLinks(t *testing.T) {
+	from, to := t.TempDir(), t.TempDir()
+	require.NoError(t, errors.Join(os.Mkdir(from+"/empty", 0o700), os.WriteFile(from+"/key", nil, 0o600),
+		os.Symlink(from+"/key", from+"/current"), os.Symlink(t.TempDir(), from+"/outside")))
+	require.NoError(t, errors.Join(Copy(to, from), Copy(to, from), os.RemoveAll(from)))
+	for name, want := range map[string]os.FileMode{"empty": os.ModeDir | 0o700, "current": 0o600} {
+		info, err := os.Stat(filepath.Join(to, name))
+		require.NoError(t, err)
+		require.Equal(t, want, info.Mode())
+	}
+	require.NoFileExists(t, to+"/outside")
 }

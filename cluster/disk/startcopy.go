@@ -42,8 +42,7 @@ func Total(sizes map[string]int64) (total int64) {
 	return total
 }
 
-// cloneTree copies a directory. Unlike Copy, it preserves permissions, empty directories and symbolic links, any of
-// which a program may need to start.
+// cloneTree copies a directory. Unlike Copy, it keeps all symbolic links, and fails if a file disappears.
 func cloneTree(to, from string) error {
 	return fs.WalkDir(os.DirFS(from), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -57,7 +56,7 @@ func cloneTree(to, from string) error {
 		case d.IsDir():
 			return os.MkdirAll(target, info.Mode().Perm()|0o700)
 		case d.Type() == fs.ModeSymlink:
-			link, err := os.Readlink(source)
+			link, err := movableLink(from, source)
 			if err != nil {
 				return err
 			}

@@ -36,15 +36,22 @@ type Control struct {
 	nodes  func() []cluster.Node
 
 	mu        sync.Mutex
-	expected  map[string]string
+	expected  map[string]permit
 	exitLines map[string]string        // by node: the last log line of an expected exit
 	died      map[string]cluster.Death // by node: the latest exit
+}
+
+// A permit is the latest call of ExpectExit for a node. It is kept after its withdrawal, because an exit may be
+// reported seconds after it happened.
+type permit struct {
+	words              string
+	granted, withdrawn time.Time
 }
 
 // New returns a Control. on reports whether the nodes were started with Flag. nodes is called for each request, to find
 // the node's current URL.
 func New(on bool, nodes func() []cluster.Node) *Control {
-	return &Control{client: &http.Client{Timeout: requestTimeout}, off: !on, nodes: nodes, expected: map[string]string{},
+	return &Control{client: &http.Client{Timeout: requestTimeout}, off: !on, nodes: nodes, expected: map[string]permit{},
 		exitLines: map[string]string{}, died: map[string]cluster.Death{}}
 }
 
@@ -130,11 +137,23 @@ func (c *Control) ExpectExit(node, words string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.exitLines, node)
-	if words == "" {
-		delete(c.expected, node)
-		return
+	switch p := c.expected[node]; {
+	case words == "" && p.withdrawn.IsZero():
+		c.expected[node] = permit{p.words, p.granted, time.Now()}
+	case words != "" && (words != p.words || !p.withdrawn.IsZero()):
+		c.expected[node] = permit{words: words, granted: time.Now()}
 	}
-	c.expected[node] = words
+}
+
+// Permit returns the words with which a fault had allowed a node to exit at the time of an exit, or "".
+func (c *Control) Permit(d cluster.Death) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p, at := c.expected[d.Node], cmp.Or(d.At, time.Now())
+	if at.Before(p.granted) || !p.withdrawn.IsZero() && !at.Before(p.withdrawn) {
+		return ""
+	}
+	return p.words
 }
 
 // ExitLine is defined by cluster.ExitExplainer.
@@ -157,30 +176,23 @@ func (c *Control) ExpectedDeath(node string) *cluster.Death {
 // lastLines is the number of lines at the end of a log that ExpectedExit searches.
 const lastLines = 100
 
-// ExpectedExit reports whether a fault was meant to cause this exit. It returns false for a node that kept running
-// after the injected error and then crashed, or that reported a broken invariant.
+// ExpectedExit reports whether an exit has the message that a fault is waiting for, and keeps that for ExitLine.
+// Whether the exit is excused is decided from the run's record.
 func (c *Control) ExpectedExit(d cluster.Death) bool {
+	words := c.Permit(d)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	words := c.expected[d.Node]
 	end := d.Log[max(0, len(d.Log)-lastLines):]
-	d.Log = end
+	d.Log = slices.Clone(end)
 	c.died[d.Node] = d
 	if words == cluster.AnyExit {
 		c.exitLines[d.Node] = cmp.Or(strings.Join(end[max(0, len(end)-1):], ""), d.Exit)
 		return true
 	}
-	if words == "" ||
-		slices.ContainsFunc(end, func(line string) bool { return strings.Contains(line, "broken invariant") }) {
-		return false
-	}
 	for _, line := range slices.Backward(end) {
-		if strings.Contains(line, words) {
+		if words != "" && strings.Contains(line, words) {
 			c.exitLines[d.Node] = line
 			return true
-		}
-		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
-			return false
 		}
 	}
 	return false

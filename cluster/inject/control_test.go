@@ -2,6 +2,8 @@ package inject
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -21,13 +23,6 @@ func TestOnlyTheExitThatWasCausedIsExpected(t *testing.T) {
 	require.True(t, c.ExpectedExit(death("n1", failed)))
 	require.False(t, c.ExpectedExit(death("n2", failed)), "another node's disk is whole")
 	require.False(t, c.ExpectedExit(death("n1", "panic: runtime error: index out of range")))
-	crashed := death("n1", "panic: runtime error: index out of range")
-	crashed.Log = append([]string{failed}, append(crashed.Log, "", "goroutine 1 [running]:")...)
-	require.False(t, c.ExpectedExit(crashed), "it went on after that, and crashed")
-	require.True(t, c.ExpectedExit(death("n1", "panic: "+failed)))
-	broken := death("n1", "raft: broken invariant: n2 and n3 lead term 4")
-	broken.Log = append([]string{failed}, broken.Log...)
-	require.False(t, c.ExpectedExit(broken), "it went on after that, and broke a rule")
 	c.ExpectExit("n1", "")
 	require.False(t, c.ExpectedExit(death("n1", failed)))
 }
@@ -55,4 +50,17 @@ func TestExitLine(t *testing.T) {
 	require.Empty(t, c.ExitLine("n1"), "that was before")
 	require.False(t, c.ExpectedExit(cluster.Death{Node: "n1", Log: []string{"panic: "}}))
 	require.Empty(t, c.ExitLine("n1"))
+}
+
+// Catches an exit that is reported late, and gets the permit of the time of its report.
+func TestAPermitAppliesToTheTimeOfTheExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, begun := New(true, nil), time.Now()
+		c.ExpectExit("n1", cluster.AnyExit)
+		time.Sleep(time.Minute)
+		c.ExpectExit("n1", "")
+		for at, want := range map[time.Duration]string{-time.Second: "", time.Second: cluster.AnyExit, time.Hour: ""} {
+			require.Equal(t, want, c.Permit(cluster.Death{Node: "n1", At: begun.Add(at)}))
+		}
+	})
 }

@@ -29,7 +29,7 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/host"
-	"coup/internal/exactreplay/simproc"
+	"coup/internal/campaign/exactreplay/simproc"
 )
 
 // Name is the name of this environment.
@@ -63,7 +63,7 @@ type able interface {
 	Collect(ctx context.Context, data bool) error
 	KeepDataBeforeStart(node, to string) error
 	KeepData(ctx context.Context, node, to string, limit int64) error
-	cluster.ExitReporter
+	nodes.ExitLog
 	cluster.Stopper
 	cluster.Grower
 	cluster.DiskCopier

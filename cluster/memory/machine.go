@@ -13,7 +13,7 @@ import (
 	disks "coup/cluster/disk"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
-	"coup/internal/exactreplay/simproc"
+	"coup/internal/campaign/exactreplay/simproc"
 )
 
 const (

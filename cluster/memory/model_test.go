@@ -12,7 +12,7 @@ import (
 	"coup/cluster"
 	disks "coup/cluster/disk"
 	"coup/host"
-	"coup/internal/durability"
+	"coup/internal/testing/durability"
 )
 
 // TestPowerLossFollowsTheModel checks both directions: nothing that is guaranteed is lost, and everything that may be

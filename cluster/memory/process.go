@@ -19,7 +19,7 @@ import (
 	"coup/cluster"
 	disks "coup/cluster/disk"
 	"coup/host"
-	"coup/internal/exactreplay/simproc"
+	"coup/internal/campaign/exactreplay/simproc"
 )
 
 // A process is one incarnation of a node, from its start to its death. It is the [host.Host] that the node sees.

@@ -18,7 +18,7 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/cluster/tree"
-	"coup/internal/disktrace"
+	"coup/internal/run/disktrace"
 )
 
 // local is a cluster of processes in network namespaces.
@@ -218,6 +218,7 @@ func (c *local) Close(ctx context.Context) (err error) {
 			if n.Host.Tree == nil || n.Host.Dead() {
 				return nil
 			}
+			defer n.Host.AwaitReports()
 			if err := n.Host.Kill(ctx); !errors.Is(err, os.ErrProcessDone) { // it may have exited in the meantime
 				return err
 			}

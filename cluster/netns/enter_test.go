@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/fakenode"
+	"coup/internal/testing/fakenode"
 )
 
 // actVariable makes the test binary act as a command that enters the namespaces.

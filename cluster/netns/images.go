@@ -11,7 +11,7 @@ import (
 	"coup/cluster/faultnode"
 	"coup/cluster/nodes"
 	"coup/cluster/powerfs"
-	"coup/internal/disktrace"
+	"coup/internal/run/disktrace"
 )
 
 var _ disktrace.Environment = (*local)(nil)

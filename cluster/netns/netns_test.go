@@ -19,7 +19,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/powerfs"
-	"coup/internal/fakenode"
+	"coup/internal/testing/fakenode"
 )
 
 // TestMain runs the tests in their own namespaces if the machine permits it, and outside otherwise.

@@ -22,7 +22,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/cluster/faultnode"
 	"coup/cluster/tree"
-	"coup/internal/disktrace"
+	"coup/internal/run/disktrace"
 )
 
 // A sandbox implements disktrace.Sandbox.

@@ -17,7 +17,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/tree"
-	"coup/internal/fakenode"
+	"coup/internal/testing/fakenode"
 )
 
 // startScript starts a cluster whose only node is a shell script. In the script, $node is the server program and "$@"
@@ -344,4 +344,19 @@ func TestCustomStopSignalInNamespaces(t *testing.T) {
 			require.Equal(t, strings.Contains(wrong, "cleanly"), len(c.Unexpected()) > 0)
 		})
 	}
+}
+
+// Catches a crash under a wrapper script that goes unreported because the run ends right after it.
+func TestTheEndOfARunHidesNoCrashInNamespaces(t *testing.T) {
+	c := startScript(t, startHelper+`"$node" "$@"; sleep 1000`)
+	n := c.Nodes()[0]
+	ask(t, n)
+	require.Eventually(t, func() bool { return c.All()[0].Host.server.Load() != nil }, time.Minute, 100*time.Millisecond)
+	time.Sleep(time.Second) // until the server is being watched
+	if response, err := http.Post(n.ClientURL+"/crash", "", nil); err == nil {
+		response.Body.Close()
+	}
+	time.Sleep(2 * time.Second) // less than a server may take to come back
+	require.NoError(t, c.Close(t.Context()))
+	require.Len(t, c.Unexpected(), 1)
 }

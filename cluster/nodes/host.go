@@ -7,6 +7,12 @@ import (
 	"coup/cluster/packet"
 )
 
+// An ExitLog hands all exits to the runner. A type that limits the capabilities of a cluster must keep this one.
+type ExitLog interface {
+	cluster.ExitReporter
+	TakeExits() []cluster.Death
+}
+
 // Real lists the capabilities, other than those of the network, that every environment with real nodes provides.
 type Real interface {
 	cluster.Cluster
@@ -14,7 +20,7 @@ type Real interface {
 	cluster.Stopper
 	cluster.ReadOnlyStarter
 	cluster.Pauser
-	cluster.ExitReporter
+	ExitLog
 	cluster.Breaker
 	cluster.FailpointSetter
 	cluster.DiskCopier

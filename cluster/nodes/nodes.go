@@ -29,9 +29,10 @@ type Cluster[H host] struct {
 	services    []*Node[H] // auxiliary services; constant after the start
 	growing     durableMutex
 
-	mu         sync.Mutex // held only briefly, unlike a node's lock
-	nodes      []*Node[H] // n1 first, including removed nodes
-	unexpected []cluster.Death
+	mu         sync.Mutex      // held only briefly, unlike a node's lock
+	nodes      []*Node[H]      // n1 first, including removed nodes
+	exits      []cluster.Death // since the last TakeExits
+	unexpected []cluster.Death // those that no fault was waiting for
 }
 
 type host interface {
@@ -214,14 +215,24 @@ func (c *Cluster[H]) launchOf(n *Node[H]) cluster.Launch {
 	return l
 }
 
-// Died records an exit that coup did not cause directly, unless a fault was expected to cause it.
+// Died records an exit that coup did not cause directly.
 func (c *Cluster[H]) Died(d cluster.Death) {
-	if c.ExpectedExit(d) {
-		return
-	}
+	d.Permit = c.Permit(d)
+	expected := c.ExpectedExit(d)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.unexpected = append(c.unexpected, d)
+	if c.exits = append(c.exits, d); !expected {
+		c.unexpected = append(c.unexpected, d)
+	}
+}
+
+// TakeExits returns all exits since the last call, including expected ones. The cluster forgets them, also for
+// Unexpected, so that its memory does not grow during a soak.
+func (c *Cluster[H]) TakeExits() (exits []cluster.Death) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	exits, c.exits, c.unexpected = c.exits, nil, nil
+	return exits
 }
 
 // Unexpected implements cluster.ExitReporter.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/disktrace"
+	"coup/internal/run/disktrace"
 )
 
 var _ interface {

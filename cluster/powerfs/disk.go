@@ -27,7 +27,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/disk"
-	"coup/internal/disktrace"
+	"coup/internal/run/disktrace"
 )
 
 // Rules specify which changes become durable without being synced themselves.

@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/disktrace"
-	"coup/internal/durability"
+	"coup/internal/run/disktrace"
+	"coup/internal/testing/durability"
 )
 
 // A recorded is a mounted disk with a trace.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
-	"coup/internal/durability"
+	"coup/internal/testing/durability"
 )
 
 // modeled adapts a mounted disk to package durability.

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"coup/internal/durability"
+	"coup/internal/testing/durability"
 )
 
 // A program makes system calls in a directory.

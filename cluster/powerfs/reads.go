@@ -6,7 +6,7 @@ import (
 	"maps"
 	"path"
 
-	"coup/internal/disktrace"
+	"coup/internal/run/disktrace"
 )
 
 // reads tracks what a program has seen of the files that the disk had before its first mount.

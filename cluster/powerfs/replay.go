@@ -15,7 +15,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"coup/internal/disktrace"
+	"coup/internal/run/disktrace"
 )
 
 // A Replay performs the entries of a trace on a Disk that is never mounted. It implements disktrace.Replay.

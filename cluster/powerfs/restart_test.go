@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
-	"coup/internal/durability"
+	"coup/internal/testing/durability"
 )
 
 // apply mounts an empty disk with the ext4 rules, and applies operations to it.

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
-	"coup/internal/disktrace"
+	"coup/internal/run/disktrace"
 )
 
 // Device is the kernel's FUSE device.

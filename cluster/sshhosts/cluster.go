@@ -242,6 +242,9 @@ func (c *hosts) watch(at *machine) {
 			}
 			return
 		}
+		if !d.Began.IsZero() {
+			d.Began = time.Now().Add(d.Began.Sub(d.At))
+		}
 		d.At = time.Now()
 		c.Died(d)
 	}
@@ -340,3 +343,6 @@ func (c *hosts) Close(ctx context.Context) error {
 	})
 	return errors.Join(err, c.fleet.release(ctx))
 }
+
+// KeepsLogsRemotely tells the runner that the logs reach the run's directory only through Collect.
+func (*hosts) KeepsLogsRemotely() {}

@@ -190,7 +190,8 @@ type guests interface {
 	cluster.Cluster
 	cluster.Killer
 	cluster.Pauser
-	cluster.ExitReporter
+	nodes.ExitLog
+	KeepsLogsRemotely()
 	cluster.Commander
 	cluster.Rebooter
 	cluster.DiskThrottler

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/fakenode"
+	"coup/internal/testing/fakenode"
 )
 
 // served is software that is already running on the machines.

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/fakenode"
+	"coup/internal/testing/fakenode"
 )
 
 // machinesVariable is set when the script testdata/machines has created the machines.

@@ -26,9 +26,6 @@ const (
 	tickEvery = 300 * time.Millisecond
 	// replaceBound is how long a node may take to restart its server.
 	replaceBound = 5 * time.Second
-	// orderedBound replaces replaceBound for a server that exited with code 0. Its parent may have stopped it in order
-	// to repair its files.
-	orderedBound = time.Minute
 	// setupBound is how long a step of a start script, such as a recovery, is expected to listen at most.
 	setupBound = 10 * time.Second
 	// reapBound is how long a parent may take to reap its child.
@@ -46,6 +43,7 @@ type Served struct {
 	Command   *atomic.Pointer[string]
 	Processes func() ([]Process, error)
 	Over      func() bool           // reports whether the node has exited or is being stopped
+	Stopped   func() bool           // reports whether coup is killing or stopping it; may be nil
 	Wrote     func() []string       // returns the log lines since the start or the previous call
 	Died      func(d cluster.Death) // reports an exit; the callee fills in Node and Life
 }
@@ -101,14 +99,20 @@ func (n Served) Watch() {
 		})
 		// Other processes may share the socket and keep serving.
 		left := n.listening()
-		if !slices.Contains(left, socket) && (socket != "" || len(left) == 0) && !n.Over() {
+		if !slices.Contains(left, socket) && (socket != "" || len(left) == 0) && (!n.Over() || cluster.IsCrashExit(exit)) {
 			ended = &departure{command: command, brief: time.Since(seen) < setupBound, others: others,
 				Death: cluster.Death{Began: began, At: time.Now(), Exit: exit, Killed: explainOOMKill(exit, kills),
 					Log: n.Wrote()}}
 		}
 	}
-	if ended != nil && time.Since(ended.At) > replaceBound { // a fault ended the wait, but must not hide the exit
+	switch { // the end of the node has ended the wait, but must not hide the exit
+	case ended == nil:
+	case time.Since(ended.At) > replaceBound:
 		n.giveUp(ended)
+	case n.Stopped != nil && n.Stopped() && !cluster.IsRequestedExit(ended.Exit) && ended.Exit != cluster.UnknownExit &&
+		ended.Exit != exitText(syscall.WaitStatus(syscall.SIGKILL)):
+		ended.Again = cluster.RestartedByCoup
+		n.Died(ended.Death)
 	}
 }
 
@@ -142,8 +146,8 @@ func (n Served) startedSince(ended *departure) bool {
 
 // overdue reports whether the time allowed for restarting the server has passed.
 func overdue(ended *cluster.Death) bool {
-	if ended.Exit == exitText(0) {
-		return time.Since(ended.At) > orderedBound
+	if cluster.IsRequestedExit(ended.Exit) {
+		return time.Since(ended.At) > cluster.ParentRestartTime
 	}
 	return time.Since(ended.At) > replaceBound
 }

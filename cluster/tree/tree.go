@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -33,6 +34,8 @@ type Tree struct {
 	exit      string      // describes its exit status
 	cleanExit bool        // it exited cleanly after Stop
 	done      chan struct{}
+	output    *output
+	watching  sync.WaitGroup
 }
 
 // Life holds the parameters for one start of a node.
@@ -66,7 +69,7 @@ func Start(l Life) (*Tree, error) {
 		}
 	}
 	path := filepath.Join(l.Kept, LogFile)
-	log, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	output, log, err := openOutput(path)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +79,7 @@ func Start(l Life) (*Tree, error) {
 	command.Dir = l.Dir
 	command.Env, command.Stdout, command.Stderr = append(command.Environ(), l.Environment...), log, log
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: l.AtItsEnd}
-	p := &Tree{life: l, done: make(chan struct{})}
+	p := &Tree{life: l, output: output, done: make(chan struct{})}
 	began, kills := time.Now(), memoryKills()
 	err = l.In(func() (err error) {
 		p.Node, err = pid1.Start(command, l.Before, l.Mount)
@@ -88,6 +91,7 @@ func Start(l Life) (*Tree, error) {
 	go func() {
 		defer close(p.done)
 		status, byItself := p.Wait()
+		output.flush()
 		p.exit = exitText(status)
 		killed := p.killed.Load() && !byItself
 		stopRequested := p.stopped.Load()
@@ -98,7 +102,7 @@ func Start(l Life) (*Tree, error) {
 		}
 	}()
 	if l.Port != 0 {
-		go p.watch(path, before)
+		p.watching.Go(func() { p.watch(path, before) })
 	}
 	return p, nil
 }
@@ -113,8 +117,9 @@ func (p *Tree) watch(log string, before disk.Mark) {
 	over := func() bool { return p.Dead() || p.killed.Load() || p.stopped.Load() }
 	Served{
 		First: p.Pid, Program: program, Port: p.life.Port, Command: p.life.Server, Processes: p.Processes,
-		Over: over,
+		Over: over, Stopped: func() bool { return p.killed.Load() || p.stopped.Load() },
 		Wrote: func() []string {
+			p.output.flush()
 			wrote := disk.Lines(log, before)
 			before = disk.End(log)
 			return wrote
@@ -129,6 +134,13 @@ func (p *Tree) watch(log string, before disk.Mark) {
 			p.life.Died(d)
 		},
 	}.Watch()
+}
+
+// AwaitReports waits until all exits of a dead node's servers have been passed to Died.
+func (p *Tree) AwaitReports() {
+	if p.Dead() {
+		p.watching.Wait()
+	}
 }
 
 // codeOf converts a wait status to an exit code as shells do.
@@ -276,6 +288,7 @@ const (
 // State returns the node's state according to the kernel. A node is dead, and can be started again, once it has no
 // processes and its init process has been reaped.
 func (p *Tree) State(ctx context.Context) (cluster.ProcessState, error) {
+	p.output.flush() // the log is at least as recent as the state
 	all, err := p.Processes()
 	if err != nil {
 		return cluster.ProcessState{}, err

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/compat"
+	"coup/internal/testing/compat"
 )
 
 // Catches the removal of a flag that the command lines of earlier releases use.

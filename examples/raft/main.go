@@ -56,6 +56,7 @@ func (o *options) start(h host.Host) (stop func(), err error) {
 	config.LocalID = raft.ServerID(h.Name())
 	config.Logger = hclog.New(&hclog.LoggerOptions{Output: h.Log(), Level: hclog.Info})
 	config.ShutdownOnRemove = false // it may be added again
+	config.PreVoteDisabled = true   // see anonymousVotes
 	config.SnapshotThreshold, config.SnapshotInterval, config.TrailingLogs = 500, 2*time.Second, 100
 	if o.unsynced {
 		h = unsynced{h}
@@ -83,7 +84,7 @@ func (o *options) start(h host.Host) (stop func(), err error) {
 		Stream: stream{peerListener, h}, MaxPool: 3, Timeout: time.Second, Logger: config.Logger,
 	})
 	n := &node{stale: o.stale, values: map[string]string{}}
-	if n.raft, err = raft.NewRaft(config, n, store, store, snapshots, transport); err != nil {
+	if n.raft, err = raft.NewRaft(config, n, store, store, snapshots, anonymousVotes{transport}); err != nil {
 		return nil, err
 	}
 	var first raft.Configuration
@@ -117,6 +118,18 @@ func (o *options) start(h host.Host) (stop func(), err error) {
 
 func address(peer string) raft.ServerAddress {
 	return raft.ServerAddress(net.JoinHostPort(peer, "7000"))
+}
+
+// anonymousVotes omits the candidate's ID from vote requests. hashicorp/raft v1.7.3 refuses to vote for an ID that is
+// not in the voter's configuration, so a lagging voter can block every election after a membership change. Pre-votes
+// have the same check, and no way around it.
+type anonymousVotes struct{ raft.Transport }
+
+func (t anonymousVotes) RequestVote(id raft.ServerID, target raft.ServerAddress, request *raft.RequestVoteRequest,
+	response *raft.RequestVoteResponse) error {
+	anonymous := *request
+	anonymous.ID = nil
+	return t.Transport.RequestVote(id, target, &anonymous, response)
 }
 
 // stream is the raft.StreamLayer of a host.

@@ -15,14 +15,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/docker"
-	"coup/internal/archive"
-	"coup/internal/batch"
-	"coup/internal/cli"
+	"coup/internal/campaign/batch"
+	"coup/internal/campaign/shard"
+	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/report"
-	"coup/internal/runner"
-	"coup/internal/shard"
-	"coup/internal/terminal"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 )
 
 // batchFlags holds the flags of `coup batch`.
@@ -104,7 +103,9 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 			return cli.Usagef("--shard: %w", err)
 		}
 		if record.Batch != "" {
-			before, dir = f.earlierAttempt(record)
+			if before, dir, err = record.EarlierAttempt(f.results); err != nil {
+				cli.Warnf("shard %s starts over, because it cannot be resumed: %v", record.Shard, err)
+			}
 		}
 	}
 	if err := profile.Fits(); err != nil {
@@ -116,9 +117,6 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 		}
 	}
 	b := batch.Batch{Profile: profile, Results: f.results}
-	if b.Program, err = os.Executable(); err != nil {
-		return fmt.Errorf("locate the coup executable: %w", err)
-	}
 	if b.Dir = dir; dir != "" {
 		b.Resume(before)
 		for _, e := range f.app.environments() {
@@ -130,14 +128,8 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if record != nil {
-		results, err := filepath.Abs(f.results)
-		if err != nil {
+		if err := record.Follow(&b); err != nil {
 			return err
-		}
-		record.Batch = report.Within(results, b.Dir)
-		b.OnProgress = func(soFar batch.Report) {
-			record.Cells = &soFar
-			_ = record.Write(f.results) // an error is reported by the last write
 		}
 	}
 	t := f.app.terminal(cli.HumanOutput(f.json))
@@ -231,23 +223,14 @@ func (f *batchFlags) interrupted(cmd *cobra.Command) (r batch.Report, dir string
 	switch f.resume {
 	case "":
 		return r, "", nil
-	case automatic: // see earlierAttempt
+	case automatic: // see shard.Record.EarlierAttempt
 		if f.shard == "" {
 			err = errors.New("auto resumes a shard: add --shard, or use latest")
 		}
 		return r, "", err
-	case "latest":
-		dirs, _ := filepath.Glob(filepath.Join(f.results, "runs", "batch", "*", batch.FileReport)) // sorted by time
-		if len(dirs) == 0 {
-			return r, "", fmt.Errorf("there is no batch in %s", f.results)
-		}
-		dir = filepath.Dir(dirs[len(dirs)-1])
-	default:
-		if dir = f.resume; !filepath.IsAbs(dir) {
-			if found, err := archive.Find(f.results, dir); err == nil {
-				dir = found.Dir
-			}
-		}
+	}
+	if dir, err = batch.Find(f.results, f.resume); err != nil {
+		return r, "", err
 	}
 	if r, err = batch.Interrupted(dir); errors.Is(err, fs.ErrNotExist) {
 		return r, "", fmt.Errorf("there is no batch %s: see `coup runs`", report.Quote(f.resume))
@@ -263,13 +246,12 @@ func (f *batchFlags) interrupted(cmd *cobra.Command) (r batch.Report, dir string
 	if !cmd.Flags().Changed("budget") {
 		f.budget = r.Budget
 	}
-	dir, err = filepath.Abs(dir)
-	return r, dir, err
+	return r, dir, nil
 }
 
 // divide reduces the profile to this shard's cells, and records in the results directory that the shard has started.
 func (f *batchFlags) divide(cmd *cobra.Command, p *batch.Profile) (*shard.Record, error) {
-	record, from, err := newRecord(cmd, f.shard, len(p.Cells), "cells")
+	record, from, err := shard.NewRecord(divided(cmd), f.shard, len(p.Cells), "cells")
 	if err != nil {
 		return nil, err
 	}
@@ -278,21 +260,6 @@ func (f *batchFlags) divide(cmd *cobra.Command, p *batch.Profile) (*shard.Record
 		return record, record.Resume(f.results, os.Getenv)
 	}
 	return record, record.Begin(f.results, os.Getenv)
-}
-
-// earlierAttempt returns the report and directory of the batch that a shard resumes. If the report is lost, the
-// directory is empty and the shard starts over, because a job that is retried could never get past an error.
-func (f *batchFlags) earlierAttempt(record *shard.Record) (r batch.Report, dir string) {
-	dir, err := filepath.Abs(filepath.Join(f.results, filepath.FromSlash(record.Batch)))
-	if err == nil {
-		r, err = batch.Load(dir)
-	}
-	if err != nil {
-		cli.Warnf("shard %s starts over, because it cannot be resumed: %v", record.Shard, err)
-		record.Resumed = 0
-		return batch.Report{}, ""
-	}
-	return r, dir
 }
 
 // printBatch prints the verdict of a batch, and the cells that failed or did not run.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/batch"
-	"coup/internal/cli"
-	"coup/internal/shard"
+	"coup/internal/campaign/batch"
+	"coup/internal/campaign/shard"
+	"coup/internal/command/cli"
 )
 
 // Catches an evicted shard that counts as complete, repeats its finished cells or loses their failures, and a shard

@@ -11,11 +11,11 @@ import (
 
 	"coup/checker/cost"
 	"coup/cluster"
-	"coup/internal/bench"
-	"coup/internal/cli"
-	"coup/internal/docgen"
+	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/terminal"
+	"coup/internal/present/terminal"
+	"coup/internal/testing/bench"
+	"coup/internal/tools/docgen"
 	"coup/raftlab/commands"
 	"coup/systems/raftnode"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"coup/internal/bench"
 	"coup/internal/format"
-	"coup/internal/terminal"
+	"coup/internal/present/terminal"
+	"coup/internal/testing/bench"
 	"coup/systems"
 	"coup/systems/builtin"
 )

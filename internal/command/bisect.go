@@ -15,13 +15,13 @@ import (
 
 	"coup/checker"
 	"coup/cluster/memory"
-	"coup/internal/bisect"
-	"coup/internal/cli"
-	"coup/internal/exactreplay"
+	"coup/internal/campaign/bisect"
+	"coup/internal/campaign/exactreplay"
+	"coup/internal/campaign/replay"
+	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/replay"
-	"coup/internal/report"
-	"coup/internal/terminal"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -64,7 +64,8 @@ Exit codes: 0 steps were found or the run had not failed, 2 the failure could no
 	flags := cmd.Flags()
 	flags.IntVar(&b.tries, "tries", 0,
 		"maximum runs for each set of faults (default: 1 where runs are deterministic, otherwise up to 3)")
-	flags.IntVar(&b.jobs, "jobs", 0, "clusters that run at once (default: one more than there are CPUs)")
+	flags.IntVar(&b.jobs, "jobs", 0,
+		fmt.Sprintf("clusters that run at once, at most %d (default: one more than there are CPUs)", bisect.MaxJobs))
 	flags.DurationVar(&b.budget, "budget", 30*time.Minute, "time limit for the search; runs in progress are then stopped")
 	flags.StringVarP(&b.output, "output", "o", "", "also write the result to this file")
 	return cmd
@@ -74,6 +75,9 @@ func (b *bisection) run(cmd *cobra.Command, args []string) (err error) {
 	defer b.forget()
 	if b.tries < 0 || b.jobs < 0 || b.budget <= 0 {
 		return cli.Usagef("--tries and --jobs must not be negative, and --budget must be positive")
+	}
+	if b.jobs > bisect.MaxJobs {
+		return cli.Usagef("--jobs: %d: at most %d clusters can run at once", b.jobs, bisect.MaxJobs)
 	}
 	if err := b.find(cmd, args); err != nil {
 		return err
@@ -141,7 +145,7 @@ func (b *bisection) prepare(cmd *cobra.Command, t *terminal.Terminal,
 	target checker.Failure) (search *bisect.Search, recorded bisect.Candidate, err error) {
 	// A cluster mostly waits for timeouts, so one more than there are CPUs still gets its share.
 	search = &bisect.Search{Suspects: replay.SuspectIDs(target), Tries: cmp.Or(b.tries, 3), Quick: b.tries == 0,
-		Jobs: cmp.Or(b.jobs, runtime.GOMAXPROCS(0)+1)}
+		Jobs: cmp.Or(b.jobs, min(runtime.GOMAXPROCS(0)+1, bisect.MaxJobs))}
 	test, err := b.loadTest(cmd.Context(), b.dir)
 	if err == nil {
 		test, err = b.exactly(cmd.Context(), test)
@@ -169,17 +173,8 @@ func (b *bisection) prepare(cmd *cobra.Command, t *terminal.Terminal,
 // prepareTest sets up the search for a run that couptest.Simulate wrote.
 func (b *bisection) prepareTest(search *bisect.Search, test *exactreplay.Recording, target checker.Failure) {
 	b.options.Environment, b.options.Seed, b.options.Schedule = memory.Name, test.Order.Seed, test.Faults
-	search.Recorded, search.Exact = bisect.Candidate{Faults: test.Faults}, true
-	// The search deletes most of its runs, so none of them may become the user's latest run.
-	test.Order.Results = filepath.Join(test.Order.Results, replay.MinimizedName)
-	if test.Exact {
+	if search.UseTest(test, target); test.Exact {
 		search.Tries = cmp.Or(b.tries, 1)
-	}
-	search.Run = func(ctx context.Context, c bisect.Candidate, _ time.Duration) (bisect.Outcome, error) {
-		verdict, dir, err := partly(ctx, test.Order, c.Faults)
-		o, _ := bisect.Classify(target, verdict)
-		o.Dir = dir
-		return o, err
 	}
 }
 
@@ -220,14 +215,13 @@ func (b *bisection) prepareRun(cmd *cobra.Command, search *bisect.Search, target
 	if err := b.build(cmd.Context()); err != nil { // before several processes try to
 		return nil, err
 	}
-	self, err := os.Executable()
 	if e.name == hostsName || b.system.Traits().Attached != nil {
 		search.Jobs = 1 // there is only one set of nodes
 	}
 	search.Recorded = bisect.Candidate{Faults: b.recording.Faults, PowerLoss: b.options.LoseUnsynced}
 	search.Nodes, search.AtEnd = b.options.Nodes, b.recording.AfterWorkload()
-	search.Run = bisect.Processes{Recording: b.recording, Program: self, Arguments: arguments, Results: results}.Run
-	return notes, err
+	search.Run = bisect.Processes{Recording: b.recording, Arguments: arguments, Results: results}.Run
+	return notes, nil
 }
 
 // finish prints the result. cutShort is the reason why the search did not finish, if there is one.

@@ -14,14 +14,14 @@ import (
 	"coup/checker"
 	"coup/checker/txn"
 	"coup/history"
-	"coup/internal/cli"
+	"coup/internal/campaign/search"
+	"coup/internal/campaign/soak"
+	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/historyfile"
-	"coup/internal/report"
-	"coup/internal/runner"
-	"coup/internal/search"
-	"coup/internal/soak"
-	"coup/internal/terminal"
+	"coup/internal/judge/historyfile"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 )
 
 func (a *app) newCheck() *cobra.Command {

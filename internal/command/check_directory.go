@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"coup/checker"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/historyfile"
-	"coup/internal/terminal"
+	"coup/internal/judge/historyfile"
+	"coup/internal/present/terminal"
 )
 
 // checkDirectory checks all history files and runs below a directory, and prints one row for each.

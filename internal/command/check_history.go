@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/historyfile"
-	"coup/internal/report"
-	"coup/internal/runner"
-	"coup/internal/terminal"
+	"coup/internal/judge/historyfile"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 )
 
 // checkHistory checks a single history file. If options.Pages names a directory, it writes visualizations of the

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/docker"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/kubernetes"
 )
 

@@ -16,11 +16,11 @@ import (
 	"coup/cluster/netns"
 	"coup/cluster/sshhosts"
 	"coup/docker"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/kubernetes"
-	"coup/internal/report"
-	"coup/internal/runner"
-	"coup/internal/terminal"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 	"coup/internal/version"
 	"coup/raftlab/commands"
 	"coup/systems"
@@ -38,6 +38,7 @@ func Main(mine systems.System) {
 // An app holds the state that the commands of one command line share.
 type app struct {
 	program      terminal.Program
+	arguments    []string               // the command line as it was typed
 	own          systems.System         // the system passed to Main, or nil
 	containers   docker.Environment     // configured by --disk-helper
 	preferDocker bool                   // --env auto chooses Docker if it works
@@ -73,6 +74,7 @@ func (a *app) execute(args []string) int {
 	if at := slices.Index(args, "-run"); at >= 0 {
 		args = slices.Concat(args[:at], []string{"--run"}, args[at+1:]) // accept the go command's spelling
 	}
+	a.arguments = args
 	root.SetArgs(args)
 	err := root.Execute()
 	if err == nil {

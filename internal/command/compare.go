@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
-	"coup/internal/archive"
-	"coup/internal/cli"
-	"coup/internal/runner"
-	"coup/internal/terminal"
+	"coup/internal/command/cli"
+	"coup/internal/present/archive"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 )
 
 func (a *app) newCompare() *cobra.Command {

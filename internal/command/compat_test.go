@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/compat"
+	"coup/internal/testing/compat"
 )
 
 // Catches the removal of a command or flag that scripts for earlier releases use.

@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
+	"coup/internal/command/scaffold"
 	"coup/internal/faultname"
-	"coup/internal/runner"
-	"coup/internal/scaffold"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/raftlab/commands"
 	"coup/raftlab/sim"

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/dockerlock"
+	"coup/internal/testing/dockerlock"
 )
 
 // engine runs the docker command, and returns its output lines.
@@ -82,7 +82,7 @@ func TestARunLeavesContainersAsTheyWereInDocker(t *testing.T) {
 		t.Run(c.fault+" "+c.signal.String(), func(t *testing.T) {
 			dockerlock.Hold(t)
 			run := exec.Command("coup", "run", "--system", system, "--containers", strings.Join(all[:c.nodes], ","),
-				"--faults", c.fault, "--seed", "5", "--rate", "50",
+				"--verbose", "--faults", c.fault, "--seed", "5", "--rate", "50",
 				"--duration", "8s", "--warm-up", "1s", "--interval", "4s", "--window", "2s",
 				"--results", filepath.Join(dir, "results"))
 			pipe, err := run.StdoutPipe()

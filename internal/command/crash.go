@@ -8,7 +8,7 @@ import (
 	"coup/cluster/netns"
 	"coup/cluster/sshhosts"
 	"coup/docker/agent"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/process"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster/netns"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/process"
 )
 

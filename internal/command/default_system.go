@@ -1,33 +1,115 @@
 package command
 
 import (
+	"cmp"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
-	"coup/internal/cli"
+	"coup/internal/command/cli"
+	"coup/internal/command/scaffold"
 	"coup/internal/process"
-	"coup/internal/scaffold"
+	"coup/systems/raftnode"
 )
 
-// useLocalSystem sets --system to the system file in the working directory, if there is one and the user named no
-// system. A program with a system of its own ignores the file. So does a command that coup has put together, such as
-// a cell of a batch, which must mean the same in every directory.
-func (f *runFlags) useLocalSystem(cmd *cobra.Command) error {
-	generated := os.Getenv(process.ChildVariable) != "" || cmd.Context().Value(onlyChecked{}) != nil
-	if f.app.own != nil || generated || cmd.Flags().Changed("system") ||
-		filepath.Clean(f.faults.File) == scaffold.SystemFile {
-		return nil
-	}
+// defaultSystem returns the system that the user means without --system: the program's own, or the system file in the
+// working directory. It returns "" for raftnode.
+func (a *app) defaultSystem() string {
 	// A file that cannot be read must cause an error later. Testing raftnode instead would look like a pass.
-	if _, err := os.Lstat(scaffold.SystemFile); os.IsNotExist(err) {
+	if _, err := os.Lstat(scaffold.SystemFile); a.own == nil && !os.IsNotExist(err) {
+		return scaffold.SystemFile
+	}
+	return a.ownName()
+}
+
+// raftnodeSuffix returns what a printed command needs at its end to test raftnode.
+func (a *app) raftnodeSuffix() string {
+	if a.defaultSystem() == "" {
+		return ""
+	}
+	return " --system " + raftnode.Name
+}
+
+// implicitSystem returns the default system if it applies to a command, and otherwise "". It does not apply to a
+// command that coup has put together, such as a cell of a batch, which must mean the same in every directory.
+func (a *app) implicitSystem(cmd *cobra.Command, faults cli.FaultFlags) string {
+	generated := os.Getenv(process.ChildVariable) != "" || cmd.Context().Value(onlyChecked{}) != nil
+	if generated || cmd.Flags().Changed("system") || filepath.Clean(faults.File) == a.defaultSystem() {
+		return ""
+	}
+	return a.defaultSystem()
+}
+
+// raftnodeFlags maps the flags that only raftnode supports to the value that every system accepts.
+var raftnodeFlags = map[string]string{"api": "", "reads": "linearizable", "sessions": "false", "action-log": "false",
+	"max-leadership": "0s", "max-reign": "0s", "store": "", "like": "0", "only": ""}
+
+// raftnodeFlag returns a given flag that only makes sense for raftnode, or "".
+func (a *app) raftnodeFlag(cmd *cobra.Command) (found string) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if neutral, is := raftnodeFlags[f.Name]; is && cmp.Or(f.Value.String(), neutral) != neutral {
+			found = "--" + f.Name
+		}
+	})
+	for _, word := range a.arguments { // the parser does not tell this flag from --binary
+		if name, _, _ := strings.Cut(word, "="); strings.EqualFold(name, "--raftnode") && cmd.Flags().Changed("binary") {
+			found = name
+		}
+	}
+	return found
+}
+
+// useImplicitSystem sets --system to name, or to raftnode if the user gave a flag of raftnode. It returns a note that
+// tells the user so.
+func useImplicitSystem(cmd *cobra.Command, name, raftnodeFlag string) (note string, err error) {
+	shown := name
+	if name == scaffold.SystemFile {
+		shown = "./" + name
+	}
+	note = fmt.Sprintf("using %s, because --system is not given", shown)
+	if raftnodeFlag != "" {
+		name = raftnode.Name
+		note = fmt.Sprintf("warning: testing raftnode, not %s, because %s applies only to raftnode", shown, raftnodeFlag)
+	}
+	return note, cmd.Flags().Set("system", name)
+}
+
+// useLocalSystem chooses between raftnode and the system file in the working directory, if the user named no system.
+func (f *runFlags) useLocalSystem(cmd *cobra.Command) (err error) {
+	name, flag := f.app.implicitSystem(cmd, f.faults), f.app.raftnodeFlag(cmd)
+	if name == "" || f.app.own != nil { // its own system is the default of --system
 		return nil
 	}
-	if f.environment == simulated {
-		return cli.Usagef("--env sim runs only raftnode, not ./%s: choose another --env, or add --system raftnode",
-			scaffold.SystemFile)
+	if f.environment == simulated && flag == "" {
+		return cli.Usagef("--env sim runs only raftnode, not ./%s: choose another --env, or add --system raftnode", name)
 	}
-	f.local = true
-	return cmd.Flags().Set("system", scaffold.SystemFile)
+	f.systemNote, err = useImplicitSystem(cmd, name, flag)
+	return err
 }
+
+// chooseSystem sets the system of a sweep, and the environment that is the default for it.
+func (f *sweepFlags) chooseSystem(cmd *cobra.Command) (err error) {
+	flag, chosen := f.app.raftnodeFlag(cmd), cmd.Flags().Changed("env")
+	if chosen && f.environment == simulated {
+		flag = "--env sim"
+	}
+	if name := f.app.implicitSystem(cmd, f.Faults); name != "" {
+		f.systemNote, err = useImplicitSystem(cmd, name, flag)
+	} else if f.environment != simulated {
+		f.system = cmp.Or(f.system, f.app.ownName())
+	}
+	switch {
+	case f.ofRaftnode():
+	case flag != "":
+		return cli.Usagef("%s applies only to raftnode, not to %s: omit it", flag, f.system)
+	case !chosen:
+		f.environment = "auto"
+	}
+	return err
+}
+
+func (f *sweepFlags) ofRaftnode() bool { return f.system == "" || f.system == raftnode.Name }

@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/cluster"
-	"coup/internal/cli"
-	"coup/internal/runner"
-	"coup/internal/terminal"
+	"coup/internal/command/cli"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 )
 
 func (a *app) newDoctor() *cobra.Command {

@@ -34,7 +34,7 @@ func buildMortal(t *testing.T) mortalRun {
 		system := filepath.Join(dir, "mortal.toml")
 		require.NoError(t, os.WriteFile(system, fmt.Appendf(nil,
 			"start = [%q, %s, \"{data}\", \":{port}\"]\nclient = [%q, \"client\"]\n", program, how, program), 0o644))
-		run := exec.Command(coup, append([]string{"run", "--env", "netns", "--system", system, "--nodes", "1",
+		run := exec.Command(coup, append([]string{"run", "-v", "--env", "netns", "--system", system, "--nodes", "1",
 			"--rate", "50", "--concurrency", "3", "--duration", "10s", "--warm-up", "2s", "--interval", "4s",
 			"--results", filepath.Join(dir, "results")}, flags...)...)
 		out, _ := run.CombinedOutput()

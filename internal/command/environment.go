@@ -9,7 +9,7 @@ import (
 
 	"coup/cluster"
 	"coup/docker"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/kubernetes"
 	"coup/systems"
 	"coup/systems/raftnode"

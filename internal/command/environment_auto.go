@@ -10,7 +10,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/packet"
 	"coup/docker"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/systems"
 	"coup/systems/file"
 	"coup/systems/raftnode"

@@ -11,10 +11,10 @@ import (
 
 	"coup/cluster"
 	"coup/docker"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/format"
 	"coup/internal/kubernetes"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/systems"
 	"coup/systems/builtin"
 	"coup/systems/file"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/compat"
+	"coup/internal/testing/compat"
 )
 
 // examplePage has a terminal session that investigates a failed run. The run is in the archive failed.tar.gz.

@@ -5,12 +5,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/cli"
-	"coup/internal/docgen"
+	"coup/internal/command/cli"
+	"coup/internal/judge/rules"
 	"coup/internal/plaintext"
-	"coup/internal/report"
-	"coup/internal/rules"
-	"coup/internal/terminal"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+	"coup/internal/tools/docgen"
 	"coup/nemesis"
 )
 

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/history"
-	"coup/internal/cli"
-	"coup/internal/knossos"
-	"coup/internal/report"
-	"coup/internal/runner"
+	"coup/internal/command/cli"
+	"coup/internal/present/knossos"
+	"coup/internal/present/report"
+	"coup/internal/run/runner"
 )
 
 func newExport() *cobra.Command {

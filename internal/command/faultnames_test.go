@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/report"
+	"coup/internal/present/report"
 	"coup/nemesis"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/cli"
-	"coup/internal/report"
+	"coup/internal/command/cli"
+	"coup/internal/present/report"
 )
 
 // Catches a name from the list of runs that a command does not accept. The name of a soak refers to the window that was

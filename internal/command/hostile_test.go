@@ -24,10 +24,10 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/archive"
-	"coup/internal/report"
-	"coup/internal/terminal"
-	"coup/internal/web"
+	"coup/internal/present/archive"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+	"coup/internal/present/web"
 	"coup/nemesis"
 )
 

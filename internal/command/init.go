@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/cli"
-	"coup/internal/scaffold"
+	"coup/internal/command/cli"
+	"coup/internal/command/scaffold"
 )
 
 func (a *app) newInit() *cobra.Command {

@@ -16,12 +16,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	runs "coup/internal/report"
+	runs "coup/internal/present/report"
 )
 
 // underWay starts a long run, and returns once it is past its warm-up.
 func underWay(t *testing.T, results string) (run *exec.Cmd, out io.Closer) {
-	run = exec.Command("coup", "run", "--env", "sim", "--seed", "1", "--duration", "240h",
+	run = exec.Command("coup", "run", "-v", "--env", "sim", "--seed", "1", "--duration", "240h",
 		"--rate", "10", "--results", results)
 	pipe, err := run.StdoutPipe()
 	require.NoError(t, err)

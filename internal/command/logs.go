@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/report"
-	"coup/internal/runner"
-	"coup/internal/terminal"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 )
 
 func (a *app) newLogs() *cobra.Command {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/batch"
-	"coup/internal/knownbugs"
+	"coup/internal/campaign/batch"
+	"coup/internal/testing/knownbugs"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/file"

@@ -14,10 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/batch"
-	"coup/internal/cli"
-	"coup/internal/shard"
-	"coup/internal/web"
+	"coup/internal/campaign/batch"
+	"coup/internal/campaign/shard"
+	"coup/internal/command/cli"
+	"coup/internal/present/web"
 )
 
 // odd is a way in which one run can differ from the passing runs around it.
@@ -42,7 +42,7 @@ var many = map[string]func(t *testing.T, is odd) (code int, text string, want in
 	"soak":    soakFour,
 	"batch":   batchFour,
 	// On real nodes. In the simulator, all runs share one process.
-	"sweep": elsewhere("../series/series_test.go", "TestSweepOfRealNodes", "TestHungRunDoesNotBlockTheSweep"),
+	"sweep": elsewhere("../campaign/series/series_test.go", "TestSweepOfRealNodes", "TestHungRunDoesNotBlockTheSweep"),
 }
 
 // single lists the commands whose result describes one run, or none.
@@ -265,7 +265,7 @@ func soakFour(t *testing.T, is odd) (code int, text string, want int, message st
 // batchFour runs four cells with a fake coup binary.
 func batchFour(t *testing.T, is odd) (code int, text string, want int, message string) {
 	if is == stuck {
-		code, text, want, message = elsewhere("../batch/batch_test.go", "TestACellThatNeverEndsProvesNothing")(t, is)
+		code, text, want, message = elsewhere("../campaign/batch/batch_test.go", "TestACellThatNeverEndsProvesNothing")(t, is)
 		return code, text, want, message
 	}
 	dir := t.TempDir()

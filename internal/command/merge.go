@@ -1,26 +1,23 @@
 package command
 
 import (
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"coup/checker"
-	"coup/internal/cli"
+	"coup/internal/campaign/shard"
+	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/report"
-	"coup/internal/runner"
-	"coup/internal/series"
-	"coup/internal/shard"
-	"coup/internal/terminal"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 	"coup/raftlab/commands"
-	"coup/raftlab/sweep"
 )
 
 func (a *app) newMerge() *cobra.Command {
@@ -83,9 +80,8 @@ func readShards(dirs []string) ([]shard.Record, []string, error) {
 		err = fmt.Errorf("no shard results were found in %s: create them with `coup sweep --shard`", strings.Join(dirs, ", "))
 	}
 	for _, r := range all {
-		if r.Sweep != nil && json.Unmarshal(r.Sweep, &sweep.Result{}) != nil {
-			err = fmt.Errorf("shard %s was written by another version of coup, in a format that this version cannot read", r.Shard)
-		}
+		_, unreadable := commands.SweepOfShard(r)
+		err = cmp.Or(err, unreadable)
 	}
 	if err != nil {
 		return nil, nil, cli.Usage(err)
@@ -100,12 +96,12 @@ func printShards(t *terminal.Terminal, all []shard.Record) {
 		failed, took := "killed or still running", time.Duration(0)
 		switch {
 		case r.Sweep != nil:
-			done := sweepOf(r)
+			done, _ := commands.SweepOfShard(r) // readShards has validated it
 			failed, took = format.Count(done.Failed), done.Took
 		case r.Cells != nil:
 			failed, took = fmt.Sprint(len(r.Cells.Broken())), r.Cells.Took
 		case r.Series != nil:
-			failed, took = format.Count(notPassed(*r.Series)), r.Series.Took
+			failed, took = format.Count(len(r.Series.Runs)-r.Series.Tally()[checker.Pass]), r.Series.Took
 		}
 		if !r.Ended && (r.Sweep != nil || r.Series != nil || r.Cells != nil) {
 			failed += ", incomplete"
@@ -120,21 +116,6 @@ func printShards(t *terminal.Terminal, all []shard.Record) {
 			format.Time(took), r.Machine})
 	}
 	t.Printf("%s\n", t.Table(rows))
-}
-
-// sweepOf returns the result of a shard of a simulator sweep.
-func sweepOf(r shard.Record) (done sweep.Result) {
-	_ = json.Unmarshal(r.Sweep, &done) // readShards has validated it
-	return done
-}
-
-func notPassed(r series.Report) (n int) {
-	for _, run := range r.Runs {
-		if run.Verdict != checker.Pass {
-			n++
-		}
-	}
-	return n
 }
 
 // printMerged prints the merged result of all shards and returns its exit code.
@@ -166,35 +147,9 @@ func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results stri
 		}
 		return cli.Finish(merged.Verdict, nil, asJSON, merged)
 	}
-	var sweeps []sweep.Result
-	for _, r := range all {
-		if r.Sweep != nil {
-			sweeps = append(sweeps, sweepOf(r))
-		}
+	merged, err := commands.MergeSweeps(all, lost, results, a.raftnodeSuffix())
+	if err != nil {
+		return cli.Usage(err)
 	}
-	merged := sweep.Merge(sweeps)
-	verdict, reasons := commands.SweepVerdict(merged, shard.AllFaults(all), false)
-	verdict, reasons = shard.Verdict(all, verdict), append(reasons, lost...)
-	settings := settingsOf(all[0].Command)
-	again := func(seed uint64) string {
-		return fmt.Sprintf("%s sweep --first %d --seeds 1%s", t.Program, seed, settings)
-	}
-	shrink := func(seed uint64) string { return fmt.Sprintf("%s shrink --seed %d%s", t.Program, seed, settings) }
-	about := sweepInfo(simulated, merged.First, all[0].Began,
-		map[string]any{"faults": []string{"as in the shards"}, "repeat": command})
-	about.Timeline.End = merged.Took
-	dir, unwritten := keep(commands.SweepPage(merged, verdict, reasons, about, again, shrink), results)
-	missing := shard.Missing(all)
-	return finishSweep(t, swept{verdict, reasons, &missing, merged}, dir, asJSON, unwritten, again, shrink)
-}
-
-// settingsOf returns the flags of a sweep that affect the run of each seed, with a leading space.
-func settingsOf(command []string) (settings string) {
-	for _, word := range command {
-		name, _, _ := strings.Cut(strings.TrimPrefix(word, "--"), "=")
-		if slices.Contains([]string{"nodes", "faults", "faults-file", "workload", "store", "ops"}, name) {
-			settings += " " + report.Quote(word)
-		}
-	}
-	return settings
+	return merged.Finish(t, asJSON)
 }

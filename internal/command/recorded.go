@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -13,12 +12,12 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
-	"coup/internal/cli"
-	"coup/internal/exactreplay"
+	"coup/internal/campaign/exactreplay"
+	"coup/internal/campaign/replay"
+	"coup/internal/command/cli"
 	"coup/internal/kubernetes"
-	"coup/internal/replay"
-	"coup/internal/report"
-	"coup/internal/terminal"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/file"
@@ -95,37 +94,8 @@ func (f *replayFlags) again(dir, environment string) string {
 
 // find sets the directory of the run that the user named.
 func (f *replayFlags) find(cmd *cobra.Command, args []string) (err error) {
-	f.dir, err = findFailedRun(cmd, f.options.Results, cli.RunArgument(args), &f.failure)
+	f.dir, err = cli.FindFailedRun(cmd, f.options.Results, cli.RunArgument(args), &f.failure)
 	return err
-}
-
-// findFailedRun returns the directory of the run that the user named. A series stands for the run that showed the
-// failure with the number in its own verdict, by default the first that is not known. choice then selects that failure.
-func findFailedRun(cmd *cobra.Command, results, name string, choice *replay.Choice) (string, error) {
-	dir, err := cli.FindRun(results, name)
-	if err != nil {
-		return "", cli.Usage(err)
-	}
-	if verdict, _ := report.LoadVerdict(dir); !cli.IsRun(dir) && len(verdict.DistinctFailures) > 0 {
-		all, number, given := verdict.DistinctFailures, choice.Number, cmd.Flags().Changed("failure")
-		if !given {
-			number = 1 + max(0, slices.IndexFunc(all, func(f checker.Failure) bool { return f.Known == "" }))
-		}
-		listed, err := replay.Choice{Number: number}.Pick(all)
-		if err != nil {
-			return "", cli.Usage(err)
-		}
-		if run := filepath.Join(dir, filepath.FromSlash(listed.In)); cli.IsRun(run) {
-			choice.Signature, choice.Known = listed.Signature, listed.Known
-			return run, nil
-		} else if given {
-			return "", cli.Usagef("--failure %d: the run that showed it was not kept", number)
-		}
-	}
-	if dir, err = cli.FindSingleRun(results, name); err != nil {
-		return "", cli.Usage(err)
-	}
-	return dir, nil
 }
 
 // target returns the failure to look for, or nil if the run has none.
@@ -167,7 +137,7 @@ func (f *replayFlags) load(cmd *cobra.Command) (e environment, notes []string, e
 		notes = append(notes, "skipped, because only sim has these background faults: "+strings.Join(background, ", "))
 	}
 	f.options.Store, f.options.Trouble, f.options.Like = "", nil, 0
-	if program := f.recording.Info.Program; f.options.Binary == "" && program != nil && !f.currentBuild {
+	if program := f.recording.Info.Program; f.options.Binary == "" && program != nil {
 		note, err := f.useProgram(cmd, program)
 		if err != nil {
 			return e, nil, err
@@ -188,19 +158,20 @@ func (f *replayFlags) load(cmd *cobra.Command) (e environment, notes []string, e
 	return e, append(notes, difference), nil
 }
 
-// useProgram selects the program that the run tested. The system's own comes first if it is identical: in a checkout
-// that has moved, a launcher then still finds the files beside it.
+// useProgram selects the program that the run tested, or for git bisect its current build. That also comes first if it
+// is identical: in a checkout that has moved, a launcher then still finds the files beside it.
 func (f *replayFlags) useProgram(cmd *cobra.Command, tested *report.Program) (notes []string, err error) {
-	current, unavailable := f.app.prepareProgram(cmd.Context(), f.system, "")
-	if now := report.ProgramAt(current); unavailable == nil && now != nil && now.SHA256 == tested.SHA256 {
+	f.options.Binary = f.recording.NamedBinary()
+	current, unavailable := f.app.prepareProgram(cmd.Context(), f.system, f.options.Binary)
+	if f.currentBuild {
+		return []string{"testing " + terminal.RelativePath(current)}, unavailable
+	}
+	if unavailable == nil && f.recording.Tested(current) {
 		return nil, nil
 	}
 	if f.options.Binary, err = tested.Again(f.dir, f.temporary); err != nil {
 		return nil, cli.Usagef("%s cannot be replayed with its original binary: %w. Use --binary to choose which %s to test",
 			terminal.RelativePath(f.dir), err, f.system.Name())
-	}
-	if f.temporaryDir == "" {
-		return nil, nil
 	}
 	if unavailable != nil {
 		return []string{"using the binary saved with the run; to test another, use --binary"}, nil

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/docgen"
+	"coup/internal/tools/docgen"
 )
 
 // The command-line reference must match the help texts. With -update, this test regenerates it.

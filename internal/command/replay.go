@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,13 +12,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
-	"coup/internal/cli"
+	"coup/internal/campaign/replay"
+	"coup/internal/command/cli"
 	"coup/internal/format"
 	"coup/internal/plaintext"
+	"coup/internal/present/terminal"
+	"coup/internal/present/web"
 	"coup/internal/process"
-	"coup/internal/replay"
-	"coup/internal/runner"
-	"coup/internal/terminal"
+	"coup/internal/run/runner"
 )
 
 // replayCommand holds the flags of `coup replay`.
@@ -53,6 +55,7 @@ Exit codes are the same as for coup run, except with --git-bisect.`,
 	flags := cmd.Flags()
 	flags.StringVar(&f.seed, "seed", "",
 		"use another seed for all random choices other than the schedule (default: the run's seed)")
+	f.bindVerbose(flags)
 	flags.BoolVar(&f.once, "once", false, "inject all recorded faults once, at their recorded times")
 	flags.DurationVar(&f.budget, "budget", 0,
 		"how long to keep trying; all faults up to the failure are injected in any case (default: at most 1m)")
@@ -117,14 +120,18 @@ func (f *replayCommand) replay(cmd *cobra.Command, target *checker.Failure) erro
 	if given := os.Getenv(process.RepeatVariable); given != "" {
 		f.options.Repeat = given
 	}
+	signature := cmp.Or(target, new(checker.Failure)).Signature
+	if f.files, err = f.recording.Files(f.options.Results, signature, f.givenBinary); err != nil {
+		return err
+	}
 	if err := f.enter(cmd.Context(), e); err != nil {
 		return err
 	}
-	t := f.app.terminal(cli.HumanOutput(f.json))
+	t := f.runTerminal()
 	if f.script != "" {
 		return f.playScript(cmd, e, t)
 	}
-	printHeader(t, cmd, f.options, e.why)
+	printHeader(t, cmd, f.namedOptions(), e.why)
 	t.Wrapf("schedule: %s of %s", format.Of(len(f.options.Schedule), "fault"), terminal.RelativePath(f.dir))
 	for _, note := range notes {
 		t.Wrapf("%s", note)
@@ -137,11 +144,14 @@ func (f *replayCommand) replay(cmd *cobra.Command, target *checker.Failure) erro
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	result, err := f.reproduce(stopCtx, killCtx, e, t, *target)
+	if err == nil && e.name != simulated {
+		result, err = f.recording.Qualify(killCtx, result)
+		_ = web.WriteIndex(f.options.Results) // the verdict may have changed
+	}
 	if err != nil {
 		return err
 	}
 	t.Conclusion(result.Conclusion, f.options, stopCtx.Err() != nil)
-	t.Printf("\n")
 	t.Wrapf("%s", result)
 	err = cli.Finish(result.Report.Verdict, result.Unwritten, f.json, replayResultOf(result))
 	switch {
@@ -164,12 +174,15 @@ func exitWith(code int) error {
 // reproduce looks for a failure of the recorded run.
 func (f *replayCommand) reproduce(stopCtx, killCtx context.Context, e environment, t *terminal.Terminal,
 	target checker.Failure) (result replay.Result, err error) {
+	if f.recording.Budget = f.budget; e.name != simulated {
+		// With --once, a run whose history was deleted can still be replayed.
+		if err := f.recording.Focus(target); err != nil && !f.once {
+			return result, err
+		}
+	}
 	if f.once || e.name == simulated {
 		result.Conclusion, err = f.conclude(stopCtx, killCtx, e, t)
 		result.Failure, result.Match = replay.Compare(target, result.Report)
-		return result, err
-	}
-	if err := f.recording.Focus(target); err != nil {
 		return result, err
 	}
 	if f.budget == 0 {
@@ -217,7 +230,8 @@ func (f *replayCommand) playScript(cmd *cobra.Command, e environment, t *termina
 func replayResultOf(r replay.Result) any {
 	return struct {
 		runResult
-		Reproduced bool   `json:"reproduced"` // the replay has the recorded signature
-		Match      string `json:"match"`      // same, similar, different or none
-	}{resultOf(r.Dir, r.Report), r.Match == replay.Same, r.Match.String()}
+		Reproduced bool     `json:"reproduced"`      // the replay has the recorded signature
+		Match      string   `json:"match"`           // same, similar, different or none
+		Unmet      []string `json:"unmet,omitempty"` // the conditions of the failure that the replay lacked
+	}{resultOf(r.Dir, r.Report), r.Match == replay.Same, r.Match.String(), r.Unmet}
 }

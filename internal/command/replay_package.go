@@ -9,12 +9,10 @@ import (
 
 	"coup/checker"
 	"coup/cluster/memory"
-	"coup/internal/cli"
-	"coup/internal/exactreplay"
-	"coup/internal/replay"
-	"coup/internal/report"
-	"coup/internal/terminal"
-	"coup/nemesis"
+	"coup/internal/campaign/exactreplay"
+	"coup/internal/campaign/replay"
+	"coup/internal/command/cli"
+	"coup/internal/present/terminal"
 )
 
 // loadTest loads a run that couptest.Simulate wrote. It returns nil for any other run.
@@ -83,7 +81,7 @@ func (f *replayFlags) replayTest(cmd *cobra.Command, recording *exactreplay.Reco
 // printTestReplay prints the output of --json.
 func printTestReplay(ctx context.Context, done exactreplay.Outcome, reproduced bool) (err error) {
 	var result replay.Result
-	if result.Report, result.Dir, err = verdictOf(ctx, done); err != nil {
+	if result.Report, result.Dir, err = replay.VerdictOfTest(ctx, done); err != nil {
 		return err
 	}
 	if reproduced {
@@ -120,28 +118,6 @@ func (f *replayFlags) exactly(ctx context.Context, r *exactreplay.Recording) (*e
 	return again, err
 }
 
-// partly repeats a run with a subset of its faults, for a bisection.
-func partly(ctx context.Context, order exactreplay.Order, part []nemesis.Planned) (checker.Report, string, error) {
-	order.Schedule = append([]nemesis.Planned{}, part...) // nil would let the seed choose
-	done, err := order.Test.Do(ctx, order)
-	if err != nil {
-		return checker.Report{}, "", err
-	}
-	return verdictOf(context.WithoutCancel(ctx), done)
-}
-
-// verdictOf returns the verdict of a test's run, and its directory if it failed.
-func verdictOf(ctx context.Context, done exactreplay.Outcome) (verdict checker.Report, dir string, err error) {
-	if done.Report == "" || !done.Failed() {
-		return checker.Report{Verdict: done.Verdict, Reasons: done.Reasons}, "", nil
-	}
-	dir = filepath.Dir(done.Report)
-	if verdict, err = report.LoadVerdict(dir); err == nil { // a test binary of an earlier release lists no failures
-		verdict.DistinctFailures, err = replay.Failures(ctx, dir)
-	}
-	return verdict, dir, err
-}
-
 // gitBisectTest is --git-bisect for a run that couptest.Simulate wrote. Other code has another history, so only the
 // failure is compared.
 func (f *replayFlags) gitBisectTest(cmd *cobra.Command, test *exactreplay.Recording, target checker.Failure) error {
@@ -150,7 +126,7 @@ func (f *replayFlags) gitBisectTest(cmd *cobra.Command, test *exactreplay.Record
 		return err
 	}
 	var result replay.Result
-	if result.Report, result.Dir, err = verdictOf(cmd.Context(), done); err != nil {
+	if result.Report, result.Dir, err = replay.VerdictOfTest(cmd.Context(), done); err != nil {
 		return err
 	}
 	result.Failure, result.Match = replay.Compare(target, result.Report)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/cli"
-	"coup/internal/runner"
+	"coup/internal/command/cli"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/raftlab/commands"
 	"coup/raftlab/mutants"

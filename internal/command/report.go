@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/cli"
-	"coup/internal/report"
-	"coup/internal/runner"
-	"coup/internal/terminal"
+	"coup/internal/command/cli"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 )
 
 func (a *app) newReport() *cobra.Command {

@@ -6,13 +6,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/bugreport"
-	"coup/internal/cli"
-	"coup/internal/replay"
-	"coup/internal/report"
-	"coup/internal/terminal"
+	"coup/internal/campaign/replay"
+	"coup/internal/command/cli"
+	"coup/internal/present/bugreport"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
 	"coup/nemesis"
 	"coup/systems"
+	"coup/systems/file"
 )
 
 // bugReportFlags holds the flags with which `coup report` writes a bug report.
@@ -30,7 +31,7 @@ func (f *bugReportFlags) bind(cmd *cobra.Command) {
 
 // writeBugReport writes the bug report for the run that the user named.
 func (a *app) writeBugReport(cmd *cobra.Command, f bugReportFlags, results, name string) error {
-	dir, err := findFailedRun(cmd, results, name, &f.failure)
+	dir, err := cli.FindFailedRun(cmd, results, name, &f.failure)
 	if err != nil {
 		return err
 	}
@@ -59,7 +60,7 @@ func (a *app) writeBugReport(cmd *cobra.Command, f bugReportFlags, results, name
 	}
 	// Simulated nodes have no command.
 	if recording.Info.Program != nil || recording.Info.Environment == dockerName || a.namesPods() {
-		if _, system, err = a.recordedSystem(recording, f.system); err != nil {
+		if f.system, system, err = a.recordedSystem(recording, f.system); err != nil {
 			cli.Warnf("the report lacks the nodes' command: %v", err)
 			system = nil
 		} else {
@@ -71,6 +72,14 @@ func (a *app) writeBugReport(cmd *cobra.Command, f bugReportFlags, results, name
 		return unusable(err)
 	}
 	bug.Software = system
+	if described, is := system.(*file.System); is && recording.Info.Program != nil {
+		if bug.Project = recording.Project(f.system); len(described.Programs) > 0 {
+			// The run has a copy of only the first program in the command.
+			if _, err := a.prepareProgram(cmd.Context(), system, ""); err != nil {
+				cli.Warnf("the report may lack a program: %v", err)
+			}
+		}
+	}
 	if err := bug.Write(f.into); err != nil {
 		return cli.Usagef("--bug-report: %w", err)
 	}

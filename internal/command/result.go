@@ -2,8 +2,8 @@ package command
 
 import (
 	"coup/checker"
-	"coup/internal/report"
-	"coup/internal/terminal"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
 )
 
 // A runResult is the output of --json for a run: the content of verdict.json plus the run's paths.

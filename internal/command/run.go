@@ -1,24 +1,21 @@
 package command
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/cli"
-	"coup/internal/runner"
-	"coup/internal/terminal"
+	"coup/internal/command/cli"
+	"coup/internal/present/terminal"
+	"coup/internal/present/web"
+	"coup/internal/run/runner"
+	"coup/internal/testing/bench"
 	"coup/internal/version"
-	"coup/internal/web"
 	"coup/nemesis"
 	"coup/raftlab/sweep"
-	"coup/raftnode/actionlog"
 	"coup/systems"
 )
 
@@ -59,7 +56,7 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	if f.dryRun {
 		f.options.Environment = environment.name
 		t := f.app.terminal(os.Stdout)
-		printHeader(t, cmd, f.options, environment.why)
+		printHeader(t, cmd, f.namedOptions(), environment.why)
 		f.printWorkers(t)
 		f.limits(t)
 		printPlan(t, f.options.Spec(f.selected).Plan(), f.options, f.selected)
@@ -68,8 +65,8 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	if err := f.enter(cmd.Context(), environment); err != nil {
 		return err
 	}
-	t := f.app.terminal(cli.HumanOutput(f.json))
-	printHeader(t, cmd, f.options, environment.why)
+	t := f.runTerminal()
+	printHeader(t, cmd, f.namedOptions(), environment.why)
 	f.printWorkers(t)
 	if environment.warn != nil && f.workers == 1 {
 		if err := environment.warn(f.system); err != nil {
@@ -139,7 +136,7 @@ func (f *runFlags) play(cmd *cobra.Command, e environment, t *terminal.Terminal)
 	f.noteFailures(conclusion.Dir, conclusion.Report, stopCtx.Err() != nil)
 	unwritten := conclusion.Unwritten
 	if f.write != "" {
-		unwritten = errors.Join(unwritten, writeRecipe(f.write, f.options, conclusion.Report))
+		unwritten = errors.Join(unwritten, bench.WriteRecipe(f.write, f.options, conclusion.Report))
 	}
 	return cli.Finish(conclusion.Report.Verdict, unwritten, f.json, resultOf(conclusion.Dir, conclusion.Report))
 }
@@ -148,7 +145,7 @@ func (f *runFlags) play(cmd *cobra.Command, e environment, t *terminal.Terminal)
 func (f *runFlags) setup(e environment, observer runner.Observer) runner.Setup {
 	setup := runner.Setup{
 		Options: f.options, Faults: f.selected, System: f.system, Start: e.start, Observer: observer, Command: os.Args,
-		Version: version.Self(), Skipped: f.left, Known: f.known, ReportOnlyFailures: f.onlyFailures,
+		Version: version.Self(), Skipped: f.left, Known: f.known, ReportOnlyFailures: f.onlyFailures, Keep: f.files,
 	}
 	if f.chosen.File != nil {
 		setup.Keep = map[string][]byte{keptFile: f.chosen.File}
@@ -162,19 +159,7 @@ func (f *runFlags) conclude(stopCtx, killCtx context.Context, e environment,
 	setup := f.setup(e, observer)
 	logged := func() error { return nil }
 	if e.name == simulated {
-		setup.Simulate = func(dir string) (runner.Simulation, error) {
-			if !f.options.ActionLog {
-				return sweep.NewWorld(f.options, false, nil)
-			}
-			file, err := os.Create(filepath.Join(dir, "actions.ndjson"))
-			if err != nil {
-				return nil, err
-			}
-			buffer := bufio.NewWriterSize(file, 1<<20)
-			lines, failed := actionlog.NewWriter(buffer), error(nil)
-			logged = func() error { return errors.Join(failed, buffer.Flush(), file.Close()) }
-			return sweep.NewWorld(f.options, false, func(a actionlog.Action) { failed = cmp.Or(failed, lines.Write(a)) })
-		}
+		setup.Simulate, logged = sweep.Simulator(f.options)
 	}
 	conclusion, err := runner.Run(stopCtx, killCtx, setup)
 	_ = web.WriteIndex(f.options.Results) // the run's own report already covers write errors

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"coup/checker"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/workload"
@@ -25,11 +25,12 @@ type runFlags struct {
 	environment string
 	seed        string
 	system      systems.System // the system that options.System names
-	local       bool           // the system comes from coup.toml, which the user did not name
+	systemNote  string         // see useLocalSystem
 	faults      cli.FaultFlags
 	write       string            // page to update with a recipe's results
 	dryRun      bool              // only print the plan
 	json        bool              // print the result as JSON, and all else to standard error
+	verbose     bool              // print every step, fault and checker
 	chosen      cli.FaultChoice   // the user's fault selection
 	possible    []nemesis.Fault   // the selected faults that are supported
 	ifPossible  []nemesis.Fault   // the command adds these to the selection
@@ -43,8 +44,9 @@ type runFlags struct {
 	knownFile   string
 	known       []checker.KnownFailure // the content of knownFile
 
-	minimize     bool // minimize the failures of the run
-	onlyFailures bool // write reports only if the run fails
+	minimize     bool              // minimize the failures of the run
+	files        map[string][]byte // for the directory of a replay
+	onlyFailures bool              // write reports only if the run fails
 }
 
 func (a *app) newRun() *cobra.Command { return a.newRunFlags().command() }
@@ -136,6 +138,9 @@ finds the fewest faults that cause it.`,
 	return cmd
 }
 
+// systemUsage is the help text of --system.
+const systemUsage = "system under test: a TOML file that describes yours, or a name from coup systems, such as etcd"
+
 // dryRunUsage is the help text of --dry-run.
 const dryRunUsage = "print the plan, and why faults are skipped, without starting anything"
 
@@ -149,12 +154,12 @@ func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(environment) boo
 	f.app.bindHosts(flags)
 	f.app.bindPods(flags)
 	f.app.bindDiskHelper(flags)
+	f.bindVerbose(flags)
 	flags.StringVar(&f.seed, "seed", "", "`number` that determines all random choices (default: a new random seed)")
 	flags.StringVar(&f.options.Results, "results", f.options.Results, "directory that holds runs")
 	flags.BoolVar(&f.options.ActionLog, "action-log", false,
 		"record every node's actions in the run directory, for coup diagram")
-	flags.StringVar(&f.options.System, "system", f.app.ownName(),
-		"system under test: a TOML file that describes yours, or a name from coup systems, such as etcd")
+	flags.StringVar(&f.options.System, "system", f.app.ownName(), systemUsage)
 	flags.StringSliceVar(&f.options.Containers, "containers", nil,
 		"use these running containers as the nodes; they are restored to their original state afterward")
 	flags.StringVar(&f.options.Workload, "workload", "", cli.WorkloadUsage())
@@ -162,6 +167,11 @@ func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(environment) boo
 		"full adds targeted readers, many keys, varied values and deletes to the workload; basic does not")
 	flags.StringVar(&f.options.Binary, "binary", "",
 		"`path` of the program that the nodes run, in place of the system's own (older name: --raftnode)")
+}
+
+func (f *runFlags) bindVerbose(flags *pflag.FlagSet) {
+	flags.BoolVarP(&f.verbose, "verbose", "v", false,
+		"print all details, such as faults, statistics and each checker's result")
 }
 
 // workloadsHelp lists the workloads, one per line.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 )
 
 // failuresVariable names the file in which a run with --minimize lists its failures. The run may take place in another

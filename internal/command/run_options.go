@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/cli"
-	"coup/internal/plan"
-	"coup/internal/runner"
+	"coup/internal/command/cli"
+	"coup/internal/run/plan"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/raftlab/commands"
 	"coup/systems"

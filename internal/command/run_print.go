@@ -8,22 +8,40 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/internal/command/cli"
 	"coup/internal/faultname"
 	"coup/internal/format"
-	"coup/internal/runner"
-	"coup/internal/terminal"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/systems/file"
 	"coup/systems/raftnode"
 )
 
 // mostNames is the length up to which a list of faults is printed in full. Longer lists would bury the warnings.
 const mostNames = 8
 
+// runTerminal returns the printer for a run's progress and verdict.
+func (f *runFlags) runTerminal() *terminal.Terminal {
+	t := f.app.terminal(cli.HumanOutput(f.json))
+	t.Brief = !f.verbose
+	return t
+}
+
+// namedOptions returns the options for display, with the name of the system in place of the path of its file.
+func (f *runFlags) namedOptions() runner.Options {
+	o := f.options
+	if file.Is(o.System) {
+		o.System = f.system.Name()
+	}
+	return o
+}
+
 // limits prints what the run will not test: the skipped faults, and whether kills keep unsynced writes. The system's
 // warnings come last, where they are seen.
 func (f *runFlags) limits(t *terminal.Terminal) {
-	if f.local {
-		t.Wrapf("using ./%s, because --system is not given", f.options.System)
+	if f.systemNote != "" {
+		t.Wrapf("%s", f.systemNote)
 	}
 	if f.dryRun {
 		printSkipped(t, f.left)

@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/internal/command/scaffold"
 	"coup/internal/faultname"
-	"coup/internal/scaffold"
-	"coup/internal/terminal"
+	"coup/internal/present/terminal"
 	"coup/nemesis"
 	"coup/systems/raftnode"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"coup/internal/present/report"
 	"coup/internal/process"
-	"coup/internal/report"
 	"coup/nemesis"
 	"coup/systems"
 )

@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"coup/internal/cli"
-	"coup/internal/runner"
-	"coup/internal/search"
-	"coup/internal/terminal"
-	"coup/internal/web"
+	"coup/internal/campaign/search"
+	"coup/internal/command/cli"
+	"coup/internal/present/terminal"
+	"coup/internal/present/web"
+	"coup/internal/run/runner"
 	"coup/systems"
 )
 
@@ -92,14 +92,10 @@ func (f *runFlags) runSearch(stopCtx, killCtx context.Context, e environment,
 	s := search.Search{Setup: f.setup(e, t), KeepGoing: f.keepGoing, Workers: f.workers, Run: runner.Run,
 		Starting: t.NextCluster}
 	if f.workers > 1 {
-		self, err := os.Executable()
-		if err != nil {
-			return search.Result{}, fmt.Errorf("locate the coup executable: %w", err)
-		}
 		watch := search.WatchMachine()
 		defer watch.Close()
 		s.Observe, s.Overload = t.Workers(f.workers), watch.Overload
-		s.Run = search.Processes{Program: self, Binary: f.namedBinary, Stderr: os.Stderr,
+		s.Run = search.Processes{Binary: f.namedBinary, Stderr: os.Stderr,
 			CPUs:      search.ThisMachine().CPUsOfWorker(f.workers),
 			Arguments: []string{"run", fmt.Sprint("--disk-helper=", f.app.containers.DiskHelper), "--" + assignmentFlag}}.Run
 	}

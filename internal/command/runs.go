@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/archive"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/runner"
-	"coup/internal/terminal"
+	"coup/internal/present/archive"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 )
 
 // moment parses a date, or an age such as 7d or 12h. An empty string yields the zero time.
@@ -124,7 +124,7 @@ func printRuns(t *terminal.Terminal, runs []archive.Run) {
 func printFailureGroups(t *terminal.Terminal, groups []archive.FailureGroup) {
 	rows := [][]string{{"runs", "first", "last", "system", "signature", "known"}}
 	for _, g := range groups {
-		rows = append(rows, []string{g.Rate(), g.FirstRun, g.LastRun, g.System, g.Signature, g.Known})
+		rows = append(rows, []string{g.Rate(), g.FirstRun, g.LastRun, g.SystemName, g.Signature, g.Known})
 	}
 	t.List(format.Texts(rows, format.Readable))
 }

@@ -9,15 +9,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/report"
-	"coup/internal/runner"
+	"coup/internal/present/report"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 )
 
 // A run that has no time for most fault types must say so in every output, also when it is checked again.
 func TestEveryOutputStatesTheScope(t *testing.T) {
 	results := t.TempDir()
-	out, _ := exec.Command("coup", "run", "--env", "sim", "--nodes", "3", "--rate", "50", "--duration", "15s",
+	out, _ := exec.Command("coup", "run", "-v", "--env", "sim", "--nodes", "3", "--rate", "50", "--duration", "15s",
 		"--seed", "1", "--faults", "network,process", "--results", results).CombinedOutput()
 	dir := filepath.Join(results, "runs", "latest")
 	verdict, err := report.LoadVerdict(dir)

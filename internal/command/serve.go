@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/cli"
-	"coup/internal/report"
-	"coup/internal/runner"
-	"coup/internal/terminal"
-	"coup/internal/web"
+	"coup/internal/command/cli"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+	"coup/internal/present/web"
+	"coup/internal/run/runner"
 )
 
 func newServe() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/raftlab/scenario"
 	"coup/raftlab/shrink"
 )

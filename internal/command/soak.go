@@ -10,14 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/cli"
+	"coup/internal/campaign/soak"
+	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/plan"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
 	"coup/internal/process"
-	"coup/internal/report"
-	"coup/internal/runner"
-	"coup/internal/soak"
-	"coup/internal/terminal"
+	"coup/internal/run/plan"
+	"coup/internal/run/runner"
 	"coup/internal/version"
 	"coup/nemesis"
 	"coup/systems"
@@ -87,7 +87,7 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 }
 
 func (f *soakFlags) soak(cmd *cobra.Command) error {
-	t := f.app.terminal(cli.HumanOutput(f.json))
+	t := f.runTerminal()
 	why, err := f.findSoak(cmd)
 	if err != nil {
 		return cli.Usagef("--resume: %w", err)
@@ -118,7 +118,7 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 		Alive:       func(status string) { process.Notify("READY=1\nWATCHDOG=1\nSTATUS=" + status) },
 		WindowEnded: func(w soak.Window) { t.Printf("%s", windowLine(time.Since(observer.begun), w)) },
 	}
-	printHeader(t, cmd, f.options, e.why)
+	printHeader(t, cmd, f.namedOptions(), e.why)
 	f.left = append(f.left, test.LeftOut()...)
 	test.Skipped = f.left
 	f.limits(t)

@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"coup/docker"
-	"coup/internal/archive"
-	"coup/internal/cli"
-	"coup/internal/report"
-	"coup/internal/runner"
-	"coup/internal/soak"
-	"coup/internal/terminal"
+	"coup/internal/campaign/soak"
+	"coup/internal/command/cli"
+	"coup/internal/present/archive"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -36,7 +36,7 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	}
 	var more []string
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if !slices.Contains([]string{"resume", "results", "json"}, flag.Name) {
+		if !slices.Contains([]string{"resume", "results", "json", "verbose"}, flag.Name) {
 			more = append(more, "--"+flag.Name)
 		}
 	})

@@ -1,20 +1,20 @@
 package command
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
+	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"coup/checker"
-	"coup/internal/cli"
-	"coup/internal/report"
-	"coup/internal/runner"
-	"coup/internal/shard"
-	"coup/internal/terminal"
-	"coup/internal/web"
+	"coup/internal/campaign/series"
+	"coup/internal/campaign/shard"
+	"coup/internal/command/cli"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 	"coup/raftlab/commands"
 	"coup/raftlab/sweep"
 )
@@ -26,6 +26,8 @@ type sweepFlags struct {
 	test string // the value of --run, for a sweep of a package
 	json bool
 
+	system      string
+	systemNote  string // see chooseSystem
 	environment string
 	results     string        // the results directory
 	write       string        // page to update; real nodes only
@@ -40,23 +42,27 @@ func (a *app) newSweep() *cobra.Command {
 		Use:   "sweep [PACKAGE]",
 		Short: "Run many short tests, one per seed",
 		Long: `Run many short tests, one per seed. A sweep stops at the first failure and prints the command that
-reproduces it. There are three kinds of sweep.
+reproduces it.
+
+With --system, or beside a coup.toml, each seed is a coup run of that system, by default with the
+default faults and ten seeds. Runs that do not pass are kept.
 
 With a PACKAGE, coup runs your Go test named by --run, which must call couptest.Simulate. Each seed
 runs in its own process and is exactly reproducible. The test's Plan provides all other settings.
 
-Without one, coup runs raftnode in the simulator on all cores. The seed determines the cluster size,
+Otherwise, coup runs raftnode in the simulator on all cores. The seed determines the cluster size,
 the faults and their timing, the load and the background faults. Raft's invariants are checked after
 every step of every node, and the history at the end of each run. A sweep of 100 or more runs with
 all faults is inconclusive if it never reached a required event, such as an election or a snapshot.
 
-With --env netns or docker, each seed is a coup run of one or two minutes on real nodes. The seed
+With --env netns or docker, each seed is a coup run of one or two minutes of raftnode. The seed
 determines the cluster size, load, faults and node settings. Runs that do not pass are kept.
 
 With --shard 3/8, this machine runs the third of eight shares of the seeds. --shard auto reads the
 share from a Slurm array or a parallel GitLab job, and auto/8 from a Kubernetes Indexed Job. Use
 coup merge to combine the shards into one report.`,
 		Example: `  coup sweep
+  coup sweep --system coup.toml --seeds 20 --workers 2
   coup sweep --seeds 0 --budget 10m --keep-going
   coup sweep --first 4711 --seeds 1
   coup sweep --env netns --seeds 100 --workers 3 --keep-going
@@ -69,6 +75,9 @@ coup merge to combine the shards into one report.`,
 			}
 			if f.test != "" {
 				return cli.Usagef("--run: also name the package that contains the test")
+			}
+			if err := f.chooseSystem(cmd); err != nil {
+				return err
 			}
 			if f.environment != simulated {
 				return f.onRealNodes(cmd)
@@ -84,7 +93,8 @@ coup merge to combine the shards into one report.`,
 	flags := cmd.Flags()
 	o := &f.Options
 	flags.StringVar(&f.environment, "env", simulated, "where the nodes run: "+named(anyOf)+
-		", or auto for the one that can test the most")
+		", or auto for the one that can test the most, which is the default except for raftnode")
+	flags.StringVar(&f.system, "system", "", systemUsage)
 	flags.StringVar(&f.First, "first", "",
 		"first seed, from which seeds count up; today gives a new one each day (UTC) (default: random)")
 	flags.IntVar(&o.Seeds, "seeds", o.Seeds, "number of seeds; 0 for as many as --budget allows")
@@ -121,66 +131,51 @@ func (f *sweepFlags) run(cmd *cobra.Command) error {
 	if err := f.divide(cmd, everything); err != nil {
 		return err
 	}
-	// Self-test: the checkers must detect known violations before their verdicts can be trusted.
-	if err := checker.Canary(); err != nil {
-		return fmt.Errorf("the checkers failed their self-test: %w", err)
-	}
-	t := f.app.terminal(cli.HumanOutput(f.json))
-	commands.TuneGC()
-	o, begun := f.Options, time.Now()
+	t, begun := f.app.terminal(cli.HumanOutput(f.json)), time.Now()
 	stopCtx, _, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
-	progress := func(sweep.Result) {}
+	var progress func(sweep.Result)
 	if !f.json {
-		t.Printf("%s  first seed %s\n", t.Paint(terminal.Bold, cmd.CommandPath()), t.Paint(terminal.Bold, fmt.Sprint(o.First)))
-		t.Wrapf("%s", f.Describe())
+		f.printTitle(t, cmd)
+		t.Wrapf("raftnode: %s", f.Describe())
 		progress = func(r sweep.Result) { t.Status(r.Took, commands.SweepStatus(r)) }
+	} else if f.systemNote != "" {
+		cli.Warnf("%s", f.systemNote)
 	}
-	shrink := f.ShrinkCommand
-	page := func(r sweep.Result, verdict checker.Verdict, reasons []string) report.Series {
-		return commands.SweepPage(r, verdict, reasons, f.about(begun), f.RepeatCommand, shrink)
+	result, err := commands.Sweep{SweepFlags: &f.SweepFlags, Everything: everything, Results: f.results, Shard: f.record,
+		About: func() report.Info { return f.about(begun) }, Suffix: f.app.raftnodeSuffix()}.Run(stopCtx, progress)
+	if err != nil {
+		return err
 	}
-	dir, failure := "", error(nil)
-	if f.record == nil { // for shards, coup merge writes the report
-		dir, failure = keep(page(sweep.Result{First: o.First}, checker.Inconclusive, []string{notEnded}), f.results)
-	}
-	result := sweep.Sweep(stopCtx, o, progress)
-	// A single shard need not reach every required event, since other shards may.
-	verdict, reasons := commands.SweepVerdict(result, everything && f.record == nil, stopCtx.Err() != nil)
-	var unwritten error
-	if f.record != nil {
-		text, err := json.Marshal(result)
-		f.record.Sweep, f.record.Ended = text, result.Runs == f.record.Seeds
-		unwritten = errors.Join(err, f.record.Write(f.results))
-		result.Traces, result.Which = nil, nil
-	}
-	if dir != "" {
-		failure = page(result, verdict, reasons).Write(dir)
-		_ = web.WriteIndex(f.results) // writing the report already reveals write errors
-	}
-	if failure != nil {
-		cli.Warnf("%v", failure) // only a warning, since the whole result is also printed
-	}
-	return finishSweep(t, swept{Verdict: verdict, Reasons: reasons, Result: result}, dir, f.json, unwritten,
-		f.RepeatCommand, shrink)
+	return result.Finish(t, f.json)
 }
 
-// swept is the JSON output of a sweep.
-type swept struct {
-	Verdict checker.Verdict `json:"verdict"`
-	Reasons []string        `json:"reasons"`
-	Missing *[]shard.Shard  `json:"missing,omitempty"` // set only for merged shards
-	sweep.Result
+func (f *sweepFlags) printTitle(t *terminal.Terminal, cmd *cobra.Command) {
+	t.Printf("%s  first seed %s\n", t.Paint(terminal.Bold, cmd.CommandPath()),
+		t.Paint(terminal.Bold, fmt.Sprint(f.Options.First)))
+	if f.systemNote != "" {
+		t.Wrapf("%s", f.systemNote)
+	}
 }
 
-// finishSweep prints a sweep's result and returns its exit code. dir holds its report, or is empty if there is none.
-func finishSweep(t *terminal.Terminal, s swept, dir string, asJSON bool, unwritten error,
-	again, shrink func(uint64) string) error {
-	if !asJSON {
-		commands.PrintSweep(t, s.Result, s.Verdict, s.Reasons, again, shrink)
-		if dir != "" {
-			t.Printf("\n  report  %s\n", terminal.RelativePath(report.Page(dir)))
-		}
+// about returns a sweep's metadata, for its report and the list of runs.
+func (f *sweepFlags) about(begun time.Time) report.Info {
+	words := []string{}
+	for _, word := range os.Args {
+		words = append(words, report.Quote(word))
 	}
-	return cli.Finish(s.Verdict, unwritten, asJSON, s)
+	if !slices.ContainsFunc(words,
+		func(word string) bool {
+			return strings.HasPrefix(word, "--first") && !strings.Contains(word, commands.Today)
+		}) {
+		words = append(words, fmt.Sprintf("--first=%d", f.Options.First)) // the last --first wins
+	}
+	options := map[string]any{
+		"workload": f.Options.Workload, "nodes": f.Options.MaxNodes, "faults": strings.Split(f.FaultList, ","),
+		"repeat": strings.Join(words, " "),
+	}
+	if !f.ofRaftnode() {
+		options["system"] = f.system
+	}
+	return series.Info(f.environment, f.Options.First, begun, options)
 }

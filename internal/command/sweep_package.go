@@ -11,11 +11,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"coup/checker"
-	"coup/internal/cli"
-	"coup/internal/exactreplay"
-	"coup/internal/format"
-	"coup/internal/report"
-	"coup/internal/terminal"
+	"coup/internal/campaign/exactreplay"
+	"coup/internal/command/cli"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
 )
 
 // testSweepFlags lists the flags that apply to a sweep of a Go test. The test's Plan provides all other settings.
@@ -49,7 +48,7 @@ func (f *sweepFlags) sweepTest(cmd *cobra.Command, name string) (err error) {
 	t, o := f.app.terminal(os.Stdout), f.Options
 	ctx, _, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
-	t.Printf("%s  first seed %s\n", t.Paint(terminal.Bold, cmd.CommandPath()), t.Paint(terminal.Bold, fmt.Sprint(o.First)))
+	f.printTitle(t, cmd)
 	t.Wrapf("building the tests of %s. %s", name, firstBuildNote)
 	begun := time.Now()
 	test, err := exactreplay.Build(ctx, "", name, f.test, dir)
@@ -60,8 +59,7 @@ func (f *sweepFlags) sweepTest(cmd *cobra.Command, name string) (err error) {
 	warnInexact(t, test)
 
 	begun = time.Now()
-	sweep := exactreplay.Sweep{Test: test, Results: results, First: o.First, Seeds: o.Seeds, Budget: o.Budget,
-		Workers: o.Workers, KeepGoing: o.KeepGoing}
+	sweep := exactreplay.Sweep{Test: test, Results: results, Seeds: o.Selection(), KeepGoing: o.KeepGoing}
 	total, err := sweep.Run(ctx, func(done exactreplay.Outcome, total exactreplay.Total) {
 		if total.Runs == 1 && done.OtherCalls > 0 {
 			t.Wrapf("warning: the test calls Simulate %d times, and only the first call is swept. Give each call "+
@@ -70,13 +68,13 @@ func (f *sweepFlags) sweepTest(cmd *cobra.Command, name string) (err error) {
 		if done.Failed() || done.Verdict == checker.Inconclusive && total.Verdicts[done.Verdict] == 1 {
 			t.Printf("%s", seedSummary(t, done))
 		}
-		t.Status(time.Since(begun), countVerdicts(total.Verdicts))
+		t.Status(time.Since(begun), total.Verdicts.String())
 	})
 	if err != nil {
 		return err
 	}
 	t.Printf("\n%s in %.0f s: %s; %s; trace %016x\n", t.Paint(terminal.Bold, string(total.Verdict)),
-		time.Since(begun).Seconds(), countVerdicts(total.Verdicts), exactreplay.Speed(total.Runs, total.CPUTime), total.Trace)
+		time.Since(begun).Seconds(), total.Verdicts, exactreplay.Speed(total.Runs, total.CPUTime), total.Trace)
 	if total.Verdict == checker.Pass {
 		return nil
 	}
@@ -90,17 +88,6 @@ func warnInexact(t *terminal.Terminal, test exactreplay.Test) {
 	if test.Inexact != "" {
 		t.Wrapf("warning: %s. Runs behave as under go test, so a seed that fails may pass when you replay it.", test.Inexact)
 	}
-}
-
-func countVerdicts(verdicts map[checker.Verdict]int) (text string) {
-	runs := 0
-	for _, v := range []checker.Verdict{checker.Pass, checker.Inconclusive, checker.Unavailable, checker.Violation,
-		checker.Harness} {
-		if runs += verdicts[v]; verdicts[v] > 0 {
-			text += fmt.Sprintf(", %d %s", verdicts[v], v)
-		}
-	}
-	return format.Of(runs, "run") + text
 }
 
 // maxCrashLines is how much of the output of a crashed node a sweep prints.

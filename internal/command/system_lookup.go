@@ -10,7 +10,7 @@ import (
 	"coup/cluster"
 	"coup/docker"
 	"coup/internal/format"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/systems"
 	"coup/systems/builtin"
 	"coup/systems/file"

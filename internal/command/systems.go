@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/docker"
-	"coup/internal/cli"
-	"coup/internal/report"
+	"coup/internal/command/cli"
+	"coup/internal/present/report"
 	"coup/systems"
 	"coup/systems/builtin"
 	"coup/systems/catalogue"

@@ -14,8 +14,8 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/runner"
-	"coup/internal/terminal"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/plaintext"
 )
 

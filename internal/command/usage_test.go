@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 )
 
 // mostHelp is the maximum number of lines in the help of a flag.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/nemesis"
 )
 

@@ -72,7 +72,7 @@ type capabilities interface {
 	cluster.Partitioner
 	cluster.Degrader
 	cluster.Interceptor
-	cluster.ExitReporter
+	nodes.ExitLog
 	cluster.Commander
 	cluster.Running
 	cluster.PodBreaker

@@ -86,7 +86,8 @@ func (e *Environment) Capabilities(ctx context.Context, announce func(string)) [
 		return e.checked.capabilities
 	}
 	if err := e.PinContext(ctx); err != nil {
-		return []cluster.Capability{cluster.NewCapability("kubectl", false, "", "install kubectl 1.25 or later", err)}
+		return []cluster.Capability{cluster.NewCapability("kubectl", false, "",
+			"install kubectl 1.25 or later, and log in to the cluster", err)}
 	}
 	api := e.open()
 	defer api.Close()

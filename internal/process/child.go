@@ -16,17 +16,20 @@ import (
 	"coup/internal/format"
 )
 
-// Child is a coup command that runs as a child process, such as one run of a sweep or one cell of a batch.
+// Child is a process that does a part of a larger test, such as one run of a sweep or one cell of a batch.
 type Child struct {
-	Program     string
+	Program     string // empty for this program
+	Dir         string // the working directory; empty for that of this process
 	Arguments   []string
 	Environment []string      // NAME=value, in addition to this process's environment
 	Limit       time.Duration // interrupt the child after this time; 0 means no limit
 	// Grace is how long the child may take after an interrupt to heal its cluster, check the history and clean up. It is
 	// then killed. Zero means 20 minutes.
 	Grace time.Duration
-	// Stdout, if not nil, gets the child's output as it is written, in place of Result.Stdout.
-	Stdout io.Writer
+	// Signal, if not nil, replaces the interrupt.
+	Signal os.Signal
+	// Stdout and Stderr, if not nil, get the child's output as it is written, in place of the fields of Result.
+	Stdout, Stderr io.Writer
 }
 
 // Result describes how a Child ended.
@@ -34,14 +37,23 @@ type Result struct {
 	Stdout   []byte
 	Stderr   []byte // only the last 64 KiB
 	ExitCode int    // -1 if a signal killed it
+	Status   string // such as "exit status 1" or "signal: killed"
 	Took     time.Duration
+	CPUTime  time.Duration
 	TimedOut bool // it was interrupted because it reached its limit
 }
 
 // Run runs the child and waits for it. It interrupts the child when stopCtx ends, and again when killCtx ends, as two
-// presses of Ctrl-C would. On Linux the child is also interrupted if this process is killed. A nonzero exit code is not
-// an error, because it encodes the verdict.
+// presses of Ctrl-C would. On Linux the child is also interrupted if this process is killed. An error means that the
+// child could not be run. A nonzero exit code is not one, because it encodes the verdict.
 func (c Child) Run(stopCtx, killCtx context.Context) (Result, error) {
+	if c.Program == "" {
+		self, err := os.Executable()
+		if err != nil {
+			return Result{ExitCode: -1}, fmt.Errorf("locate the coup executable: %w", err)
+		}
+		c.Program = self
+	}
 	bounded := stopCtx
 	if c.Limit > 0 {
 		var cancel context.CancelFunc
@@ -56,7 +68,16 @@ func (c Child) Run(stopCtx, killCtx context.Context) (Result, error) {
 	if c.Stdout != nil {
 		child.Stdout = c.Stdout
 	}
-	child.Cancel = func() error { return Interrupt(child.Process) }
+	if c.Stderr != nil {
+		child.Stderr = c.Stderr
+	}
+	child.Dir, child.WaitDelay = c.Dir, cmp.Or(c.Grace, 20*time.Minute)
+	child.Cancel = func() error {
+		if c.Signal != nil {
+			return child.Process.Signal(c.Signal)
+		}
+		return Interrupt(child.Process)
+	}
 	child.SysProcAttr = OwnGroup() // so that a Ctrl-C reaches it once, through stopCtx
 	endWithParent(child.SysProcAttr)
 	runtime.LockOSThread() // the parent-death signal is tied to the thread that starts the child
@@ -68,19 +89,20 @@ func (c Child) Run(stopCtx, killCtx context.Context) (Result, error) {
 	ended := make(chan struct{})
 	defer close(ended)
 	defer context.AfterFunc(bounded, func() {
-		_ = Interrupt(child.Process)
+		_ = child.Cancel()
 		select {
 		case <-ended:
-		case <-time.After(cmp.Or(c.Grace, 20*time.Minute)):
+		case <-time.After(child.WaitDelay):
 			_ = child.Process.Kill()
 		}
 	})()
 	err := child.Wait()
-	if _, exited := errors.AsType[*exec.ExitError](err); exited {
-		err = nil
+	if child.ProcessState == nil {
+		return Result{ExitCode: -1}, err
 	}
 	return Result{Stdout: stdout.Bytes(), Stderr: stderr.data, ExitCode: child.ProcessState.ExitCode(),
-		Took: time.Since(start), TimedOut: bounded.Err() != nil && stopCtx.Err() == nil}, err
+		Took: time.Since(start), TimedOut: bounded.Err() != nil && stopCtx.Err() == nil,
+		CPUTime: child.ProcessState.UserTime() + child.ProcessState.SystemTime(), Status: child.ProcessState.String()}, nil
 }
 
 // Decode parses the output of a child that ran with --json. If there is none, the error is the child's last message.

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/cluster/netns"
-	"coup/internal/docgen"
+	"coup/internal/tools/docgen"
 )
 
 // The exit codes.

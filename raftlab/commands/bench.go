@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"coup/internal/format"
+	"coup/internal/present/terminal"
 	"coup/internal/process"
-	"coup/internal/runner"
-	"coup/internal/terminal"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/raftlab/sim"
 	"coup/raftlab/sweep"

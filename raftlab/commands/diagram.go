@@ -15,9 +15,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/cli"
-	"coup/internal/report"
-	"coup/internal/runner"
+	"coup/internal/command/cli"
+	"coup/internal/present/report"
+	"coup/internal/run/runner"
 	"coup/raftlab/tracecheck/runlog"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/raft"

@@ -12,12 +12,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"coup/internal/cli"
-	"coup/internal/docgen"
+	"coup/internal/command/cli"
 	"coup/internal/format"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
 	"coup/internal/process"
-	"coup/internal/report"
-	"coup/internal/terminal"
+	"coup/internal/tools/docgen"
 	"coup/raftlab/explore"
 	"coup/raftlab/scenario"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/raftlab/scenario"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/plaintext"
-	"coup/internal/terminal"
+	"coup/internal/present/terminal"
 	"coup/raftlab/hunt"
 	"coup/raftlab/mutants"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"coup/internal/cli"
-	"coup/internal/terminal"
+	"coup/internal/command/cli"
+	"coup/internal/present/terminal"
 	"coup/raftlab/scenario"
 )
 

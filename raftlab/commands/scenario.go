@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/format"
 	"coup/internal/plaintext"
-	"coup/internal/report"
+	"coup/internal/present/report"
 	"coup/raftlab/scenario"
 	"coup/raftnode/actionlog"
 )

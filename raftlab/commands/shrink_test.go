@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/terminal"
+	"coup/internal/present/terminal"
 	"coup/raftlab/shrink"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"coup/internal/cli"
+	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/report"
+	"coup/internal/present/report"
 	"coup/nemesis"
 	"coup/raftlab/sim"
 	"coup/raftlab/sweep"
@@ -37,7 +37,15 @@ const Today = "today"
 const sweepGarbage = 2 << 30
 
 // ParseCounts parses and validates the flags that apply in every environment, such as the cluster size and the seeds.
-func (f *SweepFlags) ParseCounts() (err error) {
+func (f *SweepFlags) ParseCounts() error {
+	if err := raftnode.CheckWorkload(f.Options.Workload); err != nil {
+		return cli.Usage(err)
+	}
+	return f.ParseCountsFor(3)
+}
+
+// ParseCountsFor is ParseCounts for any system whose clusters have at least minNodes nodes.
+func (f *SweepFlags) ParseCountsFor(minNodes int) (err error) {
 	o := &f.Options
 	if f.First == Today {
 		f.First = time.Now().UTC().Format("20060102") + "000000000"
@@ -49,15 +57,12 @@ func (f *SweepFlags) ParseCounts() (err error) {
 	if !isRange {
 		high = low
 	}
-	if err := raftnode.CheckWorkload(o.Workload); err != nil {
-		return cli.Usagef("%v", err)
-	}
 	var failed [2]error
 	o.MinNodes, failed[0] = strconv.Atoi(low)
 	o.MaxNodes, failed[1] = strconv.Atoi(high)
 	switch {
-	case failed[0] != nil || failed[1] != nil || o.MinNodes < 3 || o.MaxNodes > 25 || o.MinNodes > o.MaxNodes:
-		return cli.Usagef("--nodes: %q: must be a number from 3 to 25, or a range such as 3-7", f.Nodes)
+	case failed[0] != nil || failed[1] != nil || o.MinNodes < minNodes || o.MaxNodes > 25 || o.MinNodes > o.MaxNodes:
+		return cli.Usagef("--nodes: %q: must be a number from %d to 25, or a range such as 3-7", f.Nodes, minNodes)
 	case o.Seeds < 0:
 		return cli.Usagef("--seeds: %d: must not be negative", o.Seeds)
 	case o.Budget < 0:

@@ -10,8 +10,8 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
-	"coup/internal/report"
-	"coup/internal/terminal"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
 	"coup/raftlab/sweep"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/terminal"
+	"coup/internal/present/terminal"
 	"coup/raftlab/sweep"
 )
 

@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,8 +14,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/present/report"
 	"coup/internal/process"
-	"coup/internal/report"
 	"coup/raftlab/mutants"
 )
 
@@ -243,11 +244,10 @@ func reasons(report checker.Report) (checkers, texts []string) {
 		}
 		name := r.Checker
 		if name == checker.NameActions {
-			law, _, told := strings.Cut(r.Text, ": ")
-			if !told {
+			if r.More > 0 {
 				continue // the line that counts further violations
 			}
-			name = law
+			name = cmp.Or(r.Rule, name)
 		}
 		if !slices.Contains(checkers, name) {
 			checkers = append(checkers, name)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/raftlab/mutants"
 )
 
@@ -99,8 +99,8 @@ func TestInOrder(t *testing.T) {
 // Catches a failure to extract the invariant's name from the text of a reason.
 func TestFindersNameTheLaw(t *testing.T) {
 	report := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{
-		{Verdict: checker.Violation, Checker: checker.NameActions, Text: "I9: n1 claims too much."},
-		{Verdict: checker.Violation, Checker: checker.NameActions, Text: "I9: n2 claims too much."},
+		{Verdict: checker.Violation, Checker: checker.NameActions, Rule: "I9", Text: "I9: n1 claims too much."},
+		{Verdict: checker.Violation, Checker: checker.NameActions, Rule: "I9", Text: "I9: n2 claims too much."},
 		{Verdict: checker.Violation, Checker: runner.NameProcesses, Text: "n1 died: x"},
 		{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: "a hole"},
 	}}

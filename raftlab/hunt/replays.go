@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/docgen"
-	"coup/internal/report"
+	"coup/internal/present/report"
+	"coup/internal/tools/docgen"
 	"coup/nemesis"
 	"coup/raftlab/mutants"
 )

@@ -173,7 +173,7 @@ func build(ctx context.Context, root, program, out string, extra ...string) erro
 		// Disable optimization in packages that only drive the nodes. They take half of the build time and need not be
 		// fast.
 		for _, driver := range []string{"internal/command", "raftlab/commands", "raftlab/scenario", "nemesis",
-			"internal/runner", "raftnode/actionlog", "raftnode/bus", "raftnode/client", "raftnode/server"} {
+			"internal/run/runner", "raftnode/actionlog", "raftnode/bus", "raftnode/client", "raftnode/server"} {
 			arguments = append(arguments, "-gcflags=coup/"+driver+"=-N -l")
 		}
 	}

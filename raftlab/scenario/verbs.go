@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/internal/rules"
+	"coup/internal/judge/rules"
 	"coup/raftlab/sim"
 	"coup/raftnode/fsm"
 	"coup/raftnode/raft"

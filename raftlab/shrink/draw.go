@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"coup/internal/bisect"
+	"coup/internal/campaign/bisect"
 )
 
 // Short is the number of lines at or below which no random changes are tried.

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"coup/internal/bisect"
+	"coup/internal/campaign/bisect"
 	"coup/raftlab/scenario"
 )
 

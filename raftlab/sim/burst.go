@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/raftnode/replica"
 	"coup/workload"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/raftnode/api"
 	"coup/raftnode/client"
 	"coup/raftnode/fsm"

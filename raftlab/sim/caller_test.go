@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/history"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/workload"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/api"
 	"coup/raftnode/client"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/raftnode/raft"
 	"coup/raftnode/raft/quorum"
 	"coup/raftnode/replica"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/raftnode/replica"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/raftnode/raft"
 	"coup/workload"
 )

@@ -17,7 +17,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/bus"

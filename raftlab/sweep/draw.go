@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/raftlab/sim"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"coup/cluster"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/systems/raftnode"
 	"coup/workload"

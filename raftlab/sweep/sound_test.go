@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/raftlab/sim"
 	"coup/raftlab/tracecheck"

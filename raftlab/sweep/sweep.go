@@ -6,15 +6,14 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"runtime"
 	"runtime/debug"
 	"slices"
-	"sync"
 	"time"
 
 	"coup/checker"
+	"coup/internal/campaign"
 	"coup/internal/process"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/raftlab/sim"
 )
@@ -119,7 +118,8 @@ func (r Result) Seen() *sim.States { return r.seen }
 // outcome is the Result of a single run. Its hash is the run's trace hash.
 type outcome struct {
 	Result
-	cut bool // the run was interrupted and is not counted
+	cut   bool // the run was interrupted and is not counted
+	stuck bool // the run has hung, so no more are started
 }
 
 // fails marks the run as failed.
@@ -130,25 +130,12 @@ func (o *outcome) fails(f Failure) {
 // Sweep runs the seeds that o selects. If ctx is canceled or the budget runs out, the result covers the seeds completed
 // up to that point. If progress is not nil, Sweep calls it after each run, in seed order and never concurrently.
 func Sweep(ctx context.Context, o Options, progress func(Result)) Result {
-	if o.Workers <= 0 {
-		o.Workers = runtime.GOMAXPROCS(0)
-	}
-	s := &sweep{Options: o, begun: time.Now(), progress: progress, waiting: map[uint64]outcome{},
-		next: o.First, counted: o.First}
-	s.total = empty(o.First)
-	var workers sync.WaitGroup
-	for range o.Workers {
-		workers.Go(func() {
-			for {
-				seed, more := s.nextSeed(ctx)
-				if !more {
-					return
-				}
-				s.done(s.watch(ctx, seed))
-			}
-		})
-	}
-	workers.Wait()
+	s := &sweep{Options: o, begun: time.Now(), progress: progress, waiting: map[uint64]outcome{}, counted: o.First,
+		total: empty(o.First)}
+	campaign.Sweep(ctx, o.Selection(), func(seed uint64) outcome { return s.watch(ctx, seed) }, func(out outcome) bool {
+		s.done(out)
+		return !s.over && !out.stuck
+	})
 	return s.result()
 }
 
@@ -158,27 +145,15 @@ type sweep struct {
 	begun    time.Time
 	progress func(Result)
 
-	mu      sync.Mutex
-	next    uint64 // next seed to start
 	counted uint64 // next seed to add to total
 	over    bool
-	stuck   bool               // a run has hung, so no more are started
 	waiting map[uint64]outcome // finished runs that are waiting for earlier seeds
 	total   Result
 }
 
-// nextSeed returns the next seed to run, if any.
-func (s *sweep) nextSeed(ctx context.Context) (seed uint64, more bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.over, s.stuck, ctx.Err() != nil,
-		s.Seeds > 0 && s.next-s.First >= uint64(s.Seeds),
-		s.Budget > 0 && time.Since(s.begun) >= s.Budget:
-		return 0, false
-	}
-	s.next++
-	return s.next - 1, true
+// Selection returns the seeds that o selects.
+func (o Options) Selection() campaign.Seeds {
+	return campaign.Seeds{First: o.First, Count: max(0, o.Seeds), Budget: o.Budget, Workers: max(0, o.Workers)}
 }
 
 // mostStarved is the factor by which a run's wall-clock limit grows when the process gets almost no CPU time.
@@ -212,10 +187,7 @@ func (s *sweep) watch(ctx context.Context, seed uint64) outcome {
 			waits = process.Time()-used < s.patience() && time.Since(begun) < mostStarved*s.patience()
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.stuck = true
-	out := outcome{Result: Result{First: seed, Runs: 1}}
+	out := outcome{Result: Result{First: seed, Runs: 1}, stuck: true}
 	out.fails(Failure{
 		Seed: seed, Verdict: checker.Violation, Check: runner.NameProcesses, Run: s.shape(seed).Command(),
 		Text: fmt.Sprintf("The run is stuck: a node did not finish its step within %v.", s.patience()),
@@ -234,8 +206,6 @@ func (o Options) shape(seed uint64) Run {
 // done counts a run once all earlier seeds have been counted. The first failure is therefore the one with the lowest
 // seed and, unless KeepGoing is set, no later run is counted.
 func (s *sweep) done(o outcome) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.waiting[o.First] = o
 	for {
 		o, here := s.waiting[s.counted]

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/internal/version"
 	"coup/nemesis"
 	"coup/raftlab/sim"

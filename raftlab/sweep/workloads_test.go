@@ -7,7 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/systems/raftnode"
 )
 

@@ -1,9 +1,13 @@
 package sweep
 
 import (
+	"bufio"
+	"cmp"
 	"errors"
+	"os"
+	"path/filepath"
 
-	"coup/internal/runner"
+	"coup/internal/run/runner"
 	"coup/raftlab/sim"
 	"coup/raftnode/actionlog"
 )
@@ -15,6 +19,25 @@ type World struct{ *sim.World }
 // is not nil, it receives the action log.
 func NewWorld(o runner.Options, unchecked bool, actions func(actionlog.Action)) (World, error) {
 	return newWorld(o, unchecked, actions, nil)
+}
+
+// Simulator returns the runner.Setup.Simulate for a run. Call closeLog after the run, to complete its action log.
+func Simulator(o runner.Options) (simulate func(dir string) (runner.Simulation, error), closeLog func() error) {
+	logged := func() error { return nil }
+	simulate = func(dir string) (runner.Simulation, error) {
+		if !o.ActionLog {
+			return NewWorld(o, false, nil)
+		}
+		file, err := os.Create(filepath.Join(dir, "actions.ndjson"))
+		if err != nil {
+			return nil, err
+		}
+		buffer := bufio.NewWriterSize(file, 1<<20)
+		lines, failed := actionlog.NewWriter(buffer), error(nil)
+		logged = func() error { return errors.Join(failed, buffer.Flush(), file.Close()) }
+		return NewWorld(o, false, func(a actionlog.Action) { failed = cmp.Or(failed, lines.Write(a)) })
+	}
+	return simulate, func() error { return logged() }
 }
 
 func newWorld(o runner.Options, unchecked bool, actions func(actionlog.Action), script *sim.Script) (World, error) {

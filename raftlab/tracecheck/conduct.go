@@ -23,17 +23,19 @@ type Checker struct {
 	applied   map[uint64]application // by index
 	inForce   map[uint64]committee   // configuration at each committed index
 	setBack   map[raft.NodeID]int    // disk rollbacks not yet matched to a restart
-	broken    []breach
+	broken    []Breach
 	told      map[string]bool // violations already reported, by rule, node and message
 	actions   int
 	unjudged  map[raft.NodeID]int // actions skipped because of a gap in the node's log
 	now       time.Duration       // time of the latest action
 }
 
-// A breach is a rule violation and the time of the action that revealed it.
-type breach struct {
-	at   time.Duration
-	text string
+// A Breach is a violation of a rule by a node.
+type Breach struct {
+	Rule string
+	Node raft.NodeID
+	At   time.Duration // the Time of the offending action, as passed to Take
+	Text string
 }
 
 // An election records that a node became leader, and its log at that time.
@@ -234,7 +236,8 @@ func (c *Checker) accuse(n *node, law, format string, args ...any) {
 		return
 	}
 	c.told[key] = true
-	c.broken = append(c.broken, breach{c.now, fmt.Sprintf("%s: %s ", law, n.id) + fmt.Sprintf(format, args...) + "."})
+	c.broken = append(c.broken, Breach{law, n.id, c.now,
+		fmt.Sprintf("%s: %s ", law, n.id) + fmt.Sprintf(format, args...) + "."})
 }
 
 // start handles a process start, and checks the recovered state against what the node logged earlier.
@@ -442,9 +445,8 @@ func (c *Checker) Judged(id raft.NodeID) bool { return c.nodes[id] != nil && c.n
 // Unjudged returns the number of a node's actions that were skipped because they follow a gap in its log.
 func (c *Checker) Unjudged(id raft.NodeID) int { return c.unjudged[id] }
 
-// Finding returns the result so far: a summary of what was checked, and one sentence per violation. For each violation,
-// at holds the Time of the offending action as passed to Take. Violations are sorted by that time.
-func (c *Checker) Finding() (summary string, broken []string, at []time.Duration) {
+// Breaches returns the violations so far, sorted by time.
+func (c *Checker) Breaches() []Breach {
 	found := slices.Clone(c.broken)
 	indexes := slices.Sorted(maps.Keys(c.committed))
 	committed := make([]commitment, len(indexes))
@@ -459,16 +461,23 @@ func (c *Checker) Finding() (summary string, broken []string, at []time.Duration
 			}
 			if has := e.log.at(i); i > e.log.last || has != 0 && has != is.of {
 				found = append(found,
-					breach{e.at,
+					Breach{"I4", e.node, e.at,
 						fmt.Sprintf("I4: %s became leader of term %d without entry %d of term %d, which was committed by term %d.",
 							e.node, e.term, i, is.of, is.in)})
 				break
 			}
 		}
 	}
-	slices.SortStableFunc(found, func(a, b breach) int { return cmp.Compare(a.at, b.at) })
+	slices.SortStableFunc(found, func(a, b Breach) int { return cmp.Compare(a.At, b.At) })
+	return found
+}
+
+// Finding returns the result so far: a summary of what was checked, and one sentence per violation. For each violation,
+// at holds the Time of the offending action as passed to Take. Violations are sorted by that time.
+func (c *Checker) Finding() (summary string, broken []string, at []time.Duration) {
+	found := c.Breaches()
 	for _, b := range found {
-		broken, at = append(broken, b.text), append(at, b.at)
+		broken, at = append(broken, b.Text), append(at, b.At)
 	}
 	summary = fmt.Sprintf("%d actions of %d nodes, %d elections; %d invariants violated.", c.actions, len(c.nodes),
 		len(c.elections), len(found))

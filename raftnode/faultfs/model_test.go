@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/durability"
+	"coup/internal/testing/durability"
 	"coup/raftnode/faultfs"
 )
 

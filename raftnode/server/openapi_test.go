@@ -19,7 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/docgen"
+	"coup/internal/tools/docgen"
 	"coup/raftnode/api"
 	"coup/raftnode/client"
 )

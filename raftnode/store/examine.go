@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -55,12 +56,16 @@ func Examine(files map[string][]byte) (x Examination, err error) {
 	iter, err := p.db.NewIter(nil)
 	if err == nil {
 		for valid := iter.First(); valid; valid = iter.Next() {
-			for _, part := range [][]byte{iter.Key(), iter.Value()} {
+			var value []byte
+			if value, err = valueAt(iter); err != nil {
+				break
+			}
+			for _, part := range [][]byte{iter.Key(), value} {
 				sum.Write(binary.AppendUvarint(nil, uint64(len(part))))
 				sum.Write(part)
 			}
 		}
-		err = iter.Close()
+		err = cmp.Or(err, iter.Close())
 	}
 	if err != nil {
 		x.Latent = p.explain("the state", fmt.Errorf("store: reading the state: %w", err))

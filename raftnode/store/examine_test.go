@@ -109,3 +109,26 @@ func TestExamine(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEqual(t, sound, longer, "it holds an entry more")
 }
+
+// Catches a panic in place of a corruption error.
+func TestExamineATruncatedBlobFile(t *testing.T) {
+	disk := vfs.NewMem()
+	s, err := openPebble("/data", disk, nil)
+	require.NoError(t, err)
+	require.NoError(t, s.Bootstrap(genesis))
+	log := entriesAfter(chainOf(genesis), strings.Repeat("x", largeValue), 1)
+	require.NoError(t, s.Save(&raft.HardState{Term: 1}, log))
+	require.NoError(t, s.db.Flush())
+	require.NoError(t, s.Close())
+	files := filesOf(t, disk)
+	for name, content := range files {
+		if strings.HasSuffix(name, ".blob") {
+			files[name] = content[:len(content)/2]
+		}
+	}
+	x, err := Examine(files)
+	require.NoError(t, err)
+	var corrupt *CorruptionError
+	require.ErrorAs(t, errors.Join(x.Damage, x.Latent), &corrupt)
+	require.Contains(t, corrupt.What, "a blob file cannot be opened")
+}

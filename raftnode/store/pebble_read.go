@@ -152,7 +152,7 @@ func (p *pebbleStore) readValues(iter *pebble.Iterator, r *reading, from, before
 }
 
 func (p *pebbleStore) readValue(iter *pebble.Iterator, key string, r *reading) error {
-	value, err := iter.ValueAndErr()
+	value, err := valueAt(iter)
 	if err != nil {
 		return p.explain(key, fmt.Errorf("store: reading %s: %w", key, err))
 	}
@@ -303,7 +303,7 @@ func (p *pebbleStore) eachChunk(iter *pebble.Iterator, generation, from uint64,
 		if err != nil || found != generation {
 			return err
 		}
-		value, err := iter.ValueAndErr()
+		value, err := valueAt(iter)
 		if err != nil {
 			return p.explain("the snapshot", fmt.Errorf("store: reading chunk %d: %w", number, err))
 		}
@@ -372,7 +372,7 @@ func (p *pebbleStore) found(iter *pebble.Iterator, valid bool, index uint64) (ra
 
 // entry decodes the entry at iter, which must have the given index.
 func (p *pebbleStore) entry(iter *pebble.Iterator, index uint64) (raft.Entry, error) {
-	value, err := iter.ValueAndErr()
+	value, err := valueAt(iter)
 	if err != nil {
 		return raft.Entry{}, p.explain("the log", fmt.Errorf("store: reading entry %d: %w", index, err))
 	}
@@ -396,4 +396,17 @@ func (p *pebbleStore) explain(where string, err error) error {
 		return err
 	}
 	return &CorruptionError{Where: where + " of " + p.dir, What: err.Error(), Remedy: remedy, Err: err}
+}
+
+// valueAt returns the value at iter. Pebble panics while it reports a blob file that is too corrupt to open, so valueAt
+// converts that panic to the error that Pebble meant to return.
+func valueAt(iter *pebble.Iterator) (value []byte, err error) {
+	defer func() {
+		if panicked := recover(); panicked == "unknown metadata type: <nil>" {
+			err = fmt.Errorf("a blob file cannot be opened: %w", pebble.ErrCorruption)
+		} else if panicked != nil {
+			panic(panicked)
+		}
+	}()
+	return iter.ValueAndErr()
 }

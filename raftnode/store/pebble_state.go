@@ -215,7 +215,7 @@ func (r *rows) Next() (key, value []byte, err error) {
 	}
 	if r.move() {
 		r.move = r.iter.Next
-		value, err = r.iter.ValueAndErr()
+		value, err = valueAt(r.iter)
 		key = r.iter.Key()[len(prefixRow)+8:]
 	} else {
 		err = r.iter.Error()

@@ -54,7 +54,12 @@ func (s *System) Connect(o systems.Settings, nodes func() []cluster.Node) (syste
 	if err != nil {
 		return nil, err
 	}
-	return newConnection(command, s.dir, max(1, o.Clients)+o.Readers, nodes)
+	c, err := newConnection(command, s.dir, max(1, o.Clients)+o.Readers, nodes)
+	if err != nil {
+		return nil, err
+	}
+	c.transport = s.transport
+	return c, nil
 }
 
 func (s *System) clientCommand() (command []string, err error) {

@@ -10,7 +10,8 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
-	"coup/internal/failure"
+	"coup/internal/faultspec"
+	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
 	"coup/workload"
 )
@@ -55,6 +56,9 @@ type description struct {
 	Broken      []string           `toml:"broken"`      // log text that means that a node found its own state corrupt
 	Failover    string             `toml:"failover"`    // how long it may take until a new leader serves, such as 10s
 	Stop        stop               `toml:"stop"`        // how to stop a node gracefully
+
+	// StartTimeout is like Ready, but does not keep coup waiting for a first start that shows a setup mistake.
+	StartTimeout string `toml:"start_timeout"`
 
 	MaxValueSize   int    `toml:"max_value_size"`   // see cluster.Traits
 	MaxClockOffset string `toml:"max_clock_offset"` // see cluster.Traits; such as 500ms
@@ -104,6 +108,8 @@ type fault struct {
 	Side        []string `toml:"side"`         // replaces the three above: prints the nodes to partition off
 	Timeout     string   `toml:"timeout"`      // for each command, such as 10s
 	KeepsQuorum bool     `toml:"keeps_quorum"` // operations must keep succeeding
+
+	Effect faultspec.Effect `toml:"effect"` // what the commands may do to the node
 }
 
 // KnownFailures implements systems.KnownToFail.
@@ -126,6 +132,7 @@ func ReadAttached(path string, to cluster.Attachment) (*System, error) { return 
 
 func read(path string, to cluster.Attachment) (*System, error) {
 	s := &System{to: to, made: map[string]string{}, admins: &adminPrograms{idle: map[*program]*time.Timer{}},
+		transport: &transport{},
 		description: description{Peer: "{id}={address}", Separator: ",",
 			Workloads: []string{workload.Default}}}
 	dir, err := filepath.Abs(filepath.Dir(path))

@@ -25,6 +25,7 @@ type System struct {
 	failover time.Duration
 	stop     cluster.Stop      // parsed from description.Stop
 	ready    time.Duration     // parsed from description.Ready
+	start    time.Duration     // parsed from description.StartTimeout
 	built    string            // ID of the image built from Build
 	made     map[string]string // paths of the built Programs, by name
 	release  string            // the Debian release whose Packages are tested; empty for the installed ones
@@ -38,6 +39,7 @@ type System struct {
 	admins   *adminPrograms
 
 	clockOffset time.Duration // parsed from description.MaxClockOffset
+	transport   *transport
 }
 
 var _ systems.System = (*System)(nil)
@@ -70,7 +72,7 @@ func (s *System) QueueGuarantee() checker.QueueGuarantee {
 // Traits implements cluster.Software.
 func (s *System) Traits() cluster.Traits {
 	t := cluster.Traits{Leader: s.leads, Scans: s.scans, Failover: s.failover, Containers: s.containers(), Port: s.Port,
-		Ports: s.Ports, Start: s.ready, MaxValueSize: s.MaxValueSize, MaxClockOffset: s.clockOffset,
+		Ports: s.Ports, Start: max(s.ready, s.start), MaxValueSize: s.MaxValueSize, MaxClockOffset: s.clockOffset,
 		SurvivesDiskStall: s.SurvivesDiskStall,
 		Services:          slices.Sorted(maps.Keys(s.Service)), Nodes: s.nodes}
 	if s.attached() {
@@ -78,6 +80,9 @@ func (s *System) Traits() cluster.Traits {
 	}
 	return t
 }
+
+// ReadyTime returns the value of the key ready: the time before which coup never gives up on a start.
+func (s *System) ReadyTime() time.Duration { return s.ready }
 
 // OwnClient implements systems.OwnClient.
 func (s *System) OwnClient() string {

@@ -443,42 +443,6 @@ B = "2"`), 0o644))
 	require.Equal(t, map[string]string{"A": "1", "B": "2"}, fast.Environment)
 }
 
-// Catches a program that is rebuilt for each run, or not rebuilt after its source changed, and a failed build that is
-// reported without a reason.
-func TestProgramsAreBuiltOnce(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	path := write(t, `start = ["server"]
-client = ["sh"]
-[program]
-server = ["sh", "make.sh", "{program}"]`)
-	dir := filepath.Dir(path)
-	source := func(text string) {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "make.sh"), []byte(text), 0o644))
-	}
-	program := func() (string, error) {
-		s, err := Read(path)
-		require.NoError(t, err)
-		return s.Program(t.Context(), "")
-	}
-	const making = `echo made >> log; echo "#!/bin/sh" > "$1"; chmod +x "$1"`
-	source(making)
-	first, err := program()
-	require.NoError(t, err)
-	again, err := program()
-	require.NoError(t, err)
-	require.Equal(t, first, again)
-	source(making + " # better")
-	changed, err := program()
-	require.NoError(t, err)
-	require.NotEqual(t, first, changed)
-	log, err := os.ReadFile(filepath.Join(dir, "log"))
-	require.NoError(t, err)
-	require.Equal(t, "made\nmade\n", string(log))
-	source("echo no such library >&2; exit 1")
-	_, err = program()
-	require.ErrorContains(t, err, "program.server: sh make.sh {program}: exit status 1: no such library")
-}
-
 // Catches a replay whose start script lacks the server that the file builds, and a program that is built although
 // another was given in its place.
 func TestOtherProgramsAreBuiltIfOneIsGiven(t *testing.T) {
@@ -628,4 +592,24 @@ needs = [`+needs+`]`))
 			require.ErrorContains(t, err, "needs "+lacks)
 		}
 	}
+}
+
+// Catches a server without TCP that never counts as ready, and a dead TCP server that does because its client says so.
+func TestReadinessWithoutTCP(t *testing.T) {
+	s, err := Read(write(t, `start = ["sh"]
+client = ["sh", "-c", """while read line; do echo '{"result":"ok","knows":["ready"]}'; done"""]`))
+	require.NoError(t, err)
+	s.transport.since = time.Now().Add(-tcpHeadStart)
+	c, err := s.Connect(systems.Settings{}, func() []cluster.Node { return nil })
+	require.NoError(t, err)
+	defer c.Close()
+	ready := func(url string) func() bool {
+		return func() bool { return c.Observe(t.Context(), cluster.Node{ID: "n1", ClientURL: url}).Error == "" }
+	}
+	const closed = "http://127.0.0.1:0"
+	require.Eventually(t, ready(closed), time.Minute, time.Millisecond)
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	require.Eventually(t, ready(server.URL), time.Minute, time.Millisecond)
+	require.False(t, ready(closed)())
 }

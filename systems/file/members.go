@@ -191,6 +191,9 @@ func (s *System) adminRequest(ctx context.Context, nodes []cluster.Node, at clus
 	if a.Error == "" {
 		a.Error = "no reason given"
 	}
+	if a.Impossible {
+		return a, systems.Impossible(errors.New(a.Error))
+	}
 	switch a.Result {
 	case history.OK:
 		return a, nil

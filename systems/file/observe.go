@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"coup/checker"
@@ -29,9 +30,40 @@ const observeTimeout = time.Second
 // Observe implements systems.Connection.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	o := systems.ObservePort(ctx, node)
-	if o.Error != "" {
-		return o
+	withoutTCP := c.transport.mayLackTCP(o.Error == "")
+	if o.Error == "" {
+		return c.askClient(ctx, node)
 	}
+	if withoutTCP && c.supports(requestReady) {
+		if reported := c.askClient(ctx, node); reported.Error == "" {
+			return reported
+		}
+	}
+	return o
+}
+
+// A transport learns whether a system serves over TCP. If it does, a closed port means that a node is down, whatever
+// the client says: many clients rely on that, and do not contact the node to answer the request ready.
+type transport struct {
+	mu    sync.Mutex
+	tcp   bool      // a node has accepted a connection
+	since time.Time // of the first attempt
+}
+
+// tcpHeadStart is how long nodes have to open a TCP port before the client is asked whether they serve without one.
+const tcpHeadStart = 2 * time.Second
+
+// mayLackTCP records whether a node has accepted a connection, and reports whether the system may serve without TCP.
+func (t *transport) mayLackTCP(accepted bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.tcp, t.since = t.tcp || accepted, cmp.Or(t.since, time.Now())
+	return !t.tcp && time.Since(t.since) >= tcpHeadStart
+}
+
+// askClient observes a node through the requests ready and role, as far as the client program supports them.
+func (c *connection) askClient(ctx context.Context, node cluster.Node) checker.Observation {
+	o := checker.Observation{Node: node.ID}
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
 	for _, about := range []history.F{requestReady, requestRole} {
@@ -83,7 +115,9 @@ func queryObserver(ctx context.Context, by *pool, question request) (a response,
 	}
 	question.Timeout = left.Seconds() / 2
 	a, err = p.roundTrip(ctx, question)
-	by.back(p, err)
+	if by.back(p, err); err != nil && !errors.Is(err, errLate) {
+		err = fmt.Errorf("%w%s", err, p.stderrSuffix())
+	}
 	return a, err
 }
 

@@ -114,6 +114,7 @@ type connection struct {
 	observers map[string]*pool  // by node; each pool has one program
 	leaders   map[string]string // by shard; the key is "" if one node leads all data
 	values    history.Unquoter
+	transport *transport
 }
 
 // newConnection returns once all programs are ready, so that no operation waits for one to start.

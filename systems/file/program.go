@@ -33,8 +33,7 @@ func (s *System) checkPrograms() error {
 	return nil
 }
 
-// buildPrograms builds the file's programs that are not in the user's cache, except the one named given. A
-// program is rebuilt if its command changes, or a file that the command names.
+// buildPrograms builds the file's programs, except the one named given.
 func (s *System) buildPrograms(ctx context.Context, given string) error {
 	for name := range s.Programs {
 		if name == given {
@@ -47,8 +46,9 @@ func (s *System) buildPrograms(ctx context.Context, given string) error {
 	return nil
 }
 
-// buildProgram builds one of the file's programs, unless it is in the user's cache.
-func (s *System) buildProgram(ctx context.Context, name string) error {
+// buildProgram builds one of the file's programs. Only a program whose source cannot change comes from the user's
+// cache. For any other, only its build tool knows what it depends on.
+func (s *System) buildProgram(ctx context.Context, name string) (err error) {
 	command, label := slices.Clone(s.Programs[name]), name
 	for i, word := range command {
 		if strings.Contains(word, versionPlaceholder) { // users look for a version in the cache by its name
@@ -56,33 +56,54 @@ func (s *System) buildProgram(ctx context.Context, name string) error {
 		}
 		command[i] = strings.ReplaceAll(word, versionPlaceholder, s.description.Version)
 	}
+	fixed := installsRelease(command) || inCache(s.dir) // the catalogue is unpacked there
 	if s.release != "" {
 		command = append([]string{"unshare", "--mount", shell}, s.inRelease(command)...)
 	}
-	of := slices.Clone(command)
-	for _, word := range command {
-		text, _ := os.ReadFile(s.resolve(word))
-		of = append(of, string(text))
+	build := func(dir string) (string, error) {
+		systems.ReportProgress(ctx, "building "+name)
+		return name, s.runBuild(ctx, command, filepath.Join(dir, name))
 	}
-	path, err := systems.Cached(filepath.Join(systems.CacheName(label, of...), name),
-		func(dir string) (string, error) {
-			systems.ReportProgress(ctx, fmt.Sprintf("building %s (first use only)", name))
-			words := slices.Clone(command)
-			for i, word := range words {
-				words[i] = strings.ReplaceAll(word, programPlaceholder, filepath.Join(dir, name))
-			}
-			made := exec.CommandContext(ctx, words[0], words[1:]...)
-			made.Dir, made.Env = s.dir, append(os.Environ(), "GOBIN="+dir)
-			var output process.Tail
-			made.Stdout, made.Stderr = &output, &output
-			if err := process.RunBuild(made); err != nil {
-				return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, format.LastLine(output.String()))
-			}
-			return name, nil
-		})
+	path := s.made[name]
+	if fixed {
+		of := slices.Clone(command)
+		for _, word := range command {
+			text, _ := os.ReadFile(s.resolve(word))
+			of = append(of, string(text))
+		}
+		path, err = systems.Cached(filepath.Join(systems.CacheName(label, of...), name), build)
+	} else if key := systems.CacheName(label, append([]string{s.dir}, command...)...); !strings.Contains(path, key) {
+		path, err = buildLocal(key, build)
+	}
 	if err != nil {
 		return fmt.Errorf("program.%s: %w", name, err)
 	}
 	s.made[name] = path
+	return nil
+}
+
+// installsRelease reports whether a command is a go install of a published module, which ignores local source.
+func installsRelease(command []string) bool {
+	at, last := slices.Index(command, "install"), command[len(command)-1]
+	return at > 0 && command[at-1] == "go" && strings.Contains(last, "@") && !strings.HasPrefix(last, ".") &&
+		!filepath.IsAbs(last)
+}
+
+// runBuild runs the command that writes a program to the path output.
+func (s *System) runBuild(ctx context.Context, command []string, output string) error {
+	words := slices.Clone(command)
+	for i, word := range words {
+		words[i] = strings.ReplaceAll(word, programPlaceholder, output)
+	}
+	build := exec.CommandContext(ctx, words[0], words[1:]...)
+	build.Dir, build.Env = s.dir, append(os.Environ(), "GOBIN="+filepath.Dir(output))
+	var printed process.Tail
+	build.Stdout, build.Stderr = &printed, &printed
+	if err := process.RunBuild(build); err != nil {
+		return fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, format.LastLine(printed.String()))
+	}
+	if _, err := os.Stat(output); err != nil {
+		return fmt.Errorf("%s succeeded, but did not write %s", strings.Join(command, " "), programPlaceholder)
+	}
 	return nil
 }

@@ -10,6 +10,9 @@ import (
 // changesUser matches programs that change the user of a process or the owner of a file.
 var changesUser = regexp.MustCompile(`\b(runuser|gosu|su-exec|setpriv|chown)\b|\bsu -`)
 
+// UserChange returns the name of a program with which a script changes its user, or "" if none is found.
+func UserChange(script string) string { return changesUser.FindString(script) }
+
 // maxScript is the size in bytes of the largest script that ChangesUser searches.
 const maxScript = 1 << 16
 
@@ -26,7 +29,7 @@ func (s *System) ChangesUser() string {
 		}
 	}
 	for _, text := range texts {
-		if found := changesUser.FindString(text); found != "" {
+		if found := UserChange(text); found != "" {
 			return found
 		}
 	}

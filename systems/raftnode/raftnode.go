@@ -186,8 +186,8 @@ func (y System) Check(s systems.Settings) error {
 func (System) Signs() systems.ExitPatterns {
 	s := systems.CommonExitPatterns()
 	// No crash, partition or pause may cause these messages. The store refuses only requests that a correct node never
-	// makes.
-	s.Broken = append([]string{"broken invariant", "corrupt", "store: refusing to"}, s.Broken...)
+	// makes. The space keeps the name of a directory from matching.
+	s.Broken = append([]string{"broken invariant", " corrupt", "store: refusing to"}, s.Broken...)
 	s.Begins, s.ReignOver = `"node starts"`, "exit status 4"
 	return s
 }

@@ -43,6 +43,7 @@ func main() {
 		"runs and results in it")
 	first, seeds := flag.Int("first", 1, "the first seed"), flag.Int("seeds", 3, "runs per bug")
 	names := flag.String("bugs", "", "comma-separated bugs, with none for the correct node (default: all, and none)")
+	required := flag.Float64("require", 0, "fail unless this `fraction` of the runs with a bug find it")
 	flag.Parse()
 	bugs, err := parseBugs(*names)
 	if err == nil && (min(*seeds, *first, o.jobs, current.workers) < 1 || flag.NArg() > 0) {
@@ -73,7 +74,7 @@ func main() {
 		fmt.Print(triageTable(current.results))
 	}
 	if err == nil {
-		err = check(current.results, o.recipes)
+		err = errors.Join(check(current.results, o.recipes), checkRate(current.results, *required))
 	}
 	if err != nil {
 		log.Fatal(err)
@@ -148,6 +149,23 @@ func check(results []result, recipes bool) error {
 		if ok, tried := found[d.Bug]; recipes && tried && !ok {
 			return fmt.Errorf("%s was not exposed by its own faults", d.Bug)
 		}
+	}
+	return nil
+}
+
+// checkRate returns an error if less than the required fraction of the runs with a bug found it.
+func checkRate(results []result, required float64) error {
+	var runs, found int
+	for _, r := range results {
+		if r.bug == "" {
+			continue
+		}
+		if runs++; r.found() {
+			found++
+		}
+	}
+	if float64(found) < required*float64(runs) {
+		return fmt.Errorf("only %d of %d runs found their bug, and -require is %v", found, runs, required)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func KindOf(op *history.Op) history.F {
 	return kind
 }
 
-// Worked reports whether an operation's outcome proves that its type works. A success does, except for a watch that
+// Worked reports whether an operation's outcome shows that the node serves. A success does, except for a watch that
 // reports neither a change nor a revision. So does a cas that failed with a mismatch. A lock operation that fails
 // because the lock is held or has expired proves nothing, because each type must eventually succeed.
 func Worked(op *history.Op) bool {
@@ -42,6 +42,15 @@ func Worked(op *history.Op) bool {
 		return WatchRevision(op) > 0
 	}
 	return op.Outcome == history.OK || IsMismatch(*op)
+}
+
+// Succeeded is like Worked, but a cas must have swapped.
+func Succeeded(op *history.Op) bool { return op.Outcome == history.OK && Worked(op) }
+
+// HadEffect reports whether an operation did what its type is for. A cas must have swapped, and a dequeue must have
+// removed an element.
+func HadEffect(op *history.Op) bool {
+	return Succeeded(op) && (op.F != history.Dequeue || op.Out != nil)
 }
 
 // WatchRevision returns the highest revision that a watch reported or scanned up to, or 0 if it gives none.

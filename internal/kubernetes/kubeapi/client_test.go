@@ -146,3 +146,26 @@ func TestKubectlsComplaintIsReportedAtOnce(t *testing.T) {
 	defer cancel()
 	require.EqualError(t, client.Get(ctx, "/version", nil), "kubectl proxy: error: no context --context=staging")
 }
+
+func TestMissingKubeconfigIsNamed(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the stand-in for kubectl is a shell script")
+	}
+	dir := t.TempDir()
+	config := filepath.Join(dir, "config")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "kubectl"), []byte("#!/bin/sh\necho not set >&2; exit 1\n"), 0o755))
+	t.Setenv("PATH", dir)
+	t.Setenv("KUBECONFIG", config)
+	t.Setenv("KUBERNETES_MASTER", "")
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+	_, err := CurrentContext(t.Context())
+	require.ErrorContains(t, err, config+" does not exist")
+
+	require.NoError(t, os.WriteFile(config, nil, 0o600))
+	_, err = CurrentContext(t.Context())
+	require.ErrorContains(t, err, "not set")
+
+	t.Setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")
+	_, err = CurrentContext(t.Context())
+	require.NoError(t, err, "a pod needs no kubeconfig")
+}

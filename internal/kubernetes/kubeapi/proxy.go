@@ -2,6 +2,7 @@ package kubeapi
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 
@@ -18,13 +20,30 @@ import (
 	"coup/internal/process"
 )
 
-// CurrentContext returns the name of the kubeconfig's current context. It is empty if there is none, as in a pod.
+// CurrentContext returns the name of the kubeconfig's current context. In a pod, which needs none, it may be empty.
 func CurrentContext(ctx context.Context) (string, error) {
 	if _, err := exec.LookPath("kubectl"); err != nil {
 		return "", errors.New("kubectl is not in the PATH")
 	}
-	name, _ := exec.CommandContext(ctx, "kubectl", "config", "current-context").Output()
-	return strings.TrimSpace(string(name)), nil
+	output, err := exec.CommandContext(ctx, "kubectl", "config", "current-context").Output()
+	name := strings.TrimSpace(string(output))
+	if name != "" || os.Getenv("KUBERNETES_SERVICE_HOST") != "" || os.Getenv("KUBERNETES_MASTER") != "" {
+		return name, nil
+	}
+	// kubectl would fall back to localhost:8080, and each request would be retried until it times out.
+	home, _ := os.UserHomeDir()
+	paths := cmp.Or(os.Getenv("KUBECONFIG"), filepath.Join(home, ".kube", "config"))
+	if !slices.ContainsFunc(filepath.SplitList(paths), func(path string) bool {
+		_, err := os.Stat(path)
+		return !errors.Is(err, os.ErrNotExist)
+	}) {
+		return "", fmt.Errorf("the kubeconfig %s does not exist: log in to the cluster, or set KUBECONFIG", paths)
+	}
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		output = exit.Stderr
+	}
+	return "", fmt.Errorf("the kubeconfig %s selects no cluster (%s): correct it, or pass --context", paths,
+		cluster.SummarizeOutput(string(output), "it has no current context"))
 }
 
 // A proxy runs `kubectl proxy` on a Unix socket in a private directory, and restarts it if it exits.

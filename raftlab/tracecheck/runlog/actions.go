@@ -6,12 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/report"
+	"coup/internal/faultspec"
+	"coup/internal/present/report"
 	"coup/nemesis"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/raft"
@@ -107,9 +107,9 @@ func fromOutside(evidence checker.Evidence) (all []actionlog.Action) {
 			begins, ends := actionlog.Action{Kind: actionlog.Note, Text: f.Name + " begins"},
 				actionlog.Action{Kind: actionlog.Note, Text: f.Name + " is healed"}
 			switch {
-			case f.Class == nemesis.ClassProcess && strings.HasPrefix(f.Name, "pause"):
+			case f.Class == nemesis.ClassProcess && f.Effect.Process == faultspec.ProcessPaused:
 				begins, ends = actionlog.Action{Kind: actionlog.Pause}, actionlog.Action{Kind: actionlog.Resume}
-			case f.Class == nemesis.ClassProcess && strings.HasPrefix(f.Name, "kill"):
+			case f.Class == nemesis.ClassProcess && f.Effect.Files == faultspec.FilesUnsynced:
 				begins = actionlog.Action{Kind: actionlog.Crash, Text: f.Name}
 			}
 			begins.Node, ends.Node = raft.NodeID(target), raft.NodeID(target)

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"coup/internal/report"
+	"coup/internal/present/report"
 	"coup/raftnode/actionlog"
 )
 

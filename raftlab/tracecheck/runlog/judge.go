@@ -14,8 +14,9 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
-	"coup/internal/report"
+	"coup/internal/present/report"
 	"coup/nemesis"
 	"coup/raftlab/tracecheck"
 	"coup/raftnode/actionlog"
@@ -66,7 +67,11 @@ func (logs) Judge(dir string, clock time.Time, events []nemesis.Event, members [
 				fmt.Sprintf("%s: %d actions were not checked, because earlier ones are missing.", path, n))
 		}
 	}
-	finding.Summary, finding.Broken, finding.At = judge.Finding()
+	finding.Summary, _, _ = judge.Finding()
+	for _, b := range judge.Breaches() {
+		finding.Add(record.Anomaly{Kind: record.AnomalyInvariant, Rule: b.Rule, Nodes: []string{string(b.Node)}, At: b.At},
+			"%s", b.Text)
+	}
 	for _, node := range members {
 		if !judge.Judged(raft.NodeID(node)) {
 			finding.Unknown = append(finding.Unknown,

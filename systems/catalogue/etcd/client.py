@@ -19,6 +19,8 @@ class Member:
         self.connection.close()
 
     def ask(self, path, **question):
+        if self.connection.sock is None:  # the last response has closed it
+            self.connection.connect()
         self.connection.sock.settimeout(coup.left())
         self.connection.request("POST", "/v3/" + path, json.dumps(question))
         answer = self.connection.getresponse()
@@ -33,7 +35,7 @@ class Member:
 
     def read(self, key):
         found = self.ask("kv/range", key=text(key), serializable=True).get("kvs")
-        return int(base64.b64decode(found[0]["value"])) if found else None
+        return base64.b64decode(found[0].get("value", "")) if found else None
 
     def write(self, key, value):
         self.ask("kv/put", key=text(key), value=text(value))

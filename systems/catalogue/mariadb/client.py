@@ -57,6 +57,8 @@ class Server:
     def txn(self, operations):
         try:
             found = self.transact(operations)
+        except ValueError as error:
+            raise coup.Impossible(f"a stored list is corrupt: {error}") from error
         except pymysql.Error as error:  # nothing has taken effect, and nothing will
             require_table(error)
             self.refuse(error)

@@ -15,7 +15,7 @@ class Redis(coup.Connection):
         if kind == b":":
             return int(rest)
         if kind == b"$":
-            return None if rest == "-1" else self.receive(int(rest) + 2)[:-2].decode()
+            return None if rest == "-1" else self.receive(int(rest) + 2)[:-2].decode(errors="backslashreplace")
         if kind == b"*":
             return [self.answer() for _ in range(int(rest))]
         return coup.Refused(rest) if kind == b"-" else rest

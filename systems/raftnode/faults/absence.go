@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"coup/internal/faultspec"
 	"coup/nemesis"
 )
 
@@ -18,6 +19,7 @@ const minAbsenceVoters = 5
 // they are former voters that were removed and restarted with empty disks, so it is not.
 func absence(strange bool, f nemesis.Fault) nemesis.Fault {
 	f.Evidence = []nemesis.Evidence{nemesis.OfLinks, nemesis.OfMembers}
+	f.Effect.Files = faultspec.FilesUnsynced
 	f.Class, f.OnRequest, f.KeepsQuorum, f.Minimum, f.RealNodes, f.Uses = nemesis.ClassOther, true, true,
 		minAbsenceVoters, true, toReformWithCuts
 	if strange {

@@ -31,7 +31,8 @@ var administrators = nemesis.Fault{
 		"killed, partitioned or paused while it is suspended in joint consensus, or is partitioned before it receives its " +
 		"command. A membership that the commands cannot explain, for example because an acknowledged change was lost, is a " +
 		"violation. A run in which no leader was killed or partitioned during joint consensus is inconclusive.",
-	Class: nemesis.ClassMembership, KeepsQuorum: true, CountsJoint: true, Minimum: minReconfigNodes, Failpoints: true,
+	Affects: nemesis.SomeTargets,
+	Class:   nemesis.ClassMembership, KeepsQuorum: true, CountsJoint: true, Minimum: minReconfigNodes, Failpoints: true,
 	Uses: []nemesis.Ability{
 		nemesis.RoomForOne, nemesis.ToHold, nemesis.ToGrow, nemesis.ToKill, nemesis.ToCut, nemesis.ToFreeze,
 	},

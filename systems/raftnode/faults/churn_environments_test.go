@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/report"
+	"coup/internal/present/report"
 	"coup/nemesis"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/raft"

@@ -513,6 +513,7 @@ func TestRollingUpgrade(t *testing.T) {
 				healed := in.Heal(t.Context())
 				require.Equal(t, c.heal, healed.Result, healed.Reason)
 				require.Contains(t, healed.Reason, c.back)
+				require.Empty(t, healed.Untested)
 				require.Equal(t, c.back == "", healed.Reason == "")
 				require.True(t, s.Whole())
 				for _, id := range nemesis.IDs(s) {
@@ -523,6 +524,10 @@ func TestRollingUpgrade(t *testing.T) {
 					require.Equal(t, want, s.binary[id])
 				}
 				require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result, "healing twice")
+				if c.name == "there and back" {
+					partial, _ := fault.Install(t.Context(), s, asking{leaders{"n2"}, counter{s}}, random(2))
+					require.NotEmpty(t, partial.Heal(t.Context()).Untested)
+				}
 				if c.name == "one way" {
 					_, out := fault.Install(t.Context(), s, asking{leaders{"n2"}, counter{s}}, random(2))
 					require.Equal(t, nemesis.ResultSkipped, out.Result, "nothing is left to be done")

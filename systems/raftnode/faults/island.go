@@ -16,7 +16,8 @@ var island = nemesis.Fault{
 	Name: "island", Summary: "partition the leader from all other nodes, and ask it to remove all of them",
 	Details: "The leader has no majority for this change, and must not apply it. Otherwise, it would serve clients on " +
 		"its own, alongside the leader that the other nodes elect.",
-	Class: nemesis.ClassMembership, Evidence: []nemesis.Evidence{nemesis.OfLinks},
+	Affects: nemesis.SomeTargets,
+	Class:   nemesis.ClassMembership, Evidence: []nemesis.Evidence{nemesis.OfLinks},
 	Role:   nemesis.Role{Is: nemesis.RoleLeader, Did: "isolated"},
 	Groups: []string{"membership"}, KeepsQuorum: true, Minimum: 3, RealNodes: true, Uses: toReformWithCuts,
 	Takes: []nemesis.Resource{nemesis.ClaimLinks},

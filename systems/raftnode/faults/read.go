@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/faultspec"
 	"coup/nemesis"
 	"coup/raftnode/api"
 )
@@ -15,6 +16,7 @@ import (
 // therefore first writes more data than the store keeps in memory, and then reads it back from the node.
 var failRead = unreadable.On(nemesis.Fault{
 	Name: "fail-read", Summary: "fail every read on one node with EIO; the node must exit, and restarts later",
+	Effect: nemesis.Effect{Files: faultspec.FilesFailedCall, Process: faultspec.ProcessMayExit},
 	Details: "A node rarely reads from disk, because most data is in memory. coup therefore first writes eight keys of " +
 		"768 KiB, more than the store keeps in memory, and then reads them from the node. If the node serves every read " +
 		"for 8 s, the fault is indeterminate. An incorrect response is a violation.",

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"coup/internal/faultspec"
 	"coup/nemesis"
 	"coup/raftnode/raft"
 )
@@ -69,7 +70,8 @@ func across(faults []nemesis.Fault, events ...string) (all []nemesis.Fault) {
 func resize(from, to int) nemesis.Fault {
 	return nemesis.Fault{
 		Name: fmt.Sprintf("%d to %d", from, to), Summary: fmt.Sprintf("change from %d voters to %d in one step", from, to),
-		Class: nemesis.ClassOther, KeepsQuorum: true,
+		Effect: nemesis.Effect{Files: faultspec.FilesIntact},
+		Class:  nemesis.ClassOther, KeepsQuorum: true,
 		Uses: []nemesis.Ability{nemesis.RoomFor(func(int) int { return to }), nemesis.ToGrow, nemesis.ToStop},
 		Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 			r := &resized{memberFault: newMemberFault(s.Cluster, s.Leader), want: to}

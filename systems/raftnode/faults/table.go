@@ -74,7 +74,7 @@ func own() []nemesis.Fault {
 
 		administrators, outdateSnapshot,
 		absence(false, nemesis.Fault{
-			Name:    "amnesia",
+			Name: "amnesia", Affects: nemesis.SomeTargets,
 			Summary: "partition a voter, wipe other nodes' disks, and connect it only to them; they must not win an election",
 			Details: "In the configuration that the voter remembers, it forms a majority with the wiped nodes. However, a " +
 				"node that lost its disk must not vote. Otherwise, they would elect a second leader alongside the leader of the " +

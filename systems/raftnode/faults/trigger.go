@@ -58,6 +58,7 @@ const (
 // counted from when the failpoint is set. It keeps the original fault's class, but belongs to no group.
 func atNth(of nemesis.Fault, t nemesis.Trigger, nth int) nemesis.Fault {
 	f := of
+	f.Preferred = false
 	f.Name, f.Summary, f.Details = f.Name+"@"+string(t.Event), fmt.Sprintf("%s, when %s", f.Summary, t.Summary), ""
 	f.Proof += "; the leader reports that it is still suspended at the event when the fault is verified"
 	f.Groups, f.Instant, f.Failpoints, f.Minimum = nil, false, true, max(f.Minimum, 3)
@@ -277,10 +278,13 @@ func (s *eventFault) abandon(ctx context.Context, why error) (nemesis.Installed,
 	return nil, nemesis.Skipped(why)
 }
 
+// startTime is how long a node that has just been restarted may take to listen.
+const startTime = 20 * time.Second
+
 // release clears all failpoints and verifies that by the nodes' reports. It then waits for the cause to end.
 func (s *eventFault) release(ctx context.Context, _ *nemesis.Outcome) error {
 	c := s.By.Cluster
-	err := s.By.Prove(ctx, func(ctx context.Context) error {
+	err := s.By.ProveWithin(ctx, startTime, func(ctx context.Context) error {
 		return s.By.Each(s.nodes, func(id string) error {
 			r, err := c.(cluster.FailpointSetter).SetFailpoint(ctx, id, cluster.Point{})
 			if cluster.IsLost(c, id) {

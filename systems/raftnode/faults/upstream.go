@@ -17,6 +17,7 @@ var rehang = nemesis.Fault{
 	Name:    "rehang",
 	Summary: "add a read-only peer, and repeatedly kill its upstream or partition the two; it must switch upstreams",
 	Details: "The peer serves only stale reads, which no workload requests. It redirects clients to the leader.",
+	Affects: nemesis.ReadOnlyTargets,
 	Class:   nemesis.ClassMembership, Evidence: []nemesis.Evidence{nemesis.OfMembers, nemesis.OfOrders},
 	Groups: []string{"membership"}, KeepsQuorum: true,
 	Minimum: 3, RealNodes: true,

@@ -1,0 +1,85 @@
+package progress
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker/record"
+	"coup/internal/judge/duty"
+)
+
+// The goals for which a run waits with a deadline; see [record.IncidentDeadline]. They are stored, so their values
+// never change.
+const (
+	GoalLeader       = "leader"        // all nodes follow a leader
+	GoalResponses    = "responses"     // all nodes respond, if they report no leader
+	GoalWarmUp       = "warm-up"       // enough operations succeed before the first fault
+	GoalSettled      = "settled"       // all nodes have caught up after the last fault
+	GoalRecovered    = "recovered"     // nothing [Lacks] any more
+	GoalFinalReads   = "final-reads"   // every key is read
+	GoalEarlierReads = "earlier-reads" // the keys of a soak's earlier windows are read
+)
+
+// goals holds the anomaly of each missed goal, and a format for the limit and the detail. GoalRecovered has none,
+// because [Availability] finds in the history what did not recover.
+var goals = map[string]struct {
+	kind   record.AnomalyKind
+	format string
+}{
+	GoalLeader:    {record.AnomalyNoCluster, "No leader within %v of the start: %s."},
+	GoalResponses: {record.AnomalyNoCluster, "Not all nodes served at their addresses within %v of the start: %s."},
+	GoalWarmUp:    {record.AnomalyNoProgress, "Without a fault, only %[2]s."},
+	GoalSettled:   {record.AnomalyNotSettled, "The cluster did not settle within %v of healing: %s."},
+	GoalFinalReads: {record.AnomalyOperationOutage,
+		"The final reads did not all succeed after %v without progress: %s."},
+	GoalEarlierReads: {record.AnomalyOperationOutage,
+		"The reads of earlier windows did not all succeed after %v without progress: %s."},
+}
+
+// MissedDeadlines returns a reason for each wait that the run gave up. That is an outage unless something else may
+// explain it. The run could not finish either way, so no excuse makes it a pass.
+func MissedDeadlines(e record.Evidence, options Options) (reasons []record.Reason) {
+	for _, missed := range e.Incidents {
+		if missed.Kind != record.IncidentDeadline || missed.Goal == GoalRecovered {
+			continue
+		}
+		goal, known := goals[missed.Goal]
+		if !known {
+			reasons = append(reasons, record.Reason{Verdict: record.Inconclusive,
+				Text: fmt.Sprintf("The run gave up waiting for %q, which this release does not know.", missed.Goal)})
+			continue
+		}
+		r := record.Anomaly{Kind: goal.kind, Nodes: missed.Nodes}.Reason(record.Unavailable, goal.format,
+			missed.Limit.Round(time.Second), missed.Detail)
+		if doubt := doubtAbout(missed, e, options); doubt != "" {
+			r = record.Reason{Verdict: record.Inconclusive, Text: r.Text + " But " + doubt}
+		}
+		reasons = append(reasons, r)
+	}
+	return reasons
+}
+
+// doubtAbout returns why the system may not be to blame for a missed deadline, or "".
+func doubtAbout(missed record.Incident, e record.Evidence, options Options) string {
+	waited := record.Span{From: missed.Since, To: missed.At}
+	if !e.Complete() {
+		return "the record is incomplete, so it may lack the cause."
+	}
+	// The runner's limits already allow for every excuse but planned exits.
+	exits := record.Evidence{Incidents: e.Incidents, Observations: e.Observations}
+	var quorum time.Duration
+	for _, span := range duty.Build(exits, duty.Limits{Members: options.Members}).Owed(waited, duty.Serve) {
+		quorum += span.Length()
+	}
+	if quorum < waited.Length()/2 {
+		return "planned exits left no quorum for most of that time. Use a longer --max-leadership."
+	}
+	return record.BlameStall(missed.Stalled, waited.Length())
+}
+
+// gaveUp reports whether the run missed the deadline for a goal.
+func gaveUp(e record.Evidence, goal string) bool {
+	return slices.ContainsFunc(e.Incidents,
+		func(i record.Incident) bool { return i.Kind == record.IncidentDeadline && i.Goal == goal })
+}

@@ -1,0 +1,324 @@
+package batch
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/internal/campaign"
+	"coup/internal/campaign/series"
+	"coup/internal/process"
+)
+
+// A Result is the outcome of a cell.
+type Result struct {
+	Cell
+	Verdict checker.Verdict `json:"verdict"`
+	Reasons []string        `json:"reasons"`
+	SeenBy  []string        `json:"seen_by,omitempty"` // the checkers whose findings decided the verdict
+	Took    time.Duration   `json:"took_ns"`
+	// Listed holds the links of its failures, if it failed and all of them match entries for known failures.
+	Listed []string `json:"listed,omitempty"`
+	// Untested explains why the cell cannot have reached the failure that it expects. It is empty if the cell can have.
+	Untested string `json:"untested,omitempty"`
+	// Dir holds the cell's records, relative to the batch's directory. It is empty if none were kept.
+	Dir       string `json:"dir,omitempty"`
+	Run       string `json:"run,omitempty"`    // the run's directory, for coup bisect
+	Minimized string `json:"story,omitempty"`  // the minimized reproduction of the failure
+	Failed    []Cell `json:"failed,omitempty"` // commands that repeat only what failed
+}
+
+// A Report is the outcome of a batch.
+type Report struct {
+	Schema  int             `json:"schema"` // 1
+	Profile string          `json:"profile"`
+	Verdict checker.Verdict `json:"verdict"`
+	Began   time.Time       `json:"began"`
+	Took    time.Duration   `json:"took_ns"`
+	Cells   []Result        `json:"cells"`
+	Undone  []Cell          `json:"undone"` // skipped, or not run because of the budget or an interrupt
+	Budget  time.Duration   `json:"budget_ns"`
+	// Begun is the cell that was running when the batch was killed or interrupted.
+	Begun *Result `json:"begun,omitempty"`
+	// CrashPoints is the coverage that this batch and earlier runs have reached, for each system that has any.
+	CrashPoints []CrashPoints `json:"crash_points,omitempty"`
+}
+
+// A Batch is one execution of a profile.
+type Batch struct {
+	Profile
+	Dir      string // the batch's directory
+	Before   Report // the results so far, if the batch is resumed
+	OnResult func(Result)
+
+	// Results is the results directory whose crash point coverage the cells share. If it is empty, each starts over.
+	Results string
+	// OnProgress, if not nil, is called before and after each cell with the report that would remain after a kill.
+	OnProgress func(Report)
+}
+
+// Run runs the cells in order. If stopCtx is canceled, the current cell is stopped and checked, and the others are
+// reported as not run.
+func (b Batch) Run(stopCtx, killCtx context.Context) Report {
+	r, before := b.Before, b.Before.Begun
+	r.Begun = nil
+	if r.Schema, r.Profile = 1, b.Name; r.Began.IsZero() {
+		r.Began = time.Now().UTC()
+	}
+	r.Budget = b.Budget
+	ends := time.Now().Add(b.Budget - r.Took)
+	// keep writes a provisional report, in case the batch is killed.
+	keep := func(begun *Result, rest []Cell) {
+		soFar := r
+		soFar.Begun, soFar.Undone = begun, append(slices.Clip(r.Undone), rest...)
+		soFar.decideVerdict()
+		_ = soFar.Write(b.Dir)
+		if b.OnProgress != nil {
+			b.OnProgress(soFar)
+		}
+	}
+	prepared := map[string]bool{}
+	for i, cell := range b.Cells {
+		if cell.Missing != "" {
+			r.Undone = append(r.Undone, cell)
+			continue
+		}
+		slot := b.slot(b.Cells[i:], time.Until(ends))
+		if stopCtx.Err() != nil || slot < cmp.Or(cell.Lasts, leastSlot/2) {
+			r.Undone = append(r.Undone, cell)
+			continue
+		}
+		result := Result{Cell: cell, Dir: fmt.Sprintf("cells/%s", time.Now().UTC().Format("150405.000"))}
+		if before != nil && before.same(cell) {
+			result.Dir, before = before.Dir, nil // the same cell may occur again
+		}
+		keep(&result, b.Cells[i:])
+		began, limit := time.Now(), b.limit(slot, time.Until(ends))
+		if err := b.prepare(stopCtx, cell, prepared); err != nil {
+			result.Verdict, result.Reasons, result.Took = checker.Harness, []string{err.Error()}, time.Since(began)
+		} else {
+			b.do(stopCtx, killCtx, &result, slot, limit)
+		}
+		ends = ends.Add(time.Since(began) - result.Took) // Took includes a soak's time before the interruption
+		r.Cells = append(r.Cells, result)
+		r.Took = b.Budget - time.Until(ends)
+		if stopCtx.Err() != nil && (result.Verdict == checker.Inconclusive || result.Verdict == checker.Harness) {
+			r.Begun = &result
+		}
+		keep(r.Begun, b.Cells[i+1:])
+		b.OnResult(result)
+	}
+	b.minimizeFailures(stopCtx, killCtx, &r, ends)
+	b.bound(r)
+	if b.Results != "" {
+		r.CrashPoints = ReadCrashPoints(b.Results)
+	}
+	r.Took = b.Budget - time.Until(ends)
+	r.decideVerdict()
+	return r
+}
+
+// Merge combines the reports of several shards.
+func Merge(parts []Report) Report {
+	all := Report{Schema: 1}
+	for _, p := range parts {
+		if all.Began.IsZero() {
+			all.Began = p.Began
+		}
+		all.Profile, all.Took = p.Profile, all.Took+p.Took
+		all.Cells, all.Undone = append(all.Cells, p.Cells...), append(all.Undone, p.Undone...)
+	}
+	all.decideVerdict()
+	return all
+}
+
+func (r *Report) decideVerdict() {
+	r.Verdict = campaign.Count(r.Cells, func(c Result) checker.Verdict {
+		if c.AsExpected() {
+			return checker.Pass
+		}
+		return c.Verdict
+	}).Verdict(len(r.Undone) == 0)
+}
+
+// runSummary is the part of the commands' --json output that a batch needs.
+type runSummary struct {
+	Verdict  checker.Verdict   `json:"verdict"`
+	Reasons  []json.RawMessage `json:"reasons"` // strings or checker.Reason objects
+	Run      string            `json:"run"`
+	Stats    *checker.Stats    `json:"stats"` // run only
+	OK       int               `json:"ok"`    // soak only
+	Coverage json.RawMessage   `json:"coverage"`
+	Failures []failedSeed      `json:"failures"`
+	Distinct []checker.Failure `json:"distinct_failures"`
+	Runs     json.RawMessage   `json:"runs"`
+	Took     time.Duration     `json:"took_ns"` // for a soak, includes the time before an interruption
+	Seed     uint64            `json:"seed"`    // soak only, like Windows
+	Windows  []struct {
+		Verdict checker.Verdict `json:"verdict"`
+		Dir     string          `json:"dir"`
+	} `json:"windows"`
+}
+
+// A failedSeed is a seed of a simulator sweep that did not pass.
+type failedSeed struct {
+	Seed    uint64          `json:"seed"`
+	Verdict checker.Verdict `json:"verdict"`
+}
+
+// run returns the directory of the run that shows why a command failed. For a soak, that is the window that ended it.
+func (t runSummary) run() string {
+	for _, w := range t.Windows {
+		if w.Dir != "" && w.Verdict == t.Verdict {
+			return w.Dir
+		}
+	}
+	return t.Run
+}
+
+// runs returns the runs of a sweep on real nodes. In a simulator sweep the same field holds a count, and the result is
+// empty.
+func (t runSummary) runs() (all []series.Run) {
+	_ = json.Unmarshal(t.Runs, &all)
+	return all
+}
+
+// do runs a cell in a child process, and stores the outcome in r.
+func (b Batch) do(stopCtx, killCtx context.Context, r *Result, slot, limit time.Duration) {
+	dir := filepath.Join(b.Dir, filepath.FromSlash(r.Dir))
+	arguments := r.arguments(slot)
+	if again := takeUp(stopCtx, r.Cell, dir); again != nil {
+		arguments = again
+	}
+	arguments = append(arguments, "--json", "--results="+dir)
+	b.shareCrashPoints(dir)
+	known, err := r.knownFlag(dir)
+	if err != nil {
+		r.Verdict, r.Reasons = checker.Harness, []string{"The known failures could not be passed on: " + err.Error()}
+		return
+	}
+	var t runSummary
+	child := campaign.Run(stopCtx, killCtx, r.child(limit, slices.Concat(arguments, known)), campaign.JSON(&t))
+	if r.Took = max(child.Took, t.Took); child.Problem != nil {
+		r.Verdict, r.Reasons = child.Problem.Verdict, []string{child.Problem.Text}
+		return
+	}
+	r.Verdict, r.Run = t.Verdict, t.run()
+	if child.TimedOut && r.Verdict == checker.Inconclusive {
+		r.Reasons = []string{fmt.Sprintf("The batch interrupted it after %v. Use a larger --budget.",
+			limit.Round(time.Second))}
+	}
+	for _, reason := range t.Reasons {
+		text, by := textOf(reason, t.Verdict)
+		r.Reasons = append(r.Reasons, text)
+		if by != "" && !slices.Contains(r.SeenBy, by) {
+			r.SeenBy = append(r.SeenBy, by)
+		}
+	}
+	for _, run := range t.runs() {
+		for _, reason := range run.Reasons {
+			r.Reasons = append(r.Reasons, fmt.Sprintf("seed %d: %s", run.Seed, reason.Text))
+			if reason.Verdict == t.Verdict && !slices.Contains(r.SeenBy, reason.Checker) {
+				r.SeenBy = append(r.SeenBy, reason.Checker)
+			}
+		}
+	}
+	if r.Expect != "" && r.Verdict == r.Expect {
+		r.Untested = t.untested()
+	}
+	if r.acceptListed(t, arguments) && !r.AsExpected() {
+		r.Failed = failed(r.Cell, arguments, t)
+	}
+	if r.Verdict == checker.Pass && r.Command[0] != "soak" { // a soak's own report is worth keeping
+		_ = os.RemoveAll(dir) // best effort
+		r.Dir, r.Run = "", ""
+	}
+}
+
+// arguments returns the coup arguments that run a cell within slot.
+func (c Cell) arguments(slot time.Duration) []string {
+	name, all := c.Command[0], slices.Clone(c.Command)
+	add := func(flag string, value any) {
+		if !hasFlag(all, flag) {
+			all = append(all, fmt.Sprintf("--%s=%v", flag, value))
+		}
+	}
+	add(commands[name], cmp.Or(c.Lasts, (slot-overhead(name, slot)).Truncate(time.Second)))
+	if name == "sweep" {
+		add("seeds", 0)
+		add("keep-going", true)
+	}
+	return all
+}
+
+func hasFlag(arguments []string, name string) bool {
+	return slices.ContainsFunc(arguments,
+		func(a string) bool { return a == "--"+name || strings.HasPrefix(a, "--"+name+"=") })
+}
+
+// textOf returns the text of a reason, which is a string or a checker.Reason. If the reason decided the verdict, it
+// also returns its checker.
+func textOf(raw json.RawMessage, verdict checker.Verdict) (text, by string) {
+	if json.Unmarshal(raw, &text) == nil {
+		return text, ""
+	}
+	var reason checker.Reason
+	_ = json.Unmarshal(raw, &reason) // an unknown format yields no text
+	if reason.Verdict == verdict {
+		by = reason.Checker
+	}
+	return reason.Text, by
+}
+
+// child returns a process of the cell's program. At the limit it is interrupted, and checks what it has recorded.
+func (c Cell) child(limit time.Duration, arguments []string) process.Child {
+	return process.Child{Program: c.Program, Arguments: arguments, Limit: max(limit, 1)}
+}
+
+// bound removes cells' records until the rest fit into Profile.Disk, the largest first. It keeps those of unexpected
+// failures for as long as it can. All results stay in the report.
+func (b Batch) bound(r Report) {
+	sizes, sum := make([]int64, len(r.Cells)), int64(0)
+	for i, c := range r.Cells {
+		if c.Dir != "" {
+			sizes[i] = sizeOf(filepath.Join(b.Dir, filepath.FromSlash(c.Dir)))
+			sum += sizes[i]
+		}
+	}
+	var expendable, evidence []int
+	for i, c := range r.Cells {
+		if c.Verdict == checker.Pass || c.AsExpected() {
+			expendable = append(expendable, i)
+		} else {
+			evidence = append(evidence, i)
+		}
+	}
+	for _, cells := range [][]int{expendable, evidence} {
+		slices.SortStableFunc(cells, func(i, j int) int { return cmp.Compare(sizes[j], sizes[i]) })
+		for _, i := range cells {
+			if sum > b.Disk && sizes[i] > 0 && os.RemoveAll(filepath.Join(b.Dir, filepath.FromSlash(r.Cells[i].Dir))) == nil {
+				sum, r.Cells[i].Dir = sum-sizes[i], ""
+			}
+		}
+	}
+}
+
+func sizeOf(dir string) (bytes int64) {
+	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error { // unreadable files count as 0
+		if err == nil && entry.Type().IsRegular() {
+			if info, err := entry.Info(); err == nil {
+				bytes += info.Size()
+			}
+		}
+		return nil
+	})
+	return bytes
+}

@@ -1,0 +1,93 @@
+package batch
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/internal/judge/failure"
+	"coup/internal/present/report"
+)
+
+const listingProfile = `
+budget = "1h"
+[[cells]]
+command = "run"
+[[cells.known_failures]]
+signature = "lost write after a crash"
+causes = ["power loss"]
+link = "https://example.org/1"
+[[cells]]
+command = "run"
+keep-going = true
+[[known_failures]]
+signature = "outage"
+log = 'waiting for "\d"'
+link = "https://example.org/2"
+`
+
+func TestACellIsExpectedOnlyIfEntriesExplainAllFailures(t *testing.T) {
+	p, err := Read("p", []byte(listingProfile))
+	require.NoError(t, err)
+	lost := checker.Failure{Signature: "lost write after a crash", Cause: "power loss"}
+	outage := checker.Failure{Signature: "outage", Proof: []string{`waiting for "1"`}}
+	listed := func(c Cell, failures ...checker.Failure) []string {
+		return c.listed(runSummary{Verdict: checker.Violation, Distinct: failures})
+	}
+	require.Equal(t, []string{"https://example.org/1", "https://example.org/2"}, listed(p.Cells[0], lost, outage))
+	require.Nil(t, listed(p.Cells[0], lost, checker.Failure{Signature: lost.Signature, Cause: "kill"}))
+	require.Nil(t, listed(p.Cells[0]))
+	require.Nil(t, p.Cells[0].listed(runSummary{Verdict: checker.Violation, Distinct: []checker.Failure{lost},
+		Reasons: []json.RawMessage{json.RawMessage(`{"verdict":"harness"}`)}}))
+
+	// A search merges some causes of a signature, so it has to do the matching itself.
+	require.Nil(t, listed(p.Cells[1], outage))
+	flag, err := p.Cells[1].knownFlag(t.TempDir())
+	require.NoError(t, err)
+	path := strings.TrimPrefix(flag[0], "--known=")
+	require.FileExists(t, path)
+	passed, err := failure.ReadFile(path)
+	require.NoError(t, err)
+	require.Len(t, passed, 1)
+	require.True(t, failure.Matches(passed[0], outage))
+}
+
+func TestAListedFailureDoesNotExcuseACellThatTestedLittle(t *testing.T) {
+	p, err := Read("p", []byte(listingProfile))
+	require.NoError(t, err)
+	for name, c := range map[string]struct {
+		lasted time.Duration
+		ok     int
+		want   checker.Verdict
+	}{
+		"long enough":  {3 * time.Minute, 9, checker.Pass},
+		"ended early":  {5 * time.Second, 9, checker.Inconclusive},
+		"never served": {10 * time.Minute, 0, checker.Inconclusive},
+	} {
+		dir := t.TempDir()
+		require.NoError(t, report.WriteJSON(filepath.Join(dir, "run.json"), report.Info{Timeline: checker.Timeline{End: c.lasted}}))
+		r := Result{Cell: p.Cells[0], Verdict: checker.Violation}
+		r.acceptListed(runSummary{Verdict: r.Verdict, Run: dir, Stats: &checker.Stats{OK: c.ok},
+			Distinct: []checker.Failure{{Signature: "lost write after a crash", Cause: "power loss"}}},
+			[]string{"run", "--duration=10m"})
+		batch := Report{Cells: []Result{r}}
+		batch.decideVerdict()
+		require.Equal(t, c.want, batch.Verdict, name)
+	}
+}
+
+func TestInvalidEntriesOfAProfileAreRefused(t *testing.T) {
+	for want, edit := range map[string][2]string{
+		"cell 1: known_failures, entry 1: link is missing": {`link = "https://example.org/1"`, ""},
+		`unknown field "cause"`:                            {"causes", "cause"},
+		"no failure can have the signature":                {`"outage"`, `"downtime"`},
+	} {
+		_, err := Read("p", []byte(strings.Replace(listingProfile, edit[0], edit[1], 1)))
+		require.ErrorContains(t, err, want)
+	}
+}

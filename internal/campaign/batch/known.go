@@ -1,0 +1,176 @@
+package batch
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/internal/format"
+	"coup/internal/judge/failure"
+	"coup/internal/process"
+	"coup/internal/testing/knownbugs"
+)
+
+// Known holds a cell's settings other than its command, mainly the failure that it is expected to find.
+type Known struct {
+	// Expect is the verdict that a known problem causes. It is empty if the cell should pass.
+	Expect checker.Verdict `json:"expect,omitempty"`
+	Link   string          `json:"link,omitempty"` // where the problem is documented or published
+	Bug    bool            `json:"bug,omitempty"`  // a published bug, as opposed to a documented limitation
+	// Checkers lists the checkers that detect the problem; empty means any. A finding of another checker is unexpected.
+	Checkers []string `json:"checkers,omitempty"`
+	// ReasonPattern is a regular expression that at least one reason must match. Empty matches any reason.
+	ReasonPattern string `json:"says,omitempty"`
+	// Entries lists known failures by signature: those of the cell, and then those of the whole profile.
+	Entries []checker.KnownFailure `json:"known_failures,omitempty"`
+	// Prepare is a command that runs once, before the first cell that names it.
+	Prepare []string `json:"prepare,omitempty"`
+	// Lasts is the cell's duration. 0 means an equal share of the budget that the fixed-duration cells leave.
+	Lasts time.Duration `json:"lasts_ns,omitempty"`
+}
+
+// readKnown parses and removes the keys of a cell that are not flags of its command.
+func readKnown(keys map[string]any) (k Known, err error) {
+	text := func(name string) string {
+		value, is := keys[name].(string)
+		if keys[name] != nil && (!is || value == "") {
+			err = fmt.Errorf("%s: must be a string", name)
+		}
+		delete(keys, name)
+		return value
+	}
+	k.Expect, k.Link = checker.Verdict(text("expect")), text("link")
+	k.ReasonPattern = text("says")
+	if _, invalid := regexp.Compile(k.ReasonPattern); invalid != nil {
+		err = fmt.Errorf("says = %q: %w", k.ReasonPattern, invalid)
+	}
+	texts := func(name string) (all []string) {
+		values, is := keys[name].([]any)
+		for _, value := range values {
+			text, _ := value.(string)
+			all = append(all, text)
+		}
+		if keys[name] != nil && (!is || len(all) == 0 || slices.Contains(all, "")) {
+			err = fmt.Errorf(`%s: must be a list of strings, such as ["a", "b"]`, name)
+		}
+		delete(keys, name)
+		return all
+	}
+	k.Checkers, k.Prepare = texts("checkers"), texts("prepare")
+	if lasts := text("lasts"); lasts != "" {
+		if k.Lasts, _ = time.ParseDuration(lasts); k.Lasts <= 0 {
+			err = fmt.Errorf("lasts = %q: use a duration such as 10m", lasts)
+		}
+	}
+	if bug, ok := keys["bug"]; ok {
+		if k.Bug, ok = bug.(bool); !ok {
+			err = errors.New("bug: must be true or false")
+		}
+		delete(keys, "bug")
+	}
+	if tables, listed := keys[failure.Table]; listed {
+		delete(keys, failure.Table)
+		var invalid error
+		k.Entries, invalid = readEntries(tables)
+		err = cmp.Or(err, invalid)
+	}
+	id := text("known")
+	switch {
+	case err != nil:
+		return k, err
+	case id != "" && (k.Expect != "" || k.Link != "" || k.Checkers != nil || k.ReasonPattern != "" || k.Bug):
+		return k, errors.New("known replaces expect, link, checkers, says and bug: remove those keys")
+	case id != "":
+		bug, err := knownbugs.Find(id)
+		known := expectation(bug)
+		known.Prepare, known.Lasts, known.Entries = k.Prepare, k.Lasts, k.Entries
+		return known, err
+	case k.Expect != "" && !slices.Contains([]checker.Verdict{checker.Violation, checker.Unavailable}, k.Expect):
+		return k, fmt.Errorf("expect = %q: use %s or %s", k.Expect, checker.Violation, checker.Unavailable)
+	case (k.Expect == "") != (k.Link == "") || k.Expect == "" && (k.Checkers != nil || k.ReasonPattern != "" || k.Bug):
+		return k, fmt.Errorf("expect and link must be set together: the expected verdict, and where the failure is documented")
+	}
+	return k, nil
+}
+
+// AsExpected reports whether a cell failed in the way that its profile expects, which does not fail the batch.
+func (r Result) AsExpected() bool {
+	if r.Listed != nil {
+		return true
+	}
+	pattern, err := regexp.Compile(r.ReasonPattern)
+	if err != nil || r.Untested != "" || r.ReasonPattern != "" && !slices.ContainsFunc(r.Reasons, pattern.MatchString) {
+		return false
+	}
+	other := func(name string) bool { return !slices.Contains(r.Checkers, name) }
+	return r.Expect != "" && r.Verdict == r.Expect && (r.Checkers == nil || !slices.ContainsFunc(r.SeenBy, other))
+}
+
+// known describes the cell's expected failure and whether it occurred.
+func (r Result) known() string {
+	switch {
+	case r.Listed != nil:
+		return "known: " + strings.Join(r.Listed, ", ")
+	case r.Expect == "":
+		return ""
+	case r.AsExpected():
+		return "known: " + r.Link
+	case r.Verdict == checker.Pass:
+		return "known failure, not reproduced: " + r.Link
+	case r.Untested != "":
+		return fmt.Sprintf("not the known failure, because %s: %s", r.Untested, r.Link)
+	}
+	return "a different failure is known: " + r.Link
+}
+
+// untested returns why a command that failed cannot have reached a known failure, or "" if it can have.
+func (t runSummary) untested() string {
+	const unserved, unfaulted = "no operation succeeded", "no fault was injected"
+	var planned, injected int
+	for _, row := range t.coverage() {
+		planned, injected = planned+1, injected+row.Windows
+	}
+	switch {
+	case t.Stats != nil && t.Stats.OK == 0, t.Windows != nil && t.OK == 0:
+		return unserved
+	case planned > 0 && injected == 0:
+		return unfaulted
+	}
+	for _, run := range t.runs() {
+		if run.Verdict == t.Verdict && run.OK == 0 {
+			return fmt.Sprintf("%s with seed %d", unserved, run.Seed)
+		}
+	}
+	return ""
+}
+
+// coverage returns the coverage of a run or a soak; other commands have none.
+func (t runSummary) coverage() []checker.CoverageRow {
+	var ofRun checker.Coverage
+	if json.Unmarshal(t.Coverage, &ofRun) != nil {
+		_ = json.Unmarshal(t.Coverage, &ofRun.Rows)
+	}
+	return ofRun.Rows
+}
+
+// prepare runs a cell's Prepare command, unless it has already run for an earlier cell.
+func (b Batch) prepare(ctx context.Context, c Cell, done map[string]bool) error {
+	line := strings.Join(c.Prepare, " ")
+	if line == "" || done[line] {
+		return nil
+	}
+	output, err := process.CombinedTail(exec.CommandContext(ctx, c.Prepare[0], c.Prepare[1:]...))
+	if err != nil {
+		return fmt.Errorf("%s: %w: %s", line, err, format.LastLine(string(output)))
+	}
+	done[line] = true
+	return nil
+}

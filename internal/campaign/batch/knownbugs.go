@@ -1,0 +1,35 @@
+package batch
+
+import (
+	"strings"
+	"time"
+
+	"coup/internal/testing/knownbugs"
+)
+
+// expectation returns what a cell that reproduces a known bug expects.
+func expectation(b knownbugs.Bug) Known {
+	return Known{Expect: b.Verdict, Link: b.Link, Bug: !b.Documented, Checkers: b.Checkers,
+		ReasonPattern: b.ReasonPattern}
+}
+
+// knownBugCells returns a cell for each known bug that is marked for the campaign. The cells run in network namespaces,
+// where every node can lose power, and for longer than the track record's runs.
+func knownBugCells() (cells []Cell, err error) {
+	for _, b := range knownbugs.All() {
+		if b.Campaign == "" {
+			continue
+		}
+		c := Cell{Name: "run " + b.ID, Command: []string{"run", "--env=netns"}, Known: expectation(b)}
+		if c.Lasts, err = time.ParseDuration(b.Campaign); err != nil {
+			return nil, err
+		}
+		for _, flag := range strings.Split(" "+b.Run, " --")[1:] {
+			if !strings.HasPrefix(flag, "env ") && !strings.HasPrefix(flag, "duration ") {
+				c.Command = append(c.Command, "--"+strings.Replace(flag, " ", "=", 1))
+			}
+		}
+		cells = append(cells, c)
+	}
+	return cells, nil
+}

@@ -1,0 +1,219 @@
+// Package batch runs many coup commands in sequence within a time budget. A profile lists the commands, which are
+// called cells. A batch continues after a cell fails, minimizes failures if time remains, and writes one report for all
+// cells. Commands that failed in earlier batches run first.
+package batch
+
+import (
+	"embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/internal/judge/failure"
+	"coup/internal/plaintext"
+)
+
+//go:embed profiles/*.toml
+var profiles embed.FS
+
+// A Profile lists the cells of a batch, and its limits.
+type Profile struct {
+	Name   string
+	Budget time.Duration // for all cells together, checking included
+	Disk   int64         // maximum bytes for the records of failed cells
+	Cells  []Cell
+}
+
+// A Cell is one command of a batch.
+type Cell struct {
+	Name    string   `json:"name"`              // distinguishes it from the other cells
+	Command []string `json:"command"`           // coup's arguments, without the duration and --results
+	Program string   `json:"program,omitempty"` // another coup binary, such as a mutant; empty for this one
+	Again   bool     `json:"again,omitempty"`   // it failed in an earlier batch
+	// Missing says what must be installed before the cell can run. Such a cell is skipped, and does not count as passed.
+	Missing string `json:"missing,omitempty"`
+	Known
+
+	Least time.Duration `json:"-"` // minimum duration; 0 if unknown
+}
+
+// same reports whether another cell runs the same command.
+func (c Cell) same(other Cell) bool {
+	return c.Program == other.Program && slices.Equal(c.Command, other.Command)
+}
+
+// commands maps each command that a cell may run to the flag that sets its duration.
+var commands = map[string]string{"run": "duration", "sweep": "budget", "soak": "duration"}
+
+// Names returns the names of the built-in profiles.
+func Names() (names []string) {
+	files, _ := profiles.ReadDir("profiles") // embedded, so it cannot fail
+	for _, f := range files {
+		names = append(names, strings.TrimSuffix(f.Name(), ".toml"))
+	}
+	return names
+}
+
+// Text returns the TOML source of a built-in profile or of a file.
+func Text(name string) ([]byte, error) {
+	if slices.Contains(Names(), name) {
+		return profiles.ReadFile("profiles/" + name + ".toml")
+	}
+	text, err := plaintext.ReadConfig(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("there is no profile or file %q: use %s, or your own file", name,
+			strings.Join(Names(), ", "))
+	}
+	return text, err
+}
+
+// Read parses a profile. A key with a list of values produces one cell per value, and several such keys produce one
+// cell per combination.
+func Read(name string, text []byte) (p Profile, err error) {
+	var file struct {
+		Budget    string                 `toml:"budget"`
+		Disk      string                 `toml:"disk"`
+		Cells     []map[string]any       `toml:"cells"`
+		Known     []checker.KnownFailure `toml:"known_failures"`
+		KnownBugs bool                   `toml:"known_bugs"`
+	}
+	if err := plaintext.DecodeTOML(text, &file); err != nil {
+		return p, fmt.Errorf("%s: %w", name, err)
+	}
+	if err := failure.Validate(file.Known); err != nil {
+		return p, fmt.Errorf("%s: %w", name, err)
+	}
+	p.Name = name
+	if p.Budget, err = time.ParseDuration(file.Budget); err != nil || p.Budget <= 0 {
+		return p, fmt.Errorf("%s: budget = %q: use the total duration for all cells, such as 5h", name, file.Budget)
+	}
+	if p.Disk, err = size(file.Disk); err != nil {
+		return p, fmt.Errorf("%s: disk = %q: use a size such as 2GB", name, file.Disk)
+	}
+	for i, keys := range file.Cells {
+		cells, err := expand(keys)
+		if err != nil {
+			return p, fmt.Errorf("%s, cell %d: %w", name, i+1, err)
+		}
+		if p.Cells = append(p.Cells, cells...); len(p.Cells) > maxCells {
+			return p, fmt.Errorf("%s, cell %d: %w", name, i+1, errTooManyCells)
+		}
+	}
+	if file.KnownBugs {
+		cells, err := knownBugCells()
+		if err != nil {
+			return p, err
+		}
+		p.Cells = append(p.Cells, cells...)
+	}
+	for i, c := range p.Cells {
+		p.Cells[i].Entries = slices.Concat(c.Entries, file.Known)
+	}
+	if len(p.Cells) == 0 {
+		return p, fmt.Errorf("%s has no [[cells]]", name)
+	}
+	return p, nil
+}
+
+// Warnings names the cells whose expectation is so broad that it could hide a new bug.
+func (p Profile) Warnings() (warnings []string) {
+	for _, c := range p.Cells {
+		if c.Expect != "" && c.ReasonPattern == "" && len(c.Checkers) == 0 {
+			warnings = append(warnings, fmt.Sprintf("%s, cell %q: expect = %q matches every failure with that verdict, "+
+				"including a new bug: add says or checkers", p.Name, c.Name, c.Expect))
+		}
+	}
+	return warnings
+}
+
+// size parses a size such as 2GB. An empty string means 1 GB.
+func size(text string) (bytes int64, err error) {
+	if text == "" {
+		return 1e9, nil
+	}
+	var number float64
+	var unit string
+	if _, err := fmt.Sscanf(text, "%g%s", &number, &unit); err != nil || number <= 0 {
+		return 0, errors.New("no size")
+	}
+	factor, known := map[string]float64{"MB": 1e6, "GB": 1e9}[unit]
+	if !known {
+		return 0, errors.New("no unit")
+	}
+	return int64(number * factor), nil
+}
+
+// Lists multiply, so a short profile can describe more cells than fit in memory.
+const (
+	maxCells     = 10_000
+	maxCellFlags = 100
+	maxCellText  = 16 << 10
+)
+
+var errTooManyCells = fmt.Errorf("the profile expands to more than %d cells: shorten its lists, or split it", maxCells)
+
+// expand returns the cells that one [[cells]] table describes.
+func expand(keys map[string]any) ([]Cell, error) {
+	command, _ := keys["command"].(string)
+	lasts, known := commands[command]
+	if !known {
+		return nil, fmt.Errorf("command = %q: use run, sweep or soak", command)
+	}
+	about, err := readKnown(keys)
+	if err != nil {
+		return nil, err
+	}
+	program, _ := keys["program"].(string)
+	called := command
+	if program != "" {
+		called = filepath.Base(program) + " " + command
+	}
+	cells := []Cell{{Name: called, Command: []string{command}, Program: program, Known: about}}
+	for _, name := range slices.Sorted(maps.Keys(keys)) {
+		switch name {
+		case "command", "program":
+			continue
+		case lasts, "results", "json", "resume", "shard":
+			return nil, fmt.Errorf("%s: omit it; the duration comes from the profile's budget or from the lasts key", name)
+		}
+		values, several := keys[name].([]any)
+		if !several {
+			values = []any{keys[name]}
+		}
+		if len(cells)*len(values) > maxCells {
+			return nil, fmt.Errorf("%s: %w", name, errTooManyCells)
+		}
+		var next []Cell
+		for _, cell := range cells {
+			for _, value := range values {
+				switch value.(type) {
+				case string, int64, float64, bool:
+				default:
+					return nil, fmt.Errorf("%s: use strings, numbers, true or false", name)
+				}
+				word := fmt.Sprintf("--%s=%v", name, value)
+				if len(word)+len(cell.Name) > maxCellText || len(cell.Command) > maxCellFlags {
+					return nil, fmt.Errorf("%.60s: a cell is limited to %d flags, and to %d bytes in all", name, maxCellFlags,
+						maxCellText)
+				}
+				more := cell
+				more.Command = append(slices.Clone(cell.Command), word)
+				if name != "env" || several {
+					more.Name += fmt.Sprintf(" %s=%v", name, value)
+				}
+				next = append(next, more)
+			}
+		}
+		if len(next) == 0 {
+			return nil, fmt.Errorf("%s has no value", name)
+		}
+		cells = next
+	}
+	return cells, nil
+}

@@ -1,0 +1,39 @@
+package bisect
+
+import (
+	"slices"
+
+	"coup/internal/campaign/replay"
+	"coup/nemesis"
+)
+
+// simplifications returns the candidates with as many faults as c, of which one is simpler: it hits one node instead
+// of several, is a plain kill instead of a power loss, or is a part of the original fault.
+func (s *Search) simplifications(c Candidate) (all []Candidate) {
+	c.simplified++
+	kills, needsDisks := false, false
+	for i, p := range c.Faults {
+		fault, _ := nemesis.Find(p.Fault)
+		kills = kills || slices.Contains(fault.Wants(), nemesis.OfDeath)
+		needsDisks = needsDisks || p.CrashHits != nil || fault.Class == nemesis.ClassDisk
+		hits := replay.Hits(p)
+		if len(hits) == 1 && hits[0].Scope != "" {
+			one := *hits[0]
+			one.Scope = ""
+			all = append(all, c.with(i, withHits(p, []*nemesis.CrashPoint{&one})))
+		}
+		if replay.AtFirstStart(p) || len(hits) > 1 {
+			continue
+		}
+		for _, name := range fault.Simpler(s.Nodes, len(hits) == 1 && hits[0].Scope == "") {
+			q := p
+			q.Fault, q.CrashHits = name, nil
+			all = append(all, c.with(i, q))
+		}
+	}
+	if c.PowerLoss && kills && !needsDisks {
+		c.PowerLoss = false
+		all = slices.Insert(all, 0, c)
+	}
+	return all
+}

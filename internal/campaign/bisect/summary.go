@@ -1,0 +1,129 @@
+package bisect
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"coup/checker"
+	"coup/internal/campaign/replay"
+	"coup/internal/format"
+	"coup/internal/judge/failure"
+	"coup/internal/present/report"
+	"coup/nemesis"
+)
+
+// A Summary is the result of a minimization, for people and programs. It is the output of --json.
+type Summary struct {
+	Schema     int    `json:"schema"`     // 1
+	Reproduced bool   `json:"reproduced"` // some faults caused the failure again; if not, Faults is empty
+	Title      string `json:"title,omitempty"`
+	Signature  string `json:"signature,omitempty"`
+	// Faults are the steps that cause the failure. Each crash point hit is a step of its own.
+	Faults    []replay.Step `json:"faults"`
+	Recorded  int           `json:"recorded"`   // the number of steps in the recorded run
+	Failed    int           `json:"failed"`     // how many runs of Faults failed
+	Tries     int           `json:"tries"`      // all runs of Faults
+	Rounds    int           `json:"rounds"`     // how often the run in Run had to go through Faults
+	PowerLoss bool          `json:"power_loss"` // killed nodes lose their unsynced data
+	PlainKill bool          `json:"plain_kill"` // they did in the recorded run, but need not
+	Suspects  []int         `json:"suspects"`   // the IDs of the recorded run's suspects, most likely first
+	Confirmed bool          `json:"confirmed"`  // the first suspect explains the failure
+	Finished  bool          `json:"finished"`   // the search was not cut short
+	Runs      int           `json:"runs"`       // all runs of the search
+	Run       string        `json:"run,omitempty"`
+	Repeat    string        `json:"repeat,omitempty"` // the command that replays Run
+}
+
+// Summarize describes a result. recorded has all faults of the recorded run, and own the system's custom faults.
+func Summarize(f checker.Failure, recorded Candidate, r Result, own []nemesis.Fault) Summary {
+	s := Summary{Schema: 1, Reproduced: r.Reproduced, Title: f.Title, Signature: f.Signature, Recorded: recorded.Size(),
+		Faults: replay.Steps(r.Smallest.Faults, own, r.Smallest.PowerLoss), Failed: r.Failed, Tries: r.Tries,
+		Rounds: r.Rounds, PowerLoss: r.Smallest.PowerLoss, Suspects: replay.SuspectIDs(f), Finished: r.Finished,
+		PlainKill: r.Reproduced && recorded.PowerLoss && !r.Smallest.PowerLoss, Runs: r.Runs, Run: r.Dir}
+	var kept []int
+	for i, step := range s.Faults {
+		kept = append(kept, step.ID)
+		at := slices.IndexFunc(recorded.Faults, func(p nemesis.Planned) bool { return p.ID == step.ID })
+		if at >= 0 && recorded.Faults[at].Fault != step.Fault {
+			s.Faults[i].Replaces = recorded.Faults[at].Fault
+		}
+	}
+	s.Confirmed = s.Finished && len(f.Suspects) > 0 && failure.Explains(f.Suspects[0], kept)
+	return s
+}
+
+// Text returns the summary of a failure that was reproduced, for the terminal.
+func (s Summary) Text() string {
+	var b strings.Builder
+	if len(s.Faults) == 0 {
+		fmt.Fprintf(&b, "It fails without any fault, in %d of %s.\n", s.Failed, format.Of(s.Tries, "run"))
+	} else {
+		fmt.Fprintf(&b, "%s of %d, which failed in %d of %s:\n", format.Of(len(s.Faults), "fault"), s.Recorded, s.Failed,
+			format.Of(s.Tries, "run"))
+	}
+	for i, step := range s.Faults {
+		name := step.Fault
+		if step.Replaces != "" {
+			name += ", instead of " + step.Replaces
+		}
+		fmt.Fprintf(&b, "  %d. %s [%s]\n", i+1, format.Readable(step.Text), format.Readable(name))
+	}
+	for _, remark := range s.Remarks() {
+		b.WriteString(remark + "\n")
+	}
+	if s.Confirmed {
+		b.WriteString("This confirms the first suspect.\n")
+	}
+	if !s.Finished {
+		b.WriteString("The search was cut short, so fewer faults may suffice.\n")
+	}
+	fmt.Fprintf(&b, "\n  %-7s %s\n  %-7s %s\n", "run", s.Run, "repeat", s.Repeat)
+	return b.String()
+}
+
+// Remarks returns the sentences that somebody who follows the steps must know.
+func (s Summary) Remarks() (remarks []string) {
+	if s.Rounds > 1 && len(s.Faults) > 0 {
+		remarks = append(remarks, fmt.Sprintf("Repeat these steps in the same cluster until it fails: that took %s.",
+			format.Of(s.Rounds, "round")))
+	}
+	if s.PlainKill {
+		remarks = append(remarks, "A plain kill suffices: no unsynced data has to be lost.")
+	}
+	return remarks
+}
+
+// summaryFile holds the Summary in the directory of the run that was minimized. There, Run is relative to that
+// directory.
+const summaryFile = report.FileMinimized
+
+// Save stores the summary with the run that was minimized, unless an earlier search has a better result: fewer
+// faults, or as many from a search that finished.
+func (s Summary) Save(dir string) error {
+	if old, err := LoadSummary(dir); err == nil && old.Signature == s.Signature &&
+		(len(old.Faults) < len(s.Faults) || len(old.Faults) == len(s.Faults) && old.Finished && !s.Finished) {
+		return nil
+	}
+	run, err := filepath.Abs(s.Run)
+	if err != nil {
+		return err
+	}
+	s.Run = report.Within(dir, run)
+	return report.WriteJSON(filepath.Join(dir, summaryFile), s)
+}
+
+// LoadSummary returns the summary that was saved with a run. The error matches fs.ErrNotExist if there is none.
+func LoadSummary(dir string) (s Summary, err error) {
+	if err := report.ReadBounded(filepath.Join(dir, summaryFile), "faults", report.MaxSteps, &s); err != nil {
+		return s, fmt.Errorf("%s cannot be used: %w", summaryFile, err)
+	}
+	if s.Schema != 1 {
+		return s, fmt.Errorf("%s comes from another version of coup", summaryFile)
+	}
+	if !filepath.IsAbs(s.Run) {
+		s.Run = filepath.Join(dir, filepath.FromSlash(s.Run))
+	}
+	return s, nil
+}

@@ -1,0 +1,108 @@
+package replay
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/internal/faultspec"
+	"coup/internal/format"
+	"coup/internal/present/report"
+	"coup/internal/run/runner"
+	"coup/nemesis"
+)
+
+// A condition is a circumstance of a recorded failure. A replay without it says nothing about the failure.
+type condition struct {
+	unmet string // completes cannotTell
+	metBy func(replay *Recording) bool
+}
+
+func cannotTell(why string) string {
+	return "The replay cannot tell whether the failure is gone: " + why + "."
+}
+
+// Qualify makes a replay on real nodes inconclusive, also in its directory, if it passed without recreating the
+// conditions of the failure. Focus must have been called.
+func (r *Recording) Qualify(ctx context.Context, result Result) (Result, error) {
+	if result.Report.Verdict != checker.Pass {
+		return result, nil
+	}
+	unmet := r.conditions()
+	for _, dir := range slices.Compact(append(result.attempts, result.Dir)) {
+		replay, err := Load(dir)
+		if err != nil {
+			return result, err
+		}
+		unmet = slices.DeleteFunc(unmet, func(c condition) bool { return c.metBy(replay) })
+	}
+	for _, c := range unmet {
+		if !slices.Contains(result.Unmet, c.unmet) {
+			result.Unmet = append(result.Unmet, c.unmet)
+		}
+	}
+	if len(result.Unmet) == 0 {
+		return result, nil
+	}
+	err := report.AddFinding(result.Dir,
+		checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: result.String()})
+	if err == nil {
+		result.Report, err = report.Check(ctx, result.Dir)
+	}
+	return result, err
+}
+
+// conditions returns what a replay must recreate: the power loss, the suspect's crash points and the quiet time.
+func (r *Recording) conditions() (all []condition) {
+	if r.Options.LoseUnsynced && slices.ContainsFunc(r.Faults, mayLosePower) {
+		all = append(all, condition{"killed nodes kept their unsynced data, which they lost in the recorded run",
+			func(replay *Recording) bool { return replay.Options.LoseUnsynced }})
+	}
+	if episodes := SuspectEpisodes(r.Faults, r.Suspects); len(episodes) > 0 {
+		for _, point := range crashPoints(episodes[0]) {
+			all = append(all, condition{fmt.Sprintf("no node reached the crash point %q", point),
+				func(replay *Recording) bool { return slices.Contains(crashPoints(replay.Options.Schedule), point) }})
+		}
+	}
+	if quiet := r.quietTime(); quiet > shortQuiet {
+		last, _ := r.lastFault()
+		all = append(all, condition{fmt.Sprintf("it never had the %s without faults that preceded the failure, "+
+			"so raise --budget", format.Time(quiet)),
+			func(replay *Recording) bool { return replay.longestQuiet(last.Fault) >= quiet }})
+	}
+	return all
+}
+
+func mayLosePower(p nemesis.Planned) bool {
+	process := nemesis.EffectOf(nemesis.Event{Fault: p.Fault}).Process
+	return process != faultspec.ProcessUntouched && process != faultspec.ProcessPaused
+}
+
+// crashPoints returns the points that faults have hit.
+func crashPoints(faults []nemesis.Planned) (points []string) {
+	for _, p := range faults {
+		for _, hit := range Hits(p) {
+			points = append(points, hit.Hit.Point)
+		}
+	}
+	return points
+}
+
+// longestQuiet returns the longest time from the healing of a type of fault to the next fault. For "", it returns the
+// time from the start of the workload to the first.
+func (r *Recording) longestQuiet(after string) (longest time.Duration) {
+	t := r.Info.Timeline
+	previous, from := "", t.Load
+	for _, p := range append(slices.Clone(r.Options.Schedule), nemesis.Planned{At: t.End - t.Load}) {
+		if AtFirstStart(p) {
+			continue
+		}
+		if previous == after {
+			longest = max(longest, t.Load+p.At-from)
+		}
+		previous, from = p.Fault, r.healedAt(p)
+	}
+	return longest
+}

@@ -1,0 +1,82 @@
+package replay
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/cluster/crashpoint"
+	"coup/internal/present/report"
+	"coup/internal/run/runner"
+	"coup/nemesis"
+)
+
+// Catches a replay that calls a failure gone although it lacked what the failure needed.
+func TestConditionsOfAFailure(t *testing.T) {
+	run := func(powerLoss bool, point string, quiet time.Duration) *Recording {
+		r := &Recording{Faults: everyTenSeconds(1)}
+		r.Faults[0].CrashHits = &nemesis.CrashHits{Install: &nemesis.CrashPoint{Hit: &crashpoint.Hit{Point: point}}}
+		r.Options.Schedule, r.Options.LoseUnsynced, r.Failure.At = r.Faults, powerLoss, 2*time.Second+quiet
+		r.Info.Timeline = checker.Timeline{Load: time.Second, End: r.Failure.At}
+		return r
+	}
+	recorded := run(true, "rename log", 8*time.Second)
+	met := func(replay *Recording) (all []bool) {
+		for _, c := range recorded.conditions() {
+			all = append(all, c.metBy(replay))
+		}
+		return all
+	}
+	require.Equal(t, []bool{true, true, true}, met(recorded))
+	require.Equal(t, []bool{false, true, true}, met(run(false, "rename log", time.Minute)))
+	require.Equal(t, []bool{true, false, true}, met(run(true, "write log", time.Minute)))
+	require.Equal(t, []bool{true, true, false}, met(run(true, "rename log", 7*time.Second)))
+
+	recorded.addPatience()
+	require.Greater(t, recorded.Faults[0].State.Linger, 8*time.Second)
+	recorded.Faults, recorded.Failure.At = nil, time.Hour
+	require.Equal(t, maxLinger, recorded.Script(nil, nil, 0).For)
+	recorded.Budget = 2 * time.Hour
+	require.Greater(t, recorded.Script(nil, nil, 0).For, time.Hour)
+}
+
+// Catches a replay of a replay that tests another program, and a passing replay that hides the failed run.
+func TestAReplayRemembersItsOrigin(t *testing.T) {
+	results := t.TempDir()
+	failed, replay := &Recording{Dir: t.TempDir()}, &Recording{Dir: t.TempDir()}
+	failed.Info.Command = []string{"coup", "run", "--raftnode=old", "--binary", "build/store", "--json"}
+	for given, want := range map[string]string{"": "build/store", "fixed/store": "fixed/store"} {
+		files, err := failed.Files(results, "outage", given)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(filepath.Join(replay.Dir, originFile), files[originFile], 0o644))
+		require.Equal(t, want, replay.NamedBinary())
+	}
+	run, signature := Original(results, replay.Dir)
+	require.Equal(t, []string{failed.Dir, "outage"}, []string{filepath.Clean(run), signature})
+	require.NoError(t, os.WriteFile(filepath.Join(replay.Dir, "verdict.json"),
+		[]byte(`{"schema":1,"verdict":"violation","distinct_failures":[{}]}`), 0o644))
+	run, _ = Original(results, replay.Dir)
+	require.Empty(t, run, "the replay has a failure of its own")
+}
+
+// Catches a replay that cannot tell, but is stored as a pass or marks a commit as good.
+func TestAnUnmetConditionIsPartOfTheVerdict(t *testing.T) {
+	run, err := report.Create(t.TempDir(), report.Info{Name: "replay", Options: []byte(`{"lose_unsynced":false}`)})
+	require.NoError(t, err)
+	require.NoError(t, run.Close())
+	passed := Result{Conclusion: runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: checker.Pass}}}
+	for powerLoss, want := range []int{GitGood, GitSkip} {
+		recorded := Recording{Faults: everyTenSeconds(1), Options: runner.Options{LoseUnsynced: powerLoss > 0}}
+		result, err := recorded.Qualify(t.Context(), passed)
+		require.NoError(t, err)
+		require.Equal(t, want, result.GitBisectCode())
+		stored, _ := report.LoadVerdict(run.Dir())
+		require.Equal(t, want == GitSkip,
+			slices.ContainsFunc(stored.Reasons, func(r checker.Reason) bool { return r.Text == result.String() }))
+	}
+}

@@ -1,0 +1,93 @@
+package replay
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"coup/internal/plaintext"
+	"coup/internal/present/report"
+	"coup/internal/process"
+)
+
+// originFile holds the origin in the directory of a replay.
+const originFile = "replay.json"
+
+// An origin says what a replay was a replay of.
+type origin struct {
+	Schema    int    `json:"schema"`              // 1
+	Run       string `json:"run"`                 // relative to the results directory
+	Signature string `json:"signature,omitempty"` // of the failure that it looked for
+	Binary    string `json:"binary,omitempty"`    // see Recording.NamedBinary
+}
+
+// Files returns the files for the directory of a replay in results, which looks for a signature. binary is the value of
+// its --binary. Both may be empty.
+func (r *Recording) Files(results, signature, binary string) (map[string][]byte, error) {
+	if binary == "" || r.isCopy(binary) {
+		binary = r.NamedBinary()
+	}
+	results, err := filepath.Abs(results)
+	if err != nil {
+		return nil, err
+	}
+	if resolved, err := filepath.EvalSymlinks(results); err == nil { // like r.Dir
+		results = resolved
+	}
+	text, err := json.Marshal(origin{Schema: 1, Run: report.Within(results, r.Dir), Signature: signature, Binary: binary})
+	return map[string][]byte{originFile: text}, err
+}
+
+// isCopy reports whether binary is the copy of the run's program that coup has unpacked for its child processes.
+func (r *Recording) isCopy(binary string) bool {
+	return os.Getenv(process.ChildVariable) != "" && r.Tested(binary)
+}
+
+// Tested reports whether the file at path is the program that the run tested.
+func (r *Recording) Tested(path string) bool {
+	now := report.ProgramAt(path)
+	return now != nil && r.Info.Program != nil && now.SHA256 == r.Info.Program.SHA256
+}
+
+func readOrigin(dir string) (o origin, ok bool) {
+	text, err := plaintext.ReadFile(filepath.Join(dir, originFile))
+	ok = err == nil && json.Unmarshal(text, &o) == nil && o.Schema == 1
+	return o, ok
+}
+
+// Original returns the failed run that the run in dir was a replay of, if the replay itself has no failure. It also
+// returns the signature that the replay looked for. For any other run, the results are empty.
+func Original(results, dir string) (run, signature string) {
+	o, ok := readOrigin(dir)
+	if verdict, _ := report.LoadVerdict(dir); !ok || o.Signature == "" || len(verdict.DistinctFailures) > 0 {
+		return "", ""
+	}
+	if run = filepath.FromSlash(o.Run); !filepath.IsAbs(run) {
+		run = results + string(filepath.Separator) + run // Join would resolve ".." before links
+	}
+	return run, o.Signature
+}
+
+// NamedBinary returns the program that the user chose for the run with --binary, or "" if it tested the system's own. A
+// relative path refers to the working directory if the program is there, so that another checkout tests its own build.
+func (r *Recording) NamedBinary() (path string) {
+	words := r.Info.Command
+	for i, word := range words {
+		name, value, joined := strings.Cut(word, "=")
+		if name = strings.ToLower(name); name != "--binary" && name != "--raftnode" {
+			continue
+		}
+		if path = value; !joined && i+1 < len(words) {
+			path = words[i+1]
+		}
+	}
+	if o, ok := readOrigin(r.Dir); ok {
+		path = o.Binary
+	}
+	if _, err := exec.LookPath(path); err != nil && path != "" && r.Info.Program != nil && isFile(r.Info.Program.Path) {
+		return r.Info.Program.Path
+	}
+	return path
+}

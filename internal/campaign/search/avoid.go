@@ -1,0 +1,192 @@
+package search
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/internal/judge/failure"
+	"coup/internal/run/plan"
+	"coup/internal/run/runner"
+	"coup/internal/run/schedule"
+	"coup/nemesis"
+)
+
+// An avoidance decides which faults the later clusters leave out.
+//
+// There are two ways to avoid a failure. The narrow one leaves out only the suspected fault. Similar faults often bring
+// the failure back, but each of them also has a chance to reveal another bug. The broad one leaves out every fault with
+// the same effect, which lets a cluster run long enough to find the bugs that need time. A search uses both.
+type avoidance struct {
+	planned runner.Setup
+	seen    []checker.Failure // every occurrence
+	// tolerated holds the signatures of anomalies that no choice of faults avoids. Once there is one, a violation no
+	// longer ends a cluster.
+	tolerated []string
+}
+
+func newAvoidance(planned runner.Setup) *avoidance { return &avoidance{planned: planned} }
+
+// unavoidableFrom is the number of unrelated faults after which an anomaly is taken not to depend on any of them.
+const unavoidableFrom = 4
+
+// learn takes in the failures of a cluster.
+func (a *avoidance) learn(failures []checker.Failure) {
+	for _, f := range failures {
+		a.seen = append(a.seen, f)
+		causes := map[string]bool{}
+		for _, other := range a.seen {
+			if other.Signature == f.Signature {
+				causes[effectOf(culprit(other))] = true
+			}
+		}
+		survivable := f.Verdict == checker.Violation && f.Checker != checker.NameProcesses &&
+			f.Checker != checker.NameCrashPoints
+		nothingLeft := len(a.planned.Faults) < 2 && a.count(f) > 1
+		if survivable && (f.Cause == failure.NoFault || len(causes) >= unavoidableFrom || nothingLeft) &&
+			!slices.Contains(a.tolerated, f.Signature) {
+			a.tolerated = append(a.tolerated, f.Signature)
+		}
+	}
+}
+
+// count returns how often a failure's signature had the same culprit. Crashes during the first start count separately,
+// because they can be avoided without giving up the search for crash points.
+func (a *avoidance) count(of checker.Failure) (n int) {
+	want := culprit(of)
+	for _, f := range a.seen {
+		if c := culprit(f); f.Signature == of.Signature && c.Fault == want.Fault && c.FirstStart == want.FirstStart {
+			n++
+		}
+	}
+	return n
+}
+
+// culprit returns the suspect to avoid. If a restart only revealed what an earlier fault had done, it is that fault.
+func culprit(f checker.Failure) checker.Suspect {
+	switch {
+	case len(f.Suspects) == 0:
+		return checker.Suspect{}
+	case len(f.Suspects) > 1 && f.Suspects[1].Latent:
+		return f.Suspects[1]
+	}
+	return f.Suspects[0]
+}
+
+// effectOf returns the effect to avoid broadly for a suspect: failure.PowerLoss, an argument for hasEffect, or "".
+func effectOf(s checker.Suspect) string {
+	switch s.Cause {
+	case failure.PowerLoss, failure.Kill, failure.Pause:
+		return s.Cause
+	case failure.Shutdown:
+		return "stop"
+	case failure.Partition, failure.DegradedNetwork:
+		return nemesis.ClassNetwork
+	}
+	if f, known := nemesis.Find(s.Fault); known && f.Class != nemesis.ClassOther && !f.UsesCrashPoints() {
+		return f.Class
+	}
+	return ""
+}
+
+// hasEffect is like Fault.HasEffect, but also knows failure.Pause.
+func hasEffect(f nemesis.Fault, effect string) bool {
+	if effect == failure.Pause {
+		return f.HasEffect(nemesis.ClassProcess) && !f.HasEffect("kill") && !f.HasEffect("stop")
+	}
+	return f.HasEffect(effect)
+}
+
+// actsLike reports whether a fault of the suspect's class can have the suspect's cause. A full disk says nothing about
+// a slow one, nor a partition about a lost response.
+func actsLike(f nemesis.Fault, s checker.Suspect) bool {
+	suspect, _ := nemesis.Find(s.Fault)
+	switch effectOf(s) {
+	case nemesis.ClassDisk:
+		return f.Declared().Files == suspect.Declared().Files
+	case nemesis.ClassNetwork:
+		return suspect.Name == "" || f.Declared().Network == suspect.Declared().Network
+	}
+	return true
+}
+
+// canBroaden reports whether broad avoidance differs from narrow avoidance.
+func (a *avoidance) canBroaden() bool {
+	_, broad := a.setup(true)
+	_, narrow := a.setup(false)
+	return broad != narrow
+}
+
+var errAvoided = errors.New("avoided after a failure of an earlier cluster")
+
+// setup returns the run of the next cluster, and a phrase that says what it avoids. It never leaves out the last fault.
+func (a *avoidance) setup(broad bool) (runner.Setup, string) {
+	s := a.planned
+	var avoided []string
+	without := func(name string, is func(nemesis.Fault) bool) (done bool) {
+		left := slices.DeleteFunc(slices.Clone(s.Faults), is)
+		if len(left) == 0 {
+			return false
+		}
+		if len(left) < len(s.Faults) && name != "" {
+			avoided = append(avoided, name)
+		}
+		s.Faults = left
+		return true
+	}
+	seen := slices.DeleteFunc(slices.Clone(a.seen), func(f checker.Failure) bool {
+		return len(f.Suspects) == 0 || slices.Contains(a.tolerated, f.Signature)
+	})
+	for _, f := range seen {
+		switch effect := effectOf(culprit(f)); {
+		case !broad || effect == "":
+		case effect != failure.PowerLoss:
+			// Only known failures are worth a cluster with hardly any faults, because that can still make the search pass.
+			is := func(other nemesis.Fault) bool { return hasEffect(other, effect) && actsLike(other, culprit(f)) }
+			left := slices.DeleteFunc(slices.Clone(s.Faults), is)
+			if f.Known != "" || 4*len(left) >= len(a.planned.Faults) {
+				without(culprit(f).Cause+" faults", is)
+			}
+		case s.Options.LoseUnsynced && without("", needsPowerLoss): // kills remain, but keep unsynced data
+			s.Options.LoseUnsynced, s.Options.PosixNames, avoided = false, false, append(avoided, "power loss")
+		}
+	}
+	for _, f := range seen {
+		c := culprit(f)
+		i := slices.IndexFunc(s.Faults, func(f nemesis.Fault) bool { return f.Name == c.Fault })
+		switch {
+		case i < 0 || c.Cause == failure.PowerLoss && !s.Options.LoseUnsynced && !s.System.Traits().Failpoints:
+		case c.Fault == nemesis.CrashPointSearch && !broad && a.count(f) == 1:
+			// The search for crash points moves on to other points by itself.
+		case c.Fault == nemesis.CrashPointSearch && c.FirstStart:
+			acts, only := s.Faults[i].FirstStart()
+			if later, err := s.Faults[i].Value.With("running"); err == nil && acts && !only {
+				s.Faults = slices.Clone(s.Faults)
+				s.Faults[i], avoided = later, append(avoided, "the first start")
+			}
+		default:
+			without(c.Fault, func(f nemesis.Fault) bool { return f.Name == c.Fault })
+		}
+	}
+	s.Skipped = slices.Clone(s.Skipped)
+	for _, f := range a.planned.Faults {
+		if !slices.Contains(nemesis.Names(s.Faults), f.Name) {
+			s.Skipped = append(s.Skipped, nemesis.LeftOut{Fault: f, Reason: errAvoided})
+		}
+	}
+	o := &s.Options
+	o.Faults, o.Overlap = plan.Spell(s.Faults), o.Overlap && len(nemesis.ByClass(s.Faults)) > 1
+	if o.Adaptive && len(s.Faults) < len(a.planned.Faults) {
+		o.Required = schedule.Required(s.Faults,
+			func(f nemesis.Fault) bool { return slices.Contains(a.planned.Options.Required, f.Name) })
+	}
+	return s, cmp.Or(strings.Join(avoided, ", "), "nothing")
+}
+
+// needsPowerLoss reports whether a fault acts on unsynced data, and so has no meaning without a power loss.
+func needsPowerLoss(f nemesis.Fault) bool {
+	return f.Below == cluster.Disk || f.UsesCrashPoints() || runner.Options{}.Excludes(f) != nil
+}

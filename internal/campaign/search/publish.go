@@ -1,0 +1,128 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+
+	"coup/checker"
+	"coup/internal/present/report"
+	"coup/internal/run/runner"
+)
+
+// FileClusters is the file in the directory of a search from which its verdict can be derived again.
+const FileClusters = "clusters.json"
+
+// schema is the version of FileClusters.
+const schema = 1
+
+// publish sets the conclusion, writes its reports, and makes it the latest run.
+func (r *Result) publish(setup runner.Setup) {
+	root := filepath.Join(setup.Options.Results, "runs")
+	for i, c := range r.Clusters {
+		if c.Dir != "" {
+			r.Clusters[i].Name = filepath.Base(c.Dir)
+		}
+	}
+	var err error
+	if r.Dir == "" {
+		if r.info, err = setup.Info(r.started); err == nil {
+			r.Dir, err = report.MakeDirectory(filepath.Join(root, setup.Options.Name), r.started)
+		}
+	}
+	if r.Report, r.Unwritten = r.combine(), err; err != nil {
+		return
+	}
+	r.Unwritten = errors.Join(report.WriteJSON(filepath.Join(r.Dir, FileClusters), r), r.write())
+	report.PointTo(root, r.Dir)
+}
+
+// write writes the reports of the conclusion. The error also covers the clusters' reports.
+func (r *Result) write() error {
+	r.info.Timeline.End = r.took
+	clusters := report.Table{Name: "Clusters", Rows: r.Table(), Pages: map[int]string{}}
+	var unwritten error
+	for i, c := range r.Clusters {
+		if unwritten = errors.Join(unwritten, c.Unwritten); c.Dir != "" {
+			clusters.Pages[i+1] = path.Join(report.Within(r.Dir, c.Dir), "report.html")
+		}
+	}
+	series := report.Series{Info: r.info, Verdict: r.Report.Verdict, Checked: &r.Report,
+		Line: r.Report.Checkers[0].Summary, Repeat: r.Repeat, Tables: []report.Table{clusters}}
+	for i, f := range r.Report.DistinctFailures {
+		finding := report.Finding{Name: fmt.Sprintf("#%d %s", i+1, f.Title), Verdict: f.Verdict,
+			Page: path.Join(f.In, "report.html"), Reasons: []string{f.Proof[0]}}
+		for _, line := range report.FailureLines(f) {
+			finding.Reasons = append(append(finding.Reasons, line.Label+": "+line.Text), line.Quotes...)
+		}
+		series.Findings = append(series.Findings, finding)
+	}
+	for _, reason := range r.Report.Reasons {
+		if reason.Verdict == checker.Harness || reason.Verdict == checker.Inconclusive {
+			series.Notes = append(series.Notes, reason.Text)
+		}
+	}
+	scope := [][]string{{"", "all clusters together"}}
+	for _, line := range report.ScopeLines(r.Report.Scope, false) {
+		scope = append(scope, []string{line.Label, line.Text})
+	}
+	series.Tables = append(series.Tables, report.Table{Name: "Scope", Rows: scope})
+	return errors.Join(series.Write(r.Dir), unwritten)
+}
+
+// Exists reports whether dir is the directory of a search.
+func Exists(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, FileClusters))
+	return err == nil
+}
+
+// Load reads the record of the search in dir. The result and its clusters have their directories, but no reports.
+func Load(dir string) (r Result, err error) {
+	for name, into := range map[string]any{FileClusters: &r, report.FileSeries: &r.info} {
+		if err := report.ReadBounded(filepath.Join(dir, name), "clusters", maxClusters, into); err != nil {
+			return r, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	if r.Schema != schema {
+		return r, fmt.Errorf("%s has schema %d; this program reads schema %d", FileClusters, r.Schema, schema)
+	}
+	if r.Workers < 1 || r.Workers > MaxWorkers {
+		return r, fmt.Errorf("%s: %d is not a valid number of workers", FileClusters, r.Workers)
+	}
+	r.Dir, r.Known, r.took = dir, r.info.Known, r.info.Timeline.End
+	for i, c := range r.Clusters {
+		if c.Problem != nil {
+			r.Clusters[i].Conclusion = concludedBy(*c.Problem)
+		} else if !filepath.IsLocal(c.Name) {
+			return r, fmt.Errorf("%s: %q is not the name of a run", FileClusters, c.Name)
+		} else {
+			r.Clusters[i].Dir = filepath.Join(filepath.Dir(dir), c.Name)
+		}
+	}
+	return r, nil
+}
+
+// Check checks each cluster of the search in dir again, and rewrites all reports. If a cluster cannot be checked, it
+// returns an error and leaves the verdict of the search unchanged.
+func Check(ctx context.Context, dir string) (Result, error) {
+	r, err := Load(dir)
+	if err != nil {
+		return r, err
+	}
+	for i := range r.Clusters {
+		c := &r.Clusters[i]
+		if c.Dir == "" {
+			continue
+		}
+		c.Report, c.Unwritten = report.Check(ctx, c.Dir)
+		if _, valid := errors.AsType[*report.UnwrittenError](c.Unwritten); c.Unwritten != nil && !valid {
+			return r, fmt.Errorf("cluster %d: %w", c.Number, c.Unwritten)
+		}
+	}
+	r.Report = r.combine()
+	r.Unwritten = r.write()
+	return r, nil
+}

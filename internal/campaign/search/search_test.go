@@ -1,0 +1,245 @@
+package search
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/internal/judge/failure"
+	"coup/internal/present/report"
+	"coup/internal/run/runner"
+	"coup/internal/testing/inprocess"
+	"coup/nemesis"
+)
+
+// A bug fails a cluster after some time, if the cluster has one of the faults that trigger it.
+type bug struct {
+	signature, cause string
+	faults           []string
+	after            time.Duration
+}
+
+// A world stands in for real clusters.
+type world struct {
+	bugs   []bug
+	now    time.Time
+	setups []runner.Setup
+	also   func(cluster int) []checker.Reason // further reasons; may be nil
+}
+
+func (w *world) run(_, _ context.Context, s runner.Setup) (runner.Conclusion, error) {
+	w.setups = append(w.setups, s)
+	if err := s.Options.Validate(s.Faults); err != nil {
+		return runner.Conclusion{}, err
+	}
+	r, took := checker.Report{Verdict: checker.Pass}, s.Options.Duration
+	for _, b := range w.bugs {
+		i := slices.IndexFunc(s.Faults, func(f nemesis.Fault) bool { return slices.Contains(b.faults, f.Name) })
+		if i < 0 || b.after > took || b.cause == failure.PowerLoss && !s.Options.LoseUnsynced {
+			continue
+		}
+		took = b.after
+		r.Reasons = []checker.Reason{{Verdict: checker.Violation, Checker: checker.NameProcesses, Text: b.signature}}
+		r.DistinctFailures = []checker.Failure{{Title: b.signature, Signature: b.signature, Cause: b.cause, Symptoms: 1,
+			Verdict: checker.Violation, Checker: checker.NameProcesses, Proof: []string{b.signature},
+			Suspects: []checker.Suspect{{Fault: s.Faults[i].Name, Cause: b.cause}}}}
+	}
+	if w.also != nil {
+		r.Reasons = append(r.Reasons, w.also(len(w.setups))...)
+	}
+	for _, reason := range r.Reasons {
+		r.Verdict = checker.Worst(r.Verdict, reason.Verdict)
+	}
+	failure.Label(r.DistinctFailures, s.KnownFailures())
+	w.now = w.now.Add(took)
+	return runner.Conclusion{Report: r, Dir: s.Options.Results + "/runs/run/cluster"}, nil
+}
+
+func (w *world) search(t *testing.T, ctx context.Context, faults string, known ...checker.KnownFailure) Result {
+	t.Helper()
+	all, err := nemesis.Parse(faults)
+	require.NoError(t, err)
+	o := runner.Defaults()
+	o.Duration, o.Overtime, o.Adaptive, o.Required, o.Results = 10*time.Minute, time.Minute, true,
+		[]string{all[0].Name}, t.TempDir()
+	o.EssentialsFrom = o.Duration
+	r, err := Search{KeepGoing: true, Run: w.run, Starting: func(int, string) {}, Now: func() time.Time { return w.now },
+		Setup: runner.Setup{Options: o, Faults: all, System: inprocess.NewRegisters(), Observer: runner.Silent{},
+			Known: known}}.Do(ctx, t.Context())
+	require.NoError(t, err)
+	require.NoError(t, r.Unwritten)
+	return r
+}
+
+var (
+	kills     = []string{"kill-leader", "kill-all", "kill-node"}
+	unsynced  = bug{"crash: bad snapshot", failure.PowerLoss, kills, 10 * time.Second}
+	restart   = bug{"crash: bad ID", failure.Kill, kills, 15 * time.Second} // hidden by unsynced under each of its faults
+	partition = bug{"crash: two leaders", failure.Partition, []string{"split", "bridge"}, 30 * time.Second}
+)
+
+const faults = "kill-leader,kill-all,kill-node,split,bridge,pause-leader"
+
+func entry(b bug) checker.KnownFailure {
+	return checker.KnownFailure{Signature: b.signature, Causes: []string{b.cause}, Link: "https://example.org/1"}
+}
+
+func signatures(r Result) (all []string) {
+	for _, f := range r.Report.DistinctFailures {
+		all = append(all, f.Signature)
+	}
+	return all
+}
+
+func TestOneBugDoesNotHideTheNext(t *testing.T) {
+	w := &world{bugs: []bug{unsynced, restart, partition}}
+	r := w.search(t, t.Context(), faults, entry(unsynced))
+	require.ElementsMatch(t, []string{unsynced.signature, restart.signature, partition.signature}, signatures(r))
+	require.Equal(t, checker.Violation, r.Report.Verdict, "the known failure must not excuse the others")
+	require.InDelta(t, 600, r.took.Seconds(), minCluster.Seconds(), "it must use its time")
+	require.NotEqual(t, w.setups[0].Options.Seed, w.setups[1].Options.Seed)
+
+	_, stored, err := report.LatestVerdict(w.setups[0].Options.Results)
+	require.NoError(t, err)
+	require.Equal(t, checker.Violation, stored.Verdict, "latest must not be the last cluster, which passed")
+	require.Len(t, stored.DistinctFailures, 3)
+}
+
+func TestBugsWithOneSignatureStayApart(t *testing.T) {
+	torn := bug{unsynced.signature, "torn-write", []string{"torn-write"}, 5 * time.Second}
+	r := (&world{bugs: []bug{unsynced, torn}}).search(t, t.Context(), faults+",torn-write")
+	require.Equal(t, []string{unsynced.signature, unsynced.signature}, signatures(r))
+	require.Equal(t, []string{"#1 (torn-write)", "#2 (power loss)"}, []string{r.Table()[1][5], r.Table()[2][5]})
+}
+
+// Catches a search that gives up all crash points because one bug showed both in the first start and later.
+func TestTheSearchForCrashPointsEndsOnlyWhenItRepeatsAFailure(t *testing.T) {
+	all, err := nemesis.Parse(faults + ",crash-point")
+	require.NoError(t, err)
+	a := newAvoidance(runner.Setup{Options: runner.Defaults(), Faults: all})
+	searchesAfter := func(firstStart bool) bool {
+		a.learn([]checker.Failure{{Signature: "crash: old epoch", Checker: checker.NameProcesses,
+			Suspects: []checker.Suspect{{Fault: nemesis.CrashPointSearch, FirstStart: firstStart}}}})
+		s, _ := a.setup(false)
+		return slices.ContainsFunc(s.Faults, nemesis.Fault.UsesCrashPoints)
+	}
+	require.True(t, searchesAfter(true))
+	require.True(t, searchesAfter(false))
+	require.False(t, searchesAfter(false))
+}
+
+func TestLaterClustersStillOweTheEssentials(t *testing.T) {
+	w := &world{bugs: []bug{unsynced}}
+	w.search(t, t.Context(), faults, entry(unsynced))
+	for i, s := range w.setups {
+		require.True(t, s.Options.Spec(s.Faults).RequiresEssentials(), "cluster %d", i+1)
+	}
+}
+
+func TestWithoutAFailureASearchIsAnOrdinaryRun(t *testing.T) {
+	w := &world{}
+	r := w.search(t, t.Context(), faults, entry(unsynced))
+	require.Len(t, w.setups, 1)
+	require.Equal(t, 10*time.Minute, w.setups[0].Options.Duration)
+	require.Equal(t, r.Clusters[0].Conclusion, r.Conclusion)
+	require.Len(t, r.Unseen(), 1)
+}
+
+func TestKnownFailuresPassOnlyIfEnoughWasTested(t *testing.T) {
+	always := func(verdict checker.Verdict, name string) func(int) []checker.Reason {
+		return func(int) []checker.Reason { return []checker.Reason{{Verdict: verdict, Checker: name, Text: "x"}} }
+	}
+	inSecond := func(verdict checker.Verdict, name string) func(int) []checker.Reason {
+		return func(cluster int) []checker.Reason {
+			return always(verdict, name)(cluster)[:map[bool]int{true: 1}[cluster == 2]]
+		}
+	}
+	otherCause := entry(unsynced)
+	otherCause.Causes = []string{"torn-write"}
+	for name, c := range map[string]struct {
+		faults string
+		known  checker.KnownFailure
+		also   func(int) []checker.Reason
+		want   checker.Verdict
+	}{
+		"known":                {faults, entry(unsynced), nil, checker.Pass},
+		"another cause":        {faults, otherCause, nil, checker.Violation},
+		"one short cluster":    {faults, entry(unsynced), inSecond(checker.Inconclusive, checker.NameCoverage), checker.Pass},
+		"only short clusters":  {faults, entry(unsynced), always(checker.Inconclusive, checker.NameCoverage), checker.Inconclusive},
+		"an undecided history": {faults, entry(unsynced), inSecond(checker.Inconclusive, checker.NameObjects), checker.Inconclusive},
+		"a harness error":      {faults, entry(unsynced), inSecond(checker.Harness, checker.NameHarness), checker.Harness},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := (&world{bugs: []bug{unsynced}, also: c.also}).search(t, t.Context(), c.faults, c.known)
+			require.Equal(t, c.want, r.Report.Verdict, "%v", r.Report.Reasons)
+			require.Equal(t, []string{unsynced.signature}, signatures(r))
+		})
+	}
+}
+
+func TestASearchNeverPassesByLeavingOutEveryFault(t *testing.T) {
+	w := &world{bugs: []bug{partition}}
+	r := w.search(t, t.Context(), "split,bridge", entry(partition))
+	require.Equal(t, checker.Inconclusive, r.Report.Verdict)
+	require.LessOrEqual(t, r.took, 11*time.Minute+partition.after)
+	for _, s := range w.setups {
+		require.NotEmpty(t, s.Faults)
+	}
+}
+
+func TestAnInterruptKeepsTheFailuresAndPreventsAPass(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	w := &world{bugs: []bug{unsynced}, also: func(cluster int) []checker.Reason {
+		if cluster == 3 {
+			interrupt()
+		}
+		return nil
+	}}
+	r := w.search(t, ctx, faults, entry(unsynced))
+	require.Len(t, r.Clusters, 3)
+	require.Equal(t, checker.Inconclusive, r.Report.Verdict)
+	require.Equal(t, []string{unsynced.signature}, signatures(r))
+}
+
+func TestTheWatchdogEndsAStalledCluster(t *testing.T) {
+	stops := 0
+	w := &watchdog{Observer: runner.Silent{}, stop: func() { stops++ }, failed: func() {},
+		patience: time.Minute}
+	w.Progress(runner.Progress{Now: time.Second, Left: time.Hour, OK: 5})
+	w.Progress(runner.Progress{Now: time.Minute, Left: time.Hour, OK: 5})
+	require.Zero(t, stops)
+	w.Progress(runner.Progress{Now: 2 * time.Minute, Left: time.Hour, OK: 5})
+	require.Equal(t, 1, stops)
+	require.True(t, w.stalled)
+}
+
+func TestAKnownAnomalyDoesNotExcuseAStall(t *testing.T) {
+	ended := checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: "Interrupted after 2m0s."}
+	for name, counts := range map[string]bool{checker.NameLinearizability: true, checker.NameProcesses: false} {
+		c := Cluster{Stalled: true}
+		c.Report.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Checker: name, Known: "x"}}
+		require.Equal(t, counts, c.counts(ended, true), name)
+	}
+}
+
+// Catches a lost write that passes as a known stale value, because its cluster stopped before the final reads.
+func TestKnownStaleValuesDoNotEndACluster(t *testing.T) {
+	w := &world{}
+	w.search(t, t.Context(), faults, checker.KnownFailure{Signature: "stale value", Link: "x"})
+	require.False(t, w.setups[0].Options.StopAtViolation)
+}
+
+func TestOnlyFaultsWithTheSameEffectAreAvoided(t *testing.T) {
+	all, err := nemesis.Parse("full-disk,fail-write,slow-fsync,torn-write,split,bridge,lose-response")
+	require.NoError(t, err)
+	a := newAvoidance(runner.Setup{Options: runner.Defaults(), Faults: all})
+	a.learn([]checker.Failure{{Suspects: []checker.Suspect{{Fault: "full-disk", Cause: "full-disk"}}},
+		{Suspects: []checker.Suspect{{Fault: "split", Cause: failure.Partition}}}})
+	s, _ := a.setup(true)
+	require.ElementsMatch(t, []string{"slow-fsync", "torn-write", "lose-response"}, nemesis.Names(s.Faults))
+}

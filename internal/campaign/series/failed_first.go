@@ -1,0 +1,43 @@
+package series
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"coup/checker"
+	"coup/internal/plaintext"
+)
+
+// FileReport is the file that holds the Report, in the directory of its runs.
+const FileReport = "sweep.json"
+
+// Failed returns the seeds that did not pass in the latest series for an environment and a system under the runs
+// directory. It returns none if there is no such series.
+func Failed(runs, environment, system string) (seeds []uint64, err error) {
+	reports, err := filepath.Glob(filepath.Join(runs, "sweep", "*", FileReport)) // sorted by time
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range slices.Backward(reports) {
+		var r Report
+		data, err := plaintext.ReadFile(file)
+		if err == nil {
+			err = json.Unmarshal(data, &r)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the seeds that failed earlier: %s: %w", file, err)
+		}
+		if r.Environment != environment || r.System != system {
+			continue
+		}
+		for _, run := range r.Runs {
+			if run.Verdict != checker.Pass {
+				seeds = append(seeds, run.Seed)
+			}
+		}
+		break
+	}
+	return seeds, nil
+}

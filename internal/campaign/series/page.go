@@ -1,0 +1,68 @@
+package series
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"coup/checker"
+	"coup/internal/present/report"
+	"coup/internal/version"
+)
+
+// Unfinished is the note in a sweep's provisional report, which remains if the sweep is killed.
+const Unfinished = "The sweep has not finished: it is still running, or was killed."
+
+// Info returns the metadata of a sweep that ends now, for its report and the list of runs.
+func Info(environment string, first uint64, begun time.Time, options map[string]any) report.Info {
+	text, _ := json.Marshal(options) // strings and numbers cannot fail
+	info := report.Info{Name: "sweep", Seed: first, Command: os.Args, Environment: environment, Options: text,
+		Started: begun.UTC(), Timeline: checker.Timeline{End: time.Since(begun)}}
+	if options["system"] == nil {
+		info.Versions = map[string]string{"raftnode": version.Self()}
+	}
+	return info
+}
+
+// RunAndWrite is like Run, and keeps the report in s.Results up to date. The error says why it could not be written.
+func (s Series) RunAndWrite(stopCtx, killCtx context.Context, about func() report.Info,
+	onRun func(done int, r Run)) (Report, error) {
+	s.SoFar = func(r Report) {
+		r.Verdict = r.Tally().Verdict(false)
+		page := r.Page(about(), s.Results)
+		page.Notes = []string{Unfinished}
+		_ = page.Write(s.Results) // it is written again at the end
+	}
+	s.SoFar(s.empty())
+	all := s.Run(stopCtx, killCtx, onRun)
+	return all, errors.Join(report.WriteJSON(filepath.Join(s.Results, FileReport), all),
+		all.Page(about(), s.Results).Write(s.Results))
+}
+
+// Page returns the report of a series whose directory is dir.
+func (r Report) Page(about report.Info, dir string) report.Series {
+	page := report.Series{
+		Info: about, Verdict: r.Verdict, Ops: r.Ops, OK: r.OK, Line: r.Summary() + ".", Repeat: about.Repeat(),
+		Files:  []string{FileReport},
+		Tables: []report.Table{{Name: "Faults", Rows: r.Kinds()}},
+	}
+	for _, run := range r.Runs {
+		if run.Verdict == checker.Pass {
+			continue
+		}
+		found := report.Finding{Name: fmt.Sprintf("seed %d", run.Seed), Verdict: run.Verdict,
+			Ways: []report.Way{{To: "To reproduce", Command: run.Repeat}}}
+		for _, reason := range run.Reasons {
+			found.Reasons = append(found.Reasons, reason.Text)
+		}
+		if _, err := os.Stat(report.Page(run.Dir)); run.Dir != "" && err == nil {
+			found.Page = report.Within(dir, report.Page(run.Dir))
+		}
+		page.Findings = append(page.Findings, found)
+	}
+	return page
+}

@@ -1,0 +1,169 @@
+package series
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/internal/present/report"
+	"coup/internal/run/runner"
+)
+
+// stand returns a fake coup binary that writes the files of a run with the given verdict, and exits with the given
+// code. With an empty verdict it writes nothing.
+func stand(t *testing.T, verdict checker.Verdict, code int) string {
+	dir := t.TempDir()
+	run := ""
+	if verdict != "" {
+		r, err := report.Create(filepath.Join(dir, "runs"), report.Info{Name: "stand", Started: time.Now(),
+			Timeline: checker.Timeline{Load: time.Second, Quiet: time.Minute}})
+		require.NoError(t, err)
+		require.NoError(t, r.Close())
+		checked := checker.Report{Verdict: verdict, Faults: []checker.FaultCount{{Fault: "split", Installed: 3, Skipped: 1}}}
+		checked.Stats.Invoked, checked.Stats.OK = 500, 400
+		require.NoError(t, report.WriteJSON(filepath.Join(r.Dir(), "verdict.json"),
+			report.Verdict{Schema: 1, Report: checked}))
+		run = filepath.Join(dir, "runs")
+	}
+	program := filepath.Join(dir, "coup")
+	// The last two arguments are --results and its directory.
+	text := fmt.Sprintf(
+		"#!/bin/sh\nfor folder in \"$@\"; do :; done\nif [ -n '%s' ]; then mkdir -p $folder && cp -a '%s' $folder/; fi\nexit %d\n",
+		run, run, code)
+	require.NoError(t, os.WriteFile(program, []byte(text), 0o755))
+	return program
+}
+
+func fourRuns(t *testing.T, program string) Series {
+	return Series{
+		Environment: "netns", Choose: func(uint64) Choice {
+			return Choice{Options: runner.Options{Nodes: 3, Repeat: "coup run"}, Arguments: []string{"run"}}
+		},
+		First: 7, Seeds: 4, Workers: 2, KeepGoing: true, Results: t.TempDir(), Program: program,
+	}
+}
+
+// Catches a sweep that waits forever for one run, or passes without it.
+func TestHungRunDoesNotBlockTheSweep(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "coup")
+	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\ntrap 'exit 0' INT TERM\nwhile :; do sleep 0.01; done\n"),
+		0o755))
+	s := fourRuns(t, program)
+	s.Patience, s.Seeds = 10*time.Millisecond, 1
+	soFar := Report{}
+	s.SoFar = func(r Report) { soFar = r }
+	r := s.Run(t.Context(), t.Context(), func(int, Run) {})
+	require.Equal(t, checker.Inconclusive, r.Verdict)
+	require.Contains(t, r.Runs[0].Reasons[0].Text, "did not finish")
+	require.Len(t, soFar.Runs, 1)
+}
+
+// Catches a sweep that passes although a run did not, trusts a verdict that contradicts the exit code, treats a run
+// without a verdict as a pass, or deletes the evidence.
+func TestSweepOfRealNodes(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		verdict checker.Verdict
+		code    int
+		want    checker.Verdict
+		kept    bool
+	}{
+		{"pass", checker.Pass, 0, checker.Pass, false},
+		{"violation", checker.Violation, 1, checker.Violation, true},
+		{"inconclusive", checker.Inconclusive, 2, checker.Inconclusive, true},
+		{"a verdict that the exit code belies", checker.Pass, 1, checker.Harness, true},
+		{"a violation, and a suite that failed after it", checker.Violation, 255, checker.Violation, true},
+		{"no verdict", "", 0, checker.Harness, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := fourRuns(t, stand(t, c.verdict, c.code))
+			reported := 0
+			r := s.Run(t.Context(), t.Context(), func(done int, _ Run) { reported++; require.Equal(t, reported, done) })
+			require.Equal(t, c.want, r.Verdict)
+			require.Len(t, r.Runs, 4)
+			require.Equal(t, 4, reported)
+			for i, run := range r.Runs {
+				require.EqualValues(t, 7+i, run.Seed)
+				_, err := os.Stat(filepath.Join(s.Results, fmt.Sprint(run.Seed)))
+				require.Equal(t, c.kept, err == nil)
+			}
+			if c.want == checker.Pass {
+				require.Equal(t, 1600, r.OK)
+				require.Equal(t, map[string]int{"split": 12}, r.Faults)
+				require.Equal(t, 4*59*time.Second, r.Workload)
+			}
+		})
+	}
+	// A sweep stops at the first failure unless KeepGoing is set, and an interrupted sweep is inconclusive.
+	s := fourRuns(t, stand(t, checker.Violation, 1))
+	s.KeepGoing, s.Workers = false, 1
+	require.Len(t, s.Run(t.Context(), t.Context(), func(int, Run) {}).Runs, 1)
+	over, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.Equal(t, checker.Inconclusive, s.Run(over, t.Context(), func(int, Run) {}).Verdict)
+}
+
+// Catches a series whose verdict is simply that of its last run.
+func TestAWeakerVerdictHidesNoStrongerOne(t *testing.T) {
+	r := Report{Verdict: checker.Pass}
+	for _, v := range []checker.Verdict{checker.Inconclusive, checker.Violation, checker.Unavailable, checker.Pass} {
+		r.add(Run{Verdict: v})
+	}
+	require.Equal(t, checker.Violation, r.Verdict)
+}
+
+// Catches a series that forgets the seeds that failed last time, takes them from another environment, or runs a seed
+// twice.
+func TestFailedSeedsRunFirst(t *testing.T) {
+	runs := t.TempDir()
+	for i, r := range []Report{
+		{Environment: "netns", Runs: []Run{{Seed: 1, Verdict: checker.Violation}}},
+		{Environment: "netns", Runs: []Run{{Seed: 9, Verdict: checker.Inconclusive}, {Seed: 10, Verdict: checker.Pass},
+			{Seed: 40, Verdict: checker.Violation}}},
+		{Environment: "netns", System: "etcd", Runs: []Run{{Seed: 3, Verdict: checker.Violation}}},
+		{Environment: "docker", Runs: []Run{{Seed: 8, Verdict: checker.Harness}}},
+	} {
+		dir, err := report.CreateSeries(runs, "sweep", time.Unix(int64(i), 0))
+		require.NoError(t, err)
+		require.NoError(t, report.WriteJSON(filepath.Join(dir, FileReport), r))
+	}
+	s := fourRuns(t, stand(t, checker.Pass, 0))
+	var err error
+	s.Again, err = Failed(runs, "netns", "")
+	require.NoError(t, err)
+	s.Workers = 1
+	var seeds []uint64
+	s.Run(t.Context(), t.Context(), func(_ int, r Run) { seeds = append(seeds, r.Seed) })
+	require.Equal(t, []uint64{9, 40, 7, 8, 10}, seeds)
+}
+
+// Catches an interrupt that does not reach the active runs, or that misses a run that is just starting.
+func TestAnInterruptEndsTheRunsOfASweep(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "coup")
+	text := "#!/bin/sh\ntrap 'exit 2' TERM\nfor i in $(seq 600); do sleep 0.1; done\n"
+	require.NoError(t, os.WriteFile(program, []byte(text), 0o755))
+	s := fourRuns(t, program)
+	for _, after := range []time.Duration{0, 300 * time.Millisecond} {
+		stopCtx, cancel := context.WithTimeout(t.Context(), after)
+		begun := time.Now()
+		if after == 0 {
+			s.once(stopCtx, t.Context(), 7)
+		} else {
+			require.NotEqual(t, checker.Pass, s.Run(stopCtx, t.Context(), func(int, Run) {}).Verdict)
+		}
+		require.Less(t, time.Since(begun), 30*time.Second)
+		cancel()
+	}
+}
+
+func TestSeedsOfASystemTakeTurnsWithClusterSizes(t *testing.T) {
+	choose := OfSystem([]Choice{{Arguments: []string{"run", "--nodes=1"}}, {Arguments: []string{"run", "--system=a b"}}})
+	require.Equal(t, []string{"run", "--nodes=1", "--seed=4"}, choose(4).Arguments)
+	require.Equal(t, "coup run '--system=a b' --seed=5", choose(5).Options.Repeat)
+}

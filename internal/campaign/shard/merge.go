@@ -1,0 +1,72 @@
+package shard
+
+import (
+	"path/filepath"
+	"slices"
+
+	"coup/checker"
+	"coup/internal/campaign"
+	"coup/internal/campaign/batch"
+	"coup/internal/campaign/series"
+	"coup/internal/present/report"
+)
+
+// Verdict returns the verdict of a round, given the verdict of the results that its shards have recorded. A missing
+// shard prevents a pass.
+func Verdict(all []Record, recorded checker.Verdict) checker.Verdict {
+	return campaign.Tally{recorded: 1}.Verdict(len(Missing(all)) == 0)
+}
+
+// AllFaults reports whether a round must have covered all faults: they were all selected, and no shard is missing.
+func AllFaults(all []Record) bool { return all[0].Everything && len(Missing(all)) == 0 }
+
+// MergeCells merges the shards of a batch into a report for the absolute directory dir. Each missing shard becomes a
+// cell that was not run.
+func MergeCells(all []Record, dir string) batch.Report {
+	var parts []batch.Report
+	var results []string
+	for _, r := range all {
+		if r.Cells != nil {
+			parts = append(parts, r.cellsFrom(dir))
+		}
+		if r.results != "" && !slices.Contains(results, r.results) {
+			results = append(results, r.results)
+		}
+	}
+	merged := batch.Merge(parts)
+	merged.CrashPoints = batch.ReadCrashPoints(results...)
+	for _, s := range Missing(all) {
+		merged.Undone = append(merged.Undone, batch.Cell{Name: "shard " + s.String(), Command: all[0].Command})
+	}
+	merged.Verdict = Verdict(all, merged.Verdict)
+	return merged
+}
+
+// cellsFrom returns the shard's report with the directories of its cells relative to dir.
+func (r Record) cellsFrom(dir string) batch.Report {
+	moved := *r.Cells
+	own, err := filepath.Abs(filepath.Join(r.results, filepath.FromSlash(r.Batch)))
+	if err != nil || r.results == "" || r.Batch == "" {
+		return moved
+	}
+	moved.Cells = slices.Clone(moved.Cells)
+	for i, c := range moved.Cells {
+		if c.Dir != "" {
+			moved.Cells[i].Dir = report.Within(dir, filepath.Join(own, filepath.FromSlash(c.Dir)))
+		}
+	}
+	return moved
+}
+
+// MergeSeries merges the shards of a sweep on real nodes. ok is false if no shard has such a result.
+func MergeSeries(all []Record) (merged series.Report, ok bool) {
+	var parts []series.Report
+	for _, r := range all {
+		if r.Series != nil {
+			parts = append(parts, *r.Series)
+		}
+	}
+	merged = series.Merge(parts)
+	merged.Verdict = Verdict(all, merged.Verdict)
+	return merged, len(parts) > 0
+}

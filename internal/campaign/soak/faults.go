@@ -1,0 +1,72 @@
+package soak
+
+import (
+	"fmt"
+	"slices"
+
+	"coup/internal/random"
+	"coup/internal/run/plan"
+	"coup/nemesis"
+)
+
+// rotation chooses the fault types of successive windows, as many as fit into each. The choice depends only on the
+// soak's seed, so a resumed soak runs the same windows.
+type rotation struct {
+	soak   Soak
+	chosen int            // windows chosen so far
+	had    map[string]int // by fault type, how many of those windows included it
+}
+
+// next chooses the faults of the next window. The least used types have priority, so that every type is eventually
+// injected.
+func (t *rotation) next() []nemesis.Fault {
+	t.chosen++
+	if t.soak.Options.Adaptive {
+		return t.soak.Faults
+	}
+	o := t.soak.Options
+	o.Duration, o.Seed = t.soak.Window, t.soak.seed(t.chosen)
+	faults, _ := plan.DropFaults(o, t.soak.Faults, func(f nemesis.Fault) int {
+		first := plan.Priority(f, func(f nemesis.Fault) bool { return slices.Contains(t.soak.Always, f.Name) })
+		if first < 2 {
+			return first
+		}
+		return first + t.had[f.Name]
+	}, true)
+	if t.had == nil {
+		t.had = map[string]int{}
+	}
+	for _, f := range faults {
+		t.had[f.Name]++
+	}
+	return faults
+}
+
+// of returns the faults of a window. Window numbers must increase from call to call.
+func (t *rotation) of(window int) (faults []nemesis.Fault) {
+	for t.chosen < window {
+		faults = t.next()
+	}
+	return faults
+}
+
+// seed returns a window's seed.
+func (s Soak) seed(window int) uint64 {
+	return random.Stream(s.Options.Seed, fmt.Sprint("window ", window)).Uint64()
+}
+
+// LeftOut returns the fault types for which the soak is too short. It assumes that healing and checking take a quarter
+// of the time.
+func (s Soak) LeftOut() (left []nemesis.LeftOut) {
+	if s.Options.Adaptive {
+		return nil
+	}
+	t := rotation{soak: s}
+	t.of(max(1, int(s.Options.Duration*3/4/s.Window)))
+	for _, f := range s.Faults {
+		if t.had[f.Name] == 0 {
+			left = append(left, nemesis.LeftOut{Fault: f, Reason: plan.ErrNoTime})
+		}
+	}
+	return left
+}

@@ -1,0 +1,48 @@
+package soak
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/internal/run/plan"
+	"coup/internal/run/runner"
+	"coup/nemesis"
+)
+
+// Catches a soak whose windows all have the same faults, one that never injects some faults, and one that chooses
+// different faults when it is resumed.
+func TestFaultTypesRotate(t *testing.T) {
+	chosen, err := nemesis.Choose("network,process,disk,operator,split")
+	require.NoError(t, err)
+	soak := Soak{Window: time.Minute, Always: []string{"split"}}
+	soak.Options, soak.Faults = runner.Defaults(), chosen.Faults()
+	soak.Options.Duration = 20 * time.Minute
+	room := soak.Options
+	room.Duration = soak.Window
+	require.Greater(t, len(soak.Faults), 2*plan.Slots(room, room.Interval))
+
+	whole := rotation{soak: soak}
+	var windows [][]nemesis.Fault
+	for n := range 20 {
+		faults := whole.of(n + 1)
+		require.Len(t, faults, plan.Slots(room, room.Interval))
+		for _, always := range []string{"split", "kill-leader"} {
+			require.True(t, slices.ContainsFunc(faults, func(f nemesis.Fault) bool { return f.Name == always }), always)
+		}
+		room.Faults = nil
+		require.NoError(t, room.Validate(faults))
+		windows = append(windows, faults)
+	}
+	require.Len(t, whole.had, len(soak.Faults), "all kinds come")
+	require.Empty(t, soak.LeftOut())
+	require.NotEqual(t, nemesis.Names(windows[0]), nemesis.Names(windows[1]))
+
+	later := rotation{soak: soak}
+	require.Equal(t, nemesis.Names(windows[12]), nemesis.Names(later.of(13)), "a soak that went on has the same windows")
+
+	soak.Options.Duration = 2 * time.Minute
+	require.NotEmpty(t, soak.LeftOut())
+}

@@ -1,0 +1,66 @@
+package soak
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"coup/internal/format"
+	"coup/internal/present/report"
+	"coup/internal/run/runner"
+)
+
+const (
+	// beatEvery is the interval between a soak's heartbeats.
+	beatEvery = 5 * time.Second
+	// fileHeartbeat holds a timestamp and a status line for supervisors. It goes stale if the soak makes no progress.
+	fileHeartbeat = "heartbeat"
+)
+
+// heartbeat is an Observer that also emits the soak's heartbeat.
+type heartbeat struct {
+	runner.Observer
+	soak *soaking
+	beat time.Time // time of the last heartbeat
+}
+
+// Step implements runner.Observer.
+func (p *heartbeat) Step(step runner.Step) {
+	p.Observer.Step(step)
+	p.beatIfDue()
+}
+
+// Progress implements runner.Observer.
+func (p *heartbeat) Progress(now runner.Progress) {
+	p.Observer.Progress(now)
+	p.beatIfDue()
+}
+
+func (p *heartbeat) beatIfDue() {
+	if time.Since(p.beat) >= beatEvery {
+		p.beat = time.Now()
+		p.soak.reportAlive(p.soak.status())
+	}
+}
+
+// status returns a one-line summary of the soak's progress.
+func (k *soaking) status() string {
+	return fmt.Sprintf("%v of %v, %s so far: %s checked, %s operations ok", time.Since(k.begun).Round(time.Second),
+		k.Options.Duration,
+		k.report.Verdict, format.Of(k.total.windows, "window"), format.Count(k.report.OK))
+}
+
+func (k *soaking) reportAlive(status string) {
+	_ = os.WriteFile(filepath.Join(k.report.Dir, fileHeartbeat),
+		[]byte(time.Now().UTC().Format(time.RFC3339)+"  "+status+"\n"), 0o644)
+	if k.Alive != nil {
+		k.Alive(status)
+	}
+}
+
+// endHeartbeat removes the live progress file and emits a last heartbeat with the verdict.
+func (k *soaking) endHeartbeat() {
+	_ = os.Remove(filepath.Join(k.report.Dir, report.FileLive))
+	k.reportAlive(fmt.Sprintf("ended after %v: %s", k.report.Took.Round(time.Second), k.report.Verdict))
+}

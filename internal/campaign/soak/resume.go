@@ -1,0 +1,283 @@
+package soak
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/internal/judge/exits"
+	"coup/internal/present/report"
+	"coup/internal/run/runner"
+)
+
+// Exists reports whether dir holds a soak that can be checked again.
+func Exists(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, report.FileWindows))
+	return err == nil
+}
+
+// Recorded returns the run information and window settings with which the soak in dir started.
+func Recorded(dir string) (report.Info, Soak, error) {
+	lines, err := readRecords(filepath.Join(dir, report.FileWindows))
+	if err != nil {
+		return report.Info{}, Soak{}, err
+	}
+	begun := lines[0].Begun
+	return begun.Info, Soak{Window: begun.Window, Always: begun.Always}, nil
+}
+
+// Check checks a soak from the records in its directory, even if it was killed, and rewrites its report. It checks
+// the kept windows again, as well as a window that did not finish.
+func Check(ctx context.Context, dir string) (Report, error) {
+	if info, _, err := Recorded(dir); err == nil && info.CanCheck() != nil {
+		return Report{}, info.CanCheck()
+	}
+	k := &soaking{Soak: Soak{WindowEnded: func(Window) {}}, report: newReport(dir), again: true}
+	ended, err := k.load(ctx)
+	if err != nil {
+		return Report{}, err
+	}
+	unfinished, err := k.unfinished(ctx)
+	if err != nil {
+		return Report{}, err
+	}
+	for _, w := range unfinished {
+		k.report.Took = w.Since + w.Took
+		if err := k.addWindow(w.window(), w.Plan); err != nil {
+			return Report{}, err
+		}
+	}
+	if ended == nil {
+		ended = &endRecord{Took: k.report.Took}
+		what := "was cut short"
+		if report.UnderWay(dir) {
+			what = "is still running"
+		} else if _, ended.Reasons, err = k.searchRest(len(unfinished) > 0); err != nil {
+			return Report{}, err
+		}
+		k.addReason(checker.Inconclusive, runner.NameRun, fmt.Sprintf("The soak %s; what it recorded until %v was checked.", what,
+			k.report.Took.Round(time.Second)))
+	}
+	if missing := ended.Windows - k.recorded; missing > 0 {
+		k.addReason(checker.Inconclusive, runner.NameRun, fmt.Sprintf("%s has lost the last %d windows.", report.FileWindows, missing))
+	}
+	k.report.Took = ended.Took
+	k.checkWhole(ended.Interrupted)
+	k.addOutsideWindows(ended.Reasons)
+	return k.report, k.publish()
+}
+
+// resume continues the soak in s.Resume. The window that was in progress is checked as far as it got and then recorded,
+// so that every window is counted exactly once.
+func (s Soak) resume(ctx context.Context) (_ *soaking, err error) {
+	if err := Resumable(s.Resume); err != nil {
+		return nil, err
+	}
+	listed := s.WindowEnded
+	s.WindowEnded = func(Window) {}
+	k := &soaking{Soak: s, report: newReport(s.Resume), mark: report.MarkSoak(s.Resume)}
+	defer func() {
+		if err != nil {
+			k.mark.Close()
+		}
+	}()
+	if err := truncatePartialLine(filepath.Join(s.Resume, report.FileWindows)); err != nil {
+		return nil, err
+	}
+	if _, err := k.load(ctx); err != nil {
+		return nil, err
+	}
+	if err := k.loadPast(); err != nil {
+		return nil, err
+	}
+	k.WindowEnded = listed
+	unfinished, err := k.unfinished(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range unfinished {
+		k.unwritten = errors.Join(k.unwritten, k.appendRecord(record{Window: &w}))
+		if err := k.addInterrupted(w.window()); err != nil {
+			return nil, err
+		}
+	}
+	logs, violations, err := k.searchRest(len(unfinished) > 0)
+	if k.unrecorded, k.over = violations, k.over || len(violations) > 0; err == nil && !k.over {
+		err = logs.Save() // the next cluster is not to blame for those lines
+	}
+	if err != nil {
+		return nil, err
+	}
+	now := time.Now()
+	k.begun, k.first = now.Add(-k.report.Took), k.recorded+1
+	k.report.Resumed++
+	k.unwritten = errors.Join(k.unwritten, k.appendRecord(record{Resumed: &resumeRecord{At: now, Begun: k.begun}}))
+	report.PointTo(filepath.Dir(filepath.Dir(s.Resume)), s.Resume)
+	k.enter(k.info)
+	return k, nil
+}
+
+// searchRest searches what the nodes of a killed soak had logged since its last search, and returns the violations.
+// checked means that they belong to an unfinished window instead. A soak of an earlier release has not recorded which
+// lines a fault excuses.
+func (k *soaking) searchRest(checked bool) (*exits.Logs, []checker.Reason, error) {
+	rules := k.info.Check.Processes
+	logs := exits.OpenLogs(k.report.Dir, rules.Patterns)
+	found, err := logs.Rest(0)
+	if checked || rules.Patterns.Crashed == nil {
+		return logs, nil, err
+	}
+	if k.recorded > 0 {
+		rules.Past.Served = k.info.Check.Members
+	}
+	return logs, slices.DeleteFunc(rules.Judge(checker.Evidence{Incidents: found}).Reasons,
+		func(r checker.Reason) bool { return r.Verdict != checker.Violation }), err
+}
+
+// Resumable returns nil if the soak in dir can be resumed, and otherwise the reason why not.
+func Resumable(dir string) error {
+	if report.UnderWay(dir) {
+		return errors.New("it is still running")
+	}
+	lines, err := readRecords(filepath.Join(dir, report.FileWindows))
+	if err != nil {
+		return err
+	}
+	var o runner.Options
+	if err := json.Unmarshal(lines[0].Begun.Info.Options, &o); err != nil || lines[0].Begun.Window == 0 {
+		return errors.New("it was recorded by another version")
+	}
+	if err := lines[0].Begun.Info.CanRepeat(o.Workload); err != nil {
+		return err
+	}
+	var ended *endRecord
+	for _, line := range lines {
+		if line.Ended != nil || line.Resumed != nil {
+			ended = line.Ended
+		}
+	}
+	switch {
+	case ended == nil:
+		return nil
+	case ended.Verdict == checker.Violation, ended.Verdict == checker.Unavailable:
+		return fmt.Errorf("it ended with the verdict %s", ended.Verdict)
+	case !ended.Interrupted && ended.Took >= o.Duration:
+		return fmt.Errorf("it has already run for its full %v", o.Duration)
+	}
+	return nil
+}
+
+// load loads all recorded windows. It returns the soak's end record, or nil if the soak did not end.
+func (k *soaking) load(ctx context.Context) (ended *endRecord, err error) {
+	dir := k.report.Dir
+	lines, err := readRecords(filepath.Join(dir, report.FileWindows))
+	if err != nil {
+		return nil, err
+	}
+	k.begun, k.info, k.first = lines[0].Begun.At, lines[0].Begun.Info, 1
+	k.maxIdle, k.course = k.info.Check.MaxGap, report.LoadCourse(dir)
+	if k.again {
+		if err := json.Unmarshal(k.info.Options, &k.Options); err != nil {
+			return nil, fmt.Errorf("%s: the options: %w", dir, err)
+		}
+	}
+	resumed := -1 // index of the last resumption record
+	for i, line := range lines {
+		if line.Resumed != nil {
+			resumed = i
+		}
+	}
+	for i, line := range lines[1:] {
+		switch w := line.Window; {
+		case line.Ended != nil:
+			ended = line.Ended
+		case line.Resumed != nil:
+			ended, k.begun, k.first, k.idle = nil, line.Resumed.Begun, k.recorded+1, 0
+			k.report.Resumed++
+		case w != nil:
+			if w.Number != k.recorded+1 {
+				k.addReason(checker.Inconclusive, runner.NameRun, fmt.Sprintf("%s has lost windows before window %d.",
+					report.FileWindows, w.Number))
+			}
+			if w.Dir != "" { // the soak's directory may have moved
+				w.Dir = filepath.Join(dir, windowsDir, filepath.Base(w.Dir))
+			}
+			if !exists(w.Dir) {
+				w.Dir = "" // the directory was not needed, and was removed
+			} else if k.dirs = append(k.dirs, w.Dir); k.again {
+				open := slices.DeleteFunc(w.Report.Reasons, func(r checker.Reason) bool { return !w.Early || !isOpenOutage(r) })
+				if w.Report, err = k.recheck(ctx, w.Dir); err != nil {
+					return nil, err
+				}
+				w.Report.Reasons = append(w.Report.Reasons, open...)
+			}
+			if w.Early && (i+1 < resumed || !k.again) { // the soak was resumed after it, or is being resumed
+				err = k.addInterrupted(w.window())
+			} else {
+				k.report.Took = w.Since + w.Took
+				err = k.addWindow(w.window(), w.Plan)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return ended, nil
+}
+
+// window reconstructs the Window from its record.
+func (w windowRecord) window() Window {
+	w.Window.Report, w.since = w.Report, w.Since
+	return w.Window
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+func (k *soaking) recheck(ctx context.Context, dir string) (checker.Report, error) {
+	checked, err := report.Check(ctx, dir)
+	if unwritten := (*report.UnwrittenError)(nil); errors.As(err, &unwritten) {
+		k.unwritten, err = errors.Join(k.unwritten, err), nil
+	}
+	return checked, err
+}
+
+// unfinished checks the window that was in progress when the soak was killed, as far as it got.
+func (k *soaking) unfinished(ctx context.Context) (all []windowRecord, err error) {
+	files, err := filepath.Glob(filepath.Join(k.report.Dir, windowsDir, "*", "run.json"))
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range files {
+		dir := filepath.Dir(file)
+		if slices.Contains(k.dirs, dir) {
+			continue
+		}
+		info, evidence, err := report.Load(dir)
+		if err != nil {
+			return nil, err
+		}
+		checked, err := k.recheck(ctx, dir)
+		if err != nil {
+			return nil, err
+		}
+		checked.Reasons = append(checked.Reasons, openOutage(evidence, info.CheckOptions())...)
+		w := windowRecord{
+			Window: Window{Number: k.recorded + len(all) + 1, Verdict: checked.Verdict, OK: checked.Stats.OK, Dir: dir},
+			Report: checked, Plan: info.Plan, Since: max(0, info.Clock.Sub(k.begun)), Early: true,
+		}
+		for _, op := range evidence.Ops {
+			w.Took = max(w.Took, op.Invoke)
+		}
+		all = append(all, w)
+	}
+	return all, nil
+}

@@ -1,0 +1,32 @@
+package command
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/internal/campaign/bisect"
+	"coup/internal/campaign/search"
+	"coup/internal/command/cli"
+	"coup/internal/present/report"
+)
+
+func TestOversizedListsAreRefused(t *testing.T) {
+	dir := t.TempDir()
+	put(t, filepath.Join(dir, report.FileSeries), "{}")
+	for extra := range 2 {
+		put(t, filepath.Join(dir, report.FileMinimized),
+			`{"schema":1,"title":"faults","Faults":[{}`+strings.Repeat(",{}", report.MaxSteps-1+extra)+"]}")
+		_, err := bisect.LoadSummary(dir)
+		require.Equal(t, extra > 0, err != nil, err)
+		put(t, filepath.Join(dir, search.FileClusters),
+			`{"schema":1,"workers":1,"clusters":[{"run":"a"}`+strings.Repeat(`,{"run":"a"}`, 999+extra)+"]}")
+		_, err = search.Load(dir)
+		require.Equal(t, extra > 0, err != nil, err)
+	}
+	code, text := runCommandLine(t, "bisect", "--jobs", "65")
+	require.Equal(t, cli.ExitUsage, code)
+	require.Contains(t, text, "--jobs")
+}

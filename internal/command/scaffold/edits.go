@@ -1,0 +1,58 @@
+package scaffold
+
+// An edit replaces text that occurs once in a client of the catalogue.
+type edit struct{ old, new string }
+
+// clientEdits has an entry for each protocol whose client comes from the catalogue. Those clients are written for the
+// catalogue's servers, and these edits make them fit any server that speaks the protocol.
+var clientEdits = map[string][]edit{
+	"mariadb": {
+		{"import sys\n", "import os\nimport sys\n"},
+		{"APPEND = ", `LOGIN = {"user": os.environ.get("MYSQL_USER") or "coup",
+         "password": (os.environ.get("MYSQL_PWD") or os.environ.get("MYSQL_PASSWORD", "")).encode()}
+` + "DATABASE = \"`%s`\" % (os.environ.get(\"MYSQL_DATABASE\") or \"coup\").replace(\"`\", \"``\")\nAPPEND = "},
+		{`user="coup", database="coup"`, "**LOGIN"},
+		// The catalogue's start script creates the table, and a user's start command should not have to.
+		{"The first node creates the table before it listens, and the others copy it before they serve.",
+			"Each connection has created or seen the table, and nothing drops it."},
+		{"require_table(error)\n            raise\n", `if "Access denied" in str(error):
+                raise ConnectionError(f"{error} (check MYSQL_USER and MYSQL_PWD)") from error
+            raise
+        cursor = self.connection.cursor()
+        cursor.execute(f"create database if not exists {DATABASE}")
+        cursor.execute(f"use {DATABASE}")
+        cursor.execute("""create table if not exists objects (
+            name varchar(100) character set ascii collate ascii_bin primary key, elements mediumtext, total bigint)""")
+`},
+		{`try:
+            self.connection.commit()
+        except pymysql.Error as error:
+            if error.args[0] != ER.LOCK_DEADLOCK:
+                raise
+            self.refuse(error)  # another node had changed the same rows
+`, "self.connection.commit()  # after any error, a replicated server may still commit\n"},
+	},
+	"postgresql": {
+		{"import sys\n", "import os\nimport sys\n"},
+		{"TABLES = ", `# The driver itself reads PGPASSWORD, PGSSLMODE and the like.
+LOGIN = {"user": os.environ.get("PGUSER") or "postgres", "dbname": os.environ.get("PGDATABASE") or "postgres"}
+os.environ.pop("PGHOSTADDR", None)  # it would take the place of the node's address
+TABLES = `},
+		// Connection poolers reject startup options, and some compatible servers lack the setting.
+		{`self.connection = psycopg2.connect(host=host, port=port, user="postgres", dbname="postgres", connect_timeout=2,
+                                           options=f"-c statement_timeout={int(coup.left() * 1000)}")
+`, `timeout = int(coup.left() * 1000)
+        try:
+            self.connection = psycopg2.connect(host=host, port=port, connect_timeout=2, **LOGIN)
+        except psycopg2.Error as error:
+            if "password" in str(error) or "does not exist" in str(error):
+                raise ConnectionError(f"{str(error).strip()} (check PGUSER, PGPASSWORD and PGDATABASE)") from error
+            raise
+        try:
+            self.connection.cursor().execute(f"set statement_timeout = {timeout}")
+            self.connection.commit()
+        except psycopg2.Error:
+            self.connection.rollback()
+`},
+	},
+}

@@ -1,0 +1,30 @@
+# Runs coup on every change. The job fails unless the verdict is a pass.
+# It expects coup's source in the directory "coup" of this repository, for example as a git submodule.
+name: coup
+on: [push, pull_request]
+permissions:
+  contents: read
+jobs:
+  coup:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with: { submodules: true }
+      - uses: actions/setup-go@v6
+        with: { go-version-file: coup/go.mod, cache-dependency-path: coup/go.sum }
+      - run: make -C coup install
+      # Lets an ordinary user create the namespaces in which the nodes run.
+      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      # INSTALL
+      # Add the steps that build or install your system, and your client's libraries, here.
+      # If the client needs a password, pass it from a secret in the key env of the next step.
+      - run: COUP run --env netns --duration 5m
+      # The upload must be able to read the copies of the nodes' data, whoever wrote them.
+      - if: always()
+        run: sudo chown -hR "$(id -u):$(id -g)" results && chmod -R u+rwX results
+      - if: always()
+        run: cat results/runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY"
+      - if: failure()
+        uses: actions/upload-artifact@v6
+        with: { name: coup-results, path: results/runs }

@@ -1,0 +1,58 @@
+"""Tests which outcome the ready-made clients report for unusual responses."""
+import http.client
+import io
+import runpy
+import sys
+import unittest
+from unittest import mock
+
+sys.path.insert(0, "../../../systems/file/python")
+import coup  # noqa: E402
+
+MISSING = b"-ERR unknown command\r\n"
+
+
+def perform(protocol, name, op, value, *streams):
+    """Performs an operation once for each stream, which is all that one connection receives."""
+    coup.store = runpy.run_path(f"templates/{protocol}_client.py")[name]
+    coup.errors, coup.connections = (OSError, http.client.HTTPException), {}
+    coup.request = {"op": op, "key": "k", "value": value, "url": "http://127.0.0.1:0", "timeout": 9}
+    sockets = [mock.Mock(**{"makefile.return_value": io.BytesIO(stream)}) for stream in streams]
+    with mock.patch("socket.create_connection", side_effect=sockets), mock.patch("select.select", return_value=[[]]):
+        return [coup.answer() for _ in streams][-1]
+
+
+def response(status, body):
+    return b"HTTP/1.1 %d X\r\nConnection: close\r\n\r\n%s" % (status, body)
+
+
+class Clients(unittest.TestCase):
+    def test_only_errors_that_prove_it_are_definite(self):
+        for error, want in {b"CLUSTERDOWN": "info", b"MOVED 1 a:1": "info", b"TRYAGAIN": "info", b"\xff": "info",
+                            b"READONLY": "fail", b"NOAUTH": "fail"}.items():
+            self.assertEqual(perform("redis", "Redis", "write", 1, b"-%s\r\n" % error)["result"], want, error)
+        for reply in response(502, b"<html>"), response(200, b"<html>"), response(503, b"{}"), b"":
+            self.assertEqual(perform("etcd", "Etcd", "write", 1, reply)["result"], "info", reply)
+
+    def test_a_corrupt_value_reaches_the_checker(self):
+        self.assertEqual(perform("redis", "Basic", "read", None, b"$2\r\n1\xff\r\n")["value"], "1\\xff")
+        self.assertTrue(perform("redis", "Basic", "read", None, b"-WRONGTYPE\r\n")["impossible"])
+        for entry, field, want in [(b'{"value":"/w=="}', "value", "\\xff"), (b"{}", "value", ""),
+                                   (b'{"value":"?"}', "impossible", True)]:
+            self.assertEqual(perform("etcd", "Etcd", "read", None, response(200, b'{"kvs":[%s]}' % entry))[field], want)
+
+    def test_a_closed_connection_is_opened_again(self):
+        self.assertEqual(perform("redis", "Redis", "write", 1, b"", b"+OK\r\n")["result"], "ok")
+        self.assertEqual(perform("etcd", "Etcd", "write", 1, *[response(200, b"{}")] * 2)["result"], "ok")
+
+    def test_missing_commands(self):
+        self.assertEqual(perform("redis", "Redis", "read", None, MISSING * 2 + b"$1\r\n7\r\n")["value"], "7")
+        replica = b"$10\r\nrole:slave\r\n"
+        stale = MISSING + replica * 2 + b"$1\r\n7\r\n" + replica
+        self.assertEqual(perform("redis", "Redis", "read", None, stale), {"result": "fail", "error": "replica"})
+        old = b"-ERR Error compiling script\r\n:1\r\n$1\r\n1\r\n"
+        self.assertEqual(perform("redis", "NoRole", "cas", [1, 2], old + b":1\r\n")["result"], "ok")
+        self.assertNotIn("mismatch", perform("redis", "NoRole", "cas", [1, 2], old + b":0\r\n"))
+
+
+unittest.main()

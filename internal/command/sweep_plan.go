@@ -1,0 +1,148 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"coup/cluster"
+	"coup/internal/campaign/series"
+	"coup/internal/command/cli"
+	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
+	"coup/raftlab/sweep"
+	"coup/systems/raftnode"
+)
+
+// realOps is the default number of operations per run on real nodes. Such a run lasts one or two minutes.
+const realOps = 9000
+
+// systemSeeds is the default number of seeds for a system other than raftnode.
+const systemSeeds = 10
+
+// A sweepPlan says which run each seed of a sweep on real nodes stands for.
+type sweepPlan struct {
+	series.Series
+	name        string // of the system
+	printLimits func(*terminal.Terminal)
+}
+
+// planRaftnode parses the flags of a sweep of raftnode, whose seeds also choose the settings of the nodes.
+func (f *sweepFlags) planRaftnode(cmd *cobra.Command) (p sweepPlan, err error) {
+	if err := f.app.validate(cmd, f.environment); err != nil {
+		return p, err
+	}
+	e, err := f.app.chooseEnvironment(cmd.Context(), f.environment)
+	if err != nil {
+		return p, err
+	}
+	if err := e.real("a sweep with --env " + f.environment); err != nil {
+		return p, err
+	}
+	if !cmd.Flags().Changed("ops") {
+		f.Options.Ops = realOps
+	}
+	if !cmd.Flags().Changed("nodes") {
+		f.Nodes = "3-5"
+	}
+	o := &f.Options
+	if err := f.ParseCounts(); err != nil {
+		return p, err
+	}
+	chosen, err := f.Faults.Choose()
+	if err != nil {
+		return p, err
+	}
+	dryRuns := map[int]cluster.Cluster{}
+	for nodes := o.MinNodes; nodes <= o.MaxNodes; nodes++ {
+		dryRuns[nodes] = e.dryRun(cmd.Context(), nodes, raftnode.System{})
+	}
+	faults, left, err := chosen.On(dryRuns[o.MaxNodes])
+	if err != nil {
+		return p, err
+	}
+	real := sweep.Real{
+		Environment: e.name, MinNodes: o.MinNodes, MaxNodes: o.MaxNodes, Faults: faults, Ops: o.Ops, Workload: o.Workload,
+		DryRun: func(nodes int) cluster.Cluster { return dryRuns[nodes] },
+	}
+	p.name, p.Environment, f.FaultList = raftnode.Name, e.name, chosen.List
+	p.printLimits = func(t *terminal.Terminal) { printSkipped(t, left) }
+	p.Choose = func(seed uint64) series.Choice {
+		run, suffix := real.Draw(seed), f.app.raftnodeSuffix()
+		run.Options.Repeat += suffix
+		return series.Choice{Options: run.Options, Arguments: append(run.Arguments(), strings.Fields(suffix)...)}
+	}
+	return p, nil
+}
+
+// planSystem parses the flags of a sweep of any other system. Each seed is a `coup run`, so that command validates
+// them.
+func (f *sweepFlags) planSystem(cmd *cobra.Command) (p sweepPlan, err error) {
+	o, flags := &f.Options, cmd.Flags()
+	if !flags.Changed("seeds") && o.Budget == 0 {
+		o.Seeds = systemSeeds
+	}
+	if err := f.ParseCountsFor(1); err != nil {
+		return p, err
+	}
+	common := []string{"run", "--system=" + f.system}
+	for _, name := range []string{"faults", "faults-file", "workload"} {
+		if flags.Changed(name) {
+			common = append(common, "--"+name+"="+flags.Lookup(name).Value.String())
+		}
+	}
+	if d := runner.Defaults(); flags.Changed("ops") {
+		duration := max(d.WarmUp+2*d.Interval, time.Duration(float64(o.Ops)/d.Rate)*time.Second)
+		common = append(common, "--duration="+duration.String())
+	}
+	lines := [][]string{common}
+	if flags.Changed("nodes") {
+		lines = nil
+		for nodes := o.MinNodes; nodes <= o.MaxNodes; nodes++ {
+			lines = append(lines, append(slices.Clone(common), fmt.Sprint("--nodes=", nodes)))
+		}
+	}
+	var runs []series.Choice
+	var run *runFlags
+	for _, line := range lines {
+		if run, err = f.planRun(cmd.Context(), line[1:]); err != nil {
+			return p, err
+		}
+		runs = append(runs, series.Choice{Options: run.options, Arguments: append(line, "--env="+f.environment)})
+	}
+	if !flags.Changed("nodes") {
+		f.Nodes, o.MaxNodes = fmt.Sprint(run.options.Nodes), run.options.Nodes
+	}
+	f.FaultList, o.Ops = run.chosen.List, int(run.options.Rate*run.options.Duration.Seconds())
+	p.System, p.Environment, p.Choose = f.system, f.environment, series.OfSystem(runs)
+	p.name, p.printLimits = run.system.Name(), run.limits
+	return p, run.build(cmd.Context()) // before several processes try to
+}
+
+// planRun plans `coup run` with the given flags, and resolves the sweep's environment.
+func (f *sweepFlags) planRun(ctx context.Context, flags []string) (*runFlags, error) {
+	run := f.app.fresh().newRunFlags()
+	cmd := run.command()
+	cmd.SetContext(ctx)
+	if err := cmd.ParseFlags(flags); err != nil {
+		return nil, cli.Usage(err)
+	}
+	run.environment, run.seed, run.workers = f.environment, fmt.Sprint(f.Options.First), max(1, f.Options.Workers)
+	if err := run.parse(cmd); err != nil {
+		return nil, err
+	}
+	e, err := run.app.chooseFor(ctx, f.environment, run.system)
+	if err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(e.real("a sweep of "+run.system.Name()), run.checkWorkers(e.name)); err != nil {
+		return nil, err
+	}
+	f.environment, run.options.Environment = e.name, e.name
+	return run, run.fit(cmd, e)
+}

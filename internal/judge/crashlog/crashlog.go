@@ -1,0 +1,164 @@
+// Package crashlog identifies a crash from the log of the program that crashed. Two occurrences of one bug should get
+// the same signature, and two bugs different ones. Where these goals conflict, it separates, because a shared signature
+// lets one bug hide another.
+//
+// Identify removes the logging format (lines.go), parses the crash reports of each language runtime, selects the one
+// that ended the program or else an error message (message.go), and masks the data in it (mask.go).
+// testdata/README.md describes the real logs that it is tested on.
+package crashlog
+
+import (
+	"cmp"
+	"fmt"
+	"hash/crc32"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A Crash is what is known about one exit of a program, or one logged crash.
+type Crash struct {
+	Status  string   // such as "exit status 1" or "signal: aborted"; empty if unknown
+	Log     []string // the lines around the crash
+	Message string   // the log line that reports the crash, if the caller knows it
+	Nodes   []string // the names of the cluster's nodes, which are masked
+}
+
+// An Identity names a crash.
+type Identity struct {
+	Title     string // the error in the program's words, as one printable line
+	Signature string // the error and its place, with "*" for data
+	Place     string // the function or source file; empty if the log names none
+	// Specific is true if the signature has a place or a message that the program's authors wrote. Otherwise any number
+	// of bugs can share it.
+	Specific bool
+}
+
+// A report is one crash report or error message in a log.
+type report struct {
+	from, to int    // the positions of its first and last line
+	kind     string // the type of error, such as "panic" or "KeyError"; it is not masked
+	message  string
+	code     string // the statement or assertion that failed; it is not masked
+	place    string
+	certain  bool // a runtime prints such a report only for an error that nothing handled
+	generic  bool // the message says nothing about which bug this is
+	onlyData bool // the message adds only data to the other fields, so the signature omits it
+}
+
+// Identify returns the identity of a crash.
+func Identify(c Crash) Identity {
+	lines, status := parseLines(c.Log), normalStatus(c.Status)
+	reports := slices.Concat(goReports(lines), rustReports(lines), pythonReports(lines), exceptionReports(lines),
+		nativeReports(lines))
+	slices.SortStableFunc(reports, func(a, b report) int { return a.from - b.from })
+	r, found := reportWith(c.Message, lines, reports)
+	if !found {
+		r = fatalReport(lines, reports, status)
+	}
+	masked, in := "", ""
+	if !r.onlyData {
+		masked = rootOfChain(masker{c.Nodes, r.place != ""}.mask(r.message))
+	}
+	if r.place != "" {
+		in = " in " + r.place
+	}
+	return Identity{Title: shortTitle(join(r.kind, cmp.Or(r.message, r.code))) + shortTitle(in), Place: r.place,
+		Signature: shortSignature(cmp.Or(join(join(r.kind, masked)+in, r.code), status)),
+		Specific:  r.place != "" || !r.generic && isDistinctive(join(masked, r.code))}
+}
+
+// reportWith returns the report that contains a log line, or else the line itself.
+func reportWith(message string, lines []line, reports []report) (_ report, found bool) {
+	own := parseLines([]string{message})
+	if len(own) == 0 {
+		return report{}, false
+	}
+	at := slices.IndexFunc(lines, func(l line) bool { return l.text == own[0].text })
+	if i := slices.IndexFunc(reports, func(r report) bool { return r.from <= at && at <= r.to }); i >= 0 {
+		return reports[i], true
+	}
+	return report{message: own[0].text}, true
+}
+
+// tailLines is how many lines may follow the reason for an exit, such as those of other threads or a wrapper script.
+const tailLines = 30
+
+// fatalReport returns the most likely reason for the exit.
+func fatalReport(lines []line, reports []report, status string) report {
+	for _, r := range slices.Backward(reports) {
+		if r.certain {
+			return r
+		}
+	}
+	message, severity := lastComplaint(lines, status)
+	for _, r := range slices.Backward(reports) {
+		// Programs also log the errors that they survive.
+		warned := lines[r.from].level == warning || lines[r.from].level == unmarked && r.from > 0 &&
+			lines[r.from-1].level == warning
+		wentOn := message.from > r.to && severity >= failure && (warned ||
+			slices.ContainsFunc(lines[r.to:message.from], func(l line) bool { return l.level == routine }))
+		if len(lines)-r.to <= tailLines && !wentOn && (status == aborted || !isCrashSignal(status)) {
+			return r
+		}
+	}
+	return message
+}
+
+// helper matches the functions that only raise an error for their caller.
+var helper = regexp.MustCompile(`(?i)(?:^|[.:])_*(?:must\d?|check|(?:check|must|fail|panic|fatal|die|abort)_?(?:on|if|no)?_?` +
+	`err(?:or)?|check(?:State|Argument|NotNull)|(?:server)?(?:assert|panic)(?:f|ln|_?true|_?false|_?equals?|_?that)?|` +
+	`fatal(?:f|ln)?|die|fail|bug|require|ensure|invariant|unreachable)$`)
+
+// placeOf returns the function to blame, given the program's own functions from the innermost to the outermost.
+func placeOf(functions []string) string {
+	for i, f := range functions {
+		if !helper.MatchString(f) {
+			return f
+		}
+		if i+1 == len(functions) || strings.HasSuffix(functions[i+1], "main") { // the helper's name says more
+			return strings.Join(functions[i:min(i+2, len(functions))], " from ")
+		}
+	}
+	return ""
+}
+
+// recursionOf is placeOf for a stack overflow, which can happen in any function of a cycle or in one that it calls.
+func recursionOf(functions []string) string {
+	sorted := slices.Sorted(slices.Values(functions))
+	for i := 2; i < len(sorted); i++ {
+		if sorted[i] == sorted[i-2] {
+			return sorted[i]
+		}
+	}
+	return placeOf(functions)
+}
+
+// join joins the parts that are not empty, as in a wrapped error.
+func join(parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), ": ")
+}
+
+// The maximum lengths, in characters.
+const (
+	maxTitle     = 140
+	maxSignature = 240
+)
+
+// shortTitle omits the middle of a long text, since the root cause comes last.
+func shortTitle(text string) string {
+	runes := []rune(text)
+	if len(runes) <= maxTitle {
+		return text
+	}
+	return string(runes[:maxTitle/3]) + " ... " + string(runes[len(runes)-2*maxTitle/3:])
+}
+
+// shortSignature replaces the end of a long text by a checksum, so that different texts stay different.
+func shortSignature(text string) string {
+	runes := []rune(text)
+	if len(runes) <= maxSignature {
+		return text
+	}
+	return fmt.Sprintf("%s #%08x", strings.TrimSpace(string(runes[:maxSignature-10])), crc32.ChecksumIEEE([]byte(text)))
+}

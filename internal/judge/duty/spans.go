@@ -1,0 +1,63 @@
+package duty
+
+import (
+	"slices"
+
+	"coup/checker/record"
+)
+
+// Owed returns, in order, the parts of a span in which the cluster has no excuse from any of the duties.
+func (t *Timeline) Owed(within record.Span, duties ...Duty) []record.Span {
+	owed, _ := t.subtract(within, duties)
+	return owed
+}
+
+// Covering returns the excuses that take time out of [Timeline.Owed]. It omits those that add nothing to earlier ones.
+func (t *Timeline) Covering(within record.Span, duties ...Duty) []record.Excuse {
+	_, used := t.subtract(within, duties)
+	return used
+}
+
+// subtract removes the cluster's excuses from a span. A cluster must serve without one of its nodes, but may be slow
+// because of it, so the excuse of a node counts for every duty except Serve.
+func (t *Timeline) subtract(within record.Span, duties []Duty) (left []record.Span, used []record.Excuse) {
+	if within.Length() > 0 {
+		left = append(left, within)
+	}
+	for _, d := range duties {
+		for _, rule := range t.rules {
+			if !slices.Contains(rule.Duties, d) {
+				continue
+			}
+			for _, x := range t.grants(rule) {
+				overlaps := func(s record.Span) bool { return max(s.From, x.From) < min(s.To, x.To) }
+				if (x.Node == "" || d != Serve) && slices.ContainsFunc(left, overlaps) {
+					left = without(left, x.Span)
+					x.To = min(x.To, max(t.end, within.To))
+					used = append(used, x)
+				}
+			}
+		}
+	}
+	return left, used
+}
+
+func without(spans []record.Span, cut record.Span) (left []record.Span) {
+	for _, s := range spans {
+		for _, part := range []record.Span{{From: s.From, To: min(s.To, cut.From)}, {From: max(s.From, cut.To), To: s.To}} {
+			if part.To > part.From {
+				left = append(left, part)
+			}
+		}
+	}
+	return left
+}
+
+// OwnExcuses returns a node's excuses from serving within a span, without those of the whole cluster.
+func (t *Timeline) OwnExcuses(node string, within record.Span) []record.Excuse {
+	return slices.DeleteFunc(t.Excuses(Serve, node, within), func(x record.Excuse) bool { return x.Node == "" })
+}
+
+func (t *Timeline) grantsOf(id string) []record.Excuse {
+	return t.grants(t.rules[slices.IndexFunc(t.rules, func(r Rule) bool { return r.ID == id })])
+}

@@ -1,0 +1,259 @@
+package exits
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/internal/faultspec"
+	"coup/internal/judge/duty"
+	"coup/nemesis"
+	"coup/systems"
+)
+
+// MaxStarts is the number of consecutive exits before serving after which a node is considered unable to start.
+const MaxStarts = 3
+
+// cleanExit is the status of a successful exit.
+const cleanExit = "exit status 0"
+
+// An exit is an exit of a node, with its circumstances and its judgment.
+type exit struct {
+	duty.Symptom
+	diagnosis
+	ruling
+	served   bool         // this or an earlier process of the node had served
+	under    string       // the fault that was active or had targeted this process; empty if none
+	skew     record.Fault // the clock fault that may explain it
+	reported bool         // the reason for a failed first start describes it
+	// starts counts the node's consecutive exits before it responded, and failingSince is the time of the first. Exits
+	// under a fault are not counted, because the fault may have kept the node from reaching its peers.
+	starts       int
+	failingSince time.Duration
+}
+
+// exits judges the selected exits, in the order of the record.
+func (j judge) exits(selected func(record.Incident) bool) (all []*exit) {
+	counted := map[string][]*exit{} // by node
+	for _, i := range j.run.Incidents {
+		if i.Kind != record.IncidentExit || i.Exit == nil || !selected(i) {
+			continue
+		}
+		e := j.examine(i, counted[i.Node])
+		j.rule(e)
+		if all = append(all, e); !e.excused() || e.excuse.Rule == duty.ParentRestart {
+			counted[i.Node] = append(counted[i.Node], e)
+		}
+	}
+	return all
+}
+
+// examine derives the circumstances of an exit from the record. earlier holds previous exits of the node.
+func (j judge) examine(i record.Incident, earlier []*exit) *exit {
+	e := &exit{Symptom: duty.Symptom{Incident: i}, failingSince: i.At}
+	began, inherited := cmp.Or(i.Since, -1), slices.Contains(j.Past.Served, i.Node)
+	if len(earlier) > 0 {
+		began = cmp.Or(i.Since, earlier[len(earlier)-1].At)
+	}
+	e.Answered = i.Exit.Responded > max(began, 0) || inherited && began < 0 && len(earlier) == 0
+	e.served = inherited || i.Exit.Responded != 0 || i.Exit.Starts > 0
+	e.Back = j.run.RespondedAt(i.Node, i.At) != record.Never
+
+	patterns := j.Patterns.once(e.served)
+	if i.Exit.Status == cleanExit && i.Exit.RestartedBy == cluster.RestartedByParent { // a traceback is then the parent's
+		patterns.Crashed = nemesis.Without(patterns.Crashed, systems.Traceback)
+	}
+	e.diagnosis = diagnose(*i.Exit, i.Log, patterns)
+	e.Crashed, e.Killed, e.Announced = e.crashed, killed(*i.Exit), announced(*i.Exit, i.Log, patterns)
+	e.Requested = cluster.IsRequestedExit(i.Exit.Status) && !e.Killed
+	e.Fatal = e.crashed && (e.defective || e.runtimeError() || isUnmistakable(e.cited))
+	e.BlamesClock = e.blamesClock()
+	e.GuardsClock = !j.NoClockGuard && !e.Killed && !i.Exit.StopRequested && !i.Exit.Planned && e.deliberate()
+	e.under = j.faultDuring(e, began)
+
+	disturbed := j.run.Timeline.Load
+	for _, f := range j.run.Faults {
+		if duty.FollowsSkew(e.Symptom, f) {
+			e.skew = f
+		}
+		for _, at := range []time.Duration{f.From, f.Cleared} {
+			if at <= i.At && f.Attempt != record.Skipped {
+				disturbed = max(disturbed, at)
+			}
+		}
+	}
+	for _, other := range earlier {
+		if other.At > disturbed && !j.beforeLoad(other.At) {
+			e.Earlier++
+		}
+	}
+	if n := len(earlier) - 1; n >= 0 && !earlier[n].Answered {
+		if e.starts = earlier[n].starts; e.Earlier > 0 {
+			e.failingSince = earlier[n].failingSince
+		}
+	}
+	if !e.Answered && e.under == "" {
+		e.starts++
+	}
+	return e
+}
+
+func (j judge) beforeLoad(at time.Duration) bool {
+	return j.run.Timeline.Load == 0 || at < j.run.Timeline.Load
+}
+
+// faultDuring returns a fault that may have provoked an exit, or "". A node must start after a fault has killed it, and
+// all nodes must start once modified files are being restored.
+func (j judge) faultDuring(e *exit, began time.Duration) string {
+	// Its parent may have stopped it, and a later fault may have prevented the restart.
+	awaited := e.Requested && e.Exit.RestartedBy == ""
+	for _, pending := range e.Injecting {
+		if pending.Class != nemesis.ClassProcess || awaited {
+			return pending.Fault
+		}
+	}
+	for _, f := range slices.Backward(j.run.Faults) {
+		target := slices.Contains(f.Targets, e.Node)
+		switch {
+		case f.Attempt == record.Skipped:
+		case f.Begun > e.At:
+			if awaited && f.Begun < e.At+cluster.ParentRestartTime {
+				return f.Name
+			}
+		case target && f.Begun > began && f.From <= e.At:
+			return f.Name
+		case f.Class == nemesis.ClassProcess && (target || e.At < f.From):
+		case f.Effect.Files == faultspec.FilesModified && e.At >= f.To:
+		case e.At <= f.Cleared:
+			return f.Name
+		}
+	}
+	return ""
+}
+
+// rule sets the ruling of an exit.
+func (j judge) rule(e *exit) {
+	e.ruling = ruling{node: e.Node, key: e.identity(), count: 1}
+	if excuse, ok := j.run.Excuse(e.Symptom); ok {
+		e.excuse, e.reason = excuse, j.excusedExit(e, excuse)
+		return
+	}
+	anomaly := record.Anomaly{Kind: record.AnomalyExit, Nodes: []string{e.Node}, Since: e.failingSince,
+		At: e.failingSince, Crash: &e.said}
+	if e.Exit.Planned && !e.crashed {
+		anomaly.Kind, anomaly.Crash = record.AnomalyEarlyExit, nil
+		e.reason = accuse(checker.Violation, anomaly,
+			e.Node+" exited as if it had reached its leadership limit, but it had not.", e.excerpt)
+		return
+	}
+	verdict, why := j.verdict(e)
+	if verdict == checker.Violation && !e.crashed && !e.Answered {
+		anomaly.Kind = record.AnomalyCannotRestart
+	}
+	if e.skew.Name != "" {
+		verdict, why = j.underSkew(e, verdict, why)
+	}
+	if end := j.run.Timeline.End; end > 0 && e.At > end && verdict != checker.Violation {
+		return // nobody was left to see whether it would serve again
+	}
+	if d := j.damage(e.Node, e.Span()); verdict != checker.Violation && d.undeclared() {
+		why += d.advice()
+	}
+	e.reason = accuse(verdict, anomaly, e.describe()+why, e.excerpt)
+}
+
+// describe describes an exit without judging it.
+func (e *exit) describe() string {
+	text := fmt.Sprintf("%s exited unexpectedly (%s): %s", e.Node, e.Exit.Status, e.summary())
+	if e.Killed && !e.crashed {
+		text = fmt.Sprintf("%s was killed from outside coup (%s): %s", e.Node, e.Exit.Status,
+			cmp.Or(e.Exit.KilledBy, e.summary()))
+	}
+	if by := e.Exit.RestartedBy; by != "" && by != cluster.RestartedByCoup {
+		return fmt.Sprintf("%s It was restarted by %s.", sentence(text), by)
+	}
+	return sentence(text)
+}
+
+// excusedExit returns the remark about an excused exit that a user may not expect. An excuse for an orderly exit does
+// not cover a runtime error shortly before it, which may be its real cause.
+func (j judge) excusedExit(e *exit, excuse record.Excuse) checker.Reason {
+	if slices.Contains([]string{duty.UncleanStop, duty.ParentRestart, duty.DeclaredExit}, excuse.Rule) {
+		log := e.Log[max(0, len(e.Log)-maxExcerptLines):]
+		if line := Brief(lastRuntimeError(log, j.Patterns)); line != "" {
+			anomaly := record.Anomaly{Kind: record.AnomalyExit, Nodes: []string{e.Node}, Since: e.At, At: e.At,
+				Crash: &record.Crash{Status: e.Exit.Status, Line: line}}
+			return accuse(checker.Inconclusive, anomaly, fmt.Sprintf(
+				"%s exited (%s) after a runtime error that may be the cause: %s", e.Node, e.Exit.Status, line), log)
+		}
+	}
+	switch excuse.Rule {
+	case duty.UncleanStop:
+		return remark("%s was asked to stop, but did not exit cleanly: %s.", e.Node, e.Exit.Status)
+	case duty.ParentRestart:
+		return remark("The server on %s exited (%s) and was restarted by its own parent process, which may have "+
+			"requested the exit.", e.Node, e.Exit.Status)
+	case duty.ClockGuard:
+		return remark("%s stopped, as the system may: %s had changed its clock by more than %v.", e.Node, excuse.Fault,
+			j.MaxClockOffset)
+	}
+	return checker.Reason{}
+}
+
+// verdict returns the verdict for an exit that has no excuse, which is never a pass, and a sentence that explains it.
+func (j judge) verdict(e *exit) (checker.Verdict, string) {
+	requested := e.Requested && e.Exit.RestartedBy == cluster.RestartedByParent
+	switch damage := j.damage(e.Node, e.Span()); {
+	case e.crashed && !e.broken && e.Exit.Permit == cluster.AnyExit && e.under != "",
+		e.Exit.Permit == cluster.AnyExit && damage.undeclared():
+		return checker.Inconclusive, fmt.Sprintf(" %s allowed it to exit with an error, for example to refuse a "+
+			"downgrade, but it crashed.", cmp.Or(e.under, damage.Fault))
+	case e.crashed && (e.defective && !j.lacksArgument(e.Incident) || e.Back || e.served || !j.beforeLoad(e.At)):
+		// An exception at the first start is a setup error, such as a missing module, and says nothing about the system.
+		return checker.Violation, ""
+	case e.Back && requested:
+		return checker.Inconclusive, " No fault explains so many restarts."
+	case !e.Back && !e.served:
+		return checker.Harness, " It never served a request: see its log in nodes/" + e.Node + " of the run directory."
+	case (e.Killed || e.denied) && e.Back:
+		return checker.Inconclusive, " It served again later."
+	case e.Killed || e.denied:
+		return checker.Harness, ""
+	case e.Answered && e.under == "" && !requested: // the parent's new server may still be starting
+		return checker.Violation, " It had been serving, and no fault was active."
+	case e.Back && e.under != "":
+		return checker.Inconclusive, fmt.Sprintf(" This happened during %s, and it served requests again later.", e.under)
+	case e.Back:
+		return checker.Inconclusive, " It was restarted once more and then served requests."
+	case damage.Fault != "":
+		return checker.Inconclusive, fmt.Sprintf(" %s may have damaged its files earlier.", damage.Fault)
+	case e.starts >= MaxStarts:
+		return checker.Violation, fmt.Sprintf(" It cannot restart with its own data: %d consecutive starts failed.", e.starts)
+	}
+	return checker.Inconclusive, " The run ended before it served again."
+}
+
+// underSkew revises the verdict for an exit during a clock fault.
+func (j judge) underSkew(e *exit, verdict checker.Verdict, why string) (checker.Verdict, string) {
+	changed := fmt.Sprintf(" %s had changed its clock.", e.skew.Name)
+	switch {
+	case !e.GuardsClock || j.run.ClockOffset(e.skew, e.Node) <= j.MaxClockOffset:
+		return verdict, why + changed
+	case j.MaxClockOffset > 0:
+		return checker.Inconclusive, changed + " It may stop then, but its crash does not mention the clock."
+	}
+	return checker.Inconclusive, changed + " If nodes stop on purpose when their clock is wrong, declare the limit: set " +
+		"max_clock_offset in the system file, or Server.MaxClockOffset."
+}
+
+// lacksArgument reports whether a node failed as programs in Go and Rust do if their command line is too short: before
+// any request or fault, the main thread indexed past the end of a list.
+func (j judge) lacksArgument(i record.Incident) bool {
+	return j.beforeLoad(i.At) && len(j.run.Faults)+len(j.run.FirstStart) == 0 &&
+		find(i.Log, []string{"index out of range", "index out of bounds"}) != "" &&
+		find(i.Log, []string{"goroutine 1 [running]", "thread 'main'"}) != ""
+}

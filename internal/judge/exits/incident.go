@@ -1,0 +1,71 @@
+package exits
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker/record"
+	"coup/cluster"
+)
+
+// Incident returns the record of an exit. onClock converts a time to the run's clock.
+func (r Rules) Incident(d cluster.Death, onClock func(time.Time) time.Duration) record.Incident {
+	i := record.Incident{Kind: record.IncidentExit, Node: d.Node, Log: relevantLines(d.Log, r.Patterns),
+		Exit: &record.Exit{Status: d.Exit, Starts: d.Life, Permit: d.Permit, StopRequested: d.Told,
+			StoppedOutside: d.Stopped, RestartedBy: d.Again, KilledBy: d.Killed, ScriptWentOn: d.Setup,
+			Planned: r.Leadership > 0 && r.Patterns.ReignOver != "" && d.Exit == r.Patterns.ReignOver}}
+	if !d.Began.IsZero() {
+		i.Since = onClock(d.Began)
+	}
+	i.At = onClock(d.At)
+	return i
+}
+
+const (
+	keptLines      = 200      // from the end of an exit's log
+	keptCrashes    = 3        // the last ones in an exit's log
+	keptBytes      = 2 << 10  // of a line
+	keptTraceBytes = 32 << 10 // of a structured line that holds a stack trace
+)
+
+// relevantLines returns the parts of a process's output that can explain its exit: the end, the last crashes, and the
+// report of corrupt state.
+func relevantLines(log []string, patterns Patterns) (lines []string) {
+	log = sinceLastStart(log, patterns)
+	var marks []int
+	if broken := find(log, patterns.Broken); broken != "" {
+		marks = append(marks, slices.Index(log, broken))
+	}
+	found := crashes(log, patterns, false)
+	for _, c := range found[max(0, len(found)-keptCrashes):] {
+		marks = append(marks, c.at)
+		for i := reportEnd(log, c.at) - 1; i > c.at; i-- {
+			if strings.HasPrefix(log[i], "Caused by:") { // the root cause
+				marks = append(marks, i)
+				break
+			}
+		}
+	}
+	for i, line := range log {
+		if i >= len(log)-keptLines ||
+			slices.ContainsFunc(marks, func(at int) bool { return at-tailLines <= i && i < at+maxExcerptLines }) {
+			lines = append(lines, clip(line, patterns))
+		}
+	}
+	return lines
+}
+
+// clip returns a copy of a line of bounded length that matches the same patterns.
+func clip(line string, patterns Patterns) string {
+	if len(line) <= keptBytes || len(line) <= keptTraceBytes && strings.Contains(line, `\n`) {
+		return strings.Clone(line)
+	}
+	kept := strings.ToValidUTF8(line[:keptBytes/2]+" ... "+line[len(line)-keptBytes/2:], "")
+	for _, word := range slices.Concat(patterns.Broken, patterns.Crashed) {
+		if strings.Contains(line, word) && !strings.Contains(kept, word) {
+			kept += " ... " + word
+		}
+	}
+	return kept
+}

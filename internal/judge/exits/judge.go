@@ -1,0 +1,184 @@
+// Package exits decides what it means when a node exits or logs a crash: a bug in the system, an effect of a fault, or
+// a problem of the machine or the setup.
+//
+// [Rules.Incident] and [Logs] turn exits and log lines into incidents, which carry no verdict. [Rules.Judge] is a pure
+// function of those incidents, the faults and the timeline. It takes its excuses from package duty.
+package exits
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/internal/judge/duty"
+	"coup/nemesis"
+)
+
+// Rules hold what the judge needs to know about a system. A run stores them.
+type Rules struct {
+	Patterns Patterns `json:"patterns"`
+	// Leadership is the time after which leaders are configured to exit; 0 if they are not.
+	Leadership time.Duration `json:"leadership_ns,omitempty"`
+	// MaxClockOffset is the error of its clock beyond which a node may stop on purpose; 0 if none is declared.
+	MaxClockOffset time.Duration `json:"max_clock_offset_ns,omitempty"`
+	// NoClockGuard means that the nodes are known never to stop because of their clock.
+	NoClockGuard bool          `json:"no_clock_guard,omitempty"`
+	Start        time.Duration `json:"start_ns,omitempty"` // how long a node may take to start; 0 if undeclared
+	Past         Past          `json:"past,omitzero"`
+}
+
+// Patterns is the stored form of systems.ExitPatterns.
+type Patterns struct {
+	Broken    []string `json:"broken"`
+	Crashed   []string `json:"crashed"`
+	Refused   []string `json:"refused"`
+	Begins    string   `json:"begins,omitempty"`
+	ReignOver string   `json:"planned_status,omitempty"`
+}
+
+// A Judgment is what the incidents of a run mean.
+type Judgment struct {
+	Reasons []checker.Reason // one with the verdict Pass is only a remark
+	Excuses []record.Excuse  // those that were applied
+}
+
+// Judge judges the exits, log lines and failed first starts in a record, which may be that of a run in progress.
+func (r Rules) Judge(e record.Evidence) Judgment {
+	j := r.newJudge(e)
+	exits := j.exits(func(record.Incident) bool { return true })
+	var result Judgment
+	for _, i := range e.Incidents {
+		switch i.Kind {
+		case record.IncidentNotFormed:
+			result.Reasons = append(result.Reasons, j.notFormed(i, exits))
+		case record.IncidentUnreadableLog:
+			result.Reasons = append(result.Reasons, checker.Reason{Verdict: checker.Pass, Checker: checker.NameProcesses,
+				Text: fmt.Sprintf("The log of %s cannot be read, so a crash from which it recovered by itself may have "+
+					"been missed.", i.Node)})
+		}
+	}
+	var rulings []ruling
+	for _, x := range exits {
+		if !x.reported {
+			rulings = append(rulings, x.ruling)
+		}
+	}
+	rulings = append(rulings, j.logLines(exits)...)
+	for _, found := range rulings {
+		if found.excused() {
+			result.Excuses = append(result.Excuses, found.excuse)
+		}
+	}
+	result.Reasons = append(result.Reasons, distinct(rulings)...)
+	return result
+}
+
+// Apply adds the judgment of a record to its findings and its scope, from which the verdict takes them.
+func (r Rules) Apply(e *record.Evidence) {
+	judgment := r.Judge(*e)
+	e.Findings = slices.Concat(e.Findings, judgment.Reasons)
+	record.AddExcuses(&e.Scope, judgment.Excuses...)
+}
+
+type judge struct {
+	Rules
+	run *duty.Timeline
+}
+
+func (r Rules) newJudge(e record.Evidence) judge {
+	if !e.Complete() {
+		e.Faults = slices.Concat(e.Faults, unrecordedFaults(e))
+	}
+	return judge{r, duty.Build(e, duty.Limits{Start: r.Start, Leadership: r.Leadership, ClockOffset: r.MaxClockOffset,
+		Continued: len(r.Past.Served) > 0})}
+}
+
+// unrecordedFaults returns stand-ins for the faults whose injection outlasted the record. Each is assumed to have hit
+// the node of an incident.
+func unrecordedFaults(e record.Evidence) (faults []record.Fault) {
+	for _, i := range e.Incidents {
+		for _, pending := range i.Injecting {
+			if slices.ContainsFunc(e.Faults, func(f record.Fault) bool { return f.ID == pending.ID }) {
+				continue
+			}
+			f := record.Fault{ID: pending.ID, Name: pending.Fault, Class: pending.Class, Custom: pending.Custom,
+				Effect: pending.Effect, Targets: []string{i.Node}, Attempt: record.Indeterminate, Begun: i.At - 1,
+				From: i.At + 1, To: i.At + 1, Cleared: i.At + 1}
+			if f.Class == nemesis.ClassClock {
+				f.Clocks = []record.Clock{{Node: i.Node, Jump: record.Never}}
+			}
+			faults = append(faults, f)
+		}
+	}
+	return faults
+}
+
+// A ruling is the judgment of one incident.
+type ruling struct {
+	reason checker.Reason // has no verdict if there is nothing to report
+	excuse record.Excuse
+	node   string
+	key    string // is the same for repetitions of one crash or message
+	count  int
+}
+
+func (r ruling) excused() bool { return r.excuse.Rule != "" }
+
+// distinct returns a reason for each distinct violation of a node. A node without one gets its most severe reason, or
+// else a remark for each rule that excused it.
+func distinct(rulings []ruling) []checker.Reason {
+	rulings = slices.DeleteFunc(rulings, func(r ruling) bool { return r.reason.Verdict == "" })
+	worst := map[string]checker.Verdict{}
+	for _, r := range rulings {
+		if v, known := worst[r.node]; !known || checker.Compare(r.reason.Verdict, v) < 0 {
+			worst[r.node] = r.reason.Verdict
+		}
+	}
+	var kept []ruling
+	index := map[[2]string]int{}
+	for _, r := range rulings {
+		if r.reason.Verdict != checker.Violation {
+			r.key = r.excuse.Rule
+		}
+		switch i, repeated := index[[2]string{r.node, r.key}]; {
+		case r.reason.Verdict != worst[r.node]:
+		case repeated:
+			kept[i].count += r.count
+		default:
+			index[[2]string{r.node, r.key}], kept = len(kept), append(kept, r)
+		}
+	}
+	var violations, others []checker.Reason
+	for _, r := range kept {
+		if r.count > 1 && r.reason.Anomaly != nil {
+			r.reason.Text = fmt.Sprintf("%s It had %d such incidents.", sentence(r.reason.Text), r.count)
+		}
+		if r.reason.Verdict == checker.Violation {
+			violations = append(violations, r.reason)
+		} else {
+			others = append(others, r.reason)
+		}
+	}
+	reasons := append(record.Limit(violations), others...)
+	for i := range reasons {
+		reasons[i].Checker = checker.NameProcesses
+	}
+	return reasons
+}
+
+// accuse returns a reason about a node's process.
+func accuse(verdict checker.Verdict, a record.Anomaly, text string, log []string) checker.Reason {
+	a.Since, a.At = max(a.Since, 0), max(a.At, 0)
+	reason := a.Reason(verdict, "%s", text)
+	reason.Checker, reason.Details = checker.NameProcesses, log
+	if verdict != checker.Violation {
+		reason.At = 0
+	}
+	return reason
+}
+
+func remark(format string, arguments ...any) checker.Reason {
+	return checker.Reason{Verdict: checker.Pass, Text: fmt.Sprintf(format, arguments...)}
+}

@@ -1,0 +1,100 @@
+package exits
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/internal/judge/duty"
+)
+
+// logLines judges the matching log lines that are not part of an exit.
+func (j judge) logLines(exits []*exit) (rulings []ruling) {
+	lines := slices.DeleteFunc(slices.Clone(j.run.Incidents), func(i record.Incident) bool {
+		return i.Kind != record.IncidentLogged || len(i.Log) == 0
+	})
+	for _, e := range exits {
+		lines = e.withoutOwn(lines, j.Patterns)
+	}
+	for _, i := range lines {
+		rulings = append(rulings, j.logLine(i))
+	}
+	return rulings
+}
+
+// reportTime is how long a process takes to write the several messages about one crash.
+const reportTime = 2 * time.Second
+
+// withoutOwn removes the lines that the judgment of an exit accounts for. An exit never hides a line that is more
+// severe than itself, or one that the process wrote at another time.
+func (e *exit) withoutOwn(lines []record.Incident, patterns Patterns) []record.Incident {
+	if e.excused() && e.excuse.Rule != duty.ClockGuard && !e.Announced {
+		return lines
+	}
+	near := func(i record.Incident, at time.Duration) bool {
+		return i.Since-reportTime <= at && at <= i.At+reportTime
+	}
+	reported := e.At // a process may linger after its report
+	for _, i := range lines {
+		if !e.excused() && i.Node == e.Node && sameLine(i.Log[0], e.cited) && i.At >= e.Since && i.Since <= e.At {
+			reported = min(i.At, e.At)
+		}
+	}
+	return slices.DeleteFunc(lines, func(i record.Incident) bool {
+		switch line := i.Log[0]; {
+		case i.Node != e.Node:
+			return false
+		case (shellNotice.MatchString(line) || isAbortReport(line) && near(i, e.At)) && (e.crashed || e.denied):
+			return near(i, e.At)
+		case !near(i, reported):
+			return false
+		case e.Announced:
+			return strings.Contains(line, e.Exit.Permit)
+		case e.reason.Verdict == checker.Violation && (e.broken || !mentions(line, patterns.Broken)):
+			return slices.ContainsFunc(e.Log, func(own string) bool { return sameLine(line, own) })
+		default:
+			return sameLine(line, e.cited)
+		}
+	})
+}
+
+func sameLine(a, b string) bool { return strings.TrimSpace(a) == strings.TrimSpace(b) }
+
+// logLine judges a crash after which the node was not seen to exit, or a report that its state is corrupt.
+func (j judge) logLine(i record.Incident) ruling {
+	served := j.everServed(i.Node) || len(j.run.FirstStart) > 0
+	d := diagnoseReport(i.Log, j.Patterns.once(served))
+	found, symptom := ruling{node: i.Node, key: d.identity(), count: 1 + i.Repeats}, duty.Symptom{Incident: i}
+	if !d.crashed && (!served || refusal(i.Log[:reportEnd(i.Log, 0)], leakable) == "") {
+		return found
+	}
+	if excuse, ok := j.run.Excuse(symptom); ok {
+		found.excuse, found.reason = excuse, remark("The log of %s reports a failure that was not counted, because %s "+
+			"may explain it: %s", i.Node, excuse.Fault, d.summary())
+		return found
+	}
+	anomaly := record.Anomaly{Kind: record.AnomalyLoggedCrash, Nodes: []string{i.Node}, Since: i.Since, At: i.At,
+		Crash: &d.said}
+	did := "crashed, and started again by itself"
+	if d.broken {
+		anomaly.Kind, did = record.AnomalyCorruptState, "detected that its state was corrupt and kept running"
+	}
+	verdict, text := checker.Violation, fmt.Sprintf("%s %s: %s", i.Node, did, d.summary())
+	switch damage := j.damage(i.Node, symptom.Span()); {
+	case d.denied:
+		verdict, text = checker.Inconclusive, sentence(text)+" It leaks that resource, or the machine lacks it."
+	case damage.undeclared():
+		verdict, text = checker.Inconclusive, sentence(text)+damage.advice()
+	case damage.exposed:
+		verdict, text = checker.Inconclusive, fmt.Sprintf("%s %s may have damaged its files earlier.", sentence(text),
+			damage.Fault)
+	case !served && (!d.defective || j.lacksArgument(i)):
+		// The run ends at the first node that fails to start, before other exits are noticed.
+		verdict, text = checker.Harness, fmt.Sprintf("%s failed before it served a request: %s", i.Node, d.summary())
+	}
+	found.reason = accuse(verdict, anomaly, text, i.Log)
+	return found
+}

@@ -1,0 +1,218 @@
+package exits
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker/record"
+	"coup/cluster"
+)
+
+// Logs searches the logs of a cluster's nodes as they grow, and returns each match once. It is not safe for concurrent
+// use.
+type Logs struct {
+	dir      string // holds the directory "nodes"
+	patterns Patterns
+	cursors  map[string]cursor // by path below dir
+	held     []match           // whose stack trace may still be incomplete
+	reports  map[string]int    // by path, the matches since Restart
+	searched time.Duration     // when the last search began
+}
+
+// A cursor is the position up to which a log has been searched.
+type cursor struct {
+	Offset int64  `json:"offset"`
+	Before []byte `json:"before"` // the bytes that precede it, to find it again in a log that was shortened
+}
+
+type match struct {
+	record.Incident
+	file   string
+	offset int64
+}
+
+const (
+	// fileCursors stores the cursors, so that the search can be completed after coup was killed.
+	fileCursors = "nodes/searched.json"
+	anchorBytes = 1 << 10
+	// maxLogLine is the length in bytes at which a line is split.
+	maxLogLine = 16 << 20
+	// traceTime is how long a process may take to write the rest of a crash report.
+	traceTime = 200 * time.Millisecond
+	// A node may report the same problem with every request. One search of a log yields at most maxMatches incidents,
+	// and only the first maxReports of a run have more than shortReport lines.
+	maxMatches, maxReports, shortReport = 20, 200, 3
+)
+
+// OpenLogs prepares a search of the logs below dir, from where an earlier one was saved.
+func OpenLogs(dir string, patterns Patterns) *Logs {
+	l := &Logs{dir: dir, patterns: patterns, reports: map[string]int{}}
+	if text, err := os.ReadFile(filepath.Join(dir, fileCursors)); err != nil || json.Unmarshal(text, &l.cursors) != nil ||
+		l.cursors == nil {
+		l.cursors = map[string]cursor{} // searching everything again misses nothing
+	}
+	return l
+}
+
+// Restart begins a new run on the same logs. Its clock is zero now.
+func (l *Logs) Restart() {
+	for i := range l.held {
+		l.held[i].Since, l.held[i].At = 0, 0
+	}
+	l.searched = 0
+	clear(l.reports)
+}
+
+// Save stores how far the logs have been searched. Call it after the incidents have been recorded.
+func (l *Logs) Save() error {
+	if len(l.held) > 0 || len(l.cursors) == 0 {
+		return nil
+	}
+	text, err := json.Marshal(l.cursors)
+	file := filepath.Join(l.dir, fileCursors)
+	if err = errors.Join(err, os.WriteFile(file+".new", text, 0o644)); err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file)
+}
+
+// Search searches what the nodes have logged since the last search, except for sidecars. The files must hold
+// everything that was logged before now.From, and nothing from after now.To. injecting annotates the matches.
+func (l *Logs) Search(now record.Span, injecting []record.Injection) (err error) {
+	files, _ := fs.Glob(os.DirFS(l.dir), "nodes/*/*.log") // the pattern is well formed
+	for _, name := range files {
+		if !strings.HasSuffix(name, cluster.SidecarLogSuffix) {
+			err = errors.Join(err, l.search(name, record.Incident{Kind: record.IncidentLogged,
+				Node: path.Base(path.Dir(name)), Since: min(l.searched, now.To), At: now.To, Injecting: injecting}))
+		}
+	}
+	l.searched = now.From
+	return err
+}
+
+// Take returns the matches whose report is complete at the given time. record.Never returns all.
+func (l *Logs) Take(now time.Duration) (found []record.Incident) {
+	for ; len(l.held) > 0 && l.held[0].At <= now-traceTime; l.held = l.held[1:] {
+		m := l.held[0]
+		if file, err := os.Open(filepath.Join(l.dir, m.file)); err == nil {
+			if report := l.report(file, m.offset); len(report) >= len(m.Log) && strings.HasPrefix(report[0], m.Log[0]) {
+				m.Log = report
+			}
+			_ = file.Close()
+		}
+		if l.reports[m.file]++; l.reports[m.file] > maxReports {
+			m.Log = slices.Clone(m.Log[:min(len(m.Log), shortReport)])
+		}
+		found = append(found, m.Incident)
+	}
+	return found
+}
+
+// Rest returns all matches that are left in logs that no longer grow, as if they had been written at the given time.
+func (l *Logs) Rest(at time.Duration) ([]record.Incident, error) {
+	l.searched = at
+	err := l.Search(record.Span{From: at, To: at}, nil)
+	return l.Take(record.Never), err
+}
+
+// search searches one log, and holds a copy of the template for each distinct match.
+func (l *Logs) search(name string, template record.Incident) error {
+	if info, err := os.Stat(filepath.Join(l.dir, name)); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	file, err := os.Open(filepath.Join(l.dir, name))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	offset, seen := l.cursors[name].locate(file), map[string]int{}
+	lines := linesAt(file, offset)
+	for ; lines.Scan(); offset += int64(len(lines.Bytes())) {
+		line, m := strings.TrimRight(lines.Text(), "\r\n"), match{template, name, offset}
+		broken := mentions(line, l.patterns.Broken)
+		if offset == 0 && strings.HasPrefix(line, cluster.UnreadableLog) {
+			m.Kind = record.IncidentUnreadableLog
+		} else if !broken && !isUnmistakable(line) {
+			if len(line) == len(lines.Bytes()) && len(line) < maxLogLine {
+				break // the rest of the line may still match
+			}
+			continue
+		}
+		if m.Log = []string{clip(line, l.patterns)}; !broken && len(seen) < maxMatches {
+			if report := l.report(file, offset); len(report) > 0 {
+				m.Log = report
+			}
+		}
+		key := diagnoseReport(m.Log, l.patterns).identity()
+		if i, repeated := seen[key]; repeated {
+			l.held[i].Repeats++
+		} else if len(seen) == maxMatches {
+			l.held[len(l.held)-1].Repeats++
+		} else {
+			seen[key], l.held = len(l.held), append(l.held, m)
+		}
+	}
+	l.cursors[name] = cursor{offset, bytesBefore(file, offset, anchorBytes)}
+	return lines.Err()
+}
+
+// report returns the lines from an offset that may belong to one crash report.
+func (l *Logs) report(file *os.File, offset int64) (report []string) {
+	for lines := linesAt(file, offset); len(report) < maxExcerptLines && lines.Scan(); {
+		report = append(report, clip(strings.TrimRight(lines.Text(), "\r\n"), l.patterns))
+	}
+	return report
+}
+
+// linesAt returns the lines of a file from an offset, with their line breaks.
+func linesAt(file *os.File, offset int64) *bufio.Scanner {
+	lines := bufio.NewScanner(io.NewSectionReader(file, offset, math.MaxInt64))
+	lines.Buffer(nil, maxLogLine)
+	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) { // a longer line must not end the search
+		n, _, err := bufio.ScanLines(data, atEOF || len(data) >= maxLogLine)
+		if n == 0 {
+			return 0, nil, err
+		}
+		return n, data[:n], err
+	})
+	return lines
+}
+
+// locate returns the cursor's offset in a log that may have lost its beginning, or 0 if the log was replaced.
+func (c cursor) locate(file *os.File) int64 {
+	const chunk = 1 << 20
+	info, err := file.Stat()
+	if err != nil || len(c.Before) == 0 {
+		return 0
+	}
+	if bytes.Equal(bytesBefore(file, c.Offset, anchorBytes), c.Before) {
+		return c.Offset
+	}
+	for end := min(c.Offset, info.Size()); end > 0; end -= chunk {
+		text := bytesBefore(file, end, chunk+anchorBytes)
+		if i := bytes.LastIndex(text, c.Before); i >= 0 {
+			return end - int64(len(text)-i-len(c.Before))
+		}
+	}
+	return 0
+}
+
+// bytesBefore returns up to most bytes that end at an offset, or nil if they cannot be read.
+func bytesBefore(file *os.File, offset, most int64) []byte {
+	text := make([]byte, max(0, min(offset, most)))
+	if _, err := file.ReadAt(text, offset-int64(len(text))); err != nil {
+		return nil
+	}
+	return text
+}

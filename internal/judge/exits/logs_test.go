@@ -1,0 +1,110 @@
+package exits
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/cluster/disk"
+)
+
+// appendLog appends to a log of n1, and returns its path.
+func appendLog(t *testing.T, l *Logs, name, text string) string {
+	path := filepath.Join(l.dir, "nodes", "n1", name)
+	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	before, _ := os.ReadFile(path)
+	require.NoError(t, os.WriteFile(path, append(before, text...), 0o644))
+	return path
+}
+
+func matchesIn(t *testing.T, l *Logs, text string) []record.Incident {
+	appendLog(t, l, "node.log", text)
+	found, err := l.Rest(seconds(9))
+	require.NoError(t, err)
+	return found
+}
+
+// Catches a server whose crashes are hidden because a script restarts it and the node never exits, and a false alarm
+// for errors that a running server handled and logged.
+func TestCrashOfANodeThatRestartsItself(t *testing.T) {
+	for _, c := range []struct{ log, want string }{
+		{goPanic, "logged-crash"},
+		{"panic: listen: address already in use\n\nserving\n" + goPanic, "logged-crash"},
+		{"thread 'main' (12) panicked at src/main.rs:5:9:\ngap", "logged-crash"},
+		{"Segmentation fault (core dumped)", "logged-crash"},
+		{"./start.sh: line 3:    19 Aborted                 ./server", "logged-crash"},
+		{strings.Repeat("x", maxLogLine+1) + "\n" + corrupt, "corrupt-state"},
+		{strings.Repeat("x", keptBytes) + corrupt + strings.Repeat("x", keptBytes), "corrupt-state"},
+		{"worker: log.c:12: compact: Assertion `n > 0' failed.", "logged-crash"},
+		{"terminate called after throwing an instance of 'std::out_of_range'", "logged-crash"},
+		{"SIGABRT: abort\nPC=0x7f m=0", "logged-crash"},
+		{"panic: open 7.log: too many open files", "inconclusive"},
+		{"SIGABRT: handler installed", ""},
+		{"Aborted connection 7", ""},
+		{"http: panic serving 10.77.0.1:7: gap\ngoroutine 7 [running]:", ""},
+		{traceback + "ConnectionResetError", ""},
+	} {
+		s := serving()
+		s.Incidents = append(s.Incidents, matchesIn(t, OpenLogs(t.TempDir(), common.Patterns), "serving\n"+c.log)...)
+		require.Equal(t, c.want, s.outcome(), Brief(c.log))
+	}
+}
+
+// Catches a line that is missed or counted twice when a log grows, is shortened or replaced, or a soak is resumed.
+func TestEachLineIsFoundOnce(t *testing.T) {
+	l := OpenLogs(t.TempDir(), common.Patterns)
+	var noise strings.Builder
+	for i := range 2000 {
+		fmt.Fprintln(&noise, "served", i)
+	}
+	require.Empty(t, matchesIn(t, l, noise.String()+corrupt[:5]))
+	require.Len(t, matchesIn(t, l, corrupt[5:]+"\n"), 1)
+	require.Empty(t, matchesIn(t, l, "serving\n"))
+
+	path := appendLog(t, l, "node.log", goPanic+"\n")
+	require.NoError(t, disk.Shorten(path, 8<<10))
+	require.Len(t, matchesIn(t, l, ""), 1)
+
+	require.NoError(t, l.Save())
+	l = OpenLogs(l.dir, common.Patterns)
+	require.Len(t, matchesIn(t, l, nilPanic+"\n"), 1)
+
+	require.NoError(t, os.Remove(path))
+	flood := matchesIn(t, l, strings.Repeat(corrupt+"\n", 1000))
+	require.Len(t, flood, 1)
+	require.Equal(t, 999, flood[0].Repeats)
+}
+
+// Catches a signature that depends on how much of a stack trace had been written when the log was searched.
+func TestAMatchIsDatedAndWaitsForItsTrace(t *testing.T) {
+	l := OpenLogs(t.TempDir(), common.Patterns)
+	require.NoError(t, l.Search(record.Span{From: seconds(1), To: seconds(1)}, nil))
+	appendLog(t, l, "node.log", goPanic[:8])
+	require.NoError(t, l.Search(record.Span{From: seconds(2), To: seconds(2)}, nil))
+	require.Empty(t, l.Take(seconds(2)))
+	appendLog(t, l, "node.log", goPanic[8:])
+	require.Equal(t, []record.Incident{{Kind: record.IncidentLogged, Node: "n1", Since: seconds(1), At: seconds(2),
+		Log: strings.Split(goPanic, "\n")}}, l.Take(seconds(3)))
+}
+
+// Catches a run that does not report what it could not check, or that fails because of it.
+func TestAnUnreadableLogGetsANote(t *testing.T) {
+	found := matchesIn(t, OpenLogs(t.TempDir(), common.Patterns), cluster.UnreadableLog+"no driver\n")
+	reasons := common.Judge(record.Evidence{Incidents: found}).Reasons
+	require.Len(t, reasons, 1)
+	require.Equal(t, checker.Pass, reasons[0].Verdict)
+}
+
+// Catches a node that is blamed for the crash of another container in its pod.
+func TestTheCrashOfASidecarIsNotTheNodes(t *testing.T) {
+	l := OpenLogs(t.TempDir(), common.Patterns)
+	appendLog(t, l, "exporter"+cluster.SidecarLogSuffix, goPanic)
+	require.Empty(t, matchesIn(t, l, "serving\n"))
+}

@@ -1,0 +1,166 @@
+package failure
+
+import (
+	"bytes"
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+	"coup/nemesis"
+)
+
+// A damage is evidence that a fault left a node's files in a bad state. It may stay harmless until a later restart.
+type damage struct {
+	origin        *fault
+	node, warning string // the node's complaint
+	file          string // the name of the file that both the fault and the complaint concern; may be empty
+}
+
+var damageWords = []string{"missing", "corrupt", "damaged", "torn", "mismatch", "no such file", "malformed",
+	"does not exist", "is empty", "unexpected eof", "invalid", "unreadable", "bad checksum"}
+
+// mostWarnings is the number of complaints that are considered between two faults.
+const mostWarnings = 20
+
+// warnings returns the messages in which a node complained about its data, by the fault that they followed. The key for
+// the time before the first fault is nil.
+func (l Logs) warnings(node string, faults []*fault) map[*fault][]string {
+	found := map[*fault][]string{}
+	l.eachLine(node, faults, func(line []byte, last *fault) {
+		if len(found[last]) == mostWarnings {
+			return
+		}
+		lower := string(bytes.ToLower(line))
+		if slices.ContainsFunc(damageWords, func(word string) bool { return strings.Contains(lower, word) }) {
+			if text := message(string(line)); !slices.Contains(found[last], text) {
+				found[last] = append(found[last], text)
+			}
+		}
+	})
+	return found
+}
+
+// traceDamage follows what nodes complained about after a suspected restart back to the fault that caused it.
+func traceDamage(symptoms []*symptom, faults []*fault, logs Logs) {
+	warnings := map[string]map[*fault][]string{}
+	type place struct {
+		suspect *fault
+		node    string
+		crash   *record.Crash
+	}
+	traced := map[place]damage{}
+	for _, s := range symptoms {
+		f := s.suspect()
+		if f == nil || !f.restarts() || s.transient {
+			continue
+		}
+		for _, node := range f.Targets {
+			if s.damage.origin != nil || s.role == crash && !slices.Contains(s.nodes, node) {
+				continue
+			}
+			if warnings[node] == nil {
+				warnings[node] = logs.warnings(node, faults)
+			}
+			p := place{f, node, s.Anomaly.Crash}
+			if _, done := traced[p]; !done {
+				traced[p] = s.trace(node, faults, warnings[node])
+			}
+			s.damage = traced[p]
+		}
+	}
+}
+
+// trace returns the damage that a node complained about after the suspect, if there is any.
+func (s *symptom) trace(node string, faults []*fault, warnings map[*fault][]string) (best damage) {
+	restarts := slices.DeleteFunc(s.candidates(faults), func(f *fault) bool {
+		return f.begun > s.suspect().begun || !f.restarts() || !slices.Contains(f.Targets, node)
+	})
+	if len(restarts) == 0 {
+		return best
+	}
+	for _, line := range slices.Concat(warnings[s.suspect()], s.logged()) {
+		if slices.Contains(warnings[nil], line) {
+			continue
+		}
+		i := len(restarts) - 1
+		for i > 0 && slices.Contains(warnings[restarts[i-1]], line) { // lasting damage shows at every start
+			i--
+		}
+		origin := restarts[i]
+		if file := origin.fileIn(line, node); file != "" {
+			return damage{origin, node, line, file}
+		}
+		if i > 0 && !origin.mayDamage() { // a node need not read a file at every start
+			if file := restarts[i-1].destroyedFileIn(line, node); file != "" {
+				return damage{restarts[i-1], node, line, file}
+			}
+		}
+		if best.origin == nil && origin.mayDamage() && slices.Contains(warnings[origin], line) {
+			best = damage{origin, node, line, ""}
+		}
+	}
+	return best
+}
+
+// mayDamage reports whether the fault does more to files than a crash at a random moment.
+func (f *fault) mayDamage() bool { return len(f.hits) > 0 || f.class == nemesis.ClassDisk || f.tears() }
+
+// destroyedFileIn returns the name of a file in a line that a power loss removed, emptied or tore, or "".
+func (f *fault) destroyedFileIn(line, node string) string {
+	if f.lost[node] == nil {
+		return ""
+	}
+	for _, file := range f.lost[node].Files.All() {
+		if file.Outcome != cluster.FileTruncated && file.Outcome != cluster.FileReverted && mentionsFile(line, file.Path) {
+			return path.Base(file.Path)
+		}
+	}
+	return ""
+}
+
+// fileIn is like destroyedFileIn, but also knows the files at whose operations the fault stopped the node.
+func (f *fault) fileIn(line, node string) string {
+	file := f.destroyedFileIn(line, node)
+	for _, c := range slices.Backward(f.hits) {
+		file = cmp.Or(file, hitFileIn(line, c))
+	}
+	return file
+}
+
+// hitFileIn returns the name of a file that both a line and the hit of a crash point concern, or "".
+func hitFileIn(line string, c *nemesis.CrashPoint) string {
+	call, _, _ := strings.Cut(cmp.Or(c.Hit.Seen, c.Hit.Point), " (")
+	if crashpoint.OpOf(c.Hit.Point) == crashpoint.Log {
+		return ""
+	}
+	file := path.Base(call[strings.LastIndex(call, " ")+1:]) // for a rename, the new name
+	for _, name := range []string{file, strings.TrimSuffix(file, ".tmp"), strings.TrimSuffix(file, ".new")} {
+		// A name such as "log" is also a word, and that of a directory is part of every path in it.
+		if mentionsFile(line, name) && !strings.Contains(line, name+"/") &&
+			(strings.Contains(name, ".") || strings.Contains(line, "/"+name)) {
+			return name
+		}
+	}
+	return ""
+}
+
+// relevantHits returns the few hits that may matter to a symptom, in order: those of a file that the node complained
+// about, or else the last ones and the last torn write.
+func (f *fault) relevantHits(s *symptom) []*nemesis.CrashPoint {
+	complaint := strings.Join(append(s.logged(), s.damage.warning), "\n")
+	hits := slices.DeleteFunc(slices.Clone(f.hits), func(c *nemesis.CrashPoint) bool { return hitFileIn(complaint, c) == "" })
+	if len(hits) == 0 {
+		hits = f.hits
+	}
+	last := slices.Clone(hits[max(0, len(hits)-mostHits):])
+	for _, c := range hits[:len(hits)-len(last)] {
+		if c.Hit.Mode == crashpoint.Torn {
+			last[0] = c
+		}
+	}
+	return last
+}

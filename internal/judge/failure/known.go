@@ -1,0 +1,208 @@
+package failure
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"coup/checker"
+	"coup/internal/plaintext"
+)
+
+// Table is the name of the TOML table that holds one known failure.
+const Table = "known_failures"
+
+// maxLogPattern is the maximum length of an entry's log pattern, in bytes.
+const maxLogPattern = 4096
+
+// Validate returns an error for the first entry that is incomplete or can never match.
+func Validate(known []checker.KnownFailure) error {
+	for i, k := range known {
+		if err := validate(k); err != nil {
+			return fmt.Errorf("%s, entry %d: %w", Table, i+1, err)
+		}
+	}
+	return nil
+}
+
+func validate(k checker.KnownFailure) error {
+	switch {
+	case strings.TrimSpace(k.Signature) == "":
+		return errors.New("signature is missing: copy it from the verdict of a run that shows the failure")
+	case strings.TrimSpace(k.Link) == "":
+		return errors.New("link is missing: say where the failure is reported or documented")
+	case strings.HasSuffix(k.Signature, ": ...") && k.Log == "":
+		return fmt.Errorf("the signature %q would hide unrelated failures: make it longer, or add log", k.Signature)
+	case !isSignature(k.Signature):
+		return fmt.Errorf("no failure can have the signature %q: it may be a title, or come from another release; "+
+			"run `coup check` on a run that shows the failure, and copy the entry that it prints", k.Signature)
+	case len(k.Log) > maxLogPattern:
+		return fmt.Errorf("log has %d bytes, but the limit is %d: match a part of one line", len(k.Log), maxLogPattern)
+	case slices.Contains(k.Causes, ""):
+		return errors.New("causes has an empty string: remove it")
+	}
+	if _, err := regexp.Compile(k.Log); err != nil {
+		return fmt.Errorf("log is not a regular expression: %w", err)
+	}
+	return nil
+}
+
+// unmasked matches a number within the message of a crash. A signal, a place or a line of code may have one.
+var unmasked = regexp.MustCompile(`^(?:panic: )?[\pL ]* \d+(?: \pL+){3,}$`)
+
+// isSignature reports whether a text has the form of a signature.
+func isSignature(text string) bool {
+	if checker, rest, ok := strings.Cut(text, ": "); ok {
+		return rest != "" && (checker != "crash" || !unmasked.MatchString(rest)) &&
+			!strings.ContainsAny(checker, "0123456789") && checker == strings.ToLower(checker)
+	}
+	text = strings.TrimSuffix(text, "...")
+	for _, circumstance := range circumstances {
+		text = strings.TrimSuffix(text, " "+circumstance)
+	}
+	is := func(k kind) bool { return k.signature == text }
+	return text != "" && slices.ContainsFunc(slices.Collect(maps.Values(kinds)), is)
+}
+
+// Matches reports whether an entry describes a failure, apart from its variants.
+func Matches(k checker.KnownFailure, f checker.Failure) bool {
+	return hasVariant(k, identityOf(f)) && (k.Log == "" || hasLog(k, f))
+}
+
+func hasVariant(k checker.KnownFailure, v checker.Variant) bool {
+	hasCause := func(cause string) bool {
+		return len(k.Causes) == 0 || slices.ContainsFunc(k.Causes, func(listed string) bool { return covers(listed, cause) })
+	}
+	if len(k.Causes) == 0 && k.Log == "" && placeless.MatchString(k.Signature) {
+		return false
+	}
+	return covers(k.Signature, v.Signature) && hasCause(v.Cause) ||
+		covers(k.Signature, v.FormerSignature) && !wasTooBroad(k, v) && (hasCause(v.FormerCause) || hasCause(v.Cause))
+}
+
+// covers reports whether a signature or cause of an entry equals a text, or ends in "..." and is a prefix of it.
+func covers(listed, text string) bool {
+	prefix, open := strings.CutSuffix(listed, "...")
+	return listed == text || open && strings.HasPrefix(text, prefix)
+}
+
+func lists(known []checker.KnownFailure, v checker.Variant) bool {
+	return slices.ContainsFunc(known, func(k checker.KnownFailure) bool { return hasVariant(k, v) })
+}
+
+func hasLog(k checker.KnownFailure, f checker.Failure) bool {
+	lines := f.Proof
+	if len(f.Suspects) > 0 {
+		lines = slices.Concat(lines, []string{f.Suspects[0].Text}, f.Suspects[0].Log)
+	}
+	log, err := regexp.Compile(k.Log)
+	return err == nil && slices.ContainsFunc(lines, log.MatchString)
+}
+
+// unlisted returns the index of the first variant of a failure that no entry lists, or -1.
+func unlisted(f checker.Failure, known []checker.KnownFailure) int {
+	return slices.IndexFunc(f.Variants, func(v checker.Variant) bool { return !lists(known, v) })
+}
+
+// ListsStaleValues reports whether an entry covers stale values. Only a run with final reads can tell all of those from
+// lost writes.
+func ListsStaleValues(known []checker.KnownFailure) bool {
+	return slices.ContainsFunc(known, func(k checker.KnownFailure) bool {
+		return strings.HasPrefix(k.Signature, staleValue)
+	})
+}
+
+// Label sets Known on each failure that entries describe with all its variants, and clears it on the others.
+func Label(failures []checker.Failure, known []checker.KnownFailure) {
+	for i, f := range failures {
+		failures[i].Known = ""
+		j := slices.IndexFunc(known, func(k checker.KnownFailure) bool { return Matches(k, f) })
+		if j >= 0 && unlisted(f, known) < 0 {
+			failures[i].Known = known[j].Link
+		}
+	}
+}
+
+// NearMisses explains why entries with the signature of an unknown failure do not match it.
+func NearMisses(failures []checker.Failure, known []checker.KnownFailure) (sentences []string) {
+	for _, f := range failures {
+		for _, k := range known {
+			if !covers(k.Signature, f.Signature) && !covers(k.Signature, f.FormerSignature) || f.Known != "" {
+				continue
+			}
+			var text string
+			switch i := unlisted(f, known); {
+			case !covers(k.Signature, f.Signature) && wasTooBroad(k, identityOf(f)):
+				text = fmt.Sprintf("The known failure %s no longer covers this failure, because its signature also stood for "+
+					"unrelated ones. The signature is now %s.", k.Link, tomlString(f.Signature))
+			case !hasVariant(k, identityOf(f)):
+				text = fmt.Sprintf("The known failure %s has the same signature, but another cause. If this is the same bug, "+
+					"add %s to its causes.", k.Link, tomlString(f.Cause))
+			case Matches(k, f) && i >= 0:
+				text = fmt.Sprintf("The known failure %s does not cover the symptoms with the signature %s and the cause %s.",
+					k.Link, tomlString(f.Variants[i].Signature), tomlString(f.Variants[i].Cause))
+			default:
+				text = fmt.Sprintf("The known failure %s has the same signature, but its log matches no line here.", k.Link)
+			}
+			if !slices.Contains(sentences, text) {
+				sentences = append(sentences, text)
+			}
+		}
+	}
+	return sentences
+}
+
+// Format returns entries as lines of TOML, with an empty line after each entry.
+func Format(entries []checker.KnownFailure) (lines []string) {
+	for _, k := range entries {
+		var causes []string
+		for _, cause := range k.Causes {
+			causes = append(causes, tomlString(cause))
+		}
+		lines = append(lines, "[["+Table+"]]", "signature = "+tomlString(k.Signature),
+			"causes = ["+strings.Join(causes, ", ")+"]")
+		if k.Log != "" {
+			lines = append(lines, "log = "+tomlString(k.Log))
+		}
+		lines = append(lines, "link = "+tomlString(k.Link), "")
+	}
+	return lines
+}
+
+// ReadFile reads a TOML file that holds nothing but known failures.
+func ReadFile(path string) ([]checker.KnownFailure, error) {
+	text, err := plaintext.ReadConfig(path)
+	if err != nil {
+		return nil, err
+	}
+	var file struct {
+		Known []checker.KnownFailure `toml:"known_failures"`
+	}
+	if err = plaintext.DecodeTOML(text, &file); err == nil {
+		err = Validate(file.Known)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return file.Known, nil
+}
+
+// tomlString quotes a text with the escapes that TOML and terminals both accept.
+func tomlString(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		switch {
+		case r == '"' || r == '\\':
+			b.WriteString(`\` + string(r))
+		case strconv.IsPrint(r):
+			b.WriteRune(r)
+		default:
+			fmt.Fprintf(&b, `\U%08X`, r)
+		}
+	}
+	return `"` + b.String() + `"`
+}

@@ -1,0 +1,57 @@
+package failure
+
+import "coup/checker"
+
+// A verdict lists only the first few anomalies of a checker, and counts the others. Those are classified too, because a
+// known failure would otherwise cover any other bug that shows later.
+
+// omitted is the index of a symptom that the verdict only counts.
+const omitted = -1
+
+// unclassified follows the checker's name in the signature of the anomalies that it did not even describe.
+const unclassified = ": unclassified anomalies"
+
+// expand returns the symptom of a reason, if it is one, and those of the anomalies that it stands for.
+func expand(index int, r checker.Reason, nodes []string) (all []*symptom) {
+	for _, one := range r.Omitted {
+		if one.Checker == "" {
+			one.Checker = r.Checker
+		}
+		all = append(all, expand(omitted, one, nodes)...)
+	}
+	if !IsSymptom(r) {
+		return all
+	}
+	s := classify(index, r, nodes)
+	if s.role == summary {
+		if s.count = max(0, s.count-len(r.Omitted)); s.count > 0 {
+			s.anomaly, s.headline = r.Checker+unclassified, "There were too many anomalies to tell whether all are known"
+		}
+	}
+	return append(all, s)
+}
+
+// mergeOmitted keeps only the earliest of the omitted symptoms that are alike, which then counts for all of them.
+func mergeOmitted(symptoms []*symptom) (kept []*symptom) {
+	type kind struct {
+		checker, signature string
+		suspect            *fault
+		former             former
+	}
+	earliest := map[kind]*symptom{}
+	for _, s := range symptoms {
+		k := kind{s.Checker, s.signature(), s.suspect(), s.former}
+		switch first := earliest[k]; {
+		case s.index != omitted:
+			kept = append(kept, s)
+		case first == nil:
+			earliest[k], kept = s, append(kept, s)
+		case s.at < first.at:
+			s.count += first.count
+			*first = *s
+		default:
+			first.count += s.count
+		}
+	}
+	return kept
+}

@@ -1,0 +1,334 @@
+package failure
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+	"coup/internal/faultname"
+	"coup/internal/format"
+	"coup/nemesis"
+)
+
+// Causes that many faults share. The cause of any other fault is its name.
+const (
+	PowerLoss        = "power loss"
+	Kill             = "kill"
+	Shutdown         = "shutdown"
+	Pause            = "pause"
+	Partition        = "partition"
+	DegradedNetwork  = "degraded network"
+	crashPoint       = "crash point"
+	stalledDisk      = "stalled disk"
+	membershipChange = "membership change"
+	wrongClock       = "clock"
+)
+
+// A fault is one injection, from its install event to its heal event.
+type fault struct {
+	nemesis.Event // the install event
+	class, cause  string
+	// begun is when the injection began, injected when it had been proven, and cleared when the fault was gone.
+	begun, injected, cleared time.Duration
+	killed, paused           []string
+	hits                     []*nemesis.CrashPoint // including those during the recovery
+	hitAgain                 bool                  // it has a hit in the recovery, whose loss is not recorded
+	unproven                 bool                  // nothing shows that it had an effect
+	discarded                bool                  // it hit a first start that failed, and was replaced
+	lost                     map[string]*cluster.LostData
+	catches                  []cluster.Catch // as of the latest event
+}
+
+// joinFaults returns the faults that may have had an effect, in the order of their injection.
+func joinFaults(events []nemesis.Event) (faults []*fault) {
+	byID := map[int]*fault{}
+	for _, e := range events {
+		f := byID[e.ID]
+		switch {
+		case e.Result == nemesis.ResultSkipped:
+			continue
+		case e.Phase == nemesis.Install:
+			f = &fault{Event: e, class: nemesis.Recorded(e).Class, begun: e.Start, injected: e.End, cleared: checker.Never,
+				lost: map[string]*cluster.LostData{}}
+			byID[e.ID], faults = f, append(faults, f)
+		case f == nil:
+			continue
+		default:
+			f.cleared, f.Untested = e.End, cmp.Or(f.Untested, e.Untested)
+		}
+		if f.Connections != nil && e.Connections != nil {
+			f.catches = e.Connections.Catches
+		}
+		f.hits = append(f.hits, e.CrashPoint.Hits()...)
+		f.hitAgain = f.hitAgain || e.Phase == nemesis.Heal && len(e.CrashPoint.Hits()) > 0
+		for _, node := range slices.Sorted(maps.Keys(e.Processes)) {
+			switch p := e.Processes[node]; {
+			case p.State == "dead" && !slices.Contains(f.killed, node):
+				f.killed = append(f.killed, node)
+			case p.State == "paused" && !slices.Contains(f.paused, node):
+				f.paused = append(f.paused, node)
+			}
+			if lost := e.Processes[node].Lost; lost != nil { // a crash during the recovery adds to the first
+				f.lost[node] = cmp.Or(f.lost[node], new(cluster.LostData))
+				f.lost[node].Add(*lost)
+			}
+		}
+	}
+	for _, f := range faults {
+		noEffect := f.Untested != "" && len(f.Links)+len(f.killed)+len(f.paused) == 0 && f.Members == nil
+		f.cause, f.unproven = f.findCause(), len(f.hits) == 0 && (f.Result != nemesis.ResultInstalled || noEffect)
+	}
+	slices.SortStableFunc(faults, func(a, b *fault) int { return cmp.Compare(a.begun, b.begun) })
+	return faults
+}
+
+func (f *fault) findCause() string {
+	switch {
+	case nemesis.Recorded(f.Event).Stalls() || f.hitsIn(crashpoint.Stall):
+		return stalledDisk
+	case len(f.hits) > 0:
+		return crashPoint + " " + f.hits[len(f.hits)-1].Hit.Point
+	case len(f.catches) > 0:
+		return f.connectionCause()
+	case f.class == nemesis.ClassMembership:
+		return membershipChange
+	case f.class == nemesis.ClassClock:
+		return wrongClock
+	case f.class == nemesis.ClassDisk || f.Damage != nil || f.Shown != nil || f.tears():
+		return f.Fault
+	case slices.ContainsFunc(f.killed, func(node string) bool { return f.lost[node] != nil }):
+		return PowerLoss
+	case len(f.killed) > 0 && slices.Contains(nemesis.Recorded(f.Event).Groups, "stop"):
+		return Shutdown
+	case len(f.killed) > 0:
+		return Kill
+	case len(f.paused) > 0:
+		return Pause
+	case f.Degradation != nil:
+		return DegradedNetwork
+	case f.class == nemesis.ClassNetwork:
+		return Partition
+	}
+	return f.Fault
+}
+
+// restarts reports whether the fault makes a node read its files again.
+func (f *fault) restarts() bool {
+	keepsRunning := f.cause == stalledDisk || f.hitsIn(crashpoint.Hold)
+	return len(f.killed) > 0 || !keepsRunning && (len(f.hits) > 0 || f.class == nemesis.ClassDisk)
+}
+
+// tears reports whether the fault cuts the power in the middle of a write.
+func (f *fault) tears() bool { return nemesis.Recorded(f.Event).TearsWrites() }
+
+// hitsIn reports whether the fault hit a crash point in the given mode.
+func (f *fault) hitsIn(mode crashpoint.Mode) bool {
+	return len(f.hits) > 0 && f.hits[0].Hit.Mode == mode
+}
+
+// isolates reports whether the fault keeps messages from a running node.
+func (f *fault) isolates() bool {
+	return len(f.paused) > 0 || len(f.Links) > 0 || f.class == nemesis.ClassNetwork
+}
+
+// lostFiles returns what a power loss did to the files of a node, starting with those that the symptom mentions.
+func (f *fault) lostFiles(node string, s *symptom) (files []cluster.LostFile, mentioned int) {
+	if f.lost[node] == nil {
+		return nil, 0
+	}
+	evidence := strings.Join(s.logged(), "\n")
+	for _, file := range f.lost[node].Files.All() {
+		if s.role == crash && mentionsFile(evidence, file.Path) {
+			files, mentioned = slices.Insert(files, mentioned, file), mentioned+1
+		} else {
+			files = append(files, file)
+		}
+	}
+	return files, mentioned
+}
+
+// mentionsFile reports whether a text has the name of a file as a word of its own.
+func mentionsFile(text, file string) bool {
+	return slices.ContainsFunc(strings.FieldsFunc(text, func(r rune) bool { return notWordChars(r) && r != '.' }),
+		func(word string) bool { return strings.TrimRight(word, ".") == path.Base(file) })
+}
+
+// damagedFile returns the name of a file that the fault emptied or removed and that the crashed node then mentioned,
+// or "". A file that only lost its end does not count, since that happens to the log of every correct system.
+func (f *fault) damagedFile(s *symptom) string {
+	for _, node := range s.nodes {
+		files, mentioned := f.lostFiles(node, s)
+		for _, file := range files[:mentioned] {
+			if file.Outcome == cluster.FileEmptied || file.Outcome == cluster.FileRemoved {
+				return path.Base(file.Path)
+			}
+		}
+	}
+	return ""
+}
+
+// describe returns the fault as a suspect for a symptom.
+func (f *fault) describe(s *symptom) checker.Suspect {
+	suspect := checker.Suspect{ID: f.ID, Fault: f.Fault, Cause: f.cause, At: f.begun, Nodes: f.Targets,
+		FirstStart: f.InFirstStart(), Text: f.action(s) + f.losses(s) + "."}
+	if d := s.damage; d.origin == f && d.file != "" {
+		suspect.Text += fmt.Sprintf(" After that, %s complained about `%s`.", d.node, d.file)
+	}
+	for _, c := range slices.Backward(f.relevantHits(s)) {
+		alone := *c
+		if f.InFirstStart() {
+			alone.Trigger = crashpoint.FirstStart // also for a hit during the recovery
+		}
+		if nemesis.Recorded(f.Event).SearchesCrashPoints() && !slices.Contains(suspect.Repeat, alone.Spell()) {
+			suspect.Repeat = append(suspect.Repeat, alone.Spell())
+		}
+	}
+	return suspect
+}
+
+// action describes what the fault did, without the final period.
+func (f *fault) action(s *symptom) string {
+	if len(f.catches) > 0 {
+		return f.connectionAction()
+	}
+	when := "at " + format.Time(f.begun)
+	if f.InFirstStart() {
+		when = "in the first start"
+	} else if f.cleared != checker.Never && len(f.killed) == 0 {
+		when = fmt.Sprintf("from %s to %s", format.Time(f.begun), format.Time(f.cleared))
+	}
+	if len(f.hits) > 0 {
+		var hits []string
+		for _, c := range f.relevantHits(s) {
+			hits = append(hits, describeHit(c))
+		}
+		text := strings.Join(hits, ", and then ")
+		if more := len(f.hits) - len(hits); more > 0 {
+			when += ", besides " + format.Of(more, "other hit")
+		}
+		return fmt.Sprintf("%s (%s, %s)", text, faultname.Printed(f.Fault), when)
+	}
+	was := map[bool]string{false: "was", true: "were"}[len(f.Targets) != 1]
+	who, did := f.names(f.Targets), was+" hit by a fault"
+	switch {
+	case f.Damage != nil:
+		return fmt.Sprintf("The files of %s were damaged %s (%s): %s", who, when, faultname.Printed(f.Fault), f.Damage.What)
+	case f.tears():
+		did = "lost power in the middle of a write"
+	case nemesis.Recorded(f.Event).DiscardsUnsynced() && f.cause == PowerLoss:
+		did = was + " shut down and then lost power"
+	case f.cause == PowerLoss:
+		who, did = f.names(f.killed), "lost power"
+	case f.cause == Kill:
+		did = was + " killed"
+	case f.cause == Shutdown:
+		did = was + " shut down"
+	case f.cause == Pause && len(f.Links) > 0:
+		did = was + " paused and partitioned from the others"
+	case f.cause == Pause:
+		did = was + " paused"
+	case f.cause == Partition && f.isolatesOnlyTargets():
+		did = was + " partitioned from other nodes"
+	case f.cause == Partition:
+		who, did = "The network", "was partitioned"
+	case f.Degradation != nil:
+		who, did = "The network", "was degraded"
+	case f.cause == stalledDisk:
+		who, did = "The disk of "+who, "was stalled"
+	case f.class == nemesis.ClassDisk:
+		who, did = "The disk of "+who, "was faulty"
+	case f.class == nemesis.ClassClock:
+		who, did = "The clock of "+who, "was wrong"
+	case f.class == nemesis.ClassMembership:
+		who, did = "The membership", "was changed"
+	}
+	return fmt.Sprintf("%s %s %s (%s)", who, did, when, faultname.Printed(f.Fault))
+}
+
+// names lists nodes, and says which one was the leader.
+func (f *fault) names(nodes []string) string {
+	switch n := len(nodes); {
+	case n == 0:
+		return "The nodes"
+	case n == 1 && slices.Contains(f.Leaders, nodes[0]):
+		return nodes[0] + ", the leader,"
+	case n == 1:
+		return nodes[0]
+	default:
+		return strings.Join(nodes[:n-1], ", ") + " and " + nodes[n-1]
+	}
+}
+
+// mostHits and mostFiles are how many crash points and files the text of a suspect names.
+const mostHits, mostFiles = 3, 3
+
+// describeHit returns a clause for the hit of a crash point.
+func describeHit(c *nemesis.CrashPoint) string {
+	who := cmp.Or(map[crashpoint.Scope]string{crashpoint.All: "all nodes", crashpoint.Majority: "a majority"}[c.Scope],
+		c.Node)
+	call := "`" + cmp.Or(c.Hit.Seen, c.Hit.Point) + "`"
+	if strings.HasPrefix(c.Hit.Point, "log ") {
+		call = "logging " + call
+	}
+	if who != c.Node {
+		call += " on " + c.Node
+	}
+	switch c.Hit.Mode {
+	case crashpoint.Fail:
+		return fmt.Sprintf("%s got an I/O error from %s", who, call)
+	case crashpoint.Hold:
+		return fmt.Sprintf("%s was held at %s", who, call)
+	case crashpoint.Stall:
+		return fmt.Sprintf("The disk of %s was stalled at %s", who, call)
+	case crashpoint.Process:
+		return fmt.Sprintf("%s was killed just after %s", who, call)
+	case crashpoint.Before:
+		return fmt.Sprintf("%s lost power just before %s", who, call)
+	case crashpoint.Torn:
+		return fmt.Sprintf("%s lost power during %s", who, call)
+	case crashpoint.Later, crashpoint.Undone:
+		return fmt.Sprintf("%s lost power soon after %s", who, call)
+	}
+	return fmt.Sprintf("%s lost power just after %s", who, call)
+}
+
+// losses describes the data that a power loss discarded on the node that matters most to a symptom. It returns "" or
+// the continuation of a sentence.
+func (f *fault) losses(s *symptom) string {
+	for _, node := range slices.Concat(s.nodes, f.killed) {
+		lost := f.lost[node]
+		if lost == nil {
+			continue
+		}
+		files, _ := f.lostFiles(node, s)
+		if f.hitAgain && len(files) == 0 {
+			return ""
+		}
+		if len(files) == 0 && lost.String() == "nothing" {
+			return fmt.Sprintf("; %s had no unsynced data", node)
+		}
+		if len(files) == 0 {
+			return fmt.Sprintf("; %s lost %s", node, lost)
+		}
+		var effects []string
+		for _, file := range files[:min(len(files), mostFiles)] {
+			effects = append(effects, file.String())
+		}
+		if more := len(files) + lost.MoreFiles - len(effects); more > 0 {
+			effects = append(effects, "and "+format.Of(more, "more change")+" did not survive")
+		}
+		which := "Unsynced changes were lost"
+		if f.hitAgain {
+			which = "The first crash lost unsynced changes"
+		}
+		return fmt.Sprintf(". %s: on %s, %s", which, node, strings.Join(effects, ", "))
+	}
+	return ""
+}

@@ -1,0 +1,88 @@
+package historyfile
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"coup/checker"
+	"coup/history"
+	"coup/internal/command/cli"
+	"coup/internal/present/report"
+	"coup/internal/present/terminal"
+)
+
+// Rest holds what CheckAll found no verdict for.
+type Rest struct {
+	Others    []string // the names of files that hold no history
+	Unchecked []string // why a history or a run could not be checked
+}
+
+// CheckAll checks all history files and runs below a directory, and passes each verdict to each.
+func CheckAll(ctx context.Context, dir string, options checker.Options,
+	each func(path string, r checker.Report)) (rest Rest, err error) {
+	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || ctx.Err() != nil {
+			return errors.Join(err, ctx.Err())
+		}
+		if isCopy(path) {
+			if entry.IsDir() {
+				return filepath.SkipDir
+			}
+			return nil
+		}
+		if entry.IsDir() {
+			if _, err := os.Stat(filepath.Join(path, "run.json")); err != nil {
+				return nil
+			}
+			checked, err := report.Check(ctx, path)
+			if _, lacking := errors.AsType[*report.ProgramError](err); lacking {
+				rest.Unchecked = append(rest.Unchecked, terminal.RelativePath(path)+": "+err.Error())
+				return filepath.SkipDir
+			}
+			if _, ok := errors.AsType[*report.UnwrittenError](err); err != nil && !ok {
+				return err
+			}
+			each(path, checked)
+			return filepath.SkipDir
+		}
+		if !entry.Type().IsRegular() || !Is(path) {
+			return nil
+		}
+		h := File{Path: path}
+		checked, err := h.Check(ctx, options)
+		var damage *history.FormatError
+		foreign := errors.As(err, &damage) && damage.Foreign
+		switch {
+		case err == nil:
+			each(path, checked)
+		case !foreign && extension(path) == ".edn" || extension(path) == ".jsonl" || strings.HasPrefix(entry.Name(), "history"):
+			rest.Unchecked = append(rest.Unchecked, err.Error())
+		default:
+			rest.Others = append(rest.Others, entry.Name())
+		}
+		return nil
+	})
+	return rest, err
+}
+
+// isCopy reports whether path is one of the derived files that Jepsen stores next to a history: the same operations in
+// another format or split by key, or Jepsen's own results.
+func isCopy(path string) bool {
+	originals := []string{"history.edn"}
+	switch strings.TrimSuffix(filepath.Base(path), ".gz") {
+	case "jepsen.log":
+		originals = append(originals, "history.txt")
+	case "history.txt", "results.edn", "test.edn", "independent":
+	default:
+		return false
+	}
+	return slices.ContainsFunc(originals, func(name string) bool {
+		original := filepath.Join(filepath.Dir(path), name)
+		return cli.Exists(original) || cli.Exists(original+".gz")
+	})
+}

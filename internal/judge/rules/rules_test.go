@@ -1,0 +1,51 @@
+package rules
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+)
+
+func TestFindIgnoresCaseAndSeparators(t *testing.T) {
+	for _, name := range []string{"I9", "i9", "action logs", "Action-Logs", "NOT_LEADER", "not leader"} {
+		_, found := Find(name)
+		require.True(t, found, name)
+	}
+	_, found := Find("I99")
+	require.False(t, found)
+}
+
+// Checkers are named in several packages, and a new one must not go without an explanation.
+func TestEveryCheckerIsExplained(t *testing.T) {
+	declaration := regexp.MustCompile(`(?m)(?:^\s*(?:const )?Name[A-Z]\w* += |\bChecker: +)"([^"]+)"`)
+	var names []string
+	for _, pattern := range []string{"checker/*.go", "checker/*/*.go", "internal/run/*/*.go",
+		"internal/judge/*/*.go", "internal/campaign/*/*.go", "internal/present/*/*.go",
+		"internal/*/*.go", "couptest/*.go"} {
+		files, err := filepath.Glob(filepath.Join("..", "..", "..", pattern))
+		require.NoError(t, err)
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			require.NoError(t, err)
+			for _, found := range declaration.FindAllSubmatch(text, -1) {
+				if !strings.HasSuffix(file, "_test.go") {
+					names = append(names, string(found[1]))
+				}
+			}
+		}
+	}
+	require.Subset(t, names, []string{checker.NameCrashPoints, checker.NameVotes, "runs", "invariants"})
+	for _, m := range checker.Models() {
+		names = append(names, m.Name)
+	}
+	for _, name := range names {
+		_, found := Find(name)
+		require.True(t, found, "the checker %q needs a row in text.go", name)
+	}
+}

@@ -1,0 +1,31 @@
+// Package startup explains a cluster that has never worked. That is a mistake in the test's setup, such as a wrong
+// password or port, and says nothing about the system. The runner records [Facts], and this package judges them.
+package startup
+
+import "time"
+
+// Facts describe a cluster on which no operation has succeeded yet. Durations exclude stalls of the machine.
+type Facts struct {
+	Waited time.Duration `json:"waited_ns"`
+	Ready  time.Duration `json:"ready_ns,omitempty"` // the time that the user has granted for a start; 0 if none
+	Port   int           `json:"port"`               // on which the nodes should serve
+	Nodes  []Node        `json:"nodes"`
+	// Lack says why the cluster has not formed. It is empty once it has.
+	Lack       string `json:"lack,omitempty"`
+	Operations int    `json:"operations,omitempty"` // how many were tried
+	Error      Error  `json:"error,omitzero"`       // their main error
+	Crashed    bool   `json:"crashed,omitempty"`    // coup has injected crashes into the first start
+	// ReadyRequest is true if the client answers the request ready, so that the nodes need no TCP port.
+	ReadyRequest bool `json:"ready_request,omitempty"`
+}
+
+// A Node holds the facts about one node.
+type Node struct {
+	ID      string   `json:"id"`
+	Error   Error    `json:"error,omitzero"` // of its status requests; zero if it responds
+	Sockets []Socket `json:"sockets,omitempty"`
+	// Quiet is for how long neither its sockets nor its log have changed. It is 0 if that is unknown.
+	Quiet time.Duration `json:"quiet_ns,omitempty"`
+	// ServesOn is a port other than Facts.Port on which a read has succeeded, or 0.
+	ServesOn int `json:"serves_on,omitempty"`
+}

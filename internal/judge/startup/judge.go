@@ -1,0 +1,122 @@
+package startup
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker/record"
+	"coup/internal/format"
+)
+
+// Name is the checker that reports setup errors.
+const Name = "setup"
+
+// Patience is how long the sign of a mistake must last before coup stops waiting.
+const Patience = 6 * time.Second
+
+// A diagnosis is the most likely explanation of some facts.
+type diagnosis struct {
+	node    string // whose log is quoted
+	symptom string
+	err     string // in the client's words; may be empty
+	remedy  string
+	lasting bool // it shows a mistake, and has done so for Patience
+}
+
+// IsSetupError reports whether the setup is to blame if the cluster never works, and not a fault.
+func (f Facts) IsSetupError() bool {
+	m := mistakeIn(f.Error.Text)
+	return !f.Crashed || m != nil && !m.damage
+}
+
+// Hopeless reports whether it is pointless to wait any longer. Without the sign of a mistake it never is, because the
+// nodes may only be slow.
+func (f Facts) Hopeless() bool {
+	return f.Waited >= f.Ready && f.IsSetupError() && f.diagnose().lasting
+}
+
+// Symptom describes in one line what the run is waiting for.
+func (f Facts) Symptom() string {
+	d := f.diagnose()
+	return strings.TrimSuffix(d.symptom+": "+format.Shorten(strings.Join(strings.Fields(d.err), " "), 200), ": ")
+}
+
+// Judge returns the harness error for a cluster that coup has given up on. log returns the last lines of a node's log.
+func Judge(f Facts, log func(node string) []string) record.Reason {
+	d := f.diagnose()
+	text := fmt.Sprintf("After %v, %s.", f.Waited.Round(time.Second), d.symptom)
+	if d.err != "" {
+		text += "\nThe error: " + d.err
+	}
+	text += "\n" + d.remedy + " If the nodes only need more time, set `ready` in the system file."
+	reason := record.Reason{Verdict: record.Harness, Checker: Name, Text: text}
+	for _, line := range log(d.node) {
+		reason.Details = append(reason.Details, d.node+" logged: "+line)
+	}
+	return reason
+}
+
+func (f Facts) diagnose() diagnosis {
+	var all []diagnosis
+	first := ""
+	for _, n := range f.Nodes {
+		first = cmp.Or(first, n.ID)
+		if d, wrong := f.wrongAddress(n); wrong && mistakeIn(f.Error.Text) == nil {
+			all = append(all, d)
+		} else if n.Error.Count > 0 && f.Operations == 0 {
+			all = append(all, n.Error.diagnose(n.ID, n.ID+" does not serve",
+				"Check that the server stays in the foreground, listens on {address} and {port}, and reaches its peers."))
+		}
+	}
+	if f.Operations > 0 {
+		all = append(all, f.Error.diagnose(first, "none of "+format.Of(f.Operations, "operation")+" has succeeded",
+			"Check that the client speaks the server's protocol, and that the nodes form a cluster."))
+	}
+	all = append(all, diagnosis{node: first,
+		symptom: "the cluster has not formed: " + cmp.Or(f.Lack, "the nodes do not agree on a leader"),
+		remedy:  "Check that `start` passes {peers} in the server's format, and that the client reports one leader."})
+	return all[max(0, slices.IndexFunc(all, func(d diagnosis) bool { return d.lasting }))]
+}
+
+// diagnose explains a symptom by the error. remedy applies unless the error shows a known mistake.
+func (e Error) diagnose(node, symptom, remedy string) diagnosis {
+	d := diagnosis{node: node, symptom: symptom, err: e.Text, remedy: remedy}
+	if m := mistakeIn(e.Text); m != nil {
+		d.remedy, d.lasting = m.remedy, e.Last-e.First >= Patience
+	}
+	return d
+}
+
+// wrongAddress explains a node that listens, but not where its clients connect.
+func (f Facts) wrongAddress(n Node) (d diagnosis, wrong bool) {
+	var addresses []string
+	var local, udp bool
+	for _, s := range n.Sockets {
+		if addresses = append(addresses, s.String()); int(s.Address.Port()) != f.Port {
+			continue
+		}
+		if s.Reachable() {
+			return d, false
+		}
+		local, udp = local || s.Address.Addr().IsLoopback(), udp || s.UDP
+	}
+	d = diagnosis{node: n.ID, err: cmp.Or(n.Error.Text, f.Error.Text), lasting: n.Quiet >= Patience,
+		symptom: fmt.Sprintf("%s listens only on %s", n.ID, strings.Join(addresses[:min(len(addresses), 8)], ", "))}
+	switch {
+	case local:
+		d.remedy = "Clients cannot reach a node's localhost: make the server listen on {address} or 0.0.0.0."
+	case udp:
+		d.remedy = "For a server without TCP, the client must answer the request `ready` once the node responds."
+		d.lasting = d.lasting && !f.ReadyRequest
+	case n.ServesOn > 0:
+		d.symptom = fmt.Sprintf("%s serves on port %d, and not on port %d", n.ID, n.ServesOn, f.Port)
+		d.remedy = fmt.Sprintf("Pass {port} to the server, or set `port = %d`.", n.ServesOn)
+	default: // many servers open the port for their peers long before the one for their clients
+		d.symptom += fmt.Sprintf(", and not on port %d", f.Port)
+		d.remedy, d.lasting = "Pass {address} and {port} to the server, or set `port` to its port for clients.", false
+	}
+	return d, len(addresses) > 0
+}

@@ -1,0 +1,67 @@
+package archive
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker"
+)
+
+// A FailureGroup sums up the runs of one system that showed one signature.
+type FailureGroup struct {
+	System     string    `json:"system"`
+	SystemName string    `json:"system_name"` // see Run.Called
+	Signature  string    `json:"signature"`
+	Title      string    `json:"title"`           // in the latest of those runs
+	Known      string    `json:"known,omitempty"` // the link, if all of those runs list it as known
+	Runs       int       `json:"runs"`            // that showed it
+	Of         int       `json:"of"`              // runs of the system that have a verdict
+	First      time.Time `json:"first"`
+	Last       time.Time `json:"last"`
+	FirstRun   string    `json:"first_run"` // see Run.Name
+	LastRun    string    `json:"last_run"`
+}
+
+// Rate formats how often the failure occurred.
+func (g FailureGroup) Rate() string {
+	return fmt.Sprintf("%d of %d (%.0f%%)", g.Runs, g.Of, 100*float64(g.Runs)/float64(max(g.Of, 1)))
+}
+
+// GroupFailures groups runs by system and signature, with the latest failure first. runs must be ordered as by List.
+// It omits the summary of a series, whose runs are listed themselves.
+func GroupFailures(runs []Run) []FailureGroup {
+	groups, index, totals := []FailureGroup{}, map[[3]string]int{}, map[[2]string]int{}
+	for _, r := range runs {
+		if r.series || r.Verdict == UnderWay || r.Verdict == NotChecked {
+			continue
+		}
+		totals[[2]string{r.System, r.Called()}]++
+		for _, f := range r.failures {
+			key := [3]string{r.System, r.Called(), f.Signature}
+			if _, seen := index[key]; !seen {
+				index[key] = len(groups)
+				groups = append(groups, FailureGroup{System: r.System, SystemName: r.Called(), Signature: f.Signature,
+					Title: f.Title, Known: f.Known, Last: r.Started, LastRun: r.Name})
+			}
+			g := &groups[index[key]]
+			if g.Runs, g.First, g.FirstRun = g.Runs+1, r.Started, r.Name; f.Known == "" {
+				g.Known = ""
+			}
+		}
+	}
+	for i := range groups {
+		groups[i].Of = totals[[2]string{groups[i].System, groups[i].SystemName}]
+	}
+	slices.SortStableFunc(groups, func(a, b FailureGroup) int { return cmp.Compare(b.Last.UnixNano(), a.Last.UnixNano()) })
+	return groups
+}
+
+// setFailures records the distinct failures of a run's verdict.
+func (r *Run) setFailures(failures []checker.Failure) {
+	for _, f := range failures {
+		r.Signatures = append(r.Signatures, f.Signature)
+		r.failures = append(r.failures, checker.Failure{Signature: f.Signature, Title: f.Title, Known: f.Known})
+	}
+}

@@ -1,0 +1,92 @@
+package bugreport
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"time"
+
+	"coup/internal/present/report"
+	"coup/internal/run/crashimage"
+)
+
+// copyLogs copies the logs of all nodes to logs/NODE in dir. It reports whether there were any.
+func (r *Report) copyLogs(run fs.FS, dir string) (found bool, err error) {
+	for node, image := range r.images() {
+		if copyFile(run, image+crashimage.LogSuffix, filepath.Join(dir, "logs", node, "after-crash.log")) == nil {
+			found = true
+		}
+	}
+	logs, err := fs.Glob(run, "nodes/*/*.log")
+	for _, log := range logs {
+		err = errors.Join(err, copyFile(run, log, filepath.Join(dir, "logs", path.Base(path.Dir(log)), path.Base(log))))
+	}
+	return found || len(logs) > 0, err
+}
+
+func copyFile(files fs.FS, name, to string) error {
+	from, err := files.Open(name)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+		return err
+	}
+	return report.WriteWhole(to, func(w io.Writer) error {
+		_, err := io.Copy(w, from)
+		return err
+	})
+}
+
+// The limits of a log excerpt, which keep the text within what an issue tracker accepts.
+const (
+	excerptLines = 20
+	excerptWidth = 300 // bytes
+	excerptNodes = 3
+)
+
+// excerpt returns the lines that a node logged up to the failure. After a crash, or if the log has no timestamps,
+// they are its last.
+func (r *Report) excerpt(run fs.FS, node string) (lines []string) {
+	add := func(line string) {
+		if len(line) > excerptWidth {
+			line = line[:excerptWidth] + "..."
+		}
+		lines = append(lines[max(0, len(lines)-excerptLines+1):], line)
+	}
+	name := path.Join("nodes", node, "node.log")
+	if image, ok := r.images()[node]; ok {
+		name = image + crashimage.LogSuffix
+	} else if at := r.failure.At; at > 0 && !isCrash(r.failure) {
+		// Many logs have a resolution of one second.
+		timed, _, _ := report.Logs(r.run.Dir, r.run.Info, at-time.Minute, at+time.Second)
+		for _, line := range timed {
+			if line.Node == node {
+				add(line.Text)
+			}
+		}
+	}
+	if len(lines) > 0 {
+		return lines
+	}
+	log, err := run.Open(name)
+	if err != nil {
+		return nil
+	}
+	defer log.Close()
+	for reader, inLine := bufio.NewReader(log), false; ; {
+		text, more, err := reader.ReadLine()
+		if err != nil {
+			return lines
+		}
+		if !inLine {
+			add(string(text))
+		}
+		inLine = more
+	}
+}

@@ -1,0 +1,56 @@
+package report
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/nemesis"
+)
+
+func TestReportsShowAFailureWithItsSuspect(t *testing.T) {
+	crash := checker.Reason{Verdict: checker.Violation, Checker: checker.NameProcesses, At: 7 * time.Second,
+		Text: "n1 exited unexpectedly (exit status 2): panic: <b>boom</b>."}
+	info := Info{Name: "run", Check: CheckOptions{Members: []string{"n1"}}, Findings: []checker.Reason{crash},
+		KeptData: []KeptData{{Finding: "another wording", At: crash.At, Path: "nodes/n1/data-before-start"}},
+		Known:    []checker.KnownFailure{{Signature: "crash: panic: <b>boom</b>", Link: "https://example.org/1"}}}
+	run, err := Create(t.TempDir(), info)
+	require.NoError(t, err)
+	log := filepath.Join(run.Dir(), "nodes", "n1", "node.log")
+	require.NoError(t, os.MkdirAll(filepath.Dir(log), 0o755))
+	require.NoError(t, os.WriteFile(log, []byte("warning: no TLS\n"), 0o644))
+	require.NoError(t, run.Fault(nemesis.Event{ID: 4, Fault: "kill-all", Phase: nemesis.Install, Start: 5 * time.Second,
+		End: 6 * time.Second, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n1"},
+			Processes: map[string]cluster.ProcessState{"n1": {State: "dead"}}}}))
+	require.NoError(t, os.WriteFile(log, []byte("warning: no TLS\nwarning: no TLS\nwarning: no ID\n"), 0o644))
+	require.NoError(t, run.Close())
+
+	checked, err := run.Check(t.Context(), info)
+	require.NoError(t, err)
+	require.Equal(t, checker.Violation, checked.Verdict, "a known failure keeps the verdict of a plain run")
+	f := checked.DistinctFailures[0]
+	require.Equal(t, "https://example.org/1", f.Known)
+	require.Equal(t, []string{"nodes/n1/data-before-start"}, f.Data)
+	require.Equal(t, []string{"n1: warning: no ID"}, f.Suspects[0].Log, "the log has no timestamps")
+	require.False(t, f.Suspects[0].Confirmed)
+	for _, name := range []string{fileReport, fileSummary} {
+		text, err := os.ReadFile(filepath.Join(run.Dir(), name))
+		require.NoError(t, err)
+		require.Contains(t, string(text), "n1 was killed at 5.0s")
+		require.NotContains(t, string(text), "<b>boom")
+		require.Equal(t, name == fileReport, strings.Contains(string(text), `data-moment="4.300-7.700"`))
+	}
+
+	require.NoError(t, os.WriteFile(filepath.Join(run.Dir(), FileMinimized), []byte(
+		`{"signature": "crash: panic: <b>boom</b>", "reproduced": true, "finished": true, "faults": [{"id": 4}]}`), 0o644))
+	checked, err = Check(t.Context(), run.Dir())
+	require.NoError(t, err)
+	require.True(t, checked.DistinctFailures[0].Suspects[0].Confirmed)
+	require.Equal(t, f.Suspects[0].Log, checked.DistinctFailures[0].Suspects[0].Log)
+}

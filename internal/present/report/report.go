@@ -1,0 +1,130 @@
+package report
+
+import (
+	"cmp"
+	_ "embed"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"html/template"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"coup/checker"
+	"coup/internal/faultname"
+	"coup/internal/format"
+	"coup/internal/judge/rules"
+)
+
+// Page returns the path of the HTML report of the run in dir.
+func Page(dir string) string { return filepath.Join(dir, fileReport) }
+
+//go:embed report.html
+var reportText string
+
+var reportPage = template.Must(template.New("report").Funcs(template.FuncMap{
+	"count": format.Count, "seconds": format.Seconds, "time": format.Time, "upper": strings.ToUpper,
+	"of": format.Of, "printed": faultname.Printed, "join": strings.Join, "precise": precise,
+	// An SVG embedded as an image cannot affect the page, whatever it contains.
+	"picture": func(svg string) template.URL {
+		return template.URL("data:image/svg+xml;base64," + base64.StdEncoding.EncodeToString([]byte(svg)))
+	},
+	"rule": func(r checker.Reason) string {
+		rule, _ := rules.Find(Explained(r))
+		return rule.Meaning
+	},
+}).Parse(reportText))
+
+// reported is the data for the report.html template.
+type reported struct {
+	Info       Info
+	Report     checker.Report
+	Faults     []checker.Fault
+	Nodes      int
+	Timeline   template.HTML
+	Files      []string // the run's other files that exist
+	Repeat     string
+	Distinct   []failureView
+	Supporting []reasonView // the reasons that support the verdict, except the proofs of Distinct
+	Weaker     []reasonView // the other reasons
+	Scope      []ScopeLine
+	Tables     struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership, PodEvents [][]string }
+	Joint      []string // outcomes of concurrent membership changes
+	Ops        string   // see packed
+}
+
+// writeReport writes a self-contained HTML report with the given timeline drawing. parts is the table of runs in a
+// series, or nil for a single run.
+func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, report checker.Report,
+	drawing template.HTML, parts [][]string) error {
+	again := format.Readable(info.Repeat())
+	where := info
+	info = format.Texts(info, format.Readable)
+	r := reported{
+		Info: info, Report: report, Faults: evidence.Faults,
+		Nodes:    cmp.Or(len(info.Check.Members), len(nodesOf(evidence.Observations))), // without the spare nodes of faults
+		Timeline: drawing, Repeat: again, Scope: ScopeLines(report.Scope, false),
+	}
+	reasons := reasonViews(dir, where, report, parts != nil)
+	r.Distinct = failureViews(report.DistinctFailures, reasons)
+	for i, reason := range reasons {
+		switch {
+		case slices.ContainsFunc(r.Distinct, func(f failureView) bool { return f.Shown == &reasons[i] }):
+		case reason.R.Verdict == report.Verdict:
+			r.Supporting = append(r.Supporting, reason)
+		default:
+			r.Weaker = append(r.Weaker, reason)
+		}
+	}
+	if r.Tables.Impact = Impact(report.Impact); parts != nil {
+		r.Tables.Impact = Recovery(report.Recovery)
+	}
+	r.Tables.Operations, r.Tables.Failures, r.Tables.Faults = Operations(report.Stats),
+		Failures(report.Stats), Faults(report)
+	r.Tables.Membership = membershipTable(evidence.Faults)
+	r.Tables.PodEvents = podEvents(dir, where)
+	r.Tables.Parts, r.Ops = parts, packed(evidence.Ops, report)
+	if report.Recipe != nil {
+		r.Tables.Recipe = report.Recipe.Table()
+	}
+	for _, row := range report.Coverage.Rows {
+		if row.Joint != nil {
+			r.Joint = append(r.Joint, fmt.Sprintf("%s: %s", faultname.Printed(row.Fault), row.Joint))
+		}
+	}
+	for _, name := range []string{fileInfo, fileHistory, fileFaults, fileObservations, fileLooks, fileVerdict, fileJUnit,
+		FileSoak} {
+		// junit.xml and verdict.json are written together with the report, and may not exist yet.
+		if _, err := os.Stat(filepath.Join(dir, name)); err == nil || name == fileJUnit || name == fileVerdict {
+			r.Files = append(r.Files, name)
+		}
+	}
+	return reportPage.Execute(w, r)
+}
+
+// recordedRepeat returns the command line that the run recorded for repeating it, or "" if there is none.
+func (i Info) recordedRepeat() string {
+	var options struct {
+		Repeat string `json:"repeat"`
+	}
+	_ = json.Unmarshal(i.Options, &options) // unreadable options yield ""
+	return options.Repeat
+}
+
+// Repeat returns the command line that repeats the run.
+func (i Info) Repeat() string {
+	if again := i.recordedRepeat(); again != "" {
+		return again
+	}
+	var words []string
+	for _, word := range i.Command {
+		words = append(words, Quote(word))
+	}
+	if !slices.Contains(words, "--seed") {
+		words = append(words, "--seed", fmt.Sprint(i.Seed))
+	}
+	return strings.Join(words, " ")
+}

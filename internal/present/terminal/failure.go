@@ -1,0 +1,128 @@
+package terminal
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"coup/checker"
+	"coup/internal/format"
+	"coup/internal/judge/failure"
+	"coup/internal/present/report"
+)
+
+// Failure implements runner.FailureObserver.
+func (t *Terminal) Failure(f checker.Failure) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	text := format.Readable(f.Title)
+	if f.Known != "" {
+		text += " (known)"
+	}
+	t.event(f.At, "FAILED", Red, text)
+}
+
+// mostSymptoms is how many reasons are printed for a failure. The report has all of them.
+const mostSymptoms = 3
+
+// withoutSymptoms returns a report without the reasons that belong to its distinct failures.
+func withoutSymptoms(r checker.Report) checker.Report {
+	all := r.Reasons
+	r.Reasons = nil
+	for i, reason := range all {
+		if !slices.ContainsFunc(r.DistinctFailures, func(f checker.Failure) bool { return slices.Contains(f.Reasons, i) }) {
+			r.Reasons = append(r.Reasons, reason)
+		}
+	}
+	return r
+}
+
+// failures formats each failure with its proof and its suspects.
+func (t *Terminal) failures(r checker.Report) (passages []passage) {
+	all := r.DistinctFailures
+	for i, f := range all {
+		title := f.Title
+		if len(all) > 1 {
+			title = fmt.Sprintf("%d. %s", i+1, title)
+		}
+		if f.Known != "" {
+			title += " [known]"
+		}
+		heading := newPassage(t.Hanging(title, 0), 2, essential)
+		for j, line := range heading.lines {
+			heading.lines[j] = "  " + t.Paint(Bold, line)
+		}
+		passages = append(passages, whole(""), heading, whole("  "+t.Paint(Dim, report.FailureSummary(f))))
+		if len(f.Proof) > 0 {
+			passages = append(passages, newPassage(t.bullet(f.Proof[0]), 3, essential))
+		}
+		if len(f.Proof) > 1 {
+			passages = append(passages, newPassage(t.details(f.Proof[1:]), 4, essential))
+		}
+		for j, index := range f.Reasons[:min(len(f.Reasons), mostSymptoms)] {
+			if j > 0 && index >= 0 && index < len(r.Reasons) && !t.Brief {
+				passages = append(passages, whole(t.bullet(r.Reasons[index].Text)))
+			}
+		}
+		for j, line := range report.FailureLines(f) {
+			least := 0
+			if j == 0 || line.Label == "signature" { // the first line has the main suspect
+				least = 3
+			}
+			passages = append(passages, newPassage(t.failureLine(line), least, useful))
+		}
+		if f.In != "" {
+			passages = append(passages, whole(t.failureLine(report.FailureLine{Label: "run", Text: filepath.FromSlash(f.In)})))
+		}
+	}
+	if len(all) > 0 {
+		passages = append(passages, whole(""))
+	}
+	return passages
+}
+
+func (t *Terminal) failureLine(line report.FailureLine) string {
+	const indent = 16
+	text := format.OneLine(line.Text) // a signature or path must survive being copied
+	if !slices.Contains([]string{"signature", "data", "run"}, line.Label) {
+		text = t.Hanging(line.Text, indent)
+	}
+	text = fmt.Sprintf("    %s %s", t.Paint(Dim, fmt.Sprintf("%-11s", line.Label)), text)
+	for _, quote := range line.Quotes {
+		text += fmt.Sprintf("\n%*s%s", indent+2, "", format.OneLine(quote))
+	}
+	return text
+}
+
+// Entries prints how to list the unknown ones among failures as known. keepGoing is whether --keep-going is
+// possible.
+func (t *Terminal) Entries(failures []checker.Failure, known []checker.KnownFailure, keepGoing bool) {
+	for _, sentence := range slices.Concat(failure.Warnings(known), failure.NearMisses(failures, known)) {
+		t.Wrapf("%s", format.Readable(sentence))
+		t.Printf("\n")
+	}
+	if slices.ContainsFunc(failures, func(f checker.Failure) bool { return f.Known == "" && !failure.HasEntry(f) }) {
+		t.Wrapf("A known-failure entry needs a crash site, a log line, a file or a confirmed cause, or it would hide " +
+			"other bugs. To get one, run `coup bisect` and then `coup check` on the run.")
+		t.Printf("\n")
+	}
+	lines := failure.Entries(failures)
+	if len(lines) == 0 {
+		return
+	}
+	effect := "Later runs then mark it as known"
+	if keepGoing {
+		effect = "--keep-going then accepts it"
+	}
+	if t.Brief {
+		t.Wrapf("To list a failure as known, add this to the system file or the --known file:")
+	} else {
+		t.Wrapf("Once you have reported a failure, add its entry and link to the end of the system file, or to a file "+
+			"for --known. %s:", effect)
+		t.Printf("\n")
+	}
+	for _, line := range lines {
+		t.Printf("%s\n", strings.TrimRight("    "+line, " "))
+	}
+}

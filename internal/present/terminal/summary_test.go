@@ -1,0 +1,68 @@
+package terminal
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/history"
+	"coup/internal/run/runner"
+	"coup/nemesis"
+)
+
+// Catches a verdict that scrolls off the screen, and one that was shortened by its most important lines.
+func TestABriefRunFitsOnOneScreen(t *testing.T) {
+	long := strings.Repeat("many words ", 30)
+	many := slices.Repeat([]string{long}, 20)
+	scope := &checker.Scope{Injected: many, Background: many, Notes: many, SkippedChecks: many,
+		UntestedClasses: []string{"membership"}, Operations: []history.F{history.Read}}
+	reasons := func(v checker.Verdict) []checker.Reason {
+		return slices.Repeat([]checker.Reason{{Verdict: v, Text: strings.Join(many[:5], "\n") + "\nKeyError"}}, 20)
+	}
+	failure := checker.Failure{Title: long, Signature: "the-signature", Proof: append(slices.Clone(many), "last-read"),
+		Suspects: slices.Repeat([]checker.Suspect{{Text: "power-loss " + long, Log: many, Repeat: many}}, 3)}
+	for _, c := range []struct {
+		report checker.Report
+		limit  int
+		last   string
+		keeps  []string
+	}{
+		{checker.Report{Verdict: checker.Pass}, 15, "coup run", []string{"membership"}},
+		{checker.Report{Verdict: checker.Harness, Reasons: reasons(checker.Harness)}, 30, "coup run", []string{"KeyError"}},
+		{checker.Report{Verdict: checker.Violation, Reasons: reasons(checker.Harness),
+			DistinctFailures: []checker.Failure{failure}}, 30, "coup replay dir",
+			[]string{"last-read", "power-loss", "the-signature", "harness"}},
+	} {
+		for width, live := range map[int]bool{60: true, 80: false, 200: true} {
+			t.Run(fmt.Sprint(c.report.Verdict, width), func(t *testing.T) {
+				var out strings.Builder
+				screen := &Terminal{Out: &out, Program: "coup", Brief: true, Live: live, Color: live,
+					Width: func() int { return width }}
+				for now := time.Second; now <= time.Minute; now += time.Second {
+					screen.Step(runner.Step{Name: "heal", State: runner.StepDone})
+					screen.Fault(nemesis.Event{Fault: "kill-all"})
+					screen.Leader(runner.Leadership{Node: "n1"})
+					screen.Note(now, "n1 exited")
+					screen.Progress(runner.Progress{Now: now})
+				}
+				require.LessOrEqual(t, strings.Count(out.String(), "\n"), 5, out.String())
+
+				c.report.Scope, c.report.Stats = scope, checker.Stats{Invoked: 9, OK: 9}
+				screen.Conclusion(runner.Conclusion{Dir: "dir", Report: c.report}, runner.Options{Repeat: "coup run"}, false)
+				_, verdict, _ := strings.Cut(out.String(), strings.ToUpper(string(c.report.Verdict)))
+				require.LessOrEqual(t, strings.Count(verdict, "\n"), c.limit, verdict)
+				require.True(t, strings.HasSuffix(verdict, c.last+"\n"), verdict)
+				require.NotContains(t, verdict, "[[")
+				require.Equal(t, strings.Count(verdict, "\x1b[")/2, strings.Count(verdict[1:], "\x1b[0m"), "a color stays on")
+				for _, text := range c.keeps {
+					require.Contains(t, verdict, text)
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,364 @@
+// Package crashimage checks the states that crashes could have left on the nodes' disks, without crashing a live
+// cluster for each.
+//
+// A run records the file operations of its nodes. Afterward, [Explore] chooses calls from those traces (choose.go),
+// builds the image of the data directory that a crash at each would have left (build.go), and starts the node on it
+// (trial.go). Where the whole cluster runs, it also compares the data with the history up to the crash (data.go). A
+// problem is only a suspect until the whole cluster has shown it again on the images of that instant (confirm.go).
+package crashimage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+	"coup/history"
+	"coup/internal/judge/exits"
+	"coup/internal/random"
+	"coup/internal/run/disktrace"
+	"coup/nemesis"
+	"coup/systems"
+	"coup/workload"
+)
+
+// A Setup describes a run whose workload has ended, and how to explore its crash states.
+type Setup struct {
+	Environment disktrace.Environment
+	Recording   *disktrace.Recording
+	Coverage    *crashpoint.Coverage
+	Traits      cluster.Traits
+	Exits       exits.Rules
+	Triggers    []crashpoint.Trigger // that can reach a point in a live cluster
+	// Connect connects to nodes for a single client, and returns a function that creates that client.
+	Connect func(nodes func() []cluster.Node) (systems.Connection, func() workload.Client, error)
+
+	// Clock is the zero of the run's times, and must have a monotonic reading.
+	Clock    time.Time
+	Timeline checker.Timeline
+	Excluded []checker.Span // the periods that have no images; see Excluded
+	Until    time.Duration  // no later instant has images; 0 means no limit
+	Ops      []history.Op
+	Load     workload.Load
+	Check    checker.Options // the model and the guarantees of the history
+	Known    []checker.KnownFailure
+	LastID   int    // of the run's faults
+	Dir      string // the run's directory, which gets the images of failures
+
+	Budget    time.Duration // the last trials and their confirmations may exceed it
+	Formation time.Duration // how long a cluster may take to serve after a restart
+	CPUs      int
+	Seed      uint64
+	Only      []string // if not empty, the only points to explore
+	// LiveRate is the number of states per second that live crashes would check instead. The search gives up if it stays
+	// below that. 0 means that it takes no time from them.
+	LiveRate float64
+
+	// Stalled returns the total time for which this process has been stalled. Any goroutine may call it.
+	Stalled func() time.Duration
+	// Progress and Confirmed are called on the goroutine of Explore. Confirmed reports whether to stop.
+	Progress  func(counts checker.CrashImages, activity string)
+	Confirmed func(checker.Failure) (stop bool)
+}
+
+// A Failure is a confirmed failure, with events that describe the simulated crash like an injected fault.
+type Failure struct {
+	checker.Failure
+	Events []nemesis.Event
+}
+
+// A Result is the outcome of Explore.
+type Result struct {
+	Counts   checker.CrashImages
+	Failures []Failure
+	Notes    []string // limits that were reached, in complete sentences
+	// Worthwhile reports whether the images have worked, at least once with all nodes, and have kept up with LiveRate.
+	Worthwhile bool
+}
+
+// An explorer holds the state of Explore. Only its workers run on other goroutines.
+type explorer struct {
+	Setup
+	Result
+	rand    *rand.Rand
+	begun   time.Time
+	scratch string // directory for images
+	names   int    // the number of files in it so far
+	over    bool   // nothing more is to be explored
+	slow    bool   // it has given up, because live crashes are faster
+
+	traces   []*disktrace.Trace
+	end      time.Time // of the usable part of the traces
+	endNote  string    // says why that is earlier than the end of the recording
+	single   bool      // the system is one server
+	data     *dataIndex
+	pool     pool
+	cursors  map[*disktrace.Trace]*cursor
+	sources  map[*disktrace.Trace]*source
+	spare    map[string][]disktrace.Image // by node
+	passed   passedImages
+	isolated []*worker
+	shared   *worker // uses the network of the run
+
+	controls controls
+	symptoms map[string]*symptom
+	suspects []*trial // that await review
+}
+
+// Explore stops the nodes of a run, and explores its crash states until the budget is used up or ctx is done.
+func Explore(ctx context.Context, s Setup) Result {
+	e := &explorer{Setup: s, rand: random.Stream(s.Seed, "crash images"), begun: time.Now(),
+		cursors: map[*disktrace.Trace]*cursor{}, sources: map[*disktrace.Trace]*source{},
+		symptoms: map[string]*symptom{}, spare: map[string][]disktrace.Image{}}
+	err := e.explore(ctx)
+	e.Worthwhile = err == nil && e.Counts.Checked+e.Counts.Failed > 0 && !e.slow && !e.isBehind()
+	if err = errors.Join(err, e.close()); err != nil && ctx.Err() == nil {
+		e.note("The search of crash images ended early: %v.", err)
+	}
+	e.pool.count(e.Coverage, &e.Counts)
+	e.Counts.Took = time.Since(e.begun)
+	return e.Result
+}
+
+// probationShare is the part of the budget after which the search must keep up with live crashes. Its controls and its
+// first passes are slow.
+const probationShare = 3
+
+// isBehind reports whether live crashes would have checked more states by now.
+func (e *explorer) isBehind() bool {
+	return float64(e.Counts.Checked+e.Counts.PartlyChecked+e.Counts.Failed) < e.LiveRate*time.Since(e.begun).Seconds()
+}
+
+// outOfTime reports whether no further trial may begin.
+func (e *explorer) outOfTime() bool {
+	spent := time.Since(e.begun)
+	// The confirmation of a failure takes long, and is time well spent.
+	e.slow = e.slow || spent >= e.Budget/probationShare && len(e.Failures) == 0 && e.isBehind()
+	return e.slow || spent >= e.Budget
+}
+
+func (e *explorer) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(e.Notes, text) {
+		e.Notes = append(e.Notes, text)
+	}
+}
+
+const (
+	// maxOvertime is how long trials that have begun may exceed the budget.
+	maxOvertime = time.Minute
+	// maxScans is how often the traces are sampled. Each sample has other calls of the common classes.
+	maxScans = 20
+)
+
+func (e *explorer) explore(ctx context.Context) (err error) {
+	if e.end, _ = e.Recording.Finish(); e.Until > 0 && e.end.Sub(e.Clock) > e.Until {
+		e.end = e.Clock.Add(e.Until)
+	}
+	if e.scratch, err = e.Environment.EndRun(ctx); err != nil {
+		return err
+	}
+	servers := 0
+	for _, t := range e.Recording.Traces() {
+		e.traces, e.Counts.TraceBytes = append(e.traces, t), e.Counts.TraceBytes+t.Size()
+		if !slices.Contains(e.Traits.Services, t.Node) {
+			servers++
+		}
+	}
+	e.single, e.data = servers == 1, newDataIndex(e.Ops, e.Load, e.Check, e.Seed)
+	if e.shared, err = e.newWorker(false); err != nil {
+		return err
+	}
+	alone, whole := new(lane), &lane{workers: []*worker{e.shared}, whole: true}
+	if err := errors.Join(e.staff(alone), e.scan()); err != nil {
+		return err
+	}
+	e.noteExcluded()
+	limited, cancel := context.WithDeadline(ctx, e.begun.Add(e.Budget))
+	defer cancel()
+	// A trial that hangs must get to its end, or a short search would miss exactly those that matter.
+	overtime, cancel := context.WithDeadline(ctx, e.begun.Add(e.Budget+maxOvertime))
+	defer cancel()
+	if e.single {
+		if err := e.controlIsolation(limited, alone); err != nil {
+			return err
+		}
+	}
+	for scans := 1; ctx.Err() == nil && !e.outOfTime() && !e.over; {
+		l := alone
+		if !e.single && whole.isDue(alone) {
+			if err := e.controlSampling(limited); err != nil {
+				return err
+			} else if e.over {
+				break
+			} else if e.controls.passed {
+				l = whole
+			}
+		}
+		states := e.choose(l, l.batchSize(alone, e.Budget-time.Since(e.begun), e.Budget))
+		switch {
+		case len(states) > 0:
+			if err = e.pass(overtime, l, states); err == nil {
+				err = errors.Join(e.review(ctx), e.staff(alone))
+			}
+		case l == whole && l.passes%2 == 0: // the other kind of pass may have states left
+			l.passes++
+		case l == whole:
+			whole.exhausted = true
+		case scans == maxScans && (e.single || whole.exhausted || !e.controls.passed):
+			return nil
+		case scans == maxScans:
+			alone.exhausted = true
+		default:
+			scans, whole.exhausted, err = scans+1, false, e.scan()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// newPath returns an unused path in the scratch directory.
+func (e *explorer) newPath(kind string) string {
+	e.names++
+	return filepath.Join(e.scratch, fmt.Sprint(kind, "-", e.names))
+}
+
+func (e *explorer) close() (err error) {
+	for _, w := range append(e.isolated, e.shared) {
+		if w != nil {
+			w.disconnect()
+			err = errors.Join(err, w.sandbox.Close())
+		}
+	}
+	for _, c := range e.cursors {
+		c.Close()
+	}
+	for _, s := range e.pool.recoveries {
+		s.trace.Remove()
+	}
+	return err
+}
+
+// pass tries states in a lane. It ends early at a suspect that needs the review.
+func (e *explorer) pass(ctx context.Context, l *lane, states []*state) (err error) {
+	begun := time.Now()
+	idle, done, running := slices.Clone(l.workers), make(chan *trial), map[imageKey]*trial{}
+	urgent := false
+	collect := func() {
+		t := <-done
+		if idle = append(idle, t.worker); running[t.key] == t {
+			delete(running, t.key)
+		}
+		err, urgent = errors.Join(err, t.err), e.finish(t) || urgent
+		l.trials, l.occupied, l.waited = l.trials+1, l.occupied+t.took+t.overhead, l.waited+t.waited
+	}
+	for i, s := range states {
+		if err != nil || urgent || ctx.Err() != nil || e.outOfTime() {
+			e.pool.putBack(l.whole, states[i:])
+			break
+		}
+		if e.Coverage.IsDiscarded(s.name) { // a recovery in this pass may have shown that
+			continue
+		}
+		var t *trial
+		if t, err = e.prepare(s, l.whole, e.spareImage); t == nil || e.skip(t, running) {
+			continue
+		}
+		if len(idle) == 0 {
+			collect()
+		}
+		if urgent || e.outOfTime() {
+			e.release(t)
+			e.pool.putBack(l.whole, states[i:])
+			break
+		}
+		if !l.whole {
+			running[t.key] = t
+			e.recordRecovery(t)
+		}
+		t.worker, idle = idle[0], idle[1:]
+		go func() {
+			t.worker.run(ctx, t)
+			done <- t
+		}()
+	}
+	for len(idle) < len(l.workers) {
+		collect()
+	}
+	l.spent, l.passes = l.spent+time.Since(begun), l.passes+1
+	return err
+}
+
+// finish takes the result of a trial in a pass. It reports whether that is a suspect which needs the review.
+func (e *explorer) finish(t *trial) (urgent bool) {
+	begun := time.Now()
+	e.Counts.Recovering += t.took
+	e.release(t)
+	for _, usage := range t.usage {
+		if len(usage.Directories) > 0 && t.passed() { // a recovery that fails has not read all that it needs
+			e.Coverage.Collect(crashpoint.Restart, crashpoint.Report{Directories: usage.Directories})
+		}
+	}
+	e.scanRecovery(t)
+	switch {
+	case t.passed():
+		e.countPassed(t)
+		e.passed.add(t)
+		for _, twin := range t.twins {
+			e.countSkipped(twin, t.complete)
+		}
+	case t.problem != nil:
+		urgent = e.suspect(t)
+	}
+	e.Counts.Preparing += t.overhead + time.Since(begun)
+	e.progress("")
+	return urgent
+}
+
+func (e *explorer) countPassed(t *trial) {
+	if t.complete {
+		e.Counts.Checked++
+	} else {
+		e.Counts.PartlyChecked++
+	}
+	if t.withData {
+		e.Counts.WithData++
+	}
+	if t.state.source.parent != nil {
+		e.Counts.InRecovery++
+	}
+	e.cover(t.state, t.complete)
+}
+
+func (e *explorer) countSkipped(s *state, fully bool) {
+	e.Counts.Skipped++
+	e.cover(s, fully)
+}
+
+func (e *explorer) cover(s *state, fully bool) {
+	s.class.checked, s.class.partlyChecked = s.class.checked || fully, true
+	e.Coverage.RecordImage(s.name, fully)
+}
+
+func (e *explorer) progress(activity string) {
+	counts := e.Counts
+	counts.Took = time.Since(e.begun)
+	for _, c := range e.pool.classes { // the final count also merges classes, which takes too long here
+		if !c.discarded {
+			counts.Classes++
+			if c.checked {
+				counts.CheckedClasses++
+			} else if c.partlyChecked {
+				counts.PartlyCheckedClasses++
+			}
+		}
+	}
+	e.Progress(counts, activity)
+}

@@ -1,0 +1,154 @@
+package crashimage
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+	"coup/cluster/netns"
+	"coup/cluster/powerfs"
+	"coup/history"
+	"coup/internal/judge/exits"
+	"coup/internal/run/disktrace"
+	"coup/systems"
+	"coup/workload"
+)
+
+func TestMain(m *testing.M) {
+	if a := os.Args; len(a) == 7 && a[1] == storeCommand {
+		serveStore(a[2], a[3], a[4], a[5], a[6])
+	}
+	netns.Init()
+	if !netns.Inside() && cluster.RequireCapabilities(netns.Capabilities(context.Background())) == nil {
+		code, err := netns.Enter()
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			code = 1
+		}
+		os.Exit(code)
+	}
+	os.Exit(m.Run())
+}
+
+// exploreStore records a store while a client writes to it, without any fault. It then explores the images until a
+// failure is confirmed, or the counts are enough.
+func exploreStore(t *testing.T, behavior string, nodes int, enough func(checker.CrashImages) bool,
+	changes ...func(*Setup)) (Result, string) {
+	dir, store := t.TempDir(), newStore(behavior, t.TempDir())
+	binary, err := os.Executable()
+	require.NoError(t, err)
+	s := Setup{Recording: &disktrace.Recording{Limit: disktrace.MaxTrace}, Coverage: new(crashpoint.Coverage),
+		Exits:    exits.Rules{Patterns: exits.Patterns(systems.ExitPatternsOf(store))},
+		Triggers: []crashpoint.Trigger{crashpoint.Load},
+		Clock:    time.Now(), Dir: dir, Budget: 2 * time.Minute, Formation: time.Minute, CPUs: 1, Seed: 1,
+		Stalled: func() time.Duration { return 0 }, Confirmed: func(checker.Failure) bool { return true },
+		Connect: func(nodes func() []cluster.Node) (systems.Connection, func() workload.Client, error) {
+			connection, err := store.Connect(systems.Settings{}, nodes)
+			return connection, connection.Client, err
+		}}
+	c, err := netns.Start(disktrace.NewContext(t.Context(), s.Recording),
+		cluster.Options{Nodes: nodes, Software: store, Binary: binary, LoseUnsynced: true, Dir: dir})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, c.Close(context.Background())) }()
+	connection, client, _ := s.Connect(c.Nodes)
+	for _, n := range c.Nodes() {
+		require.Eventually(t, func() bool {
+			_ = c.(cluster.Killer).Restart(t.Context(), n.ID) // if it has given up on the first node
+			return connection.Observe(t.Context(), n).Error == ""
+		}, time.Minute, 10*time.Millisecond)
+	}
+	s.Timeline.Load = time.Since(s.Clock)
+	var events []history.Event
+	for i := range 20 {
+		op := workload.Op{F: history.Write, Key: fmt.Sprint("k", i%3), Value: history.Int(i), Node: "n1"}
+		invoked, done := op.Invocation(time.Since(s.Clock)), client().Do(t.Context(), op)
+		invoked.Index, done.Index, done.Time = int64(2*i), int64(2*i+1), time.Since(s.Clock)
+		events = append(events, invoked, done)
+	}
+	s.Ops, err = history.Ops(events)
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	s.Environment, s.Progress = c.(disktrace.Environment), func(counts checker.CrashImages, activity string) {
+		if activity == "" && enough != nil && enough(counts) {
+			cancel()
+		}
+	}
+	for _, change := range changes {
+		change(&s)
+	}
+	return Explore(ctx, s), dir
+}
+
+func TestImagesInNamespaces(t *testing.T) {
+	if err := powerfs.Possible(); err != nil || !netns.Inside() || disktrace.CheckSpace(os.TempDir()) != nil {
+		t.Skip("needs namespaces, FUSE and free space")
+	}
+	t.Run("a correct store", func(t *testing.T) {
+		r, _ := exploreStore(t, "correct", 1, func(c checker.CrashImages) bool {
+			return c.WithData >= 20 && c.InRecovery > 0 && c.Skipped > 0 && c.CheckedClasses == c.Classes
+		})
+		require.Empty(t, r.Failures)
+		require.Empty(t, r.Notes)
+		require.Zero(t, r.Counts.Unconfirmed+r.Counts.PartlyChecked, r.Counts.Suspects)
+		require.GreaterOrEqual(t, r.Counts.WithData, 20)
+		require.Positive(t, r.Counts.InRecovery*r.Counts.Skipped)
+		require.Equal(t, r.Counts.Classes, r.Counts.CheckedClasses)
+		require.True(t, r.Worthwhile)
+	})
+	t.Run("faster live crashes", func(t *testing.T) {
+		r, _ := exploreStore(t, "correct", 1, nil, func(s *Setup) { s.Budget, s.LiveRate = 3*time.Second, 1e6 })
+		require.False(t, r.Worthwhile)
+	})
+	// The images of this bug are all equal to the correct one after the last compaction.
+	t.Run("a missing fsync", func(t *testing.T) {
+		r, _ := exploreStore(t, "unsynced", 1, nil)
+		require.Len(t, r.Failures, 1, r.Notes)
+		require.Equal(t, "lost write", r.Failures[0].Signature)
+	})
+	t.Run("a missing fsync after the end of the images", func(t *testing.T) {
+		r, _ := exploreStore(t, "unsynced", 1, nil, func(s *Setup) { s.Until = s.Timeline.Load })
+		require.Empty(t, r.Failures)
+		require.Positive(t, r.Counts.Checked)
+	})
+	t.Run("a node that cannot restart", func(t *testing.T) {
+		r, dir := exploreStore(t, "refuses", 1, nil)
+		require.Len(t, r.Failures, 1, r.Notes)
+		f := r.Failures[0]
+		require.Equal(t, "n1 cannot restart: log.tmp is in the way", f.Title)
+		require.NotEmpty(t, f.Suspects[0].Repeat)
+		require.FileExists(t, filepath.Join(dir, f.Data[0], "log.tmp"))
+		require.FileExists(t, filepath.Join(dir, f.Data[0]+LogSuffix))
+	})
+	t.Run("a recovery that is not atomic", func(t *testing.T) {
+		r, _ := exploreStore(t, "in-place", 1, nil)
+		require.Len(t, r.Failures, 1, r.Notes)
+		require.Equal(t, "lost write", r.Failures[0].Signature)
+		require.NotNil(t, r.Failures[0].Events[1].CrashPoint, "it needs a second crash")
+	})
+	t.Run("data outside the data directory", func(t *testing.T) {
+		r, _ := exploreStore(t, "outside", 1, nil)
+		require.Empty(t, r.Failures)
+		require.Positive(t, r.Counts.Unconfirmed)
+		require.Contains(t, strings.Join(r.Notes, " "), "state outside its data directory")
+		require.False(t, r.Worthwhile)
+	})
+	t.Run("a node that exits without its peer", func(t *testing.T) {
+		r, _ := exploreStore(t, "impatient", 2, func(c checker.CrashImages) bool {
+			return c.WithData > 0 && c.PartlyChecked > c.Classes // each has had its turn
+		})
+		require.Empty(t, r.Failures)
+		require.Empty(t, r.Notes)
+		require.Zero(t, r.Counts.Unconfirmed, r.Counts.Suspects)
+		require.Positive(t, r.Counts.PartlyChecked*r.Counts.WithData)
+	})
+}

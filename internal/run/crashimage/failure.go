@@ -1,0 +1,192 @@
+package crashimage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+	"coup/internal/format"
+	"coup/internal/judge/failure"
+	"coup/internal/run/disktrace"
+	"coup/nemesis"
+)
+
+// reasons returns the problem of a trial with the anomaly that a run would find, so that it gets the signature
+// that a live crash would.
+func (e *explorer) reasons(t *trial) []checker.Reason {
+	p := t.problem
+	if p.outage == "" {
+		return p.reasons
+	}
+	r := checker.Reason{Verdict: checker.Unavailable, Checker: checker.NameAvailability, At: time.Since(e.Clock)}
+	r.Anomaly = &record.Anomaly{Kind: record.AnomalyOutage, Since: r.At, At: r.At}
+	switch limit := format.Short(t.took.Round(time.Second)); {
+	case e.beforeWorkload(t.state.instant):
+		var points []string
+		for _, s := range t.state.chain() {
+			points = append(points, fmt.Sprintf("%q", s.name))
+			r.Anomaly.FirstStart = append(r.Anomaly.FirstStart, s.name)
+		}
+		r.Checker, r.Anomaly.Kind, r.Anomaly.Nodes = checker.NameCrashPoints, record.AnomalyNoCluster, []string{t.key.node}
+		r.Text = fmt.Sprintf("%s crashed at %s during the first start. The cluster did not recover within %s: %s.",
+			t.key.node, strings.Join(points, " and then at "), limit, p.outage)
+	case p.node != "":
+		r.Anomaly.Kind, r.Anomaly.Nodes = record.AnomalyNodeOutage, []string{p.node}
+		r.Text = fmt.Sprintf("%s stopped serving after the restart, and had not recovered %s later: %s.", p.node, limit,
+			p.outage)
+	default:
+		r.Text = fmt.Sprintf("No operation succeeded for %s after the restart: %s.", limit, p.outage)
+	}
+	return []checker.Reason{r}
+}
+
+// signature returns the signature that the problem of a trial would have as a failure.
+func (e *explorer) signature(t *trial) string {
+	r := e.reasons(t)[0]
+	if t.problem.outage == "" {
+		r.Verdict = checker.Violation
+	}
+	for _, f := range failure.Group([]checker.Reason{r}, failure.Run{Members: t.members}) {
+		return f.Signature
+	}
+	return ""
+}
+
+// summary returns the problem of a trial without a final period.
+func (e *explorer) summary(t *trial) string {
+	return strings.TrimSuffix(cmp.Or(t.problem.outage, e.reasons(t)[0].Text), ".")
+}
+
+// describeCrash returns the beginning of a sentence about a state.
+func (e *explorer) describeCrash(s *state) string {
+	var hits []string
+	for _, crash := range s.chain() {
+		hits = append(hits, fmt.Sprintf("%q (%s)", crash.name, crash.crash.Mode))
+	}
+	when := "in the first start"
+	if !e.beforeWorkload(s.instant) {
+		when = "at " + format.Time(s.instant.Sub(e.Clock))
+	}
+	return fmt.Sprintf("The image of %s at %s, %s", s.source.trace.Node, strings.Join(hits, " and then "), when)
+}
+
+// events describes the crashes of a trial as a fault of the search, which a replay can inject into a live cluster.
+func (e *explorer) events(t *trial) []nemesis.Event {
+	s, firstStart := t.state, e.beforeWorkload(t.state.instant)
+	var hits []*nemesis.CrashPoint
+	for i, crash := range s.chain() {
+		hit := &nemesis.CrashPoint{Node: t.key.node, Trigger: crashpoint.Restart, Image: true,
+			Hit: &crashpoint.Hit{Point: crash.name, Mode: crash.crash.Mode, Seen: crash.seen}}
+		switch {
+		case firstStart:
+			hit.Trigger = crashpoint.FirstStart
+		case i == 0:
+			hit.Trigger = cmp.Or(e.Coverage.TriggerFor(crash.name, e.Triggers), crashpoint.Load)
+		}
+		if i > 1 {
+			hits[i-1].Then = hit
+		}
+		hits = append(hits, hit)
+	}
+	targets := []string{t.key.node}
+	// Wrong data or an outage may also need the restart of the other nodes.
+	if len(t.members) > 1 && (s.allLose || t.problem.outage != "" || t.problem.ops != nil) {
+		hits[0].Scope, targets = crashpoint.All, t.members
+	}
+	dead := map[string]cluster.ProcessState{}
+	for _, g := range t.guests {
+		if slices.Contains(targets, g.launch.ID) {
+			dead[g.launch.ID] = cluster.ProcessState{State: "dead", Lost: &g.image.Lost}
+		}
+	}
+	at := max(s.instant.Sub(e.Clock), time.Millisecond) // the nodes start before the run's clock does
+	install := nemesis.Event{ID: e.LastID + 1 + len(e.Failures), Fault: nemesis.CrashPointSearch, Seed: &e.Seed,
+		Phase: nemesis.Install, Start: at, End: at, FirstStart: firstStart}
+	heal := install
+	install.Outcome = nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: targets, CrashPoint: hits[0]}
+	heal.Phase, heal.Outcome = nemesis.Heal, nemesis.Outcome{Result: nemesis.ResultHealed, Targets: targets}
+	if install.Processes = dead; len(hits) > 1 { // the losses are those of the last crash
+		heal.CrashPoint = hits[1]
+	}
+	return []nemesis.Event{install, heal}
+}
+
+// failureOf returns the failure that a confirmation has shown.
+func (e *explorer) failureOf(t *trial) (f Failure) {
+	f.Events = e.events(t)
+	found := failure.Group(e.reasons(t), failure.Run{Members: t.members, Ops: t.problem.ops, Events: f.Events})
+	if len(found) == 0 { // a failure that cannot be classified must still reach the verdict
+		title := e.summary(t)
+		found = []checker.Failure{{Verdict: e.reasons(t)[0].Verdict, Title: title, Signature: title,
+			Proof: []string{title + "."}}}
+	}
+	f.Failure = found[0]
+	f.At, f.Checker, f.Reasons = f.Events[0].Start, checker.NameCrashPoints, nil
+	for i := range f.Suspects {
+		f.Suspects[i].Text += " The crash was simulated from the recorded file operations. All nodes were then started " +
+			"on the files that they had at that instant."
+	}
+	labeled := []checker.Failure{f.Failure}
+	failure.Label(labeled, e.Known)
+	f.Failure = labeled[0]
+	return f
+}
+
+// maxKept is the number of failures whose images are kept.
+const maxKept = 5
+
+// keep builds the images of a confirmation again in the run's directory, and copies the nodes' logs next to them. It
+// returns their paths, that of the node that crashed first.
+func (e *explorer) keep(t *trial) (paths []string) {
+	if len(e.Failures) >= maxKept {
+		return nil
+	}
+	name := func(node string) string { return path.Join("nodes", node, fmt.Sprint("image-", len(e.Failures)+1)) }
+	kept, err := e.prepare(t.state, true, func(node string) disktrace.Image {
+		return disktrace.Image{Dir: filepath.Join(e.Dir, name(node))}
+	})
+	if kept == nil {
+		e.note("The images of a failure could not be kept: %v.", cmp.Or(err, fs.ErrNotExist))
+		return nil
+	}
+	for _, g := range kept.guests {
+		node := g.launch.ID
+		log, failed := os.ReadFile(filepath.Join(e.shared.dir, "nodes", node, "node.log"))
+		// A run searches the files that end in .log for crashes of its own.
+		err = errors.Join(err, failed, os.WriteFile(g.image.Dir+LogSuffix, log, 0o644), makePortable(g.image.Dir))
+		if paths = append(paths, name(node)); node == t.key.node {
+			paths[0], paths[len(paths)-1] = paths[len(paths)-1], paths[0]
+		}
+	}
+	if err != nil {
+		e.note("The images of a failure could not be kept completely: %v.", err)
+	}
+	return paths
+}
+
+// LogSuffix turns the path of a kept image into that of the log of the node that was started on it.
+const LogSuffix = ".txt"
+
+// makePortable prepares a directory for archiving: it removes sockets and the like, and gives the rest to this user.
+func makePortable(dir string) error {
+	return filepath.WalkDir(dir, func(file string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 {
+			return os.Remove(file)
+		}
+		return os.Lchown(file, os.Getuid(), os.Getgid())
+	})
+}

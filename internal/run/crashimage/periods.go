@@ -1,0 +1,97 @@
+package crashimage
+
+import (
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/internal/faultspec"
+	"coup/nemesis"
+)
+
+// Excluded returns the periods of a run in which a correct system need not survive a power loss of all nodes, because
+// of a fault.
+func Excluded(events []nemesis.Event) (periods []checker.Span) {
+	for i, e := range events {
+		if e.Phase != nemesis.Install || e.Result == nemesis.ResultSkipped || e.InFirstStart() {
+			continue
+		}
+		f, period := nemesis.Recorded(e), checker.Span{From: e.Start, To: healed(events, e.ID)}
+		switch files := nemesis.EffectOf(e).Files; {
+		case files == faultspec.FilesModified, files == "":
+			period.To = checker.Never // the node may not have read the damaged part yet
+		case files == faultspec.FilesFailedCall, files == faultspec.FilesRefused:
+			// The files are known to be intact once the node has recovered from a later power loss.
+			for _, node := range e.Targets {
+				period.To = max(period.To, nextRecovery(events[i+1:], node, e.ID))
+			}
+		case f.Custom() && f.Class != nemesis.ClassNetwork: // it may have stopped something that the recovery needs
+		case files == faultspec.FilesDelayed, f.UsesCrashPoints(),
+			slices.Equal(f.Wants(), []nemesis.Evidence{nemesis.OfDeath}),
+			f.Class == nemesis.ClassNetwork, f.Class == nemesis.ClassProcess, f.Class == nemesis.ClassMessages:
+			continue
+		}
+		periods = append(periods, period)
+	}
+	return periods
+}
+
+// healed returns when a fault was verified to be healed, or checker.Never.
+func healed(events []nemesis.Event, id int) time.Duration {
+	for _, e := range events {
+		if e.ID == id && e.Result == nemesis.ResultHealed {
+			return e.End
+		}
+	}
+	return checker.Never
+}
+
+// nextRecovery returns when the first fault other than except that cut the power of a node was healed.
+func nextRecovery(events []nemesis.Event, node string, except int) time.Duration {
+	for _, e := range events {
+		if e.ID != except && e.Phase == nemesis.Install && e.Processes[node].Lost != nil {
+			return healed(events, e.ID)
+		}
+	}
+	return checker.Never
+}
+
+// usable reports whether the traces cover an instant, and no excluded period does.
+func (e *explorer) usable(at time.Time) bool {
+	since := at.Sub(e.Clock)
+	return !at.After(e.end) &&
+		!slices.ContainsFunc(e.Excluded, func(s checker.Span) bool { return s.From < since && since < s.To })
+}
+
+// noteExcluded tells the user if faults have left most of the recorded workload without images.
+func (e *explorer) noteExcluded() {
+	const samples = 100
+	loaded, excluded := e.Clock.Add(e.Timeline.Load), 0
+	for i := 1; i <= samples && e.end.After(loaded); i++ {
+		if !e.usable(loaded.Add(e.end.Sub(loaded) / samples * time.Duration(i))) {
+			excluded++
+		}
+	}
+	if excluded > samples/2 {
+		e.note("About %d%% of the workload has no crash images, because of faults after which a correct system need not "+
+			"survive a power loss.", excluded)
+	}
+}
+
+// lastUsable returns the latest usable instant up to a time.
+func (e *explorer) lastUsable(at time.Time) time.Time {
+	if at.After(e.end) {
+		at = e.end
+	}
+	for range e.Excluded {
+		for _, s := range e.Excluded {
+			if since := at.Sub(e.Clock); s.From < since && since < s.To {
+				at = e.Clock.Add(s.From)
+			}
+		}
+	}
+	return at
+}
+
+// beforeWorkload reports whether an instant belongs to the first start.
+func (s *Setup) beforeWorkload(at time.Time) bool { return at.Sub(s.Clock) <= s.Timeline.Load }

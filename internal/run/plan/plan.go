@@ -1,0 +1,128 @@
+// Package plan decides what a run will do before it starts: which of the selected faults are possible, which schedule
+// injects them, and how long that takes. The command line and couptest both plan their runs here.
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/cluster"
+	"coup/internal/run/runner"
+	"coup/nemesis"
+	"coup/systems"
+)
+
+// A Request is what the user asked for.
+type Request struct {
+	Options   runner.Options
+	System    systems.System
+	Cluster   cluster.Cluster   // a dry run of the environment
+	Selection nemesis.Selection // not used with a recipe
+	// IfPossible lists further faults for a fixed schedule. One that the cluster does not support is skipped.
+	IfPossible []nemesis.Fault
+	Chosen     Chosen
+	// DefaultDuration is the duration of a run for which the user chooses none. 0 means the duration in
+	// runner.Defaults.
+	DefaultDuration time.Duration
+}
+
+// Chosen says which options the user has set. Planning adjusts only the others.
+type Chosen struct {
+	Duration, Interval, Overtime, Rate bool
+	// PowerLoss means that Options.LoseUnsynced is required. Otherwise it is dropped where it is impossible.
+	PowerLoss bool
+	// FixedTiming names an option that only a fixed schedule can honor. It is empty if none was set.
+	FixedTiming string
+}
+
+// A Plan is a run that is ready to start.
+type Plan struct {
+	Options runner.Options  // valid
+	Faults  []nemesis.Fault // those that will be injected
+	// Possible also has the faults that were skipped only for lack of time.
+	Possible []nemesis.Fault
+	Skipped  []nemesis.LeftOut
+}
+
+// A PowerLossError reports that the user requires a power loss where a killed node keeps its unsynced writes.
+type PowerLossError struct{ Cause error }
+
+func (e *PowerLossError) Error() string {
+	return fmt.Sprintf("a killed node keeps its unsynced writes here: %v", e.Cause)
+}
+
+// Unwrap returns the cause.
+func (e *PowerLossError) Unwrap() error { return e.Cause }
+
+// Make plans a run. An error is a *PowerLossError or a *runner.OptionError.
+func Make(r Request) (Plan, error) {
+	p := Plan{Options: r.Options}
+	if err := p.fitPowerLoss(r); err != nil {
+		return p, err
+	}
+	if recipe, err := nemesis.FindRecipe(p.Options.Recipe); err == nil {
+		p.Faults = recipe.Kinds()
+	} else if err := p.fitFaults(r); err != nil {
+		return p, err
+	}
+	p.Options.Faults = Spell(p.Faults)
+	return p, p.Options.Validate(p.Faults)
+}
+
+// Spell returns the faults in the format of Options.Faults.
+func Spell(faults []nemesis.Fault) []string {
+	spelled := []string{}
+	for _, f := range faults {
+		spelled = append(spelled, nemesis.Spell(f))
+	}
+	return spelled
+}
+
+// fitPowerLoss keeps Options.LoseUnsynced only if the cluster can discard unsynced writes.
+func (p *Plan) fitPowerLoss(r Request) error {
+	impossible := cluster.PowerLossPossible(r.Cluster)
+	if impossible != nil && r.Chosen.PowerLoss {
+		return &PowerLossError{impossible}
+	}
+	if m, ok := r.Cluster.(cluster.MachineBreaker); p.Options.PosixNames && (!ok || m.ByMachine(cluster.Disk) != nil) {
+		return &runner.OptionError{Option: "lose-unsynced",
+			Problem: "posix is not supported by these disks: use true, --env netns, or --disk-helper with containers"}
+	}
+	p.Options.LoseUnsynced = p.Options.LoseUnsynced && impossible == nil
+	return nil
+}
+
+// fitFaults selects the faults that the cluster supports, and fits the run's timing to them.
+func (p *Plan) fitFaults(r Request) (err error) {
+	adaptive := r.Selection.Adaptive() || r.Selection.OnlySearches() && r.Chosen.FixedTiming == ""
+	if option := r.Chosen.FixedTiming; adaptive && option != "" {
+		return &runner.OptionError{Option: option, Problem: fmt.Sprintf(
+			"the group %s times its faults adaptively: omit --%s, or use --faults all", nemesis.Default, option)}
+	}
+	if p.Faults, p.Skipped, err = r.Selection.On(r.Cluster); err != nil {
+		return &runner.OptionError{Option: "faults", Problem: err.Error()}
+	}
+	p.skip(r.Selection, p.Options.Excludes) // Validate rejects such a fault if it was named
+	if adaptive {
+		err = p.adapt(r)
+	} else {
+		p.fix(r)
+	}
+	if r.Chosen.Overtime {
+		p.Options.Overtime = r.Options.Overtime
+	}
+	return err
+}
+
+// skip omits the faults for which reason returns an error, unless the user named them.
+func (p *Plan) skip(s nemesis.Selection, reason func(nemesis.Fault) error) {
+	p.Faults = slices.DeleteFunc(p.Faults, func(f nemesis.Fault) bool {
+		err := reason(f)
+		if err == nil || s.Named(f) {
+			return false
+		}
+		p.Skipped = append(p.Skipped, nemesis.LeftOut{Fault: f, Reason: err})
+		return true
+	})
+}

@@ -1,0 +1,138 @@
+package plan
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/cluster"
+	"coup/cluster/memory"
+	"coup/internal/run/runner"
+	"coup/internal/testing/inprocess"
+	"coup/nemesis"
+	"coup/nemesis/strategy"
+	"coup/systems"
+)
+
+// request asks for a run of a server on a simulated cluster.
+func request(t *testing.T, faults string) Request {
+	selection, err := nemesis.Choose(faults)
+	require.NoError(t, err)
+	server := &systems.Server{SystemName: "store", Leads: true}
+	o := runner.Defaults()
+	return Request{Options: o, System: server, Selection: selection,
+		Cluster: memory.New(cluster.Options{Nodes: o.Nodes, Software: server}, 0, nil)}
+}
+
+func skipped(p Plan, reason error) (names []string) {
+	for _, l := range p.Skipped {
+		if errors.Is(l.Reason, reason) {
+			names = append(names, l.Fault.Name)
+		}
+	}
+	return names
+}
+
+// Catches a default run that accuses a lease of failing under a wrong clock.
+func TestClockFaultsAreOmittedWithLeases(t *testing.T) {
+	r := request(t, "default,strobe-clock")
+	r.Options.Workload = "lock"
+	p, err := Make(r)
+	require.NoError(t, err)
+	require.Equal(t, []string{"kill-leader", "strobe-clock"}, p.Options.Required)
+	require.NotContains(t, nemesis.Names(p.Faults), "jump-clock")
+	require.Contains(t, skipped(p, errLeases), "jump-clock")
+}
+
+// Catches a group that makes a run invalid because one of its faults contradicts another option.
+func TestAGroupOmitsWhatTheOptionsExclude(t *testing.T) {
+	r := request(t, "disk")
+	r.Options.LoseUnsynced = false
+	p, err := Make(r)
+	require.NoError(t, err)
+	require.NotContains(t, p.Options.Faults, "power-off")
+
+	r = request(t, "power-off")
+	r.Options.LoseUnsynced = false
+	_, err = Make(r)
+	require.ErrorContains(t, err, "power-off")
+}
+
+// plainDisks is a cluster whose killed nodes keep their unsynced writes.
+type plainDisks struct {
+	inprocess.Cluster
+	software cluster.Software
+}
+
+func (c plainDisks) Software() cluster.Software { return c.software }
+
+func TestPowerLossIsDroppedOnlyIfItIsNotRequired(t *testing.T) {
+	r := request(t, "none")
+	r.Cluster = plainDisks{software: r.System}
+	p, err := Make(r)
+	require.NoError(t, err)
+	require.False(t, p.Options.LoseUnsynced)
+
+	r.Chosen.PowerLoss = true
+	_, err = Make(r)
+	require.ErrorAs(t, err, new(*PowerLossError))
+}
+
+func TestChosenOptionsAreKept(t *testing.T) {
+	for _, faults := range []string{"default", "all"} {
+		r := request(t, faults)
+		r.System.(*systems.Server).Failover = 10 * time.Second
+		p, err := Make(r)
+		require.NoError(t, err)
+		require.Greater(t, p.Options.Duration, r.Options.Duration, "a slow system needs more time")
+
+		r.Options.Overtime, r.Chosen = time.Second, Chosen{Duration: true, Overtime: true}
+		p, err = Make(r)
+		require.NoError(t, err)
+		require.Equal(t, r.Options.Duration, p.Options.Duration)
+		require.Equal(t, time.Second, p.Options.Overtime)
+	}
+}
+
+func TestAnInvalidStrategyIsRefused(t *testing.T) {
+	r := request(t, "default")
+	r.System.(*systems.Server).CustomStrategies = []strategy.Strategy{{Name: "mine"}}
+	_, err := Make(r)
+	require.ErrorContains(t, err, `"mine" has no first move`)
+}
+
+func TestTheEssentialsAreRequiredFromTheDefaultLengthOn(t *testing.T) {
+	for _, c := range []struct {
+		duration, usual, failover time.Duration
+		want                      bool
+	}{
+		{time.Minute, 0, 0, true}, {59 * time.Second, 0, 0, false}, {30 * time.Second, 30 * time.Second, 0, true},
+		{time.Minute, 0, 10 * time.Second, false}, {150 * time.Second, 0, 10 * time.Second, true},
+	} {
+		r := request(t, "default")
+		r.Options.Duration, r.Chosen.Duration, r.DefaultDuration = c.duration, true, c.usual
+		r.System.(*systems.Server).Failover = c.failover
+		p, err := Make(r)
+		require.NoError(t, err)
+		require.Equal(t, c.want, p.Options.Spec(p.Faults).RequiresEssentials(), "%+v", c)
+	}
+}
+
+func TestAStallMayBlockUnlessItIsNamedOrTheSystemSurvivesIt(t *testing.T) {
+	mayBlock := func(faults string, survives bool) []string {
+		r := request(t, faults)
+		server := r.System.(*systems.Server)
+		server.SurvivesDiskStall = survives
+		r.Cluster = memory.New(cluster.Options{Nodes: 3, Software: server}, time.Millisecond, nil)
+		p, err := Make(r)
+		require.NoError(t, err)
+		require.Contains(t, p.Options.Faults, "stall-leader")
+		return p.Options.MayBlock
+	}
+	require.Equal(t, []string{"stall-leader", "stall-point"}, mayBlock("default", false))
+	require.Equal(t, []string{"stall-point"}, mayBlock("default,stall-leader", false))
+	require.Empty(t, mayBlock("default", true))
+	require.Empty(t, mayBlock("stall-leader", false))
+}

@@ -1,0 +1,302 @@
+package reconfig
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"coup/cluster"
+	"coup/history/membership"
+	"coup/internal/run/witness"
+	"coup/nemesis"
+)
+
+const (
+	// changeTimeout is how long an admin client waits for a response, in addition to the system's failover time.
+	changeTimeout = 3 * time.Second
+	// listTimeout bounds one listing.
+	listTimeout = 2 * time.Second
+	// listingWait bounds the wait for a usable listing, in addition to the system's failover and restart times.
+	listingWait = 25 * time.Second
+	// A listing that is not linearizable may be stale on every member for a moment. It counts against the system only
+	// after the members have agreed on an impossible listing for staleTime, and staleListings times.
+	staleTime     = 10 * time.Second
+	staleListings = 20
+)
+
+// A change is a request to change one member.
+type change struct {
+	op     membership.Op
+	member string
+}
+
+// adminClients sends membership requests, records them, and tracks what is known about the members. Only send and list
+// may be called concurrently.
+type adminClients struct {
+	nodes    cluster.Cluster
+	software cluster.Administered
+	features cluster.MembershipFeatures
+	failover time.Duration
+	origin   time.Time // the start of the run
+	// offline holds the nodes that have an address but no process, and so are not among the cluster's nodes.
+	offline   map[string]cluster.Node
+	config    membership.Config // from the latest settled listing
+	violation error
+	permanent []string // the nodes that remain voters throughout
+
+	mu           sync.Mutex
+	history      membership.History
+	settled      bool            // no change has been sent since config was listed
+	removeSent   map[string]bool // nodes that may have been removed
+	pendingUntil time.Time       // until then, a request with an unknown outcome may still take effect
+	lastError    error           // of a change
+}
+
+func newAdminClients(s *nemesis.Scene) *adminClients {
+	a := &adminClients{nodes: s.Cluster, software: nemesis.MembershipAPI(s.Cluster), origin: time.Now(),
+		failover: cluster.TraitsOf(s.Cluster).Failover, offline: map[string]cluster.Node{},
+		removeSent: map[string]bool{}, history: membership.History{Version: membership.Version}}
+	if clock, ok := s.View.(nemesis.RunClock); ok {
+		a.origin = a.origin.Add(-clock.Elapsed())
+	}
+	admin, _ := a.connect()
+	defer admin.Close()
+	a.features = admin.Features()
+	return a
+}
+
+func (a *adminClients) now() time.Duration { return time.Since(a.origin) }
+
+// stopsWhenRemoved reports whether a removed node can rejoin only with an empty disk.
+func (a *adminClients) stopsWhenRemoved() bool {
+	return nemesis.RejoinsEmpty(a.software) || a.software.AddedFirst() || a.features.JoinsOnStart
+}
+
+func (a *adminClients) mayStillChange() bool { return time.Now().Before(a.pendingUntil) }
+
+func (a *adminClients) runningNode(id string) (cluster.Node, bool) {
+	nodes := a.nodes.Nodes()
+	if i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == id }); i >= 0 {
+		return nodes[i], true
+	}
+	return cluster.Node{}, false
+}
+
+func (a *adminClients) runningVoters() []string {
+	return slices.DeleteFunc(nemesis.IDs(a.nodes), func(id string) bool { return !slices.Contains(a.config.Voters, id) })
+}
+
+// connect returns a new administrator, because a node's URL may change when it restarts, and the nodes that it knows.
+func (a *adminClients) connect() (cluster.Reconfigurer, []cluster.Node) {
+	nodes := slices.AppendSeq(slices.Clone(a.nodes.Nodes()), maps.Values(a.offline))
+	admin := a.software.Administer(nodes)
+	if r, ok := admin.(cluster.Reconfigurer); ok {
+		return r, nodes
+	}
+	return votersOnly{admin}, nodes
+}
+
+// votersOnly adapts an Administrator that has no learners and promises nothing about its listings.
+type votersOnly struct{ cluster.Administrator }
+
+func (votersOnly) Features() cluster.MembershipFeatures { return cluster.MembershipFeatures{} }
+
+func (v votersOnly) List(ctx context.Context, node string) (cluster.Members, error) {
+	voters, err := v.Members(ctx, node, false)
+	return cluster.Members{Voters: voters}, err
+}
+
+func (votersOnly) AddLearner(context.Context, string, cluster.Node) error {
+	return &cluster.RefusedError{Err: errors.ErrUnsupported}
+}
+
+func (votersOnly) Promote(context.Context, string, string) error {
+	return &cluster.RefusedError{Err: errors.ErrUnsupported}
+}
+
+func (a *adminClients) record(r membership.Request) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.history.Requests = append(a.history.Requests, r)
+	if r.Op != membership.List {
+		a.settled = false
+	}
+}
+
+// describe returns an error's text for the history, without the operation and the node, which the history has anyway.
+func describe(err error) string {
+	if named, ok := errors.AsType[*cluster.RequestError](err); ok {
+		err = named.Err
+	}
+	return cluster.SummarizeOutput(nemesis.ErrorText(err))
+}
+
+// send sends one change to a node and records it.
+func (a *adminClients) send(ctx context.Context, client int, node string, c change) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout+a.failover)
+	defer cancel()
+	admin, nodes := a.connect()
+	defer admin.Close()
+	member := cluster.Node{ID: c.member}
+	if i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == c.member }); i >= 0 {
+		member = nodes[i]
+	}
+	if e, ok := a.nodes.(cluster.ExitExplainer); ok && c.op == membership.Remove && nemesis.RejoinsEmpty(a.software) {
+		e.ExpectExit(c.member, a.software.Farewell())
+	}
+	request := membership.Request{Client: client, Op: c.op, Member: c.member, Node: node, Invoke: a.now()}
+	var err error
+	switch c.op {
+	case membership.Add:
+		err = admin.Add(ctx, node, member)
+	case membership.AddLearner:
+		err = admin.AddLearner(ctx, node, member)
+	case membership.Promote:
+		err = admin.Promote(ctx, node, c.member)
+	default:
+		err = admin.Remove(ctx, node, c.member)
+	}
+	request.Return, request.Result, request.Error = a.now(), resultOf(err), describe(err)
+	a.record(request)
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if request.Result == membership.Unknown {
+		a.pendingUntil = time.Now().Add(nemesis.PendingTime)
+	}
+	if request.Result != membership.Refused && c.op == membership.Remove {
+		a.removeSent[c.member] = true
+	}
+	if err != nil {
+		err = cluster.NameRequest(fmt.Sprint(c.op, " ", c.member), node, err)
+		a.lastError = err
+	}
+	return err
+}
+
+func resultOf(err error) membership.Result {
+	switch {
+	case err == nil:
+		return membership.OK
+	case errors.As(err, new(*cluster.RefusedError)):
+		return membership.Refused
+	}
+	return membership.Unknown
+}
+
+// list asks one node for the members. It records nothing.
+func (a *adminClients) list(ctx context.Context, node string) (membership.Request, error) {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	admin, nodes := a.connect()
+	defer admin.Close()
+	request := membership.Request{Op: membership.List, Node: node, Invoke: a.now()}
+	members, err := admin.List(ctx, node)
+	for _, id := range slices.Concat(members.Voters, members.Learners) {
+		if err == nil && !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.ID == id }) {
+			err = fmt.Errorf("the response contains %.80q, which is not a node", id)
+		}
+	}
+	if err == nil && len(members.Voters) == 0 {
+		err = fmt.Errorf("the response has no voters: %w", witness.ErrNoMembership)
+	}
+	if errors.Is(err, witness.ErrNoMembership) && a.features.LinearizableList && slices.Contains(a.permanent, node) {
+		witness.Report(ctx, fmt.Sprintf("%s was asked for the members, but %s", node, describe(err)))
+	}
+	request.Return, request.Result, request.Error = a.now(), resultOf(err), describe(err)
+	if err != nil {
+		return request, cluster.NameRequest("list members", node, err)
+	}
+	request.Listed = &membership.Config{Voters: slices.Sorted(slices.Values(members.Voters)),
+		Learners: slices.Sorted(slices.Values(members.Learners))}
+	if request.Consistency = membership.Stale; a.features.LinearizableList {
+		request.Consistency = membership.Linearizable
+	}
+	return request, nil
+}
+
+// currentMembers asks all nodes at once. It returns the first linearizable listing or, if the system has none, the
+// listing on which all of its running voters agree.
+func (a *adminClients) currentMembers(ctx context.Context) (membership.Request, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	// A node that adds itself must know that it has joined before it is removed, or it would join again.
+	first := a.features.LinearizableList && !a.features.JoinsOnStart
+	nodes, begun := nemesis.IDs(a.nodes), a.now()
+	listings, failures := make([]membership.Request, len(nodes)), make([]error, len(nodes))
+	var group sync.WaitGroup
+	for i, node := range nodes {
+		group.Go(func() {
+			if listings[i], failures[i] = a.list(ctx, node); failures[i] == nil && first {
+				cancel()
+			}
+		})
+	}
+	group.Wait()
+	var disagreement error
+	for _, listing := range listings {
+		if listing.Listed == nil {
+			continue
+		}
+		if first {
+			return listing, nil
+		}
+		var err error
+		for i, other := range listings {
+			switch {
+			case !slices.Contains(listing.Listed.Voters, other.Node): // some systems send learners nothing
+			case failures[i] != nil:
+				err = failures[i]
+			case !other.Listed.Equal(*listing.Listed):
+				err = fmt.Errorf("%s lists %s, but %s lists %s", listing.Node, listing.Listed, other.Node, other.Listed)
+			}
+		}
+		if err == nil && slices.Contains(listing.Listed.Voters, listing.Node) {
+			listing.Invoke, listing.Return, listing.Consistency = begun, a.now(), membership.Converged
+			return listing, nil
+		}
+		disagreement = cmp.Or(disagreement, err)
+	}
+	return membership.Request{}, cmp.Or(disagreement, cmp.Or(failures...),
+		errors.New("no running node lists itself as a voter"))
+}
+
+// settle waits until the members are known, records the listing, and checks the history.
+func (a *adminClients) settle(ctx context.Context) error {
+	traits := cluster.TraitsOf(a.nodes)
+	restart := max(traits.Restart(len(a.nodes.Nodes())), traits.Start)
+	ctx, cancel := context.WithTimeout(ctx, listingWait+2*a.failover+restart)
+	defer cancel()
+	var wrongSince time.Time
+	wrong := 0
+	return nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
+		listing, err := a.currentMembers(ctx)
+		if err != nil {
+			return err
+		}
+		if listing.Consistency == membership.Converged && a.violation == nil {
+			if err = a.history.CheckListing(listing); errors.As(err, new(*membership.Violation)) {
+				if wrong++; wrong == 1 {
+					wrongSince = time.Now()
+				}
+				if wrong < staleListings || time.Since(wrongSince) < staleTime+a.failover {
+					return fmt.Errorf("all members still list %s", listing.Listed)
+				}
+				a.violation = err
+			}
+		}
+		if !a.settled || !listing.Listed.Equal(a.config) {
+			a.record(listing)
+			if listing.Consistency == membership.Linearizable && a.violation == nil {
+				a.violation = a.history.Check()
+			}
+		}
+		a.config, a.settled = *listing.Listed, true
+		return nil
+	})
+}

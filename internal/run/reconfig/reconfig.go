@@ -1,0 +1,422 @@
+// Package reconfig is the driver of the fault concurrent-reconfig, which package nemesis declares. It sends conflicting
+// membership changes in rounds while the leader fails, records them for package membership to check, and restores the
+// original members.
+//
+// After one or two spare nodes have started, each round has these steps:
+//
+//  1. Two or three admin clients send membership changes to different nodes at the same time. A change adds a node,
+//     removes a node, or promotes a learner (a member without a vote) to a voter. The changes may concern different
+//     nodes, or conflict over the same node. If a follower refuses a change, the client sends it to the leader.
+//  2. In most rounds, coup kills, pauses or partitions the leader. It often first partitions the leader from the
+//     majority, so that it can append a change to its log but cannot commit it.
+//  3. In most rounds, the clients ask the new leader for the member list and send it more changes.
+//  4. coup restores the failed leader and asks the nodes for the member list. If it killed the leader and the system's
+//     member list is linearizable, it also queries that node after its restart. It then checks all requests so far.
+//
+// If the changes have canceled each other out, coup sends more. Once the members differ from the original ones, it lets
+// clients write for a few seconds, and kills and restarts the leader once more without sending a change. The node must
+// recover the new members from its log or its snapshot, and must not take them from its start command.
+//
+// coup limits which nodes it removes. It always keeps at least two of the original members. In some systems, a node
+// exits when it is removed. For such a system, coup removes so few nodes that the cluster keeps a quorum under any
+// combination of the changes.
+package reconfig
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"coup/cluster"
+	"coup/history/membership"
+	"coup/nemesis"
+)
+
+func init() { nemesis.RegisterReconfigDriver(install) }
+
+const (
+	// maxFirstRounds is how many rounds installation may take to do everything that the fault's proof requires.
+	maxFirstRounds = 10
+	// faultFreeRounds is how many of them have no leader failure.
+	faultFreeRounds = 3
+	// restoreTime bounds the first attempt to restore the original members, in addition to the system's failover time.
+	// restoreRetryTime bounds each later one. All attempts must fit in the fault's Patience, or the run would end without
+	// the reason and without the latest requests.
+	restoreTime      = 40 * time.Second
+	restoreRetryTime = 8 * time.Second
+	// restorePause is the time between two steps of that attempt.
+	restorePause = 200 * time.Millisecond
+)
+
+// injection is an active concurrent-reconfig fault.
+type injection struct {
+	nemesis.Executor
+	*adminClients
+	scene    *nemesis.Scene
+	grower   cluster.Grower
+	original []string // the members before the fault
+	movable  []string // the nodes whose membership may change; all others remain voters
+
+	deck    []scenario         // the scenarios that have not been played since the last shuffle
+	failure nemesis.Successive // the active leader failure
+	// lead is how long each kind of failure took to inject last time.
+	lead             map[string]time.Duration
+	clients          int  // how many admin clients the current round has started
+	acknowledged     int  // how many changes were acknowledged before the first round
+	restoring        bool // Heal has been called
+	reportedRequests int  // how much of the history the installation event holds
+	reportedFailures int
+	roundError       error // of the first round that failed after the fault was proven
+}
+
+func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+	r := &injection{Executor: nemesis.Executor{Cluster: s.Cluster}, adminClients: newAdminClients(s), scene: s,
+		grower: s.Cluster.(cluster.Grower), original: nemesis.IDs(s.Cluster), lead: map[string]time.Duration{}}
+	if err := r.ProveWithin(ctx, nemesis.ProofTime+r.failover, r.checkInitial); err != nil {
+		return nil, nemesis.Skipped(err)
+	}
+	if err := r.chooseMovable(ctx); err != nil {
+		if r.Heal(ctx).Result == nemesis.ResultHealed {
+			return nil, nemesis.Skipped(err)
+		}
+		return r, nemesis.Outcome{Targets: r.movable}.Unless(err)
+	}
+	// The rounds are played even if the changes have no effect, because they may show why.
+	quorum, ineffective := r.proveEffect(ctx)
+	r.permanent = nemesis.Without(r.original, r.movable...)
+	r.acknowledged = r.history.Stats().OK
+	var err error
+	for round := 0; round < maxFirstRounds && r.violation == nil && ctx.Err() == nil; round++ {
+		// The calm rounds come first, because they are quick and leave no request undecided, so that every response is
+		// checked exactly. They also change the members before a node has to recover them from its disk.
+		next := scenario{}
+		if round >= faultFreeRounds && r.history.Stats().Interrupted == 0 {
+			next = killMidChange
+		}
+		if err = r.round(ctx, next); err != nil {
+			break
+		}
+		if err = r.unproven(); err == nil {
+			if r.roundError = r.changeVoters(ctx); r.roundError == nil {
+				r.roundError = r.restartLeader(ctx)
+			}
+			break
+		}
+	}
+	outcome := r.outcome(nemesis.ResultInstalled)
+	r.reportedRequests, r.reportedFailures = len(r.history.Requests), len(r.history.Failures)
+	if outcome = outcome.WithQuorum(quorum, ineffective); outcome.Result != nemesis.ResultInstalled {
+		return r, outcome
+	}
+	return r, outcome.Unless(cmp.Or(err, r.unproven()))
+}
+
+// checkInitial returns an error unless exactly the running nodes are voters.
+func (r *injection) checkInitial(ctx context.Context) error {
+	listing, err := r.currentMembers(ctx)
+	if err != nil {
+		return err
+	}
+	if !listing.Listed.Equal(membership.Config{Voters: r.original}) {
+		return fmt.Errorf("%s lists %s, but the nodes are %v", listing.Node, listing.Listed, r.original)
+	}
+	r.history.Initial, r.config, r.settled = *listing.Listed, *listing.Listed, true
+	return nil
+}
+
+// chooseMovable picks the members that may be removed, and prepares the spare nodes that may be added. At least two
+// members are never touched. If removed nodes stop for good, the untouched members are a majority of every possible
+// configuration, so that no sequence of requests can cost the cluster its quorum permanently.
+func (r *injection) chooseMovable(ctx context.Context) error {
+	n, rng := len(r.original), r.scene.Rand
+	members, spares := min(2, n-2), 1
+	if r.stopsWhenRemoved() {
+		members = min(1, n-3)
+	}
+	if _, bounded := r.Cluster.(cluster.Bounded); !bounded && members <= 1 && n == 3 {
+		spares = 2
+	}
+	r.movable = nemesis.Shuffled(nemesis.Without(r.original, r.scene.Leader), rng)[:members]
+	if !r.stopsWhenRemoved() && rng.IntN(2) == 0 {
+		r.movable[0] = r.scene.Leader
+	}
+	for range spares {
+		var spare cluster.Node
+		var err error
+		if r.software.AddedFirst() || r.features.JoinsOnStart {
+			if spare, err = cluster.Reserve(ctx, r.grower); err == nil {
+				r.offline[spare.ID] = spare
+			}
+		} else {
+			spare, err = r.grower.Add(ctx, "")
+		}
+		if err != nil {
+			return fmt.Errorf("start a spare node: %w", err)
+		}
+		r.movable = append(r.movable, spare.ID)
+		if waiter, ok := r.software.(nemesis.JoinWaiter); ok {
+			ctx, cancel := context.WithTimeout(ctx, nemesis.StartTime)
+			defer cancel()
+			if err := waiter.AwaitJoinable(ctx, spare); err != nil {
+				return fmt.Errorf("wait for the spare node %s: %w", spare.ID, err)
+			}
+		}
+	}
+	return nil
+}
+
+// unproven returns the conditions that the fault has yet to meet before it counts as installed.
+func (r *injection) unproven() error {
+	switch stats := r.history.Stats(); {
+	case stats.OK == r.acknowledged:
+		return fmt.Errorf("no membership change was acknowledged; the last error was: %w",
+			cmp.Or(r.lastError, errors.New("no change could be sent")))
+	case stats.Overlapping == 0:
+		return errors.New("no two membership changes overlapped")
+	case stats.Interrupted == 0:
+		return errors.New("the leader never failed while a membership change was in flight")
+	}
+	return nil
+}
+
+// outcome returns the evidence, with the part of the history that the installation event does not hold.
+func (r *injection) outcome(result nemesis.Result) nemesis.Outcome {
+	part := r.history
+	part.Requests = slices.Clone(part.Requests[r.reportedRequests:])
+	part.Failures = slices.Clone(part.Failures[r.reportedFailures:])
+	return nemesis.Outcome{Result: result, Targets: r.movable, Membership: &part,
+		Members: &cluster.Members{Voters: r.config.Voters, Learners: r.config.Learners}}
+}
+
+// Rest implements nemesis.Periodic.
+func (r *injection) Rest() time.Duration {
+	if r.violation != nil {
+		return -1
+	}
+	return nemesis.DrawTime(r.scene.Rand, 50*time.Millisecond, 400*time.Millisecond)
+}
+
+// Violation returns the violation that the fault has found in its own requests so far, or nil.
+func (r *injection) Violation() error {
+	if errors.As(r.violation, new(*membership.Violation)) {
+		return r.violation
+	}
+	return nil
+}
+
+// Act implements nemesis.Periodic. If a round fails, the next round or Heal repairs the cluster, and Heal reports the
+// failure.
+func (r *injection) Act(ctx context.Context) {
+	if err := r.round(ctx, r.nextScenario()); r.roundError == nil && ctx.Err() == nil {
+		r.roundError = err
+	}
+}
+
+// recoverCluster heals the leader failure, waits until the members are known, and starts and stops nodes to match.
+func (r *injection) recoverCluster(ctx context.Context) error {
+	if err := r.failure.End(ctx); err != nil {
+		return err
+	}
+	// The runner restarts no node while this fault acts. It still reports the exit, and a node that cannot start.
+	for _, id := range nemesis.Without(nemesis.IDs(r.Cluster), r.movable...) {
+		if err := r.Revive(ctx, id); err != nil {
+			return fmt.Errorf("restart %s: %w", id, err)
+		}
+	}
+	if err := r.settle(ctx); err != nil {
+		return err
+	}
+	for _, id := range r.movable {
+		if err := r.matchProcess(ctx, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// matchProcess wipes a node that was removed and cannot rejoin with its data, and starts a node that was added before
+// its first start.
+func (r *injection) matchProcess(ctx context.Context, id string) error {
+	member := r.config.Contains(id)
+	if node, running := r.runningNode(id); running && r.stopsWhenRemoved() && r.removeSent[id] && !member {
+		if err := r.Dismiss(ctx, id, r.Cluster.(cluster.Killer).Kill, true); err != nil {
+			return fmt.Errorf("stop the removed node %s: %w", id, err)
+		}
+		r.offline[id] = cluster.Node{ID: id, Address: node.Address, Wiped: node.Wiped + 1}
+		delete(r.removeSent, id)
+	}
+	if member && !r.mayStillChange() {
+		delete(r.removeSent, id)
+	}
+	if _, running := r.runningNode(id); running && member && !r.removeSent[id] {
+		if err := r.Revive(ctx, id); err != nil {
+			return fmt.Errorf("restart %s: %w", id, err)
+		}
+	}
+	if _, offline := r.offline[id]; !offline || r.features.JoinsOnStart {
+		return nil
+	}
+	if !r.software.AddedFirst() {
+		return r.start(ctx, id)
+	}
+	// Such a node is told who its peers are, and may refuse to start if the members differ from that.
+	others := nemesis.Without(slices.Concat(r.config.Voters, r.config.Learners), id)
+	if !member || r.mayStillChange() || !(membership.Config{Voters: others}).Equal(
+		membership.Config{Voters: nemesis.IDs(r.Cluster)}) {
+		return nil
+	}
+	if err := r.start(ctx, id); err != nil {
+		return err
+	}
+	return r.scene.AwaitResponse(ctx, id)
+}
+
+// start starts an offline node with an empty disk.
+func (r *injection) start(ctx context.Context, id string) error {
+	if _, err := r.grower.Add(cluster.WithoutAdmission(ctx), id); err != nil {
+		return fmt.Errorf("start %s: %w", id, err)
+	}
+	delete(r.offline, id)
+	return nil
+}
+
+// join starts a node that adds itself to the cluster.
+func (r *injection) join(ctx context.Context, id string) error {
+	request := membership.Request{Op: membership.Join, Member: id, Node: id, Invoke: r.now(), Result: membership.Unknown}
+	err := r.start(ctx, id)
+	request.Return, request.Error = r.now(), nemesis.ErrorText(err)
+	r.record(request)
+	return err
+}
+
+// Heal implements nemesis.Installed. It restores the original members and stops the spare nodes.
+func (r *injection) Heal(ctx context.Context) nemesis.Outcome {
+	bound := restoreRetryTime
+	if !r.restoring {
+		r.restoring, bound = true, min(restoreTime+2*r.failover, nemesis.ReconfigPatience)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), bound)
+	defer cancel()
+	err := nemesis.Eventually(ctx, restorePause, func() error { return r.restoreStep(ctx) })
+	if err != nil {
+		r.listAtEveryVoter(context.WithoutCancel(ctx))
+	}
+	outcome := r.outcome(nemesis.ResultHealed)
+	if r.roundError != nil {
+		outcome.Notes = []string{fmt.Sprintf("A round of %s did not complete: %s.", nemesis.ConcurrentReconfig,
+			describe(r.roundError))}
+	}
+	if err == nil {
+		outcome.Processes, err = r.InState(ctx, r.original, "running")
+	}
+	if err != nil {
+		err = fmt.Errorf("the original members could not be restored: %w", err)
+	}
+	return outcome.Unless(err)
+}
+
+// listAtEveryVoter records a linearizable listing from each running voter. If the members cannot be restored because
+// the nodes have diverged, these listings turn a harness error into a violation.
+func (r *injection) listAtEveryVoter(ctx context.Context) {
+	if !r.features.LinearizableList {
+		return
+	}
+	var group sync.WaitGroup
+	for _, node := range r.runningVoters() {
+		group.Go(func() {
+			if listing, err := r.list(ctx, node); err == nil {
+				r.record(listing)
+			}
+		})
+	}
+	group.Wait()
+}
+
+// restoreStep makes one change toward the original members. It returns nil once nothing is left to do.
+func (r *injection) restoreStep(ctx context.Context) error {
+	if wait := time.Until(r.pendingUntil); r.settled && r.nextChangeToward(r.original) == (change{}) && wait > 0 {
+		nemesis.Pause(ctx, wait)
+	}
+	final := !r.mayStillChange()
+	if err := r.recoverCluster(ctx); err != nil {
+		return err
+	}
+	switch c := r.nextChangeToward(r.original); {
+	case c.op == membership.Join:
+		return cmp.Or(r.join(ctx, c.member), fmt.Errorf("%s has not joined yet", c.member))
+	case c.op != "":
+		return cmp.Or(r.sendToVoters(ctx, c), fmt.Errorf("%s %s was acknowledged, but is not listed yet", c.op, c.member))
+	case !final:
+		return errors.New("a request with an unknown outcome may still take effect")
+	}
+	for _, id := range r.movable {
+		_, running := r.runningNode(id)
+		var err error
+		switch {
+		case running && r.features.JoinsOnStart && !r.config.Contains(id):
+			err = fmt.Errorf("%s was started, but has not joined", id)
+		case slices.Contains(r.original, id):
+			_, err = r.scene.Status(ctx, id)
+		case running:
+			err = r.Dismiss(ctx, id, r.Cluster.(cluster.Killer).Kill, true)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !r.config.Equal(membership.Config{Voters: r.original}) {
+		return fmt.Errorf("the cluster has %s", r.config)
+	}
+	return nil
+}
+
+// sendToVoters sends a change to the leader, and then to each other voter for as long as it is refused.
+func (r *injection) sendToVoters(ctx context.Context, c change) (err error) {
+	candidates := nemesis.Shuffled(r.runningVoters(), r.scene.Rand)
+	if leader, err := nemesis.CurrentLeader(ctx, r.scene.View); err == nil {
+		candidates = append([]string{leader}, nemesis.Without(candidates, leader)...)
+	}
+	for _, node := range candidates {
+		if err = r.send(ctx, 0, node, c); !errors.As(err, new(*cluster.RefusedError)) {
+			break
+		}
+	}
+	return err
+}
+
+// nextChangeToward returns the next request that leads to the given voters, or the zero change. Other members that
+// never started are removed first, because they count against the quorum.
+func (r *injection) nextChangeToward(voters []string) change {
+	var spares []string
+	for _, id := range nemesis.Without(slices.Concat(r.config.Voters, r.config.Learners), voters...) {
+		if _, offline := r.offline[id]; offline {
+			return change{membership.Remove, id}
+		}
+		spares = append(spares, id)
+	}
+	for _, id := range nemesis.Without(voters, r.config.Voters...) {
+		_, offline := r.offline[id]
+		switch {
+		case r.config.Contains(id) && !offline && r.features.Learners:
+			return change{membership.Promote, id}
+		case r.config.Contains(id) && offline:
+		case !r.features.JoinsOnStart:
+			return change{membership.Add, id}
+		case offline:
+			return change{membership.Join, id}
+		}
+	}
+	for _, id := range voters {
+		if _, offline := r.offline[id]; offline {
+			return change{} // it starts as soon as no request is pending, and the spares must stay until then
+		}
+	}
+	if len(spares) > 0 {
+		return change{membership.Remove, spares[0]}
+	}
+	return change{}
+}

@@ -1,0 +1,99 @@
+package runner
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/cluster/crashpoint"
+	"coup/internal/present/report"
+	"coup/systems"
+)
+
+// A systemBuild identifies the code under test, for the crash point coverage.
+type systemBuild struct {
+	system string // its name
+	// program identifies the version and the binary that the nodes start. Coverage files of version 1 are named by it.
+	program string
+	id      string    // also covers the scripts, the server behind them and the command line
+	changed time.Time // the last change of a script
+}
+
+func identifyBuild(system systems.System, info report.Info) systemBuild {
+	b := systemBuild{system: system.Name()}
+	identity := b.system + " " + info.Versions[b.system]
+	if info.Program != nil {
+		identity += " " + info.Program.SHA256
+	}
+	b.program = shortHash(identity)
+	if info.Server != nil {
+		identity += " " + info.Server.SHA256
+	}
+	if scripted, ok := system.(systems.Scripted); ok {
+		description, files := scripted.Code()
+		identity += " " + description
+		for _, path := range files {
+			if file := report.ProgramAt(path); file != nil {
+				identity += " " + file.SHA256
+			}
+			if changed := modified(path); changed.After(b.changed) {
+				b.changed = changed
+			}
+		}
+	}
+	b.id = shortHash(identity)
+	return b
+}
+
+func shortHash(text string) string { return fmt.Sprintf("%.6x", sha256.Sum256([]byte(text))) }
+
+// modified returns the modification time of a file, or the zero time.
+func modified(path string) time.Time {
+	if info, err := os.Stat(path); err == nil {
+		return info.ModTime()
+	}
+	return time.Time{}
+}
+
+var unsafeInFileName = regexp.MustCompile(`[^A-Za-z0-9@._-]+`)
+
+// maxImported is the number of files of version 1 that a new coverage file takes over.
+const maxImported = 5
+
+// openCoverage opens the coverage file that all builds of the system share, in a results directory. If there is none
+// yet, it imports the latest files of version 1, of which each build had its own.
+func (b systemBuild) openCoverage(results string) (*crashpoint.Coverage, error) {
+	dir := filepath.Join(results, "crash-points")
+	name, _, _ := strings.Cut(b.system, "@") // a version is a build
+	name = unsafeInFileName.ReplaceAllString(name, "_")
+	path := filepath.Join(dir, name[max(0, len(name)-100):]+".json")
+	_, missing := os.Stat(path)
+	coverage, err := crashpoint.OpenBuild(path, b.id)
+	if !errors.Is(missing, fs.ErrNotExist) {
+		return coverage, err
+	}
+	prefix := unsafeInFileName.ReplaceAllString(filepath.Base(b.system), "_") + "-"
+	old, _ := fs.Glob(os.DirFS(dir), prefix+strings.Repeat("[0-9a-f]", len(b.program))+".json") // the pattern is valid
+	slices.SortFunc(old, func(x, y string) int {
+		return modified(filepath.Join(dir, x)).Compare(modified(filepath.Join(dir, y)))
+	})
+	for i, file := range old {
+		build, path := strings.TrimSuffix(file[len(prefix):], ".json"), filepath.Join(dir, file)
+		if build == b.program && modified(path).After(b.changed) {
+			build = b.id
+		} else if i < len(old)-maxImported {
+			continue
+		} else {
+			build = "v1-" + build
+		}
+		err = errors.Join(err, coverage.Import(path, build))
+	}
+	return coverage, err
+}

@@ -1,0 +1,156 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/internal/judge/duty"
+	"coup/internal/judge/exits"
+	"coup/internal/present/report"
+	"coup/systems"
+)
+
+// NameProcesses is the checker that reports unexpected exits of nodes.
+const NameProcesses = checker.NameProcesses
+
+// exitRules returns what the judge of exits needs to know about the system. Simulated nodes have no patterns.
+func (s Setup) exitRules() exits.Rules {
+	t := traits(s.System)
+	rules := exits.Rules{Leadership: s.Options.MaxReign, MaxClockOffset: t.MaxClockOffset, NoClockGuard: t.AdminAPI(),
+		Start: t.Start}
+	if s.System != nil {
+		rules.Patterns = exits.Patterns(systems.ExitPatternsOf(s.System))
+	}
+	return rules
+}
+
+// An exitFeed returns each exit of a cluster once.
+type exitFeed struct {
+	cluster cluster.Cluster // nil if only the World reports exits
+	seen    int
+}
+
+// next returns the new exits. unexpected is Round.Deaths.
+func (f *exitFeed) next(unexpected []cluster.Death) []cluster.Death {
+	switch c := f.cluster.(type) {
+	case interface{ TakeExits() []cluster.Death }: // see package nodes
+		return c.TakeExits()
+	case cluster.ExitReporter:
+		unexpected = c.Unexpected()
+	}
+	fresh := unexpected[min(f.seen, len(unexpected)):]
+	f.seen += len(fresh)
+	return fresh
+}
+
+// handleExits records the new exits, and restarts their nodes or ends the run.
+func (l *loop) handleExits(unexpected []cluster.Death) {
+	for _, death := range l.exits.next(unexpected) {
+		l.recordExit(death)
+		reaction, now := l.exitRules.React(l.evidence()), l.world.Now()
+		switch {
+		case reaction.Excuse == duty.PlannedExit:
+			l.selfExits++
+			l.observer.Note(now, fmt.Sprintf("%s reached its leadership limit and exited", death.Node))
+		case reaction.Excuse == duty.OutsideStop:
+			l.observer.Note(now, fmt.Sprintf("%s was stopped from outside coup (%s) and is being restarted", death.Node,
+				death.Exit))
+		case reaction.Reason.Verdict != "" && !reaction.Looping && death.Permit != cluster.AnyExit:
+			l.observer.Note(now, fmt.Sprintf("%s exited unexpectedly: %s", death.Node, death.Exit))
+		}
+		switch {
+		case reaction.EndsRun:
+			l.dead = true
+			l.announce(reaction.Reason)
+		case reaction.Restart:
+			l.injector.restartLater(death.Node, l.selfExits)
+		case l.live.stops && death.Permit == "" && reaction.Reason.Verdict == checker.Violation:
+			l.live.report(death.Node + " crashed")
+		}
+	}
+}
+
+// recordExit records an exit together with the node's last responses.
+func (l *loop) recordExit(d cluster.Death) {
+	i := l.exitRules.Incident(d, l.onClock)
+	i.Exit.Responded, i.Injecting = l.responses.before(d.Node, i.At), l.injector.injections()
+	if followed := l.monitor.followed[d.Node]; followed < i.At { // the node may have restarted and responded since
+		i.Exit.Followed = followed
+	}
+	l.responses.await(d.Node, i.At, false)
+	if latest := l.responses.before(d.Node, checker.Never); latest > max(i.At, 0) {
+		l.responded(d.Node, latest)
+	}
+	l.recordIncident(i)
+}
+
+// onClock converts a time of the machine to the run's clock. An unknown time is taken for the present.
+func (l *loop) onClock(at time.Time) time.Duration {
+	if _, simulated := l.world.(Simulation); simulated || at.IsZero() {
+		return l.world.Now()
+	}
+	return l.world.Now() - time.Since(at)
+}
+
+// evidence returns the part of the record so far that the judge of exits reads.
+func (l *loop) evidence() checker.Evidence {
+	faults, _ := report.JoinFaults(l.faultEvents) // the verdict reports a malformed record
+	return checker.Evidence{Faults: faults, Incidents: l.incidents, Timeline: l.timeline}
+}
+
+// recordLastExits records the exits that were reported after the loop had ended, and returns their number. It ignores
+// those that the removal of the cluster may have caused.
+func (r *running) recordLastExits() (n int) {
+	if r.phases == nil {
+		return 0
+	}
+	problems := len(r.phases.problems)
+	for _, d := range r.exits.next(nil) {
+		if r.dismantled.IsZero() || d.At.Before(r.dismantled) {
+			r.phases.recordExit(d)
+			n++
+		}
+	}
+	r.info.Problems = append(r.info.Problems, r.phases.problems[problems:]...)
+	return n
+}
+
+// dismantle notes that coup begins to stop the nodes for good.
+func (r *running) dismantle() {
+	if r.dismantled.IsZero() {
+		r.dismantled = time.Now()
+	}
+}
+
+// followUpExits preserves the data on which nodes have failed. It returns a *NodeFlagError if a node rejected a
+// user-supplied argument.
+func (r *running) followUpExits(ctx context.Context) (refused error) {
+	if r.phases == nil {
+		return nil
+	}
+	evidence := r.phases.evidence()
+	for _, found := range r.phases.exitRules.Judge(evidence).Reasons {
+		a := found.Anomaly
+		if found.Checker != NameProcesses || !isExit(found) {
+			continue
+		}
+		first := slices.IndexFunc(evidence.Incidents,
+			func(i record.Incident) bool { return i.Exit != nil && i.Node == a.Nodes[0] })
+		refused = cmp.Or(refused, r.refused(evidence.Incidents[first], found))
+		if found.At >= evidence.Timeline.Formed { // otherwise that cluster was discarded
+			r.keepStartData(ctx, a.Nodes[0], found, false)
+		}
+	}
+	return refused
+}
+
+// isExit reports whether a reason is about an exit that was seen.
+func isExit(r checker.Reason) bool {
+	return r.Anomaly != nil && r.Anomaly.Crash != nil && r.Anomaly.Crash.Status != ""
+}

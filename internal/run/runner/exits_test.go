@@ -1,0 +1,143 @@
+package runner
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/internal/judge/exits"
+	"coup/systems"
+	"coup/systems/raftnode"
+)
+
+var exitPatterns = exits.Patterns(systems.ExitPatternsOf(raftnode.System{}))
+
+func exitsOf(l *loop) []record.Incident {
+	return slices.DeleteFunc(slices.Clone(l.incidents), func(i record.Incident) bool { return i.Exit == nil })
+}
+
+func exitReasons(l *loop) []checker.Reason { return l.exitRules.Judge(l.evidence()).Reasons }
+
+// Catches a node that failed to start but counts as having served, because its next process responded before the exit
+// was noticed, and a list of responses that grows with the run.
+func TestResponsesCountOnlyForTheirOwnProcess(t *testing.T) {
+	l := newLoop(newFakeWorld(), testOptions(), subject{}, nil, &memoryRecorder{}, nil)
+	for at := time.Duration(0); at < 2*time.Minute; at += 10 * time.Millisecond {
+		if at < 50*time.Second || at > 115*time.Second {
+			l.responded("n1", at)
+		}
+		require.Less(t, len(l.responses["n1"].sent), 3000)
+	}
+	require.Equal(t, 49990*time.Millisecond, l.responses.before("n1", 52*time.Second))
+	require.Zero(t, l.responses.before("n2", checker.Never))
+	require.Len(t, l.incidents, 1)
+}
+
+// Catches a run that gives up on a node after one failed start, and one that retries forever.
+func TestANodeThatDoesNotStartIsTriedAgain(t *testing.T) {
+	for fails, verdict := range map[int]checker.Verdict{1: checker.Inconclusive, 100: checker.Violation} {
+		w := newFakeWorld()
+		w.failed, w.fails = "n3", fails
+		w.events = map[time.Duration]func(){5 * time.Second: func() {
+			w.dead["n3"] = true // killed by a fault
+			require.NoError(t, fakeCluster{w}.Restart(t.Context(), "n3"))
+		}}
+		l, _ := play(t, w, testOptions(), nil)
+		require.Len(t, exitsOf(l), min(fails, exits.MaxStarts))
+		require.Equal(t, fails > 1, l.dead)
+		require.Equal(t, fails == 1, l.timeline.Final > 0, "the run came to its end")
+		require.Equal(t, verdict, exitReasons(l)[0].Verdict)
+	}
+}
+
+// A leader that exits as configured has not failed: it is restarted and the run continues. Catches one that stays dead,
+// and an exit that is mistaken for a crash.
+func TestALeaderThatExitsAsConfiguredIsRestarted(t *testing.T) {
+	w := newFakeWorld()
+	fall := func(node string) func() {
+		return func() {
+			w.dead[node] = true
+			w.deaths = append(slices.Clone(w.deaths), cluster.Death{Node: node, Exit: exitPatterns.ReignOver})
+		}
+	}
+	leads := func(node string) func() { return func() { w.leader = node } }
+	w.events = map[time.Duration]func(){
+		4 * time.Second: leads("n2"), 10 * time.Second: fall("n2"),
+		11 * time.Second: leads("n3"), 17 * time.Second: fall("n3"), 18 * time.Second: leads("n1"),
+	}
+	o := testOptions()
+	o.MaxReign = 5 * time.Second
+	l, _ := play(t, w, o, &fakeFault{name: "stop"})
+	require.Len(t, exitsOf(l), 2)
+	require.Empty(t, exitReasons(l))
+	require.Empty(t, l.problems)
+	require.Equal(t, 2, l.selfExits)
+	require.Equal(t, []string{"n2", "n3"}, w.restarted)
+	require.Positive(t, l.timeline.Final, "the run came to its end")
+}
+
+// Catches a run that passes although a leader exited with the code for its leadership limit long before reaching it.
+func TestALeaderThatExitsTooEarlyHasCrashed(t *testing.T) {
+	w := newFakeWorld()
+	o := testOptions()
+	o.MaxReign = time.Minute
+	w.events = map[time.Duration]func(){10 * time.Second: func() {
+		w.dead["n2"] = true
+		w.deaths = append(w.deaths, cluster.Death{Node: "n2", Exit: "exit status 4"})
+	}}
+	l, _ := play(t, w, o, &fakeFault{name: "stop"})
+	require.Len(t, exitsOf(l), 1)
+	require.Zero(t, l.selfExits)
+	found := exitReasons(l)[0]
+	require.Equal(t, checker.Violation, found.Verdict)
+	require.Equal(t, record.AnomalyEarlyExit, found.Anomaly.Kind)
+}
+
+// Catches a crash during a fault that is mistaken for a leader's configured exit, so that the run passes.
+func TestACrashDuringAFaultIsNotAConfiguredExit(t *testing.T) {
+	w := newFakeWorld()
+	o := testOptions()
+	o.MaxReign = 5 * time.Second
+	died := false
+	for at := 4 * time.Second; at < o.Duration; at += 100 * time.Millisecond {
+		w.at(at, func() {
+			if w.broken && !died {
+				died, w.dead["n2"] = true, true
+				w.deaths = []cluster.Death{{Node: "n2", Exit: "exit status 2", Log: []string{"panic: gap"}}}
+			}
+		})
+	}
+	l, _ := play(t, w, o, &fakeFault{name: "stop"})
+	require.True(t, died)
+	require.Len(t, exitsOf(l), 1)
+	require.Equal(t, record.AnomalyExit, exitReasons(l)[0].Anomaly.Kind)
+	require.Zero(t, l.selfExits)
+	require.Empty(t, w.restarted)
+	require.Zero(t, l.timeline.Quiet)
+}
+
+// Catches a window that waits in vain for an agreed leader, because the leader exited between two windows, or so late
+// in the previous window that it was not restarted.
+func TestALeaderThatExitedBeforeTheWindowIsRestarted(t *testing.T) {
+	for name, deaths := range map[string][]cluster.Death{
+		"between two windows":  {{Node: "n2", Exit: exitPatterns.ReignOver, At: time.Now().Add(-time.Minute)}},
+		"in the window before": nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newFakeWorld()
+			w.dead["n2"] = true
+			w.deaths = deaths
+			o := testOptions()
+			o.MaxReign = 5 * time.Second
+			l, _ := play(t, w, o, &fakeFault{name: "stop"})
+			require.Empty(t, l.missed)
+			require.Equal(t, []string{"n2"}, w.restarted)
+			require.Positive(t, l.timeline.Final, "the run came to its end")
+		})
+	}
+}

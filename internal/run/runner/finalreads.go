@@ -1,0 +1,96 @@
+package runner
+
+import (
+	"fmt"
+	"time"
+
+	"coup/checker"
+	"coup/checker/progress"
+	"coup/history"
+	"coup/internal/format"
+	"coup/workload"
+)
+
+// A Rereader connects a run of a Session to the earlier runs on the same cluster, so that their data is checked too.
+type Rereader interface {
+	// Begin reports when the run's clock was zero.
+	Begin(clock time.Time)
+	// Compare is called with each completion in the run's history. If that contradicts an earlier run, it returns both.
+	Compare(done history.Event) (conflict checker.Look, found bool)
+	// Watch wraps the run's final reads.
+	Watch(final workload.Final) workload.Final
+	// Reread is called after all final reads have succeeded. It returns the reads of earlier data, or nil if none are
+	// due. They pass each result to found.
+	Reread(o workload.FinalReadOptions, found func(checker.Look)) workload.Final
+}
+
+// unrecorded marks reads that are kept out of the run's history, which does not contain the writes that they observe.
+type unrecorded struct{ workload.Final }
+
+// readAll performs the final reads. In a Session, it then reads the data of earlier runs again.
+func (l *loop) readAll(load workload.Load) {
+	final := load.Final(l.finalOptions())
+	if l.earlier == nil {
+		l.finalReads("final reads", final)
+		return
+	}
+	if !l.finalReads("final reads", l.earlier.Watch(final)) {
+		return
+	}
+	o := l.finalOptions()
+	o.FirstProcess = l.unused
+	if reads := l.earlier.Reread(o, l.recordLook); reads != nil {
+		l.finalReads("read earlier windows again", unrecorded{reads})
+	}
+}
+
+// compareWithEarlier records a completion that contradicts an earlier run of the Session.
+func (l *loop) compareWithEarlier(done history.Event) {
+	if l.earlier == nil {
+		return
+	}
+	if conflict, found := l.earlier.Compare(done); found {
+		l.recordLook(conflict)
+	}
+}
+
+func (l *loop) recordLook(look checker.Look) {
+	if err := l.recorder.Look(look); err != nil {
+		l.problem("The reads of earlier windows could not be recorded: %v.", err)
+	}
+}
+
+func (l *loop) finalOptions() workload.FinalReadOptions {
+	return workload.FinalReadOptions{Seed: l.options.Seed, Nodes: l.nodes, Concurrency: l.options.Concurrency,
+		Until: workload.Never, Alone: l.successes.before.Alone()}
+}
+
+// finalReads repeats reads until all succeeded, and reports whether they did.
+func (l *loop) finalReads(step string, g workload.Final) bool {
+	begun := l.begin(step)
+	// A removed node may keep a client with a long timeout waiting, and a lease may last as long as a failover.
+	bound := max(finalBound, 3*l.options.OpTimeout) + 2*l.traits.Failover
+	limit := l.deadline(bound)
+	limit.drive(g)
+	// slow progress extends the deadline
+	for left := g.Wanted(); len(g.Missing()) > 0 && len(g.Missing()) < left && !l.broken(); {
+		left, limit = len(g.Missing()), l.deadline(bound)
+		limit.drive(g)
+	}
+	l.drain()
+	missing := g.Missing()
+	if l.broken() || len(missing) > 0 {
+		if !l.broken() {
+			goal := progress.GoalFinalReads
+			if _, later := g.(unrecorded); later {
+				goal = progress.GoalEarlierReads
+			}
+			why := shortfall{text: fmt.Sprintf("%d of %d keys are missing, including %s", len(missing), g.Wanted(), missing[0])}
+			limit.miss(goal, why)
+		}
+		l.failed(step, fmt.Sprintf("%d of %d keys", g.Wanted()-len(missing), g.Wanted()), begun)
+		return false
+	}
+	l.done(step, format.Of(g.Wanted(), "key"), begun)
+	return true
+}

@@ -1,0 +1,129 @@
+package runner
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+	"coup/internal/run/crashimage"
+	"coup/internal/run/disktrace"
+	"coup/nemesis"
+)
+
+func imageSetupFor(t *testing.T, duration time.Duration, value string, others ...nemesis.Fault) Setup {
+	search, _ := nemesis.Find(nemesis.CrashPointSearch)
+	if value != "" {
+		var err error
+		search, err = search.Value.With(value)
+		require.NoError(t, err)
+	}
+	s := Setup{Options: Defaults(), Faults: append(others, search), Observer: Silent{}}
+	s.Options.Environment, s.Options.Adaptive, s.Options.Duration = "netns", true, duration
+	return s
+}
+
+func TestWhichRunsUseCrashImages(t *testing.T) {
+	other, _ := nemesis.Find("kill-all")
+	require.True(t, imageSetupFor(t, time.Minute, "").planImages().sole)
+	require.False(t, imageSetupFor(t, time.Minute, "running").planImages().firstStart)
+	require.NotNil(t, imageSetupFor(t, 2*time.Minute, "", other).planImages().recording)
+	require.Nil(t, imageSetupFor(t, time.Minute, "", other).planImages().recording)
+	require.Nil(t, imageSetupFor(t, time.Hour, "live").planImages().recording)
+	replay := imageSetupFor(t, time.Hour, "")
+	replay.Options.Schedule = []nemesis.Planned{}
+	require.Nil(t, replay.planImages().recording)
+}
+
+type recorded = disktrace.Environment
+
+type recordedCluster struct {
+	cluster.Cluster
+	recorded
+}
+
+func TestAFullTraceLeavesMoreTimeToLiveCrashes(t *testing.T) {
+	s := imageSetupFor(t, 3*time.Minute, "")
+	r := &running{Setup: s, images: s.planImages(), cluster: recordedCluster{}, clock: time.Now().Add(-time.Minute)}
+	require.Equal(t, 3*time.Minute, r.liveDuration(new(loop)), "nothing is recorded")
+	trace := r.images.recording.NewTrace("n1", filepath.Join(t.TempDir(), "trace"))
+	defer trace.Remove()
+	require.Equal(t, time.Minute, r.liveDuration(new(loop)))
+	require.Equal(t, 3*time.Minute, r.liveDuration(&loop{live: liveCheck{found: "a write was lost"}}))
+	r.images.recording.Limit = 1 << 20
+	trace.Append(disktrace.Entry{Kind: disktrace.Write, Data: make([]byte, 2<<20)})
+	require.GreaterOrEqual(t, r.liveDuration(new(loop)), 2*time.Minute)
+	r.announceEndOfRecording()
+	require.Contains(t, r.info.Scope.Notes[0], "limit of 1 MiB")
+}
+
+func TestAFailedSearchChecksTheImagesBeforeItsFirstFault(t *testing.T) {
+	other, _ := nemesis.Find("kill-all")
+	sole, stopping := imageSetupFor(t, time.Hour, ""), imageSetupFor(t, time.Hour, "")
+	stopping.Options.StopAtViolation = true
+	ended, outage := checker.Timeline{Final: time.Minute}, []string{"Reads fail."}
+	for name, c := range map[string]struct {
+		setup Setup
+		loop  *loop
+		until time.Duration
+		ok    bool
+	}{
+		"passed":             {sole, &loop{timeline: ended}, 0, true},
+		"unavailable":        {sole, &loop{timeline: ended, missed: outage}, 9 * time.Second, true},
+		"ended early":        {sole, &loop{dead: true}, 0, false},
+		"stops at a failure": {stopping, &loop{timeline: ended, missed: outage}, 0, false},
+		"has other faults":   {imageSetupFor(t, time.Hour, "", other), &loop{timeline: ended, missed: outage}, 0, false},
+	} {
+		r := &running{Setup: c.setup, images: c.setup.planImages()}
+		r.images.events = []nemesis.Event{{Start: time.Second, FirstStart: true}, {Start: 9 * time.Second},
+			{Start: 20 * time.Second}}
+		until, ok := r.imagesUntil(c.loop)
+		require.Equal(t, c.ok, ok, name)
+		require.Equal(t, c.until, until, name)
+	}
+}
+
+// Catches a search that passes after a third of its duration, because its images came to nothing.
+func TestTimeThatImagesDoNotUseGoesBackToLiveCrashes(t *testing.T) {
+	const budget = 2 * time.Minute
+	took := func(d time.Duration, worthwhile bool) crashimage.Result {
+		return crashimage.Result{Counts: checker.CrashImages{Took: d}, Worthwhile: worthwhile}
+	}
+	for name, c := range map[string]struct {
+		images      crashimage.Result
+		first, want checker.Verdict
+		live        time.Duration // of the second run, which hits nothing
+	}{
+		"unusable":   {took(time.Second, false), checker.Pass, checker.Inconclusive, budget},
+		"slow":       {took(budget, false), checker.Pass, checker.Inconclusive, budget},
+		"exhausted":  {took(budget/4, true), checker.Pass, checker.Inconclusive, budget * 3 / 4},
+		"worthwhile": {took(budget-time.Second, true), checker.Pass, checker.Pass, 0},
+		"failed":     {took(time.Second, false), checker.Violation, checker.Violation, 0},
+	} {
+		var live time.Duration
+		done, err := continueLive(imageSetupFor(t, 3*time.Minute, ""), func(s Setup) (Conclusion, *handover, error) {
+			r := &running{Setup: s, images: s.planImages()}
+			if r.images.recording == nil {
+				s.continues.describe(&r.info.Scope)
+				require.Equal(t, &c.images.Counts, r.info.Scope.CrashImages, name)
+				live = s.Options.Duration - s.Options.WarmUp
+				return Conclusion{Report: checker.Report{Verdict: checker.Inconclusive}}, nil, nil
+			}
+			r.handOver(c.images, budget)
+			return Conclusion{Report: checker.Report{Verdict: c.first}}, r.images.handover, nil
+		})
+		require.NoError(t, err, name)
+		require.Equal(t, c.live, live, name)
+		require.Equal(t, c.want, done.Report.Verdict, name)
+	}
+}
+
+func TestLiveRateCountsTheHitsOfTheWorkload(t *testing.T) {
+	hit := nemesis.Outcome{CrashPoint: &nemesis.CrashPoint{Hit: new(crashpoint.Hit)}}
+	events := []nemesis.Event{{Outcome: hit, FirstStart: true}, {Outcome: hit}, {}, {Outcome: hit}}
+	require.Equal(t, 0.5, liveRate(events, checker.Timeline{Load: time.Second, Quiet: 5 * time.Second}))
+}

@@ -1,0 +1,192 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/checker/txn"
+	"coup/history"
+	"coup/internal/present/report"
+	"coup/workload"
+)
+
+// A liveCheck looks for a violation while a run is in progress. It only decides what the observer sees and when the run
+// stops: the verdict always comes from the final check. The zero value checks nothing.
+//
+// Registers, transactions and store revisions have algorithms that check each event as it is recorded. All other
+// checkers and models need no code for this, because a recheck runs them periodically on the run's directory.
+type liveCheck struct {
+	stops   bool // the run ends at the first violation
+	events  *checker.Live
+	store   *checker.StoreRevisions
+	recheck *recheck
+	// wantsRecheck is true if the algorithms for single events do not find everything that is needed.
+	wantsRecheck bool
+	found        string // the first violation, as a clause; empty if there is none
+}
+
+// newLiveCheck returns the check for a run. It does nothing unless the run is observed or stops at a violation.
+func newLiveCheck(o Options, observed bool) liveCheck {
+	if !observed && !o.StopAtViolation {
+		return liveCheck{}
+	}
+	c := liveCheck{stops: o.StopAtViolation, store: &checker.StoreRevisions{SkipLeases: true}}
+	if workload.TraitsOf(o.Workload).PlainRegisters {
+		c.events = checker.NewLive()
+		c.events.SkipLeases = true
+	} else if o.Model() == checker.Transactions {
+		c.events = checker.NewLive()
+		c.events.Isolation = cmp.Or(o.Isolation, txn.Strictest)
+	}
+	c.wantsRecheck = c.stops || c.events == nil
+	return c
+}
+
+// A checkTask is a check that may run on any goroutine, because it has copied the state that it needs.
+type checkTask func() []checker.Reason
+
+// watch enables rechecks of a run's directory until stop is called. virtual means that the run's time does not pass
+// during a check.
+func (c *liveCheck) watch(run *report.Run, virtual bool) (stop func()) {
+	if !c.wantsRecheck || virtual && !c.stops { // a virtual run is over too soon for anybody to follow it
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	c.recheck = &recheck{virtual: virtual, prepare: func() checkTask {
+		_ = run.Flush() // the loop and the final check report a record that cannot be written or read
+		return func() []checker.Reason {
+			result, _ := report.Diagnose(ctx, run.Dir())
+			return result.Reasons
+		}
+	}}
+	return cancel
+}
+
+// take checks the next event of the history. An error means that the history is malformed, and ends all checking.
+func (c *liveCheck) take(e *history.Event) error {
+	if c.store != nil && c.store.Take(e) != nil {
+		c.report("the" + strings.TrimPrefix(c.store.Violation().String(), "The"))
+	}
+	if c.events == nil {
+		return nil
+	}
+	if err := c.events.Take(e); err != nil {
+		*c = liveCheck{}
+		return fmt.Errorf("at event %d: %w", e.Index, err)
+	}
+	if v := c.events.Violation(); v != nil && c.found == "" {
+		c.report(v.String())
+	}
+	return nil
+}
+
+// poll continues the rechecks. It blocks only in virtual time.
+func (c *liveCheck) poll(now time.Duration) {
+	if c.recheck != nil && c.found == "" {
+		if r := c.recheck.poll(now); r != nil {
+			c.report(fmt.Sprintf("the checker %q found a violation", r.Checker))
+		}
+	}
+}
+
+// report records a violation, unless there was an earlier one.
+func (c *liveCheck) report(clause string) { c.found = cmp.Or(c.found, strings.TrimSuffix(clause, ".")) }
+
+// stopped reports whether the run must end because of a violation.
+func (c *liveCheck) stopped() bool { return c.stops && c.found != "" }
+
+// describe adds the state of the check to a progress report.
+func (c *liveCheck) describe(p *Progress) {
+	if c.events != nil {
+		p.Judged, p.Violation = c.events.CheckedUntil(), c.events.Violation()
+	} else if c.recheck != nil {
+		p.Judged = c.recheck.checked
+		r := c.recheck.confirmed
+		if r != nil && (r.Checker == checker.NameObjects || r.Checker == checker.NameLinearizability) {
+			p.Violation = &checker.LiveViolation{At: cmp.Or(r.At, p.Judged), Text: r.Text}
+		}
+	}
+	if c.store != nil {
+		p.WentBack = c.store.Violation()
+	}
+}
+
+const (
+	minRecheckPause = time.Second
+	// A recheck covers the whole run so far, so the pauses must grow. In real time each is this many times as long as
+	// the last check took, which limits rechecks to a tenth of one CPU.
+	recheckPauseFactor = 9
+	// In virtual time, a run must not depend on the speed of the machine. A pause is then this fraction of the time so
+	// far, so that all rechecks together cost about as much as five final checks.
+	recheckPauseDivisor = 4
+)
+
+// A recheck periodically runs all checkers on what a run has recorded.
+type recheck struct {
+	prepare func() checkTask
+	virtual bool
+
+	next      time.Duration         // when the next check may begin
+	began     time.Duration         // when the latest check began
+	running   chan []checker.Reason // gets the result of the check in progress; nil if there is none
+	checked   time.Duration         // time up to which the record has been checked
+	suspected []checker.Reason      // the violations of the latest complete check
+	confirmed *checker.Reason
+}
+
+// poll begins a check if one is due, and returns a violation once two consecutive checks have found it. One is not
+// enough, because a fault is recorded only after its injection, and may excuse what happened in the meantime.
+func (r *recheck) poll(now time.Duration) *checker.Reason {
+	if r.running == nil {
+		if now < max(r.next, minRecheckPause) {
+			return nil
+		}
+		r.began, r.running = now, make(chan []checker.Reason, 1)
+		if check, done := r.prepare(), r.running; r.virtual {
+			done <- check()
+		} else {
+			go func() { done <- check() }()
+		}
+	}
+	select {
+	case found := <-r.running:
+		r.finish(now, found)
+	default:
+	}
+	return r.confirmed
+}
+
+// finish takes the result of a check, and schedules the next one.
+func (r *recheck) finish(now time.Duration, found []checker.Reason) {
+	found = slices.DeleteFunc(found, func(r checker.Reason) bool { return r.Verdict != checker.Violation })
+	for i, reason := range found {
+		if slices.ContainsFunc(r.suspected, func(earlier checker.Reason) bool { return earlier.Checker == reason.Checker }) {
+			r.confirmed = &found[i]
+			break
+		}
+	}
+	pause := recheckPauseFactor * (now - r.began)
+	if r.virtual {
+		pause = now / recheckPauseDivisor
+	}
+	if len(found) > 0 {
+		pause = 0
+	}
+	r.running, r.checked, r.suspected, r.next = nil, r.began, found, now+max(pause, minRecheckPause)
+}
+
+// write writes an event to the history and passes it to the live check.
+func (l *loop) write(e *history.Event) {
+	if err := l.recorder.History(e); err != nil {
+		l.problem("An operation could not be recorded: %v.", err)
+		l.live = liveCheck{}
+	}
+	if err := l.live.take(e); err != nil {
+		l.problem("The history is malformed %v.", err)
+	}
+}

@@ -1,0 +1,148 @@
+package runner
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/history"
+	"coup/internal/testing/inprocess"
+	"coup/systems"
+	"coup/workload"
+)
+
+// failingLater is a one-node system that is correct for ten seconds. Its objects are sequences of numbers.
+type failingLater struct {
+	*inprocess.Registers
+	bug   string
+	from  time.Time
+	log   string // path of the node's log
+	mu    sync.Mutex
+	lists map[string][]history.Value
+}
+
+func (s *failingLater) has(bug string) bool { return s.bug == bug && time.Now().After(s.from) }
+
+func (s *failingLater) Client() workload.Client { return s }
+
+func (s *failingLater) Connect(systems.Settings, func() []cluster.Node) (systems.Connection, error) {
+	return s, nil
+}
+
+func (s *failingLater) Observe(_ context.Context, node cluster.Node) checker.Observation {
+	o := checker.Observation{Node: node.ID, Role: "leader", Leader: node.ID, Term: 2, Vote: node.ID}
+	if s.has("changes its vote") {
+		o.Vote = "n2"
+	}
+	if s.has("logs a panic") {
+		_ = os.MkdirAll(filepath.Dir(s.log), 0o755)
+		_ = os.WriteFile(s.log, []byte("panic: index out of range\n\ngoroutine 7 [running]:\n"), 0o644)
+	}
+	return o
+}
+
+func (s *failingLater) Do(_ context.Context, op workload.Op) history.Event {
+	time.Sleep(time.Millisecond)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	done, list := op.Invocation(0), s.lists[op.Key]
+	done.Type = history.OK
+	switch op.F.String() {
+	case "read":
+		done.Value = history.ListOf(list...)
+	case "dequeue":
+		if len(list) > 0 {
+			done.Value, s.lists[op.Key] = list[0], list[1:]
+		}
+	case "generate", "take":
+		done.Value = history.Int(len(list))
+		fallthrough
+	default:
+		if !s.has("loses writes") {
+			s.lists[op.Key] = append(list, op.Value)
+		}
+	}
+	return done
+}
+
+func init() {
+	workload.Register(workload.Definition{Name: "test-tickets", Operations: []workload.Operation{{Name: "take", Final: true}},
+		Model: porcupine.Model{Init: func() any { return history.Int(0) }, Step: func(state, _, output any) (bool, any) {
+			return output.(history.Output).Unknown || output.(history.Output).Value == state, state.(history.Int) + 1
+		}}})
+}
+
+// progressLog keeps the last progress report.
+type progressLog struct {
+	Silent
+	last Progress
+}
+
+func (o *progressLog) Progress(p Progress) { o.last = p }
+
+// Catches a checker whose violation does not stop the run or reach the observer, and a correct run that is stopped.
+func TestEveryCheckerStopsARun(t *testing.T) {
+	for _, c := range []struct {
+		workload, bug, checker string
+		stop                   bool
+		environment            string
+	}{
+		{"queue", "loses writes", checker.NameObjects, true, ""},
+		{"unique-ids", "loses writes", checker.NameObjects, true, ""},
+		{"test-tickets", "loses writes", checker.NameObjects, true, ""},
+		{"test-tickets", "loses writes", checker.NameObjects, true, simulatedEnvironment},
+		{"test-tickets", "loses writes", checker.NameObjects, false, ""},
+		{"log", "changes its vote", checker.NameVotes, true, ""},
+		{"log", "logs a panic", checker.NameProcesses, true, ""},
+		{"queue", "", "", true, ""},
+		{"test-tickets", "", "", true, simulatedEnvironment},
+	} {
+		t.Run(c.workload+" "+c.bug, func(t *testing.T) {
+			o := Defaults()
+			o.Nodes, o.Results, o.Rate, o.Duration, o.Keys = 1, t.TempDir(), 20, 20*time.Second, 2
+			o.Workload, o.StopAtViolation, o.Environment = c.workload, c.stop, c.environment
+			synctest.Test(t, func(t *testing.T) {
+				observer := new(progressLog)
+				system := &failingLater{Registers: inprocess.NewRegisters(), bug: c.bug, from: time.Now().Add(10 * time.Second),
+					lists: map[string][]history.Value{}}
+				done, err := Run(t.Context(), t.Context(), Setup{Options: o, System: system, Observer: observer,
+					Start: func(_ context.Context, o cluster.Options) (cluster.Cluster, error) {
+						system.log = filepath.Join(o.Dir, "nodes", "n1", "node.log")
+						return inprocess.Cluster{}, nil
+					}})
+				require.NoError(t, err)
+				require.Equal(t, c.stop && c.bug != "", observer.last.Now < 18*time.Second, observer.last.Now)
+				require.Greater(t, observer.last.Judged, 10*time.Second)
+				if !c.stop {
+					require.NotNil(t, observer.last.Violation)
+				}
+				if c.bug == "" {
+					require.Equal(t, checker.Pass, done.Report.Verdict, done.Report.Reasons)
+					return
+				}
+				require.Equal(t, checker.Violation, done.Report.Verdict, done.Report.Reasons)
+				require.Equal(t, c.checker, done.Report.Reasons[0].Checker)
+			})
+		})
+	}
+}
+
+// Catches a run that is stopped by a violation that a later record excuses.
+func TestRecheckNeedsAViolationTwice(t *testing.T) {
+	var found []checker.Reason
+	r := recheck{virtual: true, prepare: func() checkTask { return func() []checker.Reason { return found } }}
+	verdicts := []checker.Verdict{checker.Violation, checker.Inconclusive, checker.Violation, checker.Violation}
+	for i, verdict := range verdicts {
+		found = []checker.Reason{{Verdict: verdict, Checker: checker.NameObjects}}
+		require.Equal(t, i == 3, r.poll(time.Duration(i+1)*time.Minute) != nil, i)
+	}
+}

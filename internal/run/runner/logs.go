@@ -1,0 +1,135 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/internal/judge/duty"
+	"coup/internal/judge/exits"
+	"coup/nemesis"
+)
+
+const (
+	// searchInterval is the time between two searches of logs that the nodes write on this machine.
+	searchInterval = 500 * time.Millisecond
+	// fetchTimeout bounds copying the logs during a run.
+	fetchTimeout = 10 * time.Second
+	logsLane     = "logs"
+)
+
+// A logWatch searches the logs of a cluster. A line is dated by the searches before and after it, so there is one
+// wherever an excuse for a log begins or ends.
+type logWatch struct {
+	mu   sync.Mutex // is held during a fetch, so the loop never waits for it
+	logs *exits.Logs
+	// remote is the cluster if its logs reach the run's directory only when they are collected.
+	remote cluster.Cluster
+}
+
+func newLogWatch(c cluster.Cluster, dir string, patterns exits.Patterns) *logWatch {
+	w := &logWatch{logs: exits.OpenLogs(dir, patterns)}
+	if _, remote := c.(interface{ KeepsLogsRemotely() }); remote {
+		w.remote = c
+	}
+	return w
+}
+
+// fetch collects and searches remote logs. The final search makes up for a failure, and reports it.
+func (w *logWatch) fetch(ctx context.Context, now func() time.Duration, injecting []record.Injection) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	if began := now(); w.remote.Collect(ctx, false) == nil {
+		_ = w.logs.Search(record.Span{From: began, To: now()}, injecting)
+	}
+}
+
+// finish searches logs that have been collected, and passes all matches to keep.
+func (w *logWatch) finish(now time.Duration, keep func(record.Incident) error) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return errors.Join(w.logs.Search(record.Span{From: now, To: now}, nil), w.deliver(checker.Never, keep))
+}
+
+// deliver passes the complete matches to keep. w.mu must be held.
+func (w *logWatch) deliver(now time.Duration, keep func(record.Incident) error) (err error) {
+	found := w.logs.Take(now)
+	for _, incident := range found {
+		err = errors.Join(err, keep(incident))
+	}
+	if len(found) > 0 && err == nil {
+		err = w.logs.Save()
+	}
+	return err
+}
+
+// searchLogs searches the logs now. Remote ones are searched in the background.
+func (l *loop) searchLogs() {
+	switch now, injecting := l.world.Now(), l.injector.injections(); {
+	case l.logs == nil || l.timeline.End > 0:
+	case l.logs.remote == nil:
+		l.searched = now
+		_ = l.logs.logs.Search(record.Span{From: now, To: now}, injecting) // the final search reports a lasting error
+	case l.fetches > 0:
+		l.fetches = 2
+	default:
+		l.fetches = 1
+		l.world.Inject(logsLane, func(ctx context.Context, _ cluster.Cluster, _ nemesis.View) error {
+			l.logs.fetch(ctx, l.world.Now, injecting)
+			return nil
+		}, func(Injected) {
+			again := l.fetches > 1
+			if l.fetches = 0; again {
+				l.searchLogs()
+			}
+		})
+	}
+}
+
+// pollLogs searches local logs if that is due, and records the matches.
+func (l *loop) pollLogs() {
+	if l.logs == nil || !l.logs.mu.TryLock() {
+		return
+	}
+	defer l.logs.mu.Unlock()
+	if l.logs.remote == nil && l.world.Now() >= l.searched+searchInterval {
+		l.searchLogs()
+	}
+	if err := l.logs.deliver(l.world.Now(), l.recorder.Incident); err != nil {
+		l.problem("An incident could not be recorded: %v.", err)
+	}
+}
+
+// injecting implements faultListener.
+func (l *loop) injecting(f nemesis.Fault) (prepare func(context.Context)) {
+	now, injecting, effect := l.world.Now(), l.injector.injections(), f.Declared()
+	switch {
+	case l.logs == nil:
+	case l.logs.remote == nil:
+		l.searchLogs()
+	case duty.BreaksDisk(effect) || effect.Files == "" || f.UsesCrashPoints(): // which may fail a call
+		return func(ctx context.Context) { l.logs.fetch(ctx, func() time.Duration { return now }, injecting) }
+	}
+	return func(context.Context) {}
+}
+
+// finishLogs records the remaining matches in the collected logs, and returns their number.
+func (r *running) finishLogs() (n int) {
+	if r.logs == nil {
+		return 0
+	}
+	var now time.Duration
+	if !r.clock.IsZero() {
+		now = time.Since(r.clock)
+	}
+	if err := r.logs.finish(now, func(i record.Incident) error { n++; return r.Incident(i) }); err != nil {
+		r.problem("The nodes' logs could not be searched: %v.", err)
+	}
+	return n
+}

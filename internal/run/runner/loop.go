@@ -1,0 +1,413 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/history"
+	"coup/internal/faultname"
+	"coup/internal/judge/duty"
+	"coup/internal/judge/exits"
+	"coup/internal/judge/startup"
+	"coup/internal/run/schedule"
+	"coup/nemesis"
+	"coup/nemesis/strategy"
+	"coup/workload"
+)
+
+const (
+	leaderBound     = 30 * time.Second // from node start until all nodes follow one leader
+	settleBound     = 15 * time.Second // from the last heal until the nodes have caught up
+	finalBound      = 15 * time.Second // from one successful final read to the next
+	floorShare      = 0.1              // fraction of the warm-up's operations that must succeed
+	warmUps         = 5                // the warm-up may grow to this multiple of its length to reach floorShare
+	warmUpBound     = 15 * time.Second // a short warm-up may grow to this length instead
+	pollInterval    = 100 * time.Millisecond
+	simulatedPoll   = 250 * time.Millisecond // slower, because a Simulation inspects its nodes at every step
+	drainSlack      = time.Second            // added to the timeout of operations in flight
+	virtualOvertime = 4                      // the factor by which overtime is extended in virtual time
+	repairBound     = 90 * time.Second
+	progressEvery   = 100 * time.Millisecond
+)
+
+// recorder stores the run's records. After an error it stores nothing more.
+type recorder interface {
+	History(*history.Event) error
+	Fault(nemesis.Event) error
+	Observation(checker.Observation) error
+	Look(checker.Look) error
+	Incident(record.Incident) error
+	// Timeline records the start of a phase, and flushes all records.
+	Timeline(checker.Timeline) error
+}
+
+// A loop executes one run in one World. It uses only the goroutine that calls run.
+type loop struct {
+	world     World
+	options   Options
+	workload  workload.Workload
+	announce  func(checker.Reason) // reports a finding at once
+	exitRules exits.Rules          // classify the exits of the nodes' processes
+	traits    cluster.Traits       // of the nodes
+	// Canceling stop or kill ends the run at the next event, like a user's first or second interrupt. They are polled
+	// because nothing else can interrupt a World that runs in virtual time.
+	stop, kill context.Context
+	nodes      []string // the nodes that clients use
+	recorder   recorder
+	observer   Observer
+
+	capabilities workload.Capabilities // of the system's client
+	claimants    []string              // the nodes that reported being the leader in the last round of observations
+	listener     workload.Listener     // the load, if it adapts to events
+	silent       map[string]bool       // nodes whose last status request failed
+	largestValue int                   // size in bytes of the largest value written, if sizes vary
+
+	monitor   *monitor
+	injector  *injector
+	generator workload.Generator // the running generator; nil if none
+	counts    counts
+	inFlight  int
+	unused    int           // process numbers from this one up have never been used
+	earlier   Rereader      // nil unless the run is part of a Session
+	last      time.Duration // time of the latest recorded event
+	recorded  history.Event // the latest recorded event
+	completed history.Op    // the latest completed operation
+	drawn     time.Duration // time of the latest Progress report
+	left      time.Duration // when the workload ends; 0 if it is not running
+	polling   bool
+	polled    time.Duration
+	pollEvery time.Duration
+	round     Round // the latest round of status responses
+
+	timeline     checker.Timeline
+	responses    responses
+	incidents    []record.Incident // as recorded, except for log lines
+	faultEvents  []nemesis.Event   // as recorded, except for the first start
+	exits        *exitFeed
+	logs         *logWatch            // nil if the nodes have no logs
+	searched     time.Duration        // when local logs were last searched
+	fetches      int                  // of remote logs: 1 is in progress, and a second may be due
+	firstStart   func() bool          // crashes the first start, and reports whether a cluster is left; may be nil
+	lastID       int                  // of the faults in the first start
+	duration     func() time.Duration // of the workload, if that can be less than in the options; it may grow
+	ranFor       time.Duration        // its last value
+	loaded       workload.Load        // the generator of the workload
+	dead         bool                 // one of the exits ends the run
+	selfExits    int                  // leaders that exited after Options.MaxReign
+	problems     []string             // harness errors
+	missed       []string             // the goals whose deadlines have passed
+	unhealed     bool                 // a membership change could not be undone
+	inconclusive []string             // failures during a machine stall, which prove nothing
+	interrupted  bool
+	successes    successes
+	start        *startWatch    // nil if a failure to start is a finding
+	setupError   *startup.Facts // set if the cluster never worked
+	live         liveCheck
+	ended        bool // the World has ended
+}
+
+// A subject describes the system that a loop tests. Only nodes is required.
+type subject struct {
+	nodes        []string
+	traits       *cluster.Traits // nil for nodes that report a leader and need no extra time
+	capabilities workload.Capabilities
+	strategies   []strategy.Strategy
+}
+
+// newLoop creates a loop. observer may be nil.
+func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r recorder, observer Observer) *loop {
+	l := &loop{world: world, options: o, nodes: s.nodes, capabilities: s.capabilities, recorder: r, observer: observer,
+		monitor: newMonitor(), responses: responses{}, exits: &exitFeed{}, pollEvery: pollInterval,
+		traits: *cmp.Or(s.traits, &cluster.Traits{Leader: true}), stop: context.Background(), kill: context.Background(),
+		exitRules: exits.Rules{Leadership: o.MaxReign}, announce: func(checker.Reason) {}}
+	l.workload, _ = workload.Find(o.Workload) // Validate has rejected unknown names
+	if simulated, ok := world.(Simulation); ok {
+		l.options.Overtime *= virtualOvertime
+		l.pollEvery = simulatedPoll
+		traits := cluster.TraitsOf(simulated.Cluster())
+		l.traits.Scans, l.traits.Leader = traits.Scans, traits.Leader
+	}
+	if observer == nil {
+		l.observer = Silent{}
+	}
+	l.injector = newInjector(world, l.options.Spec(faults), schedule.Run{
+		Nodes: s.nodes, Traits: l.traits, Strategies: s.strategies,
+		Coverage:  checker.Options{Model: o.Model(), Operations: o.operations(s.capabilities)},
+		OpTimeout: o.OpTimeout, SettleTimeout: l.settleTimeout(),
+		Notify: func(kind workload.NoticeKind) { l.notify(kind) }, Fail: l.problem,
+	}, l)
+	l.live = newLiveCheck(o, l.observer != Silent{})
+	return l
+}
+
+// found returns the run's own findings about the cluster.
+func (l *loop) found() (found []checker.Reason) {
+	add := func(verdict checker.Verdict, texts ...string) {
+		for _, text := range texts {
+			found = append(found, checker.Reason{Verdict: verdict, Checker: NameRun, Text: text})
+		}
+	}
+	add(checker.Inconclusive, l.inconclusive...)
+	add(checker.Inconclusive, l.summary().Gaps...)
+	if s, ok := l.world.(Simulation); ok && s.Failure() != nil {
+		return append(found, s.Failure().reason())
+	}
+	if l.live.stopped() {
+		add(checker.Inconclusive, "Ended early, because "+l.live.found+".")
+	}
+	if l.interrupted || l.ended {
+		add(checker.Inconclusive, fmt.Sprintf("Interrupted after %v.", l.timeline.End.Round(time.Second)))
+	}
+	return found
+}
+
+// summary returns what the schedule covered. It is empty if the run was cut short.
+func (l *loop) summary() schedule.Summary {
+	if !l.injector.begun || l.broken() {
+		return schedule.Summary{}
+	}
+	return l.injector.schedule.Summary()
+}
+
+// hasBackgroundFaults reports whether the simulated world injects background faults of its own.
+func (l *loop) hasBackgroundFaults() bool { return len(l.options.Trouble) > 0 }
+
+// interrupt makes the run stop its workload, heal, and end. It is called from Wait.
+func (l *loop) interrupt() { l.interrupted = true }
+
+// broken reports whether the run must end early, because it was interrupted, a live check found a violation, the
+// harness failed, or a node exited unexpectedly and cannot continue.
+func (l *loop) broken() bool {
+	return l.ended || l.interrupted || l.live.stopped() || len(l.problems)+len(l.inconclusive) > 0 || l.dead ||
+		l.unhealed || l.setupError != nil
+}
+
+// problem records a harness error. It drops duplicates, since many clients can fail with the same error.
+func (l *loop) problem(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(l.problems, text) {
+		l.problems = append(l.problems, text)
+	}
+}
+
+// step waits for the next event, at most until the given time. Meanwhile it polls the nodes.
+func (l *loop) step(until time.Duration) {
+	now := l.world.Now()
+	if !l.polling && now >= l.polled+l.pollEvery {
+		l.polling, l.polled = true, now
+		l.world.Observe(l.observed)
+	}
+	if !l.polling {
+		until = min(until, l.polled+l.pollEvery)
+	}
+	if now >= l.drawn+progressEvery {
+		l.progress(now)
+	}
+	if l.stop.Err() != nil {
+		l.interrupt()
+	}
+	if l.kill.Err() != nil || !l.world.Wait(min(until, l.drawn+progressEvery)) {
+		l.ended = true
+	}
+}
+
+// progress reports the state of the run to the observer. The loop wakes up at the same times without an observer, so
+// that observing a run does not change it.
+func (l *loop) progress(now time.Duration) {
+	l.drawn = now
+	if l.observer == (Silent{}) {
+		return
+	}
+	l.showHint()
+	p := Progress{
+		Now: now, OK: l.counts.ok, Fail: l.counts.fail, Info: l.counts.info, Rate: l.counts.rate(now),
+		Fault: l.injector.active(),
+	}
+	p.P50, p.P99 = l.counts.latencies()
+	if l.left > now {
+		p.Left = l.left - now
+	}
+	l.live.describe(&p)
+	p.Leader, p.Term = l.monitor.leader()
+	p.Unsaid = p.Leader == "" && !l.traits.Leader
+	l.observer.Progress(p)
+}
+
+// observed handles a round of status responses from the nodes.
+func (l *loop) observed(round Round) {
+	l.polling, l.round = false, round
+	if round.Present != nil && !slices.Equal(round.Present, l.nodes) {
+		l.nodes = round.Present
+		if l.generator != nil {
+			l.generator.Ask(l.nodes)
+		}
+	}
+	news, leaders := l.monitor.saw(round.Nodes)
+	for _, o := range news {
+		if err := l.recorder.Observation(o); err != nil {
+			l.problem("An observation could not be recorded: %v.", err)
+		}
+	}
+	for _, leader := range leaders {
+		l.observer.Leader(leader)
+	}
+	l.notifyLeader(round.Nodes)
+	l.notifySilence(round.Nodes)
+	l.handleExits(round.Deaths)
+	l.pollLogs()
+	if round.Failure != nil {
+		l.problem("coup has lost control of the nodes: %v.", round.Failure)
+	}
+	l.injector.schedule.Polled(schedule.Status{Nodes: l.nodes, Responses: round.Nodes, Changes: news,
+		Agreed: l.lacks(disagreement).none(), SelfExits: l.selfExits})
+	for _, o := range round.Nodes {
+		if o.Error == "" && (o.Role != "" || o.Term > 0) { // a connection alone may have reached only Docker's proxy
+			l.responded(o.Node, o.Asked)
+		}
+	}
+}
+
+// fault implements faultListener.
+func (l *loop) fault(e nemesis.Event, class, excuse string) {
+	l.faultEvents = append(l.faultEvents, e)
+	if e.Phase == nemesis.Heal {
+		install := l.faultEvents[slices.IndexFunc(l.faultEvents, func(o nemesis.Event) bool { return o.ID == e.ID })]
+		for _, node := range install.Targets {
+			l.responses.await(node, e.End, duty.BreaksDisk(nemesis.EffectOf(install)))
+		}
+	}
+	if e.Result != nemesis.ResultSkipped {
+		l.successes.disturb(e.End)
+		l.successes.faults = append(l.successes.faults, e)
+	}
+	l.notifyFault(e)
+	l.recordFault(e)
+	if e.Result == nemesis.ResultNotHealed && class == nemesis.ClassMembership {
+		l.unhealed = true // only the system can undo it, so the checkers decide who is to blame
+	} else if e.Result == nemesis.ResultNotHealed && !l.dead {
+		l.broke(excuse, "%s could not be healed: %s.", faultname.Printed(e.Fault), e.Reason)
+	}
+}
+
+// recordFault adds an event to the run's record.
+func (l *loop) recordFault(e nemesis.Event) {
+	l.observer.Fault(e)
+	if err := l.recorder.Fault(e); err != nil {
+		l.problem("A fault could not be recorded: %v.", err)
+	}
+}
+
+// recordIncident adds an incident to the run's record.
+func (l *loop) recordIncident(incident record.Incident) {
+	l.incidents = append(l.incidents, incident)
+	if err := l.recorder.Incident(incident); err != nil {
+		l.problem("An incident could not be recorded: %v.", err)
+	}
+}
+
+// broke implements faultListener.
+func (l *loop) broke(excuse, format string, args ...any) {
+	l.addFinding(&l.problems, excuse, format, args...)
+}
+
+// lacks returns why the nodes are not yet in the state that why checks for. If the nodes do not
+// report a leader, it only checks that they all respond.
+func (l *loop) lacks(why func([]checker.Observation) shortfall) shortfall {
+	if !l.traits.Leader {
+		why = unresponsive
+	}
+	return why(l.round.Nodes)
+}
+
+// drive runs a generator and the fault schedule until the given time, or until the generator is done.
+func (l *loop) drive(g workload.Generator, until time.Duration) {
+	l.generator = g
+	defer func() { l.generator = nil }()
+	for !l.broken() {
+		now := l.world.Now()
+		if l.injector.over(now, now >= until) {
+			return
+		}
+		if l.injector.violation != nil {
+			l.live.report("the membership is not linearizable")
+		}
+		if l.live.poll(now); l.live.stopped() {
+			return
+		}
+		wake := l.injector.act(now)
+		if now < until {
+			wake = min(wake, until)
+		}
+		next := g.Next(now)
+		switch next.Kind {
+		case workload.Done:
+			if next.Err != nil {
+				l.problem("No further operation could be generated: %v.", next.Err)
+			}
+			return
+		case workload.Wait:
+			l.step(min(wake, next.At))
+		case workload.Invoke:
+			l.submit(g, next.Op)
+		}
+	}
+}
+
+// submit records an operation's invocation, then starts it.
+func (l *loop) submit(g workload.Generator, op workload.Op) {
+	began := l.world.Now()
+	_, later := g.(unrecorded)
+	if !later {
+		l.record(op.Invocation(began))
+	}
+	l.inFlight++
+	l.successes.before.Expect(op.Class)
+	l.unused = max(l.unused, op.Process+1)
+	completed := l.injector.schedule.Invoked()
+	l.world.Submit(op, func(c Completion) {
+		l.inFlight--
+		if c.Broken != nil {
+			l.problem("%v.", c.Broken)
+		}
+		if !later {
+			l.record(c.Event)
+			l.compareWithEarlier(c.Event)
+		}
+		l.start.completed(&c.Event)
+		l.counts.add(c.Type, c.Time, c.Time-began)
+		if c.Type == history.OK {
+			l.responded(c.Node, began)
+		}
+		l.completed = history.Op{
+			F: op.F, In: op.Value, Asked: op.Node, Invoke: began, Outcome: c.Type, Out: c.Value, Revision: c.Revision,
+			Error: c.Error, Class: op.Class, Node: c.Node, Return: c.Time,
+		}
+		l.measure(&l.completed)
+		l.successes.count(&l.completed, l.hasBackgroundFaults())
+		completed(&l.completed, l.world.Now())
+		g.Completed(c.Event)
+	})
+}
+
+// record appends an event to the history. Completions are recorded when the loop notices them, so an event may be
+// slightly older than the previous one. It then gets the previous event's time, which can only lengthen its operation
+// and is therefore safe for the checkers.
+func (l *loop) record(e history.Event) {
+	l.last = max(l.last, e.Time)
+	l.recorded = e
+	l.recorded.Time = l.last
+	l.write(&l.recorded)
+}
+
+// drain waits for operations in flight. Those that do not complete in time stay open in the history.
+func (l *loop) drain() {
+	for limit := l.deadline(workload.Op{}.WithLongTimeout().Timeout(l.options.OpTimeout) + drainSlack); l.inFlight > 0 &&
+		!l.ended && !limit.over(); {
+		l.step(limit.end())
+	}
+}

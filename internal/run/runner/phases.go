@@ -1,0 +1,272 @@
+package runner
+
+import (
+	"fmt"
+	"time"
+
+	"coup/checker"
+	"coup/checker/progress"
+	"coup/internal/format"
+	"coup/internal/run/schedule"
+	"coup/workload"
+)
+
+// run executes all phases of the run, and leaves its findings in the loop's fields.
+func (l *loop) run() {
+	if (l.firstStart == nil || l.firstStart()) && l.awaitLeader() {
+		load := l.load()
+		over := l.world.Now()
+		if l.heal() {
+			// Only an uninterrupted run gets here: after an interrupt, the cluster is not required to respond.
+			l.timeline.Quiet = over
+			l.phase()
+			l.monitor.forget()
+			if l.quiet(load) {
+				l.checkRecovery(load)
+				l.timeline.Final = l.world.Now()
+				l.phase()
+				l.readAll(load)
+			}
+		}
+	}
+	l.drain()
+	l.timeline.End, l.timeline.Interrupted = l.world.Now(), l.interrupted || l.live.stopped()
+	l.phase()
+}
+
+// phase records the timeline after a phase has started.
+func (l *loop) phase() {
+	if err := l.recorder.Timeline(l.timeline); err != nil {
+		l.problem("The phases could not be recorded: %v.", err)
+	}
+}
+
+// endFirstStart records that the faults of the first start are over.
+func (l *loop) endFirstStart() {
+	l.timeline.Formed = l.world.Now()
+	l.phase()
+}
+
+// awaitLeader waits until all nodes follow one leader.
+func (l *loop) awaitLeader() bool {
+	begun := l.begin("wait for a leader")
+	limit, missing := l.deadline(max(leaderBound, l.traits.Start)), l.agreement(false)
+	if l.options.MaxReign > 0 {
+		// A leader that exited near the end of the last window is still down.
+		l.injector.repair(nil)
+	}
+	for !l.broken() {
+		if missing().none() {
+			node, term := l.monitor.leader()
+			l.done("wait for a leader", leadership(node, term), begun)
+			return true
+		}
+		if limit.over() && l.hasBackgroundFaults() {
+			l.done("wait for a leader", "none yet, because of background faults", begun)
+			return true
+		}
+		if limit.over() && !l.neverWorked(limit) {
+			goal := progress.GoalLeader
+			if !l.traits.Leader {
+				goal = progress.GoalResponses
+			}
+			limit.miss(goal, missing())
+			break
+		}
+		l.step(min(limit.end(), l.injector.act(l.world.Now())))
+	}
+	l.failed("wait for a leader", missing().text, begun)
+	return false
+}
+
+func leadership(node string, term uint64) string {
+	if node == "" {
+		return "all nodes respond; they do not report a leader"
+	}
+	if term == 0 {
+		return node + " leads"
+	}
+	return fmt.Sprintf("%s in term %d", node, term)
+}
+
+// load runs the workload: first the warm-up without faults, then with the fault schedule.
+func (l *loop) load() workload.Load {
+	o := l.options
+	begun := l.begin("warm up")
+	l.timeline.Load = begun
+	l.phase()
+	l.left = begun + o.Duration
+	g := l.workload.Load(workload.Options{
+		Seed: o.Seed, Nodes: l.nodes, Rate: o.Rate, Concurrency: o.Concurrency, Keys: o.Keys, KeyPrefix: o.KeyPrefix,
+		Until:      workload.Never, // the loop ends it
+		LeaseReads: o.leaseReads(), LocalReads: o.followerReads(), Scans: l.traits.Scans, Capabilities: l.capabilities,
+		Varied: o.Mix == FullMix, ValueSize: o.variedSizes(l.capabilities, l.traits), Readers: o.readers(),
+		SwitchOnFailure: !l.traits.AdminAPI(), // keeps the simulator's seeds reproducible; it runs only raftnode
+	})
+	l.listener, _ = g.(workload.Listener)
+	warm, step := l.deadline(o.WarmUp), max(o.WarmUp, pollInterval)
+	var idle time.Duration // the part of the warm-up in which the nodes were still starting
+	for warm.drive(g); !l.serves() && !l.hasBackgroundFaults() && !l.broken() &&
+		warm.lasts-idle < max(warmUps*o.WarmUp, warmUpBound); warm.drive(g) {
+		if l.starting() {
+			idle = warm.lasts
+		}
+		warm.lasts += step
+		l.left += step
+	}
+	begun = warm.end() - o.WarmUp
+	l.left = begun + o.Duration
+	if o.Overtime > 0 {
+		l.awaitBaseline(g)
+	}
+	if l.warm(warm) {
+		l.injector.begin(schedule.Baseline{Start: begun, Now: l.world.Now(), OneServer: l.successes.before.Alone(),
+			LastID: l.lastID})
+		l.driveFaults(g, begun)
+	}
+	l.injector.finish()
+	l.drain()
+	l.left = 0
+	return g
+}
+
+// awaitBaseline runs the workload until enough operations have succeeded for a first fault. A long run does not spend
+// all its time on a cluster that serves nothing.
+func (l *loop) awaitBaseline(g workload.Load) {
+	until, patience := l.world.Now(), l.deadline(max(time.Minute, l.settleTimeout()))
+	for l.counts.ok < checker.MinBefore && until < l.left && !l.broken() && (l.counts.ok > 0 || !patience.over()) {
+		until += pollInterval
+		l.drive(g, until)
+	}
+}
+
+// driveFaults runs the workload for its duration, which is counted from begun.
+func (l *loop) driveFaults(g workload.Load, begun time.Duration) {
+	if l.loaded = g; l.duration == nil {
+		l.drive(g, l.left)
+		return
+	}
+	for l.duration() > l.ranFor {
+		l.ranFor = l.duration()
+		l.left = begun + l.ranFor
+		l.drive(g, l.left)
+	}
+}
+
+// serves reports whether at least a tenth of the warm-up's operations succeeded. Clients of some systems take seconds
+// to start.
+func (l *loop) serves() bool {
+	return float64(l.counts.ok) >= max(1, floorShare*l.options.Rate*l.options.WarmUp.Seconds())
+}
+
+// warm reports whether the cluster serves after the warm-up.
+func (l *loop) warm(limit deadline) bool {
+	begun := limit.begun
+	if l.broken() || l.counts.ok == 0 && l.neverWorked(limit) {
+		return false
+	}
+	text := fmt.Sprintf("%d operations took effect in %v, out of %.0f requested",
+		l.counts.ok, limit.lasts, l.options.Rate*limit.lasts.Seconds())
+	if !l.hasBackgroundFaults() && !l.serves() {
+		limit.miss(progress.GoalWarmUp, shortfall{text: text})
+		l.failed("warm up", text, begun)
+		return false
+	}
+	l.done("warm up", text, begun)
+	return true
+}
+
+// heal heals all faults and restarts dead nodes, even after an interrupt. It reports whether the
+// final reads can follow.
+func (l *loop) heal() bool {
+	begun := l.begin("heal")
+	bound := repairBound
+	for _, f := range l.injector.faults {
+		bound = max(bound, f.Patience+repairBound)
+	}
+	limit := l.deadline(bound)
+	l.injector.finish()
+	for !l.ended && !l.injector.idle() {
+		if limit.over() {
+			l.addFinding(&l.problems, limit.excuse(), "Healing did not finish within %v.", bound)
+			break
+		}
+		// Nodes that outlive the run must be left without faults, so keep retrying for them.
+		l.injector.noRetries = (l.dead || l.live.stopped()) && l.traits.Attached == nil
+		l.step(min(limit.end(), l.injector.act(l.world.Now())))
+	}
+	// A Simulation restarts dead nodes itself.
+	if _, settles := l.world.(Simulation); !settles && !l.ended && !l.dead && !l.unhealed && len(l.problems) == 0 {
+		l.injector.repair(nil)
+		for !l.ended && !l.injector.idle() && !limit.over() {
+			l.step(limit.end())
+		}
+	}
+	if l.ended || l.unhealed || len(l.problems)+len(l.inconclusive) > 0 {
+		l.failed("heal", "", begun)
+		return false
+	}
+	l.done("heal", "", begun)
+	return !l.broken()
+}
+
+// settleTimeout is how long the nodes may take to catch up after a fault.
+func (l *loop) settleTimeout() time.Duration {
+	return max(settleBound+2*l.traits.Failover+l.traits.Restart(l.options.Nodes), l.traits.Start)
+}
+
+// nudgeEvery is how often clients work for a moment while only the applied indexes keep the cluster from settling.
+const nudgeEvery = 3 * time.Second
+
+// quiet waits until the nodes agree on a leader and have applied the same index, and reports whether they did.
+//
+// Some systems update the index that they report only with the next write, as etcd does after it installs a snapshot.
+// So the load continues now and then, except for raftnode, which must catch up without it.
+func (l *loop) quiet(load workload.Load) bool {
+	if s, ok := l.world.(Simulation); ok {
+		return l.settle(s)
+	}
+	begun := l.begin("wait to settle")
+	why, missing := unresponsive(nil), l.agreement(true)
+	timeout, nudged := max(l.settleTimeout(), l.excusedFor(l.nodes, nil)), begun
+	for limit := l.deadline(timeout); !l.broken(); l.step(min(limit.end(), l.injector.act(l.world.Now()))) {
+		if asked := l.round.Nodes; len(asked) > 0 && asked[0].Asked >= begun {
+			if why = missing(); why.none() {
+				l.done("wait to settle", convergenceSummary(asked), begun)
+				return true
+			}
+			if now := l.world.Now(); now >= nudged+nudgeEvery && l.lacks(disagreement).none() && !l.traits.AdminAPI() {
+				l.drive(load, now+pollInterval)
+				l.drain()
+				nudged = l.world.Now()
+			}
+		}
+		l.monitor.forget() // record what each node has applied now
+		if limit.over() {
+			limit.miss(progress.GoalSettled, why)
+			break
+		}
+	}
+	l.failed("wait to settle", why.text, begun)
+	return false
+}
+
+func convergenceSummary(round []checker.Observation) string {
+	if round[0].Applied == 0 {
+		return format.Of(len(round), "node") + " responding"
+	}
+	return fmt.Sprintf("%s applied index %d", format.Of(len(round), "node"), round[0].Applied)
+}
+
+func (l *loop) begin(step string) time.Duration {
+	l.observer.Step(Step{Name: step, State: StepBegan})
+	return l.world.Now()
+}
+
+func (l *loop) done(step, detail string, begun time.Duration) {
+	l.observer.Step(Step{Name: step, Detail: detail, State: StepDone, Took: l.world.Now() - begun})
+}
+
+func (l *loop) failed(step, detail string, begun time.Duration) {
+	l.observer.Step(Step{Name: step, Detail: detail, State: StepFailed, Took: l.world.Now() - begun})
+}

@@ -1,0 +1,154 @@
+package runner
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/checker/progress"
+	"coup/history"
+	"coup/internal/present/report"
+	"coup/nemesis"
+	"coup/workload"
+)
+
+// successes records which operations succeeded, and at which nodes, before the first fault and during the recovery
+// check.
+type successes struct {
+	before, since checker.Work
+	disturbed     bool          // a fault has been injected, or the workload is over
+	whole         time.Duration // time of the latest fault event, or of the start of the recovery check
+	newest        time.Duration // the latest invocation time of an operation that has succeeded
+	revision      uint64        // the highest of an acknowledged change
+	first         []history.Op  // the first success at each node
+	faults        []nemesis.Event
+	earlier       map[history.F][]string // see progress.Options.Servers
+}
+
+// overtaken is how much older than the newest successful request a request must be for its response to count as late.
+// A former leader may respond late to requests that it accepted before a partition. That does not show that it serves
+// clients at the same time as its successor.
+const overtaken = time.Second
+
+// disturb records that a fault was injected or healed, or that the recovery check is starting.
+func (w *successes) disturb(now time.Duration) {
+	w.since, w.disturbed, w.whole = checker.Work{}, true, now
+}
+
+// count counts a completed operation. troubled means that the run has background faults.
+func (w *successes) count(done *history.Op, hasBackgroundFaults bool) {
+	late := false
+	if done.Outcome == history.OK {
+		w.newest = max(w.newest, done.Invoke)
+		late = done.Invoke < w.newest-overtaken
+		if done.F.Changes() {
+			w.revision = max(w.revision, done.Revision)
+		}
+		if !slices.ContainsFunc(w.first, func(op history.Op) bool { return op.Asked == done.Asked }) {
+			w.first = append(w.first, *done)
+		}
+	}
+	if !w.disturbed {
+		w.before.Take(done)
+	} else if !hasBackgroundFaults && !late { // with background faults, no particular node is required to serve
+		w.before.Follow(done)
+	}
+	if done.Invoke >= w.whole {
+		w.since.Take(done)
+	}
+}
+
+// checkRecovery runs the recovery check. With all faults healed, it keeps the clients running until every operation
+// type has succeeded again and every node that served before serves again. This also detects a node that stopped
+// serving without a fault. If something never succeeds, the checker decides what that means.
+func (l *loop) checkRecovery(load workload.Load) {
+	l.timeline.Again = l.world.Now()
+	l.phase()
+	l.successes.disturb(l.timeline.Again)
+	l.notify(workload.Recovered)
+	missing := l.missing()
+	begun := l.begin("check recovery")
+	bound := max(finalBound+2*l.traits.Failover, l.traits.Start) // a node may accept connections while it recovers
+	limit := l.deadline(bound)
+	for len(missing) > 0 && !l.broken() {
+		if limit.over() && l.excusedFor(idleNodes(missing), l.successes.first) <= 0 {
+			limit.miss(progress.GoalRecovered, shortfall{fmt.Sprint(missing), idleNodes(missing)})
+			break
+		}
+		load.Ask(l.wanted(missing))
+		l.drive(load, l.world.Now()+pollInterval)
+		left := l.missing()
+		if remaining(left) < remaining(missing) { // slow progress extends the deadline
+			limit = l.deadline(bound)
+		}
+		missing = left
+	}
+	load.Ask(l.nodes)
+	l.drain()
+	if len(missing) > 0 {
+		l.failed("check recovery", fmt.Sprintf("%s did not succeed", missing[0]), begun)
+		return
+	}
+	l.done("check recovery", "every operation type succeeded", begun)
+}
+
+// missing returns the operation types and nodes that have not yet succeeded in the recovery check.
+func (l *loop) missing() []checker.Lack {
+	return progress.LacksAfter(l.pastFaults(), &l.successes.before, &l.successes.since, l.nodes, l.requirements())
+}
+
+// requirements returns the progress that the checkers will require. The start time is left out, because every wait
+// allows for it anyway.
+func (l *loop) requirements() progress.Options {
+	_, simulated := l.world.(Simulation)
+	return progress.Options{Simulated: simulated, Model: l.workload.Model(), Troubled: l.hasBackgroundFaults(),
+		Operations: l.options.operations(l.capabilities), Members: l.nodes, Failover: l.traits.Failover,
+		Servers: l.successes.earlier}
+}
+
+// servers returns the nodes that must keep serving each operation type in the next run on this cluster.
+func (l *loop) servers() map[history.F][]string {
+	return progress.Servers(l.pastFaults(), &l.successes.before, l.requirements())
+}
+
+// pastFaults returns a record of the faults so far.
+func (l *loop) pastFaults() checker.Evidence {
+	faults, _ := report.JoinFaults(l.successes.faults) // the checkers report inconsistent events
+	return checker.Evidence{Faults: faults, Timeline: l.timeline}
+}
+
+// excusedFor returns how much longer one of the nodes has an excuse from serving. No wait ends before that. first holds
+// the first success at each node, or is nil if slow replicas get no extra time.
+func (l *loop) excusedFor(nodes []string, first []history.Op) time.Duration {
+	past := l.pastFaults()
+	past.Ops = first
+	return progress.ExcusedUntil(past, nodes, l.requirements()) - l.world.Now()
+}
+
+func remaining(missing []checker.Lack) (sum int) {
+	for _, lack := range missing {
+		sum += lack.Owed
+	}
+	return sum
+}
+
+// wanted returns the nodes to send requests to: the nodes that have not served again, or all nodes if an operation type
+// is missing too.
+func (l *loop) wanted(missing []checker.Lack) []string {
+	if slices.ContainsFunc(missing, func(lack checker.Lack) bool { return lack.Node == "" }) {
+		return l.nodes
+	}
+	return idleNodes(missing)
+}
+
+// idleNodes returns the nodes that have not served again.
+func idleNodes(missing []checker.Lack) (nodes []string) {
+	for _, lack := range missing {
+		if lack.Node != "" {
+			nodes = append(nodes, lack.Node)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}

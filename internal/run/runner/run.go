@@ -1,0 +1,502 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"time"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/internal/format"
+	"coup/internal/present/report"
+	"coup/internal/version"
+	"coup/nemesis"
+	"coup/systems"
+)
+
+// A Setup holds everything that a run needs.
+type Setup struct {
+	Options Options // must have passed Validate
+	Faults  []nemesis.Fault
+	Skipped []nemesis.LeftOut // faults that were selected but will not be injected; the verdict lists them
+	System  systems.System    // the system under test; not used with Simulate
+	Start   func(context.Context, cluster.Options) (cluster.Cluster, error)
+	// Simulate, if set, is used instead of Start to create the World of a simulated run. dir is the run's directory.
+	Simulate func(dir string) (Simulation, error)
+	Observer Observer               // may be nil
+	Command  []string               // the command line as typed
+	Version  string                 // coup's version
+	Keep     map[string][]byte      // files to store in the run's directory, by name
+	Known    []checker.KnownFailure // besides those that System lists
+	// ReportOnlyFailures omits the reports of a run that passes or is inconclusive, for a caller that deletes such runs.
+	ReportOnlyFailures bool
+
+	continues *handover // nil unless the run continues the search of another with live crashes
+}
+
+// Conclusion is the result of a run.
+type Conclusion struct {
+	Report    checker.Report
+	Dir       string // the run's directory
+	Unwritten error  // why the report on disk is incomplete; nil if it is complete
+}
+
+const (
+	collectBound = 60 * time.Second // for copying the nodes' logs and data
+	closeBound   = 60 * time.Second // for removing a cluster
+)
+
+// NameRun is the checker that reports interrupts and missing progress.
+const NameRun = checker.NameRun
+
+// Run executes a complete run. Canceling ctx stops the workload, after which the faults are healed and the records are
+// checked. Canceling killCtx as well skips everything but the removal of the cluster, which always happens. An error
+// means that there is no verdict.
+//
+// If crash images have left a search time for live crashes, a second run follows, and the conclusion is that run's.
+func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
+	return continueLive(s, func(s Setup) (Conclusion, *handover, error) { return runCluster(ctx, killCtx, s) })
+}
+
+// runCluster executes a run on one cluster. The handover is nil unless it has left time for live crashes.
+func runCluster(ctx, killCtx context.Context, s Setup) (Conclusion, *handover, error) {
+	if s.Observer == nil {
+		s.Observer = Silent{}
+	}
+	s.IsolateKeys(time.Now())
+	images := s.planImages()
+	crash := s.splitFirstStart()
+	info, err := s.Info(time.Now())
+	if err != nil {
+		return Conclusion{}, nil, err
+	}
+	s.continues.describe(&info.Scope)
+	run, err := report.Create(filepath.Join(s.Options.Results, "runs"), info)
+	if err != nil {
+		return Conclusion{}, nil, err
+	}
+	run.ReportOnlyFailures = s.ReportOnlyFailures
+	r := &running{Setup: s, Run: run, info: info, dir: run.Dir(), crash: crash, images: images}
+	defer r.close()
+	if r.Observer != (Silent{}) {
+		r.Observer = PublishProgress(r.Observer, run.Dir())
+	}
+	if to, ok := s.Observer.(FailureObserver); ok && s.Simulate == nil {
+		r.announcer = &announcer{Observer: r.Observer, to: to, dir: run.Dir()}
+		r.Observer = r.announcer
+	}
+	for name, content := range s.Keep {
+		if err := os.WriteFile(filepath.Join(run.Dir(), name), content, 0o644); err != nil {
+			r.problem("%s could not be saved: %v.", name, err)
+		}
+	}
+	r.play(ctx, killCtx)
+	r.announcer.close()
+	conclusion, err := r.conclude(killCtx)
+	return conclusion, r.images.handover, err
+}
+
+// ResourceName returns the name for the resources that a run creates on the machine. It includes the process ID, so
+// that runs that start in the same second get different names.
+func ResourceName(name string, at time.Time) string {
+	return fmt.Sprintf("%s-%s-%d", name, at.UTC().Format("20060102t150405"), os.Getpid())
+}
+
+// IsolateKeys gives the run a unique key prefix if it attaches to existing nodes. Otherwise values from earlier runs
+// would look like values that no client wrote.
+func (s *Setup) IsolateKeys(now time.Time) {
+	if s.System != nil && s.System.Traits().Attached != nil {
+		s.Options.KeyPrefix = "k" + strconv.FormatInt(now.UnixMilli(), 36) + "-"
+	}
+}
+
+// running is the state of a run until its verdict.
+type running struct {
+	Setup
+	*report.Run // supplies most of recorder; nil for the running that holds the cluster of a Session
+	info        report.Info
+	connection  *renewable      // nil until the nodes have started
+	dir         string          // directory for the nodes' logs
+	cluster     cluster.Cluster // nil until it is started
+	world       Simulation      // nil with real nodes
+	phases      *loop           // nil until it has begun, and in a Simulation
+	exits       *exitFeed       // like logs, nil until real nodes are started
+	logs        *logWatch
+	dismantled  time.Time // when coup began to stop the nodes for good
+	disks       diskUse
+	earlier     Rereader // nil unless the run is part of a Session
+	crash       crashPoints
+	images      crashImages
+	clock       time.Time // the zero of the run's times, with a monotonic reading
+
+	announcer *announcer // nil unless the observer is a FailureObserver
+	unwritten error      // see Conclusion
+
+	selfExits int // leaders that exited after Options.MaxReign
+}
+
+// KnownFailures returns the failures that the system or the user lists as known.
+func (s Setup) KnownFailures() []checker.KnownFailure {
+	if listing, ok := s.System.(systems.KnownToFail); ok {
+		return slices.Concat(listing.KnownFailures(), s.Known)
+	}
+	return s.Known
+}
+
+// Info returns the initial content of run.json.
+func (s Setup) Info(now time.Time) (report.Info, error) {
+	options, err := json.Marshal(s.Options)
+	if err != nil {
+		return report.Info{}, fmt.Errorf("encode the options: %w", err)
+	}
+	versions := map[string]string{"go": runtime.Version(), "coup": s.Version}
+	var lease *checker.LeaseBound
+	var program, server *report.Program
+	if s.Simulate != nil {
+		versions["raftnode"] = s.Version // simulated nodes are part of this program
+	} else {
+		versions[s.System.Name()] = version.File(s.Options.Binary)
+		program = report.ProgramAt(s.Options.Binary)
+		if p, ok := s.System.(systems.Packaged); ok {
+			release, path := p.Product(context.Background())
+			versions[s.System.Name()], server = cmp.Or(release, versions[s.System.Name()]), report.ProgramAt(path)
+		}
+		if leased, ok := s.System.(systems.Leased); ok {
+			lease = leased.LeaseBound(s.Options.Settings())
+		}
+	}
+	client := ""
+	if own, ok := s.System.(systems.OwnClient); ok {
+		client = own.OwnClient()
+	}
+	_, offset := now.Local().Zone()
+	return report.Info{
+		Name: s.Options.Name, Seed: s.Options.Seed, Command: s.Command, Environment: s.Options.Environment,
+		Versions: versions, Program: program, Server: server,
+		Options: options, Plan: s.Options.Spec(s.Faults).Requirements(), Started: now.UTC(),
+		Recipe: s.recipe(), Scope: s.scope(), UTCOffset: &offset, Known: s.KnownFailures(),
+		Extension: report.ExtensionFor(s.Options.Workload),
+		Check: report.CheckOptions{
+			AllowNoFaults: len(s.Faults) == 0, Troubled: len(s.Options.Trouble) > 0, Members: members(s.Options),
+			SelfContained: len(traits(s.System).Services) == 0 && traits(s.System).Attached == nil,
+			MaxGap:        maxGap(s.System), Failover: traits(s.System).Failover,
+			Restart: traits(s.System).Restart(s.Options.Nodes), Start: traits(s.System).Start, Client: client,
+			Model: s.Options.Model(), Isolation: isolation(s.Options, s.System), Lease: lease,
+			Processes:  s.exitRules(),
+			Queue:      systems.QueueGuarantee(s.System),
+			Operations: s.Options.operations(s.capabilities()),
+			LeaseReads: s.Options.leaseReads() > 0, ActionLogs: s.Options.ActionLog && s.Simulate == nil,
+		},
+	}, nil
+}
+
+// isolation returns the level to check transactions against: the one in the options, or else the one that the system
+// guarantees.
+func isolation(o Options, of systems.System) string {
+	if promising, ok := of.(systems.Isolating); ok && o.Isolation == "" {
+		return promising.Isolation()
+	}
+	return o.Isolation
+}
+
+// traits returns a system's traits, or the zero value for the simulator's nil system.
+func traits(of systems.System) (t cluster.Traits) {
+	if of != nil {
+		t = of.Traits()
+	}
+	return t
+}
+
+// maxGap returns how long a healthy quorum of a system may go without a successful operation. It allows for two
+// failovers, because the first election after a fault may fail. 0 selects the checker's default, for systems with a
+// fast failover.
+func maxGap(of systems.System) time.Duration {
+	if traits(of).Failover == 0 {
+		return 0
+	}
+	return checker.MaxGap + 2*traits(of).Failover
+}
+
+// members returns the names of the cluster's initial nodes.
+func members(o Options) (all []string) {
+	for i := range o.Nodes {
+		all = append(all, fmt.Sprint("n", i+1))
+	}
+	return all
+}
+
+// recipe returns how the steps of a recipe are measured; nil if the run has none.
+func (s Setup) recipe() *report.Recipe {
+	if s.Options.Recipe == "" {
+		return nil
+	}
+	r := &report.Recipe{Name: s.Options.Recipe}
+	if recipe, err := nemesis.FindRecipe(r.Name); err == nil && recipe.Graceful {
+		if electing, ok := s.System.(systems.Electing); ok {
+			r.ElectionTimeout = electing.ElectionTimeout(s.Options.Settings())
+		}
+	}
+	return r
+}
+
+// Timeline implements recorder.
+func (r *running) Timeline(t checker.Timeline) error {
+	r.watchDiskUse(t)
+	r.info.Timeline = t
+	return errors.Join(r.Flush(), r.Update(r.info))
+}
+
+// find adds a finding of the runner itself, as opposed to a checker.
+func (r *running) find(verdict checker.Verdict, format string, args ...any) {
+	r.info.Findings = append(r.info.Findings, checker.Reason{
+		Verdict: verdict, Checker: NameRun, Text: fmt.Sprintf(format, args...),
+	})
+}
+
+func (r *running) problem(format string, args ...any) {
+	r.info.Problems = append(r.info.Problems, fmt.Sprintf(format, args...))
+}
+
+// failed records a harness error. If watched saw the machine stall in the meantime, the failure is only inconclusive.
+func (r *running) failed(watched *stallDetector, format string, args ...any) {
+	if excuse := checker.Excuse(watched.Stalled(), time.Since(watched.begun)); excuse != "" {
+		r.find(checker.Inconclusive, "%s But %s", fmt.Sprintf(format, args...), excuse)
+		return
+	}
+	r.problem(format, args...)
+}
+
+// play starts the cluster, runs the loop, and records its findings.
+func (r *running) play(ctx, killCtx context.Context) {
+	if r.Simulate != nil {
+		r.simulate(ctx, killCtx)
+		return
+	}
+	nodes := r.startNodes(ctx)
+	if nodes == nil {
+		return
+	}
+	defer nodes.Close()
+	r.exploreImages(ctx, r.loop(ctx, killCtx, nodes))
+}
+
+// startNodes starts the cluster and connects to it. If the cluster is unusable, it records why and returns nil.
+func (r *running) startNodes(ctx context.Context) systems.Connection {
+	step := "start " + format.Of(r.Options.Nodes, "node")
+	begun := time.Now()
+	stalls := detectStalls(begun)
+	defer stalls.Close()
+	r.Observer.Step(Step{Name: step, State: StepBegan})
+	settings := r.Options.Settings()
+	start := settings.Cluster
+	start.Run, start.Software, start.Dir = ResourceName(r.Options.Name, begun), r.System, r.dir
+	start.Failpoints = r.System.Traits().Failpoints &&
+		slices.ContainsFunc(r.Faults, func(f nemesis.Fault) bool { return f.Failpoints })
+	start.Progress = func(text string) { r.Observer.Step(Step{Name: step, Detail: text, State: StepUnderWay}) }
+	c, err := r.Start(r.images.context(ctx), start)
+	r.cluster, r.exits, r.logs = c, &exitFeed{cluster: c}, newLogWatch(c, r.dir, r.exitRules().Patterns)
+	if err != nil {
+		r.Observer.Step(Step{Name: step, Detail: "failed", State: StepFailed, Took: time.Since(begun)})
+		if ctx.Err() != nil {
+			r.find(checker.Inconclusive, "Interrupted while the cluster was starting.")
+			return nil
+		}
+		if start, is := errors.AsType[*cluster.StartError](err); is &&
+			checker.Excuse(stalls.Stalled(), time.Since(stalls.begun)) == "" {
+			r.info.Findings = append(r.info.Findings, checker.Reason{Verdict: checker.Harness, Checker: NameProcesses,
+				Text: fmt.Sprintf("%s does not start: %v.", start.Node, start.Err)})
+			return nil
+		}
+		r.failed(stalls, "The cluster could not be started: %v.", err)
+		return nil
+	}
+	r.Observer.Step(Step{Name: step, State: StepDone, Took: time.Since(begun)})
+	if disks, ok := c.(cluster.Disks); ok {
+		r.info.Fsync = disks.Fsync()
+	}
+	r.noteDiskLimits(ctx)
+	if !r.fit() || !r.watchCrashPoints(ctx) {
+		return nil
+	}
+	r.connection = &renewable{connect: func() (systems.Connection, error) { return r.System.Connect(settings, c.Nodes) }}
+	if !r.reconnect() {
+		return nil
+	}
+	return r.connection
+}
+
+// reconnect gives the run a new connection to the nodes. If it cannot, it records why and returns false.
+func (r *running) reconnect() bool {
+	err := r.connection.renew()
+	if err != nil {
+		r.problem("The nodes cannot be reached: %v.", err)
+	}
+	return err == nil
+}
+
+// loop runs the loop in real time, and returns it.
+func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *loop {
+	world := newRealtime(killCtx, r.cluster, r.Options.OpTimeout, r.clients(nodes), nodes.Observe)
+	defer world.Close()
+	if r.Options.Environment == simulatedEnvironment { // virtual time cannot stall, and sampling it is expensive
+		world.stalls.Close()
+		world.stalls = nil
+	}
+	r.clock, r.info.Clock = world.start, world.start.UTC()
+	if r.earlier != nil {
+		r.earlier.Begin(r.info.Clock)
+	}
+	r.logs.logs.Restart()
+	o, traits := r.Options, r.System.Traits()
+	o.Isolation = isolation(o, r.System)
+	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System)},
+		r.crash.covered(r.Faults), r, r.Observer)
+	r.phases, l.exits, l.logs, l.exitRules, l.earlier = l, r.exits, r.logs, r.info.Check.Processes, r.earlier
+	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
+	l.successes.earlier = r.info.Check.Servers
+	starting, stop := r.watchStart(ctx, world, l)
+	defer stop()
+	if r.crash.coverage != nil && r.earlier == nil { // the runs of a Session share one first start
+		l.firstStart = func() bool { return r.crashFirstStarts(starting, world, l) }
+	}
+	defer context.AfterFunc(ctx, func() { world.Wake(l.interrupt) })()
+	defer l.live.watch(r.Run, o.Environment == simulatedEnvironment)()
+	l.run()
+	l.handleExits(nil) // exits since the latest round
+	r.note(l)
+	r.info.SetupError = l.setupError
+	r.noteSupervised()
+	r.info.Stalls, r.info.Jumps = world.stalls.seen()
+	return l
+}
+
+// fit reports whether all faults are possible on the cluster.
+func (r *running) fit() bool {
+	for _, fault := range r.Faults {
+		if err := fault.Check(r.cluster); err != nil {
+			r.problem("%s cannot be used on this cluster: %v.", fault.Name, err)
+			return false
+		}
+	}
+	return true
+}
+
+// note copies the loop's findings into the run's record.
+func (r *running) note(l *loop) {
+	r.info.Problems = append(r.info.Problems, l.problems...)
+	r.info.Findings = append(r.info.Findings, l.found()...)
+	r.info.Scope.MaxValueSize = l.largestValue
+	if r.earlier == nil { // in a Session, the next run continues the work of the schedule
+		r.info.Scope.Note(l.summary().Notes...)
+	}
+	r.disks.report(&r.info, r.Options.Nodes, len(l.traits.Services) > 0)
+	r.selfExits = l.selfExits
+}
+
+// conclude checks the records, saves the nodes' logs and, unless the run passed, their data, and removes the cluster.
+func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
+	if err := r.Run.Close(); err != nil {
+		r.problem("The run's files could not be written: %v.", err)
+	}
+	r.reportCrashPoints(killCtx)
+	r.noteDiskLimits(killCtx) // some depend on the calls that the program has made
+	r.collect(killCtx, false)
+	r.recordLastExits()
+	r.finishLogs()
+	if err := r.followUpExits(killCtx); err != nil {
+		return Conclusion{}, err
+	}
+	report, err := r.check(killCtx)
+	if err != nil {
+		return Conclusion{}, err
+	}
+	found := len(r.info.Problems) + len(r.info.Findings)
+	if report.Verdict != checker.Pass {
+		r.collect(killCtx, true)
+		if r.info.Program != nil {
+			if err := r.Run.KeepProgram(r.info.Program); err != nil {
+				r.unwritten = errors.Join(r.unwritten, fmt.Errorf("the node binary could not be saved: %w", err))
+			}
+		}
+	}
+	late := r.finishLogs() // the nodes have kept running during the check
+	r.close()
+	if late += r.recordLastExits(); late > 0 || len(r.info.Problems)+len(r.info.Findings) > found {
+		if report, err = r.check(killCtx); err != nil {
+			return Conclusion{}, err
+		}
+	}
+	return Conclusion{Report: report, Dir: r.Run.Dir(), Unwritten: r.unwritten}, nil
+}
+
+// check completes run.json and checks the run's directory. The verdict is valid even if the report cannot be written.
+func (r *running) check(ctx context.Context) (checker.Report, error) {
+	begun := time.Now()
+	ended := begun.UTC()
+	r.info.Ended = &ended
+	r.Observer.Step(Step{Name: "check", State: StepBegan})
+	checked, err := r.Run.Check(ctx, r.info)
+	var unwritten *report.UnwrittenError
+	if r.unwritten = nil; errors.As(err, &unwritten) {
+		r.unwritten, err = unwritten, nil
+	}
+	if err != nil {
+		r.Observer.Step(Step{Name: "check", State: StepFailed, Took: time.Since(begun)})
+		return checked, fmt.Errorf("check the run in %s: %w", r.Run.Dir(), err)
+	}
+	r.Observer.Step(Step{Name: "check", Detail: format.Of(checked.Stats.Invoked, "operation"), State: StepDone,
+		Took: time.Since(begun)})
+	return checked, nil
+}
+
+// collect copies the nodes' logs into the run's directory, and also their data if data is set.
+func (r *running) collect(killCtx context.Context, data bool) {
+	if r.cluster == nil || killCtx.Err() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(killCtx, collectBound)
+	defer cancel()
+	stalls := detectStalls(time.Now())
+	defer stalls.Close()
+	if err := r.cluster.Collect(ctx, data); err != nil && killCtx.Err() == nil {
+		r.failed(stalls, "The nodes' logs could not be collected: %v.", err)
+	}
+}
+
+// close removes the cluster. It is idempotent.
+func (r *running) close() {
+	if r.world != nil {
+		r.world.Close()
+	}
+	if r.cluster == nil {
+		return
+	}
+	begun := time.Now()
+	stalls := detectStalls(begun)
+	defer stalls.Close()
+	r.dismantle()
+	r.Observer.Step(Step{Name: "remove the cluster", State: StepBegan})
+	if err := CloseCluster(r.cluster); err != nil {
+		r.Observer.Step(Step{Name: "remove the cluster", Detail: "run `coup clean` to remove the leftovers", State: StepFailed,
+			Took: time.Since(begun)})
+		r.failed(stalls, "The cluster could not be removed: %v.", err)
+	} else {
+		r.Observer.Step(Step{Name: "remove the cluster", State: StepDone, Took: time.Since(begun)})
+	}
+	r.cluster = nil
+}
+
+// CloseCluster removes the cluster, even after an interrupt.
+func CloseCluster(c cluster.Cluster) error {
+	ctx, cancel := context.WithTimeout(context.Background(), closeBound)
+	defer cancel()
+	return c.Close(ctx)
+}

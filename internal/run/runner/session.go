@@ -1,0 +1,137 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/cluster/disk"
+	"coup/history"
+	"coup/internal/judge/exits"
+	"coup/internal/present/report"
+	"coup/systems"
+)
+
+// A Session is a cluster on which several runs take place, one after another.
+type Session struct {
+	base  *running           // owns the cluster, and the state that outlasts a run
+	nodes systems.Connection // nil if the cluster did not start
+	runs  int
+	past  exits.Past // of the runs so far
+	// servers are the nodes that must keep serving each operation type.
+	servers map[history.F][]string
+}
+
+// StartSession starts a cluster whose logs go to dir. info describes the session as a whole. If the cluster does not
+// start, Started returns false and Close reports why.
+func StartSession(ctx context.Context, s Setup, info report.Info, dir string) *Session {
+	base := &running{Setup: s, info: info, dir: dir}
+	return &Session{base: base, nodes: base.startNodes(ctx)}
+}
+
+// Started reports whether the cluster is usable.
+func (s *Session) Started() bool { return s.nodes != nil }
+
+// Cluster returns the session's cluster.
+func (s *Session) Cluster() cluster.Cluster { return s.base.cluster }
+
+// Info returns the description of the session, including what became known when the cluster started.
+func (s *Session) Info() report.Info { return s.base.info }
+
+// A SessionRun is the result of one run of a Session.
+type SessionRun struct {
+	Conclusion
+	Info      report.Info
+	SelfExits int // leaders that exited after Options.MaxReign
+}
+
+// Run executes and checks one run, and stores it below the subdirectory name of the session's directory. The contexts
+// work as in the function Run. An error means that there is no verdict.
+func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, earlier Rereader) (SessionRun, error) {
+	info, err := setup.Info(time.Now())
+	if err != nil {
+		return SessionRun{}, err
+	}
+	info.Name, info.Check.Processes.Past, info.Check.Servers = name, s.past, s.servers
+	run, err := report.Create(s.base.dir, info)
+	if err != nil {
+		return SessionRun{}, err
+	}
+	s.runs++
+	r := &running{Setup: setup, Run: run, info: info, cluster: s.base.cluster, exits: s.base.exits,
+		logs: s.base.logs, earlier: earlier, crash: s.base.crash}
+	r.info.Check.Continued = s.runs > 1
+	s.servers = r.loop(ctx, killCtx, s.nodes).servers()
+	r.reportCrashPoints(killCtx)
+	r.collect(killCtx, false)
+	r.finishLogs()
+	s.base.crash.damaged, s.past = nil, info.Check.Processes.After(r.phases.evidence(), names(r.cluster))
+	if err := r.Run.Close(); err != nil {
+		r.problem("The window's files could not be written: %v.", err)
+	}
+	if err := r.followUpExits(killCtx); err != nil && s.runs == 1 { // later, the nodes have accepted their arguments
+		return SessionRun{}, err
+	}
+	checked, err := r.check(killCtx)
+	return SessionRun{Conclusion{Report: checked, Dir: run.Dir(), Unwritten: r.unwritten}, r.info, r.selfExits}, err
+}
+
+// ShortenLogs drops the older half of each log that exceeds most bytes, after it has been searched. The nodes keep
+// appending in the meantime.
+func (s *Session) ShortenLogs(most int64) error {
+	watch := s.base.logs
+	err := watch.logs.Search(record.Span{}, nil)                                // the next run takes the matches
+	paths, _ := filepath.Glob(filepath.Join(s.base.dir, "nodes", "*", "*.log")) // the pattern is well formed
+	for _, path := range paths {
+		err = errors.Join(err, disk.Shorten(path, most))
+	}
+	if watch.remote == nil { // otherwise the next collection restores the whole log
+		err = errors.Join(err, watch.logs.Search(record.Span{}, nil))
+	}
+	return errors.Join(err, watch.logs.Save())
+}
+
+// Finish returns the findings about what the nodes have done since the last run.
+func (s *Session) Finish(killCtx context.Context) []checker.Reason {
+	s.base.collect(killCtx, false)
+	logged, err := s.base.logs.logs.Rest(0)
+	if err != nil {
+		s.base.problem("The nodes' logs could not be searched: %v.", err)
+	}
+	return s.judgeRest(logged)
+}
+
+// judgeRest judges log lines and exits that no run has recorded. Nobody is left to see whether a node serves
+// again, so an exit counts only as a violation.
+func (s *Session) judgeRest(incidents []record.Incident) []checker.Reason {
+	rules := s.base.exitRules()
+	rules.Past = s.past
+	for _, d := range s.base.exits.next(nil) {
+		if s.runs > 0 && (s.base.dismantled.IsZero() || d.At.Before(s.base.dismantled)) {
+			incidents = append(incidents, rules.Incident(d, func(at time.Time) time.Duration { return at.Sub(d.At) }))
+		}
+	}
+	return slices.DeleteFunc(rules.Judge(checker.Evidence{Incidents: incidents}).Reasons,
+		func(r checker.Reason) bool { return r.Verdict != checker.Violation && (r.Anomaly == nil || isExit(r)) })
+}
+
+// KeepData copies the nodes' logs and data into the session's directory.
+func (s *Session) KeepData(killCtx context.Context) { s.base.collect(killCtx, true) }
+
+// Close removes the cluster, and returns the findings that belong to no run. It is idempotent.
+func (s *Session) Close() (findings []checker.Reason) {
+	s.base.close()
+	if s.nodes != nil {
+		s.nodes.Close()
+		s.nodes = nil
+	}
+	for _, problem := range s.base.info.Problems {
+		findings = append(findings, checker.Reason{Verdict: checker.Harness, Checker: checker.NameHarness, Text: problem})
+	}
+	return slices.Concat(findings, s.base.info.Findings, s.judgeRest(nil))
+}

@@ -1,0 +1,174 @@
+package runner
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/history"
+	"coup/internal/judge/startup"
+	"coup/nemesis"
+	"coup/systems"
+)
+
+const (
+	inspectAfter = 2 * time.Second  // most clusters work by then, and are never inspected
+	hintAfter    = 10 * time.Second // when the user learns what the run is waiting for
+)
+
+// A startWatch records the facts about a cluster until its first operation succeeds. It is safe for concurrent use.
+type startWatch struct {
+	clock   func() time.Duration // the run's time without stalls
+	inspect func(*startup.Facts) // adds the nodes' sockets to the facts; it may take seconds
+	hints   chan string          // for the observer, which only the loop may call; nil in virtual time
+
+	mu       sync.Mutex
+	facts    startup.Facts             // without Nodes and Error
+	statuses map[string]*startup.Tally // by node: the errors since its last response
+	errors   startup.Tally             // of operations
+	worked   bool
+}
+
+// watchStart makes the loop end with a setup error if the cluster never works. The context is canceled if it does so
+// early. The caller must call stop once the loop has ended.
+func (r *running) watchStart(ctx context.Context, world *realtime, l *loop) (_ context.Context, stop func()) {
+	if r.info.Check.Continued || l.traits.AdminAPI() { // coup sets raftnode up by itself, so any failure is raftnode's
+		return ctx, func() {}
+	}
+	w := &startWatch{clock: func() time.Duration { return world.Now() - world.Stalled() },
+		facts: startup.Facts{Ready: l.traits.Start, Port: l.traits.ServingPort()}, statuses: map[string]*startup.Tally{}}
+	if s, ok := r.System.(interface{ ReadyTime() time.Duration }); ok {
+		w.facts.Ready = s.ReadyTime()
+	}
+	if s, ok := r.System.(systems.Declarer); ok {
+		w.facts.ReadyRequest = slices.Contains(s.DeclaredOperations(), "ready")
+	}
+	observe, nodes := world.observe, &inspector{run: r, nodes: map[string]inspection{}}
+	world.observe = func(ctx context.Context, node cluster.Node) checker.Observation {
+		o := observe(ctx, node)
+		w.observed(node.ID, o.Error)
+		return o
+	}
+	w.inspect, l.start = func(f *startup.Facts) { nodes.inspect(ctx, f) }, w
+	if r.Options.Environment == simulatedEnvironment { // waiting costs nothing in virtual time
+		return ctx, func() {}
+	}
+	w.hints = make(chan string, 1)
+	watching, cancel := context.WithCancel(ctx)
+	world.workers.Go(func() {
+		for pause, hinted := inspectAfter, false; nemesis.Pause(watching, pause); pause = time.Second {
+			switch f, waiting := w.snapshot(); {
+			case !waiting:
+				return
+			case f.Hopeless():
+				cancel()
+				world.Wake(func() { l.giveUp(f) })
+			case f.Waited >= hintAfter && !hinted && !f.Crashed:
+				hinted = true
+				w.hints <- "still waiting: " + f.Symptom()
+			}
+		}
+	})
+	return watching, cancel
+}
+
+func (w *startWatch) observed(node, failure string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.worked {
+		return
+	}
+	if w.statuses[node] == nil || failure == "" {
+		w.statuses[node] = &startup.Tally{}
+	}
+	if failure != "" {
+		w.statuses[node].Add(failure, w.clock())
+	}
+}
+
+// completed records the outcome of an operation. w may be nil.
+func (w *startWatch) completed(e *history.Event) {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.worked = w.worked || e.Type == history.OK; !w.worked {
+		w.facts.Operations++
+		w.errors.Add(e.Error, w.clock())
+	}
+}
+
+// crashing records that faults are about to hit the first start. w may be nil.
+func (w *startWatch) crashing() {
+	if w != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.facts.Crashed = true
+	}
+}
+
+// snapshot returns the current facts. waiting is false once an operation has succeeded.
+func (w *startWatch) snapshot() (f startup.Facts, waiting bool) {
+	w.mu.Lock()
+	f, waiting = w.facts, !w.worked
+	f.Waited, f.Error = w.clock(), w.errors.Main()
+	for _, node := range slices.Sorted(maps.Keys(w.statuses)) {
+		f.Nodes = append(f.Nodes, startup.Node{ID: node, Error: w.statuses[node].Main()})
+	}
+	w.mu.Unlock()
+	if waiting && !f.Crashed {
+		w.inspect(&f)
+	}
+	return f, waiting
+}
+
+// showHint passes a pending hint to the observer.
+func (l *loop) showHint() {
+	if l.start != nil && len(l.start.hints) > 0 {
+		l.observer.Note(l.world.Now(), <-l.start.hints)
+	}
+}
+
+// showingHint calls wait, which blocks the loop, and passes a hint to the observer if one arrives meanwhile.
+func (l *loop) showingHint(wait func() error) error {
+	if l.start == nil || l.start.hints == nil {
+		return wait()
+	}
+	done := make(chan error)
+	go func() { done <- wait() }()
+	select {
+	case hint := <-l.start.hints:
+		l.observer.Note(l.world.Now(), hint)
+		return <-done
+	case err := <-done:
+		return err
+	}
+}
+
+// starting reports whether no operation has succeeded yet, and the nodes still have time to start.
+func (l *loop) starting() bool {
+	return l.start != nil && l.counts.ok == 0 && l.start.clock() < l.timeline.Formed+max(leaderBound, l.traits.Start)
+}
+
+// neverWorked is called when a deadline for the start has passed. If that is a setup error, it ends the run and
+// returns true.
+func (l *loop) neverWorked(limit deadline) bool {
+	if l.start != nil && !l.hasBackgroundFaults() && limit.excuse() == "" {
+		if f, _ := l.start.snapshot(); f.IsSetupError() {
+			l.giveUp(f)
+		}
+	}
+	return l.setupError != nil
+}
+
+// giveUp ends the run with a setup error, unless an operation has succeeded or the run is ending anyway.
+func (l *loop) giveUp(f startup.Facts) {
+	if l.counts.ok == 0 && !l.broken() {
+		f.Lack, l.setupError = l.lacks(disagreement).text, &f
+	}
+}

@@ -1,0 +1,270 @@
+package schedule
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/internal/present/report"
+	"coup/internal/random"
+	"coup/nemesis"
+	"coup/nemesis/strategy"
+)
+
+// adaptive chooses each fault while the run goes on. It first tests the required faults and the essentials, and then
+// plays episodes of the strategies.
+type adaptive struct {
+	pacer
+	rotation *rotation
+	required []string // faults that must still be tested
+	duties   duties
+	lastID   int
+	tour     tour
+
+	turn         *turn // the strategy of the current episode; nil for a required fault
+	duty         *duty // what the current episode is for, if it is for an essential
+	episodeBegan time.Duration
+	moves        []strategy.Move // the rest of the episode
+	inEpisode    bool            // its first move has been made
+	cued         time.Duration   // when the cue of the next move was met; 0 until then
+
+	reachesShare bool                  // the workload reaches minSuccessShare when no fault is injected
+	observations []checker.Observation // show whether a required fault hit its intended target
+	misses       map[string]int        // attempts in a row that had no proven effect, by fault
+	followUps    int                   // those with a proven effect
+	unavailable  []string              // follow-ups that a strategy asked for, but that the run does not have
+}
+
+// Required returns the faults that an adaptive run must test: one that forces a failover, and those that the user
+// named.
+func Required(faults []nemesis.Fault, named func(nemesis.Fault) bool) (required []string) {
+	for _, name := range failoverFaults {
+		if slices.ContainsFunc(faults, func(f nemesis.Fault) bool { return f.Name == name && !f.Custom() }) {
+			required = []string{name}
+			break
+		}
+	}
+	if required == nil && len(faults) > 0 {
+		required = []string{faults[0].Name}
+	}
+	for _, f := range faults {
+		if named(f) && f.Name != required[0] {
+			required = append(required, f.Name)
+		}
+	}
+	return required
+}
+
+func newAdaptive(spec Spec, run Run) *adaptive {
+	a := &adaptive{pacer: newPacer(spec, run), required: slices.Clone(spec.Required), misses: map[string]int{},
+		rotation: newRotation(random.Stream(spec.Seed, "adaptive schedule"), withBuiltIn(run.Strategies, spec), spec),
+		tour:     newTour(spec, run), duties: newDuties(spec)}
+	if spec.omitsShutdowns() {
+		a.rotation.drop(powerOff)
+	}
+	a.rotation.divide(spec.Share)
+	if spec.Shuffle {
+		a.rotation.shuffle()
+	}
+	return a
+}
+
+// Begin implements Schedule.
+func (a *adaptive) Begin(b Baseline) {
+	a.pacer.Begin(b)
+	a.lastID, a.episodeBegan = b.LastID, b.Now
+	a.reachesShare = a.spec.Background || float64(a.ok) > minSuccessShare*float64(a.all)
+}
+
+// Next implements Schedule.
+func (a *adaptive) Next(l *Lane, now time.Duration) (*Step, time.Duration) {
+	if l.exhausted() {
+		if wake := a.nextMove(now); wake > now {
+			return nil, wake
+		}
+	}
+	return a.next(now)
+}
+
+// nextMove enqueues the next move if its time has come. Otherwise it returns when to try again.
+func (a *adaptive) nextMove(now time.Duration) (wake time.Duration) {
+	if len(a.moves) > 0 && (now >= a.end() || now-a.lastOK > followUpGap) {
+		a.moves, a.cued = nil, 0
+	}
+	if len(a.moves) == 0 {
+		a.load.endLull()
+		if a.moves, a.inEpisode = a.nextEpisode(now), false; len(a.moves) == 0 {
+			return now + pollInterval
+		}
+	}
+	move := a.moves[0]
+	if a.cued == 0 {
+		if a.inEpisode && move.After == strategy.WhenServing && !a.serving(now, a.previous.Targets) {
+			if now-a.progress.since > followUpGap {
+				a.moves = nil
+			}
+			return now + pollInterval
+		}
+		a.cued = now
+	}
+	if now < a.cued+move.Delay {
+		return a.cued + move.Delay
+	}
+	a.lastID++
+	entry := nemesis.Planned{ID: a.lastID, Seed: a.spec.Seed, Fault: move.Fault, At: now - a.start, HealAt: now - a.start,
+		Prefer: move.Prefer}
+	if !move.Hold.Tested {
+		entry.Brief, entry.Load = true, string(cmp.Or(move.Load, strategy.Steady))
+	}
+	if a.inEpisode {
+		entry.Follows = a.previous.ID
+	}
+	a.enqueue(a.tour.aim(entry), move.Hold)
+	a.moves, a.inEpisode, a.cued = a.moves[1:], true, 0
+	return now
+}
+
+// nextEpisode returns the moves of the next episode, or nil if it is not the time for one.
+func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
+	elapsed := now - a.start
+	switch limit := a.spec.MaxLeadership; {
+	case now >= a.end() && !a.owes(), a.previous.ID != 0 && (!a.recovered(now) || a.starved(now)):
+		return nil
+	case limit > 0 && a.status.SelfExits == 0 && elapsed < min(a.spec.WarmUp+limit, a.spec.Duration/2):
+		return nil // faults come so often that no later leader may last until it exits by itself
+	}
+	if a.turn != nil {
+		a.turn.spent += (now - a.episodeBegan).Seconds() / a.turn.Share
+	}
+	duty := a.nextDuty(now)
+	a.turn, a.duty, a.episodeBegan = nil, nil, now
+	// A required fault that keeps missing alternates with the other faults, so that it does not take all the time.
+	if len(a.required) > 0 && (a.previous.Fault != a.required[0] || now >= a.end()) {
+		fault := a.required[0]
+		a.required = append(a.required[1:], fault)
+		return []strategy.Move{{Fault: fault,
+			Hold: strategy.Hold{AtLeast: time.Duration(a.misses[fault]) * a.failover, Tested: true}}}
+	}
+	var first strategy.Move
+	opening := a.rotation.opens()
+	if duty != nil {
+		a.duties.attempt(duty)
+		a.turn, first = a.rotation.take(duty.fault)
+		if a.duty, first.Hold.Tested = duty, duty.held; a.turn == nil || a.isOwn(a.turn) {
+			return []strategy.Move{first}
+		}
+	} else if a.turn, first = a.rotation.next(elapsed, a.spec.Duration-elapsed); a.turn == nil {
+		return nil
+	}
+	dice := strategy.Dice{Rand: random.Stream(a.spec.Seed, fmt.Sprint("episode ", len(a.lane.plan))),
+		Failover: a.failover, Elapsed: elapsed, Opening: opening}
+	moves, err := a.turn.play(dice, first)
+	if err != nil {
+		a.run.Fail("The strategy %q failed: %v.", a.turn.Name, err)
+	}
+	// A built-in strategy means the built-in fault, even if a custom one has taken its name.
+	missing := func(m strategy.Move) bool {
+		f := a.faults[m.Fault]
+		return f.Name == "" || f.Custom() && !a.isOwn(a.turn) && m.Fault != first.Fault
+	}
+	if i := slices.IndexFunc(moves, missing); i >= 0 {
+		a.unavailable = append(nemesis.Without(a.unavailable, moves[i].Fault), moves[i].Fault)
+		return moves[:i]
+	}
+	return moves
+}
+
+// isOwn reports whether a strategy comes from the system under test.
+func (a *adaptive) isOwn(t *turn) bool {
+	return slices.ContainsFunc(a.run.Strategies, func(s strategy.Strategy) bool { return s.Name == t.Name })
+}
+
+// owes reports whether the run must go on past its duration.
+func (a *adaptive) owes() bool {
+	return len(a.required) > 0 || a.spec.RequiresEssentials() && a.duties.open() != nil
+}
+
+// nextDuty returns the essential that the next episode should test, if any. One that keeps missing alternates with
+// other faults. A run that does not require it starts no episode for it that would outlast the run.
+func (a *adaptive) nextDuty(now time.Duration) *duty {
+	d := a.duties.open()
+	switch {
+	case d == nil || d == a.duty && now < a.end():
+		return nil
+	case !a.spec.RequiresEssentials() && now+a.rotation.length(d.fault) > a.end():
+		return nil
+	}
+	return d
+}
+
+// starved reports whether clients need more time without a fault. That time is at most as long as the last episode was.
+// The opening does not wait, because a system that refuses requests during a failover would get through half of it.
+func (a *adaptive) starved(now time.Duration) bool {
+	return a.reachesShare && !a.rotation.opens() && now-a.progress.since < a.progress.since-a.episodeBegan &&
+		float64(a.ok) < minSuccessShare*float64(a.all)
+}
+
+// Injected implements Schedule. A fault without a proven effect ends its episode.
+func (a *adaptive) Injected(l *Lane, e nemesis.Event, waited time.Duration) {
+	a.pacer.Injected(l, e, waited)
+	if e.Result == nemesis.ResultInstalled {
+		if e.Follows != 0 {
+			a.followUps++
+		}
+		if a.plans[e.Fault].Optional {
+			a.misses[e.Fault] = 0
+		}
+		return
+	}
+	a.duties.missed(e.Fault, e.Reason)
+	if a.moves = nil; e.Reason == nemesis.ErrNoLeader.Error() {
+		return
+	}
+	if a.misses[e.Fault]++; a.misses[e.Fault] >= maxMisses || e.End-e.Start >= diskPatience {
+		a.rotation.drop(e.Fault)
+	}
+}
+
+// HealAt implements Schedule.
+func (a *adaptive) HealAt(l *Lane, now time.Duration) time.Duration {
+	confirmed := l.Active.Install.End
+	return a.healAt(min(confirmed+a.hold.AtLeast, max(a.end(), confirmed)), now)
+}
+
+// Healed implements Schedule. A required fault counts as tested once it has hit its intended target, or every
+// node if the leader is unknown.
+func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
+	a.pacer.Healed(l, install, heal)
+	switch {
+	case len(a.duties) == 0 || install.Result != nemesis.ResultInstalled || install.Custom():
+	case report.Missed(install, a.observations):
+		a.duties.missed(install.Fault, "it hit a node that was not the leader")
+	default:
+		a.duties.tested(install.Fault, a.hold.Tested)
+	}
+	if !a.hold.Tested || !slices.Contains(a.required, install.Fault) {
+		return
+	}
+	joint := !a.plans[install.Fault].Joint || heal.Joint != nil && heal.Joint.Killed+heal.Joint.Cut > 0
+	switch a.tour.visit(install); {
+	case !joint || heal.Untested != "" || report.Missed(install, a.observations):
+		a.misses[install.Fault]++
+	case !a.tour.unfinished(install.Fault):
+		a.required = nemesis.Without(a.required, install.Fault)
+	}
+}
+
+// Polled implements Schedule.
+func (a *adaptive) Polled(s Status) {
+	a.pacer.Polled(s)
+	if len(a.required) > 0 || slices.ContainsFunc(a.duties, func(d *duty) bool { return d.held }) {
+		a.observations = append(a.observations, s.Changes...)
+	}
+}
+
+// Over implements Schedule. The workload outlasts its duration for an active fault, and for the required ones.
+func (a *adaptive) Over(now time.Duration, expired bool) bool {
+	return expired && a.lane.Idle() && (!a.owes() || now >= a.end()+a.spec.Overtime)
+}

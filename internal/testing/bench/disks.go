@@ -1,0 +1,69 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"coup/cluster"
+	"coup/cluster/crashpoint"
+	"coup/internal/run/runner"
+	"coup/nemesis"
+)
+
+// DiskRounds is how many times CompareDisks measures each kind of disk.
+const DiskRounds = 5
+
+// DiskRates are the acknowledged writes per second on each kind of disk.
+type DiskRates struct {
+	Plain     float64
+	PowerLoss float64 // the power-loss file system
+	Watched   float64 // the same, while it counts crash points
+}
+
+// CompareDisks measures a single node on each kind of disk in turn. It ignores o.Nodes, o.ValueSize and o.Dir.
+func CompareDisks(ctx context.Context, o Options, start Start, observer runner.Observer) (rates DiskRates, err error) {
+	o.Nodes, o.ValueSize = 1, 0
+	powerLoss := func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
+		o.PlainDisks = false
+		return start(ctx, o)
+	}
+	watched := func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
+		c, err := powerLoss(ctx, o)
+		if err != nil {
+			return c, err
+		}
+		if _, watches := c.(crashpoint.Cluster); !watches {
+			return c, fmt.Errorf("%s has no crash points", c.Environment())
+		}
+		return c, nemesis.CollectCrashPoints(ctx, c, new(crashpoint.Coverage), crashpoint.Load) // it turns watching on
+	}
+	for range DiskRounds {
+		for _, disk := range []struct {
+			start Start
+			rate  *float64
+		}{{start, &rates.Plain}, {powerLoss, &rates.PowerLoss}, {watched, &rates.Watched}} {
+			n, err := countWrites(ctx, o, disk.start, observer)
+			if err != nil {
+				return rates, err
+			}
+			*disk.rate += float64(n) / DiskRounds / o.Duration.Seconds()
+		}
+	}
+	return rates, nil
+}
+
+// countWrites returns how many writes a cluster acknowledges. It keeps the logs only if the measurement fails.
+func countWrites(ctx context.Context, o Options, start Start, observer runner.Observer) (n int, err error) {
+	if o.Dir, err = os.MkdirTemp("", "coup-bench-"); err != nil {
+		return 0, err
+	}
+	if err := os.Chmod(o.Dir, 0o755); err != nil { // a node may switch to another user and still read its files there
+		return 0, err
+	}
+	measured, err := MeasureCluster(ctx, o, start, observer)
+	if err != nil {
+		return 0, fmt.Errorf("%w; logs are in %s", err, o.Dir)
+	}
+	return measured[0].OK, os.RemoveAll(o.Dir)
+}

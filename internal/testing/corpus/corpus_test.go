@@ -1,0 +1,114 @@
+package main
+
+import (
+	"archive/zip"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/pelletier/go-toml/v2"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/internal/present/report"
+	_ "coup/systems/raftnode/faults" // registers the faults that runs of raftnode name
+)
+
+// An expectation is the correct result of a stored run.
+type expectation struct {
+	Verdict  checker.Verdict
+	Failures []string // signatures, in the order of the report
+	Former   []string // signatures that release 14945703 gave the run, which known failures may list
+}
+
+func TestRunsAreJudgedAsExpected(t *testing.T) {
+	text, err := os.ReadFile("testdata/expected.toml")
+	require.NoError(t, err)
+	var expected map[string]expectation
+	require.NoError(t, toml.Unmarshal(text, &expected))
+	require.Len(t, archives(t), len(expected), "each run needs an entry in expected.toml")
+	for name, want := range expected {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			require.NoError(t, os.CopyFS(dir, open(t, "testdata/"+name+".zip")))
+			got, err := report.Diagnose(t.Context(), dir)
+			require.NoError(t, err)
+			assert.Equal(t, want.Verdict, got.Verdict, "%+v", got.Reasons)
+			var signatures, former []string
+			for _, f := range got.DistinctFailures {
+				signatures, former = append(signatures, f.Signature), append(former, f.FormerSignature)
+			}
+			assert.Equal(t, want.Failures, signatures)
+			assert.Subset(t, former, want.Former)
+			requireWordingIsIgnored(t, dir, got)
+		})
+	}
+}
+
+// requireWordingIsIgnored judges a run with nonsense in place of every sentence, unless it is of record version 1.
+func requireWordingIsIgnored(t *testing.T, dir string, want checker.Report) {
+	info, evidence, err := report.Load(dir)
+	require.NoError(t, err)
+	if info.RecordVersion < 2 {
+		return
+	}
+	garble(evidence.Findings)
+	for i := range evidence.Incidents {
+		evidence.Incidents[i].Detail = "lorem ipsum"
+	}
+	got := checker.Judge(t.Context(), evidence, info.CheckOptions())
+	garble(got.Reasons)
+	require.Equal(t, want.Verdict, got.Verdict)
+	require.Equal(t, identities(want.DistinctFailures),
+		identities(report.DistinctFailures(dir, info, evidence.Ops, got.Reasons)))
+}
+
+func garble(reasons []checker.Reason) {
+	for i := range reasons {
+		reasons[i].Text = "Lorem ipsum."
+		garble(reasons[i].Omitted)
+	}
+}
+
+func identities(failures []checker.Failure) (all []string) {
+	for _, f := range failures {
+		all = append(all, fmt.Sprintln(f.Kind, f.Signature, f.Cause, f.FormerSignature, f.Nodes, f.At, f.Symptoms))
+	}
+	return all
+}
+
+func TestCorpusIsSmallAndHasNoLocalPaths(t *testing.T) {
+	var size uint64
+	for _, name := range archives(t) {
+		archive := open(t, name)
+		for _, file := range archive.File {
+			size += file.CompressedSize64
+			content, err := fs.ReadFile(archive, file.Name)
+			require.NoError(t, err)
+			assert.Empty(t, string(localPath.Find(content)), "%s: %s", name, file.Name)
+		}
+	}
+	assert.Less(t, size, uint64(20e6))
+}
+
+func TestMaskingKeepsOffsetsAndFileNames(t *testing.T) {
+	assert.Equal(t, `File "/xxxx/xxx/server.py", line 3`, string(maskPaths([]byte(`File "/home/you/server.py", line 3`))))
+}
+
+func archives(t *testing.T) []string {
+	names, err := filepath.Glob("testdata/*.zip")
+	require.NoError(t, err)
+	require.NotEmpty(t, names)
+	return names
+}
+
+func open(t *testing.T, name string) *zip.ReadCloser {
+	archive, err := zip.OpenReader(name)
+	require.NoError(t, err)
+	t.Cleanup(func() { archive.Close() })
+	return archive
+}

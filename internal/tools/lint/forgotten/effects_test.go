@@ -1,0 +1,17 @@
+package forgotten
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"coup/nemesis"
+)
+
+func TestEveryFaultDeclaresItsEffect(t *testing.T) {
+	for _, f := range nemesis.Every() {
+		effect := f.Declared()
+		assert.NotEmpty(t, effect.Files, "%s: set Effect.Files", f.Name)
+		assert.NoError(t, effect.Validate(), f.Name)
+	}
+}

@@ -1,0 +1,38 @@
+package nemesis
+
+import "slices"
+
+// simpler lists, for a fault, those that do a part of what it does and are easier to cause by hand.
+var simpler = map[string][]string{
+	"kill-all-stalled":      {"kill-all-syncing", "kill-all"},
+	"kill-all-syncing":      {"kill-all"},
+	"kill-all":              {"kill-leader", "kill-node"},
+	"power-off":             {"kill-all"},
+	"kill-isolated-leader":  {"isolate-leader", "kill-leader"},
+	"pause-isolated-leader": {"isolate-leader", "pause-leader"},
+	"rewind-leader":         {"isolate-leader"},
+	"deposed-candidate":     {"isolate-leader"},
+	"stale-candidate":       {"isolate-follower"},
+	"leader-churn":          {"isolate-leader"},
+	"late-after-election":   {"isolate-leader"},
+	"late-after-restart":    {"kill-node"},
+	"late-after-snapshot":   {"isolate-follower"},
+	"kill-starting":         {"kill-node"},
+	"torn-write":            {"kill-node"},
+	"fail-fsync":            {"kill-node"},
+	"fail-write":            {"kill-node"},
+	"full-disk":             {"kill-node"},
+	CrashPointSearch:        {"kill-node", "kill-all"},
+}
+
+// Simpler returns the names of the faults that do a part of what f does to a cluster of the given size. oneNode means
+// that f is known to have hit a single node, so that the loss of all nodes is no simplification.
+func (f Fault) Simpler(nodes int, oneNode bool) []string {
+	if f.custom || f.Name == "kill-all" && nodes == 1 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(simpler[f.Name]), func(name string) bool {
+		other, _ := Find(name)
+		return other.Minimum > nodes || name == "kill-all" && oneNode && nodes > 1
+	})
+}

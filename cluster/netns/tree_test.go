@@ -168,13 +168,16 @@ func TestSupervisedServerInNamespaces(t *testing.T) {
 		require.Contains(t, death.Log, "panic: the test asked for it")
 	}
 	require.NoError(t, c.Kill(t.Context(), "n1"))
-	before := len(c.Unexpected())
 	for range 3 {
 		require.NoError(t, c.Restart(t.Context(), "n1"))
 		ask(t, n)
 		require.NoError(t, c.Kill(t.Context(), "n1"))
 	}
-	require.Len(t, c.Unexpected(), before)
+	require.NoError(t, c.Close(t.Context())) // waits for all reports; the last crash may be reported after its kill
+	for _, death := range c.Unexpected() {
+		require.Zero(t, death.Life, "no server crashed after a restart")
+		require.Contains(t, []string{"exit status 7", cluster.UnknownExit}, death.Exit)
+	}
 }
 
 // startHelper begins a script with a helper process that certainly runs before the server does.

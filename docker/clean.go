@@ -95,6 +95,9 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 					})
 				})
 			}
+			if owns == ownsNetwork {
+				group.Wait() // one at a time, so that updates of the network's endpoint count cannot race in the daemon
+			}
 		}
 		group.Wait()
 	}

@@ -43,7 +43,7 @@ func (r *run) with(further map[string]string) map[string]string {
 }
 
 // closeTimeout is the timeout for cleanup, which ignores cancellation of the caller's context.
-const closeTimeout = time.Minute
+const closeTimeout = 5 * time.Minute
 
 // Close implements cluster.Cluster.
 func (r *run) Close(ctx context.Context) error {

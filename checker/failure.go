@@ -71,6 +71,8 @@ type Suspect struct {
 	At    time.Duration `json:"at_ns"` // when its injection began
 	Nodes []string      `json:"nodes,omitempty"`
 	Text  string        `json:"text"` // what it did, in one sentence
+	// Effect is what the fault declared that it may do. Earlier releases did not store it.
+	Effect record.Effect `json:"effect,omitzero"`
 	// FirstStart is true if it hit the first start of the cluster.
 	FirstStart bool `json:"first_start,omitempty"`
 	// Repeat holds, for each crash point that may matter, a value of --faults that hits only that point. The last

@@ -46,3 +46,11 @@ func TestCustomFaultDeclaresItsEffect(t *testing.T) {
 	_, err = own.Fault()
 	assert.ErrorContains(t, err, "effect.files")
 }
+
+func TestKillsIncludesFaultsOutsideTheGroup(t *testing.T) {
+	for name, want := range map[string]bool{"kill-leader": true, "kill-node": true, "pause-leader": false, "split": false} {
+		f, known := Find(name)
+		assert.True(t, known, name)
+		assert.Equal(t, want, f.Kills(), name)
+	}
+}

@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// effects returns the groups whose kind of effect the fault has, whether or not it belongs to them. Excluding one of
+// impliedGroups returns the groups of --faults that the fault acts like, even if it is not in them. Excluding one of
 // them from Default excludes the fault: a user who rules out clock faults must not get one as a part of another fault.
-// The effects follow from what the fault needs, so a new fault cannot forget to list them.
-func (f Fault) effects() (groups []string) {
+// The groups follow from what the fault needs, so a new fault cannot forget to list them.
+func (f Fault) impliedGroups() (groups []string) {
 	for _, effect := range []struct {
 		has    bool
 		groups []string
@@ -32,7 +32,7 @@ func (f Fault) effects() (groups []string) {
 
 // HasEffect reports whether the fault has the effect of a class or group, such as ClassNetwork or "kill", even if it
 // does not belong to it.
-func (f Fault) HasEffect(group string) bool { return slices.Contains(f.effects(), group) }
+func (f Fault) HasEffect(group string) bool { return slices.Contains(f.impliedGroups(), group) }
 
 // uses reports whether the fault needs an ability, which must be a function literal of its own: functions are compared
 // by their code.

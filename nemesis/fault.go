@@ -8,6 +8,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/faultname"
+	"coup/internal/faultspec"
 )
 
 // A Fault describes one way to break a cluster: how to inject it, what it needs, and how it is documented.
@@ -205,8 +206,10 @@ func (f Fault) Label() string {
 // may have the name of a built-in one, which it replaces.
 func (f Fault) Custom() bool { return f.custom }
 
-// Kills reports whether the fault is in the group "kill".
-func (f Fault) Kills() bool { return slices.Contains(f.Groups, "kill") }
+// Kills reports whether the fault kills nodes, so that they lose their unsynced data if the run simulates power loss.
+func (f Fault) Kills() bool {
+	return slices.Contains(f.Groups, "kill") || f.HasEffect("kill") && f.Declared().Files == faultspec.FilesUnsynced
+}
 
 // targeted reports whether the fault's value selects its targets.
 func (f Fault) targeted() bool { return slices.Contains(f.Groups, "aimed") }

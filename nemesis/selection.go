@@ -29,7 +29,7 @@ func Choose(list string, own ...Fault) (Selection, error) {
 	known := map[string]Fault{}
 	entry := func(f Fault) faultlist.Entry {
 		known[f.Name] = f
-		return faultlist.Entry{Name: f.Name, Groups: GroupsOf(f), Effects: f.effects(), Background: f.Ambient}
+		return faultlist.Entry{Name: f.Name, Groups: GroupsOf(f), Effects: f.impliedGroups(), Background: f.Ambient}
 	}
 	configured := func(c faultlist.Choice) (f Fault, err error) {
 		if f = known[c.Name]; c.Value != "" {

@@ -40,7 +40,7 @@ func (a *avoidance) learn(failures []checker.Failure) {
 		causes := map[string]bool{}
 		for _, other := range a.seen {
 			if other.Signature == f.Signature {
-				causes[effectOf(culprit(other))] = true
+				causes[a.effectOf(culprit(other))] = true
 			}
 		}
 		survivable := f.Verdict == checker.Violation && f.Checker != checker.NameProcesses &&
@@ -76,8 +76,16 @@ func culprit(f checker.Failure) checker.Suspect {
 	return f.Suspects[0]
 }
 
+// faultOf returns the planned fault that a suspect is an injection of, or the zero Fault.
+func (a *avoidance) faultOf(s checker.Suspect) nemesis.Fault {
+	if i := slices.Index(nemesis.Names(a.planned.Faults), s.Fault); i >= 0 {
+		return a.planned.Faults[i]
+	}
+	return nemesis.Fault{}
+}
+
 // effectOf returns the effect to avoid broadly for a suspect: failure.PowerLoss, an argument for hasEffect, or "".
-func effectOf(s checker.Suspect) string {
+func (a *avoidance) effectOf(s checker.Suspect) string {
 	switch s.Cause {
 	case failure.PowerLoss, failure.Kill, failure.Pause:
 		return s.Cause
@@ -86,7 +94,7 @@ func effectOf(s checker.Suspect) string {
 	case failure.Partition, failure.DegradedNetwork:
 		return nemesis.ClassNetwork
 	}
-	if f, known := nemesis.Find(s.Fault); known && f.Class != nemesis.ClassOther && !f.UsesCrashPoints() {
+	if f := a.faultOf(s); f.Class != nemesis.ClassOther && f.Declared().Files != "" && !f.UsesCrashPoints() {
 		return f.Class
 	}
 	return ""
@@ -102,9 +110,9 @@ func hasEffect(f nemesis.Fault, effect string) bool {
 
 // actsLike reports whether a fault of the suspect's class can have the suspect's cause. A full disk says nothing about
 // a slow one, nor a partition about a lost response.
-func actsLike(f nemesis.Fault, s checker.Suspect) bool {
-	suspect, _ := nemesis.Find(s.Fault)
-	switch effectOf(s) {
+func (a *avoidance) actsLike(f nemesis.Fault, s checker.Suspect) bool {
+	suspect := a.faultOf(s)
+	switch a.effectOf(s) {
 	case nemesis.ClassDisk:
 		return f.Declared().Files == suspect.Declared().Files
 	case nemesis.ClassNetwork:
@@ -141,11 +149,11 @@ func (a *avoidance) setup(broad bool) (runner.Setup, string) {
 		return len(f.Suspects) == 0 || slices.Contains(a.tolerated, f.Signature)
 	})
 	for _, f := range seen {
-		switch effect := effectOf(culprit(f)); {
+		switch effect := a.effectOf(culprit(f)); {
 		case !broad || effect == "":
 		case effect != failure.PowerLoss:
 			// Only known failures are worth a cluster with hardly any faults, because that can still make the search pass.
-			is := func(other nemesis.Fault) bool { return hasEffect(other, effect) && actsLike(other, culprit(f)) }
+			is := func(other nemesis.Fault) bool { return hasEffect(other, effect) && a.actsLike(other, culprit(f)) }
 			left := slices.DeleteFunc(slices.Clone(s.Faults), is)
 			if f.Known != "" || 4*len(left) >= len(a.planned.Faults) {
 				without(culprit(f).Cause+" faults", is)
@@ -159,9 +167,9 @@ func (a *avoidance) setup(broad bool) (runner.Setup, string) {
 		i := slices.IndexFunc(s.Faults, func(f nemesis.Fault) bool { return f.Name == c.Fault })
 		switch {
 		case i < 0 || c.Cause == failure.PowerLoss && !s.Options.LoseUnsynced && !s.System.Traits().Failpoints:
-		case c.Fault == nemesis.CrashPointSearch && !broad && a.count(f) == 1:
+		case s.Faults[i].SearchesCrashPoints() && !broad && a.count(f) == 1:
 			// The search for crash points moves on to other points by itself.
-		case c.Fault == nemesis.CrashPointSearch && c.FirstStart:
+		case s.Faults[i].SearchesCrashPoints() && c.FirstStart:
 			acts, only := s.Faults[i].FirstStart()
 			if later, err := s.Faults[i].Value.With("running"); err == nil && acts && !only {
 				s.Faults = slices.Clone(s.Faults)

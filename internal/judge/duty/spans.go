@@ -53,7 +53,7 @@ func without(spans []record.Span, cut record.Span) (left []record.Span) {
 	return left
 }
 
-// OwnExcuses returns a node's excuses from serving within a span, without those of the whole cluster.
+// OwnExcuses returns the excuses that allow this node not to serve within a span. It omits cluster-wide excuses.
 func (t *Timeline) OwnExcuses(node string, within record.Span) []record.Excuse {
 	return slices.DeleteFunc(t.Excuses(Serve, node, within), func(x record.Excuse) bool { return x.Node == "" })
 }

@@ -185,7 +185,7 @@ func announced(e record.Exit, log []string, patterns Patterns) bool {
 	return false
 }
 
-// isAbort reports whether a status is that of the only crash signal that programs raise on purpose.
+// isAbort reports whether an exit status means SIGABRT. Unlike other crash signals, programs raise it on purpose.
 func isAbort(status string) bool {
 	return strings.HasPrefix(status, "signal: aborted") || status == "exit status 134"
 }

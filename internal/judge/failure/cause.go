@@ -8,7 +8,6 @@ import (
 	"coup/checker"
 	"coup/cluster/crashpoint"
 	"coup/internal/faultspec"
-	"coup/nemesis"
 )
 
 // anyCrash is the mechanism of the causes that only stop a node.
@@ -16,15 +15,17 @@ const anyCrash = "crash"
 
 // mechanism returns the part of a cause that distinguishes bugs. One bug shows after many faults, but rarely after
 // faults that damage different things.
-func mechanism(cause string) string {
-	cause, _, _ = strings.Cut(cause, ", then ") // the restart only revealed the damage
+func mechanism(f checker.Failure) string {
+	cause, _, _ := strings.Cut(f.Cause, ", then ") // the restart only revealed the damage
 	switch {
 	case cause == Kill, cause == Shutdown, strings.HasPrefix(cause, PowerLoss): // a damaged file is in the signature
 		return anyCrash
 	case cause == Partition, cause == DegradedNetwork, cause == Pause:
 		return Partition
 	}
-	if f, builtIn := nemesis.Find(cause); builtIn && f.Declared().Files == faultspec.FilesRefused {
+	if slices.ContainsFunc(f.Suspects, func(s checker.Suspect) bool {
+		return s.Cause == cause && s.Effect.Files == faultspec.FilesRefused
+	}) {
 		return string(faultspec.FilesRefused)
 	}
 	point, is := strings.CutPrefix(cause, crashPoint+" ")
@@ -39,9 +40,9 @@ func mechanism(cause string) string {
 	return crashPoint + " " + file[:strings.IndexAny(file+" ", "/.-_* ")]
 }
 
-// generality ranks a cause by how many others it explains, the most general first.
-func generality(cause string) int {
-	switch m := mechanism(cause); {
+// generality ranks a failure's cause by how many others it explains, the most general first.
+func generality(f checker.Failure) int {
+	switch m := mechanism(f); {
 	case m == NoFault:
 		return 0
 	case m == anyCrash:
@@ -52,9 +53,9 @@ func generality(cause string) int {
 	return 2
 }
 
-// explains reports whether a bug that shows after one cause is expected to show after another.
-func explains(cause, other string) bool {
-	a, b := mechanism(cause), mechanism(other)
+// explains reports whether a bug that shows after the cause of f is expected to show after that of other.
+func explains(f, other checker.Failure) bool {
+	a, b := mechanism(f), mechanism(other)
 	atPoint := func(m string) bool { return strings.HasPrefix(m, crashPoint+" ") }
 	switch {
 	case a == b, a == NoFault:
@@ -77,7 +78,7 @@ func Distinguish(failures []checker.Failure) (groups [][]int) {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(i, j int) int {
-		return cmp.Compare(generality(failures[i].Cause), generality(failures[j].Cause))
+		return cmp.Compare(generality(failures[i]), generality(failures[j]))
 	})
 	for _, i := range order {
 		f := failures[i]
@@ -85,7 +86,7 @@ func Distinguish(failures []checker.Failure) (groups [][]int) {
 			first := failures[group[0]]
 			otherFile := !IsCrash(f) && (first.Specific || f.Specific) && first.LogPattern != f.LogPattern && f.Known == ""
 			return first.Signature == f.Signature && !otherFile && first.Known == f.Known &&
-				(f.Known != "" || !IsCrash(f) && !isMissedWrite(f.Signature) || explains(first.Cause, f.Cause))
+				(f.Known != "" || !IsCrash(f) && !isMissedWrite(f.Signature) || explains(first, f))
 		}); g >= 0 {
 			groups[g] = append(groups[g], i)
 		} else {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/faultspec"
 )
 
 func TestOneSignatureCanBeSeveralBugs(t *testing.T) {
@@ -28,6 +29,12 @@ func TestOneSignatureCanBeSeveralBugs(t *testing.T) {
 	anomalies := after(Partition, PowerLoss)
 	anomalies[0].Signature, anomalies[1].Signature = "failed write took effect", "failed write took effect"
 	require.Len(t, Distinguish(anomalies), 1)
+
+	refused := after("full-disk", "fill-quota", "fail-write")
+	for i, files := range []faultspec.FileEffect{faultspec.FilesRefused, faultspec.FilesRefused, faultspec.FilesIntact} {
+		refused[i].Suspects = []checker.Suspect{{Cause: refused[i].Cause, Effect: faultspec.Effect{Files: files}}}
+	}
+	require.Equal(t, [][]int{{0, 1}, {2}}, Distinguish(refused), "the declared effect counts, not the name")
 
 	labeled := after(PowerLoss, Kill, Partition)
 	labeled[0].Known, labeled[2].Known = "link", "link"

@@ -177,7 +177,7 @@ func (f *fault) damagedFile(s *symptom) string {
 // describe returns the fault as a suspect for a symptom.
 func (f *fault) describe(s *symptom) checker.Suspect {
 	suspect := checker.Suspect{ID: f.ID, Fault: f.Fault, Cause: f.cause, At: f.begun, Nodes: f.Targets,
-		FirstStart: f.InFirstStart(), Text: f.action(s) + f.losses(s) + "."}
+		Effect: nemesis.EffectOf(f.Event), FirstStart: f.InFirstStart(), Text: f.action(s) + f.losses(s) + "."}
 	if d := s.damage; d.origin == f && d.file != "" {
 		suspect.Text += fmt.Sprintf(" After that, %s complained about `%s`.", d.node, d.file)
 	}

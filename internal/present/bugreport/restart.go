@@ -70,7 +70,8 @@ func (r *Report) writeRestart(run fs.FS, dir string) (*restart, error) {
 	return &restart{node, files}, os.WriteFile(filepath.Join(dir, scriptFile), []byte(script(p, files)), 0o755)
 }
 
-// namesData reports whether a node is told where its data is. If not, the data is in its working directory.
+// namesData reports whether a node's settings contain the path of its data directory. If not, the node keeps its data
+// in its working directory.
 func namesData(p cluster.Process) bool {
 	return slices.ContainsFunc(settings(p), func(text string) bool { return strings.Contains(text, workDir+"/data") })
 }

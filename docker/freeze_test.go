@@ -7,6 +7,8 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
@@ -71,4 +73,26 @@ func TestFreezeReportsTimeout(t *testing.T) {
 		require.Equal(t, stuck, errors.Is(err, nodes.ErrFrozen))
 		require.Equal(t, 2, asked)
 	}
+}
+
+// Catches a pause of an exiting leader that counts as an unproven fault, because the node still seemed to be running.
+func TestFailedPauseWaitsForTheExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		engine, err := client.New(client.WithAPIVersion("1.41"),
+			client.WithHTTPClient(&http.Client{Transport: refusingDaemon{}}))
+		require.NoError(t, err)
+		b := &instance{engine: engine, id: "x", life: &execution{ended: make(chan struct{})}}
+		require.ErrorContains(t, b.Pause(t.Context()), "not running", "the wait is bounded")
+		time.AfterFunc(time.Second, func() { close(b.life.ended) })
+		require.Error(t, b.Pause(t.Context()))
+		require.True(t, b.over())
+	})
+}
+
+type refusingDaemon struct{}
+
+func (refusingDaemon) RoundTrip(*http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	http.Error(w, "OCI runtime pause failed: container not running", http.StatusInternalServerError)
+	return w.Result(), nil
 }

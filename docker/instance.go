@@ -219,8 +219,22 @@ func (b *instance) end(ctx context.Context, sent *atomic.Bool, signal string) er
 	}
 }
 
-// Pause suspends all processes of the container with the cgroup freezer.
-func (b *instance) Pause(ctx context.Context) error { return freeze(ctx, b.engine, b.id) }
+// Pause suspends all processes of the container with the cgroup freezer. A container that has just exited cannot be
+// paused, although the daemon still lists it as running. So after a failure, Pause lets the daemon notice an exit.
+func (b *instance) Pause(ctx context.Context) error {
+	err := freeze(ctx, b.engine, b.id)
+	if err != nil && !b.over() {
+		select {
+		case <-b.life.ended:
+		case <-time.After(exitNoticeTime):
+		case <-ctx.Done():
+		}
+	}
+	return err
+}
+
+// exitNoticeTime is how long a busy daemon may take to notice that a container has exited.
+const exitNoticeTime = 5 * time.Second
 
 // Resume undoes Pause.
 func (b *instance) Resume(ctx context.Context) error {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/checker/txn"
 	"coup/history"
 	"coup/internal/present/report"
@@ -85,10 +86,10 @@ func (c *liveCheck) take(e *history.Event) error {
 	return nil
 }
 
-// poll continues the rechecks. It blocks only in virtual time.
-func (c *liveCheck) poll(now time.Duration) {
+// poll continues the rechecks. It blocks only in virtual time. injecting returns the faults that are being injected.
+func (c *liveCheck) poll(now time.Duration, injecting func() []record.Injection) {
 	if c.recheck != nil && c.found == "" {
-		if r := c.recheck.poll(now); r != nil {
+		if r := c.recheck.poll(now, injecting); r != nil {
 			c.report(fmt.Sprintf("the checker %q found a violation", r.Checker))
 		}
 	}
@@ -136,14 +137,16 @@ type recheck struct {
 	running   chan []checker.Reason // gets the result of the check in progress; nil if there is none
 	checked   time.Duration         // time up to which the record has been checked
 	suspected []checker.Reason      // the violations of the latest complete check
+	awaited   []record.Injection    // the faults that were being injected when they were found
 	confirmed *checker.Reason
 }
 
 // poll begins a check if one is due, and returns a violation once two consecutive checks have found it. One is not
-// enough, because a fault is recorded only after its injection, and may excuse what happened in the meantime.
-func (r *recheck) poll(now time.Duration) *checker.Reason {
+// enough, because a fault is recorded only after its injection, and may excuse what happened in the meantime. So the
+// second check waits until the faults that were being injected during the first are recorded.
+func (r *recheck) poll(now time.Duration, injecting func() []record.Injection) *checker.Reason {
 	if r.running == nil {
-		if now < max(r.next, minRecheckPause) {
+		if now < max(r.next, minRecheckPause) || slices.ContainsFunc(injecting(), r.awaits) {
 			return nil
 		}
 		r.began, r.running = now, make(chan []checker.Reason, 1)
@@ -156,9 +159,15 @@ func (r *recheck) poll(now time.Duration) *checker.Reason {
 	select {
 	case found := <-r.running:
 		r.finish(now, found)
+		r.awaited = injecting()
 	default:
 	}
 	return r.confirmed
+}
+
+// awaits reports whether the record of an injection may still explain a suspected violation.
+func (r *recheck) awaits(i record.Injection) bool {
+	return len(r.suspected) > 0 && slices.ContainsFunc(r.awaited, func(a record.Injection) bool { return a.ID == i.ID })
 }
 
 // finish takes the result of a check, and schedules the next one.

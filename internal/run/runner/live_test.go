@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/testing/inprocess"
@@ -143,6 +144,26 @@ func TestRecheckNeedsAViolationTwice(t *testing.T) {
 	verdicts := []checker.Verdict{checker.Violation, checker.Inconclusive, checker.Violation, checker.Violation}
 	for i, verdict := range verdicts {
 		found = []checker.Reason{{Verdict: verdict, Checker: checker.NameObjects}}
-		require.Equal(t, i == 3, r.poll(time.Duration(i+1)*time.Minute) != nil, i)
+		require.Equal(t, i == 3, r.poll(time.Duration(i+1)*time.Minute, injecting()) != nil, i)
+	}
+}
+
+func injecting(faults ...record.Injection) func() []record.Injection {
+	return func() []record.Injection { return faults }
+}
+
+// A membership change can take many seconds to inject. Until it is recorded, the elections of the new voters look
+// illegal. Catches a run that is stopped for that, and a real violation that later injections keep from stopping it.
+func TestRecheckWaitsForTheRecordOfASlowInjection(t *testing.T) {
+	for _, explained := range []bool{true, false} {
+		found := []checker.Reason{{Verdict: checker.Violation, Checker: checker.NameVotes}}
+		r := recheck{virtual: true, prepare: func() checkTask { return func() []checker.Reason { return found } }}
+		for minute := range time.Duration(5) {
+			require.Nil(t, r.poll(minute*time.Minute, injecting(record.Injection{ID: 1})))
+		}
+		if explained {
+			found = nil
+		}
+		require.Equal(t, explained, r.poll(time.Hour, injecting(record.Injection{ID: 2})) == nil)
 	}
 }

@@ -336,7 +336,7 @@ func (l *loop) drive(g workload.Generator, until time.Duration) {
 		if l.injector.violation != nil {
 			l.live.report("the membership is not linearizable")
 		}
-		if l.live.poll(now); l.live.stopped() {
+		if l.live.poll(now, l.injector.injections); l.live.stopped() {
 			return
 		}
 		wake := l.injector.act(now)

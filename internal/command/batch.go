@@ -8,20 +8,20 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"coup/docker"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
 	"coup/internal/format"
+	"coup/internal/launch"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
 	"coup/internal/run/runner"
+	"coup/internal/run/testbed"
 )
 
 // batchFlags holds the flags of `coup batch`.
@@ -111,26 +111,9 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	if err := profile.Fits(); err != nil {
 		return cli.Usagef("--budget: %w", err)
 	}
-	if f.shard == "" { // otherwise every shard would rerun the earlier failures
-		if err := profile.Remember(f.results); err != nil {
-			return err
-		}
-	}
-	b := batch.Batch{Profile: profile, Results: f.results}
-	if b.Dir = dir; dir != "" {
-		b.Resume(before)
-		for _, e := range f.app.environments() {
-			if e.clean != nil {
-				_, _ = e.clean(cmd.Context(), docker.CleanOptions{}) // remove the cluster of the killed batch
-			}
-		}
-	} else if b.Dir, err = report.CreateSeries(filepath.Join(f.results, "runs"), "batch", time.Now()); err != nil {
+	b := launch.Batch{Batch: batch.Batch{Profile: profile, Results: f.results, Dir: dir}, Shard: record}
+	if err := b.Begin(cmd.Context(), &f.app.Testbed, before); err != nil {
 		return err
-	}
-	if record != nil {
-		if err := record.Follow(&b); err != nil {
-			return err
-		}
 	}
 	t := f.app.terminal(cli.HumanOutput(f.json))
 	if dir != "" {
@@ -150,12 +133,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 		t.Printf("  %8s  %s  %s\n", time.Since(begun).Round(time.Second),
 			t.Paint(terminal.VerdictColor(string(r.Verdict)), fmt.Sprintf("%-12s", r.Verdict)), r.Name)
 	}
-	result := b.Run(stopCtx, killCtx)
-	unwritten := errors.Join(result.Write(b.Dir), result.Learn(f.results))
-	if record != nil {
-		record.Cells, record.Ended = &result, result.Complete()
-		unwritten = errors.Join(unwritten, record.Write(f.results))
-	}
+	result, unwritten := b.Conclude(stopCtx, killCtx)
 	printBatch(t, result, b.Dir)
 	return cli.Finish(result.Verdict, unwritten, f.json, result)
 }
@@ -164,9 +142,11 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 // duration and missing prerequisites.
 func (a *app) checkCells(ctx context.Context, cells []batch.Cell) error {
 	for i, c := range cells {
-		root, _ := a.fresh().newRoot() // a command tree keeps its flag values, so it cannot be reused
+		cell := a.fresh() // a command tree keeps its flag values, so it cannot be reused
+		cell.OnlyValidate = true
+		root, _ := cell.newRoot()
 		root.SetArgs(c.Command)
-		if err := root.ExecuteContext(context.WithValue(ctx, onlyChecked{}, true)); !errors.Is(err, errValidated) {
+		if err := root.ExecuteContext(ctx); !errors.Is(err, errValidated) {
 			return fmt.Errorf("cell %s: %w", c.Name, err)
 		}
 		if _, err := exec.LookPath(cmp.Or(c.Program, os.Args[0])); err != nil {
@@ -186,31 +166,28 @@ func (a *app) checkCells(ctx context.Context, cells []batch.Cell) error {
 func (a *app) missingFor(ctx context.Context, cmd *cobra.Command) string {
 	name, _ := cmd.Flags().GetString("system")
 	environment, _ := cmd.Flags().GetString("env")
-	system, err := a.findSystem(name)
+	system, err := a.FindSystem(name)
 	if err != nil || cmd.Flags().Changed("containers") || cmd.Flags().Changed("pods") || cmd.Flags().Changed("binary") {
 		return "" // the cell does not use the installed programs, or will report its own error
 	}
 	if cmd.Flags().Changed("hosts") {
-		environment = hostsName
+		environment = testbed.Hosts
 	}
-	if err := prerequisites(ctx, system, environment); err != nil {
+	if err := testbed.Prerequisites(ctx, system, environment); err != nil {
 		return err.Error()
 	}
 	return ""
 }
 
-// onlyChecked is a context key. If it is set, a command only validates its flags, and returns errValidated if they are
-// valid.
-type onlyChecked struct{}
-
 var errValidated = errors.New("the flags are valid; the command was not run")
 
-func (a *app) validate(cmd *cobra.Command, environment string) error {
-	if cmd.Context() == nil || cmd.Context().Value(onlyChecked{}) == nil {
+// validate ends a command that only validates its flags. It then returns errValidated if they are valid.
+func (a *app) validate(environment string) error {
+	if !a.OnlyValidate {
 		return nil
 	}
 	if environment != "auto" {
-		if _, err := a.findEnvironment(environment); err != nil {
+		if _, err := a.FindEnvironment(environment); err != nil {
 			return err
 		}
 	}

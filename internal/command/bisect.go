@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"time"
@@ -22,6 +21,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
+	"coup/internal/run/testbed"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -41,7 +41,7 @@ type bisection struct {
 func (a *app) newBisect() *cobra.Command { return a.newBisection().command() }
 
 func (a *app) newBisection() *bisection {
-	return &bisection{replayFlags: replayFlags{runFlags: *a.newRunFlags()}}
+	return &bisection{replayFlags: a.newReplayFlags()}
 }
 
 func (b *bisection) command() *cobra.Command {
@@ -72,7 +72,7 @@ Exit codes: 0 steps were found or the run had not failed, 2 the failure could no
 }
 
 func (b *bisection) run(cmd *cobra.Command, args []string) (err error) {
-	defer b.forget()
+	defer b.Forget()
 	if b.tries < 0 || b.jobs < 0 || b.budget <= 0 {
 		return cli.Usagef("--tries and --jobs must not be negative, and --budget must be positive")
 	}
@@ -97,8 +97,8 @@ func (b *bisection) run(cmd *cobra.Command, args []string) (err error) {
 	summarize := func(r bisect.Result) bisect.Summary {
 		s := bisect.Summarize(*target, recorded, r, b.own)
 		if r.Reproduced {
-			s.Run, s.Repeat = terminal.RelativePath(r.Dir), b.again(r.Dir, b.options.Environment)
-			_ = s.Save(b.dir) // the recorded run may be read-only, and the result is printed in any case
+			s.Run, s.Repeat = terminal.RelativePath(r.Dir), b.again(r.Dir, b.Options.Environment)
+			_ = s.Save(b.Dir) // the recorded run may be read-only, and the result is printed in any case
 		}
 		return s
 	}
@@ -124,16 +124,16 @@ func (b *bisection) run(cmd *cobra.Command, args []string) (err error) {
 
 // nothingToMinimize reports a run without a failure.
 func (b *bisection) nothingToMinimize(t *terminal.Terminal) error {
-	verdict, err := report.LoadVerdict(b.dir)
+	verdict, err := report.LoadVerdict(b.Dir)
 	if err != nil {
 		return cli.Usage(err)
 	}
 	if verdict.Verdict == checker.Harness {
 		return cli.Usagef("the verdict of %s is %s: only violation and unavailable can be minimized",
-			terminal.RelativePath(b.dir), verdict.Verdict)
+			terminal.RelativePath(b.Dir), verdict.Verdict)
 	}
 	t.Printf("The verdict of %s is %s, so there is no failure to minimize.\n",
-		terminal.RelativePath(b.dir), verdict.Verdict)
+		terminal.RelativePath(b.Dir), verdict.Verdict)
 	if b.json {
 		return cli.PrintJSON(bisect.Summarize(checker.Failure{}, bisect.Candidate{}, bisect.Result{Finished: true}, nil))
 	}
@@ -146,7 +146,7 @@ func (b *bisection) prepare(cmd *cobra.Command, t *terminal.Terminal,
 	// A cluster mostly waits for timeouts, so one more than there are CPUs still gets its share.
 	search = &bisect.Search{Suspects: replay.SuspectIDs(target), Tries: cmp.Or(b.tries, 3), Quick: b.tries == 0,
 		Jobs: cmp.Or(b.jobs, min(runtime.GOMAXPROCS(0)+1, bisect.MaxJobs))}
-	test, err := b.loadTest(cmd.Context(), b.dir)
+	test, err := b.loadTest(cmd.Context(), b.Dir)
 	if err == nil {
 		test, err = b.exactly(cmd.Context(), test)
 	}
@@ -159,10 +159,10 @@ func (b *bisection) prepare(cmd *cobra.Command, t *terminal.Terminal,
 	if err != nil {
 		return nil, recorded, err
 	}
-	recorded = bisect.Candidate{Faults: b.options.Schedule, PowerLoss: search.Recorded.PowerLoss}
+	recorded = bisect.Candidate{Faults: b.Options.Schedule, PowerLoss: search.Recorded.PowerLoss}
 	t.Printf("%s  seed %s\n", t.Paint(terminal.Bold, string(b.app.program)+" bisect"),
-		t.Paint(terminal.Bold, fmt.Sprint(b.options.Seed)))
-	t.Wrapf("%s of %s, on %s", format.Of(recorded.Size(), "fault"), terminal.RelativePath(b.dir), b.options.Environment)
+		t.Paint(terminal.Bold, fmt.Sprint(b.Options.Seed)))
+	t.Wrapf("%s of %s, on %s", format.Of(recorded.Size(), "fault"), terminal.RelativePath(b.Dir), b.Options.Environment)
 	t.Wrapf("looking for: %s", format.Readable(target.Title))
 	for _, note := range notes {
 		t.Wrapf("%s", note)
@@ -172,7 +172,7 @@ func (b *bisection) prepare(cmd *cobra.Command, t *terminal.Terminal,
 
 // prepareTest sets up the search for a run that couptest.Simulate wrote.
 func (b *bisection) prepareTest(search *bisect.Search, test *exactreplay.Recording, target checker.Failure) {
-	b.options.Environment, b.options.Seed, b.options.Schedule = memory.Name, test.Order.Seed, test.Faults
+	b.Options.Environment, b.Options.Seed, b.Options.Schedule = memory.Name, test.Order.Seed, test.Faults
 	if search.UseTest(test, target); test.Exact {
 		search.Tries = cmp.Or(b.tries, 1)
 	}
@@ -184,44 +184,10 @@ func (b *bisection) prepareRun(cmd *cobra.Command, search *bisect.Search, target
 	if err != nil {
 		return nil, err
 	}
-	if err := b.options.Writable(); err != nil {
-		return nil, cli.Usage(err)
-	}
-	b.options.Environment, b.own = e.name, systems.Faults(b.system)
-	results := filepath.Join(b.options.Results, replay.MinimizedName) // apart from the user's own runs
-	if e.name == simulated {
-		search.Recorded, search.Exact = bisect.Candidate{Faults: b.options.Schedule}, true
+	if b.own = systems.Faults(b.System); e.Name == testbed.Simulator {
 		search.Tries = cmp.Or(b.tries, 1)
-		search.Run = func(ctx context.Context, c bisect.Candidate, _ time.Duration) (bisect.Outcome, error) {
-			f := b.replayFlags
-			f.options.Results, f.onlyFailures = results, true
-			if err := f.choose(c.Faults); err != nil {
-				return bisect.Outcome{}, err
-			}
-			conclusion, err := f.conclude(ctx, cmd.Context(), e, nil)
-			o, _ := bisect.Classify(target, conclusion.Report)
-			o.Dir = conclusion.Dir
-			return o, err
-		}
-		return notes, nil
 	}
-	if err := b.recording.Focus(target); err != nil {
-		return nil, err
-	}
-	arguments := append([]string{"replay", b.dir}, b.passedOn(e.name)...)
-	if b.temporaryDir != "" {
-		arguments = append(arguments, "--binary", b.options.Binary) // unpack the saved program only once
-	}
-	if err := b.build(cmd.Context()); err != nil { // before several processes try to
-		return nil, err
-	}
-	if e.name == hostsName || b.system.Traits().Attached != nil {
-		search.Jobs = 1 // there is only one set of nodes
-	}
-	search.Recorded = bisect.Candidate{Faults: b.recording.Faults, PowerLoss: b.options.LoseUnsynced}
-	search.Nodes, search.AtEnd = b.options.Nodes, b.recording.AfterWorkload()
-	search.Run = bisect.Processes{Recording: b.recording, Arguments: arguments, Results: results}.Run
-	return notes, nil
+	return notes, b.PrepareBisect(cmd.Context(), e, search, target)
 }
 
 // finish prints the result. cutShort is the reason why the search did not finish, if there is one.
@@ -241,7 +207,7 @@ func (b *bisection) finish(t *terminal.Terminal, s bisect.Summary, cutShort erro
 	}
 	t.Printf("\n%s", s.Text())
 	t.Printf("  %-7s %s report %s --bug-report DIRECTORY\n", "share", b.app.program,
-		report.Quote(terminal.RelativePath(b.dir)))
+		report.Quote(terminal.RelativePath(b.Dir)))
 	if b.output != "" {
 		err = errors.Join(err, os.WriteFile(b.output, []byte(s.Text()), 0o644))
 	}

@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"os"
 	"sync"
 	"time"
 
@@ -49,5 +50,15 @@ func repeatProgress(show func(elapsed time.Duration, text string)) (report func(
 	return report, func() {
 		close(done)
 		ticking.Wait()
+	}
+}
+
+// showBuild implements testbed.Testbed.Building with a status line on standard error.
+func (a *app) showBuild() (show func(text string), done func()) {
+	t := a.terminal(os.Stderr)
+	show, stop := repeatProgress(t.Status)
+	return show, func() {
+		stop()
+		t.Erase()
 	}
 }

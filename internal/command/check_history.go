@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -85,22 +84,8 @@ func printHistoryVerdict(t *terminal.Terminal, h historyfile.File, r checker.Rep
 	}
 	t.Scope(r.Scope)
 	var selected []string
-	for _, key := range r.Linearizability.Suspect {
-		if key.Page != "" {
-			selected = append(selected, terminal.RelativePath(filepath.Join(pages, key.Page)))
-		}
-	}
-	for _, reason := range r.Reasons {
-		if reason.Page != "" {
-			selected = append(selected, terminal.RelativePath(filepath.Join(pages, reason.Page)))
-		}
-		if pages == "" || reason.Drawing == "" {
-			continue
-		}
-		path := filepath.Join(pages, reason.Rule+".svg")
-		if os.MkdirAll(pages, 0o755) == nil && os.WriteFile(path, []byte(reason.Drawing), 0o644) == nil {
-			selected = append(selected, terminal.RelativePath(path))
-		}
+	for _, path := range historyfile.WritePages(r, pages) {
+		selected = append(selected, terminal.RelativePath(path))
 	}
 	transactions := slices.ContainsFunc(r.Reasons, func(r checker.Reason) bool { return r.Drawing != "" })
 	switch {

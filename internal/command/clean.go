@@ -10,10 +10,8 @@ import (
 	"coup/docker"
 	"coup/internal/command/cli"
 	"coup/internal/kubernetes"
+	"coup/internal/run/testbed"
 )
-
-// skipped is the reason why an environment was not cleaned. It does not make the command fail.
-type skipped struct{ error }
 
 func (a *app) newClean() *cobra.Command {
 	var o docker.CleanOptions
@@ -30,22 +28,22 @@ helpers and faults that such runs left in the pods of that Kubernetes namespace.
 			if o.DryRun {
 				did = "would remove"
 			}
-			cleaned, err := a.onlyEnvironment(only, a.environments())
+			cleaned, err := a.OnlyEnvironment(only, a.Environments())
 			if err != nil {
 				return err
 			}
-			if (only == kubernetes.Name || a.namesPods()) && a.pods.Pods.Namespace == "" {
+			if (only == kubernetes.Name || a.NamesPods()) && a.Pods.Pods.Namespace == "" {
 				return cli.Usagef("--namespace must name the namespace to clean")
 			}
 			var failures []error
 			count := 0
 			for _, e := range cleaned {
-				if e.clean == nil {
+				if e.Clean == nil {
 					continue
 				}
-				found, err := e.clean(cmd.Context(), o)
-				if skip := (*skipped)(nil); errors.As(err, &skip) {
-					fmt.Fprintf(out, "%s: skipped, %v\n", e.name, err)
+				found, err := e.Clean(cmd.Context(), o)
+				if skip := (*testbed.NotCleanedError)(nil); errors.As(err, &skip) {
+					fmt.Fprintf(out, "%s: skipped, %v\n", e.Name, err)
 					err = nil
 				}
 				for _, what := range found {
@@ -64,7 +62,7 @@ helpers and faults that such runs left in the pods of that Kubernetes namespace.
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&only, "env", "", "clean only this environment: "+named(func(e environment) bool { return e.clean != nil }))
+	flags.StringVar(&only, "env", "", "clean only this environment: "+testbed.Names(func(e testbed.Environment) bool { return e.Clean != nil }))
 	a.bindHosts(flags)
 	a.bindPodAccess(flags)
 	flags.BoolVar(&o.Force, "force", false, "also remove resources of active runs, and of runs started on another machine")

@@ -1,4 +1,4 @@
-// Package command implements coup's command line: it parses flags, runs a command, and turns the verdict into an exit
+// Package command implements coup's command line: it parses flags, prints results, and turns the verdict into an exit
 // code. It is used by the coup binary and by programs that add their own system under test.
 package command
 
@@ -14,13 +14,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/cluster/netns"
-	"coup/cluster/sshhosts"
-	"coup/docker"
 	"coup/internal/command/cli"
+	"coup/internal/format"
 	"coup/internal/kubernetes"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
 	"coup/internal/run/runner"
+	"coup/internal/run/testbed"
 	"coup/internal/version"
 	"coup/raftlab/commands"
 	"coup/systems"
@@ -31,23 +31,26 @@ import (
 func Main(mine systems.System) {
 	netns.Init()
 	os.Exit(guardExitCode(func() int {
-		return (&app{program: terminal.ProgramOf(os.Args), own: mine}).execute(os.Args[1:])
+		return newApp(terminal.ProgramOf(os.Args), mine).execute(os.Args[1:])
 	}))
 }
 
 // An app holds the state that the commands of one command line share.
 type app struct {
-	program      terminal.Program
-	arguments    []string               // the command line as it was typed
-	own          systems.System         // the system passed to Main, or nil
-	containers   docker.Environment     // configured by --disk-helper
-	preferDocker bool                   // --env auto chooses Docker if it works
-	machines     sshhosts.Fleet         // configured by --hosts
-	pods         kubernetes.Environment // configured by the flags of bindPods
+	testbed.Testbed
+	program   terminal.Program
+	arguments []string // the command line as it was typed
+}
+
+func newApp(program terminal.Program, own systems.System) *app {
+	a := &app{program: program}
+	a.Own, a.Building = own, a.showBuild
+	a.FoundPods = func(pods string) { a.terminal(os.Stderr).Printf("%s: %s\n", kubernetes.Name, format.Readable(pods)) }
+	return a
 }
 
 // fresh returns an app for another command line in the same program, with no flags set.
-func (a *app) fresh() *app { return &app{program: a.program, own: a.own} }
+func (a *app) fresh() *app { return newApp(a.program, a.Own) }
 
 // terminal returns a printer that writes to f.
 func (a *app) terminal(f *os.File) *terminal.Terminal { return terminal.New(f, a.program) }
@@ -56,14 +59,14 @@ func (a *app) terminal(f *os.File) *terminal.Terminal { return terminal.New(f, a
 func (a *app) raftlab() commands.Host {
 	return commands.Host{
 		Program:      a.program,
-		Environments: named(anyOf),
+		Environments: testbed.Names(testbed.Any),
 		Execute:      func(args []string) int { return a.fresh().execute(args) },
 		RealEnvironment: func(ctx context.Context, name, purpose string) (string, error) {
-			e, err := a.chooseEnvironment(ctx, name)
+			e, err := a.ChooseEnvironment(ctx, name)
 			if err != nil {
 				return "", err
 			}
-			return e.name, e.real(purpose)
+			return e.Name, e.RequireRealNodes(purpose)
 		},
 	}
 }
@@ -156,7 +159,7 @@ Exit codes: 0 pass, 1 violation, 2 inconclusive, 3 unavailable, 254 usage error,
 		newPacketAgent(),
 		newHostAgent(),
 	)
-	if a.own == nil { // a program with a system of its own ignores coup.toml
+	if a.Own == nil { // a program with a system of its own ignores coup.toml
 		root.AddCommand(a.newInit())
 	} else {
 		root.Long = strings.Replace(root.Long, `"coup init" in an empty directory, and then `, "", 1)

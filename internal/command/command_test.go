@@ -11,7 +11,7 @@ import (
 )
 
 // testApp returns the state of a program that is called "coup" and has no system of its own.
-func testApp() *app { return &app{program: "coup"} }
+func testApp() *app { return newApp("coup", nil) }
 
 // execute runs a command line in this process and returns its exit code.
 func execute(args []string) int { return testApp().execute(args) }

@@ -25,8 +25,8 @@ func (a *app) choices() map[string]func() []string {
 	return map[string]func() []string{
 		"env": func() []string {
 			names := []string{"auto"}
-			for _, e := range a.environments() {
-				names = append(names, e.name)
+			for _, e := range a.Environments() {
+				names = append(names, e.Name)
 			}
 			return names
 		},
@@ -50,8 +50,8 @@ func (a *app) choices() map[string]func() []string {
 			for _, s := range builtin.Every() {
 				all = append(all, s.Name)
 			}
-			if a.own != nil {
-				all = append(all, a.own.Name())
+			if a.Own != nil {
+				all = append(all, a.Own.Name())
 			}
 			return all
 		},

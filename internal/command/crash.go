@@ -10,6 +10,7 @@ import (
 	"coup/docker/agent"
 	"coup/internal/command/cli"
 	"coup/internal/process"
+	"coup/internal/run/testbed"
 )
 
 // The Go runtime exits with code 2 after a panic or a fatal error, such as running out of memory. That is also the code
@@ -51,6 +52,16 @@ func guardExitCode(execute func() int) (code int) {
 		process.AbortOnCrash()
 	}
 	return execute()
+}
+
+// enter executes the command again inside an environment if that is necessary, and returns its result as a
+// cli.ExitCode. It returns nil if the command can continue in this process.
+func enter(e testbed.Environment) error {
+	code, entered, err := e.Enter()
+	if !entered {
+		return err
+	}
+	return cli.ExitCode(exitCodeOfChild(code))
 }
 
 // exitCodeOfChild translates the exit code of this command's execution in namespaces.

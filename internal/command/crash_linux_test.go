@@ -14,6 +14,7 @@ import (
 	"coup/cluster/netns"
 	"coup/internal/command/cli"
 	"coup/internal/process"
+	"coup/internal/run/testbed"
 )
 
 // endVariable makes the test binary a command that ends in the named way. Its argument says where.
@@ -42,7 +43,8 @@ func init() {
 	netns.Init()
 	os.Exit(guardExitCode(func() int {
 		if os.Args[1] == "netns" {
-			if code, entered := errors.AsType[cli.ExitCode](inNamespaces.enter()); entered {
+			namespaces, _ := testApp().FindEnvironment(testbed.Namespaces)
+			if code, entered := errors.AsType[cli.ExitCode](enter(namespaces)); entered {
 				return int(code)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"coup/internal/command/cli"
 	"coup/internal/command/scaffold"
 	"coup/internal/process"
+	"coup/internal/run/testbed"
 	"coup/systems/raftnode"
 )
 
@@ -20,10 +21,10 @@ import (
 // working directory. It returns "" for raftnode.
 func (a *app) defaultSystem() string {
 	// A file that cannot be read must cause an error later. Testing raftnode instead would look like a pass.
-	if _, err := os.Lstat(scaffold.SystemFile); a.own == nil && !os.IsNotExist(err) {
+	if _, err := os.Lstat(scaffold.SystemFile); a.Own == nil && !os.IsNotExist(err) {
 		return scaffold.SystemFile
 	}
-	return a.ownName()
+	return a.OwnName()
 }
 
 // raftnodeSuffix returns what a printed command needs at its end to test raftnode.
@@ -37,7 +38,7 @@ func (a *app) raftnodeSuffix() string {
 // implicitSystem returns the default system if it applies to a command, and otherwise "". It does not apply to a
 // command that coup has put together, such as a cell of a batch, which must mean the same in every directory.
 func (a *app) implicitSystem(cmd *cobra.Command, faults cli.FaultFlags) string {
-	generated := os.Getenv(process.ChildVariable) != "" || cmd.Context().Value(onlyChecked{}) != nil
+	generated := os.Getenv(process.ChildVariable) != "" || a.OnlyValidate
 	if generated || cmd.Flags().Changed("system") || filepath.Clean(faults.File) == a.defaultSystem() {
 		return ""
 	}
@@ -81,10 +82,10 @@ func useImplicitSystem(cmd *cobra.Command, name, raftnodeFlag string) (note stri
 // useLocalSystem chooses between raftnode and the system file in the working directory, if the user named no system.
 func (f *runFlags) useLocalSystem(cmd *cobra.Command) (err error) {
 	name, flag := f.app.implicitSystem(cmd, f.faults), f.app.raftnodeFlag(cmd)
-	if name == "" || f.app.own != nil { // its own system is the default of --system
+	if name == "" || f.app.Own != nil { // its own system is the default of --system
 		return nil
 	}
-	if f.environment == simulated && flag == "" {
+	if f.environment == testbed.Simulator && flag == "" {
 		return cli.Usagef("--env sim runs only raftnode, not ./%s: choose another --env, or add --system raftnode", name)
 	}
 	f.systemNote, err = useImplicitSystem(cmd, name, flag)
@@ -94,13 +95,13 @@ func (f *runFlags) useLocalSystem(cmd *cobra.Command) (err error) {
 // chooseSystem sets the system of a sweep, and the environment that is the default for it.
 func (f *sweepFlags) chooseSystem(cmd *cobra.Command) (err error) {
 	flag, chosen := f.app.raftnodeFlag(cmd), cmd.Flags().Changed("env")
-	if chosen && f.environment == simulated {
+	if chosen && f.environment == testbed.Simulator {
 		flag = "--env sim"
 	}
 	if name := f.app.implicitSystem(cmd, f.Faults); name != "" {
 		f.systemNote, err = useImplicitSystem(cmd, name, flag)
-	} else if f.environment != simulated {
-		f.system = cmp.Or(f.system, f.app.ownName())
+	} else if f.environment != testbed.Simulator {
+		f.system = cmp.Or(f.system, f.app.OwnName())
 	}
 	switch {
 	case f.ofRaftnode():

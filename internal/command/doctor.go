@@ -10,6 +10,7 @@ import (
 	"coup/internal/command/cli"
 	"coup/internal/present/terminal"
 	"coup/internal/run/runner"
+	"coup/internal/run/testbed"
 )
 
 func (a *app) newDoctor() *cobra.Command {
@@ -25,24 +26,24 @@ func (a *app) newDoctor() *cobra.Command {
 			if asJSON {
 				t = a.terminal(os.Stderr)
 			}
-			tried, err := a.onlyEnvironment(only, a.reachableEnvironments())
+			tried, err := a.OnlyEnvironment(only, a.ReachableEnvironments())
 			if err != nil {
 				return err
 			}
-			a.pods.NoWait = true
+			a.Pods.NoWait = true
 			usable := false
 			var found diagnosis
 			for _, e := range tried {
-				t.Step(runner.Step{Name: "try " + e.name, State: runner.StepBegan})
-				capabilities := e.capabilities(cmd.Context())
-				works := diagnose(t, e.name, capabilities)
-				found.Environments = append(found.Environments, diagnosed{e.name, works, capabilities})
-				usable = works && (realOf(e) || len(tried) == 1) || usable
+				t.Step(runner.Step{Name: "try " + e.Name, State: runner.StepBegan})
+				capabilities := e.Capabilities(cmd.Context())
+				works := diagnose(t, e.Name, capabilities)
+				found.Environments = append(found.Environments, diagnosed{e.Name, works, capabilities})
+				usable = works && (testbed.Real(e) || len(tried) == 1) || usable
 			}
-			if only != "" || a.namesPods() { // the question is not about the default system
+			if only != "" || a.NamesPods() { // the question is not about the default system
 				return concludeDiagnosis(found, usable, asJSON)
 			}
-			tested, err := a.findSystem(a.ownName())
+			tested, err := a.FindSystem(a.OwnName())
 			if err != nil {
 				return err
 			}
@@ -63,12 +64,12 @@ func (a *app) newDoctor() *cobra.Command {
 			}
 			if !usable {
 				return fmt.Errorf("real nodes cannot run here (tried %s): apply one of the remedies above, or use --env %s",
-					named(realOf), simulated)
+					testbed.Names(testbed.Real), testbed.Simulator)
 			}
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&only, "env", "", "check only this environment: "+named(anyOf))
+	cmd.Flags().StringVar(&only, "env", "", "check only this environment: "+testbed.Names(testbed.Any))
 	a.bindHosts(cmd.Flags())
 	a.bindPods(cmd.Flags())
 	a.bindDiskHelper(cmd.Flags())

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/launch"
 	"coup/internal/present/report"
 	"coup/nemesis"
 )
@@ -18,7 +19,7 @@ func TestRenamedFaultsArePrintedByTheirNewNamesAndStoredByTheirOldOnes(t *testin
 			faults, err := nemesis.Parse(word + ":2")
 			require.NoError(t, err)
 			require.Equal(t, old+":2", nemesis.Spell(faults[0]), "as in run.json")
-			require.Equal(t, name+":2", spell(faults, nil))
+			require.Equal(t, name+":2", launch.Spell(faults, nil))
 		}
 		evidence := checker.Evidence{Plan: []checker.Plan{{Fault: old, Count: 1}},
 			Faults:   []checker.Fault{{Name: old, Attempt: checker.Installed, Healing: checker.NotHealed, Breach: "it voted"}},

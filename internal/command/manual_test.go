@@ -61,7 +61,7 @@ func TestCommandsInDocsAreUpToDate(t *testing.T) {
 		if faults := command.Flags().Lookup("faults"); faults != nil && !strings.Contains(c[0], "sentinel") {
 			var own []nemesis.Fault
 			if name := command.Flags().Lookup("system"); name != nil {
-				if system, err := testApp().findSystem(name.Value.String()); err == nil { // not one of the reader's files
+				if system, err := testApp().FindSystem(name.Value.String()); err == nil { // not one of the reader's files
 					own = systems.Faults(system)
 				}
 			}

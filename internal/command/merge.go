@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -125,9 +124,7 @@ func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results stri
 		lost = append(lost, fmt.Sprintf("Shard %s is missing: %s --shard %s --results %s", s, command, s, report.Quote(results)))
 	}
 	if all[0].Command[0] == "batch" {
-		dir, err := report.CreateSeries(filepath.Join(results, "runs"), "batch", time.Now())
-		merged := shard.MergeCells(all, dir)
-		unwritten := errors.Join(err, merged.Write(dir))
+		merged, dir, unwritten := shard.WriteCells(all, results)
 		printBatch(t, merged, dir)
 		for _, line := range lost {
 			t.Printf("  - %s\n", t.Hanging(line, 4))

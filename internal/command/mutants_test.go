@@ -22,10 +22,10 @@ func TestEveryVariantIsARun(t *testing.T) {
 			require.NoError(t, err)
 			faults, err := nemesis.Parse(chosen.List)
 			require.NoError(t, err)
-			for f.options.Seed = 0; f.options.Seed < 300; f.options.Seed++ {
-				require.NoError(t, f.options.Validate(faults), "seed %d, on a kernel that has it all", f.options.Seed)
+			for f.Options.Seed = 0; f.Options.Seed < 300; f.Options.Seed++ {
+				require.NoError(t, f.Options.Validate(faults), "seed %d, on a kernel that has it all", f.Options.Seed)
 			}
-			require.True(t, f.options.ActionLog)
+			require.True(t, f.Options.ActionLog)
 		})
 	}
 }

@@ -3,11 +3,9 @@ package command
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,24 +13,22 @@ import (
 	"coup/internal/campaign/replay"
 	"coup/internal/command/cli"
 	"coup/internal/format"
-	"coup/internal/plaintext"
+	"coup/internal/launch"
 	"coup/internal/present/terminal"
-	"coup/internal/present/web"
 	"coup/internal/process"
-	"coup/internal/run/runner"
+	"coup/internal/run/testbed"
 )
 
 // replayCommand holds the flags of `coup replay`.
 type replayCommand struct {
 	replayFlags
-	once      bool
+	attempts  launch.Attempts
 	gitBisect bool
-	budget    time.Duration
 	script    string // the file with a replay.Script; coup bisect sets it
 }
 
 func (a *app) newReplay() *cobra.Command {
-	f := replayCommand{replayFlags: replayFlags{runFlags: *a.newRunFlags()}}
+	f := replayCommand{replayFlags: a.newReplayFlags()}
 	cmd := &cobra.Command{
 		Use:   "replay [RUN]",
 		Short: "Reproduce the failure of a run",
@@ -56,8 +52,8 @@ Exit codes are the same as for coup run, except with --git-bisect.`,
 	flags.StringVar(&f.seed, "seed", "",
 		"use another seed for all random choices other than the schedule (default: the run's seed)")
 	f.bindVerbose(flags)
-	flags.BoolVar(&f.once, "once", false, "inject all recorded faults once, at their recorded times")
-	flags.DurationVar(&f.budget, "budget", 0,
+	flags.BoolVar(&f.attempts.Once, "once", false, "inject all recorded faults once, at their recorded times")
+	flags.DurationVar(&f.attempts.Budget, "budget", 0,
 		"how long to keep trying; all faults up to the failure are injected in any case (default: at most 1m)")
 	flags.BoolVar(&f.gitBisect, "git-bisect", false,
 		"test the current build for git bisect run: exit with 0 for a pass, 1 for the same failure, and otherwise 125")
@@ -67,8 +63,8 @@ Exit codes are the same as for coup run, except with --git-bisect.`,
 }
 
 func (f *replayCommand) run(cmd *cobra.Command, args []string) (err error) {
-	defer f.forget()
-	if f.budget < 0 || f.budget > 0 && f.once {
+	defer f.Forget()
+	if f.attempts.Budget < 0 || f.attempts.Budget > 0 && f.attempts.Once {
 		return cli.Usagef("--budget must be positive, and cannot be combined with --once")
 	}
 	if err := f.find(cmd, args); err != nil {
@@ -85,9 +81,9 @@ func (f *replayCommand) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	// The errors above are the same for every commit, and their exit code ends the bisection. All others skip a commit.
 	if target == nil {
-		return cli.Usagef("--git-bisect: %s has no failure to look for", terminal.RelativePath(f.dir))
+		return cli.Usagef("--git-bisect: %s has no failure to look for", terminal.RelativePath(f.Dir))
 	}
-	f.currentBuild = true
+	f.CurrentBuild = true
 	err = f.replay(cmd, target)
 	if _, decided := errors.AsType[cli.ExitCode](err); err == nil || decided {
 		return err
@@ -98,7 +94,7 @@ func (f *replayCommand) run(cmd *cobra.Command, args []string) (err error) {
 
 // replay replays the run. target is nil if it has no failure.
 func (f *replayCommand) replay(cmd *cobra.Command, target *checker.Failure) error {
-	if test, err := f.loadTest(cmd.Context(), f.dir); err != nil {
+	if test, err := f.loadTest(cmd.Context(), f.Dir); err != nil {
 		return err
 	} else if test != nil && f.gitBisect {
 		return f.gitBisectTest(cmd, test, *target)
@@ -109,19 +105,19 @@ func (f *replayCommand) replay(cmd *cobra.Command, target *checker.Failure) erro
 	if err != nil {
 		return err
 	}
-	if len(f.options.Schedule) == 0 && target == nil && f.script == "" {
+	if len(f.Options.Schedule) == 0 && target == nil && f.script == "" {
 		return cli.Usagef("%s cannot be replayed: it injected no faults and did not fail. Repeat the command in run.json",
-			terminal.RelativePath(f.dir))
+			terminal.RelativePath(f.Dir))
 	}
-	f.options.Repeat = fmt.Sprintf("%s --seed %d", f.again(f.dir, e.name), f.options.Seed)
-	if f.once {
-		f.options.Repeat += " --once"
+	f.Options.Repeat = fmt.Sprintf("%s --seed %d", f.again(f.Dir, e.Name), f.Options.Seed)
+	if f.attempts.Once {
+		f.Options.Repeat += " --once"
 	}
 	if given := os.Getenv(process.RepeatVariable); given != "" {
-		f.options.Repeat = given
+		f.Options.Repeat = given
 	}
 	signature := cmp.Or(target, new(checker.Failure)).Signature
-	if f.files, err = f.recording.Files(f.options.Results, signature, f.givenBinary); err != nil {
+	if f.Files, err = f.Recording.Files(f.Options.Results, signature, f.GivenBinary); err != nil {
 		return err
 	}
 	if err := f.enter(cmd.Context(), e); err != nil {
@@ -129,10 +125,13 @@ func (f *replayCommand) replay(cmd *cobra.Command, target *checker.Failure) erro
 	}
 	t := f.runTerminal()
 	if f.script != "" {
-		return f.playScript(cmd, e, t)
+		if err := f.LoadScript(cmd.Context(), e, f.script); err != nil {
+			return cli.Usage(err)
+		}
+		return f.play(cmd, e, t)
 	}
-	printHeader(t, cmd, f.namedOptions(), e.why)
-	t.Wrapf("schedule: %s of %s", format.Of(len(f.options.Schedule), "fault"), terminal.RelativePath(f.dir))
+	printHeader(t, cmd, f.namedOptions(), e.Why)
+	t.Wrapf("schedule: %s of %s", format.Of(len(f.Options.Schedule), "fault"), terminal.RelativePath(f.Dir))
 	for _, note := range notes {
 		t.Wrapf("%s", note)
 	}
@@ -144,14 +143,10 @@ func (f *replayCommand) replay(cmd *cobra.Command, target *checker.Failure) erro
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	result, err := f.reproduce(stopCtx, killCtx, e, t, *target)
-	if err == nil && e.name != simulated {
-		result, err = f.recording.Qualify(killCtx, result)
-		_ = web.WriteIndex(f.options.Results) // the verdict may have changed
-	}
 	if err != nil {
 		return err
 	}
-	t.Conclusion(result.Conclusion, f.options, stopCtx.Err() != nil)
+	t.Conclusion(result.Conclusion, f.Options, stopCtx.Err() != nil)
 	t.Wrapf("%s", result)
 	err = cli.Finish(result.Report.Verdict, result.Unwritten, f.json, replayResultOf(result))
 	switch {
@@ -172,58 +167,17 @@ func exitWith(code int) error {
 }
 
 // reproduce looks for a failure of the recorded run.
-func (f *replayCommand) reproduce(stopCtx, killCtx context.Context, e environment, t *terminal.Terminal,
+func (f *replayCommand) reproduce(stopCtx, killCtx context.Context, e testbed.Environment, t *terminal.Terminal,
 	target checker.Failure) (result replay.Result, err error) {
-	if f.recording.Budget = f.budget; e.name != simulated {
-		// With --once, a run whose history was deleted can still be replayed.
-		if err := f.recording.Focus(target); err != nil && !f.once {
-			return result, err
-		}
-	}
-	if f.once || e.name == simulated {
-		result.Conclusion, err = f.conclude(stopCtx, killCtx, e, t)
-		result.Failure, result.Match = replay.Compare(target, result.Report)
-		return result, err
-	}
-	if f.budget == 0 {
-		f.budget = f.recording.DefaultBudget()
-	}
-	play := func(script replay.Script) (runner.Conclusion, error) {
-		attempt := f.replayFlags
-		if err := attempt.follow(script); err != nil {
-			return runner.Conclusion{}, err
-		}
-		return attempt.conclude(stopCtx, killCtx, e, t)
-	}
 	nodes := "a new cluster"
-	if f.options.Pods != nil {
+	if f.Options.Pods != nil {
 		nodes = "the same pods"
 	}
-	return f.recording.Reproduce(stopCtx, f.budget, play, func(r replay.Result) {
+	return f.Reproduce(stopCtx, killCtx, e, t, target, f.attempts, func(r replay.Result) {
 		t.Printf("\n")
 		t.Wrapf("%s", r)
 		t.Wrapf("That run is in %s. Trying again with %s.", terminal.RelativePath(r.Dir), nodes)
 	})
-}
-
-// playScript does one run for coup bisect.
-func (f *replayCommand) playScript(cmd *cobra.Command, e environment, t *terminal.Terminal) error {
-	var script replay.Script
-	text, err := plaintext.ReadFile(f.script)
-	if err == nil {
-		err = json.Unmarshal(text, &script)
-	}
-	if err == nil {
-		f.options.Name, f.onlyFailures = replay.MinimizedName, true
-		err = f.follow(script)
-	}
-	if err == nil {
-		err = f.possible(cmd, e)
-	}
-	if err != nil {
-		return cli.Usage(err)
-	}
-	return f.play(cmd, e, t)
 }
 
 // replayResultOf returns the output of --json.

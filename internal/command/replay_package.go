@@ -20,20 +20,20 @@ func (f *replayFlags) loadTest(ctx context.Context, dir string) (*exactreplay.Re
 	if !exactreplay.IsSimulated(dir) {
 		return nil, nil
 	}
-	if f.environment != "" && f.environment != memory.Name {
+	if f.Environment != "" && f.Environment != memory.Name {
 		return nil, cli.Usagef("--env: the nodes of %s are simulated by a Go test: omit the flag", terminal.RelativePath(dir))
 	}
 	if f.seed != "" {
 		return nil, cli.Usagef("--seed: %s is a run of a Go test: try other seeds with coup sweep PACKAGE",
 			terminal.RelativePath(dir))
 	}
-	scratch, err := f.temporary()
+	scratch, err := f.MakeTemporaryDir()
 	if err != nil {
 		return nil, err
 	}
 	t := f.app.terminal(cli.HumanOutput(f.json))
 	load, why := exactreplay.Load, "This run came from go test"
-	if f.currentBuild {
+	if f.CurrentBuild {
 		load, why = exactreplay.LoadCurrent, "--git-bisect tests the current commit"
 	}
 	recording, err := load(ctx, dir, scratch, func(test exactreplay.Test) {
@@ -44,7 +44,7 @@ func (f *replayFlags) loadTest(ctx context.Context, dir string) (*exactreplay.Re
 		return nil, cli.Usagef("%s cannot be replayed: %w", terminal.RelativePath(dir), err)
 	}
 	warnInexact(t, recording.Order.Test)
-	recording.Order.Results, err = filepath.Abs(f.options.Results)
+	recording.Order.Results, err = filepath.Abs(f.Options.Results)
 	return recording, err
 }
 
@@ -111,7 +111,7 @@ func (f *replayFlags) exactly(ctx context.Context, r *exactreplay.Recording) (*e
 	if difference != "" {
 		return nil, notReproduced(f.app.terminal(cli.HumanOutput(f.json)), done, difference)
 	}
-	again, err := exactreplay.Load(ctx, filepath.Dir(done.Report), f.temporaryDir, func(exactreplay.Test) {})
+	again, err := exactreplay.Load(ctx, filepath.Dir(done.Report), f.TemporaryDir, func(exactreplay.Test) {})
 	if err == nil {
 		again.Order.Results = r.Order.Results
 	}

@@ -8,12 +8,10 @@ import (
 
 	"coup/internal/campaign/replay"
 	"coup/internal/command/cli"
+	"coup/internal/launch"
 	"coup/internal/present/bugreport"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
-	"coup/nemesis"
-	"coup/systems"
-	"coup/systems/file"
 )
 
 // bugReportFlags holds the flags with which `coup report` writes a bug report.
@@ -49,36 +47,9 @@ func (a *app) writeBugReport(cmd *cobra.Command, f bugReportFlags, results, name
 	if err != nil {
 		return cli.Usage(err)
 	}
-	recording, err := replay.Load(dir)
+	bug, err := launch.BugReport(cmd.Context(), &a.Testbed, dir, f.system, failure, cli.Warnf)
 	if err != nil {
 		return unusable(err)
-	}
-	var own []nemesis.Fault
-	var system systems.System
-	if recording.Options.Pods != nil {
-		a.usePods(recording.Options.Pods)
-	}
-	// Simulated nodes have no command.
-	if recording.Info.Program != nil || recording.Info.Environment == dockerName || a.namesPods() {
-		if f.system, system, err = a.recordedSystem(recording, f.system); err != nil {
-			cli.Warnf("the report lacks the nodes' command: %v", err)
-			system = nil
-		} else {
-			own = systems.Faults(system)
-		}
-	}
-	bug, err := bugreport.Load(cmd.Context(), recording, failure, own)
-	if err != nil {
-		return unusable(err)
-	}
-	bug.Software = system
-	if described, is := system.(*file.System); is && recording.Info.Program != nil {
-		if bug.Project = recording.Project(f.system); len(described.Programs) > 0 {
-			// The run has a copy of only the first program in the command.
-			if _, err := a.prepareProgram(cmd.Context(), system, ""); err != nil {
-				cli.Warnf("the report may lack a program: %v", err)
-			}
-		}
 	}
 	if err := bug.Write(f.into); err != nil {
 		return cli.Usagef("--bug-report: %w", err)

@@ -9,50 +9,37 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"coup/checker"
 	"coup/internal/command/cli"
 	"coup/internal/format"
+	"coup/internal/launch"
 	"coup/internal/run/runner"
+	"coup/internal/run/testbed"
 	"coup/nemesis"
-	"coup/systems"
 	"coup/workload"
 )
 
 // runFlags holds the flags and state that all commands that start a run share.
 type runFlags struct {
+	launch.Run
 	app         *app
-	options     runner.Options
 	environment string
 	seed        string
-	system      systems.System // the system that options.System names
-	systemNote  string         // see useLocalSystem
+	systemNote  string // see useLocalSystem
 	faults      cli.FaultFlags
-	write       string            // page to update with a recipe's results
-	dryRun      bool              // only print the plan
-	json        bool              // print the result as JSON, and all else to standard error
-	verbose     bool              // print every step, fault and checker
-	chosen      cli.FaultChoice   // the user's fault selection
-	possible    []nemesis.Fault   // the selected faults that are supported
-	ifPossible  []nemesis.Fault   // the command adds these to the selection
-	selected    []nemesis.Fault   // the supported faults that fit into the run
-	left        []nemesis.LeftOut // the selected faults that are skipped
-
-	workers     int
-	assignment  string // see assignmentFlag
-	namedBinary string // the value of --binary, before the program is built
-	keepGoing   bool
+	chosen      cli.FaultChoice // the user's fault selection
+	write       string          // page to update with a recipe's results
+	dryRun      bool            // only print the plan
+	json        bool            // print the result as JSON, and all else to standard error
+	verbose     bool            // print every step, fault and checker
+	minimize    bool            // minimize the failures of the run
+	assignment  string          // see launch.AssignmentFlag
 	knownFile   string
-	known       []checker.KnownFailure // the content of knownFile
-
-	minimize     bool              // minimize the failures of the run
-	files        map[string][]byte // for the directory of a replay
-	onlyFailures bool              // write reports only if the run fails
 }
 
 func (a *app) newRun() *cobra.Command { return a.newRunFlags().command() }
 
 func (a *app) newRunFlags() *runFlags {
-	return &runFlags{app: a, options: runner.Defaults(), workers: 1}
+	return &runFlags{app: a, Run: launch.New(&a.Testbed)}
 }
 
 func (f *runFlags) command() *cobra.Command {
@@ -85,8 +72,8 @@ finds the fewest faults that cause it.`,
 	})
 	flags := cmd.Flags()
 	groupFlags(cmd)
-	f.bindCommon(flags, anyOf)
-	o := &f.options
+	f.bindCommon(flags, testbed.Any)
+	o := &f.Options
 	f.faults.List = nemesis.Default
 	f.faults.Bind(flags)
 	flags.StringVar(&f.faults.UpgradeTo, "upgrade-to", "",
@@ -148,24 +135,24 @@ const dryRunUsage = "print the plan, and why faults are skipped, without startin
 const overlapUsage = "let faults of different classes, such as network and disk, overlap, each on its own schedule"
 
 // bindCommon adds the flags that run, verify and soak share. usable selects the environments that the help lists.
-func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(environment) bool) {
-	flags.StringVar(&f.environment, "env", "auto", "where the nodes run: "+named(usable)+
+func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(testbed.Environment) bool) {
+	flags.StringVar(&f.environment, "env", "auto", "where the nodes run: "+testbed.Names(usable)+
 		", or auto for the one that can test the most")
 	f.app.bindHosts(flags)
 	f.app.bindPods(flags)
 	f.app.bindDiskHelper(flags)
 	f.bindVerbose(flags)
 	flags.StringVar(&f.seed, "seed", "", "`number` that determines all random choices (default: a new random seed)")
-	flags.StringVar(&f.options.Results, "results", f.options.Results, "directory that holds runs")
-	flags.BoolVar(&f.options.ActionLog, "action-log", false,
+	flags.StringVar(&f.Options.Results, "results", f.Options.Results, "directory that holds runs")
+	flags.BoolVar(&f.Options.ActionLog, "action-log", false,
 		"record every node's actions in the run directory, for coup diagram")
-	flags.StringVar(&f.options.System, "system", f.app.ownName(), systemUsage)
-	flags.StringSliceVar(&f.options.Containers, "containers", nil,
+	flags.StringVar(&f.Options.System, "system", f.app.OwnName(), systemUsage)
+	flags.StringSliceVar(&f.Options.Containers, "containers", nil,
 		"use these running containers as the nodes; they are restored to their original state afterward")
-	flags.StringVar(&f.options.Workload, "workload", "", cli.WorkloadUsage())
-	flags.StringVar(&f.options.Mix, "mix", runner.FullMix,
+	flags.StringVar(&f.Options.Workload, "workload", "", cli.WorkloadUsage())
+	flags.StringVar(&f.Options.Mix, "mix", runner.FullMix,
 		"full adds targeted readers, many keys, varied values and deletes to the workload; basic does not")
-	flags.StringVar(&f.options.Binary, "binary", "",
+	flags.StringVar(&f.Options.Binary, "binary", "",
 		"`path` of the program that the nodes run, in place of the system's own (older name: --raftnode)")
 }
 

@@ -13,6 +13,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/present/terminal"
 	"coup/internal/run/runner"
+	"coup/internal/run/testbed"
 	"coup/nemesis"
 	"coup/systems/file"
 	"coup/systems/raftnode"
@@ -30,9 +31,9 @@ func (f *runFlags) runTerminal() *terminal.Terminal {
 
 // namedOptions returns the options for display, with the name of the system in place of the path of its file.
 func (f *runFlags) namedOptions() runner.Options {
-	o := f.options
+	o := f.Options
 	if file.Is(o.System) {
-		o.System = f.system.Name()
+		o.System = f.System.Name()
 	}
 	return o
 }
@@ -44,18 +45,18 @@ func (f *runFlags) limits(t *terminal.Terminal) {
 		t.Wrapf("%s", f.systemNote)
 	}
 	if f.dryRun {
-		printSkipped(t, f.left)
-	} else if len(f.left) > 0 {
-		t.Wrapf("%s", skippedInBrief(f.left))
+		printSkipped(t, f.Skipped)
+	} else if len(f.Skipped) > 0 {
+		t.Wrapf("%s", skippedInBrief(f.Skipped))
 	}
-	if !f.options.LoseUnsynced && slices.ContainsFunc(f.selected, nemesis.Fault.Kills) {
+	if !f.Options.LoseUnsynced && slices.ContainsFunc(f.Selected, nemesis.Fault.Kills) {
 		text := "a kill is not a power loss here: nodes keep their unsynced writes"
-		if f.options.Environment == dockerName && !f.app.containers.DiskHelper {
+		if f.Options.Environment == testbed.Docker && !f.app.Containers.DiskHelper {
 			text += ". Use --disk-helper to discard them"
 		}
 		t.Wrapf("%s", text)
 	}
-	if system, ok := f.system.(interface{ Warnings() []string }); ok {
+	if system, ok := f.System.(interface{ Warnings() []string }); ok {
 		for _, warning := range system.Warnings() {
 			t.Wrapf("%s %s", t.Paint(terminal.Yellow, "warning:"), warning)
 		}

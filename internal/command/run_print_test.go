@@ -20,14 +20,14 @@ func TestOnlyADryRunListsManyFaults(t *testing.T) {
 		cmd := f.command()
 		require.NoError(t, cmd.ParseFlags(arguments))
 		all := nemesis.Every()
-		f.options.Faults = nemesis.Names(all[:20])
+		f.Options.Faults = nemesis.Names(all[:20])
 		for _, fault := range all[20:40] {
-			f.left = append(f.left, nemesis.LeftOut{Fault: fault, Reason: os.ErrPermission})
+			f.Skipped = append(f.Skipped, nemesis.LeftOut{Fault: fault, Reason: os.ErrPermission})
 		}
 		var out strings.Builder
 		printer := terminal.New(os.Stdout, "coup")
 		printer.Out = &out
-		printHeader(printer, cmd, f.options, "")
+		printHeader(printer, cmd, f.Options, "")
 		f.limits(printer)
 		return out.String()
 	}
@@ -46,7 +46,7 @@ func TestAProgramWithItsOwnSystemIgnoresTheLocalFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile(scaffold.SystemFile, []byte("not a system file"), 0o644))
 	a := testApp()
-	a.own = raftnode.System{}
+	a.Own = raftnode.System{}
 	require.Zero(t, a.execute([]string{"run", "--env", "sim", "--dry-run"}))
 }
 

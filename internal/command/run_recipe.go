@@ -20,12 +20,12 @@ const (
 
 // readFaults parses the fault selection, or sets up the run for --recipe.
 func (f *runFlags) readFaults(cmd *cobra.Command) error {
-	o := &f.options
+	o := &f.Options
 	if !cmd.Flags().Changed("recipe") {
 		if f.write != "" {
 			return errors.New("--write requires --recipe")
 		}
-		_, err := f.faults.Choose(systems.Faults(f.system)...)
+		_, err := f.faults.Choose(systems.Faults(f.System)...)
 		return err
 	}
 	recipe, err := nemesis.FindRecipe(o.Recipe)
@@ -37,7 +37,7 @@ func (f *runFlags) readFaults(cmd *cobra.Command) error {
 			return fmt.Errorf("--%s cannot be combined with --recipe, which sets it", flag)
 		}
 	}
-	o.Nodes, f.selected = recipe.Nodes, recipe.Kinds()
+	o.Nodes, f.Selected = recipe.Nodes, recipe.Kinds()
 	if !cmd.Flags().Changed("duration") {
 		o.Duration = max(recipeTime, recipe.Takes())
 	}

@@ -11,8 +11,6 @@ import (
 
 	"coup/internal/present/report"
 	"coup/internal/process"
-	"coup/nemesis"
-	"coup/systems"
 )
 
 // repeat returns the command line that repeats the run. It spells out choices that could resolve differently on another
@@ -23,38 +21,15 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 	}
 	faults := ""
 	// "coup verify" has no --faults, and skips the same faults again by itself.
-	if (f.chosen.File != nil || len(f.left) > 0) && cmd.Flags().Lookup("faults") != nil {
-		faults = f.spelled(environment)
+	if (f.chosen.File != nil || len(f.Skipped) > 0) && cmd.Flags().Lookup("faults") != nil {
+		faults = f.SpellFaults(f.chosen.List, environment)
 	}
-	if f.options.Adaptive && f.chosen.File == nil { // a list of single faults would select a fixed schedule
+	if f.Options.Adaptive && f.chosen.File == nil { // a list of single faults would select a fixed schedule
 		faults = ""
-	} else if f.options.Adaptive || cmd.Name() == "soak" { // both choose from the whole selection as they go
+	} else if f.Options.Adaptive || cmd.Name() == "soak" { // both choose from the whole selection as they go
 		faults = f.chosen.List
 	}
-	return repeat(cmd, environment, f.options.Seed, faults)
-}
-
-// spelled returns a value for --faults that selects exactly the run's faults. It lists them, or appends exclusions to
-// the user's selection if that is shorter. It does not exclude faults that every machine would skip for this system,
-// environment and cluster size.
-func (f *runFlags) spelled(environment string) string {
-	all, without := spell(f.selected, f.options.Trouble), f.chosen.List
-	for _, l := range f.left {
-		never := l.Fault.Minimum > f.options.Nodes || environment == simulated ||
-			l.Fault.Systems != "" && !f.system.Traits().AdminAPI()
-		if !never || f.late(l) {
-			without += ",-" + l.Fault.Label()
-		}
-	}
-	if _, err := nemesis.Choose(without, systems.Faults(f.system)...); err != nil || len(without) > len(all) {
-		return all
-	}
-	return without
-}
-
-// late reports whether a fault was skipped only because it did not fit into the run.
-func (f *runFlags) late(l nemesis.LeftOut) bool {
-	return slices.ContainsFunc(f.possible, func(f nemesis.Fault) bool { return f.Name == l.Fault.Name })
+	return repeat(cmd, environment, f.Options.Seed, faults)
 }
 
 // repeat returns cmd's command line with an explicit environment and seed. If faults is not empty, it replaces
@@ -91,19 +66,4 @@ func lineOf(cmd *cobra.Command, without ...string) []string {
 		}
 	})
 	return line
-}
-
-// keptFile is the name of the copy of --faults-file in a run's directory.
-const keptFile = "faults.toml"
-
-// spell returns the value of --faults that lists exactly these faults and background faults.
-func spell(faults []nemesis.Fault, troubles []string) string {
-	words := slices.Clone(troubles)
-	for _, f := range faults {
-		words = append(words, f.Label()+strings.TrimPrefix(nemesis.Spell(f), f.Name))
-	}
-	if len(words) == 0 {
-		return "none"
-	}
-	return strings.Join(words, ",")
 }

@@ -157,25 +157,14 @@ func (a *app) newPrune() *cobra.Command {
 					return cli.Usagef("--older: %w", err)
 				}
 			}
-			runs, err := archive.List(directory)
+			t := a.terminal(os.Stdout)
+			pruning := archive.Pruning{Keep: keep, Until: until, OnlyPassed: passed, DryRun: dry}
+			removed, left, err := pruning.Apply(directory, func(r archive.Run) { t.Printf("%s\n", r.Name) })
 			if err != nil {
 				return err
 			}
-			t, removed := a.terminal(os.Stdout), 0
-			for i, r := range runs {
-				if i < keep || r.Started.After(until) || r.Verdict == archive.UnderWay || passed && r.Failed() {
-					continue
-				}
-				if !dry {
-					if err := os.RemoveAll(r.Dir); err != nil {
-						return err
-					}
-				}
-				removed++
-				t.Printf("%s\n", r.Name)
-			}
 			done := map[bool]string{true: "would be removed", false: "removed"}[dry]
-			t.Printf("%s %s, %d left\n", format.Of(removed, "run"), done, len(runs)-removed)
+			t.Printf("%s %s, %d left\n", format.Of(removed, "run"), done, left)
 			return nil
 		},
 	}

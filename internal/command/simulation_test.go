@@ -9,6 +9,7 @@ import (
 
 	"coup/docker"
 	"coup/internal/command/cli"
+	"coup/internal/run/testbed"
 	"coup/nemesis"
 	"coup/raftlab/sim"
 	"coup/raftlab/sweep"
@@ -53,8 +54,9 @@ func TestTheCommandOfARunIsThatRun(t *testing.T) {
 		cmd := f.command()
 		require.NoError(t, cmd.ParseFlags(strings.Fields(run.Command())[2:]))
 		require.NoError(t, f.parse(cmd))
-		require.NoError(t, f.fit(cmd, inSimulator))
-		got, want := f.options, run.Options
+		simulator, _ := f.app.FindEnvironment(testbed.Simulator)
+		require.NoError(t, f.fit(cmd, simulator))
+		got, want := f.Options, run.Options
 		for _, o := range []*string{&got.Name, &got.Environment, &got.Repeat, &want.Name, &want.Environment, &want.Repeat} {
 			*o = ""
 		}

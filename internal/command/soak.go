@@ -3,8 +3,6 @@ package command
 import (
 	"errors"
 	"fmt"
-	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,10 +13,8 @@ import (
 	"coup/internal/format"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
-	"coup/internal/process"
-	"coup/internal/run/plan"
 	"coup/internal/run/runner"
-	"coup/internal/version"
+	"coup/internal/run/testbed"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -37,7 +33,7 @@ type soakFlags struct {
 
 func (a *app) newSoak() *cobra.Command {
 	f := soakFlags{runFlags: *a.newRunFlags(), window: time.Minute}
-	o := &f.options
+	o := &f.Options
 	// The interval between faults must exceed --max-leadership, or no leader lasts long enough to exit.
 	o.Name, o.Duration, o.MaxReign, o.Interval = "soak", 10*time.Minute, 6*time.Second, 10*time.Second
 	cmd := &cobra.Command{
@@ -62,7 +58,7 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 	}
 	flags := cmd.Flags()
 	groupFlags(cmd)
-	f.bindCommon(flags, realOf)
+	f.bindCommon(flags, testbed.Real)
 	f.faults.List = nemesis.Default
 	f.faults.Bind(flags)
 	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "number of nodes")
@@ -106,83 +102,66 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	observer := &soaker{begun: time.Now(), t: t}
-	test := soak.Soak{
-		Setup: runner.Setup{
-			Options: f.options, Faults: f.selected, System: f.system, Start: e.start, Observer: observer, Command: os.Args,
-			Version: version.Self(),
-		},
+	test := f.Soak(e, observer, soak.Soak{
 		Window:      f.window,
 		Always:      f.always,
 		Resume:      f.directory,
 		Begun:       func(at time.Time) { observer.begun = at },
-		Alive:       func(status string) { process.Notify("READY=1\nWATCHDOG=1\nSTATUS=" + status) },
 		WindowEnded: func(w soak.Window) { t.Printf("%s", windowLine(time.Since(observer.begun), w)) },
-	}
-	printHeader(t, cmd, f.namedOptions(), e.why)
-	f.left = append(f.left, test.LeftOut()...)
-	test.Skipped = f.left
+	})
+	printHeader(t, cmd, f.namedOptions(), e.Why)
 	f.limits(t)
 	if why != "" {
 		t.Wrapf("%s", why)
 	}
-	if f.options.MaxReign > 0 {
-		t.Wrapf("each leader exits after %v", f.options.MaxReign)
+	if f.Options.MaxReign > 0 {
+		t.Wrapf("each leader exits after %v", f.Options.MaxReign)
 	}
 	soaked, err := test.Run(stopCtx, killCtx)
 	if _, ok := errors.AsType[*report.UnwrittenError](err); err != nil && !ok {
 		return err
 	}
-	printSoak(t, soaked, f.options.Repeat)
+	printSoak(t, soaked, f.Options.Repeat)
 	return cli.Finish(soaked.Verdict, err, f.json, soaked)
 }
 
 // plan parses the flags of a new soak.
-func (f *soakFlags) plan(cmd *cobra.Command) (e environment, err error) {
+func (f *soakFlags) plan(cmd *cobra.Command) (e testbed.Environment, err error) {
 	if err := f.useLocalSystem(cmd); err != nil {
 		return e, err
 	}
-	if f.options.ActionLog {
+	if f.Options.ActionLog {
 		return e, cli.Usagef(
 			"--action-log would grow without bound in a soak, and no window checks it: use coup run")
 	}
-	whole := f.options.Duration
+	whole := f.Options.Duration
 	if whole < f.window {
 		return e, cli.Usagef("--duration: %v is shorter than one window of %v", whole, f.window)
 	}
-	f.options.Duration = f.window // all named faults must fit into one window
+	f.Options.Duration = f.window // all named faults must fit into one window
 	if f.faults.File == "" && !cmd.Flags().Changed("faults") && fixedScheduleFlag(cmd) != "" {
 		f.faults.List = soakFaults
 	}
 	if err := f.parse(cmd); err != nil {
 		return e, ofWindow(err)
 	}
-	if systems.ExitPatternsOf(f.system).ReignOver == "" && !cmd.Flags().Changed("max-leadership") &&
+	if systems.ExitPatternsOf(f.System).ReignOver == "" && !cmd.Flags().Changed("max-leadership") &&
 		!cmd.Flags().Changed("max-reign") {
-		f.options.MaxReign = 0 // this system's leaders cannot exit on a timer
+		f.Options.MaxReign = 0 // this system's leaders cannot exit on a timer
 	}
-	if e, err = f.app.chooseFor(cmd.Context(), f.environment, f.system); err != nil {
+	if e, err = f.app.ChooseFor(cmd.Context(), f.environment, f.System); err != nil {
 		return e, err
 	}
-	if err := e.real("soak"); err != nil {
+	if err := e.RequireRealNodes("soak"); err != nil {
 		return e, err
 	}
 	if err := f.fit(cmd, e); err != nil {
 		return e, ofWindow(err)
 	}
-	f.options.Duration = whole
-	f.options.Repeat = f.repeat(cmd, e.name)
-	f.allFaults()
+	f.Options.Duration = whole
+	f.Options.Repeat = f.repeat(cmd, e.Name)
+	f.always = f.RotateFaults(f.chosen.Selection)
 	return e, nil
-}
-
-// allFaults lets the windows rotate through all supported faults, not just those that fit into the first window.
-func (f *soakFlags) allFaults() {
-	f.selected, f.left, f.options.Faults = f.possible, slices.DeleteFunc(f.left, f.late), plan.Spell(f.possible)
-	for _, fault := range f.selected {
-		if f.chosen.Selection.Named(fault) {
-			f.always = append(f.always, fault.Name)
-		}
-	}
 }
 
 // ofWindow rewrites an error about --duration to refer to --window, which is the duration that was validated.

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -12,15 +11,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"coup/docker"
 	"coup/internal/campaign/soak"
-	"coup/internal/command/cli"
 	"coup/internal/present/archive"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
-	"coup/internal/run/runner"
-	"coup/nemesis"
-	"coup/systems"
+	"coup/internal/run/testbed"
 )
 
 // automatic is the value of --resume that selects the latest soak with the same command line.
@@ -45,12 +40,12 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	}
 	dir := f.resume
 	if dir == "latest" {
-		soaks, err := soak.List(f.options.Results)
+		soaks, err := soak.List(f.Options.Results)
 		if err != nil || len(soaks) == 0 {
-			return "", errors.Join(err, fmt.Errorf("there is no soak in %s", f.options.Results))
+			return "", errors.Join(err, fmt.Errorf("there is no soak in %s", f.Options.Results))
 		}
 		dir = soaks[0]
-	} else if found, err := archive.Find(f.options.Results, dir); err == nil {
+	} else if found, err := archive.Find(f.Options.Results, dir); err == nil {
 		dir = found.Dir
 	}
 	if !soak.Exists(dir) {
@@ -65,7 +60,7 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 
 // resumeLatest selects the latest soak with the same command line. If it cannot be resumed, a new soak starts.
 func (f *soakFlags) resumeLatest() (why string, err error) {
-	dir, err := soak.Latest(f.options.Results, os.Args[1:])
+	dir, err := soak.Latest(f.Options.Results, os.Args[1:])
 	if err != nil || dir == "" {
 		return "", err
 	}
@@ -76,47 +71,9 @@ func (f *soakFlags) resumeLatest() (why string, err error) {
 	return "resuming " + terminal.RelativePath(dir), err
 }
 
-// recorded loads the settings of the soak to resume. The node binary must be unchanged.
-func (f *soakFlags) recorded(cmd *cobra.Command) (e environment, err error) {
-	refuse := func(err error) error {
-		return cli.Usagef("--resume: %s cannot be resumed: %w", terminal.RelativePath(f.directory), err)
-	}
-	info, recorded, err := soak.Recorded(f.directory)
-	if err != nil {
-		return e, refuse(err)
-	}
-	o := runner.Defaults()
-	if err := json.Unmarshal(info.Options, &o); err != nil {
-		return e, refuse(err)
-	}
-	o.Results, f.window, f.always = f.options.Results, recorded.Window, recorded.Always
-	if o.Pods != nil {
-		f.app.usePods(o.Pods)
-		// The helpers of the killed soak would keep the pods from being used.
-		if _, err := f.app.pods.Clean(cmd.Context(), false, false); err != nil {
-			return e, err
-		}
-	}
-	if f.system, err = f.app.findSystem(o.System, o.Containers...); err != nil {
-		return e, refuse(err)
-	}
-	if len(o.Faults) > 0 {
-		if f.selected, err = nemesis.Parse(strings.Join(o.Faults, ","), systems.Faults(f.system)...); err != nil {
-			return e, refuse(err)
-		}
-	}
-	if info.Program != nil {
-		if o.Binary, err = info.Program.Again(f.directory,
-			func() (string, error) { return "", errors.ErrUnsupported }); err != nil {
-			return e, refuse(err)
-		}
-	}
-	f.options = o
-	if e, err = f.app.chooseFor(cmd.Context(), info.Environment, f.system); err != nil {
-		return e, err
-	}
-	if e.clean != nil {
-		_, err = e.clean(cmd.Context(), docker.CleanOptions{}) // remove the cluster of the killed soak
-	}
+// recorded loads the settings of the soak to resume.
+func (f *soakFlags) recorded(cmd *cobra.Command) (testbed.Environment, error) {
+	e, recorded, err := f.LoadSoak(cmd.Context(), f.directory)
+	f.window, f.always = recorded.Window, recorded.Always
 	return e, err
 }

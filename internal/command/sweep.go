@@ -15,6 +15,7 @@ import (
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
 	"coup/internal/run/runner"
+	"coup/internal/run/testbed"
 	"coup/raftlab/commands"
 	"coup/raftlab/sweep"
 )
@@ -79,7 +80,7 @@ coup merge to combine the shards into one report.`,
 			if err := f.chooseSystem(cmd); err != nil {
 				return err
 			}
-			if f.environment != simulated {
+			if f.environment != testbed.Simulator {
 				return f.onRealNodes(cmd)
 			}
 			for _, flag := range realOnly {
@@ -92,7 +93,7 @@ coup merge to combine the shards into one report.`,
 	}
 	flags := cmd.Flags()
 	o := &f.Options
-	flags.StringVar(&f.environment, "env", simulated, "where the nodes run: "+named(anyOf)+
+	flags.StringVar(&f.environment, "env", testbed.Simulator, "where the nodes run: "+testbed.Names(testbed.Any)+
 		", or auto for the one that can test the most, which is the default except for raftnode")
 	flags.StringVar(&f.system, "system", "", systemUsage)
 	flags.StringVar(&f.First, "first", "",
@@ -123,7 +124,7 @@ coup merge to combine the shards into one report.`,
 func (f *sweepFlags) run(cmd *cobra.Command) error {
 	everything, err := f.Parse()
 	if err == nil {
-		err = f.app.validate(cmd, f.environment)
+		err = f.app.validate(f.environment)
 	}
 	if err != nil {
 		return err

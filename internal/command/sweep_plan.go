@@ -5,17 +5,16 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"coup/cluster"
 	"coup/internal/campaign/series"
 	"coup/internal/command/cli"
+	"coup/internal/launch"
 	"coup/internal/present/terminal"
 	"coup/internal/run/runner"
-	"coup/raftlab/sweep"
+	"coup/nemesis"
 	"coup/systems/raftnode"
 )
 
@@ -34,14 +33,14 @@ type sweepPlan struct {
 
 // planRaftnode parses the flags of a sweep of raftnode, whose seeds also choose the settings of the nodes.
 func (f *sweepFlags) planRaftnode(cmd *cobra.Command) (p sweepPlan, err error) {
-	if err := f.app.validate(cmd, f.environment); err != nil {
+	if err := f.app.validate(f.environment); err != nil {
 		return p, err
 	}
-	e, err := f.app.chooseEnvironment(cmd.Context(), f.environment)
+	e, err := f.app.ChooseEnvironment(cmd.Context(), f.environment)
 	if err != nil {
 		return p, err
 	}
-	if err := e.real("a sweep with --env " + f.environment); err != nil {
+	if err := e.RequireRealNodes("a sweep with --env " + f.environment); err != nil {
 		return p, err
 	}
 	if !cmd.Flags().Changed("ops") {
@@ -58,26 +57,11 @@ func (f *sweepFlags) planRaftnode(cmd *cobra.Command) (p sweepPlan, err error) {
 	if err != nil {
 		return p, err
 	}
-	dryRuns := map[int]cluster.Cluster{}
-	for nodes := o.MinNodes; nodes <= o.MaxNodes; nodes++ {
-		dryRuns[nodes] = e.dryRun(cmd.Context(), nodes, raftnode.System{})
-	}
-	faults, left, err := chosen.On(dryRuns[o.MaxNodes])
-	if err != nil {
-		return p, err
-	}
-	real := sweep.Real{
-		Environment: e.name, MinNodes: o.MinNodes, MaxNodes: o.MaxNodes, Faults: faults, Ops: o.Ops, Workload: o.Workload,
-		DryRun: func(nodes int) cluster.Cluster { return dryRuns[nodes] },
-	}
-	p.name, p.Environment, f.FaultList = raftnode.Name, e.name, chosen.List
+	var left []nemesis.LeftOut
+	p.Series, left, err = launch.RaftnodeSeries(cmd.Context(), e, *o, chosen.Selection, f.app.raftnodeSuffix())
+	p.name, f.FaultList = raftnode.Name, chosen.List
 	p.printLimits = func(t *terminal.Terminal) { printSkipped(t, left) }
-	p.Choose = func(seed uint64) series.Choice {
-		run, suffix := real.Draw(seed), f.app.raftnodeSuffix()
-		run.Options.Repeat += suffix
-		return series.Choice{Options: run.Options, Arguments: append(run.Arguments(), strings.Fields(suffix)...)}
-	}
-	return p, nil
+	return p, err
 }
 
 // planSystem parses the flags of a sweep of any other system. Each seed is a `coup run`, so that command validates
@@ -113,36 +97,37 @@ func (f *sweepFlags) planSystem(cmd *cobra.Command) (p sweepPlan, err error) {
 		if run, err = f.planRun(cmd.Context(), line[1:]); err != nil {
 			return p, err
 		}
-		runs = append(runs, series.Choice{Options: run.options, Arguments: append(line, "--env="+f.environment)})
+		runs = append(runs, series.Choice{Options: run.Options, Arguments: append(line, "--env="+f.environment)})
 	}
 	if !flags.Changed("nodes") {
-		f.Nodes, o.MaxNodes = fmt.Sprint(run.options.Nodes), run.options.Nodes
+		f.Nodes, o.MaxNodes = fmt.Sprint(run.Options.Nodes), run.Options.Nodes
 	}
-	f.FaultList, o.Ops = run.chosen.List, int(run.options.Rate*run.options.Duration.Seconds())
+	f.FaultList, o.Ops = run.chosen.List, int(run.Options.Rate*run.Options.Duration.Seconds())
 	p.System, p.Environment, p.Choose = f.system, f.environment, series.OfSystem(runs)
-	p.name, p.printLimits = run.system.Name(), run.limits
-	return p, run.build(cmd.Context()) // before several processes try to
+	p.name, p.printLimits = run.System.Name(), run.limits
+	return p, run.Build(cmd.Context()) // before several processes try to
 }
 
 // planRun plans `coup run` with the given flags, and resolves the sweep's environment.
 func (f *sweepFlags) planRun(ctx context.Context, flags []string) (*runFlags, error) {
 	run := f.app.fresh().newRunFlags()
+	run.app.OnlyValidate = f.app.OnlyValidate
 	cmd := run.command()
 	cmd.SetContext(ctx)
 	if err := cmd.ParseFlags(flags); err != nil {
 		return nil, cli.Usage(err)
 	}
-	run.environment, run.seed, run.workers = f.environment, fmt.Sprint(f.Options.First), max(1, f.Options.Workers)
+	run.environment, run.seed, run.Workers = f.environment, fmt.Sprint(f.Options.First), max(1, f.Options.Workers)
 	if err := run.parse(cmd); err != nil {
 		return nil, err
 	}
-	e, err := run.app.chooseFor(ctx, f.environment, run.system)
+	e, err := run.app.ChooseFor(ctx, f.environment, run.System)
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(e.real("a sweep of "+run.system.Name()), run.checkWorkers(e.name)); err != nil {
+	if err := cmp.Or(e.RequireRealNodes("a sweep of "+run.System.Name()), run.CheckWorkers(e.Name)); err != nil {
 		return nil, err
 	}
-	f.environment, run.options.Environment = e.name, e.name
+	f.environment, run.Options.Environment = e.Name, e.Name
 	return run, run.fit(cmd, e)
 }

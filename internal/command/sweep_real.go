@@ -3,7 +3,6 @@ package command
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -13,9 +12,9 @@ import (
 	"coup/internal/campaign/series"
 	"coup/internal/command/cli"
 	"coup/internal/format"
+	"coup/internal/launch"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
-	"coup/internal/present/web"
 )
 
 // simulatorOnly and realOnly list the sweep flags that apply only to the simulator and only to real nodes.
@@ -42,17 +41,13 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	o, s, t := f.Options, p.Series, f.app.terminal(cli.HumanOutput(f.json))
+	o, t := f.Options, f.app.terminal(cli.HumanOutput(f.json))
+	s := launch.Sweep{Series: p.Series, Root: f.results, FailedFirst: f.failedFirst, Shard: f.record}
 	s.First, s.Seeds, s.Workers, s.Budget, s.KeepGoing = o.First, o.Seeds, o.Workers, o.Budget, o.KeepGoing
 	f.environment = s.Environment
-	if f.failedFirst {
-		if s.Again, err = series.Failed(filepath.Join(f.results, "runs"), s.Environment, s.System); err != nil {
-			return err
-		}
-	}
 	begun := time.Now()
-	if s.Results, err = report.CreateSeries(filepath.Join(f.results, "runs"), "sweep", begun); err != nil {
-		return cli.Usage(err)
+	if err := s.Begin(begun); err != nil {
+		return err
 	}
 	f.printTitle(t, cmd)
 	t.Wrapf("%s: %s; on %s", p.name, f.Describe(), s.Environment)
@@ -63,14 +58,9 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	about := func() report.Info { return f.about(begun) }
-	all, unwritten := s.RunAndWrite(stopCtx, killCtx, about, func(done int, r series.Run) {
+	all, unwritten := s.Conclude(stopCtx, killCtx, about, func(done int, r series.Run) {
 		t.Printf("%s", f.app.seriesLine(r, time.Since(begun), done))
 	})
-	_ = web.WriteIndex(f.results)
-	if f.record != nil {
-		f.record.Series, f.record.Ended = &all, stopCtx.Err() == nil && len(all.Runs) >= f.record.Seeds
-		unwritten = errors.Join(unwritten, f.record.Write(f.results))
-	}
 	if !f.json {
 		printSeries(t, all, s.Results)
 	}

@@ -7,21 +7,22 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/docker"
+	"coup/internal/run/testbed"
 )
 
 // Catches a run that claims to simulate power loss where a kill loses no unsynced data.
 func TestPowerLossIsClaimedOnlyWhereItIsPossible(t *testing.T) {
-	containers := environment{name: "docker", dryRun: docker.Environment{}.DryRun}
+	containers := testbed.Environment{Name: "docker", DryRun: docker.Environment{}.DryRun}
 	for system, refused := range map[string]bool{"etcd": true, "raftnode": false} {
 		f := testApp().newRunFlags()
-		f.options.System, f.faults.List = system, "none"
+		f.Options.System, f.faults.List = system, "none"
 		var err error
-		f.system, err = testApp().findSystem(system)
+		f.System, err = testApp().FindSystem(system)
 		require.NoError(t, err)
 		cmd := &cobra.Command{Use: "run"}
-		cmd.Flags().Var((*unsynced)(&f.options), "lose-unsynced", "")
+		cmd.Flags().Var((*unsynced)(&f.Options), "lose-unsynced", "")
 		require.NoError(t, f.fit(cmd, containers))
-		require.Equal(t, !refused, f.options.LoseUnsynced, "the default asks for what there is")
+		require.Equal(t, !refused, f.Options.LoseUnsynced, "the default asks for what there is")
 		require.NoError(t, cmd.Flags().Set("lose-unsynced", "true"))
 		err = f.fit(cmd, containers)
 		if refused {

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/internal/command/cli"
+	"coup/internal/run/testbed"
 	"coup/nemesis"
 )
 
@@ -18,9 +19,9 @@ func (a *app) newVerify() *cobra.Command {
 	f.faults.List = verifyFaults
 	// If the system or the environment cannot change members, the run goes ahead and reports the fault as untested.
 	reconfig, _ := nemesis.Find(nemesis.ConcurrentReconfig)
-	f.ifPossible = []nemesis.Fault{reconfig}
-	f.options.Name = "verify"
-	f.options.Duration = verifyDuration
+	f.IfPossible = []nemesis.Fault{reconfig}
+	f.Options.Name = "verify"
+	f.Options.Duration = verifyDuration
 	cmd := &cobra.Command{
 		Use:   "verify",
 		Short: "Run a one-minute test with common faults",
@@ -30,12 +31,12 @@ linearizable. If a fault was missed, for example because there was no leader, th
 as long. Without --system, it tests raftnode, even if ./coup.toml exists.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			a.preferDocker = true
+			a.PreferDocker = true
 			return f.run(cmd)
 		},
 	}
 	groupFlags(cmd)
-	f.bindCommon(cmd.Flags(), anyOf)
+	f.bindCommon(cmd.Flags(), testbed.Any)
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, dryRunUsage)
 	cmd.Flags().BoolVar(&f.json, "json", false, cli.JSONUsage)
 	return cmd

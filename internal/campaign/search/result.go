@@ -8,6 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/campaign"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/present/report"
@@ -147,8 +148,16 @@ func (r Result) gaps() (gaps []checker.Reason) {
 
 // combine returns the report of the whole search.
 func (r Result) combine() checker.Report {
-	all := checker.Report{Verdict: checker.Pass, Reasons: []checker.Reason{}, Faults: []checker.FaultCount{},
-		DistinctFailures: r.distinctFailures(), Scope: r.scope()}
+	var total campaign.Total
+	for _, c := range r.Clusters {
+		part := c.Report
+		part.Scope = record.ScopeIn(part.Scope, report.Within(r.Dir, c.Dir))
+		if total.Add(part); !r.searched() { // the clusters of a search that passes may have failed
+			total.AddDetails(fmt.Sprint("Cluster ", c.Number), part)
+		}
+	}
+	all := total.Report()
+	all.DistinctFailures, all.Scope = r.distinctFailures(), r.withNotes(all.Scope)
 	fails := func(f checker.Failure) bool { return f.Known == "" || !r.KeepGoing }
 	for _, f := range all.DistinctFailures {
 		if fails(f) {
@@ -165,62 +174,14 @@ func (r Result) combine() checker.Report {
 		}
 	}
 	if len(all.Reasons) > 0 {
-		all.Verdict = all.Reasons[0].Verdict
-	}
-	for _, c := range r.Clusters {
-		all.Stats.Invoked, all.Stats.OK = all.Stats.Invoked+c.Report.Stats.Invoked, all.Stats.OK+c.Report.Stats.OK
-		if !r.searched() { // the clusters of a search that passes may have failed
-			all.Verdict = checker.Worst(all.Verdict, c.Report.Verdict)
-			addDetails(&all, c)
-		}
+		all.Verdict = checker.Worst(all.Verdict, all.Reasons[0].Verdict)
 	}
 	all.Checkers = slices.Insert(all.Checkers, 0, checker.Result{Name: "runs", Verdict: all.Verdict, Summary: r.summary(all)})
 	return all
 }
 
-// addDetails adds the results of a cluster's checkers and faults to a report. Each checker is represented by the
-// cluster in which it did worst.
-func addDetails(all *checker.Report, c Cluster) {
-	for _, result := range c.Report.Checkers {
-		result.Summary = fmt.Sprintf("Cluster %d: %s", c.Number, result.Summary)
-		i := slices.IndexFunc(all.Checkers, func(r checker.Result) bool { return r.Name == result.Name })
-		if i < 0 {
-			all.Checkers = append(all.Checkers, result)
-		} else if all.Checkers[i].Skipped || checker.Compare(result.Verdict, all.Checkers[i].Verdict) < 0 {
-			all.Checkers[i] = result
-		}
-	}
-	for _, f := range c.Report.Faults {
-		i := slices.IndexFunc(all.Faults, func(sum checker.FaultCount) bool { return sum.Fault == f.Fault })
-		if i < 0 {
-			all.Faults = append(all.Faults, f)
-			continue
-		}
-		sum := &all.Faults[i]
-		sum.Planned, sum.Installed, sum.Skipped = sum.Planned+f.Planned, sum.Installed+f.Installed, sum.Skipped+f.Skipped
-		sum.Indeterminate, sum.Missed = sum.Indeterminate+f.Indeterminate, sum.Missed+f.Missed
-		sum.Healed, sum.NotHealed = sum.Healed+f.Healed, sum.NotHealed+f.NotHealed
-		sum.Reasons, sum.Verdict = slices.Concat(sum.Reasons, f.Reasons), checker.Worst(sum.Verdict, f.Verdict)
-	}
-	coverage := &all.Coverage
-	for _, row := range c.Report.Coverage.Rows {
-		i := slices.IndexFunc(coverage.Rows, func(sum checker.CoverageRow) bool { return sum.Fault == row.Fault })
-		if i < 0 {
-			i = len(coverage.Rows)
-			coverage.Rows = append(coverage.Rows, checker.CoverageRow{Fault: row.Fault, KeepsQuorum: row.KeepsQuorum})
-		}
-		coverage.Rows[i].Add(row)
-	}
-	coverage.Calm.Add(c.Report.Coverage.Calm)
-	coverage.Holes = append(coverage.Holes, c.Report.Coverage.Holes...)
-}
-
-// scope returns what the clusters covered together.
-func (r Result) scope() *checker.Scope {
-	var merged *checker.Scope
-	for _, c := range r.Clusters {
-		merged = merged.Merge(record.ScopeIn(c.Report.Scope, report.Within(r.Dir, c.Dir)))
-	}
+// withNotes returns the merged scope of the clusters, with notes that name their cluster unless all have them.
+func (r Result) withNotes(merged *checker.Scope) *checker.Scope {
 	if merged == nil {
 		return nil
 	}

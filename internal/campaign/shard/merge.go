@@ -1,8 +1,10 @@
 package shard
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"coup/checker"
 	"coup/internal/campaign"
@@ -40,6 +42,13 @@ func MergeCells(all []Record, dir string) batch.Report {
 	}
 	merged.Verdict = Verdict(all, merged.Verdict)
 	return merged
+}
+
+// WriteCells merges the shards of a batch, and writes the report to a new directory in results.
+func WriteCells(all []Record, results string) (merged batch.Report, dir string, unwritten error) {
+	dir, err := report.CreateSeries(filepath.Join(results, "runs"), "batch", time.Now())
+	merged = MergeCells(all, dir)
+	return merged, dir, errors.Join(err, merged.Write(dir))
 }
 
 // cellsFrom returns the shard's report with the directories of its cells relative to dir.

@@ -8,6 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/campaign"
 	"coup/internal/format"
 	"coup/internal/present/report"
 )
@@ -15,7 +16,8 @@ import (
 // total merges the reports of a soak's windows into one. Its size grows only with the number of faults, by about 70
 // bytes each.
 type total struct {
-	report  checker.Report
+	common  campaign.Total
+	report  checker.Report // what only a soak merges
 	impacts []checker.Impact
 	windows int
 	passed  map[string]int // number of passed windows, by checker
@@ -25,9 +27,8 @@ type total struct {
 // taken from the worst window.
 func (t *total) add(r checker.Report, since time.Duration) {
 	t.windows++
-	t.report.Scope = t.report.Scope.Merge(r.Scope)
+	t.common.Add(r)
 	s := &t.report.Stats
-	s.Invoked, s.OK = s.Invoked+r.Stats.Invoked, s.OK+r.Stats.OK
 	s.Resent, s.Repeated = s.Resent+r.Stats.Resent, s.Repeated+r.Stats.Repeated
 	if r.Stats.Gap.Length() > s.Gap.Length() {
 		s.Gap = checker.Span{From: since + r.Stats.Gap.From, To: since + r.Stats.Gap.To}
@@ -50,12 +51,8 @@ func (t *total) add(r checker.Report, since time.Duration) {
 		t.impacts = append(t.impacts, checker.Impact{Fault: i.Fault, Recovery: i.Recovery, Healed: i.Healed, P99: i.P99})
 	}
 	for _, f := range r.Faults {
-		fresh := checker.FaultCount{Fault: f.Fault, KeepsQuorum: f.KeepsQuorum, Title: f.Title, Verdict: f.Verdict}
-		sum := entry(&t.report.Faults, fresh, func(o checker.FaultCount) bool { return o.Fault == f.Fault })
-		sum.Planned, sum.Installed, sum.Skipped = sum.Planned+f.Planned, sum.Installed+f.Installed, sum.Skipped+f.Skipped
-		sum.Indeterminate, sum.Healed, sum.NotHealed = sum.Indeterminate+f.Indeterminate, sum.Healed+f.Healed,
-			sum.NotHealed+f.NotHealed
-		sum.Missed, sum.Verdict = sum.Missed+f.Missed, checker.Worst(sum.Verdict, f.Verdict)
+		f.Reasons = nil // they would grow without bound
+		t.common.AddFault(f)
 	}
 	for _, c := range r.Checkers {
 		if t.passed == nil {
@@ -90,7 +87,8 @@ func entry[T any](all *[]T, fresh T, meant func(T) bool) *T {
 
 // whole returns the merged report of all windows, with the soak's verdict.
 func (t *total) whole(s Report) checker.Report {
-	r := t.report
+	r, common := t.report, t.common.Report()
+	r.Scope, r.Faults, r.Stats.Invoked, r.Stats.OK = common.Scope, common.Faults, common.Stats.Invoked, common.Stats.OK
 	r.Verdict, r.Reasons, r.Coverage.Rows = s.Verdict, s.Reasons, s.Coverage
 	r.Recovery = checker.Recoveries(t.impacts)
 	if seconds := s.Took.Seconds(); seconds > 0 {

@@ -4,6 +4,8 @@ package cli
 
 import (
 	"fmt"
+
+	"coup/internal/usage"
 )
 
 // The exit codes for errors. Those for verdicts come from checker.Verdict.ExitCode.
@@ -18,12 +20,10 @@ type ExitCode int
 func (e ExitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
 // UsageError reports an invalid command line or input file. It ends the program with ExitUsage.
-type UsageError struct{ error }
-
-func (e *UsageError) Unwrap() error { return e.error }
+type UsageError = usage.Error
 
 // Usagef formats a UsageError.
 func Usagef(format string, args ...any) error { return Usage(fmt.Errorf(format, args...)) }
 
 // Usage marks err as a UsageError.
-func Usage(err error) error { return &UsageError{err} }
+func Usage(err error) error { return usage.Wrap(err) }

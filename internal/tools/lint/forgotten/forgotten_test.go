@@ -181,7 +181,8 @@ var unbounded, chosen = []string{"Seed", "Like", "Overtime"}, []string{"KeyPrefi
 
 func TestOptions(t *testing.T) {
 	var commands string
-	for _, setter := range []string{"internal/command", "internal/run/plan", "internal/campaign/replay", "internal/campaign/search"} {
+	for _, setter := range []string{"internal/command", "internal/launch", "internal/run/testbed",
+		"internal/run/plan", "internal/campaign/replay", "internal/campaign/search"} {
 		commands += strings.Join(slices.Collect(maps.Values(source(t, setter))), "")
 	}
 	for field := range reflect.TypeFor[runner.Options]().Fields() {

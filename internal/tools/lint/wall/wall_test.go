@@ -14,7 +14,7 @@ import (
 )
 
 // suite lists the packages that are used to test any system. systems/raftnode is the adapter for the node, and
-// systems/builtin, package coup and internal/command import both sides.
+// systems/builtin, package coup, internal/command, internal/launch and internal/run/testbed import both sides.
 var suite = []string{
 	"checker/...", "cluster/...", "couptest", "docker/...", "history/...", "host/...", "nemesis", "workload",
 	"internal/run/crashdriver", "internal/tools/faultdoc", "internal/run/faultlist", "internal/run/reconfig",

@@ -1,4 +1,4 @@
-package command
+package testbed
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/packet"
 	"coup/docker"
-	"coup/internal/command/cli"
+	"coup/internal/usage"
 	"coup/systems"
 	"coup/systems/file"
 	"coup/systems/raftnode"
@@ -20,34 +20,34 @@ import (
 const powerLoss = "power loss"
 
 // chooseAuto resolves --env auto for a system that is not tied to one environment.
-func (a *app) chooseAuto(ctx context.Context, runs systems.System) (environment, error) {
-	for _, e := range a.environments() {
+func (b *Testbed) chooseAuto(ctx context.Context, runs systems.System) (Environment, error) {
+	for _, e := range b.Environments() {
 		if e.inside != nil && e.inside() {
-			e.why = os.Getenv(reasonVariable)
+			e.Why = os.Getenv(reasonVariable)
 			return e, nil
 		}
 	}
-	containers := a.inDocker()
-	probe := containers.capabilities
-	containers.capabilities = func(ctx context.Context) []cluster.Capability {
-		if err := a.runsInContainers(ctx, runs); err != nil {
+	containers := b.inDocker()
+	probe := containers.Capabilities
+	containers.Capabilities = func(ctx context.Context) []cluster.Capability {
+		if err := b.runsInContainers(ctx, runs); err != nil {
 			return []cluster.Capability{{Name: "program", Detail: err.Error()}}
 		}
 		return probe(ctx)
 	}
-	e, err := bestOf(ctx, inNamespaces, containers, runs.Traits().Failpoints, a.preferDocker)
-	if e.name == simulated && runs.Name() != raftnode.Name {
-		return environment{}, cli.Usage(e.real(runs.Name()))
+	e, err := bestOf(ctx, inNamespaces, containers, runs.Traits().Failpoints, b.PreferDocker)
+	if e.Name == Simulator && runs.Name() != raftnode.Name {
+		return Environment{}, usage.Wrap(e.RequireRealNodes(runs.Name()))
 	}
 	return e, err
 }
 
 // runsInContainers returns an error if the user's program is a script or a dynamically linked binary, which runs on
 // this machine but not in an empty container.
-func (a *app) runsInContainers(ctx context.Context, runs systems.System) error {
+func (b *Testbed) runsInContainers(ctx context.Context, runs systems.System) error {
 	switch runs.(type) {
 	case *file.System, *systems.Server:
-		if program, err := a.prepareProgram(ctx, runs, ""); err == nil {
+		if program, err := b.PrepareProgram(ctx, runs, ""); err == nil {
 			return docker.Runs(program)
 		}
 	}
@@ -56,21 +56,21 @@ func (a *app) runsInContainers(ctx context.Context, runs systems.System) error {
 
 // bestOf returns the environment that can test the most, or the simulator if neither works. Containers win a tie, and
 // win whenever they work if they are preferred. failpoints means that the nodes break their own disks and clocks.
-func bestOf(ctx context.Context, namespaces, containers environment, failpoints, preferContainers bool) (environment,
+func bestOf(ctx context.Context, namespaces, containers Environment, failpoints, preferContainers bool) (Environment,
 	error) {
-	order := []environment{namespaces, containers}
+	order := []Environment{namespaces, containers}
 	if preferContainers {
 		slices.Reverse(order)
 	}
-	var best *environment
+	var best *Environment
 	var bestGaps, unusable []string
 	for _, e := range order {
-		capabilities := e.capabilities(ctx)
+		capabilities := e.Capabilities(ctx)
 		if ctx.Err() != nil {
-			return environment{}, ctx.Err()
+			return Environment{}, ctx.Err()
 		}
 		if err := cluster.RequireCapabilities(capabilities); err != nil {
-			unusable = append(unusable, fmt.Sprintf("%s cannot be used: %v", e.name, err))
+			unusable = append(unusable, fmt.Sprintf("%s cannot be used: %v", e.Name, err))
 			continue
 		}
 		if gaps := gapsOf(capabilities, failpoints); best == nil || len(gaps) <= len(bestGaps) {
@@ -83,18 +83,18 @@ func bestOf(ctx context.Context, namespaces, containers environment, failpoints,
 	}
 	if best == nil {
 		e := inSimulator
-		e.why = strings.Join(unusable, "; ")
+		e.Why = strings.Join(unusable, "; ")
 		return e, nil
 	}
 	switch {
 	case len(unusable) > 0:
-		best.why = unusable[0]
+		best.Why = unusable[0]
 	case preferContainers:
-		best.why = "this command prefers containers"
+		best.Why = "this command prefers containers"
 	default:
-		best.why = "it can test the most here"
+		best.Why = "it can test the most here"
 	}
-	best.why += leftOut(bestGaps)
+	best.Why += leftOut(bestGaps)
 	return *best, nil
 }
 

@@ -1,4 +1,4 @@
-package command
+package testbed
 
 import (
 	"context"
@@ -8,11 +8,11 @@ import (
 )
 
 // inSimulator runs nodes inside this process, in virtual time.
-var inSimulator = environment{
-	name: simulated,
-	capabilities: func(context.Context) []cluster.Capability {
+var inSimulator = Environment{
+	Name: Simulator,
+	Capabilities: func(context.Context) []cluster.Capability {
 		return []cluster.Capability{{Name: "virtual time", OK: true,
 			Detail: "nodes run inside the coup process, with no requirements"}}
 	},
-	dryRun: func(_ context.Context, nodes int, _ cluster.Software) cluster.Cluster { return sim.DryRun(nodes) },
+	DryRun: func(_ context.Context, nodes int, _ cluster.Software) cluster.Cluster { return sim.DryRun(nodes) },
 }

@@ -1,4 +1,4 @@
-package command
+package testbed
 
 import (
 	"context"
@@ -10,12 +10,12 @@ import (
 )
 
 // inNamespaces runs nodes as processes in network namespaces. The command itself enters a namespace to reach them.
-var inNamespaces = environment{
-	name:         "netns",
-	capabilities: netns.Capabilities,
-	start:        netns.Start,
-	dryRun:       netns.DryRun,
-	warn: func(runs systems.System) error {
+var inNamespaces = Environment{
+	Name:         Namespaces,
+	Capabilities: netns.Capabilities,
+	Start:        netns.Start,
+	DryRun:       netns.DryRun,
+	Warn: func(runs systems.System) error {
 		s, may := runs.(interface{ ChangesUser() string })
 		if !may || s.ChangesUser() == "" || netns.Users() == nil {
 			return nil
@@ -23,7 +23,7 @@ var inNamespaces = environment{
 		return fmt.Errorf("nodes of %s call %s, which requires running coup as root: without it, a process cannot switch users",
 			runs.Name(), s.ChangesUser())
 	},
-	clean:   func(ctx context.Context, o docker.CleanOptions) ([]string, error) { return netns.Clean(ctx, o.DryRun) },
+	Clean:   func(ctx context.Context, o docker.CleanOptions) ([]string, error) { return netns.Clean(ctx, o.DryRun) },
 	inside:  netns.Inside,
 	enterIt: netns.Enter,
 }

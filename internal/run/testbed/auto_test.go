@@ -1,4 +1,4 @@
-package command
+package testbed
 
 import (
 	"context"
@@ -37,8 +37,8 @@ func TestAutoChoosesTheEnvironmentThatTestsTheMost(t *testing.T) {
 			"sim (netns cannot be used: required: absent; docker cannot be used: required: absent)", "netns docker"},
 	} {
 		var probed []string
-		lacking := func(name, lacks string) environment {
-			return environment{name: name, capabilities: func(context.Context) (found []cluster.Capability) {
+		lacking := func(name, lacks string) Environment {
+			return Environment{Name: name, Capabilities: func(context.Context) (found []cluster.Capability) {
 				probed = append(probed, name)
 				for _, name := range strings.Fields(all) {
 					found = append(found, cluster.Capability{Name: name, Optional: name != "required", Detail: "absent",
@@ -50,7 +50,7 @@ func TestAutoChoosesTheEnvironmentThatTestsTheMost(t *testing.T) {
 		e, err := bestOf(t.Context(), lacking("netns", c.netnsLacks), lacking("docker", c.dockerLacks), c.failpoints,
 			c.verify)
 		require.NoError(t, err)
-		require.Equal(t, c.want, e.name+" ("+e.why+")")
+		require.Equal(t, c.want, e.Name+" ("+e.Why+")")
 		require.Equal(t, c.probed, strings.Join(probed, " "), c.want)
 	}
 }

@@ -1,10 +1,9 @@
-package command
+package testbed
 
 import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 
 	"coup/cluster"
@@ -18,18 +17,18 @@ import (
 	"coup/workload"
 )
 
-// ownName returns the --system name of the system passed to Main, or "" if there is none.
-func (a *app) ownName() string {
-	if a.own == nil {
+// OwnName returns the --system name of the system passed to Main, or "" if there is none.
+func (b *Testbed) OwnName() string {
+	if b.Own == nil {
 		return ""
 	}
-	return a.own.Name()
+	return b.Own.Name()
 }
 
-// findSystem returns the system that --system names. If containers are given, it attaches to them as the nodes.
-func (a *app) findSystem(name string, containers ...string) (systems.System, error) {
-	if a.namesPods() {
-		return a.findSystemInPods(name, containers)
+// FindSystem returns the system that --system names. If containers are given, it attaches to them as the nodes.
+func (b *Testbed) FindSystem(name string, containers ...string) (systems.System, error) {
+	if b.NamesPods() {
+		return b.findSystemInPods(name, containers)
 	}
 	if len(containers) > 0 {
 		path, err := builtin.File(name)
@@ -39,38 +38,38 @@ func (a *app) findSystem(name string, containers ...string) (systems.System, err
 		if path != "" {
 			return file.ReadFor(path, containers)
 		}
-		s, err := a.findSystem(name)
+		s, err := b.FindSystem(name)
 		if err != nil {
 			return nil, err
 		}
 		return systems.Attach(s, cluster.Attachment{Containers: containers}), nil
 	}
-	if a.own != nil && name == a.own.Name() {
-		return a.own, nil
+	if b.Own != nil && name == b.Own.Name() {
+		return b.Own, nil
 	}
 	return builtin.Find(name)
 }
 
-// checkOwnWorkload rejects a user's workload on a system that comes with coup. Such a system knows workloads by name,
+// CheckOwnWorkload rejects a user's workload on a system that comes with coup. Such a system knows workloads by name,
 // so its clients would misread the operations of one that replaces a built-in workload, and the system would get the
 // blame. raftnode is the exception, because it chooses its client by the model.
-func (a *app) checkOwnWorkload(o runner.Options) error {
+func (b *Testbed) CheckOwnWorkload(o runner.Options) error {
 	if !workload.IsUserDefined(o.Workload) || file.Is(o.System) ||
-		slices.Contains([]string{"", raftnode.Name, a.ownName()}, o.System) {
+		slices.Contains([]string{"", raftnode.Name, b.OwnName()}, o.System) {
 		return nil
 	}
 	return fmt.Errorf("--workload: this program defines its own %s, which the clients of %s do not support: "+
 		"choose another workload, or run the command with coup", cmp.Or(o.Workload, workload.Default), o.System)
 }
 
-// countNodes sets o.Nodes if the system or --hosts determines the cluster size. chosen means that the user passed
+// CountNodes sets o.Nodes if the system or --hosts determines the cluster size. chosen means that the user passed
 // --nodes.
-func (a *app) countNodes(ctx context.Context, o *runner.Options, s systems.System, chosen bool) (err error) {
+func (b *Testbed) CountNodes(ctx context.Context, o *runner.Options, s systems.System, chosen bool) (err error) {
 	to, must := s.Traits().Attached, s.Traits().Nodes
 	switch {
 	case to == nil && must == 0:
-		if beside := len(s.Traits().Services); !chosen && len(a.machines.Names) > beside {
-			o.Nodes = len(a.machines.Names) - beside
+		if beside := len(s.Traits().Services); !chosen && len(b.Machines.Names) > beside {
+			o.Nodes = len(b.Machines.Names) - beside
 		}
 		return nil
 	case to == nil && chosen && o.Nodes != must:
@@ -84,9 +83,9 @@ func (a *app) countNodes(ctx context.Context, o *runner.Options, s systems.Syste
 		return fmt.Errorf("--nodes: the running instances of %s are the nodes: omit --nodes", s.Name())
 	}
 	if to.Pods != nil {
-		return a.countPods(ctx, o)
+		return b.countPods(ctx, o)
 	}
-	if o.Nodes = len(a.machines.Names); o.Nodes > 0 {
+	if o.Nodes = len(b.Machines.Names); o.Nodes > 0 {
 		return nil
 	}
 	if to.OnMachines() {
@@ -96,21 +95,21 @@ func (a *app) countNodes(ctx context.Context, o *runner.Options, s systems.Syste
 	return err
 }
 
-// prepareProgram finds or builds the system's program. A first build takes minutes, and shows its progress on standard
-// error.
-func (a *app) prepareProgram(ctx context.Context, s systems.System, given string) (path string, err error) {
-	err = a.reporting(ctx, func(ctx context.Context) error {
+// PrepareProgram finds or builds the system's program. A first build takes minutes, and shows its progress.
+func (b *Testbed) PrepareProgram(ctx context.Context, s systems.System, given string) (path string, err error) {
+	err = b.WithProgress(ctx, func(ctx context.Context) error {
 		path, err = s.Program(ctx, given)
 		return err
 	})
 	return path, err
 }
 
-// reporting calls do with a context that shows the progress of any build on standard error.
-func (a *app) reporting(ctx context.Context, do func(context.Context) error) error {
-	t := a.terminal(os.Stderr)
-	defer t.Erase()
-	report, stop := repeatProgress(t.Status)
-	defer stop()
+// WithProgress calls do with a context that shows the progress of any build.
+func (b *Testbed) WithProgress(ctx context.Context, do func(context.Context) error) error {
+	if b.Building == nil {
+		return do(ctx)
+	}
+	report, done := b.Building()
+	defer done()
 	return do(systems.WithProgress(ctx, report))
 }

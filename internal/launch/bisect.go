@@ -1,0 +1,74 @@
+package launch
+
+import (
+	"context"
+	"encoding/json"
+	"path/filepath"
+	"time"
+
+	"coup/checker"
+	"coup/internal/campaign/bisect"
+	"coup/internal/campaign/replay"
+	"coup/internal/plaintext"
+	"coup/internal/run/testbed"
+	"coup/internal/usage"
+)
+
+// PrepareBisect sets how a search runs its candidates for a failure of the loaded run.
+func (r *Replay) PrepareBisect(ctx context.Context, e testbed.Environment, search *bisect.Search,
+	target checker.Failure) error {
+	if err := r.run.Options.Writable(); err != nil {
+		return usage.Wrap(err)
+	}
+	r.run.Options.Environment = e.Name
+	results := filepath.Join(r.run.Options.Results, replay.MinimizedName) // apart from the user's own runs
+	if e.Name == testbed.Simulator {
+		search.Recorded, search.Exact = bisect.Candidate{Faults: r.run.Options.Schedule}, true
+		search.Run = func(stopCtx context.Context, c bisect.Candidate, _ time.Duration) (bisect.Outcome, error) {
+			attempt := r.fork()
+			attempt.run.Options.Results, attempt.run.OnlyFailures = results, true
+			if err := attempt.choose(c.Faults); err != nil {
+				return bisect.Outcome{}, err
+			}
+			conclusion, err := attempt.run.Conclude(stopCtx, ctx, e, nil)
+			o, _ := bisect.Classify(target, conclusion.Report)
+			o.Dir = conclusion.Dir
+			return o, err
+		}
+		return nil
+	}
+	if err := r.Recording.Focus(target); err != nil {
+		return err
+	}
+	arguments := append([]string{"replay", r.Dir}, r.PassedOn(e.Name)...)
+	if r.TemporaryDir != "" {
+		arguments = append(arguments, "--binary", r.run.Options.Binary) // unpack the saved program only once
+	}
+	if err := r.run.Build(ctx); err != nil { // before several processes try to
+		return err
+	}
+	if e.Name == testbed.Hosts || r.run.System.Traits().Attached != nil {
+		search.Jobs = 1 // there is only one set of nodes
+	}
+	search.Recorded = bisect.Candidate{Faults: r.Recording.Faults, PowerLoss: r.run.Options.LoseUnsynced}
+	search.Nodes, search.AtEnd = r.run.Options.Nodes, r.Recording.AfterWorkload()
+	search.Run = bisect.Processes{Recording: r.Recording, Arguments: arguments, Results: results}.Run
+	return nil
+}
+
+// LoadScript makes the run play one candidate of such a search, from a file with a replay.Script.
+func (r *Replay) LoadScript(ctx context.Context, e testbed.Environment, path string) error {
+	var script replay.Script
+	text, err := plaintext.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &script)
+	}
+	if err == nil {
+		r.run.Options.Name, r.run.OnlyFailures = replay.MinimizedName, true
+		err = r.follow(script)
+	}
+	if err == nil {
+		err = r.possible(ctx, e)
+	}
+	return err
+}

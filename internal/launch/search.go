@@ -1,0 +1,103 @@
+package launch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"coup/internal/campaign/search"
+	"coup/internal/present/web"
+	"coup/internal/run/runner"
+	"coup/internal/run/testbed"
+	"coup/internal/usage"
+	"coup/systems"
+)
+
+// AssignmentFlag makes `coup run` execute one cluster for a run with --workers.
+const AssignmentFlag = "assignment"
+
+// CheckWorkers rejects --workers where a cluster cannot be duplicated. The environment may still be auto.
+func (r *Run) CheckWorkers(environment string) error {
+	if environment == "auto" && len(r.Testbed.Machines.Names) > 0 {
+		environment = testbed.Hosts
+	}
+	unsupported := search.Supports(runner.Setup{Options: r.Options, System: r.System})
+	switch {
+	case r.Workers < 1 || r.Workers > search.MaxWorkers:
+		return usage.Errorf("--workers: %d: it must be from 1 to %d", r.Workers, search.MaxWorkers)
+	case r.Workers == 1:
+		return nil
+	case environment == testbed.Simulator:
+		return usage.Errorf("--workers: a simulated run is one seed: use `coup sweep --workers` for many")
+	case unsupported != nil:
+		return usage.Errorf("--workers: %w", unsupported)
+	case environment != "auto" && environment != testbed.Namespaces && environment != testbed.Docker:
+		return usage.Errorf("--workers: --env %s has only one set of nodes: omit --workers, or use --env %s or %s",
+			environment, testbed.Namespaces, testbed.Docker)
+	}
+	return nil
+}
+
+// A SearchObserver follows the clusters of a search.
+type SearchObserver interface {
+	runner.Observer
+	NextCluster(number int, avoiding string)                // see search.Search.Starting
+	Workers(n int) func(number, worker int) runner.Observer // see search.Search.Observe
+}
+
+// Search executes a run with --keep-going or --workers.
+func (r *Run) Search(stopCtx, killCtx context.Context, e testbed.Environment,
+	observer SearchObserver) (search.Result, error) {
+	s := search.Search{Setup: r.setup(e, observer), KeepGoing: r.KeepGoing, Workers: r.Workers, Run: runner.Run,
+		Starting: observer.NextCluster}
+	if r.Workers > 1 {
+		watch := search.WatchMachine()
+		defer watch.Close()
+		s.Observe, s.Overload = observer.Workers(r.Workers), watch.Overload
+		s.Run = search.Processes{Binary: r.NamedBinary, Stderr: os.Stderr,
+			CPUs: search.ThisMachine().CPUsOfWorker(r.Workers),
+			Arguments: []string{"run", fmt.Sprint("--disk-helper=", r.Testbed.Containers.DiskHelper),
+				"--" + AssignmentFlag}}.Run
+	}
+	result, err := s.Do(stopCtx, killCtx)
+	_ = web.WriteIndex(r.Options.Results) // the run's own report already covers write errors
+	if _, ok := errors.AsType[*runner.OptionError](err); ok {
+		return result, usage.Wrap(err)
+	}
+	return result, err
+}
+
+// Accept adopts the assignment of one cluster of a search. The caller has entered the environment.
+func (r *Run) Accept(ctx context.Context, a search.Assignment, e testbed.Environment) (err error) {
+	r.Options = a.Options
+	if r.System, err = r.Testbed.FindSystem(r.Options.System); err != nil {
+		return err
+	}
+	// The environment is not probed again, which takes seconds in Docker.
+	if u, can := r.System.(systems.Unpackable); can && e.Name != testbed.Docker && r.System.Traits().Containers {
+		if err := u.Unpack(); err != nil {
+			return err
+		}
+	}
+	if r.Selected, err = a.Faults(r.System); err != nil {
+		return err
+	}
+	if err := r.CheckRealNodes(e.Name); err != nil {
+		return err
+	}
+	return r.Build(ctx)
+}
+
+// RunAssignment executes an accepted assignment, and sends its events to the search through standard output.
+func (r *Run) RunAssignment(stopCtx, killCtx context.Context, a search.Assignment, e testbed.Environment) error {
+	return a.Run(stopCtx, killCtx, r.setup(e, nil), os.Stdout,
+		func(stopCtx, killCtx context.Context, s runner.Setup) (runner.Conclusion, error) {
+			if e.Warn != nil {
+				if err := e.Warn(r.System); err != nil {
+					s.Observer.Note(0, err.Error())
+				}
+			}
+			return runner.Run(stopCtx, killCtx, s)
+		})
+}

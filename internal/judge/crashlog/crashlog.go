@@ -32,6 +32,8 @@ type Identity struct {
 	// Specific is true if the signature has a place or a message that the program's authors wrote. Otherwise any number
 	// of bugs can share it.
 	Specific bool
+
+	message string
 }
 
 // A report is one crash report or error message in a log.
@@ -41,9 +43,11 @@ type report struct {
 	message  string
 	code     string // the statement or assertion that failed; it is not masked
 	place    string
-	certain  bool // a runtime prints such a report only for an error that nothing handled
-	generic  bool // the message says nothing about which bug this is
-	onlyData bool // the message adds only data to the other fields, so the signature omits it
+	then     string // a later message that may be the reason for the exit instead
+	certain  bool   // a runtime prints such a report only for an error that nothing handled
+	generic  bool   // the message says nothing about which bug this is
+	notice   bool   // neither does the place, which is that of a watchdog
+	onlyData bool   // the message adds only data to the other fields, so the signature omits it
 }
 
 // Identify returns the identity of a crash.
@@ -54,7 +58,7 @@ func Identify(c Crash) Identity {
 	slices.SortStableFunc(reports, func(a, b report) int { return a.from - b.from })
 	r, found := reportWith(c.Message, lines, reports)
 	if !found {
-		r = fatalReport(lines, reports, status)
+		r = behindNotice(fatalReport(lines, reports, status), lines, reports)
 	}
 	masked, in := "", ""
 	if !r.onlyData {
@@ -63,9 +67,19 @@ func Identify(c Crash) Identity {
 	if r.place != "" {
 		in = " in " + r.place
 	}
+	signature := cmp.Or(join(join(r.kind, masked)+in, r.code), status)
+	if r.then != "" {
+		signature += "; then " + rootOfChain(masker{nodes: c.Nodes}.mask(r.then))
+	}
 	return Identity{Title: shortTitle(join(r.kind, cmp.Or(r.message, r.code))) + shortTitle(in), Place: r.place,
-		Signature: shortSignature(cmp.Or(join(join(r.kind, masked)+in, r.code), status)),
-		Specific:  r.place != "" || !r.generic && isDistinctive(join(masked, r.code))}
+		Signature: shortSignature(signature), message: r.message,
+		Specific: !r.notice && (r.place != "" || !r.generic && isDistinctive(join(masked, r.code)))}
+}
+
+// Repeats reports whether two identities have the same error, as when a program logs a message and then panics with it.
+func (id Identity) Repeats(other Identity) bool {
+	return id.Signature == other.Signature || isDistinctive(id.message) && strings.Contains(other.message, id.message) ||
+		isDistinctive(other.message) && strings.Contains(id.message, other.message)
 }
 
 // reportWith returns the report that contains a log line, or else the line itself.
@@ -99,10 +113,32 @@ func fatalReport(lines []line, reports []report, status string) report {
 		wentOn := message.from > r.to && severity >= failure && (warned ||
 			slices.ContainsFunc(lines[r.to:message.from], func(l line) bool { return l.level == routine }))
 		if len(lines)-r.to <= tailLines && !wentOn && (status == aborted || !isCrashSignal(status)) {
+			if message.from > r.to && severity == fatal && !message.generic && !exitNotice.MatchString(message.message) {
+				r.then = message.message
+			}
 			return r
 		}
 	}
 	return message
+}
+
+// exitNotice matches the messages with which a watchdog or a wrapper script reports that something else has ended.
+var exitNotice = regexp.MustCompile(`(?i)^[^:]*\b(?:died|quit|exited|crashed|(?:stopped|terminated) (?:unexpectedly|` +
+	`abruptly))\b[^:]*(?:: (?:exit status )?\d+)?$|returned non-zero exit status`)
+
+// behindNotice returns the error that precedes a report, if that is only an exit notice, which any bug can cause.
+func behindNotice(r report, lines []line, reports []report) report {
+	if !exitNotice.MatchString(r.message) {
+		return r
+	}
+	earlier := slices.DeleteFunc(slices.Clone(reports), func(other report) bool { return other.from >= r.from })
+	cause := fatalReport(lines[:r.from], earlier, "")
+	if cause.generic && cause.place == "" {
+		r.notice = true
+		return r
+	}
+	cause.then = join(cause.then, r.message)
+	return cause
 }
 
 // helper matches the functions that only raise an error for their caller.

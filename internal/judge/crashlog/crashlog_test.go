@@ -99,6 +99,36 @@ func TestCrashesThatAnyBugCanCauseAreNotSpecific(t *testing.T) {
 		identify("exit status 139", "ERROR cannot reach the peer"))
 }
 
+// Catches a signature that has only what two bugs share, such as a handled exception or the message of a watchdog.
+func TestSharedErrorsDoNotHideTheDistinctOne(t *testing.T) {
+	traceback := func(statement, message string) string {
+		return "Traceback (most recent call last):\n  File \"a.py\", line 1, in f\n    " + statement + "\n" + message + "\n"
+	}
+	own, handled := traceback(`raise OSError("BUG")`, "OSError: BUG"), traceback("cache[k]", "KeyError: 1")
+	watchdog := traceback(`raise OSError("a thread died")`, "OSError: a thread died")
+	for _, log := range []string{
+		handled + "During handling of the above exception, another exception occurred:\n" + own,
+		handled + "CRITICAL BUG",
+		own + watchdog,
+		traceback(`raise OSError(f"store is corrupt: {what}")`, "OSError: store is corrupt: BUG"),
+		"error: BUG\nFATAL: kvstore quit, check the output",
+	} {
+		with := func(bug string) string {
+			return identify("exit status 1", strings.ReplaceAll(log, "BUG", bug)).Signature
+		}
+		assert.NotEqual(t, with("journal has a gap at 1"), with("snapshot checksum is wrong"), log)
+	}
+	assert.False(t, identify("exit status 1", watchdog).Specific)
+}
+
+func TestAMessageExplainsOnlyAnImmediateAbort(t *testing.T) {
+	const message = "FATAL journal has a gap"
+	exit := identify("exit status 1", message).Signature
+	assert.Equal(t, exit, identify(aborted, message).Signature)
+	assert.NotEqual(t, exit, identify(aborted, message+"\nINFO repaired it\nINFO serving requests").Signature)
+	assert.NotEqual(t, exit, identify("signal: segmentation fault", message).Signature)
+}
+
 func TestAKnownMessageSelectsItsReport(t *testing.T) {
 	log := []string{"12:00:00 index is corrupt", "panic: boom", "goroutine 1 [running]:", "main.apply()"}
 	require.Equal(t, "index is corrupt", Identify(Crash{Log: log, Message: log[0]}).Signature)

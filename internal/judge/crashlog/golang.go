@@ -14,7 +14,7 @@ var (
 	goroutine   = regexp.MustCompile(`\bgoroutine \d+ .*\[.*\]:$`)
 	goFrame     = regexp.MustCompile(`(?:^| )(panic|[\w./%~-]+\.[\pL\d_.()*\[\]-]+)\([^()]*\)$`)
 	// goGenerated matches the parts of a function's name that the compiler adds.
-	goGenerated = regexp.MustCompile(`\[\.\.\.\]|(?:\.(?:func|gowrap|deferwrap|)\d+|-range\d+|-fm)+$`)
+	goGenerated = regexp.MustCompile(`\[\.\.\.\]|(?:\.(?:func|gowrap|deferwrap|)\d+|-range\d+|-fm)+\b`)
 	goLibrary   = regexp.MustCompile(`^(?:bufio|bytes|compress|container|context|crypto|database|encoding|errors|fmt|hash|` +
 		`internal|io|iter|log|maps|math|net|os|path|reflect|regexp|runtime|slices|sort|strconv|strings|sync|syscall|text|time|` +
 		`unicode)[./]|/(?:zap|logrus|zerolog|klog|glog|capnslog)[./]`)
@@ -78,8 +78,19 @@ func goStack(lines []line, from int) (functions []string, end int) {
 		if end = i; m[1] == "panic" { // the frames so far were deferred calls
 			functions = nil
 		} else if !goLibrary.MatchString(m[1]) {
-			functions = append(functions, goGenerated.ReplaceAllString(path.Base(m[1]), ""))
+			functions = append(functions, goFunction(m[1]))
 		}
 	}
 	return functions, end
+}
+
+// goFunction returns the name of a function, or for a closure that of the function around it. Inlining puts the caller
+// before a closure's name. It is removed unless it could be a receiver.
+func goFunction(symbol string) string {
+	pkg, name, _ := strings.Cut(goGenerated.ReplaceAllString(path.Base(symbol), ""), ".")
+	parts := strings.Split(name[max(0, strings.LastIndex(name, "(")):], ".")
+	if strings.Contains(symbol, ".func") {
+		parts = slices.Compact(parts)
+	}
+	return pkg + "." + strings.Join(parts, ".")
 }

@@ -112,7 +112,13 @@ func lastComplaint(lines []line, status string) (report, level) {
 	}
 	// If the program went on for a while, the message may have nothing to do with its exit.
 	unrelated := severity < failure || severity < fatal && followers > maxFollowers
-	return report{from: best, message: message, generic: unrelated || runtimeError.MatchString(message)}, severity
+	r := report{from: best, message: message, generic: unrelated || runtimeError.MatchString(message)}
+	// A program that gives up aborts at once, although another thread may still log a line.
+	later := slices.DeleteFunc(slices.Clone(lines[best+1:]), func(l line) bool { return l.level != routine })
+	if isCrashSignal(status) && (status != aborted || len(later) > 1) {
+		r.kind, r.generic = status, true
+	}
+	return r, severity
 }
 
 // withCauses returns a line together with the causes that are listed below it.

@@ -16,6 +16,8 @@ var (
 	pythonLiteral = regexp.MustCompile(`^(?:raise|assert) .*["'].*\pL\pL+ `)
 	// pythonWrapper matches a statement that inserts another error into its message.
 	pythonWrapper = regexp.MustCompile(`(?:[{(]|[%+,] )(?:e|ex|exc|err|error|msg|message|reason|why)[})!]`)
+	// pythonDetail matches a statement whose message ends with a colon and a variable, which may be the actual error.
+	pythonDetail = regexp.MustCompile(`: (?:\{\w*\}|%s)?["']`)
 	// dataErrors are the exceptions, of any language, whose message only describes the input.
 	dataErrors = wordSet(`KeyError JSONDecodeError UnicodeDecodeError UnpicklingError RecursionError ZeroDivisionError
 		SyntaxError java.lang.NumberFormatException java.lang.ArrayIndexOutOfBoundsException
@@ -24,11 +26,11 @@ var (
 
 // pythonReports parses the tracebacks of Python. An exception that only wraps another is identified by that one.
 func pythonReports(lines []line) (all []report) {
-	chained := false
+	chained, explicit := false, false
 	for i := 0; i < len(lines); i++ {
 		switch text := lines[i].text; {
 		case strings.HasSuffix(text, "direct cause of the following exception:"), strings.HasSuffix(text, "exception occurred:"):
-			chained = len(all) > 0
+			chained, explicit = len(all) > 0, strings.Contains(text, "direct cause")
 		case strings.HasPrefix(text, "Fatal Python error: "):
 			all = append(all, pythonFault(lines, i))
 		case strings.HasSuffix(text, "Traceback (most recent call last):"), pythonFrame.MatchString(text):
@@ -36,6 +38,10 @@ func pythonReports(lines []line) (all []report) {
 			ignored := i > 0 && strings.HasPrefix(lines[i-1].text, "Exception ignored ")
 			if i = r.to; chained && raised && all[len(all)-1].place != "" {
 				all[len(all)-1].to = r.to
+				// A handler may do other work, such as loading what a cache lacks, and fail for a reason of its own.
+				if root := &all[len(all)-1]; !explicit && !pythonWrapper.MatchString(r.code) {
+					root.then = join(root.then, r.kind, r.message)
+				}
 			} else if r.kind != "" && !ignored {
 				all = append(all, r)
 			}
@@ -73,8 +79,8 @@ func pythonTraceback(lines []line, from int) (r report, raised bool) {
 	} else if r.place = placeOf(functions); r.place != "" {
 		r.code = statements[r.place[strings.LastIndex(r.place, " ")+1:]]
 	}
-	r.onlyData = dataErrors[r.kind] ||
-		r.code == innermost && pythonLiteral.MatchString(r.code) && !pythonWrapper.MatchString(r.code)
+	r.onlyData = dataErrors[r.kind] || r.code == innermost && pythonLiteral.MatchString(r.code) &&
+		!pythonWrapper.MatchString(r.code) && !pythonDetail.MatchString(r.code)
 	return r, strings.HasPrefix(innermost, "raise ")
 }
 

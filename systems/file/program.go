@@ -7,9 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
+	"coup/cluster/disk"
 	"coup/internal/format"
 	"coup/internal/process"
 	"coup/systems"
@@ -42,8 +44,38 @@ func (s *System) buildPrograms(ctx context.Context, given string) error {
 		if err := s.buildProgram(ctx, name); err != nil {
 			return err
 		}
+		if other := s.startedInstead(name); other != "" && given == "" {
+			return fmt.Errorf("program.%s: start runs %s, which is not this build: make %[1]q a word of start, "+
+				"which coup replaces with the path of the build", name, other)
+		}
 	}
 	return nil
+}
+
+// startedInstead returns the path of another build of a program that start or its shell script runs, or "". Only the
+// bare name as a word of start refers to coup's build.
+func (s *System) startedInstead(name string) string {
+	if _, err := exec.LookPath(s.made[name]); err != nil || slices.Contains(s.Start, name) || s.release != "" {
+		return ""
+	}
+	call := regexp.MustCompile(`(?m)(?:^|[;&]|\bexec )[ \t]*((?:\./)?` + regexp.QuoteMeta(name) + `)(?:\s|$)`)
+	for _, text := range s.Start {
+		if filepath.Ext(text) == ".sh" {
+			script, _ := os.ReadFile(s.resolve(text)) // a missing script fails when the node starts
+			text = string(script)
+		}
+		for _, m := range call.FindAllStringSubmatch(text, -1) {
+			if m[1] != name {
+				m[1] = filepath.Join(s.dir, name)
+			}
+			path, _ := exec.LookPath(m[1])
+			built, _ := disk.Digest(s.made[name])
+			if started, err := disk.Digest(path); err == nil && started != built {
+				return path
+			}
+		}
+	}
+	return ""
 }
 
 // buildProgram builds one of the file's programs. Only a program whose source cannot change comes from the user's

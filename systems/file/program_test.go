@@ -50,3 +50,28 @@ func TestOnlyAPublishedModuleIsCached(t *testing.T) {
 		require.Equal(t, want, installsRelease(strings.Fields(command)), command)
 	}
 }
+
+// Catches a run that builds a program, and then tests an old copy beside the system file or in PATH.
+func TestStartMustNotRunAnotherBuild(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	for start, stale := range map[string]bool{`"./kv"`: true, `"sh", "start.sh"`: true, `"sh", "-c", "cd . && ./kv"`: true,
+		`"kv"`: false, `"sh", "start.sh", "kv"`: false, `"sh", "-c", "echo kv"`: false} {
+		for _, content := range []string{"old", "new"} {
+			project := write(t, "start = ["+start+`]
+client = ["sh"]
+program.kv = ["cp", "source", "{program}"]`)
+			dir := filepath.Dir(project)
+			t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
+			for name, text := range map[string]string{"source": "new", "kv": content, "start.sh": "exec kv --data ."} {
+				require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755))
+			}
+			s, err := Read(project)
+			require.NoError(t, err)
+			if _, err = s.Program(t.Context(), ""); stale && content == "old" {
+				require.ErrorContains(t, err, "not this build", start)
+			} else {
+				require.NoError(t, err, start)
+			}
+		}
+	}
+}

@@ -129,13 +129,13 @@ func TestTheScriptNeedsNoCheckout(t *testing.T) {
 		r.Project = filepath.Join(t.TempDir(), "my project")
 		for name, text := range map[string]string{
 			"bin/launch":         "#!/bin/sh\n. \"$(dirname \"$0\")/settings\"\nexec python3 -u -m store.main \"$@\"",
-			"bin/settings":       "export PYTHONPATH=src",
+			"bin/settings":       "export PYTHONPATH=src SCHEMA=migrations",
 			"src/store/main.py":  "from . import start",
 			"src/store/start.py": "import sys, helper as h\nh.show(*sys.argv[1:])",
 			"helper.py": `import os
 def show(data, *flags):
     print(oct(os.stat(data + "/db").st_mode), os.readlink(data + "/now"), *(open(f[4:]).read() for f in flags))`,
-			"a/conf": "A", "b/conf": "B", "c/conf": "C", "unrelated": "",
+			"a/conf": "A", "b/conf": "B", "c/conf": "C", "unrelated": "", "migrations/1.sql": "",
 		} {
 			path := filepath.Join(r.Project, name)
 			require.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o755),
@@ -154,5 +154,6 @@ def show(data, *flags):
 		text, err := os.ReadFile(filepath.Join(out, TextFile))
 		require.NoError(t, err)
 		require.Contains(t, string(text), "\n/mnt/elsewhere\n")
+		require.Contains(t, string(text), "/migrations\n")
 	}
 }

@@ -63,6 +63,10 @@ func (s *fileSet) addNamedBy(p cluster.Process) {
 			maps.DeleteFunc(s.modules, func(name string, _ bool) bool { return s.addModule(name, s.project) })
 		}
 	}
+	maps.DeleteFunc(s.missing, func(path string, _ bool) bool { // a directory may have been copied as a package
+		_, err := os.ReadDir(path)
+		return err == nil && s.has(path)
+	})
 }
 
 // addSetting adds a path from a node's settings. Only directories inside the project are copied whole.
@@ -121,8 +125,12 @@ func (s *fileSet) addNamedInFile(file, text string) {
 		}
 		for _, suffix := range suffixes {
 			for _, path := range []string{filepath.Join(dir, word+suffix), filepath.Join(s.project, word+suffix)} {
-				if (within(dir, path) || within(s.project, path)) && !s.searchForModules(path) {
+				switch {
+				case !within(dir, path) && !within(s.project, path):
+				case !s.searchForModules(path):
 					s.add(path)
+				case !within(path, dir) && path != s.project: // any word may equal the name of a large directory
+					s.missing[path] = true
 				}
 			}
 		}

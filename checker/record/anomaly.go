@@ -50,6 +50,8 @@ type Crash struct {
 	LastLine   string `json:"last_line,omitempty"`
 	// Log is the process's recorded output. It is set only if the Details of the reason do not identify the crash.
 	Log []string `json:"log,omitempty"`
+	// Corrupt holds the lines with which the process reported corrupt state before it exited.
+	Corrupt []string `json:"corrupt,omitempty"`
 }
 
 // An AnomalyKind identifies what was observed to be wrong. Kinds are stored, so their values never change.

@@ -42,6 +42,7 @@ func diagnose(e record.Exit, log []string, patterns Patterns) diagnosis {
 	d := diagnosis{said: record.Crash{Status: e.Status}, excerpt: excerpt(log, patterns, killed(e))}
 	d.defective = cluster.IsCrashExit(e.Status) || slices.ContainsFunc(log, isRuntimePanic)
 	if line := find(log, patterns.Broken); line != "" {
+		d.said.Corrupt = corruptLines(log, patterns)
 		return d.corrupt(line)
 	}
 	found := crashes(log, patterns, killed(e))
@@ -83,6 +84,20 @@ func diagnoseReport(log []string, patterns Patterns) diagnosis {
 func (d diagnosis) corrupt(line string) diagnosis {
 	d.crashed, d.broken, d.defective, d.cited, d.said.Line = true, true, true, line, Brief(line)
 	return d
+}
+
+// corruptLines returns the reports of corrupt state in a log, without repetitions.
+func corruptLines(log []string, patterns Patterns) (lines []string) {
+	seen := map[string]bool{}
+	for _, line := range log {
+		if !mentions(line, patterns.Broken) {
+			continue
+		}
+		if key := number.ReplaceAllString(line, "0"); !seen[key] {
+			seen[key], lines = true, append(lines, line)
+		}
+	}
+	return lines
 }
 
 func (d diagnosis) citing(c crash, log []string) diagnosis {

@@ -163,6 +163,10 @@ func (j judge) rule(e *exit) {
 	if d := j.damage(e.Node, e.Span()); verdict != checker.Violation && d.undeclared() {
 		why += d.advice()
 	}
+	if verdict == checker.Violation && e.signature == "" { // this is too slow for the many exits that are excused
+		e.diagnosis = e.identifiedBy(e.Log)
+		e.key = e.identity()
+	}
 	e.reason = accuse(verdict, anomaly, e.describe()+why, e.excerpt)
 }
 

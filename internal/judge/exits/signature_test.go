@@ -27,7 +27,7 @@ func recordedSignature(status, output string) (signature, identity string) {
 }
 
 func TestIncidentsKeepTheSignaturesOfRealCrashes(t *testing.T) {
-	paths, _ := filepath.Glob("../crashlog/testdata/logs/tuning/*.txt")
+	paths, _ := filepath.Glob("../crashlog/testdata/logs/tuning*/*.txt")
 	require.NotEmpty(t, paths)
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
@@ -56,4 +56,36 @@ func TestIncidentsKeepTheRootCauseOfALongTrace(t *testing.T) {
 		require.Equal(t, got, structured)
 	}
 	require.Len(t, identities, 2)
+}
+
+// Catches an entry for one error of a process that also covers another one before or after it.
+func TestEachErrorOfAnExitNeedsAnEntry(t *testing.T) {
+	failures := func(log string) []checker.Failure {
+		return failure.Group(common.Judge(serving().fails(9, log).Evidence).Reasons, failure.Run{})
+	}
+	covered := func(log string, by ...string) bool {
+		var known []checker.KnownFailure
+		for _, other := range by {
+			f := failures(other)[0]
+			known = append(known, checker.KnownFailure{Signature: f.Signature, Link: "new"})
+			if other != log {
+				known = append(known, checker.KnownFailure{Signature: f.FormerSignature, Link: "old"})
+			}
+		}
+		found := failures(log)
+		require.Len(t, found, 1)
+		failure.Label(found, known)
+		return found[0].Known != ""
+	}
+	const message = "fatal: the index is wrong, " + corrupt
+	for _, later := range []string{"TypeError: no size\n    at compact (/a.js:1:2)", "fatal: the snapshot is torn",
+		"a: a.c:1: load: Assertion `n > 0' failed.", "fatal: two owners hold a lease, " + corrupt} {
+		both := message + "\n" + later
+		assert.False(t, covered(both, message), later)
+		assert.False(t, covered(both, later), later)
+		assert.True(t, covered(both, message, later), later)
+	}
+	repeated := message + "\npanic: " + message + "\n\ngoroutine 1 [running]:\nmain.load()"
+	assert.True(t, covered(repeated, repeated))
+	assert.Contains(t, failures("error: the journal has a gap\nFATAL: kvstore quit")[0].Signature, "journal")
 }

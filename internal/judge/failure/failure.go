@@ -254,6 +254,7 @@ func describe(group []*symptom, faults []*fault, run Run) checker.Failure {
 		if v, needed := s.variant(first, faults); needed && v != own && !slices.Contains(f.Variants, v) {
 			f.Variants = append(f.Variants, v)
 		}
+		f.Variants = s.withOthers(f.Variants, s.identity(first, faults))
 	}
 	if f.Proof = proof.evidence(); proof.index != omitted {
 		f.Reasons = []int{proof.index}

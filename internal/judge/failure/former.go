@@ -80,7 +80,7 @@ var placeless = regexp.MustCompile(`^crash: (\[signal |signal: [a-z /.]+$|exit s
 
 var (
 	// accidental matches the signatures of crashes by which no program stops on purpose.
-	accidental = regexp.MustCompile(`^crash: (panic: runtime error|signal: segmentation fault$)`)
+	accidental = regexp.MustCompile(`^crash: (panic: runtime error|signal: segmentation fault)`)
 	// namesCrash matches the former signatures that came from a crash, and not from an earlier report of corrupt state.
 	namesCrash = regexp.MustCompile(`(?i)panic|runtime error|\bsignal|segv|segfault|segmentation|exit status`)
 )

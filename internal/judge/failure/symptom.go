@@ -49,6 +49,7 @@ type symptom struct {
 	uncertain bool          // the evidence does not single out the first suspect
 	damage    damage
 	former    former
+	others    []string // the signatures of the other errors that a process reported before this crash
 }
 
 func (s *symptom) signature() string { return strings.TrimSpace(s.anomaly + " " + s.circumstance) }
@@ -208,6 +209,28 @@ func (s *symptom) nameCrash(subject string, c record.Crash, nodes []string) {
 	}
 	id := crashlog.Identify(crash)
 	s.anomaly, s.headline, s.specific = "crash: "+id.Signature, subject+": "+id.Title, id.Specific
+	for _, line := range c.Corrupt {
+		crash.Message = line
+		if other := crashlog.Identify(crash); !id.Repeats(other) {
+			s.others = append(s.others, "crash: "+other.Signature)
+		}
+	}
+}
+
+// withOthers adds a variant for each error of a process that reported several, because they may be different bugs.
+// The former signature named only the first. v is the symptom's identity.
+func (s *symptom) withOthers(variants []checker.Variant, v checker.Variant) []checker.Variant {
+	signatures := s.others
+	if len(signatures) > 0 && !strings.HasPrefix(v.Signature, "crash: exit status ") {
+		signatures = append(slices.Clip(signatures), v.Signature)
+	}
+	for _, signature := range signatures {
+		if v.Signature = signature; !slices.Contains(variants, v) {
+			variants = append(variants, v)
+		}
+		v.FormerSignature, v.FormerCause = "", ""
+	}
+	return variants
 }
 
 var raftRule = regexp.MustCompile(`^[IL]\d+$`)

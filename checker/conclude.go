@@ -39,7 +39,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	for i := range missed {
 		missed[i].Checker = NameRun
 	}
-	evidence.Findings = append(missed, evidence.Findings...)
+	evidence.Findings = append(doubtLockOutages(evidence, missed), evidence.Findings...)
 	report := Report{
 		Linearizability: findings.Linearizability,
 		Faults:          countFaults(progress.WithUntestedFaults(evidence, options.forProgress())),
@@ -57,7 +57,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 			if slices.ContainsFunc(evidence.Findings, isSetupError) { // what never served cannot have stopped serving
 				reasons = slices.DeleteFunc(reasons, func(r Reason) bool { return r.Verdict == Unavailable })
 			}
-			report.conclude(c.name, summary, reasons)
+			report.conclude(c.name, summary, doubtLockOutages(evidence, reasons))
 			if c.finding != nil {
 				found := c.finding(run)
 				record.AddExcuses(report.Scope, found.Excuses...)

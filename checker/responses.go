@@ -10,19 +10,54 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
+	"coup/internal/judge/duty"
 )
 
 // NameResponses is the checker of responses that no correct system could give, whatever happened before.
 const NameResponses = "responses"
 
 var responsesRow = row{
-	name:     NameResponses,
-	applies:  func(j checkState) bool { return len(j.impossible().Broken) > 0 },
+	name: NameResponses,
+	applies: func(j checkState) bool {
+		found := j.impossible()
+		return len(found.Broken)+len(found.Unknown) > 0
+	},
 	conclude: func(j checkState) (string, []Reason) { return record.Conclude(j.impossible()) },
 }
 
 func (j checkState) impossible() Finding {
-	return impossibleResponses(j.evidence.Ops, map[string][]history.Op{j.options.Model: j.evidence.Ops})
+	found := impossibleResponses(j.evidence.Ops, map[string][]history.Op{j.options.Model: j.evidence.Ops})
+	if n := addImpossibleStatus(&found, j.evidence); n > 0 {
+		found.Summary += fmt.Sprintf(" %s reported an impossible status.", format.Of(n, "node"))
+	}
+	return found
+}
+
+// addImpossibleStatus adds the impossible responses to status requests, and returns how many nodes gave one. These
+// requests also probe nodes that are not set up yet, so such a response proves a bug only from a node that was ready.
+func addImpossibleStatus(found *Finding, e Evidence) (nodes int) {
+	ready, reported := map[string]bool{}, map[string]Verdict{}
+	for _, o := range e.Observations {
+		why, is := strings.CutPrefix(o.Error, history.ErrorImpossible+": ")
+		wasReady := ready[o.Node]
+		ready[o.Node] = o.Error == ""
+		if !is || e.Timeline.Load == 0 || o.Asked < e.Timeline.Load || reported[o.Node] == Violation {
+			continue
+		}
+		text := fmt.Sprintf("A status request to %s at %s got a response that no correct system could give: %s.", o.Node,
+			hist.Time(o.Time), strings.TrimSuffix(why, "."))
+		// A fault may restart a node between two requests.
+		if wasReady && len(record.ActiveDuring(e.Faults, Span{From: o.Asked - duty.ResumeTime, To: o.Time})) == 0 {
+			reported[o.Node] = Violation
+			found.Add(record.Anomaly{Kind: record.AnomalyImpossible, Nodes: []string{o.Node}, At: o.Time, Message: why},
+				"%s", text)
+		} else if reported[o.Node] == "" {
+			reported[o.Node] = Inconclusive
+			found.Unknown = append(found.Unknown, text+" If a node may respond like this while it starts or joins, make "+
+				"the client report an ordinary failure.")
+		}
+	}
+	return len(reported)
 }
 
 // impossibleResponses finds the responses that a client reported as impossible, and the results whose type does not fit

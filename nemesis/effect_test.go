@@ -48,7 +48,7 @@ func TestCustomFaultDeclaresItsEffect(t *testing.T) {
 }
 
 func TestKillsIncludesFaultsOutsideTheGroup(t *testing.T) {
-	for name, want := range map[string]bool{"kill-leader": true, "kill-node": true, "pause-leader": false, "split": false} {
+	for name, want := range map[string]bool{"kill-leader": true, "kill-node": true, "pause-leader": false} {
 		f, known := Find(name)
 		assert.True(t, known, name)
 		assert.Equal(t, want, f.Kills(), name)

@@ -2,10 +2,12 @@ package systems
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/history"
 )
 
 // Status is what a node reports about itself. Leave a field zero if your system has no equivalent.
@@ -47,7 +49,9 @@ func (s *statusObserver) observe(ctx context.Context, node cluster.Node) checker
 		s.leader = ""
 	}
 	if err != nil {
-		o.Error = "status: " + err.Error()
+		if o.Error = "status: " + err.Error(); errors.As(err, new(impossible)) {
+			o.Error = history.ErrorImpossible + ": " + err.Error()
+		}
 		return o
 	}
 	o.Role, o.Leader = "follower", s.leader

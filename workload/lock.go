@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"coup/history"
+	"coup/internal/judge/fencing"
 )
 
 // lockWorkload is the lock workload: clients acquire and release locks.
@@ -26,7 +27,7 @@ type locks struct {
 
 	// Occasionally a client abandons a lock right after acquiring it, as if it had crashed, and the lock must then
 	// expire. Only locks with fencing tokens expire, so tokens records whether the system returns them.
-	tokens     bool
+	tokens     fencing.Detector
 	silent     map[int]bool  // processes that will abandon the lock that they are acquiring
 	left       history.Event // the acquire of the abandoned lock, until another client gets that lock
 	pauseUntil time.Duration // no lock is abandoned before this time
@@ -42,7 +43,8 @@ func (g *locks) nextOp(process int) Op {
 		return Op{F: history.Release, Key: taken.Key, Value: taken.Value}
 	}
 	op := Op{F: history.Acquire, Key: g.key(1 + g.random.IntN(g.created))}
-	op.Last = g.tokens && g.left.Key == "" && g.next >= g.pauseUntil && g.random.IntN(100) < abandonPercent
+	op.Last = g.tokens.HasTokens() && g.left.Key == "" && g.next >= g.pauseUntil &&
+		g.random.IntN(100) < abandonPercent
 	g.silent[process] = op.Last
 	return op
 }
@@ -55,7 +57,7 @@ func (g *locks) Completed(e history.Event) {
 	taken, silent := e.F == history.Acquire && e.Type == history.OK, g.silent[e.Process]
 	delete(g.silent, e.Process)
 	if taken {
-		g.tokens = e.Value != nil
+		g.tokens.Add(e.Key, e.Value)
 		if e.Key == g.left.Key {
 			g.pauseUntil = e.Time + (e.Time-g.left.Time)*abandonPause/time.Duration(g.created)
 			g.left = history.Event{}

@@ -231,7 +231,7 @@ func (j *objectCheck) holds(tokens bool, minimum leaseMinimum) (all []*hold) {
 		}
 	}
 	for _, h := range all {
-		// The workload abandons any lock whose acquire returns a value, and requires it to expire.
+		// Earlier releases also abandoned locks with handles, so in a run those may expire too.
 		lease := tokens || minimum != nil && h.taken.Out != nil
 		if !lease && h.back == nil && !h.tried {
 			h.until = record.Never

@@ -63,6 +63,9 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 			left.Seconds(), record.LoadPhase(evidence).Length().Seconds())
 	}
 	a.unexplainedOutages()
+	if len(a.found.Broken) == 0 {
+		a.interruptedOutages()
+	}
 	if len(a.found.Broken) > 0 || a.found.Summary == "" {
 		a.summarizeOutages()
 	}

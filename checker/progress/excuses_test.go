@@ -120,3 +120,24 @@ func TestWithoutRolesOnlyClientsShowThatAnOutageBlockedHealing(t *testing.T) {
 	refuse(&e, 16_000, 30_000)
 	require.True(t, BlockedByOutage(e, *f, options))
 }
+
+func TestAnOutageThatARestartEndsDoesNotPassSilently(t *testing.T) {
+	for name, c := range map[string]struct {
+		from, to int // the outage; the fault is active from 10 to 24 s
+		want     record.Verdict
+		notes    int
+	}{
+		"it ends by itself":       {12_000, 23_000, record.Pass, 0},
+		"a kill ends it":          {4000, 11_000, record.Pass, 1},
+		"a rollback ends it soon": {19_000, 25_000, record.Pass, 1},
+		"a rollback ends it late": {12_000, 25_000, record.Inconclusive, 0},
+	} {
+		e := twoKills()
+		e.Faults = []record.Fault{fault("kill", 10_000, 24_000)}
+		e.Faults[0].Effect = record.Effect{Files: faultspec.FilesIntact, Process: faultspec.ProcessKilled}
+		refuse(&e, c.from, c.to, history.Write)
+		found := Availability(e, Options{})
+		require.Equal(t, c.want, verdictOf(found), "%s: %v", name, found)
+		require.Len(t, found.Notes, c.notes, name)
+	}
+}

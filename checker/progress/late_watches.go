@@ -13,6 +13,10 @@ import (
 	"coup/internal/judge/duty"
 )
 
+// resubscribeTime is how long after its last excuse a node may still overlook a waiting client. It needs no time for a
+// failover, because it has notified other clients.
+const resubscribeTime = 2 * time.Second
+
 // lateNotifications reports watchers that were notified of a change too late.
 func (a *availability) lateNotifications() {
 	var since time.Duration // when the change that first missed was acknowledged, or else when first returned
@@ -30,7 +34,8 @@ func (a *availability) lateNotifications() {
 			op := &key.Ops[i]
 			if strings.HasPrefix(op.Error, history.ErrorLate) {
 				waited := record.Span{From: op.Invoke, To: op.Return}
-				if excuses := a.excuses.Covering(waited, duty.RespondInTime); len(excuses) > 0 {
+				exposed := record.Span{From: waited.From - resubscribeTime, To: waited.To}
+				if excuses := a.excuses.Covering(exposed, duty.Notify); len(excuses) > 0 {
 					a.apply(excuses...)
 				} else if record.StallExcuse(a.evidence, waited) != "" {
 					a.apply(duty.Stall(waited))

@@ -30,6 +30,8 @@ func TestBlockedClientsAreNotifiedInTime(t *testing.T) {
 		"healed long ago": {record.Evidence{Faults: []record.Fault{{Attempt: record.Installed, Begun: time.Second,
 			Cleared: 3 * time.Second}}},
 			true},
+		"healed within the failover time": {record.Evidence{Faults: []record.Fault{{Attempt: record.Installed,
+			Begun: time.Second, Cleared: 7500 * time.Millisecond}}}, true},
 		"a standstill": {record.Evidence{Stalls: []record.Span{{From: 10 * time.Second, To: 10500 * time.Millisecond}}},
 			false},
 	} {

@@ -370,6 +370,7 @@ func TestALateResponseIsDiscarded(t *testing.T) {
 func TestTheClientReportsRoleAndReadiness(t *testing.T) {
 	const program = `while read line; do case "$line" in
 *hello*) echo '{"result":"ok","knows":["role","ready"]}';;
+*role*odd*) echo '{"result":"fail","error":"no table","impossible":true}';;
 *ready*n3*) echo '{"result":"fail","error":"it copies"}';;
 *ready*) echo '{"result":"ok"}';;
 *role*n1*) echo '{"result":"ok","value":"leader"}';;
@@ -407,6 +408,7 @@ client = ["sh", "asks.sh"]`)
 	require.Equal(t, checker.Observation{Node: "n1", Role: "leader", Leader: "n1"}, seen("n1"))
 	require.Equal(t, checker.Observation{Node: "n2", Role: "follower", Leader: "n1"}, seen("n2"))
 	require.Equal(t, "not ready: it copies", seen("n3").Error)
+	require.Equal(t, history.ErrorImpossible+": no table", seen("odd").Error)
 	require.Equal(t, checker.Observation{Node: "n4", Role: "leader", Leader: "n4", Of: []string{"shard 3"}}, seen("n4"))
 	require.Equal(t, []string{"shard 1", "shard 2"}, seen("n5").Of)
 	require.Equal(t, "n4", seen("n6").Leader, "of the same part")

@@ -81,6 +81,8 @@ func (c *connection) askClient(ctx context.Context, node cluster.Node) checker.O
 		switch {
 		case err != nil:
 			o.Error = "the client program " + err.Error()
+		case a.Impossible:
+			o.Error = history.ErrorImpossible + ": " + cmp.Or(a.Error, "no reason given")
 		case a.Result != history.OK:
 			o.Error = "not ready: " + a.Error
 		case about == requestRole:

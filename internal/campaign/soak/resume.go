@@ -90,9 +90,11 @@ func (s Soak) resume(ctx context.Context) (_ *soaking, err error) {
 	if err := truncatePartialLine(filepath.Join(s.Resume, report.FileWindows)); err != nil {
 		return nil, err
 	}
-	if _, err := k.load(ctx); err != nil {
+	ended, err := k.load(ctx)
+	if err != nil {
 		return nil, err
 	}
+	k.killed = k.killed || ended == nil
 	if err := k.loadPast(); err != nil {
 		return nil, err
 	}
@@ -198,6 +200,7 @@ func (k *soaking) load(ctx context.Context) (ended *endRecord, err error) {
 		case line.Ended != nil:
 			ended = line.Ended
 		case line.Resumed != nil:
+			k.killed = k.killed || ended == nil
 			ended, k.begun, k.first, k.idle = nil, line.Resumed.Begun, k.recorded+1, 0
 			k.report.Resumed++
 		case w != nil:
@@ -216,6 +219,7 @@ func (k *soaking) load(ctx context.Context) (ended *endRecord, err error) {
 					return nil, err
 				}
 				w.Report.Reasons = append(w.Report.Reasons, open...)
+				k.noteLostLogs(w.Report)
 			}
 			if w.Early && (i+1 < resumed || !k.again) { // the soak was resumed after it, or is being resumed
 				err = k.addInterrupted(w.window())

@@ -15,7 +15,7 @@ var windowOnly = []string{checker.NameLeaders, checker.NameVotes, checker.NameIn
 // noteLimits adds to the scope of a window's report what was not compared with the earlier windows. The sentences have
 // no figures that change, so that each appears once in the scope of the soak.
 func (k *soaking) noteLimits(window int, r checker.Report) {
-	if window == 1 || r.Scope == nil {
+	if k.noteLostLogs(r); window == 1 || r.Scope == nil {
 		return
 	}
 	if limit := checker.PropertiesOf(k.Options.Model()).SoakLimit; limit != "" {
@@ -38,6 +38,14 @@ func (k *soaking) noteLimits(window int, r checker.Report) {
 	}
 	if window == k.first && (k.System == nil || k.System.Traits().Attached == nil) {
 		r.Scope.Note("The soak was resumed on a new cluster, so the data of the windows before that was not checked again.")
+	}
+}
+
+// noteLostLogs adds a note to a report if coup was killed while the nodes' latest logs were not on this machine.
+func (k *soaking) noteLostLogs(r checker.Report) {
+	if k.killed && r.Scope != nil && k.info.Environment != "netns" {
+		r.Scope.Note("The soak was killed before it had collected the last logs of its nodes, so a crash that only " +
+			"those logs show may have been missed.")
 	}
 }
 

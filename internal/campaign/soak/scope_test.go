@@ -32,3 +32,15 @@ func TestTheScopeMentionsUncheckedRedeliveries(t *testing.T) {
 		require.Equal(t, c.want, strings.Contains(fmt.Sprintf("%#v", *r.Scope), "any element was accepted"), c)
 	}
 }
+
+func TestTheScopeMentionsLogsThatAKilledSoakLost(t *testing.T) {
+	for environment, want := range map[string]int{"docker": 1, "hosts": 1, "netns": 0} {
+		k, r := new(soaking), checker.Report{Scope: new(checker.Scope)}
+		k.info.Environment = environment
+		k.noteLimits(1, r)
+		require.Empty(t, r.Scope.Notes)
+		k.killed = true
+		k.noteLimits(1, r)
+		require.Len(t, r.Scope.Notes, want, environment)
+	}
+}

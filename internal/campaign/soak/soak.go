@@ -235,6 +235,7 @@ type soaking struct {
 	info     report.Info     // of the soak as a whole
 	mark     io.Closer       // see report.MarkSoak
 	begun    time.Time       // start time, shifted to exclude interruptions
+	killed   bool            // it was resumed after coup had been killed
 	first    int             // number of the first window on this cluster
 	recorded int             // number of windows, including those that do not count
 	kept     int             // number of window directories that were kept

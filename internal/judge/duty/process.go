@@ -29,7 +29,9 @@ type Symptom struct {
 	record.Incident
 	Crashed bool // a panic, an exception, a crash signal or a report of corrupt state
 	// Fatal means a crash other than an ordinary exception, with which programs also report an unreachable peer.
-	Fatal     bool
+	Fatal bool
+	// Unsound means a segmentation fault, or a report of corrupt state that names no disk error.
+	Unsound   bool
 	Announced bool // its log ends with the message that Exit.Permit names
 	Requested bool // the status is that of a server that was asked to stop
 	Killed    bool // something other than coup killed it
@@ -55,6 +57,8 @@ const (
 // processRules returns the rules that allow a node to exit or to log a crash.
 func processRules() []Rule {
 	const once = "It covers only that exit."
+	const ifRefused = "If it only refuses writes, a segmentation fault is `inconclusive`, and so is a `broken` " +
+		"message that names no disk error."
 	exit := []Duty{StayUp}
 	return []Rule{{
 		ID: PlannedExit, Duties: exit, Until: once,
@@ -70,12 +74,14 @@ func processRules() []Rule {
 		Covers: func(s Symptom, _ record.Fault) bool { return !s.Fatal },
 	}, {
 		ID: DiskErrorExit, Duties: exit, Until: "The fault is healed.",
-		When: "A fault fails the node's disk calls or modifies its files, and allows it to exit in any way.",
+		When: "A fault fails the node's disk calls or modifies its files, and allows it to exit in any way. " +
+			ifRefused,
 		Grants: eachTarget(func(_ *Timeline, f record.Fault, _ string) (time.Duration, bool) {
 			return f.Cleared, BreaksDisk(f.Effect)
 		}),
 		Covers: func(s Symptom, f record.Fault) bool {
-			return s.Exit.Permit == anyExit || s.Exit.Permit == "" && f.Custom && f.Effect.Process == faultspec.ProcessMayExit
+			declared := f.Custom && f.Effect.Process == faultspec.ProcessMayExit
+			return diskExplains(s, f) && (s.Exit.Permit == anyExit || s.Exit.Permit == "" && declared)
 		},
 	}, {
 		ID: AnnouncedExit, Duties: exit, Until: "10 s after the fault is healed.",
@@ -132,13 +138,13 @@ func processRules() []Rule {
 		},
 	}, {
 		ID: DiskErrorLog, Duties: []Duty{LogNoCrash},
-		When:  "A fault fails the node's disk calls or modifies its files.",
+		When:  "A fault fails the node's disk calls or modifies its files. " + ifRefused,
 		Until: "The node serves after the fault is healed; at most 30 s or its declared start time after that.",
 		Grants: eachTarget(func(t *Timeline, f record.Fault, node string) (time.Duration, bool) {
 			limit := later(f.Cleared, max(maxDiskRecovery, t.Limits.Start))
 			return min(t.RespondedAt(node, f.Cleared), limit), BreaksDisk(f.Effect)
 		}),
-		Covers: func(Symptom, record.Fault) bool { return true },
+		Covers: diskExplains,
 	}}
 }
 
@@ -169,6 +175,11 @@ func (s Symptom) Span() record.Span {
 		return record.Span{From: s.At, To: s.At}
 	}
 	return record.Span{From: s.Since + 1, To: s.At - 1}
+}
+
+// diskExplains reports whether a disk fault accounts for a symptom. A refused write damages neither files nor memory.
+func diskExplains(s Symptom, f record.Fault) bool {
+	return !s.Unsound || f.Effect.Files != faultspec.FilesRefused
 }
 
 func orderly(s Symptom, _ record.Fault) bool { return !s.Crashed }

@@ -71,7 +71,8 @@ func (j judge) examine(i record.Incident, earlier []*exit) *exit {
 	e.Crashed, e.Killed, e.Announced = e.crashed, killed(*i.Exit), announced(*i.Exit, i.Log, patterns)
 	e.Requested = cluster.IsRequestedExit(i.Exit.Status) && !e.Killed
 	e.Fatal = e.crashed && (e.defective || e.runtimeError() || isUnmistakable(e.cited))
-	e.BlamesClock = e.blamesClock()
+	e.BlamesClock, e.Unsound = e.blamesClock(), e.unsound()
+	e.Crashed = e.Crashed || e.Unsound // a segmentation fault is no orderly exit, even after a denied resource
 	e.GuardsClock = !j.NoClockGuard && !e.Killed && !i.Exit.StopRequested && !i.Exit.Planned && e.deliberate()
 	e.under = j.faultDuring(e, began)
 
@@ -210,6 +211,9 @@ func (j judge) excusedExit(e *exit, excuse record.Excuse) checker.Reason {
 
 // verdict returns the verdict for an exit that has no excuse, which is never a pass, and a sentence that explains it.
 func (j judge) verdict(e *exit) (checker.Verdict, string) {
+	if why := j.afterRefusedWrites(e.Symptom); why != "" {
+		return checker.Inconclusive, why
+	}
 	requested := e.Requested && e.Exit.RestartedBy == cluster.RestartedByParent
 	switch damage := j.damage(e.Node, e.Span()); {
 	case e.crashed && !e.broken && e.Exit.Permit == cluster.AnyExit && e.under != "",

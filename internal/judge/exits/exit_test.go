@@ -278,6 +278,39 @@ func TestADriftExcusesAnExitOnlyBeyondTheLimit(t *testing.T) {
 	}.check(t)
 }
 
+func TestRefusedWritesExcuseNoDamage(t *testing.T) {
+	refused := func() *story { return serving().files(10, faultspec.FilesRefused) }
+	anyhow, signal := record.Exit{Permit: cluster.AnyExit}, record.Exit{Permit: cluster.AnyExit, Status: "exit status 139"}
+	stories{
+		"inconclusive": {
+			"a signal":              refused().exits(11, "write: input/output error", signal),
+			"a nil pointer":         refused().logs(11, nilPanic).exits(11, nilPanic, anyhow),
+			"a message":             refused().logs(11, corrupt),
+			"a message and an exit": refused().logs(11, corrupt).exits(11, corrupt, anyhow),
+		},
+		duty.DiskErrorExit: {
+			"a panic":        refused().exits(11, goPanic, anyhow),
+			"modified files": serving().files(10, faultspec.FilesModified).exits(11, "", signal),
+		},
+		duty.DiskErrorLog: {"it names the error": refused().logs(11, corrupt+": No space left on device")},
+	}.check(t)
+}
+
+func TestAMessageDoesNotHideTheCrashAfterIt(t *testing.T) {
+	warned := func() *story { return serving().logs(9, corrupt) }
+	stories{
+		"exit exit": {
+			"a panic":      warned().logs(9, nilPanic).fails(9, corrupt+"\n"+nilPanic),
+			"an exception": warned().fails(9, corrupt+"\n"+traceback+"KeyError: 7"),
+			"a signal":     warned().exits(9, corrupt, record.Exit{Status: "signal: segmentation fault"}),
+		},
+		"exit": {
+			"a panic with the message": warned().fails(9, corrupt+"\npanic: "+corrupt),
+			"an abort":                 warned().exits(9, corrupt, record.Exit{Status: "signal: aborted"}),
+		},
+	}.check(t)
+}
+
 func TestPlannedExits(t *testing.T) {
 	leader := func() *story { return serving().with(func(s *story) { s.rules.Leadership = seconds(5) }) }
 	planned := record.Exit{Planned: true}

@@ -22,6 +22,9 @@ func (j judge) logLines(exits []*exit) (rulings []ruling) {
 	for _, i := range lines {
 		rulings = append(rulings, j.logLine(i))
 	}
+	for _, e := range exits {
+		rulings = append(rulings, j.laterCrash(e, lines)...)
+	}
 	return rulings
 }
 
@@ -71,6 +74,7 @@ func (j judge) logLine(i record.Incident) ruling {
 	if !d.crashed && (!served || refusal(i.Log[:reportEnd(i.Log, 0)], leakable) == "") {
 		return found
 	}
+	symptom.Unsound = d.unsound()
 	if excuse, ok := j.run.Excuse(symptom); ok {
 		found.excuse, found.reason = excuse, remark("The log of %s reports a failure that was not counted, because %s "+
 			"may explain it: %s", i.Node, excuse.Fault, d.summary())
@@ -84,6 +88,8 @@ func (j judge) logLine(i record.Incident) ruling {
 	}
 	verdict, text := checker.Violation, fmt.Sprintf("%s %s: %s", i.Node, did, d.summary())
 	switch damage := j.damage(i.Node, symptom.Span()); {
+	case j.afterRefusedWrites(symptom) != "":
+		verdict, text = checker.Inconclusive, sentence(text)+j.afterRefusedWrites(symptom)
 	case d.denied:
 		verdict, text = checker.Inconclusive, sentence(text)+" It leaks that resource, or the machine lacks it."
 	case damage.undeclared():
@@ -97,4 +103,29 @@ func (j judge) logLine(i record.Incident) ruling {
 	}
 	found.reason = accuse(verdict, anomaly, text, i.Log)
 	return found
+}
+
+// laterCrash judges the crash that ended a process after it had reported corrupt state, since the exit's own ruling
+// cites only that report. An abort without a message belongs to the report. lines have their own rulings.
+func (j judge) laterCrash(e *exit, lines []record.Incident) []ruling {
+	if !e.broken || e.reported || e.reason.Verdict != checker.Violation {
+		return nil
+	}
+	rest := e.Log
+	for at, line := range e.Log {
+		if mentions(line, j.Patterns.Broken) {
+			rest = e.Log[reportEnd(e.Log, at):]
+		}
+	}
+	crash := *e
+	crash.diagnosis = diagnose(*e.Exit, rest, j.Patterns.once(e.served))
+	silent := crash.cited == "" || shellNotice.MatchString(crash.cited)
+	if !crash.crashed || silent && isAbort(e.Exit.Status) || slices.ContainsFunc(lines, func(i record.Incident) bool {
+		return i.Node == e.Node && sameLine(i.Log[0], crash.cited)
+	}) {
+		return nil
+	}
+	anomaly := record.Anomaly{Kind: record.AnomalyExit, Nodes: []string{e.Node}, Since: e.At, At: e.At, Crash: &crash.said}
+	return []ruling{{node: e.Node, key: crash.identity(), count: 1,
+		reason: accuse(checker.Violation, anomaly, crash.describe(), crash.excerpt)}}
 }

@@ -1,19 +1,24 @@
 package report
 
 import (
+	"encoding/json"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/imagetrial"
 	"coup/nemesis"
 )
 
 func TestFailuresOfImagesKeepTheirSignatureAndCanBeKnown(t *testing.T) {
 	found := checker.Failure{Signature: "lost write after a crash", Cause: "crash point fsync log", At: 5,
 		Verdict: checker.Violation, Proof: []string{"k1 is not linearizable."}, Suspects: []checker.Suspect{{ID: 7}}}
-	info := Info{ImageFailures: []ImageFailure{{found, []nemesis.Event{{ID: 7}}}}}
+	info := Info{ImageFailures: []ImageFailure{{Failure: found, Events: []nemesis.Event{{ID: 7}}}}}
 	reasons := []checker.Reason{{Verdict: checker.Inconclusive},
 		{Verdict: checker.Violation, Checker: checker.NameCrashPoints, Text: found.Proof[0], At: 5}}
 	failures := info.groupFailures(reasons,
@@ -22,4 +27,28 @@ func TestFailuresOfImagesKeepTheirSignatureAndCanBeKnown(t *testing.T) {
 	require.Equal(t, []checker.Failure{found}, failures)
 	_, ok := info.ImageFailureOf(failures[0])
 	require.True(t, ok)
+}
+
+func TestTheIncidentsOfImagesAreJudgedAgain(t *testing.T) {
+	for want, incident := range map[checker.Verdict]record.Incident{
+		checker.Violation:    {Kind: record.IncidentExit, Node: "n1", At: 9, Exit: &record.Exit{Status: "signal: aborted"}},
+		checker.Inconclusive: {Kind: record.IncidentExit, Node: "n1", At: 9, Exit: &record.Exit{Status: "signal: killed"}},
+		checker.Unavailable:  {Kind: record.IncidentDeadline, At: 9},
+	} {
+		image := ImageFailure{Failure: checker.Failure{Signature: "stored", Verdict: checker.Violation, Proof: []string{"?"}},
+			Trials: []imagetrial.Record{{Events: []nemesis.Event{{ID: 7}}, Incidents: []record.Incident{incident}}}}
+		text, err := json.Marshal(Info{Schema: schema, ImageFailures: []ImageFailure{image},
+			Findings: []checker.Reason{image.Reason()}})
+		require.NoError(t, err)
+		path := filepath.Join(t.TempDir(), fileInfo)
+		require.NoError(t, os.WriteFile(path, text, 0o644))
+		info, err := loadInfo(path)
+		require.NoError(t, err)
+		require.Equal(t, want, info.Findings[0].Verdict)
+		failures := info.groupFailures(info.Findings, failure.Run{})
+		require.Equal(t, want == checker.Inconclusive, len(failures) == 0)
+		for _, f := range failures {
+			require.NotEqual(t, "stored", f.Signature)
+		}
+	}
 }

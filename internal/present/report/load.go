@@ -166,6 +166,7 @@ func loadInfo(path string) (Info, error) {
 		return info, fmt.Errorf("%s has record version %d, but this program reads up to %d: use a newer coup", path,
 			info.RecordVersion, recordVersion)
 	}
+	info.judgeImages()
 	return info, nil
 }
 

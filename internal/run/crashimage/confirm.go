@@ -277,6 +277,7 @@ func (e *explorer) report(t *trial, f Failure) {
 		return other.Signature == f.Signature && other.Known == f.Known
 	}); i >= 0 {
 		failure.Absorb(&e.Failures[i].Failure, f.Failure)
+		e.Failures[i].Trials = append(e.Failures[i].Trials, f.Trials...)
 		return
 	}
 	f.Data = e.keep(t)

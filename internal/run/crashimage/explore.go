@@ -21,6 +21,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/history"
 	"coup/internal/judge/exits"
+	"coup/internal/judge/imagetrial"
 	"coup/internal/random"
 	"coup/internal/run/disktrace"
 	"coup/nemesis"
@@ -71,6 +72,7 @@ type Setup struct {
 type Failure struct {
 	checker.Failure
 	Events []nemesis.Event
+	Trials []imagetrial.Record
 }
 
 // A Result is the outcome of Explore.

@@ -18,37 +18,33 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/imagetrial"
 	"coup/internal/run/disktrace"
 	"coup/nemesis"
 )
 
-// reasons returns the problem of a trial with the anomaly that a run would find, so that it gets the signature
-// that a live crash would.
-func (e *explorer) reasons(t *trial) []checker.Reason {
+// recordOf returns the facts of a trial that had a problem, without its events.
+func (e *explorer) recordOf(t *trial) imagetrial.Record {
 	p := t.problem
 	if p.outage == "" {
-		return p.reasons
+		return imagetrial.Record{Members: t.members, Incidents: p.incidents}
 	}
-	r := checker.Reason{Verdict: checker.Unavailable, Checker: checker.NameAvailability, At: time.Since(e.Clock)}
-	r.Anomaly = &record.Anomaly{Kind: record.AnomalyOutage, Since: r.At, At: r.At}
-	switch limit := format.Short(t.took.Round(time.Second)); {
-	case e.beforeWorkload(t.state.instant):
-		var points []string
+	missed := record.Incident{Kind: record.IncidentDeadline, Node: p.node, At: time.Since(e.Clock), Limit: t.took,
+		Detail: p.outage}
+	if e.beforeWorkload(t.state.instant) {
 		for _, s := range t.state.chain() {
-			points = append(points, fmt.Sprintf("%q", s.name))
-			r.Anomaly.FirstStart = append(r.Anomaly.FirstStart, s.name)
+			missed.Hits = append(missed.Hits, record.CrashHit{Node: t.key.node, Point: s.name})
 		}
-		r.Checker, r.Anomaly.Kind, r.Anomaly.Nodes = checker.NameCrashPoints, record.AnomalyNoCluster, []string{t.key.node}
-		r.Text = fmt.Sprintf("%s crashed at %s during the first start. The cluster did not recover within %s: %s.",
-			t.key.node, strings.Join(points, " and then at "), limit, p.outage)
-	case p.node != "":
-		r.Anomaly.Kind, r.Anomaly.Nodes = record.AnomalyNodeOutage, []string{p.node}
-		r.Text = fmt.Sprintf("%s stopped serving after the restart, and had not recovered %s later: %s.", p.node, limit,
-			p.outage)
-	default:
-		r.Text = fmt.Sprintf("No operation succeeded for %s after the restart: %s.", limit, p.outage)
 	}
-	return []checker.Reason{r}
+	return imagetrial.Record{Members: t.members, Incidents: []record.Incident{missed}}
+}
+
+// reasons returns the judgment of a trial that had a problem.
+func (e *explorer) reasons(t *trial) []checker.Reason {
+	if t.problem.outage == "" {
+		return t.problem.reasons
+	}
+	return e.recordOf(t).Reasons(e.Exits)
 }
 
 // signature returns the signature that the problem of a trial would have as a failure.
@@ -123,24 +119,12 @@ func (e *explorer) events(t *trial) []nemesis.Event {
 }
 
 // failureOf returns the failure that a confirmation has shown.
-func (e *explorer) failureOf(t *trial) (f Failure) {
-	f.Events = e.events(t)
-	found := failure.Group(e.reasons(t), failure.Run{Members: t.members, Ops: t.problem.ops, Events: f.Events})
-	if len(found) == 0 { // a failure that cannot be classified must still reach the verdict
-		title := e.summary(t)
-		found = []checker.Failure{{Verdict: e.reasons(t)[0].Verdict, Title: title, Signature: title,
-			Proof: []string{title + "."}}}
-	}
-	f.Failure = found[0]
-	f.At, f.Checker, f.Reasons = f.Events[0].Start, checker.NameCrashPoints, nil
-	for i := range f.Suspects {
-		f.Suspects[i].Text += " The crash was simulated from the recorded file operations. All nodes were then started " +
-			"on the files that they had at that instant."
-	}
-	labeled := []checker.Failure{f.Failure}
+func (e *explorer) failureOf(t *trial) Failure {
+	facts := e.recordOf(t)
+	facts.Events = e.events(t)
+	labeled := []checker.Failure{facts.Failure(e.reasons(t), t.problem.ops)}
 	failure.Label(labeled, e.Known)
-	f.Failure = labeled[0]
-	return f
+	return Failure{Failure: labeled[0], Events: facts.Events, Trials: []imagetrial.Record{facts}}
 }
 
 // maxKept is the number of failures whose images are kept.

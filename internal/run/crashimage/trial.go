@@ -16,6 +16,7 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/judge/exits"
+	"coup/internal/judge/imagetrial"
 	"coup/internal/process"
 	"coup/internal/run/disktrace"
 	"coup/systems"
@@ -59,8 +60,9 @@ func (t *trial) passed() bool { return t.finished && t.problem == nil && t.err =
 
 // A problem is what went wrong in a trial.
 type problem struct {
-	reasons []checker.Reason // for an exit or wrong data
-	ops     []history.Op     // the history that shows wrong data
+	reasons   []checker.Reason  // for an exit or wrong data
+	incidents []record.Incident // the exits or log lines that the reasons follow from
+	ops       []history.Op      // the history that shows wrong data
 	// outage says why the nodes did not serve in time, if that is the problem. node is then the only one that did not.
 	outage, node string
 	excuse       string // a stall that may explain the outage
@@ -320,8 +322,7 @@ func (r *recovery) supervise(ctx context.Context) bool {
 	return r.problem == nil && r.err == nil && ctx.Err() == nil
 }
 
-// handle applies the rules of a run to an exit. No response counts as service, so an exit is a violation only if it is
-// a crash, or if the node exits each time.
+// handle applies the rules of a run to an exit.
 func (r *recovery) handle(d cluster.Death) {
 	incident := r.setup.Exits.Incident(d, func(at time.Time) time.Duration { return at.Sub(r.setup.Clock) })
 	incidents := []record.Incident{incident}
@@ -329,9 +330,9 @@ func (r *recovery) handle(d cluster.Death) {
 		r.exits = append(r.exits, incident)
 		incidents = r.exits
 	}
-	reaction := r.setup.Exits.React(record.Evidence{Incidents: incidents, Timeline: record.Timeline{Load: 1}})
+	reaction := imagetrial.React(r.setup.Exits, incidents)
 	if reaction.EndsRun || reaction.Reason.Verdict == checker.Violation {
-		r.problem = &problem{reasons: []checker.Reason{reaction.Reason}}
+		r.problem = &problem{reasons: []checker.Reason{reaction.Reason}, incidents: incidents}
 	} else if reaction.Restart {
 		r.down[d.Node] = time.Now()
 	}
@@ -340,13 +341,10 @@ func (r *recovery) handle(d cluster.Death) {
 // searchLogs looks for crashes that a node has survived, and for reports of corrupt state.
 func (r *recovery) searchLogs() {
 	rules := r.setup.Exits
-	rules.Past.Served = r.members
 	var logged []record.Incident
 	logged, r.err = exits.OpenLogs(r.dir, rules.Patterns).Rest(time.Since(r.setup.Clock))
-	for _, found := range rules.Judge(record.Evidence{Incidents: logged}).Reasons {
-		if found.Verdict == checker.Violation && r.problem == nil {
-			r.problem = &problem{reasons: []checker.Reason{found}}
-		}
+	if found := (imagetrial.Record{Members: r.members, Incidents: logged}).Reasons(rules); len(found) > 0 {
+		r.problem = &problem{reasons: found, incidents: logged}
 	}
 }
 

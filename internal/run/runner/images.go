@@ -201,8 +201,7 @@ func (r *running) exploreImages(ctx context.Context, l *loop) {
 	for _, f := range result.Failures {
 		state = StepFailed
 		r.info.ImageFailures = append(r.info.ImageFailures, report.ImageFailure(f))
-		r.info.Findings = append(r.info.Findings, checker.Reason{Verdict: f.Verdict, Checker: checker.NameCrashPoints,
-			Text: f.Proof[0], Details: f.Proof[1:], At: f.At})
+		r.info.Findings = append(r.info.Findings, report.ImageFailure(f).Reason())
 	}
 	if ctx.Err() != nil {
 		r.find(checker.Inconclusive, "Interrupted while crash images were being checked.")

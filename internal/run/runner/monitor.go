@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/checker"
+	"coup/history"
 )
 
 // roleLeader is a leader's Role.
@@ -60,7 +62,8 @@ func (m *monitor) forget() { m.reset = true }
 // same reports whether two responses of a node describe the same state, ignoring log indexes.
 func same(a, b checker.Observation) bool {
 	if a.Error != "" || b.Error != "" {
-		return a.Error != "" && b.Error != ""
+		return a.Error != "" && b.Error != "" &&
+			strings.HasPrefix(a.Error, history.ErrorImpossible) == strings.HasPrefix(b.Error, history.ErrorImpossible)
 	}
 	return a.Role == b.Role && a.Term == b.Term && a.Leader == b.Leader && a.Vote == b.Vote && a.Unsaved == b.Unsaved &&
 		a.Wiped == b.Wiped && slices.Equal(a.Reigns, b.Reigns) && slices.Equal(a.Of, b.Of)

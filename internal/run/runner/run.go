@@ -408,6 +408,7 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 	}
 	r.reportCrashPoints(killCtx)
 	r.noteDiskLimits(killCtx) // some depend on the calls that the program has made
+	r.awaitLastExits(killCtx)
 	r.collect(killCtx, false)
 	r.recordLastExits()
 	r.finishLogs()

@@ -19,6 +19,7 @@ import (
 
 // A Session is a cluster on which several runs take place, one after another.
 type Session struct {
+	last  *running           // the latest run; nil before the first
 	base  *running           // owns the cluster, and the state that outlasts a run
 	nodes systems.Connection // nil if the cluster did not start
 	runs  int
@@ -65,7 +66,7 @@ func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, ea
 	s.runs++
 	r := &running{Setup: setup, Run: run, info: info, cluster: s.base.cluster, exits: s.base.exits,
 		logs: s.base.logs, earlier: earlier, crash: s.base.crash}
-	r.info.Check.Continued = s.runs > 1
+	s.last, r.info.Check.Continued = r, s.runs > 1
 	s.servers = r.loop(ctx, killCtx, s.nodes).servers()
 	r.reportCrashPoints(killCtx)
 	r.collect(killCtx, false)
@@ -98,6 +99,9 @@ func (s *Session) ShortenLogs(most int64) error {
 
 // Finish returns the findings about what the nodes have done since the last run.
 func (s *Session) Finish(killCtx context.Context) []checker.Reason {
+	if s.last != nil {
+		s.last.awaitLastExits(killCtx)
+	}
 	s.base.collect(killCtx, false)
 	logged, err := s.base.logs.logs.Rest(0)
 	if err != nil {

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/faultspec"
+	excuses "coup/internal/judge/duty"
 	"coup/internal/random"
 	"coup/nemesis"
 )
@@ -72,8 +74,8 @@ func (s Spec) Plan() []nemesis.Planned {
 	return plan
 }
 
-// Requirements returns the coverage that the verdict requires of each fault type. With background faults, or with fewer
-// than three nodes, no fault can guarantee a healthy majority.
+// Requirements returns the coverage that the verdict requires of each fault type. With background faults, no fault can
+// guarantee a healthy majority. With fewer than three nodes, the majority needs every node.
 func (s Spec) Requirements() []checker.Plan {
 	counts := map[string]int{}
 	for _, planned := range s.Plan() {
@@ -82,7 +84,7 @@ func (s Spec) Requirements() []checker.Plan {
 	plans := []checker.Plan{}
 	for _, f := range s.Faults {
 		p := checker.Plan{Fault: f.Name, Count: counts[f.Name], Joint: f.CountsJoint,
-			KeepsQuorum: f.KeepsQuorum && !s.Background && s.Nodes >= 3}
+			KeepsQuorum: f.KeepsQuorum && !s.Background && (s.Nodes >= 3 || sparesEveryNode(f))}
 		if p.KeepsQuorum && slices.Contains(s.MayBlock, f.Name) {
 			p.KeepsQuorum, p.MayBlock = false, true
 		}
@@ -94,6 +96,13 @@ func (s Spec) Requirements() []checker.Plan {
 		plans = append(plans, p)
 	}
 	return plans
+}
+
+// sparesEveryNode reports whether a fault declares that it keeps the quorum, and no effect that takes a node out.
+func sparesEveryNode(f nemesis.Fault) bool {
+	e := f.Declared()
+	return f.Effect.Quorum == faultspec.QuorumKept && e.Network != faultspec.NetworkPartitioned &&
+		(e.Process == "" || e.Process == faultspec.ProcessUntouched) && !excuses.BreaksDisk(e)
 }
 
 // ByName indexes the faults by their names.

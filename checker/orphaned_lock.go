@@ -1,0 +1,62 @@
+package checker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"coup/checker/record"
+	"coup/history"
+	"coup/internal/judge/fencing"
+)
+
+// doubtLockOutages makes outages inconclusive if an orphaned lock may explain them.
+func doubtLockOutages(e Evidence, reasons []Reason) []Reason {
+	if !slices.ContainsFunc(reasons, mayWaitForLock) {
+		return reasons
+	}
+	lock := orphanedLock(e)
+	for i, r := range reasons {
+		if lock != "" && mayWaitForLock(r) {
+			reasons[i] = Reason{Verdict: Inconclusive, Checker: r.Checker, Text: fmt.Sprintf("%s However, a client may "+
+				"have left %s locked, and a lock without fencing tokens need not expire.", r.Text, lock)}
+		}
+	}
+	return reasons
+}
+
+func mayWaitForLock(r Reason) bool {
+	return r.Verdict == Unavailable && r.Anomaly != nil && slices.Contains([]record.AnomalyKind{record.AnomalyOutage,
+		record.AnomalyOperationOutage, record.AnomalyNodeOutage, record.AnomalyNoProgress,
+		record.AnomalyUnexpiredLease}, r.Anomaly.Kind)
+}
+
+// orphanedLock returns a lock without fencing tokens that was still held at the end, and whose holder may have failed
+// to release it or never learned that it had it. It returns "" if there is none.
+func orphanedLock(e Evidence) (lock string) {
+	var results fencing.Detector
+	for _, key := range record.Keys(e) {
+		held, holders := false, 0
+		for _, op := range key.Ops {
+			switch {
+			case op.F == history.Release && op.Outcome == history.OK:
+				holders--
+			case op.F != history.Acquire:
+			case op.Outcome == history.OK:
+				results.Add(op.Key, op.Out)
+				held, holders = false, holders+1
+			case op.Outcome != history.Fail:
+				holders++
+			case op.Invoke >= e.Timeline.Quiet && strings.Contains(op.Error, history.ErrorHeld):
+				held = true
+			}
+		}
+		if held && holders > 0 {
+			lock = key.Key
+		}
+	}
+	if results.HasTokens() {
+		return ""
+	}
+	return lock
+}

@@ -78,7 +78,7 @@ func TestASearchStandsForTheRunOfItsFailure(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "run.json"), []byte(`{"schema":1}`), 0o644))
 	}
 	for number, want := range map[string]string{"": "new", "1": "known", "2": "new", "3": "last"} {
-		var f replayFlags
+		f := testApp().newReplayFlags()
 		cmd := new(cobra.Command)
 		cmd.Flags().IntVar(&f.failure.Number, "failure", 1, "")
 		if number != "" {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/internal/checkertest"
 	"coup/checker/internal/hist"
 	"coup/history"
 )
@@ -38,22 +39,20 @@ func TestABankKeepsWhatItAcknowledged(t *testing.T) {
 	for name, c := range map[string]struct {
 		ops        []history.Op
 		level      string
-		violations []string
+		violations string
 	}{
-		"kept": {[]history.Op{first, txn(2, 3, 4, "r", -5, 5)}, "", nil},
-		"forgotten": {[]history.Op{first, txn(2, 3, 4, "r", 0, 0)}, "", []string{
-			"Process 2 through n1 read 0 in x at 0.004 s, although the counter had been at most -5 ever since 0.003 s.",
-			"Process 2 through n1 read 0 in y at 0.004 s, although the counter had been at least 5 ever since 0.003 s."}},
-		"an old state":        {[]history.Op{first, txn(2, 3, 4, "r", 0, 0), second}, "serializable", nil},
-		"an old state at end": {[]history.Op{first, txn(2, 900, 901, "r", 0, 0)}, "serializable", nil},
-		"forgotten for good": {[]history.Op{first, txn(2, 1500, 1501, "r", 0, 0)}, "serializable", []string{
-			"Process 2 through n1 read 0 in x at 1.501 s, although the counter had been at most -5 ever since 0.500 s.",
-			"Process 2 through n1 read 0 in y at 1.501 s, although the counter had been at least 5 ever since 0.500 s."}},
+		"kept": {[]history.Op{first, txn(2, 3, 4, "r", -5, 5)}, "", ""},
+		"forgotten": {[]history.Op{first, txn(2, 3, 4, "r", 0, 0)}, "",
+			"counter-too-high n1 x at 4ms; missed-write n1 y at 4ms"},
+		"an old state":        {[]history.Op{first, txn(2, 3, 4, "r", 0, 0), second}, "serializable", ""},
+		"an old state at end": {[]history.Op{first, txn(2, 900, 901, "r", 0, 0)}, "serializable", ""},
+		"forgotten for good": {[]history.Op{first, txn(2, 1500, 1501, "r", 0, 0)}, "serializable",
+			"counter-too-high n1 x at 1.501s; missed-write n1 y at 1.501s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := bank(c.ops, c.level)
 			require.Empty(t, found.Unknown)
-			require.Equal(t, c.violations, found.Broken)
+			require.Equal(t, c.violations, checkertest.Facts(found))
 		})
 	}
 }

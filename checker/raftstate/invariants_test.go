@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/internal/checkertest"
 	"coup/checker/record"
 	"coup/history"
 )
@@ -55,23 +56,18 @@ func TestStates(t *testing.T) {
 		"two nodes apart": {
 			[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n2", 1, 9), 4, 8), at(following("n2", 1, 12), 4,
 				8)},
-			"After applying entry 4, n1 had state hash 0000000000000007 at 0.002 s, but n2 had 0000000000000008 at 0.010 s.",
+			"divergent-state n1 n2 at 10ms",
 			"1 time;",
 		},
 		"one node, restarted": {[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n1", 1, 9), 4, 8)},
-			"After applying entry 4, n1", "0 times"},
+			"divergent-state n1 at 10ms", "0 times"},
 		"the third": {[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n2", 1, 3), 4, 7),
-			at(following("n3", 1, 9), 4, 8)}, "but n3 had", "2 times"},
+			at(following("n3", 1, 9), 4, 8)}, "divergent-state n1 n3 at 10ms", "2 times"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := States(c.observations)
 			require.Contains(t, found.Summary, c.compared)
-			if c.broken == "" {
-				require.Empty(t, found.Broken)
-				return
-			}
-			require.Len(t, found.Broken, 1)
-			require.Contains(t, found.Broken[0], c.broken)
+			require.Equal(t, c.broken, checkertest.Facts(found))
 		})
 	}
 }
@@ -87,16 +83,16 @@ func TestLeaders(t *testing.T) {
 			leading("n1", 1, 1), leading("n2", 2, 2), leading("n1", 1, 2), reigned(leading("n1", 3, 9), 1),
 		}}, ""},
 		"two at once": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1), leading("n2", 4, 50)}},
-			"Term 4 had two leaders: n1 reported that it was the leader at 0.002 s, and n2 reported that it was the leader at 0.051 s."},
+			"two-leaders n1 n2 at 51ms"},
 		"one told only later": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1),
 			reigned(following("n3", 9, 90), 2, 4)}},
-			"Term 4 had two leaders: n1 reported that it was the leader at 0.002 s, and n3 reported that it had been the leader at 0.091 s."},
+			"two-leaders n1 n3 at 91ms"},
 		"a leader falls back": {record.Evidence{Observations: []record.Observation{leading("n1", 4, 1),
 			following("n1", 3, 50)}},
-			"n1 went back to an earlier term: it reported that it was the leader of term 4 at 0.002 s, and was in term 3 at 0.051 s."},
+			"term-went-back n1 at 51ms"},
 		"a leader falls back, as a response shows": {record.Evidence{
 			Observations: []record.Observation{leading("n1", 4, 1)}, Ops: []history.Op{answered(write(1, 50, 51, 1), "n1", 3)},
-		}, "n1 went back to an earlier term: it reported that it was the leader of term 4 at 0.002 s, and was in term 3 at 0.051 s."},
+		}, "term-went-back n1 at 51ms"},
 		"an old response that came late": {record.Evidence{Observations: []record.Observation{
 			leading("n1", 4, 10), {Asked: at(5), Time: at(20), Node: "n1", Role: "follower", Term: 3},
 		}}, ""},
@@ -104,7 +100,7 @@ func TestLeaders(t *testing.T) {
 			rewound(following("n1", 0, 50))}}, ""},
 		"one that falls back after that": {record.Evidence{Observations: []record.Observation{rewound(leading("n1", 4, 1)),
 			rewound(following("n1", 0, 50))}},
-			"n1 went back to an earlier term: it reported that it was the leader of term 4 at 0.002 s, and was in term 0 at 0.051 s."},
+			"term-went-back n1 at 51ms"},
 		"a leader that forgets a term that was not on disk": {record.Evidence{Observations: []record.Observation{
 			{Asked: at(1), Time: at(2), Node: "n1", Role: "leader", Term: 4, Unsaved: true}, following("n1", 3, 50),
 			{Asked: at(60), Time: at(61), Node: "n1", Unsaved: true},
@@ -117,11 +113,7 @@ func TestLeaders(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			finding := Leaders(c.evidence)
-			if c.broken == "" {
-				require.Empty(t, finding.Broken)
-				return
-			}
-			require.Equal(t, []string{c.broken}, finding.Broken)
+			require.Equal(t, c.broken, checkertest.Facts(finding))
 		})
 	}
 }
@@ -135,32 +127,31 @@ func numbered(op history.Op, revision uint64) history.Op {
 func TestRevisions(t *testing.T) {
 	for name, c := range map[string]struct {
 		ops    []history.Op
-		broken []string
+		broken string
 	}{
 		"in order": {[]history.Op{
 			readNothing(1, 0, 1), numbered(write(1, 2, 3, 1), 5), numbered(read(2, 4, 5, 1), 5), numbered(cas(1, 6, 7, 1, 2), 9),
 			numbered(read(2, 8, 9, 2), 9),
-		}, nil},
+		}, ""},
 		"concurrent, in either order": {[]history.Op{numbered(write(1, 1, 9, 1), 6), numbered(write(2, 1, 9, 2), 5),
-			numbered(read(3, 2, 8, 2), 5)}, nil},
+			numbered(read(3, 2, 8, 2), 5)}, ""},
 		"keys apart": {[]history.Op{numbered(write(1, 1, 2, 1), 6), numbered(on(write(2, 3, 4, 1), "l"), 5)},
-			nil},
-		"none known": {[]history.Op{write(1, 1, 2, 1), write(1, 3, 4, 2), read(1, 5, 6, 2)}, nil},
+			""},
+		"none known": {[]history.Op{write(1, 1, 2, 1), write(1, 3, 4, 2), read(1, 5, 6, 2)}, ""},
 		"a value written again": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(write(1, 3, 4, 1), 6),
-			numbered(read(2, 5, 6, 1), 6)}, nil},
-		"two registers at one": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(on(write(2, 1, 2, 1), "l"), 5)}, nil},
-		"two writes at one": {[]history.Op{numbered(write(1, 1, 3, 1), 5), numbered(write(2, 1, 4, 1), 5)}, []string{
-			"Revision 5 of k already existed, but process 2's write received the same revision at 0.004 s."}},
-		"a read of another": {[]history.Op{numbered(write(1, 1, 7, 1), 5), numbered(read(2, 2, 8, 2), 5)}, []string{
-			"Revision 5 of k has two values: 1 for process 1 by 0.007 s, and 2 for process 2 at 0.008 s."}},
-		"back in time": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(write(1, 3, 4, 2), 4)}, []string{
-			"The revision of k decreased: process 1 received revision 5 by 0.002 s, but process 1, whose request began later, received 4 at 0.004 s."}},
+			numbered(read(2, 5, 6, 1), 6)}, ""},
+		"two registers at one": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(on(write(2, 1, 2, 1), "l"), 5)}, ""},
+		"two writes at one": {[]history.Op{numbered(write(1, 1, 3, 1), 5), numbered(write(2, 1, 4, 1), 5)},
+			"revisions k at 4ms"},
+		"a read of another": {[]history.Op{numbered(write(1, 1, 7, 1), 5), numbered(read(2, 2, 8, 2), 5)},
+			"revisions k at 8ms"},
+		"back in time": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(write(1, 3, 4, 2), 4)},
+			"revisions k at 4ms"},
 		"a refusal from the past": {[]history.Op{numbered(write(1, 1, 2, 1), 5), numbered(refusedCAS(2, 3, 4, 7, 8), 3)},
-			[]string{
-				"The revision of k decreased: process 1 received revision 5 by 0.002 s, but process 2, whose request began later, received 3 at 0.004 s."}},
+			"revisions k at 4ms"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			require.Equal(t, c.broken, Revisions(c.ops).Broken)
+			require.Equal(t, c.broken, checkertest.Facts(Revisions(c.ops)))
 		})
 	}
 }

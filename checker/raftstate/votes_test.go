@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/internal/checkertest"
 	"coup/checker/record"
 )
 
@@ -27,7 +28,7 @@ func TestVotes(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		seen   []record.Observation
-		broken string // part of the expected reason; empty for a correct sequence
+		broken string // the expected anomaly; empty for a correct sequence
 	}{
 		{"votes in later terms", []record.Observation{at(1, "n1", 1, "n2"), at(2, "n1", 2, ""), at(3, "n1", 2, "n3")}, ""},
 		{"each node for another", []record.Observation{at(1, "n1", 1, "n2"), at(2, "n2", 1, "n3")}, ""},
@@ -35,30 +36,25 @@ func TestVotes(t *testing.T) {
 			at(3, "n1", 1, "n2")}, ""},
 		{"a response that was under way", []record.Observation{at(1, "n1", 1, "n2"), late}, ""},
 		{"a forgotten vote in a restart", []record.Observation{at(1, "n1", 4, "n2"), at(2, "n1", 4, "")},
-			"n1 had voted for n2 in term 4 at 1.001 s, but at 2.001 s it reported a vote for no candidate"},
+			"vote-changed n1 n2 at 2.001s"},
 		{"two votes in a term", []record.Observation{at(1, "n1", 4, "n2"), at(2, "n1", 4, "n3")},
-			"but at 2.001 s it reported a vote for n3"},
+			"vote-changed n1 n2 n3 at 2.001s"},
 		{"a node that was wiped", []record.Observation{at(1, "n1", 4, "n2"), wiped}, ""},
 		{"one that forgot after it was wiped", []record.Observation{wiped, at(3, "n1", 4, "n2"), wipedLater},
-			"n1 was in term 1 at 2.001 s, but in the earlier term 0"},
+			"term-went-back n1 at 4.001s"},
 		{"a term forgotten", []record.Observation{at(1, "n1", 4, "n2"), at(2, "n1", 3, "n2")},
-			"n1 was in term 4 at 1.001 s, but in the earlier term 3 at 2.001 s"},
+			"term-went-back n1 at 2.001s"},
 		{"a term and a vote that were lost before they were on disk", []record.Observation{unsaved, at(2, "n1", 4, "n1"),
 			at(3, "n1", 5, "n3")}, ""},
 		{"a vote that an unsaved one contradicts", []record.Observation{at(0, "n1", 5, "n3"), unsaved},
-			"but at 1.001 s it reported a vote for n2"},
+			"vote-changed n1 n3 n2 at 1.001s"},
 		{"a node that does not say its term for a moment", []record.Observation{at(1, "n1", 5, "n2"), unreported,
 			at(3, "n1", 5, "n2")},
 			""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			finding := Votes(c.seen)
-			if c.broken == "" {
-				require.Empty(t, finding.Broken)
-				return
-			}
-			require.Len(t, finding.Broken, 1)
-			require.Contains(t, finding.Broken[0], c.broken)
+			require.Equal(t, c.broken, checkertest.Facts(finding))
 		})
 	}
 }

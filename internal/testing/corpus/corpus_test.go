@@ -61,6 +61,11 @@ func requireWordingIsIgnored(t *testing.T, dir string, want checker.Report) {
 		evidence.Incidents[i].Detail = "lorem ipsum"
 	}
 	got := checker.Judge(t.Context(), evidence, info.CheckOptions())
+	for _, r := range got.Reasons {
+		if r.Verdict == checker.Violation || r.Verdict == checker.Unavailable {
+			require.NotNil(t, r.Anomaly, "this text would have to be parsed: %s", r.Text)
+		}
+	}
 	garble(got.Reasons)
 	require.Equal(t, want.Verdict, got.Verdict)
 	require.Equal(t, identities(want.DistinctFailures),

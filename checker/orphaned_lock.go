@@ -34,7 +34,6 @@ func mayWaitForLock(r Reason) bool {
 // orphanedLock returns a lock without fencing tokens that was still held at the end, and whose holder may have failed
 // to release it or never learned that it had it. It returns "" if there is none.
 func orphanedLock(e Evidence) (lock string) {
-	var results fencing.Detector
 	for _, key := range record.Keys(e) {
 		held, holders := false, 0
 		for _, op := range key.Ops {
@@ -43,7 +42,6 @@ func orphanedLock(e Evidence) (lock string) {
 				holders--
 			case op.F != history.Acquire:
 			case op.Outcome == history.OK:
-				results.Add(op.Key, op.Out)
 				held, holders = false, holders+1
 			case op.Outcome != history.Fail:
 				holders++
@@ -55,8 +53,22 @@ func orphanedLock(e Evidence) (lock string) {
 			lock = key.Key
 		}
 	}
-	if results.HasTokens() {
+	if !lacksTokens(e.Ops) {
 		return ""
 	}
 	return lock
+}
+
+const noteNoTokens = "The lock returned no recognizable fencing tokens, so it was not required to expire."
+
+// lacksTokens reports whether clients acquired locks, but received no fencing tokens.
+func lacksTokens(ops []history.Op) (acquired bool) {
+	var results fencing.Detector
+	for i := range ops {
+		if op := &ops[i]; op.F == history.Acquire && op.Outcome == history.OK {
+			results.Add(op.Key, op.Out)
+			acquired = true
+		}
+	}
+	return acquired && !results.HasTokens()
 }

@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,6 +20,8 @@ func TestOnlyALockWithTokensMustExpire(t *testing.T) {
 			op.Error = history.ErrorHeld
 			e.Ops = append(e.Ops, op)
 		}
-		require.Equal(t, want, Judge(t.Context(), e, Options{Model: "lock", AllowNoFaults: true}).Verdict, result)
+		report := Judge(t.Context(), e, Options{Model: "lock", AllowNoFaults: true})
+		require.Equal(t, want, report.Verdict, result)
+		require.Equal(t, want == Inconclusive, slices.Contains(report.Scope.Notes, noteNoTokens), result)
 	}
 }

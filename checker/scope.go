@@ -137,6 +137,9 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 		s.Note("Values crossed a partition, so the client does not always use the node that coup chose. Responses from " +
 			"isolated nodes may not have been tested.")
 	}
+	if lacksTokens(evidence.Ops) {
+		s.Note(noteNoTokens)
+	}
 	s.CrashImages = known.CrashImages
 	s.Note(known.Notes...)
 	record.AddExcuses(s, known.Excuses...)

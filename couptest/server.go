@@ -6,6 +6,9 @@ import "coup/systems"
 // more, embed it or implement [systems.System].
 type Server = systems.Server
 
+// Maintenance declares an operation such as a compaction, for the field of that name in [Server].
+type Maintenance = systems.Maintenance
+
 // ErrMismatch is the error that a client returns for a compare-and-set whose key did not hold the expected value.
 var ErrMismatch = systems.ErrMismatch
 

@@ -111,6 +111,9 @@ type CrashFault struct {
 	Coverage *crashpoint.Coverage // nil until the fault belongs to a run
 	Repeat   *CrashHits           // nil unless it is replayed
 	Seek     time.Duration        // see State.Seek
+
+	maintenance *Maintenance        // nil unless that is its Trigger
+	During      *MaintenanceTrigger // performs it; set for one injection
 }
 
 const searchRunning, searchLive = "running", "live"
@@ -163,6 +166,9 @@ func (c CrashFault) fault() Fault {
 
 // install implements Fault.Do.
 func (c CrashFault) install(ctx context.Context, s *Scene) (Installed, Outcome) {
+	if c.maintenance != nil {
+		return c.maintenance.atCrashPoint(ctx, c, s)
+	}
 	return crashDriver.Install(ctx, c, s)
 }
 

@@ -18,6 +18,7 @@ const (
 	OfCommand    Evidence = "command"    // the output of a custom fault's proof command
 	// OfConnections is what the ends of caught connections have sent and acknowledged.
 	OfConnections Evidence = "connections"
+	OfMaintenance Evidence = "maintenance" // a call of a maintenance operation that succeeded
 
 	OfPods         Evidence = "pods"          // the states of pods
 	OfControlPlane Evidence = "control-plane" // probes of the paths between a pod and the control plane

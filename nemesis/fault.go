@@ -72,6 +72,9 @@ type Fault struct {
 	custom   bool        // see Custom
 	commands bool        // it runs a user's commands
 	stalls   bool        // see Stalls
+
+	maintenance *Maintenance // nil unless it performs a maintenance operation
+	scenario    Scenario
 }
 
 // Value describes the parameter of a fault, as in --faults loss=20%. The zero Value means that there is no parameter.

@@ -105,6 +105,8 @@ type Outcome struct {
 	FailedStep *string `json:"failed_step,omitempty"`
 	// RollbackExit is set on healing an upgrade if the original program exited on the files of the new one.
 	RollbackExit *cluster.Death `json:"rollback_exit,omitempty"`
+	// Maintenance lists the calls of a maintenance operation that have returned; on healing, the remaining ones.
+	Maintenance []MaintenanceCall `json:"maintenance,omitempty"`
 	// Shown is the output of a custom fault's proof command.
 	Shown *Shown `json:"shown,omitempty"`
 	// CrashPoint is the attempt to stop a node at a crash point; on healing, a hit during the node's recovery.

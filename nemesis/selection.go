@@ -19,6 +19,7 @@ type Selection struct {
 	members bool
 	// adaptive is set if the group Default was selected.
 	adaptive bool
+	words    []string // the groups and built-in faults that the list names
 }
 
 // Choose parses the argument of --faults, such as "network,-delay,loss=20%:2"; docs/faults.md has the syntax. own lists
@@ -39,7 +40,8 @@ func Choose(list string, own ...Fault) (Selection, error) {
 		return f, err
 	}
 	catalog := faultlist.Catalog{
-		Groups: Groups(), Custom: Names(own), Adaptive: Default,
+		Groups: slices.Concat(Groups(), []string{MaintenanceGroup}, MaintenanceAmong(own)),
+		Custom: Names(own), Adaptive: Default,
 		Variant: func(name string) (e faultlist.Entry, found bool, err error) {
 			f, found, err := findTriggered(name)
 			if _, listed := known[name]; !found || listed {
@@ -54,7 +56,7 @@ func Choose(list string, own ...Fault) (Selection, error) {
 		Words: func() []string { return suggestions(own) },
 	}
 	for _, f := range slices.Concat(every, own, Ambient()) {
-		if f.custom || !slices.Contains(catalog.Custom, f.Name) {
+		if f.custom || f.maintenance != nil || !slices.Contains(catalog.Custom, f.Name) {
 			catalog.Entries = append(catalog.Entries, entry(f))
 		}
 	}
@@ -63,12 +65,14 @@ func Choose(list string, own ...Fault) (Selection, error) {
 		return Selection{}, err
 	}
 	s := Selection{named: map[string]bool{}, adaptive: slices.Contains(result.Words, Default),
-		members: slices.Contains(result.Words, ClassMembership)}
+		members: slices.Contains(result.Words, ClassMembership), words: result.Words}
 	for _, c := range result.Choices {
 		f, err := configured(c)
 		if err != nil {
 			return Selection{}, err
 		}
+		// A run must test an operation that the user has named, but need not reach all of its scenarios.
+		c.ByName = c.ByName || f.scenario == UnderLoad && slices.Contains(s.words, f.Maintenance())
 		if s.named[f.Name] = c.ByName; f.Ambient {
 			s.ambient = append(s.ambient, f)
 		} else {
@@ -79,11 +83,14 @@ func Choose(list string, own ...Fault) (Selection, error) {
 }
 
 // CustomAmong returns those of a system's faults that are not registered with [Know], and marks them as custom.
+// Those of maintenance operations are not marked, because coup defines what they do.
 func CustomAmong(own []Fault) (custom []Fault) {
 	for _, f := range own {
 		// A user's fault may have the name of a registered one. Functions cannot be compared, so the summary decides.
 		same := func(known Fault) bool { return known.Name == f.Name && known.Summary == f.Summary }
-		if f.custom || !slices.ContainsFunc(every[len(faults):], same) {
+		if f.maintenance != nil {
+			custom = append(custom, f)
+		} else if f.custom || !slices.ContainsFunc(every[len(faults):], same) {
 			f.custom = true
 			faultname.Keep(f.Name)
 			custom = append(custom, f)
@@ -104,7 +111,9 @@ func Builtin(group string, own []Fault) string {
 func ReadFile(text []byte) (list string, err error) { return faultlist.ReadFile(text) }
 
 // suggestions returns the names that an error may suggest for a misspelled one.
-func suggestions(own []Fault) []string { return append(Names(append(Ambient(), own...)), words()...) }
+func suggestions(own []Fault) []string {
+	return slices.Concat(Names(append(Ambient(), own...)), words(), MaintenanceAmong(own), []string{MaintenanceGroup})
+}
 
 // adjust returns the fault with another value.
 func adjust(f Fault, value string) (Fault, error) {
@@ -140,6 +149,9 @@ func Find(name string) (Fault, bool) {
 		if every[i].Name == own {
 			return every[i], true
 		}
+	}
+	if f, found := findMaintenance(name); found {
+		return f, true
 	}
 	f, found, _ := findTriggered(name)
 	return f, found
@@ -206,7 +218,7 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 	for _, f := range s.faults {
 		err := f.Check(c)
 		if err == nil && !s.named[f.Name] && !s.members && f.Class == ClassMembership && MembershipAPI(c) != nil &&
-			!cluster.TraitsOf(c).AdminAPI() &&
+			!cluster.TraitsOf(c).AdminAPI() && f.maintenance == nil &&
 			(!s.adaptive || f.Strategy == "") {
 			err = fmt.Errorf(
 				"%s changes the membership; for systems other than raftnode, select it by name or with the group "+
@@ -218,6 +230,8 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 		case s.named[f.Name]:
 			return nil, nil, err
 		case f.foreignTo(c) && s.adaptive:
+		case f.maintenance != nil && s.adaptive && (f.scenario != UnderLoad || cluster.IsSequential(c)):
+			// The fault that the scenario builds on is listed with the same reason.
 		default:
 			left = append(left, LeftOut{f, err})
 		}

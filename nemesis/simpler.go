@@ -31,7 +31,7 @@ func (f Fault) Simpler(nodes int, oneNode bool) []string {
 	if f.custom || f.Name == "kill-all" && nodes == 1 {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(simpler[f.Name]), func(name string) bool {
+	return slices.DeleteFunc(slices.Concat(simpler[f.Name], f.scenario.simpler(f.Maintenance())), func(name string) bool {
 		other, _ := Find(name)
 		return other.Minimum > nodes || name == "kill-all" && oneNode && nodes > 1
 	})

@@ -59,6 +59,8 @@ type Server struct {
 	// CustomFaults are injected like built-in faults, and CustomStrategies join those of the default run.
 	CustomFaults     []nemesis.Fault
 	CustomStrategies []strategy.Strategy
+	// Maintenance declares operations such as a compaction, which the default run performs and interrupts.
+	Maintenance []Maintenance
 
 	// Source, if set, builds the program, and Path is ignored.
 	Source Source

@@ -176,12 +176,16 @@ func Strategies(s System) []strategy.Strategy {
 	return nil
 }
 
-// Faults returns the custom faults of s, if it has any.
+// Faults returns the custom faults of s, followed by those of its maintenance operations.
 func Faults(s System) []nemesis.Fault {
+	var all []nemesis.Fault
 	if b, ok := s.(FaultProvider); ok {
-		return b.Faults()
+		all = b.Faults()
 	}
-	return nil
+	for _, m := range maintenanceOf(s) {
+		all = slices.Concat(all, m.forNemesis().Faults())
+	}
+	return all
 }
 
 // OwnClient is a system with a user-written client. A violation may then be a bug in the client, not in the system.

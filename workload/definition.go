@@ -43,6 +43,9 @@ type Definition struct {
 	Load func(Options) Load
 	// Traits describe Load.
 	Traits Traits
+	// Optional lists the words of a client's declaration that enable operations which Load can do without. The clusters
+	// of a search use different subsets of them, so that a bug in one operation does not hide the others.
+	Optional []string
 }
 
 // Traits tell a run which options a workload's generator uses.

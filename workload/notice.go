@@ -34,6 +34,8 @@ const (
 	// LullEnded and Recovered restore the usual rate. Only the register load has lulls.
 	LullBegan
 	LullEnded
+	// Quiescing means that the clients are about to be stopped for a maintenance operation.
+	Quiescing
 )
 
 // BurstFactor is the rate of a load during a burst, as a multiple of Options.Rate.

@@ -146,6 +146,8 @@ type Fault struct {
 
 	// Isolation is when it isolated nodes in order to test a membership change. It is zero if it did not.
 	Isolation Span
+	// Blocked holds the periods in which it ran a maintenance operation that may block, each within its timeout.
+	Blocked []Span
 
 	// QuorumProven means that the cluster served with a majority that only the changed membership has.
 	QuorumProven bool

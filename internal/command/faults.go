@@ -129,9 +129,11 @@ faults.
 // describe them in full, which is the case if no name is a group.
 func chosenFaults(names []string, own []nemesis.Fault) (faults []nemesis.Fault, whole bool, err error) {
 	if len(names) == 0 {
-		own = nemesis.CustomAmong(own)
+		// One fault stands for each maintenance operation. Naming the operation lists the others.
+		own = slices.DeleteFunc(nemesis.CustomAmong(own),
+			func(f nemesis.Fault) bool { return f.Maintenance() != "" && f.Scenario() != nemesis.UnderLoad })
 		return slices.DeleteFunc(slices.Concat(nemesis.Every(), own, nemesis.Ambient()), func(f nemesis.Fault) bool {
-			return !f.Custom() && slices.Contains(nemesis.Names(own), f.Name)
+			return !f.Custom() && f.Maintenance() == "" && slices.Contains(nemesis.Names(own), f.Name)
 		}), false, nil
 	}
 	whole = true
@@ -140,7 +142,8 @@ func chosenFaults(names []string, own []nemesis.Fault) (faults []nemesis.Fault, 
 		if err != nil {
 			return nil, false, err
 		}
-		whole = whole && !nemesis.IsGroup(strings.ToLower(name))
+		whole = whole && !nemesis.IsGroup(strings.ToLower(name)) &&
+			(len(chosen.Faults()) == 1 || !chosen.OnlyMaintains())
 		faults = append(append(faults, chosen.Faults()...), chosen.Ambient()...)
 	}
 	return faults, whole, nil

@@ -79,6 +79,7 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 		Duration: cmd.Name() != "run" || changed("duration"), Interval: changed("interval"),
 		Overtime: changed("overtime"), Rate: changed("rate"), FixedTiming: fixedScheduleFlag(cmd),
 		PowerLoss: f.app.Containers.DiskHelper || o.LoseUnsynced && changed("lose-unsynced"),
+		Soak:      cmd.Name() == "soak",
 	})
 }
 

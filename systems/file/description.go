@@ -65,6 +65,8 @@ type description struct {
 
 	SurvivesDiskStall bool `toml:"survives_disk_stall"` // see cluster.Traits
 
+	Maintenance map[string]maintenance `toml:"maintenance"` // maintenance operations by name
+
 	Known []checker.KnownFailure `toml:"known_failures"`
 }
 

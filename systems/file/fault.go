@@ -19,9 +19,7 @@ func (s *System) Faults() []nemesis.Fault { return s.faults }
 // ownFaults returns the file's custom faults, sorted by name, followed by the faults of its services. known lists the
 // valid placeholders.
 func (s *System) ownFaults(known []string) (all []nemesis.Fault, err error) {
-	if s.attached() { // coup does not know the directories of attached nodes
-		known = slices.DeleteFunc(slices.Clone(known), func(word string) bool { return word == "data" || word == "files" })
-	}
+	known = s.inCommands(known)
 	for _, name := range slices.Sorted(maps.Keys(s.Fault)) {
 		f := s.Fault[name]
 		own := nemesis.Own{Name: name, Does: f.Does, On: f.On, KeepsQuorum: f.KeepsQuorum, Effect: f.Effect}
@@ -61,6 +59,14 @@ func (s *System) ownFaults(known []string) (all []nemesis.Fault, err error) {
 		all = append(all, attacks...)
 	}
 	return all, nil
+}
+
+// inCommands returns those of the placeholders that a command may use.
+func (s *System) inCommands(known []string) []string {
+	if s.attached() { // coup does not know the directories of attached nodes
+		return nemesis.Without(known, "data", "files")
+	}
+	return known
 }
 
 // command returns a nemesis.Command that expands the placeholders in words.

@@ -158,7 +158,8 @@ type memberField struct {
 	Wiped   int    `json:"wiped"`   // how often its disk has been emptied
 }
 
-// adminRequest sends a membership request through a client program, and returns the response if its result is ok.
+// adminRequest sends a membership or maintenance request through a client program, and returns the response if its
+// result is ok.
 func (s *System) adminRequest(ctx context.Context, nodes []cluster.Node, at cluster.Node, r request) (response, error) {
 	p, err := s.admins.acquire(s)
 	if err != nil {
@@ -208,7 +209,7 @@ func (s *System) adminRequest(ctx context.Context, nodes []cluster.Node, at clus
 // adminIdle is how long an unused admin program keeps running.
 const adminIdle = 30 * time.Second
 
-// adminPrograms holds the client programs that send membership requests. They are separate from the workload's, which
+// adminPrograms holds the client programs that send admin requests. They are separate from the workload's, which
 // may all be busy, and they outlive an administrator, which lasts for one request.
 type adminPrograms struct {
 	mu   sync.Mutex

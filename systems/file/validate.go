@@ -89,6 +89,9 @@ func (s *System) validate() error {
 	for _, f := range s.Fault {
 		texts = slices.Concat(texts, f.Begin, f.End, f.Proof, f.Side)
 	}
+	for _, m := range s.Maintenance {
+		texts = append(texts, m.Command...)
+	}
 	err := cmp.Or(s.checkExpansion(texts), s.checkPrograms(), s.checkVersions())
 	if err != nil {
 		return err
@@ -127,7 +130,7 @@ func (s *System) validate() error {
 			return fmt.Errorf("files: %q must be a file name without a directory", name)
 		}
 	}
-	return cmp.Or(s.validateLimits(), s.validateMembership())
+	return cmp.Or(s.validateLimits(), s.validateMaintenance(known), s.validateMembership())
 }
 
 // duration parses the value of a key as a duration of at most most. An omitted value is 0.

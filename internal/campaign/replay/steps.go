@@ -80,6 +80,8 @@ func healing(p nemesis.Planned, fault nemesis.Fault, kills bool) string {
 	verb := "Undo that"
 	if slices.Contains(fault.Wants(), nemesis.OfConnections) && strings.HasPrefix(fault.Name, "late-") {
 		verb = "Deliver the held messages"
+	} else if fault.Scenario() == nemesis.UnderLoad {
+		verb = "Stop"
 	} else if kills {
 		verb = "Restart what is down"
 	}
@@ -126,6 +128,9 @@ var modes = map[crashpoint.Mode]string{
 
 func describeHit(p nemesis.Planned, hit *nemesis.CrashPoint, later bool) string {
 	situation := cmp.Or(triggers[hit.Trigger], "While clients work")
+	if f, _ := nemesis.Find(p.Fault); f.Maintenance() != "" {
+		situation = "While a node runs " + f.Maintenance()
+	}
 	if later && slices.Contains(p.CrashHits.Install.Hits(), hit) {
 		situation = "At the same time, on another node"
 	} else if later {

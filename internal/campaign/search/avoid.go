@@ -131,7 +131,8 @@ func (a *avoidance) canBroaden() bool {
 var errAvoided = errors.New("avoided after a failure of an earlier cluster")
 
 // setup returns the run of the next cluster, and a phrase that says what it avoids. It never leaves out the last fault.
-func (a *avoidance) setup(broad bool) (runner.Setup, string) {
+// omitted names operations to leave out in any case.
+func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) {
 	s := a.planned
 	var avoided []string
 	without := func(name string, is func(nemesis.Fault) bool) (done bool) {
@@ -148,9 +149,15 @@ func (a *avoidance) setup(broad bool) (runner.Setup, string) {
 	seen := slices.DeleteFunc(slices.Clone(a.seen), func(f checker.Failure) bool {
 		return len(f.Suspects) == 0 || slices.Contains(a.tolerated, f.Signature)
 	})
+	for _, operation := range slices.Concat(avoidedMaintenance(seen, broad), omitted) {
+		if slices.Contains(s.Optional(), operation) {
+			s.Options.Omit, avoided = append(slices.Clip(s.Options.Omit), operation), append(avoided, operation)
+		}
+		without(operation, func(f nemesis.Fault) bool { return f.Maintenance() == operation })
+	}
 	for _, f := range seen {
 		switch effect := a.effectOf(culprit(f)); {
-		case !broad || effect == "":
+		case !broad || effect == "" || maintenanceOf(f) != "":
 		case effect != failure.PowerLoss:
 			// Only known failures are worth a cluster with hardly any faults, because that can still make the search pass.
 			is := func(other nemesis.Fault) bool { return hasEffect(other, effect) && a.actsLike(other, culprit(f)) }

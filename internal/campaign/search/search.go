@@ -87,6 +87,7 @@ type searching struct {
 	mu            sync.Mutex
 	result        Result
 	avoid         *avoidance
+	subsets       subsets
 	begun         int // clusters
 	nextSeed      uint64
 	harnessErrors int
@@ -157,10 +158,14 @@ func (g *searching) plan(w *worker) *attempt {
 	// clusters that pass.
 	broad := g.avoid.canBroaden() && (2*w.inBroad < w.inNarrow || unproven && elapsed > o.Duration/2)
 	toTheEnd := len(g.avoid.tolerated) > 0 || g.KeepGoing && failure.ListsStaleValues(g.result.Known)
-	if broad || toTheEnd { // these may run to their end, and must leave time for others
+	var omitted []string
+	if w.clusters > 0 {
+		omitted = g.subsets.omit(g.Setup, g.begun)
+	}
+	if broad || toTheEnd || len(omitted) > 0 { // these may run to their end, and must leave time for others
 		length = min(length, max(time.Minute, 15*failover, o.Duration/enoughShare))
 	}
-	setup, avoiding := g.avoid.setup(broad)
+	setup, avoiding := g.avoid.setup(broad, slices.Concat(g.subsets.blamed, omitted)...)
 	setup.Options.StopAtViolation = !toTheEnd
 	setup.Options.Duration = max(length, shortest).Round(time.Millisecond)
 	if o.Duration >= o.EssentialsFrom { // the length of the whole search counts
@@ -224,7 +229,7 @@ func (g *searching) record(w *worker, a *attempt, c Cluster, err error) *attempt
 		g.harnessErrors++
 		g.stopOthers(w)
 	}
-	g.avoid.learn(c.Report.DistinctFailures)
+	g.avoid.learn(g.subsets.learn(a.setup, c.Report))
 	r.Unfinished = "The run was killed before it had finished."
 	r.publish(g.Setup)
 	if !r.searched() || w.ctx.Err() != nil {

@@ -57,6 +57,10 @@ func serviceRules() []Rule {
 		When:  "coup isolates nodes to prove a membership change.",
 		Until: "The isolation ends, or, if the proof failed, the change is undone.",
 	}, {
+		ID: "blocking-maintenance", Duties: []Duty{Serve}, Grants: blockingMaintenance,
+		When:  "A node runs a maintenance operation that is declared with `blocks`. The others may be waiting for it.",
+		Until: "The operation returns, or its `timeout` has passed.",
+	}, {
 		ID: "quorum-returning", Duties: []Duty{Serve},
 		When:  "A fault that may have left no quorum is healed.",
 		Until: "The cluster has [restarted](#recovery).",
@@ -173,6 +177,15 @@ func quorumTest(_ *Timeline, f record.Fault) record.Span {
 		test.To = max(test.To, f.Cleared) // the real voters are unknown
 	}
 	return test
+}
+
+func blockingMaintenance(t *Timeline) (all []record.Excuse) {
+	for _, f := range t.attempted() {
+		for _, call := range f.Blocked {
+			all = append(all, because(f, "", call.From, call.To))
+		}
+	}
+	return all
 }
 
 func plannedDowntimes(t *Timeline) (all []record.Excuse) {

@@ -51,7 +51,8 @@ func (s *symptom) cause(faults []*fault) string {
 	if d := s.damage; d.file != "" && (d.origin != f || s.role != crash) && d.origin.lost[d.node] != nil {
 		return PowerLoss + " damaged " + mask(d.file, nil)
 	}
-	if earlier := s.revealed(faults); earlier != nil {
+	// Maintenance before a crash is a suspect, but does not make a known loss in any crash a new failure.
+	if earlier := s.revealed(faults); earlier != nil && (earlier.mayDamage() || len(earlier.Maintenance) == 0) {
 		return earlier.cause + ", then " + f.cause
 	}
 	return f.cause
@@ -202,7 +203,7 @@ func (f *fault) precursor(faults []*fault, nodes []string) *fault {
 		return nil
 	}
 	earlier := faults[i-1]
-	damages := earlier.mayDamage() && !earlier.unproven
+	damages := (earlier.mayDamage() || len(earlier.maintained()) > 0 && f.Follows == earlier.ID) && !earlier.unproven
 	shared := slices.ContainsFunc(earlier.Targets, func(node string) bool { return slices.Contains(f.killed, node) })
 	if !damages || !shared || earlier.InFirstStart() || earlier.touch(nodes) < secondNode {
 		return nil

@@ -62,6 +62,7 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 			continue
 		default:
 			f.cleared, f.Untested = e.End, cmp.Or(f.Untested, e.Untested)
+			f.Maintenance = slices.Concat(f.Maintenance, e.Maintenance)
 		}
 		if f.Connections != nil && e.Connections != nil {
 			f.catches = e.Connections.Catches
@@ -82,7 +83,7 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 		}
 	}
 	for _, f := range faults {
-		noEffect := f.Untested != "" && len(f.Links)+len(f.killed)+len(f.paused) == 0 && f.Members == nil
+		noEffect := f.Untested != "" && len(f.Links)+len(f.killed)+len(f.paused)+len(f.maintained()) == 0 && f.Members == nil
 		f.cause, f.unproven = f.findCause(), len(f.hits) == 0 && (f.Result != nemesis.ResultInstalled || noEffect)
 	}
 	slices.SortStableFunc(faults, func(a, b *fault) int { return cmp.Compare(a.begun, b.begun) })
@@ -91,6 +92,8 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 
 func (f *fault) findCause() string {
 	switch {
+	case f.onlyMaintains():
+		return nemesis.Recorded(f.Event).Maintenance()
 	case nemesis.Recorded(f.Event).Stalls() || f.hitsIn(crashpoint.Stall):
 		return stalledDisk
 	case len(f.hits) > 0:
@@ -177,7 +180,8 @@ func (f *fault) damagedFile(s *symptom) string {
 // describe returns the fault as a suspect for a symptom.
 func (f *fault) describe(s *symptom) checker.Suspect {
 	suspect := checker.Suspect{ID: f.ID, Fault: f.Fault, Cause: f.cause, At: f.begun, Nodes: f.Targets,
-		Effect: nemesis.EffectOf(f.Event), FirstStart: f.InFirstStart(), Text: f.action(s) + f.losses(s) + "."}
+		Effect: nemesis.EffectOf(f.Event), FirstStart: f.InFirstStart(),
+		Text: f.withMaintenance(f.action(s)) + f.losses(s) + "."}
 	if d := s.damage; d.origin == f && d.file != "" {
 		suspect.Text += fmt.Sprintf(" After that, %s complained about `%s`.", d.node, d.file)
 	}

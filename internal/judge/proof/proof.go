@@ -147,6 +147,8 @@ var evidence = map[nemesis.Evidence]struct {
 	nemesis.OfCommand:  {func(v *verifier) bool { return v.Shown != nil }, "its proof was not run"},
 	nemesis.OfConnections: {func(v *verifier) bool { return v.Connections != nil && len(v.Connections.Catches) > 0 },
 		"no connection was caught"},
+	nemesis.OfMaintenance: {func(v *verifier) bool { return nemesis.AnySucceeded(v.Maintenance) },
+		"its maintenance operation did not succeed"},
 	nemesis.OfPods: {func(v *verifier) bool { return len(v.Pods) > 0 }, "no pod was inspected"},
 	nemesis.OfControlPlane: {func(v *verifier) bool { return v.ControlPlane != nil },
 		"no connection with the control plane was tried"},
@@ -163,9 +165,18 @@ func (v *verifier) needs(e nemesis.Evidence) {
 	}
 }
 
+// gaveUp reports whether an injection asked for maintenance, and claims to have done and tested nothing else.
+func gaveUp(e nemesis.Event) bool {
+	return e.Untested != "" && nemesis.Recorded(e).Maintenance() != "" && len(e.Processes)+len(e.Links) == 0 &&
+		e.Membership == nil
+}
+
 // install checks the evidence that a fault was active.
 func (v *verifier) install() {
 	fault := nemesis.Recorded(v.Event)
+	if gaveUp(v.Event) {
+		return
+	}
 	class, wanted := fault.Class, fault.Wants()
 	if class == "" {
 		v.missing("this version of coup does not know this fault")
@@ -223,6 +234,12 @@ func (v *verifier) heal() {
 	}
 	if v.Start < installed.End {
 		v.contradict("its healing began at %s, before it was injected at %s", at(v.Start), at(installed.End))
+	}
+	if gaveUp(installed) {
+		return
+	}
+	if v.fault().Maintenance() != "" && v.Untested == "" && !nemesis.AnySucceeded(installed.Maintenance) {
+		v.needs(nemesis.OfMaintenance)
 	}
 	class := nemesis.Recorded(v.Event).Class
 	if len(installed.Links) > 0 && !v.unreachable() {

@@ -101,6 +101,7 @@ func workloadOf(s *checker.Scope) (items []string) {
 func recordedScope(info Info, events []nemesis.Event) checker.Scope {
 	s := info.Scope
 	s.Notes, s.Injected = slices.Clone(s.Notes), slices.Clone(s.Injected)
+	s.Notes = append(nemesis.Without(failedMaintenance(events), s.Notes...), s.Notes...)
 	for _, e := range events {
 		s.Note(e.Notes...)
 		// The checkers never see the faults that hit a first start.

@@ -129,6 +129,9 @@ func (r *injection) missed() string {
 
 // subject returns the node that a trigger is for. Except in a sweep, no other node is armed.
 func (r *injection) subject(t crashpoint.Trigger) string {
+	if r.During != nil {
+		return r.During.Node
+	}
 	followers := nemesis.Without(r.order, r.scene.Leader)
 	atLeader := r.atLeader && t != crashpoint.Lag || t == crashpoint.Serve
 	if len(followers) == 0 || atLeader && slices.Contains(r.order, r.scene.Leader) {

@@ -21,12 +21,19 @@ func (r *injection) choosesStall() bool { return r.Action == "stall" && r.Patter
 
 // stallAnyCall stalls a call from a few random classes or, if the node makes none of those, its next call.
 func (r *injection) stallAnyCall(ctx context.Context) (nemesis.Installed, nemesis.Outcome) {
-	classes := slices.DeleteFunc(r.Coverage.Summary().SeenNow,
+	classes := r.Coverage.Summary().SeenNow
+	if r.During != nil {
+		classes = r.During.Classes
+	}
+	classes = slices.DeleteFunc(classes,
 		func(class string) bool { return crashpoint.OpOf(class) == crashpoint.Log })
+	if r.During != nil { // the most frequent calls are those of the workload
+		classes = classes[:len(classes)-len(classes)/3]
+	}
 	classes = nemesis.Shuffled(classes, r.scene.Rand)
 	r.node = cmp.Or(r.subject(crashpoint.Load), r.order[0])
 	for _, armed := range [][]string{classes[:min(armedStalls, len(classes))], classes} {
-		a := crashpoint.Attempt{Trigger: crashpoint.Load, Plan: crashpoint.Plan{Points: map[string]crashpoint.Mode{}}}
+		a := crashpoint.Attempt{Trigger: r.Trigger, Plan: crashpoint.Plan{Points: map[string]crashpoint.Mode{}}}
 		for _, class := range armed {
 			a.Plan.Points[class] = crashpoint.Stall
 		}

@@ -64,6 +64,14 @@ func (r *injection) startTrigger(ctx context.Context, t crashpoint.Trigger) (wai
 // Actions on the cluster use ctx instead, so that none is left half done. down are the nodes that the previous hit
 // has killed.
 func (r *injection) provoke(ctx, waiting context.Context, t crashpoint.Trigger, node string, down []string) {
+	if r.During != nil && t == r.Trigger {
+		select {
+		case <-r.During.Start():
+			nemesis.Pause(waiting, settleTime)
+		case <-waiting.Done():
+		}
+		return
+	}
 	switch t {
 	case crashpoint.Load:
 		nemesis.Pause(waiting, loadTime)

@@ -26,7 +26,7 @@ func Excluded(events []nemesis.Event) (periods []checker.Span) {
 				period.To = max(period.To, nextRecovery(events[i+1:], node, e.ID))
 			}
 		case f.Custom() && f.Class != nemesis.ClassNetwork: // it may have stopped something that the recovery needs
-		case files == faultspec.FilesDelayed, f.UsesCrashPoints(),
+		case files == faultspec.FilesDelayed, f.UsesCrashPoints(), f.Scenario() == nemesis.UnderLoad,
 			slices.Equal(f.Wants(), []nemesis.Evidence{nemesis.OfDeath}),
 			f.Class == nemesis.ClassNetwork, f.Class == nemesis.ClassProcess, f.Class == nemesis.ClassMessages:
 			continue

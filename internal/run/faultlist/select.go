@@ -148,10 +148,13 @@ func (s *selection) apply(i item) error {
 			s.chosen[e.Name] = Choice{Name: e.Name, Weight: max(earlier.Weight, i.weight)}
 		}
 	}
-	if !known {
-		return Unknown(i.name, s.Words())
+	switch {
+	case known, isGroup && i.excluded:
+		return nil
+	case isGroup:
+		return fmt.Errorf("the group %[1]s is empty, because the system declares no %[1]s", i.name)
 	}
-	return nil
+	return Unknown(i.name, s.Words())
 }
 
 func (s *selection) selectByName(e Entry, i item) error {
@@ -177,8 +180,9 @@ func (s *selection) selectByName(e Entry, i item) error {
 
 // Unknown returns the error for an unknown fault name, with a suggestion if there is a likely one.
 func Unknown(word string, known []string) error {
-	if several := strings.FieldsFunc(word, func(r rune) bool { return r == ' ' || r == ';' || r == '+' }); len(
-		several) > 1 {
+	several := strings.FieldsFunc(word, func(r rune) bool { return r == ' ' || r == ';' || r == '+' })
+	startsAlike := func(name string) bool { return strings.HasPrefix(name, several[0]+"+") }
+	if len(several) > 1 && !(startsAlike(word) && slices.ContainsFunc(known, startsAlike)) {
 		return fmt.Errorf("%q: separate faults with commas: %s", word, strings.Join(several, ","))
 	}
 	if hint := plaintext.DidYouMean(word, known); hint != "" {

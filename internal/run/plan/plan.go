@@ -3,6 +3,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/systems"
+	"coup/workload"
 )
 
 // A Request is what the user asked for.
@@ -34,6 +36,8 @@ type Chosen struct {
 	PowerLoss bool
 	// FixedTiming names an option that only a fixed schedule can honor. It is empty if none was set.
 	FixedTiming string
+	// Soak means that the run is a window of a soak, which performs maintenance only if the user names it.
+	Soak bool
 }
 
 // A Plan is a run that is ready to start.
@@ -95,7 +99,15 @@ func (p *Plan) fitPowerLoss(r Request) error {
 
 // fitFaults selects the faults that the cluster supports, and fits the run's timing to them.
 func (p *Plan) fitFaults(r Request) (err error) {
-	adaptive := r.Selection.Adaptive() || r.Selection.OnlySearches() && r.Chosen.FixedTiming == ""
+	if err := systems.CheckMaintenance(r.System); err != nil {
+		return &runner.OptionError{Option: "system", Problem: err.Error()}
+	}
+	onRequest := r.Chosen.Soak || r.System.Traits().Attached != nil
+	if r.Selection, err = r.Selection.FitMaintenance(cmp.Or(p.Options.Workload, workload.Default), onRequest); err != nil {
+		return &runner.OptionError{Option: "faults", Problem: err.Error()}
+	}
+	adaptive := r.Selection.Adaptive() ||
+		(r.Selection.OnlySearches() || r.Selection.OnlyMaintains()) && r.Chosen.FixedTiming == ""
 	if option := r.Chosen.FixedTiming; adaptive && option != "" {
 		return &runner.OptionError{Option: option, Problem: fmt.Sprintf(
 			"the group %s times its faults adaptively: omit --%s, or use --faults all", nemesis.Default, option)}

@@ -123,9 +123,16 @@ func (c *Clients) Wake(f func()) {
 	}
 }
 
-// call executes an operation. If the client panics, the outcome is indeterminate, because the request may have been
-// sent.
-func (c *Clients) call(client workload.Client, op workload.Op) (completion Completion) {
+// call executes an operation within its timeout.
+func (c *Clients) call(client workload.Client, op workload.Op) Completion {
+	ctx, cancel := context.WithTimeout(c.ended, op.Timeout(c.timeout))
+	defer cancel()
+	return c.callWithin(ctx, client, op)
+}
+
+// callWithin executes an operation. If the client panics, the outcome is indeterminate, because the request may have
+// been sent.
+func (c *Clients) callWithin(ctx context.Context, client workload.Client, op workload.Op) (completion Completion) {
 	defer func() {
 		if p := recover(); p != nil {
 			completion.Event = op.Invocation(c.Now())
@@ -134,8 +141,6 @@ func (c *Clients) call(client workload.Client, op workload.Op) (completion Compl
 			completion.Broken = fmt.Errorf("a client panicked: %v\n%s", p, debug.Stack())
 		}
 	}()
-	ctx, cancel := context.WithTimeout(c.ended, op.Timeout(c.timeout))
-	defer cancel()
 	completion.Event = client.Do(ctx, op)
 	completion.Time = c.Now()
 	if f, ok := client.(workload.Fallible); ok {

@@ -25,6 +25,7 @@ import (
 const (
 	// If the search is the only fault of a run of at least soleImagesFrom, crash images take two thirds of its duration.
 	// They take one third if the recording has stopped by then, so that the rest of the search is live.
+	// Maintenance does not count as another fault.
 	soleImagesFrom = 30 * time.Second
 	// Any other run of at least imagesFrom spends a further 1/imageShare of its duration on them.
 	imagesFrom = 2 * time.Minute
@@ -66,7 +67,8 @@ func (s Setup) planImages() (images crashImages) {
 		}
 	}
 	images.firstStart, _ = s.Faults[i].FirstStart()
-	images.sole = o.Schedule == nil && o.Adaptive && len(s.Faults) == 1 && o.Duration >= soleImagesFrom
+	others := func(f nemesis.Fault) bool { return !f.UsesCrashImages() && f.Maintenance() == "" }
+	images.sole = o.Schedule == nil && o.Adaptive && !slices.ContainsFunc(s.Faults, others) && o.Duration >= soleImagesFrom
 	if images.sole || images.only != nil || o.Schedule == nil && o.Recipe == "" && o.Duration >= imagesFrom {
 		images.recording = &disktrace.Recording{Limit: disktrace.MaxTrace}
 	}

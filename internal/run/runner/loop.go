@@ -73,6 +73,8 @@ type loop struct {
 	generator workload.Generator // the running generator; nil if none
 	counts    counts
 	inFlight  int
+	changing  int           // those in flight that may change data
+	idle      bool          // a fault has stopped the clients
 	unused    int           // process numbers from this one up have never been used
 	earlier   Rereader      // nil unless the run is part of a Session
 	last      time.Duration // time of the latest recorded event
@@ -343,6 +345,10 @@ func (l *loop) drive(g workload.Generator, until time.Duration) {
 		if now < until {
 			wake = min(wake, until)
 		}
+		if l.idle {
+			l.step(wake)
+			continue
+		}
 		next := g.Next(now)
 		switch next.Kind {
 		case workload.Done:
@@ -365,12 +371,17 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 	if !later {
 		l.record(op.Invocation(began))
 	}
-	l.inFlight++
+	changes := op.F.Changes()
+	if l.inFlight++; changes {
+		l.changing++
+	}
 	l.successes.before.Expect(op.Class)
 	l.unused = max(l.unused, op.Process+1)
 	completed := l.injector.schedule.Invoked()
 	l.world.Submit(op, func(c Completion) {
-		l.inFlight--
+		if l.inFlight--; changes {
+			l.changing--
+		}
 		if c.Broken != nil {
 			l.problem("%v.", c.Broken)
 		}

@@ -7,6 +7,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
+	"coup/nemesis"
 	"coup/systems"
 	"coup/workload"
 )
@@ -60,12 +61,23 @@ func (l *loop) measure(done *history.Op) {
 	}
 }
 
+// declared returns the words of the client's declaration that the run uses.
+func (s Setup) declared() []string {
+	if d, ok := s.System.(systems.Declarer); ok {
+		return nemesis.Without(d.DeclaredOperations(), s.Options.Omit...)
+	}
+	return nil
+}
+
+// Optional returns the operations of the workload that Options.Omit may name.
+func (s Setup) Optional() []string { return workload.Optional(s.Options.Workload, s.declared()) }
+
 // capabilities returns the client's capabilities that the run's workload uses.
 func (s Setup) capabilities() workload.Capabilities {
 	if !workload.UsesRegisters(s.Options.Workload) {
 		return workload.Capabilities{}
 	}
-	c := systems.Capabilities(s.System)
+	c, _ := workload.ParseCapabilities(s.declared()) // Check has already rejected an invalid declaration
 	if !workload.TraitsOf(s.Options.Workload).PlainRegisters {
 		return workload.Capabilities{NoCAS: c.NoCAS}
 	}

@@ -83,6 +83,8 @@ type Options struct {
 	MaxReign time.Duration `json:"max_reign_ns,omitempty"`
 	// Mix is FullMix or BasicMix. Empty means BasicMix, so that recorded runs without this field replay correctly.
 	Mix string `json:"mix,omitempty"`
+	// Omit lists words of the client's declaration that this run ignores; see workload.Definition.Optional.
+	Omit []string `json:"omit,omitempty"`
 	// StopAtViolation ends the run as soon as a live check finds a violation.
 	StopAtViolation bool     `json:"stop_at_violation,omitempty"`
 	KeyPrefix       string   `json:"key_prefix,omitempty"` // prefix of all keys; empty means "k"
@@ -294,6 +296,9 @@ func (o Options) Writable() error {
 
 // Excludes returns an error if the options make it impossible to inject a fault, and nil otherwise.
 func (o Options) Excludes(f nemesis.Fault) error {
+	if f.Scenario() == nemesis.WithIdleKill && o.ReliesOnLeases() {
+		return fmt.Errorf("%s stops the clients, so it cannot be combined with a workload that relies on leases", f.Label())
+	}
 	if f.DiscardsUnsynced() && !o.LoseUnsynced {
 		return fmt.Errorf("%s discards unsynced writes, so it cannot be combined with --lose-unsynced=false", f.Label())
 	}

@@ -28,7 +28,8 @@ type realtime struct {
 	lanes   map[string]chan task // used only by the loop's goroutine
 	stalls  *stallDetector
 	service serviceLog
-	polling chan struct{} // full during a round of status requests, and while they are paused
+	control *workloadControl // nil if there is no workload
+	polling chan struct{}    // full during a round of status requests, and while they are paused
 }
 
 // newRealtime starts the clock. The World ends with ctx.

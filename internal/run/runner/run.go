@@ -361,6 +361,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *
 		r.crash.covered(r.Faults), r, r.Observer)
 	r.phases, l.exits, l.logs, l.exitRules, l.earlier = l, r.exits, r.logs, r.info.Check.Processes, r.earlier
 	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
+	world.control = &workloadControl{loop: l, clients: world.Clients}
 	l.successes.earlier = r.info.Check.Servers
 	starting, stop := r.watchStart(ctx, world, l)
 	defer stop()

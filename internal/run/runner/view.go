@@ -21,6 +21,8 @@ import (
 type laneView struct {
 	nemesis.View // nil if the nodes do not report a leader
 	nemesis.Observer
+	*workloadControl // may be nil
+
 	cluster cluster.Cluster
 	lane    string
 	claims  *claims
@@ -40,7 +42,7 @@ func newLaneView(world nemesis.View, c cluster.Cluster, lane string, claims *cla
 	p nemesis.Planned) *laneView {
 	v := &laneView{View: world, cluster: c, lane: lane, claims: claims}
 	if real, ok := world.(*realtime); ok {
-		v.View = &shardView{realtime: real, turn: p.Choices()}
+		v.View, v.workloadControl = &shardView{realtime: real, turn: p.Choices()}, real.control
 	}
 	v.Observer, _ = v.View.(nemesis.Observer)
 	if !cluster.TraitsOf(c).Leader {

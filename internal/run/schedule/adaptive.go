@@ -35,6 +35,9 @@ type adaptive struct {
 	misses       map[string]int        // attempts in a row that had no proven effect, by fault
 	followUps    int                   // those with a proven effect
 	unavailable  []string              // follow-ups that a strategy asked for, but that the run does not have
+
+	maintained        map[string]bool // the maintenance operations that have succeeded
+	failedMaintenance map[string]int  // faults in which the others did not
 }
 
 // Required returns the faults that an adaptive run must test: one that forces a failover, and those that the user
@@ -60,7 +63,8 @@ func Required(faults []nemesis.Fault, named func(nemesis.Fault) bool) (required 
 func newAdaptive(spec Spec, run Run) *adaptive {
 	a := &adaptive{pacer: newPacer(spec, run), required: slices.Clone(spec.Required), misses: map[string]int{},
 		rotation: newRotation(random.Stream(spec.Seed, "adaptive schedule"), withBuiltIn(run.Strategies, spec), spec),
-		tour:     newTour(spec, run), duties: newDuties(spec)}
+		tour:     newTour(spec, run), duties: newDuties(spec),
+		maintained: map[string]bool{}, failedMaintenance: map[string]int{}}
 	if spec.omitsShutdowns() {
 		a.rotation.drop(powerOff)
 	}
@@ -237,6 +241,7 @@ func (a *adaptive) HealAt(l *Lane, now time.Duration) time.Duration {
 // node if the leader is unknown.
 func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
 	a.pacer.Healed(l, install, heal)
+	a.dropFailingMaintenance(install, heal)
 	switch {
 	case len(a.duties) == 0 || install.Result != nemesis.ResultInstalled || install.Custom():
 	case report.Missed(install, a.observations):

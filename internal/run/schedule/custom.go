@@ -25,7 +25,7 @@ func CheckStrategies(strategies []strategy.Strategy, own []nemesis.Fault) error 
 			return fmt.Errorf("the strategy %q has no first move: list one in its field First", s.Name)
 		}
 		for _, m := range s.First {
-			if f, builtIn := nemesis.Find(m.Fault); !(builtIn && f.Name == m.Fault) &&
+			if f, builtIn := nemesis.Find(m.Fault); !(builtIn && f.Name == m.Fault && f.Maintenance() == "") &&
 				!slices.Contains(nemesis.Names(own), m.Fault) {
 				return fmt.Errorf("the strategy %q starts with the unknown fault %q: see coup faults", s.Name, m.Fault)
 			}
@@ -36,7 +36,8 @@ func CheckStrategies(strategies []strategy.Strategy, own []nemesis.Fault) error 
 
 // builtInFor returns the built-in strategies of a run, including those that only some runs have.
 func builtInFor(spec Spec) []strategy.Strategy {
-	return slices.Concat(builtIn, podStrategies(spec.Faults), shutdownStrategies(spec), longPartitionStrategies(spec))
+	return slices.Concat(builtIn, podStrategies(spec.Faults), shutdownStrategies(spec), longPartitionStrategies(spec),
+		maintenanceStrategies(spec))
 }
 
 // withBuiltIn returns the built-in strategies together with a system's own, which replace those of the same name. A

@@ -20,6 +20,12 @@ class Server(coup.Connection):
         if said != "STORED":
             raise coup.Refused(said)
 
+    def crawl(self) -> None:
+        """Starts a pass that frees expired items. None of coup's expire."""
+        self.send(b"lru_crawler crawl all\r\n")
+        if (response := self.line().decode()) != "OK":
+            raise coup.Refused(response)
+
     def read(self, key):
         return self.get(key)[0]
 

@@ -33,6 +33,11 @@ class Server:
     def close(self):
         self.connection.close()
 
+    def maintain(self, statement: str) -> None:
+        """Runs a statement outside of a transaction. The kit opens a new connection for it."""
+        self.connection.autocommit = True
+        self.connection.cursor().execute(statement)
+
     def transact(self, operations):
         found, cursor = [], self.connection.cursor()
         for f, key, value in operations:

@@ -1,4 +1,6 @@
 """Asks Redis for coup. Where a Sentinel runs beside the servers, it says which is the primary."""
+import re
+import time
 from urllib.parse import urlsplit
 
 import coup
@@ -42,6 +44,16 @@ class Redis(coup.Connection):
         except (OSError, TypeError) as error:
             raise coup.Refused(f"no primary is known: {error}") from error
         return coup.connect(host, int(port))
+
+    def background(self, command: str) -> None:
+        """Starts BGSAVE or BGREWRITEAOF, and waits until it has finished."""
+        self.ask((command,))
+        while re.search("(in_progress|scheduled):1", state := self.ask(("INFO", "persistence"))[0]):
+            if coup.left() < 0.01:
+                raise TimeoutError(f"{command} has not finished")
+            time.sleep(0.005)
+        if ("bgsave" if command == "BGSAVE" else "bgrewrite") + "_status:err" in state:
+            raise ConnectionError(f"{command} has failed")
 
     def ready(self):
         self.ask(("PING",))

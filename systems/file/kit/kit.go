@@ -20,6 +20,9 @@ import (
 )
 
 // A Request is one operation, or a query such as "role" or "ready".
+//
+// For a maintenance operation of the system file, Op is "maintenance", Key is its request, and Value is its argument.
+// Respond when the work is done.
 type Request struct {
 	Op    string            `json:"op"`
 	Key   string            `json:"key"`

@@ -29,6 +29,9 @@ Whatever the method returns is the result that your model checks; True and False
 For membership faults, define list_members(), add_member(member) and remove_member(member), and optionally
 add_learner(member) and promote_member(member). A member is a dict with the keys id, address, url and wiped. list_members
 returns the IDs or addresses of the voters, or {"value": voters, "learners": learners}.
+
+A maintenance operation of the system file calls the method that its key request names, with its argument if it has one.
+Return when the work is done.
 """
 import contextlib
 import decimal
@@ -128,6 +131,7 @@ def answer():
         return {"result": "ok", "knows": declared()}
     key, value = request["key"], request["value"]
     own = "workload" in request  # an operation of the user's workload, to which no built-in convention applies
+    maintains = op == "maintenance" and not own
     about = op in ("role", "ready")  # what may be told late: coup asks again, and then there is a connection
     ends = time.monotonic() + max(2 * about, request["timeout"] * 0.9)
     words = {"role": [], "ready": [], "read": [key], "acquire": [key], "txn": [value]}.get(op, [key, value])
@@ -139,6 +143,9 @@ def answer():
         words = [key, *value]
     if op in MEMBERSHIP:
         op, words = op.replace("-", "_"), [request["member"]] if "member" in request else []
+    if maintains:
+        op, words = key.replace("-", "_"), [] if value is None else [value]
+    if maintains or request["op"] in MEMBERSHIP:
         while connections:  # these requests are rare, so a kept connection is likely to have broken since the last one
             with contextlib.suppress(*errors):
                 connections.popitem()[1].close()
@@ -156,6 +163,8 @@ def answer():
             return {"result": "info", "error": str(error), "impossible": True}
         text = str(error) if refused else f"{type(error).__name__}: {error}"
         return {"result": "fail" if refused else "info", "error": text.strip()}
+    if maintains:
+        return {"result": "fail", "error": f"{op} returned False"} if found is False else {"result": "ok"}
     if own:
         return {"result": "ok", "value": int(found) if isinstance(found, bool) else found}
     if found is False and op == "delete" or found is True and op == "acquire":  # an absent key; a lock without tokens

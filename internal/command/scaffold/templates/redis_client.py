@@ -6,6 +6,7 @@ the server has. With the argument "no-role", it does not ask for the leader. Wit
 import os
 import re
 import sys
+import time
 from typing import Any
 
 import coup
@@ -92,6 +93,16 @@ class Basic(coup.Connection):
                 hint = f': after {commands[0][0]} (if the server lacks it, give the client the argument "basic")'
                 raise coup.Refused(f"{error}{hint if commands[0][0] != 'PING' else ''}") from error
         return supported[commands]
+
+    def background(self, command: str) -> None:
+        """Starts BGSAVE or BGREWRITEAOF, and waits until it has finished."""
+        self.execute((command,))
+        while re.search("(in_progress|scheduled):1", state := str(self.execute(("INFO", "persistence")))):
+            if coup.left() < 0.01:
+                raise TimeoutError(f"{command} has not finished")
+            time.sleep(0.005)
+        if ("bgsave" if command == "BGSAVE" else "bgrewrite") + "_status:err" in state:
+            raise ConnectionError(f"{command} has failed")
 
     def ready(self) -> None:
         Basic.alone = len(coup.request["nodes"]) == 1

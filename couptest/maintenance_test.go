@@ -1,0 +1,137 @@
+package couptest
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/history"
+	"coup/host"
+	"coup/internal/campaign/exactreplay"
+	"coup/workload"
+)
+
+// rewritingStore is a single-node store that rewrites its log at every start, and on a request for the key "compact".
+type rewritingStore struct {
+	unsynced bool // a requested compaction removes the old log, and leaves the sync of the new one to the next write
+}
+
+func (s rewritingStore) start(h host.Host) (func(), error) {
+	log, err := h.Disk().OpenFile("log", os.O_CREATE|os.O_RDWR, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	values := map[string]string{}
+	for lines := bufio.NewScanner(log); lines.Scan(); {
+		if words := strings.Fields(lines.Text()); len(words) == 3 && !strings.Contains(lines.Text(), "\x00") {
+			values[words[0]] = words[1]
+		}
+	}
+	compact := func(synced bool) error {
+		next, err := h.Disk().OpenFile("next", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o644)
+		if err != nil {
+			return err
+		}
+		var text []byte
+		for key, value := range values {
+			text = fmt.Appendln(text, key, value, ".")
+		}
+		if _, err = next.Write(text); err == nil && synced {
+			err = next.Sync()
+		} else if err == nil {
+			err = h.Disk().Remove("log")
+		}
+		if err != nil {
+			return err
+		}
+		if err := h.Disk().Rename("next", "log"); err != nil {
+			return err
+		}
+		log = next
+		dir, err := h.Disk().OpenFile(".", os.O_RDONLY, 0)
+		if err != nil {
+			return err
+		}
+		return dir.Sync()
+	}
+	if err := compact(true); err != nil {
+		return nil, err
+	}
+	listener, err := h.Listen("tcp", ":4100")
+	if err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		var err error
+		key, value := r.URL.Path[1:], r.URL.Query().Get("new")
+		if key == "compact" {
+			err = compact(!s.unsynced)
+		} else if value != "" {
+			_, err = fmt.Fprintln(log, key, value, ".")
+			if err = errors.Join(err, log.Sync()); err == nil {
+				values[key] = value
+			}
+		}
+		if err != nil {
+			panic(http.ErrAbortHandler) // the power is off
+		}
+		fmt.Fprintln(w, values[key])
+	})}
+	go func() { _ = server.Serve(listener) }()
+	return func() { _ = server.Close() }, nil
+}
+
+func compactStore(ctx context.Context, at cluster.Node, _ []cluster.Node) error {
+	_, err := queryStore(ctx, at.ClientURL, workload.Op{F: history.Read, Key: "compact"})
+	return err
+}
+
+func (s rewritingStore) run(t *testing.T, faults string, m Maintenance) exactreplay.Outcome {
+	done, _ := simulateOnce(t, Plan{Nodes: 1, Faults: faults, Seed: 1, Rate: 30, Duration: 20 * time.Second,
+		Results: t.TempDir(), System: &Server{SystemName: "store", Ask: queryStore, Operations: []string{"read", "write"},
+			Maintenance: []Maintenance{m}}}, s.start)
+	require.Empty(t, done.Error)
+	return done
+}
+
+func TestMaintenanceRevealsAnUnsyncedCompaction(t *testing.T) {
+	done := rewritingStore{unsynced: true}.run(t, "compact+idle-kill", Maintenance{Name: "compact", Do: compactStore})
+	require.Equal(t, checker.Violation, done.Verdict, "%v", done.Reasons)
+	require.Contains(t, done.Failures[0].Suspects[0].Text, "n1 ran compact with the clients stopped")
+}
+
+func TestMaintenanceThatIsSometimesRefusedPasses(t *testing.T) {
+	var calls atomic.Int32
+	done := rewritingStore{}.run(t, "compact,-compact+stall,-compact+crash-point", Maintenance{Name: "compact",
+		Do: func(ctx context.Context, at cluster.Node, nodes []cluster.Node) error {
+			if calls.Add(1)%2 == 1 {
+				return Failed(errors.New("busy"))
+			}
+			return compactStore(ctx, at, nodes)
+		}})
+	require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+	require.Subset(t, done.Scope.Injected, []string{"compact+load", "compact+idle-kill"})
+}
+
+func TestMaintenanceThatNeverSucceedsIsNotTested(t *testing.T) {
+	done := rewritingStore{}.run(t, "compact", Maintenance{Name: "compact",
+		Do: func(context.Context, cluster.Node, []cluster.Node) error { return errors.New("no such command") }})
+	require.Equal(t, checker.Inconclusive, done.Verdict, "%v", done.Reasons)
+	require.Empty(t, done.Scope.Injected)
+	require.Contains(t, strings.Join(done.Scope.Notes, " "), "no such command")
+}

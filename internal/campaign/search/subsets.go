@@ -1,0 +1,102 @@
+package search
+
+import (
+	"fmt"
+	"slices"
+
+	"coup/checker"
+	"coup/internal/random"
+	"coup/internal/run/runner"
+	"coup/nemesis"
+)
+
+// subsets chooses which maintenance operations, and which optional operations of the workload, each cluster uses.
+//
+// An operation can do damage long before it shows, so it need not be among a failure's suspects. But it is part of
+// every cluster that has the failure. The more often that holds for an operation, the fewer later clusters use it.
+type subsets struct {
+	failures map[string]recurrence // by signature
+	blamed   []string              // optional operations that a checker has named in a failure
+}
+
+// A recurrence describes the clusters that had one failure.
+type recurrence struct {
+	clusters int
+	common   []string // the operations that all of them used
+}
+
+// usualShare is the share of the later clusters that use an operation against which nothing speaks.
+const usualShare = 0.8
+
+func operationsOf(s runner.Setup) []string {
+	return slices.Concat(nemesis.MaintenanceAmong(s.Faults), s.Optional())
+}
+
+// learn takes in the result of a cluster. It returns the failures that no optional operation accounts for.
+func (u *subsets) learn(s runner.Setup, r checker.Report) (others []checker.Failure) {
+	if u.failures == nil {
+		u.failures = map[string]recurrence{}
+	}
+	used := operationsOf(s)
+	for _, f := range r.DistinctFailures {
+		if operation := operationIn(f, r); slices.Contains(s.Optional(), operation) {
+			u.blamed = append(u.blamed, operation)
+			continue
+		}
+		seen, again := u.failures[f.Signature]
+		if !again {
+			seen.common = used
+		}
+		common := nemesis.Without(seen.common, nemesis.Without(seen.common, used...)...)
+		u.failures[f.Signature], others = recurrence{seen.clusters + 1, common}, append(others, f)
+	}
+	return others
+}
+
+// operationIn returns the operation that the proof of a failure names, or "".
+func operationIn(f checker.Failure, r checker.Report) string {
+	if len(f.Reasons) == 0 || f.Reasons[0] >= len(r.Reasons) || r.Reasons[f.Reasons[0]].Anomaly == nil {
+		return ""
+	}
+	return r.Reasons[f.Reasons[0]].Anomaly.Operation
+}
+
+// omit returns the operations that a cluster leaves out by chance.
+func (u *subsets) omit(planned runner.Setup, cluster int) (omitted []string) {
+	rng := random.Stream(planned.Options.Seed, fmt.Sprint("operations of cluster ", cluster))
+	for _, operation := range nemesis.Without(operationsOf(planned), u.blamed...) {
+		share := usualShare
+		for _, seen := range u.failures {
+			if slices.Contains(seen.common, operation) {
+				share = min(share, usualShare/float64(seen.clusters))
+			}
+		}
+		if rng.Float64() >= share {
+			omitted = append(omitted, operation)
+		}
+	}
+	return omitted
+}
+
+// maintenanceOf returns the maintenance operation of a failure's culprit, or "".
+func maintenanceOf(f checker.Failure) string {
+	fault, _ := nemesis.Find(culprit(f).Fault)
+	return fault.Maintenance()
+}
+
+// avoidedMaintenance returns the maintenance operations to leave out in all their scenarios: those that failed without
+// a fault, or with the same signature in two scenarios. A broad avoidance leaves out every suspected one.
+func avoidedMaintenance(seen []checker.Failure, broad bool) (operations []string) {
+	for _, f := range seen {
+		operation := maintenanceOf(f)
+		elsewhere := func(other checker.Failure) bool {
+			return other.Signature == f.Signature && maintenanceOf(other) == operation &&
+				culprit(other).Fault != culprit(f).Fault
+		}
+		alone := culprit(f).Cause == operation && !culprit(f).Latent
+		if operation != "" && (broad || alone || slices.ContainsFunc(seen, elsewhere)) {
+			operations = append(operations, operation)
+		}
+	}
+	return operations
+}

@@ -1,0 +1,101 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"coup/history"
+	"coup/nemesis"
+	"coup/workload"
+)
+
+const (
+	// quiescingTime is how long the load continues after the notice workload.Quiescing.
+	quiescingTime = 50 * time.Millisecond
+	// idleWait bounds the wait for the writes in flight, which is checked every idlePoll.
+	idleWait, idlePoll = 500 * time.Millisecond, 5 * time.Millisecond
+	// firstMaintenanceProcess is far above the process numbers of any load.
+	firstMaintenanceProcess = 1 << 24
+)
+
+// A workloadControl lets faults direct the workload. They run on their own goroutines, so it touches the loop only
+// through onLoop.
+type workloadControl struct {
+	loop    *loop
+	clients *Clients
+	calls   int // maintenance operations so far
+}
+
+var _ nemesis.WorkloadController = (*laneView)(nil)
+
+// onLoop runs f on the loop's goroutine and waits for it. It returns false if the World has ended. w may be nil.
+func (w *workloadControl) onLoop(f func(*loop)) bool {
+	if w == nil {
+		return false
+	}
+	done := make(chan struct{})
+	w.clients.Wake(func() {
+		defer close(done)
+		f(w.loop)
+	})
+	select {
+	case <-done:
+		return true
+	case <-w.clients.ended.Done():
+		return false
+	}
+}
+
+// StopClients implements nemesis.WorkloadController. Clients that hold leases are not stopped.
+func (w *workloadControl) StopClients(ctx context.Context) (resume func()) {
+	if w == nil || w.loop.options.ReliesOnLeases() {
+		return nil
+	}
+	w.onLoop(func(l *loop) { l.notify(workload.Quiescing) })
+	nemesis.Pause(ctx, quiescingTime)
+	w.onLoop(func(l *loop) { l.idle = true })
+	ctx, cancel := context.WithTimeout(ctx, idleWait)
+	defer cancel()
+	for busy := true; w.onLoop(func(l *loop) { busy = l.changing > 0 }) && busy && ctx.Err() == nil; {
+		nemesis.Pause(ctx, idlePoll)
+	}
+	return func() { w.onLoop(func(l *loop) { l.idle = false }) }
+}
+
+// Maintain implements nemesis.WorkloadController. The operation does not count as progress of the clients.
+func (w *workloadControl) Maintain(ctx context.Context, f history.F, node string) (history.Type, error) {
+	var load workload.Maintainer
+	var op workload.Op
+	var ok bool
+	if !w.onLoop(func(l *loop) {
+		if load, ok = l.loaded.(workload.Maintainer); ok {
+			op, ok = load.Maintain(l.world.Now(), f)
+		}
+		if ok {
+			op.Process, op.Node, op.Last, op.Patient = firstMaintenanceProcess+w.calls, node, true, true
+			w.calls++
+			l.record(op.Invocation(l.world.Now()))
+		}
+	}) || !ok {
+		return history.Fail, fmt.Errorf("the workload had no %s operation to send", f)
+	}
+	client := w.clients.connect()
+	if held, holds := client.(io.Closer); holds {
+		defer held.Close()
+	}
+	c := w.clients.callWithin(ctx, client, op)
+	w.onLoop(func(l *loop) {
+		if c.Broken != nil {
+			l.problem("%v.", c.Broken)
+		}
+		l.record(c.Event)
+		load.Maintained(c.Event)
+	})
+	if c.Type != history.OK {
+		return c.Type, errors.New(c.Error)
+	}
+	return history.OK, nil
+}

@@ -1,0 +1,103 @@
+package schedule
+
+import (
+	"slices"
+	"time"
+
+	"coup/internal/random"
+	"coup/nemesis"
+	"coup/nemesis/strategy"
+)
+
+// maintenanceStrategies returns the strategies for a run's maintenance operations, if it has any. Together they get
+// about a third of its time.
+func maintenanceStrategies(spec Spec) []strategy.Strategy {
+	operations := nemesis.MaintenanceAmong(spec.Faults)
+	if len(operations) == 0 {
+		return nil
+	}
+	operations = nemesis.Shuffled(operations, random.Stream(spec.Seed, "order of maintenance"))
+	moves := func(s nemesis.Scenario, weight int, load strategy.Load) (all []move) {
+		for _, operation := range operations {
+			all = append(all, move{Fault: s.Of(operation), Weight: weight, Load: load})
+		}
+		return all
+	}
+	faults := spec.ByName()
+	episode := func(d dice, first move) []move { return maintenanceEpisode(d, first, faults) }
+	return []strategy.Strategy{{
+		Name: nemesis.MaintenanceGroup, Share: 50, Length: 2 * time.Second, Opening: min(2*len(operations), 4),
+		// The other scenarios join by their field Strategy.
+		First: slices.Concat(moves(nemesis.WithIdleKill, 3, strategy.Steady), moves(nemesis.UnderLoad, 2, strategy.Burst),
+			moves(nemesis.WithKill, 2, strategy.Burst)),
+		Episode: episode,
+	}, {
+		Name: nemesis.WithCrashPoint.Strategy(), Share: 24, Length: 3 * time.Second, Episode: episode,
+		First: moves(nemesis.WithCrashPoint, 1, strategy.Steady),
+	}, {
+		Name: nemesis.DuringCatchUp.Strategy(), Share: 26, Length: longEpisode, Opening: -1, Episode: episode,
+		First: moves(nemesis.DuringCatchUp, 1, strategy.Burst),
+	}, {
+		Name: nemesis.DuringReconfig.Strategy(), Share: 5, Length: longEpisode, Opening: -1, Episode: episode,
+		First: moves(nemesis.DuringReconfig, 1, strategy.Steady),
+	}}
+}
+
+// maintenanceEpisode follows maintenance with writes and a restart of the node, because damage to its files may show
+// only then.
+func maintenanceEpisode(d dice, first move, faults map[string]nemesis.Fault) []move {
+	f, restart := faults[first.Fault], killAgain(d)
+	switch f.Scenario() {
+	case nemesis.UnderLoad:
+		first.Hold = hold{AtLeast: 600*time.Millisecond + d.UpTo(time.Second), Writes: 1}
+	case nemesis.WithPause, nemesis.WithStall:
+		first.Hold.AtLeast = d.Failover/2 + d.UpTo(2*d.Failover)
+	case nemesis.DuringElection:
+		first.Hold.Writes = 12
+	case nemesis.DuringCatchUp:
+		// Some systems send a snapshot only to a node that has missed thousands of writes.
+		first.Hold = hold{AtLeast: 4 * time.Second, Backlog: 700, Writes: 1}
+		if d.Elapsed > time.Minute && d.IntN(3) > 0 {
+			first.Hold.AtLeast, first.Hold.Backlog = 15*time.Second, 6000
+		}
+		restart[0].Delay += auditTime
+	case nemesis.DuringReconfig:
+	default: // the fault has restarted the node
+		if d.Opening || d.IntN(2) == 0 {
+			return []move{first}
+		}
+	}
+	for _, name := range []string{restart[0].Fault, nemesis.WithKill.Of(f.Maintenance())} {
+		if _, has := faults[name]; has {
+			restart[0].Fault = name
+			return append([]move{first}, restart...)
+		}
+	}
+	return []move{first}
+}
+
+// maxMaintenanceMisses is how many faults an operation gets to succeed for the first time.
+const maxMaintenanceMisses = 3
+
+// dropFailingMaintenance stops spending time on an operation that has never succeeded.
+func (a *adaptive) dropFailingMaintenance(install, heal nemesis.Event) {
+	operation := a.faults[install.Fault].Maintenance()
+	if operation == "" || a.maintained[operation] {
+		return
+	}
+	if a.maintained[operation] = nemesis.AnySucceeded(install.Maintenance) ||
+		nemesis.AnySucceeded(heal.Maintenance); a.maintained[operation] {
+		return
+	}
+	a.moves = nil
+	if a.failedMaintenance[operation]++; a.failedMaintenance[operation] < maxMaintenanceMisses {
+		return
+	}
+	for _, f := range a.spec.Faults {
+		if f.Maintenance() == operation {
+			a.rotation.drop(f.Name)
+			a.misses[f.Name]++
+			a.required = nemesis.Without(a.required, f.Name) // the coverage checker reports the gap
+		}
+	}
+}

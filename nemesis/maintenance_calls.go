@@ -1,0 +1,296 @@
+package nemesis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"coup/cluster"
+	"coup/history"
+)
+
+// A MaintenanceCall records one request for a maintenance operation. Its times are relative to the start of the run.
+type MaintenanceCall struct {
+	Node    string        `json:"node"`
+	Start   time.Duration `json:"start"`
+	End     time.Duration `json:"end"`
+	Outcome history.Type  `json:"outcome"` // ok, fail or info, as in a history
+	Error   string        `json:"error,omitempty"`
+	// MayBlock is the timeout of an operation that is declared to block its node, and otherwise 0.
+	MayBlock time.Duration `json:"may_block_ns,omitempty"`
+	Idle     bool          `json:"idle,omitempty"` // the clients were stopped for it
+	// Interrupted means that it had not returned when coup began to kill or pause nodes.
+	Interrupted bool `json:"interrupted,omitempty"`
+}
+
+// AnySucceeded reports whether one of the calls succeeded.
+func AnySucceeded(calls []MaintenanceCall) bool {
+	return slices.ContainsFunc(calls, func(c MaintenanceCall) bool { return c.Outcome == history.OK })
+}
+
+// A WorkloadController is a View through which a fault can direct the clients.
+type WorkloadController interface {
+	// StopClients keeps clients from starting operations until resume is called. It waits briefly for the writes in
+	// flight. resume is nil if the workload cannot be stopped.
+	StopClients(ctx context.Context) (resume func())
+	// Maintain sends a maintenance operation of the workload to a node, and records it in the history.
+	Maintain(ctx context.Context, f history.F, node string) (history.Type, error)
+}
+
+const (
+	// maintenanceTries is how often an injection asks for an operation before it gives up. A correct system may refuse.
+	maintenanceTries = 3
+	// maintenanceRest is the time between two calls, in which clients give the operation something to do.
+	maintenanceRest = 250 * time.Millisecond
+	// maxRepeats bounds the calls of one loop.
+	maxRepeats = 150
+	// repeatBackoff, times the number of calls so far, is added after an error, so that a loop outlasts a slow start.
+	repeatBackoff = 2 * time.Millisecond
+)
+
+// A maintainer makes and records the calls of one injection. It is safe for concurrent use.
+type maintainer struct {
+	*Maintenance
+	scene *Scene
+	order []string // the nodes, in order of preference
+
+	lasting context.Context // of the calls, which may outlast the injection
+	abandon context.CancelFunc
+	running sync.WaitGroup
+
+	mu        sync.Mutex
+	calls     []*MaintenanceCall // not yet reported; Outcome is empty while one is in flight
+	idle      bool
+	succeeded bool
+	lastError string
+}
+
+func (m *Maintenance) begin(ctx context.Context, s *Scene) *maintainer {
+	order := s.preferred(Shuffled(IDs(s.Cluster), s.Rand))
+	others := Without(order, s.PreviousTargets()...)
+	r := &maintainer{Maintenance: m, scene: s, order: append(Without(order, others...), others...)}
+	r.lasting, r.abandon = context.WithCancel(context.WithoutCancel(ctx))
+	return r
+}
+
+// eligible returns those of the nodes that now have the role that the operation needs.
+func (r *maintainer) eligible(ctx context.Context, nodes []string) []string {
+	if r.On == "" || !cluster.TraitsOf(r.scene.Cluster).Leader {
+		return nodes
+	}
+	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool {
+		now, err := r.scene.Status(ctx, node)
+		return err != nil || (now.Leader == node) != (r.On == RoleLeader)
+	})
+}
+
+// choose returns up to n eligible nodes. It waits for an election, which the previous call may have caused.
+func (r *maintainer) choose(ctx context.Context, n int) (nodes []string) {
+	ctx, cancel := context.WithTimeout(ctx, ElectionWait+cluster.TraitsOf(r.scene.Cluster).Failover)
+	defer cancel()
+	for nodes = r.eligible(ctx, r.order); len(nodes) == 0 && Pause(ctx, ProofPause); {
+		nodes = r.eligible(ctx, r.order)
+	}
+	return nodes[:min(n, len(nodes))]
+}
+
+func (r *maintainer) now() time.Duration {
+	if clock, ok := r.scene.View.(RunClock); ok {
+		return clock.Elapsed()
+	}
+	return 0
+}
+
+// call performs the operation on a node, and returns an error unless it succeeded.
+func (r *maintainer) call(node string) error {
+	r.mu.Lock()
+	c := &MaintenanceCall{Node: node, Start: r.now(), Idle: r.idle}
+	if r.calls = append(r.calls, c); r.Blocks {
+		c.MayBlock = r.Timeout
+	}
+	r.mu.Unlock()
+	ctx, cancel := context.WithTimeout(r.lasting, r.Timeout)
+	defer cancel()
+	outcome, err := r.send(ctx, node)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c.End, c.Outcome, c.Error = r.now(), outcome, cluster.SummarizeOutput(ErrorText(err))
+	r.succeeded, r.lastError = r.succeeded || err == nil, cmp.Or(c.Error, r.lastError)
+	return err
+}
+
+func (r *maintainer) send(ctx context.Context, node string) (history.Type, error) {
+	nodes := r.scene.Cluster.Nodes()
+	i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == node })
+	switch clients, directs := r.scene.View.(WorkloadController); {
+	case i < 0:
+		return history.Fail, fmt.Errorf("%s has left the cluster", node)
+	case r.Request != nil:
+		return r.Request(ctx, nodes[i], nodes)
+	case r.Command != nil:
+		if _, err := r.scene.Cluster.(cluster.Commander).Command(ctx, node, r.Command); err != nil {
+			return history.Info, err // a command that failed may have done a part of its work
+		}
+		return history.OK, nil
+	case directs:
+		return clients.Maintain(ctx, r.Operation, node)
+	}
+	return history.Fail, errors.New("no workload is running")
+}
+
+// start calls the nodes at once, in the background. The result is closed when all calls have returned.
+func (r *maintainer) start(nodes ...string) <-chan struct{} {
+	done := make(chan struct{})
+	r.running.Go(func() {
+		defer close(done)
+		_ = Executor{r.scene.Cluster}.Each(nodes, r.call) // the errors are recorded
+	})
+	return done
+}
+
+// complete performs the operation on up to n nodes at once, and tries again unless a call has succeeded. It returns the
+// nodes and the duration of the last try.
+func (r *maintainer) complete(ctx context.Context, n int) (nodes []string, took time.Duration, ok bool) {
+	for try := 1; ; try++ {
+		nodes = r.choose(ctx, n)
+		begun := time.Now()
+		<-r.start(nodes...)
+		took, ok = time.Since(begun), r.untested() == ""
+		if ok || len(nodes) == 0 || try == maintenanceTries || took >= r.Timeout/2 || !Pause(ctx, maintenanceRest) {
+			return nodes, took, ok
+		}
+		r.order = append(Without(r.order, nodes...), nodes...) // another node may accept it
+	}
+}
+
+// repeat makes two callers go through the eligible ones among the nodes, in the background, until stop is called.
+func (r *maintainer) repeat(nodes func() []string, rest time.Duration) (stop func()) {
+	ctx, stop := context.WithTimeout(r.lasting, ReconfigPatience)
+	for caller := range 2 {
+		r.running.Go(func() {
+			for turn := caller; turn < maxRepeats && ctx.Err() == nil; turn++ {
+				if at := r.eligible(ctx, nodes()); len(at) == 0 || r.call(at[turn%len(at)]) != nil {
+					Pause(ctx, time.Duration(turn)*repeatBackoff)
+				}
+				Pause(ctx, rest)
+			}
+		})
+	}
+	return stop
+}
+
+// stopClients stops the clients, if the workload allows that, until resume is called.
+func (r *maintainer) stopClients(ctx context.Context) (resume func()) {
+	if clients, directs := r.scene.View.(WorkloadController); directs {
+		resume = clients.StopClients(ctx)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.idle = resume != nil; !r.idle {
+		return func() {}
+	}
+	return resume
+}
+
+// markInterrupted marks the calls that are in flight.
+func (r *maintainer) markInterrupted() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, c := range r.calls {
+		c.Interrupted = c.Outcome == ""
+	}
+}
+
+// untested returns the value of Outcome.Untested, which is empty once a call has succeeded.
+func (r *maintainer) untested() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.succeeded {
+		return ""
+	}
+	return fmt.Sprintf("could not run %s: %s", r.Name, cmp.Or(r.lastError, "no node had the role that it needs"))
+}
+
+// takeReturned removes the calls that have returned from r.calls, and returns them.
+func (r *maintainer) takeReturned() (returned []MaintenanceCall) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.calls = slices.DeleteFunc(r.calls, func(c *MaintenanceCall) bool {
+		if c.Outcome != "" {
+			returned = append(returned, *c)
+		}
+		return c.Outcome != ""
+	})
+	return returned
+}
+
+// giveUp ends an injection that did not get to its fault. Its calls may have had an effect, so it is not skipped.
+func (r *maintainer) giveUp(nodes []string, reason string) (*maintained, Outcome) {
+	return r.active(nil, Outcome{Result: ResultInstalled, Targets: nodes,
+		Untested: cmp.Or(r.untested(), "ran "+r.Name+" without the fault: "+reason)})
+}
+
+// active adds the calls to a fault that has just been injected, and to its outcome. fault may be nil.
+func (r *maintainer) active(fault Installed, o Outcome) (*maintained, Outcome) {
+	if o.Result == ResultSkipped {
+		return r.giveUp(o.Targets, o.Reason)
+	}
+	if fault == nil {
+		fault = Compose(r.scene.Cluster)
+	}
+	o.Maintenance = r.takeReturned()
+	return &maintained{maintainer: r, fault: fault}, o
+}
+
+// maintained is an active fault with maintenance.
+type maintained struct {
+	*maintainer
+	fault Installed
+	// These are called once, if they are set.
+	beforeHealing, afterHealing func(context.Context)
+	later                       []MaintenanceCall // those that returned after the injection
+}
+
+// Heal implements Installed. It also waits for the calls in flight, so that none runs into the next fault.
+func (m *maintained) Heal(ctx context.Context) Outcome {
+	once := func(step *func(context.Context)) {
+		if do := *step; do != nil {
+			*step = nil
+			do(ctx)
+		}
+	}
+	defer context.AfterFunc(ctx, m.abandon)()
+	once(&m.beforeHealing)
+	o := m.fault.Heal(ctx)
+	if o.Result == ResultHealed {
+		once(&m.afterHealing)
+		m.running.Wait()
+		m.abandon()
+	}
+	m.later = append(m.later, m.takeReturned()...)
+	o.Maintenance, o.Untested = m.later, cmp.Or(o.Untested, m.untested())
+	return o
+}
+
+// Rest implements Periodic.
+func (m *maintained) Rest() time.Duration {
+	if p, ok := m.fault.(Periodic); ok {
+		return p.Rest()
+	}
+	return -1
+}
+
+// Act implements Periodic.
+func (m *maintained) Act(ctx context.Context) { m.fault.(Periodic).Act(ctx) }
+
+// Violation returns the violation that the fault has found in the responses to its own requests, if any.
+func (m *maintained) Violation() error {
+	if checking, ok := m.fault.(interface{ Violation() error }); ok {
+		return checking.Violation()
+	}
+	return nil
+}

@@ -1,0 +1,274 @@
+package nemesis
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"coup/cluster/crashpoint"
+)
+
+// A Scenario is the circumstances in which a maintenance operation runs.
+type Scenario string
+
+// The scenarios.
+const (
+	UnderLoad      Scenario = "load"
+	WithKill       Scenario = "kill"
+	WithIdleKill   Scenario = "idle-kill"
+	WithKillAll    Scenario = "kill-all"
+	WithPause      Scenario = "pause"
+	WithStall      Scenario = "stall"
+	WithCrashPoint Scenario = "crash-point"
+	DuringCatchUp  Scenario = "catch-up"
+	DuringElection Scenario = "election"
+	DuringReconfig Scenario = "reconfig"
+)
+
+var scenarios = []Scenario{UnderLoad, WithKill, WithIdleKill, WithKillAll, WithPause, WithStall, WithCrashPoint,
+	DuringCatchUp, DuringElection, DuringReconfig}
+
+// Of returns the name of the fault that performs an operation in the scenario.
+func (s Scenario) Of(operation string) string { return operation + "+" + string(s) }
+
+// Strategy returns the name of the scenario's strategy. The slow ones have their own, which bounds their time.
+func (s Scenario) Strategy() string {
+	if s == WithCrashPoint || s == DuringCatchUp || s == DuringReconfig {
+		return s.Of(MaintenanceGroup)
+	}
+	return MaintenanceGroup
+}
+
+// simpler returns the faults that do a part of the scenario, starting with one that needs no maintenance.
+func (s Scenario) simpler(operation string) []string {
+	load, kill := UnderLoad.Of(operation), WithKill.Of(operation)
+	return map[Scenario][]string{
+		WithKill: {"kill-node", load}, WithIdleKill: {"kill-node", load, kill}, WithKillAll: {"kill-all", load, kill},
+		WithPause: {load}, WithStall: {load}, WithCrashPoint: {"kill-node", load, kill},
+		DuringCatchUp: {"kill-node", load}, DuringElection: {"isolate-leader", load},
+		DuringReconfig: {ConcurrentReconfig, load},
+	}[s]
+}
+
+// in returns the parts of the operation's fault that depend on the scenario.
+func (m *Maintenance) in(s Scenario) (f Fault) {
+	run, restarts := "run "+m.Name+" on one node", " during or just after it; it restarts later"
+	switch s {
+	case UnderLoad:
+		f = Fault{Class: ClassOperator, Evidence: []Evidence{OfMaintenance}, KeepsQuorum: true, Do: m.underLoad,
+			Summary: "run " + m.Name + " repeatedly while clients work, also twice at once"}
+	case WithKill:
+		f = m.interruptedBy(Killing, s)
+		f.Summary, f.KeepsQuorum = run+", and kill that node"+restarts, true
+	case WithIdleKill:
+		f = m.interruptedBy(Killing, s)
+		f.Summary = "stop the clients, " + run + ", and kill that node" + restarts
+	case WithKillAll:
+		f = m.interruptedBy(Killing, s)
+		f.Summary, f.Minimum = "run "+m.Name+" wherever it can run, and kill all nodes during or just after it; "+
+			"they restart later", 2
+	case WithPause:
+		f = m.interruptedBy(Freezing, s)
+		f.Summary = run + ", and pause that node during or just after it; it resumes later"
+	case WithStall:
+		f = m.triggering("stall")
+		f.Summary = run + ", and block one of its file operations; the call proceeds later"
+		f.KeepsQuorum, f.stalls = false, true
+	case WithCrashPoint:
+		f = m.triggering("kill")
+		f.Summary = run + ", and cut the power at one of its file operations or log lines; it restarts later"
+	case DuringCatchUp:
+		f = Killing.Fault
+		f.Summary = "kill a follower, and run " + m.Name + " repeatedly from its restart until it has caught up"
+		f.Do, f.KeepsQuorum, f.Minimum = m.duringCatchUp, true, 3
+	case DuringElection:
+		f = m.beside(IsolateLeader)
+		f.Summary = "partition the leader from all other nodes, and run " + m.Name + " repeatedly meanwhile"
+		f.Uses = append(slices.Clone(f.Uses), toReportLeader)
+	case DuringReconfig:
+		f = m.beside(concurrentReconfig)
+		f.Summary = "run " + m.Name + " repeatedly while members are added and removed, and the leader fails"
+	}
+	return f
+}
+
+// underLoad alternates between one call and two at once.
+func (m *Maintenance) underLoad(ctx context.Context, s *Scene) (Installed, Outcome) {
+	r := m.begin(ctx, s)
+	nodes, _, ok := r.complete(ctx, 1)
+	if !ok {
+		return r.giveUp(nodes, "")
+	}
+	if m.On != RoleLeader {
+		nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(nodes, r.choose(ctx, 2)))))
+	}
+	f, last := Compose(s.Cluster), time.Now()
+	f.Rests, f.Step = Regularly(maintenanceRest), func(ctx context.Context) error {
+		if clients, watches := s.View.(ClientWatcher); watches {
+			if service, known := clients.Service(last); known && !service.Changed {
+				return nil // further calls could turn short interruptions into an outage, or excuse a real one
+			}
+		}
+		at := slices.Repeat(r.choose(ctx, 2), 2)
+		<-r.start(at[:min(len(at), 1+f.Turn%2)]...)
+		last = time.Now()
+		return nil
+	}
+	return r.active(f, Outcome{Result: ResultInstalled, Targets: nodes})
+}
+
+// justAfter holds the longest delays from the end of an operation to its fault. Many programs make the result durable
+// only with their next periodic sync.
+var justAfter = []time.Duration{time.Millisecond, 30 * time.Millisecond, 150 * time.Millisecond}
+
+// interruptedBy returns a fault that applies an action during the operation, or just after it. To hit it at a random
+// point, it first measures an undisturbed call, which also shows that the operation works.
+func (m *Maintenance) interruptedBy(a Action, scenario Scenario) Fault {
+	f := a.Fault
+	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
+		r, count := m.begin(ctx, s), 1
+		inside, percent := s.Rand.IntN(5) < 2, time.Duration(1+s.Rand.IntN(99))
+		delay := portion(s.Rand, justAfter[s.Rand.IntN(len(justAfter))])
+		idle := scenario == WithIdleKill || scenario != WithKill && s.Rand.IntN(3) == 0
+		if scenario == WithKillAll {
+			count = len(r.order)
+		}
+		if idle && !inside {
+			defer r.stopClients(ctx)()
+		}
+		nodes, took, ok := r.complete(ctx, count)
+		if !ok {
+			return r.giveUp(nodes, "")
+		}
+		var returned <-chan struct{}
+		if inside {
+			Pause(ctx, maintenanceRest)
+			if again := r.choose(ctx, count); len(again) > 0 {
+				if idle {
+					defer r.stopClients(ctx)()
+				}
+				nodes, returned, delay = again, r.start(again...), took*percent/100
+			}
+		}
+		select {
+		case <-returned:
+		case <-time.After(delay):
+		case <-ctx.Done():
+		}
+		if r.markInterrupted(); scenario == WithKillAll {
+			nodes = IDs(s.Cluster)
+		}
+		fault, outcome := a.Hit(ctx, s.Cluster, nodes)
+		if scenario != WithPause {
+			r.abandon() // a dead node does not respond
+			r.running.Wait()
+		}
+		return r.active(fault, outcome)
+	}
+	return f
+}
+
+const (
+	// catchUpRest is short, because a node may install a snapshot within milliseconds.
+	catchUpRest = 15 * time.Millisecond
+	// catchUpWait bounds the wait for the node. The checkers decide whether it was too slow.
+	catchUpWait = 8 * time.Second
+	// catchUpTail is how long calls continue after the node seems to have caught up. Many systems do not report that.
+	catchUpTail = 700 * time.Millisecond
+)
+
+// duringCatchUp kills a follower. Healing runs the operation on the other nodes, which may discard what the follower
+// needs, and then on the follower while it catches up.
+func (m *Maintenance) duringCatchUp(ctx context.Context, s *Scene) (Installed, Outcome) {
+	r := m.begin(ctx, s)
+	lagging := Without(r.order, s.Leader)[:1]
+	f, outcome := r.active(Killing.Hit(ctx, s.Cluster, lagging))
+	if m.On != RoleLeader {
+		f.beforeHealing = func(ctx context.Context) { <-r.start(r.eligible(ctx, Without(r.order, lagging...))...) }
+	}
+	f.afterHealing = func(ctx context.Context) {
+		at, rest := lagging, catchUpRest
+		if m.On == RoleLeader { // it may start an election each time
+			at, rest = r.order, maintenanceRest
+		}
+		r.succeeded = false // only the calls from now on test the scenario, and none is in flight
+		defer r.repeat(func() []string { return at }, rest)()
+		ctx, cancel := context.WithTimeout(ctx, catchUpWait)
+		defer cancel()
+		if s.AwaitCaughtUp(ctx, lagging[0]) == nil {
+			Pause(ctx, catchUpTail)
+		}
+	}
+	return f, outcome
+}
+
+// beside returns a fault that repeats the operation on all nodes while f is injected and active. The cluster need not
+// serve meanwhile, because an operation such as a leader transfer can keep an election from ending.
+func (m *Maintenance) beside(f Fault) Fault {
+	do := f.Do
+	f.KeepsQuorum = false
+	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
+		r, rest := m.begin(ctx, s), maintenanceRest
+		if f.Class == ClassMembership { // a change needs the same leader for a while
+			rest *= 4
+		}
+		stop := r.repeat(func() []string { return IDs(s.Cluster) }, rest)
+		active, outcome := r.active(do(ctx, s))
+		active.beforeHealing = func(context.Context) { stop() }
+		return active, outcome
+	}
+	return f
+}
+
+// A MaintenanceTrigger provokes crash points with a maintenance operation.
+type MaintenanceTrigger struct {
+	Node    string   // the node to arm
+	Classes []string // those that an undisturbed call has reached, the rarest first
+	// Start begins the operation on Node. The result is closed when it has returned.
+	Start func() <-chan struct{}
+}
+
+// triggering returns a fault at crash points whose only trigger is the operation.
+func (m *Maintenance) triggering(action string) Fault {
+	return CrashFault{Action: action, maintenance: m,
+		crashOptions: crashOptions{Trigger: crashpoint.Trigger(MaintenanceGroup + " " + m.Name)}}.fault()
+}
+
+// atCrashPoint learns the operation's crash points from an undisturbed call, and lets the driver hit one in the next.
+func (m *Maintenance) atCrashPoint(ctx context.Context, c CrashFault, s *Scene) (Installed, Outcome) {
+	c.Coverage = cmp.Or(c.Coverage, new(crashpoint.Coverage))
+	if err := CollectCrashPoints(ctx, s.Cluster, c.Coverage, crashpoint.Load); err != nil {
+		return nil, Skipped(err)
+	}
+	r := m.begin(ctx, s)
+	idle := s.Rand.IntN(2) == 0 && c.Action == "kill"
+	nodes, _, ok := r.complete(ctx, 1)
+	if !ok {
+		return r.giveUp(nodes, "")
+	}
+	Pause(ctx, maintenanceRest)
+	report, err := s.Cluster.(crashpoint.Cluster).CrashPoints(ctx, nodes[0], crashpoint.Request{Arm: &crashpoint.Plan{}})
+	c.Coverage.Collect(c.Trigger, report)
+	again := r.choose(ctx, 1)
+	if err != nil || len(again) == 0 {
+		return r.giveUp(nodes, cmp.Or(ErrorText(err), ErrNoLeader.Error()))
+	}
+	seen := map[string]int{}
+	for point, count := range report.Seen {
+		seen[c.Coverage.ClassOf(point)] += count
+	}
+	classes := slices.Sorted(maps.Keys(seen))
+	slices.SortStableFunc(classes, func(a, b string) int { return seen[a] - seen[b] })
+	c.During = &MaintenanceTrigger{again[0], classes, func() <-chan struct{} { return r.start(again...) }}
+	if idle {
+		defer r.stopClients(ctx)()
+	}
+	fault, outcome := crashDriver.Install(ctx, c, s)
+	if c.Action == "kill" {
+		r.abandon()
+		r.running.Wait()
+	}
+	return r.active(fault, outcome)
+}

@@ -33,6 +33,8 @@ type Options struct {
 	Isolation string
 	// Queue is what the system's queues guarantee.
 	Queue QueueGuarantee
+	// AutoCompacts declares that the store discards old revisions by itself.
+	AutoCompacts bool
 
 	// Operations are the operation types that the workload generated, and that must succeed; empty for all of the model's.
 	Operations []history.F
@@ -84,7 +86,7 @@ func (o Options) reportsRaftState() bool { return o.ReportsRaftState || o.Tellin
 
 // guarantees returns the options that package model uses.
 func (o Options) guarantees() model.Guarantees {
-	return model.Guarantees{Isolation: o.Isolation, Queue: o.Queue}
+	return model.Guarantees{Isolation: o.Isolation, Queue: o.Queue, AutoCompacts: o.AutoCompacts}
 }
 
 // forRegister returns the options that package register uses.

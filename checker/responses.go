@@ -110,7 +110,7 @@ func wantedResult(of model.Properties, op *history.Op) string {
 	case op.F == history.Generate && op.Out == nil:
 		return "an ID"
 	case op.Out == nil:
-	case op.F == history.Watch || op.F == history.Drain || op.F == history.Txn,
+	case op.F == history.Watch || op.F == history.WatchStream || op.F == history.Drain || op.F == history.Txn,
 		op.F == history.Read && of.Reads == model.ListValue:
 		if !list {
 			return "a list"

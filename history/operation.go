@@ -29,6 +29,21 @@ const (
 	Txn      F = "txn"      // accesses several keys atomically; a List of Lists such as ["write","x",1]
 )
 
+// The operations on a store that keeps the old versions of its keys, and numbers all changes with one counter.
+const (
+	ReadAt         F = "read-at"           // returns the value that a key had at a revision
+	ReadAtAndWrite F = "read-at-and-write" // a transaction of a ReadAt and a Write; a List of the revision and the value
+	WatchStream    F = "watch-stream"      // opens watches of a key on one stream, and reads it; see StreamRequest
+	Compact        F = "compact"           // lets the store discard the revisions below a given one, for all keys
+)
+
+// The operations on a log with limited retention. Read returns a List of [revision, value] pairs.
+const (
+	Publish F = "publish" // appends an entry, and reports its position as the revision
+	Trim    F = "trim"    // removes the entries below a revision
+	Purge   F = "purge"   // removes all entries
+)
+
 // An Operation describes a type of operation for code that neither executes nor checks it. It determines how the
 // operation is parsed, counted and displayed, and what a lost response means.
 type Operation struct {
@@ -73,6 +88,13 @@ var table = []Operation{
 	{F: Watch, takes: nothing | scalar, Answers: true},
 	{F: Transfer, takes: list, Changes: true},
 	{F: Txn, takes: list, Answers: true, Changes: true},
+	{F: ReadAt, takes: scalar, Answers: true},
+	{F: ReadAtAndWrite, takes: list, Answers: true, Changes: true},
+	{F: WatchStream, takes: list, Answers: true},
+	{F: Compact, takes: scalar, Changes: true},
+	{F: Publish, takes: scalar, Changes: true},
+	{F: Trim, takes: scalar, Changes: true},
+	{F: Purge, takes: nothing, Changes: true},
 }
 
 var byName = func() map[string]*Operation {

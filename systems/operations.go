@@ -35,7 +35,11 @@ func CheckDeclared(name string, s Settings, declared []string) error {
 			"the client of %s stores only numbers: omit the flag, or make the client store strings and declare %q",
 			name, workload.LargeValues)}
 	}
-	if _, err := workload.ParseCapabilities(declared); err != nil && workload.UsesRegisters(s.Workload) {
+	can, err := workload.ParseCapabilities(declared)
+	if !workload.UsesRegisters(s.Workload) {
+		err = can.Check(s.Workload)
+	}
+	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	s.ValueSize = 0
@@ -44,7 +48,7 @@ func CheckDeclared(name string, s Settings, declared []string) error {
 
 // requests lists the words of a declaration that are not operations of a workload.
 var requests = []string{workload.LargeValues, "role", "ready", "scan", "list-members", "add-member", "remove-member",
-	"add-learner", "promote-member", "maintenance"}
+	"add-learner", "promote-member", "maintenance", workload.WatchProgress, workload.ManyWatches, workload.AutoCompact}
 
 // DeclarationWarnings returns a sentence for each word in a client's declaration that coup does not know. Such a word
 // is not an error, because the client may have been written for a later release.

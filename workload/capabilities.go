@@ -17,6 +17,38 @@ type Capabilities struct {
 	NoCAS       bool // it has no compare-and-set
 	Delete      bool // it deletes keys
 	LargeValues bool // it stores strings; see TextValues
+	RevisionCapabilities
+}
+
+// The words of a declaration that concern revisions, besides the names of operations.
+const (
+	WatchProgress = "watch-progress" // a history.WatchStream may request progress
+	ManyWatches   = "many-watches"   // it may have hundreds of watches, and be read late
+	AutoCompact   = "auto-compact"   // the store discards old revisions without a history.Compact
+)
+
+// RevisionCapabilities are the optional parts of the workloads mvcc and retention.
+type RevisionCapabilities struct {
+	ReadAt, ReadAtAndWrite                  bool
+	WatchStream, WatchProgress, ManyWatches bool
+	AutoCompacts                            bool
+	Trim, Purge                             bool
+}
+
+// Check returns an error if the named workload would test nothing of its own with these capabilities.
+func (c RevisionCapabilities) Check(workload string) error {
+	const problem = "the workload %s needs a client that declares %s or %s"
+	switch {
+	case IsUserDefined(workload):
+	case workload == mvccWorkload.Name && !c.ReadAt && !c.WatchStream:
+		return fmt.Errorf(problem, workload, history.ReadAt, history.WatchStream)
+	case workload == mvccWorkload.Name && !c.WatchStream && (c.WatchProgress || c.ManyWatches):
+		return fmt.Errorf("a client that declares %s or %s must also declare %s", WatchProgress, ManyWatches,
+			history.WatchStream)
+	case workload == retentionWorkload.Name && !c.Trim && !c.Purge:
+		return fmt.Errorf(problem, workload, history.Trim, history.Purge)
+	}
+	return nil
 }
 
 // ParseCapabilities interprets the words that a client declares. If they include any of read, write and cas, the client
@@ -24,6 +56,11 @@ type Capabilities struct {
 func ParseCapabilities(declared []string) (Capabilities, error) {
 	has := func(f history.F) bool { return slices.Contains(declared, string(f)) }
 	c := Capabilities{Delete: has(history.Delete), LargeValues: slices.Contains(declared, LargeValues)}
+	c.RevisionCapabilities = RevisionCapabilities{
+		ReadAt: has(history.ReadAt), ReadAtAndWrite: has(history.ReadAtAndWrite), WatchStream: has(history.WatchStream),
+		WatchProgress: has(WatchProgress), ManyWatches: has(ManyWatches), AutoCompacts: has(AutoCompact),
+		Trim: has(history.Trim), Purge: has(history.Purge),
+	}
 	if !has(history.Read) && !has(history.Write) && !has(history.CAS) {
 		return c, nil
 	}

@@ -55,6 +55,7 @@ type Traits struct {
 	// PlainRegisters means that it does nothing else, and that each register is one key of the store. Deletes and large
 	// values then apply too.
 	PlainRegisters bool
+	Revisions      bool // it uses the RevisionCapabilities of Options.Capabilities
 }
 
 // An Operation is one type of request in a [Definition].

@@ -22,7 +22,7 @@ const (
 	// each class of work succeeds.
 	Recovered
 	// BurstBegan asks the load to write as much as it can, up to BurstFactor times its rate, so that the system compacts
-	// its log soon. BurstEnded restores the usual rate and mix. Only the register load has bursts.
+	// its log soon. BurstEnded restores the usual rate and mix. Not every load has bursts.
 	BurstBegan
 	BurstEnded
 	// FocusBegan asks the load to send only writes, and all of them to the current leader, which is about to be

@@ -192,6 +192,9 @@ func TestWorkloadsFindTheirBugs(t *testing.T) {
 		if hasOwnModel(w) {
 			continue // see TestOwnModelsFindTheirBugs
 		}
+		if TraitsOf(w.Name()).Revisions {
+			continue // see TestInjectedBugsInMemory in package liars
+		}
 		name, model := w.Name(), w.Model()
 		bugs := all[model]
 		require.NotEmpty(t, bugs, "plant a bug in store, above, that workloads of the model %s find", model)

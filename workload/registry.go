@@ -53,7 +53,8 @@ const (
 // These workloads are registered before any init function runs, so that help shows them first and in this order.
 // Another built-in workload needs no entry here: it calls registerBuiltIn from its own file.
 var _ = registerBuiltIn(registerWorkload, documentWorkload, setWorkload, logWorkload, lockWorkload, watchWorkload,
-	ephemeralWorkload, appendWorkload, bankWorkload, queueWorkload, counterWorkload, idsWorkload)
+	ephemeralWorkload, appendWorkload, bankWorkload, queueWorkload, counterWorkload, idsWorkload, mvccWorkload,
+	retentionWorkload)
 
 // An entry is a registered Definition. It implements Workload.
 type entry struct {

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"slices"
+	"time"
 
 	"coup/history"
 )
@@ -22,6 +23,15 @@ func newRotating(o Options, name string) *rotating {
 	}
 	g.oldest = g.active[0]
 	return g
+}
+
+// pick returns an active object at random.
+func (g *rotating) pick() *object { return g.active[g.random.IntN(len(g.active))] }
+
+// notifyBursts implements Listener for a load that has bursts.
+func (g *rotating) notifyBursts(now time.Duration, n Notice) {
+	g.Notify(now, n)
+	g.burst = (g.burst || n.Kind == BurstBegan) && n.Kind != BurstEnded && !g.recovered
 }
 
 // count records that a write to an object is invoked, and retires the object if it is full.

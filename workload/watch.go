@@ -14,19 +14,26 @@ var watchWorkload = Definition{
 	Summary: "change keys and watch them: watchers must receive each change once, in order",
 	Load: func(o Options) Load {
 		g := &watches{Registers: NewRegisters(o.basic()), changed: make(map[string]uint64), byValue: o.Varied}
-		o = g.options
-		o.Concurrency = (o.Concurrency + 1) / 2
-		o.Rate = reportsPerSecond * float64(o.Concurrency)
-		g.watchers = newPace(o, "watch")
-		g.watchers.slots.first, g.watchers.slots.stays = len(g.slots.process), true
-		for i := range g.watchers.slots.process {
-			g.watchers.slots.process[i] += len(g.slots.process)
-		}
-		g.slots.stride += o.Concurrency
-		g.watchers.slots.stride = g.slots.stride
-		g.watching = make([]watching, o.Concurrency)
+		g.watchers = g.addWatchers(reportsPerSecond)
+		g.watchers.slots.stays = true
+		g.watching = make([]watching, g.watchers.options.Concurrency)
 		return g
 	},
+}
+
+// addWatchers returns the pace of half as many clients again, each of which invokes rate operations per second.
+func (p *pace) addWatchers(rate float64) pace {
+	o := p.options
+	o.Concurrency = (o.Concurrency + 1) / 2
+	o.Rate = rate * float64(o.Concurrency)
+	watchers := newPace(o, "watch")
+	watchers.slots.first = len(p.slots.process)
+	for i := range watchers.slots.process {
+		watchers.slots.process[i] += len(p.slots.process)
+	}
+	p.slots.stride += o.Concurrency
+	watchers.slots.stride = p.slots.stride
+	return watchers
 }
 
 // reportsPerSecond is how often each watcher polls for changes.

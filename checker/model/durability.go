@@ -105,6 +105,13 @@ type microOp struct {
 
 // splitMicroOps splits a transaction into its micro-operations. Any other operation yields a single one.
 func splitMicroOps(f history.F, key string, value history.Value) (all []microOp) {
+	switch f {
+	case history.Compact: // it changes no current value
+		return nil
+	case history.ReadAtAndWrite:
+		_, value = history.RevisionArgument(value)
+		f = history.Write
+	}
 	if f != history.Txn {
 		old, wanted := hist.Arguments(&history.Op{In: value})
 		return []microOp{{f, history.Text(key), old, wanted}}
@@ -227,6 +234,8 @@ func mayBecome(was microOp, now history.Value, all, open []microOp) bool {
 		return !token || order > 0 || !numbers && wasText && isText // opaque strings; see checkLock
 	case kind == history.Dequeue:
 		return true // see describeConflict
+	case kind == history.Publish, kind == history.Trim, kind == history.Purge:
+		return mayRetain(was.value, now, open)
 	case kind == history.Append:
 		held, holds := hist.Elements(was.value), hist.Elements(now)
 		return len(holds) >= len(held) && slices.Equal(holds[:len(held)], held) && eachOpen(holds[len(held):], open)

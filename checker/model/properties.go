@@ -12,6 +12,8 @@ type Properties struct {
 	Accumulates bool
 	// Observer, if set, is the only operation that counts as observing an object.
 	Observer history.F
+	// Versioned means that the objects are registers whose old versions can be read too.
+	Versioned bool
 	// Reads is the type of the result of a history.Read.
 	Reads ValueType
 	// Integers means that objects hold nothing but integers.

@@ -40,6 +40,8 @@ type conditions struct {
 	run       bool          // the operations are those of a run, which may not have reached its final reads
 	queue     QueueGuarantee
 	evidence  record.Evidence // of the run, for drawing its faults and leaders beside a counterexample
+
+	autoCompacts bool
 }
 
 // unconditional adapts a checker that needs only the operations.
@@ -104,6 +106,18 @@ var models = []Model{
 			SoakLimit: "Watchers start again in each window, so only the values of their keys were checked across windows."},
 	},
 	{
+		Name: multiVersion, Summary: "write, delete, read, read-at, watch-stream, compact: versions last until compacted",
+		does:  []history.F{history.Write, history.Read},
+		extra: append([]history.F{history.Delete}, multiVersionOperations...), check: checkMultiVersion, registers: true,
+		properties: Properties{Versioned: true,
+			SoakLimit: "Each window reads and watches only its own revisions, so later windows checked only current values."},
+	},
+	{
+		Name: retention, Summary: "publish, read, trim, purge: exactly the requested entries disappear",
+		does: []history.F{history.Publish, history.Read}, extra: []history.F{history.Trim, history.Purge},
+		check: unconditional(checkRetention), properties: Properties{Accumulates: true, Reads: ListValue},
+	},
+	{
 		Name:    Transactions,
 		Summary: "txn of appends and reads of lists, or writes and reads of registers: the isolation level of --isolation",
 		does:    []history.F{history.Txn}, initial: initialTransaction("w"),
@@ -146,18 +160,20 @@ func checkBank(ops []history.Op, c conditions) record.Finding { return bank(ops,
 type Guarantees struct {
 	Isolation string // the level that transactions satisfy
 	Queue     QueueGuarantee
+	// AutoCompacts means that the store may discard any revision but its latest without being asked.
+	AutoCompacts bool
 }
 
 // Check checks objects of a model other than Register, in a history without faults or phases.
 func Check(m Model, ops []history.Op, g Guarantees) record.Finding {
-	return m.check(ops, conditions{isolation: g.Isolation, queue: g.Queue})
+	return m.check(ops, conditions{isolation: g.Isolation, queue: g.Queue, autoCompacts: g.AutoCompacts})
 }
 
 // CheckRun is like [Check], for operations of the run that evidence describes. Unless the run had background faults, it
 // also requires locks and sessions to have a minimum lifetime.
 func CheckRun(m Model, ops []history.Op, g Guarantees, evidence record.Evidence, backgroundFaults bool) record.Finding {
 	c := conditions{isolation: g.Isolation, queue: g.Queue, settled: evidence.Timeline.Final, run: true,
-		evidence: evidence}
+		evidence: evidence, autoCompacts: g.AutoCompacts}
 	if !backgroundFaults {
 		c.minimum = leases(evidence.Faults)
 	}
@@ -229,6 +245,8 @@ func CanCheck(name string, ops []history.Op) error {
 	return nil
 }
 
+func needsVersions(op history.Op) bool { return slices.Contains(multiVersionOperations, op.F) }
+
 // guess infers an object's model from the operations on it.
 func guess(ops []history.Op) string {
 	does := make(map[history.F]bool)
@@ -261,6 +279,10 @@ func guess(ops []history.Op) string {
 		return Transactions
 	case does[history.Txn]:
 		return "registers"
+	case slices.ContainsFunc(ops, needsVersions):
+		return multiVersion
+	case does[history.Publish] || does[history.Trim] || does[history.Purge]:
+		return retention
 	case does[history.Generate]:
 		return "ids"
 	case does[history.Watch]:
@@ -306,7 +328,12 @@ func ByModel(ops []history.Op, given string) map[string][]history.Op {
 	if given != "" {
 		all := map[string][]history.Op{given: ops}
 		if sharesRegisters(given) {
-			all[Register] = slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return !op.F.OfRegister() })
+			all[Register] = make([]history.Op, 0, len(ops))
+			for i := range ops {
+				if part, has := ops[i].OnRegister(); has {
+					all[Register] = append(all[Register], part)
+				}
+			}
 		}
 		return all
 	}
@@ -335,8 +362,8 @@ func ByModel(ops []history.Op, given string) map[string][]history.Op {
 	for _, op := range ops {
 		name := kind[op.Key]
 		all[name] = append(all[name], op)
-		if name != Register && op.F.OfRegister() && sharesRegisters(name) {
-			all[Register] = append(all[Register], op)
+		if part, has := op.OnRegister(); has && name != Register && sharesRegisters(name) {
+			all[Register] = append(all[Register], part)
 		}
 	}
 	return all

@@ -52,7 +52,7 @@ func HaltedNodeResponses(evidence record.Evidence) (found []string) {
 func provesRunning(op history.Op) bool {
 	switch {
 	case op.Outcome == history.OK:
-		return op.Term > 0 || op.F != history.Release && op.F != history.Watch
+		return op.Term > 0 || op.F != history.Release && op.F != history.Watch && op.F != history.WatchStream
 	case op.Outcome == history.Fail:
 		return strings.HasPrefix(op.Error, history.ErrorMismatch)
 	}

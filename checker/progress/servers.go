@@ -64,5 +64,5 @@ func (w *Work) noteSuccess(op *history.Op) {
 // showsService reports whether an operation's outcome shows if its node serves. A client may release a lock, or return
 // the events of an open watch, without reaching the node.
 func showsService(op *history.Op) bool {
-	return op.F != history.Release && op.F != history.Watch && !hist.IsMismatch(*op)
+	return op.F != history.Release && op.F != history.Watch && op.F != history.WatchStream && !hist.IsMismatch(*op)
 }

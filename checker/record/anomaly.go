@@ -118,6 +118,20 @@ const (
 	AnomalyQueueSkipped    AnomalyKind = "queue-skipped"
 )
 
+// The anomalies of old versions and their removal.
+const (
+	AnomalyFalseCompacted  AnomalyKind = "false-compacted"  // a revision at or above the floor was refused
+	AnomalyFalseFuture     AnomalyKind = "false-future"     // an acknowledged revision was refused as future
+	AnomalyWrongVersion    AnomalyKind = "wrong-version"    // a read at a revision returned another version
+	AnomalyWatchEarly      AnomalyKind = "watch-early"      // a watch received a change from before its start
+	AnomalyWatchGap        AnomalyKind = "watch-gap"        // a watch skipped compacted changes, and went on
+	AnomalyFloorDeletion   AnomalyKind = "floor-deletion"   // a watch missed a deletion at exactly the floor
+	AnomalyProgressEarly   AnomalyKind = "progress-early"   // the progress of a watch lies before its start
+	AnomalyProgressAhead   AnomalyKind = "progress-ahead"   // a change followed the progress that covers it
+	AnomalyRetainedLost    AnomalyKind = "retained-lost"    // an entry is gone that no trim or purge removed
+	AnomalyRemovedReturned AnomalyKind = "removed-returned" // an entry was read after its removal
+)
+
 // The anomalies of the nodes' own state.
 const (
 	AnomalyInvariant      AnomalyKind = "invariant"  // the invariant in Rule does not hold

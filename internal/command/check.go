@@ -85,6 +85,7 @@ coup infers the model of each object from its operations, unless --model names o
 			for _, flag := range [][2]string{{"model", "a run records its workload"},
 				{"isolation", "a run records its isolation level"}, {"initial", "the registers of a run start out absent"},
 				{"delivery", "a run records what its queues guarantee"}, {"ordering", "a run records what its queues guarantee"},
+				{"auto-compact", "a run records what its client declared"},
 				{"pages", "a run keeps its visualizations in its own directory"}} {
 				if f := cmd.Flags().Lookup(flag[0]); f.Changed && (f.Value.String() != "" || f.Name == "initial") {
 					return cli.Usagef("--%s applies only to a history file; %s", flag[0], flag[1])
@@ -121,6 +122,7 @@ coup infers the model of each object from its operations, unless --model names o
 	cmd.Flags().StringVar(&initial, "initial", "", "initial value of each register, text, counter or account in FILE (default: empty)")
 	cmd.Flags().StringVar(&options.Isolation, "isolation", "",
 		"isolation level for the transactions in FILE, such as serializable (default: strict-serializable)")
+	cmd.Flags().BoolVar(&options.AutoCompacts, "auto-compact", false, "the store discards old revisions by itself")
 	cmd.Flags().StringVar(&options.Queue.Delivery, "delivery", "",
 		"delivery guarantee of the queues in FILE: exactly-once (default), at-least-once or at-most-once")
 	cmd.Flags().StringVar(&options.Queue.Ordering, "ordering", "",

@@ -52,6 +52,8 @@ func (c *connection) Client() workload.Client {
 		return client{c, (&locks{connection: c, leases: map[history.Value]number{}}).do}
 	case "append", "bank":
 		return client{c, c.transact}
+	case "mvcc":
+		return client{c, c.revisions}
 	case "watch":
 		w := &watcher{}
 		w.client = client{c, w.do}

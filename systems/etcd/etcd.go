@@ -39,11 +39,12 @@ func New(name string) (System, error) {
 	}
 	return System{&systems.Server{
 		SystemName: "etcd@" + version, Source: systems.Source{Name: "etcd", Version: version, Package: "go.etcd.io/etcd/server/v3"},
-		Arguments: func(l cluster.Launch) []string { return append(arguments(l), gates...) }, Leads: true, Grows: true,
-		PeerWait: wait, API: "http",
-		Workloads:  []string{"registers", "set", "log", "lock", "watch", "append", "bank"},
-		Operations: []string{"delete", workload.LargeValues},
-		Exits:      systems.ExitPatterns{Broken: []string{"tocommit(", "conflicts with committed entry"}, Begins: `"Running: "`},
+		Arguments: func(l cluster.Launch) []string { return slices.Concat(arguments(l), thresholds(version), gates) },
+		Leads:     true, Grows: true, PeerWait: wait, API: "http",
+		Workloads: append(slices.Clone(unversioned), "mvcc"), Maintenance: maintenance,
+		Operations: []string{"delete", workload.LargeValues, "read-at", "read-at-and-write", "watch-stream",
+			workload.WatchProgress, workload.ManyWatches},
+		Exits: systems.ExitPatterns{Broken: []string{"tocommit(", "conflicts with committed entry"}, Begins: `"Running: "`},
 	}}, err
 }
 

@@ -56,6 +56,7 @@ type fixed struct{ versioned }
 type versioned interface {
 	systems.System
 	systems.Declarer
+	MaintenanceOperations() []systems.Maintenance
 	cluster.Upgradable
 }
 
@@ -65,9 +66,9 @@ func New(name string) (systems.System, error) {
 	s := System{&systems.Server{
 		SystemName: base + "@" + version, Source: systems.Source{Name: "nats", Version: version, Package: "github.com/nats-io/nats-server/v2"},
 		// Servers start an election after 4 to 9 s, which is not configurable.
-		Leads: true, Failover: 10 * time.Second, Workloads: []string{workload.Default, "set", "log"},
-		Operations: []string{"delete", workload.LargeValues},
-		Exits:      systems.ExitPatterns{Begins: "Starting nats-server"},
+		Leads: true, Failover: 10 * time.Second, Workloads: []string{workload.Default, "set", "log", retention},
+		Operations: []string{"delete", workload.LargeValues, "trim", "purge"}, Maintenance: maintenance,
+		Exits: systems.ExitPatterns{Begins: "Starting nats-server"},
 	}}
 	var minor int
 	if _, failure := fmt.Sscanf(version, "v2.%d.", &minor); failure == nil && minor < firstToRestore {

@@ -46,6 +46,8 @@ func (c *connection) Client() workload.Client {
 	switch c.workload {
 	case "set":
 		a.do = a.set
+	case retention:
+		a.do = a.retained
 	case "log":
 		a.do = a.log
 	default:

@@ -105,25 +105,37 @@ func (a *streamClient) set(ctx context.Context, op workload.Op, done *history.Ev
 		done.Value = history.ListOf()
 		return err
 	}
-	var info struct {
-		State struct {
-			Last     uint64         `json:"last_seq"`
-			Subjects map[string]int `json:"subjects"`
-		} `json:"state"`
-	}
 	prefix := "set." + op.Key + "."
-	if err := api(ctx, a.link, "$JS.API.STREAM.INFO."+stream, object{"subjects_filter": prefix + "*"}, &info); err != nil {
+	subjects, err := a.subjects(ctx, prefix, wanted)
+	if err != nil {
 		return err
 	}
-	if info.State.Last < wanted {
-		return fmt.Errorf("%w %d messages of %d", errBehind, info.State.Last, wanted)
-	}
 	var all []history.Value
-	for subject, times := range info.State.Subjects {
+	for subject, times := range subjects {
 		for range times {
 			all = append(all, systems.Number(strings.TrimPrefix(subject, prefix)))
 		}
 	}
 	done.Value, done.StoreRevision = history.ListOf(all...), wanted
 	return nil
+}
+
+// subjects returns the number of messages of each subject under a prefix, from a server that has the barrier wanted.
+func (a *streamClient) subjects(ctx context.Context, prefix string, wanted uint64) (map[string]int, error) {
+	if wanted == 0 { // the stream is gone
+		return map[string]int{}, nil
+	}
+	var info struct {
+		State struct {
+			Last     uint64         `json:"last_seq"`
+			Subjects map[string]int `json:"subjects"`
+		} `json:"state"`
+	}
+	if err := api(ctx, a.link, "$JS.API.STREAM.INFO."+stream, object{"subjects_filter": prefix + "*"}, &info); err != nil {
+		return nil, err
+	}
+	if info.State.Last < wanted {
+		return nil, fmt.Errorf("%w %d messages of %d", errBehind, info.State.Last, wanted)
+	}
+	return info.State.Subjects, nil
 }

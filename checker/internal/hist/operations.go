@@ -2,6 +2,7 @@ package hist
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,7 +42,18 @@ func Worked(op *history.Op) bool {
 	if op.F == history.Watch && op.Outcome == history.OK {
 		return WatchRevision(op) > 0
 	}
+	if op.F == history.WatchStream {
+		return slices.ContainsFunc(Elements(op.Out), hasChange)
+	}
 	return op.Outcome == history.OK || IsMismatch(*op)
+}
+
+// hasChange reports whether the messages of a watch include a change.
+func hasChange(messages history.Value) bool {
+	return slices.ContainsFunc(Elements(messages), func(message history.Value) bool {
+		_, _, is := ParseChange(message)
+		return is
+	})
 }
 
 // Succeeded is like Worked, but a cas must have swapped.

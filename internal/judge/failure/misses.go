@@ -36,7 +36,15 @@ func findMisses(ops []history.Op) misses {
 	m := misses{map[string][]*miss{}, map[string]bool{}, map[string]time.Duration{}}
 	byKey := map[string][]*history.Op{}
 	for i := range ops {
-		if op := &ops[i]; !op.ByLease && (op.Outcome != history.Fail || op.Held != nil) { // a lease may excuse a read
+		op := &ops[i]
+		switch op.F {
+		case history.ReadAt, history.WatchStream, history.Compact: // they say nothing about the current value
+			continue
+		case history.ReadAtAndWrite:
+			write, _ := op.OnRegister()
+			op = &write
+		}
+		if !op.ByLease && (op.Outcome != history.Fail || op.Held != nil) { // a lease may excuse a read
 			byKey[op.Key] = append(byKey[op.Key], op)
 		}
 	}

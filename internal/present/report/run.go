@@ -105,6 +105,8 @@ type CheckOptions struct {
 	Client     string   `json:"client,omitempty"`    // the client, if the user wrote it
 	// Queue is what the system's queues guarantee.
 	Queue checker.QueueGuarantee `json:"queue,omitzero"`
+	// AutoCompacts is true if the store discards old revisions by itself.
+	AutoCompacts bool `json:"auto_compacts,omitempty"`
 	// Operations are the operation types that the workload generated; empty in older records.
 	Operations []history.F `json:"operations,omitempty"`
 	// Lease is the clock assumption that the system's leases rely on. It is nil if there are no leases.
@@ -139,7 +141,8 @@ func (i Info) CheckOptions() checker.Options {
 		Restart: c.Restart, Start: c.Start, Troubled: c.Troubled,
 		Simulated: i.Environment == "sim",
 		Members:   c.Members, Client: c.Client, Model: c.Model, Isolation: c.Isolation, Queue: c.Queue, Lease: c.Lease,
-		LeaseReads: c.LeaseReads, Operations: c.Operations, SelfContained: c.SelfContained, Continued: c.Continued,
+		AutoCompacts: c.AutoCompacts,
+		LeaseReads:   c.LeaseReads, Operations: c.Operations, SelfContained: c.SelfContained, Continued: c.Continued,
 		Servers: c.Servers,
 	}
 }

@@ -34,14 +34,19 @@ type dataIndex struct {
 
 func newDataIndex(ops []history.Op, load workload.Load, options checker.Options, seed uint64) *dataIndex {
 	options.Model = cmp.Or(options.Model, checker.Register)
-	observer := checker.PropertiesOf(options.Model).Observer
-	if observer != "" { // watchers do not outlive the run, but the registers do
+	properties := checker.PropertiesOf(options.Model)
+	onlyRegisters := properties.Observer != "" || properties.Versioned
+	if onlyRegisters { // watchers do not outlive the run, but the registers do
 		options.Model = checker.Register
 	}
 	options.Workers, options.SkipCrossCheck, options.AllowNoFaults, options.KeyTimeout = 1, true, true, 10*time.Second
 	d := &dataIndex{load: load, options: options, seed: seed}
 	for _, op := range ops {
-		if d.process = max(d.process, op.Process+1); op.F == observer || op.AskedLease { // a fault may excuse such a read
+		checked := true
+		if onlyRegisters {
+			op, checked = op.OnRegister()
+		}
+		if d.process = max(d.process, op.Process+1); !checked || op.AskedLease { // a fault may excuse such a read
 			continue
 		}
 		if d.ops = append(d.ops, op); op.Return != history.Never {
@@ -49,7 +54,8 @@ func newDataIndex(ops []history.Op, load workload.Load, options checker.Options,
 		}
 	}
 	slices.Sort(d.returns)
-	if slices.Contains([]string{checker.Register, "set", "log", "counter", checker.Transactions}, options.Model) {
+	if slices.Contains([]string{checker.Register, "set", "log", "counter", "retention", checker.Transactions},
+		options.Model) {
 		d.indexKeys()
 	}
 	return d

@@ -190,10 +190,11 @@ func (s Setup) Info(now time.Time) (report.Info, error) {
 			MaxGap:        maxGap(s.System), Failover: traits(s.System).Failover,
 			Restart: traits(s.System).Restart(s.Options.Nodes), Start: traits(s.System).Start, Client: client,
 			Model: s.Options.Model(), Isolation: isolation(s.Options, s.System), Lease: lease,
-			Processes:  s.exitRules(),
-			Queue:      systems.QueueGuarantee(s.System),
-			Operations: s.Options.operations(s.capabilities()),
-			LeaseReads: s.Options.leaseReads() > 0, ActionLogs: s.Options.ActionLog && s.Simulate == nil,
+			Processes:    s.exitRules(),
+			Queue:        systems.QueueGuarantee(s.System),
+			AutoCompacts: s.capabilities().AutoCompacts,
+			Operations:   s.Options.operations(s.capabilities()),
+			LeaseReads:   s.Options.leaseReads() > 0, ActionLogs: s.Options.ActionLog && s.Simulate == nil,
 		},
 	}, nil
 }

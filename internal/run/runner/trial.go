@@ -12,6 +12,7 @@ import (
 	"coup/history"
 	"coup/internal/present/report"
 	"coup/nemesis"
+	"coup/workload"
 )
 
 // A Trial is a simulated run that writes no files. Its records are checked in memory, on the calling goroutine. Many
@@ -22,13 +23,16 @@ type Trial struct {
 	World   Simulation
 	// Check limits the checkers' search and sets the coverage requirements. Workers is always 1.
 	Check checker.Options
+	// Capabilities are those of the simulated clients.
+	Capabilities workload.Capabilities
 }
 
 // Play executes the run. Canceling ctx stops the workload. The evidence is always complete.
 func (t Trial) Play(ctx context.Context) checker.Evidence {
 	records := memoryRecorders.Get().(*memoryRecorder)
 	defer records.reuse()
-	l := newLoop(t.World, t.Options, subject{nodes: names(t.World.Cluster())}, t.Faults, records, nil)
+	l := newLoop(t.World, t.Options, subject{nodes: names(t.World.Cluster()), capabilities: t.Capabilities},
+		t.Faults, records, nil)
 	l.stop = ctx
 	evidence := checker.Evidence{Plan: t.Options.Spec(t.Faults).Requirements()}
 	for _, fault := range t.Faults {
@@ -54,7 +58,7 @@ func (t Trial) Play(ctx context.Context) checker.Evidence {
 // checker.Canary once for any number of trials.
 func (t Trial) Judge(ctx context.Context, evidence checker.Evidence) checker.Report {
 	options := t.Check
-	options.Workers = 1
+	options.Workers, options.AutoCompacts = 1, t.Capabilities.AutoCompacts
 	options.AllowNoFaults = options.AllowNoFaults || len(t.Faults) == 0
 	options.Troubled, options.Simulated = len(t.Options.Trouble) > 0, true
 	options.Members, options.Model = members(t.Options), t.Options.Model()

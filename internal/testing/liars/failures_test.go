@@ -39,6 +39,11 @@ var signatures = map[string]string{
 	"one-refuses/queue":          "node does not recover",
 	"doubles/counter":            "counter too high",
 	"drops/unique-ids":           "duplicate ID",
+
+	"compacts-unasked/mvcc":    "revision wrongly reported as compacted",
+	"announces-first/mvcc":     "watch progress ahead of events",
+	"trims-one-more/retention": "retained entry lost",
+	"ignores-purges/retention": "removed entry returned",
 }
 
 // Catches a checker that gives an anomaly the wrong kind, or whose sentence decides the signature. The seeds put the

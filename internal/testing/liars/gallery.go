@@ -28,7 +28,7 @@ const (
 )
 
 // every lists all workloads that the store supports.
-const every = "registers set log lock watch ephemeral append bank queue counter unique-ids"
+const every = "registers set log lock watch ephemeral append bank queue counter unique-ids mvcc retention"
 
 // gallery lists the bugs that also work with in-memory nodes. To add one, add a row here and implement it in store or
 // node.
@@ -70,7 +70,7 @@ var gallery = append([]guarantee{
 	{"asks-n1", "has a client that sends every request to n1", checker.Inconclusive, cuts, "registers set log append",
 		"their reads do not identify a single write"},
 	{"one-tires", "refuses everything on one node after 100 responses", checker.Unavailable, none, every, ""},
-}, slices.Concat(partial, misreporting)...)
+}, slices.Concat(partial, misreporting, versioned)...)
 
 // processes lists the bugs that need real processes.
 var processes = []guarantee{

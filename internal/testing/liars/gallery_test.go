@@ -17,6 +17,7 @@ import (
 	"coup/internal/run/runner"
 	"coup/internal/tools/docgen"
 	"coup/nemesis"
+	"coup/systems"
 	"coup/systems/raftnode"
 	"coup/workload"
 )
@@ -91,6 +92,7 @@ func inMemory(t *testing.T, c cell, seed uint64) checker.Report {
 	faults, _, err := chosen.On(m.Cluster())
 	require.NoError(t, err)
 	trial := runner.Trial{Options: o, Faults: faults, World: m}
+	trial.Capabilities.RevisionCapabilities = systems.Capabilities(system{lie: c.lie}).RevisionCapabilities
 	trial.Check.Queue = system{lie: c.lie}.QueueGuarantee()
 	return trial.Judge(t.Context(), trial.Play(t.Context()))
 }

@@ -49,7 +49,7 @@ func (s system) DeclaredOperations() []string {
 	if strings.HasPrefix(s.lie, "limits-values") {
 		return []string{workload.LargeValues}
 	}
-	return nil
+	return versionOperations(s.lie)
 }
 
 // asNumbers replaces the strings in an operation by the numbers that they represent, which is all that the store keeps.

@@ -94,7 +94,7 @@ func (m *memory) Wait(until time.Duration) bool {
 
 // Submit implements runner.World.
 func (m *memory) Submit(op workload.Op, done func(runner.Completion)) {
-	m.after(time.Millisecond, func() {
+	m.after(time.Millisecond+latency(m.lie, op), func() {
 		e := op.Invocation(m.now)
 		e.Type, e.Error = history.Fail, "unreachable"
 		if n := m.nodes[index(asks(m.lie, op.Node))]; n != nil {

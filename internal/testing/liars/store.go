@@ -30,6 +30,9 @@ type store struct {
 	numbers    map[string]history.Int // counters and ID sequences
 	inherited  map[string]bool        // keys that were changed before the restart
 	firstAsked time.Duration
+
+	floor  int64                 // the lowest revision that is not compacted
+	queued map[int]history.Event // delayed maintenance, by the length of the log at which it takes effect
 }
 
 // An entry is a request, as sent to a node and as stored in the log. Its time determines which leases have expired.
@@ -65,12 +68,12 @@ func newStore(lie string, log []entry) *store {
 		log = log[:max(0, len(log)-20)]
 	}
 	s := &store{numbers: map[string]history.Int{}, changes: map[string][]change{}, lists: map[string][]history.Value{},
-		leases: map[string]lease{}, kept: map[string]string{}}
+		leases: map[string]lease{}, kept: map[string]string{}, queued: map[int]history.Event{}}
 	if s.inherit(log); lie == "forgets-and-doubts" {
 		log = nil
 	}
-	if lie == redelivers {
-		s.lie = lie // its redeliveries are part of its state
+	if lie == redelivers || lie == maintained {
+		s.lie = lie // its redeliveries or delays are part of its state
 	}
 	for _, e := range log {
 		s.do(e)
@@ -118,6 +121,8 @@ func (s *store) do(e entry) history.Event {
 		s.session(e, &done)
 	case e.Workload == "queue" || e.Workload == "counter" || e.Workload == "unique-ids":
 		s.queueOrNumber(&done)
+	case e.Workload == "mvcc" || e.Workload == "retention":
+		s.versions(e, &done)
 	case done.F == history.Txn:
 		done.Value = s.transact(done.Value)
 	case done.F == history.Acquire || done.F == history.Release:

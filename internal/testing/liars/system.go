@@ -135,6 +135,7 @@ func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
 		done.Type, done.Error = history.Fail, "no token"
 		return done
 	}
+	time.Sleep(latency(c.lie, op))
 	for _, n := range c.nodes() {
 		if n.ID == asks(c.lie, op.Node) {
 			done, _ := sendRequest(ctx, n.ClientURL, entry{Workload: c.workload, Event: op.Invocation(0)})

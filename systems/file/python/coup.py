@@ -135,11 +135,11 @@ def answer():
     about = op in ("role", "ready")  # what may be told late: coup asks again, and then there is a connection
     ends = time.monotonic() + max(2 * about, request["timeout"] * 0.9)
     words = {"role": [], "ready": [], "read": [key], "acquire": [key], "txn": [value]}.get(op, [key, value])
-    if op in ("delete", "dequeue", "generate"):
+    if op in ("delete", "dequeue", "generate", "purge"):
         words = [key]
     if own:
         op, words = op.replace("-", "_"), [key] if value is None else [key, value]
-    elif op == "cas":
+    elif op in ("cas", "read-at-and-write", "watch-stream"):
         words = [key, *value]
     if op in MEMBERSHIP:
         op, words = op.replace("-", "_"), [request["member"]] if "member" in request else []
@@ -152,7 +152,7 @@ def answer():
     used.clear()
     try:
         at = urlsplit(request["url"])
-        found = getattr(connect(at.hostname, at.port), op)(*words)
+        found = getattr(connect(at.hostname, at.port), op.replace("-", "_"))(*words)
     except (Refused, Impossible, *errors) as error:
         refused = isinstance(error, Refused)
         if not refused or error.__cause__:  # what else comes by these connections would be taken for the next answer

@@ -1,0 +1,223 @@
+package model
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+)
+
+// multiVersion names the model of a store that numbers all its changes with one counter, and serves old versions until
+// they are compacted. The model Register checks the current values.
+const multiVersion = "mvcc"
+
+// multiVersionOperations are the operations that only this model has.
+var multiVersionOperations = []history.F{history.ReadAt, history.ReadAtAndWrite, history.WatchStream, history.Compact}
+
+// storeBounds bound the revision of the whole store, and its compaction floor, at any time.
+type storeBounds struct {
+	reached     milestones // acknowledged changes, by completion
+	upcoming    milestones // the same by invocation, with negated times and revisions
+	compactions milestones // those that did not fail, by invocation
+	automatic   bool       // the store also compacts by itself
+}
+
+func newStoreBounds(ops []history.Op, automatic bool) *storeBounds {
+	var reached, upcoming, compactions []milestone
+	for _, op := range hist.Pointers(ops) {
+		switch {
+		case op.F == history.Compact && op.Outcome != history.Fail:
+			revision, _ := history.RevisionArgument(op.In)
+			compactions = append(compactions, milestone{op.Invoke, revision, op})
+		case op.F.Changes() && op.Outcome == history.OK && op.Revision > 0:
+			reached = append(reached, milestone{op.Return, int64(op.Revision), op})
+			upcoming = append(upcoming, milestone{-op.Invoke, -int64(op.Revision), op})
+		}
+	}
+	return &storeBounds{rising(reached), rising(upcoming), rising(compactions), automatic}
+}
+
+// requestedFloor returns the highest revision at which a client may have compacted the store by a time.
+func (b *storeBounds) requestedFloor(t time.Duration) int64 {
+	return b.compactions.before(t + 1).revision
+}
+
+// compactedAt reports whether a client may have raised the floor to exactly this revision by a time.
+func (b *storeBounds) compactedAt(revision int64, t time.Duration) bool {
+	return slices.ContainsFunc(b.compactions, func(m milestone) bool { return m.revision == revision && m.at <= t })
+}
+
+// highestFloor returns the highest floor that the store may have had at a time, and a clause that justifies it.
+func (b *storeBounds) highestFloor(t time.Duration) (floor int64, why string) {
+	switch next := b.upcoming.before(-t); {
+	case b.automatic && next.op == nil:
+		return math.MaxInt64, ""
+	case b.automatic:
+		return -next.revision - 1, fmt.Sprintf("a later %s by process %d created revision %d", next.op.F,
+			next.op.Process, -next.revision)
+	case b.requestedFloor(t) == 0:
+		return 0, "no compaction can have happened, unless the system compacts by itself and must declare auto-compact"
+	}
+	return b.requestedFloor(t), fmt.Sprintf("no compaction above revision %d can have happened", b.requestedFloor(t))
+}
+
+func checkMultiVersion(ops []history.Op, c conditions) record.Finding {
+	bounds := newStoreBounds(ops, c.autoCompacts)
+	ops = slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return op.F == history.Compact })
+	var requested, answered bool // progress
+	finding := each(ops, "versioned keys", "", func(j *objectCheck) {
+		k := &versionedKey{versionIndex: newVersionIndex(j), store: bounds}
+		k.check()
+		for _, w := range k.watches {
+			requested, answered = requested || w.request.Progress, answered || w.progress > 0
+		}
+	})
+	if requested && !answered {
+		finding.Notes = append(finding.Notes, "No progress request was answered, so progress messages were not checked.")
+	}
+	if len(bounds.compactions) == 0 && !c.autoCompacts {
+		finding.Notes = append(finding.Notes, "The store was never compacted.")
+	}
+	return finding
+}
+
+// A versionedKey checks the operations on one key.
+type versionedKey struct {
+	*versionIndex
+	store          *storeBounds
+	unknownDeletes []*history.Op // by invocation
+	watches        []*streamWatch
+}
+
+func (k *versionedKey) check() {
+	for _, op := range k.ops {
+		switch part, _ := op.OnRegister(); {
+		case op.F == history.CAS:
+			k.undecided = "the model has no cas"
+		case part.F == history.Write:
+			k.addWrite(op, part.In)
+		case op.F == history.Delete && op.Outcome == history.Info:
+			k.unknownDeletes = append(k.unknownDeletes, op)
+		case op.F == history.Delete && op.Outcome == history.OK && op.Revision > 0:
+			k.learn(int64(op.Revision), history.Absent{}, op)
+		}
+	}
+	if k.undecided != "" {
+		return
+	}
+	for _, op := range k.ops {
+		switch {
+		case op.Outcome != history.OK:
+		case op.F == history.WatchStream:
+			k.addStream(op)
+		case (op.F == history.Read || op.F == history.ReadAt) && op.Out != nil && op.Revision > 0:
+			k.learn(int64(op.Revision), op.Out, op)
+		}
+	}
+	k.finish()
+	k.requireAbove(k.store.reached)
+	consistent := len(k.violations) == 0 && k.undecided == ""
+	for _, w := range k.watches {
+		if k.checkOrder(w) && consistent {
+			k.checkComplete(w)
+		}
+	}
+	if !consistent {
+		return
+	}
+	hidden := map[*version]*history.Op{}
+	for _, op := range k.ops {
+		if op.F == history.ReadAt || op.F == history.ReadAtAndWrite {
+			k.checkReadAt(op, hidden)
+		}
+	}
+	k.checkDeletions(hidden)
+}
+
+// checkReadAt checks the result of a read at a revision. If only a deletion that nobody saw explains it, it adds the
+// read to hidden, under the version that must have been deleted.
+func (k *versionedKey) checkReadAt(op *history.Op, hidden map[*version]*history.Op) {
+	revision, _ := history.RevisionArgument(op.In)
+	switch reached := k.store.reached.before(op.Invoke); {
+	case revision <= 0:
+		k.undecided = fmt.Sprintf("the argument %s of a %s has no revision", hist.Value(op.In), op.F)
+		return
+	case op.Outcome == history.Fail && strings.HasPrefix(op.Error, history.ErrorCompacted):
+		k.checkCompacted(op, revision)
+	case op.Outcome == history.Fail && strings.HasPrefix(op.Error, history.ErrorFuture) && revision <= reached.revision:
+		k.report(record.AnomalyFalseFuture, op, reached.at,
+			"was told that revision %d is in the future, although revision %d had been acknowledged to process %d by %s",
+			revision, reached.revision, reached.op.Process, hist.Time(reached.at))
+	}
+	if op.Outcome != history.OK || op.Out != nil && !k.wasWritten(op.Out, op) {
+		return
+	}
+	var current *version
+	if n := k.countBelow(revision + 1); n > 0 {
+		current = k.sorted[n-1]
+	}
+	switch found := k.byValue[op.Out]; {
+	case op.Out == nil && (current == nil || current.isDeletion()), found != nil && found == current:
+	case op.Out == nil && slices.ContainsFunc(k.unknownDeletes, func(d *history.Op) bool {
+		return current.revision < revision && k.mayPrecede(d, revision, op)
+	}):
+		if hidden[current] == nil {
+			hidden[current] = op
+		}
+	case op.Out != nil && found == nil && (current == nil || current.revision < revision) &&
+		k.mayPrecede(k.writerOf[op.Out], revision, op): // a write whose revision nobody saw
+	default:
+		k.reportReadAt(op, current)
+	}
+}
+
+func (k *versionedKey) reportReadAt(op *history.Op, current *version) {
+	revision, _ := history.RevisionArgument(op.In)
+	want, since := "nothing", time.Duration(0)
+	if current != nil {
+		want, since = current.String()+", "+current.evidence(), current.witness.Return
+	}
+	k.report(record.AnomalyWrongVersion, op, since, "returned %s for revision %d, instead of %s", hist.Value(op.Out),
+		revision, want)
+}
+
+// mayPrecede reports whether a change of unknown outcome can have taken effect by a revision, in time for an observer.
+func (k *versionedKey) mayPrecede(change *history.Op, revision int64, observer *history.Op) bool {
+	return change.Invoke <= observer.Return && k.store.reached.before(change.Invoke).revision < revision
+}
+
+// checkDeletions requires a separate delete of unknown outcome for each deletion that was not acknowledged. Such a
+// delete may take effect at any later time, so the earliest one that is left is always the best candidate.
+func (k *versionedKey) checkDeletions(hidden map[*version]*history.Op) {
+	left := k.unknownDeletes
+	take := func(revision int64, observer *history.Op) bool {
+		if len(left) == 0 || !k.mayPrecede(left[0], revision, observer) {
+			return false
+		}
+		left = left[1:]
+		return true
+	}
+	for _, v := range k.sorted {
+		if v.writer == nil && !take(v.revision, v.witness) {
+			k.report(record.AnomalyWatchDeletion, v.witness, 0,
+				"received %s, but no delete returned that revision, and none of unknown outcome explains it", v)
+		}
+		if read := hidden[v]; read != nil {
+			if revision, _ := history.RevisionArgument(read.In); !take(revision, read) {
+				k.reportReadAt(read, v)
+			}
+		}
+	}
+}
+
+// checkCompacted checks a response which says that a revision has been discarded.
+func (k *versionedKey) checkCompacted(op *history.Op, revision int64) {
+	if floor, why := k.store.highestFloor(op.Return); revision >= floor {
+		k.report(record.AnomalyFalseCompacted, op, 0, "was told that revision %d is compacted, although %s", revision, why)
+	}
+}

@@ -1,0 +1,141 @@
+package model
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/record"
+	"coup/history"
+)
+
+// sequential parses operations on one key that run one after another. They are separated by semicolons, and each has a
+// type, an argument, and then any of =RESULT, @REVISION, !ERROR and ? for an unknown outcome.
+func sequential(t *testing.T, text string) (ops []history.Op) {
+	decode := func(text string) history.Value {
+		v, err := history.DecodeValue([]byte(text))
+		require.NoError(t, err)
+		return v
+	}
+	for i, line := range strings.Split(text, ";") {
+		words, at := strings.Fields(line), time.Duration(2*i+1)*time.Second
+		op := history.Op{Index: int64(i), Process: i, F: history.F(words[0]), Key: "k", Outcome: history.OK, Invoke: at,
+			Return: at + time.Second}
+		for _, word := range words[1:] {
+			switch word[0] {
+			case '=':
+				op.Out = decode(word[1:])
+			case '@':
+				op.Revision = uint64(decode(word[1:]).(history.Int))
+			case '!':
+				op.Outcome, op.Error = history.Fail, word[1:]
+			case '?':
+				op.Outcome, op.Return = history.Info, history.Never
+			default:
+				op.In = decode(word)
+			}
+		}
+		ops = append(ops, op)
+	}
+	return ops
+}
+
+const notDecided record.AnomalyKind = "undecided"
+
+func requireKind(t *testing.T, want record.AnomalyKind, found record.Finding, text string) {
+	t.Helper()
+	var kind record.AnomalyKind
+	if len(found.Anomalies) > 0 {
+		kind = found.Anomalies[0].Kind
+	} else if len(found.Unknown) > 0 {
+		kind = notDecided
+	}
+	require.Equal(t, want, kind, "%s\n%v %v", text, found.Broken, found.Unknown)
+}
+
+// Catches a rule that is missing, or off by one revision.
+func TestMultiVersionRules(t *testing.T) {
+	const base = "write 1 @10; delete @20; write 2 @30;"
+	watch := func(start int, messages string) string {
+		return fmt.Sprintf("watch-stream [[%d],0,100,1] =[[%s]]", start, messages)
+	}
+	for want, histories := range map[record.AnomalyKind][]string{
+		"": {
+			"read-at 9; read-at 10 =1; read-at 19 =1; read-at 20; read-at-and-write [30,3] =2 @40",
+			"compact 20 ?; read-at 19 =1; read-at 19 !compacted; read-at 31 !future_revision",
+			"write 3 ?; read-at 31 =3", "delete ?; read-at 31; read-at 32", "delete ?;" + watch(31, "[35,null]"),
+			watch(10, `[10,1],["progress",19],[20,null]`), watch(31, `["progress",30]`),
+			"compact 20;" + watch(10, `[10,1],["compacted",20]`),
+		},
+		record.AnomalyFalseCompacted: {"read-at 10 !compacted; compact 20", "compact 20; read-at 20 !compacted",
+			"compact 20 !busy; read-at 10 !compacted", "compact 20;" + watch(20, `["compacted",null]`)},
+		record.AnomalyFalseFuture: {"read-at 30 !future_revision"},
+		record.AnomalyWrongVersion: {"read-at 20 =1", "read-at 29 =2", "compact 20; read-at 10", "delete ?; read-at 15",
+			"write 3 ?; read-at 25 =3", "delete ?; write 3 @40; read-at 35; read-at 45", "read-at-and-write [10,3] =2 @40"},
+		record.AnomalyFailedWrite:    {"read-at-and-write [99,3] !future_revision; read =3 @31"},
+		record.AnomalyUnwrittenValue: {"read-at 30 =7", watch(31, "[31,3]") + "; write 3 ?"},
+		record.AnomalyRevisions:      {"write 3 @25", "delete @20", watch(31, "[31,2]")},
+		record.AnomalyWatchDeletion:  {watch(31, "[31,null]"), "delete ?;" + watch(31, "[31,null],[32,null]")},
+		record.AnomalyWatchEarly:     {watch(31, "[30,2]")},
+		record.AnomalyWatchOrder:     {watch(10, "[10,1],[10,1]")},
+		record.AnomalyWatchMissed:    {watch(10, "[10,1],[30,2]"), watch(21, `["progress",30]`)},
+		record.AnomalyFloorDeletion:  {"compact 20;" + watch(20, "[30,2]")},
+		record.AnomalyWatchGap:       {"compact 30;" + watch(10, "[30,2]")},
+		record.AnomalyProgressEarly:  {watch(32, `["progress",30]`)},
+		record.AnomalyProgressAhead:  {watch(30, `["progress",30],[30,2]`)},
+		notDecided:                   {"write 3", "write 1 @40", watch(10, "10,1"), "watch-stream [[1,2],0,1,0] =[[]]"},
+	} {
+		for _, text := range histories {
+			requireKind(t, want, checkMultiVersion(sequential(t, base+text), conditions{}), text)
+		}
+	}
+	for text, want := range map[string]record.AnomalyKind{
+		"read-at 29 !compacted; write 3 @31": "", "read-at 30 !compacted; write 3 @31": record.AnomalyFalseCompacted,
+	} {
+		requireKind(t, want, checkMultiVersion(sequential(t, base+text), conditions{autoCompacts: true}), text)
+	}
+}
+
+// Catches a removal of unknown outcome that excuses too much or too little.
+func TestRetentionRules(t *testing.T) {
+	const base = "publish 1 @10; publish 2 @20;"
+	for want, histories := range map[record.AnomalyKind][]string{
+		"": {
+			"trim 20; read =[[20,2]]; purge; read =[]", "trim 20 ?; read =[[10,1],[20,2]]; read =[[20,2]]",
+			"purge ?; publish 3 @30; publish 4 @40; read =[[40,4]]", "publish 3 ?; purge; read =[]; read =[[30,3]]",
+			"purge ?; purge; publish 3 @30; read =[[30,3]]; read =[]",
+		},
+		record.AnomalyRetainedLost: {"read =[]", "trim 20; read =[]", "trim 20 ?; read =[]", "purge !busy; read =[]",
+			"read =[]; purge", "purge ?; read =[[20,2]]", "purge; publish 3 @30; read =[]",
+			"purge ?; read =[]; publish 3 @30; read =[]"},
+		record.AnomalyRemovedReturned: {"trim 20; read =[[10,1],[20,2]]", "purge; read =[[20,2]]",
+			"purge ?; read =[]; read =[[10,1],[20,2]]"},
+		record.AnomalyMissedWrite:     {"purge ?; read =[[10,1]]", "publish 3 @30; read =[[10,1],[30,3]]"},
+		record.AnomalyReorderedWrites: {"read =[[20,2],[10,1]]"},
+		record.AnomalyRevisions:       {"purge; publish 3 @1"},
+		notDecided:                    {"read =[1,2]", "publish 3"},
+	} {
+		for _, text := range histories {
+			requireKind(t, want, checkRetention(sequential(t, base+text)), text)
+		}
+	}
+}
+
+// Catches a soak that rejects a late effect of an operation of unknown outcome, or accepts any change after one.
+func TestUnknownOutcomesInALaterWindow(t *testing.T) {
+	const log = "publish 1 @10; publish 2 @20; read =[[10,1],[20,2]];"
+	for text, valid := range map[string]bool{
+		log + "read =[[20,2]]": false, "trim 20 ?;" + log + "read =[[20,2]]": true, "trim 20 ?;" + log + "read =[]": false,
+		"purge ?; publish 3 ?;" + log + "read =[[30,3]]": true, "publish 3 ?;" + log + "read =[[30,3]]": false,
+		"read-at-and-write [5,2] ?; write 1; read =1; read =2": true, "compact 2 ?; write 1; read =1; read =2": false,
+	} {
+		ops := sequential(t, text)
+		read := func(op history.Op) history.Event { return history.Event{F: op.F, Key: op.Key, Value: op.Out} }
+		stored := LeftBehind([]record.Stored{{Read: read(ops[len(ops)-2])}}, ops, 1, 0)
+		found := Durability(record.Evidence{Looks: []record.Look{{Stored: stored[0], Again: read(ops[len(ops)-1])}}})
+		require.Equal(t, valid, len(found.Told) == 0, text)
+	}
+}

@@ -1,0 +1,194 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+)
+
+// retention names the model of logs whose oldest entries clients remove.
+//
+// The revisions order the entries, so the state of a log is a range of positions: from its head, which is the number of
+// removed entries, to its end. A read must return such a range. Its head and its end may be from different moments of
+// the read, because most systems deliver a log in pieces.
+const retention = "retention"
+
+func checkRetention(ops []history.Op) record.Finding {
+	return each(ops, "trimmed logs", "", func(j *objectCheck) { trimmedLog{versionIndex: newVersionIndex(j)}.check() })
+}
+
+// A headRange bounds the head that a read observed, or that a trim or purge sets.
+type headRange struct {
+	op        *history.Op
+	low, high int
+}
+
+type trimmedLog struct{ *versionIndex }
+
+func (l trimmedLog) check() {
+	for _, op := range l.ops {
+		if op.F == history.Publish {
+			l.addWrite(op, op.In)
+		}
+	}
+	if l.undecided != "" {
+		return
+	}
+	listed := map[*history.Op][]int64{} // the revisions in each read
+	for _, op := range l.ops {
+		for _, entry := range hist.Elements(op.Out) {
+			revision, value, ok := hist.ParseChange(entry)
+			if !ok || value == (history.Absent{}) {
+				l.undecided = fmt.Sprintf("a read returned %s, which is not a revision and a value", hist.Value(entry))
+				return
+			}
+			if n := len(listed[op]); n > 0 && revision <= listed[op][n-1] {
+				l.report(record.AnomalyReorderedWrites, op, 0, "returned revision %d after %d", revision, listed[op][n-1])
+			}
+			l.learn(revision, value, op)
+			listed[op] = append(listed[op], revision)
+		}
+	}
+	if !l.finish() {
+		return
+	}
+	var reads, removals []headRange
+	for _, op := range l.ops {
+		switch {
+		case op.F == history.Read && op.Outcome == history.OK:
+			reads = append(reads, l.checkRead(op, listed[op]))
+		case op.F == history.Purge && op.Outcome != history.Fail:
+			removals = append(removals, l.endDuring(op))
+		case op.F == history.Trim && op.Outcome != history.Fail:
+			revision, _ := history.RevisionArgument(op.In)
+			end, below := l.endDuring(op), l.countBelow(revision)
+			removals = append(removals, headRange{op, min(end.low, below), min(end.high, below)})
+		}
+	}
+	if l.checkExplained(reads, removals); len(l.violations) == 0 {
+		l.checkRemoved(reads, slices.Concat(removals, reads))
+	}
+}
+
+// endDuring bounds the end of the log while an operation was in progress.
+func (l trimmedLog) endDuring(op *history.Op) headRange {
+	end := headRange{op: op, high: len(l.sorted)}
+	for i, v := range l.sorted {
+		if v.witness.Return < op.Invoke {
+			end.low = i + 1
+		}
+		if op.Return < v.writer.Invoke {
+			end.high = min(end.high, i)
+		}
+	}
+	return end
+}
+
+// checkRead checks that a read lacks no entry after its first, and returns the head that it observed.
+func (l trimmedLog) checkRead(op *history.Op, revisions []int64) headRange {
+	end := l.endDuring(op)
+	if len(revisions) == 0 {
+		return end
+	}
+	head, n := l.countBelow(revisions[0]), 0
+	for n < len(revisions) && l.sorted[head+n].revision == revisions[n] {
+		n++
+	}
+	if n < len(revisions) || head+n < end.low {
+		missed := l.sorted[head+n]
+		l.report(record.AnomalyMissedWrite, op, missed.witness.Return, "returned older entries, but not %s, %s", missed,
+			missed.evidence())
+	}
+	return headRange{op, head, head}
+}
+
+// checkExplained requires a separate removal for each head that reads observed. One of unknown outcome may take effect
+// at any time after its invocation, but only once.
+func (l trimmedLog) checkExplained(reads, removals []headRange) {
+	explains := func(removal, read headRange) bool {
+		return removal.op.Invoke <= read.op.Return && removal.low <= read.high && read.low <= removal.high
+	}
+	used := map[int]headRange{} // a bipartite matching: the read that each removal explains
+	var match func(read headRange, tried map[int]bool) bool
+	match = func(read headRange, tried map[int]bool) bool {
+		for i, removal := range removals {
+			if tried[i] || !explains(removal, read) {
+				continue
+			}
+			tried[i] = true
+			if other, taken := used[i]; !taken || match(other, tried) {
+				used[i] = read
+				return true
+			}
+		}
+		return false
+	}
+	slices.SortStableFunc(reads, func(a, b headRange) int {
+		return cmp.Or(cmp.Compare(a.high, b.high), cmp.Compare(a.op.Return, b.op.Return))
+	})
+	matched := 0 // a head above this differs from all that have been matched
+	for _, read := range reads {
+		explained := read.low == 0 || slices.ContainsFunc(removals, func(r headRange) bool { return explains(r, read) })
+		if read.low > matched {
+			matched, explained = read.high, match(read, map[int]bool{})
+		}
+		if !explained {
+			l.reportHead(read, removals)
+			return
+		}
+	}
+}
+
+// reportHead reports a read whose head no removal has set.
+func (l trimmedLog) reportHead(read headRange, removals []headRange) {
+	if l.checkRemoved([]headRange{read}, removals) { // otherwise a removal did too little
+		lost := l.sorted[read.low-1]
+		l.report(record.AnomalyRetainedLost, read.op, lost.witness.Return,
+			"lacks %s, %s, and no trim or purge can have ended at that entry", lost, lost.evidence())
+	}
+}
+
+// checkRemoved checks that no read returns an entry that was gone before it began, and reports whether that holds.
+func (l trimmedLog) checkRemoved(reads, earlier []headRange) bool {
+	var all []milestone
+	for _, e := range earlier {
+		all = append(all, milestone{e.op.Return, int64(e.low), e.op})
+	}
+	heads := rising(all)
+	for _, read := range reads {
+		if gone := heads.before(read.op.Invoke); int64(read.high) < gone.revision {
+			l.report(record.AnomalyRemovedReturned, read.op, gone.at,
+				"returned %s, which was gone when process %d's %s completed at %s", l.sorted[read.high], gone.op.Process,
+				gone.op.F, hist.Time(gone.at))
+			return false
+		}
+	}
+	return true
+}
+
+// mayRetain is mayBecome for a trimmed log.
+func mayRetain(was, now history.Value, open []microOp) bool {
+	held, holds := hist.Elements(was), hist.Elements(now)
+	followsFrom := func(kept []history.Value) bool {
+		if len(holds) < len(kept) || !slices.Equal(holds[:len(kept)], kept) {
+			return false
+		}
+		var added []history.Value
+		for _, entry := range holds[len(kept):] {
+			_, value, _ := hist.ParseChange(entry)
+			added = append(added, value)
+		}
+		return eachOpen(added, slices.DeleteFunc(slices.Clone(open), func(c microOp) bool { return c.f != history.Publish }))
+	}
+	return followsFrom(held) || slices.ContainsFunc(open, func(c microOp) bool {
+		below, _ := history.RevisionArgument(c.value)
+		return c.f != history.Publish && followsFrom(slices.DeleteFunc(slices.Clone(held), func(entry history.Value) bool {
+			revision, _, _ := hist.ParseChange(entry)
+			return c.f == history.Purge || revision < below
+		}))
+	})
+}

@@ -1,0 +1,269 @@
+package workload
+
+import (
+	"time"
+
+	"coup/history"
+)
+
+var mvccWorkload = Definition{
+	Name: "mvcc", Checker: "mvcc", Traits: Traits{Revisions: true},
+	Summary:  "change keys, and read and watch them at any revision: each version must stay available until it is compacted",
+	Load:     newMultiVersion,
+	Optional: []string{string(history.ReadAtAndWrite), WatchProgress, ManyWatches},
+}
+
+// The classes of work that a correct store has no reason to refuse.
+const (
+	classReadAt         = "read at a revision"
+	classReadAtAndWrite = "write with a read at a revision"
+	classOldChanges     = "watch of old changes"
+	classNewChanges     = "watch of new changes"
+)
+
+const (
+	streamsPerSecond = 3 // of each watcher
+	shortestStream   = 250 * time.Millisecond
+	longestStream    = 600 * time.Millisecond
+	longestPause     = 300 * time.Millisecond // before a stream with many watches is read
+
+	// A stream with many watches should overflow the server's queues. Its result is large, so it is rare.
+	mostWatches         = 400
+	manyWatchesInterval = 3 * time.Second
+
+	recentChanges = 6  // how many of a key's changes count as recent
+	futureBits    = 15 // a future revision is less than 2^futureBits ahead
+)
+
+// A keyRevision identifies an acknowledged change.
+type keyRevision struct {
+	key      string
+	revision int64
+}
+
+// multiVersion is the Load of the mvcc workload. It names no revision below those that it has created, except just
+// below its own compactions, so the compactions of earlier runs on the same data do not concern it.
+type multiVersion struct {
+	*rotating
+	watchers pace
+	changes  map[string][]int64 // acknowledged revisions, by key
+
+	latest, lastDelete keyRevision
+	watched            keyRevision // the latest start of a watch of old changes
+	floor              keyRevision // of the highest acknowledged compaction
+
+	nextMany   time.Duration // when the next stream may have many watches
+	quietUntil time.Duration // until then, the only changes are deletes
+	rereads    []string      // keys to read next
+}
+
+func newMultiVersion(o Options) Load {
+	g := &multiVersion{rotating: newRotating(o, "mvcc"), changes: map[string][]int64{}}
+	g.watchers = g.addWatchers(streamsPerSecond)
+	g.others = g.watchers.slots
+	g.rare = append(g.rare, func() (Op, bool) { return g.delete(g.pick()), true })
+	if o.Capabilities.ReadAt {
+		g.rare = append(g.rare, func() (Op, bool) { return g.readAt(g.latest), g.latest.revision > 0 })
+	}
+	if o.Capabilities.ReadAtAndWrite {
+		g.rare = append(g.rare, func() (Op, bool) {
+			return g.readAtAndWrite(g.pick(), g.latest.revision), g.latest.revision > 0
+		})
+	}
+	return g
+}
+
+// Next implements Generator.
+func (g *multiVersion) Next(now time.Duration) Next {
+	watch := Next{Kind: Wait, At: Never}
+	if g.options.Capabilities.WatchStream && g.latest.revision > 0 {
+		if watch = g.watchers.turn(now, func(int) Op { return g.stream(now) }); watch.Kind != Wait {
+			return watch
+		}
+	}
+	next := g.turn(now, func(int) Op { return g.choose(now) })
+	if next.Kind == Wait {
+		next.At = min(next.At, watch.At)
+	}
+	return next
+}
+
+func (g *multiVersion) choose(now time.Duration) Op {
+	if n := len(g.rereads) - 1; n >= 0 {
+		key := g.rereads[n]
+		g.rereads = g.rereads[:n]
+		return readOf(key)
+	}
+	o, can := g.pick(), g.options.Capabilities
+	switch roll := g.random.IntN(100); {
+	case now < g.quietUntil:
+		return g.delete(o)
+	case roll < 35, g.burst && roll < 90:
+		g.count(o)
+		return Op{F: history.Write, Key: o.key, Value: history.Int(o.elements)}
+	case roll < 50:
+		return g.delete(o)
+	case roll < 65 && can.ReadAt && g.latest.revision > 0:
+		return g.readAt(g.anyRevision(o.key))
+	case roll >= 65 && roll < 70 && can.ReadAtAndWrite && g.latest.revision > 0:
+		return g.readAtAndWrite(o, g.anyRevision(o.key).revision)
+	}
+	return readOf(o.key)
+}
+
+func (g *multiVersion) delete(o *object) Op {
+	return Op{F: history.Delete, Key: o.key, Class: classDelete}
+}
+
+func (g *multiVersion) readAt(at keyRevision) Op {
+	op := Op{F: history.ReadAt, Key: at.key, Value: history.Int(at.revision)}
+	if g.isAvailable(at.revision) {
+		op.Class = classReadAt
+	}
+	return op
+}
+
+func (g *multiVersion) readAtAndWrite(o *object, revision int64) Op {
+	g.count(o)
+	op := Op{F: history.ReadAtAndWrite, Key: o.key, Value: history.ListOf(history.Int(revision), history.Int(o.elements))}
+	if g.isAvailable(revision) {
+		op.Class = classReadAtAndWrite
+	}
+	return op
+}
+
+func (g *multiVersion) isAvailable(revision int64) bool {
+	return g.floor.revision <= revision && revision <= g.latest.revision
+}
+
+// anyRevision chooses a revision at which to read or watch a key. For the oldest revisions it chooses the key too.
+func (g *multiVersion) anyRevision(key string) keyRevision {
+	switch roll := g.random.IntN(10); {
+	case roll == 0 && g.floor.revision > 0:
+		return g.floor
+	case roll == 1 && g.floor.revision > 1:
+		return g.belowFloor()
+	case roll == 2:
+		key = g.key(1 + g.random.IntN(g.created))
+		return g.changeOf(key, maxElements)
+	case roll == 3:
+		return keyRevision{key, g.latest.revision}
+	case roll == 4:
+		return keyRevision{key, g.latest.revision + 1}
+	case roll == 5 || roll == 6:
+		return keyRevision{key, g.latest.revision + 1<<g.random.IntN(futureBits)}
+	}
+	return g.changeOf(key, recentChanges)
+}
+
+// changeOf returns one of the last changes of a key, or the latest revision if the key has none.
+func (g *multiVersion) changeOf(key string, last int) keyRevision {
+	if all := g.changes[key]; len(all) > 0 {
+		return keyRevision{key, all[len(all)-1-g.random.IntN(min(last, len(all)))]}
+	}
+	return keyRevision{key, g.latest.revision}
+}
+
+// belowFloor returns a revision that the highest compaction has discarded, and if possible that of a change.
+func (g *multiVersion) belowFloor() keyRevision {
+	below := keyRevision{g.floor.key, g.floor.revision - 1}
+	for _, revision := range g.changes[g.floor.key] {
+		if revision < g.floor.revision {
+			below.revision = revision
+		}
+	}
+	return below
+}
+
+// stream returns the next operation of a watcher.
+func (g *multiVersion) stream(now time.Duration) Op {
+	can, start := g.options.Capabilities, g.anyRevision(g.pick().key)
+	request := history.StreamRequest{
+		Duration: shortestStream + time.Duration(g.random.Int64N(int64(longestStream-shortestStream))),
+		Progress: can.WatchProgress && g.random.IntN(3) == 0,
+	}
+	watches := 1
+	switch {
+	case g.recovered && g.random.IntN(2) == 0: // the run ends once both classes of watches have received a change
+		start, request.Duration = keyRevision{g.latest.key, g.latest.revision + g.random.Int64N(2)}, longestStream
+	case can.ManyWatches && now >= g.nextMany:
+		g.nextMany, watches = now+manyWatchesInterval, mostWatches>>g.random.IntN(2)
+		request.Pause = time.Duration(g.random.Int64N(int64(longestPause)))
+		if start = g.changeOf(g.pick().key, recentChanges); g.floor.revision > 1 && g.random.IntN(2) == 0 {
+			start = g.belowFloor()
+		}
+	}
+	for i := range watches {
+		if request.Starts = append(request.Starts, start.revision); i%8 == 7 {
+			request.Starts[i] = g.latest.revision + 1 // so that the stream also has watches that are up to date
+		}
+	}
+	op := Op{F: history.WatchStream, Key: start.key, Value: request.Value(), Patient: true}
+	switch {
+	case g.isAvailable(start.revision):
+		op.Class, g.watched = classOldChanges, start
+	case start.revision == g.latest.revision+1:
+		op.Class = classNewChanges
+	}
+	return op
+}
+
+// Completed implements Generator.
+func (g *multiVersion) Completed(e history.Event) {
+	if e.F == history.WatchStream {
+		g.watchers.Completed(e)
+		return
+	}
+	g.rotating.Completed(e)
+	if e.F == history.ReadAtAndWrite && e.Type == history.Fail { // look for its value before it is overwritten
+		g.rereads = append(g.rereads, e.Key, e.Key)
+	}
+	if e.Type != history.OK || !e.F.Changes() || e.Revision == 0 {
+		return
+	}
+	change := keyRevision{e.Key, int64(e.Revision)}
+	if g.changes[e.Key] = append(g.changes[e.Key], change.revision); change.revision > g.latest.revision {
+		g.latest = change
+	}
+	if e.F == history.Delete {
+		g.lastDelete = change
+	}
+}
+
+// quietTime is how long after a Quiescing notice the load only deletes, so that the store's last change is a deletion.
+const quietTime = 100 * time.Millisecond
+
+// Notify implements Listener.
+func (g *multiVersion) Notify(now time.Duration, n Notice) {
+	if g.notifyBursts(now, n); n.Kind == Quiescing {
+		g.quietUntil = now + quietTime
+	}
+}
+
+// Maintain implements Maintainer. It compacts at a deletion, just past the start of a watch, or at the latest revision.
+func (g *multiVersion) Maintain(_ time.Duration, f history.F) (Op, bool) {
+	at := []keyRevision{g.lastDelete, g.lastDelete, {g.watched.key, g.watched.revision + 1}, g.latest}[g.random.IntN(4)]
+	if at.key == "" || at.revision <= g.floor.revision || at.revision > g.latest.revision {
+		at = g.latest
+	}
+	if f != history.Compact || at.revision <= g.floor.revision {
+		return Op{}, false
+	}
+	return Op{F: f, Key: at.key, Value: history.Int(at.revision)}, true
+}
+
+// Maintained implements Maintainer.
+func (g *multiVersion) Maintained(e history.Event) {
+	if revision, _ := history.RevisionArgument(e.Value); e.Type == history.OK && revision > g.floor.revision {
+		g.floor = keyRevision{e.Key, revision}
+	}
+}
+
+// Ask implements Generator.
+func (g *multiVersion) Ask(nodes []string) {
+	g.rotating.Ask(nodes)
+	g.watchers.Ask(nodes)
+}
+
+// SetNodes is an alias for Ask.
+func (g *multiVersion) SetNodes(nodes []string) { g.Ask(nodes) }

@@ -1,0 +1,87 @@
+package workload
+
+import (
+	"time"
+
+	"coup/history"
+)
+
+var retentionWorkload = Definition{
+	Name: "retention", Checker: "retention", Traits: Traits{Revisions: true},
+	Summary:  "publish to logs, trim and purge them: exactly the requested entries must disappear, for good",
+	Load:     newRetention,
+	Optional: []string{string(history.Trim), string(history.Purge)},
+}
+
+// retention is the Load of the retention workload.
+type retention struct {
+	*rotating
+	retained map[string][]uint64 // by key: the revisions of acknowledged entries whose removal was not requested yet
+}
+
+func newRetention(o Options) Load {
+	g := &retention{rotating: newRotating(o, "retention"), retained: map[string][]uint64{}}
+	g.generate = g.choose
+	for _, f := range []history.F{history.Trim, history.Purge} {
+		g.rare = append(g.rare, func() (Op, bool) { return g.removeIfDeclared(f) })
+	}
+	return g
+}
+
+func (g *retention) choose(int) Op {
+	o := g.pick()
+	switch roll := g.random.IntN(100); {
+	case roll < 55, g.burst && roll < 90:
+		g.count(o)
+		return Op{F: history.Publish, Key: o.key, Value: history.Int(o.elements)}
+	case roll < 61:
+		if op, ok := g.removeIfDeclared([]history.F{history.Trim, history.Trim, history.Purge}[roll%3]); ok {
+			return op
+		}
+	case roll < 65:
+		return readOf(g.key(1 + g.random.IntN(g.created)))
+	}
+	return readOf(o.key)
+}
+
+func (g *retention) removeIfDeclared(f history.F) (Op, bool) {
+	if can := g.options.Capabilities; f == history.Trim && !can.Trim || f == history.Purge && !can.Purge {
+		return Op{}, false
+	}
+	op, ok := g.Maintain(0, f)
+	op.Class = string(f)
+	return op, ok
+}
+
+// Maintain implements Maintainer. It trims or purges an active log, so what a retired log holds must last to the end.
+func (g *retention) Maintain(_ time.Duration, f history.F) (Op, bool) {
+	key := g.pick().key
+	switch entries := g.retained[key]; {
+	case f == history.Purge:
+		delete(g.retained, key)
+		return Op{F: f, Key: key}, true
+	case f == history.Trim && len(entries) > 0:
+		g.retained[key] = entries[g.random.IntN(len(entries)):]
+		return Op{F: f, Key: key, Value: history.Int(g.retained[key][0])}, true
+	}
+	return Op{}, false
+}
+
+// Maintained implements Maintainer.
+func (g *retention) Maintained(e history.Event) {
+	if e.F == history.Purge && e.Type == history.Info { // it would excuse the loss of any later entries
+		g.retire(e.Key)
+	}
+}
+
+// Completed implements Generator.
+func (g *retention) Completed(e history.Event) {
+	g.rotating.Completed(e)
+	g.Maintained(e)
+	if e.F == history.Publish && e.Type == history.OK && e.Revision > 0 {
+		g.retained[e.Key] = append(g.retained[e.Key], e.Revision)
+	}
+}
+
+// Notify implements Listener.
+func (g *retention) Notify(now time.Duration, n Notice) { g.notifyBursts(now, n) }

@@ -56,7 +56,7 @@ type fixed struct{ versioned }
 type versioned interface {
 	systems.System
 	systems.Declarer
-	MaintenanceOperations() []systems.Maintenance
+	systems.MaintenanceProvider
 	cluster.Upgradable
 }
 

@@ -53,7 +53,7 @@ func versionOperations(lie string) []string {
 	return words
 }
 
-// MaintenanceOperations declares the compaction.
+// MaintenanceOperations implements systems.MaintenanceProvider.
 func (system) MaintenanceOperations() []systems.Maintenance {
 	return []systems.Maintenance{{Name: "compact", Operation: history.Compact, Workloads: []string{"mvcc"}}}
 }

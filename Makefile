@@ -301,9 +301,9 @@ track-record: build ## reproduce known bugs of other products, or only BUG=ID, a
 	bin/trackrecord -tries $(or $(TRIES),3) -results "$(RESULTS)" $(if $(DEFAULT),-default) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md
 
 .PHONY: etcd-bugs
-etcd-bugs: build ## count the known bugs of etcd that default searches find in three old releases; DURATION=30m for each
+etcd-bugs: build ## count the known bugs of etcd that default searches find in three old releases; FOR=30m for each
 	go build -o bin/scorecard ./internal/testing/knownbugs/scorecard
-	bin/scorecard -require 10 -duration $(or $(DURATION),30m) -results "$(or $(RESULTS),results/etcd-bugs-$(shell date +%s))" internal/testing/knownbugs/scorecard/etcd.toml
+	bin/scorecard -require 10 -duration $(or $(FOR),30m) -results "$(or $(RESULTS),results/etcd-bugs-$(shell date +%s))" internal/testing/knownbugs/scorecard/etcd.toml
 
 image: build ## build raftnode's image, coup/raftnode
 	docker build -t coup/raftnode -f docker/Dockerfile bin

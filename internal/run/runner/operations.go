@@ -74,12 +74,12 @@ func (s Setup) Optional() []string { return workload.Optional(s.Options.Workload
 
 // capabilities returns the client's capabilities that the run's workload uses.
 func (s Setup) capabilities() workload.Capabilities {
-	if !workload.UsesRegisters(s.Options.Workload) {
+	if traits := workload.TraitsOf(s.Options.Workload); !traits.Registers && !traits.Revisions {
 		return workload.Capabilities{}
 	}
 	c, _ := workload.ParseCapabilities(s.declared()) // Check has already rejected an invalid declaration
 	if !workload.TraitsOf(s.Options.Workload).PlainRegisters {
-		return workload.Capabilities{NoCAS: c.NoCAS}
+		return workload.Capabilities{NoCAS: c.NoCAS, RevisionCapabilities: c.RevisionCapabilities}
 	}
 	return c
 }

@@ -78,7 +78,7 @@ func (k *keys) object(event Event, e element) (Event, error) {
 	if key := e.field(":key"); !key.isNil() {
 		event.Key = key.text
 	}
-	if event.Type != OK && event.F.HasResult() && event.F != Txn && event.F != Watch && event.F.Workload() == "" {
+	if event.Type != OK && event.F.HasResult() && event.F.row().takes == nothing {
 		return event, nil // there is no result, so ignore the value
 	}
 	switch event.F {

@@ -25,7 +25,7 @@ type search struct {
 
 type bug struct {
 	knownbugs.Bug          // only its ID, Signatures, Causes and Log
-	Suspect       string   `toml:"suspect"`  // a fault or maintenance operation that must be the first suspect
+	Suspect       string   `toml:"suspect"`  // the maintenance operation that the first suspect must be aimed at
 	Searches      []string `toml:"searches"` // those in which the symptom points to this bug; empty for all
 	Unfixed       bool     `toml:"unfixed"`  // the control has the bug too
 	Needs         string   `toml:"needs"`    // what a search must do to show it
@@ -50,7 +50,7 @@ const (
 // identify returns the first bug that matches a sighting, so that no failure counts for two.
 func (c card) identify(s sighting) (id string, known bool) {
 	for _, b := range c.Bugs {
-		suspected := b.Suspect == "" || len(s.Suspects) > 0 && s.Suspects[0].Fault == b.Suspect
+		suspected := b.Suspect == "" || len(s.Suspects) > 0 && strings.HasPrefix(s.Suspects[0].Fault, b.Suspect+"+")
 		if b.Is(s.Failure) && suspected && (len(b.Searches) == 0 || slices.Contains(b.Searches, s.search)) {
 			return b.ID, true
 		}

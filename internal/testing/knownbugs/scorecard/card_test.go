@@ -33,7 +33,7 @@ func TestTheSearchesAreDefaultRuns(t *testing.T) {
 func TestScoring(t *testing.T) {
 	c, err := readCard("etcd.toml")
 	require.NoError(t, err)
-	for fault, want := range map[string]string{"defragment": "14685", "compact": "17780", "kill-all": ""} {
+	for fault, want := range map[string]string{"defragment+idle-kill": "14685", "compact+crash-point": "17780", "kill-all": ""} {
 		id, _ := c.identify(sighting{search: "single", Failure: checker.Failure{
 			Signature: "revisions contradict each other", Suspects: []checker.Suspect{{Fault: fault}}}})
 		require.Equal(t, want, id)

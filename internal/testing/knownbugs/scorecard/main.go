@@ -122,10 +122,11 @@ func readJSON(dir, name string, into any) error {
 	return json.Unmarshal(text, into)
 }
 
-// replay repeats the faults of a sighting on the control, and returns the result.
+// replay repeats the faults of a sighting on the control, and returns the result. Without --git-bisect, it would use
+// the binary that the search saved.
 func (c card) replay(s sighting) string {
 	report, err := runCoup("replay", s.dir, "--failure", fmt.Sprint(s.number), "--system", c.Control,
-		"--results", filepath.Join(*results, "controls"))
+		"--git-bisect", "--results", filepath.Join(*results, "controls"))
 	if err != nil {
 		log.Printf("  %v", err)
 		return "no verdict"

@@ -77,6 +77,7 @@ func checkMultiVersion(ops []history.Op, c conditions) record.Finding {
 			requested, answered = requested || w.request.Progress, answered || w.progress > 0
 		}
 	})
+	finding = withoutConsequences(finding)
 	if requested && !answered {
 		finding.Notes = append(finding.Notes, "No progress request was answered, so progress messages were not checked.")
 	}
@@ -84,6 +85,27 @@ func checkMultiVersion(ops []history.Op, c conditions) record.Finding {
 		finding.Notes = append(finding.Notes, "The store was never compacted.")
 	}
 	return finding
+}
+
+// withoutConsequences omits the anomalies that rest on the revisions in other responses, from the time at which the
+// revisions of any key went wrong. Nodes that number changes differently would otherwise seem to have many more bugs.
+func withoutConsequences(all record.Finding) record.Finding {
+	dependent := []record.AnomalyKind{record.AnomalyWatchMissed, record.AnomalyWatchGap, record.AnomalyFloorDeletion,
+		record.AnomalyWatchDeletion, record.AnomalyWrongVersion, record.AnomalyFalseFuture}
+	diverged := record.Never
+	for _, a := range all.Anomalies {
+		if a.Kind == record.AnomalyRevisions || a.Kind == record.AnomalyFailedWrite {
+			diverged = min(diverged, a.Since)
+		}
+	}
+	kept := all
+	kept.Anomalies, kept.Broken, kept.At = nil, nil, nil
+	for i, a := range all.Anomalies {
+		if a.At < diverged || !slices.Contains(dependent, a.Kind) {
+			kept.Add(a, "%s", all.Broken[i])
+		}
+	}
+	return kept
 }
 
 // A versionedKey checks the operations on one key.

@@ -99,6 +99,16 @@ func TestMultiVersionRules(t *testing.T) {
 	}
 }
 
+// Catches one divergence that is reported as several bugs.
+func TestDivergenceExplainsLaterAnomaliesOfOtherKeys(t *testing.T) {
+	ops := sequential(t, "write 1 !busy; read =1 @5; write 1 @10; read-at 10")
+	ops[2].Key, ops[3].Key = "other", "other"
+	require.Len(t, checkMultiVersion(ops[2:], conditions{}).Anomalies, 1)
+	found := checkMultiVersion(ops, conditions{})
+	require.Len(t, found.Anomalies, 1)
+	requireKind(t, record.AnomalyFailedWrite, found, "")
+}
+
 // Catches a removal of unknown outcome that excuses too much or too little.
 func TestRetentionRules(t *testing.T) {
 	const base = "publish 1 @10; publish 2 @20;"

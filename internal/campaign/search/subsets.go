@@ -53,12 +53,14 @@ func (u *subsets) learn(s runner.Setup, r checker.Report) (others []checker.Fail
 	return others
 }
 
-// operationIn returns the operation that the proof of a failure names, or "".
+// operationIn returns the first operation that a symptom of a failure names, or "".
 func operationIn(f checker.Failure, r checker.Report) string {
-	if len(f.Reasons) == 0 || f.Reasons[0] >= len(r.Reasons) || r.Reasons[f.Reasons[0]].Anomaly == nil {
-		return ""
+	for _, i := range f.Reasons {
+		if i < len(r.Reasons) && r.Reasons[i].Anomaly != nil && r.Reasons[i].Anomaly.Operation != "" {
+			return r.Reasons[i].Anomaly.Operation
+		}
 	}
-	return r.Reasons[f.Reasons[0]].Anomaly.Operation
+	return ""
 }
 
 // omit returns the operations that a cluster leaves out by chance.

@@ -78,6 +78,8 @@ type Suspect struct {
 	// Repeat holds, for each crash point that may matter, a value of --faults that hits only that point. The last
 	// hit comes first.
 	Repeat []string `json:"repeat,omitempty"`
+	// Points names the crash points of Repeat.
+	Points []string `json:"points,omitempty"`
 	// Log quotes lines that the nodes involved logged after the fault, and that no healthy node logged.
 	Log []string `json:"log,omitempty"`
 	// Latent is true if it may have done damage that only a later restart revealed.
@@ -96,6 +98,9 @@ type KnownFailure struct {
 	// first suspect.
 	Log  string `json:"log,omitempty" toml:"log"`
 	Link string `json:"link" toml:"link"` // where the failure is reported or documented
+	// Strict keeps the entry from matching a failure's former signature or cause, which may be the current ones of
+	// another failure.
+	Strict bool `json:"strict,omitempty" toml:"strict"`
 }
 
 // FindFailure returns the distinct failure with the given signature, or else with that former signature.

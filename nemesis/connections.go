@@ -75,6 +75,9 @@ type connectionFault struct {
 	event func(ctx context.Context, s *Scene, node string, f *lateMessages) (after string, o Outcome)
 }
 
+// HoldsMessages reports whether the fault holds messages, and delivers them after some event.
+func (f Fault) HoldsMessages() bool { return f.holds }
+
 // on fills in f.
 func (c connectionFault) on(f Fault) Fault {
 	plain := f
@@ -82,7 +85,7 @@ func (c connectionFault) on(f Fault) Fault {
 	f.Groups, f.OnRequest, f.RealNodes, f.Takes = []string{connectionsGroup}, true, true, ClaimEverything
 	f.Minimum, f.Uses, f.Do = max(f.Minimum, 1), append(slices.Clip(f.Uses), toIntercept), c.install
 	f.Needs, f.Evidence = ", and kernel support (see `coup doctor`)", append(slices.Clip(f.Evidence), OfConnections)
-	if f.Class == "" {
+	if f.holds = c.event != nil; f.Class == "" {
 		f.Class = ClassNetwork
 	}
 	if c.party == partyNodes {

@@ -72,6 +72,7 @@ type Fault struct {
 	custom   bool        // see Custom
 	commands bool        // it runs a user's commands
 	stalls   bool        // see Stalls
+	holds    bool        // see HoldsMessages
 
 	maintenance *Maintenance // nil unless it performs a maintenance operation
 	scenario    Scenario

@@ -14,6 +14,7 @@ type Coverage struct {
 	mu      sync.Mutex
 	total   record // including earlier runs and builds
 	unsaved record
+	avoided []string // points; see Avoid
 	run     struct { // since it was opened
 		triggers map[Trigger]int
 		hits     map[string]int // has each class that was seen, by its name at the time

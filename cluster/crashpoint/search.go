@@ -148,7 +148,8 @@ type Attempt struct {
 
 // newAttempt returns an attempt that arms only the calls that were never seen.
 func (c *Coverage) newAttempt(t Trigger) Attempt {
-	return Attempt{Trigger: t, Plan: Plan{Points: map[string]Mode{}, New: true, Known: c.total.names()}}
+	known := append(c.candidates(), c.avoidedClasses()...) // only another cluster may have seen the latter
+	return Attempt{Trigger: t, Plan: Plan{Points: map[string]Mode{}, New: true, Known: known}}
 }
 
 // Choose returns the next attempt, using one of the triggers.
@@ -160,7 +161,7 @@ func (c *Coverage) Choose(triggers []Trigger, rng Rand) Attempt {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	values, scores := map[string]float64{}, map[Trigger]float64{}
-	for class := range c.total.Classes {
+	for _, class := range c.candidates() {
 		values[class] = c.value(class)
 	}
 	for _, t := range triggers {
@@ -189,7 +190,7 @@ func (c *Coverage) Choose(triggers []Trigger, rng Rand) Attempt {
 // so arming them all would let common classes delay rare ones. It would also take each sequence from its start, while a
 // bug usually spans several consecutive points and is found sooner by sampling.
 func (c *Coverage) aim(t Trigger, values map[string]float64, rng Rand) Attempt {
-	a, classes, scores := c.newAttempt(t), c.total.names(), map[string]float64{}
+	a, classes, scores := c.newAttempt(t), c.candidates(), map[string]float64{}
 	for _, class := range classes {
 		scores[class] = values[class] * c.chance(class, t)
 	}
@@ -218,7 +219,7 @@ func (c *Coverage) ChooseUrgent(t Trigger) Attempt {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	a := Attempt{Trigger: t, Plan: Plan{Points: map[string]Mode{}}}
-	for class := range c.total.Classes {
+	for _, class := range c.candidates() {
 		if c.value(class) > 1 {
 			a.Plan.Points[class] = c.next(class).Mode
 		}

@@ -9,7 +9,7 @@ import "slices"
 // untried returns the classes that a sweep arms, in order: those that were never hit, and the urgent ones. Once a
 // trigger is unlikely to reach any of those, aimed attempts go on to the classes that earlier builds have hit.
 func (c *Coverage) untried() []string {
-	return slices.DeleteFunc(c.total.names(), func(class string) bool { return c.value(class) <= repeatValue })
+	return slices.DeleteFunc(c.candidates(), func(class string) bool { return c.value(class) <= repeatValue })
 }
 
 // yield estimates how many untried classes one use of a trigger reaches, counting each at most once. A trigger that has

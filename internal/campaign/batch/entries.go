@@ -27,7 +27,7 @@ func readEntries(tables any) (entries []checker.KnownFailure, err error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: write each entry as a table [[cells.%[1]s]] with the keys signature, link, and "+
-			"optionally causes and log: %w", failure.Table, err)
+			"optionally causes, log and strict: %w", failure.Table, err)
 	}
 	return entries, failure.Validate(entries)
 }

@@ -8,6 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
@@ -65,6 +66,28 @@ func (a *avoidance) count(of checker.Failure) (n int) {
 	return n
 }
 
+// mostPointFailures is how often a failure may follow different crash points before any crash is taken to cause it. One
+// bug often spans several steps of a procedure.
+const mostPointFailures = 8
+
+// pointsOf returns the crash points to avoid after a failure. Those of the first start may be harmless later.
+func pointsOf(f checker.Failure) []string {
+	if c := culprit(f); !c.FirstStart {
+		return c.Points
+	}
+	return nil
+}
+
+// pointsSuffice reports whether the search for crash points goes on without the points that led to a failure. A broad
+// avoidance must let a cluster run to its end, so it tries that only once.
+func (a *avoidance) pointsSuffice(f checker.Failure, broad bool) bool {
+	if !broad {
+		return a.count(f) < mostPointFailures
+	}
+	elsewhere := func(other checker.Failure) bool { return len(pointsOf(other)) == 0 }
+	return len(slices.DeleteFunc(slices.Clone(a.seen), elsewhere)) == 1
+}
+
 // culprit returns the suspect to avoid. If a restart only revealed what an earlier fault had done, it is that fault.
 func culprit(f checker.Failure) checker.Suspect {
 	switch {
@@ -108,14 +131,22 @@ func hasEffect(f nemesis.Fault, effect string) bool {
 	return f.HasEffect(effect)
 }
 
-// actsLike reports whether a fault of the suspect's class can have the suspect's cause. A full disk says nothing about
-// a slow one, nor a partition about a lost response.
+// actsLike reports whether a fault can have the suspect's cause, for which its class is too coarse. A full disk says
+// nothing about a slow one, nor a late message about a partition.
 func (a *avoidance) actsLike(f nemesis.Fault, s checker.Suspect) bool {
-	suspect := a.faultOf(s)
-	switch a.effectOf(s) {
-	case nemesis.ClassDisk:
+	onConnections := func(f nemesis.Fault) bool { return slices.Contains(f.Evidence, nemesis.OfConnections) }
+	switch suspect, effect := a.faultOf(s), a.effectOf(s); {
+	case suspect.Stalls():
+		return f.Stalls()
+	case suspect.TearsWrites():
+		return f.TearsWrites()
+	case onConnections(suspect):
+		return onConnections(f) && f.HoldsMessages() == suspect.HoldsMessages()
+	case !hasEffect(f, effect):
+		return false
+	case effect == nemesis.ClassDisk:
 		return f.Declared().Files == suspect.Declared().Files
-	case nemesis.ClassNetwork:
+	case effect == nemesis.ClassNetwork:
 		return suspect.Name == "" || f.Declared().Network == suspect.Declared().Network
 	}
 	return true
@@ -134,7 +165,7 @@ var errAvoided = errors.New("avoided after a failure of an earlier cluster")
 // omitted names operations to leave out in any case.
 func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) {
 	s := a.planned
-	var avoided []string
+	var avoided, points []string
 	without := func(name string, is func(nemesis.Fault) bool) (done bool) {
 		left := slices.DeleteFunc(slices.Clone(s.Faults), is)
 		if len(left) == 0 {
@@ -160,7 +191,7 @@ func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) 
 		case !broad || effect == "" || maintenanceOf(f) != "":
 		case effect != failure.PowerLoss:
 			// Only known failures are worth a cluster with hardly any faults, because that can still make the search pass.
-			is := func(other nemesis.Fault) bool { return hasEffect(other, effect) && a.actsLike(other, culprit(f)) }
+			is := func(other nemesis.Fault) bool { return a.actsLike(other, culprit(f)) }
 			left := slices.DeleteFunc(slices.Clone(s.Faults), is)
 			if f.Known != "" || 4*len(left) >= len(a.planned.Faults) {
 				without(culprit(f).Cause+" faults", is)
@@ -171,9 +202,11 @@ func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) 
 	}
 	for _, f := range seen {
 		c := culprit(f)
+		points = append(points, pointsOf(f)...)
 		i := slices.IndexFunc(s.Faults, func(f nemesis.Fault) bool { return f.Name == c.Fault })
 		switch {
 		case i < 0 || c.Cause == failure.PowerLoss && !s.Options.LoseUnsynced && !s.System.Traits().Failpoints:
+		case len(pointsOf(f)) > 0 && a.pointsSuffice(f, broad):
 		case s.Faults[i].SearchesCrashPoints() && !broad && a.count(f) == 1:
 			// The search for crash points moves on to other points by itself.
 		case s.Faults[i].SearchesCrashPoints() && c.FirstStart:
@@ -185,6 +218,10 @@ func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) 
 		default:
 			without(c.Fault, func(f nemesis.Fault) bool { return f.Name == c.Fault })
 		}
+	}
+	if len(points) > 0 && slices.ContainsFunc(s.Faults, nemesis.Fault.SearchesCrashPoints) {
+		s.Options.AvoidedPoints = slices.Compact(slices.Sorted(slices.Values(points)))
+		avoided = append(avoided, format.Of(len(s.Options.AvoidedPoints), "crash point"))
 	}
 	s.Skipped = slices.Clone(s.Skipped)
 	for _, f := range a.planned.Faults {

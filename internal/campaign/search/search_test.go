@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -117,7 +118,7 @@ func TestBugsWithOneSignatureStayApart(t *testing.T) {
 }
 
 // Catches a search that gives up all crash points because one bug showed both in the first start and later.
-func TestTheSearchForCrashPointsEndsOnlyWhenItRepeatsAFailure(t *testing.T) {
+func TestTheSearchForCrashPointsEndsIfItRepeatsAFailureWithoutAHit(t *testing.T) {
 	all, err := nemesis.Parse(faults + ",crash-point")
 	require.NoError(t, err)
 	a := newAvoidance(runner.Setup{Options: runner.Defaults(), Faults: all})
@@ -130,6 +131,25 @@ func TestTheSearchForCrashPointsEndsOnlyWhenItRepeatsAFailure(t *testing.T) {
 	require.True(t, searchesAfter(true))
 	require.True(t, searchesAfter(false))
 	require.False(t, searchesAfter(false))
+}
+
+func TestTheSearchForCrashPointsGoesOnWithoutThePointsThatFailed(t *testing.T) {
+	all, err := nemesis.Parse(faults + ",crash-point")
+	require.NoError(t, err)
+	a := newAvoidance(runner.Setup{Options: runner.Defaults(), Faults: all})
+	var points []string
+	for i := range mostPointFailures {
+		points = append(points, "fsync "+string(rune('a'+i)))
+		a.learn([]checker.Failure{{Signature: "crash: old epoch", Checker: checker.NameProcesses,
+			Suspects: []checker.Suspect{{Fault: nemesis.CrashPointSearch, Points: points[i:]}}}})
+		for broad, goesOn := range map[bool]bool{false: i+1 < mostPointFailures, true: i == 0} {
+			s, _ := a.setup(broad)
+			require.Equal(t, goesOn, slices.ContainsFunc(s.Faults, nemesis.Fault.SearchesCrashPoints), "%d, %t", i, broad)
+			if goesOn {
+				require.Equal(t, points, s.Options.AvoidedPoints)
+			}
+		}
+	}
 }
 
 func TestLaterClustersStillOweTheEssentials(t *testing.T) {
@@ -242,4 +262,27 @@ func TestOnlyFaultsWithTheSameEffectAreAvoided(t *testing.T) {
 		{Suspects: []checker.Suspect{{Fault: "split", Cause: failure.Partition}}}})
 	s, _ := a.setup(true)
 	require.ElementsMatch(t, []string{"slow-fsync", "torn-write", "lose-response"}, nemesis.Names(s.Faults))
+}
+
+func TestTheCauseIsAvoidedAndNotTheClassOfItsFault(t *testing.T) {
+	causes := map[string][]string{
+		"stalled disk": {"stall-leader"},
+		"late message": {"late-after-election", "late-after-restart", "late-after-snapshot", "late-after-reconfig"},
+		"lost message": {"lose-response", "reset-connection"},
+		"torn-write":   {"torn-write"},
+	}
+	list := faults + ",slow-fsync,full-disk,grow"
+	for _, names := range causes {
+		list += "," + strings.Join(names, ",")
+	}
+	all, err := nemesis.Parse(list)
+	require.NoError(t, err)
+	for cause, names := range causes {
+		for _, name := range names {
+			a := newAvoidance(runner.Setup{Options: runner.Defaults(), Faults: all})
+			a.learn([]checker.Failure{{Known: "x", Suspects: []checker.Suspect{{Fault: name, Cause: cause}}}})
+			s, _ := a.setup(true)
+			require.ElementsMatch(t, names, nemesis.Without(nemesis.Names(all), nemesis.Names(s.Faults)...), name)
+		}
+	}
 }

@@ -67,10 +67,7 @@ func TestEachErrorOfAnExitNeedsAnEntry(t *testing.T) {
 		var known []checker.KnownFailure
 		for _, other := range by {
 			f := failures(other)[0]
-			known = append(known, checker.KnownFailure{Signature: f.Signature, Link: "new"})
-			if other != log {
-				known = append(known, checker.KnownFailure{Signature: f.FormerSignature, Link: "old"})
-			}
+			known = append(known, checker.KnownFailure{Signature: f.Signature, Strict: true, Link: "new"})
 		}
 		found := failures(log)
 		require.Len(t, found, 1)
@@ -84,6 +81,10 @@ func TestEachErrorOfAnExitNeedsAnEntry(t *testing.T) {
 		assert.False(t, covered(both, message), later)
 		assert.False(t, covered(both, later), later)
 		assert.True(t, covered(both, message, later), later)
+		found := failures(both)
+		old := []checker.KnownFailure{{Signature: found[0].FormerSignature, Link: "old"}}
+		failure.Label(found, old)
+		assert.NotEmpty(t, failure.LooseMatches(found, old), "an old entry covers both, with a warning")
 	}
 	repeated := message + "\npanic: " + message + "\n\ngoroutine 1 [running]:\nmain.load()"
 	assert.True(t, covered(repeated, repeated))

@@ -3,6 +3,7 @@ package failure
 import (
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,7 +20,7 @@ func (s *symptom) distinction() (specific bool, log string) {
 	case s.specific:
 		return true, ""
 	case d.file != "":
-		return true, patternOf(d.file)
+		return true, patternOfFile(d.file)
 	case d.origin != nil && s.role != crash:
 		return true, patternOf(d.warning)
 	case f == nil: // that it needs no fault was observed
@@ -27,7 +28,7 @@ func (s *symptom) distinction() (specific bool, log string) {
 	case s.anomaly == lostWrite:
 		for _, node := range slices.Concat(s.nodes, f.killed) {
 			if files, _ := f.lostFiles(node, s); len(files) == 1 && strings.Contains(f.losses(s), files[0].Path) {
-				return false, patternOf(path.Base(files[0].Path))
+				return false, patternOfFile(path.Base(files[0].Path))
 			}
 		}
 	}
@@ -40,16 +41,42 @@ func patternOf(text string) string {
 	return strings.Join(words, ".*")
 }
 
+// patternOfFile returns a regular expression for the name of a file, whatever its numbers are. Words alone would not do:
+// "7.log" would match any line with "log" or "catalog".
+func patternOfFile(name string) string {
+	pattern := regexp.QuoteMeta(strings.ToValidUTF8(name, "\uFFFD"))
+	pattern = word.ReplaceAllStringFunc(pattern, func(w string) string {
+		switch {
+		case mask(w, nil) == w || !asciiWord.MatchString(w):
+			return w
+		case w == name: // nothing else would be left of it
+			return digits.ReplaceAllLiteralString(w, `\d+`)
+		}
+		return `\w+`
+	})
+	if asciiWord.MatchString(name[:1]) {
+		pattern = `\b` + pattern
+	}
+	if asciiWord.MatchString(name[len(name)-1:]) {
+		pattern += `\b`
+	}
+	return pattern
+}
+
+var asciiWord, digits = regexp.MustCompile(`^\w+$`), regexp.MustCompile(`\d+`)
+
 // HasEntry reports whether a failure can be listed without hiding other bugs: it has a crash site, a log line, a
 // file or a confirmed cause. A crash in a first start or in an image is the only fault of its cluster.
 func HasEntry(f checker.Failure) bool {
 	return f.Specific || len(f.Suspects) > 0 && (f.Suspects[0].Confirmed || f.Checker == checker.NameCrashPoints)
 }
 
-// Entries returns the lines of TOML that list the unknown failures as known, as far as [HasEntry] allows. Each group of
+// Entries returns the entries of [Offer] as lines of TOML.
+func Entries(failures []checker.Failure) []string { return Format(Offer(failures)) }
+
+// Offer returns the entries that list the unknown failures as known, as far as [HasEntry] allows. Each group of
 // [Distinguish] has one entry, and one for each other signature that its cause led to.
-func Entries(failures []checker.Failure) []string {
-	var all []checker.KnownFailure
+func Offer(failures []checker.Failure) (all []checker.KnownFailure) {
 	for _, group := range Distinguish(failures) {
 		var entries []checker.KnownFailure
 		for _, i := range group {
@@ -66,14 +93,14 @@ func Entries(failures []checker.Failure) []string {
 		}
 		all = append(all, entries...)
 	}
-	return Format(all)
+	return all
 }
 
 func withEntry(entries []checker.KnownFailure, v checker.Variant, log string) []checker.KnownFailure {
 	i := slices.IndexFunc(entries, func(k checker.KnownFailure) bool { return k.Signature == v.Signature && k.Log == log })
 	if i < 0 {
 		i, entries = len(entries), append(entries, checker.KnownFailure{Signature: v.Signature, Log: log,
-			Link: placeholderLink})
+			Strict: true, Link: placeholderLink})
 	}
 	if !slices.Contains(entries[i].Causes, v.Cause) {
 		entries[i].Causes = append(entries[i].Causes, v.Cause)
@@ -91,11 +118,17 @@ func Warnings(known []checker.KnownFailure) (sentences []string) {
 		_, detail, _ := strings.Cut(k.Signature, ": ")
 		vague := detail == "" || strings.HasSuffix(detail, "...") && len(strings.Fields(detail)) < 4
 		switch {
+		case k.Strict && isOnlyFormer(k.Signature):
+			warn("can never match, because its signature is from an earlier release: remove strict, or copy a new entry.")
+		case k.Log != "" && matchesAnyLine(k.Log):
+			warn("is too broad, because its log matches unrelated lines: quote a message or the name of a file.")
 		case k.Log != "":
 		case len(k.Causes) == 0 && placeless.MatchString(k.Signature):
 			warn("can never match, because it names no place: add causes or log, or copy a new entry.")
 		case anyCause && vague:
 			warn("is too broad, and may hide other bugs: add causes or log.")
+		case vague && strings.HasPrefix(k.Signature, "crash: ") && len(strings.Fields(detail)) < 2:
+			warn("is too broad to tell one crash from another: make it longer, or add log.")
 		case strings.HasPrefix(k.Signature, lostWrite) && slices.ContainsFunc(k.Causes, func(cause string) bool {
 			return covers(cause, PowerLoss) || covers(cause, Kill)
 		}):
@@ -109,6 +142,38 @@ func Warnings(known []checker.KnownFailure) (sentences []string) {
 		}
 	}
 	return sentences
+}
+
+// LooseMatches returns a sentence for each known crash that an entry covers only by its former signature. That may
+// name another error, such as a message that the process had logged earlier.
+func LooseMatches(failures []checker.Failure, known []checker.KnownFailure) (sentences []string) {
+	for _, f := range failures {
+		if f.Known == "" || !IsCrash(f) {
+			continue
+		}
+		for _, v := range append([]checker.Variant{identityOf(f)}, f.Variants...) {
+			listed := slices.ContainsFunc(known, func(k checker.KnownFailure) bool { return covers(k.Signature, v.Signature) })
+			text := fmt.Sprintf("The known failure %s covers %s only by its former signature, %s. If these are different "+
+				"bugs, add strict = true to the entry.", f.Known, tomlString(v.Signature), tomlString(v.FormerSignature))
+			if !listed && !slices.Contains(sentences, text) {
+				sentences = append(sentences, text)
+			}
+		}
+	}
+	return sentences
+}
+
+// isOnlyFormer reports whether a signature ends in a circumstance that signatures no longer have.
+func isOnlyFormer(signature string) bool {
+	return !strings.Contains(signature, ": ") && slices.ContainsFunc(circumstances, func(c string) bool {
+		return c != afterFirstStart && strings.HasSuffix(signature, c)
+	})
+}
+
+// matchesAnyLine reports whether a pattern matches a line that says nothing about a failure.
+func matchesAnyLine(pattern string) bool {
+	matches, _ := regexp.MatchString(pattern, "The quick brown fox jumps over 10 lazy dogs.") // Validate reports errors
+	return matches
 }
 
 // canBeCause reports whether some failure may have a cause. An unknown word may be the name of a custom fault.

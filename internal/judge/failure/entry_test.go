@@ -45,13 +45,37 @@ func TestAModelsSignatureNamesTheWorkloadAndTheOperation(t *testing.T) {
 	require.True(t, Matches(checker.KnownFailure{Signature: "not linearizable"}, rejected("size")[0]))
 }
 
+func TestAPrintedEntryMatchesNoFormerName(t *testing.T) {
+	const logged = "crash: the index is corrupt"
+	entry := offered(t, []checker.Failure{{Signature: logged, Cause: Kill, Specific: true}})[0]
+	old := checker.KnownFailure{Signature: logged, Causes: []string{Kill}}
+	for _, other := range []checker.Failure{
+		{Signature: logged, Cause: Pause, FormerSignature: logged, FormerCause: Kill},
+		{Signature: logged + " in main.load", Cause: Kill, FormerSignature: logged, FormerCause: Kill},
+	} {
+		require.False(t, Matches(entry, other))
+		require.True(t, Matches(old, other))
+	}
+}
+
+func TestThePatternOfAFileMatchesNoOtherFile(t *testing.T) {
+	for _, c := range []struct{ name, same, other string }{
+		{"000007.log", "00001a.log", "catalog"}, {"wal", "wal", "firewall"}, {"ibdata1", "ibdata2", "undo1"},
+		{"raft_1.db", "raft_22.db", "raft.dbx"}, {".état(1)", ".état(2)", "état"},
+	} {
+		require.Regexp(t, patternOfFile(c.name), "cannot open /data/"+c.same+": gone")
+		require.NotRegexp(t, patternOfFile(c.name), "cannot open /data/"+c.other+": gone")
+	}
+}
+
 func TestWarningsAboutEntries(t *testing.T) {
 	entry := func(signature string, causes ...string) []checker.KnownFailure {
 		return []checker.KnownFailure{{Signature: signature, Causes: causes}}
 	}
 	for _, doubtful := range [][]checker.KnownFailure{entry("stale value..."), entry(lostWrite, PowerLoss),
 		entry("crash: panic..."), entry("crash: signal: aborted"), entry("outage", "kill-all"), entry("outage", "power-loss"),
-		entry("outage", "torn-write, then powr loss")} {
+		entry("outage", "torn-write, then powr loss"), entry("crash: panic...", Kill), {{Signature: "crash: ...", Log: ".*"}},
+		{{Signature: "stale value after a restart", Causes: []string{Kill}, Strict: true}}} {
 		require.Len(t, Warnings(doubtful), 1, doubtful)
 	}
 	require.Empty(t, Warnings(slices.Concat(entry("crash: panic: bad index in main.load"), entry(staleValue, Pause),
@@ -59,14 +83,16 @@ func TestWarningsAboutEntries(t *testing.T) {
 }
 
 // Catches an entry for a logged message that hides a later crash of the same process.
-func TestKnownMessageCoversNoLaterCrash(t *testing.T) {
-	matches := func(former, signature string) bool {
-		return Matches(checker.KnownFailure{Signature: former, Causes: []string{NoFault}},
-			checker.Failure{Signature: signature, FormerSignature: former, Cause: NoFault, FormerCause: NoFault})
+func TestOnlyAnOldEntryForAMessageCoversALaterCrash(t *testing.T) {
+	const logged = "crash: INDEX IS CORRUPT"
+	for _, later := range []string{"crash: panic: runtime error: index out of range", "crash: signal: segmentation fault"} {
+		found := []checker.Failure{{Kind: record.AnomalyExit, Signature: later, FormerSignature: logged, Cause: NoFault}}
+		Label(found, offered(t, []checker.Failure{{Signature: logged, Cause: NoFault, Specific: true}}))
+		require.Empty(t, found[0].Known)
+		old := []checker.KnownFailure{{Signature: logged, Link: "x"}}
+		Label(found, old)
+		require.Equal(t, "x", found[0].Known)
+		require.Len(t, LooseMatches(found, old), 1)
+		require.Empty(t, LooseMatches(found, append(old, checker.KnownFailure{Signature: later})))
 	}
-	const logged, panicked = "crash: INDEX IS CORRUPT", "crash: panic: runtime error: index out of range"
-	require.False(t, matches(logged, panicked+" in main.compact"))
-	require.False(t, matches(logged, "crash: signal: segmentation fault"))
-	require.True(t, matches(logged, "crash: signal: aborted"))
-	require.True(t, matches(panicked+" [*] with length *", panicked+" in main.compact"))
 }

@@ -78,18 +78,10 @@ var placeless = regexp.MustCompile(`^crash: (\[signal |signal: [a-z /.]+$|exit s
 	`terminate called after throwing an instance of \S+$|SUMMARY: .* in __interceptor_\w+$|` +
 	`(\[cause\]: )?TypeError: Cannot read properties of \w+ \(reading \S+\)$)`)
 
-var (
-	// accidental matches the signatures of crashes by which no program stops on purpose.
-	accidental = regexp.MustCompile(`^crash: (panic: runtime error|signal: segmentation fault)`)
-	// namesCrash matches the former signatures that came from a crash, and not from an earlier report of corrupt state.
-	namesCrash = regexp.MustCompile(`(?i)panic|runtime error|\bsignal|segv|segfault|segmentation|exit status`)
-)
-
 // wasTooBroad reports whether the former signature also stood for unrelated failures, so that an entry with it must
 // not cover v.
 func wasTooBroad(k checker.KnownFailure, v checker.Variant) bool {
 	return strings.HasPrefix(v.FormerSignature, staleValue) && v.Signature != staleValue ||
-		accidental.MatchString(v.Signature) && !namesCrash.MatchString(v.FormerSignature) ||
 		placeless.MatchString(v.FormerSignature) && k.Log == "" && !placeless.MatchString(v.Signature)
 }
 

@@ -81,7 +81,11 @@ func hasVariant(k checker.KnownFailure, v checker.Variant) bool {
 		return false
 	}
 	return covers(k.Signature, v.Signature) && hasCause(v.Cause) ||
-		covers(k.Signature, v.FormerSignature) && !wasTooBroad(k, v) && (hasCause(v.FormerCause) || hasCause(v.Cause))
+		coversFormer(k, v) && !wasTooBroad(k, v) && (hasCause(v.FormerCause) || hasCause(v.Cause))
+}
+
+func coversFormer(k checker.KnownFailure, v checker.Variant) bool {
+	return !k.Strict && covers(k.Signature, v.FormerSignature)
 }
 
 // covers reports whether a signature or cause of an entry equals a text, or ends in "..." and is a prefix of it.
@@ -131,7 +135,7 @@ func Label(failures []checker.Failure, known []checker.KnownFailure) {
 func NearMisses(failures []checker.Failure, known []checker.KnownFailure) (sentences []string) {
 	for _, f := range failures {
 		for _, k := range known {
-			if !covers(k.Signature, f.Signature) && !covers(k.Signature, f.FormerSignature) || f.Known != "" {
+			if !covers(k.Signature, f.Signature) && !coversFormer(k, identityOf(f)) || f.Known != "" {
 				continue
 			}
 			var text string
@@ -167,6 +171,9 @@ func Format(entries []checker.KnownFailure) (lines []string) {
 			"causes = ["+strings.Join(causes, ", ")+"]")
 		if k.Log != "" {
 			lines = append(lines, "log = "+tomlString(k.Log))
+		}
+		if k.Strict {
+			lines = append(lines, "strict = true")
 		}
 		lines = append(lines, "link = "+tomlString(k.Link), "")
 	}

@@ -12,6 +12,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/history/membership"
 	"coup/internal/faultname"
 	"coup/internal/format"
 	"coup/nemesis"
@@ -84,10 +85,19 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 	}
 	for _, f := range faults {
 		noEffect := f.Untested != "" && len(f.Links)+len(f.killed)+len(f.paused)+len(f.maintained()) == 0 && f.Members == nil
-		f.cause, f.unproven = f.findCause(), len(f.hits) == 0 && (f.Result != nemesis.ResultInstalled || noEffect)
+		acted := len(f.hits) > 0 || f.changedMembers()
+		f.cause, f.unproven = f.findCause(), !acted && (f.Result != nemesis.ResultInstalled || noEffect)
 	}
 	slices.SortStableFunc(faults, func(a, b *fault) int { return cmp.Compare(a.begun, b.begun) })
 	return faults
+}
+
+// changedMembers reports whether the cluster acknowledged one of the fault's membership changes. The failure itself may
+// have kept the fault from completing.
+func (f *fault) changedMembers() bool {
+	return f.Membership != nil && slices.ContainsFunc(f.Membership.Requests, func(r membership.Request) bool {
+		return r.Op != membership.List && r.Result == membership.OK
+	})
 }
 
 func (f *fault) findCause() string {
@@ -191,7 +201,7 @@ func (f *fault) describe(s *symptom) checker.Suspect {
 			alone.Trigger = crashpoint.FirstStart // also for a hit during the recovery
 		}
 		if nemesis.Recorded(f.Event).SearchesCrashPoints() && !slices.Contains(suspect.Repeat, alone.Spell()) {
-			suspect.Repeat = append(suspect.Repeat, alone.Spell())
+			suspect.Repeat, suspect.Points = append(suspect.Repeat, alone.Spell()), append(suspect.Points, c.Hit.Point)
 		}
 	}
 	return suspect

@@ -208,6 +208,10 @@ func (s *symptom) nameCrash(subject string, c record.Crash, nodes []string) {
 		crash.Message = whole(c.Line, s.Details)
 	}
 	id := crashlog.Identify(crash)
+	if len(c.Corrupt) > 0 && strings.HasPrefix(id.Signature, "exit status ") { // the status is no error of its own
+		crash.Message = c.Corrupt[0]
+		id = crashlog.Identify(crash)
+	}
 	s.anomaly, s.headline, s.specific = "crash: "+id.Signature, subject+": "+id.Title, id.Specific
 	for _, line := range c.Corrupt {
 		crash.Message = line
@@ -218,17 +222,12 @@ func (s *symptom) nameCrash(subject string, c record.Crash, nodes []string) {
 }
 
 // withOthers adds a variant for each error of a process that reported several, because they may be different bugs.
-// The former signature named only the first. v is the symptom's identity.
+// One former signature stood for all of them. v is the symptom's identity.
 func (s *symptom) withOthers(variants []checker.Variant, v checker.Variant) []checker.Variant {
-	signatures := s.others
-	if len(signatures) > 0 && !strings.HasPrefix(v.Signature, "crash: exit status ") {
-		signatures = append(slices.Clip(signatures), v.Signature)
-	}
-	for _, signature := range signatures {
+	for _, signature := range s.others {
 		if v.Signature = signature; !slices.Contains(variants, v) {
 			variants = append(variants, v)
 		}
-		v.FormerSignature, v.FormerCause = "", ""
 	}
 	return variants
 }

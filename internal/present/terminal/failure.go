@@ -98,7 +98,9 @@ func (t *Terminal) failureLine(line report.FailureLine) string {
 // Entries prints how to list the unknown ones among failures as known. keepGoing is whether --keep-going is
 // possible.
 func (t *Terminal) Entries(failures []checker.Failure, known []checker.KnownFailure, keepGoing bool) {
-	for _, sentence := range slices.Concat(failure.Warnings(known), failure.NearMisses(failures, known)) {
+	warnings := failure.Warnings(slices.Concat(known, failure.Offer(failures)))
+	for _, sentence := range slices.Concat(warnings, failure.LooseMatches(failures, known),
+		failure.NearMisses(failures, known)) {
 		t.Wrapf("%s", format.Readable(sentence))
 		t.Printf("\n")
 	}

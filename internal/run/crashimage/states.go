@@ -163,7 +163,7 @@ func (e *explorer) sample(s *source, into map[string]*class) error {
 func (e *explorer) classOf(point string) *class {
 	name := e.Coverage.ClassOf(point)
 	wanted := func(only string) bool { return e.Coverage.ClassOf(only) == name }
-	if len(e.Only) > 0 && !slices.ContainsFunc(e.Only, wanted) {
+	if len(e.Only) > 0 && !slices.ContainsFunc(e.Only, wanted) || e.Coverage.Avoids(name) {
 		return nil
 	}
 	if e.pool.classes[name] == nil {

@@ -62,6 +62,8 @@ type Options struct {
 	Continues bool `json:"continues,omitempty"`
 	// MayBlock names the faults that stall a disk, and during which the cluster need not make progress.
 	MayBlock []string `json:"may_block,omitempty"`
+	// AvoidedPoints names the crash points that the search omits, because earlier clusters failed after them.
+	AvoidedPoints []string `json:"avoided_points,omitempty"`
 	// Share is this cluster's part of the strategies, if several clusters perform an adaptive run together.
 	Share schedule.Share `json:"share,omitzero"`
 	// Overlap gives each fault class its own schedule, so that faults of different classes overlap.

@@ -29,7 +29,7 @@ func TestRunsAreJudgedAsExpected(t *testing.T) {
 	require.NoError(t, err)
 	var expected map[string]expectation
 	require.NoError(t, toml.Unmarshal(text, &expected))
-	require.Len(t, archives(t), len(expected), "each run needs an entry in expected.toml")
+	require.Len(t, archives(t, "testdata"), len(expected), "each run needs an entry in expected.toml")
 	for name, want := range expected {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -88,7 +88,7 @@ func identities(failures []checker.Failure) (all []string) {
 
 func TestCorpusIsSmallAndHasNoLocalPaths(t *testing.T) {
 	var size uint64
-	for _, name := range archives(t) {
+	for _, name := range append(archives(t, "testdata"), archives(t, benchmarkDir)...) {
 		archive := open(t, name)
 		for _, file := range archive.File {
 			size += file.CompressedSize64
@@ -104,8 +104,8 @@ func TestMaskingKeepsOffsetsAndFileNames(t *testing.T) {
 	assert.Equal(t, `File "/xxxx/xxx/server.py", line 3`, string(maskPaths([]byte(`File "/home/you/server.py", line 3`))))
 }
 
-func archives(t *testing.T) []string {
-	names, err := filepath.Glob("testdata/*.zip")
+func archives(t *testing.T, dir string) []string {
+	names, err := filepath.Glob(dir + "/*.zip")
 	require.NoError(t, err)
 	require.NotEmpty(t, names)
 	return names

@@ -80,6 +80,9 @@ func hasVariant(k checker.KnownFailure, v checker.Variant) bool {
 	if len(k.Causes) == 0 && k.Log == "" && placeless.MatchString(k.Signature) {
 		return false
 	}
+	if !k.Strict && v.Cause == partitionAndKill && hasCause(Partition) { // its former name
+		v.Cause = Partition
+	}
 	return covers(k.Signature, v.Signature) && hasCause(v.Cause) ||
 		coversFormer(k, v) && !wasTooBroad(k, v) && (hasCause(v.FormerCause) || hasCause(v.Cause))
 }

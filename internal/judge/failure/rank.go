@@ -55,6 +55,9 @@ func (s *symptom) cause(faults []*fault) string {
 	if earlier := s.revealed(faults); earlier != nil && (earlier.mayDamage() || len(earlier.Maintenance) == 0) {
 		return earlier.cause + ", then " + f.cause
 	}
+	if f.cause == Partition && f.killedLater {
+		return partitionAndKill
+	}
 	return f.cause
 }
 

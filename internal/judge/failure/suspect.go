@@ -30,6 +30,8 @@ const (
 	stalledDisk      = "stalled disk"
 	membershipChange = "membership change"
 	wrongClock       = "clock"
+	// partitionAndKill is the cause of a failure whose suspect also killed a node during its partition.
+	partitionAndKill = Partition + ", then " + Kill
 )
 
 // A fault is one injection, from its install event to its heal event.
@@ -42,6 +44,7 @@ type fault struct {
 	hits                     []*nemesis.CrashPoint // including those during the recovery
 	hitAgain                 bool                  // it has a hit in the recovery, whose loss is not recorded
 	unproven                 bool                  // nothing shows that it had an effect
+	killedLater              bool                  // it killed a node after its injection
 	discarded                bool                  // it hit a first start that failed, and was replaced
 	lost                     map[string]*cluster.LostData
 	catches                  []cluster.Catch // as of the latest event
@@ -64,6 +67,7 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 		default:
 			f.cleared, f.Untested = e.End, cmp.Or(f.Untested, e.Untested)
 			f.Maintenance = slices.Concat(f.Maintenance, e.Maintenance)
+			f.killedLater = e.Crashes > 0
 		}
 		if f.Connections != nil && e.Connections != nil {
 			f.catches = e.Connections.Catches

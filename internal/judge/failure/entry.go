@@ -41,7 +41,7 @@ func patternOf(text string) string {
 	return strings.Join(words, ".*")
 }
 
-// patternOfFile returns a regular expression for the name of a file, whatever its numbers are. Words alone would not do:
+// patternOfFile returns a regular expression for the name of a file, with any numbers. Words alone would not do:
 // "7.log" would match any line with "log" or "catalog".
 func patternOfFile(name string) string {
 	pattern := regexp.QuoteMeta(strings.ToValidUTF8(name, "\uFFFD"))

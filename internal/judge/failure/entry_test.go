@@ -85,7 +85,7 @@ func TestWarningsAboutEntries(t *testing.T) {
 // Catches an entry for a logged message that hides a later crash of the same process.
 func TestOnlyAnOldEntryForAMessageCoversALaterCrash(t *testing.T) {
 	const logged = "crash: INDEX IS CORRUPT"
-	for _, later := range []string{"crash: panic: runtime error: index out of range", "crash: signal: segmentation fault"} {
+	for _, later := range []string{"crash: panic: runtime error: nil map", "crash: signal: segmentation fault"} {
 		found := []checker.Failure{{Kind: record.AnomalyExit, Signature: later, FormerSignature: logged, Cause: NoFault}}
 		Label(found, offered(t, []checker.Failure{{Signature: logged, Cause: NoFault, Specific: true}}))
 		require.Empty(t, found[0].Known)

@@ -18,7 +18,7 @@ import (
 // benchmarkDir holds one failed run of each bug of the benchmark.
 const benchmarkDir = "testdata/benchmark"
 
-// A label describes a failure independently of coup's diagnosis. Site is empty unless a node crashed.
+// A label is the expected description of a failure. Site is empty unless a node crashed.
 type label struct{ Site, Cause string }
 
 func TestBenchmarkEntriesMatchNoOtherSiteOrCause(t *testing.T) {
@@ -43,7 +43,8 @@ func TestBenchmarkEntriesMatchNoOtherSiteOrCause(t *testing.T) {
 		}
 		require.NoError(t, failure.Validate(entries))
 		matched := slices.DeleteFunc(slices.Clone(bugs), func(other string) bool {
-			return !slices.ContainsFunc(entries, func(k checker.KnownFailure) bool { return failure.Matches(k, failures[other]) })
+			matches := func(k checker.KnownFailure) bool { return failure.Matches(k, failures[other]) }
+			return !slices.ContainsFunc(entries, matches)
 		})
 		t.Logf("%s: %s (%s) matches %v", bug, f.Signature, f.Cause, matched)
 		assert.Contains(t, matched, bug)

@@ -90,3 +90,15 @@ func TestEachErrorOfAnExitNeedsAnEntry(t *testing.T) {
 	assert.True(t, covered(repeated, repeated))
 	assert.Contains(t, failures("error: the journal has a gap\nFATAL: kvstore quit")[0].Signature, "journal")
 }
+
+// Catches an entry that covers the second error of an exit although its log matches nothing.
+func TestAnEntryForAnotherErrorMustMatchItsLog(t *testing.T) {
+	const log = "fatal: the index is wrong, " + corrupt + "\nTypeError: no size\n    at compact (/a.js:1:2)"
+	for pattern, covered := range map[string]bool{"index is wrong": true, "no space left": false} {
+		known := []checker.KnownFailure{{Signature: "crash: TypeError...", Link: "a"},
+			{Signature: "crash: ...", Log: pattern, Link: "b"}}
+		found := failure.Group(common.Judge(serving().fails(9, log).Evidence).Reasons, failure.Run{Known: known})
+		require.Len(t, found, 1)
+		assert.Equal(t, covered, found[0].Known != "", pattern)
+	}
+}

@@ -112,7 +112,14 @@ func hasLog(k checker.KnownFailure, f checker.Failure) bool {
 
 // unlisted returns the index of the first variant of a failure that no entry lists, or -1.
 func unlisted(f checker.Failure, known []checker.KnownFailure) int {
-	return slices.IndexFunc(f.Variants, func(v checker.Variant) bool { return !lists(known, v) })
+	return slices.IndexFunc(f.Variants, func(v checker.Variant) bool {
+		// Another error of the same process shares the failure's log. Any other variant has a log of its own, which
+		// wouldHide has matched.
+		sharesLog := IsCrash(f) && strings.HasPrefix(v.Signature, "crash: ") && v.Signature != f.Signature
+		return !slices.ContainsFunc(known, func(k checker.KnownFailure) bool {
+			return hasVariant(k, v) && (k.Log == "" || !sharesLog || hasLog(k, f))
+		})
+	})
 }
 
 // ListsStaleValues reports whether an entry covers stale values. Only a run with final reads can tell all of those from

@@ -66,6 +66,9 @@ func (s *System) startedInstead(name string) string {
 		}
 		for _, m := range call.FindAllStringSubmatch(text, -1) {
 			if m[1] != name {
+				if s.buildsInPlace(name) {
+					continue
+				}
 				m[1] = filepath.Join(s.dir, name)
 			}
 			path, _ := exec.LookPath(m[1])
@@ -76,6 +79,15 @@ func (s *System) startedInstead(name string) string {
 		}
 	}
 	return ""
+}
+
+// buildsInPlace reports whether a program's build derives its output from the file beside the system file, as in
+// "make && strip -o {program} kv". That file is then as recent as the build, even if they differ.
+func (s *System) buildsInPlace(name string) bool {
+	file := `(?:\./)?` + regexp.QuoteMeta(name)
+	output := regexp.QuoteMeta(programPlaceholder)
+	return regexp.MustCompile(output + ` ` + file + `(?:[\s;&]|$)| ` + file + ` (?:-o |> ?)?` + output).
+		MatchString(strings.Join(s.Programs[name], " "))
 }
 
 // buildProgram builds one of the file's programs. Only a program whose source cannot change comes from the user's

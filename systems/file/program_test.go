@@ -75,3 +75,14 @@ program.kv = ["cp", "source", "{program}"]`)
 		}
 	}
 }
+
+func TestStartMayRunTheFileFromWhichTheBuildIsDerived(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	s, err := Read(write(t, `start = ["./kv"]
+client = ["sh"]
+program.kv = ["sh", "-c", "echo new >kv; sed s/new/stripped/ kv >{program}; chmod +x {program}"]`))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "kv"), []byte("old"), 0o755))
+	_, err = s.Program(t.Context(), "")
+	require.NoError(t, err)
+}

@@ -7,6 +7,7 @@ import coup
 
 FAILURE = 0  # a type of answers
 LEADER, CLIENT, OPEN, EXECUTE, QUERY, ADD, ASSIGN, REMOVE, CLUSTER = 0, 1, 3, 8, 9, 12, 13, 14, 16  # types of requests
+TRANSFER = 17
 BUSY, CLOSED = 5, 12  # errors after which nothing was done
 VOTER = 0
 FOUNDER, REJOINED = 0x2DC171858C3155BE, 1001  # the IDs of the first server; see server.c
@@ -100,6 +101,14 @@ class Server(coup.Connection):
             found[address] = struct.unpack_from("<Q", body, at)[0], struct.unpack_from("<Q", body, role)[0]
             at = role + 8
         return found
+
+    def transfer(self) -> None:
+        """Hands the leadership to another voter."""
+        leader = self.leader()
+        others = [node for address, (node, role) in self.servers().items() if role == VOTER and address != leader]
+        if not others:
+            raise coup.Refused("there is no other voter")
+        self.ask(TRANSFER, number(others[0]))
 
     def list_members(self) -> dict:
         roles = {address: role for address, (_, role) in self.servers().items()}

@@ -1,6 +1,7 @@
 """Keeps sets in streams of NATS for coup. An element is a message with a subject of its own."""
 import json
 import os
+import random
 import urllib.request
 
 import coup
@@ -44,6 +45,9 @@ class Server(coup.Connection):
             streams = [s for account in json.load(page).get("account_details", []) for s in account.get("stream_detail", [])]
         led = [s["name"] for s in streams if s.get("cluster", {}).get("leader") == coup.request["node"]]
         return {"value": "leader" if led else "follower", "of": led or STREAMS}
+
+    def step_down(self) -> None:
+        self.ask(f"$JS.API.STREAM.LEADER.STEPDOWN.{random.choice(STREAMS)}")
 
     def add(self, key, value):
         self.ask(f"{STREAMS[int(key[-1])]}.{key}.{value}")

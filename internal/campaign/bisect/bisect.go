@@ -22,6 +22,7 @@ import (
 type Search struct {
 	Recorded Candidate // the recorded faults up to the failure
 	Suspects []int     // their IDs, most likely first
+	Latent   bool      // the first suspect did damage that only the second revealed
 	Nodes    int       // the size of the cluster
 	// Exact means that runs are deterministic. Candidates are then subsets with the recorded times, played once.
 	Exact bool

@@ -88,6 +88,15 @@ func TestARightSuspectSavesTheSearch(t *testing.T) {
 	require.Equal(t, 4, find(t, s).Runs, "three with the suspect, and one without any fault")
 }
 
+func TestHiddenDamageIsFirstTriedWithItsRestart(t *testing.T) {
+	var failed []bool
+	s := newSearch(3, needs(3, 20))
+	s.Suspects, s.Latent, s.Jobs = []int{3, 20}, true, 1
+	s.Tested = func(_ Candidate, o Outcome, _ Result) { failed = append(failed, o.Failed) }
+	require.Equal(t, []int{3, 20}, ids(find(t, s).Smallest))
+	require.True(t, failed[0])
+}
+
 // Catches a result that depends on which of two concurrent runs happens to fail first.
 func TestTheFirstSuspectWinsOverAnotherFaultThatFailsSooner(t *testing.T) {
 	s := newSearch(20, func(c Candidate) bool { return needs(20)(c) || needs(40)(c) })

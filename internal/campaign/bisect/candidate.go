@@ -64,6 +64,9 @@ func (s *Search) guesses() []Candidate {
 		return []Candidate{s.Recorded}
 	}
 	all := s.suspectGuesses()
+	if s.Latent && len(episodes) > 1 {
+		all = slices.Insert(all, 0, s.only(episodes[:2]...))
+	}
 	for _, episode := range episodes[1:] {
 		all = append(all, s.only(episode))
 	}

@@ -82,12 +82,19 @@ func (s *symptom) trace(node string, faults []*fault, warnings map[*fault][]stri
 	if len(restarts) == 0 {
 		return best
 	}
+	// A slow start may complain only after the next fault has begun.
+	complained := func(restart int, line string) bool {
+		return slices.ContainsFunc(faults, func(f *fault) bool {
+			between := restart+1 < len(restarts) && restarts[restart].begun < f.begun && f.begun < restarts[restart+1].begun
+			return (f == restarts[restart] || between) && slices.Contains(warnings[f], line)
+		})
+	}
 	for _, line := range slices.Concat(warnings[s.suspect()], s.logged()) {
 		if slices.Contains(warnings[nil], line) {
 			continue
 		}
 		i := len(restarts) - 1
-		for i > 0 && slices.Contains(warnings[restarts[i-1]], line) { // lasting damage shows at every start
+		for i > 0 && complained(i-1, line) { // lasting damage shows at every start
 			i--
 		}
 		origin := restarts[i]
@@ -99,7 +106,7 @@ func (s *symptom) trace(node string, faults []*fault, warnings map[*fault][]stri
 				return damage{restarts[i-1], node, line, file}
 			}
 		}
-		if best.origin == nil && origin.mayDamage() && slices.Contains(warnings[origin], line) {
+		if best.origin == nil && origin.mayDamage() && complained(i, line) {
 			best = damage{origin, node, line, ""}
 		}
 	}
@@ -107,7 +114,9 @@ func (s *symptom) trace(node string, faults []*fault, warnings map[*fault][]stri
 }
 
 // mayDamage reports whether the fault does more to files than a crash at a random moment.
-func (f *fault) mayDamage() bool { return len(f.hits) > 0 || f.class == nemesis.ClassDisk || f.tears() }
+func (f *fault) mayDamage() bool {
+	return !f.onlyDelays && (len(f.hits) > 0 || f.class == nemesis.ClassDisk || f.tears())
+}
 
 // destroyedFileIn returns the name of a file in a line that a power loss removed, emptied or tore, or "".
 func (f *fault) destroyedFileIn(line, node string) string {
@@ -131,13 +140,21 @@ func (f *fault) fileIn(line, node string) string {
 	return file
 }
 
-// hitFileIn returns the name of a file that both a line and the hit of a crash point concern, or "".
-func hitFileIn(line string, c *nemesis.CrashPoint) string {
-	call, _, _ := strings.Cut(cmp.Or(c.Hit.Seen, c.Hit.Point), " (")
+// hitPath returns the file of a hit, relative to the data directory, or "". For a rename, it is the new name.
+func hitPath(c *nemesis.CrashPoint) string {
 	if crashpoint.OpOf(c.Hit.Point) == crashpoint.Log {
 		return ""
 	}
-	file := path.Base(call[strings.LastIndex(call, " ")+1:]) // for a rename, the new name
+	call, _, _ := strings.Cut(cmp.Or(c.Hit.Seen, c.Hit.Point), " (")
+	return call[strings.LastIndex(call, " ")+1:]
+}
+
+// hitFileIn returns the name of a file that both a line and the hit of a crash point concern, or "".
+func hitFileIn(line string, c *nemesis.CrashPoint) string {
+	if hitPath(c) == "" {
+		return ""
+	}
+	file := path.Base(hitPath(c))
 	for _, name := range []string{file, strings.TrimSuffix(file, ".tmp"), strings.TrimSuffix(file, ".new")} {
 		// A name such as "log" is also a word, and that of a directory is part of every path in it.
 		if mentionsFile(line, name) && !strings.Contains(line, name+"/") &&
@@ -149,10 +166,13 @@ func hitFileIn(line string, c *nemesis.CrashPoint) string {
 }
 
 // relevantHits returns the few hits that may matter to a symptom, in order: those of a file that the node complained
-// about, or else the last ones and the last torn write.
+// about or left incomplete, or else the last ones and the last torn write.
 func (f *fault) relevantHits(s *symptom) []*nemesis.CrashPoint {
 	complaint := strings.Join(append(s.logged(), s.damage.warning), "\n")
-	hits := slices.DeleteFunc(slices.Clone(f.hits), func(c *nemesis.CrashPoint) bool { return hitFileIn(complaint, c) == "" })
+	hits := slices.DeleteFunc(slices.Clone(f.hits), func(c *nemesis.CrashPoint) bool {
+		return hitFileIn(complaint, c) == "" &&
+			!slices.ContainsFunc(s.incomplete, func(file incompleteFile) bool { return file.hit == c })
+	})
 	if len(hits) == 0 {
 		hits = f.hits
 	}

@@ -72,3 +72,29 @@ func TestALineWithoutATimeIsDatedByItsPosition(t *testing.T) {
 	f := Group([]checker.Reason{logged.Reason(checker.Violation, "")}, run)[0]
 	require.Equal(t, []string{PowerLoss, wrongClock}, []string{f.Cause, f.FormerCause})
 }
+
+func TestAnIncompleteFileSinglesOutItsHit(t *testing.T) {
+	faults := injected(1, nemesis.CrashPointSearch, 2, 3, "n1")
+	for _, file := range []string{"last", "LOCK", "gone", "../../../../outside", "id"} {
+		faults[0].CrashPoint = &nemesis.CrashPoint{Node: "n1", Then: faults[0].CrashPoint,
+			Hit: &crashpoint.Hit{Point: "create " + file}}
+	}
+	exit := record.Anomaly{Kind: record.AnomalyCannotRestart, Nodes: []string{"n1"}, At: seconds(4), Crash: &record.Crash{}}
+	group := func(id string) checker.Failure {
+		files := fstest.MapFS{}
+		for dir, id := range map[string]string{"n1/kept": id, "n2/data": "abcd", "n3/data": "efgh"} {
+			for name, content := range map[string]string{"id": id, "LOCK": "", "last": "x"} {
+				files["nodes/"+dir+"/"+name] = &fstest.MapFile{Data: []byte(content)}
+			}
+		}
+		return Group([]checker.Reason{exit.Reason(checker.Violation, "")}, Run{Members: members, Events: faults,
+			Logs: Logs{Dir: files}, Data: func(checker.Reason) []string { return []string{"nodes/n1/kept"} }})[0]
+	}
+	for content, state := range map[string]string{"": "was empty", "\x00\x00": "began with zeros", "ab": "had 2 bytes"} {
+		f := group(content)
+		require.Equal(t, []string{"crash point create id", "crash point create last"}, []string{f.Cause, f.FormerCause})
+		require.Contains(t, f.Suspects[0].Text, "`id` "+state)
+		require.Len(t, f.Suspects[0].Repeat, 1)
+	}
+	require.Equal(t, "crash point create last", group("ijkl").Cause)
+}

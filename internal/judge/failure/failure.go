@@ -26,6 +26,8 @@ type Run struct {
 	Events  []nemesis.Event
 	Logs    Logs
 	Known   []checker.KnownFailure
+	// Data returns the directories in Logs.Dir with the data on which the nodes of a reason failed.
+	Data func(checker.Reason) []string
 }
 
 // Logs gives access to the logs of a run's nodes.
@@ -64,9 +66,11 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 	}
 	symptoms = append(symptoms, findLosses(symptoms, run, faults)...)
 	addSuspects(symptoms, faults)
+	dateCounters(symptoms, run.Ops, faults)
 	addLossSuspects(symptoms, faults, len(run.Members))
 	symptoms = mergeOmitted(symptoms)
 	traceDamage(symptoms, faults, run.Logs)
+	findIncomplete(symptoms, run)
 	lossFirst := map[string]int{lostWrite: -1} // it explains other anomalies
 	slices.SortStableFunc(symptoms, func(a, b *symptom) int {
 		return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(a.strength(), b.strength()),
@@ -243,7 +247,7 @@ func describe(group []*symptom, faults []*fault, run Run) checker.Failure {
 	own := first.identity(first, faults)
 	f.FormerSignature, f.FormerCause = own.FormerSignature, own.FormerCause
 	f.Specific, f.LogPattern = first.distinction()
-	f.Uncertain, f.Transient = first.uncertain && first.damage.origin == nil, first.transient
+	f.Uncertain, f.Transient = first.uncertain && first.damage.origin == nil || isStray(group), first.transient
 	for _, s := range group {
 		f.Symptoms += s.count
 		// The proof must fit the suspects, which are those of the first symptom.

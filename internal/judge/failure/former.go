@@ -39,7 +39,7 @@ func (s *symptom) formerAnomaly(nodes []string) string {
 func addFormer(symptoms []*symptom, run Run, nodes []string) {
 	faults := joinFaults(run.Events)
 	for _, f := range faults {
-		f.unproven, f.killedLater = false, false
+		f.unproven, f.killedLater, f.onlyDelays = false, false, false
 	}
 	var copies []*symptom
 	for _, s := range symptoms {

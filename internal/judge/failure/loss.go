@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"sort"
 	"time"
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/history"
 )
 
 // A lossJudge tells writes that are gone for good from those that a stale read missed.
@@ -18,6 +20,7 @@ type lossJudge struct {
 	transient []*miss                  // the misses that came back
 	lag       map[string]time.Duration // by node, the longest that it was behind without a fault
 	freshest  time.Duration
+	unordered bool // a write that a node had skipped came back, so replicas may apply writes in any order
 }
 
 // leastLag is how far any replica may be behind before a write that it lacks counts as lost.
@@ -30,7 +33,7 @@ func newLossJudge(run Run, faults []*fault) *lossJudge {
 			if !m.cameBack {
 				continue
 			}
-			j.transient = append(j.transient, m)
+			j.transient, j.unordered = append(j.transient, m), j.unordered || j.skipped(m, m.by[0])
 			if !slices.ContainsFunc(faults, func(f *fault) bool { return f.within(m.known, m.at()) }) {
 				j.lag[m.by[0].Node] = max(j.lag[m.by[0].Node], m.at()-m.known)
 			}
@@ -43,7 +46,8 @@ func newLossJudge(run Run, faults []*fault) *lossJudge {
 }
 
 // isLost reports whether a write never came back, and no lagging replica explains that: the store built on a state
-// without it, a final read lacks it, or most nodes lacked it at a time when no other write came back.
+// without it, a final read lacks it, a node skipped it, or most nodes lacked it at a time when no other write came
+// back.
 func (j *lossJudge) isLost(m *miss) bool {
 	if m.cameBack || m.superseded {
 		return m.superseded
@@ -54,11 +58,30 @@ func (j *lossJudge) isLost(m *miss) bool {
 		if behind || op.Invoke-m.known <= max(leastLag, 2*j.lag[op.Node]) {
 			continue
 		}
-		if witnesses[op.Node] = true; j.isFinal(op.Invoke) {
+		if witnesses[op.Node] = true; j.isFinal(op.Invoke) || !j.unordered && j.skipped(m, op) {
 			return true
 		}
 	}
 	return 2*len(witnesses) > max(len(j.fresh), len(j.run.Members)) && !j.anyCameBack(m.good, m.at())
+}
+
+// mostSightings is how many of a node's latest reads show how far it had caught up.
+const mostSightings = 100
+
+// skipped reports whether the node at which an operation missed a write had already returned a much later write to any
+// register. Reads before the latest fault do not count, because a node that restarts may go back for a while.
+func (j *lossJudge) skipped(m *miss, op *history.Op) bool {
+	var since time.Duration
+	for _, f := range j.faults {
+		if f.begun <= op.Return {
+			since = max(since, f.injected)
+		}
+	}
+	reads := j.reads[op.Node]
+	end := sort.Search(len(reads), func(i int) bool { return reads[i].Return >= op.Invoke })
+	return slices.ContainsFunc(reads[max(0, end-mostSightings):end], func(r sighting) bool {
+		return r.Invoke > since && r.written-m.known > leastLag
+	})
 }
 
 // skipLagging drops the first operations that missed a write if their nodes usually lag that much. They do not
@@ -197,7 +220,7 @@ func (f *fault) lossScore(s *symptom, members int) float64 {
 		score += 2.5
 	case f.restarts():
 		score += 1.5
-	case f.isolates():
+	case f.isolates(), f.onlyDelays: // either can cause a failover
 		score++
 	}
 	if f.hitLeader() {

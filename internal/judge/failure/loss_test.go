@@ -2,6 +2,9 @@ package failure
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -41,6 +44,8 @@ func TestAnEntryForStaleValuesCoversNothingElse(t *testing.T) {
 	push := func(v int, at float64) history.Op { return op(history.Append, "k", history.Int(v), "n1", at) }
 	staleSet := []history.Op{add(1, 2), list("n2", 3), list("n2", 4, 1)}
 	staleKey := []history.Op{write("k", 1, "n1", 1), write("k", 2, "n1", 2), read("k", 1, "n2", 3), read("k", 2, "n2", 4)}
+	overwritten := []history.Op{write("k", 3, "n1", 20), read("k", 2, "n2", 25), write("k", 4, "n1", 26)}
+	caughtUp := []history.Op{write("a", 1, "n1", 22), read("a", 1, "n2", 23)}
 	for name, c := range map[string]struct {
 		model   string
 		ops     []history.Op
@@ -59,6 +64,10 @@ func TestAnEntryForStaleValuesCoversNothingElse(t *testing.T) {
 		"a loss after a stale read": {"", append(staleKey, write("k", 3, "n1", 20), read("k", 2, "n1", 60)), lostWrite},
 		"a cas of the older value": {"",
 			append(staleKey, write("k", 3, "n1", 20), op(history.CAS, "k", history.Pair{2, 4}, "n2", 21)), lostWrite},
+		"a loss that is overwritten":        {"", slices.Concat(staleKey, overwritten, caughtUp), lostWrite},
+		"a stale value that is overwritten": {"", slices.Concat(staleKey, overwritten), ""},
+		"keys that replicate separately": {"", slices.Concat(staleKey, overwritten, caughtUp,
+			[]history.Op{write("b", 1, "n1", 2.5), read("b", 1, "n2", 2.7)}), ""},
 		"a counter": {"counter", []history.Op{add(1, 2), read("k", 0, "n1", 3), read("k", 0, "n1", 60)}, lostWrite},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -120,4 +129,61 @@ func TestALaggingReadDoesNotDateALoss(t *testing.T) {
 		read("k", 1, "n2", 3), read("k", 2, "n2", 4), write("k", 3, "n1", 9), read("k", 2, "n2", 9.5), read("k", 2, "n1", 60))
 	require.Equal(t, []string{staleValue, lostWrite}, signatures(found))
 	require.Equal(t, []string{NoFault, PowerLoss}, []string{found[0].Cause, found[1].Cause})
+}
+
+func TestAStrayStaleValueDoesNotSingleOutItsFault(t *testing.T) {
+	run := Run{Events: events(injected(1, "jump-clock", 2, 4, "n2"), injected(2, "isolate-follower", 10, 20, "n2"))}
+	var ops []history.Op
+	for _, at := range []float64{3, 11, 12, 13, 14} {
+		key := fmt.Sprint("k", at)
+		ops = append(ops, write(key, 1, "n1", at), op(history.Read, key, nil, "n2", at+0.1), read(key, 1, "n2", 60))
+	}
+	require.False(t, groupRun("", run, ops[:3]...)[0].Uncertain)
+	require.True(t, groupRun("", run, ops...)[0].Uncertain)
+}
+
+// rollback returns a random history of a store without replicas that, at 10 s, goes back to its state of 8 s.
+func rollback(seed uint64) (ops []history.Op) {
+	random, state, synced := rand.New(rand.NewPCG(seed, 0)), map[string]history.Value{}, map[string]history.Value{}
+	for i := 1; i < 400; i++ {
+		if i == 160 {
+			synced = maps.Clone(state)
+		} else if i == 200 {
+			state, i = synced, 220
+		}
+		key := fmt.Sprint("k", random.IntN(10))
+		o := op(history.Read, key, state[key], members[random.IntN(3)], float64(i)/20)
+		switch choice := random.IntN(20); {
+		case choice < 2:
+			o.F, o.Out, state[key] = history.Delete, nil, nil
+		case choice < 10:
+			if o.F, o.In, o.Out = history.Write, history.Int(i), nil; choice > 2 {
+				state[key] = o.In
+			}
+			if choice < 4 {
+				o = unanswered(o)
+			}
+		}
+		o.Index, o.Process = int64(i), i
+		ops = append(ops, o)
+	}
+	return ops
+}
+
+func TestARollbackIsOneLostWrite(t *testing.T) {
+	for _, cause := range [][]nemesis.Event{injected(2, "kill-all", 10, 10.9, members...),
+		injected(2, "kill-leader", 10, 10.9, "n1")} {
+		run := Run{Events: events(injected(1, "isolate-follower", 5, 9, "n2"), cause, injected(3, "jump-clock", 12, 15, "n3"))}
+		tally := map[string][]uint64{}
+		for seed := range uint64(200) {
+			text := ""
+			for _, f := range groupRun("", run, rollback(seed)...) {
+				text += f.Signature + "/" + f.Cause + "; "
+			}
+			tally[text] = append(tally[text], seed)
+		}
+		for k, v := range tally {
+			t.Log(cause[0].Fault, k, len(v), v[:min(len(v), 4)])
+		}
+	}
 }

@@ -36,10 +36,17 @@ type misses struct {
 	sets  map[string]bool    // the keys whose elements have no order
 	// fresh holds, for each node that served a read, when the newest write that it returned had begun.
 	fresh map[string]time.Duration
+	reads map[string][]sighting // by node, its reads of registers in the order of their responses
+}
+
+// A sighting is a read, and the time at which the write that it returned had begun.
+type sighting struct {
+	*history.Op
+	written time.Duration
 }
 
 func findMisses(ops []history.Op) misses {
-	m := misses{map[string][]*miss{}, map[string]bool{}, map[string]time.Duration{}}
+	m := misses{map[string][]*miss{}, map[string]bool{}, map[string]time.Duration{}, map[string][]sighting{}}
 	byKey := map[string][]*history.Op{}
 	for i := range ops {
 		op := &ops[i]
@@ -69,6 +76,11 @@ func findMisses(ops []history.Op) misses {
 		} else if collection {
 			m.byKey[key] = m.ofCollection(ops)
 		}
+	}
+	for _, reads := range m.reads {
+		slices.SortFunc(reads, func(a, b sighting) int {
+			return cmp.Or(cmp.Compare(a.Return, b.Return), cmp.Compare(a.Process, b.Process))
+		})
 	}
 	return m
 }
@@ -164,6 +176,7 @@ func (m misses) ofRegister(ops []*history.Op) (all []*miss) {
 		if value, _ := registerValues(op); value != nil && !repeated[value] {
 			if seen[value] = op.Invoke; op.F == history.Read {
 				m.fresh[op.Node] = max(m.fresh[op.Node], begun[value])
+				m.reads[op.Node] = append(m.reads[op.Node], sighting{op, begun[value]})
 			}
 			if done[value] == history.Never {
 				done[value] = op.Return

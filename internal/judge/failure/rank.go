@@ -38,6 +38,21 @@ func addSuspects(symptoms []*symptom, faults []*fault) {
 	}
 }
 
+// isStray reports whether few of a group's stale values share the kind of fault that the first one suspects. A replica
+// that always lags returns its first stale value during any fault.
+func isStray(group []*symptom) bool {
+	first, alike, all := group[0], 0, 0
+	if first.anomaly != staleValue || first.suspect() == nil || first.suspect().restarts() {
+		return false
+	}
+	for _, s := range group {
+		if all += s.count; s.suspect() != nil && mechanism(s.suspect().cause) == mechanism(first.suspect().cause) {
+			alike += s.count
+		}
+	}
+	return 4*alike < all
+}
+
 // cause returns the kind of fault that is suspected.
 func (s *symptom) cause(faults []*fault) string {
 	f := s.suspect()
@@ -57,6 +72,9 @@ func (s *symptom) cause(faults []*fault) string {
 	}
 	if f.cause == Partition && f.killedLater {
 		return partitionAndKill
+	}
+	if n := len(s.incomplete); n > 0 {
+		return crashPoint + " " + s.incomplete[n-1].hit.Hit.Point
 	}
 	return f.cause
 }

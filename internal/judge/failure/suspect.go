@@ -14,6 +14,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/history/membership"
 	"coup/internal/faultname"
+	"coup/internal/faultspec"
 	"coup/internal/format"
 	"coup/nemesis"
 )
@@ -45,6 +46,7 @@ type fault struct {
 	hitAgain                 bool                  // it has a hit in the recovery, whose loss is not recorded
 	unproven                 bool                  // nothing shows that it had an effect
 	killedLater              bool                  // it killed a node after its injection
+	onlyDelays               bool                  // it slows file operations down, and kills no node
 	discarded                bool                  // it hit a first start that failed, and was replaced
 	lost                     map[string]*cluster.LostData
 	catches                  []cluster.Catch // as of the latest event
@@ -91,6 +93,7 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 		noEffect := f.Untested != "" && len(f.Links)+len(f.killed)+len(f.paused)+len(f.maintained()) == 0 && f.Members == nil
 		acted := len(f.hits) > 0 || f.changedMembers()
 		f.cause, f.unproven = f.findCause(), !acted && (f.Result != nemesis.ResultInstalled || noEffect)
+		f.onlyDelays = len(f.killed) == 0 && nemesis.Recorded(f.Event).Declared().Files == faultspec.FilesDelayed
 	}
 	slices.SortStableFunc(faults, func(a, b *fault) int { return cmp.Compare(a.begun, b.begun) })
 	return faults
@@ -138,7 +141,7 @@ func (f *fault) findCause() string {
 
 // restarts reports whether the fault makes a node read its files again.
 func (f *fault) restarts() bool {
-	keepsRunning := f.cause == stalledDisk || f.hitsIn(crashpoint.Hold)
+	keepsRunning := f.onlyDelays || f.cause == stalledDisk || f.hitsIn(crashpoint.Hold)
 	return len(f.killed) > 0 || !keepsRunning && (len(f.hits) > 0 || f.class == nemesis.ClassDisk)
 }
 
@@ -196,6 +199,7 @@ func (f *fault) describe(s *symptom) checker.Suspect {
 	suspect := checker.Suspect{ID: f.ID, Fault: f.Fault, Cause: f.cause, At: f.begun, Nodes: f.Targets,
 		Effect: nemesis.EffectOf(f.Event), FirstStart: f.InFirstStart(),
 		Text: f.withMaintenance(f.action(s)) + f.losses(s) + "."}
+	suspect.Text += f.incompleteText(s)
 	if d := s.damage; d.origin == f && d.file != "" {
 		suspect.Text += fmt.Sprintf(" After that, %s complained about `%s`.", d.node, d.file)
 	}

@@ -41,15 +41,16 @@ type symptom struct {
 	ended        bool // it is an outage after which operations succeeded again
 	// since and at enclose the evidence. For a missed write, since is the time of that write. Both are checker.Never
 	// if the time is unknown.
-	since, at time.Duration
-	good      time.Duration // when a lost write was last seen; 0 if that is unknown
-	transient bool          // the write that it missed came back
-	specific  bool          // few bugs share its signature
-	suspects  []*fault      // most likely first
-	uncertain bool          // the evidence does not single out the first suspect
-	damage    damage
-	former    former
-	others    []string // the signatures of the other errors that a process reported before this crash
+	since, at  time.Duration
+	good       time.Duration // when a lost write was last seen; 0 if that is unknown
+	transient  bool          // the write that it missed came back
+	specific   bool          // few bugs share its signature
+	suspects   []*fault      // most likely first
+	uncertain  bool          // the evidence does not single out the first suspect
+	damage     damage
+	incomplete []incompleteFile
+	former     former
+	others     []string // the signatures of the other errors that a process reported before this crash
 }
 
 func (s *symptom) signature() string { return strings.TrimSpace(s.anomaly + " " + s.circumstance) }

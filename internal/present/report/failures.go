@@ -30,6 +30,16 @@ func (k KeptData) belongsTo(r checker.Reason) bool {
 	return k.At > 0 && k.At == r.At || k.Finding == r.Text
 }
 
+// dataOf returns the paths of the data that was kept for a reason.
+func (i Info) dataOf(r checker.Reason) (paths []string) {
+	for _, kept := range i.KeptData {
+		if kept.belongsTo(r) {
+			paths = append(paths, kept.Path)
+		}
+	}
+	return paths
+}
+
 // DistinctFailures groups the reasons of the run in dir, and labels the failures that the run lists as known.
 func DistinctFailures(dir string, info Info, ops []history.Op, reasons []checker.Reason) []checker.Failure {
 	if !slices.ContainsFunc(reasons, failure.IsSymptom) {
@@ -37,7 +47,7 @@ func DistinctFailures(dir string, info Info, ops []history.Op, reasons []checker
 	}
 	events, _, _ := ReadLines[nemesis.Event](filepath.Join(dir, fileFaults)) // the verdict reports any damage
 	run := failure.Run{Members: info.Check.Members, Ops: ops, Final: info.Timeline.Final, Events: events,
-		Known: info.Known}
+		Known: info.Known, Data: info.dataOf}
 	if root, err := os.OpenRoot(logsDir(dir)); err == nil {
 		defer root.Close()
 		clock := info.logClock()

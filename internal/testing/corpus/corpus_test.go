@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/pelletier/go-toml/v2"
@@ -21,6 +23,7 @@ import (
 type expectation struct {
 	Verdict  checker.Verdict
 	Failures []string // signatures, in the order of the report
+	Suspects []string // optional: the ID of the first suspect and the causes of each failure
 	Former   []string // signatures that release 14945703 gave the run, which known failures may list
 }
 
@@ -44,9 +47,28 @@ func TestRunsAreJudgedAsExpected(t *testing.T) {
 			}
 			assert.Equal(t, want.Failures, signatures)
 			assert.Subset(t, former, want.Former)
+			if want.Suspects != nil {
+				assert.Equal(t, want.Suspects, suspects(got.DistinctFailures))
+			}
 			requireWordingIsIgnored(t, dir, got)
 		})
 	}
+}
+
+func suspects(failures []checker.Failure) (all []string) {
+	for _, f := range failures {
+		id, causes := 0, []string{f.Cause}
+		if len(f.Suspects) > 0 {
+			id = f.Suspects[0].ID
+		}
+		for _, v := range f.Variants {
+			if v.Signature == f.Signature && !slices.Contains(causes, v.Cause) {
+				causes = append(causes, v.Cause)
+			}
+		}
+		all = append(all, fmt.Sprint(id, ": ", strings.Join(causes, "; ")))
+	}
+	return all
 }
 
 // requireWordingIsIgnored judges a run with nonsense in place of every sentence, unless it is of record version 1.

@@ -3,8 +3,6 @@ package failure
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -142,48 +140,13 @@ func TestAStrayStaleValueDoesNotSingleOutItsFault(t *testing.T) {
 	require.True(t, groupRun("", run, ops...)[0].Uncertain)
 }
 
-// rollback returns a random history of a store without replicas that, at 10 s, goes back to its state of 8 s.
-func rollback(seed uint64) (ops []history.Op) {
-	random, state, synced := rand.New(rand.NewPCG(seed, 0)), map[string]history.Value{}, map[string]history.Value{}
-	for i := 1; i < 400; i++ {
-		if i == 160 {
-			synced = maps.Clone(state)
-		} else if i == 200 {
-			state, i = synced, 220
-		}
-		key := fmt.Sprint("k", random.IntN(10))
-		o := op(history.Read, key, state[key], members[random.IntN(3)], float64(i)/20)
-		switch choice := random.IntN(20); {
-		case choice < 2:
-			o.F, o.Out, state[key] = history.Delete, nil, nil
-		case choice < 10:
-			if o.F, o.In, o.Out = history.Write, history.Int(i), nil; choice > 2 {
-				state[key] = o.In
-			}
-			if choice < 4 {
-				o = unanswered(o)
-			}
-		}
-		o.Index, o.Process = int64(i), i
-		ops = append(ops, o)
-	}
-	return ops
-}
-
-func TestARollbackIsOneLostWrite(t *testing.T) {
-	for _, cause := range [][]nemesis.Event{injected(2, "kill-all", 10, 10.9, members...),
-		injected(2, "kill-leader", 10, 10.9, "n1")} {
-		run := Run{Events: events(injected(1, "isolate-follower", 5, 9, "n2"), cause, injected(3, "jump-clock", 12, 15, "n3"))}
-		tally := map[string][]uint64{}
-		for seed := range uint64(200) {
-			text := ""
-			for _, f := range groupRun("", run, rollback(seed)...) {
-				text += f.Signature + "/" + f.Cause + "; "
-			}
-			tally[text] = append(tally[text], seed)
-		}
-		for k, v := range tally {
-			t.Log(cause[0].Fault, k, len(v), v[:min(len(v), 4)])
-		}
+func TestConcurrentReadsOfALossAreNoStaleValue(t *testing.T) {
+	slow := read("k", 1, "n1", 12)
+	slow.Process, slow.Return = 1, seconds(13)
+	found := groupRun("", Run{Events: injected(1, "kill-all", 10, 11, members...)}, write("k", 1, "n1", 1),
+		write("k", 2, "n1", 9), slow, read("k", 1, "n1", 12.5), read("k", 1, "n1", 60))
+	require.Equal(t, []string{lostWrite}, signatures(found))
+	for _, v := range found[0].Variants {
+		require.Equal(t, lostWrite, v.Signature)
 	}
 }

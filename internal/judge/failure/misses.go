@@ -22,7 +22,14 @@ type miss struct {
 	superseded  bool // the store built newer data on a state without it
 }
 
-func (m *miss) at() time.Duration { return m.by[0].Return }
+// at returns the time of the first response that missed the write. It need not belong to the first request.
+func (m *miss) at() time.Duration {
+	at := m.by[0].Return
+	for i := 1; i < len(m.by) && m.by[i].Invoke < at; i++ {
+		at = min(at, m.by[i].Return)
+	}
+	return at
+}
 
 // shownBy reports whether a response had missed the write by a time. Responses may arrive in any order.
 func (m *miss) shownBy(t time.Duration) bool {

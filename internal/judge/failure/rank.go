@@ -38,7 +38,7 @@ func addSuspects(symptoms []*symptom, faults []*fault) {
 	}
 }
 
-// isStray reports whether few of a group's stale values share the kind of fault that the first one suspects. A replica
+// isStray reports whether few of a group's stale values have the same cause as the first of them. A replica
 // that always lags returns its first stale value during any fault.
 func isStray(group []*symptom) bool {
 	first, alike, all := group[0], 0, 0
@@ -46,7 +46,7 @@ func isStray(group []*symptom) bool {
 		return false
 	}
 	for _, s := range group {
-		if all += s.count; s.suspect() != nil && mechanism(s.suspect().cause) == mechanism(first.suspect().cause) {
+		if all += s.count; s.suspect() != nil && s.suspect().cause == first.suspect().cause {
 			alike += s.count
 		}
 	}

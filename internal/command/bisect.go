@@ -145,8 +145,10 @@ func (b *bisection) prepare(cmd *cobra.Command, t *terminal.Terminal,
 	target checker.Failure) (search *bisect.Search, recorded bisect.Candidate, err error) {
 	// A cluster mostly waits for timeouts, so one more than there are CPUs still gets its share.
 	search = &bisect.Search{Suspects: replay.SuspectIDs(target), Tries: cmp.Or(b.tries, 3), Quick: b.tries == 0,
-		Jobs:   cmp.Or(b.jobs, min(runtime.GOMAXPROCS(0)+1, bisect.MaxJobs)),
-		Latent: len(target.Suspects) > 0 && target.Suspects[0].Latent}
+		Jobs: cmp.Or(b.jobs, min(runtime.GOMAXPROCS(0)+1, bisect.MaxJobs))}
+	if len(target.Suspects) > 0 {
+		search.First = target.Suspects[0]
+	}
 	test, err := b.loadTest(cmd.Context(), b.Dir)
 	if err == nil {
 		test, err = b.exactly(cmd.Context(), test)

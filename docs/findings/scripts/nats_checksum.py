@@ -4,6 +4,7 @@ import argparse
 import json
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 import nats_cluster as nats
 import sandbox
@@ -23,7 +24,7 @@ def create() -> bool:
 
 
 def has_messages(when: str) -> bool:
-    info = sandbox.wait_for("a response", lambda: nats.request("n1", f"$JS.API.STREAM.INFO.{nats.STREAM}"))
+    info: Any = sandbox.wait_for("a response", lambda: nats.request("n1", f"$JS.API.STREAM.INFO.{nats.STREAM}"))
     print(f"{when}:", info["error"]["description"] if "error" in info else f"{info['state']['messages']} messages")
     return "error" not in info and info["state"]["messages"] >= MESSAGES
 

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker"
 	"coup/internal/campaign/replay"
 	"coup/nemesis"
 )
@@ -20,10 +21,10 @@ import (
 // A Search runs candidates, several at a time, and keeps the smallest that fails. Until one has failed it tries
 // guesses around the suspects. From then on it tries reductions of the best candidate so far.
 type Search struct {
-	Recorded Candidate // the recorded faults up to the failure
-	Suspects []int     // their IDs, most likely first
-	Latent   bool      // the first suspect did damage that only the second revealed
-	Nodes    int       // the size of the cluster
+	Recorded Candidate       // the recorded faults up to the failure
+	Suspects []int           // their IDs, most likely first
+	First    checker.Suspect // the details of the first suspect, if there is one
+	Nodes    int             // the size of the cluster
 	// Exact means that runs are deterministic. Candidates are then subsets with the recorded times, played once.
 	Exact bool
 	Tries int // the most runs of one candidate, at least 1

@@ -91,7 +91,7 @@ func TestARightSuspectSavesTheSearch(t *testing.T) {
 func TestHiddenDamageIsFirstTriedWithItsRestart(t *testing.T) {
 	var failed []bool
 	s := newSearch(3, needs(3, 20))
-	s.Suspects, s.Latent, s.Jobs = []int{3, 20}, true, 1
+	s.Suspects, s.First.Latent, s.Jobs = []int{3, 20}, true, 1
 	s.Tested = func(_ Candidate, o Outcome, _ Result) { failed = append(failed, o.Failed) }
 	require.Equal(t, []int{3, 20}, ids(find(t, s).Smallest))
 	require.True(t, failed[0])
@@ -181,6 +181,8 @@ func TestEachCrashPointHitIsReducedByItself(t *testing.T) {
 		}
 		return all
 	}
+	whole := Candidate{Faults: []nemesis.Planned{withHits(nemesis.Planned{}, hits)}}
+	require.Equal(t, []string{"write 4"}, points(fewerHits(whole, []string{"write 4"})[0]), "the suspect comes first")
 	for _, needed := range [][]string{{"write 0"}, {"write 8"}, {"write 2", "write 5"}} {
 		s := newSearch(20, func(c Candidate) bool { return len(nemesis.Without(needed, points(c)...)) == 0 })
 		s.Recorded.Faults[19] = withHits(nemesis.Planned{ID: 20, Fault: nemesis.CrashPointSearch, At: 19 * time.Second}, hits)

@@ -64,7 +64,7 @@ func (s *Search) guesses() []Candidate {
 		return []Candidate{s.Recorded}
 	}
 	all := s.suspectGuesses()
-	if s.Latent && len(episodes) > 1 {
+	if s.First.Latent && len(episodes) > 1 {
 		all = slices.Insert(all, 0, s.only(episodes[:2]...))
 	}
 	for _, episode := range episodes[1:] {
@@ -111,7 +111,7 @@ func (s *Search) reductions(best Candidate) (all []Candidate) {
 		}
 	}
 	if !s.Exact {
-		all = slices.Concat(withoutIdleTime(best), fewerHits(best), all, s.simplifications(best))
+		all = slices.Concat(withoutIdleTime(best), fewerHits(best, s.First.Points), all, s.simplifications(best))
 	}
 	return slices.DeleteFunc(all, func(c Candidate) bool { return !s.better(c, best) })
 }
@@ -125,12 +125,18 @@ func withoutIdleTime(c Candidate) []Candidate {
 	return []Candidate{busy}
 }
 
-// fewerHits returns the candidates in which a fault with several crash point hits has fewer.
-func fewerHits(c Candidate) (all []Candidate) {
+// fewerHits returns the candidates in which a fault with several crash point hits has fewer. Those with only
+// one of the suspected points come first.
+func fewerHits(c Candidate, suspected []string) (all []Candidate) {
 	for i, p := range c.Faults {
 		hits := replay.Hits(p)
 		if len(hits) < 2 {
 			continue
+		}
+		for _, hit := range slices.Backward(hits) {
+			if slices.Contains(suspected, hit.Hit.Point) {
+				all = append(all, c.with(i, withHits(p, []*nemesis.CrashPoint{hit})))
+			}
 		}
 		// The last hit left the files that the node could not recover from, and the first led up to it.
 		first, last := hits[0], hits[len(hits)-1]

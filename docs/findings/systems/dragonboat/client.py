@@ -14,7 +14,7 @@ class Server:
     def close(self) -> None:
         self.http.close()
 
-    def call(self, **request: str) -> Any:
+    def call(self, **request: Any) -> Any:
         self.http.sock.settimeout(coup.left())
         self.http.request("POST", "/", json.dumps(request).encode())
         response = self.http.getresponse()
@@ -25,10 +25,10 @@ class Server:
     def read(self, key: str) -> Any:
         return self.call(op="read", key=key)
 
-    def write(self, key: str, value: str) -> None:
+    def write(self, key: str, value: int) -> None:
         self.call(op="write", key=key, value=value)
 
-    def cas(self, key: str, old: str, new: str) -> Any:
+    def cas(self, key: str, old: int, new: int) -> Any:
         return self.call(op="cas", key=key, old=old, value=new)
 
 

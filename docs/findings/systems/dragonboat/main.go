@@ -19,9 +19,12 @@ import (
 
 const shard = 1
 
-type request struct{ Op, Key, Old, Value string }
+type request struct {
+	Op, Key    string
+	Old, Value int64
+}
 
-type store struct{ values map[string]string }
+type store struct{ values map[string]int64 }
 
 func (s *store) Update(e sm.Entry) (sm.Result, error) {
 	var r request
@@ -51,7 +54,7 @@ func (s *store) RecoverFromSnapshot(r io.Reader, _ []sm.SnapshotFile, _ <-chan s
 	if err != nil {
 		return err
 	}
-	s.values = map[string]string{}
+	s.values = map[string]int64{}
 	return json.Unmarshal(data, &s.values)
 }
 
@@ -94,7 +97,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	err = host.StartReplica(members, false, func(_, _ uint64) sm.IStateMachine { return &store{map[string]string{}} },
+	err = host.StartReplica(members, false, func(_, _ uint64) sm.IStateMachine { return &store{map[string]int64{}} },
 		config.Config{ShardID: shard, ReplicaID: *id, ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true,
 			PreVote: true, SnapshotEntries: 500, CompactionOverhead: 50})
 	if err != nil {

@@ -145,9 +145,9 @@ func (j *lossJudge) judgeKey(key string, symptoms []*symptom) (further []*sympto
 			continue
 		}
 		// A lost element also makes the reads of its collection diverge, even earlier ones.
-		i := slices.IndexFunc(lost, func(m *miss) bool { return m.shownBy(s.at) || s.anomaly == divergentReads })
+		i := slices.IndexFunc(lost, func(m *miss) bool { return m.at() <= s.at || s.anomaly == divergentReads })
 		stayedAway := !followed || len(all) == 0 && s.anomaly == staleValue ||
-			slices.ContainsFunc(all, func(m *miss) bool { return !m.cameBack && m.shownBy(s.at) })
+			slices.ContainsFunc(all, func(m *miss) bool { return !m.cameBack && m.at() <= s.at })
 		switch s.transient = i < 0 && cameBack[s.at] || !stayedAway; {
 		case i >= 0:
 			s.markLost()

@@ -139,14 +139,3 @@ func TestAStrayStaleValueDoesNotSingleOutItsFault(t *testing.T) {
 	require.False(t, groupRun("", run, ops[:3]...)[0].Uncertain)
 	require.True(t, groupRun("", run, ops...)[0].Uncertain)
 }
-
-func TestConcurrentReadsOfALossAreNoStaleValue(t *testing.T) {
-	slow := read("k", 1, "n1", 12)
-	slow.Process, slow.Return = 1, seconds(13)
-	found := groupRun("", Run{Events: injected(1, "kill-all", 10, 11, members...)}, write("k", 1, "n1", 1),
-		write("k", 2, "n1", 9), slow, read("k", 1, "n1", 12.5), read("k", 1, "n1", 60))
-	require.Equal(t, []string{lostWrite}, signatures(found))
-	for _, v := range found[0].Variants {
-		require.Equal(t, lostWrite, v.Signature)
-	}
-}

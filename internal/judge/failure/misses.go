@@ -31,12 +31,6 @@ func (m *miss) at() time.Duration {
 	return at
 }
 
-// shownBy reports whether a response had missed the write by a time. Responses may arrive in any order.
-func (m *miss) shownBy(t time.Duration) bool {
-	begun := m.by[:len(m.by)-len(after(m.by, t))]
-	return slices.ContainsFunc(begun, func(op *history.Op) bool { return op.Return <= t })
-}
-
 // misses holds the missed writes of a run.
 type misses struct {
 	byKey map[string][]*miss // has no entry for a key whose data type is not understood

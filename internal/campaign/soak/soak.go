@@ -402,9 +402,13 @@ func (k *soaking) remove(dir string) error {
 	return errors.Join(err, os.RemoveAll(gone))
 }
 
-// list adds a window to the report's list.
+// list adds a window to the report's list. The report of a window that passed is dropped, because it is large.
 func (k *soaking) list(w Window) {
-	k.report.Windows = append(k.report.Windows, w)
+	listed := w
+	if w.Verdict == checker.Pass {
+		listed.Report = checker.Report{}
+	}
+	k.report.Windows = append(k.report.Windows, listed)
 	if len(k.report.Windows) > maxListedWindows {
 		k.report.Windows = k.report.Windows[1:]
 	}

@@ -287,3 +287,14 @@ func TestDiskUsageIsBounded(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, left, maxKeptWindows)
 }
+
+// Catches memory that grows by a whole report with each window.
+func TestAPassedWindowIsListedWithoutItsReport(t *testing.T) {
+	var k soaking
+	var announced Window
+	k.WindowEnded = func(w Window) { announced = w }
+	w := Window{Number: 1, Verdict: checker.Pass, Report: checker.Report{Verdict: checker.Pass}}
+	k.list(w)
+	require.Equal(t, w, announced)
+	require.Equal(t, []Window{{Number: 1, Verdict: checker.Pass}}, k.report.Windows)
+}

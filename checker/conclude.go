@@ -42,7 +42,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	evidence.Findings = append(doubtLockOutages(evidence, missed), evidence.Findings...)
 	report := Report{
 		Linearizability: findings.Linearizability,
-		Faults:          countFaults(progress.WithUntestedFaults(evidence, options.forProgress())),
+		Faults:          countFaults(evidence, options.forProgress()),
 		Coverage:        findings.Coverage,
 		Stats:           findings.Stats,
 		Impact:          Impacts(evidence),
@@ -252,19 +252,17 @@ func breaches(faults []Fault) (broken []Reason) {
 }
 
 // countFaults summarizes the injection attempts of each fault type.
-func countFaults(evidence Evidence) []FaultCount {
+func countFaults(evidence Evidence, options progress.Options) []FaultCount {
+	evidence = progress.WithUntestedFaults(evidence, options)
 	counts := []FaultCount{}
 	for _, plan := range evidence.Plan {
 		count := FaultCount{Fault: plan.Fault, KeepsQuorum: plan.KeepsQuorum, Planned: plan.Count, Verdict: Pass}
-		unproven := false
 		for _, f := range evidence.Faults {
 			if f.Name == plan.Fault {
 				count.add(f, evidence.Complete())
-				unproven = unproven || f.Attempt == Indeterminate && !record.SpoiledByStall(evidence, f) &&
-					!progress.IsExcused(plan, f)
 			}
 		}
-		if count.Installed == 0 && !plan.Optional || unproven {
+		if count.Installed == 0 && !plan.Optional || progress.HasUnprovenAttempt(plan, evidence, options) {
 			count.Verdict = Worst(count.Verdict, Inconclusive)
 		}
 		counts = append(counts, count)

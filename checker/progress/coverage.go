@@ -109,7 +109,8 @@ func Cover(evidence record.Evidence, options Options) Coverage {
 	end := record.LoadPhase(evidence).To
 	coverage := Coverage{Holes: []string{}, Rows: []CoverageRow{}}
 	var all []window
-	healthy := healthySpans(options.excuses(evidence))
+	excuses := options.excuses(evidence)
+	healthy := healthySpans(excuses)
 	if before, until := okBeforeFaults(evidence); before < options.MinBefore {
 		coverage.Holes = append(coverage.Holes, fmt.Sprintf("Too few operations succeeded before %[2]s: %[1]d, and %[3]d are required.", before,
 			until, options.MinBefore))
@@ -131,10 +132,7 @@ func Cover(evidence record.Evidence, options Options) Coverage {
 		coverage.Rows = append(coverage.Rows, row)
 		faults := evidence.Faults
 		if row.Windows > 0 {
-			faults = slices.DeleteFunc(slices.Clone(faults), func(f record.Fault) bool {
-				return record.SpoiledByStall(evidence,
-					f)
-			})
+			faults = slices.DeleteFunc(slices.Clone(faults), excuses.Spoiled)
 		}
 		coverage.Holes = append(coverage.Holes, coverageGaps(plan, row, faults, options)...)
 	}

@@ -41,3 +41,11 @@ func required(plan record.Plan) record.Plan {
 func IsExcused(p record.Plan, f record.Fault) bool {
 	return p.Optional && f.Attempt == record.Indeterminate && (f.Class == "disk" || f.Class == "clock" || f.MayNotTakeEffect)
 }
+
+// HasUnprovenAttempt reports whether an injection of a fault type was not proven, and nothing excuses that.
+func HasUnprovenAttempt(plan record.Plan, evidence record.Evidence, options Options) bool {
+	return slices.ContainsFunc(evidence.Faults, func(f record.Fault) bool {
+		return f.Name == plan.Fault && f.Attempt == record.Indeterminate && !IsExcused(plan, f) &&
+			!options.excuses(evidence).Spoiled(f)
+	})
+}

@@ -2,6 +2,7 @@ package progress
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -33,4 +34,23 @@ func TestOnlyAnOptionalPowerOffNeedsNoCleanStop(t *testing.T) {
 	unproven := record.Fault{MayNotTakeEffect: true, Class: "other", Attempt: record.Indeterminate}
 	require.True(t, IsExcused(record.Plan{Optional: true}, unproven))
 	require.False(t, IsExcused(record.Plan{Count: 1}, unproven))
+}
+
+// Catches a soak that is inconclusive because a leader exited as planned during one injection, and a planned exit that
+// excuses injections at other times.
+func TestPlannedExitSpoilsOnlyTheInjectionThatItOverlaps(t *testing.T) {
+	for _, c := range []struct {
+		begun             time.Duration
+		planned, unproven bool
+	}{{5, true, true}, {9, true, false}, {11, true, false}, {14, true, true}, {11, false, true}} {
+		from := (c.begun + 2) * time.Second
+		evidence := record.Evidence{
+			Faults: []record.Fault{
+				{Name: "swap", Attempt: record.Indeterminate, Begun: c.begun * time.Second, From: from, Cleared: from}},
+			Incidents: []record.Incident{
+				{Kind: record.IncidentExit, Node: "n1", At: 10 * time.Second, Exit: &record.Exit{Planned: c.planned}}},
+			Observations: []record.Observation{{Node: "n1", Asked: 13 * time.Second, Time: 13 * time.Second}},
+		}
+		require.Equal(t, c.unproven, HasUnprovenAttempt(record.Plan{Fault: "swap"}, evidence, Options{}), c)
+	}
 }

@@ -211,6 +211,14 @@ func plannedDowntimes(t *Timeline) (all []record.Excuse) {
 	return all
 }
 
+// Spoiled reports whether a machine stall or a node's planned downtime may be the only reason that an injection was
+// not proven. Such an attempt tests nothing, but its type still counts as tested if another injection was proven.
+func (t *Timeline) Spoiled(f record.Fault) bool {
+	overlaps := func(down record.Excuse) bool { return down.Span.From <= f.From && f.Begun < down.Span.To }
+	return record.SpoiledByStall(t.Evidence, f) ||
+		f.Attempt == record.Indeterminate && f.StepError == "" && slices.ContainsFunc(plannedDowntimes(t), overlaps)
+}
+
 // affected returns the nodes that a fault may keep from serving.
 func (t *Timeline) affected(f record.Fault) []string {
 	nodes := slices.Concat(f.Targets, f.Down)

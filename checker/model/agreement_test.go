@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/internal/hist"
+	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
 )
@@ -38,6 +39,9 @@ func modelCases() []modelCase {
 		{"registers", bySearch("registers"), referenceRegisters.Explains, generator(generateRegisters), 0},
 		{"bank", checkBankObject, referenceBank, having(generator(generateBank), readAll), 0},
 		{"transfers", checkBankObject, referenceTransfers, randomTransfers, 0},
+		{"mvcc", checkVersions(false), referenceMultiVersion(false), randomMultiVersion, 0},
+		{"auto-compact", checkVersions(true), referenceMultiVersion(true), randomMultiVersion, 0},
+		{"retention", func(j *objectCheck) { j.adopt(checkRetention(j.copies())) }, referenceRetention, randomRetention, 0},
 	}
 }
 
@@ -100,8 +104,14 @@ func bySearch(model string) func(*objectCheck) {
 	return func(j *objectCheck) { j.bySearch(specifications[model]) }
 }
 
-func checkBankObject(j *objectCheck) {
-	finding := Bank(j.copies())
+func checkBankObject(j *objectCheck) { j.adopt(Bank(j.copies())) }
+
+func checkVersions(automatic bool) func(*objectCheck) {
+	return func(j *objectCheck) { j.adopt(checkMultiVersion(j.copies(), conditions{autoCompacts: automatic})) }
+}
+
+// adopt takes over the result of a checker of whole histories.
+func (j *objectCheck) adopt(finding record.Finding) {
 	for i, violations := range finding.Broken {
 		j.violations = append(j.violations, violation{finding.Anomalies[i], violations})
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"coup/checker/internal/hist"
@@ -152,89 +151,7 @@ func (k *versionedKey) check() {
 	if !consistent {
 		return
 	}
-	hidden := map[*version]*history.Op{}
-	for _, op := range k.ops {
-		if op.F == history.ReadAt || op.F == history.ReadAtAndWrite {
-			k.checkReadAt(op, hidden)
-		}
-	}
-	k.checkDeletions(hidden)
-}
-
-// checkReadAt checks the result of a read at a revision. If only a deletion that nobody saw explains it, it adds the
-// read to hidden, under the version that must have been deleted.
-func (k *versionedKey) checkReadAt(op *history.Op, hidden map[*version]*history.Op) {
-	revision, _ := history.RevisionArgument(op.In)
-	switch reached := k.store.reached.before(op.Invoke); {
-	case revision <= 0:
-		k.undecided = fmt.Sprintf("the argument %s of a %s has no revision", hist.Value(op.In), op.F)
-		return
-	case op.Outcome == history.Fail && strings.HasPrefix(op.Error, history.ErrorCompacted):
-		k.checkCompacted(op, revision)
-	case op.Outcome == history.Fail && strings.HasPrefix(op.Error, history.ErrorFuture) && revision <= reached.revision:
-		k.report(record.AnomalyFalseFuture, op, reached.at,
-			"was told that revision %d is in the future, although revision %d had been acknowledged to process %d by %s",
-			revision, reached.revision, reached.op.Process, hist.Time(reached.at))
-	}
-	if op.Outcome != history.OK || op.Out != nil && !k.wasWritten(op.Out, op) {
-		return
-	}
-	var current *version
-	if n := k.countBelow(revision + 1); n > 0 {
-		current = k.sorted[n-1]
-	}
-	switch found := k.byValue[op.Out]; {
-	case op.Out == nil && (current == nil || current.isDeletion()), found != nil && found == current:
-	case op.Out == nil && slices.ContainsFunc(k.unknownDeletes, func(d *history.Op) bool {
-		return current.revision < revision && k.mayPrecede(d, revision, op)
-	}):
-		if hidden[current] == nil {
-			hidden[current] = op
-		}
-	case op.Out != nil && found == nil && (current == nil || current.revision < revision) &&
-		k.mayPrecede(k.writerOf[op.Out], revision, op): // a write whose revision nobody saw
-	default:
-		k.reportReadAt(op, current)
-	}
-}
-
-func (k *versionedKey) reportReadAt(op *history.Op, current *version) {
-	revision, _ := history.RevisionArgument(op.In)
-	want, since := "nothing", time.Duration(0)
-	if current != nil {
-		want, since = current.String()+", "+current.evidence(), current.witness.Return
-	}
-	k.report(record.AnomalyWrongVersion, op, since, "returned %s for revision %d, instead of %s", hist.Value(op.Out),
-		revision, want)
-}
-
-// mayPrecede reports whether a change of unknown outcome can have taken effect by a revision, in time for an observer.
-func (k *versionedKey) mayPrecede(change *history.Op, revision int64, observer *history.Op) bool {
-	return change.Invoke <= observer.Return && k.store.reached.before(change.Invoke).revision < revision
-}
-
-// checkDeletions requires a separate delete of unknown outcome for each deletion that was not acknowledged. Such a
-// delete may take effect at any later time, so the earliest one that is left is always the best candidate.
-func (k *versionedKey) checkDeletions(hidden map[*version]*history.Op) {
-	left := k.unknownDeletes
-	take := func(revision int64, observer *history.Op) bool {
-		if len(left) == 0 || !k.mayPrecede(left[0], revision, observer) {
-			return false
-		}
-		left = left[1:]
-		return true
-	}
-	for _, v := range k.sorted {
-		if v.writer == nil && !take(v.revision, v.witness) {
-			k.report(record.AnomalyWatchDeletion, v.witness, 0,
-				"received %s, but no delete returned that revision, and none of unknown outcome explains it", v)
-		}
-		if read := hidden[v]; read != nil {
-			if revision, _ := history.RevisionArgument(read.In); !take(revision, read) {
-				k.reportReadAt(read, v)
-			}
-		}
-	}
+	k.checkReads()
 }
 
 // checkCompacted checks a response which says that a revision has been discarded.

@@ -99,6 +99,30 @@ func TestMultiVersionRules(t *testing.T) {
 	}
 }
 
+// Catches a change of unknown outcome that excuses responses which contradict each other.
+func TestAnUnseenChangeHasOneRevision(t *testing.T) {
+	const watched = `write 2 ?; watch-stream [[11],0,100,1] =[[["progress",14]]];`
+	for text, want := range map[string]record.AnomalyKind{
+		"write 2 ?; read-at 12 =2; read-at 11 =1":              "",
+		"write 2 ?; read-at 11 =2; read-at 12 =1":              record.AnomalyWrongVersion,
+		"delete ?; read-at 11; read-at 11 =1":                  record.AnomalyWrongVersion,
+		"write 2 ?; write 3 @13; read-at 12 =2; read-at 14 =2": record.AnomalyWrongVersion,
+		watched + "read-at 15 =2":                              "",
+		watched + "read-at 14 =2":                              record.AnomalyWatchMissed,
+	} {
+		ops := sequential(t, "write 1 @10;"+text)
+		require.Equal(t, want == "", referenceMultiVersion(false)(ops), text)
+		requireKind(t, want, checkMultiVersion(ops, conditions{}), text)
+	}
+}
+
+// Catches an acknowledged purge that excuses a loss after a read has shown where it ended.
+func TestAPurgeEndsBeforeTheEntriesOfLaterReads(t *testing.T) {
+	ops := sequential(t, "publish 1 ?; purge; read =[[10,1]]; read =[]")
+	require.False(t, referenceRetention(ops))
+	requireKind(t, record.AnomalyRetainedLost, checkRetention(ops), "")
+}
+
 // Catches one divergence that is reported as several bugs.
 func TestDivergenceExplainsLaterAnomaliesOfOtherKeys(t *testing.T) {
 	ops := sequential(t, "write 1 !busy; read =1 @5; write 1 @10; read-at 10")

@@ -117,11 +117,20 @@ func (k *versionedKey) checkComplete(w *streamWatch) {
 			next++
 		}
 	}
-	covered := max(w.last, w.progress)
-	if next == len(k.sorted) || k.sorted[next].revision > covered {
+	if next == len(k.sorted) || !w.covers(k.sorted[next].revision) {
 		return
 	}
-	missed, kind, feature := k.sorted[next], record.AnomalyWatchMissed, ""
+	missed := k.sorted[next]
+	k.reportMissed(w, missed, missed.String())
+}
+
+// covers reports whether the watch must have received a change at a revision.
+func (w *streamWatch) covers(revision int64) bool {
+	return w.start <= revision && revision <= max(w.last, w.progress)
+}
+
+func (k *versionedKey) reportMissed(w *streamWatch, missed *version, what string) {
+	covered, kind, feature := max(w.last, w.progress), record.AnomalyWatchMissed, ""
 	switch floor := k.store.requestedFloor(w.op.Return); {
 	case missed.revision > w.last:
 		feature = progressFeature
@@ -132,6 +141,6 @@ func (k *versionedKey) checkComplete(w *streamWatch) {
 			feature = manyFeature
 		}
 	}
-	k.report(kind, w.op, missed.witness.Return, "covered revisions %d to %d without %s, %s", w.start, covered, missed,
+	k.report(kind, w.op, missed.witness.Return, "covered revisions %d to %d without %s, %s", w.start, covered, what,
 		missed.evidence()).Operation = feature
 }

@@ -69,6 +69,13 @@ func (l trimmedLog) check() {
 			removals = append(removals, headRange{op, min(end.low, below), min(end.high, below)})
 		}
 	}
+	for i := range removals { // a removal did not reach the entries that were returned after it
+		for _, read := range reads {
+			if r := &removals[i]; r.op.Return < read.op.Invoke {
+				r.high = max(r.low, min(r.high, read.high))
+			}
+		}
+	}
 	if l.checkExplained(reads, removals); len(l.violations) == 0 {
 		l.checkRemoved(reads, slices.Concat(removals, reads))
 	}

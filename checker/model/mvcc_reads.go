@@ -134,13 +134,17 @@ func (w *revisionWalk) place(seen *version) bool {
 // checkUnwatched requires that a change which no watch received can have a revision that no watch covered.
 func (k *versionedKey) checkUnwatched(seen *version, from int64) {
 	var last *streamWatch
+	var others []*history.Op
 	for revision := seen.revision; revision >= from; {
 		i := slices.IndexFunc(k.watches, func(w *streamWatch) bool { return w.covers(revision) })
 		if i < 0 {
 			return
 		}
 		last, revision = cmp.Or(last, k.watches[i]), max(k.watches[i].start, from)-1
+		if op := k.watches[i].op; op != last.op {
+			others = append(others, op)
+		}
 	}
-	k.reportMissed(last, seen, fmt.Sprintf("the change to %s at one of the revisions %d to %d (all of them watched)",
-		hist.Value(seen.witness.Out), from, seen.revision))
+	k.reportMissed(last, seen, fmt.Sprintf("the change to %s at one of the revisions %d to %d (all of them watched%s)",
+		hist.Value(seen.witness.Out), from, seen.revision, given(others)))
 }

@@ -69,13 +69,6 @@ func (l trimmedLog) check() {
 			removals = append(removals, headRange{op, min(end.low, below), min(end.high, below)})
 		}
 	}
-	for i := range removals { // a removal did not reach the entries that were returned after it
-		for _, read := range reads {
-			if r := &removals[i]; r.op.Return < read.op.Invoke {
-				r.high = max(r.low, min(r.high, read.high))
-			}
-		}
-	}
 	if l.checkExplained(reads, removals); len(l.violations) == 0 {
 		l.checkRemoved(reads, slices.Concat(removals, reads))
 	}
@@ -116,14 +109,31 @@ func (l trimmedLog) checkRead(op *history.Op, revisions []int64) headRange {
 // checkExplained requires a separate removal for each head that reads observed. One of unknown outcome may take effect
 // at any time after its invocation, but only once.
 func (l trimmedLog) checkExplained(reads, removals []headRange) {
-	explains := func(removal, read headRange) bool {
-		return removal.op.Invoke <= read.op.Return && removal.low <= read.high && read.low <= removal.high
+	limits := make([]headRange, len(removals)) // by removal: the later read that returned the oldest entry, if it matters
+	for i, removal := range removals {
+		limits[i] = removal
+		for _, read := range reads {
+			if removal.op.Return < read.op.Invoke && removal.low <= read.high && read.high < limits[i].high {
+				limits[i] = read
+			}
+		}
+	}
+	var obstacles []*history.Op // the other reads that kept a removal from explaining the current one
+	explains := func(i int, read headRange) bool {
+		if r := removals[i]; read.op.Return < r.op.Invoke || read.high < r.low || r.high < read.low {
+			return false
+		}
+		if limits[i].high < read.low {
+			obstacles = append(obstacles, limits[i].op)
+			return false
+		}
+		return true
 	}
 	used := map[int]headRange{} // a bipartite matching: the read that each removal explains
 	var match func(read headRange, tried map[int]bool) bool
 	match = func(read headRange, tried map[int]bool) bool {
-		for i, removal := range removals {
-			if tried[i] || !explains(removal, read) {
+		for i := range removals {
+			if tried[i] || !explains(i, read) {
 				continue
 			}
 			tried[i] = true
@@ -131,6 +141,7 @@ func (l trimmedLog) checkExplained(reads, removals []headRange) {
 				used[i] = read
 				return true
 			}
+			obstacles = append(obstacles, used[i].op)
 		}
 		return false
 	}
@@ -139,23 +150,27 @@ func (l trimmedLog) checkExplained(reads, removals []headRange) {
 	})
 	matched := 0 // a head above this differs from all that have been matched
 	for _, read := range reads {
-		explained := read.low == 0 || slices.ContainsFunc(removals, func(r headRange) bool { return explains(r, read) })
+		obstacles = nil
+		explained := read.low == 0
+		for i := range removals {
+			explained = explained || explains(i, read)
+		}
 		if read.low > matched {
 			matched, explained = read.high, match(read, map[int]bool{})
 		}
 		if !explained {
-			l.reportHead(read, removals)
+			l.reportHead(read, removals, obstacles)
 			return
 		}
 	}
 }
 
 // reportHead reports a read whose head no removal has set.
-func (l trimmedLog) reportHead(read headRange, removals []headRange) {
+func (l trimmedLog) reportHead(read headRange, removals []headRange, obstacles []*history.Op) {
 	if l.checkRemoved([]headRange{read}, removals) { // otherwise a removal did too little
 		lost := l.sorted[read.low-1]
 		l.report(record.AnomalyRetainedLost, read.op, lost.witness.Return,
-			"lacks %s, %s, and no trim or purge can have ended at that entry", lost, lost.evidence())
+			"lacks %s, %s, and no trim or purge can have ended at that entry%s", lost, lost.evidence(), given(obstacles))
 	}
 }
 

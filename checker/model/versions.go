@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 
 	"coup/checker/internal/hist"
@@ -63,6 +64,20 @@ func (v *version) isDeletion() bool { return v.value == history.Absent{} }
 func (v *version) evidence() string {
 	return fmt.Sprintf("which process %d's %s%s reported at %s", v.witness.Process, v.witness.F,
 		hist.Via(" through", *v.witness), hist.Time(v.witness.Return))
+}
+
+// given returns a clause that cites the other responses on which a violation rests, if there are any.
+func given(ops []*history.Op) string {
+	var cited []string
+	for i, op := range ops {
+		if slices.Index(ops, op) == i {
+			cited = append(cited, fmt.Sprintf("process %d's %s at %s", op.Process, op.F, hist.Time(op.Return)))
+		}
+	}
+	if len(cited) == 0 {
+		return ""
+	}
+	return ", given " + strings.Join(cited, " and ")
 }
 
 // A versionIndex collects the versions of one key from all responses, and reports those that contradict each other.

@@ -123,6 +123,14 @@ func TestAPurgeEndsBeforeTheEntriesOfLaterReads(t *testing.T) {
 	requireKind(t, record.AnomalyRetainedLost, checkRetention(ops), "")
 }
 
+// Catches a trim that explains a head which the log had passed before the trim began.
+func TestALateTrimExplainsNothing(t *testing.T) {
+	ops := sequential(t, "publish 1 @10; publish 2 @20; read =[[20,2]]; purge; trim 20")
+	ops[2].Return = ops[4].Return
+	require.False(t, referenceRetention(ops))
+	requireKind(t, record.AnomalyRetainedLost, checkRetention(ops), "")
+}
+
 // Catches one divergence that is reported as several bugs.
 func TestDivergenceExplainsLaterAnomaliesOfOtherKeys(t *testing.T) {
 	ops := sequential(t, "write 1 !busy; read =1 @5; write 1 @10; read-at 10")

@@ -118,9 +118,14 @@ func (l trimmedLog) checkExplained(reads, removals []headRange) {
 			}
 		}
 	}
-	var obstacles []*history.Op // the other reads that kept a removal from explaining the current one
+	heads := risingHeads(slices.Concat(removals, reads))
+	var obstacles []*history.Op // the other responses that kept a removal from explaining the current one
 	explains := func(i int, read headRange) bool {
 		if r := removals[i]; read.op.Return < r.op.Invoke || read.high < r.low || r.high < read.low {
+			return false
+		}
+		if gone := heads.before(removals[i].op.Invoke); int64(read.high) < gone.revision { // it came too late
+			obstacles = append(obstacles, gone.op)
 			return false
 		}
 		if limits[i].high < read.low {
@@ -159,28 +164,33 @@ func (l trimmedLog) checkExplained(reads, removals []headRange) {
 			matched, explained = read.high, match(read, map[int]bool{})
 		}
 		if !explained {
-			l.reportHead(read, removals, obstacles)
+			l.reportHead(read, slices.Concat(removals, reads), obstacles)
 			return
 		}
 	}
 }
 
 // reportHead reports a read whose head no removal has set.
-func (l trimmedLog) reportHead(read headRange, removals []headRange, obstacles []*history.Op) {
-	if l.checkRemoved([]headRange{read}, removals) { // otherwise a removal did too little
+func (l trimmedLog) reportHead(read headRange, earlier []headRange, obstacles []*history.Op) {
+	if l.checkRemoved([]headRange{read}, earlier) { // otherwise a removal did too little
 		lost := l.sorted[read.low-1]
 		l.report(record.AnomalyRetainedLost, read.op, lost.witness.Return,
 			"lacks %s, %s, and no trim or purge can have ended at that entry%s", lost, lost.evidence(), given(obstacles))
 	}
 }
 
+// risingHeads returns the lowest possible head after each of the operations.
+func risingHeads(ranges []headRange) milestones {
+	var all []milestone
+	for _, r := range ranges {
+		all = append(all, milestone{r.op.Return, int64(r.low), r.op})
+	}
+	return rising(all)
+}
+
 // checkRemoved checks that no read returns an entry that was gone before it began, and reports whether that holds.
 func (l trimmedLog) checkRemoved(reads, earlier []headRange) bool {
-	var all []milestone
-	for _, e := range earlier {
-		all = append(all, milestone{e.op.Return, int64(e.low), e.op})
-	}
-	heads := rising(all)
+	heads := risingHeads(earlier)
 	for _, read := range reads {
 		if gone := heads.before(read.op.Invoke); int64(read.high) < gone.revision {
 			l.report(record.AnomalyRemovedReturned, read.op, gone.at,

@@ -16,3 +16,18 @@ func Absorb(f *checker.Failure, other checker.Failure) {
 		}
 	}
 }
+
+// mergeUnknown merges the failures that were kept apart only because of an entry whose log then matched none of them.
+func mergeUnknown(failures []checker.Failure) (merged []checker.Failure) {
+	for _, f := range failures {
+		if i := slices.IndexFunc(merged, func(first checker.Failure) bool {
+			return first.Known == "" && f.Known == "" && first.Signature == f.Signature && first.Cause == f.Cause &&
+				first.LogPattern == f.LogPattern && (len(first.Reasons) > 0 || len(f.Reasons) == 0)
+		}); i >= 0 {
+			Absorb(&merged[i], f)
+		} else {
+			merged = append(merged, f)
+		}
+	}
+	return merged
+}

@@ -95,7 +95,7 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 		failures = append(failures, describe(group, faults, run))
 	}
 	Label(failures, run.Known)
-	return failures
+	return mergeUnknown(failures)
 }
 
 // findGroup returns the index of the group that s belongs to, or -1.

@@ -139,3 +139,20 @@ func TestAStrayStaleValueDoesNotSingleOutItsFault(t *testing.T) {
 	require.False(t, groupRun("", run, ops[:3]...)[0].Uncertain)
 	require.True(t, groupRun("", run, ops...)[0].Uncertain)
 }
+
+func TestAnEntryWhoseLogDoesNotMatchSplitsNoFailure(t *testing.T) {
+	group := func(log string) []checker.Failure {
+		run := Run{Events: events(injected(1, "kill-all", 10, 11, members...), injected(2, "kill-all", 30, 31, members...)),
+			Known: []checker.KnownFailure{{Signature: lostWrite, Log: log, Link: "x"}}}
+		return groupRun("", run, write("a", 1, "n1", 9), op(history.Read, "a", nil, "n1", 12),
+			write("b", 1, "n1", 29), op(history.Read, "b", nil, "n1", 32))
+	}
+	found := group("journal")
+	require.Equal(t, []string{lostWrite}, signatures(found))
+	require.Empty(t, found[0].Known)
+	require.Len(t, found[0].Reasons, 2)
+
+	found = group(`at 10\.0s`)
+	require.Len(t, found, 2)
+	require.Equal(t, []string{"x", ""}, []string{found[0].Known, found[1].Known})
+}

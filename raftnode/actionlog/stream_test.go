@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -78,6 +79,10 @@ func (h *hung) Write(p []byte) (int, error) {
 
 // Catches a stream that blocks the node on a hanging disk, or that does not report dropped actions.
 func TestAStreamDropsAndCountsWhatTheDiskHasNoRoomFor(t *testing.T) {
+	synctest.Test(t, testHangingDisk) // in real time, a busy machine can miss the deadline of Close
+}
+
+func testHangingDisk(t *testing.T) {
 	file, err := os.Create(filepath.Join(t.TempDir(), "file"))
 	require.NoError(t, err)
 	out := &hung{free: make(chan struct{})}

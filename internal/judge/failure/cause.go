@@ -16,7 +16,8 @@ const anyCrash = "crash"
 // mechanism returns the part of a cause that distinguishes bugs. One bug shows after many faults, but rarely after
 // faults that damage different things.
 func mechanism(f checker.Failure) string {
-	cause, _, _ := strings.Cut(f.Cause, ", then ") // the restart only revealed the damage
+	cause := strings.TrimPrefix(f.Cause, afterMaintenance)
+	cause, _, _ = strings.Cut(cause, ", then ") // the restart only revealed the damage
 	switch {
 	case cause == Kill, cause == Shutdown, strings.HasPrefix(cause, PowerLoss): // a damaged file is in the signature
 		return anyCrash

@@ -75,7 +75,9 @@ func Matches(k checker.KnownFailure, f checker.Failure) bool {
 
 func hasVariant(k checker.KnownFailure, v checker.Variant) bool {
 	hasCause := func(cause string) bool {
-		return len(k.Causes) == 0 || slices.ContainsFunc(k.Causes, func(listed string) bool { return covers(listed, cause) })
+		return len(k.Causes) == 0 || slices.ContainsFunc(k.Causes, func(listed string) bool {
+			return covers(listed, cause) || !k.Strict && covers(listed, strings.TrimPrefix(cause, afterMaintenance))
+		})
 	}
 	if len(k.Causes) == 0 && k.Log == "" && placeless.MatchString(k.Signature) {
 		return false

@@ -9,6 +9,9 @@ import (
 	"coup/nemesis"
 )
 
+// afterMaintenance is the prefix of the cause of a crash that was aimed at a maintenance operation.
+const afterMaintenance = "maintenance, then "
+
 // maintained returns the nodes on which the fault's maintenance may have had an effect.
 func (f *fault) maintained() (nodes []string) {
 	for _, c := range f.Maintenance {

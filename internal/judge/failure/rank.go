@@ -66,7 +66,7 @@ func (s *symptom) cause(faults []*fault) string {
 	if d := s.damage; d.file != "" && (d.origin != f || s.role != crash) && d.origin.lost[d.node] != nil {
 		return PowerLoss + " damaged " + mask(d.file, nil)
 	}
-	// Maintenance before a crash is a suspect, but does not make a known loss in any crash a new failure.
+	// An earlier fault's maintenance is a suspect, but does not make a known loss in any crash a new failure.
 	if earlier := s.revealed(faults); earlier != nil && (earlier.mayDamage() || len(earlier.Maintenance) == 0) {
 		return earlier.cause + ", then " + f.cause
 	}
@@ -75,6 +75,9 @@ func (s *symptom) cause(faults []*fault) string {
 	}
 	if n := len(s.incomplete); n > 0 {
 		return crashPoint + " " + s.incomplete[n-1].hit.Hit.Point
+	}
+	if len(f.maintained()) > 0 && (f.cause == PowerLoss || f.cause == Kill) {
+		return afterMaintenance + f.cause
 	}
 	return f.cause
 }

@@ -22,7 +22,8 @@ func (a *app) newSystems() *cobra.Command {
 the environments in which it can run here, and the command that installs anything missing.
 
 A system that coup builds from Go modules takes a version, such as etcd@v3.7.4. The others run as they
-are installed, or from the packages of a Debian release, such as redis@trixie.`,
+are installed, in a version from the package archive, such as postgresql/serializable@15.18, or from the
+packages of a Debian release, such as redis@trixie.`,
 		Example: `  coup systems
   coup systems redis/sentinel`,
 		Args: cobra.MaximumNArgs(1),

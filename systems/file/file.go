@@ -28,7 +28,7 @@ type System struct {
 	start    time.Duration     // parsed from description.StartTimeout
 	built    string            // ID of the image built from Build
 	made     map[string]string // paths of the built Programs, by name
-	release  string            // the Debian release whose Packages are tested; empty for the installed ones
+	release  string            // the Debian release or exact version of the Packages; empty for the installed ones
 	root     string            // where that release is unpacked
 	bare     bool              // nodes run directly on this machine, without the image
 	to       cluster.Attachment

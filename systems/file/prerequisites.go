@@ -46,7 +46,7 @@ func (s *System) Missing(ctx context.Context, local bool) error {
 	e := &MissingError{System: s.Name()}
 	switch {
 	case !local || s.attached():
-	case s.release != "":
+	case s.release != "" && !s.exact():
 		if _, err := exec.LookPath("mmdebstrap"); err != nil {
 			e.add("mmdebstrap", "mmdebstrap")
 		}

@@ -43,7 +43,7 @@ func (s *System) checkVersions() error {
 }
 
 // Choose selects the version to test. That is a version of the programs that coup builds or, for a system installed
-// from packages, the name of a Debian release.
+// from packages, the product's own version or the name of a Debian release.
 func (s *System) Choose(version string) error {
 	switch {
 	case s.description.Version != "":
@@ -54,9 +54,9 @@ func (s *System) Choose(version string) error {
 		s.description.Version = chosen
 	case len(s.Packages) == 0 || len(s.Start) == 0 || s.attached():
 		return fmt.Errorf("%s has no other versions: omit @%s", s.Name(), version)
-	case !releaseName.MatchString(version):
-		return fmt.Errorf("%q is not a Debian release, and %s is installed from Debian packages: name a release such as trixie", version,
-			s.Name())
+	case !releaseName.MatchString(version) && !exactVersion.MatchString(version):
+		return fmt.Errorf("%q is not a Debian release or the version of a package, and %s is installed from Debian packages: "+
+			"name a release such as trixie, or a version such as 15.18", version, s.Name())
 	default:
 		s.release, s.bare = version, true
 	}
@@ -64,11 +64,14 @@ func (s *System) Choose(version string) error {
 	return nil
 }
 
-// Version returns the version of the programs that coup builds, or the installed version of the first package. It
+// Version returns the chosen version of the product, or else the installed version of the first package. It
 // returns "" if the version is unknown, as it is for a Debian release that has not been unpacked yet.
 func (s *System) Version(ctx context.Context) string {
 	if s.description.Version != "" || len(s.Packages) == 0 {
 		return s.description.Version
+	}
+	if s.exact() {
+		return upstreamVersion(s.release)
 	}
 	query := []string{"--show", "--showformat=${Version}", s.Packages[0]}
 	if s.release != "" {
@@ -94,6 +97,9 @@ func upstreamVersion(debian string) string {
 func (s *System) install(ctx context.Context) (err error) {
 	if s.release == "" {
 		return nil
+	}
+	if s.exact() {
+		return s.installExact(ctx)
 	}
 	s.root, err = systems.Cached(filepath.Join("debian", systems.CacheName(s.release, s.Packages...)),
 		func(dir string) (string, error) {
@@ -163,5 +169,9 @@ PATH=/usr/sbin:/usr/bin exec "$@"`
 
 // inRelease returns the shell arguments that run a command with the release's packages.
 func (s *System) inRelease(command []string) []string {
-	return slices.Concat([]string{"-c", enterRelease, s.root}, command)
+	script := enterRelease
+	if s.exact() {
+		script = enterExact
+	}
+	return slices.Concat([]string{"-c", script, s.root}, command)
 }

@@ -52,16 +52,23 @@ class Monitor(coup.Connection):
         front, data = self.ask(kind, before + CLUSTER + struct.pack("<I", 1) + sized(json.dumps({"prefix": prefix, **words}).encode()))
         if code := struct.unpack_from("<i", front, len(before))[0]:
             raise ConnectionError(os.strerror(-code))
-        return json.loads(data or "null")
+        return data
+
+    def compact(self) -> None:
+        self.command("compact", TELL)
+
+    def scrub(self) -> None:
+        """Starts a comparison of the monitors' stores. No command waits for its end."""
+        self.command("mon scrub")
 
     def role(self):
-        return self.command("mon_status", TELL)["state"]
+        return json.loads(self.command("mon_status", TELL))["state"]
 
     def add(self, key, value):
         self.command("config-key set", key=f"{key}/{value}", val=str(value))
 
     def read(self, key):
-        return [int(value) for value in self.command("config-key dump", key=f"{key}/").values()]
+        return [int(value) for value in json.loads(self.command("config-key dump", key=f"{key}/")).values()]
 
 
 coup.serve(Monitor)

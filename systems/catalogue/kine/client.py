@@ -32,6 +32,11 @@ class Server:
         change = etcd.TxnRequest(compare=[compare], success=[put], failure=[read])
         return self.store.Txn(change, timeout=coup.left()).succeeded
 
+    def compact(self) -> None:
+        """Discards old revisions, which these clients never read."""
+        latest = self.store.Range(etcd.RangeRequest(key=b"compact"), timeout=coup.left()).header.revision
+        self.store.Compact(etcd.CompactionRequest(revision=latest), timeout=coup.left())
+
     def read(self, key):
         return self.get(key)[0]
 

@@ -39,6 +39,9 @@ class Server:
     def close(self):
         self.connection.close()
 
+    def maintain(self, statement: str) -> None:
+        self.connection.cursor().execute(statement)
+
     def transact(self, operations):
         found, cursor = [], self.connection.cursor()
         for f, key, value in operations:

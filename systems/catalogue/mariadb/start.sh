@@ -35,6 +35,7 @@ flush privileges;
 create user coup;
 create database coup;
 grant all on coup.* to coup;
+grant reload on *.* to coup;
 create table coup.objects (name varchar(100) character set ascii collate ascii_bin primary key, elements mediumtext, total bigint);
 SQL
   rm -rf new && mkdir new && chown mysql new || exit 1

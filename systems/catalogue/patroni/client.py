@@ -1,5 +1,9 @@
 """Asks PostgreSQL for coup."""
+import http.client
+import json
 import select
+from contextlib import closing
+from urllib.parse import urlsplit
 
 import psycopg2
 from psycopg2 import errors, extensions
@@ -41,6 +45,14 @@ class Server:
 
     def role(self):
         return "replica" if self.ask("select pg_is_in_recovery()")[0] else "leader"
+
+    def switch_over(self) -> None:
+        """Makes Patroni stop this primary and promote a standby."""
+        with closing(http.client.HTTPConnection(urlsplit(coup.request["urls"]["8008"]).netloc, timeout=coup.left())) as api:
+            api.request("POST", "/switchover", json.dumps({"leader": coup.request["node"]}))
+            response = api.getresponse()
+            if response.status != 200:
+                raise ConnectionError(f"status {response.status}: {response.read(200).decode()}")
 
     def ready(self):
         """Makes the table at the primary."""
@@ -88,4 +100,4 @@ class Server:
 
 
 extensions.set_wait_callback(wait)
-coup.serve(Server, psycopg2.Error)
+coup.serve(Server, psycopg2.Error, http.client.HTTPException)

@@ -2,6 +2,7 @@
 import http.client
 import json
 import sys
+from urllib.parse import urlsplit
 
 import coup
 
@@ -30,6 +31,12 @@ class Filer:
 
     def ready(self):
         self.add("ready", 0)
+
+    def vacuum(self) -> None:
+        """Makes the master rewrite every volume, even one without deleted files."""
+        master = urlsplit(coup.request["urls"]["9333"])
+        if coup.connect(master.hostname, master.port).ask("GET", "/vol/vacuum?garbageThreshold=0") is None:
+            raise coup.Refused("the master has no such endpoint")
 
     def add(self, key, value):
         self.ask("PUT", f"/{key}/{value}?fsync={sys.argv[1]}", str(value))

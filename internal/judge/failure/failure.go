@@ -70,6 +70,7 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 	addLossSuspects(symptoms, faults, len(run.Members))
 	symptoms = mergeOmitted(symptoms)
 	traceDamage(symptoms, faults, run.Logs)
+	addTornWriteSuspects(symptoms, run.Ops, faults)
 	findIncomplete(symptoms, run)
 	lossFirst := map[string]int{lostWrite: -1} // it explains other anomalies
 	slices.SortStableFunc(symptoms, func(a, b *symptom) int {

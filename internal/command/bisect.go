@@ -198,6 +198,13 @@ func (b *bisection) finish(t *terminal.Terminal, s bisect.Summary, cutShort erro
 	if b.json {
 		err = cli.PrintJSON(s)
 	}
+	for _, d := range s.Deviations {
+		t.Printf("\n%s ended differently, which may be another bug: %s\n", format.Of(d.Runs, "run"),
+			format.Readable(d.Title))
+		if d.Run != "" {
+			t.Printf("  %-7s %s\n", "run", terminal.RelativePath(d.Run))
+		}
+	}
 	if !s.Reproduced {
 		why := "raise --tries"
 		if errors.Is(cutShort, context.DeadlineExceeded) {

@@ -7,6 +7,7 @@
 package bisect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -54,12 +55,19 @@ type Outcome struct {
 	Rounds int           // how many times it had begun the candidate's faults by then
 	// Problem says why the run has no result, such as a harness error.
 	Problem string
-	Dir     string // the run's directory, if it has one. The search removes all but the directory of its result.
+	Dir     string // the run's directory, if it has one. The search removes those that its result does not name.
+}
+
+// A Deviation is a way in which runs of the search ended that is not the failure. It may be a second bug.
+type Deviation struct {
+	Title string `json:"title"` // of the other failure, or the reason why there was no result
+	Runs  int    `json:"runs"`
+	Run   string `json:"run,omitempty"` // the directory of the first such run
 }
 
 // A Result is the outcome of a search.
 type Result struct {
-	Reproduced bool // some candidate failed; if not, only Runs is set
+	Reproduced bool // some candidate failed; if not, only Runs and Deviations are set
 	Smallest   Candidate
 	Finished   bool   // the search was not cut short
 	Failed     int    // how many runs of Smallest failed
@@ -67,6 +75,7 @@ type Result struct {
 	Rounds     int    // the fewest rounds in which it failed
 	Dir        string // the directory of that run
 	Runs       int    // all runs of the search
+	Deviations []Deviation
 }
 
 // A tally counts the runs of one candidate.
@@ -93,6 +102,8 @@ const (
 	// maxProblems is how many runs in a row may end without a result. One may just be unlucky, or have faults that the
 	// cluster does not support.
 	maxProblems = 4
+	// maxDeviations bounds the run directories that are kept for other failures.
+	maxDeviations = 5
 )
 
 // A trial is one run in progress.
@@ -233,6 +244,9 @@ func (s *Search) count(t *trial, cutShort bool) error {
 	counts.running--
 	discard := o.Dir
 	defer func() { _ = os.RemoveAll(discard) }() // a leftover directory does no harm
+	if !cutShort && t.err == nil && s.best.addDeviation(o) {
+		discard = ""
+	}
 	switch {
 	case cutShort && !o.Failed:
 		return nil
@@ -254,7 +268,7 @@ func (s *Search) count(t *trial, cutShort bool) error {
 	case o.Failed && (!best.Reproduced || s.better(t.Candidate, best.Smallest)):
 		discard, s.slowest = best.Dir, o.After
 		*best = Result{Reproduced: true, Smallest: t.Candidate, Failed: 1, Tries: counts.finished - counts.problems,
-			Rounds: o.Rounds, Dir: o.Dir, Runs: best.Runs}
+			Rounds: o.Rounds, Dir: o.Dir, Runs: best.Runs, Deviations: best.Deviations}
 	case best.Reproduced && t.key() == best.Smallest.key():
 		if best.Tries++; o.Failed {
 			best.Failed++
@@ -266,6 +280,25 @@ func (s *Search) count(t *trial, cutShort bool) error {
 	}
 	s.Tested(t.Candidate, o, s.best)
 	return nil
+}
+
+// addDeviation counts a run that ended neither in the failure nor in a pass. It reports whether the result now names
+// the run's directory.
+func (r *Result) addDeviation(o Outcome) (kept bool) {
+	title := cmp.Or(o.Other, o.Problem)
+	if o.Failed || title == "" {
+		return false
+	}
+	if i := slices.IndexFunc(r.Deviations, func(d Deviation) bool { return d.Title == title }); i >= 0 {
+		r.Deviations[i].Runs++
+		return false
+	}
+	d := Deviation{Title: title, Runs: 1}
+	if kept = len(r.Deviations) < maxDeviations; kept {
+		d.Run = o.Dir
+	}
+	r.Deviations = append(r.Deviations, d)
+	return kept
 }
 
 // only returns the recorded faults that are among the given ones, in the recorded order and without idle time.

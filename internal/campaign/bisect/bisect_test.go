@@ -280,3 +280,23 @@ func TestAnInterruptedSearchDoesNotReplaceAFinishedOne(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, saved.Finished)
 }
+
+// Catches a second bug that only a line of progress mentions, and whose run is removed.
+func TestTheFirstRunOfAnotherFailureIsKept(t *testing.T) {
+	s, parent := newSearch(7, needs(7)), t.TempDir()
+	run := s.Run
+	s.Run = func(ctx context.Context, c Candidate, repeatFor time.Duration) (Outcome, error) {
+		o, err := run(ctx, c, repeatFor)
+		if !o.Failed && err == nil {
+			o.Other = "another bug"
+			o.Dir, err = os.MkdirTemp(parent, "")
+		}
+		return o, err
+	}
+	found := find(t, s)
+	require.Len(t, found.Deviations, 1)
+	require.Greater(t, found.Deviations[0].Runs, 1)
+	kept, err := filepath.Glob(filepath.Join(parent, "*"))
+	require.NoError(t, err)
+	require.Equal(t, []string{found.Deviations[0].Run}, kept)
+}

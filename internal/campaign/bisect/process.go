@@ -55,14 +55,18 @@ func (p Processes) Run(ctx context.Context, c Candidate, repeatFor time.Duration
 		return Outcome{Problem: ended.Problem.Text}, nil
 	}
 	o, failure := Classify(p.Recording.Failure, result.Report)
-	if !o.Failed {
+	if !o.Failed && o.Other == "" && o.Problem == "" {
 		return o, nil
 	}
 	info, events, err := report.LoadFaults(result.Run)
-	if err != nil {
+	if err != nil && o.Failed {
 		return Outcome{}, err
+	} else if err != nil { // a harness error may leave no complete record
+		return o, nil
 	}
-	o.After, o.Rounds = timeToFailure(failure, info.Timeline, events, len(c.Faults))
+	if o.Failed {
+		o.After, o.Rounds = timeToFailure(failure, info.Timeline, events, len(c.Faults))
+	}
 	if o.Dir, err = report.MakeDirectory(runs, info.Started); err != nil {
 		return Outcome{}, err
 	}

@@ -34,6 +34,8 @@ type Summary struct {
 	Runs      int           `json:"runs"`       // all runs of the search
 	Run       string        `json:"run,omitempty"`
 	Repeat    string        `json:"repeat,omitempty"` // the command that replays Run
+	// Deviations are not stored with the run, because they say nothing about its failure.
+	Deviations []Deviation `json:"deviations,omitempty"`
 }
 
 // Summarize describes a result. recorded has all faults of the recorded run, and own the system's custom faults.
@@ -41,7 +43,8 @@ func Summarize(f checker.Failure, recorded Candidate, r Result, own []nemesis.Fa
 	s := Summary{Schema: 1, Reproduced: r.Reproduced, Title: f.Title, Signature: f.Signature, Recorded: recorded.Size(),
 		Faults: replay.Steps(r.Smallest.Faults, own, r.Smallest.PowerLoss), Failed: r.Failed, Tries: r.Tries,
 		Rounds: r.Rounds, PowerLoss: r.Smallest.PowerLoss, Suspects: replay.SuspectIDs(f), Finished: r.Finished,
-		PlainKill: r.Reproduced && recorded.PowerLoss && !r.Smallest.PowerLoss, Runs: r.Runs, Run: r.Dir}
+		PlainKill: r.Reproduced && recorded.PowerLoss && !r.Smallest.PowerLoss, Runs: r.Runs, Run: r.Dir,
+		Deviations: r.Deviations}
 	var kept []int
 	for i, step := range s.Faults {
 		kept = append(kept, step.ID)
@@ -110,7 +113,7 @@ func (s Summary) Save(dir string) error {
 	if err != nil {
 		return err
 	}
-	s.Run = report.Within(dir, run)
+	s.Run, s.Deviations = report.Within(dir, run), nil
 	return report.WriteJSON(filepath.Join(dir, summaryFile), s)
 }
 

@@ -24,10 +24,10 @@ func TestResultsOfThePythonKit(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "client.py"), []byte(`import coup, decimal
 class Store:
-    def __init__(self, host, port): pass
+    def __init__(self, host, port): self.used = "7"  # the kit must leave every attribute alone
     def close(self): pass
     def read(self, key): return {b"7"}
-    def dequeue(self, key): return "7"
+    def dequeue(self, key): return self.used
     def generate(self, key): return 2**63
     def write(self, key, value): return {"revision": "18446744073709551615", "store_revision": decimal.Decimal("9.0")}
     def acquire(self, key): return True

@@ -43,6 +43,7 @@ import uuid
 from urllib.parse import urlsplit
 
 connections = {}  # by address
+last_use = {}  # by address; not an attribute, because the names in a connection are the user's
 used = set()  # addresses that the present request has asked
 MEMBERSHIP = ("list-members", "add-member", "remove-member", "add-learner", "promote-member")
 request = {}  # the present one, as coup has sent it
@@ -68,14 +69,14 @@ def connect(host, port):
     """Returns the connection to an address, which is kept: also for what another node has to answer."""
     at = host, port
     used.add(at)
-    if at in connections and time.monotonic() - connections[at].used > getattr(store, "lasts", 3600):
+    if at in connections and time.monotonic() - last_use.get(at, 0) > getattr(store, "lasts", 3600):
         connections.pop(at).close()
     try:
         if at not in connections:
             connections[at] = store(host, port)
     except errors as error:
         raise Refused(f"unreachable: {error}".strip()) from error
-    connections[at].used = time.monotonic()
+    last_use[at] = time.monotonic()
     return connections[at]
 
 

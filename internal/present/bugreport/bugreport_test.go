@@ -157,3 +157,13 @@ def show(data, *flags):
 		require.Contains(t, string(text), "/migrations\n")
 	}
 }
+
+func TestTheExpectedBehaviorIsTheDeclaredGuarantee(t *testing.T) {
+	r := crashed(t)
+	r.failure = checker.Failure{Verdict: checker.Violation, Checker: checker.NameObjects}
+	r.run.Options.Workload, r.run.Info.Check.Model = "queue", "queue"
+	require.Contains(t, r.expected(), "first in, first out")
+	r.run.Info.Check.Queue.Ordering = checker.Unordered
+	require.NotContains(t, r.expected(), "first in, first out")
+	require.Contains(t, r.expected(), checker.ExactlyOnce)
+}

@@ -62,7 +62,7 @@ func (r *Report) text(run fs.FS, logs bool, restart *restart) string {
 	r.configuration(p)
 	r.reproduction(p)
 	p.heading("Expected behavior")
-	p.printf("%s\n", expected(f))
+	p.printf("%s\n", r.expected())
 	p.heading("Observed behavior")
 	if len(f.Proof) > 0 {
 		p.printf("%s\n", f.Proof[0])
@@ -147,12 +147,8 @@ func (r *Report) configuration(p *page) {
 func (r *Report) reproduction(p *page) {
 	o := r.run.Options
 	p.heading("Steps to reproduce")
-	load := cmp.Or(o.Workload, workload.Default)
-	if w, err := workload.Find(o.Workload); err == nil {
-		load = w.Summary()
-	}
 	p.printf("Start the cluster on empty disks, and keep %s running with about %.0f operations per second in all: %s.\n\n",
-		format.Of(o.Concurrency, "client"), o.Rate, load)
+		format.Of(o.Concurrency, "client"), o.Rate, r.workload())
 	for i, step := range r.steps {
 		p.printf("%d. %s\n", i+1, step.Text)
 	}
@@ -172,8 +168,21 @@ func (r *Report) reproduction(p *page) {
 
 func isCrash(f checker.Failure) bool { return failure.IsCrash(f) }
 
-// expected returns the guarantee that a failure violates.
-func expected(f checker.Failure) string {
+// workload describes the operations of the run, and the guarantee that the system declared for them.
+func (r *Report) workload() string {
+	if q := r.run.Info.Check.Queue; q != (checker.QueueGuarantee{}) && r.run.Info.Check.Model == "queue" {
+		return fmt.Sprintf("enqueue and dequeue elements, with the delivery guarantee %s and the ordering %s",
+			cmp.Or(q.Delivery, checker.ExactlyOnce), cmp.Or(q.Ordering, checker.FIFO))
+	}
+	if w, err := workload.Find(r.run.Options.Workload); err == nil {
+		return w.Summary()
+	}
+	return cmp.Or(r.run.Options.Workload, workload.Default)
+}
+
+// expected returns the guarantee that the failure violates.
+func (r *Report) expected() string {
+	f := r.failure
 	switch {
 	case isCrash(f):
 		return "No node exits by itself, and a node that was stopped starts again with its own data."
@@ -181,6 +190,8 @@ func expected(f checker.Failure) string {
 		return "Once a majority of the nodes is running and connected, the cluster serves requests and all nodes catch up."
 	case f.Checker == checker.NameCrashPoints:
 		return "After a crash and a restart, the data holds every change that was acknowledged before the crash."
+	case f.Checker == checker.NameObjects:
+		return "Clients " + r.workload() + "."
 	}
 	if rule, ok := rules.Find(f.Checker); ok {
 		return rule.Meaning

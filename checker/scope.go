@@ -72,6 +72,7 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	})
 	s.Background, s.Injected = known.Background, slices.Clone(known.Injected)
 	for _, count := range r.Faults {
+		s.Injections += count.Installed
 		if slices.Contains(s.Injected, count.Fault) {
 			continue // it hit a first start
 		}

@@ -26,7 +26,8 @@ func WithUntestedFaults(e record.Evidence, options Options) record.Evidence {
 		case f.StepError != "": // another fault or the machine may be the cause, so a repetition can make up for it
 			faults[i].Missed = "was incomplete, because a step failed: " + f.StepError
 		case !f.Brief && e.KilledIdle(f): // a brief kill may be meant to interrupt a recovery
-			faults[i].Missed = fmt.Sprintf("killed %s with no change acknowledged since the previous restart",
+			faults[i].Missed = fmt.Sprintf("killed %s again before any write had succeeded since its restart, so it "+
+				"tested nothing new; leave more time between faults, with a longer --interval or --duration",
 				strings.Join(f.Killed, " "))
 		}
 	}

@@ -12,6 +12,8 @@ import (
 type Scope struct {
 	// Injected lists the fault types that were proven active at least once.
 	Injected []string `json:"injected_faults,omitempty"`
+	// Injections counts the injections that were proven active during the workload.
+	Injections int `json:"injections,omitempty"`
 	// UnknownRoles holds, for each injected fault type that is meant for a leader or a follower, the nodes that it hit
 	// without knowing their role. The nodes are sorted.
 	UnknownRoles map[string][]string `json:"targets_of_unknown_role,omitempty"`
@@ -73,6 +75,7 @@ func (s *Scope) Merge(other *Scope) *Scope {
 	}
 	merged := &Scope{
 		Injected:        union(s.Injected, other.Injected),
+		Injections:      s.Injections + other.Injections,
 		Background:      union(s.Background, other.Background),
 		UntestedClasses: Intersection(s.UntestedClasses, other.UntestedClasses),
 		Operations:      union(s.Operations, other.Operations),

@@ -32,6 +32,9 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 			injected[i] = fmt.Sprintf("%s (hit %s; roles unknown)", fault, strings.Join(nodes, " "))
 		}
 	}
+	if n := len(injected); n > 0 && s.Injections > 0 {
+		injected[n-1] += fmt.Sprintf(" (%s)", format.Of(s.Injections, "injection"))
+	}
 	add("injected", injected...)
 	add("background", s.Background...)
 	if len(s.Injected)+len(s.Background) == 0 && len(s.UntestedClasses) > 0 {

@@ -20,8 +20,8 @@ func (a *app) newExplain() *cobra.Command {
 		Use:   "explain [NAME...]",
 		Short: "Explain a rule, checker, verdict or error",
 		Long: `Explain a term from a report, and where to start investigating it. NAME is a Raft invariant such as
-I9, a checker, a transaction anomaly, a verdict, an operation outcome or an error type. Without a
-name, all terms are listed.`,
+I9, a checker, a transaction anomaly, a verdict, an excuse, an operation outcome or an error type.
+Without a name, all terms are listed.`,
 		Example: `  coup explain I9
   coup explain not_leader inconclusive`,
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {

@@ -81,6 +81,9 @@ faults.
 			if nodes < 1 || nodes > 25 {
 				return cli.Usagef("--nodes: %d: must be from 1 to 25", nodes)
 			}
+			if local := a.implicitSystem(cmd, cli.FaultFlags{}); local != "" && a.Own == nil {
+				of = local
+			}
 			system, err := builtin.Find(of)
 			if err != nil {
 				return cli.Usagef("--system: %v", err)
@@ -118,7 +121,8 @@ faults.
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&name, "env", "", "show only this environment: "+testbed.Names(testbed.Any))
-	flags.StringVar(&of, "system", "", "show only the faults that this system supports: its name, or the path of its file")
+	flags.StringVar(&of, "system", "",
+		"show only the faults that this system supports: its name or its file (default: ./coup.toml, if any)")
 	flags.IntVar(&nodes, "nodes", 5, "assume a cluster of this many nodes")
 	flags.BoolVar(&asJSON, "json", false, "print the result as JSON")
 	cli.WriteFlag(flags, &write, "update the generated fault reference in this page")

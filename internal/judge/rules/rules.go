@@ -1,15 +1,17 @@
 // Package rules explains the terms in coup's reports: Raft's invariants, the checkers, verdicts, operation outcomes,
-// error types, transaction anomalies and isolation levels. Reports, `coup explain` and docs/rules.md all take their
-// text from here, so that each term has one definition.
+// error types, transaction anomalies, isolation levels and excuses. Reports, `coup explain` and docs/rules.md all take
+// their text from here, so that each term has one definition.
 package rules
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"coup/checker"
 	"coup/checker/txn"
+	"coup/internal/judge/duty"
 )
 
 // Rule explains a name that a report uses.
@@ -32,12 +34,13 @@ const (
 	Error    Kind = "Error types"
 	Anomaly  Kind = "Transaction anomalies"
 	Level    Kind = "Isolation levels"
+	Excuse   Kind = "Excuses"
 	Safety   Kind = "Raft's safety"
 	Liveness Kind = "Raft's liveness"
 )
 
 // OfAnySystem lists the kinds that apply to every system, and OfRaftnode those that apply only to raftnode.
-// Neither includes Verdict, which has a page of its own in the manual.
+// Neither includes Verdict or Excuse, which have pages of their own in the manual.
 var (
 	OfAnySystem = []Kind{Checker, Outcome, Error, Anomaly, Level}
 	OfRaftnode  = []Kind{Safety, Liveness}
@@ -45,7 +48,7 @@ var (
 
 // Kinds returns all kinds, in display order.
 func Kinds() []Kind {
-	return slices.Concat([]Kind{Verdict}, OfAnySystem, OfRaftnode)
+	return slices.Concat([]Kind{Verdict}, OfAnySystem, []Kind{Excuse}, OfRaftnode)
 }
 
 // All returns all rules, grouped by kind.
@@ -54,7 +57,22 @@ func All() []Rule {
 	for _, l := range txn.Levels() {
 		rules = append(rules, Rule{Name: l.Name, Kind: Level, Meaning: strings.ToUpper(l.Means[:1]) + l.Means[1:] + "."})
 	}
+	for _, r := range duty.Rules() {
+		rules = append(rules, Rule{Name: r.ID, Kind: Excuse, Meaning: describeExcuse(r)})
+	}
 	return rules
+}
+
+var markdownLink = regexp.MustCompile(`\[([^]]*)\]\([^)]*\)`)
+
+func describeExcuse(r duty.Rule) string {
+	var waived []string
+	for _, d := range r.Duties {
+		waived = append(waived, string(d))
+	}
+	text := fmt.Sprintf("The node or cluster need not %s. Begins: %s Ends: %s", strings.Join(waived, ", "), r.When,
+		r.Until)
+	return markdownLink.ReplaceAllString(text, "$1")
 }
 
 // Find returns the rule with the given name. It ignores case, and treats spaces, hyphens and underscores alike. The

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/judge/duty"
 )
 
 func TestFindIgnoresCaseAndSeparators(t *testing.T) {
@@ -47,5 +48,14 @@ func TestEveryCheckerIsExplained(t *testing.T) {
 	for _, name := range names {
 		_, found := Find(name)
 		require.True(t, found, "the checker %q needs a row in text.go", name)
+	}
+}
+
+func TestExcusesAreExplained(t *testing.T) {
+	for _, excuse := range duty.Rules() {
+		r, found := Find(excuse.ID)
+		require.True(t, found, excuse.ID)
+		require.Equal(t, Excuse, r.Kind, "another term hides %s", excuse.ID)
+		require.NotContains(t, r.Meaning, "](")
 	}
 }

@@ -166,6 +166,7 @@ manual-tests: build ## execute the commands that the manual shows, with shortene
 
 agreement: ## compare each fast checker with a brute-force search on over a million random histories; writes docs/evidence.md
 	COUP_HISTORIES=100000 go test ./checker/register ./checker/model -count=1 -v -timeout 1h -run "TestBlocksAgreeWithSearches|TestRefusalsAgree|TestFrontierAgrees|TestModelsAgreeWithReferenceCheckers"
+	COUP_HISTORIES=100000 go test ./checker/internal/consistency -count=1 -v -timeout 1h -run TestAgreesWithDefinitions
 	COUP_HISTORIES=100000 COUP_PAGE=$(CURDIR)/docs/evidence.md go test ./checker/txn -count=1 -v -timeout 1h -run TestAgreesWithAllOrders
 
 seeded-tests: ## run the tests that build raftnode or coup with an injected bug, which are too slow for make test; EVERY=3 runs a third of them, which the commit selects
@@ -251,6 +252,7 @@ bench: build ## measure node throughput without faults (also with TLS and many s
 bench-checkers: build ## measure how long histories take to check, compared with Porcupine; writes docs/evidence.md
 	bin/coup bench --checkers --operations 10000000 --write docs/evidence.md
 	bin/coup bench --run --write docs/evidence.md
+	go test ./checker/internal/consistency -run '^$$' -bench Scaling -benchtime 3x
 
 bench-peers: build ## benchmark raftnode and etcd alternately; writes docs/node/performance.md
 	cd raftlab/bench && go build -trimpath -o ../../bin/etcd go.etcd.io/etcd/server/v3 && go build -trimpath -o ../../bin/peers .

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"coup/checker/internal/consistency"
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/checker/register"
@@ -38,6 +39,8 @@ type Findings struct {
 	Availability    Finding
 	Coverage        Coverage
 	Stats           Stats
+
+	consistency *consistency.Result // replaces Linearizability and Objects if the guarantee is weaker; else nil
 }
 
 // find runs each checker on the evidence.
@@ -46,7 +49,9 @@ func find(ctx context.Context, evidence Evidence, options Options) Findings {
 	j := checkState{evidence: evidence, options: options}
 	j.strict, j.excused = register.ExcuseLeaseReads(evidence, options.forRegister())
 	j.registers = j.strict
-	if name := cmp.Or(options.Model, Register); name != Register {
+	if options.guarantee().Weak() {
+		j.registers = record.WithOps(j.strict, nil)
+	} else if name := cmp.Or(options.Model, Register); name != Register {
 		j.kinds = model.ByModel(j.strict.Ops, name)
 		j.registers = record.WithOps(j.strict, j.kinds[Register])
 	}

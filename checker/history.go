@@ -16,6 +16,8 @@ import (
 	"coup/checker/register"
 	"coup/checker/txn"
 	"coup/history"
+	"coup/internal/format"
+	"coup/internal/judge/guarantee"
 )
 
 // validateInitial calls CanBegin for the models of all objects in a history.
@@ -141,7 +143,7 @@ func (o Options) streams(e *history.Event) bool {
 			!model.HasMicroOp(e.Value, "add"))
 	}
 	_, list := e.Value.(history.List)
-	return !o.Search && !list && e.F.OfRegister() && (o.Model == "" || o.Model == Register)
+	return !o.Search && !o.guarantee().Weak() && !list && e.F.OfRegister() && (o.Model == "" || o.Model == Register)
 }
 
 // errObjects stops the scan of a history that cannot be checked as a stream, because its checkers need all of it.
@@ -152,7 +154,7 @@ var errObjects = errors.New("the history cannot be checked as a stream")
 // describe missing parts of the history.
 //
 // Written values need not be unique. Only the options for search budgets and algorithms, Pages, Model, Initial,
-// Isolation and Queue apply.
+// Isolation, Queue, Consistency and LossWindows apply.
 func CheckHistory(ctx context.Context, ops []history.Op, damage []string, options Options) Report {
 	evidence := Evidence{Ops: ops}
 	if len(ops) > 0 {
@@ -174,13 +176,21 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 		kinds[name] = model.WithInitialValues(ops, name, options.Initial)
 	}
 	var result *LinearizabilityResult
-	if registers, any := kinds[Register]; any || len(ops) == 0 {
+	objects := make(map[string]Finding)
+	var measured *record.Consistency
+	g, weak := options.guarantee(), weakModels(kinds, options)
+	if len(weak) > 0 {
+		found := checkHistoryConsistency(ctx, weak[Register], weak[setModel], g, options)
+		objects[NameConsistency], measured = found.Finding, &found.Measured
+	} else {
+		g = guarantee.Guarantee{}
+	}
+	if registers, any := kinds[Register]; any && weak[Register] == nil || len(ops) == 0 {
 		of := Linearizability(ctx, Evidence{Ops: registers}, options)
 		result = &of
 	}
-	objects := make(map[string]Finding)
 	for _, m := range Models() {
-		if ops := kinds[m.Name]; m.Name != Register && len(ops) > 0 {
+		if ops := kinds[m.Name]; m.Name != Register && len(ops) > 0 && weak[m.Name] == nil {
 			m = m.WithLimits(ctx, options.forRegister())
 			objects[m.Name] = requireObservation(model.Check(m, ops, options.guarantees()), m.Name, ops)
 		}
@@ -196,7 +206,9 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 			gaps, notes = nil, nil
 		}
 	}
-	report := concludeHistory(result, objects, Revisions(ops), Summarize(evidence), slices.Concat(damage, gaps))
+	revisions := Revisions(orderedOps(ops, g))
+	report := concludeHistory(result, objects, revisions, Summarize(evidence), slices.Concat(damage, gaps))
+	report.Scope.Consistency = format.Texts(measured, format.Readable)
 	report.Scope.Note(notes...)
 	report.suggestInitial(ops, options)
 	return report
@@ -220,6 +232,10 @@ func concludeHistory(result *LinearizabilityResult, objects map[string]Finding, 
 			summary, reasons := record.Conclude(found)
 			report.conclude(m.Name, summary, reasons)
 		}
+	}
+	if found, any := objects[NameConsistency]; any {
+		summary, reasons := record.Conclude(found)
+		report.conclude(NameConsistency, summary, reasons)
 	}
 	if found := objects[NameResponses]; len(found.Broken) > 0 {
 		summary, reasons := record.Conclude(found)

@@ -31,6 +31,12 @@ type Options struct {
 	Initial history.Value
 	// Isolation is the isolation level that the system guarantees, as named in package txn. Empty means the strictest.
 	Isolation string
+	// Consistency is what registers and sets guarantee, such as "stale-reads=5s". Empty means linearizability, and so
+	// does an invalid one.
+	Consistency string
+	// LossWindows are the periods in which a failover or power loss happened, if Consistency allows a loss then. If it
+	// is nil, they are taken from the faults and observations of a run.
+	LossWindows []Span
 	// Queue is what the system's queues guarantee.
 	Queue QueueGuarantee
 	// AutoCompacts declares that the store discards old revisions by itself.

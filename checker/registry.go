@@ -49,7 +49,9 @@ var checkers = []row{
 		check: func(ctx context.Context, j *checkState) {
 			j.findings.Linearizability = Linearizability(ctx, j.registers, j.options)
 		},
-		applies:  func(j checkState) bool { return j.findings.Objects == nil || j.findings.Linearizability.Keys > 0 },
+		applies: func(j checkState) bool {
+			return j.findings.Objects == nil && j.findings.consistency == nil || j.findings.Linearizability.Keys > 0
+		},
 		conclude: func(j checkState) (string, []Reason) { return register.Conclude(j.findings.Linearizability) },
 		finding:  func(j checkState) *Finding { return &Finding{Skipped: j.findings.Linearizability.Ops == 0} },
 	},
@@ -60,6 +62,7 @@ var checkers = []row{
 		conclude: func(j checkState) (string, []Reason) { return record.Conclude(*j.findings.Objects) },
 		finding:  func(j checkState) *Finding { return j.findings.Objects },
 	},
+	consistencyRow,
 	responsesRow,
 	{
 		name:     NameDurability,
@@ -77,8 +80,9 @@ var checkers = []row{
 			j.findings.Indexes = &found
 		}
 	}, func(f Findings) *Finding { return f.Indexes }),
-	finding(NameRevisions, func(j *checkState) { j.findings.Revisions = Revisions(j.strict.Ops) },
-		func(f Findings) *Finding { return &f.Revisions }),
+	finding(NameRevisions, func(j *checkState) {
+		j.findings.Revisions = Revisions(orderedOps(j.strict.Ops, j.options.guarantee()))
+	}, func(f Findings) *Finding { return &f.Revisions }),
 	finding(NameStates, func(j *checkState) { j.findings.States = States(j.evidence.Observations) },
 		func(f Findings) *Finding { return &f.States }),
 	{

@@ -10,6 +10,7 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
+	"coup/internal/judge/guarantee"
 )
 
 // writtenSize returns the size in bytes of the value that a write or cas stores.
@@ -129,6 +130,10 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	if options.Isolation != "" && options.Isolation != "strict-serializable" &&
 		slices.Contains(s.Operations, history.Txn) {
 		s.Note(fmt.Sprintf("Transactions were checked against %s, not strict serializability.", options.Isolation))
+	}
+	if guarantee.For(options.Consistency, Register).Weak() && !options.guarantee().Weak() {
+		s.Note("The declared consistency applies only to registers and sets, so it did not weaken the checks of this " +
+			"workload.")
 	}
 	if options.MaxGap > MaxGap {
 		s.Note(fmt.Sprintf("The system declares a slow failover, so outages of up to %s were tolerated instead of %s.",

@@ -13,6 +13,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/judge/guarantee"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
 	"coup/workload"
@@ -56,6 +57,8 @@ type Server struct {
 	Operations []string
 	// Queue is what the queues of the workload "queue" guarantee. The default is exactly-once delivery in FIFO order.
 	Queue checker.QueueGuarantee
+	// Consistency is what registers and sets guarantee, such as "stale-reads=5s". The default is linearizability.
+	Consistency string
 	// CustomFaults are injected like built-in faults, and CustomStrategies join those of the default run.
 	CustomFaults     []nemesis.Fault
 	CustomStrategies []strategy.Strategy
@@ -165,6 +168,9 @@ func (s *Server) Check(o Settings) error {
 	}
 	if s.Exits.ReignOver != "" {
 		o.Cluster.MaxReign = 0 // supported: Arguments receives it in the Launch
+	}
+	if _, err := guarantee.Parse(s.Consistency); err != nil {
+		return fmt.Errorf("the Consistency of %s: %w", s.Name(), err)
 	}
 	if err := cmp.Or(s.Membership.validate(), s.Queue.Validate()); err != nil {
 		return err

@@ -118,6 +118,16 @@ const (
 	AnomalyQueueSkipped    AnomalyKind = "queue-skipped"
 )
 
+// The anomalies of guarantees that are weaker than linearizability.
+const (
+	AnomalyTooStale         AnomalyKind = "too-stale"          // a read is staler than the bound
+	AnomalyNonMonotonicRead AnomalyKind = "non-monotonic-read" // a read missed what its session had read
+	AnomalyOwnWriteMissed   AnomalyKind = "own-write-missed"   // a read missed a write of its session
+	AnomalyNotConverged     AnomalyKind = "not-converged"      // final reads differ
+	AnomalyLossNotSuffix    AnomalyKind = "loss-not-suffix"    // a write was lost, but a later one survived
+	AnomalyLossTooLong      AnomalyKind = "loss-too-long"      // the lost writes span more than the bound
+)
+
 // The anomalies of old versions and their removal.
 const (
 	AnomalyFalseCompacted  AnomalyKind = "false-compacted"  // a revision at or above the floor was refused

@@ -51,14 +51,14 @@ func (s *Scope) mergeExcuses(other *Scope) {
 	}
 }
 
-// ScopeIn returns a copy of s for a verdict that combines several runs, with dir as the directory of its excuses. It
-// returns nil if s is nil.
+// ScopeIn returns a copy of s for a verdict that combines several runs, with dir as the directory of its excuses and
+// losses. It returns nil if s is nil.
 func ScopeIn(s *Scope, dir string) *Scope {
 	if s == nil {
 		return nil
 	}
 	located := *s
-	located.Excuses = slices.Clone(s.Excuses)
+	located.Excuses, located.Consistency = slices.Clone(s.Excuses), s.Consistency.in(dir)
 	for i, x := range located.Excuses {
 		located.Excuses[i].In = path.Join(dir, x.In)
 	}

@@ -33,6 +33,8 @@ type Scope struct {
 	// Porcupine decided, alone or as a cross-check of coup's own algorithm.
 	Keys          int `json:"keys"`
 	PorcupineKeys int `json:"porcupine_keys"`
+	// Consistency is set if registers or sets were checked against less than linearizability.
+	Consistency *Consistency `json:"consistency,omitempty"`
 	// SkippedChecks lists the checkers that had nothing to compare.
 	SkippedChecks []string `json:"skipped_checks,omitempty"`
 	// CrashImages counts the crash states that were rebuilt from recorded file operations. It is nil if there were none.
@@ -82,6 +84,7 @@ func (s *Scope) Merge(other *Scope) *Scope {
 		Keys:            s.Keys + other.Keys,
 		PorcupineKeys:   s.PorcupineKeys + other.PorcupineKeys,
 		SkippedChecks:   Intersection(s.SkippedChecks, other.SkippedChecks),
+		Consistency:     mergeConsistency(s.Consistency, other.Consistency),
 		CrashImages:     mergeCrashImages(s.CrashImages, other.CrashImages),
 	}
 	for _, part := range []*Scope{s, other} {

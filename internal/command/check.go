@@ -27,7 +27,7 @@ import (
 func (a *app) newCheck() *cobra.Command {
 	directory := runner.Defaults().Results
 	var options checker.Options
-	var initial string
+	var initial, losses string
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "check [RUN|FILE|DIR]",
@@ -60,6 +60,10 @@ coup infers the model of each object from its operations, unless --model names o
 			if err := options.Queue.Validate(); err != nil {
 				return cli.Usagef("--%w", err)
 			}
+			var err error
+			if options.LossWindows, err = lossWindows(options, losses); err != nil {
+				return err
+			}
 			if cmd.Flags().Changed("initial") {
 				options.Initial = history.ParseScalar(initial)
 				if err := checker.CanBegin(options.Model, options.Initial); options.Model != "" && err != nil {
@@ -85,6 +89,7 @@ coup infers the model of each object from its operations, unless --model names o
 			for _, flag := range [][2]string{{"model", "a run records its workload"},
 				{"isolation", "a run records its isolation level"}, {"initial", "the registers of a run start out absent"},
 				{"delivery", "a run records what its queues guarantee"}, {"ordering", "a run records what its queues guarantee"},
+				{"consistency", "a run records its guarantee"}, {"losses", "a run records its failovers and power losses"},
 				{"auto-compact", "a run records what its client declared"},
 				{"pages", "a run keeps its visualizations in its own directory"}} {
 				if f := cmd.Flags().Lookup(flag[0]); f.Changed && (f.Value.String() != "" || f.Name == "initial") {
@@ -122,6 +127,10 @@ coup infers the model of each object from its operations, unless --model names o
 	cmd.Flags().StringVar(&initial, "initial", "", "initial value of each register, text, counter or account in FILE (default: empty)")
 	cmd.Flags().StringVar(&options.Isolation, "isolation", "",
 		"isolation level for the transactions in FILE, such as serializable (default: strict-serializable)")
+	cmd.Flags().StringVar(&options.Consistency, "consistency", "",
+		"guarantee of the registers and sets in FILE, such as stale-reads=5s (default: linearizable)")
+	cmd.Flags().StringVar(&losses, "losses", "",
+		"periods of FILE with a failover or power loss, such as 10s-25s,1m-70s, if --consistency allows a loss")
 	cmd.Flags().BoolVar(&options.AutoCompacts, "auto-compact", false, "the store discards old revisions by itself")
 	cmd.Flags().StringVar(&options.Queue.Delivery, "delivery", "",
 		"delivery guarantee of the queues in FILE: exactly-once (default), at-least-once or at-most-once")

@@ -65,7 +65,9 @@ func printHistoryVerdict(t *terminal.Terminal, h historyfile.File, r checker.Rep
 	}
 	meaning := r.Meaning()
 	registers := r.Linearizability.Keys > 0
-	switch {
+	switch weak := r.Scope != nil && r.Scope.Consistency != nil; {
+	case r.Verdict == checker.Pass && weak:
+		meaning = "the history satisfies " + r.Scope.Consistency.Guarantee
 	case r.Verdict == checker.Pass && registers:
 		meaning = "the history is linearizable"
 	case r.Verdict == checker.Pass:

@@ -24,7 +24,7 @@ var flagGroups = []flagGroup{
 	{"After a failure", []string{"keep-going", "known", "minimize", "stop-at-violation"}},
 	{"Faults", []string{"faults-file", "lose-unsynced", "upgrade-to", "warm-up", "overtime", "interval", "window",
 		"overlap", "recipe"}},
-	{"Clients", []string{"concurrency", "rate", "keys", "value-size", "op-timeout", "isolation", "mix"}},
+	{"Clients", []string{"concurrency", "rate", "keys", "value-size", "op-timeout", "isolation", "consistency", "mix"}},
 	{"Nodes", []string{"binary", "node-flag", "containers", "disk-helper", "hosts"}},
 	{"Pods in Kubernetes", podFlags},
 	{otherFlags, nil},

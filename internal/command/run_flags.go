@@ -150,6 +150,8 @@ func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(testbed.Environm
 	flags.StringSliceVar(&f.Options.Containers, "containers", nil,
 		"use these running containers as the nodes; they are restored to their original state afterward")
 	flags.StringVar(&f.Options.Workload, "workload", "", cli.WorkloadUsage())
+	flags.StringVar(&f.Options.Consistency, "consistency", "",
+		"guarantee of registers and sets, such as stale-reads=5s or failover-loss (default: what the system declares)")
 	flags.StringVar(&f.Options.Mix, "mix", runner.FullMix,
 		"full adds targeted readers, many keys, varied values and deletes to the workload; basic does not")
 	flags.StringVar(&f.Options.Binary, "binary", "",

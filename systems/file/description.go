@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -51,6 +52,7 @@ type description struct {
 	Client      []string           `toml:"client"`      // the client program and its arguments
 	Workloads   []string           `toml:"workloads"`   // the workloads that the client supports; default registers
 	Isolation   string             `toml:"isolation"`   // the isolation level guaranteed; default strict-serializable
+	Consistency string             `toml:"consistency"` // what registers and sets guarantee; default linearizable
 	Delivery    string             `toml:"delivery"`    // how often a queue delivers an element; default exactly-once
 	Ordering    string             `toml:"ordering"`    // the order in which a queue delivers; default fifo
 	Broken      []string           `toml:"broken"`      // log text that means that a node found its own state corrupt
@@ -190,6 +192,11 @@ func (d *description) read(path string) error {
 		d.Name = "" // the name is not inherited
 	}
 	inherited := d.Known
+	if own.Consistency != "" && own.Consistency != d.Consistency { // these would hide the violations of the new guarantee
+		inherited = slices.DeleteFunc(inherited, func(k checker.KnownFailure) bool {
+			return k.Signature == "stale value" || k.Signature == "lost write"
+		})
+	}
 	d.Known = nil // decoding would merge the entries by position
 	err = plaintext.DecodeTOML(text, d)
 	d.Known = append(d.Known, inherited...)

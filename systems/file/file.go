@@ -64,6 +64,9 @@ func (s *System) Workloads() []string { return s.description.Workloads }
 // Isolation implements systems.Isolating.
 func (s *System) Isolation() string { return s.description.Isolation }
 
+// ConsistencyGuarantee implements systems.Consistent.
+func (s *System) ConsistencyGuarantee() string { return s.Consistency }
+
 // QueueGuarantee implements systems.Queueing.
 func (s *System) QueueGuarantee() checker.QueueGuarantee {
 	return checker.QueueGuarantee{Delivery: s.Delivery, Ordering: s.Ordering}

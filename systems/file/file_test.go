@@ -445,6 +445,23 @@ B = "2"`), 0o644))
 	require.Equal(t, map[string]string{"A": "1", "B": "2"}, fast.Environment)
 }
 
+// Catches a known failure by design that hides the violations of a declared guarantee.
+func TestDeclaredGuaranteeDropsInheritedStaleValues(t *testing.T) {
+	path := write(t, `start = ["server"]
+client = ["sh"]
+known_failures = [{signature = "stale value", link = "a"}, {signature = "outage", link = "b"}]`)
+	other := filepath.Join(filepath.Dir(path), "declared.toml")
+	require.NoError(t, os.WriteFile(other, []byte("like = 'store.toml'\nconsistency = 'stale-reads'"), 0o644))
+	declared, err := Read(other)
+	require.NoError(t, err)
+	require.Equal(t, "stale-reads", declared.ConsistencyGuarantee())
+	require.Len(t, declared.Known, 1)
+	require.Equal(t, "outage", declared.Known[0].Signature)
+
+	_, err = Read(write(t, "start = ['server']\nclient = ['sh']\nconsistency = 'stale'"))
+	require.ErrorContains(t, err, `consistency: there is no guarantee "stale"`)
+}
+
 // Catches a replay whose start script lacks the server that the file builds, and a program that is built although
 // another was given in its place.
 func TestOtherProgramsAreBuiltIfOneIsGiven(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"coup/checker/txn"
 	"coup/cluster"
 	"coup/internal/format"
+	"coup/internal/judge/guarantee"
 	"coup/internal/plaintext"
 	"coup/workload"
 )
@@ -113,6 +114,9 @@ func (s *System) validate() error {
 	}
 	if _, err := txn.FindLevel(s.description.Isolation); s.description.Isolation != "" && err != nil {
 		return fmt.Errorf("isolation: %w", err)
+	}
+	if _, err := guarantee.Parse(s.Consistency); err != nil {
+		return fmt.Errorf("consistency: %w", err)
 	}
 	if err := s.QueueGuarantee().Validate(); err != nil {
 		return err

@@ -82,6 +82,13 @@ var kinds = map[record.AnomalyKind]kind{
 	record.AnomalyQueueOrder:     {primary, "queue out of order", "A queue delivered elements out of order"},
 	record.AnomalyQueueSkipped:   {primary, "queue skipped an element", "A queue skipped an element"},
 
+	record.AnomalyTooStale:         {primary, "read staler than its bound", "A read was staler than the declared bound"},
+	record.AnomalyNonMonotonicRead: {primary, "non-monotonic read", "A session read an older state after a newer one"},
+	record.AnomalyOwnWriteMissed:   {primary, "own write missed", "A session did not read its own write"},
+	record.AnomalyNotConverged:     {primary, "replicas do not converge", "The final reads of replicas differ"},
+	record.AnomalyLossNotSuffix:    {primary, "lost writes are no suffix", "A write was lost, but a later one survived"},
+	record.AnomalyLossTooLong:      {primary, "loss beyond its bound", "More writes were lost than the bound allows"},
+
 	record.AnomalyFalseCompacted: {primary, "revision wrongly reported as compacted",
 		"A revision was reported as compacted, although it cannot have been"},
 	record.AnomalyFalseFuture: {primary, "revision wrongly reported as future",

@@ -103,6 +103,8 @@ type CheckOptions struct {
 	Model      string   `json:"model,omitempty"`     // the workload's model; empty for registers
 	Isolation  string   `json:"isolation,omitempty"` // the guaranteed level; empty for the strictest
 	Client     string   `json:"client,omitempty"`    // the client, if the user wrote it
+	// Consistency is what registers and sets guarantee; empty for linearizability.
+	Consistency string `json:"consistency,omitempty"`
 	// Queue is what the system's queues guarantee.
 	Queue checker.QueueGuarantee `json:"queue,omitzero"`
 	// AutoCompacts is true if the store discards old revisions by itself.
@@ -141,8 +143,8 @@ func (i Info) CheckOptions() checker.Options {
 		Restart: c.Restart, Start: c.Start, Troubled: c.Troubled,
 		Simulated: i.Environment == "sim",
 		Members:   c.Members, Client: c.Client, Model: c.Model, Isolation: c.Isolation, Queue: c.Queue, Lease: c.Lease,
-		AutoCompacts: c.AutoCompacts,
-		LeaseReads:   c.LeaseReads, Operations: c.Operations, SelfContained: c.SelfContained, Continued: c.Continued,
+		AutoCompacts: c.AutoCompacts, Consistency: c.Consistency,
+		LeaseReads: c.LeaseReads, Operations: c.Operations, SelfContained: c.SelfContained, Continued: c.Continued,
 		Servers: c.Servers,
 	}
 }

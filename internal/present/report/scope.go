@@ -67,6 +67,7 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 	if s.Keys > 0 {
 		add("checked", fmt.Sprintf("%s, %s with Porcupine", format.Of(s.Keys, "key"), format.Count(s.PorcupineKeys)))
 	}
+	lines = append(lines, consistencyLines(s.Consistency, brief)...)
 	lines = append(lines, imageLines(s.CrashImages, brief)...)
 	add("not checked", s.SkippedChecks...)
 	var excused []string

@@ -79,7 +79,7 @@ func (t *Terminal) unfinished(r checker.Report) {
 	if r.Stats.Invoked > 0 {
 		line := fmt.Sprintf("%s, %s ok.", format.Of(r.Stats.Invoked, "operation"), format.Count(r.Stats.OK))
 		for _, c := range r.Checkers {
-			if c.Name == checker.NameLinearizability {
+			if c.Name == checker.NameLinearizability || c.Name == checker.NameConsistency {
 				line += " " + c.Summary
 			}
 		}

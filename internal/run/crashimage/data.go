@@ -37,7 +37,7 @@ func newDataIndex(ops []history.Op, load workload.Load, options checker.Options,
 	properties := checker.PropertiesOf(options.Model)
 	onlyRegisters := properties.Observer != "" || properties.Versioned
 	if onlyRegisters { // watchers do not outlive the run, but the registers do
-		options.Model = checker.Register
+		options.Model, options.Consistency = checker.Register, ""
 	}
 	options.Workers, options.SkipCrossCheck, options.AllowNoFaults, options.KeyTimeout = 1, true, true, 10*time.Second
 	d := &dataIndex{load: load, options: options, seed: seed}
@@ -241,10 +241,17 @@ func (c *dataCheck) check(ctx context.Context, events []history.Event) (violatio
 
 func (c *dataCheck) judge(ctx context.Context, ops []history.Op, t checker.Timeline) (violations []checker.Reason,
 	decided bool) {
-	report := checker.Judge(ctx, checker.Evidence{Ops: ops, Timeline: t}, c.index.options)
+	options := c.index.options
+	options.LossWindows = []checker.Span{{From: c.at + 1, To: c.at + 1}} // just after what had completed
+	for _, earlier := range c.index.options.LossWindows {
+		if earlier.From <= c.at {
+			options.LossWindows = append(options.LossWindows, checker.Span{From: earlier.From, To: min(earlier.To, c.at+1)})
+		}
+	}
+	report := checker.Judge(ctx, checker.Evidence{Ops: ops, Timeline: t}, options)
 	violations = slices.DeleteFunc(report.Reasons, func(r checker.Reason) bool { return r.Verdict != checker.Violation })
 	return violations, !slices.ContainsFunc(report.Checkers, func(r checker.Result) bool {
-		return (r.Name == checker.NameLinearizability || r.Name == checker.NameObjects) &&
-			r.Verdict != checker.Pass && r.Verdict != checker.Violation
+		return (r.Name == checker.NameLinearizability || r.Name == checker.NameObjects ||
+			r.Name == checker.NameConsistency) && r.Verdict != checker.Pass && r.Verdict != checker.Violation
 	})
 }

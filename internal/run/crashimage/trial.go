@@ -16,6 +16,7 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/judge/exits"
+	"coup/internal/judge/guarantee"
 	"coup/internal/judge/imagetrial"
 	"coup/internal/process"
 	"coup/internal/run/disktrace"
@@ -195,7 +196,7 @@ func (r *recovery) recover(ctx context.Context) []history.Event {
 		r.settle(ctx, 0, min(r.patience, maxSettle))
 	}
 	if r.data != nil && r.problem == nil {
-		events = r.read(ctx)
+		events = r.readCurrent(ctx)
 	}
 	r.supervise(ctx)
 	return events
@@ -345,6 +346,25 @@ func (r *recovery) searchLogs() {
 	logged, r.err = exits.OpenLogs(r.dir, rules.Patterns).Rest(time.Since(r.setup.Clock))
 	if found := (imagetrial.Record{Members: r.members, Incidents: logged}).Reasons(rules); len(found) > 0 {
 		r.problem = &problem{reasons: found, incidents: logged}
+	}
+}
+
+// catchUpTime is how long replicas that may serve stale reads get to catch up, unless their guarantee has a bound.
+const catchUpTime = 15 * time.Second
+
+// readCurrent is like read. If reads may be stale, it repeats them until they pass the check or the time is up.
+func (r *recovery) readCurrent(ctx context.Context) []history.Event {
+	options := r.data.index.options
+	g := guarantee.For(options.Consistency, options.Model)
+	for until := time.Now().Add(g.CatchUp(catchUpTime)); ; {
+		last := !g.StaleReads.Allowed || time.Now().After(until)
+		events := r.read(ctx)
+		if last || len(events) == 0 {
+			return events
+		}
+		if violations, _, _ := r.data.check(ctx, events); len(violations) == 0 || !r.pause(ctx) {
+			return events
+		}
 	}
 }
 

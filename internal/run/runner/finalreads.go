@@ -29,7 +29,7 @@ type unrecorded struct{ workload.Final }
 
 // readAll performs the final reads. In a Session, it then reads the data of earlier runs again.
 func (l *loop) readAll(load workload.Load) {
-	final := load.Final(l.finalOptions())
+	final := l.finalReadsOf(load)
 	if l.earlier == nil {
 		l.finalReads("final reads", final)
 		return

@@ -238,7 +238,8 @@ func (r *running) imageSetup(l *loop) (crashimage.Setup, error) {
 		Traits: traits, Exits: r.exitRules(), Triggers: nemesis.CrashFault{Action: "kill"}.Triggers(r.cluster),
 		Clock: r.clock, Timeline: l.timeline, Excluded: crashimage.Excluded(r.images.events),
 		Ops: evidence.Ops, Load: l.loaded, Known: r.info.Known, Dir: r.Run.Dir(),
-		Check:  checker.Options{Model: check.Model, Isolation: check.Isolation, Queue: check.Queue},
+		Check: checker.Options{Model: check.Model, Isolation: check.Isolation, Queue: check.Queue,
+			Consistency: check.Consistency, LossWindows: checker.LossWindows(evidence, r.info.CheckOptions())},
 		Budget: r.imageBudget(l), Formation: nemesis.FormationTime(r.cluster) + traits.Restart(r.Options.Nodes),
 		CPUs: runtime.GOMAXPROCS(0), Seed: r.Options.Seed, Only: r.images.only,
 	}

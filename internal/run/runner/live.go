@@ -37,7 +37,9 @@ func newLiveCheck(o Options, observed bool) liveCheck {
 		return liveCheck{}
 	}
 	c := liveCheck{stops: o.StopAtViolation, store: &checker.StoreRevisions{SkipLeases: true}}
-	if workload.TraitsOf(o.Workload).PlainRegisters {
+	if o.guarantee().Weak() {
+		c.store = nil
+	} else if workload.TraitsOf(o.Workload).PlainRegisters {
 		c.events = checker.NewLive()
 		c.events.SkipLeases = true
 	} else if o.Model() == checker.Transactions {
@@ -108,7 +110,8 @@ func (c *liveCheck) describe(p *Progress) {
 	} else if c.recheck != nil {
 		p.Judged = c.recheck.checked
 		r := c.recheck.confirmed
-		if r != nil && (r.Checker == checker.NameObjects || r.Checker == checker.NameLinearizability) {
+		if r != nil && (r.Checker == checker.NameObjects || r.Checker == checker.NameLinearizability ||
+			r.Checker == checker.NameConsistency) {
 			p.Violation = &checker.LiveViolation{At: cmp.Or(r.At, p.Judged), Text: r.Text}
 		}
 	}

@@ -73,8 +73,9 @@ type loop struct {
 	generator workload.Generator // the running generator; nil if none
 	counts    counts
 	inFlight  int
-	changing  int           // those in flight that may change data
-	idle      bool          // a fault has stopped the clients
+	changing  int  // those in flight that may change data
+	idle      bool // a fault has stopped the clients
+	recent    recentOps
 	unused    int           // process numbers from this one up have never been used
 	earlier   Rereader      // nil unless the run is part of a Session
 	last      time.Duration // time of the latest recorded event
@@ -396,8 +397,9 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 		}
 		l.completed = history.Op{
 			F: op.F, In: op.Value, Asked: op.Node, Invoke: began, Outcome: c.Type, Out: c.Value, Revision: c.Revision,
-			Error: c.Error, Class: op.Class, Node: c.Node, Return: c.Time,
+			Error: c.Error, Class: op.Class, Node: c.Node, Return: c.Time, Key: op.Key,
 		}
+		l.recent.add(l.completed)
 		l.measure(&l.completed)
 		l.successes.count(&l.completed, l.hasBackgroundFaults())
 		completed(&l.completed, l.world.Now())

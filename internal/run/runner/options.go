@@ -12,6 +12,7 @@ import (
 	"coup/checker"
 	"coup/checker/txn"
 	"coup/cluster"
+	"coup/internal/judge/guarantee"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
 	"coup/systems"
@@ -27,6 +28,8 @@ type Options struct {
 	Containers  []string `json:"containers,omitempty"` // existing containers to use as the nodes
 	// Pods selects existing pods as the nodes. It is nil for other nodes.
 	Pods *cluster.Pods `json:"pods,omitempty"`
+	// Consistency is the guarantee that registers and sets are checked against. Empty means the system's.
+	Consistency string `json:"consistency,omitempty"`
 	// Isolation is the level that transactions are checked against. Empty means the level that the system guarantees.
 	Isolation string        `json:"isolation,omitempty"`
 	Nodes     int           `json:"nodes"`
@@ -191,6 +194,7 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 	}
 	_, noWorkload := workload.Find(o.Workload)
 	_, noLevel := txn.FindLevel(o.Isolation)
+	declared, noGuarantee := guarantee.Parse(o.Consistency)
 	switch {
 	case !validName(o.Name):
 		return refuse("name", "%q is not a valid directory name: use letters, digits, dots, dashes and underscores", o.Name)
@@ -216,6 +220,10 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 		return refuse("workload", "%v", noWorkload)
 	case o.Isolation != "" && noLevel != nil:
 		return refuse("isolation", "%v", noLevel)
+	case noGuarantee != nil:
+		return refuse("consistency", "%v", noGuarantee)
+	case declared != o.guarantee():
+		return refuse("consistency", "it applies only to registers and sets: omit it, or change --workload")
 	case o.Duration < minDuration || o.Duration > maxDuration:
 		return refuse("duration", "%v: it must be from %v to %v", o.Duration, minDuration, maxDuration)
 	case o.Overtime < 0 || o.Overtime > maxDuration:

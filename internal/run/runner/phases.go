@@ -16,6 +16,7 @@ func (l *loop) run() {
 	if (l.firstStart == nil || l.firstStart()) && l.awaitLeader() {
 		load := l.load()
 		over := l.world.Now()
+		l.recent.collects = l.options.guarantee().StaleReads.Allowed
 		if l.heal() {
 			// Only an uninterrupted run gets here: after an interrupt, the cluster is not required to respond.
 			l.timeline.Quiet = over
@@ -23,6 +24,7 @@ func (l *loop) run() {
 			l.monitor.forget()
 			if l.quiet(load) {
 				l.checkRecovery(load)
+				l.awaitReplicas(load)
 				l.timeline.Final = l.world.Now()
 				l.phase()
 				l.readAll(load)

@@ -191,6 +191,7 @@ func (s Setup) Info(now time.Time) (report.Info, error) {
 			Restart: traits(s.System).Restart(s.Options.Nodes), Start: traits(s.System).Start, Client: client,
 			Model: s.Options.Model(), Isolation: isolation(s.Options, s.System), Lease: lease,
 			Processes:    s.exitRules(),
+			Consistency:  consistency(s.Options, s.System),
 			Queue:        systems.QueueGuarantee(s.System),
 			AutoCompacts: s.capabilities().AutoCompacts,
 			Operations:   s.Options.operations(s.capabilities()),
@@ -357,7 +358,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *
 	}
 	r.logs.logs.Restart()
 	o, traits := r.Options, r.System.Traits()
-	o.Isolation = isolation(o, r.System)
+	o.Isolation, o.Consistency = isolation(o, r.System), consistency(o, r.System)
 	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System)},
 		r.crash.covered(r.Faults), r, r.Observer)
 	r.phases, l.exits, l.logs, l.exitRules, l.earlier = l, r.exits, r.logs, r.info.Check.Processes, r.earlier

@@ -61,6 +61,7 @@ func (t Trial) Judge(ctx context.Context, evidence checker.Evidence) checker.Rep
 	options.Workers, options.AutoCompacts = 1, t.Capabilities.AutoCompacts
 	options.AllowNoFaults = options.AllowNoFaults || len(t.Faults) == 0
 	options.Troubled, options.Simulated = len(t.Options.Trouble) > 0, true
+	options.Consistency = t.Options.Consistency
 	options.Members, options.Model = members(t.Options), t.Options.Model()
 	options.SelfContained = t.World == nil || len(cluster.TraitsOf(t.World.Cluster()).Services) == 0
 	return checker.Judge(ctx, evidence, options)

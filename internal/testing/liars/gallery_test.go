@@ -122,6 +122,7 @@ var reported = map[string]string{
 	"setup":        "it judges the setup, in package mistakes",
 	"crash points": "it reports coverage; see the tests of internal/run/crashdriver",
 	"runs":         "it summarizes other runs",
+	"consistency":  "lags-too-far, in TestDeclaredGuaranteesInMemory",
 	"responses":    "garbles", "recipe": "it measures time", "membership": "the store has fixed members; see the tests of package nemesis",
 }
 

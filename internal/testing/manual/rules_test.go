@@ -132,7 +132,7 @@ var rules = []rule{
 	{match: `--seed (N|SEED)$`, replace: []string{"--seed N", "--seed 1", "SEED", "1"}},
 	{match: `--like SEED`, replace: []string{"SEED", "1 --env sim"}},
 	{match: `--upgrade-to PATH`, replace: []string{"PATH", `"$ROOT/bin/raftnode"`}},
-	{match: `(checking|jepsen).md: `, fixture: "histories"},
+	{match: `(checking|jepsen).md: |guarantees.md: coup check`, fixture: "histories"},
 	{match: `bad.jsonl`, fixture: `shown '"invoke"' >bad.jsonl`, exits: violation},
 	{match: `--profile nightly.toml`, fixture: "shown '[[cells]]' >nightly.toml"},
 	{match: `batch --resume`, fixture: "interrupted_batch"},

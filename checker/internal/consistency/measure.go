@@ -1,0 +1,201 @@
+package consistency
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+	"time"
+
+	"coup/checker/record"
+	"coup/history"
+)
+
+// maxExamples is how many of a window's lost writes are listed.
+const maxExamples = 10
+
+// measure returns the staleness and the losses that the objects without a violation prove.
+func (c *check) measure() record.Consistency {
+	m := record.Consistency{Guarantee: c.Guarantee.String()}
+	for _, o := range c.objects {
+		if o.ambiguous || o.violation != nil {
+			continue
+		}
+		stale := map[*read]bool{}
+		for _, v := range c.views(o) {
+			missedSince := v.missedSince()
+			for _, r := range o.reads {
+				if !v.hasRead(r) {
+					continue
+				}
+				since := missedSince(r)
+				if o.mayHaveSeenDeletion(r) {
+					since = max(since, missedSince(&read{version: o.deletion}))
+				}
+				if since < r.op.Invoke {
+					stale[r], m.Staleness = true, max(m.Staleness, r.op.Invoke-since)
+				}
+			}
+		}
+		m.StaleReads += len(stale)
+		c.proveLosses(o)
+	}
+	for i, lost := range c.lostWrites() {
+		loss := c.Windows[i].Loss
+		loss.Writes, loss.Period = len(lost), period(lost)
+		for _, w := range lost[:min(len(lost), maxExamples)] {
+			loss.Examples = append(loss.Examples, operation(w.op))
+		}
+		if loss.Writes > m.LargestLoss.Writes {
+			m.LargestLoss = loss
+		}
+		m.Losses = append(m.Losses, loss)
+		m.LostWrites, m.LongestLoss = m.LostWrites+loss.Writes, max(m.LongestLoss, loss.Period)
+	}
+	return m
+}
+
+// mayHaveSeenDeletion reports whether a read that was taken for one of a register's initial state may instead have seen
+// its deletion.
+func (o *object) mayHaveSeenDeletion(r *read) bool {
+	return o.deletion != nil && r.version == o.writes[0] && o.deletion.op.Invoke <= r.op.Return
+}
+
+// missedSince returns a function that gives the earliest time by which a write had taken effect that a read does not
+// reflect, or Never.
+func (v view) missedSince() func(*read) time.Duration {
+	if v.set {
+		byDone := v.byDone()
+		return func(r *read) time.Duration {
+			if w := v.lacking(r, byDone, v.window); w != nil {
+				return w.done.at
+			}
+			return history.Never
+		}
+	}
+	// soonest[i] is when the first of the writes from index i on had taken effect.
+	soonest := make([]time.Duration, len(v.writes)+1)
+	soonest[len(v.writes)] = history.Never
+	replaced := map[*write]time.Duration{}
+	for i, w := range slices.Backward(v.writes) {
+		if soonest[i] = soonest[i+1]; v.has(w) {
+			soonest[i], replaced[w.parent] = min(soonest[i], w.done.at), w.done.at
+		}
+	}
+	return func(r *read) time.Duration {
+		newer := sort.Search(len(v.writes), func(i int) bool { return v.writes[i].begin().at > r.version.done.at })
+		if at, has := replaced[r.version]; has {
+			return min(at, soonest[newer])
+		}
+		return soonest[newer]
+	}
+}
+
+// proveLosses sets missedBy for the writes that were set aside, if an operation after their window shows that they are
+// gone. The others may merely have been overwritten.
+func (c *check) proveLosses(o *object) {
+	if len(c.lossesOf(o)) == 1 {
+		return
+	}
+	after := func(w *write, b bound) bool {
+		return w.lostAt < len(c.Windows) && b.at > max(c.Windows[w.lostAt].To, w.done.at)
+	}
+	if o.set {
+		last := earliest
+		for _, r := range o.reads {
+			last.raise(bound{r.start, r.op})
+		}
+		for _, w := range o.chains {
+			if after(w, last) {
+				w.missedBy = last.op
+			}
+		}
+		return
+	}
+	// held is the latest moment at which each version was the register's value.
+	held := make(map[*write]bound, len(o.chains))
+	note := func(w *write, b bound) {
+		if was, known := held[w]; !known || b.at > was.at {
+			held[w] = b
+		}
+	}
+	for _, r := range o.reads {
+		if !o.mayHaveSeenDeletion(r) {
+			note(r.version, bound{r.start, r.op})
+		}
+	}
+	for _, w := range o.chains {
+		if note(w, w.begin()); w.parent != nil {
+			note(w.parent, w.begin())
+		}
+	}
+	byDone := view{o, 0, history.Never}.byDone()
+	latest := make([]bound, len(byDone)+1) // of the first i versions in byDone
+	latest[0] = earliest
+	for i, w := range byDone {
+		latest[i+1] = latest[i]
+		latest[i+1].raise(held[w])
+	}
+	for _, w := range slices.Backward(o.chains) {
+		// A version that had taken effect before w last held is older than w.
+		proof := latest[sort.Search(len(byDone), func(i int) bool { return byDone[i].done.at >= held[w].at })]
+		if w.parent != nil {
+			proof.raise(held[w.parent])
+		}
+		if after(w, proof) {
+			w.missedBy = proof.op
+		} else if w.parent != nil && w.parent.lostAt == w.lostAt {
+			w.missedBy = w.parent.missedBy
+		}
+	}
+}
+
+// lostWrites returns the acknowledged writes that each window provably lost, oldest first. It requires proveLosses.
+func (c *check) lostWrites() [][]*write {
+	all := make([][]*write, len(c.Windows))
+	for _, o := range c.objects {
+		for _, w := range o.writes {
+			if w.missedBy != nil && w.acknowledged() {
+				all[w.lostAt] = append(all[w.lostAt], w)
+			}
+		}
+	}
+	for _, lost := range all {
+		slices.SortStableFunc(lost, func(a, b *write) int { return cmp.Compare(a.op.Return, b.op.Return) })
+	}
+	return all
+}
+
+// period returns the time from the first of these writes to the last.
+func period(lost []*write) time.Duration {
+	if len(lost) == 0 {
+		return 0
+	}
+	return max(0, newest(lost).op.Invoke-lost[0].op.Return)
+}
+
+func newest(writes []*write) (found *write) {
+	for _, w := range writes {
+		found = later(found, w)
+	}
+	return found
+}
+
+// excessiveLosses applies the bounds to the writes that were acknowledged within a window, as a former leader does
+// until it learns of its successor. A write counts only if no other window can have lost it.
+func (c *check) excessiveLosses() (found []record.Reason) {
+	byKey := map[string]*object{}
+	for _, o := range c.objects {
+		byKey[o.key] = o
+	}
+	for i, lost := range c.lostWrites() {
+		lost = slices.DeleteFunc(lost, func(w *write) bool {
+			return byKey[w.op.Key].limits.firstLoss(w, i+1) < len(c.Windows)
+		})
+		if bound := c.Windows[i].Bound; bound > 0 && period(lost) > bound {
+			last := newest(lost)
+			found = append(found, *c.lostTooMuch(byKey[lost[0].op.Key], i, lost[0], last, lost[0].missedBy,
+				lost[0].op, last.op, lost[0].missedBy, last.missedBy))
+		}
+	}
+	return found
+}

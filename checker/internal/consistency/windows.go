@@ -1,0 +1,244 @@
+package consistency
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/internal/faultspec"
+	"coup/internal/judge/guarantee"
+)
+
+// A Window is a period in which a failover or a power loss happened. Only the descriptive fields of its Loss are set.
+type Window struct {
+	record.Loss
+	Bound time.Duration // the longest period of writes that it may lose; 0 if there is no bound
+}
+
+const (
+	// noticeTime is how long status requests may take to show that a role has changed.
+	noticeTime = 2 * time.Second
+	// stepDownTime is how long after the faults a former leader may still take itself for the leader, unless the system
+	// declares a slower failover.
+	stepDownTime = 30 * time.Second
+)
+
+// Windows returns the periods of a run in which a guarantee allows writes to be lost. failover is the time that the
+// system declares for one, or 0.
+func Windows(e record.Evidence, g guarantee.Guarantee, failover time.Duration) (all []Window) {
+	faults := slices.DeleteFunc(slices.Clone(e.Faults), func(f record.Fault) bool { return f.Attempt == record.Skipped })
+	roles := HasRoles(e.Observations)
+	if g.FailoverLoss.Allowed && roles {
+		all = failovers(e.Observations, faults, max(stepDownTime, 2*failover))
+	}
+	if g.FailoverLoss.Allowed && e.Timeline.End == 0 && len(e.Ops) > 0 { // its status may not be recorded yet
+		last := hist.LastEvent(e.Ops)
+		span := record.Span{From: max(0, last-noticeTime), To: last}
+		all = append(all, Window{Loss: record.Loss{Span: span, Failover: true, Assumed: true}})
+	}
+	for _, f := range faults {
+		if g.FailoverLoss.Allowed && !roles && mayDepose(f) {
+			span := record.Span{From: f.Begun, To: plus(f.Cleared, noticeTime)}
+			all = append(all, Window{Loss: record.Loss{Span: span, Failover: true, Assumed: true}})
+		}
+		if g.UnsyncedLoss.Allowed && f.Effect.Files == faultspec.FilesUnsynced && !sparesLeader(f, e.Observations) {
+			span := record.Span{From: f.Begun, To: f.Cleared}
+			if len(f.Killed) > 0 && len(f.Killed) == len(f.Targets) { // they stayed dead until it was healed
+				span.To = f.From
+			}
+			all = append(all, Window{Loss: record.Loss{Span: span, PowerLoss: true}})
+		}
+	}
+	all = merge(all, g)
+	for i := range all {
+		w := &all[i]
+		for _, f := range record.ActiveDuring(faults, record.Span{From: w.From - 1, To: plus(w.To, 1)}) {
+			w.Faults = append(w.Faults, f.ID)
+		}
+		if w.Bound > 0 && w.PowerLoss {
+			w.Bound += delayedSyncs(faults, e.Stalls, record.Span{From: w.From - w.Bound, To: w.To})
+		}
+	}
+	return all
+}
+
+// Given returns the windows for periods that the caller knows of. Each counts as every cause that g allows.
+func Given(spans []record.Span, g guarantee.Guarantee) (all []Window) {
+	for _, span := range spans {
+		all = append(all, Window{Loss: record.Loss{Span: span, Failover: g.FailoverLoss.Allowed,
+			PowerLoss: g.UnsyncedLoss.Allowed}})
+	}
+	return merge(all, g)
+}
+
+// plus adds a duration to a time that may be Never.
+func plus(at, d time.Duration) time.Duration { return min(at, record.Never-d) + d }
+
+// merge sorts the windows, joins those that overlap, and gives each the laxest bound of its causes.
+func merge(all []Window, g guarantee.Guarantee) (merged []Window) {
+	slices.SortStableFunc(all, func(a, b Window) int { return cmp.Compare(a.From, b.From) })
+	for _, w := range all {
+		if len(merged) == 0 || merged[len(merged)-1].To < w.From {
+			merged = append(merged, w)
+			continue
+		}
+		last := &merged[len(merged)-1]
+		last.To, last.Assumed = max(last.To, w.To), last.Assumed || w.Assumed
+		last.Failover, last.PowerLoss = last.Failover || w.Failover, last.PowerLoss || w.PowerLoss
+		last.OldLeader, last.NewLeader = cmp.Or(last.OldLeader, w.OldLeader), cmp.Or(w.NewLeader, last.NewLeader)
+	}
+	for i := range merged {
+		w, failover, power := &merged[i], g.FailoverLoss.Bound, g.UnsyncedLoss.Bound
+		switch {
+		case !w.PowerLoss:
+			w.Bound = failover
+		case !w.Failover:
+			w.Bound = power
+		case failover > 0 && power > 0:
+			w.Bound = max(failover, power)
+		}
+	}
+	return merged
+}
+
+// mayDepose reports whether a fault can make a cluster replace its leader.
+func mayDepose(f record.Fault) bool {
+	return f.Effect.Process != faultspec.ProcessUntouched || f.Effect.Network == faultspec.NetworkPartitioned
+}
+
+// sparesLeader reports whether a fault hit only nodes that were known not to lead, while another one did.
+func sparesLeader(f record.Fault, observations []record.Observation) bool {
+	leads := map[string]bool{} // at any time from its last response before the fault until the fault was active
+	for _, o := range observations {
+		if o.Error == "" && o.Time <= f.From {
+			leads[o.Node] = o.Role == "leader" || o.Role == "" || o.Time >= f.Begun && leads[o.Node]
+		}
+	}
+	spared := false
+	for node, leader := range leads {
+		spared = spared || leader && !slices.Contains(f.Targets, node)
+	}
+	return spared && len(f.Targets) > 0 && !slices.ContainsFunc(f.Targets, func(node string) bool {
+		leader, known := leads[node]
+		return leader || !known
+	})
+}
+
+// delayedSyncs returns for how long a node could not sync, because its disk was slow or it did not run, in periods that
+// reach into a span.
+func delayedSyncs(faults []record.Fault, stalls []record.Span, within record.Span) (sum time.Duration) {
+	delays := slices.Clone(stalls)
+	for _, f := range faults {
+		if f.Effect.Files == faultspec.FilesDelayed || f.Effect.Process == faultspec.ProcessPaused {
+			delays = append(delays, record.Span{From: f.Begun, To: f.Cleared})
+		}
+	}
+	for _, d := range delays {
+		if d.From < within.To && d.To > within.From {
+			sum += min(min(d.To, within.To)-d.From, record.Never/2-sum)
+		}
+	}
+	return sum
+}
+
+// HasRoles reports whether any node reports its role.
+func HasRoles(observations []record.Observation) bool {
+	return slices.ContainsFunc(observations, func(o record.Observation) bool { return o.Role != "" })
+}
+
+// Sharded reports whether shards have leaders of their own.
+func Sharded(observations []record.Observation) bool {
+	return slices.ContainsFunc(observations, func(o record.Observation) bool { return len(o.Of) > 0 })
+}
+
+// failovers returns a window for each time that a node took over from another leader, or began a new term.
+func failovers(observations []record.Observation, faults []record.Fault, stepDown time.Duration) (all []Window) {
+	shards := []string{""}
+	if Sharded(observations) {
+		shards = nil
+		for _, o := range observations {
+			shards = append(shards, o.Of...)
+		}
+		slices.Sort(shards)
+	}
+	for _, shard := range slices.Compact(shards) {
+		leads := func(o record.Observation) bool {
+			return o.Error == "" && o.Role == "leader" && (shard == "" || slices.Contains(o.Of, shard))
+		}
+		var leader record.Observation // of the node that took over last
+		last := map[string]record.Observation{}
+		for i, o := range observations {
+			before := last[o.Node]
+			last[o.Node] = o
+			switch {
+			case leads(o) && leads(before) && o.Term <= before.Term:
+			case leads(o):
+				if leader.Node != "" && (leader.Node != o.Node || o.Term > leader.Term) {
+					span := record.Span{From: promotion(o, before, leader.Node, faults),
+						To: uncontested(observations[i:], last[leader.Node], leads, faults, stepDown)}
+					all = append(all, Window{Loss: record.Loss{Span: span, Failover: true, OldLeader: leader.Node,
+						NewLeader: o.Node}})
+				}
+				leader = o
+			case o.Node == leader.Node: // if it had a rival, that one has won
+				for _, other := range last {
+					if leads(other) && (leader.Node == o.Node || other.Node < leader.Node) {
+						leader = other
+					}
+				}
+			}
+		}
+	}
+	return all
+}
+
+// promotion returns the earliest time at which a node can have become the leader, if o is the first sign of that and
+// before is the node's previous observation.
+func promotion(o, before record.Observation, predecessor string, faults []record.Fault) time.Duration {
+	from := o.Asked - noticeTime
+	if before.Error != "" { // it may have taken over while it was silent, unless it did not run
+		from = before.Asked - noticeTime
+	}
+	for _, f := range faults {
+		switch {
+		case slices.Contains(f.Halted, o.Node) && f.To <= o.Asked:
+			from = max(from, min(f.To, o.Asked-noticeTime))
+		case slices.Contains(f.Halted, predecessor) && f.Begun <= o.Asked && before.Error == "":
+			from = max(from, f.Begun) // it was still seen to follow when its predecessor stopped
+		}
+	}
+	return max(0, from)
+}
+
+// uncontested returns when a new leader and its predecessor could no longer both serve. observations begins with the
+// first sign of the new leader, and rival is the predecessor's latest observation at that time.
+func uncontested(observations []record.Observation, rival record.Observation, leads func(record.Observation) bool,
+	faults []record.Fault, stepDown time.Duration) time.Duration {
+	promoted := observations[0]
+	healed, hidden := promoted.Time, false
+	for _, f := range record.ActiveDuring(faults, record.Span{From: promoted.Asked - noticeTime, To: promoted.Time}) {
+		healed = max(healed, f.Cleared)
+		hidden = hidden || f.Effect.Process == faultspec.ProcessPaused || f.Effect.Network != faultspec.NetworkIntact &&
+			f.Effect.Network != ""
+	}
+	end := plus(healed, stepDown)
+	switch {
+	case rival.Node == promoted.Node: // one address, behind which the former leader may still finish its requests
+		return promoted.Time + noticeTime
+	case rival.Error != "" && hidden: // it may be serving, or do so when it resumes
+	case !leads(rival):
+		return promoted.Time
+	}
+	for _, o := range observations[1:] {
+		if o.Time >= end {
+			break
+		}
+		// Silence ends the rivalry only if it is not that of a fault.
+		if (o.Node == rival.Node || o.Node == promoted.Node) && !leads(o) && (o.Error == "" || !hidden) {
+			return o.Time
+		}
+	}
+	return end
+}

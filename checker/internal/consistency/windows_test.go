@@ -1,0 +1,100 @@
+package consistency
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/record"
+	"coup/internal/faultspec"
+)
+
+func TestWindows(t *testing.T) {
+	status := func(at time.Duration, node, role string) record.Observation {
+		o := record.Observation{Asked: at * time.Second, Time: at * time.Second, Node: node, Role: role}
+		if role == "" {
+			o.Error = "no response"
+		}
+		return o
+	}
+	start := []record.Observation{status(1, "a", "leader"), status(1, "b", "follower")}
+	then := func(later ...record.Observation) []record.Observation { return append(start[:2:2], later...) }
+	fault := func(node string, e record.Effect) record.Fault {
+		f := record.Fault{Name: "any", Attempt: record.Installed, Targets: []string{node}, Effect: e, Begun: 10 * time.Second,
+			From: 11 * time.Second, To: 20 * time.Second, Cleared: 21 * time.Second}
+		switch e.Process {
+		case faultspec.ProcessKilled:
+			f.Halted, f.Killed = f.Targets, f.Targets
+		case faultspec.ProcessPaused:
+			f.Halted = f.Targets
+		}
+		return f
+	}
+	power := record.Effect{Files: faultspec.FilesUnsynced, Process: faultspec.ProcessKilled}
+	stop := record.Effect{Files: faultspec.FilesIntact, Process: faultspec.ProcessKilled}
+	pause := record.Effect{Files: faultspec.FilesIntact, Process: faultspec.ProcessPaused}
+	partition := record.Effect{Process: faultspec.ProcessUntouched, Network: faultspec.NetworkPartitioned}
+	slowDisk := record.Fault{Attempt: record.Installed, Begun: 5 * time.Second, Cleared: 9 * time.Second,
+		Effect: record.Effect{Files: faultspec.FilesDelayed, Process: faultspec.ProcessUntouched}}
+	skipped := fault("a", power)
+	skipped.Attempt = record.Skipped
+	term, shard := status(15, "a", "leader"), status(15, "b", "leader")
+	term.Term, shard.Of = 2, []string{"two"}
+	sharded := []record.Observation{status(1, "a", "leader"), shard}
+	sharded[0].Of = []string{"one"}
+
+	for name, c := range map[string]struct {
+		declaration  string
+		observations []record.Observation
+		faults       []record.Fault
+		want         string
+	}{
+		"a power loss":          {"unsynced-loss", start, []record.Fault{fault("a", power)}, "power loss 10s-11s"},
+		"of a follower":         {"unsynced-loss", start, []record.Fault{fault("b", power)}, ""},
+		"that was skipped":      {"unsynced-loss", start, []record.Fault{skipped}, ""},
+		"that is not declared":  {"failover-loss", start, []record.Fault{fault("a", power)}, ""},
+		"a clean stop":          {"unsynced-loss", start, []record.Fault{fault("a", stop)}, ""},
+		"a slow disk before it": {"unsynced-loss=2s", nil, []record.Fault{slowDisk, fault("a", power)}, "power loss 10s-11s 6s"},
+		"a leader that returns": {"failover-loss", then(status(11, "a", ""), status(21, "a", "leader")), nil, ""},
+		"a new term":            {"failover-loss", then(term), nil, "failover 13s-17s"},
+		"leaders of two shards": {"failover-loss", sharded, nil, ""},
+		"a dead leader": {"failover-loss=1s", then(status(11, "a", ""), status(15, "b", "leader")),
+			[]record.Fault{fault("a", power)}, "failover 13s-15s 1s"},
+		"a quick failover": {"failover-loss", then(status(11, "a", ""), status(11, "b", "leader")),
+			[]record.Fault{fault("a", power)}, "failover 10s-11s"},
+		"a paused leader": {"failover-loss", then(status(11, "a", ""), status(15, "b", "leader"), status(22, "a", "follower")),
+			[]record.Fault{fault("a", pause)}, "failover 13s-22s"},
+		"an isolated leader": {"failover-loss", then(status(15, "b", "leader"), status(18, "a", "follower")),
+			[]record.Fault{fault("a", partition)}, "failover 13s-18s"},
+		"a lasting split brain": {"failover-loss", then(status(15, "b", "leader")), []record.Fault{fault("a", partition)},
+			"failover 13s-51s"},
+		"a former leader that restarts as one": {"failover-loss", then(status(11, "a", ""), status(15, "b", "leader"),
+			status(21, "a", "leader"), status(25, "a", "follower"), status(40, "b", ""), status(41, "b", "leader")),
+			[]record.Fault{fault("a", power)}, "failover 13s-15s, failover 19s-25s"},
+		"a successor that was silent": {"failover-loss", then(status(5, "b", ""), status(9, "a", "follower"),
+			status(15, "b", "leader")), nil, "failover 3s-15s"},
+		"no roles": {"failover-loss=1s,unsynced-loss", nil, []record.Fault{slowDisk, fault("a", power)},
+			"assumed failover and power loss 10s-23s"},
+	} {
+		var found []string
+		e := record.Evidence{Observations: c.observations, Faults: c.faults}
+		for _, w := range Windows(e, parse(t, c.declaration), 0) {
+			found = append(found, strings.TrimSuffix(fmt.Sprintf("%s %v-%v %v", w.Cause(), w.From, w.To, w.Bound), " 0s"))
+		}
+		require.Equal(t, c.want, strings.Join(found, ", "), name)
+	}
+}
+
+// A run in progress may have recorded a loss, but not yet the failover that explains it.
+func TestTheEndOfAnUnfinishedRunMayBeAFailover(t *testing.T) {
+	in, g := script(t, "failover-loss", "1 p0 x write 1; 9 p1 x read"), parse(t, "failover-loss")
+	e := record.Evidence{Ops: in.Registers}
+	in.Windows = Windows(e, g, 0)
+	require.Empty(t, Check(t.Context(), in, g).Told)
+	e.Timeline.End = 10 * time.Second
+	in.Windows = Windows(e, g, 0)
+	require.Len(t, Check(t.Context(), in, g).Told, 1)
+}

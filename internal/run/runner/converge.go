@@ -1,0 +1,93 @@
+package runner
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/history"
+	"coup/internal/format"
+	"coup/internal/judge/guarantee"
+	"coup/systems"
+	"coup/workload"
+)
+
+// consistency returns the guarantee of registers and sets: the one in the options, or else the system's.
+func consistency(o Options, of systems.System) string {
+	return cmp.Or(o.Consistency, systems.Consistency(of))
+}
+
+func (o Options) guarantee() guarantee.Guarantee { return guarantee.For(o.Consistency, o.Model()) }
+
+// probePause is the time before each round of reads that tests whether the replicas have converged.
+const probePause = time.Second
+
+// awaitReplicas gives replicas that may serve stale reads the time to catch up, so that the final reads can be required
+// to be current. It reads all keys until the results agree or the time is up. The checker judges only the final reads.
+func (l *loop) awaitReplicas(load workload.Load) {
+	g := l.options.guarantee()
+	if !g.StaleReads.Allowed {
+		return
+	}
+	const step = "wait for replicas"
+	begun := l.begin(step)
+	limit := l.deadline(g.CatchUp(2 * l.settleTimeout()))
+	for rounds := 1; !l.broken() && !limit.over(); rounds++ {
+		for until := min(l.world.Now()+probePause, limit.end()); l.world.Now() < until && !l.broken(); {
+			l.step(min(until, l.injector.act(l.world.Now())))
+		}
+		since, reads := l.world.Now(), l.finalReadsOf(load)
+		limit.drive(reads)
+		l.drain()
+		if len(reads.Missing()) == 0 && guarantee.Converged(l.recent.ops, since) {
+			l.done(step, "they agree after "+format.Of(rounds, "round")+" of reads", begun)
+			return
+		}
+		l.recent.ops = slices.DeleteFunc(l.recent.ops, func(op history.Op) bool { return op.F == history.Read })
+	}
+	l.done(step, fmt.Sprintf("they had %s to converge", format.Short(limit.lasts)), begun)
+}
+
+// recentOps collects the operations that complete after the faults, if reads may be stale.
+type recentOps struct {
+	collects bool
+	ops      []history.Op
+}
+
+func (r *recentOps) add(op history.Op) {
+	if op.Outcome == history.Info {
+		op.Return = history.Never
+	}
+	if r.collects {
+		r.ops = append(r.ops, op)
+	}
+}
+
+// finalReadsOf returns the final reads of a load. If there may be several rounds, each gets processes of its own.
+func (l *loop) finalReadsOf(load workload.Load) workload.Final {
+	final := load.Final(l.finalOptions())
+	if !l.options.guarantee().StaleReads.Allowed {
+		return final
+	}
+	return renumbered{final, l.unused}
+}
+
+// renumbered adds an offset to the process numbers of reads.
+type renumbered struct {
+	workload.Final
+	offset int
+}
+
+// Next implements workload.Generator.
+func (g renumbered) Next(now time.Duration) workload.Next {
+	next := g.Final.Next(now)
+	next.Op.Process += g.offset
+	return next
+}
+
+// Completed implements workload.Generator.
+func (g renumbered) Completed(e history.Event) {
+	e.Process -= g.offset
+	g.Final.Completed(e)
+}

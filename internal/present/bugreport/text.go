@@ -190,6 +190,8 @@ func (r *Report) expected() string {
 		return "Once a majority of the nodes is running and connected, the cluster serves requests and all nodes catch up."
 	case f.Checker == checker.NameCrashPoints:
 		return "After a crash and a restart, the data holds every change that was acknowledged before the crash."
+	case f.Checker == checker.NameConsistency:
+		return "Registers and sets keep the declared guarantee " + r.run.Info.Check.Consistency + "."
 	case f.Checker == checker.NameObjects:
 		return "Clients " + r.workload() + "."
 	}

@@ -148,7 +148,7 @@ func TestRetentionRules(t *testing.T) {
 		"": {
 			"trim 20; read =[[20,2]]; purge; read =[]", "trim 20 ?; read =[[10,1],[20,2]]; read =[[20,2]]",
 			"purge ?; publish 3 @30; publish 4 @40; read =[[40,4]]", "publish 3 ?; purge; read =[]; read =[[30,3]]",
-			"purge ?; purge; publish 3 @30; read =[[30,3]]; read =[]",
+			"purge ?; purge; publish 3 @30; read =[[30,3]]; read =[]", "purge; read =[] @20",
 		},
 		record.AnomalyRetainedLost: {"read =[]", "trim 20; read =[]", "trim 20 ?; read =[]", "purge !busy; read =[]",
 			"read =[]; purge", "purge ?; read =[[20,2]]", "purge; publish 3 @30; read =[]",
@@ -157,7 +157,7 @@ func TestRetentionRules(t *testing.T) {
 			"purge ?; read =[]; read =[[10,1],[20,2]]"},
 		record.AnomalyMissedWrite:     {"purge ?; read =[[10,1]]", "publish 3 @30; read =[[10,1],[30,3]]"},
 		record.AnomalyReorderedWrites: {"read =[[20,2],[10,1]]"},
-		record.AnomalyRevisions:       {"purge; publish 3 @1"},
+		record.AnomalyRevisions:       {"purge; publish 3 @1", "purge ?; read =[] @19"},
 		notDecided:                    {"read =[1,2]", "publish 3"},
 	} {
 		for _, text := range histories {

@@ -53,7 +53,7 @@ func (l trimmedLog) check() {
 			listed[op] = append(listed[op], revision)
 		}
 	}
-	if !l.finish() {
+	if !l.finish() || !l.checkLastPositions() {
 		return
 	}
 	var reads, removals []headRange
@@ -72,6 +72,28 @@ func (l trimmedLog) check() {
 	if l.checkExplained(reads, removals); len(l.violations) == 0 {
 		l.checkRemoved(reads, slices.Concat(removals, reads))
 	}
+}
+
+// checkLastPositions checks the last position of the log, if reads report it, and returns whether that holds. Positions
+// that restart after a purge would otherwise show only if the log gets another entry.
+func (l trimmedLog) checkLastPositions() bool {
+	var witnessed []milestone
+	for _, v := range l.sorted {
+		witnessed = append(witnessed, milestone{v.witness.Return, v.revision, v.witness})
+	}
+	reached := rising(witnessed)
+	for _, op := range l.ops {
+		if op.F != history.Read || op.Outcome != history.OK || op.Revision == 0 {
+			continue
+		}
+		if m := reached.before(op.Invoke); int64(op.Revision) < m.revision {
+			l.report(record.AnomalyRevisions, op, m.at,
+				"reported the last revision %d, although process %d had received revision %d by %s", op.Revision,
+				m.op.Process, m.revision, hist.Time(m.at))
+			return false
+		}
+	}
+	return true
 }
 
 // endDuring bounds the end of the log while an operation was in progress.

@@ -18,7 +18,7 @@ type message struct {
 }
 
 // get requests a message from the stream's leader. If there is none, the result's Sequence is 0.
-func (a *streamClient) get(ctx context.Context, which object) (message, error) {
+func (a *streamClient) get(ctx context.Context, stream string, which object) (message, error) {
 	var answer struct {
 		Message message `json:"message"`
 	}
@@ -47,7 +47,7 @@ func (a *streamClient) log(ctx context.Context, op workload.Op, done *history.Ev
 	}
 	var all []history.Value
 	for last := uint64(0); last < wanted; {
-		m, err := a.get(ctx, object{"seq": last + 1, "next_by_subj": "log." + op.Key + ".*"})
+		m, err := a.get(ctx, stream, object{"seq": last + 1, "next_by_subj": "log." + op.Key + ".*"})
 		if err != nil {
 			return err
 		}
@@ -79,8 +79,8 @@ func (a *streamClient) register(ctx context.Context, op workload.Op, done *histo
 		done.StoreRevision, err = publish(ctx, a.link, subject, written, messageID())
 		return err
 	}
-	found, err := a.get(ctx, object{"last_by_subj": subject})
-	if is(err, streamNotFound) && a.gone(ctx) {
+	found, err := a.get(ctx, stream, object{"last_by_subj": subject})
+	if is(err, streamNotFound) && a.gone(ctx, stream) {
 		return a.found(op, done, nil)
 	}
 	if err != nil {

@@ -23,11 +23,11 @@ const peerPort = 6222
 // account has no streams.
 const configuration = `server_name: %q
 listen: "0.0.0.0:%d"
-cluster { name: coup, listen: "0.0.0.0:%d", routes: [%s] }
+%s
 jetstream { store_dir: %q%s }
 accounts {
-  SYS { users: [{user: %[7]s, password: %[7]s}] }
-  APP { jetstream: enabled, users: [{user: %[8]s, password: %[8]s}] }
+  SYS { users: [{user: %[6]s, password: %[6]s}] }
+  APP { jetstream: enabled, users: [{user: %[7]s, password: %[7]s}] }
 }
 system_account: SYS
 `
@@ -42,7 +42,7 @@ const (
 // it syncs each message before acknowledging it.
 const Default = "nats-default"
 
-// System is a cluster of NATS servers with JetStream.
+// System is a cluster of NATS servers with JetStream, or one standalone server.
 type System struct{ *systems.Server }
 
 var _ systems.System = System{}
@@ -90,31 +90,37 @@ func (s System) Process(l cluster.Launch) (cluster.Process, error) {
 	if l.Begins == cluster.JoinReadOnly {
 		return cluster.Process{}, fmt.Errorf("%s has no read-only members", s.Name())
 	}
-	var routes []string
-	for _, p := range l.Peers {
-		if p.ID != l.ID || len(l.Peers) == 1 {
-			routes = append(routes, fmt.Sprintf(`"nats-route://%s:%d"`, p.Address, peerPort))
-		}
+	if l.Nodes == 1 && l.Begins == cluster.Join {
+		return cluster.Process{}, fmt.Errorf("no server can join a single %s server: use at least 2 nodes", s.Name())
 	}
 	sync := ", sync_interval: always"
 	if strings.HasPrefix(s.Name(), Default) {
 		sync = ""
 	}
-	text := fmt.Sprintf(configuration, serverName(l), cluster.ClientPort, peerPort, strings.Join(routes, ", "),
-		l.Data, sync, observer, client)
+	text := fmt.Sprintf(configuration, serverName(l), cluster.ClientPort, clustering(l), l.Data, sync, observer, client)
 	return cluster.Process{
 		Arguments: append([]string{"-c", filepath.Join(l.Kept, file)}, l.NodeArguments...),
 		Files:     map[string][]byte{file: []byte(text)},
 	}, nil
 }
 
+// clustering returns the cluster block of a server's configuration. A single server runs standalone, without one,
+// because JetStream's meta group counts at least two servers and would never have a quorum.
+func clustering(l cluster.Launch) string {
+	if l.Nodes == 1 {
+		return ""
+	}
+	var routes []string
+	for _, p := range l.Peers {
+		if p.ID != l.ID || len(l.Peers) == 1 {
+			routes = append(routes, fmt.Sprintf(`"nats-route://%s:%d"`, p.Address, peerPort))
+		}
+	}
+	return fmt.Sprintf(`cluster { name: coup, listen: "0.0.0.0:%d", routes: [%s] }`, peerPort, strings.Join(routes, ", "))
+}
+
 // Check implements systems.System.
 func (s System) Check(o systems.Settings) error {
-	if o.Cluster.Nodes == 1 { // JetStream's meta group counts at least two servers, so one alone never has a quorum
-		return &systems.OptionError{Option: "nodes", Problem: fmt.Sprintf(
-			"%s runs as a JetStream cluster, which cannot elect a leader with one server: use 2 to %d nodes",
-			s.Name(), mostReplicas)}
-	}
 	if o.Cluster.Nodes > mostReplicas {
 		return &systems.OptionError{Option: "nodes", Problem: fmt.Sprintf("%s replicates a stream to at most %d servers",
 			s.Name(), mostReplicas)}

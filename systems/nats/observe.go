@@ -52,6 +52,9 @@ type group struct {
 // meta leader. The first call that sees a leader creates the stream.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	o := checker.Observation{Node: node.ID, Role: "follower", Unsaved: true}
+	if c.standalone {
+		return c.observeStandalone(ctx, node)
+	}
 	var status server
 	if err := c.monitor(ctx, node, "JSZ", object{"accounts": true, "streams": true}, &status); err != nil {
 		return checker.Observation{Node: node.ID, Error: err.Error()}
@@ -89,6 +92,17 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 		o.Unsaved = o.Vote == "" // only a vote is always on disk before it is reported
 	}
 	return o
+}
+
+// observeStandalone reports a standalone server as its own leader, once its stream has been created.
+func (c *connection) observeStandalone(ctx context.Context, node cluster.Node) checker.Observation {
+	if err := c.monitor(ctx, node, "JSZ", object{}, &server{}); err != nil {
+		return checker.Observation{Node: node.ID, Error: err.Error()}
+	}
+	if err := c.make(ctx, node, node.ID); err != nil {
+		return checker.Observation{Node: node.ID, Error: "the stream could not be created: " + err.Error()}
+	}
+	return checker.Observation{Node: node.ID, Role: "leader", Leader: node.ID, Unsaved: true}
 }
 
 // group queries a server's state in a Raft group. It returns the zero group if there is none of that name.

@@ -16,7 +16,8 @@ import (
 	"coup/workload"
 )
 
-// stream is the name of the stream that holds all data, under subjects that begin with the workload's name.
+// stream is the name of the stream that holds the data, under subjects that begin with the workload's name. Only
+// the retention workload has further streams; see storeOf.
 const stream = "COUP"
 
 // mostReplicas is NATS's limit on the number of replicas of a stream.
@@ -27,17 +28,20 @@ type connection struct {
 	nodes    func() []cluster.Node
 	workload string
 	replicas int
+	// standalone means that there is one server, which runs without Raft.
+	standalone bool
+	created    sync.Map // the names of the streams that have been created; none is created again if it is lost
+	garbage    garbage
 
 	mu    sync.Mutex
 	links map[string]*link  // the observer's connections, by node
 	names map[string]string // node by Raft server ID
-	made  bool              // the stream has been created; it is never created again if it is lost
 }
 
 // Connect implements systems.System.
 func (System) Connect(s systems.Settings, nodes func() []cluster.Node) (systems.Connection, error) {
 	return &connection{nodes: nodes, workload: cmp.Or(s.Workload, workload.Default), replicas: len(nodes()),
-		links: map[string]*link{}, names: map[string]string{}}, nil
+		standalone: s.Cluster.Nodes == 1, links: map[string]*link{}, names: map[string]string{}}, nil
 }
 
 // Client implements systems.Connection.
@@ -84,6 +88,7 @@ func (f *failure) Error() string { return fmt.Sprintf("%s (%d)", f.Description, 
 
 // The error codes that the clients distinguish.
 const (
+	streamExists      = 10058 // with another configuration
 	streamNotFound    = 10059
 	noMessageFound    = 10037
 	wrongLastSequence = 10071
@@ -147,7 +152,7 @@ type object = map[string]any
 func (c *connection) make(ctx context.Context, node cluster.Node, leader string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.made || leader == "" {
+	if _, made := c.created.Load(stream); made || leader == "" {
 		return nil
 	}
 	l, err := reach(ctx, node, client)
@@ -155,11 +160,27 @@ func (c *connection) make(ctx context.Context, node cluster.Node, leader string)
 		return err
 	}
 	defer l.Close()
-	err = api(ctx, l, "$JS.API.STREAM.CREATE."+stream, object{
-		"name": stream, "subjects": []string{c.workload + ".>"}, "storage": "file", "retention": "limits",
-		"num_replicas":      c.replicas,
-		"allow_rollup_hdrs": true,
-	}, &struct{}{})
-	c.made = err == nil
+	err = c.createOnce(ctx, l, stream, c.workload)
+	if is(err, streamExists) { // this is a later connection to the same data, and updateStream has changed the stream
+		c.created.Store(stream, true)
+		return nil
+	}
+	return err
+}
+
+// createOnce creates a stream for the subjects that begin with root, unless this connection has done so.
+func (c *connection) createOnce(ctx context.Context, l *link, name, root string) error {
+	if _, made := c.created.Load(name); made {
+		return nil
+	}
+	config := object{"name": name, "subjects": []string{root + ".>"}, "storage": "file", "retention": "limits",
+		"num_replicas": c.replicas, "allow_rollup_hdrs": true}
+	if c.workload == retention { // this removes old barriers, and still shows an entry that was stored twice
+		config["max_msgs_per_subject"] = 2
+	}
+	err := api(ctx, l, "$JS.API.STREAM.CREATE."+name, config, &struct{}{})
+	if err == nil {
+		c.created.Store(name, true)
+	}
 	return err
 }

@@ -68,8 +68,8 @@ func (a *streamClient) connect(ctx context.Context, node string) error {
 // startup is how long servers that have just started may fail to find the stream.
 const startup = time.Second
 
-// gone reports whether the servers persistently report that the stream does not exist. A read then returns no data.
-func (a *streamClient) gone(ctx context.Context) bool {
+// gone reports whether the servers persistently report that a stream does not exist. A read then returns no data.
+func (a *streamClient) gone(ctx context.Context, stream string) bool {
 	for _, pause := range []time.Duration{0, startup} {
 		select {
 		case <-ctx.Done():
@@ -87,8 +87,13 @@ func (a *streamClient) gone(ctx context.Context) bool {
 // leader may keep responding, so a read is valid only if it covers that message. The sequence number is 0 if the stream
 // is gone.
 func (a *streamClient) barrier(ctx context.Context, subject string, headers ...string) (sequence uint64, err error) {
-	sequence, err = publish(ctx, a.link, subject, "", headers...)
-	if errors.Is(err, errNoResponders) && a.gone(ctx) {
+	return a.barrierIn(ctx, stream, subject, "", headers...)
+}
+
+// barrierIn is like barrier for any stream, and gives the message a body.
+func (a *streamClient) barrierIn(ctx context.Context, stream, subject, body string, headers ...string) (uint64, error) {
+	sequence, err := publish(ctx, a.link, subject, body, headers...)
+	if errors.Is(err, errNoResponders) && a.gone(ctx, stream) {
 		return 0, nil
 	}
 	return sequence, err
@@ -106,7 +111,7 @@ func (a *streamClient) set(ctx context.Context, op workload.Op, done *history.Ev
 		return err
 	}
 	prefix := "set." + op.Key + "."
-	subjects, err := a.subjects(ctx, prefix, wanted)
+	subjects, err := a.subjects(ctx, stream, prefix, wanted)
 	if err != nil {
 		return err
 	}
@@ -121,7 +126,7 @@ func (a *streamClient) set(ctx context.Context, op workload.Op, done *history.Ev
 }
 
 // subjects returns the number of messages of each subject under a prefix, from a server that has the barrier wanted.
-func (a *streamClient) subjects(ctx context.Context, prefix string, wanted uint64) (map[string]int, error) {
+func (a *streamClient) subjects(ctx context.Context, stream, prefix string, wanted uint64) (map[string]int, error) {
 	if wanted == 0 { // the stream is gone
 		return map[string]int{}, nil
 	}

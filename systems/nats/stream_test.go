@@ -31,7 +31,8 @@ func serve(t *testing.T, answers map[string]string) string {
 			go func() {
 				defer c.Close()
 				fmt.Fprint(c, "INFO {\"server_id\":\"S\"}\r\n")
-				for lines := bufio.NewScanner(c); lines.Scan(); {
+				lines := bufio.NewScanner(c)
+				for lines.Buffer(nil, 1<<20); lines.Scan(); {
 					words := strings.Fields(lines.Text())
 					if len(words) == 1 && words[0] == "PING" {
 						fmt.Fprint(c, "PONG\r\n")

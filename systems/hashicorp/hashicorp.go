@@ -52,7 +52,7 @@ func New(name string) (System, error) {
 				"replace %[1]s => %[1]s %[2]s\n", "github.com/hashicorp/raft", version, store),
 		},
 		Arguments: arguments, Leads: true, Grows: true, API: "http", Workloads: []string{workload.Default, "set", "log"},
-		Operations: []string{"delete", workload.LargeValues},
+		Operations: []string{"delete", workload.LargeValues}, Maintenance: maintenance,
 	}}, err
 }
 

@@ -329,6 +329,15 @@ func (n *node) members(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// maintain returns a handler that starts an operation of the library and waits for it.
+func (n *node) maintain(start func() raft.Future) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		if err := start().Error(); err != nil {
+			n.refuse(w, err)
+		}
+	}
+}
+
 func main() {
 	id := flag.String("id", "", "name of this node")
 	address := flag.String("address", "", "address at which peers reach it, HOST:PORT")
@@ -374,5 +383,7 @@ func main() {
 	http.HandleFunc("/status", n.status)
 	http.HandleFunc("/members", n.members)
 	http.HandleFunc("/members/", n.members)
+	http.HandleFunc("/snapshot", n.maintain(func() raft.Future { return n.raft.Snapshot() }))
+	http.HandleFunc("/transfer", n.maintain(n.raft.LeadershipTransfer))
 	log.Fatal(http.ListenAndServe(*listen, nil))
 }

@@ -194,6 +194,11 @@ func newReport(dir string) Report {
 func (k *soaking) publish() error {
 	slices.SortStableFunc(k.report.Reasons, func(a, b checker.Reason) int { return checker.Compare(a.Verdict, b.Verdict) })
 	k.report.Whole, k.report.Judged = k.total.whole(k.report), k.total.windows
+	if merged := k.report.Whole.Scope; merged != nil {
+		scope := *merged // a copy, because later windows may change the notes
+		scope.Notes = slices.Concat(k.notes, scope.Notes)
+		k.report.Whole.Scope = &scope
+	}
 	k.report.Repeat, k.report.Seed = k.Options.Repeat, k.Options.Seed
 	k.report.Recovery, k.report.DistinctFailures = k.report.Whole.Recovery, k.report.Whole.DistinctFailures
 	info := k.info
@@ -245,6 +250,9 @@ type soaking struct {
 	course   report.Course
 	rotation rotation
 	plan     []checker.Plan
+	unproven []unproven
+	retried  map[string]int // by fault type, the windows in a row that began with its coverage gap
+	notes    []string       // for the scope of the whole soak
 	past     past
 	over     bool
 	maxIdle  time.Duration // longest allowed time without a success; 0 is the checker's default
@@ -264,6 +272,9 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	}
 	o.Duration, o.Continues = length, o.Adaptive && n > 1
 	o.Seed = k.seed(n)
+	if o.Adaptive {
+		o.Required = slices.Concat(o.Required, nemesis.Without(k.retries(), o.Required...))
+	}
 	model := checker.PropertiesOf(o.Model())
 	if !model.SharesKeys {
 		o.KeyPrefix += fmt.Sprintf("w%d-", n)
@@ -458,15 +469,7 @@ func (k *soaking) cover(r checker.Report, plan []checker.Plan) {
 	for _, row := range r.Coverage.Rows {
 		k.covered(row.Fault, row.KeepsQuorum).Add(row)
 	}
-	for _, fault := range r.Faults {
-		if fault.Indeterminate > 0 && (!k.Options.Adaptive || fault.Verdict != checker.Pass) {
-			text := fmt.Sprintf("%s was not proven active in %d attempts.", fault.Fault, fault.Indeterminate)
-			if len(fault.Reasons) > 0 {
-				text += fmt.Sprintf(" In that window, at %s.", fault.Reasons[len(fault.Reasons)-1])
-			}
-			k.addReason(checker.Inconclusive, checker.NameCoverage, text)
-		}
-	}
+	k.trackUnproven(r.Faults)
 }
 
 // covered returns the accumulated coverage of a fault type.
@@ -478,6 +481,7 @@ func (k *soaking) covered(fault string, keepsQuorum bool) *checker.CoverageRow {
 // checkWhole runs the checks that apply to the soak as a whole: fault coverage, and that leaders exited after
 // Options.MaxReign.
 func (k *soaking) checkWhole(interrupted bool) {
+	k.notes = k.checkUnproven()
 	for _, plan := range k.plan {
 		for _, gap := range checker.Gaps(plan, *k.covered(plan.Fault, plan.KeepsQuorum),
 			checker.Options{Model: k.Options.Model()}) {

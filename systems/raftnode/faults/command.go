@@ -60,7 +60,7 @@ func repeating(which nodeChooser, order commandFunc, f nemesis.Fault) nemesis.Fa
 		})
 		r.Rests = nemesis.DrawRhythm(s.Rand).Ups
 		r.Step = func(ctx context.Context) error { // keep going after a failure, since the next command may succeed
-			ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+			ctx, cancel := context.WithTimeout(ctx, orderTime) // a snapshot takes longer as a soak's data grows
 			defer cancel()
 			if given, err := another(ctx); err == nil {
 				done = append(done, given)
@@ -89,7 +89,7 @@ func repeating(which nodeChooser, order commandFunc, f nemesis.Fault) nemesis.Fa
 	return f
 }
 
-// commandTimeout is the timeout for each command after the first.
+// commandTimeout is the timeout for a command whose duration does not depend on the amount of data.
 const commandTimeout = 3 * time.Second
 
 // reached queries the status of all nodes, picks a node with which, and calls do. If no node can be picked, it returns

@@ -90,7 +90,7 @@ var rules = []rule{
 	{match: `--nodes N `, replace: []string{"NAME", "redis", "--nodes N", "--nodes 1"}, add: "--duration 20s"},
 	{match: `mariadb_\w+.py`, needs: "installed mariadb/snapshot"},
 	{match: `dqlite_\w+.py`, needs: "installed dqlite"},
-	{match: `(ovsdb_join|dqlite_\w+|\w+_first_(start|pages)|mariadb_tc_log|nats_checksum).py`,
+	{match: `(ovsdb_join|dqlite_\w+|\w+_first_(start|pages)|mariadb_tc_log|nats_(checksum|update)).py`,
 		needs: "command -v strace"},
 	{match: `findings/(nats-checksum|dragonboat-first-start).md`, fixture: "checkout"},
 	{match: `litefs_\w+.py`, needs: "command -v fusermount3"},

@@ -9,6 +9,7 @@ import (
 	"log"
 	"math"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -136,7 +137,7 @@ func (r *runner) try(arguments string, wanted func(checker.Failure) bool, counts
 		}()
 	}
 	child, err := process.Child{Program: r.coup,
-		Arguments: append(strings.Fields(arguments), "--json", "--results", results)}.Run(ctx, context.Background())
+		Arguments: append(words(arguments), "--json", "--results", results)}.Run(ctx, context.Background())
 	var report checker.Report
 	if err == nil {
 		err = child.Decode(&report)
@@ -201,4 +202,15 @@ func (r *runner) record(t try) error {
 	}
 	_, err = fmt.Fprintf(file, "\n%s\n", line) // the previous line may be truncated
 	return errors.Join(err, file.Close())
+}
+
+var word = regexp.MustCompile(`'[^']*'|\S+`)
+
+// words splits arguments at spaces, except inside a word in single quotes, such as a fault at a crash point.
+func words(arguments string) []string {
+	all := word.FindAllString(arguments, -1)
+	for i := range all {
+		all[i] = strings.Trim(all[i], "'")
+	}
+	return all
 }

@@ -138,3 +138,9 @@ func TestTheCatalogueListsTheBugsOfItsProducts(t *testing.T) {
 		}
 	}
 }
+
+// Catches a fault at a crash point that reaches coup as two arguments.
+func TestAQuotedArgumentIsOneWord(t *testing.T) {
+	require.Equal(t, []string{"run", "--faults", "kill@rename a/*=names", "--nodes", "1"},
+		words("run --faults 'kill@rename a/*=names'  --nodes 1"))
+}

@@ -151,6 +151,7 @@ func (j *lossJudge) judgeKey(key string, symptoms []*symptom) (further []*sympto
 		switch s.transient = i < 0 && cameBack[s.at] || !stayedAway; {
 		case i >= 0:
 			s.markLost()
+			s.headline = lost[i].headline()
 			s.since, s.good, s.at = lost[i].known, lost[i].good, lost[i].at()
 		case missedAtTheEnd, !s.transient && j.didNotSurvive(s):
 			s.markLost()
@@ -179,8 +180,16 @@ func (m *miss) symptom(checkerName string) *symptom {
 		m.write.Process, m.write.F, m.write.Key, m.good.Seconds(), m.by[0].Process, m.at().Seconds())
 	r.Checker = checkerName
 	s := classify(omitted, r, nil)
-	s.count, s.good, s.former = 0, m.good, former{}
+	s.count, s.good, s.former, s.headline = 0, m.good, former{}, m.headline()
 	return s
+}
+
+// headline returns the title for a lost write. One without a response is known to have taken effect only from a read.
+func (m *miss) headline() string {
+	if m.write.Outcome != history.OK {
+		return "An unacknowledged write was read and then lost"
+	}
+	return kinds[record.AnomalyLostWrite].headline
 }
 
 // addLossSuspects ranks the faults for lost writes. A key may be read long after its loss, so the losses with the best

@@ -156,3 +156,12 @@ func TestAnEntryWhoseLogDoesNotMatchSplitsNoFailure(t *testing.T) {
 	require.Len(t, found, 2)
 	require.Equal(t, []string{"x", ""}, []string{found[0].Known, found[1].Known})
 }
+
+func TestAWriteWithoutAResponseIsNotCalledAcknowledged(t *testing.T) {
+	add := op(history.Add, "k", history.Int(1), "n1", 2)
+	lost := groupRun("set", Run{}, add, list("n1", 3, 1), list("n1", 60))[0]
+	read := groupRun("set", Run{}, unanswered(add), list("n1", 3, 1), list("n1", 60))[0]
+	require.Equal(t, lostWrite, read.Signature)
+	require.Equal(t, lostWrite, lost.Signature)
+	require.NotEqual(t, lost.Title, read.Title)
+}

@@ -29,7 +29,10 @@ const namespacesRemedy = "allow user namespaces (sysctl user.max_user_namespaces
 // main function must call Init.
 func Capabilities(ctx context.Context) []cluster.Capability {
 	found, err := tryInside(ctx)
-	if err != nil {
+	if errors.Is(err, context.DeadlineExceeded) { // a machine that forbids namespaces refuses them at once
+		return []cluster.Capability{{Name: "namespaces", Detail: "the test of the namespaces did not finish in time",
+			Remedy: "the machine may be overloaded: try again when it is less busy"}}
+	} else if err != nil {
 		return []cluster.Capability{{Name: "namespaces", Detail: err.Error(), Remedy: namespacesRemedy}}
 	}
 	made := cluster.Capability{Name: "namespaces", OK: true, Detail: "user, network, mount and PID namespaces"}

@@ -87,7 +87,8 @@ func (b *Testbed) resolve(ctx context.Context, name string, runs systems.System)
 		return Environment{}, fmt.Errorf("the pods cannot be tested: %w. Run `coup doctor --env %s` with the same flags "+
 			"to see all that is missing", err, name)
 	} else if err != nil {
-		return Environment{}, fmt.Errorf("%s cannot be used here: %w. Run `coup doctor` to see what is missing", name, err)
+		return Environment{}, fmt.Errorf("%s cannot be used here: %w. Run `coup doctor --env %[1]s` to see what is missing",
+			name, err)
 	}
 	return e, nil
 }

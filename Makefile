@@ -205,10 +205,10 @@ kubernetes-tests: build ## start a real Kubernetes cluster and run the acceptanc
 	go test -vet=off ./internal/testing/kubetest -count=1 -v -timeout 4h $(if $(filter 0,$(shell id -u)),,-exec $(CURDIR)/internal/testing/kubetest/sudo.sh) -run '$(TESTS)' -cluster new $(FLAGS)
 
 .PHONY: disk-tests
-disk-tests: ## test coup's file system against the durability model, real ext4 and five real stores; needs sudo, sqlite3 and redis-server
+disk-tests: ## test coup's file system against the durability model, real ext4 and XFS, and five real stores; needs sudo, sqlite3 and redis-server
 	COUP_DISK_SEQUENCES=50000 go test ./cluster/powerfs -count=1 -v -timeout 1h -run 'TestPowerLossFollows'
 	COUP_DISK_SEQUENCES=5000 COUP_LONG_DISK_TESTS=1 go test ./cluster/powerfs -count=1 -v -timeout 1h -run 'PlainDirectory|FourGiB'
-	COUP_DISK_SEQUENCES=2000 go test $(if $(filter 0,$(shell id -u)),,-exec 'sudo -E') ./internal/testing/durability -count=1 -v -timeout 1h -run 'Ext4'
+	COUP_DISK_SEQUENCES=2000 go test $(if $(filter 0,$(shell id -u)),,-exec 'sudo -E') ./internal/testing/durability -count=1 -v -timeout 1h -run 'ModelAllows'
 	cd internal/testing/durability/stores && go test -count=1 -v -timeout 1h .
 
 .PHONY: bench-images

@@ -63,6 +63,7 @@ type Options struct {
 	Binary        string        // path of the node program; must be statically linked for containers
 	LoseUnsynced  bool          // a killed node loses its unsynced data; see PowerLossPossible
 	PosixNames    bool          // it also loses new file names until their directory is synced, unlike on ext4
+	FileSystem    string        // Ext4 or XFS, for the rules of a power loss; empty means Ext4
 	PlainDisks    bool          // no data loss and no disk faults, as a baseline for measuring their overhead
 	Failpoints    bool          // enables failpoints, for Breaker and FailpointSetter; implies LoseUnsynced
 	ActionLog     bool          // each node logs its actions, which go to Dir/nodes/<id>/actions.ndjson

@@ -2,6 +2,12 @@ package cluster
 
 import "context"
 
+// The file systems whose behavior in a power loss coup can simulate.
+const (
+	Ext4 = "ext4"
+	XFS  = "xfs"
+)
+
 // A DiskLimiter reports the known ways in which the nodes' disks differ from a real disk. A run's
 // verdict lists these limitations, because one of them may be the cause of a violation after a power loss.
 type DiskLimiter interface {

@@ -14,6 +14,8 @@ type LostData struct {
 	Names    int   `json:"names,omitempty"`             // lost creations, removals and renames of files and directories
 	// Attributes counts lost truncations and lost changes of modes, owners, times and extended attributes.
 	Attributes int `json:"attributes,omitempty"`
+	// TornPages counts the pages that kept only some of their unsynced sectors. It is 0 under the posix rules.
+	TornPages int `json:"torn_pages,omitempty"`
 	// Files lists the effects on single files, starting with the file that was changed last. MoreFiles counts those
 	// that did not fit.
 	Files     LostFiles `json:"files,omitzero"`
@@ -24,6 +26,7 @@ type LostData struct {
 func (l *LostData) Add(m LostData) {
 	l.Appended, l.Pages, l.Names = l.Appended+m.Appended, l.Pages+m.Pages, l.Names+m.Names
 	l.Attributes, l.MoreFiles = l.Attributes+m.Attributes, l.MoreFiles+m.MoreFiles
+	l.TornPages += m.TornPages
 	for _, f := range m.Files.All() {
 		l.AddFile(f)
 	}

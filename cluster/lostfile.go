@@ -20,6 +20,7 @@ const (
 	FileTruncated    FileOutcome = "truncated"     // its end is gone
 	FileReverted     FileOutcome = "reverted"      // it has its earlier content or length again
 	FileTorn         FileOutcome = "torn"          // it holds some of its unsynced writes, and lacks others
+	FileZeroed       FileOutcome = "zeroed"        // it has the length of an unsynced append, but zeros in its place
 )
 
 // A LostFile describes one effect of a power loss on a file or directory.
@@ -51,6 +52,8 @@ func (f LostFile) String() string {
 		what = "has lost its last " + format.Of(int(f.SizeBefore-f.Size), "byte")
 	case FileReverted:
 		what = "has its earlier content again"
+	case FileZeroed:
+		what = "has zeros in place of its unsynced data"
 	case FileTorn:
 		what = "holds a mix of old and new data"
 	}

@@ -59,6 +59,8 @@ type Traits struct {
 	MaxClockOffset time.Duration
 	// SurvivesDiskStall is true if the cluster must stay available while the disk of one node hangs, even the leader's.
 	SurvivesDiskStall bool
+	// FileSystem is the file system on which the system is deployed, Ext4 or XFS. Empty means Ext4.
+	FileSystem string
 }
 
 // An Attachment identifies existing nodes, which coup tests in place and leaves as it found them. They are either

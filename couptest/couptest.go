@@ -77,8 +77,9 @@ type Plan struct {
 	// Seed determines every random choice of coup. For [Simulate] it is the first seed. If it is 0, a seed is chosen at
 	// random, and printed if the test fails.
 	Seed uint64
-	// Unsynced says what happens to unsynced data when a node is killed: it is "lost" as on ext4 (the default), it is
-	// "kept", or it is lost under the stricter "posix" rules, where a new file survives only if its directory was synced.
+	// Unsynced says what happens to unsynced data when a node is killed: it is "lost" (the default) or "kept". It is
+	// lost as on ext4, unless the system declares another file system. "ext4" and "xfs" name the file system, and under
+	// the stricter "posix" rules a new file survives only if its directory was synced.
 	// See [Test] for machines on which data cannot be lost.
 	Unsynced string
 	// Results is the directory that keeps run directories. The default is coup-results in [os.TempDir].
@@ -239,10 +240,13 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	if err != nil {
 		return none, err
 	}
-	if !slices.Contains([]string{"", "lost", "kept", "posix"}, p.Unsynced) {
-		return none, fmt.Errorf("plan: Unsynced %q: use lost, kept or posix", p.Unsynced)
+	if !slices.Contains([]string{"", "lost", "kept", cluster.Ext4, cluster.XFS, "posix"}, p.Unsynced) {
+		return none, fmt.Errorf("plan: Unsynced %q: use lost, kept, ext4, xfs or posix", p.Unsynced)
 	}
 	o.LoseUnsynced, o.PosixNames = p.Unsynced != "kept", p.Unsynced == "posix"
+	if p.Unsynced == cluster.Ext4 || p.Unsynced == cluster.XFS {
+		o.FileSystem = p.Unsynced
+	}
 	planned, err := plan.Make(plan.Request{
 		Options: o, System: p.System, Cluster: at.dryRun(ctx, o.Nodes, p.System), Selection: chosen,
 		DefaultDuration: defaultDuration,

@@ -56,6 +56,10 @@ func (s store) start(h host.Host) (func(), error) {
 	if err != nil {
 		return nil, err
 	}
+	recordSize := 500 // a realistic one
+	if s.torn {
+		recordSize = 5000 // a kill cuts an append only between pages
+	}
 	var mu sync.Mutex
 	written := time.Time{}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -70,7 +74,7 @@ func (s store) start(h host.Host) (func(), error) {
 		if asked.Has("new") {
 			held, err := strconv.ParseInt(asked.Get("new"), 10, 64)
 			if err == nil {
-				_, err = fmt.Fprintf(file, "%s=%0500d\n", key, held) // padded to a realistic record size
+				_, err = fmt.Fprintf(file, "%s=%0*d\n", key, recordSize, held)
 			}
 			if err == nil && !s.unsynced {
 				err = file.Sync()

@@ -114,7 +114,7 @@ func (s *volumes) mountDuring(ctx context.Context, b *instance, start func() err
 		return err
 	}
 	s.mounted.Store(len(volumes) > 0)
-	err = s.agent.Order(ctx, "Start", s.name, volumes, s.PosixNames)
+	err = s.agent.Order(ctx, "Start", s.name, volumes, s.PosixNames, s.FileSystem)
 	if err == nil {
 		err = start()
 	}

@@ -146,7 +146,7 @@ func TestAKilledDiskHelperInDocker(t *testing.T) {
 	volumes, err := volumesIn(t.Context(), c.client, found, dataDir)
 	require.NoError(t, err)
 	require.Len(t, volumes, 1)
-	require.NoError(t, c.disks.agent.Order(t.Context(), "Start", "n1", volumes, false))
+	require.NoError(t, c.disks.agent.Order(t.Context(), "Start", "n1", volumes, false, ""))
 	_, err = c.client.ContainerKill(t.Context(), c.disks.container, client.ContainerKillOptions{Signal: "KILL"})
 	require.NoError(t, err)
 	_, err = c.client.ContainerStart(t.Context(), found.ID, client.ContainerStartOptions{})

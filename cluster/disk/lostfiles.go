@@ -14,6 +14,8 @@ type FileChange struct {
 	SizeBefore, Size int64
 	// LostWrites and KeptWrites report whether some unsynced data within Size was lost, and whether some survived.
 	LostWrites, KeptWrites bool
+	// Zeroed means that the lost writes have left zeros, and no earlier content.
+	Zeroed bool
 	// Changed is the time of the program's last change of the file, on any clock.
 	Changed uint64
 }
@@ -60,6 +62,8 @@ func (f FileChange) content() cluster.FileOutcome {
 		return cluster.FileEmptied
 	case f.LostWrites && f.KeptWrites:
 		return cluster.FileTorn
+	case f.LostWrites && f.Zeroed:
+		return cluster.FileZeroed
 	case f.LostWrites || f.Size > f.SizeBefore:
 		return cluster.FileReverted
 	case f.Size < f.SizeBefore:

@@ -30,6 +30,8 @@ type Options struct {
 	Plain     bool // use the machine's disk directly
 	Loses     bool // a kill discards unsynced data
 	Posix     bool // it also discards new file names whose directory was not synced
+	// FileSystem is as in cluster.Options.
+	FileSystem string
 	// Through passes each fsync on to the machine's disk.
 	Through bool
 	// Seed and Name, together with the number of starts, determine which unsynced data survives a kill.
@@ -39,8 +41,8 @@ type Options struct {
 
 // Rules returns the rules of the node's disk.
 func (o Options) Rules() powerfs.Rules {
-	rules := powerfs.Ext4
-	rules.POSIX, rules.Through = o.Posix, o.Through
+	rules := powerfs.RulesOf(o.FileSystem, o.Posix)
+	rules.Through = o.Through
 	return rules
 }
 

@@ -256,7 +256,7 @@ func TestAKillTearsLongAppendsAndSeldomShortOnes(t *testing.T) {
 				name := fmt.Sprint(i)
 				f, err := c.host("n1").Disk().OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o644)
 				require.NoError(t, err)
-				_, err = f.Write(bytes.Repeat([]byte("x"), sectorSize-1))
+				_, err = f.Write(bytes.Repeat([]byte("x"), pageSize-1))
 				require.NoError(t, errors.Join(err, f.Sync()))
 				time.AfterFunc(time.Millisecond, func() {
 					_, _ = f.Write(bytes.Repeat([]byte("y"), length))
@@ -265,7 +265,7 @@ func TestAKillTearsLongAppendsAndSeldomShortOnes(t *testing.T) {
 				require.NoError(t, c.Kill(t.Context(), "n1"))
 				content := c.find("n1").disk.files()[name]
 				require.NotContains(t, content, byte(0))
-				if len(content) == sectorSize {
+				if len(content) == pageSize {
 					count++
 				}
 				require.NoError(t, c.Restart(t.Context(), "n1"))

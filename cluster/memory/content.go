@@ -9,7 +9,8 @@ const (
 
 type page [pageSize]byte
 
-// content holds the bytes of a sparse file. Missing pages, and all bytes past size, are zero.
+// content holds the bytes of a sparse file. Missing pages are zero, and so are the bytes past size,
+// except after dropPages.
 type content struct {
 	size  int64
 	pages map[int64]*page
@@ -51,11 +52,16 @@ func (c *content) writeAt(b []byte, offset int64) {
 }
 
 func (c *content) truncate(size int64) {
+	if p := c.pages[size/pageSize]; p != nil {
+		clear(p[size%pageSize:])
+	}
+	c.dropPages(size)
+}
+
+// dropPages is like truncate, but leaves the bytes past size in the last page, as XFS does on its disk.
+func (c *content) dropPages(size int64) {
 	if size < c.size {
 		maps.DeleteFunc(c.pages, func(n int64, _ *page) bool { return n*pageSize >= size })
-		if p := c.pages[size/pageSize]; p != nil {
-			clear(p[size%pageSize:])
-		}
 	}
 	c.size = size
 }

@@ -2,6 +2,7 @@ package memory
 
 import (
 	"context"
+	"sync/atomic"
 	"syscall"
 
 	"coup/cluster/crashpoint"
@@ -16,6 +17,7 @@ type crashPoints struct {
 	cut     context.CancelFunc
 	// applied means that the loss of a hit has been applied, so that the Kill which follows the hit has nothing to do.
 	applied bool
+	inSync  atomic.Bool // the current process has been stopped in the middle of an fsync
 }
 
 // CrashPointsPossible implements [crashpoint.Cluster].
@@ -34,6 +36,7 @@ func (m *machine) watchNextProcess(log string) {
 	defer m.cluster.mu.Unlock()
 	m.crash.power, m.crash.cut = context.WithCancel(context.Background())
 	m.crash.applied = false
+	m.crash.inSync.Store(false)
 }
 
 var crashOps = map[DiskOp]crashpoint.Op{
@@ -56,7 +59,7 @@ func (c *Cluster) watchCall(id string, call DiskCall) error {
 	power, cannotWait := m.crash.power, m.process == nil || m.process.goroutines == nil
 	c.mu.Unlock()
 	watched := crashpoint.Call{Op: op, Path: call.Path, To: call.To, CannotWait: cannotWait}
-	decision := m.crash.watcher.Call(power, watched, func() {})
+	decision := m.crash.watcher.Call(power, watched, func() { m.crash.inSync.Store(true) })
 	if decision != crashpoint.Proceed {
 		return syscall.EIO
 	}
@@ -73,6 +76,9 @@ func (m *machine) killAtCrashPoint() {
 	p := m.process
 	if p == nil || loss == nil {
 		return
+	}
+	if loss.Mode == crashpoint.Torn && m.crash.inSync.Load() {
+		p.disk.setOutage(duringSync)
 	}
 	if loss.Mode == crashpoint.Names {
 		p.disk.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -27,21 +28,30 @@ const (
 		os.O_TRUNC | syscall.O_CLOEXEC
 )
 
+// rules are those of package durability.
+type rules int
+
+const (
+	ext4  rules = iota // an fsync commits all earlier changes of metadata
+	xfs                // like ext4, but a directory commits less, and a file's size follows its data
+	posix              // only an fsync of a directory makes its entries durable
+)
+
 // A Disk is a [host.Disk] in memory that knows which of its data is durable. Its calls return the same results and
 // errors as package os does on Linux, except that permissions are ignored.
 type Disk struct {
-	// posix selects the strict rules of package durability, where only an fsync of a directory makes its entries
-	// durable. By default the disk follows ext4, where an fsync commits all earlier changes of metadata.
-	posix bool
+	rules rules
 
 	mu      sync.Mutex
 	root    *inode
 	journal []change // oldest first
+	flushes []flush  // oldest first
 	clock   int      // the number of changes so far
 	faults  *disks.Faults
 	hook    func(DiskCall) error
 
 	maxSyncTime time.Duration     // 0: an fsync takes no time
+	flushTime   time.Duration     // how long a flush takes; 0: it never ends
 	random      *rand.Rand        // chooses the time of each fsync
 	tear        func(seed uint64) // cuts the power in the middle of an fsync
 	beforeSync  func()            // see atNextSync
@@ -53,7 +63,7 @@ type outage int
 
 const (
 	duringSync outage = iota // in the middle of an fsync: every outcome that the durability model allows
-	atAnyTime                // an ordinary kill: no zeros, and no partly overwritten page
+	atAnyTime                // an ordinary kill: no partly overwritten page, and zeros only up to a committed size
 	beforeSync               // a kill that waited for an fsync: like atAnyTime, and short appends seldom tear
 )
 
@@ -69,15 +79,18 @@ type inode struct {
 	allocated      map[int64]bool // pages that have a block once the journal is committed
 	journaledSize  int64          // the stored size once the journal is committed
 	appends        []appended     // since the size was last stored or journaled
-	emptied        bool           // truncated to nothing and not closed since
+	appendedFrom   int64          // the offset of the first appended byte that has not been written, or noAppend
+	truncated      bool           // in a way that makes the next close start the writeback
 
 	syncs       []*pendingSync // oldest first
 	failed      map[int64]bool // pages that a failed fsync has marked clean, and that have not been written since
 	failedSyncs int            // fsyncs that have done that
 }
 
+const noAppend = math.MaxInt64
+
 func newFile() *inode {
-	return &inode{dirty: map[int64]bool{}, allocated: map[int64]bool{}, failed: map[int64]bool{}}
+	return &inode{dirty: map[int64]bool{}, allocated: map[int64]bool{}, failed: map[int64]bool{}, appendedFrom: noAppend}
 }
 
 func newDirectory() *inode {
@@ -109,10 +122,10 @@ func (i *inode) walk(name string, visit func(name string, i *inode)) {
 }
 
 // NewDisk returns an empty disk that follows the durability rules of ext4.
-func NewDisk() *Disk { return newDisk(false, disks.NewFaults()) }
+func NewDisk() *Disk { return newDisk(ext4, disks.NewFaults()) }
 
-func newDisk(posix bool, faults *disks.Faults) *Disk {
-	return &Disk{posix: posix, faults: faults, root: newDirectory()}
+func newDisk(rules rules, faults *disks.Faults) *Disk {
+	return &Disk{rules: rules, faults: faults, root: newDirectory()}
 }
 
 // unsupported returns the error for something that a real host can do and a simulated one cannot.

@@ -36,7 +36,7 @@ func TestALogSurvivesPowerFailures(t *testing.T) {
 	torn := 0
 	for seed := range uint64(30) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		d, acknowledged, tried := newDisk(false, disks.NewFaults()), []record(nil), []record(nil)
+		d, acknowledged, tried := newDisk(ext4, disks.NewFaults()), []record(nil), []record(nil)
 		for range 8 {
 			s, err := raftlog.Open(hostOf{disk: d}, "log", func(e *record) uint64 { return e.Index }, errMissing)
 			require.NoError(t, err, "seed %d", seed)
@@ -88,7 +88,7 @@ func write(t *testing.T, d host.Disk, name, text string, synced bool) {
 
 // Catches a disk on which a program that forgets to sync never loses anything.
 func TestUnsyncedDataIsLost(t *testing.T) {
-	d := newDisk(false, disks.NewFaults())
+	d := newDisk(ext4, disks.NewFaults())
 	write(t, d, "kept", "old", true)
 	write(t, d, "new", "text", false)
 	f, err := d.OpenFile("kept", os.O_RDWR, 0)
@@ -109,7 +109,7 @@ func TestUnsyncedDataIsLost(t *testing.T) {
 // Catches data that a failed sync should have lost, but that the next sync makes durable.
 func TestAFailedSyncDiscardsData(t *testing.T) {
 	faults := disks.NewFaults()
-	d := newDisk(false, faults)
+	d := newDisk(ext4, faults)
 	write(t, d, "log", "kept", true)
 	f, err := d.OpenFile("log", os.O_RDWR|os.O_APPEND, 0)
 	require.NoError(t, err)
@@ -127,7 +127,7 @@ func TestAFailedSyncDiscardsData(t *testing.T) {
 // Catches a full disk that accepts more data, or rejects the part of a write that would fit.
 func TestAFullDisk(t *testing.T) {
 	faults, room := disks.NewFaults(), int64(3)
-	d := newDisk(false, faults)
+	d := newDisk(ext4, faults)
 	f, err := d.OpenFile("log", os.O_RDWR|os.O_CREATE, 0)
 	require.NoError(t, err)
 	faults.Break(cluster.DiskFaults{Room: &room})
@@ -158,8 +158,8 @@ func TestWritesWithOSyncAreDurable(t *testing.T) {
 }
 
 func TestSyncingADirectoryPersistsOnlyItsEntriesInPosixMode(t *testing.T) {
-	for posix, want := range map[bool][]string{true: {"wal/1"}, false: {"snap/1", "wal/1"}} {
-		d := newDisk(posix, disks.NewFaults())
+	for rules, want := range map[rules][]string{posix: {"wal/1"}, ext4: {"snap/1", "wal/1"}} {
+		d := newDisk(rules, disks.NewFaults())
 		require.NoError(t, errors.Join(d.MkdirAll("snap", 0o755), d.MkdirAll("wal", 0o755)))
 		syncPath(t, d, ".")
 		write(t, d, "snap/1", "x", true)

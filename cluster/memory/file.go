@@ -205,6 +205,7 @@ func (f *file) sync() error {
 	}
 	call := f.call(OpSync)
 	err := d.callHook(call)
+	d.finishFlushes()
 	needed, pending := d.needsSync(f.inode), d.beginSync(f.inode)
 	if err == nil {
 		err = d.waitForDevice(call.Path, needed)
@@ -262,9 +263,6 @@ func (f *file) Close() error {
 		return pathError("close", f.name, fs.ErrClosed)
 	}
 	f.closed = true
-	if f.inode.emptied {
-		f.inode.emptied = false
-		f.disk.flushOnReplace(f.inode)
-	}
+	f.disk.flushOnClose(f.inode)
 	return nil
 }

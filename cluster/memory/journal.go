@@ -21,6 +21,7 @@ type change struct {
 	from, to entry
 	size     int64
 	pages    map[int64]*page
+	sizeOnly bool // the size is ahead of data that is still in the page cache
 }
 
 func (c change) resizes() bool { return c.from.dir == nil && c.to.dir == nil }
@@ -76,10 +77,15 @@ func (d *Disk) record(c change) {
 		}
 		c.to.dir.entries[c.to.name], c.inode.entry = c.inode, c.to
 	}
+	for _, dir := range []*inode{c.from.dir, c.to.dir} {
+		if dir != nil && d.rules == xfs {
+			dir.changed = d.clock
+		}
+	}
 	if c.resizes() {
 		c.inode.journaledSize, c.inode.appends = c.size, nil
 		for _, s := range c.inode.syncs {
-			s.resized = true
+			s.resized = s.resized || !c.sizeOnly
 		}
 	}
 	d.journal = append(d.journal, c)
@@ -96,23 +102,40 @@ func (d *Disk) write(i *inode, b []byte, offset int64) {
 		i.dirty[n] = true
 		delete(i.failed, n)
 	}
-	if end > i.cached.size {
-		i.appends = append(i.appends, appended{d.clock, end})
-	}
+	old := i.cached.size
 	i.cached.writeAt(b, offset)
+	if end > old {
+		// ext4 delays a new size only along with the allocation of a block.
+		if last := old / pageSize; d.rules == ext4 && offset/pageSize <= last && i.hasBlock(last) {
+			d.record(change{inode: i, size: min(end, (last+1)*pageSize), sizeOnly: true})
+		}
+		if i.appendedFrom = min(i.appendedFrom, old); end > i.journaledSize {
+			i.appends = append(i.appends, appended{d.clock, end})
+		}
+	}
 	i.changed = d.clock
 }
 
 func (d *Disk) truncate(i *inode, size int64) {
-	i.cached.truncate(size)
-	i.emptied = i.emptied || size == 0
+	i.truncated = i.truncated || size == 0 || d.rules == xfs && size <= i.cached.size
+	if i.cached.truncate(size); size <= i.appendedFrom {
+		i.appendedFrom = noAppend
+	}
 	cutOff := func(n int64, _ bool) bool { return n*pageSize >= size }
 	maps.DeleteFunc(i.dirty, cutOff)
 	maps.DeleteFunc(i.failed, cutOff)
 	maps.DeleteFunc(i.allocated, cutOff)
 	c := change{inode: i, size: size}
-	if last := size / pageSize; size < i.journaledSize && i.allocated[last] {
-		c.pages = map[int64]*page{last: new(*i.cached.page(last))} // ext4 zeroes the rest of that block and writes it
+	switch last := size / pageSize; {
+	case d.rules == xfs && size > i.journaledSize: // XFS first writes the pages that the new size uncovers
+		c.pages = i.takeDirty(i.journaledSize / pageSize)
+		i.startWriteback()
+	case size >= i.journaledSize || !i.allocated[last]:
+	case d.rules == xfs: // it zeroes the rest of that block only in the page cache
+		i.beforeWrite(last)
+		i.dirty[last] = true
+	default: // ext4 also writes the block
+		c.pages = map[int64]*page{last: new(*i.cached.page(last))}
 	}
 	d.record(c)
 }
@@ -127,20 +150,6 @@ func (i *inode) allocates() bool {
 	return false
 }
 
-// flushOnReplace imitates auto_da_alloc, with which ext4 writes the data of a file that replaces another file, or its
-// own old content, before the next commit.
-func (d *Disk) flushOnReplace(i *inode) {
-	if d.posix || !i.allocates() {
-		return
-	}
-	c := change{inode: i, size: i.cached.size, pages: map[int64]*page{}}
-	for n := range i.dirty {
-		c.pages[n], i.allocated[n] = new(*i.cached.page(n)), true
-	}
-	clear(i.dirty)
-	d.record(c)
-}
-
 // commit makes the selected changes durable. selected is called for each of them in order.
 func (d *Disk) commit(selected func(change) bool) {
 	d.journal = slices.DeleteFunc(d.journal, func(c change) bool {
@@ -153,11 +162,18 @@ func (d *Disk) commit(selected func(change) bool) {
 		if c.to.dir != nil {
 			c.to.dir.storedEntries[c.to.name] = c.inode
 		}
-		if c.resizes() {
+		if !c.resizes() {
+			return true
+		}
+		if c.sizeOnly {
+			c.inode.stored.size = max(c.inode.stored.size, c.size)
+		} else if d.rules == xfs {
+			c.inode.stored.dropPages(c.size)
+		} else {
 			c.inode.stored.truncate(c.size)
-			for n, p := range c.pages {
-				*c.inode.stored.page(n) = *p
-			}
+		}
+		for n, p := range c.pages {
+			*c.inode.stored.page(n) = *p
 		}
 		return true
 	})
@@ -173,7 +189,7 @@ func (d *Disk) needsSync(i *inode) bool {
 
 // commitFor commits the changes up to a time that an fsync of i makes durable.
 func (d *Disk) commitFor(i *inode, until int) {
-	if !d.posix {
+	if d.rules != posix {
 		d.commit(func(c change) bool { return c.time <= until })
 		return
 	}
@@ -194,6 +210,7 @@ func (i *inode) writeBack() {
 	}
 	clear(i.dirty)
 	i.stored.size, i.journaledSize, i.appends = i.cached.size, i.cached.size, i.appends[:0]
+	i.appendedFrom = noAppend
 	for _, s := range i.syncs {
 		s.overtaken = true
 	}

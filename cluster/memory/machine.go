@@ -40,7 +40,15 @@ type machine struct {
 	stopping    <-chan struct{}   // the result of shutDown of the last process
 }
 
-func (m *machine) emptyDisk() *Disk { return newDisk(m.cluster.all.Options.PosixNames, m.faults) }
+func (m *machine) emptyDisk() *Disk {
+	switch o := m.cluster.all.Options; {
+	case o.PosixNames:
+		return newDisk(posix, m.faults)
+	case o.FileSystem == cluster.XFS:
+		return newDisk(xfs, m.faults)
+	}
+	return newDisk(ext4, m.faults)
+}
 
 // Reached implements nodes.Host.
 func (m *machine) Reached() cluster.Node {
@@ -77,7 +85,7 @@ func (m *machine) Start(_ context.Context, launch cluster.Launch) error {
 	p.disk, p.pid, p.restarts = m.disk, c.pids, m.starts
 	m.process, m.lost, m.starts = p, nil, m.starts+1
 	p.disk.maxSyncTime, p.disk.random = c.maxSyncTime, rand.New(rand.NewPCG(c.all.Options.Seed, 2+uint64(p.pid)))
-	p.disk.outage = atAnyTime
+	p.disk.outage, p.disk.flushTime = atAnyTime, disks.FlushTime
 	p.disk.tear = func(seed uint64) {
 		p.disk.setOutage(duringSync)
 		p.end(true, rand.New(rand.NewPCG(seed, 0)))

@@ -18,18 +18,18 @@ import (
 // TestPowerLossFollowsTheModel checks both directions: nothing that is guaranteed is lost, and everything that may be
 // lost sometimes is.
 func TestPowerLossFollowsTheModel(t *testing.T) {
-	for _, rules := range []durability.Rules{durability.Ext4, durability.POSIX} {
+	for own, model := range []durability.Rules{ext4: durability.Ext4, xfs: durability.XFS, posix: durability.POSIX} {
 		stats, err := durability.Run(durability.Config{
-			Rules: rules, Sequences: 1500, Exact: true, CutsAtSectors: true,
-			Want: rules.Outcomes() &^ durability.LostMode,
+			Rules: model, Sequences: 1500, Exact: true,
+			Want: model.Outcomes() &^ durability.LostMode,
 			Skip: []durability.Kind{durability.Allocate, durability.PunchHole, durability.Fdatasync,
 				durability.FdatasyncDir, durability.Link, durability.Chmod, durability.OpenDirect},
 			New: func() (durability.FileSystem, error) {
-				return &modelDisk{disk: newDisk(rules == durability.POSIX, disks.NewFaults())}, nil
+				return &modelDisk{disk: newDisk(rules(own), disks.NewFaults())}, nil
 			},
 		})
 		require.NoError(t, err)
-		t.Log(rules, stats)
+		t.Log(model, stats)
 	}
 }
 

@@ -18,13 +18,10 @@ func (d *Disk) afterExit() *Disk {
 		i.dirty, i.allocated, i.failed = maps.Clone(i.dirty), maps.Clone(i.allocated), maps.Clone(i.failed)
 	}
 	for _, i := range inodes {
-		if i.emptied { // the exit closes the file
-			i.emptied = false
-			next.flushOnReplace(i)
-		}
+		next.flushOnClose(i) // the exit closes the file
 		// Linux does not make these pages dirty again. But nearly every program exits when an fsync fails, and
 		// afterward trusts what it reads, so only the strict rules hold it to the real behavior.
-		if !d.posix {
+		if d.rules != posix {
 			maps.Copy(i.dirty, i.failed)
 			clear(i.failed)
 		}

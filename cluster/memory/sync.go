@@ -27,7 +27,7 @@ func (d *Disk) beginSync(i *inode) *pendingSync {
 
 // syncUntil returns the time up to which an fsync of i commits the journal.
 func (d *Disk) syncUntil(i *inode) int {
-	if d.posix || i.isDir() || i.allocates() {
+	if d.rules == posix || i.isDir() && d.rules == ext4 || i.allocates() {
 		return d.clock
 	}
 	return i.changed
@@ -44,6 +44,11 @@ func (i *inode) beforeWrite(n int64) {
 	}
 }
 
+// hasBlock reports whether page n, which has just been written, has a block or gets one from a pending fsync.
+func (i *inode) hasBlock(n int64) bool {
+	return i.allocated[n] || slices.ContainsFunc(i.syncs, func(s *pendingSync) bool { return s.before[n] != nil })
+}
+
 // finishSync does the work of a successful fsync.
 func (d *Disk) finishSync(i *inode, s *pendingSync) {
 	for _, earlier := range i.syncs[:slices.Index(i.syncs, s)] {
@@ -57,6 +62,7 @@ func (d *Disk) finishSync(i *inode, s *pendingSync) {
 	switch {
 	case s.resized || len(s.before) == 0:
 		i.writeBack()
+		d.cancelFlush(i)
 	case s.overtaken:
 	default:
 		for n := range i.dirty {
@@ -67,7 +73,10 @@ func (d *Disk) finishSync(i *inode, s *pendingSync) {
 				*i.stored.page(n), i.allocated[n] = *old, true
 			}
 		}
-		i.stored.size, i.journaledSize = s.size, s.size
+		i.stored.size, i.journaledSize = max(i.stored.size, s.size), max(i.journaledSize, s.size)
+		if i.appendedFrom = s.size; i.cached.size == s.size {
+			i.appendedFrom = noAppend
+		}
 		i.appends = slices.DeleteFunc(i.appends, func(a appended) bool { return a.size <= s.size })
 	}
 }

@@ -118,7 +118,7 @@ func (c *local) prepareNode(_ context.Context, id string) (*node, error) {
 	}
 	o := c.Options
 	n.Node, err = faultnode.New(faultnode.Options{Data: string(n.Folder), Plain: o.PlainDisks, Loses: o.LoseUnsynced,
-		Posix: o.PosixNames, Seed: o.Seed, Name: n.address.String()},
+		Posix: o.PosixNames, FileSystem: o.FileSystem, Seed: o.Seed, Name: n.address.String()},
 		func() ([]tree.Process, error) { return tree.InNetwork(n.Link) },
 		func(do func() error) error {
 			return c.On(id, "tear a write of", func(*nodes.Node[*node]) error { return do() })

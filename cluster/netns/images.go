@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"coup/cluster/faultnode"
 	"coup/cluster/nodes"
 	"coup/cluster/powerfs"
 	"coup/internal/run/disktrace"
@@ -50,5 +49,5 @@ func (c *local) EndRun(ctx context.Context) (dir string, err error) {
 
 // Replay implements disktrace.Environment.
 func (c *local) Replay(t *disktrace.Trace, dir string) (disktrace.Replay, error) {
-	return powerfs.NewReplay(t, dir, faultnode.Options{Posix: c.Options.PosixNames}.Rules())
+	return powerfs.NewReplay(t, dir, powerfs.RulesOf(c.Options.FileSystem, c.Options.PosixNames))
 }

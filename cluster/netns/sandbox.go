@@ -99,7 +99,8 @@ func (s *sandbox) Start(ctx context.Context, l cluster.Launch, starts int, image
 		return err
 	}
 	processes := func() ([]tree.Process, error) { return tree.InNetwork(g.port.Link) }
-	g.Node, err = faultnode.New(faultnode.Options{Data: image, MountedAt: l.Data, Posix: l.PosixNames}, processes, nil)
+	g.Node, err = faultnode.New(faultnode.Options{Data: image, MountedAt: l.Data, Posix: l.PosixNames,
+		FileSystem: l.FileSystem}, processes, nil)
 	if err != nil {
 		return err
 	} else if !g.Powered() {

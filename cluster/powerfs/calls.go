@@ -47,8 +47,8 @@ func (n *node) locked(do func(d *Disk) error) syscall.Errno {
 
 // A handle is an open file.
 type handle struct {
-	fd      int
-	emptied uint64 // content.emptied when the handle was last closed
+	fd        int
+	truncated uint64 // content.truncated when the handle was last closed
 	// failedSyncs is the value of inode.failedSyncs at the open, or at the last fsync through this handle.
 	failedSyncs int
 }
@@ -93,9 +93,7 @@ func (n *node) Write(ctx context.Context, _ fs.FileHandle, data []byte, offset i
 			d.blockedWrite.Store(true)
 		}
 		direct := !d.rules.POSIX && d.isDirect(ctx)
-		if count, err = d.write(n.inode, data, offset); count > 0 && direct {
-			d.writeDirect(n.inode, offset, offset+int64(count))
-		}
+		count, err = d.write(n.inode, data, offset, direct)
 		d.traceWrite(n.inode, data[:count], offset, direct, err)
 		return err
 	})
@@ -129,9 +127,9 @@ func (n *node) CopyFileRange(context.Context, fs.FileHandle, uint64, *fs.Inode, 
 // only, but Release comes too late to be ordered with the program's next call.
 func (n *node) Flush(_ context.Context, h fs.FileHandle) syscall.Errno {
 	return n.locked(func(d *Disk) error {
-		if c := n.inode.content; c != nil && c.emptied != 0 {
-			h.(*handle).emptied = c.emptied
-			d.flushOnReplace(n.inode)
+		if c := n.inode.content; c != nil && c.truncated != 0 {
+			h.(*handle).truncated = c.truncated
+			d.flushOnClose(n.inode)
 			d.trace(disktrace.Entry{Kind: disktrace.Flush}, n.inode)
 		}
 		return nil
@@ -140,8 +138,8 @@ func (n *node) Flush(_ context.Context, h fs.FileHandle) syscall.Errno {
 
 func (n *node) Release(_ context.Context, h fs.FileHandle) syscall.Errno {
 	return n.locked(func(d *Disk) error {
-		if c := n.inode.content; c != nil && c.emptied == h.(*handle).emptied {
-			c.emptied = 0
+		if c := n.inode.content; c != nil && c.truncated == h.(*handle).truncated {
+			c.truncated = 0
 		}
 		d.close(n.inode)
 		d.unpin(n.inode)

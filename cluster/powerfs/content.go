@@ -5,8 +5,8 @@ package powerfs
 import (
 	"errors"
 	"iter"
-	"maps"
 	"math"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -28,19 +28,20 @@ type content struct {
 	inherited bool
 
 	// The times of the last record that fdatasync must commit, of the last write that extended the file, and of a
-	// truncation to 0 after which the file has not been closed; 0 for none.
-	mapped, extended, emptied uint64
+	// truncation that makes the next close start the writeback; 0 for none.
+	mapped, extended, truncated uint64
 
 	// Whether the power loss in progress has undone unsynced data, and whether it has kept some.
 	lostWrites, keptWrites bool
+	// lostOldData means that it has brought earlier content back, rather than zeros.
+	lostOldData bool
 }
 
 // maxEnds bounds content.ends.
 const maxEnds = 16
 
 func newContent(size int64) *content {
-	return &content{size: size, diskSize: size, dirty: pageMap{}, unwritten: pageSet{}, reserved: pageSet{},
-		inherited: size > 0}
+	return &content{size: size, diskSize: size, dirty: pageMap{}, inherited: size > 0}
 }
 
 // change runs a function that changes the content of a file, which is open meanwhile.
@@ -52,7 +53,7 @@ func (d *Disk) change(n *inode, do func(*content) error) error {
 				return err
 			}
 			n.content = newContent(stat.Size)
-			maps.Copy(n.content.reserved, d.reserved[n.number])
+			n.content.reserved = slices.Clone(d.reserved[n.number])
 		}
 		if !d.dirty[n] {
 			d.dirty[n], n.content.dirtySince = true, time.Now()
@@ -147,8 +148,8 @@ func (d *Disk) savePages(n *inode, into pageMap, first, end int64) error {
 	return nil
 }
 
-// write writes to a file, and returns the number of bytes written.
-func (d *Disk) write(n *inode, data []byte, offset int64) (count int, err error) {
+// write writes to a file, and returns the number of bytes written. direct means that it bypasses the page cache.
+func (d *Disk) write(n *inode, data []byte, offset int64, direct bool) (count int, err error) {
 	err = d.change(n, func(c *content) error {
 		grows := int64(0)
 		if d.Faults.Bounded() {
@@ -163,17 +164,23 @@ func (d *Disk) write(n *inode, data []byte, offset int64) (count int, err error)
 			return err
 		}
 		for page := first; page < last; page++ {
-			if saved := c.dirty[page]; saved.failed {
-				saved.failed = false
-				c.dirty[page] = saved
-			}
+			saved := c.dirty[page]
+			saved.failed, saved.appended = false, saved.appended || min(offset+fits, (page+1)*pageSize) > c.size
+			c.dirty[page] = saved
 		}
-		if count, err = syscall.Pwrite(n.fd, data[:fits], offset); err != nil {
+		if count, err = syscall.Pwrite(n.fd, data[:fits], offset); err != nil || count == 0 {
 			return err
 		}
-		if end := offset + int64(count); end > c.size {
+		end := offset + int64(count)
+		extends, lastPage := end > c.size, c.size/pageSize
+		if extends {
 			c.size, c.extended = end, d.clock
 			c.ends = append(c.ends[max(0, len(c.ends)+1-maxEnds):], end)
+		}
+		if direct {
+			d.writeDirect(n, offset, end)
+		} else if extends && d.rules.isExt4() && first <= lastPage && c.dirty[lastPage].block >= inFlight {
+			d.logSize(n, min(end, (lastPage+1)*pageSize)) // ext4 delays a size only for a new block
 		}
 		return nil
 	})
@@ -181,13 +188,38 @@ func (d *Disk) write(n *inode, data []byte, offset int64) (count int, err error)
 }
 
 // logMapping records a change of a file's size or blocks on disk. replaced is the disk content that it destroys.
-func (d *Disk) logMapping(n *inode, diskSize int64, replaced pageMap) {
-	c, before := n.content, n.content.diskSize
-	d.log(&record{keys: []*inode{n}, inodes: []*inode{n}, pages: replaced,
-		undo: func(d *Disk, r *record, lost *cluster.LostData) error {
-			return d.restore(r.inodes[0], before, r.pages, lost, func(int64, savedPage) sectorMask { return 0 })
-		}})
+func (d *Disk) logMapping(n *inode, diskSize int64, replaced pageMap) *record {
+	c := n.content
+	r := &record{keys: []*inode{n}, inodes: []*inode{n}, pages: replaced, sizeBefore: c.diskSize, size: diskSize,
+		undo: undoMapping}
+	d.log(r)
 	c.diskSize, c.mapped = diskSize, d.clock
+	return r
+}
+
+func undoMapping(d *Disk, r *record, lost *cluster.LostData) error {
+	n := r.inodes[0]
+	return d.whileOpen(n, func() error {
+		err := d.restore(n, r.sizeBefore, r.pages, lost, func(int64, savedPage) sectorMask { return 0 })
+		// Blank pages read as zeros anyway, and their space matters only on a full disk.
+		n.content.reserved = slices.Clone(n.content.reserved) // a clone of the disk shares it
+		for _, blank := range r.blank {
+			n.content.reserved.add(blank.first, blank.end)
+			_ = unix.Fallocate(n.fd, unix.FALLOC_FL_KEEP_SIZE, blank.first*pageSize, (blank.end-blank.first)*pageSize)
+		}
+		return err
+	})
+}
+
+// logSize records a file's size ahead of its data. If only the record survives, the file ends in zeros.
+func (d *Disk) logSize(n *inode, size int64) { d.logMapping(n, size, nil).sizeOnly = true }
+
+// expose notes that a record of logSize has been committed.
+func (c *content) expose(size int64) {
+	if saved, ok := c.dirty[(size-1)/pageSize]; ok {
+		saved.exposed = true
+		c.dirty[(size-1)/pageSize] = saved
+	}
 }
 
 // takeDirty removes the dirty pages from first up to end, and returns them.
@@ -211,34 +243,94 @@ func (c *content) takeDirty(first, end int64) pageMap {
 	return taken
 }
 
-// discard prepares for deallocating a range of bytes, and returns what the disk holds there. Holes cost nothing.
-func (d *Disk) discard(n *inode, from, to int64) (pageMap, error) {
+// discard prepares for deallocating a range of bytes. It returns what the disk holds there, and the allocated pages
+// that hold only zeros. Holes and preallocated space cost nothing.
+func (d *Disk) discard(n *inode, from, to int64) (replaced pageMap, blank pageSet, err error) {
 	c := n.content
 	first, end := pagesIn(from), to/pageSize
-	replaced := c.takeDirty(first, end)
-	for first, end := range dataRanges(n.fd, first, min(end, pagesIn(c.size))) {
-		if err := d.savePages(n, replaced, first, end); err != nil {
-			return replaced, err
+	replaced = c.takeDirty(first, end)
+	for first, end := range c.reserved.within(first, end) {
+		blank.add(first, end)
+	}
+	for first, end := range c.unwritten.gaps(first, min(end, pagesIn(c.size))) {
+		for first, end := range dataRanges(n.fd, first, end) {
+			blank.add(first, end)
+			if err := d.saveData(n, replaced, first, end); err != nil {
+				return replaced, nil, err
+			}
 		}
 	}
-	c.unwritten.removeRange(first, end)
-	c.reserved.removeRange(first, end)
-	// ext4 zeroes the rest of a partial page and, if the page has a written block, writes it before the commit.
+	c.unwritten.remove(first, end)
+	c.reserved.remove(first, end)
 	for _, offset := range []int64{from, to} {
 		page := offset / pageSize
-		if _, done := replaced[page]; done || offset%pageSize == 0 || page*pageSize >= c.size {
-			continue
-		}
-		_, wasDirty := c.dirty[page]
-		if err := d.savePages(n, c.dirty, page, page+1); err != nil {
-			return replaced, err
-		}
-		if saved := c.dirty[page]; saved.block == written || !wasDirty {
-			replaced[page] = saved
-			delete(c.dirty, page)
+		if _, done := replaced[page]; !done && offset%pageSize != 0 && page*pageSize < c.size && err == nil {
+			err = d.zeroPartOf(n, page, replaced, to == endOfFile)
 		}
 	}
-	return replaced, nil
+	return replaced, blank, err
+}
+
+// saveData is like savePages, but omits pages of zeros.
+func (d *Disk) saveData(n *inode, into pageMap, first, end int64) error {
+	return eachRunIn(n.fd, first, end, func(data []byte, offset int64) error {
+		return d.savePages(n, into, offset/pageSize, pagesIn(offset+int64(len(data))))
+	})
+}
+
+// zeroPartOf prepares for zeroing a part of a page. If the page has a block, ext4 writes the whole page before it
+// commits the change, so the old content goes into replaced. XFS only changes the page cache.
+func (d *Disk) zeroPartOf(n *inode, page int64, replaced pageMap, truncates bool) error {
+	c := n.content
+	_, wasDirty := c.dirty[page]
+	if err := d.savePages(n, c.dirty, page, page+1); err != nil {
+		return err
+	}
+	switch saved := c.dirty[page]; {
+	case d.rules.XFS && saved.block == written && truncates: // undoing the truncation needs the old content too
+		old := make([]byte, pageSize)
+		if err := d.pages.load(saved.slot, old); err != nil {
+			return err
+		}
+		slots, err := d.pages.save(old)
+		if err != nil {
+			return err
+		}
+		replaced[page] = savedPage{slot: slots[0], block: written}
+	case d.rules.XFS && (saved.block == written || wasDirty):
+	case saved.block >= inFlight || !wasDirty:
+		replaced[page] = saved
+		delete(c.dirty, page)
+		if saved.block == inFlight {
+			c.unwritten.remove(page, page+1)
+		}
+	}
+	return nil
+}
+
+// uncover prepares for a record that increases the size on disk. XFS first writes the pages that the new size uncovers,
+// so their old content goes into replaced.
+func (d *Disk) uncover(n *inode, size int64, replaced pageMap) error {
+	c := n.content
+	if !d.rules.XFS {
+		return nil
+	}
+	first := c.diskSize / pageSize
+	if c.diskSize%pageSize != 0 && !c.unwritten.has(first) && !isHole(n.fd, first) {
+		if err := d.savePages(n, c.dirty, first, first+1); err != nil {
+			return err
+		}
+	}
+	for page, saved := range c.takeDirty(first, pagesIn(size)) {
+		if _, done := replaced[page]; done || saved.failed {
+			c.dirty[page] = saved
+		} else {
+			replaced[page] = saved
+			c.unwritten.remove(page, page+1)
+		}
+	}
+	c.startWriteback()
+	return nil
 }
 
 // endOfFile is a page boundary beyond the end of every file.
@@ -246,9 +338,10 @@ const endOfFile = math.MaxInt64 / 2 &^ (pageSize - 1)
 
 func (d *Disk) truncate(n *inode, size int64) error {
 	return d.change(n, func(c *content) (err error) {
-		var replaced pageMap
+		var blank pageSet
+		replaced := pageMap{}
 		if size < c.diskSize {
-			replaced, err = d.discard(n, size, endOfFile)
+			replaced, blank, err = d.discard(n, size, endOfFile)
 		} else if page := size / pageSize; size < c.size && size%pageSize != 0 && !isHole(n.fd, page) &&
 			!c.unwritten.has(page) {
 			err = d.savePages(n, c.dirty, page, page+1)
@@ -262,16 +355,20 @@ func (d *Disk) truncate(n *inode, size int64) error {
 		}
 		d.pages.free(c.takeDirty(pagesIn(size), endOfFile))
 		if size <= c.size {
-			c.unwritten.removeRange(pagesIn(size), endOfFile)
-			c.reserved.removeRange(pagesIn(size), endOfFile)
+			c.unwritten.remove(pagesIn(size), endOfFile)
+			c.reserved.remove(pagesIn(size), endOfFile)
 		}
-		if c.size, c.ends = size, nil; size != c.diskSize {
-			d.logMapping(n, size, replaced)
+		if size > c.diskSize {
+			err = d.uncover(n, size, replaced)
 		}
-		if size == 0 {
-			c.emptied = d.clock
+		if size != c.diskSize {
+			d.logMapping(n, size, replaced).blank = blank
 		}
-		return nil
+		if size == 0 || d.rules.XFS && size <= c.size {
+			c.truncated = d.clock
+		}
+		c.size, c.ends = size, nil
+		return err
 	})
 }
 
@@ -292,19 +389,22 @@ func (d *Disk) fallocate(n *inode, mode uint32, from, to int64) error {
 		} else if fits < grows {
 			return syscall.ENOSPC
 		}
-		var replaced pageMap
-		diskSize := c.diskSize
+		var blank pageSet
+		replaced, diskSize := pageMap{}, c.diskSize
 		if mode&zeroes != 0 {
-			if replaced, err = d.discard(n, from, to); err == nil {
+			if replaced, blank, err = d.discard(n, from, to); err == nil {
 				err = unix.Fallocate(n.fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, from, to-from)
 			}
+			d.mayWriteBack(n)
 		}
 		if err == nil && allocates {
-			if err = c.allocate(n.fd, mode&^zeroes, from, to); err == nil && mode&unix.FALLOC_FL_KEEP_SIZE == 0 {
-				c.size, diskSize = max(c.size, to), max(diskSize, to)
-			}
+			err = c.allocate(n.fd, mode&^zeroes, from, to)
 		}
-		d.logMapping(n, diskSize, replaced)
+		if err == nil && mode&unix.FALLOC_FL_KEEP_SIZE == 0 && to > diskSize && (to > c.size || !d.rules.XFS) {
+			err = d.uncover(n, to, replaced)
+			c.size, diskSize = max(c.size, to), to
+		}
+		d.logMapping(n, diskSize, replaced).blank = blank
 		return err
 	})
 }
@@ -312,27 +412,22 @@ func (d *Disk) fallocate(n *inode, mode uint32, from, to int64) error {
 // allocate allocates a range in the backing file, and turns its holes into unwritten blocks.
 func (c *content) allocate(fd int, mode uint32, from, to int64) error {
 	first, end := from/pageSize, pagesIn(to)
-	var holes [][2]int64
-	next := first
+	var data pageSet
 	for first, end := range dataRanges(fd, first, end) {
-		holes, next = append(holes, [2]int64{next, first}), end
+		data.add(first, end)
 	}
 	if err := unix.Fallocate(fd, mode, from, to-from); err != nil {
 		return err
 	}
-	for page := first; page < end; page++ {
-		c.reserved.add(page)
-	}
-	for _, h := range append(holes, [2]int64{next, end}) {
-		for page := h[0]; page < h[1]; page++ {
-			c.unwritten.add(page)
-		}
+	c.reserved.add(first, end)
+	for first, end := range data.gaps(first, end) {
+		c.unwritten.add(first, end)
 	}
 	for page, saved := range c.dirty {
 		if first <= page && page < end && saved.block == hole {
 			saved.block = unwritten
 			c.dirty[page] = saved
-			c.unwritten.add(page)
+			c.unwritten.add(page, page+1)
 		}
 	}
 	return nil
@@ -350,7 +445,7 @@ func (c *content) leastBlock() block {
 }
 
 // allocates reports whether the next writeback changes the file's block map. A sync then commits the whole journal.
-func (c *content) allocates() bool { return c.leastBlock() != written }
+func (c *content) allocates() bool { return c.leastBlock() < inFlight }
 
 // clean marks a file's pages as written, except for those whose fsync failed, and returns their old content.
 func (d *Disk) clean(n *inode) pageMap {
@@ -362,10 +457,11 @@ func (d *Disk) clean(n *inode) pageMap {
 			c.dirty[page] = saved
 			delete(old, page)
 		} else if saved.block != written {
-			c.unwritten.remove(page)
+			c.unwritten.remove(page, page+1)
 		}
 	}
 	delete(d.dirty, n)
+	delete(d.flushing, n)
 	return old
 }
 
@@ -375,14 +471,6 @@ func (d *Disk) writeBack(n *inode) {
 		d.pages.free(d.clean(n))
 	} else {
 		d.logMapping(n, c.size, d.clean(n))
-	}
-}
-
-// flushOnReplace is ext4's auto_da_alloc: a file that replaces another, or its own truncated content, is written before
-// the next journal commit if it has data for which no block was allocated yet.
-func (d *Disk) flushOnReplace(n *inode) {
-	if !d.rules.POSIX && d.dirty[n] && n.content.leastBlock() == hole {
-		d.writeBack(n)
 	}
 }
 
@@ -400,7 +488,7 @@ func (d *Disk) syncFile(n *inode, dataOnly bool) {
 		}
 		d.pages.free(d.clean(n))
 		c.diskSize = c.size
-	} else if dataOnly {
+	} else if dataOnly && !d.rules.XFS {
 		return
 	}
 	d.commit(n, until)

@@ -167,26 +167,34 @@ func eachDataRun(file string, do func(data []byte, offset int64) error) error {
 	defer syscall.Close(fd)
 	// Reading ahead would fill the cache with preallocated pages, which then count as data.
 	_ = unix.Fadvise(fd, 0, 0, unix.FADV_RANDOM)
+	for first, end := range dataRanges(fd, 0, endOfFile/pageSize) {
+		if err := eachRunIn(fd, first, end, do); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eachRunIn is like eachDataRun, for the pages of an open file from first up to end.
+func eachRunIn(fd int, first, end int64, do func(data []byte, offset int64) error) error {
 	batch := batches.Get().(*[batchPages * pageSize]byte)
 	defer batches.Put(batch)
-	for first, end := range dataRanges(fd, 0, endOfFile/pageSize) {
-		for page := first; page < end; page += batchPages {
-			size, err := syscall.Pread(fd, batch[:min(end-page, batchPages)*pageSize], page*pageSize)
-			if size <= 0 {
-				return err
+	for page := first; page < end; page += batchPages {
+		size, err := syscall.Pread(fd, batch[:min(end-page, batchPages)*pageSize], page*pageSize)
+		if size <= 0 {
+			return err
+		}
+		for from := 0; from < size; from += pageSize {
+			to := from
+			for to < size && !allZero(batch[to:min(to+pageSize, size)]) {
+				to += pageSize
 			}
-			for from := 0; from < size; from += pageSize {
-				to := from
-				for to < size && !allZero(batch[to:min(to+pageSize, size)]) {
-					to += pageSize
+			if to > from {
+				if err := do(batch[from:min(to, size)], page*pageSize+int64(from)); err != nil {
+					return err
 				}
-				if to > from {
-					if err := do(batch[from:min(to, size)], page*pageSize+int64(from)); err != nil {
-						return err
-					}
-				}
-				from = to
 			}
+			from = to
 		}
 	}
 	return nil

@@ -41,11 +41,16 @@ func (d *Disk) writeDirect(n *inode, from, to int64) {
 	c := n.content
 	overwritten, allocated := c.takeDirty(from/pageSize, pagesIn(to)), pageMap{}
 	for page, saved := range overwritten {
-		if saved.block != written {
+		switch saved.block {
+		case written:
+			continue
+		case inFlight: // no flush of the device makes such a block readable
+			c.dirty[page] = saved
+		default:
 			allocated[page] = saved
-			delete(overwritten, page)
-			c.unwritten.remove(page)
+			c.unwritten.remove(page, page+1)
 		}
+		delete(overwritten, page)
 	}
 	if len(overwritten) > 0 {
 		d.log(&record{inodes: []*inode{n}, pages: overwritten, inDevice: true})
@@ -53,6 +58,7 @@ func (d *Disk) writeDirect(n *inode, from, to int64) {
 	if len(allocated) > 0 || to > c.diskSize {
 		d.logMapping(n, max(c.diskSize, to), allocated)
 	}
+	d.mayWriteBack(n)
 }
 
 // flushDevice makes all direct overwrites durable.

@@ -20,6 +20,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -34,8 +35,12 @@ import (
 type Rules struct {
 	// POSIX selects the strict rules in place of ext4's: a name is durable only after an fsync of its directory.
 	POSIX bool
+	// XFS selects the rules of XFS in place of ext4's. POSIX must then be false.
+	XFS bool
 	// Names and Data are the ages at which the kernel commits metadata and writes back data by itself; 0 means never.
 	Names, Data time.Duration
+	// Flush is how long the writeback takes that the kernel starts when a file is replaced; 0 means that it never ends.
+	Flush time.Duration
 	// Through passes each sync on to the backing file system, for a machine that may itself lose power.
 	Through bool
 	// CutAppends keeps an unsynced append from surviving whole, until a power loss has discarded appended data. A run may
@@ -44,7 +49,18 @@ type Rules struct {
 }
 
 // Ext4 has Linux's default intervals.
-var Ext4 = Rules{Names: 5 * time.Second, Data: 30 * time.Second, CutAppends: true}
+var Ext4 = Rules{Names: 5 * time.Second, Data: 30 * time.Second, Flush: disk.FlushTime, CutAppends: true}
+
+// RulesOf returns the rules of a file system that cluster.Options names, or the POSIX rules if posix is set.
+func RulesOf(fileSystem string, posix bool) Rules {
+	rules := Ext4
+	if rules.POSIX = posix; fileSystem == cluster.XFS && !posix {
+		rules.XFS, rules.Names = true, 30*time.Second
+	}
+	return rules
+}
+
+func (r Rules) isExt4() bool { return !r.POSIX && !r.XFS }
 
 // A Disk is a node's disk across all restarts of the node. It is safe for concurrent use.
 type Disk struct {
@@ -64,11 +80,13 @@ type Disk struct {
 
 	// mu guards the following fields, all inodes, and the names in the backing directory. The unexported methods of
 	// Disk expect it to be held unless they say otherwise.
-	mu       sync.Mutex
-	clock    uint64 // orders changes
-	inodes   map[uint64]*inode
-	dirty    map[*inode]bool // files with unsynced content
-	journal  []*record       // uncommitted, oldest first
+	mu     sync.Mutex
+	clock  uint64 // orders changes
+	inodes map[uint64]*inode
+	dirty  map[*inode]bool // files with unsynced content
+	// flushing has the dirty files whose writeback is in flight, with the time at which it began.
+	flushing map[*inode]time.Time
+	journal  []*record // uncommitted, oldest first
 	pages    pageStore
 	listings map[*listing]bool // open directories
 	torn     uint64            // number of the inode during whose fsync the power fails; 0 for none
@@ -89,7 +107,7 @@ func New(backing, trash string, rules Rules, tear func(seed uint64)) (*Disk, err
 	d := &Disk{
 		Faults: disk.NewFaults(), backing: backing, trash: trash, rules: rules, tear: tear,
 		inodes: map[uint64]*inode{}, dirty: map[*inode]bool{}, listings: map[*listing]bool{},
-		pages: pageStore{dir: trash}, reserved: map[uint64]pageSet{},
+		pages: pageStore{dir: trash}, reserved: map[uint64]pageSet{}, flushing: map[*inode]time.Time{},
 	}
 	return d, errors.Join(os.RemoveAll(trash), os.MkdirAll(trash, 0o700)) // an earlier run may have left one
 }
@@ -163,6 +181,10 @@ func (d *Disk) sync(request context.Context, call Call, n *inode, h *handle) sys
 // finishSync makes a sync take effect. n is nil for syncfs.
 func (d *Disk) finishSync(n *inode, dataOnly bool) {
 	d.traceSync(n, dataOnly)
+	if d.rules.XFS && n != nil && n.isDir() {
+		d.syncXFSDirectory(n)
+		return
+	}
 	d.flushDevice()
 	switch {
 	case n == nil:
@@ -177,6 +199,15 @@ func (d *Disk) finishSync(n *inode, dataOnly bool) {
 	}
 }
 
+// syncXFSDirectory commits the journal up to the last change of a directory. If that is durable already, it does not
+// even flush the device.
+func (d *Disk) syncXFSDirectory(dir *inode) {
+	if slices.ContainsFunc(d.journal, func(r *record) bool { return !r.inDevice && r.time <= dir.changed }) {
+		d.flushDevice()
+		d.commit(dir, dir.changed)
+	}
+}
+
 // age calls writeBackOld. d.mu must not be held.
 func (d *Disk) age(now time.Time) {
 	d.mu.Lock()
@@ -186,6 +217,7 @@ func (d *Disk) age(now time.Time) {
 
 // writeBackOld performs the background writeback that the kernel would have done by now.
 func (d *Disk) writeBackOld(now time.Time) {
+	d.finishFlushes(now)
 	for n := range d.dirty {
 		if d.rules.Data > 0 && now.Sub(n.content.dirtySince) > d.rules.Data {
 			d.writeBack(n)
@@ -193,8 +225,10 @@ func (d *Disk) writeBackOld(now time.Time) {
 		}
 	}
 	old := 0
-	for old < len(d.journal) && d.rules.Names > 0 && now.Sub(d.journal[old].created) > d.rules.Names {
-		old++
+	for i, r := range d.journal {
+		if d.rules.Names > 0 && now.Sub(r.created) > d.rules.Names {
+			old = i + 1
+		}
 	}
 	d.commitOldest(old)
 }
@@ -215,7 +249,7 @@ func (d *Disk) closeAll() {
 			_ = syscall.Close(n.fd)
 		}
 		if n.handles = 0; n.content != nil {
-			n.content.emptied = 0
+			n.content.truncated = 0
 		}
 	}
 	for l := range d.listings {
@@ -229,6 +263,7 @@ func (d *Disk) reset() error {
 	d.closeAll()
 	d.inodes, d.dirty = map[uint64]*inode{}, map[*inode]bool{}
 	d.journal, d.torn = nil, 0
+	clear(d.flushing)
 	d.pages.close()
 	defer d.traceReset()
 	left, err := os.ReadDir(d.trash)

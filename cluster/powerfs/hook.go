@@ -79,8 +79,12 @@ func (d *Disk) CommitJournal() {
 	d.commitOldest(len(d.journal))
 }
 
-// before counts a call and runs the hook. request is the context of the kernel's request. d.mu must not be held.
+// before precedes each call that changes the disk: it counts the call and runs the hook. request is the context of the
+// kernel's request. d.mu must not be held.
 func (d *Disk) before(request context.Context, describe func() Call) syscall.Errno {
+	d.mu.Lock()
+	d.finishFlushes(time.Now())
+	d.unlock()
 	d.Faults.CountChange()
 	hook := d.hook.Load()
 	if hook == nil || *hook == nil {

@@ -145,11 +145,11 @@ func TestImagesEqualLivePowerLosses(t *testing.T) {
 		return
 	}
 	dir := spaciousDir(t)
-	for _, rules := range []durability.Rules{durability.Ext4, durability.POSIX} {
+	for _, rules := range []durability.Rules{durability.Ext4, durability.XFS, durability.POSIX} {
 		_, err := durability.Run(durability.Config{Rules: rules, Sequences: 40, Exact: true,
 			Skip: []durability.Kind{durability.WriteInFsync},
 			New: func() (durability.FileSystem, error) {
-				return mountRecorded(dir, Rules{POSIX: rules == durability.POSIX, Data: time.Hour})
+				return mountRecorded(dir, modeledRules(rules))
 			}})
 		require.NoError(t, err)
 	}

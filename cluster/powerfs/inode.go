@@ -171,6 +171,7 @@ func (d *Disk) unpin(n *inode) {
 			d.pages.free(n.content.dirty)
 		}
 		delete(d.dirty, n)
+		delete(d.flushing, n)
 		delete(d.inodes, n.number)
 		d.trace(disktrace.Entry{Kind: disktrace.Drop}, n)
 	}

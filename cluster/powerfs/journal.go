@@ -25,6 +25,11 @@ type record struct {
 	// inDevice marks a direct overwrite, which has no undo function. It is not metadata, but is kept in the journal
 	// because committing a later record makes it durable. So does every sync.
 	inDevice bool
+	// blank has the pages that the change has deallocated, and that held only zeros. They are not in pages.
+	blank pageSet
+	// sizeOnly marks a change of a file's size from sizeBefore to size, for data that is still in the page cache.
+	sizeOnly         bool
+	sizeBefore, size int64
 }
 
 // directoryMoves is a key for all moves of a directory to another parent. Losing only some of them could leave a loop.
@@ -36,6 +41,14 @@ func (d *Disk) log(r *record) {
 	for _, n := range r.inodes {
 		n.changed = r.time
 		n.records++
+		if d.rules.XFS && n.content != nil && !r.inDevice { // its fdatasync skips only changes of times
+			n.content.mapped = r.time
+		}
+	}
+	for _, dir := range []*inode{r.from.dir, r.to.dir} {
+		if dir != nil && d.rules.XFS {
+			dir.changed = r.time
+		}
 	}
 	d.journal = append(d.journal, r)
 }
@@ -90,6 +103,9 @@ func (d *Disk) commitPrefix(count int) {
 // retire discards the undo information of a record.
 func (d *Disk) retire(r *record) {
 	d.pages.free(r.pages)
+	if r.sizeOnly {
+		r.inodes[0].content.expose(r.size)
+	}
 	for _, n := range r.inodes {
 		n.records--
 		d.unpin(n)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"syscall"
@@ -27,6 +28,11 @@ func (d *Disk) undo(chance *rand.Rand) (lost cluster.LostData, err error) {
 	for _, r := range records {
 		lostKeys.add(r)
 	}
+	firstLost := uint64(math.MaxUint64)
+	if len(records) > 0 {
+		firstLost = records[0].time
+	}
+	records = undoLastSizes(records)
 	for _, n := range slices.SortedFunc(maps.Values(d.inodes), olderInode) {
 		c := n.content
 		if c == nil || len(c.dirty) == 0 && c.size == c.diskSize {
@@ -35,7 +41,7 @@ func (d *Disk) undo(chance *rand.Rand) (lost cluster.LostData, err error) {
 		// New blocks and a new size need a journal record of their own, which would come after the file's last change.
 		mayMap := !lostKeys[n]
 		if !d.rules.POSIX {
-			mayMap = len(records) == 0 || records[0].time > n.changed
+			mayMap = firstLost > n.changed
 		}
 		if err := d.loseDirtyPages(n, chance, mayMap, &lost); err != nil {
 			return lost, fmt.Errorf("undo unsynced writes to %s: %w", d.path(n), err)
@@ -66,6 +72,22 @@ func (d *Disk) undo(chance *rand.Rand) (lost cluster.LostData, err error) {
 	return lost, nil
 }
 
+// undoLastSizes undoes the lost records of logSize that no other lost change of their file's blocks follows, and
+// returns the remaining records. The appends that they cover are then simply cut off.
+func undoLastSizes(lost []*record) (rest []*record) {
+	mapped := map[*inode]bool{}
+	for _, r := range slices.Backward(lost) {
+		n := r.inodes[0]
+		if r.sizeOnly && !mapped[n] {
+			n.content.diskSize = r.sizeBefore
+			continue
+		}
+		mapped[n] = mapped[n] || r.pages != nil
+		rest = append(rest, r)
+	}
+	return rest
+}
+
 // observeFiles notes the names and sizes of the inodes that a power loss may change. Afterward, the function that it
 // returns compares them.
 func (d *Disk) observeFiles() func() []disk.FileChange {
@@ -85,6 +107,7 @@ func (d *Disk) observeFiles() func() []disk.FileChange {
 			f, after := disk.FileChange{SizeBefore: sizes[n], Size: sizes[n], Changed: n.changed}, n.names()
 			if c := n.content; c != nil {
 				f.Size, f.LostWrites, f.KeptWrites = c.size, c.lostWrites, c.keptWrites
+				f.Zeroed = !c.lostOldData
 			}
 			if f.PathBefore, f.Path = firstMissing(before, after), firstMissing(after, before); f.PathBefore == f.Path {
 				f.PathBefore = firstMissing(before, nil)
@@ -115,14 +138,16 @@ func (d *Disk) lostRecords(chance *rand.Rand) (lost []*record, committed uint64)
 	switch {
 	case chance == nil || len(journal) == 0:
 		return journal, 0
+	case !slices.ContainsFunc(journal, func(r *record) bool { return !r.sizeOnly || r.inodes[0].number != d.torn }):
+		return keepPrefix(journal, len(journal)) // or the torn fsync would lose its append as a plain kill does
 	case chance.IntN(2) == 0 || d.torn != 0 && chance.IntN(2) == 0: // a torn fsync has most often committed the journal
-		return nil, journal[len(journal)-1].time
-	case !d.rules.POSIX:
-		kept := chance.IntN(len(journal))
-		if kept > 0 {
-			committed = journal[kept-1].time
+		kept := len(journal)
+		for d.torn == 0 && d.mustCut() && kept > 0 && journal[kept-1].sizeOnly {
+			kept--
 		}
-		return journal[kept:], committed
+		return keepPrefix(journal, kept)
+	case !d.rules.POSIX:
+		return keepPrefix(journal, chance.IntN(len(journal)))
 	}
 	keys := keySet{}
 	for _, r := range journal {
@@ -134,14 +159,25 @@ func (d *Disk) lostRecords(chance *rand.Rand) (lost []*record, committed uint64)
 	return lost, 0
 }
 
+// keepPrefix returns the results of lostRecords if the oldest records survive.
+func keepPrefix(journal []*record, kept int) (lost []*record, committed uint64) {
+	if kept > 0 {
+		committed = journal[kept-1].time
+	}
+	return journal[kept:], committed
+}
+
+// mustCut reports whether no unsynced append may survive whole; see Rules.CutAppends.
+func (d *Disk) mustCut() bool { return d.rules.CutAppends && !d.cutOnce }
+
 // loseDirectWrite undoes a part of an overwrite that is in the device's cache. The flush of any fsync can tear it.
 func (d *Disk) loseDirectWrite(r *record, chance *rand.Rand, lost *cluster.LostData) error {
 	n, bySector := r.inodes[0], chance != nil && d.torn != 0 && chance.IntN(4) == 0
-	return d.restore(n, n.content.size, r.pages, lost, func(int64, savedPage) sectorMask {
+	return d.restore(n, n.content.size, r.pages, lost, func(_ int64, saved savedPage) sectorMask {
 		switch {
 		case chance == nil:
 			return 0
-		case bySector:
+		case bySector && d.mayTear(saved):
 			return sectorMask(chance.Uint32())
 		}
 		return wholePage * sectorMask(chance.IntN(2))
@@ -153,17 +189,25 @@ type sectorMask uint8
 
 const wholePage sectorMask = 0xff
 
+// mayTear reports whether a power loss in an fsync may keep only some sectors of a page. Under the rules of a real file
+// system, that takes an overwrite: an append gets no zeros in the middle of a page.
+func (d *Disk) mayTear(saved savedPage) bool {
+	return saved.block == written && (d.rules.POSIX || !saved.appended)
+}
+
 // loseDirtyPages chooses the size of a file and the dirty pages that reach the disk, and undoes the others. An append
-// normally survives as a prefix. Only in a torn fsync can the size get ahead of the data, or a page be torn.
+// normally survives as a prefix, unless the journal has committed its size. Otherwise only a torn fsync lets the size
+// get ahead of the data, or tears a page.
 func (d *Disk) loseDirtyPages(n *inode, chance *rand.Rand, mayMap bool, lost *cluster.LostData) error {
 	c, size, torn := n.content, n.content.diskSize, n.number == d.torn
 	sizeFirst, bySector := false, false
 	if chance != nil {
 		sizeFirst, bySector = torn && chance.IntN(4) > 0, torn && chance.IntN(4) == 0
+		sizeFirst = sizeFirst && (!d.rules.XFS || len(c.dirty) > 1 || c.size == c.diskSize)
 		switch {
 		case !mayMap || c.size == c.diskSize:
 		case sizeFirst || chance.IntN(4) == 0:
-			if sizeFirst || d.cutOnce || !d.rules.CutAppends {
+			if sizeFirst || !d.mustCut() {
 				size = c.size
 			}
 		case chance.IntN(4) > 0:
@@ -171,17 +215,28 @@ func (d *Disk) loseDirtyPages(n *inode, chance *rand.Rand, mayMap bool, lost *cl
 		}
 	}
 	// A torn fsync that loses nothing would test no more than a plain kill, so one page is certain to be lost.
-	dropped := int64(-1)
-	if sizeFirst && !bySector && len(c.dirty) > 0 {
-		dropped = slices.Sorted(maps.Keys(c.dirty))[chance.IntN(len(c.dirty))]
+	dropped, last := int64(-1), (size-1)/pageSize
+	needsLast := d.rules.XFS && size > c.diskSize // XFS extends a file when the write of its last page has finished
+	if sizeFirst && !bySector {
+		pages := slices.DeleteFunc(slices.Sorted(maps.Keys(c.dirty)), func(page int64) bool {
+			return needsLast && page == last
+		})
+		if len(pages) > 0 {
+			dropped = pages[chance.IntN(len(pages))]
+		}
 	}
+	mustCut := d.mustCut() && size == c.size
 	return d.restore(n, size, c.dirty, lost, func(page int64, saved savedPage) sectorMask {
 		switch {
 		case chance == nil || page == dropped || saved.failed || saved.block != written && !mayMap:
 			return 0
-		case !sizeFirst && size > c.diskSize && page >= c.diskSize/pageSize:
+		case !sizeFirst && size > c.diskSize && page >= c.diskSize/pageSize, needsLast && page == last:
 			return wholePage
-		case bySector && saved.block == written:
+		case !sizeFirst && d.rules.isExt4() && saved.appended && mustCut && page == last:
+			return 0
+		case !sizeFirst && d.rules.isExt4() && saved.appended && saved.block == written && !saved.exposed:
+			return wholePage
+		case bySector && d.mayTear(saved):
 			return sectorMask(chance.Uint32())
 		}
 		return wholePage * sectorMask(chance.IntN(2))
@@ -232,6 +287,12 @@ func (d *Disk) restore(
 			}
 			if c := n.content; !bytes.Equal(old[:length], current[:length]) {
 				c.lostWrites, c.keptWrites = c.lostWrites || kept != wholePage, c.keptWrites || kept != 0
+				c.lostOldData = c.lostOldData || kept != wholePage &&
+					!((saved.appended || saved.block == inFlight) && isPadded(old, current))
+				d.cutOnce = d.cutOnce || kept == 0 && saved.appended
+				if !d.rules.POSIX && tears(old[:length], current[:length], kept) {
+					lost.TornPages++
+				}
 				d.noteEffect(old[:length], page, int64(kept))
 			}
 			if kept == wholePage {
@@ -248,6 +309,22 @@ func (d *Disk) restore(
 		}
 		return nil
 	})
+}
+
+// isPadded reports whether old is a prefix of current, followed by zeros.
+func isPadded(old, current []byte) bool {
+	return bytes.HasPrefix(current, bytes.TrimRight(old, "\x00"))
+}
+
+// tears reports whether keeping some sectors of a page leaves neither its old nor its current content.
+func tears(old, current []byte, kept sectorMask) bool {
+	var changed sectorMask
+	for offset := 0; offset < len(old); offset += sectorSize {
+		if end := min(offset+sectorSize, len(old)); !bytes.Equal(old[offset:end], current[offset:end]) {
+			changed |= 1 << (offset / sectorSize)
+		}
+	}
+	return changed&kept != 0 && changed&^kept != 0
 }
 
 // writeSectors writes the selected sectors of a page.

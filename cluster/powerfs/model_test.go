@@ -62,6 +62,8 @@ func (m *modeled) PowerLoss(chance *rand.Rand) (durability.State, error) {
 func (m *modeled) background(chance *rand.Rand) {
 	if chance.IntN(8) == 0 {
 		m.ageBy(2 * m.rules.Data)
+	} else if chance.IntN(4) == 0 {
+		m.ageBy(2 * m.rules.Flush)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -69,6 +71,11 @@ func (m *modeled) background(chance *rand.Rand) {
 	if len(dirty) > 0 && chance.IntN(2) == 0 {
 		m.torn = dirty[chance.IntN(len(dirty))].number
 	}
+}
+
+// modeledRules returns the rules of a model, with nothing that depends on time unless the test lets it pass.
+func modeledRules(rules durability.Rules) Rules {
+	return Rules{POSIX: rules == durability.POSIX, XFS: rules == durability.XFS, Data: 4 * time.Hour, Flush: time.Hour}
 }
 
 // testModel checks that nothing guaranteed is lost, that a power loss without chance loses everything else, and that
@@ -81,7 +88,7 @@ func testModel(t *testing.T, rules durability.Rules) {
 	stats, err := durability.Run(durability.Config{Rules: rules, Sequences: 400, Exact: true, Want: rules.Outcomes(),
 		Skip: []durability.Kind{durability.WriteInFsync}, // FUSE makes the write wait
 		New: func() (durability.FileSystem, error) {
-			m, err := mountNew(dir, Rules{POSIX: rules == durability.POSIX, Data: time.Hour})
+			m, err := mountNew(dir, modeledRules(rules))
 			if err != nil {
 				return nil, err
 			}
@@ -92,5 +99,7 @@ func testModel(t *testing.T, rules durability.Rules) {
 }
 
 func TestPowerLossFollowsTheExt4Model(t *testing.T) { testModel(t, durability.Ext4) }
+
+func TestPowerLossFollowsTheXFSModel(t *testing.T) { testModel(t, durability.XFS) }
 
 func TestPowerLossFollowsThePOSIXModel(t *testing.T) { testModel(t, durability.POSIX) }

@@ -30,6 +30,7 @@ type block uint8
 const (
 	hole      block = iota
 	unwritten       // allocated by fallocate, and reads as zeros
+	inFlight        // its first write has begun, and it reads as zeros until the journal has the end of that
 	written
 )
 
@@ -39,6 +40,9 @@ type savedPage struct {
 	block block
 	// failed means that an fsync of the page failed. Linux then marks it clean, so no later fsync writes it.
 	failed bool
+	// appended means that a write to the page has extended the file. exposed means that the journal has committed a size
+	// which covers such a write, although its data has not been written.
+	appended, exposed bool
 }
 
 // A pageMap holds saved pages by their index in the file.
@@ -138,26 +142,4 @@ func (s *pageStore) close() {
 		_ = s.spill.Close() // its content is no longer needed
 	}
 	*s = pageStore{dir: s.dir}
-}
-
-// A pageSet is a set of page indexes, 64 to a word.
-type pageSet map[int64]uint64
-
-func (s pageSet) has(page int64) bool { return s[page/64]&(1<<(page%64)) != 0 }
-
-func (s pageSet) add(page int64) { s[page/64] |= 1 << (page % 64) }
-
-func (s pageSet) remove(page int64) {
-	if s[page/64] &^= 1 << (page % 64); s[page/64] == 0 {
-		delete(s, page/64)
-	}
-}
-
-// removeRange removes the pages from first up to, but not including, end.
-func (s pageSet) removeRange(first, end int64) {
-	for word := range s {
-		for page := max(first, word*64); page < min(end, word*64+64); page++ {
-			s.remove(page)
-		}
-	}
 }

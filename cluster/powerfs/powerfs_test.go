@@ -84,20 +84,20 @@ var ways = []struct {
 	// it.
 	{"truncate", func(p string) { must(open(p).Truncate(100)) }, "100a"},
 	{"truncate to more", func(p string) { must(open(p).Truncate(9000)) }, "8192a808-"},
-	{"truncate and append", func(p string) { f := open(p); must(f.Truncate(100)); put(f, 100) }, "100a"},
+	{"truncate and append", func(p string) { f := open(p); must(f.Truncate(100)); put(f, 100) }, "100a3996-"},
 	{"fallocate", func(p string) { must(unix.Fallocate(int(open(p).Fd()), 0, 0, 10000)) }, "8192a1808-"},
 	{"fallocate and write", func(p string) { f := open(p); must(unix.Fallocate(int(f.Fd()), 0, 8192, 8192)); put(f, 8192) }, "8192a8192-"},
 	{"fallocate without a size", func(p string) { must(unix.Fallocate(int(open(p).Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, 10000)) }, "8192a"},
 	{"hole", func(p string) {
 		must(unix.Fallocate(int(open(p).Fd()), unix.FALLOC_FL_KEEP_SIZE|unix.FALLOC_FL_PUNCH_HOLE, 0, 4096))
 	}, "4096-4096a"},
-	{"replaced by O_TRUNC", func(p string) { f := openWith(p, os.O_TRUNC); put(f, 0); must(f.Close()) }, "8192b"},
+	{"replaced by O_TRUNC", func(p string) { f := openWith(p, os.O_TRUNC); put(f, 0); must(f.Close()) }, "8192-"},
 	{"replaced by a rename", func(p string) {
 		f := open(p + ".new")
 		put(f, 0)
 		must(f.Close())
 		must(os.Rename(p+".new", p))
-	}, "8192b"},
+	}, "8192-"},
 	{"new and closed", func(p string) { f := open(p); put(f, 0); must(f.Close()) }, "0"},
 	{"new link", func(p string) { must(os.Link(filepath.Join(filepath.Dir(p), "write+fsync"), p)) }, "8192b"},
 	{"new folder", func(p string) { must(os.Mkdir(p, 0o755)) }, "folder"},
@@ -487,7 +487,7 @@ func TestExt4LeavesTheSameAsRoot(t *testing.T) {
 	}
 	require.NoError(t, os.WriteFile(image, nil, 0o644))
 	require.NoError(t, os.Truncate(image, 64<<20))
-	if err := run("mkfs.ext4", "-q", image); err != nil {
+	if err := run("mkfs.ext4", "-q", "-b", "4096", image); err != nil {
 		t.Skip("no ext4: ", err)
 	}
 	mount := func(image string) error { return run("mount", "-o", "loop,commit=900", image, mounted) }
@@ -511,6 +511,13 @@ func TestExt4LeavesTheSameAsRoot(t *testing.T) {
 	defer unmount()
 	after := left(t, mounted)
 	delete(after, "lost+found")
+	// A commit can follow the writes of auto_da_alloc, and the commit of a truncation writes its last page.
+	for name, others := range map[string][]string{"replaced by O_TRUNC": {"8192b"}, "replaced by a rename": {"8192b"},
+		"truncate and append": {"100a", "100a3996b"}} {
+		if slices.Contains(others, after[name]) {
+			after[name] = expected()[name]
+		}
+	}
 	require.Equal(t, expected(), after)
 }
 

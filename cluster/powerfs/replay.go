@@ -79,12 +79,9 @@ func (r *Replay) write(n *inode, e disktrace.Entry) error {
 	if r.written[n] = e.At; len(e.Data) == 0 {
 		e.Data = make([]byte, e.Length)
 	}
-	count, err := r.disk.write(n, e.Data, e.Offset)
+	count, err := r.disk.write(n, e.Data, e.Offset, e.Mode == 1)
 	if err != nil || count < len(e.Data) {
 		return errors.Join(err, errors.New("a write is incomplete"))
-	}
-	if count > 0 && e.Mode == 1 {
-		r.disk.writeDirect(n, e.Offset, e.Offset+e.Length)
 	}
 	return nil
 }
@@ -178,7 +175,7 @@ func (r *Replay) change(n *inode, at entry, e disktrace.Entry) (err error) {
 			n.content.fail()
 		}
 	case disktrace.Flush:
-		d.flushOnReplace(n)
+		d.flushOnClose(n)
 	case disktrace.WriteBack:
 		if d.dirty[n] {
 			d.writeBack(n)

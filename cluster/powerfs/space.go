@@ -12,12 +12,8 @@ func (c *content) spaceFor(fd int, from, to int64) int64 {
 // unreserved returns the number of bytes in a range that fallocate has not reserved.
 func (c *content) unreserved(from, to int64) int64 {
 	bytes := max(0, to-from)
-	for word, pages := range c.reserved { // the range can be far larger than the set
-		for page := max(word*64, from/pageSize); page < min(word*64+64, pagesIn(to)); page++ {
-			if pages&(1<<(page%64)) != 0 {
-				bytes -= max(0, min(to, (page+1)*pageSize)-max(from, page*pageSize))
-			}
-		}
+	for first, end := range c.reserved.within(from/pageSize, pagesIn(to)) {
+		bytes -= max(0, min(to, end*pageSize)-max(from, first*pageSize))
 	}
 	return bytes
 }

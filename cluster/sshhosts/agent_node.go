@@ -133,7 +133,7 @@ func (a *agent) createNode(id string, d disks) (err error) {
 	var n *faultnode.Node
 	n, err = faultnode.New(faultnode.Options{Data: filepath.Join(a.directory, dataDir),
 		Plain: d.Plain || os.Geteuid() != 0,
-		Loses: d.Loses, Posix: d.Posix, Through: true, Seed: d.Seed, Name: id},
+		Loses: d.Loses, Posix: d.Posix, FileSystem: d.FileSystem, Through: true, Seed: d.Seed, Name: id},
 		func() ([]tree.Process, error) { return n.Processes() },
 		func(do func() error) error {
 			a.mu.Lock()

@@ -159,7 +159,7 @@ func (n *node) Start(ctx context.Context, of cluster.Launch) error {
 	p.Port = of.Software.Traits().ServingPort()
 	o := n.cluster.Options
 	if err := n.agent.Order(ctx, "Start", n.id, n.lives, runs, p,
-		disks{o.PlainDisks, o.LoseUnsynced, o.PosixNames, o.Seed}); err != nil {
+		disks{o.PlainDisks, o.LoseUnsynced, o.PosixNames, o.FileSystem, o.Seed}); err != nil {
 		return fmt.Errorf("%s: %w", n.machine.name, err)
 	}
 	n.lives++

@@ -29,6 +29,7 @@ const (
 // disks holds the options for what happens to a node's data when it is killed; see cluster.Options.
 type disks struct {
 	Plain, Loses, Posix bool
+	FileSystem          string
 	Seed                uint64
 }
 

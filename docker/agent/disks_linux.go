@@ -136,9 +136,10 @@ func (k *diskServer) of(container string) *store {
 
 // The exported methods are the RPCs that coup calls.
 
-// Start mounts the file system over the volumes of a container that is about to start. posix selects durability rules
-// that are stricter than those of ext4.
-func (k *diskServer) Start(ctx context.Context, container string, volumes []string, posix bool) error {
+// Start mounts the file system over the volumes of a container that is about to start. posix and fileSystem select
+// its rules, as in cluster.Options.
+func (k *diskServer) Start(ctx context.Context, container string, volumes []string, posix bool,
+	fileSystem string) error {
 	s := k.of(container)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,8 +152,7 @@ func (k *diskServer) Start(ctx context.Context, container string, volumes []stri
 		return err
 	}
 	s.watcher.Starting("")
-	rules := powerfs.Ext4
-	rules.POSIX = posix
+	rules := powerfs.RulesOf(fileSystem, posix)
 	for _, volume := range volumes {
 		d := s.disks[volume]
 		if d == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"coup/cluster"
 	"coup/internal/command/cli"
 	"coup/internal/format"
 	"coup/internal/launch"
@@ -115,7 +116,7 @@ finds the fewest faults that cause it.`,
 	flags.BoolVar(&f.minimize, "minimize", false,
 		"after a failure, find the fewest faults that cause it, as coup bisect does")
 	flags.Var((*unsynced)(o), "lose-unsynced",
-		"a killed node loses unsynced writes, as in a power loss: true, false, or posix, in which a new file also needs an fsync of its directory")
+		"a killed node loses unsynced writes, as in a power loss: true, false, or the rules ext4, xfs or posix, in which a new file also needs an fsync of its directory")
 	flags.Lookup("lose-unsynced").NoOptDefVal = "true"
 	flags.StringVar(&o.Name, "name", o.Name, "name under which the run is stored in the results directory")
 	flags.Uint64Var(&o.Like, "like", 0,
@@ -172,22 +173,28 @@ func workloadsHelp() string {
 	return strings.Join(lines, "\n")
 }
 
-// unsynced is the pflag.Value of --lose-unsynced, which sets both LoseUnsynced and PosixNames.
+// unsynced is the pflag.Value of --lose-unsynced, which sets LoseUnsynced, PosixNames and FileSystem.
 type unsynced runner.Options
 
 func (u *unsynced) String() string {
 	if u.PosixNames {
 		return "posix"
 	}
+	if u.LoseUnsynced && u.FileSystem != "" {
+		return u.FileSystem
+	}
 	return strconv.FormatBool(u.LoseUnsynced)
 }
 
 func (u *unsynced) Set(value string) (err error) {
-	if u.PosixNames = value == "posix"; u.PosixNames {
-		value = "true"
+	switch u.PosixNames, u.FileSystem = false, ""; value {
+	case "posix":
+		u.PosixNames, value = true, "true"
+	case cluster.Ext4, cluster.XFS:
+		u.FileSystem, value = value, "true"
 	}
 	if u.LoseUnsynced, err = strconv.ParseBool(value); err != nil {
-		return errors.New("use true, false or posix")
+		return errors.New("use true, false, ext4, xfs or posix")
 	}
 	return nil
 }

@@ -30,7 +30,10 @@ func TestPowerLossIsClaimedOnlyWhereItIsPossible(t *testing.T) {
 		} else {
 			require.NoError(t, err)
 		}
-		require.NoError(t, cmd.Flags().Set("lose-unsynced", "posix"))
-		require.Error(t, f.fit(cmd, containers), "containers have no such disks")
+		for _, rules := range []string{"posix", "xfs"} {
+			require.NoError(t, cmd.Flags().Set("lose-unsynced", rules))
+			require.Equal(t, rules, cmd.Flags().Lookup("lose-unsynced").Value.String())
+			require.Error(t, f.fit(cmd, containers), "containers have no such disks")
+		}
 	}
 }

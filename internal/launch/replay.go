@@ -75,8 +75,11 @@ func (r *Replay) Load(ctx context.Context) (e testbed.Environment, notes []strin
 		return e, nil, usage.Wrap(err)
 	}
 	powerLoss := r.run.Options.LoseUnsynced
-	if err := r.possible(ctx, e); err != nil || powerLoss == r.run.Options.LoseUnsynced {
+	if err := r.possible(ctx, e); err != nil || !powerLoss {
 		return e, notes, err
+	}
+	if r.run.Options.LoseUnsynced {
+		return e, append(notes, r.Recording.DiskDifferences()...), nil
 	}
 	difference := "killed nodes lost their unsynced data in the recorded run, which " + e.Name + " cannot do here"
 	if r.CurrentBuild { // a pass would not show that the commit is good

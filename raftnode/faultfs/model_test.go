@@ -84,12 +84,8 @@ func TestKillFollowsTheDurabilityModel(t *testing.T) {
 	absent := []durability.Kind{durability.OpenTrunc, durability.OpenSync, durability.Truncate, durability.Allocate,
 		durability.PunchHole, durability.Chmod, durability.Syncfs, durability.OpenDirect, // vfs.FS lacks these
 		durability.WriteInFsync, durability.FailedFsync, durability.Restart}
-	for rules, skip := range map[durability.Rules][]durability.Kind{
-		durability.POSIX: absent,
-		// Unlike ext4, an FS does not flush a file that is renamed over another.
-		durability.Ext4: append([]durability.Kind{durability.Rename}, absent...),
-	} {
-		_, err := durability.Run(durability.Config{Rules: rules, Sequences: 500, Skip: skip,
+	for _, rules := range []durability.Rules{durability.Ext4, durability.POSIX} {
+		_, err := durability.Run(durability.Config{Rules: rules, Sequences: 500, Skip: absent, LateSizes: true,
 			Want: durability.LostAppend | durability.LostOverwrite | durability.KeptName,
 			New: func() (durability.FileSystem, error) {
 				base := vfs.NewMem()

@@ -67,6 +67,8 @@ type description struct {
 
 	SurvivesDiskStall bool `toml:"survives_disk_stall"` // see cluster.Traits
 
+	FileSystem string `toml:"file_system"` // see cluster.Traits
+
 	Maintenance map[string]maintenance `toml:"maintenance"` // maintenance operations by name
 
 	Known []checker.KnownFailure `toml:"known_failures"`

@@ -4,14 +4,19 @@ import (
 	"fmt"
 	"time"
 
+	"coup/cluster"
 	"coup/systems"
 )
 
-// validateLimits checks the limits that the system declares, and parses max_clock_offset.
+// validateLimits checks the limits and the file system that the system declares, and parses max_clock_offset.
 func (s *System) validateLimits() (err error) {
 	if size := s.MaxValueSize; size != 0 && size < systems.MinValueLimit {
 		return fmt.Errorf("max_value_size: %d is too small: give a number of bytes, at least %d", size,
 			systems.MinValueLimit)
+	}
+	if name := s.FileSystem; name != "" && name != cluster.Ext4 && name != cluster.XFS {
+		return fmt.Errorf("file_system: coup cannot simulate a power loss on %q: use ext4 or xfs, or remove the "+
+			"key and run with --lose-unsynced=posix, which comes closest", name)
 	}
 	s.clockOffset, err = duration("max_clock_offset", s.MaxClockOffset, time.Hour)
 	return err

@@ -124,7 +124,9 @@ func (f *fault) destroyedFileIn(line, node string) string {
 		return ""
 	}
 	for _, file := range f.lost[node].Files.All() {
-		if file.Outcome != cluster.FileTruncated && file.Outcome != cluster.FileReverted && mentionsFile(line, file.Path) {
+		lostOnlyUnsynced := file.Outcome == cluster.FileTruncated || file.Outcome == cluster.FileReverted ||
+			file.Outcome == cluster.FileZeroed
+		if !lostOnlyUnsynced && mentionsFile(line, file.Path) {
 			return path.Base(file.Path)
 		}
 	}

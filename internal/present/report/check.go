@@ -103,6 +103,7 @@ func checkAndWrite(ctx context.Context, dir string, info Info, onlyFailures bool
 	}
 	report := checker.Check(ctx, evidence, options)
 	report.DistinctFailures = DistinctFailures(dir, info, evidence.Ops, report.Reasons)
+	noteStrictDisks(dir, info, &report)
 	if onlyFailures && (report.Verdict == checker.Pass || report.Verdict == checker.Inconclusive) {
 		return report, nil
 	}

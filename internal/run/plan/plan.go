@@ -89,9 +89,11 @@ func (p *Plan) fitPowerLoss(r Request) error {
 	if impossible != nil && r.Chosen.PowerLoss {
 		return &PowerLossError{impossible}
 	}
-	if m, ok := r.Cluster.(cluster.MachineBreaker); p.Options.PosixNames && (!ok || m.ByMachine(cluster.Disk) != nil) {
-		return &runner.OptionError{Option: "lose-unsynced",
-			Problem: "posix is not supported by these disks: use true, --env netns, or --disk-helper with containers"}
+	if m, ok := r.Cluster.(cluster.MachineBreaker); ok && m.ByMachine(cluster.Disk) == nil {
+		p.Options.FileSystem = cmp.Or(p.Options.FileSystem, r.System.Traits().FileSystem)
+	} else if p.Options.PosixNames || p.Options.FileSystem == cluster.XFS {
+		return &runner.OptionError{Option: "lose-unsynced", Problem: cmp.Or(p.Options.FileSystem, "posix") +
+			" is not supported by these disks: use true, --env netns, or --disk-helper with containers"}
 	}
 	p.Options.LoseUnsynced = p.Options.LoseUnsynced && impossible == nil
 	return nil

@@ -120,6 +120,25 @@ func TestTheEssentialsAreRequiredFromTheDefaultLengthOn(t *testing.T) {
 	}
 }
 
+// onXFS is a server that declares its file system.
+type onXFS struct{ *systems.Server }
+
+func (s onXFS) Traits() cluster.Traits {
+	traits := s.Server.Traits()
+	traits.FileSystem = cluster.XFS
+	return traits
+}
+
+func TestTheSystemNamesTheFileSystemUnlessTheUserDoes(t *testing.T) {
+	for chosen, want := range map[string]string{"": cluster.XFS, cluster.Ext4: cluster.Ext4} {
+		r := request(t, "kill-all")
+		r.System, r.Options.FileSystem = onXFS{r.System.(*systems.Server)}, chosen
+		p, err := Make(r)
+		require.NoError(t, err)
+		require.Equal(t, want, p.Options.Settings().Cluster.FileSystem)
+	}
+}
+
 func TestAStallMayBlockUnlessItIsNamedOrTheSystemSurvivesIt(t *testing.T) {
 	mayBlock := func(faults string, survives bool) []string {
 		r := request(t, faults)

@@ -84,6 +84,11 @@ type Options struct {
 	LoseUnsynced bool `json:"lose_unsynced"`         // killing a node discards its unsynced data
 	PosixNames   bool `json:"posix_names,omitempty"` // and new file names, unless their directory was synced
 	ActionLog    bool `json:"action_log,omitempty"`  // each node logs its actions in the run's directory
+	// FileSystem is as in cluster.Options. Planning replaces an empty one with that which the system declares.
+	FileSystem string `json:"file_system,omitempty"`
+	// DiskRules is the value of CurrentDiskRules in the release that made the run. It is 0 if kills lose no data, and in
+	// releases before the first revision.
+	DiskRules int `json:"disk_rules,omitempty"`
 	// MaxReign is how long a node may lead before its process exits and is restarted. 0 means no limit.
 	MaxReign time.Duration `json:"max_reign_ns,omitempty"`
 	// Mix is FullMix or BasicMix. Empty means BasicMix, so that recorded runs without this field replay correctly.
@@ -98,6 +103,10 @@ type Options struct {
 	Binary          string   `json:"-"`                    // path of the raftnode binary
 	Repeat          string   `json:"repeat"`               // the command line that repeats the run
 }
+
+// CurrentDiskRules counts the revisions of what a power loss may leave on coup's disks. A replay warns if its recording
+// has another.
+const CurrentDiskRules = 1
 
 var reads = []string{workload.Linearizable, workload.Follower, workload.Lease, workload.Mixed}
 
@@ -168,7 +177,8 @@ func (o Options) Settings() systems.Settings {
 		ValueSize: o.ValueSize,
 		Cluster: cluster.Options{
 			Nodes: o.Nodes, Binary: o.Binary, LoseUnsynced: o.LoseUnsynced, PosixNames: o.PosixNames,
-			ActionLog: o.ActionLog, Seed: o.Seed, MaxReign: o.MaxReign, Leases: o.leaseReads() > 0, NodeArguments: o.NodeFlags,
+			FileSystem: o.FileSystem, ActionLog: o.ActionLog, Seed: o.Seed, MaxReign: o.MaxReign,
+			Leases: o.leaseReads() > 0, NodeArguments: o.NodeFlags,
 		},
 	}
 }
@@ -216,6 +226,8 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 		return refuse("value-size", "it applies only to the registers workload: omit it, or change --workload")
 	case o.Mix != "" && o.Mix != FullMix && o.Mix != BasicMix:
 		return refuse("mix", "there is no mix %q: use %s or %s", o.Mix, FullMix, BasicMix)
+	case o.DiskRules < 0 || o.DiskRules > CurrentDiskRules:
+		return refuse("lose-unsynced", "revision %d of the disk rules needs another release of coup", o.DiskRules)
 	case noWorkload != nil:
 		return refuse("workload", "%v", noWorkload)
 	case o.Isolation != "" && noLevel != nil:

@@ -153,6 +153,9 @@ func (s Setup) KnownFailures() []checker.KnownFailure {
 
 // Info returns the initial content of run.json.
 func (s Setup) Info(now time.Time) (report.Info, error) {
+	if s.Options.LoseUnsynced && s.Options.Environment != simulatedEnvironment {
+		s.Options.DiskRules = CurrentDiskRules
+	}
 	options, err := json.Marshal(s.Options)
 	if err != nil {
 		return report.Info{}, fmt.Errorf("encode the options: %w", err)

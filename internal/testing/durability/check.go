@@ -55,7 +55,7 @@ func (o Outcomes) when(condition bool) Outcomes {
 }
 
 // Outcomes returns all that a power loss may do under the rules.
-func (r Rules) Outcomes() Outcomes { return (1<<numOutcomes - 1) &^ ReorderedNames.when(r == Ext4) }
+func (r Rules) Outcomes() Outcomes { return (1<<numOutcomes - 1) &^ ReorderedNames.when(r != POSIX) }
 
 // Current returns the state that programs see before the power loss.
 func (m *Model) Current() State {
@@ -127,7 +127,7 @@ func (m *Model) losses() iter.Seq[[]*record] {
 				return yield(lost)
 			}
 			r := rest[0]
-			forced := slices.ContainsFunc(lost, func(o *record) bool { return m.rules == Ext4 || o.shares(r.keys) })
+			forced := slices.ContainsFunc(lost, func(o *record) bool { return m.rules != POSIX || o.shares(r.keys) })
 			return (forced || choose(rest[1:], lost)) && choose(rest[1:], append(slices.Clip(lost), r))
 		}
 		choose(pending, nil)
@@ -171,7 +171,7 @@ func (m *Model) nameOutcomes(lost []*record) (o Outcomes) {
 
 func (m *Model) checkTree(tree map[string]*inode, lost []*record, state State) (all Outcomes, err error) {
 	first, flushed := map[*inode]string{}, m.flushed
-	if kept := len(m.journal) - len(lost); m.rules == Ext4 && kept > 0 { // a commit flushes the device's cache too
+	if kept := len(m.journal) - len(lost); m.rules != POSIX && kept > 0 { // a commit flushes the device's cache too
 		flushed = max(flushed, m.journal[kept-1].time)
 	}
 	for _, name := range slices.Sorted(maps.Keys(tree)) {
@@ -182,7 +182,7 @@ func (m *Model) checkTree(tree map[string]*inode, lost []*record, state State) (
 		first[n] = name
 		var o Outcomes
 		for _, cut := range m.cuts(n, lost) {
-			if o, err = n.check(cut, flushed, m.appendUnit, state[name]); err == nil {
+			if o, err = n.check(m.rules, cut, flushed, state[name]); err == nil {
 				break
 			}
 		}
@@ -197,7 +197,7 @@ func (m *Model) checkTree(tree map[string]*inode, lost []*record, state State) (
 // cuts returns the times from which the records of an inode may be lost, given the set that losses yielded.
 func (m *Model) cuts(n *inode, lost []*record) []int {
 	for _, r := range lost {
-		if m.rules == Ext4 || r.shares([]*inode{n}) {
+		if m.rules != POSIX || r.shares([]*inode{n}) {
 			return []int{r.time}
 		}
 	}
@@ -211,9 +211,12 @@ func (m *Model) cuts(n *inode, lost []*record) []int {
 }
 
 // check checks one file or directory, assuming that exactly its records before a time have survived, and that
-// the device was last flushed at another time. An append can be cut short at multiples of unit.
-func (n *inode) check(cut, flushed, unit int, e Entry) (o Outcomes, err error) {
-	kept := 1
+// the device was last flushed at another time.
+func (n *inode) check(rules Rules, cut, flushed int, e Entry) (o Outcomes, err error) {
+	kept, unit := 1, PageSize // an append can be cut short at multiples of unit
+	if rules == POSIX {
+		unit = SectorSize
+	}
 	for kept < len(n.images) && n.images[kept].record.time < cut {
 		kept++
 	}
@@ -230,7 +233,9 @@ func (n *inode) check(cut, flushed, unit int, e Entry) (o Outcomes, err error) {
 			largest, exact = max(largest, len(v.data)), exact || size == len(v.data)
 		}
 	}
-	if size < i.size || size > largest || !exact && size%unit != 0 {
+	if i.size == i.unsure.to && i.unsure.from <= size && size <= i.size {
+		exact = true
+	} else if size < i.size || size > largest || !exact && size%unit != 0 {
 		return 0, fmt.Errorf("has %d bytes, want the end of a write or a multiple of %d, from %d to %d", size, unit,
 			i.size, largest)
 	}
@@ -239,6 +244,11 @@ func (n *inode) check(cut, flushed, unit int, e Entry) (o Outcomes, err error) {
 	for offset := 0; offset < size; offset += SectorSize {
 		sector, page := slice(e.Data, offset, SectorSize), offset/PageSize
 		oldest := n.oldest(kept-1, page, flushed)
+		for _, d := range slices.Backward(n.doubtful) {
+			if d.page == page && d.carried == oldest {
+				oldest = d.before
+			}
+		}
 		versions := n.versions[oldest:]
 		if freed := slices.IndexFunc(n.images[kept:], func(i *image) bool { return i.frees[page] }); freed >= 0 {
 			versions = n.versions[oldest:n.images[kept+freed].base]
@@ -250,9 +260,15 @@ func (n *inode) check(cut, flushed, unit int, e Entry) (o Outcomes, err error) {
 		if !slices.ContainsFunc(versions, matches) {
 			return 0, fmt.Errorf("the sector at %d holds data that was replaced durably, or never written", offset)
 		}
-		stale := !matches(versions[len(versions)-1])
-		o |= KeptData.when(!matches(versions[0])) | LostOverwrite.when(stale && offset < i.size) |
-			ZeroFill.when(stale && offset >= i.size && isZero(sector))
+		// XFS extends a file only when the write of its new last page has succeeded.
+		reaches := func(v version) bool { return len(v.data) >= size && matches(v) }
+		if rules == XFS && size > i.size && offset+len(sector) == size && n.errors == 0 &&
+			!slices.ContainsFunc(n.versions[oldest:], reaches) {
+			return 0, fmt.Errorf("has grown to %d bytes without the data at its end", size)
+		}
+		stale, before := !matches(versions[len(versions)-1]), len(versions[0].data)
+		o |= KeptData.when(!matches(versions[0])) | LostOverwrite.when(stale && offset < min(i.size, before)) |
+			ZeroFill.when(stale && offset+len(sector) > before && sector[len(sector)-1] == 0)
 	}
 	return o | TornOverwrite.when(o&KeptData != 0 && o&LostOverwrite != 0), nil
 }

@@ -33,6 +33,13 @@ func Generate(random *rand.Rand, rules Rules, skip []Kind) []Op {
 			}
 		}
 	}
+	try := func(sequence ...Op) {
+		for _, op := range sequence {
+			if op.Fill = byte(len(ops) + 1); !slices.Contains(skip, op.Kind) && m.Apply(op) {
+				ops = append(ops, op)
+			}
+		}
+	}
 	if random.IntN(2) == 0 { // start with a synced file, which has blocks to overwrite
 		add(1, Open, Open, OpenDirect)
 		add(1, Write)
@@ -40,17 +47,20 @@ func Generate(random *rand.Rand, rules Rules, skip []Kind) []Op {
 		add(random.IntN(2), Open)
 	}
 	add(2+random.IntN(pick(random, 6, 35)), kinds...)
+	if random.IntN(6) == 0 { // replace a file without syncing it, commit the journal, and perhaps go on
+		target := pick(random, "a", "b")
+		try(Op{Kind: Close}, Op{Kind: Open, Path: target}, Op{Kind: Close}, Op{Kind: Open, Path: "new"},
+			Op{Kind: Write, Length: int64(1 + random.IntN(3*PageSize))}, Op{Kind: Rename, Path: "new", To: target},
+			Op{Kind: FsyncDir, Path: "."})
+		add(pick(random, 0, 0, 4), kinds...)
+	}
 	if random.IntN(3) == 0 { // a later sync often hides what an earlier one did
 		add(1, Write)
 		add(1, Fsync, Fdatasync)
 	}
 	if random.IntN(8) == 0 { // end with unsynced changes in different directories
-		for _, op := range []Op{{Kind: Mkdir, Path: "d"}, {Kind: FsyncDir, Path: "."}, {Kind: Mkdir, Path: "d/last"},
-			{Kind: Mkdir, Path: "last"}} {
-			if !slices.Contains(skip, op.Kind) && m.Apply(op) {
-				ops = append(ops, op)
-			}
-		}
+		try(Op{Kind: Mkdir, Path: "d"}, Op{Kind: FsyncDir, Path: "."}, Op{Kind: Mkdir, Path: "d/last"},
+			Op{Kind: Mkdir, Path: "last"})
 	}
 	return ops
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Rules selects one of the two sets of durability rules.
+// Rules selects a set of durability rules.
 type Rules int
 
 const (
@@ -16,14 +16,17 @@ const (
 	// POSIX is stricter. Changes are ordered only within one directory or one file, so syncing one makes nothing
 	// durable in another.
 	POSIX
+	// XFS is XFS with its default mount options. It has one journal too, but an fsync of a directory commits less of it,
+	// and a file's size follows its data.
+	XFS
 )
 
-func (r Rules) String() string { return [...]string{"ext4", "posix"}[r] }
+func (r Rules) String() string { return [...]string{"ext4", "posix", "xfs"}[r] }
 
 // A Model follows a sequence of operations on an initially empty file system, and knows every state in which a power
 // loss may leave that file system.
 type Model struct {
-	appendUnit int // a power loss cuts a write short only at its multiples
+	earlySizes bool // the journal can get a file's new size before the data is written
 
 	rules   Rules
 	clock   int // advances with each version and each record
@@ -57,7 +60,10 @@ type inode struct {
 	// rewritten has, for each page, the index of the last image whose record carries the page's content.
 	rewritten [maxPages]int
 	punched   []int // the ends of punched holes, up to which ext4 extends the size on disk
-	emptied   bool  // truncated to 0 and not closed since
+	// doubtful has the pages that XFS writes for a record only if no earlier writeback has extended the file.
+	doubtful  []doubt
+	flushed   bool // a writeback may have begun since the last sync
+	truncated bool // in a way that makes the next close start the writeback
 
 	// The times of the last change that fsync must commit, of the last record that fdatasync must commit, and of the
 	// last write that extended the file.
@@ -68,6 +74,9 @@ type version struct {
 	time int
 	data []byte
 }
+
+// A doubt says that a page may hold versions from before on, although its image promises the version carried.
+type doubt struct{ page, carried, before int }
 
 // A directWrite is an overwrite of a page with O_DIRECT. It is in the device's cache until the next flush.
 type directWrite struct {
@@ -81,6 +90,7 @@ type block int
 const (
 	hole      block = iota
 	unwritten       // allocated by fallocate, and reads as zeros
+	inFlight        // its first write may have begun, and it reads as zeros until the journal has the end of that
 	written
 )
 
@@ -89,10 +99,15 @@ type image struct {
 	record *record // nil for the first
 	mode   fs.FileMode
 	size   int
+	// unsure applies while size is its upper end. If an append goes on into new blocks of the same large folio, ext4
+	// does not journal the size up to the end of the old block.
+	unsure sizeRange
 	base   int            // index of the version that was current when the image was made
 	oldest [maxPages]int  // for each page, the index of the oldest version that it may hold
 	frees  [maxPages]bool // the record deallocates the page, so that later writes go to another block
 }
+
+type sizeRange struct{ from, to int }
 
 // A record is an atomic change of metadata.
 type record struct {
@@ -111,10 +126,7 @@ type binding struct {
 
 // NewModel returns the model of an empty file system.
 func NewModel(rules Rules) *Model {
-	m := &Model{rules: rules, moves: &inode{}, appendUnit: SectorSize}
-	if rules == Ext4 {
-		m.appendUnit = PageSize
-	}
+	m := &Model{rules: rules, moves: &inode{}, earlySizes: rules == Ext4}
 	m.root = m.newInode(true)
 	return m
 }
@@ -193,15 +205,15 @@ func (m *Model) open(op Op) bool {
 	return true
 }
 
-// restart closes all handles. Dirty pages belong to the file, not to the process, so they stay dirty. Under the ext4
-// rules the pages of a failed fsync become dirty again, which forgives more than Linux does: see durability.md.
+// restart closes all handles. Dirty pages belong to the file, not to the process, so they stay dirty. Except under
+// POSIX the pages of a failed fsync become dirty again, which forgives more than Linux does: see durability.md.
 func (m *Model) restart() {
 	for i := range Handles {
 		m.Apply(Op{Kind: Close, Handle: i})
 	}
 	for _, f := range m.inodes {
 		for page, failed := range f.failed {
-			if failed && m.rules == Ext4 {
+			if failed && m.rules != POSIX {
 				f.dirty[page], f.failed[page] = true, false
 			}
 		}
@@ -219,20 +231,21 @@ func (m *Model) applyToFile(op Op) bool {
 	}
 	switch op.Kind {
 	case Close:
-		if f.emptied {
+		if f.truncated {
 			m.flushOnReplace(f)
+			m.mayWriteBack(f)
 		}
-		f.emptied, m.handles[op.Handle] = false, handle{}
+		f.truncated, m.handles[op.Handle] = false, handle{}
 	case Write:
 		// O_SYNC covers only the pages of the write itself, which the model does not distinguish from others.
 		if from == to || h.sync && (f.dirty != [maxPages]bool{} || h.hasError()) ||
 			h.direct && (from%PageSize != 0 || to%PageSize != 0) {
 			return false
 		}
-		m.write(f, from, op.Data())
+		m.write(f, from, op.Data(), h.direct)
 		if h.sync {
 			m.syncFile(f, false)
-		} else if h.direct && m.rules == Ext4 {
+		} else if h.direct && m.rules != POSIX {
 			m.writeDirect(f, from/PageSize, to/PageSize)
 		}
 	case WriteInFsync:
@@ -240,7 +253,7 @@ func (m *Model) applyToFile(op Op) bool {
 			return false
 		}
 		m.syncFile(f, false)
-		m.write(f, from, op.Data())
+		m.write(f, from, op.Data(), false)
 	case FailedFsync:
 		if f.dirty == [maxPages]bool{} {
 			return false
@@ -279,7 +292,7 @@ func (m *Model) applyToPath(op Op) bool {
 	bind := binding{to.dir, to.name, n}
 	switch {
 	case (op.Kind == FsyncDir || op.Kind == FdatasyncDir) && n.isDir():
-		m.commit(n, m.clock)
+		m.syncDir(n)
 	case op.Kind == Chmod && n != nil && n != m.root:
 		m.newImage(n).mode = op.Mode
 	case op.Kind == Mkdir && at.dir != nil && n == nil:
@@ -324,9 +337,9 @@ func (m *Model) bind(key *inode, names ...binding) {
 	}
 	for _, b := range names {
 		r.keys = append(r.keys, b.dir)
-		for _, n := range []*inode{b.dir.entries[b.name], b.target} {
+		for _, n := range []*inode{b.dir, b.dir.entries[b.name], b.target} {
 			if n != nil {
-				n.changed = r.time
+				m.touch(n)
 			}
 		}
 		if b.dir.entries[b.name] = b.target; b.target == nil {
@@ -335,12 +348,20 @@ func (m *Model) bind(key *inode, names ...binding) {
 	}
 }
 
+// touch notes that the latest record changes an inode. XFS lets fdatasync skip only changes of times.
+func (m *Model) touch(n *inode) {
+	if n.changed = m.clock; m.rules == XFS {
+		n.mapped = m.clock
+	}
+}
+
 // newImage adds a record that changes an inode, and returns the inode's new image for the caller to fill in.
 func (m *Model) newImage(n *inode) *image {
 	next := *n.image()
 	next.record, next.base, next.frees = m.newRecord(), len(n.versions)-1, [maxPages]bool{}
 	next.record.keys = []*inode{n}
-	n.images, n.changed = append(n.images, &next), m.clock
+	n.images = append(n.images, &next)
+	m.touch(n)
 	return &next
 }
 
@@ -369,11 +390,21 @@ func resized(data []byte, size int) []byte {
 // pagesIn returns the number of pages that a size occupies.
 func pagesIn(size int) int { return (size + PageSize - 1) / PageSize }
 
-func (m *Model) write(f *inode, offset int, p []byte) {
-	extends := offset+len(p) > len(f.data())
+// write changes the page cache. For the part of an append that goes into a block that the file already has, ext4
+// journals the new size at once, and a commit does not wait for the data.
+func (m *Model) write(f *inode, offset int, p []byte, direct bool) {
+	extends, last := offset+len(p) > len(f.data()), len(f.data())/PageSize
 	data := resized(f.data(), max(len(f.data()), offset+len(p)))
 	copy(data[offset:], p)
-	m.newVersion(f, data)
+	if extends && m.earlySizes && !direct && offset/PageSize <= last && f.blocks[last] >= inFlight {
+		next := m.newMapping(f, data)
+		before := next.size
+		if next.size = min(len(data), (last+1)*PageSize); next.size < len(data) {
+			next.unsure = sizeRange{before, next.size}
+		}
+	} else {
+		m.newVersion(f, data)
+	}
 	if extends {
 		f.extended = m.clock
 	}
@@ -387,9 +418,12 @@ func (m *Model) write(f *inode, offset int, p []byte) {
 func (m *Model) writeDirect(f *inode, first, end int) {
 	var allocated []int
 	for page := first; page < end; page++ {
-		if f.blocks[page] == written {
+		switch f.blocks[page] {
+		case inFlight: // no flush of the device makes such a block readable
+			continue
+		case written:
 			f.direct = append(f.direct, directWrite{page, len(f.versions) - 1, f.rewritten[page]})
-		} else {
+		default:
 			allocated = append(allocated, page)
 		}
 		f.blocks[page], f.dirty[page] = written, false
@@ -398,9 +432,10 @@ func (m *Model) writeDirect(f *inode, first, end int) {
 		next := m.newMapping(f, f.data())
 		next.size = max(next.size, end*PageSize)
 		for _, page := range allocated {
-			next.oldest[page], f.rewritten[page] = next.base, len(f.images)-1
+			f.carry(page)
 		}
 	}
+	m.mayWriteBack(f)
 }
 
 // oldest returns the index of the oldest version that a page may hold, given the index of the image that survives and
@@ -416,54 +451,90 @@ func (n *inode) oldest(image, page, flushed int) int {
 }
 
 func (m *Model) truncate(f *inode, size int) {
-	data, onDisk := resized(f.data(), size), f.image().size
-	if size == onDisk {
-		m.newVersion(f, data)
-	} else {
-		next := m.newMapping(f, data)
-		next.size = size
-		for page := pagesIn(size); page < maxPages; page++ {
-			next.oldest[page], next.frees[page] = next.base, true
-		}
-		if size < onDisk && size%PageSize != 0 {
-			f.zeroPartOf(size / PageSize)
-		}
-	}
+	f.truncated = f.truncated || size == 0 || m.rules == XFS && size <= len(f.data())
 	for page := pagesIn(size); page < maxPages; page++ {
 		f.blocks[page], f.dirty[page] = hole, false
 	}
-	f.emptied = f.emptied || size == 0
+	data, onDisk := resized(f.data(), size), f.image().size
+	if size == onDisk {
+		m.newVersion(f, data)
+		return
+	}
+	next := m.newMapping(f, data)
+	for page := pagesIn(size); page < maxPages; page++ {
+		next.oldest[page], next.frees[page] = next.base, true
+	}
+	if size > onDisk {
+		m.extend(f, size)
+		return
+	}
+	if next.size = size; size%PageSize != 0 {
+		m.zeroPartOf(f, size/PageSize)
+		if f.blocks[size/PageSize] == written {
+			f.rewritten[size/PageSize] = len(f.images) - 1
+		}
+	}
 }
 
-// zeroPartOf notes that the latest record zeroes a part of a page. If the page has a written block, ext4 writes the
-// whole page before it commits that record.
-func (n *inode) zeroPartOf(page int) {
-	if n.blocks[page] == written {
-		n.image().oldest[page], n.rewritten[page] = n.image().base, len(n.images)-1
+// extend makes the latest record increase the size on disk. XFS first writes the pages that the new size uncovers.
+func (m *Model) extend(f *inode, size int) {
+	if m.rules == XFS {
+		for page := f.image().size / PageSize; page < pagesIn(size); page++ {
+			if f.dirty[page] || f.blocks[page] == written {
+				if f.flushed {
+					f.doubtful = append(f.doubtful, doubt{page, f.image().base, f.image().oldest[page]})
+				}
+				f.carry(page)
+				f.blocks[page], f.dirty[page] = written, false
+			}
+		}
+	}
+	f.image().size = size
+	m.mayWriteBack(f)
+}
+
+// carry notes that a page is written before the latest record is committed.
+func (n *inode) carry(page int) {
+	n.image().oldest[page], n.rewritten[page] = n.image().base, len(n.images)-1
+}
+
+// zeroPartOf notes that the latest record zeroes a part of a page. If the page has a block, ext4 writes the whole page
+// before it commits that record. XFS only changes the page cache.
+func (m *Model) zeroPartOf(f *inode, page int) {
+	switch {
+	case m.rules == XFS:
+		f.dirty[page] = f.dirty[page] || f.blocks[page] == written
+	case f.blocks[page] >= inFlight:
+		f.carry(page)
+		f.blocks[page] = written
 	}
 }
 
 func (m *Model) allocate(f *inode, from, to int) {
+	grows := to > len(f.data())
 	next := m.newMapping(f, resized(f.data(), max(len(f.data()), to)))
-	next.size = max(next.size, to)
 	for page := from / PageSize; page < pagesIn(to); page++ {
 		f.blocks[page] = max(f.blocks[page], unwritten)
+	}
+	if to > next.size && (grows || m.rules != XFS) {
+		m.extend(f, to)
 	}
 }
 
 func (m *Model) punchHole(f *inode, from, to int) {
 	data := slices.Clone(f.data())
 	clear(data[from:to])
-	f.punched = append(f.punched, to)
+	f.punched, f.flushed = append(f.punched, to), true
 	next := m.newMapping(f, data)
 	for page := from / PageSize; page < pagesIn(to); page++ {
 		if page*PageSize < from || (page+1)*PageSize > to {
-			f.zeroPartOf(page)
+			m.zeroPartOf(f, page)
 			continue
 		}
 		next.oldest[page], next.frees[page] = next.base, true
 		f.blocks[page], f.dirty[page] = hole, false
 	}
+	m.mayWriteBack(f)
 }
 
 // hasDirty reports whether a dirty page of the file has such a block.
@@ -478,8 +549,9 @@ func (n *inode) hasDirty(b block) bool {
 
 // writeBack makes images hold the file's current content.
 func (n *inode) writeBack(images ...*image) {
+	n.doubtful, n.flushed = nil, false
 	for _, i := range images {
-		i.size, i.base = len(n.data()), len(n.versions)-1
+		i.size, i.base, i.unsure = len(n.data()), len(n.versions)-1, sizeRange{}
 		for page := range i.oldest {
 			if !n.failed[page] {
 				i.oldest[page] = i.base
@@ -493,16 +565,28 @@ func (n *inode) writeBack(images ...*image) {
 	}
 }
 
-// flushOnReplace is ext4's auto_da_alloc: a file that replaces another, or its own truncated content, is written before
-// the next journal commit if it has data for which no block was allocated yet.
-func (m *Model) flushOnReplace(f *inode) {
-	if m.rules == Ext4 && f.hasDirty(hole) {
-		for page, dirty := range f.dirty {
-			if dirty {
-				f.rewritten[page] = len(f.images)
-			}
+// startWriteback notes that the dirty pages have blocks, so that a later sync need not commit the whole journal.
+func (n *inode) startWriteback() {
+	for page, dirty := range n.dirty {
+		if dirty {
+			n.blocks[page], n.flushed = max(n.blocks[page], inFlight), true
 		}
-		f.writeBack(m.newMapping(f, f.data()))
+	}
+}
+
+// mayWriteBack follows a call in which XFS writes some dirty pages. Which ones depends on the size of the folios.
+func (m *Model) mayWriteBack(f *inode) {
+	if m.rules == XFS {
+		f.startWriteback()
+	}
+}
+
+// flushOnReplace is ext4's auto_da_alloc, for a file that replaces another or its own truncated content. If it has data
+// without blocks, ext4 starts the writeback and journals the size. No commit waits for the data (dioread_nolock).
+func (m *Model) flushOnReplace(f *inode) {
+	if m.earlySizes && f.hasDirty(hole) {
+		f.startWriteback()
+		m.newMapping(f, f.data()).size = len(f.data())
 	}
 }
 
@@ -521,12 +605,22 @@ func (m *Model) syncFile(f *inode, dataOnly bool) {
 	f.writeBack(f.images[f.lastCommitted():]...)
 }
 
+// syncDir is an fsync of a directory. XFS commits only up to the last change of the directory, and does not flush the
+// device if that is durable already.
+func (m *Model) syncDir(dir *inode) {
+	if m.rules != XFS {
+		m.commit(dir, m.clock)
+	} else if slices.ContainsFunc(m.journal, func(r *record) bool { return !r.committed && r.time <= dir.changed }) {
+		m.commit(dir, dir.changed)
+	}
+}
+
 // commit makes the records of an inode durable up to a time, and all records that are ordered before them.
 func (m *Model) commit(n *inode, until int) {
 	m.flushed = m.clock
 	keys := []*inode{n}
 	for _, r := range slices.Backward(m.journal) {
-		if r.time <= until && (m.rules == Ext4 || r.shares(keys)) {
+		if r.time <= until && (m.rules != POSIX || r.shares(keys)) {
 			r.committed, keys = true, append(keys, r.keys...)
 		}
 	}

@@ -23,6 +23,9 @@ func TestCheck(t *testing.T) {
 	direct := Op{Kind: OpenDirect, Path: "a"}
 	overwriteAndSyncAnother := []Op{direct, {Kind: Open, Path: "b", Handle: 1}, write(0, PageSize, 1), fsync,
 		write(0, PageSize, 2), {Kind: Fdatasync, Handle: 1}}
+	replace := []Op{{Kind: Open, Path: "b", Handle: 1}, open, write(0, 10, 1), {Kind: Rename, Path: "a", To: "b"},
+		syncRoot}
+	appendAndCommit := []Op{open, write(0, 10, 1), fsync, write(10, 10, 2), syncRoot}
 	for name, c := range map[string]struct {
 		rules              Rules
 		ops                []Op
@@ -50,11 +53,29 @@ func TestCheck(t *testing.T) {
 			[]Op{{Kind: Mkdir, Path: "d"}, open},
 			[]State{{}, {"d": {Dir: true}}},
 			[]State{{"a": file()}}},
-		"a file is written before it replaces another": {Ext4,
-			[]Op{{Kind: Open, Path: "b", Handle: 1}, open, write(0, 10, 1),
-				{Kind: Rename, Path: "a", To: "b"}, syncRoot},
-			[]State{{"b": file(run(10, 1))}},
+		"ext4 commits the size of a replacement without its data": {Ext4, replace,
+			[]State{{"b": file(run(10, 1))}, {"b": file(run(10, 0))}},
 			[]State{{"b": file()}, {}}},
+		"XFS commits neither": {XFS, replace,
+			[]State{{"b": file(run(10, 1))}, {"b": file()}},
+			[]State{{"b": file(run(10, 0))}, {}}},
+		"an fsync after the rename saves the data": {Ext4, append(slices.Clip(replace), fsync),
+			[]State{{"b": file(run(10, 1))}},
+			[]State{{"b": file(run(10, 0))}}},
+		"ext4 commits the size of an append within a block": {Ext4, appendAndCommit,
+			[]State{{"a": file(run(10, 1), run(10, 0))}, {"a": file(run(10, 1), run(10, 2))}},
+			[]State{{"a": file(run(10, 1))}}},
+		"ext4 may commit the size up to the end of that block": {Ext4,
+			[]Op{open, write(0, 10, 1), fsync, write(10, PageSize, 2), syncRoot},
+			[]State{{"a": file(run(10, 1), run(PageSize-10, 0))}, {"a": file(run(10, 1))}},
+			[]State{{"a": file(run(9, 1))}}},
+		"XFS commits no size ahead of the data": {XFS, appendAndCommit,
+			[]State{{"a": file(run(10, 1))}, {"a": file(run(10, 1), run(10, 2))}},
+			[]State{{"a": file(run(10, 1), run(10, 0))}}},
+		"XFS commits up to the last change of a directory": {XFS,
+			[]Op{{Kind: Mkdir, Path: "d"}, open, {Kind: FsyncDir, Path: "d"}},
+			[]State{{"d": {Dir: true}}},
+			[]State{{}}},
 		"a sync of another file flushes a direct overwrite": {Ext4, overwriteAndSyncAnother,
 			[]State{{"a": file(run(PageSize, 2)), "b": file()}},
 			[]State{{"a": file(run(PageSize, 1)), "b": file()}}},
@@ -129,7 +150,7 @@ func (f faulty) PowerLoss(chance *rand.Rand) (State, error) {
 }
 
 func TestRunFindsAndShrinksIgnoredSyncs(t *testing.T) {
-	for _, rules := range []Rules{Ext4, POSIX} {
+	for _, rules := range []Rules{Ext4, POSIX, XFS} {
 		config := func(ignores Kind) Config {
 			return Config{Rules: rules, Sequences: 300, Exact: true,
 				New: func() (FileSystem, error) { return faulty{NewModel(rules), ignores}, nil }}

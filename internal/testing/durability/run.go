@@ -32,8 +32,8 @@ type Config struct {
 	Skip []Kind
 	// Exact requires a power loss without chance to lose everything that may be lost.
 	Exact bool
-	// CutsAtSectors lets a power loss cut an append at any sector boundary, which only the POSIX rules allow.
-	CutsAtSectors bool
+	// LateSizes lets a power loss discard appended data whose size ext4 would have committed.
+	LateSizes bool
 	// Want lists the outcomes that must each occur at least once; Rules.Outcomes returns all.
 	Want Outcomes
 }
@@ -108,9 +108,7 @@ func (c Config) try(ops []Op, seed uint64) (outcomes Outcomes, minimal bool, err
 		return 0, false, err
 	}
 	m := NewModel(c.Rules)
-	if c.CutsAtSectors {
-		m.appendUnit = SectorSize
-	}
+	m.earlySizes = m.earlySizes && !c.LateSizes
 	var log strings.Builder
 	for _, op := range ops {
 		wantEIO := m.ReturnsEIO(op)

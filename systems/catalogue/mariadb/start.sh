@@ -26,7 +26,9 @@ if [ -d db ]; then # where it was when it crashed
   }
   position=$(sed -n 's/.*Recovered position:* *//p' recovery.log | tail -n 1)
   if [ "$number" = 1 ] && [ ! -e donated ]; then # there is no cluster to rejoin yet
-    ! grep -qs '^safe_to_bootstrap: 0' db/grastate.dat || sed -i '/^safe_to_bootstrap/s/0/1/' db/grastate.dat
+    ! grep -qs '^safe_to_bootstrap: 0' db/grastate.dat ||
+      { sed '/^safe_to_bootstrap/s/0/1/' db/grastate.dat >grastate.new && chown mysql grastate.new &&
+        sync grastate.new && mv grastate.new db/grastate.dat; }
     set -- --wsrep-new-cluster "$@"
   fi
 elif [ "$number" = 1 ]; then

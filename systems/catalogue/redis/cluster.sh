@@ -10,5 +10,7 @@ if [ "$number" = 1 ] && [ ! -f made ]; then
     redis-cli --cluster create $peers --cluster-replicas 1 --cluster-yes && touch made
   ) >making.log 2>&1 &
 fi
+manifest=appendonlydir/appendonly.aof.manifest
+[ ! -e "$manifest" ] || echo y | redis-check-aof --fix "$manifest"
 exec redis-server --bind "$address" --port "$port" --protected-mode no --dir "$data" --appendonly yes \
   --cluster-enabled yes --cluster-node-timeout 2000 --cluster-announce-ip "$address" "$@"

@@ -88,6 +88,10 @@ type redis struct {
 func openRedis(dir string, sync bool) (store, error) {
 	socket, policy := dir+".sock", map[bool]string{true: "always", false: "no"}[sync]
 	_ = os.Remove(socket) // left by the last start, if any
+	// Redis refuses to load a log that ends in zeros. If the repair fails, so does the start.
+	repair := exec.Command("redis-check-aof", "--fix", filepath.Join(dir, "appendonlydir", "appendonly.aof.manifest"))
+	repair.Stdin = strings.NewReader("y\n")
+	_ = repair.Run()
 	server := exec.Command("redis-server", "--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "",
 		"--appendonly", "yes", "--appendfsync", policy, "--auto-aof-rewrite-min-size", "100kb", "--hz", "500",
 		"--loglevel", "warning")

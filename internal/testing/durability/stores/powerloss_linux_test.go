@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -17,13 +18,23 @@ import (
 	"testing"
 	"time"
 
+	"coup/cluster"
 	"coup/cluster/netns/pid1"
 	"coup/cluster/powerfs"
 )
 
-const (
+var (
 	powerLosses = 200
-	keys        = 32
+	fileSystem  = cluster.Ext4
+)
+
+func init() {
+	flag.IntVar(&powerLosses, "losses", powerLosses, "number of power losses for each store")
+	flag.StringVar(&fileSystem, "file-system", fileSystem, "ext4 or xfs")
+}
+
+const (
+	keys = 32
 	// writerVariable makes the test binary a writer. Its arguments are those of write.
 	writerVariable = "COUP_STORES_WRITER"
 )
@@ -98,8 +109,7 @@ func (s *subject) live(ctx context.Context, life int) error {
 	var calls atomic.Int64
 	calls.Store(1 + random.Int64N(80))
 	early := random.IntN(4) == 0 && life >= 0 && life < powerLosses
-	// Redis refuses to load an append-only file that ends in zeros, as a torn fsync may leave it, also on ext4.
-	tears := random.IntN(2) == 0 && s.engine != "redis"
+	tears := random.IntN(2) == 0
 	reached := make(chan struct{})
 	cut := sync.OnceFunc(func() { close(reached) })
 	s.disk.SetHook(func(power context.Context, call powerfs.Call) syscall.Errno {
@@ -158,7 +168,7 @@ func (s *subject) live(ctx context.Context, life int) error {
 func run(t *testing.T, engine string, sync bool) (int, error) {
 	s := &subject{engine: engine, dir: filepath.Join(t.TempDir(), "data"), sync: sync}
 	var err error
-	s.disk, err = powerfs.New(s.dir, s.dir+".trash", powerfs.Ext4, nil)
+	s.disk, err = powerfs.New(s.dir, s.dir+".trash", powerfs.RulesOf(fileSystem, false), nil)
 	if err := errors.Join(err, os.Mkdir(s.dir, 0o755), s.live(t.Context(), -1)); err != nil {
 		t.Fatal("set up: ", err)
 	}

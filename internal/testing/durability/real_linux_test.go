@@ -2,12 +2,14 @@ package durability
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,26 +17,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ext4 is a real ext4 file system on a loop device. Each sequence gets a new directory in it.
-type ext4 struct {
+// loop is a real file system on a loop device. Each sequence gets a new directory in it.
+type loop struct {
 	Dir
+	kind, options      string // for mount
 	device, mountPoint string
-	watched            []*os.File // a descriptor for every file of the sequence
 }
 
-func (e *ext4) mount() error {
-	// The periodic commit would only make more survive.
-	return unix.Mount(e.device, e.mountPoint, "ext4", 0, "commit=900")
-}
+func (e *loop) mount() error { return unix.Mount(e.device, e.mountPoint, e.kind, 0, e.options) }
 
-func (e *ext4) reset() (FileSystem, error) {
+func (e *loop) reset() (FileSystem, error) {
 	if err := errors.Join(os.RemoveAll(e.Path), os.Mkdir(e.Path, DirMode)); err != nil {
 		return nil, err
 	}
 	return e, e.onRoot(unix.Syncfs)
 }
 
-func (e *ext4) onRoot(do func(fd int) error) error {
+func (e *loop) onRoot(do func(fd int) error) error {
 	root, err := os.Open(e.mountPoint)
 	if err != nil {
 		return err
@@ -42,7 +41,7 @@ func (e *ext4) onRoot(do func(fd int) error) error {
 	return errors.Join(do(int(root.Fd())), root.Close())
 }
 
-func (e *ext4) Apply(op Op) error {
+func (e *loop) Apply(op Op) error {
 	switch op.Kind {
 	case Syncfs:
 		return e.onRoot(unix.Syncfs)
@@ -53,47 +52,41 @@ func (e *ext4) Apply(op Op) error {
 			return err
 		}
 	}
-	if err := e.Dir.Apply(op); err != nil {
-		return err
-	}
-	switch op.Kind {
-	case Open, OpenTrunc, OpenSync, OpenDirect:
-		file, err := os.Open(filepath.Join(e.Path, op.Path))
-		e.watched = append(e.watched, file)
-		return err
-	case Rename, Close, Restart:
-		// auto_da_alloc only starts the writes. The model assumes that they finish before the next commit.
-		for _, file := range e.watched {
-			if err := unix.SyncFileRange(int(file.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return e.Dir.Apply(op)
 }
 
 // writeInFsync starts an fsync, and writes as soon as that has taken the file's dirty pages.
-func (e *ext4) writeInFsync(op Op) error {
+func (e *loop) writeInFsync(op Op) error {
 	file, synced := e.Files[op.Handle], make(chan error, 1)
-	go func() { synced <- file.Sync() }()
-	for len(synced) == 0 {
+	isClean := func() bool {
 		var cache unix.Cachestat_t // without cachestat, which Linux 6.5 added, the write follows the fsync
-		if unix.Cachestat(uint(file.Fd()), &unix.CachestatRange{}, &cache, 0) == nil && cache.Dirty == 0 {
-			break
-		}
+		return unix.Cachestat(uint(file.Fd()), &unix.CachestatRange{}, &cache, 0) == nil && cache.Dirty == 0
+	}
+	wasClean := isClean() // nothing then shows that the fsync has begun
+	go func() { synced <- file.Sync() }()
+	for len(synced) == 0 && (wasClean || !isClean()) {
 		runtime.Gosched()
 	}
 	op.Kind = Write
 	return errors.Join(e.Apply(op), <-synced)
 }
 
-// awaitNextTimestamp waits until a write would change the modification time of a file. The model assumes that every
-// write does, and the kernel's clock for timestamps advances only once per tick.
+// hasFineTimestamps reports whether the first change of a file after a stat always gets a new time, as from Linux 6.13.
+var hasFineTimestamps = sync.OnceValue(func() bool {
+	var name unix.Utsname
+	var major, minor int
+	_ = unix.Uname(&name) // an unknown version counts as old
+	_, _ = fmt.Sscanf(unix.ByteSliceToString(name.Release[:]), "%d.%d", &major, &minor)
+	return major > 6 || major == 6 && minor >= 13
+})
+
+// awaitNextTimestamp makes sure that a write changes the modification time of a file, as the model assumes. On older
+// kernels that means waiting for the next tick.
 func awaitNextTimestamp(file *os.File) error {
 	var stat unix.Stat_t
 	var now unix.Timespec
 	err := unix.Fstat(int(file.Fd()), &stat)
-	for err == nil {
+	for err == nil && !hasFineTimestamps() {
 		if err = unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &now); now.Nano() > stat.Ctim.Nano() {
 			break
 		}
@@ -102,9 +95,10 @@ func awaitNextTimestamp(file *os.File) error {
 	return err
 }
 
-// PowerLoss shuts the file system down without flushing its journal, as xfstests does, and mounts it again.
-func (e *ext4) PowerLoss(chance *rand.Rand) (State, error) {
-	const shutdown, noLogFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
+// PowerLoss shuts the file system down without flushing its journal, as xfstests does, and mounts it again. It
+// does not wait for writes that the kernel has started.
+func (e *loop) PowerLoss(chance *rand.Rand) (State, error) {
+	const shutdown, noLogFlush = 0x8004587d, 2 // the same for ext4 and XFS
 	if chance != nil {
 		if err := e.background(chance); err != nil {
 			return nil, err
@@ -112,10 +106,6 @@ func (e *ext4) PowerLoss(chance *rand.Rand) (State, error) {
 	}
 	err := e.onRoot(func(fd int) error { return unix.IoctlSetPointerInt(fd, shutdown, noLogFlush) })
 	_ = e.Close() // may fail after the shutdown
-	for _, file := range e.watched {
-		_ = file.Close()
-	}
-	e.watched = nil
 	if err := errors.Join(err, unix.Unmount(e.mountPoint, 0), e.mount()); err != nil {
 		return nil, err
 	}
@@ -123,7 +113,7 @@ func (e *ext4) PowerLoss(chance *rand.Rand) (State, error) {
 }
 
 // background does some of what the kernel may do at any time: write pages back, and commit the journal.
-func (e *ext4) background(chance *rand.Rand) error {
+func (e *loop) background(chance *rand.Rand) error {
 	for _, file := range e.Files {
 		if file != nil && chance.IntN(2) == 0 {
 			const writeAndWait = unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
@@ -134,14 +124,22 @@ func (e *ext4) background(chance *rand.Rand) error {
 		}
 	}
 	if chance.IntN(2) == 0 {
-		return e.onRoot(unix.Fsync)
+		other := filepath.Join(e.mountPoint, "other") // XFS commits nothing for a directory that has not changed
+		return errors.Join(os.Mkdir(other, DirMode), os.Remove(other), e.onRoot(unix.Fsync))
 	}
 	return nil
 }
 
-// TestModelAllowsWhatExt4LeavesInNamespaces catches a guarantee that ext4 does not give, and a model that permits much
-// more loss than ext4 shows.
 func TestModelAllowsWhatExt4LeavesInNamespaces(t *testing.T) {
+	// The periodic commit would only make more survive.
+	testReal(t, Ext4, "commit=900", "-b", "4096", "-E", "lazy_itable_init=0,lazy_journal_init=0")
+}
+
+func TestModelAllowsWhatXFSLeavesInNamespaces(t *testing.T) { testReal(t, XFS, "") }
+
+// testReal catches a guarantee that a real file system does not give, and a model that permits much more loss than the
+// file system shows.
+func testReal(t *testing.T, rules Rules, mountOptions string, mkfsOptions ...string) {
 	runtime.LockOSThread() // never unlocked: the mount namespace ends with the thread
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		t.Skip("needs root for a mount namespace: ", err)
@@ -152,23 +150,28 @@ func TestModelAllowsWhatExt4LeavesInNamespaces(t *testing.T) {
 	require.NoError(t, unix.Mount("tmpfs", dir, "tmpfs", 0, ""))
 	defer func() { require.NoError(t, unix.Unmount(dir, unix.MNT_DETACH)) }()
 	image, mountPoint := filepath.Join(dir, "image"), filepath.Join(dir, "mnt")
-	require.NoError(t, os.Mkdir(mountPoint, DirMode))
-	if out, err := exec.Command("mkfs.ext4", "-q", "-b", "4096", "-E", "lazy_itable_init=0,lazy_journal_init=0", image,
-		"64M").CombinedOutput(); err != nil {
-		t.Skipf("needs mkfs.ext4: %v: %s", err, out)
+	require.NoError(t, errors.Join(os.Mkdir(mountPoint, DirMode), os.WriteFile(image, nil, FileMode),
+		os.Truncate(image, 300<<20))) // the least that mkfs.xfs accepts
+	mkfs := "mkfs." + rules.String()
+	if out, err := exec.Command(mkfs, append(mkfsOptions, "-q", image)...).CombinedOutput(); err != nil {
+		t.Skipf("needs %s: %v: %s", mkfs, err, out)
 	}
 	out, err := exec.Command("losetup", "--find", "--show", image).CombinedOutput()
 	if err != nil {
 		t.Skipf("needs a loop device: %v: %s", err, out)
 	}
-	e := &ext4{Dir{Path: filepath.Join(mountPoint, "data")}, strings.TrimSpace(string(out)), mountPoint, nil}
+	e := &loop{Dir: Dir{Path: filepath.Join(mountPoint, "data")}, kind: rules.String(), options: mountOptions,
+		device: strings.TrimSpace(string(out)), mountPoint: mountPoint}
 	defer func() { require.NoError(t, exec.Command("losetup", "--detach", e.device).Run()) }()
-	require.NoError(t, e.mount())
+	if err = e.mount(); errors.Is(err, unix.ENODEV) {
+		t.Skipf("the kernel lacks %v", rules)
+	}
+	require.NoError(t, err)
 	defer func() { require.NoError(t, unix.Unmount(mountPoint, 0)) }()
 
-	stats, err := Run(Config{Rules: Ext4, New: e.reset, Sequences: 60, Skip: []Kind{FailedFsync},
+	stats, err := Run(Config{Rules: rules, New: e.reset, Sequences: 60, Skip: []Kind{FailedFsync},
 		Want: LostName | LostMode | LostTruncation | LostAppend | LostOverwrite | KeptName | KeptData})
 	require.NoError(t, err)
 	t.Logf("%+v", stats)
-	require.Greater(t, stats.Minimal, stats.Sequences/3, "ext4 rarely loses as much as the model permits")
+	require.Greater(t, stats.Minimal, stats.Sequences/3, "%v rarely loses as much as the model permits", rules)
 }

@@ -1,0 +1,26 @@
+package report
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/nemesis"
+)
+
+func TestAFailureAfterAnUncommonLossHasANote(t *testing.T) {
+	notes := func(options string, lost cluster.LostData, failures ...checker.Failure) []string {
+		kill := nemesis.Event{Outcome: nemesis.Outcome{Processes: map[string]cluster.ProcessState{"n1": {Lost: &lost}}}}
+		info := Info{Options: []byte(options), ImageFailures: []ImageFailure{{Events: []nemesis.Event{kill}}}}
+		report := checker.Report{Scope: &checker.Scope{}, DistinctFailures: failures}
+		noteStrictDisks(t.TempDir(), info, &report)
+		return report.Scope.Notes
+	}
+	torn, whole := cluster.LostData{Pages: 1, TornPages: 1}, cluster.LostData{Pages: 1}
+	require.Equal(t, []string{noteTornPage}, notes(`{}`, torn, checker.Failure{}))
+	require.Equal(t, []string{notePOSIX}, notes(`{"posix_names": true}`, whole, checker.Failure{}))
+	require.Empty(t, notes(`{}`, whole, checker.Failure{}))
+	require.Empty(t, notes(`{}`, torn))
+}

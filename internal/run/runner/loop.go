@@ -76,6 +76,7 @@ type loop struct {
 	changing  int  // those in flight that may change data
 	idle      bool // a fault has stopped the clients
 	recent    recentOps
+	visits    map[int]visit // by process; nil unless the guarantee has sessions and faults are still injected
 	unused    int           // process numbers from this one up have never been used
 	earlier   Rereader      // nil unless the run is part of a Session
 	last      time.Duration // time of the latest recorded event
@@ -360,7 +361,7 @@ func (l *loop) drive(g workload.Generator, until time.Duration) {
 		case workload.Wait:
 			l.step(min(wake, next.At))
 		case workload.Invoke:
-			l.submit(g, next.Op)
+			l.submit(g, l.revisit(next.Op))
 		}
 	}
 }

@@ -14,7 +14,11 @@ import (
 // run executes all phases of the run, and leaves its findings in the loop's fields.
 func (l *loop) run() {
 	if (l.firstStart == nil || l.firstStart()) && l.awaitLeader() {
+		if g := l.options.guarantee(); g.MonotonicReads || g.ReadYourWrites {
+			l.visits = map[int]visit{}
+		}
 		load := l.load()
+		l.visits = nil
 		over := l.world.Now()
 		l.recent.collects = l.options.guarantee().StaleReads.Allowed
 		if l.heal() {

@@ -118,4 +118,4 @@ var unproven = []guarantee{
 }
 
 var lies = slices.Concat(gallery, processes, clocked, damaged, powerless, unproven, limited, reconfigurable,
-	deleting, compatible)
+	deleting, compatible, declared)

@@ -86,6 +86,7 @@ func inMemory(t *testing.T, c cell, seed uint64) checker.Report {
 	o := runner.Defaults()
 	o.Environment, o.System, o.Workload, o.Nodes, o.Seed = "sim", system{}.Name(), c.workload, 3, seed
 	o.Duration, o.Rate, o.Mix = c.lasts(), 100, runner.FullMix
+	o.Consistency = system{lie: c.lie}.ConsistencyGuarantee()
 	chosen, err := nemesis.Choose(c.faults)
 	require.NoError(t, err)
 	m := newMemory(c.workload, c.lie)

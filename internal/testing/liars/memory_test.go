@@ -121,6 +121,9 @@ func (m *memory) Observe(done func(runner.Round)) {
 			if n != nil {
 				o.Error, o.Role, o.Leader = "", roles[min(i, 1)], "n1"
 			}
+			if first := m.nodes[0]; first != nil && n != nil {
+				o.Term = first.store.term()
+			}
 			if !reportsLeader(m.lie) {
 				o.Role, o.Leader = "", ""
 			}

@@ -26,6 +26,9 @@ type store struct {
 	kept     map[string]string // the data of transactions
 	rest     func()            // completes a half-applied transaction
 	behind   *store            // a delayed copy, for stale reads
+	copied   int               // how many entries of the log the copy has been offered
+	behavior behavior          // 0 unless it is a weakStore
+	flickers bool
 
 	numbers    map[string]history.Int // counters and ID sequences
 	inherited  map[string]bool        // keys that were changed before the restart
@@ -41,6 +44,8 @@ type entry struct {
 	Workload string        `json:"workload"`
 	Node     string        `json:"node"` // the node that the client contacted
 	Event    history.Event `json:"event"`
+
+	dropped bool // the store acknowledged it without applying it, and so must its copy
 }
 
 type change struct {
@@ -67,6 +72,8 @@ func newStore(lie string, log []entry) *store {
 	if lie == "forgets" {
 		log = log[:max(0, len(log)-20)]
 	}
+	behavior := weakStoreOf(lie).behavior
+	log = behavior.afterRestart(log)
 	s := &store{numbers: map[string]history.Int{}, changes: map[string][]change{}, lists: map[string][]history.Value{},
 		leases: map[string]lease{}, kept: map[string]string{}, queued: map[int]history.Event{}}
 	if s.inherit(log); lie == "forgets-and-doubts" {
@@ -79,7 +86,7 @@ func newStore(lie string, log []entry) *store {
 		s.do(e)
 	}
 	s.replayed = s.asked
-	if s.lie = lie; lie == "stale" {
+	if s.lie, s.behavior = lie, behavior; lie == "stale" || behavior > 0 && behavior < lazy {
 		s.behind = newStore("", nil)
 	}
 	return s
@@ -92,17 +99,18 @@ func (s *store) rarely(lie string) bool { return s.lie == lie && s.asked%20 == 0
 func (s *store) do(e entry) history.Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.behind != nil && e.Node == "n3" && !changes(e.Event) {
-		for next := len(s.behind.log); next < len(s.log) && s.log[next].At < e.At-staleness; next++ {
-			s.behind.do(s.log[next])
-		}
-		return s.behind.do(e)
+	if done, answered := s.fromCopy(e); answered {
+		return done
+	}
+	if s.behavior == catchingUp && e.Node == "n3" {
+		defer s.catchUp(history.Never)
 	}
 	if done, declined := s.declines(e); declined {
 		return done
 	}
 	s.asked++
 	if changes(e.Event) {
+		e.dropped = s.rarely(lagsAndDrops)
 		s.log = append(s.log, e)
 		if s.keep != nil {
 			if err := s.keep(e); err != nil {
@@ -115,7 +123,7 @@ func (s *store) do(e entry) history.Event {
 		s.rest = nil
 	}
 	done := e.Event
-	done.Type = history.OK
+	done.Type, done.Term = history.OK, s.term()
 	switch {
 	case e.Workload == "ephemeral":
 		s.session(e, &done)
@@ -167,7 +175,7 @@ func searches(op history.Value) bool {
 // times returns how many times a change takes effect: once, unless a bug drops or repeats it.
 func (s *store) times() int {
 	switch {
-	case s.rarely("drops"), s.rarely(redeliversAndDrops):
+	case s.rarely("drops"), s.rarely(redeliversAndDrops), s.rarely(lagsAndDrops):
 		return 0
 	case s.rarely("doubles"):
 		return 2

@@ -114,6 +114,12 @@ func (c connection) Observe(ctx context.Context, n cluster.Node) checker.Observa
 		o.Leader = all[0].ID
 		o.Role = roles[min(slices.Index(all, n), 1)]
 	}
+	if o.Error == "" && weakStoreOf(c.lie).behavior == failingOver {
+		done, _ := sendRequest(ctx, n.ClientURL, entry{Event: history.Event{Type: history.Invoke, F: history.Read}})
+		if o.Term = done.Term; done.Type != history.OK {
+			o = checker.Observation{Node: o.Node, Error: done.Error}
+		}
+	}
 	return o
 }
 

@@ -35,7 +35,7 @@ func parse(t testing.TB, declaration string) guarantee.Guarantee {
 	return g
 }
 
-// The checker accepts exactly the histories that the definitions allow. With the two rules that it applies only where a
+// The checker accepts exactly the histories that the definitions allow. With the rules that it applies only where a
 // few operations prove a violation, it never rejects a history that they allow.
 func TestAgreesWithDefinitions(t *testing.T) {
 	histories, _ := strconv.Atoi(cmp.Or(os.Getenv("COUP_HISTORIES"), "1000"))

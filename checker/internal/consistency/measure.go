@@ -187,14 +187,22 @@ func (c *check) excessiveLosses() (found []record.Reason) {
 	for _, o := range c.objects {
 		byKey[o.key] = o
 	}
-	for i, lost := range c.lostWrites() {
-		lost = slices.DeleteFunc(lost, func(w *write) bool {
-			return byKey[w.op.Key].limits.firstLoss(w, i+1) < len(c.Windows)
-		})
-		if bound := c.Windows[i].Bound; bound > 0 && period(lost) > bound {
-			last := newest(lost)
-			found = append(found, *c.lostTooMuch(byKey[lost[0].op.Key], i, lost[0], last, lost[0].missedBy,
-				lost[0].op, last.op, lost[0].missedBy, last.missedBy))
+	for i, all := range c.lostWrites() {
+		var shards []*limits // in order of their first loss
+		byShard := map[*limits][]*write{}
+		for _, w := range all {
+			if shard := byKey[w.op.Key].limits; shard.firstLoss(w, i+1) == len(c.Windows) {
+				if byShard[shard] = append(byShard[shard], w); len(byShard[shard]) == 1 {
+					shards = append(shards, shard)
+				}
+			}
+		}
+		for _, shard := range shards {
+			if lost, bound := byShard[shard], c.Windows[i].Bound; bound > 0 && period(lost) > bound {
+				last := newest(lost)
+				found = append(found, *c.lostTooMuch(byKey[lost[0].op.Key], i, lost[0], last, lost[0].missedBy,
+					lost[0].op, last.op, lost[0].missedBy, last.missedBy))
+			}
 		}
 	}
 	return found

@@ -19,8 +19,9 @@ type reference struct {
 	windows []Window
 	final   time.Duration
 	sharded bool
-	// strict adds the two rules that the checker applies only where a few operations prove a violation: a cas that
-	// fails without reporting a value, and the bound on writes that were acknowledged within a window.
+	// strict adds the rules that the checker applies only where a few operations prove a violation: a cas that fails
+	// without reporting a value, the bound on writes that were acknowledged within a window, and that concurrent writes
+	// keep their order across a window.
 	strict bool
 
 	writes, reads []int   // indexes in ops
@@ -189,7 +190,7 @@ func (r *reference) lossesAllowed() bool {
 			if slices.Contains(r.saw[i], w) && (r.start(op) > window.To || isWrite && r.lost[i] > r.lost[w]) {
 				return false // it came back
 			}
-			if !isWrite || op.Outcome != history.OK || r.sharded && op.Key != r.ops[w].Key && op.Return < window.From {
+			if !isWrite || op.Outcome != history.OK || r.sharded && op.Key != r.ops[w].Key {
 				continue
 			}
 			before := op.Return < window.From
@@ -205,26 +206,46 @@ func (r *reference) lossesAllowed() bool {
 }
 
 func (r *reference) viewsConsistent() bool {
-	for window := range len(r.windows) + 1 {
-		horizon := history.Never
-		if window < len(r.windows) {
-			horizon = r.windows[window].From
-		}
-		for _, key := range keys {
-			var present, optional []int
-			for _, w := range r.writes {
-				if r.ops[w].Key == key && r.lost[w] >= window && r.done[w] < horizon {
-					present = append(present, w)
-				} else if r.ops[w].Key == key && r.strict && r.lost[w] >= window {
-					optional = append(optional, w) // it may explain a failed cas
-				}
-			}
-			if !r.someOrder(nil, present, optional, func(order []int) bool { return r.explains(key, order, horizon) }) {
+	for _, key := range keys {
+		var earlier [][]int // the orders that explain the previous view
+		for window := range len(r.windows) + 1 {
+			if earlier = r.orders(key, window, earlier); len(earlier) == 0 {
 				return false
 			}
 		}
 	}
 	return true
+}
+
+// orders returns the orders of a key's writes that explain its operations before a window, or up to the end. If later
+// views do not depend on them, it returns only the first.
+func (r *reference) orders(key string, window int, earlier [][]int) (found [][]int) {
+	horizon := history.Never
+	if window < len(r.windows) {
+		horizon = r.windows[window].From
+	}
+	var present, optional []int
+	for _, w := range r.writes {
+		switch op := r.ops[w]; {
+		case op.Key != key || r.lost[w] < window:
+		case r.done[w] < horizon:
+			present = append(present, w)
+		case r.strict && !r.set && op.Invoke < horizon:
+			optional = append(optional, w) // it may explain a failed cas
+		}
+	}
+	common := func(a, b []int) []int {
+		return slices.DeleteFunc(slices.Clone(a), func(w int) bool { return !slices.Contains(b, w) })
+	}
+	tied := r.strict && !r.set
+	r.someOrder(nil, present, optional, func(order []int) bool {
+		agrees := func(other []int) bool { return slices.Equal(common(order, other), common(other, order)) }
+		if r.explains(key, order, horizon) && (!tied || window == 0 || slices.ContainsFunc(earlier, agrees)) {
+			found = append(found, order)
+		}
+		return len(found) > 0 && (!tied || window == len(r.windows))
+	})
+	return found
 }
 
 // someOrder tries every order of all the remaining writes and any of the optional ones that respects real time.

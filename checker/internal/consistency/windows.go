@@ -168,16 +168,21 @@ func failovers(observations []record.Observation, faults []record.Fault, stepDow
 			return o.Error == "" && o.Role == "leader" && (shard == "" || slices.Contains(o.Of, shard))
 		}
 		var leader record.Observation // of the node that took over last
-		last := map[string]record.Observation{}
+		last, led := map[string]record.Observation{}, map[string]bool{}
 		for i, o := range observations {
 			before := last[o.Node]
-			last[o.Node] = o
+			if last[o.Node] = o; o.Error == "" {
+				led[o.Node] = leads(o)
+			}
 			switch {
 			case leads(o) && leads(before) && o.Term <= before.Term:
 			case leads(o):
 				if leader.Node != "" && (leader.Node != o.Node || o.Term > leader.Term) {
 					span := record.Span{From: promotion(o, before, leader.Node, faults),
-						To: uncontested(observations[i:], last[leader.Node], leads, faults, stepDown)}
+						To: uncontested(observations[i:], last, led, leads, faults, stepDown)}
+					if leader.Node == o.Node { // behind one address, the former leader may still finish its requests
+						span.To = max(span.To, o.Time+noticeTime)
+					}
 					all = append(all, Window{Loss: record.Loss{Span: span, Failover: true, OldLeader: leader.Node,
 						NewLeader: o.Node}})
 				}
@@ -212,10 +217,10 @@ func promotion(o, before record.Observation, predecessor string, faults []record
 	return max(0, from)
 }
 
-// uncontested returns when a new leader and its predecessor could no longer both serve. observations begins with the
-// first sign of the new leader, and rival is the predecessor's latest observation at that time.
-func uncontested(observations []record.Observation, rival record.Observation, leads func(record.Observation) bool,
-	faults []record.Fault, stepDown time.Duration) time.Duration {
+// uncontested returns when no two nodes could serve as the leader anymore. observations begins with the first sign of a
+// new leader. last has each node's latest observation at that time, and led whether it led when it last responded.
+func uncontested(observations []record.Observation, last map[string]record.Observation, led map[string]bool,
+	leads func(record.Observation) bool, faults []record.Fault, stepDown time.Duration) time.Duration {
 	promoted := observations[0]
 	healed, hidden := promoted.Time, false
 	for _, f := range record.ActiveDuring(faults, record.Span{From: promoted.Asked - noticeTime, To: promoted.Time}) {
@@ -223,20 +228,29 @@ func uncontested(observations []record.Observation, rival record.Observation, le
 		hidden = hidden || f.Effect.Process == faultspec.ProcessPaused || f.Effect.Network != faultspec.NetworkIntact &&
 			f.Effect.Network != ""
 	}
-	end := plus(healed, stepDown)
-	switch {
-	case rival.Node == promoted.Node: // one address, behind which the former leader may still finish its requests
-		return promoted.Time + noticeTime
-	case rival.Error != "" && hidden: // it may be serving, or do so when it resumes
-	case !leads(rival):
-		return promoted.Time
+	killed := func(node string, at time.Duration) bool {
+		return slices.ContainsFunc(faults, func(f record.Fault) bool {
+			return slices.Contains(f.Killed, node) && f.Begun <= at && at <= f.To
+		})
 	}
-	for _, o := range observations[1:] {
+	rivals := map[string]bool{}
+	for node, o := range last {
+		// A leader that a fault has silenced may be serving, or do so when it resumes.
+		if led[node] && (o.Error == "" || hidden && !killed(node, promoted.Time)) {
+			rivals[node] = true
+		}
+	}
+	end := plus(healed, stepDown)
+	for _, o := range observations {
 		if o.Time >= end {
 			break
 		}
-		// Silence ends the rivalry only if it is not that of a fault.
-		if (o.Node == rival.Node || o.Node == promoted.Node) && !leads(o) && (o.Error == "" || !hidden) {
+		if leads(o) {
+			rivals[o.Node] = true
+		} else if o.Error == "" || killed(o.Node, o.Time) { // a node that is merely slow to respond may still lead
+			delete(rivals, o.Node)
+		}
+		if len(rivals) < 2 {
 			return o.Time
 		}
 	}

@@ -76,6 +76,9 @@ func TestWindows(t *testing.T) {
 			[]record.Fault{fault("a", power)}, "failover 13s-15s, failover 19s-25s"},
 		"a successor that was silent": {"failover-loss", then(status(5, "b", ""), status(9, "a", "follower"),
 			status(15, "b", "leader")), nil, "failover 3s-15s"},
+		"three leaders, one of them slow": {"failover-loss", then(status(15, "b", "leader"), status(16, "c", "leader"),
+			status(17, "b", "follower"), status(18, "a", ""), status(19, "a", "leader"), status(30, "a", "follower")), nil,
+			"failover 13s-30s"},
 		"no roles": {"failover-loss=1s,unsynced-loss", nil, []record.Fault{slowDisk, fault("a", power)},
 			"assumed failover and power loss 10s-23s"},
 	} {

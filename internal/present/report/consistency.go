@@ -19,7 +19,7 @@ func consistencyLines(c *record.Consistency, brief bool) (lines []ScopeLine) {
 	if len(c.Held) > 0 {
 		declared = c.Guarantee + "; also held: " + strings.Join(c.Held, ", ")
 	}
-	stale := "no read was provably stale"
+	stale := "no read was provably stale on the keys that passed"
 	if c.StaleReads > 0 {
 		stale = fmt.Sprintf("%s, by up to %s", format.Of(c.StaleReads, "stale read"), format.Latency(c.Staleness))
 	}

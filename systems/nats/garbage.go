@@ -7,8 +7,8 @@ import (
 )
 
 // garbage provides the bodies of barriers in the retention workload. A server rewrites a block only if it exceeds 2 MiB
-// and most of it has been removed, and no setting changes that. Large barriers, which later ones replace and reads never
-// fetch, bring a short run to that point. Their amount follows the time, and not the number of operations that succeed.
+// and most of it has been removed, and no setting changes that. Large barriers, which later ones replace and reads
+// never fetch, bring a short run to that point. Their amount follows the time, not the number of operations.
 type garbage struct {
 	mu                     sync.Mutex
 	lastTrickle, lastBurst time.Time

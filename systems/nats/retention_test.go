@@ -36,8 +36,8 @@ func TestEachLogUsesItsStream(t *testing.T) {
 			api + "MSG.GET." + c.stream:      `{"message":{"seq":4,"data":"Nw=="}}`,
 			api + "PURGE." + c.stream + " 6": `{}`, // just past the barrier
 		})}}
-		connection, err := System{}.Connect(systems.Settings{Workload: retention, Cluster: cluster.Options{Nodes: c.nodes}},
-			func() []cluster.Node { return nodes })
+		settings := systems.Settings{Workload: retention, Cluster: cluster.Options{Nodes: c.nodes}}
+		connection, err := System{}.Connect(settings, func() []cluster.Node { return nodes })
 		require.NoError(t, err)
 		defer connection.Close()
 		do := func(f history.F, value history.Value) history.Event {

@@ -32,6 +32,18 @@ type Input struct {
 	Sharded bool
 	// Search limits the search that a register needs if its values are not unique.
 	Search register.Options
+
+	keys *keyedOps // shared by the analyses of one history, because copying the operations costs the most
+}
+
+// keyedOps holds the operations of an Input by key.
+type keyedOps struct{ registers, sets []hist.KeyOps }
+
+func (in Input) grouped() Input {
+	if in.keys == nil {
+		in.keys = &keyedOps{hist.ByKey(in.Registers), hist.ByKey(in.Sets)}
+	}
+	return in
 }
 
 // A Result is the outcome of [Check].
@@ -44,6 +56,7 @@ type Result struct {
 
 // Check checks a history against a guarantee, and measures how far it is from linearizable.
 func Check(ctx context.Context, in Input, g guarantee.Guarantee) (r Result) {
+	in = in.grouped()
 	c := analyze(ctx, in, g)
 	r.Measured = c.measure()
 	violations := slices.Concat(c.violations, c.excessiveLosses())
@@ -78,12 +91,12 @@ func analyze(ctx context.Context, in Input, g guarantee.Guarantee) *check {
 	if !g.AllowsLoss() {
 		in.Windows = nil
 	}
-	c := &check{Input: in, Guarantee: g}
+	c := &check{Input: in.grouped(), Guarantee: g}
 	sessions := c.sessions()
-	for _, key := range hist.ByKey(in.Registers) {
+	for _, key := range c.keys.registers {
 		c.objects = append(c.objects, c.newRegister(key, sessions))
 	}
-	for _, key := range hist.ByKey(in.Sets) {
+	for _, key := range c.keys.sets {
 		c.objects = append(c.objects, c.newSet(key, sessions))
 	}
 	c.setAsideLosses()

@@ -81,12 +81,13 @@ func TestMultiVersionRules(t *testing.T) {
 		record.AnomalyWatchDeletion:  {watch(31, "[31,null]"), "delete ?;" + watch(31, "[31,null],[32,null]")},
 		record.AnomalyWatchEarly:     {watch(31, "[30,2]")},
 		record.AnomalyWatchOrder:     {watch(10, "[10,1],[10,1]")},
-		record.AnomalyWatchMissed:    {watch(10, "[10,1],[30,2]"), watch(21, `["progress",30]`)},
-		record.AnomalyFloorDeletion:  {"compact 20;" + watch(20, "[30,2]")},
-		record.AnomalyWatchGap:       {"compact 30;" + watch(10, "[30,2]")},
-		record.AnomalyProgressEarly:  {watch(32, `["progress",30]`)},
-		record.AnomalyProgressAhead:  {watch(30, `["progress",30],[30,2]`)},
-		notDecided:                   {"write 3", "write 1 @40", watch(10, "10,1"), "watch-stream [[1,2],0,1,0] =[[]]"},
+		record.AnomalyWatchMissed: {watch(10, "[10,1],[30,2]"), watch(21, `["progress",30]`),
+			"compact 20; compact 30; watch-stream [[20,31],0,100,0] =[[[30,2]],[]]"},
+		record.AnomalyFloorDeletion: {"compact 20;" + watch(20, "[30,2]")},
+		record.AnomalyWatchGap:      {"compact 30;" + watch(10, "[30,2]")},
+		record.AnomalyProgressEarly: {watch(32, `["progress",30]`)},
+		record.AnomalyProgressAhead: {watch(30, `["progress",30],[30,2]`)},
+		notDecided:                  {"write 3", "write 1 @40", watch(10, "10,1"), "watch-stream [[1,2],0,1,0] =[[]]"},
 	} {
 		for _, text := range histories {
 			requireKind(t, want, checkMultiVersion(sequential(t, base+text), conditions{}), text)

@@ -131,13 +131,17 @@ func (w *streamWatch) covers(revision int64) bool {
 
 func (k *versionedKey) reportMissed(w *streamWatch, missed *version, what string) {
 	covered, kind, feature := max(w.last, w.progress), record.AnomalyWatchMissed, ""
-	switch floor := k.store.requestedFloor(w.op.Return); {
+	floor, many := k.store.requestedFloor(w.op.Return), len(w.request.Starts) > 1
+	atFloor := missed.isDeletion() && k.store.compactedAt(missed.revision, w.op.Return)
+	switch {
 	case missed.revision > w.last:
 		feature = progressFeature
-	case missed.isDeletion() && k.store.compactedAt(missed.revision, w.op.Return):
+	case atFloor && many && w.start < floor: // either of the next two may explain it
+		feature = manyFeature
+	case atFloor:
 		kind = record.AnomalyFloorDeletion
 	case missed.revision < floor:
-		if kind = record.AnomalyWatchGap; len(w.request.Starts) > 1 {
+		if kind = record.AnomalyWatchGap; many {
 			feature = manyFeature
 		}
 	}

@@ -148,6 +148,8 @@ type Fault struct {
 	Isolation Span
 	// Blocked holds the periods in which it ran a maintenance operation that may block, each within its timeout.
 	Blocked []Span
+	// BlockedNodes holds the node of each of those periods.
+	BlockedNodes []string
 
 	// QuorumProven means that the cluster served with a majority that only the changed membership has.
 	QuorumProven bool

@@ -58,7 +58,8 @@ func serviceRules() []Rule {
 		Until: "The isolation ends, or, if the proof failed, the change is undone.",
 	}, {
 		ID: "blocking-maintenance", Duties: []Duty{Serve}, Grants: blockingMaintenance,
-		When:  "A node runs a maintenance operation that is declared with `blocks`. The others may be waiting for it.",
+		When: "A node runs a maintenance operation that is declared with `blocks`. This covers the whole cluster, unless " +
+			"the node stays a follower in one term, and the other nodes have a healthy quorum.",
 		Until: "The operation returns, or its `timeout` has passed.",
 	}, {
 		ID: "quorum-returning", Duties: []Duty{Serve},
@@ -177,15 +178,6 @@ func quorumTest(_ *Timeline, f record.Fault) record.Span {
 		test.To = max(test.To, f.Cleared) // the real voters are unknown
 	}
 	return test
-}
-
-func blockingMaintenance(t *Timeline) (all []record.Excuse) {
-	for _, f := range t.attempted() {
-		for _, call := range f.Blocked {
-			all = append(all, because(f, "", call.From, call.To))
-		}
-	}
-	return all
 }
 
 func plannedDowntimes(t *Timeline) (all []record.Excuse) {

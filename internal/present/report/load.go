@@ -210,7 +210,7 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 			} else {
 				f.Healing, f.Reason = checker.NotHealed, e.Reason
 			}
-			f.Blocked = append(f.Blocked, blockedBy(e)...)
+			addBlocked(f, e)
 			for _, lapse := range e.Lapses { // from then on, the fault may have been active, but is not proven
 				f.To = min(f.To, max(f.From, lapse.From))
 			}
@@ -232,8 +232,9 @@ func Installed(e nemesis.Event) checker.Fault {
 		ID: e.ID, Name: e.Fault, Class: fault.Class, Targets: e.Targets, Attempt: checker.Attempt(e.Result),
 		Healing: checker.Unhealed, Reason: e.Reason, Breach: e.Breach, Begun: e.Start, From: e.End, To: checker.Never,
 		Cleared: checker.Never,
-		Clocks:  clocks(e.Clocks), Brief: e.Brief, Effect: nemesis.EffectOf(e), Blocked: blockedBy(e),
+		Clocks:  clocks(e.Clocks), Brief: e.Brief, Effect: nemesis.EffectOf(e),
 	}
+	addBlocked(&f, e)
 	for _, node := range e.Targets {
 		if state := e.Processes[node].State; fault.Halts && (state == "dead" || state == "paused") {
 			f.Halted = append(f.Halted, node)

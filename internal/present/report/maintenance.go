@@ -12,14 +12,14 @@ import (
 	"coup/nemesis"
 )
 
-// blockedBy returns the periods in which the maintenance of an event was allowed to block its node.
-func blockedBy(e nemesis.Event) (periods []checker.Span) {
+// addBlocked adds the periods in which the maintenance of an event was allowed to block its node.
+func addBlocked(f *checker.Fault, e nemesis.Event) {
 	for _, c := range e.Maintenance {
 		if c.MayBlock > 0 && c.Outcome != history.Fail {
-			periods = append(periods, checker.Span{From: c.Start, To: min(c.End, c.Start+c.MayBlock)})
+			f.Blocked = append(f.Blocked, checker.Span{From: c.Start, To: min(c.End, c.Start+c.MayBlock)})
+			f.BlockedNodes = append(f.BlockedNodes, c.Node)
 		}
 	}
-	return periods
 }
 
 // failedMaintenance returns a sentence for each maintenance operation that was tried and never succeeded.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/cluster/crashpoint"
 	"coup/history"
 )
 
@@ -35,8 +36,12 @@ func AnySucceeded(calls []MaintenanceCall) bool {
 // A WorkloadController is a View through which a fault can direct the clients.
 type WorkloadController interface {
 	// StopClients keeps clients from starting operations until resume is called. It waits briefly for the writes in
-	// flight. resume is nil if the workload cannot be stopped.
-	StopClients(ctx context.Context) (resume func())
+	// flight. f is the workload's own operation that follows, for which it may prepare, or "". resume is nil if the
+	// workload cannot be stopped.
+	StopClients(ctx context.Context, f history.F) (resume func())
+	// AnnounceLag tells the workload that a follower is about to be partitioned for a long time, and waits until it can
+	// have reacted.
+	AnnounceLag(ctx context.Context, node string)
 	// Maintain sends a maintenance operation of the workload to a node, and records it in the history.
 	Maintain(ctx context.Context, f history.F, node string) (history.Type, error)
 }
@@ -50,6 +55,11 @@ const (
 	maxRepeats = 150
 	// repeatBackoff, times the number of calls so far, is added after an error, so that a loop outlasts a slow start.
 	repeatBackoff = 2 * time.Millisecond
+	// queuedCalls is how many calls wait at a node that must be busy with the operation at an unknown moment.
+	queuedCalls = 4
+	// maxBackgroundWork bounds the wait for the work that an operation has left running, and diskPoll is how often coup
+	// looks for its file operations.
+	maxBackgroundWork, diskPoll = 2 * time.Second, 3 * time.Millisecond
 )
 
 // A maintainer makes and records the calls of one injection. It is safe for concurrent use.
@@ -183,10 +193,53 @@ func (r *maintainer) repeat(nodes func() []string, rest time.Duration) (stop fun
 	return stop
 }
 
+// queue keeps several calls in flight on a node, in the background, until stop is called or done returns true.
+func (r *maintainer) queue(node string, done func(context.Context) bool) (stop func()) {
+	ctx, stop := context.WithTimeout(r.lasting, ReconfigPatience)
+	for range queuedCalls {
+		r.running.Go(func() {
+			for turn := 0; turn < maxRepeats && ctx.Err() == nil && !done(ctx); turn++ {
+				if r.call(node) != nil {
+					Pause(ctx, time.Duration(turn)*repeatBackoff)
+				}
+				Pause(ctx, catchUpRest)
+			}
+		})
+	}
+	return stop
+}
+
+// awaitQuietDisk waits until a node has made no file operation for a time, or for maxBackgroundWork. It returns false
+// at once if coup cannot see them. It counts polls instead of measuring the time, because a stall of the whole machine
+// does not show that the node is done.
+func (r *maintainer) awaitQuietDisk(ctx context.Context, node string, quiet time.Duration) bool {
+	disks, can := r.scene.Cluster.(crashpoint.Cluster)
+	if !can || disks.CrashPointsPossible(crashpoint.Write) != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxBackgroundWork)
+	defer cancel()
+	for last, waited := -1, time.Duration(0); ; waited += diskPoll {
+		report, err := disks.CrashPoints(ctx, node, crashpoint.Request{Peek: true})
+		count := 0
+		for point, n := range report.Seen {
+			if crashpoint.OpOf(point) != crashpoint.Log {
+				count += n
+			}
+		}
+		if count != last {
+			last, waited = count, 0
+		}
+		if err != nil || waited >= quiet || !Pause(ctx, diskPoll) {
+			return true
+		}
+	}
+}
+
 // stopClients stops the clients, if the workload allows that, until resume is called.
 func (r *maintainer) stopClients(ctx context.Context) (resume func()) {
 	if clients, directs := r.scene.View.(WorkloadController); directs {
-		resume = clients.StopClients(ctx)
+		resume = clients.StopClients(ctx, r.Operation)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -23,20 +23,24 @@ const (
 	WithStall      Scenario = "stall"
 	WithCrashPoint Scenario = "crash-point"
 	DuringCatchUp  Scenario = "catch-up"
+	DuringRejoin   Scenario = "rejoin"
 	DuringElection Scenario = "election"
 	DuringReconfig Scenario = "reconfig"
 )
 
 var scenarios = []Scenario{UnderLoad, WithKill, WithIdleKill, WithKillAll, WithPause, WithStall, WithCrashPoint,
-	DuringCatchUp, DuringElection, DuringReconfig}
+	DuringCatchUp, DuringRejoin, DuringElection, DuringReconfig}
 
 // Of returns the name of the fault that performs an operation in the scenario.
 func (s Scenario) Of(operation string) string { return operation + "+" + string(s) }
 
 // Strategy returns the name of the scenario's strategy. The slow ones have their own, which bounds their time.
 func (s Scenario) Strategy() string {
-	if s == WithCrashPoint || s == DuringCatchUp || s == DuringReconfig {
+	switch s {
+	case WithCrashPoint, DuringCatchUp, DuringReconfig:
 		return s.Of(MaintenanceGroup)
+	case DuringRejoin:
+		return DuringCatchUp.Strategy()
 	}
 	return MaintenanceGroup
 }
@@ -48,7 +52,7 @@ func (s Scenario) simpler(operation string) []string {
 		WithKill: {"kill-node", load}, WithIdleKill: {"kill-node", load, kill}, WithKillAll: {"kill-all", load, kill},
 		WithPause: {load}, WithStall: {load}, WithCrashPoint: {"kill-node", load, kill},
 		DuringCatchUp: {"kill-node", load}, DuringElection: {"isolate-leader", load},
-		DuringReconfig: {ConcurrentReconfig, load},
+		DuringRejoin: {"isolate-follower", load}, DuringReconfig: {ConcurrentReconfig, load},
 	}[s]
 }
 
@@ -83,6 +87,10 @@ func (m *Maintenance) in(s Scenario) (f Fault) {
 		f = Killing.Fault
 		f.Summary = "kill a follower, and run " + m.Name + " repeatedly from its restart until it has caught up"
 		f.Do, f.KeepsQuorum, f.Minimum = m.duringCatchUp, true, 3
+	case DuringRejoin:
+		f = Isolating.Fault
+		f.Summary = "partition a follower, and run " + m.Name + " repeatedly until it has received what it missed"
+		f.Do, f.KeepsQuorum, f.Minimum = m.duringRejoin, true, 3
 	case DuringElection:
 		f = m.beside(IsolateLeader)
 		f.Summary = "partition the leader from all other nodes, and run " + m.Name + " repeatedly meanwhile"
@@ -123,8 +131,13 @@ func (m *Maintenance) underLoad(ctx context.Context, s *Scene) (Installed, Outco
 // only with their next periodic sync.
 var justAfter = []time.Duration{time.Millisecond, 30 * time.Millisecond, 150 * time.Millisecond}
 
+// The range of times for which a disk must be quiet before the background work of an operation counts as done. They
+// exceed the usual pause between two batches, and fall short of the usual period of a sync.
+const shortestQuiet, longestQuiet = 15 * time.Millisecond, 35 * time.Millisecond
+
 // interruptedBy returns a fault that applies an action during the operation, or just after it. To hit it at a random
-// point, it first measures an undisturbed call, which also shows that the operation works.
+// point, it first measures an undisturbed call, which also shows that the operation works. An operation may return
+// before its work is done. With the clients stopped, the disk shows when that is.
 func (m *Maintenance) interruptedBy(a Action, scenario Scenario) Fault {
 	f := a.Fault
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
@@ -132,6 +145,10 @@ func (m *Maintenance) interruptedBy(a Action, scenario Scenario) Fault {
 		inside, percent := s.Rand.IntN(5) < 2, time.Duration(1+s.Rand.IntN(99))
 		delay := portion(s.Rand, justAfter[s.Rand.IntN(len(justAfter))])
 		idle := scenario == WithIdleKill || scenario != WithKill && s.Rand.IntN(3) == 0
+		settles, quiet := s.Rand.IntN(4) > 0, shortestQuiet+portion(s.Rand, longestQuiet-shortestQuiet)
+		if scenario == WithIdleKill { // the other scenarios interrupt enough calls
+			inside = inside && s.Rand.IntN(2) == 0
+		}
 		if scenario == WithKillAll {
 			count = len(r.order)
 		}
@@ -151,6 +168,8 @@ func (m *Maintenance) interruptedBy(a Action, scenario Scenario) Fault {
 				}
 				nodes, returned, delay = again, r.start(again...), took*percent/100
 			}
+		} else if r.idle && settles && r.awaitQuietDisk(ctx, nodes[0], quiet) {
+			delay = 0
 		}
 		select {
 		case <-returned:
@@ -195,13 +214,51 @@ func (m *Maintenance) duringCatchUp(ctx context.Context, s *Scene) (Installed, O
 		}
 		r.succeeded = false // only the calls from now on test the scenario, and none is in flight
 		defer r.repeat(func() []string { return at }, rest)()
-		ctx, cancel := context.WithTimeout(ctx, catchUpWait)
-		defer cancel()
-		if s.AwaitCaughtUp(ctx, lagging[0]) == nil {
-			Pause(ctx, catchUpTail)
-		}
+		s.awaitEndOfCatchUp(ctx, lagging[0])
 	}
 	return f, outcome
+}
+
+// duringRejoin partitions a follower. Unlike a node that restarts, it accepts requests and has open watches when the
+// data that it missed arrives. The calls on it end at that moment, because a later one could repair their damage.
+func (m *Maintenance) duringRejoin(ctx context.Context, s *Scene) (Installed, Outcome) {
+	r := m.begin(ctx, s)
+	lagging := Without(r.order, s.Leader)[0]
+	if clients, directs := s.View.(WorkloadController); directs {
+		clients.AnnounceLag(ctx, lagging)
+	}
+	f, outcome := r.active(Isolating.Hit(ctx, s.Cluster, []string{lagging}))
+	var stop func()
+	f.beforeHealing = func(ctx context.Context) {
+		if m.On == RoleLeader {
+			stop = r.repeat(func() []string { return Without(r.order, lagging) }, maintenanceRest)
+			return
+		}
+		<-r.start(r.eligible(ctx, Without(r.order, lagging))...)
+		r.succeeded = false // only the calls from now on test the scenario, and none is in flight
+		missed, before := s.committed(ctx), uint64(0)
+		if now, err := s.Status(ctx, lagging); err == nil {
+			before = now.Commit
+		}
+		stop = r.queue(lagging, func(ctx context.Context) bool {
+			now, err := s.Status(ctx, lagging)
+			return err == nil && now.Commit >= missed && missed > before
+		})
+	}
+	f.afterHealing = func(ctx context.Context) {
+		defer stop()
+		s.awaitEndOfCatchUp(ctx, lagging)
+	}
+	return f, outcome
+}
+
+// awaitEndOfCatchUp waits until a node has most likely caught up, or for catchUpWait.
+func (s *Scene) awaitEndOfCatchUp(ctx context.Context, node string) {
+	ctx, cancel := context.WithTimeout(ctx, catchUpWait)
+	defer cancel()
+	if s.AwaitCaughtUp(ctx, node) == nil {
+		Pause(ctx, catchUpTail)
+	}
 }
 
 // beside returns a fault that repeats the operation on all nodes while f is injected and active. The cluster need not
@@ -243,7 +300,7 @@ func (m *Maintenance) atCrashPoint(ctx context.Context, c CrashFault, s *Scene) 
 		return nil, Skipped(err)
 	}
 	r := m.begin(ctx, s)
-	idle := s.Rand.IntN(2) == 0 && c.Action == "kill"
+	idle := s.Rand.IntN(2) == 0
 	nodes, _, ok := r.complete(ctx, 1)
 	if !ok {
 		return r.giveUp(nodes, "")
@@ -262,7 +319,8 @@ func (m *Maintenance) atCrashPoint(ctx context.Context, c CrashFault, s *Scene) 
 	classes := slices.Sorted(maps.Keys(seen))
 	slices.SortStableFunc(classes, func(a, b string) int { return seen[a] - seen[b] })
 	c.During = &MaintenanceTrigger{again[0], classes, func() <-chan struct{} { return r.start(again...) }}
-	if idle {
+	// Without clients, an operation may reach no call that could be stalled, and two misses end the fault for the run.
+	if idle && (c.Action == "kill" || s.Rand.IntN(2) == 0) {
 		defer r.stopClients(ctx)()
 	}
 	fault, outcome := crashDriver.Install(ctx, c, s)

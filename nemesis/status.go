@@ -69,12 +69,7 @@ func (s *Scene) AwaitCaughtUp(ctx context.Context, node string) error {
 	t := cluster.TraitsOf(s.Cluster)
 	ctx, cancel := context.WithTimeout(ctx, max(StartTime, t.Start)+t.Failover+t.Restart(len(s.Cluster.Nodes())))
 	defer cancel()
-	var committed uint64
-	for _, id := range IDs(s.Cluster) {
-		if now, err := s.Status(ctx, id); err == nil {
-			committed = max(committed, now.Commit)
-		}
-	}
+	committed := s.committed(ctx)
 	return Eventually(ctx, ProofPause, func() error {
 		now, err := s.statusWithLeader(ctx, node)
 		if err == nil && (now.Applied < committed || now.Leader == "" && t.Leader) {
@@ -82,4 +77,14 @@ func (s *Scene) AwaitCaughtUp(ctx context.Context, node string) error {
 		}
 		return err
 	})
+}
+
+// committed returns the highest commit index that a node reports, or 0.
+func (s *Scene) committed(ctx context.Context) (index uint64) {
+	for _, id := range IDs(s.Cluster) {
+		if now, err := s.Status(ctx, id); err == nil {
+			index = max(index, now.Commit)
+		}
+	}
+	return index
 }

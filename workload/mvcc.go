@@ -1,6 +1,8 @@
 package workload
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"coup/history"
@@ -31,6 +33,9 @@ const (
 	mostWatches         = 400
 	manyWatchesInterval = 3 * time.Second
 
+	// auditTime is how long after a restart half of the streams test the floor at that node.
+	auditTime = 1500 * time.Millisecond
+
 	recentChanges = 6  // how many of a key's changes count as recent
 	futureBits    = 15 // a future revision is less than 2^futureBits ahead
 )
@@ -54,7 +59,12 @@ type multiVersion struct {
 
 	nextMany   time.Duration // when the next stream may have many watches
 	quietUntil time.Duration // until then, the only changes are deletes
+	quiescing  bool          // the next compaction runs with the clients stopped
 	rereads    []string      // keys to read next
+
+	restarted  string        // the node that came back last
+	auditUntil time.Duration // see auditTime
+	lag        laggingNode
 }
 
 func newMultiVersion(o Options) Load {
@@ -77,13 +87,21 @@ func newMultiVersion(o Options) Load {
 func (g *multiVersion) Next(now time.Duration) Next {
 	watch := Next{Kind: Wait, At: Never}
 	if g.options.Capabilities.WatchStream && g.latest.revision > 0 {
-		if watch = g.watchers.turn(now, func(int) Op { return g.stream(now) }); watch.Kind != Wait {
+		var node string
+		if watch = g.watchers.turn(now, func(process int) (op Op) {
+			op = g.stream(now, process)
+			node = op.Node
+			return op
+		}); watch.Kind != Wait {
+			watch.Op.Node = cmp.Or(node, watch.Op.Node)
 			return watch
 		}
 	}
 	next := g.turn(now, func(int) Op { return g.choose(now) })
 	if next.Kind == Wait {
 		next.At = min(next.At, watch.At)
+	} else if next.Kind == Invoke {
+		next.Op.Node = g.lag.divert(now, next.Op.Node, g.slots)
 	}
 	return next
 }
@@ -98,9 +116,10 @@ func (g *multiVersion) choose(now time.Duration) Op {
 	switch roll := g.random.IntN(100); {
 	case now < g.quietUntil:
 		return g.delete(o)
+	case g.lag.wantsChange(now):
+		return g.write(g.lag.watched)
 	case roll < 35, g.burst && roll < 90:
-		g.count(o)
-		return Op{F: history.Write, Key: o.key, Value: history.Int(o.elements)}
+		return g.write(o)
 	case roll < 50:
 		return g.delete(o)
 	case roll < 65 && can.ReadAt && g.latest.revision > 0:
@@ -109,6 +128,11 @@ func (g *multiVersion) choose(now time.Duration) Op {
 		return g.readAtAndWrite(o, g.anyRevision(o.key).revision)
 	}
 	return readOf(o.key)
+}
+
+func (g *multiVersion) write(o *object) Op {
+	g.count(o)
+	return Op{F: history.Write, Key: o.key, Value: history.Int(o.elements)}
 }
 
 func (g *multiVersion) delete(o *object) Op {
@@ -175,17 +199,23 @@ func (g *multiVersion) belowFloor() keyRevision {
 	return below
 }
 
-// stream returns the next operation of a watcher.
-func (g *multiVersion) stream(now time.Duration) Op {
+// stream returns the next operation of a watcher. Its Node is empty unless it is meant for a particular one.
+func (g *multiVersion) stream(now time.Duration, process int) Op {
+	if op, due := g.lag.stream(now, process, g.latest.revision); due {
+		return op
+	}
 	can, start := g.options.Capabilities, g.anyRevision(g.pick().key)
 	request := history.StreamRequest{
 		Duration: shortestStream + time.Duration(g.random.Int64N(int64(longestStream-shortestStream))),
 		Progress: can.WatchProgress && g.random.IntN(3) == 0,
 	}
-	watches := 1
+	watches, node := 1, ""
 	switch {
 	case g.recovered && g.random.IntN(2) == 0: // the run ends once both classes of watches have received a change
 		start, request.Duration = keyRevision{g.latest.key, g.latest.revision + g.random.Int64N(2)}, longestStream
+	case now < g.auditUntil && g.floor.revision > 0 && slices.Contains(g.slots.nodes, g.restarted) &&
+		g.random.IntN(2) == 0: // the restart may have interrupted the compaction
+		start, node = g.floor, g.restarted
 	case can.ManyWatches && now >= g.nextMany:
 		g.nextMany, watches = now+manyWatchesInterval, mostWatches>>g.random.IntN(2)
 		request.Pause = time.Duration(g.random.Int64N(int64(longestPause)))
@@ -198,7 +228,7 @@ func (g *multiVersion) stream(now time.Duration) Op {
 			request.Starts[i] = g.latest.revision + 1 // so that the stream also has watches that are up to date
 		}
 	}
-	op := Op{F: history.WatchStream, Key: start.key, Value: request.Value(), Patient: true}
+	op := Op{F: history.WatchStream, Key: start.key, Value: request.Value(), Node: node, Patient: true}
 	switch {
 	case g.isAvailable(start.revision):
 		op.Class, g.watched = classOldChanges, start
@@ -212,6 +242,7 @@ func (g *multiVersion) stream(now time.Duration) Op {
 func (g *multiVersion) Completed(e history.Event) {
 	if e.F == history.WatchStream {
 		g.watchers.Completed(e)
+		delete(g.lag.open, e.Process)
 		return
 	}
 	g.rotating.Completed(e)
@@ -235,16 +266,24 @@ const quietTime = 100 * time.Millisecond
 
 // Notify implements Listener.
 func (g *multiVersion) Notify(now time.Duration, n Notice) {
-	if g.notifyBursts(now, n); n.Kind == Quiescing {
-		g.quietUntil = now + quietTime
+	switch g.notifyBursts(now, n); n.Kind {
+	case Quiescing:
+		g.quietUntil, g.quiescing = now+quietTime, true
+	case NodeUp:
+		g.restarted, g.auditUntil = n.Nodes[0], now+auditTime
+	case FallingBehind:
+		g.lag.begin(now, n.Nodes[0], g.pick(), g.watchers.options.Concurrency)
+	case FaultHealed, Recovered:
+		g.lag.until = 0
 	}
 }
 
 // Maintain implements Maintainer. It compacts at a deletion, just past the start of a watch, or at the latest revision.
+// With the clients stopped it always chooses the latest, so that the store has nothing left above the floor.
 func (g *multiVersion) Maintain(_ time.Duration, f history.F) (Op, bool) {
 	at := []keyRevision{g.lastDelete, g.lastDelete, {g.watched.key, g.watched.revision + 1}, g.latest}[g.random.IntN(4)]
-	if at.key == "" || at.revision <= g.floor.revision || at.revision > g.latest.revision {
-		at = g.latest
+	if g.quiescing || at.key == "" || at.revision <= g.floor.revision || at.revision > g.latest.revision {
+		at, g.quiescing = g.latest, false
 	}
 	if f != history.Compact || at.revision <= g.floor.revision {
 		return Op{}, false

@@ -36,6 +36,8 @@ const (
 	LullEnded
 	// Quiescing means that the clients are about to be stopped for a maintenance operation.
 	Quiescing
+	// FallingBehind means that a follower is about to be partitioned until it has missed many writes.
+	FallingBehind
 )
 
 // BurstFactor is the rate of a load during a burst, as a multiple of Options.Rate.

@@ -81,6 +81,10 @@ const longTimeout = 1500 * time.Millisecond
 
 // Timeout returns the operation's timeout, given the usual timeout of the run.
 func (o Op) Timeout(usual time.Duration) time.Duration {
+	if o.F == history.WatchStream {
+		request, _ := history.ParseStreamRequest(o.Value)
+		usual = max(usual, request.Pause+request.Duration+longTimeout/2)
+	}
 	if o.Patient {
 		return max(usual, longTimeout)
 	}

@@ -43,6 +43,8 @@ func (f *fault) withMaintenance(action string) string {
 		return fmt.Sprintf("%s from %s to %s (%s)", ran, format.Time(f.begun), format.Time(last.End), f.Fault)
 	case s == nemesis.DuringCatchUp:
 		return action + ". Around its restart, " + ran
+	case s == nemesis.DuringRejoin:
+		return action + ". As that ended, " + ran
 	case s == nemesis.DuringElection, s == nemesis.DuringReconfig, s == nemesis.WithStall:
 		return action + ", while " + ran
 	case last.Interrupted && last.Outcome != history.Fail:

@@ -17,6 +17,8 @@ const (
 	quiescingTime = 50 * time.Millisecond
 	// idleWait bounds the wait for the writes in flight, which is checked every idlePoll.
 	idleWait, idlePoll = 500 * time.Millisecond, 5 * time.Millisecond
+	// lagNoticeTime is how long the load has after the notice workload.FallingBehind, to open streams and use them.
+	lagNoticeTime = 800 * time.Millisecond
 	// firstMaintenanceProcess is far above the process numbers of any load.
 	firstMaintenanceProcess = 1 << 24
 )
@@ -50,12 +52,14 @@ func (w *workloadControl) onLoop(f func(*loop)) bool {
 }
 
 // StopClients implements nemesis.WorkloadController. Clients that hold leases are not stopped.
-func (w *workloadControl) StopClients(ctx context.Context) (resume func()) {
+func (w *workloadControl) StopClients(ctx context.Context, f history.F) (resume func()) {
 	if w == nil || w.loop.options.ReliesOnLeases() {
 		return nil
 	}
-	w.onLoop(func(l *loop) { l.notify(workload.Quiescing) })
-	nemesis.Pause(ctx, quiescingTime)
+	if f != "" { // any other operation should find writes that are as recent as possible
+		w.onLoop(func(l *loop) { l.notify(workload.Quiescing) })
+		nemesis.Pause(ctx, quiescingTime)
+	}
 	w.onLoop(func(l *loop) { l.idle = true })
 	ctx, cancel := context.WithTimeout(ctx, idleWait)
 	defer cancel()
@@ -63,6 +67,13 @@ func (w *workloadControl) StopClients(ctx context.Context) (resume func()) {
 		nemesis.Pause(ctx, idlePoll)
 	}
 	return func() { w.onLoop(func(l *loop) { l.idle = false }) }
+}
+
+// AnnounceLag implements nemesis.WorkloadController.
+func (w *workloadControl) AnnounceLag(ctx context.Context, node string) {
+	if w.onLoop(func(l *loop) { l.notify(workload.FallingBehind, node) }) {
+		nemesis.Pause(ctx, lagNoticeTime)
+	}
 }
 
 // Maintain implements nemesis.WorkloadController. The operation does not count as progress of the clients.

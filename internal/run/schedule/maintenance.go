@@ -24,7 +24,8 @@ func maintenanceStrategies(spec Spec) []strategy.Strategy {
 		return all
 	}
 	faults := spec.ByName()
-	episode := func(d dice, first move) []move { return maintenanceEpisode(d, first, faults) }
+	sole := !slices.ContainsFunc(spec.Faults, func(f nemesis.Fault) bool { return !TestsMaintenance(f) })
+	episode := func(d dice, first move) []move { return maintenanceEpisode(d, first, faults, sole) }
 	return []strategy.Strategy{{
 		Name: nemesis.MaintenanceGroup, Share: 50, Length: 2 * time.Second, Opening: min(2*len(operations), 4),
 		// The other scenarios join by their field Strategy.
@@ -36,16 +37,19 @@ func maintenanceStrategies(spec Spec) []strategy.Strategy {
 		First: moves(nemesis.WithCrashPoint, 1, strategy.Steady),
 	}, {
 		Name: nemesis.DuringCatchUp.Strategy(), Share: 26, Length: longEpisode, Opening: -1, Episode: episode,
-		First: moves(nemesis.DuringCatchUp, 1, strategy.Burst),
+		First: slices.Concat(moves(nemesis.DuringRejoin, 2, strategy.Burst), moves(nemesis.DuringCatchUp, 1, strategy.Burst)),
 	}, {
 		Name: nemesis.DuringReconfig.Strategy(), Share: 5, Length: longEpisode, Opening: -1, Episode: episode,
 		First: moves(nemesis.DuringReconfig, 1, strategy.Steady),
 	}}
 }
 
+// TestsMaintenance reports whether a fault performs maintenance, or is the restart that follows it.
+func TestsMaintenance(f nemesis.Fault) bool { return f.Maintenance() != "" || f.Name == "kill-node" }
+
 // maintenanceEpisode follows maintenance with writes and a restart of the node, because damage to its files may show
-// only then.
-func maintenanceEpisode(d dice, first move, faults map[string]nemesis.Fault) []move {
+// only then. sole means that the run tests nothing else, and so has time for long episodes from the start.
+func maintenanceEpisode(d dice, first move, faults map[string]nemesis.Fault, sole bool) []move {
 	f, restart := faults[first.Fault], killAgain(d)
 	switch f.Scenario() {
 	case nemesis.UnderLoad:
@@ -54,14 +58,24 @@ func maintenanceEpisode(d dice, first move, faults map[string]nemesis.Fault) []m
 		first.Hold.AtLeast = d.Failover/2 + d.UpTo(2*d.Failover)
 	case nemesis.DuringElection:
 		first.Hold.Writes = 12
-	case nemesis.DuringCatchUp:
+	case nemesis.DuringCatchUp, nemesis.DuringRejoin:
 		// Some systems send a snapshot only to a node that has missed thousands of writes.
 		first.Hold = hold{AtLeast: 4 * time.Second, Backlog: 700, Writes: 1}
-		if d.Elapsed > time.Minute && d.IntN(3) > 0 {
-			first.Hold.AtLeast, first.Hold.Backlog = 15*time.Second, 6000
+		if sole {
+			first.Hold.AtLeast *= 2
+		}
+		if (sole || d.Elapsed > time.Minute) && d.IntN(2) == 0 {
+			first.Hold.AtLeast, first.Hold.Backlog = 25*time.Second, 5500
 		}
 		restart[0].Delay += auditTime
 	case nemesis.DuringReconfig:
+	case nemesis.WithIdleKill:
+		if d.Opening {
+			return []move{first}
+		}
+		// A repetition has little to do, so its crash is closer to the last step. It is also the next restart.
+		again := move{Fault: first.Fault, After: strategy.WhenServing, Delay: auditTime/2 + d.UpTo(auditTime/2)}
+		return []move{first, again, again}
 	default: // the fault has restarted the node
 		if d.Opening || d.IntN(2) == 0 {
 			return []move{first}

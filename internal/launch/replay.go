@@ -143,6 +143,9 @@ func (r *Replay) choose(schedule []nemesis.Planned) (err error) {
 // follow makes the run play a script.
 func (r *Replay) follow(script replay.Script) error {
 	r.run.Options = script.Apply(r.run.Options)
+	if i := slices.Index(r.run.Options.Tolerated, r.Recording.Failure.Kind); i >= 0 { // the replay ends when it shows
+		r.run.Options.Tolerated = slices.Delete(slices.Clone(r.run.Options.Tolerated), i, i+1)
+	}
 	return r.choose(r.run.Options.Schedule)
 }
 

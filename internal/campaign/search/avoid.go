@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
@@ -27,6 +28,9 @@ type avoidance struct {
 	// tolerated holds the signatures of anomalies that no choice of faults avoids. Once there is one, a violation no
 	// longer ends a cluster.
 	tolerated []string
+	// harmless holds the kinds of anomalies that have occurred and left the data intact. They need not be avoided,
+	// because they do not end later clusters.
+	harmless []record.AnomalyKind
 }
 
 func newAvoidance(planned runner.Setup) *avoidance { return &avoidance{planned: planned} }
@@ -37,6 +41,12 @@ const unavoidableFrom = 4
 // learn takes in the failures of a cluster.
 func (a *avoidance) learn(failures []checker.Failure) {
 	for _, f := range failures {
+		if failure.IsHarmless(f.Kind) {
+			if !slices.Contains(a.harmless, f.Kind) {
+				a.harmless = append(slices.Clip(a.harmless), f.Kind)
+			}
+			continue
+		}
 		a.seen = append(a.seen, f)
 		causes := map[string]bool{}
 		for _, other := range a.seen {
@@ -159,12 +169,23 @@ func (a *avoidance) canBroaden() bool {
 	return broad != narrow
 }
 
+// canFocus reports whether maintenance is left, and other faults besides.
+func (a *avoidance) canFocus() bool {
+	s, _ := a.setup(false)
+	return len(nemesis.MaintenanceAmong(s.Faults)) > 0 &&
+		slices.ContainsFunc(s.Faults, func(f nemesis.Fault) bool { return !schedule.TestsMaintenance(f) })
+}
+
 var errAvoided = errors.New("avoided after a failure of an earlier cluster")
 
+// otherFaults stands for the faults that a cluster leaves out in order to concentrate on maintenance.
+const otherFaults = "faults without maintenance"
+
 // setup returns the run of the next cluster, and a phrase that says what it avoids. It never leaves out the last fault.
-// omitted names operations to leave out in any case.
+// omitted names operations to leave out in any case, and may include otherFaults.
 func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) {
 	s := a.planned
+	s.Options.Tolerated = a.harmless
 	var avoided, points []string
 	without := func(name string, is func(nemesis.Fault) bool) (done bool) {
 		left := slices.DeleteFunc(slices.Clone(s.Faults), is)
@@ -185,6 +206,9 @@ func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) 
 			s.Options.Omit, avoided = append(slices.Clip(s.Options.Omit), operation), append(avoided, operation)
 		}
 		without(operation, func(f nemesis.Fault) bool { return f.Maintenance() == operation })
+	}
+	if slices.Contains(omitted, otherFaults) && len(nemesis.MaintenanceAmong(s.Faults)) > 0 {
+		without(otherFaults, func(f nemesis.Fault) bool { return !schedule.TestsMaintenance(f) })
 	}
 	for _, f := range seen {
 		switch effect := a.effectOf(culprit(f)); {

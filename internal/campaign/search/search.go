@@ -74,6 +74,7 @@ type worker struct {
 	index             int
 	clusters          int
 	inBroad, inNarrow time.Duration // the time that its clusters took, by the kind of avoidance
+	inMaintenance     time.Duration // and that of those which concentrated on maintenance
 	ctx               context.Context
 	stop              context.CancelCauseFunc
 }
@@ -139,6 +140,7 @@ type attempt struct {
 	number   int
 	avoiding string
 	broad    bool
+	focused  bool          // it concentrates on maintenance
 	elapsed  time.Duration // when it was planned
 }
 
@@ -157,12 +159,20 @@ func (g *searching) plan(w *worker) *attempt {
 	// A third of the time goes to clusters that avoid whole kinds of faults. So does the end of a search that only lacks
 	// clusters that pass.
 	broad := g.avoid.canBroaden() && (2*w.inBroad < w.inNarrow || unproven && elapsed > o.Duration/2)
+	// Half of the time goes to clusters with nothing but maintenance, whose rare and slow scenarios a cluster with all
+	// faults seldom reaches before it fails. They do not count toward a pass.
+	focused := w.clusters > 0 && !unproven && o.Adaptive && w.inMaintenance < w.inBroad+w.inNarrow &&
+		g.avoid.canFocus()
 	toTheEnd := len(g.avoid.tolerated) > 0 || g.KeepGoing && failure.ListsStaleValues(g.result.Known)
 	var omitted []string
 	if w.clusters > 0 {
 		omitted = g.subsets.omit(g.Setup, g.begun)
 	}
-	if broad || toTheEnd || len(omitted) > 0 { // these may run to their end, and must leave time for others
+	if focused {
+		broad, omitted = false, slices.Concat(omitted, optionalChanges(g.Setup), []string{otherFaults})
+	}
+	// These may run to their end, and must leave time for others.
+	if broad || toTheEnd || len(omitted) > 0 || g.avoid.canFocus() && w.clusters > 0 {
 		length = min(length, max(time.Minute, 15*failover, o.Duration/enoughShare))
 	}
 	setup, avoiding := g.avoid.setup(broad, slices.Concat(g.subsets.blamed, omitted)...)
@@ -183,7 +193,7 @@ func (g *searching) plan(w *worker) *attempt {
 	if g.Observe != nil {
 		setup.Observer = g.Observe(g.begun, w.index)
 	}
-	return &attempt{setup, g.begun, avoiding, broad, elapsed}
+	return &attempt{setup, g.begun, avoiding, broad, focused, elapsed}
 }
 
 // seedThatFits returns the first seed, starting with from, whose schedule has time for every fault. If there seems to
@@ -214,15 +224,19 @@ func (g *searching) record(w *worker, a *attempt, c Cluster, err error) *attempt
 	}
 	r.took = g.Now().Sub(r.started)
 	c.Number, c.Worker, c.Seed, c.Avoiding, c.Took = a.number, w.index, a.setup.Options.Seed, a.avoiding, r.took-a.elapsed
+	c.focused = a.focused
 	r.Clusters = append(r.Clusters, c)
 	slices.SortFunc(r.Clusters, func(a, b Cluster) int { return a.Number - b.Number })
 	if r.Ordinary() {
 		r.Conclusion = c.Conclusion
 		return nil
 	}
-	if a.broad {
+	switch {
+	case a.focused:
+		w.inMaintenance += c.Took
+	case a.broad:
 		w.inBroad += c.Took
-	} else {
+	default:
 		w.inNarrow += c.Took
 	}
 	if len(c.Report.DistinctFailures) == 0 && c.Report.Verdict == checker.Harness {

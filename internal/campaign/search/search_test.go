@@ -27,6 +27,7 @@ type bug struct {
 // A world stands in for real clusters.
 type world struct {
 	bugs   []bug
+	own    []nemesis.Fault // of the system
 	now    time.Time
 	setups []runner.Setup
 	also   func(cluster int) []checker.Reason // further reasons; may be nil
@@ -64,6 +65,7 @@ func (w *world) search(t *testing.T, ctx context.Context, faults string, known .
 	t.Helper()
 	all, err := nemesis.Parse(faults)
 	require.NoError(t, err)
+	all = append(all, w.own...)
 	o := runner.Defaults()
 	o.Duration, o.Overtime, o.Adaptive, o.Required, o.Results = 10*time.Minute, time.Minute, true,
 		[]string{all[0].Name}, t.TempDir()

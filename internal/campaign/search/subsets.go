@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/history"
+	"coup/internal/judge/failure"
 	"coup/internal/random"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -16,7 +18,8 @@ import (
 // every cluster that has the failure. The more often that holds for an operation, the fewer later clusters use it.
 type subsets struct {
 	failures map[string]recurrence // by signature
-	blamed   []string              // optional operations that a checker has named in a failure
+	named    []string              // optional operations that a checker has named in a failure
+	blamed   []string              // those of them that no later cluster uses
 }
 
 // A recurrence describes the clusters that had one failure.
@@ -32,15 +35,38 @@ func operationsOf(s runner.Setup) []string {
 	return slices.Concat(nemesis.MaintenanceAmong(s.Faults), s.Optional())
 }
 
-// learn takes in the result of a cluster. It returns the failures that no optional operation accounts for.
+// optionalChanges returns the optional operations that change data. A cluster that concentrates on maintenance omits
+// them, so that any damage points to the maintenance.
+func optionalChanges(s runner.Setup) []string {
+	return slices.DeleteFunc(s.Optional(), func(operation string) bool { return !history.F(operation).Changes() })
+}
+
+// learn takes in the result of a cluster. It returns the failures that the choice of faults must deal with.
+//
+// An optional operation that has changed the data wrongly accounts for all failures of its cluster, except harmless
+// ones. One that only got a wrong response has a second cluster in which to show another bug.
 func (u *subsets) learn(s runner.Setup, r checker.Report) (others []checker.Failure) {
 	if u.failures == nil {
 		u.failures = map[string]recurrence{}
 	}
-	used := operationsOf(s)
+	used, corrupted := operationsOf(s), false
+	var named []string
 	for _, f := range r.DistinctFailures {
 		if operation := operationIn(f, r); slices.Contains(s.Optional(), operation) {
-			u.blamed = append(u.blamed, operation)
+			changes := history.F(operation).Changes()
+			if named, corrupted = append(named, operation), corrupted || changes; changes ||
+				slices.Contains(u.named, operation) {
+				u.blamed = append(nemesis.Without(u.blamed, operation), operation)
+			}
+		}
+	}
+	u.named = append(u.named, named...)
+	for _, f := range r.DistinctFailures {
+		if failure.IsHarmless(f.Kind) {
+			others = append(others, f)
+			continue
+		}
+		if corrupted || slices.Contains(named, operationIn(f, r)) {
 			continue
 		}
 		seen, again := u.failures[f.Signature]
@@ -53,11 +79,13 @@ func (u *subsets) learn(s runner.Setup, r checker.Report) (others []checker.Fail
 	return others
 }
 
-// operationIn returns the first operation that a symptom of a failure names, or "".
+// operationIn returns the first operation that an anomaly of a failure's kind names, or "".
 func operationIn(f checker.Failure, r checker.Report) string {
-	for _, i := range f.Reasons {
-		if i < len(r.Reasons) && r.Reasons[i].Anomaly != nil && r.Reasons[i].Anomaly.Operation != "" {
-			return r.Reasons[i].Anomaly.Operation
+	for _, reason := range r.Reasons {
+		for _, one := range append(slices.Clip(reason.Omitted), reason) {
+			if a := one.Anomaly; a != nil && a.Operation != "" && a.Kind == f.Kind {
+				return a.Operation
+			}
 		}
 	}
 	return ""
@@ -87,7 +115,8 @@ func maintenanceOf(f checker.Failure) string {
 }
 
 // avoidedMaintenance returns the maintenance operations to leave out in all their scenarios: those that failed without
-// a fault, or with the same signature in two scenarios. A broad avoidance leaves out every suspected one.
+// a fault, or with the same signature in two scenarios, unless that signature also occurs without maintenance. A broad
+// avoidance leaves out every suspected one.
 func avoidedMaintenance(seen []checker.Failure, broad bool) (operations []string) {
 	for _, f := range seen {
 		operation := maintenanceOf(f)
@@ -96,7 +125,10 @@ func avoidedMaintenance(seen []checker.Failure, broad bool) (operations []string
 				culprit(other).Fault != culprit(f).Fault
 		}
 		alone := culprit(f).Cause == operation && !culprit(f).Latent
-		if operation != "" && (broad || alone || slices.ContainsFunc(seen, elsewhere)) {
+		anyway := slices.ContainsFunc(seen, func(other checker.Failure) bool {
+			return failure.Similar(other, f) && maintenanceOf(other) == ""
+		})
+		if operation != "" && (broad || !anyway && (alone || slices.ContainsFunc(seen, elsewhere))) {
 			operations = append(operations, operation)
 		}
 	}

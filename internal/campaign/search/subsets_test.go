@@ -3,14 +3,18 @@ package search
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/failure"
 	"coup/internal/run/runner"
 	"coup/internal/testing/inprocess"
 	"coup/nemesis"
+	"coup/systems"
+	"coup/workload"
 )
 
 func withMaintenance() runner.Setup {
@@ -45,4 +49,62 @@ func TestSubsetsIsolateAnOperationThatIsNeverSuspected(t *testing.T) {
 	}
 	require.Less(t, uses["compact"], 25)
 	require.Greater(t, uses["backup"], 50)
+}
+
+func TestAFailureThatAnyCrashCausesDoesNotEndAnOperation(t *testing.T) {
+	a := newAvoidance(withMaintenance())
+	for _, fault := range []string{"compact+kill", "compact+idle-kill", "kill-leader"} {
+		a.learn([]checker.Failure{{Signature: "lost write", Cause: failure.PowerLoss,
+			Suspects: []checker.Suspect{{Fault: fault, Cause: failure.PowerLoss}}}})
+	}
+	s, _ := a.setup(false)
+	require.Contains(t, nemesis.Names(s.Faults), "compact+load")
+}
+
+// Catches a wrong response to a watch that costs the search the operation during which it happened.
+func TestAHarmlessAnomalyIsToleratedAndNotAvoided(t *testing.T) {
+	planned := withMaintenance()
+	a := newAvoidance(planned)
+	a.learn([]checker.Failure{{Kind: record.AnomalyFloorDeletion, Cause: "compact",
+		Suspects: []checker.Suspect{{Fault: "compact+load", Cause: "compact"}}}})
+	s, avoided := a.setup(true)
+	require.Equal(t, "nothing", avoided)
+	require.Equal(t, []record.AnomalyKind{record.AnomalyFloorDeletion}, s.Options.Tolerated)
+}
+
+// declaring is a system whose client has the optional operations of the mvcc workload.
+type declaring struct{ systems.System }
+
+func (declaring) DeclaredOperations() []string {
+	return []string{"read-at-and-write", workload.WatchProgress}
+}
+
+func TestAnOptionalOperationAccountsForItsFailures(t *testing.T) {
+	s := withMaintenance()
+	s.System, s.Options.Workload = declaring{s.System}, "mvcc"
+	report := func(kind record.AnomalyKind, operation string) checker.Report {
+		return checker.Report{DistinctFailures: []checker.Failure{{Kind: kind}, {Kind: record.AnomalyLostWrite}},
+			Reasons: []checker.Reason{{Anomaly: &record.Anomaly{Kind: kind, Operation: operation}}}}
+	}
+	var u subsets
+	require.Len(t, u.learn(s, report(record.AnomalyWatchMissed, workload.WatchProgress)), 1)
+	require.Empty(t, u.blamed, "it may have a second bug")
+	u.learn(s, report(record.AnomalyWatchMissed, workload.WatchProgress))
+	require.Empty(t, u.learn(s, report(record.AnomalyFailedWrite, "read-at-and-write")), "it damaged the data")
+	require.Equal(t, []string{workload.WatchProgress, "read-at-and-write"}, u.blamed)
+}
+
+// Catches a search that never concentrates on maintenance, and one that passes on the strength of such clusters.
+func TestSomeClustersConcentrateOnMaintenance(t *testing.T) {
+	w := &world{bugs: []bug{partition}, own: nemesis.Maintenance{Name: "compact"}.Faults()}
+	r := w.search(t, t.Context(), faults)
+	var inMaintenance time.Duration
+	for i, c := range r.Clusters {
+		if !slices.Contains(nemesis.Names(w.setups[i].Faults), "pause-leader") {
+			inMaintenance += c.Took
+			require.Subset(t, nemesis.Names(w.setups[i].Faults), []string{"kill-node", "compact+rejoin"})
+			require.False(t, c.testedEnough())
+		}
+	}
+	require.InDelta(t, 0.5, inMaintenance.Seconds()/r.took.Seconds(), 0.25)
 }

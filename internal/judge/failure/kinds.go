@@ -125,3 +125,14 @@ func IsCrash(f checker.Failure) bool {
 	k, listed := kinds[KindOf(f)]
 	return listed && k.role == crash
 }
+
+// IsHarmless reports whether a kind of anomaly is a mistake in one response, which says nothing about the stored data.
+// It explains no other symptom, and the cluster remains fit for testing.
+func IsHarmless(kind record.AnomalyKind) bool {
+	switch kind {
+	case record.AnomalyWatchEarly, record.AnomalyWatchGap, record.AnomalyFloorDeletion, record.AnomalyProgressEarly,
+		record.AnomalyProgressAhead:
+		return true
+	}
+	return false
+}

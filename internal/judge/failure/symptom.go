@@ -125,7 +125,8 @@ func (s *symptom) followsFrom(other *symptom) bool {
 		if other.role == secondary {
 			return other.Checker == s.Checker && other.strength() < s.strength()
 		}
-		return other.role == primary && (s.suspect() == other.suspect() || other.at <= s.at)
+		return other.role == primary && !IsHarmless(other.Anomaly.Kind) &&
+			(s.suspect() == other.suspect() || other.at <= s.at)
 	case outage, partial:
 		if other.role == outage {
 			undated := s.since == 0 && s.at == checker.Never // it describes the end of the run

@@ -22,7 +22,8 @@ import (
 // Registers, transactions and store revisions have algorithms that check each event as it is recorded. All other
 // checkers and models need no code for this, because a recheck runs them periodically on the run's directory.
 type liveCheck struct {
-	stops   bool // the run ends at the first violation
+	stops   bool                 // the run ends at the first violation
+	ignored []record.AnomalyKind // see Options.Tolerated
 	events  *checker.Live
 	store   *checker.StoreRevisions
 	recheck *recheck
@@ -36,7 +37,7 @@ func newLiveCheck(o Options, observed bool) liveCheck {
 	if !observed && !o.StopAtViolation {
 		return liveCheck{}
 	}
-	c := liveCheck{stops: o.StopAtViolation, store: &checker.StoreRevisions{SkipLeases: true}}
+	c := liveCheck{stops: o.StopAtViolation, ignored: o.Tolerated, store: &checker.StoreRevisions{SkipLeases: true}}
 	if o.guarantee().Weak() {
 		c.store = nil
 	} else if workload.TraitsOf(o.Workload).PlainRegisters {
@@ -60,14 +61,24 @@ func (c *liveCheck) watch(run *report.Run, virtual bool) (stop func()) {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
+	ignored := c.ignored
 	c.recheck = &recheck{virtual: virtual, prepare: func() checkTask {
 		_ = run.Flush() // the loop and the final check report a record that cannot be written or read
 		return func() []checker.Reason {
 			result, _ := report.Diagnose(ctx, run.Dir())
-			return result.Reasons
+			return slices.DeleteFunc(result.Reasons, func(r checker.Reason) bool { return hasOnly(r, ignored) })
 		}
 	}}
 	return cancel
+}
+
+// hasOnly reports whether all anomalies for which a reason stands are of the given kinds.
+func hasOnly(r checker.Reason, kinds []record.AnomalyKind) bool {
+	if r.More > 0 {
+		other := func(omitted checker.Reason) bool { return !hasOnly(omitted, kinds) }
+		return r.More == len(r.Omitted) && !slices.ContainsFunc(r.Omitted, other)
+	}
+	return r.Anomaly != nil && slices.Contains(kinds, r.Anomaly.Kind)
 }
 
 // take checks the next event of the history. An error means that the history is malformed, and ends all checking.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -166,4 +167,17 @@ func TestRecheckWaitsForTheRecordOfASlowInjection(t *testing.T) {
 		}
 		require.Equal(t, explained, r.poll(time.Hour, injecting(record.Injection{ID: 2})) == nil)
 	}
+}
+
+// Catches a tolerated anomaly that hides another one among those that a verdict only counts.
+func TestOnlyToleratedAnomaliesAreIgnored(t *testing.T) {
+	tolerated := []record.AnomalyKind{record.AnomalyWatchGap}
+	var found record.Finding
+	for range record.MaxReasons + 1 {
+		found.Add(record.Anomaly{Kind: record.AnomalyWatchGap}, "skipped")
+	}
+	counts := func(r checker.Reason) bool { return !hasOnly(r, tolerated) }
+	require.False(t, slices.ContainsFunc(record.TimedReasons(checker.Violation, found), counts))
+	found.Add(record.Anomaly{Kind: record.AnomalyRevisions}, "went back")
+	require.True(t, slices.ContainsFunc(record.TimedReasons(checker.Violation, found), counts))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/checker/txn"
 	"coup/cluster"
 	"coup/internal/judge/guarantee"
@@ -96,12 +97,15 @@ type Options struct {
 	// Omit lists words of the client's declaration that this run ignores; see workload.Definition.Optional.
 	Omit []string `json:"omit,omitempty"`
 	// StopAtViolation ends the run as soon as a live check finds a violation.
-	StopAtViolation bool     `json:"stop_at_violation,omitempty"`
-	KeyPrefix       string   `json:"key_prefix,omitempty"` // prefix of all keys; empty means "k"
-	NodeFlags       []string `json:"node_flags"`           // additional arguments for every node
-	Results         string   `json:"-"`                    // the results directory
-	Binary          string   `json:"-"`                    // path of the raftnode binary
-	Repeat          string   `json:"repeat"`               // the command line that repeats the run
+	StopAtViolation bool `json:"stop_at_violation,omitempty"`
+	// Tolerated lists the kinds of anomalies that do not end the run even then. The verdict still reports them.
+	Tolerated []record.AnomalyKind `json:"tolerated,omitempty"`
+
+	KeyPrefix string   `json:"key_prefix,omitempty"` // prefix of all keys; empty means "k"
+	NodeFlags []string `json:"node_flags"`           // additional arguments for every node
+	Results   string   `json:"-"`                    // the results directory
+	Binary    string   `json:"-"`                    // path of the raftnode binary
+	Repeat    string   `json:"repeat"`               // the command line that repeats the run
 }
 
 // CurrentDiskRules counts the revisions of what a power loss may leave on coup's disks. A replay warns if its recording

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,9 +13,11 @@ import (
 
 // A card lists the bugs of one product, and the searches that should find them.
 type card struct {
-	Control  string   `toml:"control"` // the system on which a replay must not show a bug
-	Searches []search `toml:"search"`
-	Bugs     []bug    `toml:"bug"`
+	Control string `toml:"control"` // the system on which a replay must not show a bug
+	// Corrupting is an optional operation of the workload that damages the data of every release under test.
+	Corrupting string   `toml:"corrupting"`
+	Searches   []search `toml:"search"`
+	Bugs       []bug    `toml:"bug"`
 }
 
 type search struct {
@@ -25,10 +28,16 @@ type search struct {
 
 type bug struct {
 	knownbugs.Bug          // only its ID, Signatures, Causes and Log
-	Suspect       string   `toml:"suspect"`  // the maintenance operation that the first suspect must be aimed at
 	Searches      []string `toml:"searches"` // those in which the symptom points to this bug; empty for all
-	Unfixed       bool     `toml:"unfixed"`  // the control has the bug too
-	Needs         string   `toml:"needs"`    // what a search must do to show it
+	// Suspects holds prefixes, of which the name of the failure's culprit must have one. Without any, the culprit of a
+	// bug with Causes must not involve maintenance.
+	Suspects []string `toml:"suspects"`
+	NodeLog  string   `toml:"node_log"` // a regular expression that must match the log of the failure's first node
+	// Unambiguous means that damaged data cannot cause the symptom. Any other bug counts only in a cluster without the
+	// corrupting operation, and before any other sign of damage.
+	Unambiguous bool   `toml:"unambiguous"`
+	Unfixed     bool   `toml:"unfixed"` // the control has the bug too
+	Needs       string `toml:"needs"`   // what a search must do to show it
 }
 
 // A sighting is a failure of one cluster of a search.
@@ -38,7 +47,9 @@ type sighting struct {
 	dir     string        // of the cluster's run
 	number  int           // among the failures of that run, from 1
 	after   time.Duration // since the search began
-	control string        // the result of the replay on card.Control
+	tainted bool          // the cluster's data may have been damaged before
+	nodeLog func() []byte
+	control string // the result of the replay on card.Control
 }
 
 // The results of a control.
@@ -47,15 +58,39 @@ const (
 	controlFailed = "same failure"
 )
 
-// identify returns the first bug that matches a sighting, so that no failure counts for two.
-func (c card) identify(s sighting) (id string, known bool) {
-	for _, b := range c.Bugs {
-		suspected := b.Suspect == "" || len(s.Suspects) > 0 && strings.HasPrefix(s.Suspects[0].Fault, b.Suspect+"+")
-		if b.Is(s.Failure) && suspected && (len(b.Searches) == 0 || slices.Contains(b.Searches, s.search)) {
-			return b.ID, true
-		}
+// culprit returns the fault that caused the failure, or the one before it whose damage it revealed.
+func (s sighting) culprit() string {
+	switch {
+	case len(s.Suspects) > 1 && s.Suspects[1].Latent:
+		return s.Suspects[1].Fault
+	case len(s.Suspects) > 0:
+		return s.Suspects[0].Fault
 	}
-	return "", false
+	return ""
+}
+
+func (b bug) matches(s sighting) bool {
+	suspected := slices.ContainsFunc(b.Suspects, func(name string) bool { return strings.HasPrefix(s.culprit(), name) })
+	if len(b.Suspects) == 0 {
+		suspected = len(b.Causes) == 0 || !strings.Contains(s.culprit(), "+")
+	}
+	s.FormerSignature, s.FormerCause = "", "" // they are broader
+	return b.Is(s.Failure) && suspected && (len(b.Searches) == 0 || slices.Contains(b.Searches, s.search)) &&
+		(b.NodeLog == "" || regexp.MustCompile(b.NodeLog).Match(s.nodeLog()))
+}
+
+// identify returns the bug that a sighting shows, or why it counts for none.
+func (c card) identify(s sighting) (id string, err error) {
+	matching := slices.DeleteFunc(slices.Clone(c.Bugs), func(b bug) bool { return !b.matches(s) })
+	switch {
+	case len(matching) == 0:
+		return "", fmt.Errorf("no bug has the signature %q with the cause %q", s.Signature, s.Cause)
+	case len(matching) > 1:
+		return "", fmt.Errorf("%q may be %s or %s", s.Signature, matching[0].ID, matching[1].ID)
+	case s.tainted && !matching[0].Unambiguous:
+		return "", fmt.Errorf("%q may be %s, or follow from earlier damage", s.Signature, matching[0].ID)
+	}
+	return matching[0].ID, nil
 }
 
 // score returns a table of the bugs, and the number that were found and confirmed by their control.

@@ -4,10 +4,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 // Catches a search that is told where to look or exceeds its time, and a bug that names a search that does not exist.
@@ -17,7 +19,7 @@ func TestTheSearchesAreDefaultRuns(t *testing.T) {
 	require.Len(t, c.Bugs, 17)
 	shares := map[string]float64{}
 	for _, s := range c.Searches {
-		require.Regexp(t, `^--system \S+( --(nodes|workload|rate|concurrency) \S+)*$`, s.Run)
+		require.Regexp(t, `^--system \S+( --(nodes|workload) \S+)*$`, s.Run)
 		release := strings.Fields(s.Run)[1]
 		shares[release] += s.Share
 		require.Less(t, shares[release], 1.001)
@@ -29,15 +31,55 @@ func TestTheSearchesAreDefaultRuns(t *testing.T) {
 	}
 }
 
-// Catches a bug that is credited for a failure with another cause, or although its control did not pass.
+// Catches a failure that is credited to a bug although it has another cause, or may be another bug.
+func TestIdentify(t *testing.T) {
+	c, err := readCard("etcd.toml")
+	require.NoError(t, err)
+	const revisions, wentBack = "revisions contradict each other", "compaction encountered error: is a future revision"
+	for _, tc := range []struct {
+		search, signature, fault, log string
+		tainted                       bool
+		want                          string
+	}{
+		{"single", revisions, "defragment+idle-kill", "", false, "14685"},
+		{"single", revisions, "defragment+idle-kill", "", true, ""},
+		{"single", revisions, "defragment+kill", "", false, ""},
+		{"single", revisions, "compact+idle-kill", wentBack, false, "17780"},
+		{"single", revisions, "compact+idle-kill", "", false, ""},
+		{"single", revisions, "kill-all", wentBack, false, ""},
+		{"single", "lost write", "kill-all", "", false, "14370"},
+		{"single", "lost write", "defragment+kill", "", false, ""},
+		{"mvcc", "lost write", "kill-all", "", false, ""},
+		{"mvcc", "watch progress ahead of events", "", "", true, "15220"},
+		{"mvcc", "watch out of order", "kill-node", "", false, ""},
+	} {
+		s := sighting{search: tc.search, tainted: tc.tainted, nodeLog: func() []byte { return []byte(tc.log) },
+			Failure: checker.Failure{Signature: tc.signature, Cause: "power loss",
+				Suspects: []checker.Suspect{{Fault: tc.fault}}}}
+		id, _ := c.identify(s)
+		require.Equal(t, tc.want, id, "%+v", tc)
+		if tc.want != "" {
+			twice := card{Bugs: slices.Concat(c.Bugs, c.Bugs)}
+			_, err := twice.identify(s)
+			require.ErrorContains(t, err, "may be "+tc.want+" or")
+		}
+	}
+}
+
+func TestOnlyEarlierDamageTaintsAFailure(t *testing.T) {
+	var failures []checker.Failure
+	for i, kind := range []record.AnomalyKind{record.AnomalyProgressEarly, record.AnomalyLostWrite,
+		record.AnomalyRevisions} {
+		failures = append(failures, checker.Failure{Kind: kind, Verdict: checker.Violation, At: time.Duration(i)})
+		require.Equal(t, i == 2, followsDamage(failures, i))
+	}
+	require.False(t, followsDamage(failures, 1))
+}
+
+// Catches a bug that counts although its control did not pass.
 func TestScoring(t *testing.T) {
 	c, err := readCard("etcd.toml")
 	require.NoError(t, err)
-	for fault, want := range map[string]string{"defragment+idle-kill": "14685", "compact+crash-point": "17780", "kill-all": ""} {
-		id, _ := c.identify(sighting{search: "single", Failure: checker.Failure{
-			Signature: "revisions contradict each other", Suspects: []checker.Suspect{{Fault: fault}}}})
-		require.Equal(t, want, id)
-	}
 	_, count := c.score(map[string]sighting{"15220": {control: controlPassed}, "18089": {control: controlFailed},
 		"17529": {control: "inconclusive"}, "18055": {control: controlFailed}})
 	require.Equal(t, 2, count)

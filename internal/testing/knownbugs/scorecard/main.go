@@ -16,16 +16,27 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
 	"coup/internal/process"
+	"coup/workload"
 )
 
 var (
 	coup     = flag.String("coup", "bin/coup", "path of the coup program")
-	results  = flag.String("results", "results/scorecard", "directory of the runs; a search that it has is only scored")
+	results  = flag.String("results", "results/scorecard", "directory of the runs; those that it has are only scored")
 	duration = flag.Duration("duration", 30*time.Minute, "time for all searches of one release")
 	only     = flag.String("only", "", "ID of the only search to run")
+	controls = flag.Int("controls", 2, "how many sightings of a bug to replay until one passes; 0 replays none")
 	required = flag.Int("require", 0, "fail if fewer bugs are found")
+)
+
+const (
+	// controlFile holds the verdict of a control.
+	controlFile = "control.json"
+	// controlBudget is how long a control repeats the suspects. It injects all faults up to the failure in any case.
+	controlBudget = 20 * time.Second
 )
 
 func main() {
@@ -42,18 +53,21 @@ func main() {
 	if len(c.Searches) == 0 {
 		log.Fatalf("%s has no search %q", flag.Arg(0), *only)
 	}
-	found := map[string]sighting{}
+	found, tries := map[string]sighting{}, map[string]int{}
 	for _, one := range c.Searches {
-		sightings, err := one.run()
+		sightings, err := one.run(c.Corrupting)
 		if err != nil {
 			log.Fatalf("search %s: %v", one.ID, err)
 		}
 		for _, s := range sightings {
-			if id, known := c.identify(s); !known {
-				log.Printf("  not listed: signature %q, cause %q, in %s", s.Signature, s.Cause, s.dir)
-			} else if earlier := found[id]; earlier.control != controlPassed && earlier.search != s.search {
+			id, err := c.identify(s)
+			switch earlier, seen := found[id]; {
+			case err != nil:
+				log.Printf("  not counted: failure %d of %s: %v", s.number, s.dir, err)
+			case !seen || earlier.control != controlPassed && earlier.control != controlFailed && tries[id] < *controls:
+				log.Printf("  %s: failure %d of %s", id, s.number, s.dir)
 				s.control = c.replay(s)
-				found[id] = s
+				found[id], tries[id] = s, tries[id]+1
 			}
 		}
 	}
@@ -84,7 +98,7 @@ func runCoup(arguments ...string) (report checker.Report, err error) {
 }
 
 // run returns the failures of a search, in the order of its clusters.
-func (s search) run() (all []sighting, err error) {
+func (s search) run(corrupting string) (all []sighting, err error) {
 	dir := filepath.Join(*results, s.ID)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		length := time.Duration(s.Share * float64(*duration)).Round(time.Second)
@@ -97,7 +111,13 @@ func (s search) run() (all []sighting, err error) {
 	var began time.Time
 	for _, history := range clusters {
 		run := filepath.Join(dir, filepath.Dir(history))
-		var info struct{ Started time.Time }
+		var info struct {
+			Started time.Time
+			Options struct {
+				Workload string
+				Omit     []string
+			}
+		}
 		var report checker.Report
 		if err := errors.Join(readJSON(run, "run.json", &info), readJSON(run, "verdict.json", &report)); err != nil {
 			log.Printf("  no verdict: %v", err)
@@ -106,12 +126,45 @@ func (s search) run() (all []sighting, err error) {
 		if began.IsZero() {
 			began = info.Started
 		}
+		corrupted := len(workload.Optional(info.Options.Workload, []string{corrupting})) > 0 &&
+			!slices.Contains(info.Options.Omit, corrupting)
 		for i, f := range report.DistinctFailures {
 			all = append(all, sighting{Failure: f, search: s.ID, dir: run, number: i + 1,
-				after: info.Started.Sub(began) + f.At})
+				after: info.Started.Sub(began) + f.At, tainted: corrupted || followsDamage(report.DistinctFailures, i),
+				nodeLog: func() []byte { return readLogs(run, f.Nodes) }})
 		}
 	}
 	return all, err
+}
+
+// followsDamage reports whether a cluster had an earlier failure than the one at index i which may have damaged data.
+func followsDamage(failures []checker.Failure, i int) bool {
+	for j, f := range failures {
+		earlier := f.At < failures[i].At || f.At == failures[i].At && j < i
+		if earlier && f.Verdict == checker.Violation && !failure.IsHarmless(f.Kind) && !watchesOnly(f.Kind) {
+			return true
+		}
+	}
+	return false
+}
+
+// watchesOnly reports whether an anomaly concerns only the events that a watch omitted or repeated.
+func watchesOnly(kind record.AnomalyKind) bool {
+	return kind == record.AnomalyWatchMissed || kind == record.AnomalyWatchOrder
+}
+
+// readLogs returns what the first of the nodes logged in a run. A log that cannot be read matches nothing.
+func readLogs(run string, nodes []string) (text []byte) {
+	if len(nodes) == 0 {
+		return nil
+	}
+	dir := os.DirFS(filepath.Join(run, "nodes", nodes[0]))
+	names, _ := fs.Glob(dir, "*.log")
+	for _, name := range names {
+		more, _ := fs.ReadFile(dir, name)
+		text = append(text, more...)
+	}
+	return text
 }
 
 func readJSON(dir, name string, into any) error {
@@ -122,11 +175,21 @@ func readJSON(dir, name string, into any) error {
 	return json.Unmarshal(text, into)
 }
 
-// replay repeats the faults of a sighting on the control, and returns the result. Without --git-bisect, it would use
-// the binary that the search saved.
+// replay repeats the faults of a sighting on the control, unless that has been done, and returns the result. Without
+// --git-bisect, it would use the binary that the search saved.
 func (c card) replay(s sighting) string {
-	report, err := runCoup("replay", s.dir, "--failure", fmt.Sprint(s.number), "--system", c.Control,
-		"--git-bisect", "--results", filepath.Join(*results, "controls"))
+	dir := filepath.Join(*results, "controls", fmt.Sprintf("%s-%s-%d", s.search, filepath.Base(s.dir), s.number))
+	var report checker.Report
+	err := readJSON(dir, controlFile, &report)
+	if err != nil && *controls == 0 {
+		return "not run"
+	} else if err != nil {
+		report, err = runCoup("replay", s.dir, "--failure", fmt.Sprint(s.number), "--system", c.Control, "--git-bisect",
+			"--budget", controlBudget.String(), "--results", dir)
+		if text, _ := json.Marshal(report); err == nil {
+			err = os.WriteFile(filepath.Join(dir, controlFile), text, 0o644)
+		}
+	}
 	if err != nil {
 		log.Printf("  %v", err)
 		return "no verdict"

@@ -15,7 +15,8 @@ const (
 )
 
 // Bounded returns a copy of the report whose size does not depend on what the system under test returned. It cuts off
-// long strings, and keeps the first 1,000 reasons, suspect keys and types of errors. The verdict is unchanged.
+// long strings, and keeps the first 1,000 reasons, suspect keys, failovers and types of errors. The verdict is
+// unchanged.
 func (r Report) Bounded() Report {
 	if more := len(r.Reasons) - maxEntries; more > 1 {
 		r.Reasons = append(slices.Clip(r.Reasons[:maxEntries]), Reason{Verdict: r.Reasons[maxEntries].Verdict,
@@ -28,5 +29,6 @@ func (r Report) Bounded() Report {
 		r.Linearizability.Suspect = keys[:maxEntries]
 	}
 	r.Stats.Failures = r.Stats.Failures[:min(len(r.Stats.Failures), maxEntries)]
+	r.Failovers = r.Failovers[:min(len(r.Failovers), maxEntries)]
 	return format.Texts(r, func(text string) string { return format.Truncate(text, maxText) })
 }

@@ -11,6 +11,7 @@ import (
 	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/faultname"
 	"coup/internal/format"
 )
@@ -49,6 +50,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 		Reasons:         []Reason{},
 	}
 	report.Recovery = Recoveries(report.Impact)
+	report.Failovers = stats.Failovers(evidence, options.Model)
 	report.Scope = report.runScope(evidence, options)
 	run := checkState{evidence: evidence, findings: findings, options: options, report: &report}
 	for _, c := range checkers {

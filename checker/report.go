@@ -20,6 +20,8 @@ type Report struct {
 	Recovery   []Recovery  `json:"recovery,omitempty"`
 	LeaseReads *LeaseReads `json:"lease_reads,omitempty"` // set if the run requested lease reads
 	Recipe     *Recipe     `json:"recipe,omitempty"`      // set if the run followed a recipe
+	// Failovers lists the faults, changes of the primary and outages of a run on endpoints.
+	Failovers []Failover `json:"failovers,omitempty"`
 	// Scope states what the verdict covers. It is nil in verdicts written by earlier releases.
 	Scope *Scope `json:"scope,omitempty"`
 }

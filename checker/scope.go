@@ -146,6 +146,7 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	if lacksTokens(evidence.Ops) {
 		s.Note(noteNoTokens)
 	}
+	s.Note(endpointNotes(evidence)...)
 	s.CrashImages = known.CrashImages
 	s.Note(known.Notes...)
 	record.AddExcuses(s, known.Excuses...)

@@ -72,6 +72,7 @@ type Options struct {
 	NodeArguments []string      // extra command-line arguments for every node
 	Seed          uint64        // seeds the environment's random choices
 	Dir           string        // the run directory; a node's logs go to Dir/nodes/<id>/
+	KeyPrefix     string        // begins every key of the run; empty unless the nodes are attached
 	Progress      func(string)
 }
 

@@ -63,7 +63,7 @@ type Traits struct {
 	FileSystem string
 }
 
-// An Attachment identifies existing nodes, which coup tests in place and leaves as it found them. They are either
+// An Attachment identifies existing nodes, which coup tests in place and leaves as it found them. They are endpoints,
 // pods, containers or, on dedicated machines, processes identified by Unit or PIDFile.
 type Attachment struct {
 	Unit    string   // name of a systemd unit
@@ -76,7 +76,8 @@ type Attachment struct {
 	Compose    string   // a Compose file, whose services are started for the run and removed afterward
 	Services   []string // the services of Project or Compose that are nodes; empty means all
 
-	Pods *Pods // pods of a Kubernetes cluster; nil for other nodes
+	Pods      *Pods      // pods of a Kubernetes cluster; nil for other nodes
+	Endpoints *Endpoints // addresses that coup reaches only as a client; nil for other nodes
 }
 
 // OnMachines reports whether the nodes run directly on dedicated machines, not in containers.

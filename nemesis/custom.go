@@ -109,11 +109,15 @@ func (o Own) Fault() (Fault, error) {
 // candidates returns the nodes in which the commands may run, in order of preference.
 func (o Own) candidates(s *Scene) []string {
 	all := Shuffled(IDs(s.Cluster), s.Rand)
-	switch o.On {
-	case RoleLeader:
+	switch endpoints := cluster.TraitsOf(s.Cluster).Endpoints(); {
+	case o.On == RoleLeader:
 		return theLeader(s)
-	case RoleFollower:
+	case o.On == RoleFollower:
 		return Shuffled(s.others(), s.Rand)
+	case endpoints != nil && s.Leader != "": // the commands run on this machine, and are about the primary
+		return theLeader(s)
+	case endpoints != nil:
+		return IDs(s.Cluster)[:len(endpoints.Writers)]
 	}
 	return all
 }

@@ -68,6 +68,7 @@ type Connection interface {
 // Settings are the options of a run that determine how a system's nodes are started and how clients use them.
 type Settings struct {
 	Workload  string          // name of the workload
+	Isolation string          // the level that the user chose to check; empty for the system's own
 	API       string          // API that clients use; empty means the system's default
 	Reads     string          // read mode; see workload.Linearizable
 	Sessions  bool            // clients retry writes within sessions, which deduplicate them

@@ -171,6 +171,10 @@ func (a *availability) report(anomaly record.Anomaly, within record.Span, format
 		a.found.Unknown = append(a.found.Unknown, text+" However, "+excuse)
 		return
 	}
+	if doubt := outsideFault(a.evidence, a.options); doubt != "" {
+		a.found.Unknown = append(a.found.Unknown, text+" However, "+doubt)
+		return
+	}
 	if t := a.evidence.Timeline; t.Interrupted && within.To == t.End && within.Length() < a.options.MaxGap {
 		a.found.Unknown = append(a.found.Unknown, text+" However, the run was interrupted.")
 		return

@@ -66,6 +66,9 @@ func doubtAbout(missed record.Incident, e record.Evidence, options Options) stri
 	if !e.Complete() {
 		return "the record is incomplete, so it may lack the cause."
 	}
+	if doubt := outsideFault(e, options); doubt != "" {
+		return doubt
+	}
 	// The runner's limits already allow for every excuse but planned exits.
 	exits := record.Evidence{Incidents: e.Incidents, Observations: e.Observations}
 	var quorum time.Duration
@@ -76,6 +79,14 @@ func doubtAbout(missed record.Incident, e record.Evidence, options Options) stri
 		return "planned exits left no quorum for most of that time. Use a longer --max-leadership."
 	}
 	return record.BlameStall(missed.Stalled, waited.Length())
+}
+
+// outsideFault returns why an outage of endpoints that coup only watched proves nothing, or "" if it does.
+func outsideFault(e record.Evidence, options Options) string {
+	if !e.Watched() || options.Failover > 0 {
+		return ""
+	}
+	return "coup only watched, so somebody else's fault may have been active. To limit outages, declare a failover time."
 }
 
 // gaveUp reports whether the run missed the deadline for a goal.

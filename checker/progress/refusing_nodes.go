@@ -56,7 +56,8 @@ func (a *availability) refusals(before, since *Work) {
 	}
 	for _, node := range a.options.Members {
 		for _, kind := range kinds(a.options) {
-			if changes(kind) && reads[node] && !writes[node] || onlyPrimaryServes(kind, before, since) {
+			if changes(kind) && (reads[node] && !writes[node] || a.evidence.Reader(node)) ||
+				onlyPrimaryServes(kind, before, since) || a.evidence.Replaceable(node) {
 				continue // a replica
 			}
 			last, served := lastSuccess[job{kind, node}]

@@ -361,7 +361,8 @@ func lacksOf(before, since *Work, nodes []string, options Options, t *duty.Timel
 		shared = shared && (options.Simulated || !onlyPrimaryServes(kind, before, since))
 		for _, node := range nodes {
 			of, first := since.of(kind, node), before.of(kind, node)
-			if of.effective() > 0 || options.Simulated && of.Worked > 0 && of.Worked == of.Asked {
+			if of.effective() > 0 || options.Simulated && of.Worked > 0 && of.Worked == of.Asked ||
+				t.Replaceable(node) || t.Reader(node) && changes(kind) {
 				continue
 			}
 			beside, excuses := before.mustServe(kind, node, t, options)

@@ -18,6 +18,7 @@ type Evidence struct {
 	Observations []Observation
 	Incidents    []Incident // in the order in which they were noticed
 	Timeline     Timeline
+	Endpoints    []Endpoint // empty unless the nodes are endpoints
 	// FirstStart holds the faults that hit the first start. They hit clusters that were discarded or that no client had
 	// used, so they count toward no coverage.
 	FirstStart []Fault

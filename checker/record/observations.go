@@ -30,6 +30,9 @@ type Observation struct {
 	// Wiped counts how often the node's disk has been emptied or rolled back, each time after the node was verified not
 	// to be a member. A wiped node legitimately forgets its term, vote and log before it rejoins.
 	Wiped int `json:"wiped,omitempty"`
+	// Address is what an endpoint resolved to, and Server identifies the server that responded there, if it can tell.
+	Address string `json:"address,omitempty"`
+	Server  string `json:"server,omitempty"`
 }
 
 // Incarnation returns a name for the node's current incarnation, within which it must not forget durable state.

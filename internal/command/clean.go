@@ -21,7 +21,8 @@ func (a *app) newClean() *cobra.Command {
 		Short: "Remove what killed runs left behind",
 		Long: `Remove the containers, networks and processes of runs that were killed before they could clean up.
 Resources of runs that are still active are kept, unless you pass --force. With --namespace, end the
-helpers and faults that such runs left in the pods of that Kubernetes namespace.`,
+helpers and faults that such runs left in the pods of that Kubernetes namespace. With --endpoints,
+remove the schemas or keys that such runs on this machine left there, and nothing else.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out, did := cmd.OutOrStdout(), "removed"
@@ -34,6 +35,9 @@ helpers and faults that such runs left in the pods of that Kubernetes namespace.
 			}
 			if (only == kubernetes.Name || a.NamesPods()) && a.Pods.Pods.Namespace == "" {
 				return cli.Usagef("--namespace must name the namespace to clean")
+			}
+			if err := a.checkEndpointFiles(); err != nil {
+				return cli.Usage(err)
 			}
 			var failures []error
 			count := 0
@@ -65,6 +69,9 @@ helpers and faults that such runs left in the pods of that Kubernetes namespace.
 	flags.StringVar(&only, "env", "", "clean only this environment: "+testbed.Names(func(e testbed.Environment) bool { return e.Clean != nil }))
 	a.bindHosts(flags)
 	a.bindPodAccess(flags)
+	a.bindEndpointFiles(flags)
+	flags.StringVar(&a.Endpoints.Leftover, "leftover", "",
+		"with --endpoints: remove the schema or key prefix of this `name`, which a run on another machine left")
 	flags.BoolVar(&o.Force, "force", false, "also remove resources of active runs, and of runs started on another machine")
 	flags.BoolVar(&o.Images, "images", false, "also remove the images that runs built")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "list what would be removed without removing it")

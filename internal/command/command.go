@@ -15,12 +15,14 @@ import (
 
 	"coup/cluster/netns"
 	"coup/internal/command/cli"
+	"coup/internal/endpoints"
 	"coup/internal/format"
 	"coup/internal/kubernetes"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
+	"coup/internal/secret"
 	"coup/internal/version"
 	"coup/raftlab/commands"
 	"coup/systems"
@@ -30,6 +32,7 @@ import (
 // means raftnode.
 func Main(mine systems.System) {
 	netns.Init()
+	endpoints.HidePasswords()
 	os.Exit(guardExitCode(func() int {
 		return newApp(terminal.ProgramOf(os.Args), mine).execute(os.Args[1:])
 	}))
@@ -44,7 +47,7 @@ type app struct {
 
 func newApp(program terminal.Program, own systems.System) *app {
 	a := &app{program: program}
-	a.Own, a.Building = own, a.showBuild
+	a.Own, a.Building, a.Endpoints.Warnf = own, a.showBuild, cli.Warnf
 	a.FoundPods = func(pods string) { a.terminal(os.Stderr).Printf("%s: %s\n", kubernetes.Name, format.Readable(pods)) }
 	return a
 }
@@ -89,7 +92,7 @@ func (a *app) execute(args []string) int {
 	if verdict, ok := errors.AsType[cli.ExitCode](err); ok {
 		return int(verdict)
 	}
-	cli.Warnf("%s", a.program.InText(err.Error()))
+	cli.Warnf("%s", secret.Scrub(a.program.InText(err.Error())))
 	var refused *runner.NodeFlagError
 	if _, lacking := errors.AsType[*report.ProgramError](err); lacking {
 		return cli.ExitUsage

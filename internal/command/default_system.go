@@ -82,7 +82,9 @@ func useImplicitSystem(cmd *cobra.Command, name, raftnodeFlag string) (note stri
 // useLocalSystem chooses between raftnode and the system file in the working directory, if the user named no system.
 func (f *runFlags) useLocalSystem(cmd *cobra.Command) (err error) {
 	name, flag := f.app.implicitSystem(cmd, f.faults), f.app.raftnodeFlag(cmd)
-	if name == "" || f.app.Own != nil { // its own system is the default of --system
+	// Its own system is the default of --system. And a client that was written for a test cluster may not be safe
+	// for a shared server.
+	if name == "" || f.app.Own != nil || f.app.Endpoints.Given() {
 		return nil
 	}
 	if f.environment == testbed.Simulator && flag == "" {

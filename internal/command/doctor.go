@@ -30,6 +30,9 @@ func (a *app) newDoctor() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := a.checkEndpointFiles(); err != nil {
+				return cli.Usage(err)
+			}
 			a.Pods.NoWait = true
 			usable := false
 			var found diagnosis
@@ -40,7 +43,7 @@ func (a *app) newDoctor() *cobra.Command {
 				found.Environments = append(found.Environments, diagnosed{e.Name, works, capabilities})
 				usable = works && (testbed.Real(e) || len(tried) == 1) || usable
 			}
-			if only != "" || a.NamesPods() { // the question is not about the default system
+			if only != "" || a.NamesPods() || a.Endpoints.Given() { // the question is not about the default system
 				return concludeDiagnosis(found, usable, asJSON)
 			}
 			tested, err := a.FindSystem(a.OwnName())
@@ -72,6 +75,8 @@ func (a *app) newDoctor() *cobra.Command {
 	cmd.Flags().StringVar(&only, "env", "", "check only this environment: "+testbed.Names(testbed.Any))
 	a.bindHosts(cmd.Flags())
 	a.bindPods(cmd.Flags())
+	a.bindEndpointFiles(cmd.Flags())
+	cmd.Flags().StringVar(&a.Endpoints.FaultsFile, "faults-file", "", "with --endpoints: the `file` that defines the faults")
 	a.bindDiskHelper(cmd.Flags())
 	cmd.Flags().BoolVar(&asJSON, "json", false, cli.JSONUsage)
 	return cmd

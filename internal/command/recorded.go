@@ -32,6 +32,7 @@ func (f *replayFlags) bind(cmd *cobra.Command, name string) {
 		" (default: the run's environment)")
 	f.app.bindHosts(flags)
 	f.app.bindPods(flags)
+	f.app.bindEndpoints(flags)
 	f.app.bindDiskHelper(flags)
 	flags.StringVar(&f.Options.Results, "results", f.Options.Results, "directory that holds runs")
 	flags.StringVar(&f.GivenBinary, "binary", "",

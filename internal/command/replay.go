@@ -172,6 +172,8 @@ func (f *replayCommand) reproduce(stopCtx, killCtx context.Context, e testbed.En
 	nodes := "a new cluster"
 	if f.Options.Pods != nil {
 		nodes = "the same pods"
+	} else if f.Options.Endpoints != nil {
+		nodes = "the same endpoints"
 	}
 	return f.Reproduce(stopCtx, killCtx, e, t, target, f.attempts, func(r replay.Result) {
 		t.Printf("\n")

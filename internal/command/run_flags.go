@@ -74,6 +74,7 @@ finds the fewest faults that cause it.`,
 	flags := cmd.Flags()
 	groupFlags(cmd)
 	f.bindCommon(flags, testbed.Any)
+	f.app.bindEndpoints(flags)
 	o := &f.Options
 	f.faults.List = nemesis.Default
 	f.faults.Bind(flags)

@@ -1,12 +1,14 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"coup/internal/command/cli"
+	"coup/internal/endpoints"
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
@@ -19,10 +21,17 @@ import (
 // parse turns the flags into options, and does the validation that does not depend on the environment.
 func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	o := &f.Options
-	if err := f.app.CheckPods(f.environment); err != nil {
+	if err := f.app.checkBatchedEndpoints(); err != nil {
+		return cli.Usage(err)
+	}
+	if err := cmp.Or(f.app.CheckEndpoints(f.environment), f.app.CheckPods(f.environment)); err != nil {
 		return err
 	}
-	if f.System, err = f.app.FindSystem(o.System, o.Containers...); err != nil {
+	if f.app.Endpoints.Given() {
+		if err := f.useEndpoints(cmd); err != nil {
+			return cli.Usage(err)
+		}
+	} else if f.System, err = f.app.FindSystem(o.System, o.Containers...); err != nil {
 		return cli.Usagef("--system: %w", err)
 	}
 	o.Workload = systems.WorkloadOf(f.System, o.Workload)
@@ -59,7 +68,7 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 	o := &f.Options
 	var err error
 	if o.Recipe == "" {
-		if f.chosen, err = f.faults.Choose(systems.Faults(f.System)...); err != nil {
+		if f.chosen, err = f.chooseFaults(); err != nil {
 			return err
 		}
 	}
@@ -75,6 +84,9 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 	}
 	changed := cmd.Flags().Changed
 	f.FaultsFile = f.chosen.File
+	if s, is := f.System.(*endpoints.System); is {
+		f.FaultsFile = s.FaultsText()
+	}
 	return f.Plan(cmd.Context(), e, f.chosen.Selection, plan.Chosen{
 		Duration: cmd.Name() != "run" || changed("duration"), Interval: changed("interval"),
 		Overtime: changed("overtime"), Rate: changed("rate"), FixedTiming: fixedScheduleFlag(cmd),

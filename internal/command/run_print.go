@@ -32,7 +32,7 @@ func (f *runFlags) runTerminal() *terminal.Terminal {
 // namedOptions returns the options for display, with the name of the system in place of the path of its file.
 func (f *runFlags) namedOptions() runner.Options {
 	o := f.Options
-	if file.Is(o.System) {
+	if file.Is(o.System) || o.Endpoints != nil {
 		o.System = f.System.Name()
 	}
 	return o
@@ -131,6 +131,9 @@ func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why
 	if o.Adaptive && o.Schedule == nil && len(o.Faults) > 0 {
 		faults = "faults, scheduled adaptively: " + names
 	}
+	if o.Endpoints != nil && len(o.Faults) == 0 {
+		faults = "no faults; coup only watches for outages and changes of the primary"
+	}
 	if o.Overlap {
 		faults += "; faults of different classes overlap"
 	}
@@ -153,6 +156,11 @@ func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why
 		faults,
 	} {
 		t.Wrapf("%s", line)
+	}
+	if e := o.Endpoints; e != nil {
+		for i, url := range slices.Concat(e.Writers, e.Readers) {
+			t.Wrapf("n%d is %s", i+1, format.Readable(url))
+		}
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/nemesis"
-	"coup/systems"
 )
 
 const (
@@ -25,7 +24,7 @@ func (f *runFlags) readFaults(cmd *cobra.Command) error {
 		if f.write != "" {
 			return errors.New("--write requires --recipe")
 		}
-		_, err := f.faults.Choose(systems.Faults(f.System)...)
+		_, err := f.chooseFaults()
 		return err
 	}
 	recipe, err := nemesis.FindRecipe(o.Recipe)

@@ -19,6 +19,10 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 	if given := os.Getenv(process.RepeatVariable); given != "" {
 		return given
 	}
+	if f.Options.Endpoints != nil { // the faults file defines the faults
+		line := lineOf(cmd, "env", "seed", "dry-run", "resume", "minimize")
+		return strings.Join(append(line, "--seed", fmt.Sprint(f.Options.Seed)), " ")
+	}
 	faults := ""
 	// "coup verify" has no --faults, and skips the same faults again by itself.
 	if (f.chosen.File != nil || len(f.Skipped) > 0) && cmd.Flags().Lookup("faults") != nil {

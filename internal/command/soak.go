@@ -59,6 +59,7 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 	flags := cmd.Flags()
 	groupFlags(cmd)
 	f.bindCommon(flags, testbed.Real)
+	a.bindEndpoints(flags)
 	f.faults.List = nemesis.Default
 	f.faults.Bind(flags)
 	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "number of nodes")

@@ -31,7 +31,7 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	}
 	var more []string
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if !slices.Contains([]string{"resume", "results", "json", "verbose"}, flag.Name) {
+		if !slices.Contains([]string{"resume", "results", "json", "verbose", "endpoints", "readers"}, flag.Name) {
 			more = append(more, "--"+flag.Name)
 		}
 	})

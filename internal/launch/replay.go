@@ -100,6 +100,9 @@ func (r *Replay) adopt() (err error) {
 	if o.Pods = nil; r.run.Testbed.NamesPods() {
 		o.Pods, r.Environment = &r.run.Testbed.Pods.Pods, cmp.Or(r.Environment, kubernetes.Name)
 	}
+	if err := useGivenEndpoints(r.run.Testbed, &o, r.Dir); err != nil {
+		return err
+	}
 	if o.System, r.run.System, err = recordedSystem(r.run.Testbed, r.Recording, r.GivenSystem); err != nil {
 		return err
 	}
@@ -173,6 +176,7 @@ func (r *Replay) PassedOn(environment string) []string {
 	if hosts := r.run.Testbed.Machines.Names; len(hosts) > 0 {
 		flags = append(flags, "--hosts", strings.Join(hosts, ","))
 	}
+	flags = append(flags, r.run.Testbed.Endpoints.Arguments()...)
 	if r.run.Testbed.Containers.DiskHelper {
 		flags = append(flags, "--disk-helper")
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"coup/checker"
 	"coup/internal/present/web"
@@ -84,8 +83,9 @@ const keptFile = "faults.toml"
 // setup returns the planned run on real nodes.
 func (r *Run) setup(e testbed.Environment, observer runner.Observer) runner.Setup {
 	setup := runner.Setup{
-		Options: r.Options, Faults: r.Selected, System: r.System, Start: e.Start, Observer: observer, Command: os.Args,
-		Version: version.Self(), Skipped: r.Skipped, Known: r.Known, ReportOnlyFailures: r.OnlyFailures, Keep: r.Files,
+		Options: r.Options, Faults: r.Selected, System: r.System, Start: e.Start, Observer: observer,
+		Command: r.commandLine(), Version: version.Self(), Skipped: r.Skipped, Known: r.Known,
+		ReportOnlyFailures: r.OnlyFailures, Keep: r.Files,
 	}
 	if r.FaultsFile != nil {
 		setup.Keep = map[string][]byte{keptFile: r.FaultsFile}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"os"
 	"slices"
 	"strings"
 
@@ -36,8 +35,8 @@ func (r *Run) RotateFaults(selection nemesis.Selection) (always []string) {
 // Soak returns s with the run as its setup. It adds the faults that the soak leaves out to r.Skipped.
 func (r *Run) Soak(e testbed.Environment, observer runner.Observer, s soak.Soak) soak.Soak {
 	s.Setup = runner.Setup{
-		Options: r.Options, Faults: r.Selected, System: r.System, Start: e.Start, Observer: observer, Command: os.Args,
-		Version: version.Self(),
+		Options: r.Options, Faults: r.Selected, System: r.System, Start: e.Start, Observer: observer,
+		Command: r.commandLine(), Version: version.Self(),
 	}
 	s.Alive = func(status string) { process.Notify("READY=1\nWATCHDOG=1\nSTATUS=" + status) }
 	r.Skipped = append(r.Skipped, s.LeftOut()...)
@@ -66,8 +65,16 @@ func (r *Run) LoadSoak(ctx context.Context, dir string) (e testbed.Environment, 
 			return e, recorded, err
 		}
 	}
+	if err := useGivenEndpoints(r.Testbed, &o, dir); err != nil {
+		return e, recorded, refuse(err)
+	}
 	if r.System, err = r.Testbed.FindSystem(o.System, o.Containers...); err != nil {
 		return e, recorded, refuse(err)
+	}
+	if o.Endpoints != nil {
+		if err := r.System.Check(o.Settings()); err != nil {
+			return e, recorded, refuse(err)
+		}
 	}
 	if len(o.Faults) > 0 {
 		if r.Selected, err = nemesis.Parse(strings.Join(o.Faults, ","), systems.Faults(r.System)...); err != nil {

@@ -38,6 +38,8 @@ type request struct {
 	Timeout float64           `json:"timeout"` // seconds
 	// Member is the node that a membership request changes. Such a request also has Nodes.
 	Member *memberField `json:"member,omitempty"`
+	// Endpoint is set if the node is an endpoint.
+	Endpoint *Endpoint `json:"endpoint,omitempty"`
 }
 
 // A response is the client program's one-line response to a request.
@@ -135,6 +137,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 	a, err := p.roundTrip(ctx, request{
 		Op: history.F(op.F.String()), Workload: op.F.Workload(), Key: op.Key, Value: value, Node: op.Node,
 		URL: node.ClientURL, URLs: node.Further.ByPort(), Timeout: timeout.Seconds(),
+		Endpoint: c.connection.endpoint(op.Node),
 	})
 	if err == nil {
 		err = a.fill(&done)

@@ -58,7 +58,7 @@ func (s *System) Connect(o systems.Settings, nodes func() []cluster.Node) (syste
 	if err != nil {
 		return nil, err
 	}
-	c.transport = s.transport
+	c.transport, c.endpoint = s.transport, s.describe
 	return c, nil
 }
 

@@ -136,25 +136,35 @@ func ReadFor(path string, containers []string) (*System, error) {
 // ReadAttached is like [ReadFor], for containers or pods.
 func ReadAttached(path string, to cluster.Attachment) (*System, error) { return read(path, to) }
 
-func read(path string, to cluster.Attachment) (*System, error) {
-	s := &System{to: to, made: map[string]string{}, admins: &adminPrograms{idle: map[*program]*time.Timer{}},
+func newSystem(to cluster.Attachment) *System {
+	return &System{to: to, made: map[string]string{}, admins: &adminPrograms{idle: map[*program]*time.Timer{}},
 		transport: &transport{},
 		description: description{Peer: "{id}={address}", Separator: ",",
 			Workloads: []string{workload.Default}}}
-	dir, err := filepath.Abs(filepath.Dir(path))
-	if err != nil {
-		return nil, err
-	}
-	s.dir = dir
+}
+
+func read(path string, to cluster.Attachment) (*System, error) {
+	s := newSystem(to)
 	if err := s.description.read(path); err != nil {
 		return nil, err
+	}
+	if err := s.complete(path); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// complete interprets and validates the description that was read from path.
+func (s *System) complete(path string) (err error) {
+	if s.dir, err = filepath.Abs(filepath.Dir(path)); err != nil {
+		return err
 	}
 	if s.description.Name == "" {
 		s.description.Name = strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 	}
 	services, err := s.readNodes()
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return fmt.Errorf("%s: %w", path, err)
 	}
 	if !s.nodesGiven() {
 		s.to = cluster.Attachment{Project: s.Project, Services: services, Unit: s.Unit, PIDFile: s.PIDFile, Data: s.Data}
@@ -168,9 +178,9 @@ func read(path string, to cluster.Attachment) (*System, error) {
 		}
 	}
 	if err := cmp.Or(s.validate(), failure.Validate(s.Known)); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return fmt.Errorf("%s: %w", path, err)
 	}
-	return s, nil
+	return nil
 }
 
 // read decodes a file into d. If the file sets like, it decodes that file first, to provide defaults.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"coup/cluster"
 	"coup/nemesis"
@@ -37,7 +36,7 @@ func (s *System) ownFaults(known []string) (all []nemesis.Fault, err error) {
 				}
 			}
 		}
-		if own.Bound, err = duration("timeout", f.Timeout, time.Minute); err != nil {
+		if own.Bound, err = duration("timeout", f.Timeout, s.longestFailover()); err != nil {
 			return nil, fmt.Errorf("fault.%s: %w", name, err)
 		}
 		row, err := own.Fault()
@@ -74,7 +73,7 @@ func (s *System) command(words []string) nemesis.Command {
 	return func(l cluster.Launch) (all []string) {
 		fill := s.expander(l)
 		for _, word := range words {
-			if !s.containers() && !s.attached() {
+			if !s.containers() && !s.attached() || s.to.Endpoints != nil {
 				word = s.resolve(word)
 			}
 			all = append(all, fill(word))

@@ -40,6 +40,7 @@ type System struct {
 
 	clockOffset time.Duration // parsed from description.MaxClockOffset
 	transport   *transport
+	endpoint    func(node string) *Endpoint // nil unless the nodes are endpoints
 }
 
 var _ systems.System = (*System)(nil)
@@ -53,7 +54,9 @@ func (s *System) attached() bool {
 }
 
 // nodesGiven reports whether the caller has named the nodes, which then replace the file's nodes.
-func (s *System) nodesGiven() bool { return len(s.to.Containers) > 0 || s.to.Pods != nil }
+func (s *System) nodesGiven() bool {
+	return len(s.to.Containers) > 0 || s.to.Pods != nil || s.to.Endpoints != nil
+}
 
 // Name implements cluster.Software.
 func (s *System) Name() string { return s.description.Name }
@@ -79,7 +82,7 @@ func (s *System) Traits() cluster.Traits {
 		SurvivesDiskStall: s.SurvivesDiskStall, FileSystem: s.FileSystem,
 		Services: slices.Sorted(maps.Keys(s.Service)), Nodes: s.nodes}
 	if s.attached() {
-		t.Containers, t.Attached = !s.to.OnMachines(), &s.to
+		t.Containers, t.Attached = !s.to.OnMachines() && s.to.Endpoints == nil, &s.to
 	}
 	return t
 }

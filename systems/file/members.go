@@ -174,6 +174,7 @@ func (s *System) adminRequest(ctx context.Context, nodes []cluster.Node, at clus
 		timeout = time.Until(deadline)
 	}
 	r.Node, r.URL, r.URLs, r.Nodes = at.ID, at.ClientURL, at.Further.ByPort(), map[string]string{}
+	r.Endpoint = s.describe(at.ID)
 	r.Timeout = max(timeout-responseMargin, timeout/2).Seconds()
 	for _, n := range nodes {
 		if n.ClientURL != "" {

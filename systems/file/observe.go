@@ -70,7 +70,8 @@ func (c *connection) askClient(ctx context.Context, node cluster.Node) checker.O
 		if !c.supports(about) {
 			continue
 		}
-		question := request{Op: about, Node: node.ID, URL: node.ClientURL, URLs: node.Further.ByPort()}
+		question := request{Op: about, Node: node.ID, URL: node.ClientURL, URLs: node.Further.ByPort(),
+			Endpoint: c.endpoint(node.ID)}
 		if about == requestReady {
 			question.Nodes = map[string]string{}
 			for _, n := range c.nodes() {

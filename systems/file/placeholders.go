@@ -63,6 +63,10 @@ func (s *System) expander(l cluster.Launch) func(text string) string {
 
 // member returns the placeholders that describe one node, each followed by its value.
 func (s *System) member(m cluster.Member) []string {
+	port := s.Traits().ServingPort()
+	if e := s.describe(m.ID); e != nil {
+		port = e.Port
+	}
 	return append([]string{"{id}", m.ID, "{number}", strings.TrimPrefix(m.ID, "n"), "{address}", m.Address,
-		"{port}", fmt.Sprint(s.Traits().ServingPort())}, braces...)
+		"{port}", fmt.Sprint(port)}, braces...)
 }

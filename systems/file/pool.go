@@ -115,12 +115,13 @@ type connection struct {
 	leaders   map[string]string // by shard; the key is "" if one node leads all data
 	values    history.Unquoter
 	transport *transport
+	endpoint  func(node string) *Endpoint
 }
 
 // newConnection returns once all programs are ready, so that no operation waits for one to start.
 func newConnection(command []string, dir string, count int, nodes func() []cluster.Node) (*connection, error) {
 	c := &connection{pool: newPool(command, dir, count), nodes: nodes, observers: map[string]*pool{},
-		leaders: map[string]string{}}
+		leaders: map[string]string{}, endpoint: func(string) *Endpoint { return nil }}
 	c.workers.Wait()
 	if err := c.failed(); err != nil {
 		c.Close()

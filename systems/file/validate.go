@@ -57,7 +57,7 @@ func (s *System) validate() error {
 			return fmt.Errorf("%d is not a valid port: use 1 to 65535", port)
 		}
 	}
-	if len(s.Client) == 0 || s.Client[0] == "" {
+	if len(s.Client) == 0 && s.to.Endpoints == nil || len(s.Client) > 0 && s.Client[0] == "" {
 		return errors.New(`client is missing: the program that sends requests to nodes, such as client = ["python3", "client.py"]`)
 	}
 	for _, argument := range slices.Concat(s.Start, s.Client) {
@@ -100,7 +100,7 @@ func (s *System) validate() error {
 	if s.faults, err = s.ownFaults(known); err != nil {
 		return err
 	}
-	if s.failover, err = duration("failover", s.Failover, time.Minute); err != nil {
+	if s.failover, err = duration("failover", s.Failover, s.longestFailover()); err != nil {
 		return err
 	}
 	if s.stop, err = s.description.Stop.order(); err != nil {

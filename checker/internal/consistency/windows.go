@@ -30,7 +30,9 @@ const (
 func Windows(e record.Evidence, g guarantee.Guarantee, failover time.Duration) (all []Window) {
 	faults := slices.DeleteFunc(slices.Clone(e.Faults), func(f record.Fault) bool { return f.Attempt == record.Skipped })
 	roles := HasRoles(e.Observations)
-	if g.FailoverLoss.Allowed && roles {
+	if g.FailoverLoss.Allowed && len(e.Endpoints) > 0 {
+		all = endpointFailovers(e, faults, max(stepDownTime, 2*failover))
+	} else if g.FailoverLoss.Allowed && roles {
 		all = failovers(e.Observations, faults, max(stepDownTime, 2*failover))
 	}
 	if g.FailoverLoss.Allowed && e.Timeline.End == 0 && len(e.Ops) > 0 { // its status may not be recorded yet

@@ -105,9 +105,14 @@ func (p *past) thin(most int) {
 // filePast is the file that stores past, so that a soak that is resumed on the same nodes can still verify their data.
 const filePast = "past.json"
 
+// dataOutlives reports whether a resumed soak finds the data of its earlier windows. On endpoints, coup removes it.
+func (s Soak) dataOutlives() bool {
+	return s.System != nil && s.System.Traits().Attached != nil && s.System.Traits().Endpoints() == nil
+}
+
 // savePast writes filePast if the nodes outlive the soak.
 func (k *soaking) savePast() error {
-	if k.System == nil || k.System.Traits().Attached == nil {
+	if !k.dataOutlives() {
 		return nil
 	}
 	k.past.Schema = 1
@@ -118,7 +123,7 @@ func (k *soaking) savePast() error {
 func (k *soaking) loadPast() error {
 	path := filepath.Join(k.report.Dir, filePast)
 	text, err := plaintext.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) || k.System == nil || k.System.Traits().Attached == nil {
+	if errors.Is(err, fs.ErrNotExist) || !k.dataOutlives() {
 		return nil // a fresh cluster holds no earlier data
 	}
 	if err == nil {

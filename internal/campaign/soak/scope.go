@@ -36,14 +36,14 @@ func (k *soaking) noteLimits(window int, r checker.Report) {
 	if k.past.Thinned {
 		r.Scope.Note("Only a sample of the keys of earlier windows was read again.")
 	}
-	if window == k.first && (k.System == nil || k.System.Traits().Attached == nil) {
+	if window == k.first && !k.dataOutlives() {
 		r.Scope.Note("The soak was resumed on a new cluster, so the data of the windows before that was not checked again.")
 	}
 }
 
 // noteLostLogs adds a note to a report if coup was killed while the nodes' latest logs were not on this machine.
 func (k *soaking) noteLostLogs(r checker.Report) {
-	if k.killed && r.Scope != nil && k.info.Environment != "netns" {
+	if k.killed && r.Scope != nil && k.info.Environment != "netns" && len(k.info.Endpoints) == 0 {
 		r.Scope.Note("The soak was killed before it had collected the last logs of its nodes, so a crash that only " +
 			"those logs show may have been missed.")
 	}

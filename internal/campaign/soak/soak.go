@@ -157,6 +157,9 @@ func (k *soaking) runWindows(ctx, killCtx context.Context) error {
 // begin creates the directory of a new soak, or resumes an existing one.
 func (s Soak) begin(ctx context.Context) (*soaking, error) {
 	if s.Resume != "" {
+		if !s.dataOutlives() {
+			s.IsolateKeys(time.Now())
+		}
 		return s.resume(ctx)
 	}
 	begun := time.Now()

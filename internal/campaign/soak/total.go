@@ -50,6 +50,10 @@ func (t *total) add(r checker.Report, since time.Duration) {
 	for _, i := range r.Impact {
 		t.impacts = append(t.impacts, checker.Impact{Fault: i.Fault, Recovery: i.Recovery, Healed: i.Healed, P99: i.P99})
 	}
+	for _, f := range r.Failovers {
+		f.At += since
+		t.report.Failovers = append(t.report.Failovers, f)
+	}
 	for _, f := range r.Faults {
 		f.Reasons = nil // they would grow without bound
 		t.common.AddFault(f)

@@ -45,6 +45,10 @@ func serviceRules() []Rule {
 		When:  "The simulator causes faults throughout the workload.",
 		Until: "They have stopped, and the cluster has settled.",
 	}, {
+		ID: "outside-faults", Duties: []Duty{Serve, Notify, Expire}, Grants: outsideFaults,
+		When:  "coup only [watches endpoints](../guides/endpoints.md#watch-only), and no `failover` time is declared.",
+		Until: "The workload ends.",
+	}, {
 		ID: "warm-up", Duties: []Duty{Serve}, Grants: warmUp,
 		When:  "The workload begins.",
 		Until: "The first operation succeeds, or the `ready` time has passed.",
@@ -148,6 +152,13 @@ func backgroundFaults(t *Timeline) []record.Excuse {
 		return nil
 	}
 	return []record.Excuse{{Span: record.Span{To: cmp.Or(t.Timeline.Again, t.Timeline.Final, record.Never)}}}
+}
+
+func outsideFaults(t *Timeline) []record.Excuse {
+	if !t.Watched() || t.Limits.Failover > 0 {
+		return nil
+	}
+	return []record.Excuse{{Span: record.LoadPhase(t.Evidence)}}
 }
 
 func warmUp(t *Timeline) []record.Excuse {

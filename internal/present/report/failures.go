@@ -160,10 +160,10 @@ func KnownFailures(dir string) []checker.KnownFailure {
 	return info.Known
 }
 
-// OnPods reports whether the nodes of the run in dir were pods.
-func OnPods(dir string) bool {
+// OneSetOfNodes reports whether the nodes of the run in dir were pods or endpoints, which coup cannot start again.
+func OneSetOfNodes(dir string) bool {
 	info, _ := loadInfo(filepath.Join(dir, fileInfo))
-	return info.Environment == "kubernetes"
+	return info.Environment == "kubernetes" || len(info.Endpoints) > 0
 }
 
 // A FailureLine is one labeled fact about a failure, for people.

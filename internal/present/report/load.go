@@ -52,7 +52,7 @@ var ActionLogs LogReader
 func loadEvidence(dir string, info Info) checker.Evidence {
 	evidence := checker.Evidence{
 		Plan: info.Plan, Timeline: info.Timeline, Problems: info.Problems, Findings: info.Findings,
-		Stalls: info.Stalls, Jumps: info.Jumps,
+		Stalls: info.Stalls, Jumps: info.Jumps, Endpoints: info.Endpoints,
 	}
 	if info.SetupError != nil {
 		evidence.Findings = append(slices.Clip(evidence.Findings),

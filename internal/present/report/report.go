@@ -52,6 +52,8 @@ type reported struct {
 	Weaker     []reasonView // the other reasons
 	Scope      []ScopeLine
 	Tables     struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership, PodEvents [][]string }
+	Failovers  [][]string
+	Endpoints  [][]string
 	Joint      []string // outcomes of concurrent membership changes
 	Ops        string   // see packed
 }
@@ -85,6 +87,7 @@ func writeReport(w io.Writer, dir string, info Info, evidence checker.Evidence, 
 	r.Tables.Operations, r.Tables.Failures, r.Tables.Faults = Operations(report.Stats),
 		Failures(report.Stats), Faults(report)
 	r.Tables.Membership = membershipTable(evidence.Faults)
+	r.Failovers, r.Endpoints = Failovers(report.Failovers), endpointsTable(info.Endpoints)
 	r.Tables.PodEvents = podEvents(dir, where)
 	r.Tables.Parts, r.Ops = parts, packed(evidence.Ops, report)
 	if report.Recipe != nil {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
 	"coup/internal/judge/exits"
@@ -50,6 +51,8 @@ type Info struct {
 	RecordVersion int `json:"record_version,omitempty"`
 	// Extension is the user's program that defined the workload. It is nil for a built-in workload.
 	Extension *Extension `json:"extension,omitempty"`
+	// Endpoints describes the nodes if they are endpoints.
+	Endpoints []record.Endpoint `json:"endpoints,omitempty"`
 	// UTCOffset is the offset of the local time zone at the start, in seconds east of UTC. It is nil in older runs.
 	UTCOffset *int `json:"utc_offset_s,omitempty"`
 	// Clock is the wall-clock time at which the run's clock was zero. All times in the run's records are relative to

@@ -8,6 +8,7 @@ import (
 	"text/template"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/faultname"
 	"coup/internal/format"
 	"coup/internal/tools/docgen"
@@ -31,6 +32,8 @@ var summaries = template.Must(template.New("").Funcs(template.FuncMap{
 		return docgen.Table(format.Texts(rows, func(text string) string { return cell(InMarkdown(text)) }))
 	},
 	"membership": func(faults []checker.Fault) [][]string { return format.Texts(membershipTable(faults), cell) },
+	"failovers":  func(all []checker.Failover) [][]string { return format.Texts(Failovers(all), cell) },
+	"endpoints":  func(all []record.Endpoint) [][]string { return format.Texts(endpointsTable(all), cell) },
 	"code":       codeSpan, "codeBlock": CodeBlock,
 }).ParseFS(summaryTexts, "*.tmpl"))
 

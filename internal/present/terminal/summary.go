@@ -17,10 +17,12 @@ const (
 	extraFailureLines = 12 // for each further failure
 )
 
-// briefReport prints the summary of a verdict. The table of a recipe precedes it, because that is the run's result.
+// briefReport prints the summary of a verdict. The table of a recipe or of failovers precedes it, because that is
+// the run's result.
 func (t *Terminal) briefReport(r checker.Report) {
 	r = format.Texts(r, format.Readable)
 	t.recipe(r.Recipe)
+	t.failovers(r.Failovers)
 	t.Printf("%s", t.summary(r))
 }
 
@@ -66,6 +68,7 @@ func (t *Terminal) closing(dir string, r checker.Report, repeat string) {
 	t.Printf("  %-7s %s\n", "repeat", repeat)
 	if i := slices.IndexFunc(r.DistinctFailures, func(f checker.Failure) bool { return f.Known == "" }); i >= 0 {
 		dir = filepath.Join(dir, filepath.FromSlash(r.DistinctFailures[i].In))
-		t.Printf("  %-7s %s\n", "next", t.Program.Command("coup replay "+report.Quote(RelativePath(dir))))
+		t.Printf("  %-7s %s\n", "next", t.Program.Command("coup replay "+report.Quote(RelativePath(dir)))+
+			format.Readable(report.EndpointFlags(dir)))
 	}
 }

@@ -24,7 +24,7 @@ func (t *Terminal) Conclusion(c runner.Conclusion, o runner.Options, interrupted
 	}
 	if t.Brief {
 		t.Printf("\n")
-		t.Entries(c.Report.DistinctFailures, report.KnownFailures(c.Dir), !report.OnPods(c.Dir))
+		t.Entries(c.Report.DistinctFailures, report.KnownFailures(c.Dir), !report.OneSetOfNodes(c.Dir))
 		t.briefReport(c.Report)
 		t.closing(c.Dir, c.Report, o.Repeat)
 		return
@@ -40,7 +40,7 @@ func (t *Terminal) Conclusion(c runner.Conclusion, o runner.Options, interrupted
 
 // Locations prints the next steps, and the paths of a run and its report.
 func (t *Terminal) Locations(dir string, r checker.Report) {
-	t.Entries(r.DistinctFailures, report.KnownFailures(dir), !report.OnPods(dir))
+	t.Entries(r.DistinctFailures, report.KnownFailures(dir), !report.OneSetOfNodes(dir))
 	t.NextSteps(dir, r)
 	t.Printf("  %-7s %s\n", "run", RelativePath(dir))
 	if _, err := os.Stat(report.Page(dir)); err == nil {
@@ -108,6 +108,7 @@ func (t *Terminal) Report(r checker.Report) {
 		return
 	}
 	r = format.Texts(r, format.Readable)
+	t.failovers(r.Failovers)
 	if r.Verdict == checker.Violation {
 		t.Printf("%s\n", t.verdict(r))
 		t.Checkers(r.Checkers)

@@ -108,8 +108,10 @@ func (p *Plan) fitFaults(r Request) (err error) {
 	if r.Selection, err = r.Selection.FitMaintenance(cmp.Or(p.Options.Workload, workload.Default), onRequest); err != nil {
 		return &runner.OptionError{Option: "faults", Problem: err.Error()}
 	}
+	// Nobody knows in advance how long a user's command and the recovery from it will take.
+	commands := r.System.Traits().Endpoints() != nil && len(r.Selection.Faults()) > 0
 	adaptive := r.Selection.Adaptive() ||
-		(r.Selection.OnlySearches() || r.Selection.OnlyMaintains()) && r.Chosen.FixedTiming == ""
+		(r.Selection.OnlySearches() || r.Selection.OnlyMaintains() || commands) && r.Chosen.FixedTiming == ""
 	if option := r.Chosen.FixedTiming; adaptive && option != "" {
 		return &runner.OptionError{Option: option, Problem: fmt.Sprintf(
 			"the group %s times its faults adaptively: omit --%s, or use --faults all", nemesis.Default, option)}

@@ -61,7 +61,8 @@ func (l *loop) recordLook(look checker.Look) {
 }
 
 func (l *loop) finalOptions() workload.FinalReadOptions {
-	return workload.FinalReadOptions{Seed: l.options.Seed, Nodes: l.nodes, Concurrency: l.options.Concurrency,
+	nodes := l.writers.inUse(l.nodes, l.round.Nodes, l.timeline.Again)
+	return workload.FinalReadOptions{Seed: l.options.Seed, Nodes: nodes, Concurrency: l.options.Concurrency,
 		Until: workload.Never, Alone: l.successes.before.Alone()}
 }
 

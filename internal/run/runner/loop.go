@@ -110,6 +110,7 @@ type loop struct {
 	inconclusive []string             // failures during a machine stall, which prove nothing
 	interrupted  bool
 	successes    successes
+	writers      writers
 	start        *startWatch    // nil if a failure to start is a finding
 	setupError   *startup.Facts // set if the cluster never worked
 	live         liveCheck
@@ -137,6 +138,7 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 		traits := cluster.TraitsOf(simulated.Cluster())
 		l.traits.Scans, l.traits.Leader = traits.Scans, traits.Leader
 	}
+	l.writers = newWriters(l.traits)
 	if observer == nil {
 		l.observer = Silent{}
 	}
@@ -267,8 +269,8 @@ func (l *loop) observed(round Round) {
 	if round.Failure != nil {
 		l.problem("coup has lost control of the nodes: %v.", round.Failure)
 	}
-	l.injector.schedule.Polled(schedule.Status{Nodes: l.nodes, Responses: round.Nodes, Changes: news,
-		Agreed: l.lacks(disagreement).none(), SelfExits: l.selfExits})
+	l.injector.schedule.Polled(schedule.Status{Nodes: l.nodes, Responses: l.writers.required(round.Nodes),
+		Changes: news, Agreed: l.lacks(disagreement).none(), SelfExits: l.selfExits})
 	for _, o := range round.Nodes {
 		if o.Error == "" && (o.Role != "" || o.Term > 0) { // a connection alone may have reached only Docker's proxy
 			l.responded(o.Node, o.Asked)
@@ -325,7 +327,7 @@ func (l *loop) lacks(why func([]checker.Observation) shortfall) shortfall {
 	if !l.traits.Leader {
 		why = unresponsive
 	}
-	return why(l.round.Nodes)
+	return why(l.writers.required(l.round.Nodes))
 }
 
 // drive runs a generator and the fault schedule until the given time, or until the generator is done.
@@ -402,6 +404,7 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 		}
 		l.recent.add(l.completed)
 		l.measure(&l.completed)
+		l.writers.completed(op, began, c.Type)
 		l.successes.count(&l.completed, l.hasBackgroundFaults())
 		completed(&l.completed, l.world.Now())
 		g.Completed(c.Event)

@@ -23,7 +23,7 @@ import (
 // Options are the user's settings for a run. Start from Defaults, because the zero values are not the defaults.
 type Options struct {
 	Name        string   `json:"name"`                 // the run is stored under runs/NAME in the results directory
-	Environment string   `json:"environment"`          // docker, netns, hosts, kubernetes or sim
+	Environment string   `json:"environment"`          // docker, netns, hosts, kubernetes, endpoints or sim
 	System      string   `json:"system,omitempty"`     // the system under test, as given to --system; empty for raftnode
 	Workload    string   `json:"workload,omitempty"`   // empty for workload.Default
 	Containers  []string `json:"containers,omitempty"` // existing containers to use as the nodes
@@ -31,6 +31,8 @@ type Options struct {
 	Pods *cluster.Pods `json:"pods,omitempty"`
 	// Consistency is the guarantee that registers and sets are checked against. Empty means the system's.
 	Consistency string `json:"consistency,omitempty"`
+	// Endpoints are the nodes if coup reaches the system only as a client. It is nil for other nodes.
+	Endpoints *cluster.Endpoints `json:"endpoints,omitempty"`
 	// Isolation is the level that transactions are checked against. Empty means the level that the system guarantees.
 	Isolation string        `json:"isolation,omitempty"`
 	Nodes     int           `json:"nodes"`
@@ -183,7 +185,9 @@ func (o Options) Settings() systems.Settings {
 			Nodes: o.Nodes, Binary: o.Binary, LoseUnsynced: o.LoseUnsynced, PosixNames: o.PosixNames,
 			FileSystem: o.FileSystem, ActionLog: o.ActionLog, Seed: o.Seed, MaxReign: o.MaxReign,
 			Leases: o.leaseReads() > 0, NodeArguments: o.NodeFlags,
+			KeyPrefix: o.KeyPrefix,
 		},
+		Isolation: o.Isolation,
 	}
 }
 

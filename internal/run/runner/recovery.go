@@ -115,7 +115,7 @@ func (l *loop) servers() map[history.F][]string {
 // pastFaults returns a record of the faults so far.
 func (l *loop) pastFaults() checker.Evidence {
 	faults, _ := report.JoinFaults(l.successes.faults) // the checkers report inconsistent events
-	return checker.Evidence{Faults: faults, Timeline: l.timeline}
+	return checker.Evidence{Faults: faults, Timeline: l.timeline, Endpoints: l.writers.of.Endpoints}
 }
 
 // excusedFor returns how much longer one of the nodes has an excuse from serving. No wait ends before that. first holds

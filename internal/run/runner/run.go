@@ -113,7 +113,9 @@ func ResourceName(name string, at time.Time) string {
 // IsolateKeys gives the run a unique key prefix if it attaches to existing nodes. Otherwise values from earlier runs
 // would look like values that no client wrote.
 func (s *Setup) IsolateKeys(now time.Time) {
-	if s.System != nil && s.System.Traits().Attached != nil {
+	if t := traits(s.System); t.Endpoints() != nil {
+		s.Options.KeyPrefix = freshPrefix()
+	} else if t.Attached != nil {
 		s.Options.KeyPrefix = "k" + strconv.FormatInt(now.UnixMilli(), 36) + "-"
 	}
 }
@@ -186,7 +188,7 @@ func (s Setup) Info(now time.Time) (report.Info, error) {
 		Versions: versions, Program: program, Server: server,
 		Options: options, Plan: s.Options.Spec(s.Faults).Requirements(), Started: now.UTC(),
 		Recipe: s.recipe(), Scope: s.scope(), UTCOffset: &offset, Known: s.KnownFailures(),
-		Extension: report.ExtensionFor(s.Options.Workload),
+		Extension: report.ExtensionFor(s.Options.Workload), Endpoints: endpointsOf(traits(s.System)),
 		Check: report.CheckOptions{
 			AllowNoFaults: len(s.Faults) == 0, Troubled: len(s.Options.Trouble) > 0, Members: members(s.Options),
 			SelfContained: len(traits(s.System).Services) == 0 && traits(s.System).Attached == nil,

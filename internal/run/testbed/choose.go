@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"coup/internal/endpoints"
 	"coup/internal/kubernetes"
 	"coup/internal/usage"
 	"coup/systems"
@@ -14,6 +15,9 @@ import (
 // available without the image, it can also run in netns or on hosts, and auto falls back to netns when Docker is
 // unusable.
 func (b *Testbed) ChooseFor(ctx context.Context, name string, runs systems.System) (Environment, error) {
+	if b.Endpoints.Given() || name == endpoints.Name { // a run's start shows soon enough whether they work
+		return b.atEndpoints(), b.CheckEndpoints(name)
+	}
 	if err := b.CheckPods(name); err != nil {
 		return Environment{}, err
 	}

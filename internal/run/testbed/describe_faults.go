@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"coup/cluster"
+	"coup/internal/endpoints"
 	"coup/internal/kubernetes"
 	"coup/nemesis"
 	"coup/systems"
@@ -38,6 +39,10 @@ func DescribeFaults(ctx context.Context, faults []nemesis.Fault, where []Environ
 	for _, e := range where {
 		if e.Name == kubernetes.Name { // this command names no pods, so it shows what any pods could support
 			dryRuns[e.Name] = e.DryRun(ctx, nodes, systems.Attach(system, cluster.Attachment{Pods: &cluster.Pods{}}))
+			continue
+		}
+		if e.Name == endpoints.Name { // likewise
+			dryRuns[e.Name] = e.DryRun(ctx, nodes, system)
 			continue
 		}
 		dryRuns[e.Name], missing[e.Name] = e.DryRun(ctx, nodes, system), e.Missing(ctx)

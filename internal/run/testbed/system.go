@@ -27,6 +27,9 @@ func (b *Testbed) OwnName() string {
 
 // FindSystem returns the system that --system names. If containers are given, it attaches to them as the nodes.
 func (b *Testbed) FindSystem(name string, containers ...string) (systems.System, error) {
+	if b.Endpoints.Given() {
+		return b.findSystemAtEndpoints(name, containers)
+	}
 	if b.NamesPods() {
 		return b.findSystemInPods(name, containers)
 	}
@@ -54,6 +57,10 @@ func (b *Testbed) FindSystem(name string, containers ...string) (systems.System,
 // so its clients would misread the operations of one that replaces a built-in workload, and the system would get the
 // blame. raftnode is the exception, because it chooses its client by the model.
 func (b *Testbed) CheckOwnWorkload(o runner.Options) error {
+	if b.Endpoints.Given() && o.System == "" && workload.IsUserDefined(o.Workload) {
+		return fmt.Errorf("--workload: this program defines its own %s, which needs a system file with a client program",
+			o.Workload)
+	}
 	if !workload.IsUserDefined(o.Workload) || file.Is(o.System) ||
 		slices.Contains([]string{"", raftnode.Name, b.OwnName()}, o.System) {
 		return nil
@@ -81,6 +88,10 @@ func (b *Testbed) CountNodes(ctx context.Context, o *runner.Options, s systems.S
 	}
 	if chosen {
 		return fmt.Errorf("--nodes: the running instances of %s are the nodes: omit --nodes", s.Name())
+	}
+	if e := to.Endpoints; e != nil {
+		o.Endpoints, o.Nodes = e, len(e.Writers)+len(e.Readers)
+		return nil
 	}
 	if to.Pods != nil {
 		return b.countPods(ctx, o)

@@ -7,6 +7,7 @@ import (
 
 	"coup/cluster/sshhosts"
 	"coup/docker"
+	"coup/internal/endpoints"
 	"coup/internal/kubernetes"
 	"coup/internal/usage"
 	"coup/systems"
@@ -19,6 +20,7 @@ type Testbed struct {
 	PreferDocker bool                   // --env auto chooses Docker if it works
 	Machines     sshhosts.Fleet         // configured by --hosts
 	Pods         kubernetes.Environment // configured by --pods and related flags
+	Endpoints    endpoints.Environment  // configured by --endpoints and related flags
 	OnlyValidate bool                   // nothing will be run, so the pods need not exist yet
 
 	// Building, if not nil, is called before a program may be built. It returns functions that show the progress of the
@@ -31,7 +33,7 @@ type Testbed struct {
 // Environments returns all environments. To add one, define it in its own file and list it here. Flags, error messages,
 // and the doctor, clean and faults commands all use this list.
 func (b *Testbed) Environments() []Environment {
-	return []Environment{b.inDocker(), inNamespaces, inSimulator, b.onHosts(), b.inPods()}
+	return []Environment{b.inDocker(), inNamespaces, inSimulator, b.onHosts(), b.inPods(), b.atEndpoints()}
 }
 
 // Names lists the matching environments, followed by more, in the form "docker, netns or sim".
@@ -50,15 +52,20 @@ func Names(which func(Environment) bool, more ...string) string {
 	return strings.Join(names[:last], ", ") + " or " + names[last]
 }
 
-// ReachableEnvironments returns the environments that can be probed. Those of hosts and pods need flags that name some.
+// ReachableEnvironments returns the environments that can be probed. Those of hosts, pods and endpoints need flags that
+// name some.
 func (b *Testbed) ReachableEnvironments() []Environment {
 	return slices.DeleteFunc(b.Environments(), func(e Environment) bool {
-		return e.Name == Hosts && len(b.Machines.Names) == 0 || e.Name == kubernetes.Name && !b.NamesPods()
+		return e.Name == Hosts && len(b.Machines.Names) == 0 || e.Name == kubernetes.Name && !b.NamesPods() ||
+			e.Name == endpoints.Name && !b.Endpoints.Given()
 	})
 }
 
-// OnlyEnvironment returns just the environment that --env or the flags for pods select, and otherwise all.
+// OnlyEnvironment returns just the environment that --env or the flags for pods or endpoints select, and otherwise all.
 func (b *Testbed) OnlyEnvironment(name string, all []Environment) ([]Environment, error) {
+	if b.Endpoints.Given() || name == endpoints.Name {
+		return []Environment{b.atEndpoints()}, b.CheckEndpoints(name)
+	}
 	if b.NamesPods() && name != "" && name != kubernetes.Name {
 		return nil, b.CheckPods(name)
 	} else if b.NamesPods() {

@@ -38,6 +38,7 @@ const (
 
 var rules = []rule{
 	// Commands that are skipped, or that run only in part.
+	{match: `guides/endpoints.md: `, skip: "it needs a running database; make endpoint-tests starts its own"},
 	{match: `guides/kubernetes.md: `, skip: "TestTheGuideInKubernetes runs it"},
 	{match: `reproduce.md: git bisect`, skip: "TestFromAFailureToItsCommitInNamespaces runs it"},
 	{match: `reproduce.md: \$ `, skip: "TestAFailedRunIsExplained runs it and compares its output"},

@@ -36,6 +36,27 @@ type Request struct {
 	// Member is the node that "add-member", "add-learner", "promote-member" or "remove-member" changes. These requests
 	// and "list-members" also have Nodes.
 	Member Member `json:"member"`
+	// Endpoint is nil unless the node was named with --endpoints or --readers.
+	Endpoint *Endpoint `json:"endpoint"`
+}
+
+// An Endpoint has the login and the TLS settings of a server that coup did not start. Request.URL has the address that
+// its host currently resolves to.
+type Endpoint struct {
+	URL      string `json:"url"` // as the user gave it, without the password
+	Host     string `json:"host"`
+	Path     string `json:"path"` // without the leading slash
+	User     string `json:"user"`
+	Password string `json:"password"`
+	Reader   bool   `json:"reader"` // it gets no changes, and may serve reads as a replica
+
+	SSLMode     string `json:"sslmode"` // as in libpq
+	SSLRootCert string `json:"sslrootcert"`
+	SSLCert     string `json:"sslcert"`
+	SSLKey      string `json:"sslkey"`
+
+	Namespace string   `json:"namespace"` // the only schema to write to, and the start of all keys
+	Allowed   []string `json:"allowed"`   // the only addresses to connect to, as HOST:PORT
 }
 
 // A Member is the node that a membership request changes.

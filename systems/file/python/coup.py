@@ -32,6 +32,9 @@ returns the IDs or addresses of the voters, or {"value": voters, "learners": lea
 
 A maintenance operation of the system file calls the method that its key request names, with its argument if it has one.
 Return when the work is done.
+
+With --endpoints, request["endpoint"] has the login and the TLS settings, and Connection applies the latter. Python's sockets
+then refuse any server that is not an endpoint. Define clean_up(prefix) to remove the keys of a run.
 """
 import contextlib
 import decimal
@@ -40,7 +43,11 @@ import socket
 import sys
 import time
 import uuid
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
+
+if TYPE_CHECKING:
+    import ssl
 
 connections = {}  # by address
 last_use = {}  # by address; not an attribute, because the names in a connection are the user's
@@ -67,7 +74,8 @@ def left():
 
 def connect(host, port):
     """Returns the connection to an address, which is kept: also for what another node has to answer."""
-    at = host, port
+    # Two endpoints may share a proxy's address.
+    at = (host, port, request["endpoint"]["url"]) if "endpoint" in request else (host, port)
     used.add(at)
     if at in connections and time.monotonic() - last_use.get(at, 0) > getattr(store, "lasts", 3600):
         connections.pop(at).close()
@@ -80,11 +88,34 @@ def connect(host, port):
     return connections[at]
 
 
+def tls_context() -> "ssl.SSLContext":
+    """Returns the TLS settings of the present request's endpoint."""
+    import ssl  # it takes long to load, and most clients do not need it
+    endpoint = request["endpoint"]
+    context = ssl.create_default_context(cafile=endpoint["sslrootcert"] or None)
+    context.check_hostname = endpoint["sslmode"] == "verify-full"
+    if not endpoint["sslmode"].startswith("verify-"):
+        context.verify_mode = ssl.CERT_NONE
+    if endpoint["sslcert"]:
+        context.load_cert_chain(endpoint["sslcert"], endpoint["sslkey"])
+    return context
+
+
+def refuse_other_servers(event: str, arguments: tuple) -> None:
+    """An audit hook that keeps sockets from reaching anything but the endpoints, as a library would after a redirect."""
+    if event in ("socket.connect", "socket.sendto") and isinstance(arguments[1], tuple):
+        host, port = arguments[1][:2]
+        if (f"[{host}]:{port}" if ":" in host else f"{host}:{port}") not in request["endpoint"]["allowed"]:
+            raise PermissionError(f"{host}:{port} is not among the endpoints")
+
+
 class Connection:
     """A TCP connection. It gives up when the time of the request is over."""
 
     def __init__(self, host, port):
         self.socket = socket.create_connection((host, port), left())
+        if request.get("endpoint", {}).get("sslmode", "disable") not in ("disable", "prefer"):
+            self.socket = tls_context().wrap_socket(self.socket, server_hostname=request["endpoint"]["host"])
         self.stream = self.socket.makefile("rb")
 
     def send(self, data):
@@ -114,7 +145,7 @@ class Connection:
 def declared() -> list:
     """Returns the operations and optional requests that the store supports."""
     words = [word for word in ("role", "ready", "scan") if hasattr(store, word)]
-    words += [word for word in MEMBERSHIP if hasattr(store, word.replace("-", "_"))]
+    words += [word for word in (*MEMBERSHIP, "clean-up") if hasattr(store, word.replace("-", "_"))]
     named = getattr(store, "operations", ())
     if isinstance(named, (list, tuple, set, frozenset)):
         words += sorted(word for word in named if isinstance(word, str))
@@ -136,7 +167,7 @@ def answer():
     about = op in ("role", "ready")  # what may be told late: coup asks again, and then there is a connection
     ends = time.monotonic() + max(2 * about, request["timeout"] * 0.9)
     words = {"role": [], "ready": [], "read": [key], "acquire": [key], "txn": [value]}.get(op, [key, value])
-    if op in ("delete", "dequeue", "generate", "purge"):
+    if op in ("delete", "dequeue", "generate", "purge", "clean-up"):
         words = [key]
     if own:
         op, words = op.replace("-", "_"), [key] if value is None else [key, value]
@@ -194,6 +225,10 @@ def serve(connection, *raises):
     OSError."""
     global store, errors, request
     store, errors = connection, (OSError, *raises)
+    guarded = False
     for line in sys.stdin:
         request = json.loads(line)
+        if "endpoint" in request and not guarded:
+            guarded = True
+            sys.addaudithook(refuse_other_servers)
         print(json.dumps(answer(), default=plain), flush=True)

@@ -1,0 +1,90 @@
+package record
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// An Endpoint is a node that is only an address of a running system. The server behind it may change.
+type Endpoint struct {
+	Node   string `json:"node"`
+	URL    string `json:"url"`              // without a password
+	Reader bool   `json:"reader,omitempty"` // it gets no changes
+}
+
+// Watched reports whether coup only watched endpoints. Somebody else may have injected faults at any time.
+func (e Evidence) Watched() bool { return len(e.Endpoints) > 0 && len(e.Plan) == 0 }
+
+// Reader reports whether a node is an endpoint that gets no changes.
+func (e Evidence) Reader(node string) bool {
+	return slices.ContainsFunc(e.Endpoints, func(p Endpoint) bool { return p.Node == node && p.Reader })
+}
+
+// Replaceable reports whether a node is one of several writer endpoints. A failover may retire it, so it need not serve
+// as long as another one does.
+func (e Evidence) Replaceable(node string) bool {
+	own, other := false, false
+	for _, p := range e.Endpoints {
+		own, other = own || !p.Reader && p.Node == node, other || !p.Reader && p.Node != node
+	}
+	return own && other
+}
+
+// A PrimaryChange is an observed change of the server that accepts writes through the writer endpoints.
+type PrimaryChange struct {
+	// Span begins with the first sign that the former primary was gone, and ends when the new one was first seen.
+	Span
+	Old, New Observation // the latest status of the former primary as such, if any, and the first of the new one
+}
+
+// PrimaryChanges returns the changes of the primary in a run on endpoints, in order. An endpoint that reports no role
+// shows one only by resolving to another address.
+func (e Evidence) PrimaryChanges() (all []PrimaryChange) {
+	if len(e.Endpoints) == 0 {
+		return nil
+	}
+	last := map[string]Observation{}   // by node: the latest response
+	gone := map[string]time.Duration{} // by node: since when it has been silent, or no longer the primary
+	var primary Observation            // the latest that was seen
+	for _, o := range e.Observations {
+		if e.Reader(o.Node) {
+			continue
+		}
+		before, known := last[o.Node]
+		if !o.acceptsWrites() {
+			if _, already := gone[o.Node]; !already {
+				gone[o.Node] = o.Asked
+			}
+			if o.Error == "" {
+				last[o.Node] = o
+			}
+			continue
+		}
+		old, changed := primary, known
+		if _, vacant := gone[primary.Node]; !known { // it was down at first
+			changed = vacant && o.Role != ""
+		} else if before.acceptsWrites() {
+			old, changed = before, before.server() != o.server()
+		}
+		// A name for the primary and the primary's own address show the same change.
+		if changed && (o.Server == "" || len(all) == 0 || all[len(all)-1].New.Server != o.Server) {
+			since, wasGone := gone[old.Node]
+			if !wasGone {
+				since = o.Asked
+			}
+			all = append(all, PrimaryChange{Span{since, o.Time}, old, o})
+		}
+		last[o.Node], primary = o, o
+		delete(gone, o.Node)
+	}
+	return all
+}
+
+// acceptsWrites reports whether a node responded, and did not call itself a replica.
+func (o Observation) acceptsWrites() bool {
+	return o.Error == "" && (o.Role == "" || o.Role == "leader")
+}
+
+// server identifies the server behind an endpoint, as well as it is known.
+func (o Observation) server() string { return cmp.Or(o.Server, o.Address) }

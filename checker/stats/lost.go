@@ -1,0 +1,143 @@
+package stats
+
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+)
+
+// A loss is an acknowledged change that a later read at the primary lacked.
+type loss struct {
+	acknowledged time.Duration
+	noticed      time.Duration // when that read completed
+}
+
+// lostCommits returns the losses of a run, and a value for Failover.Counted. It only measures: whether a loss is
+// allowed is for the checkers to decide.
+func lostCommits(e record.Evidence, model string) (lost []loss, counted string) {
+	switch {
+	case model == "" || model == "register":
+		return lostWrites(e), CountedSome
+	case model == "set" || model == "log" || slices.ContainsFunc(e.Ops, appends):
+		return lostElements(e)
+	}
+	return nil, CountedNone
+}
+
+func appends(op history.Op) bool {
+	return op.F == history.Txn && slices.ContainsFunc(hist.Elements(op.In), func(part history.Value) bool {
+		f, _, _ := hist.MicroOp(part)
+		return f == history.Append
+	})
+}
+
+// atPrimary returns a function that reports whether an operation was served by a writer that was not known to be a
+// replica. What a replica lacks may only be late.
+func atPrimary(e record.Evidence) func(*history.Op) bool {
+	responses := map[string][]record.Observation{}
+	for _, o := range e.Observations {
+		if o.Error == "" {
+			responses[o.Node] = append(responses[o.Node], o)
+		}
+	}
+	return func(op *history.Op) bool {
+		own := responses[op.Node]
+		i := sort.Search(len(own), func(i int) bool { return own[i].Time > op.Invoke })
+		return !e.Reader(op.Node) && (i == 0 || own[i-1].Role == "" || own[i-1].Role == "leader")
+	}
+}
+
+// eachAccess calls visit for each key that a successful operation on collections has read or added to.
+func eachAccess(op *history.Op, visit func(reads bool, key, value history.Value)) {
+	switch {
+	case op.Outcome != history.OK:
+	case op.F == history.Read:
+		visit(true, history.Text(op.Key), op.Out)
+	case op.F == history.Add || op.F == history.Append:
+		visit(false, history.Text(op.Key), op.In)
+	case op.F == history.Txn:
+		for _, part := range hist.Elements(op.Out) {
+			if f, key, value := hist.MicroOp(part); f == history.Read || f == history.Append {
+				visit(f == history.Read, key, value)
+			}
+		}
+	}
+}
+
+// lostElements returns the commits that added an element to a set or a list whose last read lacks it.
+func lostElements(e record.Evidence) (lost []loss, counted string) {
+	type read struct {
+		op     *history.Op
+		result history.Value
+		has    map[history.Value]bool
+	}
+	last, primary := map[history.Value]*read{}, atPrimary(e)
+	for i := range e.Ops {
+		op := &e.Ops[i]
+		eachAccess(op, func(reads bool, key, value history.Value) {
+			if reads && (last[key] == nil || op.Invoke >= last[key].op.Invoke) && primary(op) {
+				last[key] = &read{op: op, result: value}
+			}
+		})
+	}
+	for _, r := range last {
+		r.has = map[history.Value]bool{}
+		for _, element := range hist.Elements(r.result) {
+			r.has[element] = true
+		}
+	}
+	counted = CountedAll
+	for i := range e.Ops {
+		op, noticed := &e.Ops[i], record.Never
+		eachAccess(op, func(reads bool, key, element history.Value) {
+			switch r := last[key]; {
+			case reads:
+			case r != nil && op.Return < r.op.Invoke && !r.has[element]:
+				noticed = min(noticed, r.op.Return)
+			case r == nil || e.Timeline.Final == 0 || r.op.Invoke < e.Timeline.Final:
+				counted = CountedSome
+			}
+		})
+		if noticed != record.Never {
+			lost = append(lost, loss{op.Return, noticed})
+		}
+	}
+	return lost, counted
+}
+
+// lostWrites returns the writes to registers after which the primary returned an older value, and never theirs again.
+func lostWrites(e record.Evidence) (lost []loss) {
+	primary := atPrimary(e)
+	for _, key := range record.Keys(e) {
+		var reads, writes []*history.Op
+		written := map[history.Value]time.Duration{nil: hist.Earliest} // by when; nil is the absent key
+		lastRead := map[history.Value]time.Duration{}
+		for i := range key.Ops {
+			op := &key.Ops[i]
+			_, value := hist.Arguments(op)
+			switch {
+			case op.Outcome == history.Fail:
+			case op.F == history.Delete:
+				written[nil] = max(written[nil], op.Return)
+			case op.F == history.Write || op.F == history.CAS:
+				written[value], writes = op.Return, append(writes, op)
+			case op.F == history.Read && op.Outcome == history.OK && primary(op):
+				lastRead[op.Out], reads = max(lastRead[op.Out], op.Invoke), append(reads, op)
+			}
+		}
+		for _, w := range writes {
+			_, value := hist.Arguments(w)
+			if i := slices.IndexFunc(reads, func(r *history.Op) bool {
+				at, known := written[r.Out]
+				return known && at < w.Invoke && w.Return < r.Invoke && lastRead[value] < r.Invoke
+			}); i >= 0 {
+				lost = append(lost, loss{w.Return, reads[i].Return})
+			}
+		}
+	}
+	return lost
+}

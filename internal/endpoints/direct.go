@@ -1,0 +1,203 @@
+package endpoints
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/history"
+	"coup/systems"
+	"coup/workload"
+)
+
+// connectTimeout bounds connecting and logging in, where no operation is waiting for it.
+const connectTimeout = 10 * time.Second
+
+// statusTimeout bounds a status request on an open session.
+const statusTimeout = 2 * time.Second
+
+// direct is the systems.Connection of coup's own clients.
+type direct struct {
+	system    *System
+	namespace string
+	load      load
+	observers map[string]chan *link // by node; each holds its link unless that is in use
+	ended     context.Context
+	end       context.CancelFunc
+	requests  sync.WaitGroup
+}
+
+func newDirect(s *System, namespace string, l load) *direct {
+	d := &direct{system: s, namespace: namespace, load: l, observers: map[string]chan *link{}}
+	d.ended, d.end = context.WithCancel(context.Background())
+	for _, t := range s.targets {
+		d.observers[t.node] = make(chan *link, 1)
+		d.observers[t.node] <- d.link(t)
+	}
+	return d
+}
+
+// A link keeps a session at a target's current address. One goroutine may use it at a time.
+type link struct {
+	protocol  *protocol
+	target    *target
+	namespace string
+	// renewal is how long a writer's session is kept at a replica. A proxy may have left it at the former primary.
+	renewal time.Duration
+	session session // nil if there is none
+	address string  // of session
+	opened  time.Time
+}
+
+func (d *direct) link(t *target) *link {
+	l := &link{protocol: d.system.protocol, target: t, namespace: d.namespace, renewal: resolveInterval}
+	if len(d.system.writers()) > 1 { // then it is normal for one to be a replica
+		l.renewal *= 10
+	}
+	return l
+}
+
+// open returns the session. A name or a proxy may have come to lead elsewhere, so a new session is used only if its
+// server has the run's namespace.
+func (l *link) open(ctx context.Context) (session, error) {
+	if l.session != nil && l.address == l.target.address() {
+		return l.session, nil
+	}
+	l.close()
+	s, address, err := l.protocol.connect(ctx, l.target, l.namespace)
+	if err != nil {
+		return nil, fmt.Errorf("unreachable: %w", err)
+	}
+	if has, err := s.exists(ctx); err != nil {
+		s.close()
+		return nil, fmt.Errorf("unreachable: %w", err)
+	} else if !has {
+		s.close()
+		return nil, fmt.Errorf("unknown_server: %s lacks %s, so it is another system or has lost all data of this run",
+			address, l.namespace)
+	}
+	l.session, l.address, l.opened = s, address, time.Now()
+	return s, nil
+}
+
+func (l *link) close() {
+	if l.session != nil {
+		l.session.close()
+		l.session = nil
+	}
+}
+
+func (l *link) status(ctx context.Context) (status, error) {
+	connecting, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	s, err := l.open(connecting)
+	if err != nil {
+		return status{}, err
+	}
+	asking, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	st, err := s.status(asking)
+	if err != nil || !st.primary && !l.target.Reader && time.Since(l.opened) > l.renewal {
+		l.close()
+	}
+	return st, err
+}
+
+// Observe implements systems.Connection. The request goes on after ctx has ended, because connecting to a distant
+// server may take longer than any one round of status requests.
+func (d *direct) Observe(ctx context.Context, node cluster.Node) checker.Observation {
+	silent := checker.Observation{Node: node.ID, Error: "timeout: no response to a status request"}
+	var l *link
+	select {
+	case l = <-d.observers[node.ID]:
+	case <-ctx.Done():
+		return silent
+	}
+	result := make(chan checker.Observation, 1)
+	d.requests.Go(func() {
+		defer func() { d.observers[node.ID] <- l }()
+		o := checker.Observation{Node: node.ID}
+		switch st, err := l.status(d.ended); {
+		case err != nil:
+			o.Error = err.Error()
+		case st.primary:
+			o.Role, o.Server = "leader", st.server
+		default:
+			o.Role = "follower"
+		}
+		result <- o
+	})
+	select {
+	case o := <-result:
+		return o
+	case <-ctx.Done():
+		return silent
+	}
+}
+
+// Close implements systems.Connection.
+func (d *direct) Close() {
+	d.end()
+	d.requests.Wait()
+	for _, observer := range d.observers {
+		l := <-observer
+		l.close()
+		observer <- l
+	}
+}
+
+// Client implements systems.Connection.
+func (d *direct) Client() workload.Client { return &directClient{d, map[string]*link{}} }
+
+// A directClient has a link to each node that it has used.
+type directClient struct {
+	*direct
+	links map[string]*link
+}
+
+// Do implements workload.Client.
+func (c *directClient) Do(ctx context.Context, op workload.Op) history.Event {
+	done := op.Invocation(0)
+	value, err := c.do(ctx, op)
+	if systems.End(&done, err); err == nil && op.F.HasResult() {
+		done.Value = value
+	}
+	return done
+}
+
+func (c *directClient) do(ctx context.Context, op workload.Op) (history.Value, error) {
+	if c.links[op.Node] == nil {
+		t := c.system.target(op.Node)
+		if t == nil {
+			return nil, systems.Failed(errUnknownNode)
+		}
+		c.links[op.Node] = c.link(t)
+	}
+	l := c.links[op.Node]
+	s, err := l.open(ctx)
+	if err != nil {
+		return nil, systems.Failed(err)
+	}
+	value, err := s.do(ctx, c.load, op)
+	if err == nil || errors.Is(err, systems.ErrMismatch) || errors.Is(err, errConflict) {
+		return value, err
+	}
+	l.close() // also after a refusal, since a new connection may reach the new primary
+	if !systems.Harmless(err) && (ctx.Err() != nil || errors.As(err, new(net.Error))) {
+		err = errors.New(systems.Reason(err))
+	}
+	return nil, err
+}
+
+// Close implements io.Closer.
+func (c *directClient) Close() error {
+	for _, l := range c.links {
+		l.close()
+	}
+	return nil
+}

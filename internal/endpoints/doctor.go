@@ -1,0 +1,74 @@
+package endpoints
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"os/exec"
+
+	"coup/cluster"
+)
+
+// Capabilities tries what a run needs. It creates a namespace and removes it, but runs none of the user's commands.
+func (e *Environment) Capabilities(ctx context.Context) (all []cluster.Capability) {
+	s, err := e.ownSystem()
+	if err != nil {
+		return []cluster.Capability{cluster.NewCapability("settings", false, "", "correct the flags or the files", err)}
+	}
+	add := func(name string, optional bool, detail, remedy string, err error) {
+		all = append(all, cluster.NewCapability(name, optional, detail, remedy, s.secrets.Error(err)))
+	}
+	random := make([]byte, 6)
+	_, _ = rand.Read(random) // it never fails
+	namespace := fmt.Sprintf("coup_%x", random)
+	for _, t := range s.targets {
+		detail, err := s.reach(ctx, t, namespace)
+		if err != nil {
+			err = fmt.Errorf("%s: %w", t.URL, err)
+		}
+		add(t.node, false, t.URL+": "+detail, "check the URL, the network, sslmode and $"+PasswordVariable, err)
+	}
+	if s.protocol != nil && cluster.RequireCapabilities(all) == nil {
+		created, err := s.createNamespace(ctx, namespace)
+		if created {
+			err = errors.Join(err, s.removeNamespace(context.WithoutCancel(ctx), namespace, removeTimeout))
+		}
+		add("namespace", false, "coup can create one, every endpoint sees it, and coup can remove it",
+			"name the servers of one system, and a user that may create a schema or keys", err)
+	} else if !s.canRemove() {
+		add("clean-up", true, "", "add it, or remove the keys of each run yourself",
+			errors.New("the client program does not declare it"))
+	}
+	if commands := s.Commands(); len(commands) > 0 {
+		var missing error
+		for _, words := range commands {
+			if _, err := exec.LookPath(words[0]); err != nil {
+				missing = err
+			}
+		}
+		add("commands", false, "their programs exist; none was run", "install the program, or make it executable", missing)
+	}
+	return all
+}
+
+// reach connects to a target, and describes what it found.
+func (s *System) reach(ctx context.Context, t *target, namespace string) (string, error) {
+	if err := t.refresh(ctx); err != nil {
+		return "", err
+	}
+	if s.protocol == nil {
+		c, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", t.address())
+		if err != nil {
+			return "", err
+		}
+		return t.address() + " accepts connections", c.Close()
+	}
+	st, err := s.statusOf(ctx, t, namespace)
+	role := "a replica"
+	if st.primary {
+		role = "a primary"
+	}
+	return fmt.Sprintf("%s is %s; sslmode=%s", t.address(), role, t.SSLMode), err
+}

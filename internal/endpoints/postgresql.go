@@ -1,0 +1,85 @@
+package endpoints
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"coup/systems/file"
+)
+
+var postgreSQL = &protocol{name: "postgresql", passwordVariable: "PGPASSWORD", negotiatesTLS: true,
+	workloads: sqlWorkloads, open: openPostgreSQL}
+
+var postgreSQLDialect = &dialect{
+	isPrimary: "(not pg_is_in_recovery() and current_setting('default_transaction_read_only') = 'off')",
+	identify: []string{
+		// A promotion begins a new timeline, and a restart does not.
+		"select 'timeline ' || ltrim(substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8), '0')",
+		"select 'started ' || date_trunc('second', pg_postmaster_start_time())",
+	},
+	create: "create schema",
+	// After a failover, the synchronous standby may be gone.
+	remove: []string{"set synchronous_commit = local", "drop schema if exists %s cascade"},
+	put:    "insert into @.coup_numbers values (?, ?) on conflict (k) do update set v = excluded.v",
+	add:    "insert into @.coup_numbers as t values (?, ?) on conflict (k) do update set v = t.v + excluded.v",
+	append: "insert into @.coup_lists as t values (?, ?) on conflict (k) do update set v = t.v || excluded.v",
+	begin:  func(level string) []string { return []string{"begin isolation level " + level} },
+	rebind: func(statement string) string {
+		for n := 1; strings.Contains(statement, "?"); n++ {
+			statement = strings.Replace(statement, "?", fmt.Sprint("$", n), 1)
+		}
+		return statement
+	},
+	classify: func(err error) (code string, undone, conflict bool) {
+		e, is := errors.AsType[*pgconn.PgError](err)
+		if !is {
+			return "", false, false
+		}
+		// The classes are those of a read-only transaction, and of a missing object or privilege.
+		return "SQLSTATE " + e.Code, strings.HasPrefix(e.Code, "25") || strings.HasPrefix(e.Code, "42"),
+			slices.Contains([]string{"40001", "40P01", "55P03"}, e.Code)
+	},
+}
+
+func openPostgreSQL(ctx context.Context, p file.Endpoint, l *line, namespace string) (session, error) {
+	secure, err := tlsConfig(p)
+	if err != nil {
+		return nil, err
+	}
+	// The driver completes these settings from the PG variables and the password file, as psql does.
+	at := url.URL{Scheme: "postgresql", Host: net.JoinHostPort(p.Host, strconv.Itoa(p.Port)), Path: "/" + p.Path,
+		RawQuery: "sslmode=disable&target_session_attrs=any&application_name=coup"}
+	if p.User != "" {
+		at.User = url.User(p.User)
+	}
+	config, err := pgx.ParseConfig(at.String())
+	if err != nil {
+		return nil, err
+	}
+	if p.Password != "" {
+		config.Password = p.Password
+	}
+	config.TLSConfig, config.Fallbacks, config.DialFunc = secure, nil, l.dial
+	config.LookupFunc = func(context.Context, string) ([]string, error) { return []string{l.address}, nil }
+	if p.SSLMode == sslPrefer {
+		config.Fallbacks = []*pgconn.FallbackConfig{{Host: config.Host, Port: config.Port}}
+	}
+	config.DefaultQueryExecMode = pgx.QueryExecModeExec // a pooler does not keep prepared statements
+	s, err := openSQL(ctx, postgreSQLDialect, stdlib.GetConnector(*config), namespace, p.Reader)
+	if refusal, is := errors.AsType[*pgconn.PgError](err); is {
+		return nil, refusal
+	} else if err != nil { // it has a line for each attempt
+		return nil, errors.New(strings.TrimSpace(err.Error()[strings.LastIndexByte(err.Error(), '\n')+1:]))
+	}
+	return s, nil
+}

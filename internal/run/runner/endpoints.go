@@ -1,0 +1,70 @@
+package runner
+
+import (
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/history"
+	"coup/workload"
+)
+
+// freshPrefix returns a key prefix for endpoints. It is random, because other machines may test the same server.
+func freshPrefix() string {
+	random := make([]byte, 6)
+	_, _ = rand.Read(random) // it never fails
+	return fmt.Sprintf("coup_%x-", random)
+}
+
+// endpointsOf returns the nodes of a system that are endpoints.
+func endpointsOf(t cluster.Traits) (all []record.Endpoint) {
+	if e := t.Endpoints(); e != nil {
+		for i, url := range slices.Concat(e.Writers, e.Readers) {
+			all = append(all, record.Endpoint{Node: fmt.Sprint("n", i+1), URL: url, Reader: i >= len(e.Writers)})
+		}
+	}
+	return all
+}
+
+// writers tracks which of several writer endpoints are in use. A failover may leave the others down, or as replicas
+// that refuse requests. The zero value requires all nodes.
+type writers struct {
+	of      record.Evidence          // has only the endpoints
+	changed map[string]time.Duration // by node: when the latest change that it acknowledged was invoked
+}
+
+func newWriters(t cluster.Traits) writers {
+	return writers{record.Evidence{Endpoints: endpointsOf(t)}, map[string]time.Duration{}}
+}
+
+func (w writers) completed(op workload.Op, invoked time.Duration, outcome history.Type) {
+	if outcome == history.OK && w.of.Replaceable(op.Node) && needsQuorum(op) {
+		w.changed[op.Node] = invoked
+	}
+}
+
+// required returns the responses of a round without those of the writers that another one stands in for.
+func (w writers) required(round []checker.Observation) []checker.Observation {
+	retired := func(o checker.Observation) bool {
+		return w.of.Replaceable(o.Node) && (o.Error != "" || o.Role != "" && o.Role != roleLeader)
+	}
+	if !slices.ContainsFunc(round, func(o checker.Observation) bool { return w.of.Replaceable(o.Node) && !retired(o) }) {
+		return round
+	}
+	return slices.DeleteFunc(slices.Clone(round), retired)
+}
+
+// inUse returns the nodes without the writers that neither lead nor have acknowledged a change since a given time.
+func (w writers) inUse(nodes []string, round []checker.Observation, since time.Duration) []string {
+	idle := func(node string) bool {
+		return w.of.Replaceable(node) && w.changed[node] < since && !slices.Contains(leaders(round), node)
+	}
+	if !slices.ContainsFunc(nodes, func(node string) bool { return w.of.Replaceable(node) && !idle(node) }) {
+		return nodes
+	}
+	return slices.DeleteFunc(slices.Clone(nodes), idle)
+}

@@ -206,7 +206,7 @@ manifests: ## decode the manifests in deploy strictly with Kubernetes' own types
 # The first use compiles Kubernetes, etcd and CloudNativePG into the user's cache.
 .PHONY: kubernetes-tests
 kubernetes-tests: build ## start a real Kubernetes cluster and run the acceptance tests on it; needs sudo and containerd. TESTS=Etcd selects tests, and FLAGS="-times 1 -duration 1m" shortens them
-	go build -o bin/ ./internal/testing/liars ./examples/stores/single
+	go build -o bin/ ./internal/testing/liars ./internal/testing/kubetest/leasestore ./examples/stores/single
 	go test -vet=off ./internal/testing/kubetest -count=1 -v -timeout 4h $(if $(filter 0,$(shell id -u)),,-exec $(CURDIR)/internal/testing/kubetest/sudo.sh) -run '$(TESTS)' -cluster new $(FLAGS)
 
 .PHONY: disk-tests

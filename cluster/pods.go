@@ -43,7 +43,12 @@ const (
 
 // A ControlPlaneProbe is the result of testing the connections between a pod and the control plane.
 type ControlPlaneProbe struct {
-	API Passage `json:"api"` // a connection from the pod to the API server
+	API Passage `json:"api"` // a connection from the pod to the API server's Service
+	// Direct is a connection from the pod to the API server's own address. It is empty if coup may not read that.
+	Direct Passage `json:"direct,omitempty"`
+	// Outbound is a connection from the pod that its packet filter treats like those to any address but a node's.
+	// It is empty in the runs of earlier releases.
+	Outbound Passage `json:"outbound,omitempty"`
 	// Inbound is a connection to the pod that its packet filter treats like those of the operator and the kubelet.
 	Inbound Passage `json:"inbound"`
 }
@@ -54,13 +59,13 @@ type PodBreaker interface {
 	// reason and a remedy.
 	Replaceable() error
 	// DeletePod deletes or evicts a node's pod, and returns once the pod is being shut down. The error is a
-	// *RefusedError if a disruption budget forbids the eviction.
+	// *RefusedError if the cluster refuses, as for a disruption budget, and the pod is untouched.
 	DeletePod(ctx context.Context, node string, evict bool) (PodState, error)
 	// AwaitReplacement waits until the node runs in a pod other than old.
 	AwaitReplacement(ctx context.Context, old PodState) (PodState, error)
 
-	// BlockControlPlane partitions a node from the API server and from every client that is neither a node nor coup,
-	// or ends that partition.
+	// BlockControlPlane partitions a node from everything but the other nodes and coup's clients, or ends that
+	// partition.
 	BlockControlPlane(ctx context.Context, node string, blocked bool) error
 	ProbeControlPlane(ctx context.Context, node string) (ControlPlaneProbe, error)
 

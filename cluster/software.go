@@ -219,7 +219,7 @@ type Administrator interface {
 	Close()
 }
 
-// A RefusedError reports that a membership request was refused, and so had no effect.
+// A RefusedError reports that a request, such as a membership change, was refused, and so had no effect.
 type RefusedError struct{ Err error }
 
 func (e *RefusedError) Error() string { return e.Err.Error() }

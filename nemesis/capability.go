@@ -43,6 +43,9 @@ var (
 		}]("to stop processes with SIGTERM", realEnvironment)(c)
 	}
 	ToCut Ability = func(c cluster.Cluster) error {
+		if limited, ok := c.(interface{ Cuttable() error }); ok {
+			return limited.Cuttable()
+		}
 		return requires[cluster.Partitioner]("to partition the network", otherEnvironment)(c)
 	}
 

@@ -29,6 +29,9 @@ func ending(does, did string, use Ability, how func(c cluster.Cluster) func(cont
 		Fault: Fault{Class: ClassProcess, Groups: groups, Proof: killProof, Halts: true, Uses: []Ability{use}},
 		Hit: func(ctx context.Context, c cluster.Cluster, targets []string) (Installed, Outcome) {
 			d, after, err := endNodes(ctx, c, targets, how(c))
+			if err != nil && d.refused == len(targets) {
+				return nil, Skipped(err)
+			}
 			return d, Outcome{Result: ResultInstalled, Targets: targets, Processes: after}.Unless(err)
 		},
 	}
@@ -54,8 +57,16 @@ func endNodes(ctx context.Context, c cluster.Cluster, nodes []string, end func(c
 	before, err := m.states(ctx, nodes)
 	d := &dead{Executor: m, targets: nodes, before: before}
 	if err == nil {
+		var mu sync.Mutex
 		err = m.Each(nodes, func(id string) error {
 			err := end(ctx, id)
+			if _, refused := errors.AsType[*cluster.RefusedError](err); refused {
+				mu.Lock()
+				defer mu.Unlock()
+				d.refused++
+				delete(d.before, id) // its process stays the same
+				return err
+			}
 			if err == nil || cluster.IsLossError(err) {
 				return err
 			}
@@ -77,6 +88,7 @@ type dead struct {
 	Executor
 	targets []string
 	before  map[string]cluster.ProcessState
+	refused int // the number of targets that the cluster refused to terminate
 }
 
 // Heal implements Installed. It restarts the nodes and verifies that each has a new PID. Permanently lost nodes are

@@ -200,6 +200,9 @@ var lateAfterRestart = connectionFault{
 	},
 	event: func(ctx context.Context, s *Scene, node string, f *lateMessages) (string, Outcome) {
 		down, outcome := Killing.Hit(ctx, s.Cluster, []string{node})
+		if outcome.Result == ResultSkipped {
+			return "", withoutEvent(outcome.Reason)
+		}
 		if f.Parts = append(f.Parts, down); outcome.Result != ResultInstalled {
 			return "", outcome
 		}

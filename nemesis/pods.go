@@ -68,7 +68,7 @@ var deletePod = ofPods(Fault{
 
 var evictPod = ofPods(Fault{
 	Name: "evict-pod", Summary: "evict one pod, as draining its machine would; its controller replaces it",
-	Details: "The fault skips the pods that a PodDisruptionBudget protects.",
+	Details: "The fault skips the pods whose eviction the cluster refuses, as for a PodDisruptionBudget.",
 	Class:   ClassProcess, Leaderless: true, Evidence: []Evidence{OfPods}, Proof: replacementProof,
 	Uses: []Ability{toHavePods(cluster.PodBreaker.Replaceable)}, Patience: podPatience,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
@@ -115,16 +115,17 @@ func (undo patiently) Heal(ctx context.Context) Outcome {
 	return outcome.Unless(err)
 }
 
-const controlPlaneProof = "connections from the pod to the API server, and to the pod from outside, time out; after " +
-	"healing, they work again"
+const controlPlaneProof = "connections from the pod to the API server and by a second route, and to the pod from " +
+	"outside, time out; after healing, they work again"
 
 var partitionControlPlane = ofPods(Fault{
 	Name:    "partition-control-plane",
 	Summary: "partition the leader from the API server, the operator and its probes, but not from the other nodes",
-	Details: "coup's clients still reach the leader. Probes that run a command in the container are not affected.",
-	Class:   ClassNetwork, Role: Role{RoleLeader, "partitioned from the control plane"},
+	Details: "The leader reaches only the other nodes and DNS, so it also loses a lock service outside the nodes. " +
+		"coup's clients still reach the leader. Probes that run a command in the container are not affected.",
+	Class: ClassNetwork, Role: Role{RoleLeader, "partitioned from the control plane"},
 	Evidence: []Evidence{OfControlPlane}, Proof: controlPlaneProof,
-	Uses: []Ability{toHavePods(nil)}, Takes: []Resource{ClaimLinks},
+	Uses: []Ability{toHavePods(nil), ToCut}, Takes: []Resource{ClaimLinks},
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) { return blockControlPlane(ctx, s) },
 })
 
@@ -166,13 +167,33 @@ type ControlPlaneProof struct {
 	After  cluster.ControlPlaneProbe `json:"after"`  // after the injection, or after healing
 }
 
-// blockControlPlane partitions the leader from the control plane. A network policy may block some of these paths
-// anyway, so the proof compares only those that worked before.
+// Check returns an error unless each route that worked before now behaves as wanted. A network policy may block the
+// others anyway.
+func (p ControlPlaneProof) Check(want cluster.Passage) error {
+	for _, route := range []struct {
+		name          string
+		before, after cluster.Passage
+	}{
+		{"to the pod", p.Before.Inbound, p.After.Inbound},
+		{"to the API server", p.Before.API, p.After.API},
+		{"to the API server's own address", p.Before.Direct, p.After.Direct},
+		{"from the pod by a second route", p.Before.Outbound, p.After.Outbound},
+	} {
+		if route.before == cluster.Carries && route.after != want {
+			return fmt.Errorf("the result of a connection %s should be %q, but is %q", route.name, want, route.after)
+		}
+	}
+	return nil
+}
+
+// blockControlPlane partitions the leader from the control plane.
 func blockControlPlane(ctx context.Context, s *Scene) (Installed, Outcome) {
 	pods, m, node := s.Cluster.(cluster.PodBreaker), Executor{s.Cluster}, s.Leader
 	before, err := pods.ProbeControlPlane(ctx, node)
 	if err == nil && before.Inbound != cluster.Carries {
 		err = fmt.Errorf("a test connection to %s is %s even without a fault", node, before.Inbound)
+	} else if err == nil && before.Outbound != "" && before.Outbound != cluster.Carries {
+		err = fmt.Errorf("a test connection from %s is %s even without a fault", node, before.Outbound)
 	}
 	if err != nil {
 		return nil, Skipped(err)
@@ -185,15 +206,11 @@ func blockControlPlane(ctx context.Context, s *Scene) (Installed, Outcome) {
 		return m.ProveWithin(ctx, StartTime, func(ctx context.Context) error {
 			now, err := pods.ProbeControlPlane(ctx, node)
 			outcome.ControlPlane = &ControlPlaneProof{before, now}
-			if err == nil && (now.Inbound != want || before.API == cluster.Carries && now.API != want) {
-				err = fmt.Errorf("the connections of %s should be %s, but that to the API server is %s, and an inbound one is %s",
-					node, want, now.API, now.Inbound)
-			}
-			return err
+			return cmp.Or(err, outcome.ControlPlane.Check(want))
 		})
 	}
 	outcome := Outcome{Result: ResultInstalled, Targets: []string{node}}
-	if before.API != cluster.Carries {
+	if before.API != cluster.Carries && before.Direct != cluster.Carries {
 		outcome.Notes = []string{"The pods cannot reach the API server even without a fault."}
 	}
 	err = set(ctx, true, cluster.Silent, &outcome)

@@ -24,6 +24,7 @@ type fakePods struct {
 func (*fakePods) Nodes() []cluster.Node            { return []cluster.Node{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}} }
 func (*fakePods) Leaders(context.Context) []string { return []string{"n1"} }
 func (*fakePods) Replaceable() error               { return nil }
+func (*fakePods) Cuttable() error                  { return nil }
 
 func (f *fakePods) BlockControlPlane(_ context.Context, _ string, blocked bool) error {
 	f.blocked = blocked
@@ -34,7 +35,8 @@ func (f *fakePods) ProbeControlPlane(context.Context, string) (cluster.ControlPl
 	if f.blocked {
 		return f.leaks, nil
 	}
-	return cluster.ControlPlaneProbe{API: cluster.Carries, Inbound: cluster.Carries}, nil
+	const c = cluster.Carries
+	return cluster.ControlPlaneProbe{API: c, Direct: c, Outbound: c, Inbound: c}, nil
 }
 
 func (f *fakePods) DeletePod(_ context.Context, node string, _ bool) (cluster.PodState, error) {
@@ -44,11 +46,14 @@ func (f *fakePods) DeletePod(_ context.Context, node string, _ bool) (cluster.Po
 	return cluster.PodState{Node: node, UID: "old", State: cluster.PodTerminating}, nil
 }
 
-func TestAPartitionFromTheControlPlaneMustBlockBothPaths(t *testing.T) {
+func TestAPartitionFromTheControlPlaneMustBlockEveryRoute(t *testing.T) {
+	const s, c = cluster.Silent, cluster.Carries
 	for probe, result := range map[cluster.ControlPlaneProbe]Result{
-		{API: cluster.Silent, Inbound: cluster.Silent}:  ResultInstalled,
-		{API: cluster.Carries, Inbound: cluster.Silent}: ResultIndeterminate,
-		{API: cluster.Silent, Inbound: cluster.Carries}: ResultIndeterminate,
+		{API: s, Direct: s, Outbound: s, Inbound: s}: ResultInstalled,
+		{API: c, Direct: s, Outbound: s, Inbound: s}: ResultIndeterminate,
+		{API: s, Direct: c, Outbound: s, Inbound: s}: ResultIndeterminate,
+		{API: s, Direct: s, Outbound: c, Inbound: s}: ResultIndeterminate,
+		{API: s, Direct: s, Outbound: s, Inbound: c}: ResultIndeterminate,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := &fakePods{leaks: probe}
@@ -69,6 +74,29 @@ func TestAnEvictionSkipsProtectedPods(t *testing.T) {
 			require.Equal(t, []string{evictable}, outcome.Targets)
 		}
 	}
+}
+
+// refusesKills is a cluster in which an admission webhook protects the pod of n1.
+type refusesKills struct {
+	cluster.Cluster
+	cluster.Killer
+}
+
+func (refusesKills) Process(_ context.Context, node string) (cluster.ProcessState, error) {
+	return cluster.ProcessState{State: "running", PID: 1}, nil
+}
+
+func (refusesKills) Kill(_ context.Context, node string) error {
+	return map[string]error{"n1": &cluster.RefusedError{Err: errors.New("the pod is protected")}}[node]
+}
+
+func TestAKillIsSkippedOnlyIfEveryDeletionIsRefused(t *testing.T) {
+	installed, outcome := Killing.Hit(t.Context(), refusesKills{}, []string{"n1"})
+	require.Nil(t, installed)
+	require.Equal(t, Outcome{Result: ResultSkipped, Reason: outcome.Reason}, outcome)
+	require.Contains(t, outcome.Reason, "the pod is protected")
+	_, outcome = Killing.Hit(t.Context(), refusesKills{}, []string{"n1", "n2"})
+	require.Equal(t, ResultIndeterminate, outcome.Result)
 }
 
 func TestAnIsolationWithoutAFailoverIsNoted(t *testing.T) {

@@ -32,7 +32,7 @@ type Agent struct {
 func New() (*Agent, error) {
 	a := &Agent{}
 	for _, open := range []func() error{
-		func() (err error) { a.rules, err = openRules(); return },
+		func() error { a.rules = openRules(); return nil },
 		func() (err error) { a.queues, err = openQueues(); return },
 		func() error { a.counters = openCounters(); return nil },
 		func() (err error) { a.probes, err = listen(); return },

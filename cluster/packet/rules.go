@@ -28,6 +28,7 @@ const (
 // created. It is not safe for concurrent use.
 type rules struct {
 	conn     *nftables.Conn
+	missing  error                      // why nf_tables cannot be used, or nil
 	socket   *netlink.Conn              // the socket that conn uses
 	arriving *nftables.Chain            // all incoming packets, including those to be forwarded
 	entering *nftables.Chain            // packets for this namespace itself
@@ -60,18 +61,22 @@ type installedRule struct {
 	handle uint64
 }
 
-// openRules opens the rules of the calling thread's network namespace.
-func openRules() (*rules, error) {
+// openRules opens the rules of the calling thread's network namespace. Without nf_tables, adding a rule fails.
+func openRules() *rules {
 	var socket *netlink.Conn
 	conn, err := nftables.New(nftables.AsLasting(), nftables.WithSockOptions(func(s *netlink.Conn) error {
 		socket = s
 		return nil
 	}))
+	if err == nil {
+		// A kernel without nf_tables rejects a batch with one response, and Flush would wait forever for the others.
+		_, err = conn.ListTables()
+	}
 	if err != nil {
-		return nil, fmt.Errorf("open nf_tables: %w", err)
+		err = fmt.Errorf("open nf_tables: %w", err)
 	}
 	return &rules{
-		conn: conn, socket: socket, made: map[purpose][]installedRule{}, laid: map[*nftables.Chain]bool{},
+		conn: conn, missing: err, socket: socket, made: map[purpose][]installedRule{}, laid: map[*nftables.Chain]bool{},
 		arriving: chain(nftables.TableFamilyINet, "arriving", nftables.ChainHookPrerouting),
 		entering: chain(nftables.TableFamilyINet, "entering", nftables.ChainHookInput),
 		trapsIn:  chain(nftables.TableFamilyINet, "traps-in", nftables.ChainHookInput),
@@ -79,7 +84,7 @@ func openRules() (*rules, error) {
 		leaving: map[bool]*nftables.Chain{true: chain(nftables.TableFamilyIPv4, "leaving", nftables.ChainHookOutput),
 			false: chain(nftables.TableFamilyIPv6, "leaving", nftables.ChainHookOutput)},
 		ingress: map[string]*nftables.Chain{}, spared: [][]expr.Any{neighbours},
-	}, nil
+	}
 }
 
 func chain(family nftables.TableFamily, name string, hook *nftables.ChainHook) *nftables.Chain {
@@ -88,7 +93,12 @@ func chain(family nftables.TableFamily, name string, hook *nftables.ChainHook) *
 		Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: nftables.ChainPriorityRaw, Policy: &accept}
 }
 
-func (r *rules) close() error { return r.conn.CloseLasting() }
+func (r *rules) close() error {
+	if r.conn == nil {
+		return nil
+	}
+	return r.conn.CloseLasting()
+}
 
 // perBatch is the number of changes sent to the kernel at once. The responses must fit in the socket's buffer, which
 // holds 100 to 200.
@@ -134,8 +144,8 @@ func (r *rules) drain() {
 
 // ensureChain creates a chain unless it exists. A chain for incoming packets starts with the exemptions.
 func (r *rules) ensureChain(c *nftables.Chain) error {
-	if r.laid[c] {
-		return nil
+	if r.laid[c] || r.missing != nil {
+		return r.missing
 	}
 	r.conn.AddTable(c.Table)
 	r.conn.AddChain(c)

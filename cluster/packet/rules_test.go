@@ -17,8 +17,7 @@ import (
 
 // Catches a cut that fails halfway and remains in part, or whose unread responses confuse the next request.
 func TestRulesAreInstalledAtomically(t *testing.T) {
-	r, err := openRules()
-	require.NoError(t, err)
+	r := openRules()
 	defer r.close()
 	if err := r.ensureChain(r.arriving); err != nil {
 		t.Skip("no packet rules here: ", err)
@@ -29,7 +28,7 @@ func TestRulesAreInstalledAtomically(t *testing.T) {
 	}
 	bad := map[netip.Addr]bool{peers[2*perBatch+1][0]: true, peers[2*perBatch+2][0]: true}
 	for range 3 {
-		err = r.add(Cut, peers, func(p Peer) []line {
+		err := r.add(Cut, peers, func(p Peer) []line {
 			if bad[p[0]] {
 				return []line{{r.arriving, []expr.Any{&expr.Limit{Type: expr.LimitTypePkts}}}} // the kernel refuses a rate of 0
 			}
@@ -47,8 +46,7 @@ func TestRulesAreInstalledAtomically(t *testing.T) {
 
 // An expired read deadline stands in for a goroutine that a busy machine did not schedule in time.
 func TestDrainDoesNotDependOnTime(t *testing.T) {
-	r, err := openRules()
-	require.NoError(t, err)
+	r := openRules()
 	defer r.close()
 	if err := r.ensureChain(r.arriving); err != nil {
 		t.Skip("no packet rules here: ", err)

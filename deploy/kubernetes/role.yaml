@@ -16,5 +16,6 @@ rules:
   # Copy logs and events into the run's directory.
   - {apiGroups: [""], resources: [pods/log], verbs: [get]}
   - {apiGroups: [""], resources: [events], verbs: [list, watch]}
-  # Only for --service.
+  # Follow --service, and keep the Services of the nodes reachable during partition-control-plane.
+  - {apiGroups: [""], resources: [services], verbs: [list]}
   - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}

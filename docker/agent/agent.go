@@ -47,7 +47,7 @@ func Main(ctx context.Context, control string, role ...string) error {
 		return keepTime(ctx)
 	case role[0] == Disks:
 		return keepDisks(ctx)
-	case slices.Contains([]string{helper.Server, helper.Guard, helper.Relay, helper.Features}, role[0]):
+	case slices.Contains([]string{helper.Server, helper.Guard, helper.Relay}, role[0]):
 		return helper.Main(ctx, role[0])
 	case role[0] == Answer:
 		return rpc.Listen(ctx, fmt.Sprintf(":%d", cluster.ClientPort), http.HandlerFunc(

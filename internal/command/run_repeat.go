@@ -33,7 +33,11 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 	} else if f.Options.Adaptive || cmd.Name() == "soak" { // both choose from the whole selection as they go
 		faults = f.chosen.List
 	}
-	return repeat(cmd, environment, f.Options.Seed, faults)
+	line := repeat(cmd, environment, f.Options.Seed, faults)
+	if context := f.app.Pods.Pods.Context; context != "" && !cmd.Flags().Changed("context") {
+		line += " --context " + report.Quote(context) // the current one may change
+	}
+	return line
 }
 
 // repeat returns cmd's command line with an explicit environment and seed. If faults is not empty, it replaces

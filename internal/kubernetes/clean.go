@@ -83,7 +83,7 @@ func (c cleaner) clean(ctx context.Context, p kubeapi.Pod) (removed []string, er
 
 // endServer ends a server, unless its run is active.
 func (c cleaner) endServer(ctx context.Context, p kubeapi.Pod, name string) (active bool, err error) {
-	l := newLink(ctx, c.api, c.settings, p, name)
+	l := newLink(ctx, c.api, c.settings, p, name, privileged)
 	defer l.close()
 	for begun := time.Now(); ; {
 		active, err = c.isActive(ctx, l)
@@ -95,7 +95,7 @@ func (c cleaner) endServer(ctx context.Context, p kubeapi.Pod, name string) (act
 	if err != nil || active || c.dryRun {
 		return active, err
 	}
-	return false, c.quit(ctx, l)
+	return false, l.quitAndWait(ctx)
 }
 
 // isActive reports whether a run still renews a server's lease. With force, it only checks that the server responds.
@@ -111,18 +111,6 @@ func (c cleaner) isActive(ctx context.Context, l *link) (active bool, err error)
 		return active || idle > abandonedAfter || c.force, err
 	})
 	return active && err == nil, err
-}
-
-// quit ends a server, and waits until the next run would no longer find it.
-func (c cleaner) quit(ctx context.Context, l *link) error {
-	if err := l.quit(ctx); err != nil || l.pod.Terminating() {
-		return err
-	}
-	current := poller(ctx, c.api, l.pod)
-	return await(ctx, func() (bool, error) {
-		p, err := current()
-		return p.StatusOf(l.server).State.Terminated != nil, err
-	})
 }
 
 // killedServer returns the name of a pod's latest server if that was killed, and so could not remove its packet rules.
@@ -145,16 +133,17 @@ func (c cleaner) repair(ctx context.Context, p kubeapi.Pod, killed string) error
 	if err := checkIsolation(p); err != nil {
 		return err
 	}
+	var level privilege
 	for _, container := range p.Spec.EphemeralContainers {
 		if container.Name == killed {
-			c.settings.HelperImage = cmp.Or(c.settings.HelperImage, container.Image)
+			c.settings.HelperImage, level = cmp.Or(c.settings.HelperImage, container.Image), privilegeOf(container)
 		}
 	}
-	l := newLink(ctx, c.api, c.settings, p, newName(serverPrefix))
+	l := newLink(ctx, c.api, c.settings, p, newName(serverPrefix), level)
 	defer l.close()
 	p, err := l.equipAndWait(ctx, poller(ctx, c.api, p))
-	if err == nil && canSignal(c.settings, p) {
+	if err == nil && level != unprivileged && canSignal(c.settings, p) {
 		_, err = l.Apply(ctx, helper.Resume, containerIDs(p))
 	}
-	return cmp.Or(err, c.quit(ctx, l))
+	return cmp.Or(err, l.quitAndWait(ctx))
 }

@@ -34,13 +34,14 @@ type attached struct {
 	*nodes.Cluster[*node]
 	*packet.Network
 	limits
-	api      *kubeapi.Client
-	settings cluster.Pods
-	pods     *kubeapi.Mirror[kubeapi.Pod]
-	mirrors  []mirror // pods and all others; constant after the start
-	members  []*node  // constant after the start
-	ports    []int    // on which the pods serve clients, the main one first
-	events   *eventLog
+	api         *kubeapi.Client
+	settings    cluster.Pods
+	pods        *kubeapi.Mirror[kubeapi.Pod]
+	mirrors     []mirror // pods and all others; constant after the start
+	members     []*node  // constant after the start
+	ports       []int    // on which the pods serve clients, the main one first
+	events      *eventLog
+	apiEndpoint string // the API server's own address, or empty
 
 	life      context.Context // ends with Close
 	end       context.CancelFunc
@@ -79,6 +80,7 @@ type capabilities interface {
 	cluster.Supervised
 	Killable() error
 	Pausable() error
+	Cuttable() error
 }
 
 type exposed struct{ capabilities }
@@ -91,7 +93,10 @@ func (exposed) ByMachine(part cluster.Part) error {
 // Start attaches to the pods.
 func (e *Environment) Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 	api := e.open()
-	found := e.awaitSurvey(ctx, api, o.Nodes) // the opt-in must hold now, and not only when the command began
+	found := e.awaitSurvey(ctx, api, o.Nodes)                      // the opt-in must hold now, and not only when the command began
+	if e.checked != nil && found.privilege < e.checked.privilege { // only a trial shows that a kernel has no filter
+		found.privilege, found.network = e.checked.privilege, e.checked.network
+	}
 	a := &attached{Cluster: nodes.New[*node](Name, o), Network: packet.NewNetwork(nil), limits: found.limits, api: api,
 		settings: e.Pods, seen: map[string]bool{}, final: map[string]kubeapi.Pod{}, cuts: map[cluster.Link]bool{},
 		unfollow: func() {}}
@@ -117,6 +122,7 @@ func (a *attached) start(ctx context.Context, pods []kubeapi.Pod) (err error) {
 	if a.pods, err = kubeapi.Watch(ctx, a.life, a.api, podsPath(a.settings), a.keepFinal); err != nil {
 		return err
 	}
+	a.apiEndpoint = apiEndpoint(ctx, a.api)
 	a.ports = a.Options.Software.Traits().ClientPorts()
 	if a.Options.Software.Traits().Port == 0 {
 		a.ports[0] = declaredPort(pods[0])
@@ -246,6 +252,9 @@ func (a *attached) Notes() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	notes := []string{"Power loss, disk faults and clock faults are not possible in pods."}
+	if a.network != nil {
+		notes = append(notes, fmt.Sprintf("No network fault was possible. Such faults need %v.", a.network))
+	}
 	notes = append(notes, a.notes...)
 	for _, p := range a.pods.All() {
 		if isNode(p) && !p.Terminating() && !a.seen[p.UID] {

@@ -224,7 +224,8 @@ func TestOnlyPtraceAddsCapabilitiesToAGuard(t *testing.T) {
 	added := func(spec kubeapi.Object) []string {
 		return slices.Clone(spec["securityContext"].(kubeapi.Object)["capabilities"].(kubeapi.Object)["add"].([]string))
 	}
-	require.Empty(t, added(guardSpec(cluster.Pods{}, "server", kubeapi.ContainerStatus{})))
-	require.Equal(t, []string{"NET_ADMIN"}, added(serverSpec(cluster.Pods{Ptrace: true}, kubeapi.Pod{}, "server", true)))
-	require.Empty(t, added(serverSpec(cluster.Pods{Ptrace: true}, kubeapi.Pod{}, "of-the-operator", false)))
+	var p kubeapi.Pod
+	require.Empty(t, added(guardSpec(cluster.Pods{}, p, "server", kubeapi.ContainerStatus{}, privileged)))
+	require.Equal(t, []string{"NET_ADMIN"}, added(serverSpec(cluster.Pods{Ptrace: true}, p, "server", privileged)))
+	require.Empty(t, added(serverSpec(cluster.Pods{Ptrace: true}, p, "of-the-operator", rootOnly)))
 }

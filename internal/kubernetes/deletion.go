@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"coup/cluster"
@@ -33,11 +34,8 @@ func (a *attached) DeletePod(ctx context.Context, id string, evict bool) (old cl
 		} else {
 			err = a.api.DeletePod(ctx, s.pod, nil)
 		}
-		if err != nil {
+		if err = removalResult(ctx, a.api, s.pod, err); err != nil {
 			n.update(func(now *nodeState) { now.deleted = s.deleted })
-			if kubeapi.IsBudgetRefusal(err) {
-				err = &cluster.RefusedError{Err: err}
-			}
 			return err
 		}
 		a.events.record(id, "coup %s %s", did, s.pod.Name)
@@ -52,6 +50,23 @@ func (a *attached) DeletePod(ctx context.Context, id string, evict bool) (old cl
 		return err
 	})
 	return old, err
+}
+
+// removalResult interprets the error of a request to delete or evict a pod. A status code does not show whether the
+// request took effect, so the pod's state decides: the result is nil if it is going, and a *cluster.RefusedError if it
+// is untouched and the request is over.
+func removalResult(ctx context.Context, api *kubeapi.Client, p kubeapi.Pod, err error) error {
+	if err == nil {
+		return nil
+	}
+	var now kubeapi.Pod
+	switch unknown := api.Get(ctx, p.Path(), &now); {
+	case kubeapi.HasCode(unknown, http.StatusNotFound), unknown == nil && (now.UID != p.UID || now.Terminating()):
+		return nil
+	case unknown == nil && kubeapi.IsRejection(err):
+		return &cluster.RefusedError{Err: err}
+	}
+	return err
 }
 
 // AwaitReplacement implements cluster.PodBreaker.
@@ -96,8 +111,7 @@ func (a *attached) ArmOperatorKill(ctx context.Context) (kill func(context.Conte
 		if err := cmp.Or(checkIsolation(p), checkController(p)); err != nil {
 			return nil, disarm, err
 		}
-		l := newLink(a.life, a.api, a.settings, p, newName(serverPrefix))
-		l.network, links = false, append(links, l)
+		links = append(links, newLink(a.life, a.api, a.settings, p, newName(serverPrefix), rootOnly))
 	}
 	err = nodes.Each(links, func(l *link) (err error) {
 		pods[slices.Index(links, l)], err = l.equipAndWait(ctx, poller(ctx, a.api, l.pod))

@@ -5,8 +5,9 @@
 //
 // coup starts one kubectl proxy on a Unix socket in a private directory, and sends it plain HTTP. client-go would add
 // 37 MB to the program, while kubectl already reads the user's kubeconfig and runs its credential plugins. Starting
-// kubectl is expensive, so even exec streams go through that one process, as WebSockets. Requests are retried after
-// timeouts, throttling and server errors. A watch that ends for any reason is followed by a new list.
+// kubectl is expensive, so even exec streams go through that one process, as WebSockets. But it dials those directly,
+// so behind an HTTP or SOCKS proxy each stream gets a kubectl exec of its own. Requests are retried after timeouts,
+// throttling and server errors. A watch that ends for any reason is followed by a new list.
 //
 // Each node has a goroutine that compares the latest state of its pod with what should be there, so no missed event
 // matters. A successor is the new pod with the same name, or else one with the same volume claim. If the node has to
@@ -23,6 +24,9 @@
 //
 // They are separate because the death of PID 1 kills everything in its namespace, including the guard. The guard passes
 // its open /proc/1/stat to the server, which thereby observes that death.
+//
+// If a namespace does not admit these capabilities, the helpers run without them, or even without root. They then still
+// carry the clients' connections and observe the containers, which is all that deletions and evictions need.
 //
 // coup renews the lease every second. When it expires, the server removes its rules and exits. A guard that loses its
 // server resumes the processes. No fault depends on a finalizer or on any other state in the API that only coup could
@@ -51,10 +55,14 @@
 // As in other environments, the receiver drops packets by their source. But a pod that connects through a Service sees
 // replies come from the Service's address. The sender therefore also drops its TCP packets for the receiver.
 //
-// To partition a pod from the control plane, the server drops all TCP traffic with the API server's Service, and all
-// inbound connections that come neither from a node nor over loopback. That covers the operator and the kubelet's
-// probes without knowing their addresses. The proof is a connection to the API server, and one from another pod to a
-// port on which nodes are not exempt.
+// To partition a pod from the control plane, the server drops all packets but those of loopback and the other nodes.
+// No rule names the API server, the operator or the kubelet, because a pod may reach them by many addresses, and a
+// socket load balancer replaces a Service's address before any filter sees it. While the pod has a link to another
+// node, DNS and the nodes' Services stay reachable, too. The proof is a connection to the API server, and one in each
+// direction between the pod and another, on a port for which nodes are not exempt.
+//
+// These rules are a classic BPF program in traffic control or, failing that, nftables rules. On a kernel without
+// nf_tables, the same program also cuts the links between nodes.
 //
 // The kubelet starts ephemeral containers only after the others, so a new pod has no rules at first. Clients are kept
 // out until it has, but its peers may reach it. The heal event in faults.jsonl lists that period under lapses, and the

@@ -3,10 +3,8 @@ package kubernetes
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,7 +13,6 @@ import (
 	"coup/cluster"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
-	"coup/internal/kubernetes/helper"
 	"coup/internal/kubernetes/kubeapi"
 	"coup/internal/process"
 )
@@ -28,11 +25,12 @@ type Environment struct {
 	Pods cluster.Pods
 	// NoWait reports pods that are starting or terminating at once, instead of waiting for them.
 	NoWait bool
-	// NoTrial keeps Capabilities from adding a container to a pod. The helper image and the kernel then stay untested.
+	// NoTrial keeps Capabilities from adding containers to pods. The helper image and the kernels then stay untested.
 	NoTrial bool
 
-	connect func() *kubeapi.Client // replaces kubectl in tests
-	checked *survey                // the result of Capabilities
+	connect  func() *kubeapi.Client // replaces kubectl in tests
+	patience time.Duration          // replaces trialPatience in tests
+	checked  *survey                // the result of Capabilities
 }
 
 func (e *Environment) open() *kubeapi.Client {
@@ -80,7 +78,7 @@ func (e *Environment) Count(ctx context.Context) (int, error) {
 }
 
 // Capabilities checks all requirements of a run. If they are met, it calls announce with a description of the pods, and
-// then tests the helper image and the kernel's features in the first pod. Later calls return the same result.
+// then tries helpers in some of them. Later calls return the same result.
 func (e *Environment) Capabilities(ctx context.Context, announce func(string)) []cluster.Capability {
 	if e.checked != nil {
 		return e.checked.capabilities
@@ -97,10 +95,7 @@ func (e *Environment) Capabilities(ctx context.Context, announce func(string)) [
 		announce(describe(e.Pods, found.pods))
 	}
 	if usable && !e.NoTrial {
-		features, err := tryHelper(ctx, api, e.Pods.HelperImage, found.pods[0])
-		found.add("helper", false, "it runs in "+found.pods[0].Name,
-			"name an image that the cluster can pull, with a static build of this coup at /coup", err)
-		found.capabilities = append(found.capabilities, features...)
+		found.try(ctx, api, e.Pods, cmp.Or(e.patience, trialPatience))
 	}
 	e.checked = &found
 	return found.capabilities
@@ -137,34 +132,6 @@ func poller(ctx context.Context, api *kubeapi.Client, p kubeapi.Pod) func() (kub
 	}
 }
 
-// tryHelper runs a container that tests the kernel of a pod's machine with unassigned addresses, and exits.
-func tryHelper(ctx context.Context, api *kubeapi.Client, image string, p kubeapi.Pod) ([]cluster.Capability, error) {
-	ctx, cancel := context.WithTimeout(ctx, attachTime)
-	defer cancel()
-	name, current := newName(trialPrefix), poller(ctx, api, p)
-	if err := addEphemeral(ctx, api, p, false, ephemeral(image, name, helper.Features, []string{"NET_ADMIN"}, nil)); err != nil {
-		return nil, err
-	}
-	if err := await(ctx, func() (bool, error) {
-		now, err := current()
-		if exit := now.StatusOf(name).State.Terminated; err != nil || exit != nil && exit.ExitCode == 0 {
-			return true, err
-		}
-		return false, helperFailure(now, name)
-	}); err != nil {
-		return nil, err
-	}
-	var output []byte
-	if err := api.Get(ctx, p.Path("log")+"?container="+url.QueryEscape(name), &output); err != nil {
-		return nil, err
-	}
-	var report helper.Report
-	if err := json.Unmarshal(output, &report); err != nil {
-		return nil, fmt.Errorf("/coup in %s printed %q", image, cluster.SummarizeOutput(string(output)))
-	}
-	return report.Features, checkProtocol(image, report.Protocol)
-}
-
 // DryRun returns a cluster that is never started, and can only be queried for its capabilities. It reflects the pods if
 // Capabilities has been called.
 func (e *Environment) DryRun(_ context.Context, count int, runs cluster.Software) cluster.Cluster {
@@ -177,13 +144,16 @@ func (e *Environment) DryRun(_ context.Context, count int, runs cluster.Software
 	})
 	c := exposed{&attached{Cluster: nodes.DryRun[*node](Name, count, runs), Network: network, limits: found.limits}}
 	if e.NoTrial {
-		return untried{c}
+		return untried{c, found.noNetwork()}
 	}
 	return c
 }
 
 // untried is a cluster whose kernel has not been tested, and is assumed to support all network faults.
-type untried struct{ exposed }
+type untried struct {
+	exposed
+	noNetwork error // why the helpers could not inject them even so
+}
 
-func (untried) Degrades(context.Context, cluster.Disturbance) error { return nil }
-func (untried) Intercepts(context.Context) error                    { return nil }
+func (u untried) Degrades(context.Context, cluster.Disturbance) error { return u.noNetwork }
+func (u untried) Intercepts(context.Context) error                    { return u.noNetwork }

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -22,6 +23,27 @@ const (
 
 func newName(prefix string) string { return prefix + strings.ToLower(rand.Text()[:6]) }
 
+// A privilege is what the helpers may do in a pod. coup uses the highest that the namespace admits.
+type privilege int
+
+const (
+	privileged   privilege = iota // root with NET_ADMIN
+	rootOnly                      // root, which can signal processes, but has no control of the network
+	unprivileged                  // what the Pod Security level restricted allows: helpers only observe and relay
+)
+
+// privilegeOf returns the privilege of an existing server.
+func privilegeOf(server kubeapi.Container) privilege {
+	switch {
+	case slices.Contains(server.Env, kubeapi.Variable{Name: helper.NoRootVariable}):
+		return unprivileged
+	case slices.Contains(server.Env, kubeapi.Variable{Name: helper.NoNetworkVariable}):
+		return rootOnly
+	}
+	return privileged
+}
+
+// isServer reports whether a container is the server of a run.
 func isServer(container string) bool {
 	suffix, ours := strings.CutPrefix(container, serverPrefix)
 	return ours && !strings.Contains(suffix, "-")
@@ -32,40 +54,55 @@ func helperCommand(role string) []string { return []string{"/coup", agent.Comman
 // canSignal reports whether helpers can pause and kill the processes of a pod.
 func canSignal(s cluster.Pods, p kubeapi.Pod) bool { return s.Ptrace || p.Spec.ShareProcessNamespace }
 
-// ephemeral returns the specification of a helper container, which has only the given capabilities.
-func ephemeral(image, name, role string, capabilities []string, variables map[string]string) kubeapi.Object {
+// nobody is the user of an unprivileged helper in a pod that names none.
+const nobody = 65532
+
+// ephemeral returns the specification of a helper container for a pod. It has at most the given capabilities.
+func ephemeral(p kubeapi.Pod, level privilege, image, name, role string, capabilities []string,
+	variables map[string]string) kubeapi.Object {
 	env := []kubeapi.Object{{"name": "GOMAXPROCS", "value": "1"}}
 	for name, value := range variables {
 		env = append(env, kubeapi.Object{"name": name, "value": value})
 	}
+	security := kubeapi.Object{"runAsUser": 0, "runAsNonRoot": false, "allowPrivilegeEscalation": false,
+		"readOnlyRootFilesystem": true}
+	if level == unprivileged { // a policy that assigns users, as OpenShift's does, admits the pod's own
+		security["runAsUser"] = cmp.Or(p.Spec.Containers[0].SecurityContext.RunAsUser, p.Spec.SecurityContext.RunAsUser,
+			nobody)
+		security["runAsNonRoot"], security["seccompProfile"] = true, kubeapi.Object{"type": "RuntimeDefault"}
+		capabilities = nil
+	}
+	security["capabilities"] = kubeapi.Object{"drop": []string{"ALL"}, "add": capabilities}
 	return kubeapi.Object{"name": name, "image": image, "imagePullPolicy": "IfNotPresent", "command": helperCommand(role),
-		"env": env, "terminationMessagePolicy": "FallbackToLogsOnError",
-		"securityContext": kubeapi.Object{"runAsUser": 0, "runAsNonRoot": false, "allowPrivilegeEscalation": false,
-			"readOnlyRootFilesystem": true, "capabilities": kubeapi.Object{"drop": []string{"ALL"}, "add": capabilities}}}
+		"env": env, "terminationMessagePolicy": "FallbackToLogsOnError", "securityContext": security}
 }
 
-// serverSpec returns the container of a pod's server. network gives it control of the pod's packets.
-func serverSpec(s cluster.Pods, p kubeapi.Pod, name string, network bool) kubeapi.Object {
+// serverSpec returns the container of a pod's server.
+func serverSpec(s cluster.Pods, p kubeapi.Pod, name string, level privilege) kubeapi.Object {
 	var capabilities []string
 	variables := map[string]string{helper.NameVariable: name, helper.AddressVariable: p.Status.PodIP}
-	if network {
+	if level == privileged {
 		capabilities = append(capabilities, "NET_ADMIN")
 	} else {
 		variables[helper.NoNetworkVariable] = "1"
 	}
+	if level == unprivileged {
+		variables[helper.NoRootVariable] = "1"
+	}
 	if p.Spec.ShareProcessNamespace { // the server is then its own guard
 		capabilities = append(capabilities, "KILL")
 	}
-	return ephemeral(s.HelperImage, name, helper.Server, capabilities, variables)
+	return ephemeral(p, level, s.HelperImage, name, helper.Server, capabilities, variables)
 }
 
 // guardSpec returns the guard of a container's current instance. Without ptrace, it only observes.
-func guardSpec(s cluster.Pods, server string, target kubeapi.ContainerStatus) kubeapi.Object {
+func guardSpec(s cluster.Pods, p kubeapi.Pod, server string, target kubeapi.ContainerStatus,
+	level privilege) kubeapi.Object {
 	var capabilities []string
 	if s.Ptrace {
 		capabilities = []string{"KILL", "SYS_PTRACE"}
 	}
-	spec := ephemeral(s.HelperImage, guardName(server, target.ID()), helper.Guard, capabilities,
+	spec := ephemeral(p, level, s.HelperImage, guardName(server, target.ID()), helper.Guard, capabilities,
 		map[string]string{helper.NameVariable: server, helper.ContainerVariable: target.ID()})
 	spec["targetContainerName"] = target.Name
 	return spec
@@ -97,10 +134,10 @@ func helperFailure(p kubeapi.Pod, name string) error {
 	return nil
 }
 
-// runningServers returns the names of the servers that run in a pod.
+// runningServers returns the names of the servers that run in a pod, including those of trials.
 func runningServers(p kubeapi.Pod) (names []string) {
 	for _, s := range p.Status.EphemeralContainerStatuses {
-		if isServer(s.Name) && s.State.Running != nil {
+		if (isServer(s.Name) || strings.HasPrefix(s.Name, trialPrefix)) && s.State.Running != nil {
 			names = append(names, s.Name)
 		}
 	}
@@ -117,7 +154,8 @@ func containerIDs(p kubeapi.Pod) (ids []string) {
 
 func checkProtocol(image string, protocol int) error {
 	if protocol != helper.Protocol {
-		return fmt.Errorf("the coup in %s is of another version: build the image again", image)
+		return fmt.Errorf("the coup in %s is of another version: build the image again under a new tag, because a "+
+			"machine does not pull a tag twice", image)
 	}
 	return nil
 }

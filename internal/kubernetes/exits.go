@@ -15,7 +15,10 @@ import (
 // deathLines is how many lines of a container's log a Death has.
 const deathLines = 500
 
-const exitBySIGTERM = 128 + 15
+const (
+	exitBySIGKILL = 128 + 9
+	exitBySIGTERM = 128 + 15
+)
 
 // crashCodes lists the exit codes after SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE, SIGSEGV and SIGSYS. Neither coup nor
 // the kubelet sends these signals.
@@ -38,9 +41,13 @@ func (n *node) reportExits(ctx context.Context) {
 			death, probed := deathOf(*exit), c.LivenessProbe != nil || c.StartupProbe != nil
 			n.exited[exit.ContainerID] = true
 			a.events.record(n.id, "the container %s exited with status %d (%s)", c.Name, exit.ExitCode, exit.Reason)
+			var why string
+			if probed && !crashed {
+				why = n.probeRestart(ctx, s, c, *exit)
+			}
 			switch {
-			case probed && !crashed && a.awaitProbeKill(ctx, s.pod, c.Name, *exit): // expected in a pause or a partition
-				a.note("The kubelet restarted the container %s of %s, because it failed a probe.", c.Name, n.id)
+			case why != "": // expected in a pause or a partition
+				a.note("The kubelet restarted the container %s of %s, %s.", c.Name, n.id, why)
 			case c.Name != n.mainContainer(s.pod):
 				a.note("The container %s of %s exited with status %d.", c.Name, n.id, exit.ExitCode)
 			default:
@@ -59,13 +66,6 @@ func (n *node) reportExits(ctx context.Context) {
 
 func idOf(exit *kubeapi.Termination) string {
 	return kubeapi.ContainerStatus{ContainerID: exit.ContainerID}.ID()
-}
-
-// awaitProbeKill reports whether the kubelet has killed a container for failing a probe. Its event may arrive late.
-func (a *attached) awaitProbeKill(ctx context.Context, p kubeapi.Pod, container string, exit kubeapi.Termination) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	return await(ctx, func() (bool, error) { return a.events.takeProbeKill(p, container, exit), nil }) == nil
 }
 
 // deathOf describes an exit that has just been noticed. It does not compare the kubelet's clock with this machine's.

@@ -11,7 +11,6 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/packet"
-	"coup/internal/kubernetes/helper"
 	"coup/internal/kubernetes/kubeapi"
 	"coup/internal/process"
 )
@@ -170,7 +169,7 @@ func (n *node) attach(ctx context.Context, s nodeState) error {
 		if a.Failure() != nil && n.helperExited(s.pod) {
 			return a.Failure() // another helper would probably exit, too
 		}
-		l = newLink(a.life, a.api, a.settings, s.pod, newName(serverPrefix))
+		l = newLink(a.life, a.api, a.settings, s.pod, newName(serverPrefix), a.privilege)
 		n.update(func(s *nodeState) { s.link = l })
 	}
 	if err := l.equip(ctx, s.pod); err != nil {
@@ -226,20 +225,46 @@ func (n *node) join(ctx context.Context, l *link) error {
 	if err != nil {
 		return err
 	}
-	member := packet.Member{Address: address, Endpoint: l.Packets(), Ports: a.ports, Relayed: true}
-	if err = a.Return(ctx, n.id, member, joinTime); err == nil {
-		err = a.sendRules(ctx, n)
-	}
-	if err != nil {
-		_, _ = a.Lose(ctx, n.id), l.Reset(ctx) // the next attempt starts afresh
-		if errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("%w (network policies must let the pods reach each other on the ports %d and %d)", err,
-				packet.ProbePort, helper.WitnessPort)
-		}
+	if a.network != nil {
+		n.update(func(s *nodeState) { s.joined = true })
+	} else if err := n.joinNetwork(ctx, l, address); err != nil {
 		return err
 	}
 	a.events.record(n.id, "%s is the pod %s at %s", n.id, l.pod.Name, address)
 	return nil
+}
+
+func (n *node) joinNetwork(ctx context.Context, l *link, address netip.Addr) error {
+	a := n.cluster
+	interfaces, err := l.Packets().Interfaces(ctx)
+	if err != nil {
+		return err
+	}
+	n.update(func(s *nodeState) {
+		s.interfaces = nil
+		for _, prefixes := range interfaces {
+			for _, p := range prefixes {
+				s.interfaces = append(s.interfaces, p.Addr())
+			}
+		}
+	})
+	if slices.ContainsFunc(a.members, func(peer *node) bool { return peer.state().blocked }) {
+		err = a.sendRules(ctx, nil) // that peer drops the probes from an address that it does not know
+	}
+	if err == nil {
+		member := packet.Member{Address: address, Endpoint: l.Packets(), Ports: a.ports, Relayed: true}
+		err = a.Return(ctx, n.id, member, joinTime)
+	}
+	if err == nil {
+		err = a.sendRules(ctx, n)
+	}
+	if err != nil {
+		_, _ = a.Lose(ctx, n.id), l.Reset(ctx) // the next attempt starts afresh
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%w (%s)", err, portsRemedy)
+	}
+	return err
 }
 
 // beginLapse records that the node's faults may not be active from a time on, until the node is ready again.

@@ -47,13 +47,32 @@ func TestWhichExitsAreReported(t *testing.T) {
 			require.True(t, n.leaving())
 		}
 	}
-	probeKill := func(after time.Duration) func(*node) {
+	probe := &kubeapi.Probe{PeriodSeconds: 5, TimeoutSeconds: 1, FailureThreshold: 3, TerminationGracePeriodSeconds: 2}
+	event := func(reason, message string, after time.Duration) func(*node) {
 		return func(n *node) {
-			n.pod.Spec.Containers = []kubeapi.Container{{Name: "db", LivenessProbe: true}}
-			e := kubeapi.Event{Reason: "Killing", Message: "failed liveness probe", LastTimestamp: born.Add(after)}
+			n.pod.Spec.Containers = []kubeapi.Container{{Name: "db", LivenessProbe: probe}}
+			e := kubeapi.Event{Reason: reason, Message: message, LastTimestamp: born.Add(after)}
 			e.InvolvedObject.Name, e.InvolvedObject.UID, e.InvolvedObject.FieldPath = "db-1", "uid1", "spec.containers{db}"
 			n.cluster.events.add(e)
 		}
+	}
+	probeKill := func(after time.Duration) func(*node) { return event("Killing", "failed liveness probe", after) }
+	warning := func(kind string, after time.Duration) func(*node) {
+		return event("Unhealthy", kind+" probe failed: timeout", after)
+	}
+	// The pod has no events left, and a fault that lasted for some time ended some time ago.
+	stifled := func(pause bool, p *kubeapi.Probe, lasted, ago time.Duration) func(*node) {
+		return func(n *node) {
+			n.pod.Spec.Containers = []kubeapi.Container{{Name: "db", LivenessProbe: p}}
+			until := time.Now().Add(-ago)
+			n.stifles = []stifle{{until.Add(-lasted), until, pause}}
+		}
+	}
+	command, long := *probe, 20*time.Second
+	command.Exec = true
+	outOfMemory := func(n *node) {
+		warning("Liveness", time.Minute)(n)
+		n.pod.Status.ContainerStatuses[0].State.Terminated.Reason = "OOMKilled"
 	}
 	deleted := func(n *node) { n.deleted = n.pod.UID }
 	for name, c := range map[string]struct {
@@ -68,6 +87,19 @@ func TestWhichExitsAreReported(t *testing.T) {
 		"probe":                        {probeKill(time.Minute), 1, 0},
 		"segfault after a probe":       {probeKill(time.Minute), 139, 1},
 		"probe of an earlier instance": {probeKill(0), 1, 1},
+
+		"warning":                       {warning("Liveness", 55*time.Second), 137, 0},
+		"warning long before":           {warning("Liveness", 10*time.Second), 137, 1},
+		"warning about readiness":       {warning("Readiness", time.Minute), 137, 1},
+		"panic after a warning":         {warning("Liveness", time.Minute), 2, 1},
+		"OOM kill after a warning":      {outOfMemory, 137, 1},
+		"pause":                         {stifled(true, probe, long, 0), 137, 0},
+		"pause without a probe":         {stifled(true, nil, long, 0), 137, 1},
+		"short pause":                   {stifled(true, probe, 5*time.Second, 0), 137, 1},
+		"pause long before":             {stifled(true, probe, long, long), 137, 1},
+		"panic after a pause":           {stifled(true, probe, long, 0), 2, 1},
+		"partition":                     {stifled(false, probe, long, 0), 143, 0},
+		"partition and a command probe": {stifled(false, &command, long, 0), 143, 1},
 	} {
 		s, e := newStandIn(t, "db-1")
 		n := unfollowed(t, s, e)
@@ -139,4 +171,21 @@ func TestTheLogOfASidecarIsMarked(t *testing.T) {
 	eventually(t, func() bool { logs, _ := filepath.Glob(filepath.Join(dir, "*.log")); return len(logs) == 2 })
 	require.FileExists(t, filepath.Join(dir, "db.log"))
 	require.FileExists(t, filepath.Join(dir, "exporter"+cluster.SidecarLogSuffix))
+}
+
+func TestARestartAfterALongPauseNeedsNoEvent(t *testing.T) {
+	t.Parallel()
+	s, e := newStandIn(t, "db-1")
+	p := s.pods[0]
+	p.Spec.Containers[0].LivenessProbe = &kubeapi.Probe{FailureThreshold: 1, TerminationGracePeriodSeconds: 600}
+	c, _ := start(t, s, e)
+	require.NoError(t, c.Pause(t.Context(), "n1"))
+	s.change(func() {
+		status := &p.Status.ContainerStatuses[0]
+		status.LastState.Terminated = &kubeapi.Termination{ContainerID: status.ContainerID, ExitCode: 137}
+		status.ContainerID = "test://second"
+	})
+	eventually(t, func() bool { return len(c.Notes()) > 1 || len(c.Unexpected()) > 0 })
+	require.Empty(t, c.Unexpected())
+	require.Contains(t, c.Notes()[1], "a fault kept it from answering a probe")
 }

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,13 +37,13 @@ const holdSeconds = 6*60*60 + 7
 // A link is the connection to the helpers in one pod. It renews their lease, and reconnects if its stream breaks.
 type link struct {
 	helper.Client
-	api      *kubeapi.Client
-	settings cluster.Pods
-	pod      kubeapi.Pod // as it was when the link was made
-	server   string      // the name of the server's container
-	network  bool        // the server manages packets
-	life     context.Context
-	close    context.CancelFunc
+	api       *kubeapi.Client
+	settings  cluster.Pods
+	pod       kubeapi.Pod // as it was when the link was made
+	server    string      // the name of the server's container
+	privilege privilege
+	life      context.Context
+	close     context.CancelFunc
 
 	// The goroutine that calls equip owns these fields.
 	serverAdded bool
@@ -59,8 +60,9 @@ type link struct {
 }
 
 // newLink returns a link to a server that may not exist yet. It neither connects nor renews a lease.
-func newLink(life context.Context, api *kubeapi.Client, s cluster.Pods, p kubeapi.Pod, server string) *link {
-	l := &link{api: api, settings: s, pod: p, server: server, network: true, guarded: map[string]bool{}}
+func newLink(life context.Context, api *kubeapi.Client, s cluster.Pods, p kubeapi.Pod, server string,
+	level privilege) *link {
+	l := &link{api: api, settings: s, pod: p, server: server, privilege: level, guarded: map[string]bool{}}
 	l.life, l.close = context.WithCancel(life)
 	l.HTTP = &http.Client{Timeout: 20 * time.Second,
 		Transport: &http.Transport{DialContext: l.dialControl, DisableCompression: true, MaxIdleConnsPerHost: 8}}
@@ -117,6 +119,9 @@ func (l *link) connect(ctx context.Context) (*relay.Tunnel, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := awaitRelay(ctx, tunnel); err != nil {
+		return nil, err
+	}
 	go func() {
 		select {
 		case <-l.life.Done():
@@ -128,6 +133,21 @@ func (l *link) connect(ctx context.Context) (*relay.Tunnel, error) {
 	defer l.mu.Unlock()
 	l.tunnel = tunnel
 	return tunnel, nil
+}
+
+// awaitRelay waits until the far end of a new tunnel responds. Otherwise, it closes the tunnel.
+func awaitRelay(ctx context.Context, tunnel *relay.Tunnel) error {
+	defer context.AfterFunc(ctx, func() { _ = tunnel.Close() })()
+	if _, err := tunnel.Ping(); err == nil {
+		return nil
+	}
+	select { // a failed write precedes the end of the session
+	case <-tunnel.CloseChan():
+	case <-time.After(time.Second):
+	}
+	_ = tunnel.Close()
+	_, cause := tunnel.Accept() // only this call returns the error of the stream
+	return fmt.Errorf("exec: %w", cmp.Or(ctx.Err(), cause))
 }
 
 // keepAlive renews the lease until the link is closed.
@@ -212,6 +232,13 @@ func (l *link) down() (bool, time.Duration) {
 	return !l.status.Terminating && (broken != nil || time.Since(l.answered) > silentAfter), time.Since(l.beat)
 }
 
+// failed reports whether the latest attempt to renew the lease has failed.
+func (l *link) failed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.failure != nil
+}
+
 // problem returns why the helpers in the pod p are not usable yet.
 func (l *link) problem(p kubeapi.Pod) error {
 	if err := l.startFailure(p); err != nil {
@@ -258,7 +285,7 @@ func (l *link) equip(ctx context.Context, p kubeapi.Pod) error {
 	l.mu.Unlock()
 	var specs []kubeapi.Object
 	if !l.serverAdded {
-		specs = append(specs, serverSpec(l.settings, p, l.server, l.network))
+		specs = append(specs, serverSpec(l.settings, p, l.server, l.privilege))
 	}
 	var added []string
 	for _, c := range p.Containers() {
@@ -266,7 +293,8 @@ func (l *link) equip(ctx context.Context, p kubeapi.Pod) error {
 		switch _, beat := l.latest(); {
 		case l.guarded[target.ID()]:
 		case !p.Spec.ShareProcessNamespace:
-			specs, added = append(specs, guardSpec(l.settings, l.server, target)), append(added, target.ID())
+			specs = append(specs, guardSpec(l.settings, p, l.server, target, l.privilege))
+			added = append(added, target.ID())
 		case !beat.IsZero():
 			if err := l.Guard(ctx, target.ID()); err != nil {
 				return err
@@ -319,12 +347,15 @@ func (l *link) crash(ctx context.Context, p kubeapi.Pod, grace int) (deleted boo
 	}
 	ids := containerIDs(p)
 	if _, err = l.Apply(ctx, first, ids); err == nil {
-		err = l.api.DeletePod(ctx, p, &grace)
+		err = removalResult(ctx, l.api, p, l.api.DeletePod(ctx, p, &grace))
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), beatTimeout)
 		defer cancel()
 		_, resumed := l.Apply(ctx, helper.Resume, ids)
+		if refused, ok := errors.AsType[*cluster.RefusedError](err); ok && (first == helper.Kill || resumed != nil) {
+			err = refused.Err // the attempt has had an effect
+		}
 		return false, errors.Join(err, resumed)
 	}
 	_, err = l.Apply(ctx, helper.Kill, ids)
@@ -344,4 +375,16 @@ func hasHoldPeriod(p kubeapi.Pod) bool {
 func (l *link) quit(ctx context.Context) error {
 	defer l.close()
 	return l.Quit(ctx)
+}
+
+// quitAndWait is like quit, and waits until the next run would no longer find the server.
+func (l *link) quitAndWait(ctx context.Context) error {
+	if err := l.quit(ctx); err != nil || l.pod.Terminating() {
+		return err
+	}
+	current := poller(ctx, l.api, l.pod)
+	return await(ctx, func() (bool, error) {
+		p, err := current()
+		return p.StatusOf(l.server).State.Terminated != nil, err
+	})
 }

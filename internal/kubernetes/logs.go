@@ -9,6 +9,8 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -119,11 +121,12 @@ const operatorID = "operator"
 type eventLog struct {
 	dir string
 
-	mu         sync.Mutex
-	files      map[string]*logFiles // by node
-	nodes      map[string]string    // by the name of a pod
-	early      []timedEvent         // the latest events of pods that belong to no node yet
-	probeKills map[string]time.Time // the latest, by the pod's UID and the field path of the container
+	mu            sync.Mutex
+	files         map[string]*logFiles   // by node
+	nodes         map[string]string      // by the name of a pod
+	early         []timedEvent           // the latest events of pods that belong to no node yet
+	probeKills    map[string]time.Time   // the latest, by containerKey
+	probeFailures map[string][]time.Time // the same for the warnings about liveness and startup probes
 }
 
 type timedEvent struct {
@@ -135,7 +138,7 @@ const maxEarlyEvents = 200
 
 func newEventLog(dir string) *eventLog {
 	return &eventLog{dir: dir, files: map[string]*logFiles{}, nodes: map[string]string{},
-		probeKills: map[string]time.Time{}}
+		probeKills: map[string]time.Time{}, probeFailures: map[string][]time.Time{}}
 }
 
 func eventsPath(namespace string) string {
@@ -167,12 +170,23 @@ func (l *eventLog) place(e timedEvent) {
 	case node == "":
 		l.early = append(l.early[max(0, len(l.early)-maxEarlyEvents):], e)
 	case e.Type == "Warning" || !strings.HasPrefix(about.FieldPath, "spec.ephemeralContainers{coup-"):
-		if e.Reason == "Killing" && strings.Contains(e.Message, " probe") {
-			l.probeKills[about.UID+about.FieldPath] = e.LastTimestamp
+		_, container, _ := strings.Cut(strings.TrimSuffix(about.FieldPath, "}"), "{")
+		switch key := containerKey(about.UID, container); {
+		case e.Reason == "Killing" && strings.Contains(e.Message, " probe"):
+			l.probeKills[key] = e.LastTimestamp
+		case e.Reason == "Unhealthy" && restartingProbe.MatchString(e.Message):
+			kept := l.probeFailures[key]
+			l.probeFailures[key] = append(kept[max(0, len(kept)-maxProbeFailures):], e.LastTimestamp)
 		}
 		l.write(node, e.at, fmt.Sprintf("%s: %s: %s", about.Name, e.Reason, e.Message))
 	}
 }
+
+// restartingProbe matches the warning about a probe whose failure leads to a restart. The kubelet puts a prefix before
+// the message when it combines similar events.
+var restartingProbe = regexp.MustCompile(`^(\(combined from similar events\): )?(Liveness|Startup) probe failed`)
+
+func containerKey(podUID, container string) string { return podUID + "/" + container }
 
 // record adds an event of coup's own.
 func (l *eventLog) record(node, format string, arguments ...any) {
@@ -195,12 +209,21 @@ func (l *eventLog) write(node string, at time.Time, text string) {
 func (l *eventLog) takeProbeKill(p kubeapi.Pod, container string, exit kubeapi.Termination) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	key := p.UID + "spec.containers{" + container + "}"
+	key := containerKey(p.UID, container)
 	if at := l.probeKills[key]; !at.After(exit.StartedAt) || at.After(exit.FinishedAt) {
 		return false
 	}
 	delete(l.probeKills, key)
 	return true
+}
+
+// probeFailed reports whether the instance of a container that exited failed a probe within a time before its exit.
+func (l *eventLog) probeFailed(p kubeapi.Pod, container string, exit kubeapi.Termination, within time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.probeFailures[containerKey(p.UID, container)], func(at time.Time) bool {
+		return at.After(exit.StartedAt) && !at.After(exit.FinishedAt) && exit.FinishedAt.Sub(at) <= within
+	})
 }
 
 func (l *eventLog) err() (err error) {

@@ -2,8 +2,6 @@ package kubernetes
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -18,8 +16,27 @@ import (
 // rejoinTime is how long a change of the partition waits for pods that are being replaced. Their links carry no probes.
 const rejoinTime = 20 * time.Second
 
+// Degrades implements cluster.Degrader.
+func (a *attached) Degrades(ctx context.Context, d cluster.Disturbance) error {
+	if err := a.noNetwork(); err != nil {
+		return err
+	}
+	return a.Network.Degrades(ctx, d)
+}
+
+// Intercepts implements cluster.Interceptor.
+func (a *attached) Intercepts(ctx context.Context) error {
+	if err := a.noNetwork(); err != nil {
+		return err
+	}
+	return a.Network.Intercepts(ctx)
+}
+
 // Cut implements cluster.Partitioner.
 func (a *attached) Cut(ctx context.Context, links []cluster.Link) error {
+	if err := a.noNetwork(); err != nil {
+		return err
+	}
 	a.awaitJoined(ctx)
 	if err := a.Network.Cut(ctx, links); err != nil {
 		return err
@@ -78,16 +95,22 @@ func (a *attached) sendRules(ctx context.Context, joining *node) error {
 func (a *attached) rulesOf(n *node) helper.Rules {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r := helper.Rules{Blocked: n.blocked}
+	r, isolated := helper.Rules{Blocked: n.blocked}, true
 	for _, peer := range a.members {
-		if peer == n || peer.link == nil {
+		cut := a.cuts[cluster.Link{From: n.id, To: peer.id}]
+		if isolated = isolated && (cut || peer == n); peer == n || peer.link == nil {
 			continue
 		}
 		addresses := addressesOf(peer.link.pod)
-		if r.Peers = append(r.Peers, addresses...); a.cuts[cluster.Link{From: n.id, To: peer.id}] {
+		if r.Peers = slices.Concat(r.Peers, addresses, peer.interfaces); cut {
 			r.Muted = append(r.Muted, addresses...)
 		}
 	}
+	if !isolated { // it needs these to find the other nodes
+		r.Peers, r.DNS = append(r.Peers, n.services...), true
+	}
+	slices.SortFunc(r.Peers, netip.Addr.Compare)
+	r.Peers = slices.Compact(r.Peers)
 	return r
 }
 
@@ -98,45 +121,6 @@ func addressesOf(p kubeapi.Pod) (all []netip.Addr) {
 		}
 	}
 	return all
-}
-
-// BlockControlPlane implements cluster.PodBreaker.
-func (a *attached) BlockControlPlane(ctx context.Context, id string, blocked bool) error {
-	n, err := a.node(id)
-	if err != nil {
-		return err
-	}
-	n.update(func(s *nodeState) { s.blocked = blocked })
-	return a.sendRules(ctx, nil)
-}
-
-// ProbeControlPlane implements cluster.PodBreaker.
-func (a *attached) ProbeControlPlane(ctx context.Context, id string) (probe cluster.ControlPlaneProbe, err error) {
-	n, err := a.node(id)
-	if err != nil {
-		return probe, err
-	}
-	s, err := n.await(ctx, func(s nodeState) bool { return s.joined })
-	if err != nil {
-		return probe, err
-	}
-	var witness *link
-	for _, peer := range a.members {
-		if other := peer.state(); peer != n && other.joined && (witness == nil || !other.leaving()) {
-			witness = other.link
-		}
-	}
-	if witness == nil {
-		return probe, errors.New("no other pod can test a connection to " + id)
-	}
-	err = nodes.Each([]func() error{
-		func() (err error) { probe.API, err = s.link.Reach(ctx, ""); return err },
-		func() (err error) {
-			probe.Inbound, err = witness.Reach(ctx, net.JoinHostPort(s.pod.Status.PodIP, fmt.Sprint(helper.WitnessPort)))
-			return err
-		},
-	}, func(try func() error) error { return try() })
-	return probe, err
 }
 
 // listen opens the local ports through which clients reach each pod, and the Service if there is one.
@@ -205,9 +189,15 @@ func (n *node) carry(conn net.Conn, port int) {
 	}
 }
 
+// serviceNameLabel names the Service of an EndpointSlice.
+const serviceNameLabel = "kubernetes.io/service-name"
+
+func slicesPath(namespace string) string {
+	return "/apis/discovery.k8s.io/v1/namespaces/" + namespace + "/endpointslices"
+}
+
 func endpointsPath(s cluster.Pods) string {
-	return kubeapi.Selecting("/apis/discovery.k8s.io/v1/namespaces/"+s.Namespace+"/endpointslices",
-		"kubernetes.io/service-name="+s.Service)
+	return kubeapi.Selecting(slicesPath(s.Namespace), serviceNameLabel+"="+s.Service)
 }
 
 // endpoint chooses among the ready endpoints of a Service in turn, as kube-proxy would. It returns nil if none is a

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -41,11 +42,16 @@ type nodeState struct {
 	ready   bool        // it has joined, and all of its containers run and are guarded
 	trouble error       // why the follower's latest step failed
 
-	killed   string   // the UID of the pod that coup has killed; empty once the node is ready again
-	held     bool     // that pod must stay, so that it is not replaced
-	deleted  string   // the UID of the pod that coup has deleted or evicted; empty once another is ready
-	signaled []string // the IDs of the containers that coup has killed without deleting their pod
-	blocked  bool     // it is partitioned from the control plane
+	// interfaces lists all addresses of the pod. Its status omits link-local ones, and those of further networks.
+	interfaces []netip.Addr
+
+	killed   string       // the UID of the pod that coup has killed; empty once the node is ready again
+	held     bool         // that pod must stay, so that it is not replaced
+	deleted  string       // the UID of the pod that coup has deleted or evicted; empty once another is ready
+	signaled []string     // the IDs of the containers that coup has killed without deleting their pod
+	blocked  bool         // it is partitioned from the control plane
+	services []netip.Addr // through which it still reaches other nodes then
+	stifles  []stifle     // the latest
 
 	wiped, lives int
 	unreachable  bool // see cluster.Supervised
@@ -231,6 +237,7 @@ func (n *node) Pause(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.update(func(s *nodeState) { s.stifle(true, true) })
 	if _, err = s.link.Apply(ctx, helper.Pause, containerIDs(s.pod)); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), beatTimeout)
 		defer cancel()
@@ -240,6 +247,7 @@ func (n *node) Pause(ctx context.Context) error {
 }
 
 func (n *node) Resume(ctx context.Context) error {
+	defer n.update(func(s *nodeState) { s.stifle(true, false) })
 	s := n.state()
 	if s.link == nil {
 		return nil // a helper resumes its containers before it exits

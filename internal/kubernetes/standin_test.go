@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -43,6 +45,14 @@ type standIn struct {
 	streams  []io.Closer
 	arrived  map[uint64]bool // probes
 	endpoint string          // the UID of the pod behind the Service
+
+	services     map[string][]string // the addresses behind further Services, by their own
+	policy       string              // the Pod Security level; empty means privileged
+	noUDP        bool                // a network policy drops probes
+	closed       string              // and connections to this address and port
+	denial       kubeapi.StatusError // the response to deletions and evictions, unless it is zero
+	deniedInVain bool                // they take effect nevertheless
+	removals     int                 // such requests
 }
 
 type fakePod struct {
@@ -54,6 +64,8 @@ type fakePod struct {
 	hold, quit bool
 	cut        map[netip.Addr]bool
 	rules      helper.Rules
+	foreign    bool // its machine has another architecture
+	noFilter   bool // its kernel cannot filter packets
 }
 
 func newStandIn(t *testing.T, names ...string) (*standIn, *Environment) {
@@ -136,7 +148,25 @@ func (s *standIn) handler() http.Handler {
 	})
 	respond("GET "+base+"/events", func(*http.Request) any { return list(nil) })
 	respond("GET /apis/discovery.k8s.io/v1/namespaces/test/endpointslices", func(*http.Request) any {
-		return list([]kubeapi.Object{{"endpoints": []kubeapi.Object{{"targetRef": kubeapi.Object{"uid": s.endpoint}}}}})
+		all := []kubeapi.Object{{"endpoints": []kubeapi.Object{{"targetRef": kubeapi.Object{"uid": s.endpoint}}}}}
+		for name, addresses := range s.services {
+			for _, a := range addresses {
+				all = append(all, kubeapi.Object{"metadata": kubeapi.Object{"labels": kubeapi.Object{serviceNameLabel: name}},
+					"endpoints": []kubeapi.Endpoint{{Addresses: []string{a}}}})
+			}
+		}
+		return list(all)
+	})
+	respond("GET "+base+"/services", func(*http.Request) any {
+		var all []kubeapi.Object
+		for ip := range s.services {
+			all = append(all, kubeapi.Object{"metadata": kubeapi.Object{"name": ip},
+				"spec": kubeapi.Object{"clusterIPs": []string{ip}}})
+		}
+		return list(all)
+	})
+	respond("GET "+slicesPath("default")+"/kubernetes", func(*http.Request) any {
+		return json.RawMessage(`{"ports":[{"port":6443}],"endpoints":[{"addresses":["203.0.113.1"]}]}`)
 	})
 	respond("GET "+base, func(*http.Request) any {
 		labels := map[bool]kubeapi.Object{true: {OptInLabel: OptInValue}}[s.optedIn]
@@ -165,25 +195,72 @@ func (s *standIn) handler() http.Handler {
 		fmt.Fprintf(w, "2026-01-01T00:00:00.5Z started in %s\n", p.UID)
 	})
 	ofPod("GET "+base+"/pods/{pod}/exec", (*fakePod).exec)
-	ofPod("DELETE "+base+"/pods/{pod}", func(p *fakePod, _ http.ResponseWriter, r *http.Request) {
-		var options struct{ GracePeriodSeconds int }
-		_ = json.NewDecoder(r.Body).Decode(&options)
-		p.write("delete", func() { p.DeletionTimestamp, p.DeletionGracePeriodSeconds = "now", options.GracePeriodSeconds })
-	})
-	ofPod("PATCH "+base+"/pods/{pod}/ephemeralcontainers", func(p *fakePod, _ http.ResponseWriter, r *http.Request) {
+	ofPod("DELETE "+base+"/pods/{pod}", (*fakePod).remove)
+	ofPod("POST "+base+"/pods/{pod}/eviction", (*fakePod).remove)
+	ofPod("PATCH "+base+"/pods/{pod}/ephemeralcontainers", func(p *fakePod, w http.ResponseWriter, r *http.Request) {
 		var patch kubeapi.Pod
-		if json.NewDecoder(r.Body).Decode(&patch) != nil || r.FormValue("dryRun") != "" {
+		body, _ := io.ReadAll(r.Body)
+		if !admits(s.policy, body) {
+			http.Error(w, `{"message":"it violates PodSecurity"}`, http.StatusForbidden)
 			return
+		}
+		if json.Unmarshal(body, &patch) != nil || r.FormValue("dryRun") != "" {
+			return
+		}
+		state := kubeapi.ContainerState{Running: &struct{}{}}
+		if p.foreign {
+			state = kubeapi.ContainerState{Terminated: &kubeapi.Termination{ExitCode: 255, Message: "exec format error"}}
 		}
 		p.write("equip", func() {
 			p.quit = false
 			for _, c := range patch.Spec.EphemeralContainers {
 				p.Status.EphemeralContainerStatuses = append(p.Status.EphemeralContainerStatuses,
-					kubeapi.ContainerStatus{Name: c.Name, State: kubeapi.ContainerState{Running: &struct{}{}}})
+					kubeapi.ContainerStatus{Name: c.Name, State: state})
 			}
 		})
 	})
 	return mux
+}
+
+// admits applies the rules of a Pod Security level to a patch that adds ephemeral containers.
+func admits(level string, patch []byte) bool {
+	var pod struct {
+		Spec struct {
+			EphemeralContainers []struct {
+				SecurityContext struct {
+					RunAsUser                int
+					RunAsNonRoot             bool
+					AllowPrivilegeEscalation *bool
+					SeccompProfile           struct{ Type string }
+					Capabilities             struct{ Add, Drop []string }
+				}
+			}
+		}
+	}
+	_ = json.Unmarshal(patch, &pod)
+	for _, container := range pod.Spec.EphemeralContainers {
+		c := container.SecurityContext
+		baseline := !slices.ContainsFunc(c.Capabilities.Add, func(name string) bool { return name != "KILL" })
+		restricted := len(c.Capabilities.Add) == 0 && slices.Contains(c.Capabilities.Drop, "ALL") && c.RunAsNonRoot &&
+			c.RunAsUser != 0 && c.AllowPrivilegeEscalation != nil && !*c.AllowPrivilegeEscalation &&
+			c.SeccompProfile.Type == "RuntimeDefault"
+		if level == "baseline" && !baseline || level == "restricted" && !restricted {
+			return false
+		}
+	}
+	return true
+}
+
+func (p *fakePod) remove(w http.ResponseWriter, r *http.Request) {
+	var options struct{ GracePeriodSeconds int }
+	_ = json.NewDecoder(r.Body).Decode(&options)
+	p.s.read(func() { p.s.removals++ })
+	if p.s.denial.Code == 0 || p.s.deniedInVain {
+		p.write("delete", func() { p.DeletionTimestamp, p.DeletionGracePeriodSeconds = "now", options.GracePeriodSeconds })
+	}
+	if p.s.denial.Code != 0 {
+		http.Error(w, fmt.Sprintf(`{"message":%q}`, p.s.denial.Message), p.s.denial.Code)
+	}
 }
 
 func (p *fakePod) write(what string, do func()) {
@@ -289,6 +366,21 @@ func (h fakeHelper) SetRules(_ context.Context, r helper.Rules) error {
 	return nil
 }
 
+func (h fakeHelper) Guard(context.Context, string) error { return nil }
+
+func (h fakeHelper) Reach(_ context.Context, address string) (result cluster.Passage, _ error) {
+	h.p.s.read(func() {
+		isBlocked := func(p *fakePod) bool {
+			return p.rules.Blocked && (p == h.p || strings.HasPrefix(address, p.Status.PodIP+":"))
+		}
+		result = cluster.Carries
+		if address != "" && address == h.p.s.closed || slices.ContainsFunc(h.p.s.pods, isBlocked) {
+			result = cluster.Silent
+		}
+	})
+	return result, nil
+}
+
 func (h fakeHelper) Reset(context.Context) error {
 	h.p.s.read(func() { clear(h.p.cut) })
 	return nil
@@ -304,7 +396,15 @@ func (h fakeHelper) Quit(context.Context) error {
 	return nil
 }
 
-func (p *fakePod) Interfaces(context.Context) (map[string][]netip.Prefix, error) { return nil, nil }
+func (p *fakePod) Features(context.Context) ([]cluster.Capability, error) {
+	err := map[bool]error{true: errors.New("there is none")}[p.noFilter]
+	return []cluster.Capability{cluster.NewCapability(helper.FilterFeature, true, "", "another kernel", err)}, nil
+}
+
+func (p *fakePod) Interfaces(context.Context) (map[string][]netip.Prefix, error) {
+	linkLocal := "fe80::" + strings.TrimPrefix(p.UID, "uid") + "/64"
+	return map[string][]netip.Prefix{"2": {netip.MustParsePrefix(linkLocal)}}, nil
+}
 
 func (p *fakePod) Disturb(_ context.Context, peers []packet.Peer, _ cluster.Degradation) error {
 	p.s.read(func() {
@@ -327,8 +427,11 @@ func (p *fakePod) Calm(_ context.Context, peers []packet.Peer, _ cluster.Disturb
 func (p *fakePod) Send(_ context.Context, to netip.Addr, nonces []uint64) error {
 	p.s.read(func() {
 		for _, receiver := range p.s.pods {
+			from := netip.MustParseAddr(p.Status.PodIP)
+			dropped := p.s.noUDP || receiver.cut[from] ||
+				receiver.rules.Blocked && !slices.Contains(receiver.rules.Peers, from)
 			for _, nonce := range nonces {
-				if receiver.Status.PodIP == to.String() && !receiver.cut[netip.MustParseAddr(p.Status.PodIP)] {
+				if receiver.Status.PodIP == to.String() && !dropped {
 					p.s.arrived[nonce] = true
 				}
 			}

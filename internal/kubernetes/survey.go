@@ -29,16 +29,32 @@ const surveyInterval = time.Second
 // A permission is a verb on a resource.
 type permission struct{ verb, group, resource string }
 
-// permissions lists what deploy/kubernetes/role.yaml grants. The last two are needed only for a Service.
+// permissions lists what deploy/kubernetes/role.yaml grants. The last three are for Services: --service needs two,
+// and a run without it can do without all.
 var permissions = []permission{
 	{"get", "", "namespaces"}, {"get", "", "pods"}, {"list", "", "pods"}, {"watch", "", "pods"}, {"delete", "", "pods"},
 	{"patch", "", "pods/ephemeralcontainers"}, {"get", "", "pods/exec"}, {"create", "", "pods/exec"},
 	{"get", "", "pods/log"}, {"create", "", "pods/eviction"}, {"list", "", "events"}, {"watch", "", "events"},
 	{"list", "discovery.k8s.io", "endpointslices"}, {"watch", "discovery.k8s.io", "endpointslices"},
+	{"list", "", "services"},
 }
 
 // limits holds the reasons why some faults are impossible. Each completes the sentence "NAME needs ...".
-type limits struct{ signals, replacement, operator error }
+type limits struct {
+	signals, replacement, operator, network error
+	privilege                               privilege // of the nodes' helpers
+}
+
+// Cuttable returns nil if the nodes can be partitioned.
+func (l limits) Cuttable() error { return l.network }
+
+// noNetwork is like Cuttable, but its error is a whole clause.
+func (l limits) noNetwork() error {
+	if l.network != nil {
+		return fmt.Errorf("network faults need %w", l.network)
+	}
+	return nil
+}
 
 // Pausable returns nil if the nodes can be paused.
 func (l limits) Pausable() error { return l.signals }
@@ -143,7 +159,7 @@ func optInRemedy(namespace string) string {
 }
 
 func checkPermissions(ctx context.Context, api *kubeapi.Client, s cluster.Pods) error {
-	needed := permissions
+	needed := permissions[:len(permissions)-1]
 	if s.Service == "" {
 		needed = needed[:len(needed)-2]
 	}
@@ -213,7 +229,11 @@ func (e *Environment) survey(ctx context.Context, api *kubeapi.Client) (found su
 		return found
 	}
 	found.pods = found.inspect(ctx, api, s, "")
-	if found.signals = signalsError(s, found.pods); len(found.pods) > 0 {
+	if len(found.pods) > 0 {
+		found.choosePrivilege(ctx, api, s)
+	}
+	if len(found.pods) > 0 && found.signals == nil {
+		found.signals = signalsError(s, found.pods)
 		found.add("signals", true, "pause and kill the pods' processes", "pass --ptrace", found.signals)
 	}
 	found.replacement = firstError(found.pods, func(p kubeapi.Pod) error {
@@ -232,6 +252,10 @@ func (e *Environment) survey(ctx context.Context, api *kubeapi.Client) (found su
 	}
 	if s.Operator != "" {
 		pods := found.inspect(ctx, api, operatorOf(s), "operator ")
+		if len(pods) > 0 {
+			found.add("operator admission", false, admitted, privilegeRemedy(operatorOf(s).Namespace),
+				checkAdmission(ctx, api, s, pods[0], rootOnly))
+		}
 		found.operator = cmp.Or(firstError(pods, checkController), signalsError(s, pods))
 	}
 	return found
@@ -299,14 +323,53 @@ func (found *survey) inspect(ctx context.Context, api *kubeapi.Client, s cluster
 			}
 			return nil
 		}))
-	s.HelperImage = cmp.Or(s.HelperImage, "coup")
-	p, name := pods[0], newName(serverPrefix)
-	specs := []kubeapi.Object{serverSpec(s, p, name, prefix == "")}
-	if !p.Spec.ShareProcessNamespace {
-		specs = append(specs, guardSpec(s, name, kubeapi.ContainerStatus{Name: p.Spec.Containers[0].Name, ContainerID: "://0"}))
-	}
-	found.add(prefix+"admission", false, "the pods accept coup's ephemeral containers",
-		fmt.Sprintf("allow root with NET_ADMIN there, as with `kubectl label --overwrite namespace %s "+
-			"pod-security.kubernetes.io/enforce=privileged`", s.Namespace), addEphemeral(ctx, api, p, true, specs...))
 	return pods
+}
+
+const admitted = "the pods accept coup's ephemeral containers"
+
+func privilegeRemedy(namespace string) string {
+	return fmt.Sprintf("allow root with NET_ADMIN and SYS_PTRACE, as with `kubectl label --overwrite namespace %s "+
+		"pod-security.kubernetes.io/enforce=privileged`; on OpenShift, your user needs the SCC privileged", namespace)
+}
+
+// checkAdmission returns an error unless a pod would accept helpers with a privilege.
+func checkAdmission(ctx context.Context, api *kubeapi.Client, s cluster.Pods, p kubeapi.Pod, level privilege) error {
+	s.HelperImage = cmp.Or(s.HelperImage, "coup")
+	name := newName(serverPrefix)
+	specs := []kubeapi.Object{serverSpec(s, p, name, level)}
+	if !p.Spec.ShareProcessNamespace {
+		target := kubeapi.ContainerStatus{Name: p.Spec.Containers[0].Name, ContainerID: "://0"}
+		specs = append(specs, guardSpec(s, p, name, target, level))
+	}
+	return addEphemeral(ctx, api, p, true, specs...)
+}
+
+// choosePrivilege finds the highest privilege that the nodes' pods admit, and the limits that follow from it.
+func (found *survey) choosePrivilege(ctx context.Context, api *kubeapi.Client, s cluster.Pods) {
+	var refusal, err error
+	for level := privileged; level <= unprivileged; level++ {
+		if err = checkAdmission(ctx, api, s, found.pods[0], level); err == nil {
+			found.privilege = level
+		}
+		// A passing error must not cost a run its faults.
+		if !kubeapi.IsRejection(err) || kubeapi.IsTemporary(err) ||
+			kubeapi.HasCode(err, http.StatusUnauthorized, http.StatusNotFound, http.StatusConflict) {
+			break
+		}
+		refusal = cmp.Or(refusal, err)
+	}
+	found.add("admission", false, admitted, "exempt the namespace from the policy that the message names", err)
+	if err != nil || found.privilege == privileged {
+		return
+	}
+	lost := map[privilege]string{rootOnly: "network faults", unprivileged: "network faults, pauses and kills"}
+	found.add("privileges", true, "", privilegeRemedy(s.Namespace),
+		fmt.Errorf("%s are not possible: %w", lost[found.privilege], refusal))
+	lacking := func(what string) error {
+		return fmt.Errorf("helpers %s, which the namespace %s does not admit; see `coup doctor`", what, s.Namespace)
+	}
+	if found.network = lacking("with NET_ADMIN"); found.privilege == unprivileged {
+		found.signals = lacking("that may signal processes")
+	}
 }

@@ -256,6 +256,10 @@ func (f *fault) action(s *symptom) string {
 		did = was + " paused and partitioned from the others"
 	case f.cause == Pause:
 		did = was + " paused"
+	case f.ControlPlane != nil && len(f.Links) == 0:
+		did = was + " partitioned from the control plane"
+	case f.ControlPlane != nil:
+		did = was + " partitioned from other nodes and from the control plane"
 	case f.cause == Partition && f.isolatesOnlyTargets():
 		did = was + " partitioned from other nodes"
 	case f.cause == Partition:

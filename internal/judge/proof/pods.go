@@ -40,9 +40,9 @@ func (v *verifier) controlPlane(want cluster.Passage) {
 	case c == nil:
 	case c.Before.Inbound != cluster.Carries:
 		v.missing("no test connection reached the pod even before the fault")
-	case c.After.Inbound != want:
-		v.contradict("a connection to the pod should be %s, but is %s", want, c.After.Inbound)
-	case c.Before.API == cluster.Carries && c.After.API != want:
-		v.contradict("a connection to the API server should be %s, but is %s", want, c.After.API)
+	default:
+		if err := c.Check(want); err != nil {
+			v.contradict("%v", err)
+		}
 	}
 }

@@ -20,6 +20,8 @@ func TestFaultsOfPodsNeedTheirEvidence(t *testing.T) {
 	}
 	deleted, replaced := pod("old", cluster.PodTerminating), pod("new", cluster.PodRunning)
 	blocked, open := probed(cluster.Silent, cluster.Silent), probed(cluster.Carries, cluster.Carries)
+	leaking := probed(cluster.Silent, cluster.Silent)
+	leaking.ControlPlane.Before.Outbound, leaking.ControlPlane.After.Outbound = cluster.Carries, cluster.Carries
 	for i, c := range []struct {
 		fault         string
 		install, heal nemesis.Outcome
@@ -32,6 +34,7 @@ func TestFaultsOfPodsNeedTheirEvidence(t *testing.T) {
 		{"partition-control-plane", blocked, open, 0},
 		{"partition-control-plane", probed(cluster.Carries, cluster.Silent), open, 1},
 		{"partition-control-plane", blocked, probed(cluster.Carries, cluster.Silent), 1},
+		{"partition-control-plane", leaking, open, 1},
 		{"partition-control-plane", nemesis.Outcome{}, open, 1},
 	} {
 		c.install.Result, c.heal.Result = nemesis.ResultInstalled, nemesis.ResultHealed

@@ -21,10 +21,9 @@ import (
 
 // The roles, which are arguments of the agent's command.
 const (
-	Server   = "pod"
-	Guard    = "pod-guard"
-	Relay    = "pod-relay"
-	Features = "pod-features" // prints the kernel's features as JSON, and exits
+	Server = "pod"
+	Guard  = "pod-guard"
+	Relay  = "pod-relay"
 )
 
 // The environment variables that configure a role.
@@ -34,15 +33,19 @@ const (
 	AddressVariable   = "COUP_ADDRESS"   // the pod's address
 	// NoNetworkVariable is set for a server that lacks NET_ADMIN, and manages only processes.
 	NoNetworkVariable = "COUP_NO_NETWORK"
+	// NoRootVariable is set for a server that does not run as root, and only observes and relays.
+	NoRootVariable = "COUP_NO_ROOT"
 )
 
 const (
 	// Protocol changes whenever coup and an older helper image no longer understand each other.
-	Protocol = 1
+	Protocol = 2
 	// Lease is how long a server keeps its faults without a renewal.
 	Lease = 30 * time.Second
 	// WitnessPort accepts the connections that prove a partition from the control plane.
 	WitnessPort = 4902
+	// FilterFeature names the feature of a server's packet agent that partitions need.
+	FilterFeature = "packet filter"
 )
 
 // A Status is the state of a server.
@@ -51,12 +54,6 @@ type Status struct {
 	Idle        time.Duration   // since the lease was last renewed
 	Terminating bool            // the kubelet has sent SIGTERM
 	Alive       map[string]bool // by ID: whether the first process of each guarded container exists
-}
-
-// A Report is the output of the role Features.
-type Report struct {
-	Protocol int
-	Features []cluster.Capability
 }
 
 // An Action is something that a guard does to all processes of its container.
@@ -78,9 +75,11 @@ type Rules struct {
 	// Muted lists the addresses to which the pod may send no TCP. A peer that connects through a Service sees the
 	// replies come from the Service's address, so it cannot drop them by their source.
 	Muted []netip.Addr
-	// Blocked drops the traffic with the API server, and connections from every address but those in Peers.
+	// Blocked drops all packets, in both directions, except those from and to Peers. Even they cannot connect to
+	// WitnessPort, nor can the pod connect to theirs.
 	Blocked bool
 	Peers   []netip.Addr
+	DNS     bool // exempts name lookups from Blocked
 }
 
 // A Client calls a server.
@@ -125,7 +124,7 @@ func (c Client) SetRules(ctx context.Context, r Rules) error {
 // Reset removes all packet rules.
 func (c Client) Reset(ctx context.Context) error { return c.agent().Order(ctx, "Reset") }
 
-// Reach tries a TCP connection from the pod to an address, or to the API server if the address is empty.
+// Reach tries a TCP connection from the pod to an address, or to the API server's Service if the address is empty.
 func (c Client) Reach(ctx context.Context, address string) (cluster.Passage, error) {
 	return rpc.Call[cluster.Passage](ctx, c.agent(), "Reach", address)
 }

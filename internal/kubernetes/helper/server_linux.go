@@ -22,7 +22,7 @@ const reachTimeout = 700 * time.Millisecond
 // A server implements the calls of a Client, which documents them.
 type server struct {
 	controlSocket, guardSocket string
-	api                        string // the API server's address, as the pod sees it
+	api                        string // the address of the API server's Service
 	lease                      time.Duration
 	container                  func(id string) container
 	ownGuards                  sync.WaitGroup // those that run in this process
@@ -31,7 +31,7 @@ type server struct {
 	renewed                time.Time
 	hold, terminating, end bool
 	guards                 map[string]*remoteGuard // by container ID
-	agent                  *packet.Agent           // nil if the server does not manage the network
+	agent                  *podAgent               // nil if the server does not manage the network
 	packets                http.Handler
 }
 
@@ -195,7 +195,17 @@ func (s *server) Hold(_ context.Context, hold bool) error {
 	return nil
 }
 
-func (s *server) SetRules(_ context.Context, r Rules) error { return setRules(r, s.api) }
+func (s *server) SetRules(_ context.Context, r Rules) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.agent == nil || s.end:
+		return errors.New("this helper does not manage the network")
+	case s.agent.filter == nil:
+		return s.agent.noFilter
+	}
+	return s.agent.filter.setRules(r)
+}
 
 func (s *server) Reset(context.Context) error {
 	s.mu.Lock()
@@ -206,7 +216,7 @@ func (s *server) Reset(context.Context) error {
 	if err := clearRules(); err != nil {
 		return err
 	}
-	agent, err := packet.New()
+	agent, err := newPodAgent()
 	if err == nil {
 		s.agent, s.packets = agent, packet.Handler(agent)
 	}

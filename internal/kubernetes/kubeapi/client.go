@@ -15,6 +15,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"coup/cluster"
@@ -38,6 +39,9 @@ type Client struct {
 	http   *http.Client
 	close  func()
 	output process.Tail // of kubectl and its credential plugins
+
+	kubeContext string
+	proxied     func() bool // see isProxied
 }
 
 // Open returns a client for a context of the user's kubeconfig. An empty name means the current context.
@@ -45,12 +49,14 @@ func Open(kubeContext string) *Client {
 	p := &proxy{kubeContext: kubeContext}
 	c := New(p.dial)
 	c.close, c.output.Size, p.output = p.close, maxKept, &c.output
+	c.kubeContext, c.proxied = kubeContext, sync.OnceValue(func() bool { return isProxied(kubeContext) })
 	return c
 }
 
 // New returns a client for a server that speaks plain HTTP and needs no credentials.
 func New(dial func(context.Context) (net.Conn, error)) *Client {
-	return &Client{close: func() {}, http: &http.Client{Transport: &http.Transport{
+	direct := func() bool { return false }
+	return &Client{close: func() {}, proxied: direct, http: &http.Client{Transport: &http.Transport{
 		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		DisableCompression: true, MaxIdleConnsPerHost: 16,
 	}}}
@@ -67,6 +73,7 @@ type StatusError struct {
 	Code    int
 	Message string
 
+	fromServer bool // it is a Status object, and not the complaint of a proxy
 	retryAfter time.Duration
 	hint       string // see Client.hint
 }
@@ -93,15 +100,20 @@ func HasCode(err error, codes ...int) bool {
 	return false
 }
 
-// IsBudgetRefusal reports whether a PodDisruptionBudget forbade an eviction. Throttling has the same status code.
-func IsBudgetRefusal(err error) bool {
-	return HasCode(err, http.StatusTooManyRequests) && strings.Contains(err.Error(), "disruption budget")
+// IsRejection reports whether the API server has finished with a request, and responded with an error. After other
+// errors, the request may still take effect.
+func IsRejection(err error) bool {
+	status, ok := errors.AsType[*StatusError](err)
+	return ok && status.fromServer && status.Code != http.StatusGatewayTimeout
 }
 
 // IsTemporary reports whether another attempt may succeed.
 func IsTemporary(err error) bool {
 	if status, ok := errors.AsType[*StatusError](err); ok {
-		return status.Code >= 500 || status.Code == http.StatusTooManyRequests && !IsBudgetRefusal(err)
+		// Disruption budgets use the status code of throttling, and admission webhooks use any.
+		denied := strings.Contains(status.Message, "disruption budget") ||
+			strings.Contains(status.Message, "denied the request")
+		return !denied && (status.Code >= 500 || status.Code == http.StatusTooManyRequests)
 	}
 	_, fatal := errors.AsType[startError](err)
 	return !fatal
@@ -135,12 +147,16 @@ func (c *Client) sendOnce(ctx context.Context, method, path string, header http.
 		return response, err
 	}
 	defer response.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<16))
+	text, err := io.ReadAll(io.LimitReader(response.Body, 1<<16))
+	if err != nil { // the message decides what the status means, so another attempt is needed
+		return nil, fmt.Errorf("%s: %w%s", response.Status, err, c.hint())
+	}
 	var status struct{ Message string }
 	_ = json.Unmarshal(text, &status) // errors of the proxy itself are plain text
 	seconds, _ := strconv.Atoi(response.Header.Get("Retry-After"))
 	failure := &StatusError{Code: response.StatusCode, retryAfter: time.Duration(seconds) * time.Second,
-		Message: cmp.Or(status.Message, cluster.SummarizeOutput(string(text), response.Status))}
+		fromServer: status.Message != "",
+		Message:    cmp.Or(status.Message, cluster.SummarizeOutput(string(text), response.Status))}
 	if status.Message == "" || failure.Code == http.StatusUnauthorized {
 		failure.hint = c.hint()
 	}
@@ -150,7 +166,11 @@ func (c *Client) sendOnce(ctx context.Context, method, path string, header http.
 // Do sends a request with a JSON body, unless in is nil, and decodes the response into out, unless that is nil. It
 // retries after timeouts, throttling and server errors, so the request must be idempotent. PATCH means a strategic
 // merge patch.
-func (c *Client) Do(ctx context.Context, method, path string, in, out any) (err error) {
+func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
+	return c.do(ctx, method, path, in, out, IsTemporary)
+}
+
+func (c *Client) do(ctx context.Context, method, path string, in, out any, retry func(error) bool) (err error) {
 	var body []byte
 	if in != nil {
 		if body, err = json.Marshal(in); err != nil {
@@ -186,7 +206,7 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) (err 
 		if status, ok := errors.AsType[*StatusError](latest); ok {
 			wait = max(wait, status.retryAfter)
 		}
-		if err = latest; err == nil || !IsTemporary(err) || time.Since(begun)+wait > retryTime ||
+		if err = latest; err == nil || !retry(err) || time.Since(begun)+wait > retryTime ||
 			process.Sleep(ctx, wait) != nil {
 			return err
 		}
@@ -230,8 +250,12 @@ func (c *Client) DeletePod(ctx context.Context, p Pod, grace *int) error {
 
 // EvictPod is like DeletePod, but respects disruption budgets.
 func (c *Client) EvictPod(ctx context.Context, p Pod) error {
-	return ignoreGone(c.Do(ctx, http.MethodPost, p.Path("eviction"), Object{"apiVersion": "policy/v1",
-		"kind": "Eviction", "metadata": Object{"name": p.Name}, "deleteOptions": deleteOptions(p, nil)}, nil))
+	// The API server denies some evictions with status 500, such as that of a pod with two budgets.
+	retry := func(err error) bool {
+		return IsTemporary(err) && !(IsRejection(err) && HasCode(err, http.StatusInternalServerError))
+	}
+	return ignoreGone(c.do(ctx, http.MethodPost, p.Path("eviction"), Object{"apiVersion": "policy/v1",
+		"kind": "Eviction", "metadata": Object{"name": p.Name}, "deleteOptions": deleteOptions(p, nil)}, nil, retry))
 }
 
 func deleteOptions(p Pod, grace *int) Object {

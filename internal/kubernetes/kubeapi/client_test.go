@@ -55,6 +55,19 @@ func TestOnlyTemporaryErrorsAreRetried(t *testing.T) {
 	}
 }
 
+func TestATruncatedRefusalIsRequestedAgain(t *testing.T) {
+	var attempts atomic.Int32
+	client := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if attempts.Add(1) == 1 {
+			w.Header().Set("Content-Length", "1000")
+		}
+		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprint(w, `{"message":"forbidden"}`)
+	}))
+	require.True(t, IsRejection(client.Get(t.Context(), "/version", nil)))
+	require.EqualValues(t, 2, attempts.Load())
+}
+
 func TestAMirrorCatchesUpAfterItsWatchHasExpired(t *testing.T) {
 	var lists atomic.Int32
 	client := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -57,8 +57,13 @@ type ExitError struct{ Message, Stderr string }
 
 func (e *ExitError) Error() string { return e.Message }
 
-// Exec starts a command in a container. ctx limits only the start.
-func (c *Client) Exec(ctx context.Context, p Pod, container string, command []string, stdin bool) (*Process, error) {
+// Exec starts a command in a container, and returns streams that behave like a Process. ctx limits only the start.
+// Behind a proxy, a failure to start shows only in the first read.
+func (c *Client) Exec(ctx context.Context, p Pod, container string, command []string, stdin bool) (io.ReadWriteCloser,
+	error) {
+	if c.proxied() {
+		return execWithKubectl(c.kubeContext, p, container, command, stdin)
+	}
 	query := url.Values{"container": {container}, "command": command, "stdin": {fmt.Sprint(stdin)},
 		"stdout": {"true"}, "stderr": {"true"}}
 	header := http.Header{}

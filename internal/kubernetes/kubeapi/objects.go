@@ -29,7 +29,9 @@ type Pod struct {
 	Metadata `json:"metadata"`
 	Spec     struct {
 		Containers, InitContainers, EphemeralContainers []Container
-		RestartPolicy                                   string
+		RestartPolicy, NodeName                         string
+		TerminationGracePeriodSeconds                   int
+		SecurityContext                                 SecurityContext
 		HostNetwork, HostPID, ShareProcessNamespace     bool
 		Volumes                                         []Volume
 	}
@@ -55,7 +57,26 @@ type Container struct {
 	Ports         []Port
 	Lifecycle     struct{ PreStop any }
 
-	LivenessProbe, StartupProbe any
+	Env             []Variable
+	SecurityContext SecurityContext
+
+	LivenessProbe, StartupProbe *Probe
+}
+
+// A Variable is an environment variable of a container.
+type Variable struct{ Name string }
+
+// A SecurityContext holds the security settings of a pod or of a container.
+type SecurityContext struct {
+	RunAsUser int // 0 if it is not set
+}
+
+// A Probe is a check whose failure makes the kubelet restart a container. The API server fills in the defaults, except
+// for the grace period, which is then the pod's.
+type Probe struct {
+	Exec any // nil for a probe over the network
+
+	PeriodSeconds, TimeoutSeconds, FailureThreshold, TerminationGracePeriodSeconds int
 }
 
 // A Port is a port that a container declares.
@@ -163,6 +184,12 @@ type Event struct {
 	LastTimestamp         time.Time // of its latest occurrence, in whole seconds of the reporter's clock
 }
 
+// A Service is a Service.
+type Service struct {
+	Metadata `json:"metadata"`
+	Spec     struct{ ClusterIPs []string }
+}
+
 // An EndpointSlice lists some of the pods behind a Service.
 type EndpointSlice struct {
 	Metadata  `json:"metadata"`
@@ -172,6 +199,7 @@ type EndpointSlice struct {
 
 // An Endpoint is a pod behind a Service.
 type Endpoint struct {
+	Addresses  []string
 	Conditions struct{ Ready *bool } // nil means ready
 	TargetRef  struct{ UID string }
 }

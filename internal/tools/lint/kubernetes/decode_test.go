@@ -11,6 +11,7 @@ import (
 
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
+	networking "k8s.io/api/networking/v1"
 	rbac "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
@@ -46,7 +47,8 @@ func TestManifests(t *testing.T) {
 
 func decode(document []byte) error {
 	scheme := runtime.NewScheme()
-	if err := errors.Join(batch.AddToScheme(scheme), core.AddToScheme(scheme), rbac.AddToScheme(scheme)); err != nil {
+	if err := errors.Join(batch.AddToScheme(scheme), core.AddToScheme(scheme), rbac.AddToScheme(scheme),
+		networking.AddToScheme(scheme)); err != nil {
 		return err
 	}
 	_, _, err := serializer.NewCodecFactory(scheme, serializer.EnableStrict).UniversalDeserializer().Decode(document, nil,

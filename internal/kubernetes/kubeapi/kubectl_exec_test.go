@@ -1,0 +1,129 @@
+package kubeapi
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/net/websocket"
+)
+
+// execServer returns an API server with what `kubectl exec` needs. Its pod has the commands "echo" and "false".
+func execServer(t *testing.T) *httptest.Server {
+	mux := http.NewServeMux()
+	for path, body := range map[string]string{
+		"/api":  `{"kind":"APIVersions","versions":["v1"]}`,
+		"/apis": `{"kind":"APIGroupList","apiVersion":"v1"}`,
+		"/api/v1": `{"kind":"APIResourceList","groupVersion":"v1",
+			"resources":[{"name":"pods","singularName":"pod","namespaced":true,"kind":"Pod"}]}`,
+		"/api/v1/namespaces/test": `{"kind":"Namespace","apiVersion":"v1"}`,
+		"/api/v1/namespaces/test/pods/p": `{"kind":"Pod","apiVersion":"v1","metadata":{"name":"p","namespace":"test"},
+			"spec":{"ephemeralContainers":[{"name":"c"}]}}`,
+		"/api/v1/namespaces/test/pods/gone": `{"kind":"Status","apiVersion":"v1","status":"Failure","code":404,
+			"reason":"NotFound","message":"pods \"gone\" not found"}`,
+	} {
+		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
+			if w.Header().Set("Content-Type", "application/json"); strings.HasSuffix(path, "gone") {
+				w.WriteHeader(http.StatusNotFound)
+			}
+			fmt.Fprint(w, body)
+		})
+	}
+	mux.Handle("/api/v1/namespaces/test/pods/p/exec", websocket.Server{Handler: func(ws *websocket.Conn) {
+		defer ws.Close()
+		if ws.Request().FormValue("command") == "false" {
+			_ = websocket.Message.Send(ws, []byte("\x02complaint\n"))
+			_ = websocket.Message.Send(ws, []byte("\x03"+`{"status":"Failure","reason":"NonZeroExitCode",
+				"details":{"causes":[{"reason":"ExitCode","message":"3"}]}}`))
+			return
+		}
+		var message []byte
+		if websocket.Message.Receive(ws, &message) == nil {
+			_ = websocket.Message.Send(ws, append([]byte{stdoutChannel}, message[1:]...))
+			_ = websocket.Message.Send(ws, []byte("\x03"+`{"status":"Success"}`))
+		}
+	}})
+	server := httptest.NewTLSServer(mux)
+	t.Cleanup(server.Close)
+	return server
+}
+
+// The kubeconfig names a server that serves nothing. Only the proxy leads to the real one.
+func TestExecWorksThroughAProxy(t *testing.T) {
+	if _, err := exec.LookPath("kubectl"); err != nil {
+		t.Skip("kubectl is not installed")
+	}
+	api, decoy := execServer(t), httptest.NewTLSServer(http.NotFoundHandler())
+	defer decoy.Close()
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		near, _, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			return
+		}
+		defer near.Close()
+		if far, err := net.Dial("tcp", api.Listener.Addr().String()); err == nil {
+			fmt.Fprint(near, "HTTP/1.1 200 OK\r\n\r\n")
+			go func() { _, _ = io.Copy(far, near); _ = far.Close() }()
+			_, _ = io.Copy(near, far)
+		}
+	}))
+	defer proxy.Close()
+	config := filepath.Join(t.TempDir(), "config")
+	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, `{"apiVersion":"v1","kind":"Config",
+		"users":[{"name":"u","user":{"token":"t"}}],
+		"contexts":[{"name":"proxied","context":{"cluster":"c","user":"u"}}],
+		"clusters":[{"name":"c","cluster":{"server":%q,"insecure-skip-tls-verify":true,"proxy-url":%q}}]}`,
+		decoy.URL, proxy.URL), 0o600))
+	t.Setenv("KUBECONFIG", config)
+	t.Setenv("KUBECACHEDIR", t.TempDir())
+	client := Open("proxied")
+	defer client.Close()
+	run := func(pod, command string) (string, error) {
+		p, err := client.Exec(t.Context(), Pod{Metadata: Metadata{Name: pod, Namespace: "test"}}, "c", []string{command},
+			command == "echo")
+		require.NoError(t, err)
+		defer p.Close()
+		_, _ = io.WriteString(p, "hello")
+		output, err := io.ReadAll(p)
+		return string(output), err
+	}
+
+	_, err := run("p", "false")
+	require.Equal(t, &ExitError{"command terminated with exit code 3", "complaint\n"}, err)
+	_, err = run("gone", "echo")
+	require.True(t, IsContainerGone(err), "%v", err)
+	output, err := run("p", "echo")
+	require.NoError(t, err)
+	require.Equal(t, "hello", output)
+}
+
+func TestOnlyAProxyForTheAPIServerCounts(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the stand-in for kubectl is a shell script")
+	}
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "kubectl"),
+		[]byte("#!/bin/sh\necho '{\"clusters\":[{\"cluster\":{\"server\":\"https://192.0.2.1\"}}]}'\n"), 0o755))
+	t.Setenv("PATH", dir)
+	t.Setenv("https_proxy", "")
+	for _, c := range []struct {
+		proxy, except string
+		proxied       bool
+	}{{"", "", false}, {"localhost:8888", "", true}, {"localhost:8888", "192.0.2.0/24", false}} {
+		t.Setenv("HTTPS_PROXY", c.proxy)
+		t.Setenv("NO_PROXY", cmp.Or(c.except, "other.invalid"))
+		require.Equal(t, c.proxied, isProxied("test"), "%+v", c)
+	}
+	t.Setenv("PATH", t.TempDir())
+	require.True(t, isProxied("test"), "the kubeconfig cannot be read")
+}

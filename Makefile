@@ -144,8 +144,8 @@ api: ## record new public Go names, so that make check protects them from now on
 # Many tests wait for timers, so two more packages and tests run at once than there are CPUs.
 JOBS ?= $(shell expr `getconf _NPROCESSORS_ONLN || echo 2` + 2)
 PACKAGES ?= $(if $(CHECKED),$(filter-out $(shell go list -e -find $(CHECK_PACKAGES)),$(shell go list -e -find ./...)),./...)
-# Tests that start whole clusters in Docker or in network namespaces.
-CLUSTERS = In(Docker|Namespaces)
+# Tests that start whole clusters in Docker or in network namespaces, or installed database servers.
+CLUSTERS = (InDocker|InNamespaces|OnRealServers)
 # Tests that open pages in a browser.
 PAGES = InChromium$$
 test: ## run all tests that need neither Docker nor root, or those of PACKAGES, e.g. make test PACKAGES=./nemesis

@@ -11,6 +11,7 @@ import (
 	"coup/history"
 	"coup/internal/format"
 	"coup/internal/judge/duty"
+	"coup/internal/sqlspec"
 )
 
 // NameResponses is the checker of responses that no correct system could give, whatever happened before.
@@ -93,8 +94,17 @@ func impossibleResponses(ops []history.Op, kinds map[string][]history.Op) (found
 		if at == Never {
 			at = r.op.Invoke
 		}
+		kind := ""
+		if r.op.SQL != "" {
+			kind, r.why = sqlspec.CutBlame(r.why)
+			if found.Details == nil {
+				found.Details = map[int][]string{}
+			}
+			found.Details[len(found.Broken)] = strings.Split("The statements:\n  "+strings.ReplaceAll(r.op.SQL, "\n", "\n  "), "\n")
+		}
 		found.Add(record.Anomaly{Kind: record.AnomalyImpossible, Nodes: []string{r.op.Node}, Key: r.op.Key, At: at,
-			Message: r.why}, "Process %d's %s%s at %s got a response that no correct system could give: %s.",
+			Message: r.why, Operation: kind, SQL: r.op.SQL != ""},
+			"Process %d's %s%s at %s got a response that no correct system could give: %s.",
 			r.op.Process, strings.TrimSuffix(fmt.Sprintf("%s of %s", r.op.F, r.op.Key), " of "),
 			hist.Via(" through", *r.op), hist.Time(at), strings.TrimSuffix(r.why, "."))
 	}

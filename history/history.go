@@ -62,6 +62,9 @@ type Event struct {
 	StoreRevision uint64 `json:"store_revision"`
 	Term          uint64 `json:"term"`  // the responding node's term
 	Error         string `json:"error"` // on Fail and Info, the error's type and text; on OK, anything suspicious
+
+	// SQL, on a completion, holds the statements that the client sent and their results, one per line. It is for people.
+	SQL string `json:"-"`
 }
 
 // ErrorMismatch is the prefix of the Error of a cas that failed because the register held a different value. Such a cas

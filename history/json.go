@@ -23,6 +23,7 @@ type line struct {
 	Key     json.RawMessage `json:"key"`
 	Value   json.RawMessage `json:"value"`
 	Held    json.RawMessage `json:"held"`
+	SQL     json.RawMessage `json:"sql"` // an annotation of another program if it is not a string
 	// These may be quoted, as in the responses of client programs.
 	Revision      json.RawMessage `json:"revision"`
 	StoreRevision json.RawMessage `json:"store_revision"`
@@ -80,6 +81,9 @@ func (e *Event) appendJSON(to []byte) []byte {
 	if e.Held != nil {
 		to = appendValue(append(to, `,"held":`...), e.Held)
 	}
+	if e.SQL != "" {
+		text(`,"sql":`, e.SQL)
+	}
 	return append(to, '}')
 }
 
@@ -99,7 +103,7 @@ const unnumbered = -1
 
 // names lists the JSON names of all fields.
 var names = []string{"index", "time", "process", "type", "f", "key", "value", "node", "lease", "attempts", "repeated",
-	"revision", "store_revision", "term", "error", "held", "work_class"}
+	"revision", "store_revision", "term", "error", "held", "work_class", "sql"}
 
 // parseEntries converts a JSON object to a list of pairs, as element.entries does for EDN. It returns nil if data is
 // not an object or the operation does not accept one.
@@ -195,6 +199,7 @@ func (e *Event) UnmarshalJSON(data []byte) error {
 		return fmt.Errorf("unknown operation %q", l.F)
 	}
 	*e = Event(l.fields)
+	_ = json.Unmarshal(l.SQL, &e.SQL)
 	e.Process, e.Untimed = *l.Process, l.Time == nil
 	if !e.Untimed {
 		e.Time = *l.Time

@@ -44,6 +44,7 @@ type Op struct {
 	StoreRevision uint64
 	Term          uint64
 	Error         string
+	SQL           string // see Event.SQL
 }
 
 // Before reports whether op completed before other was invoked. If the two times are equal, the operations are
@@ -173,7 +174,7 @@ func (op *Op) end(e *Event) error {
 	case e.Type == OK && e.Value != nil && !sameArgument(e.Value, op.In): // a completion may omit the argument
 		return fmt.Errorf("process %d invoked a %s of %v but completes one of %v", e.Process, op.F, op.In, e.Value)
 	}
-	op.Filed = e.Filed
+	op.Filed, op.SQL = e.Filed, e.SQL
 	op.Completion, op.Outcome, op.Revision, op.Term, op.Error, op.ByLease = e.Index, e.Type, e.Revision,
 		e.Term, e.Error, e.Lease
 	op.Attempts, op.Repeated, op.Held, op.StoreRevision = e.Attempts, e.Repeated, e.Held, e.StoreRevision

@@ -71,6 +71,8 @@ func (p *parser) fast(e *Event) bool {
 			e.Class = p.text()
 		case "error":
 			e.Error = p.text()
+		case "sql":
+			e.SQL = p.escaped()
 		case "value":
 			value = p.raw()
 		case "held":
@@ -153,6 +155,20 @@ func (p *parser) quoted() []byte {
 }
 
 func (p *parser) text() string { return p.intern(p.quoted()) }
+
+// escaped reads a string that may have escape sequences, and that is not worth interning.
+func (p *parser) escaped() (text string) {
+	p.blank()
+	from := p.at
+	for p.expect('"'); p.at < len(p.line) && p.line[p.at] != '"'; p.at++ {
+		if p.line[p.at] == '\\' {
+			p.at++
+		}
+	}
+	p.at = min(p.at+1, len(p.line))
+	p.unsupported = p.unsupported || !utf8.Valid(p.line[from:p.at]) || json.Unmarshal(p.line[from:p.at], &text) != nil
+	return text
+}
 
 func (p *parser) intern(raw []byte) string {
 	if text, known := p.texts[string(raw)]; known {

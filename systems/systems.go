@@ -76,6 +76,7 @@ type Settings struct {
 	Clients   int             // maximum number of concurrent clients
 	Readers   int             // read-only clients in addition to Clients
 	ValueSize int             // minimum size of a register's value in bytes; 0 means no padding
+	Omit      string          // the words of the client's declaration that the run does without, separated by spaces
 	Cluster   cluster.Options // how nodes are started
 }
 

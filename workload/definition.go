@@ -56,6 +56,7 @@ type Traits struct {
 	// values then apply too.
 	PlainRegisters bool
 	Revisions      bool // it uses the RevisionCapabilities of Options.Capabilities
+	SQL            bool // it needs the built-in SQL client
 }
 
 // An Operation is one type of request in a [Definition].

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"coup/history"
+	"coup/internal/sqlspec"
 )
 
 // FinalReadOptions configure the final reads, which observe the state of every object at the end of a run. Zero values
@@ -18,6 +19,7 @@ type FinalReadOptions struct {
 	Values       map[string]history.Value // if F is Txn, the transaction for each key; default: read the key
 	Everywhere   bool                     // read every key at every node, from the node's own replica
 	Alone        bool                     // only one node serves at a time, so any node may respond
+	Audit        bool                     // also audit every node; only the client of the workload sql can
 	FirstProcess int                      // lowest process number to use; see Registers.UnusedProcess
 	Concurrency  int                      // default 10
 	Pause        time.Duration            // delay before a failed read is retried; default 100 ms
@@ -33,6 +35,7 @@ type FinalReads struct {
 	inFlight map[int]place
 	missing  map[place]bool
 	places   []place // all required reads
+	wanted   int     // the number of distinct keys among them
 }
 
 // A place is a key and the node at which to read it. An empty node means any node.
@@ -54,6 +57,7 @@ func NewFinalReads(options FinalReadOptions) *FinalReads {
 		slots:    newSlots(options.FirstProcess, options.Concurrency, options.Nodes, random),
 		inFlight: make(map[int]place),
 		missing:  make(map[place]bool),
+		wanted:   len(options.Keys),
 	}
 	nodes := []string{""}
 	if options.Everywhere && !options.Alone {
@@ -61,14 +65,24 @@ func NewFinalReads(options FinalReadOptions) *FinalReads {
 	}
 	for _, key := range options.Keys {
 		for _, node := range nodes {
-			if p := (place{key, node}); !g.missing[p] {
-				g.missing[p] = true
-				g.places = append(g.places, p)
-				g.queue = append(g.queue, finalRead{place: p})
-			}
+			g.require(place{key, node})
+		}
+	}
+	if options.Audit {
+		g.wanted++
+		for _, node := range options.Nodes {
+			g.require(place{sqlspec.Audit, node})
 		}
 	}
 	return g
+}
+
+func (g *FinalReads) require(p place) {
+	if !g.missing[p] {
+		g.missing[p] = true
+		g.places = append(g.places, p)
+		g.queue = append(g.queue, finalRead{place: p})
+	}
 }
 
 // Missing returns the keys that still lack a successful read.
@@ -109,6 +123,9 @@ func (g *FinalReads) Next(now time.Duration) Next {
 		if op.Value == nil {
 			op.Value = history.ListOf(ReadOf(read.key))
 		}
+		if g.options.Audit && (read.key == sqlspec.Audit || read.key == sqlspec.Comparison) {
+			op.Value, op.Class = history.ListOf(), read.key
+		}
 	}
 	return Next{Kind: Invoke, Op: op}
 }
@@ -140,4 +157,4 @@ var (
 )
 
 // Wanted implements Final.
-func (g *FinalReads) Wanted() int { return len(g.options.Keys) }
+func (g *FinalReads) Wanted() int { return g.wanted }

@@ -40,6 +40,7 @@ import (
 	"time"
 
 	"coup/history"
+	"coup/internal/sqlspec"
 )
 
 // An Op is an operation for a [Client] to execute.
@@ -81,6 +82,9 @@ const longTimeout = 1500 * time.Millisecond
 
 // Timeout returns the operation's timeout, given the usual timeout of the run.
 func (o Op) Timeout(usual time.Duration) time.Duration {
+	if o.Class == sqlspec.Audit || o.Class == sqlspec.Comparison {
+		return max(usual, auditTimeout)
+	}
 	if o.F == history.WatchStream {
 		request, _ := history.ParseStreamRequest(o.Value)
 		usual = max(usual, request.Pause+request.Duration+longTimeout/2)

@@ -46,7 +46,8 @@ func ConcludeTransactions(result txn.Result, level string) (finding record.Findi
 		if guaranteed.Forbids(a) && a.Circle > 0 && !a.Short() && short {
 			longer = append(longer, a.Name)
 		} else if guaranteed.Forbids(a) {
-			reason := record.Anomaly{Kind: kindOf(a), Rule: a.Name, Since: a.Since, At: a.At, Count: a.Count}.
+			reason := record.Anomaly{Kind: kindOf(a), Rule: a.Name, Since: a.Since, At: a.At, Count: a.Count,
+				SQL: result.SQL}.
 				Reason(record.Violation, "%s%s: %s", a.Name, times(a), a.Text)
 			reason.Details, reason.Drawing = a.Story, a.Drawing
 			finding.Told = append(finding.Told, reason)

@@ -34,7 +34,7 @@ func (f Finding) timed(verdict Verdict, i int) Reason {
 	} else if rule, _, found := strings.Cut(r.Text, ": "); found && verdict == Violation && ruleName.MatchString(rule) {
 		r.Rule = rule
 	}
-	if i < len(f.At) {
+	if r.Details = f.Details[i]; i < len(f.At) {
 		r.At = f.At[i]
 	}
 	return r
@@ -80,7 +80,9 @@ type Finding struct {
 	At []time.Duration
 	// Anomalies holds the facts behind each entry of Broken. It may be shorter than Broken.
 	Anomalies []Anomaly
-	Unknown   []string // what could not be checked, one sentence each
+	// Details holds further lines about some entries of Broken, by position.
+	Details map[int][]string
+	Unknown []string // what could not be checked, one sentence each
 	// Disputed describes disagreements between two algorithms, one sentence each. They indicate a bug in coup, not in
 	// the system under test.
 	Disputed []string

@@ -15,6 +15,7 @@ type Result struct {
 	Anomalies    []Anomaly // one per kind, starting with those that the weakest levels forbid
 	Unjudged     []string  // what could not be checked, one sentence each
 	Undecided    []string  // names of the levels that could not be decided because of too many processes
+	SQL          bool      // the stories of the anomalies end with the statements of their transactions
 	Lists        bool      // all keys are lists, so reads reveal their version order; see Level.Proves
 }
 
@@ -42,6 +43,7 @@ func (a Anomaly) Short() bool { return a.Circle > 0 && a.Circle <= maxDescribed 
 func (h *History) Check() Result {
 	h.findSeen()
 	result := h.findAnomalies(false)
+	result.SQL = len(h.sql) > 0
 	if len(h.scans) > 0 {
 		h.addMissed()
 		for _, a := range h.findAnomalies(true).Anomalies {

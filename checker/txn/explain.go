@@ -89,8 +89,25 @@ func (h *History) did(txn int32) string {
 	return text
 }
 
-// describe returns one line per transaction, numbered from T1.
-func (h *History) describe(txns ...int32) (lines []string) {
+// describe returns one line per transaction, numbered from T1, and then their statements.
+func (h *History) describe(txns ...int32) []string {
+	return append(h.summarize(txns), h.statements(txns)...)
+}
+
+// statements returns the SQL of the transactions that a description includes, as far as it was recorded.
+func (h *History) statements(txns []int32) (lines []string) {
+	for i, txn := range txns {
+		if sql := h.sql[txn]; sql != "" && !omitted(i, len(txns)) {
+			lines = append(lines, fmt.Sprintf("The statements of T%d:", i+1))
+			for line := range strings.Lines(sql) {
+				lines = append(lines, "  "+strings.TrimSuffix(line, "\n"))
+			}
+		}
+	}
+	return lines
+}
+
+func (h *History) summarize(txns []int32) (lines []string) {
 	for i, txn := range txns {
 		lines = append(lines, fmt.Sprintf("T%d, %s: %s.", i+1, h.describeTransaction(txn), h.did(txn)))
 	}
@@ -155,7 +172,7 @@ func (g *graph) explainCycle(cycle []step) (anomaly Anomaly) {
 				g.because(s, next, number)))
 		}
 	}
-	for i, line := range g.h.describe(order...) {
+	for i, line := range g.h.summarize(order) {
 		if !omitted(i, anomaly.Circle) {
 			anomaly.Story = append(anomaly.Story, line)
 		} else if !omitted(i+1, anomaly.Circle) {
@@ -168,6 +185,7 @@ func (g *graph) explainCycle(cycle []step) (anomaly Anomaly) {
 		}
 		anomaly.Story = append(anomaly.Story, reason+".")
 	}
+	anomaly.Story = append(anomaly.Story, g.h.statements(order)...)
 	// The drawing cannot show a transaction that occurs twice, or a witness outside the cycle.
 	if len(order) == len(cycle) && len(reasons) == len(cycle) {
 		anomaly.Drawing = g.h.drawCycle(order, reasons)

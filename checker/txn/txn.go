@@ -38,6 +38,7 @@ type History struct {
 	odd      []oddRead
 	doubled  []reading
 	scans    []scan
+	sql      map[int32]string // history.Op.SQL, by transaction
 }
 
 type transaction struct {
@@ -159,6 +160,12 @@ func (h *History) Add(op *history.Op) error {
 		}
 	case history.Fail:
 		t.outcome = refused
+	}
+	if op.SQL != "" {
+		if h.sql == nil {
+			h.sql = make(map[int32]string)
+		}
+		h.sql[int32(len(h.txns))] = op.SQL
 	}
 	h.txns = append(h.txns, t)
 	asked, answered := inner(op.In), inner(did)

@@ -21,9 +21,11 @@ import (
 	"coup/internal/format"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
 	"coup/nemesis"
 	"coup/systems"
+	"coup/workload"
 )
 
 // bisection holds the flags of `coup bisect`.
@@ -190,6 +192,9 @@ func (b *bisection) prepareRun(cmd *cobra.Command, search *bisect.Search, target
 	if b.own = systems.Faults(b.System); e.Name == testbed.Simulator {
 		search.Tries = cmp.Or(b.tries, 1)
 	}
+	if workload.TraitsOf(b.Options.Workload).SQL {
+		search.Statements = runner.Setup{System: b.System, Options: b.Options}.Optional()
+	}
 	return notes, b.PrepareBisect(cmd.Context(), e, search, target)
 }
 
@@ -241,6 +246,9 @@ func describeTrial(c bisect.Candidate, o bisect.Outcome, powerLoss bool) string 
 	faults := cmp.Or(strings.Join(names, ", "), "no fault")
 	if powerLoss && !c.PowerLoss {
 		faults += ", with plain kills"
+	}
+	if len(c.Omit) > 0 {
+		faults += ", without " + format.Of(len(c.Omit), "kind") + " of statements"
 	}
 	switch {
 	case o.Failed:

@@ -34,7 +34,8 @@ func TestEachSettingIsFound(t *testing.T) {
 func TestAProductTellsItsSettings(t *testing.T) {
 	_, err := Find("postgresql")
 	require.EqualError(t, err,
-		"there is no system postgresql: use one of postgresql/read-committed, postgresql/repeatable-read, postgresql/serializable")
+		"there is no system postgresql: use one of postgresql/read-committed, postgresql/repeatable-read, postgresql/serializable, "+
+			"postgresql/sql")
 	path, err := Find("store.toml")
 	require.NoError(t, err)
 	require.Empty(t, path)

@@ -18,6 +18,9 @@ func (s *System) Check(o systems.Settings) error {
 		systems.RejectRaftnodeOptions(s.Name(), plain), systems.CheckLimits(s, o)); err != nil {
 		return err
 	}
+	if s.builtInClient = false; s.usesSQL(o) {
+		return cmp.Or(systems.RejectRaftnodeOptions(s.Name(), o), s.checkSQL())
+	}
 	if o.Clients > maxClients {
 		return &systems.OptionError{Option: "concurrency",
 			Problem: fmt.Sprintf("each client is a separate process: use at most %d", maxClients)}
@@ -43,13 +46,21 @@ func (s *System) Check(o systems.Settings) error {
 }
 
 // DeclaredOperations implements systems.Declarer.
-func (s *System) DeclaredOperations() []string { return s.declared }
+func (s *System) DeclaredOperations() []string {
+	if s.database != nil {
+		return slices.Concat(s.declared, s.database.Kinds())
+	}
+	return s.declared
+}
 
 // maxClients is the maximum number of concurrent client programs.
 const maxClients = 100
 
 // Connect implements systems.System.
 func (s *System) Connect(o systems.Settings, nodes func() []cluster.Node) (systems.Connection, error) {
+	if s.usesSQL(o) {
+		return s.database.Connect(o, nodes), nil
+	}
 	command, err := s.clientCommand()
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"coup/internal/faultspec"
 	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
+	"coup/internal/sqlspec"
 	"coup/workload"
 )
 
@@ -70,6 +71,8 @@ type description struct {
 	FileSystem string `toml:"file_system"` // see cluster.Traits
 
 	Maintenance map[string]maintenance `toml:"maintenance"` // maintenance operations by name
+
+	SQL *sqlTable `toml:"sql"` // the settings of the built-in SQL client; nil if there is none
 
 	Known []checker.KnownFailure `toml:"known_failures"`
 }
@@ -138,9 +141,8 @@ func ReadAttached(path string, to cluster.Attachment) (*System, error) { return 
 
 func newSystem(to cluster.Attachment) *System {
 	return &System{to: to, made: map[string]string{}, admins: &adminPrograms{idle: map[*program]*time.Timer{}},
-		transport: &transport{},
-		description: description{Peer: "{id}={address}", Separator: ",",
-			Workloads: []string{workload.Default}}}
+		transport:   &transport{},
+		description: description{Peer: "{id}={address}", Separator: ","}}
 }
 
 func read(path string, to cluster.Attachment) (*System, error) {
@@ -158,6 +160,11 @@ func read(path string, to cluster.Attachment) (*System, error) {
 func (s *System) complete(path string) (err error) {
 	if s.dir, err = filepath.Abs(filepath.Dir(path)); err != nil {
 		return err
+	}
+	if s.description.Workloads == nil && s.SQL != nil && len(s.Client) == 0 {
+		s.description.Workloads = []string{sqlspec.Workload}
+	} else if s.description.Workloads == nil {
+		s.description.Workloads = []string{workload.Default}
 	}
 	if s.description.Name == "" {
 		s.description.Name = strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))

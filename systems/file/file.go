@@ -13,6 +13,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/sqlclient"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -37,6 +38,9 @@ type System struct {
 	declared []string // the client program's response to hello
 	faults   []nemesis.Fault
 	admins   *adminPrograms
+
+	database      *sqlclient.Database // nil without a table [sql]
+	builtInClient bool                // the run uses database instead of the client program
 
 	clockOffset time.Duration // parsed from description.MaxClockOffset
 	transport   *transport
@@ -92,6 +96,9 @@ func (s *System) ReadyTime() time.Duration { return s.ready }
 
 // OwnClient implements systems.OwnClient.
 func (s *System) OwnClient() string {
+	if s.builtInClient || len(s.Client) == 0 {
+		return ""
+	}
 	return "the client program, " + strings.Join(s.Client, " ") + ","
 }
 

@@ -52,7 +52,7 @@ func (s *System) MaintenanceOperations() (all []systems.Maintenance) {
 		}
 		all = append(all, m)
 	}
-	return all
+	return append(all, s.schemaChanges()...)
 }
 
 // validateMaintenance reports the first error in the [maintenance] table. known lists the valid placeholders.

@@ -104,7 +104,7 @@ var pythonImport = regexp.MustCompile(`(?m)^(?:import|from) (\w+)`)
 const absentModules = `import importlib.util, sys; print(*(m for m in sys.argv[1:] if not importlib.util.find_spec(m)))`
 
 func (s *System) missingForClient(ctx context.Context, e *MissingError) {
-	if len(s.Client) < 2 || filepath.Base(s.Client[0]) != "python3" {
+	if s.builtInClient || len(s.Client) < 2 || filepath.Base(s.Client[0]) != "python3" {
 		return
 	}
 	source, _ := plaintext.ReadConfig(s.resolve(s.Client[1])) // if it is not a file, starting the client reports that

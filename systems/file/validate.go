@@ -57,7 +57,7 @@ func (s *System) validate() error {
 			return fmt.Errorf("%d is not a valid port: use 1 to 65535", port)
 		}
 	}
-	if len(s.Client) == 0 && s.to.Endpoints == nil || len(s.Client) > 0 && s.Client[0] == "" {
+	if len(s.Client) == 0 && s.to.Endpoints == nil && s.SQL == nil || len(s.Client) > 0 && s.Client[0] == "" {
 		return errors.New(`client is missing: the program that sends requests to nodes, such as client = ["python3", "client.py"]`)
 	}
 	for _, argument := range slices.Concat(s.Start, s.Client) {
@@ -134,7 +134,7 @@ func (s *System) validate() error {
 			return fmt.Errorf("files: %q must be a file name without a directory", name)
 		}
 	}
-	return cmp.Or(s.validateLimits(), s.validateMaintenance(known), s.validateMembership())
+	return cmp.Or(s.validateLimits(), s.validateSQL(), s.validateMaintenance(known), s.validateMembership())
 }
 
 // duration parses the value of a key as a duration of at most most. An omitted value is 0.

@@ -9,7 +9,9 @@ import (
 
 // Workloads returns the workloads for which raftnode has a client, in the order of workload.All.
 func Workloads() []workload.Workload {
-	return slices.DeleteFunc(workload.All(), func(w workload.Workload) bool { return clients[w.Model()] == nil })
+	return slices.DeleteFunc(workload.All(), func(w workload.Workload) bool {
+		return clients[w.Model()] == nil || workload.TraitsOf(w.Name()).SQL
+	})
 }
 
 // Workloads implements systems.WorkloadLister.

@@ -26,6 +26,8 @@ type Search struct {
 	Suspects []int           // their IDs, most likely first
 	First    checker.Suspect // the details of the first suspect, if there is one
 	Nodes    int             // the size of the cluster
+	// Statements are the optional kinds of SQL statements that the recorded run used. The search reduces them too.
+	Statements []string
 	// Exact means that runs are deterministic. Candidates are then subsets with the recorded times, played once.
 	Exact bool
 	Tries int // the most runs of one candidate, at least 1
@@ -76,6 +78,8 @@ type Result struct {
 	Dir        string // the directory of that run
 	Runs       int    // all runs of the search
 	Deviations []Deviation
+	// Statements are those of Search.Statements that Smallest uses. It is nil if there were none to reduce.
+	Statements []string
 }
 
 // A tally counts the runs of one candidate.
@@ -269,6 +273,9 @@ func (s *Search) count(t *trial, cutShort bool) error {
 		discard, s.slowest = best.Dir, o.After
 		*best = Result{Reproduced: true, Smallest: t.Candidate, Failed: 1, Tries: counts.finished - counts.problems,
 			Rounds: o.Rounds, Dir: o.Dir, Runs: best.Runs, Deviations: best.Deviations}
+		if len(s.Statements) > 0 {
+			best.Statements = append([]string{}, nemesis.Without(s.Statements, t.Omit...)...)
+		}
 	case best.Reproduced && t.key() == best.Smallest.key():
 		if best.Tries++; o.Failed {
 			best.Failed++

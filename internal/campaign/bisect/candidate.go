@@ -12,7 +12,8 @@ import (
 // A Candidate is a list of faults that may cause the failure.
 type Candidate struct {
 	Faults    []nemesis.Planned `json:"faults"`
-	PowerLoss bool              `json:"power_loss"` // a killed node loses its unsynced data
+	PowerLoss bool              `json:"power_loss"`     // a killed node loses its unsynced data
+	Omit      []string          `json:"omit,omitempty"` // the kinds of statements that it does without
 
 	simplified int // how many simplifications led to it
 }
@@ -111,14 +112,16 @@ func (s *Search) reductions(best Candidate) (all []Candidate) {
 		}
 	}
 	if !s.Exact {
-		all = slices.Concat(withoutIdleTime(best), fewerHits(best, s.First.Points), all, s.simplifications(best))
+		all = slices.Concat(withoutIdleTime(best), fewerHits(best, s.First.Points), all, s.simplifications(best),
+			s.omissions(best))
 	}
 	return slices.DeleteFunc(all, func(c Candidate) bool { return !s.better(c, best) })
 }
 
 // withoutIdleTime returns the candidate that does not wait between episodes, if c does.
 func withoutIdleTime(c Candidate) []Candidate {
-	busy := Candidate{Faults: replay.WithoutIdleTime(c.Faults), PowerLoss: c.PowerLoss, simplified: c.simplified + 1}
+	busy := Candidate{Faults: replay.WithoutIdleTime(c.Faults), PowerLoss: c.PowerLoss, Omit: c.Omit,
+		simplified: c.simplified + 1}
 	if busy.key() == c.key() {
 		return nil
 	}

@@ -37,7 +37,7 @@ func (p Processes) Run(ctx context.Context, c Candidate, repeatFor time.Duration
 	}
 	defer os.RemoveAll(scratch)
 	script, file := p.Recording.Script(c.Faults, c.Faults, repeatFor), filepath.Join(scratch, "script.json")
-	script.PowerLoss = c.PowerLoss
+	script.PowerLoss, script.Omit = c.PowerLoss, c.Omit
 	if err := report.WriteJSON(file, script); err != nil {
 		return Outcome{}, err
 	}

@@ -36,6 +36,8 @@ type Summary struct {
 	Repeat    string        `json:"repeat,omitempty"` // the command that replays Run
 	// Deviations are not stored with the run, because they say nothing about its failure.
 	Deviations []Deviation `json:"deviations,omitempty"`
+	// Statements are the optional kinds of SQL statements that Run uses. It is nil for other workloads.
+	Statements []string `json:"statements,omitzero"`
 }
 
 // Summarize describes a result. recorded has all faults of the recorded run, and own the system's custom faults.
@@ -44,7 +46,7 @@ func Summarize(f checker.Failure, recorded Candidate, r Result, own []nemesis.Fa
 		Faults: replay.Steps(r.Smallest.Faults, own, r.Smallest.PowerLoss), Failed: r.Failed, Tries: r.Tries,
 		Rounds: r.Rounds, PowerLoss: r.Smallest.PowerLoss, Suspects: replay.SuspectIDs(f), Finished: r.Finished,
 		PlainKill: r.Reproduced && recorded.PowerLoss && !r.Smallest.PowerLoss, Runs: r.Runs, Run: r.Dir,
-		Deviations: r.Deviations}
+		Deviations: r.Deviations, Statements: r.Statements}
 	var kept []int
 	for i, step := range s.Faults {
 		kept = append(kept, step.ID)
@@ -91,6 +93,12 @@ func (s Summary) Remarks() (remarks []string) {
 	if s.Rounds > 1 && len(s.Faults) > 0 {
 		remarks = append(remarks, fmt.Sprintf("Repeat these steps in the same cluster until it fails: that took %s.",
 			format.Of(s.Rounds, "round")))
+	}
+	if len(s.Statements) > 0 {
+		remarks = append(remarks, fmt.Sprintf("Besides plain statements, the clients need only these kinds: %s.",
+			format.Readable(strings.Join(s.Statements, ", "))))
+	} else if s.Statements != nil {
+		remarks = append(remarks, "Plain selects, inserts, updates and deletes suffice.")
 	}
 	if s.PlainKill {
 		remarks = append(remarks, "A plain kill suffices: no unsynced data has to be lost.")

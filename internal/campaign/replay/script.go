@@ -16,7 +16,8 @@ type Script struct {
 	// Repeated is then played over and over, until For has passed since the warm-up. Faults has all of its faults.
 	Repeated  []nemesis.Planned `json:"repeated"`
 	For       time.Duration     `json:"for_ns"`
-	PowerLoss bool              `json:"power_loss"` // a killed node loses its unsynced data
+	PowerLoss bool              `json:"power_loss"`     // a killed node loses its unsynced data
+	Omit      []string          `json:"omit,omitempty"` // is added to runner.Options.Omit
 }
 
 // Script returns the script that plays faults, and then repeats others for a time.
@@ -36,6 +37,7 @@ const firstStartRounds = 4
 // Apply returns the options of a recorded run, changed so that the run follows the script.
 func (s Script) Apply(o runner.Options) runner.Options {
 	o.StopAtViolation, o.LoseUnsynced = true, o.LoseUnsynced && s.PowerLoss
+	o.Omit = slices.Concat(o.Omit, s.Omit)
 	o.PosixNames = o.PosixNames && o.LoseUnsynced
 	o.Duration = o.WarmUp + max(s.For, time.Second)
 	o.Schedule = append([]nemesis.Planned{}, s.Faults...)

@@ -88,7 +88,8 @@ func (g *lastReads) Next(now time.Duration) workload.Next {
 
 // Completed implements workload.Generator.
 func (g *lastReads) Completed(e history.Event) {
-	if e.Type == history.OK && e.F != history.Watch && e.F != history.Generate { // neither reads stored data
+	// Neither a watch, an ID nor an audit, which has a class, returns stored data.
+	if e.SQL = ""; e.Type == history.OK && e.F != history.Watch && e.F != history.Generate && e.Class == "" {
 		g.found[placeOf(e)] = checker.Stored{Read: e, Here: g.here[e.Process]}
 	}
 	g.Final.Completed(e)

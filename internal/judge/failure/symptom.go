@@ -79,14 +79,20 @@ func (s *symptom) onlyLogged() bool {
 // mostProof is the maximum number of lines of a proof. The reason has the rest.
 const mostProof = 13
 
+// mostSQL replaces mostProof for a proof with statements.
+const mostSQL = 100
+
 // evidence returns the text and the most telling details: the start of a stack trace, or the last operations.
 func (s *symptom) evidence() []string {
 	lines := append([]string{s.Text}, s.Details...)
-	more := len(lines) - mostProof
+	head := mostProof
+	if s.Anomaly.SQL {
+		head = mostSQL
+	}
+	more := len(lines) - head
 	if more <= 1 {
 		return lines
 	}
-	head := mostProof
 	if s.Checker == checker.NameLinearizability {
 		head = 4
 	}

@@ -60,6 +60,7 @@ func (r *Report) text(run fs.FS, logs bool, restart *restart) string {
 	p.printf("# %s\n", f.Title)
 	r.version(p)
 	r.configuration(p)
+	r.schema(p)
 	r.reproduction(p)
 	p.heading("Expected behavior")
 	p.printf("%s\n", r.expected())
@@ -157,7 +158,8 @@ func (r *Report) reproduction(p *page) {
 		p.printf("No fault is needed.\n")
 	case r.minimized == nil:
 		p.printf("\nThese are all faults up to the failure. Fewer may suffice.\n")
-	default:
+	}
+	if r.minimized != nil {
 		for _, remark := range r.minimized.Remarks() {
 			p.printf("\n%s\n", remark)
 		}

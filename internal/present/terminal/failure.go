@@ -38,6 +38,16 @@ func withoutSymptoms(r checker.Report) checker.Report {
 	return r
 }
 
+// leastProof returns how many lines of a proof are shown in any case. The statements of an only failure are worth more
+// than one screen.
+func leastProof(r checker.Report) int {
+	inSQL := func(reason checker.Reason) bool { return reason.Anomaly != nil && reason.Anomaly.SQL }
+	if len(r.DistinctFailures) == 1 && slices.ContainsFunc(r.Reasons, inSQL) {
+		return 100
+	}
+	return 4
+}
+
 // failures formats each failure with its proof and its suspects.
 func (t *Terminal) failures(r checker.Report) (passages []passage) {
 	all := r.DistinctFailures
@@ -58,7 +68,7 @@ func (t *Terminal) failures(r checker.Report) (passages []passage) {
 			passages = append(passages, newPassage(t.bullet(f.Proof[0]), 3, essential))
 		}
 		if len(f.Proof) > 1 {
-			passages = append(passages, newPassage(t.details(f.Proof[1:]), 4, essential))
+			passages = append(passages, newPassage(t.details(f.Proof[1:]), leastProof(r), essential))
 		}
 		for j, index := range f.Reasons[:min(len(f.Reasons), mostSymptoms)] {
 			if j > 0 && index >= 0 && index < len(r.Reasons) && !t.Brief {

@@ -165,7 +165,8 @@ func (c *dataCheck) reads(nodes []string) workload.Final {
 		return c.index.load.Final(o)
 	}
 	if o.Keys, o.FirstProcess = c.keys, c.index.process; c.index.options.Model == checker.Transactions {
-		o.F = history.Txn
+		_, audited := c.index.load.(interface{ Audits() })
+		o.F, o.Audit = history.Txn, audited
 	}
 	return workload.NewFinalReads(o)
 }

@@ -393,7 +393,7 @@ func (r *recovery) read(ctx context.Context) (events []history.Event) {
 			r.changedData = time.Now()
 		}
 		invoked := next.Op.Invocation(now())
-		limited, cancel := context.WithTimeout(ctx, readTimeout)
+		limited, cancel := context.WithTimeout(ctx, next.Op.Timeout(readTimeout))
 		stop := r.keepSampling(func() {})
 		done := client.Do(limited, next.Op)
 		stop()

@@ -180,7 +180,7 @@ func (o Options) Settings() systems.Settings {
 	return systems.Settings{
 		Workload: o.Workload, API: o.API, Reads: o.Reads, Sessions: o.Sessions, Timeout: o.OpTimeout, Clients: o.Concurrency,
 		Readers:   o.readers(),
-		ValueSize: o.ValueSize,
+		ValueSize: o.ValueSize, Omit: strings.Join(o.Omit, " "),
 		Cluster: cluster.Options{
 			Nodes: o.Nodes, Binary: o.Binary, LoseUnsynced: o.LoseUnsynced, PosixNames: o.PosixNames,
 			FileSystem: o.FileSystem, ActionLog: o.ActionLog, Seed: o.Seed, MaxReign: o.MaxReign,

@@ -402,6 +402,9 @@ func (r *running) note(l *loop) {
 	r.info.Problems = append(r.info.Problems, l.problems...)
 	r.info.Findings = append(r.info.Findings, l.found()...)
 	r.info.Scope.MaxValueSize = l.largestValue
+	if system, ok := r.System.(interface{ ScopeNotes() []string }); ok {
+		r.info.Scope.Note(system.ScopeNotes()...)
+	}
 	if r.earlier == nil { // in a Session, the next run continues the work of the schedule
 		r.info.Scope.Note(l.summary().Notes...)
 	}

@@ -60,6 +60,7 @@ var rules = []rule{
 	{match: `coup run .*--faults`, unless: simulated + finding + `|--faults default`,
 		add: "--warm-up 1s --interval 3s"},
 	{match: `coup run .*(--dry-run|--faults none)`, exits: pass},
+	{match: `guides/sql.md: coup run `, exits: mayViolate},
 	{match: `# PASS`, add: "--overtime 1m", exits: pass},
 	{match: `# VIOLATION`, add: "--duration 1m --interval 7s --stop-at-violation", exits: violation},
 	{match: `coup soak --system`, add: shortSoak, exits: noFailure},

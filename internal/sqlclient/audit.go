@@ -1,0 +1,357 @@
+package sqlclient
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"coup/cluster"
+	"coup/internal/sqlspec"
+)
+
+const (
+	// auditedRows is about the number of rows of one table that an audit compares.
+	auditedRows = 5000
+	// validatedRows is the number of rows of a table up to which the product's validator runs.
+	validatedRows = 200_000
+	// auditStatements is how many of its last statements a failed audit shows.
+	auditStatements = 6
+)
+
+// An audit checks one node.
+type audit struct {
+	*transaction
+	db      *Database
+	largest int // the number of rows of the largest table
+}
+
+// audit checks the schema, the indexes and the constraints in one snapshot. Then it runs the product's validator, and
+// tries to violate the constraints.
+func (c *client) audit(t *transaction, node cluster.Node) {
+	a := &audit{transaction: t, db: c.db}
+	floors, readOnly := c.floors(node.ID), a.isReadOnly()
+	if readOnly { // a replica may be behind, even with respect to what it acknowledged as the primary
+		floors = nil
+	}
+	a.beginSnapshot()
+	a.checkSchema(floors)
+	for _, of := range tables {
+		a.checkTable(of)
+	}
+	if both := a.do("SELECT r.k FROM @removed r JOIN @items i ON i.k = r.k LIMIT 1"); len(both.rows) > 0 {
+		a.impossible("an audit found only half of a transaction. The delete of %.100q is recorded, but its row exists",
+			both.value())
+	}
+	a.do("COMMIT")
+	if a.features.has[validator] && a.largest <= validatedRows {
+		a.validate()
+	}
+	if !readOnly {
+		a.checkEnforcement()
+		a.forbid("an audit", missing)
+	}
+	a.forbid("an audit", corrupt)
+	a.trimLog()
+}
+
+// trimLog keeps only the statements that led to an error.
+func (t *transaction) trimLog() {
+	if t.log = t.log[max(0, len(t.log)-auditStatements):]; t.err == nil {
+		t.log = nil
+	}
+}
+
+// floors returns the latest generations that one of the nodes has acknowledged.
+func (c *Connection) floors(nodes ...string) map[property]int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	floors := map[property]int64{}
+	for _, node := range nodes {
+		for p, generation := range c.node(node).floors {
+			floors[p] = max(floors[p], generation)
+		}
+	}
+	return floors
+}
+
+// beginSnapshot starts a transaction during which no schema change can rewrite a table.
+func (t *transaction) beginSnapshot() {
+	if !t.postgresql() {
+		t.do("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+		t.do("START TRANSACTION READ ONLY")
+		t.do("SELECT 1 FROM @items, @lists, @removed, @spare LIMIT 0")
+		return
+	}
+	t.do("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
+	if t.features.has[lockTable] {
+		t.do("LOCK @lists, @items, @removed IN ACCESS SHARE MODE")
+	}
+	for _, setting := range t.features.settings {
+		t.do("%s", setting)
+	}
+}
+
+// plan makes PostgreSQL's planner use a mode, if the server has modes.
+func (t *transaction) plan(mode string) {
+	if mode != "" && len(t.features.proven[mode]) > 0 {
+		t.do("SET LOCAL enable_seqscan = on; SET LOCAL enable_indexscan = on; SET LOCAL enable_bitmapscan = on; %s", mode)
+	}
+}
+
+// An index is an entry of the catalog.
+type index struct {
+	name  string
+	valid bool
+}
+
+// generation returns the generation of a rebuilt index.
+func (i index) generation() (int64, bool) {
+	digits, is := strings.CutPrefix(i.name, rebuiltIndex)
+	n, err := strconv.ParseInt(digits, 10, 64)
+	return n, is && err == nil
+}
+
+func (s *script) indexes(table string) (all []index) {
+	for _, row := range s.do(s.either(
+		"SELECT c.relname, i.indisvalid FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid "+
+			"WHERE i.indrelid = '%s.%s'::regclass",
+		"SELECT DISTINCT index_name, 't' FROM information_schema.statistics WHERE table_schema = '%s' AND table_name = '%s'"),
+		s.config.Schema, table).rows {
+		all = append(all, index{row[0], row[1] == "t"})
+	}
+	return all
+}
+
+// latestIndex returns the newest valid generation of the rebuilt index, or -1.
+func (s *script) latestIndex() int64 {
+	latest := int64(-1)
+	for _, i := range s.indexes("lists") {
+		if generation, is := i.generation(); is && i.valid {
+			latest = max(latest, generation)
+		}
+	}
+	return latest
+}
+
+var digits = regexp.MustCompile(`\d+`)
+
+// checkSchema checks that the acknowledged changes are present, and that every change is complete or absent. The only
+// documented remains of an interrupted one are PostgreSQL's invalid indexes (see "Building Indexes Concurrently"), and
+// the work of the earlier statements of a change that has several.
+func (a *audit) checkSchema(floors map[property]int64) {
+	shown := map[property]int64{ofIndex: a.latestIndex()}
+	for _, of := range []struct {
+		table string
+		property
+	}{{"lists", ofLists}, {"spare", ofSpare}} {
+		fallback := a.do("SELECT column_default FROM information_schema.columns WHERE table_schema = '%s' AND "+
+			"table_name = '%s' AND column_name = 'gen'", a.config.Schema, of.table)
+		shown[of.property], _ = strconv.ParseInt(digits.FindString(fallback.value()), 10, 64)
+		if odd := a.do("SELECT gen FROM @%s WHERE gen <> %d LIMIT 1", of.table, shown[of.property]); len(odd.rows) > 0 {
+			a.impossible("an audit found a half-applied schema change. A row of %s has generation %.30s, but its column has %d",
+				of.table, odd.value(), shown[of.property])
+		}
+	}
+	if left := a.do("SELECT table_name FROM information_schema.tables WHERE table_schema = '%s' AND "+
+		"table_name IN ('items_moved', 'lists_next')", a.config.Schema); len(left.rows) > 0 && a.postgresql() {
+		a.impossible("an audit found a half-applied schema change. The table %s exists only within one", left.value())
+	}
+	for _, table := range []string{"spare", "parents"} {
+		if count := a.do("SELECT count(*) FROM @%s", table).value(); count != strconv.Itoa(parents) {
+			a.impossible("an audit found that a constant table has changed. %s has %.30s rows, not %d", table, count, parents)
+		}
+	}
+	a.db.mu.Lock()
+	defer a.db.mu.Unlock()
+	for _, p := range slices.Sorted(maps.Keys(floors)) {
+		if shown[p] < floors[p] && !a.db.uncertain[shown[p]] {
+			a.impossible("an audit found that an acknowledged schema change is missing. It set %s to generation %d, not %d",
+				p, floors[p], shown[p])
+		}
+	}
+}
+
+// A sample is the rows of a table whose dividing column is between two bounds.
+type sample struct {
+	table
+	from, to int64
+	whole    bool
+}
+
+func (a *audit) sample(of table) sample {
+	a.plan(tableScans)
+	count, _ := strconv.Atoi(a.do("SELECT count(*) FROM @%s", of.name).value())
+	if a.largest = max(a.largest, count); count <= auditedRows {
+		return sample{table: of, to: maxID, whole: true}
+	}
+	a.db.mu.Lock()
+	defer a.db.mu.Unlock()
+	a.db.partial = true
+	width := maxID / int64(count) * auditedRows
+	from := a.random.Int64N(maxID - width)
+	return sample{table: of, from: from, to: from + width}
+}
+
+// rows reads a sample without an index. Each row has the table's content, and then the extra columns.
+func (t *transaction) rows(s sample, extra string) [][]string {
+	t.plan(tableScans)
+	query := fmt.Sprintf("SELECT %s%s FROM %s", s.content, extra, tableScan(s.name, s.column).from(t.config.Protocol))
+	if !s.whole {
+		query += fmt.Sprintf(" WHERE %s + 0 - 0 BETWEEN %d AND %d", s.column, s.from, s.to)
+	}
+	return t.do("%s", query).rows
+}
+
+// checkTable checks the constraints on a sample of a table, and compares it with each index.
+func (a *audit) checkTable(of table) {
+	s, width := a.sample(of), strings.Count(of.content, ",")+1
+	rows := a.rows(s, map[string]string{"lists": ", id", "items": ", grp, id, parent, n", "removed": ", grp"}[of.name])
+	var contents [][]string
+	keys := map[string]bool{}
+	for _, row := range rows {
+		key, rest := row[0], row[width:]
+		id, group := idOf(key), idOf(sqlspec.Group(key))
+		want := map[string][]int64{"lists": {id}, "items": {group, id, id % parents}, "removed": {group}}[of.name]
+		for i, n := range want {
+			if rest[i] != strconv.FormatInt(n, 10) || !validKey.MatchString(key) {
+				a.impossible("an audit found a row that nobody committed. It is %.200q in %s", row, of.name)
+			}
+		}
+		if keys[key] {
+			a.impossible("an audit found a violated constraint. %s has two rows with the primary key %.100q", of.name, key)
+		} else if of.name == "items" && strings.HasPrefix(rest[3], "-") {
+			a.impossible("an audit found a violated constraint. n is negative in %.200q", row)
+		}
+		keys[key], contents = true, append(contents, row[:width])
+	}
+	catalog := a.indexes(of.name)
+	for _, p := range a.features.indexes {
+		if p.table != of.name {
+			continue
+		}
+		if p.index == rebuiltIndex {
+			p.index += strconv.FormatInt(a.latestIndex(), 10)
+		}
+		if !slices.Contains(catalog, index{p.index, true}) && (p.create != "" || a.features.isProven(p)) {
+			a.impossible("an audit found that an index is missing or invalid. It is the %s", p)
+		}
+		a.checkIndex(p, s, contents)
+	}
+}
+
+// checkIndex compares the rows that a path finds with those of a table scan.
+func (a *audit) checkIndex(p path, s sample, want [][]string) {
+	mode, condition := p.modes(a.config.Protocol)[0], ""
+	switch {
+	case p.between != "" && p.column == s.column:
+		condition = fmt.Sprintf(p.between, fmt.Sprint(s.from), fmt.Sprint(s.to))
+	case p.between != "" && s.whole && p.column == "k":
+		condition = "k >= ''"
+	case p.between != "" && s.whole:
+		condition = fmt.Sprintf(p.between, "0", fmt.Sprint(maxID))
+	case len(want) == 0:
+		return
+	default:
+		var values []string
+		for _, row := range want {
+			values = append(values, withLiterals(string(p.valueFor(row[0]))))
+		}
+		condition = fmt.Sprintf(p.among, strings.Join(slices.Compact(slices.Sorted(slices.Values(values))), ","))
+		if a.postgresql() {
+			mode = bitmapScans // a hash index takes a list only there
+		}
+	}
+	a.plan(mode)
+	query := fmt.Sprintf("SELECT %s FROM %s WHERE %s", s.content, p.from(a.config.Protocol), condition)
+	// An index may be too new for the snapshot. The scope names one that no audit has read.
+	if a.features.isProven(p) && len(want) > 0 && p.proves(a.config.Protocol, a.do("EXPLAIN %s", query)) {
+		a.used = append(a.used, p.audited())
+	}
+	if difference := differ(want, a.do("%s", query).rows); difference != "" {
+		a.impossible("an audit found that an index disagrees with its table. The %s %s", p, difference)
+	}
+}
+
+// differ describes a difference between two multisets of rows, as a predicate of the second one, or returns "".
+func differ(want, got [][]string) string {
+	surplus := map[string]int{}
+	for _, row := range got {
+		surplus[strings.Join(row, " | ")]++
+	}
+	for _, row := range want {
+		surplus[strings.Join(row, " | ")]--
+	}
+	maps.DeleteFunc(surplus, func(_ string, n int) bool { return n == 0 })
+	if len(surplus) == 0 {
+		return ""
+	}
+	first := slices.Min(slices.Collect(maps.Keys(surplus)))
+	verb := map[bool]string{true: "lacks", false: "has the extra row"}[surplus[first] < 0]
+	return fmt.Sprintf("%s (%.200s), and differs in %d of %d rows", verb, first, len(surplus), len(want))
+}
+
+// validate runs amcheck or CHECK TABLE.
+func (a *audit) validate() {
+	for _, of := range tables {
+		if !a.postgresql() {
+			r := a.do("CHECK TABLE @%s", of.name)
+			for _, row := range r.rows { // other errors, such as a lock timeout, are rows too
+				if message := row[len(row)-1]; strings.Contains(strings.ToLower(message), "corrupt") ||
+					strings.Contains(message, "should be") {
+					a.impossible("an audit found that CHECK TABLE reports corruption. Of %s, it says: %.300s", of.name, message)
+				}
+			}
+			a.checkMessages(r)
+			continue
+		}
+		// The lock keeps out the changes that replace all indexes.
+		a.do("BEGIN ISOLATION LEVEL READ COMMITTED; LOCK @%s IN ACCESS SHARE MODE", of.name)
+		a.do("SELECT %s.bt_index_check(c.oid, true) FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid "+
+			"JOIN pg_am m ON m.oid = c.relam WHERE i.indrelid = '@%s'::regclass AND m.amname = 'btree' AND i.indisvalid",
+			a.features.validator, of.name)
+		if a.features.has[heapValidator] {
+			if found := a.do("SELECT msg FROM %s.verify_heapam('@%s')", a.features.validator, of.name); len(found.rows) > 0 {
+				a.impossible("an audit found that amcheck reports corruption. Of %s, it says: %.300s", of.name, found.value())
+			}
+		}
+		a.do("COMMIT")
+	}
+}
+
+// checkEnforcement tries to violate each constraint, in transactions that it rolls back.
+func (a *audit) checkEnforcement() {
+	key := fmt.Sprintf("audit-%d/1", a.random.Int64())
+	id, group := idOf(key), idOf(sqlspec.Group(key))
+	insert := func(key string, id, parent int64) string {
+		return "INSERT INTO @items " + itemValues(key, id, group, parent)
+	}
+	list := row{key: strings.TrimSuffix(key, "/1")}.newList("1")
+	for _, c := range []struct {
+		name           string
+		exists         bool
+		valid, invalid string
+	}{
+		{"the primary key of lists", true, list, list},
+		{"the primary key of items", true, insert(key, id, 0), insert(key, id+1, 0)},
+		{"a unique constraint", a.features.has["items_unique"], insert(key, id, 0), insert(key+"0", id, 0)},
+		{"a foreign key", a.features.has[foreignKey], insert(key, id, 0), insert(key+"0", id+1, parents)},
+		{"a check constraint", a.features.has[checkConstraint], insert(key, id, 0),
+			fmt.Sprintf("UPDATE @items SET n = -1 WHERE k = %s", text(key))},
+	} {
+		if !c.exists || a.err != nil {
+			continue
+		}
+		a.do("%s", a.either("BEGIN", "START TRANSACTION"))
+		if a.do("%s", c.valid); a.err == nil {
+			if a.do("%s", c.invalid); !a.tolerate(duplicate, violated) {
+				a.impossible("an audit found that a constraint is not enforced. A statement violated %s", c.name)
+			}
+		}
+		if a.err == nil {
+			a.rollBack()
+		}
+	}
+}

@@ -1,0 +1,220 @@
+//go:build linux
+
+package sqlclient
+
+import (
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/txn"
+	"coup/history"
+	"coup/internal/sqlspec"
+	"coup/workload"
+)
+
+// anomalies returns the names of those in the history that the configured level forbids, and the impossible responses.
+func (b *bench) anomalies(settled time.Duration) (found []string) {
+	ops, err := history.Ops(b.events)
+	require.NoError(b.server.t, err)
+	h := txn.New()
+	h.Settled = settled
+	for i := range ops {
+		require.NoError(b.server.t, h.Add(&ops[i]))
+		if strings.HasPrefix(ops[i].Error, history.ErrorImpossible) {
+			found = append(found, ops[i].Error+"\n"+ops[i].SQL)
+		}
+	}
+	level, _ := txn.FindLevel(b.db.config.Isolation)
+	for _, a := range h.Check().Anomalies {
+		if level.Forbids(a) {
+			found = append(found, a.Name)
+			b.server.t.Log(strings.Join(a.Story, "\n"))
+		}
+	}
+	return found
+}
+
+// finish performs the final reads, and returns the anomalies.
+func (b *bench) finish(load workload.Load) []string {
+	settled := time.Since(b.begun)
+	final := load.Final(workload.FinalReadOptions{Nodes: []string{"n1"}, Concurrency: 1, Pause: time.Millisecond})
+	b.drive(final, 2*final.Wanted())
+	require.Empty(b.server.t, final.Missing(), b.events[len(b.events)-1].Error)
+	return b.anomalies(settled)
+}
+
+func (b *bench) requireAudit(t *testing.T, complaint string) {
+	t.Helper()
+	done := b.do(sqlspec.Audit)
+	if complaint == "" {
+		require.Equal(t, history.OK, done.Type, "%s\n%s", done.Error, done.SQL)
+		return
+	}
+	require.Contains(t, done.Error, history.ErrorImpossible+": an audit found "+complaint)
+	require.NotEmpty(t, done.SQL)
+}
+
+// checkCorrect runs every spelling, path and schema change on an undamaged server. It catches one that is invalid, is
+// not equivalent to the others, or makes an audit fail.
+func checkCorrect(t *testing.T, s *server, isolation string) {
+	b := s.connect(Config{Schema: "correct", Isolation: isolation})
+	require.Empty(t, b.db.features.lacking)
+	load := b.load(3, 600)
+	for _, f := range schemaChanges {
+		if f.protocol == s.protocol {
+			require.NoError(t, b.db.perform(t.Context(), s.node(), &change{features: b.db.features, table: "lists"}, f), f.name)
+			b.requireAudit(t, "")
+		}
+	}
+	b.drive(load, 300)
+	require.Empty(t, b.finish(load))
+	for _, p := range b.features.indexes {
+		require.Equal(t, b.features.isProven(p), b.db.used[p.audited()], p.String())
+	}
+	for _, e := range b.events {
+		require.NotEqual(t, history.Info, e.Type, e.Error)
+	}
+	require.NoError(t, b.db.Drop(t.Context(), s.node()))
+}
+
+// checkDamage damages a new schema for each case, and expects the audit's complaint.
+func checkDamage(t *testing.T, s *server, cases [][]string) {
+	for _, c := range cases {
+		b := s.connect(Config{Schema: "damaged"})
+		b.load(1, 20)
+		b.requireAudit(t, "")
+		b.sql(c[1:]...)
+		b.requireAudit(t, c[0])
+		require.NoError(t, b.db.Drop(t.Context(), s.node()))
+	}
+}
+
+func TestMariaDBOnRealServers(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, MySQL)
+	s.start()
+	checkCorrect(t, s, "serializable")
+	checkDamage(t, s, [][]string{
+		{"that a constraint is not enforced", "ALTER TABLE @items DROP CONSTRAINT items_check"},
+		{"a half-applied schema change", "ALTER TABLE @lists ALTER gen SET DEFAULT 7"},
+	})
+}
+
+func TestPostgreSQLOnRealServers(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, PostgreSQL)
+	s.start()
+	checkCorrect(t, s, "snapshot-isolation") // some versions are not serializable
+	checkDamage(t, s, [][]string{
+		{"that a constraint is not enforced", "ALTER TABLE @items DISABLE TRIGGER ALL"},
+		{"a half-applied schema change", "ALTER TABLE @lists ALTER gen SET DEFAULT 7"},
+		{"that an index is missing", "DROP INDEX @lists_gin"},
+	})
+	checkLostSchemaChange(t, s)
+	checkPhantom(t, s)
+	checkStaleIndex(t, s)
+	checkDivergentReplica(t, s)
+	checkLostCommit(t, s)
+}
+
+func checkLostSchemaChange(t *testing.T, s *server) {
+	b := s.connect(Config{Schema: "reverted"})
+	require.NoError(t, b.db.change(t.Context(), s.node(), opIndex))
+	b.requireAudit(t, "")
+	b.sql("ALTER INDEX @" + b.sql("SELECT indexname FROM pg_indexes WHERE schemaname = 'reverted' AND "+
+		"indexname LIKE '%rebuilt%'") + " RENAME TO " + rebuiltIndex + "0")
+	b.requireAudit(t, "that an acknowledged schema change is missing")
+}
+
+func micro(f, key string, value history.Value) history.Value {
+	return history.ListOf(history.Text(f), history.Text(key), value)
+}
+
+// checkPhantom inserts an item between the two scans of a transaction.
+func checkPhantom(t *testing.T, s *server) {
+	for level, want := range map[string][]string{repeatableRead: nil, readCommitted: {"phantom"}} {
+		b := s.connect(Config{Schema: "phantom", Isolation: "snapshot-isolation", Level: level})
+		op := workload.Op{F: history.Txn, Value: history.ListOf(micro("scan", "k1/", nil), micro("scan", "k1/", nil))}
+		ops, _ := parseTransaction(op.Value)
+		scans := &transaction{script: *b.db.open(t.Context(), s.node()), features: b.features,
+			random: rand.New(rand.NewPCG(0, 0))}
+		scans.wait = func() {
+			if len(scans.log) == 3 { // after BEGIN and the two statements of a scan
+				require.Equal(t, history.OK, b.do("", micro("append", "k1/1", history.Int(sqlspec.Inserted))).Type)
+			}
+		}
+		done := b.record(op.Invocation(0))
+		done.Type, done.Value = history.OK, history.ListOf(scans.perform(ops)...)
+		require.NoError(t, scans.err)
+		scans.close()
+		b.record(done)
+		require.Equal(t, want, slices.Compact(b.anomalies(0)), level)
+		require.NoError(t, b.db.Drop(t.Context(), s.node()))
+	}
+}
+
+// checkStaleIndex loses the latest writes to each of the indexes of lists in a crash, and repairs them one by one.
+func checkStaleIndex(t *testing.T, s *server) {
+	b := s.connect(Config{Schema: "stale"})
+	load := b.load(1, 30)
+	b.sql("CHECKPOINT")
+	old := map[string][]byte{}
+	indexes := slices.DeleteFunc(slices.Clone(b.features.indexes), func(p path) bool {
+		return p.table != "lists" || p.name == "BRIN" // a stale summary is only less precise
+	})
+	name := func(p path) string { return "@" + strings.Replace(p.index, rebuiltIndex, rebuiltIndex+"0", 1) }
+	for _, p := range indexes {
+		file := filepath.Join(s.dir, "data", b.sql("SELECT pg_relation_filepath('"+name(p)+"')"))
+		var err error
+		old[file], err = os.ReadFile(file)
+		require.NoError(t, err)
+	}
+	require.Equal(t, history.OK, b.do("", micro("append", "new", history.Int(1))).Type)
+	b.sql("CHECKPOINT")
+	s.crash()
+	for file, content := range old {
+		require.NoError(t, os.WriteFile(file, content, 0))
+	}
+	s.start()
+	for _, p := range indexes {
+		b.requireAudit(t, "that an index disagrees with its table. The "+p.String()+" lacks (new | 1)")
+		b.sql("REINDEX INDEX " + name(p))
+	}
+	b.drive(load, 10)
+	b.requireAudit(t, "")
+}
+
+// checkDivergentReplica compares two independent servers, of which the second has every barrier.
+func checkDivergentReplica(t *testing.T, primary *server) {
+	replica := newServer(t, PostgreSQL)
+	replica.start()
+	other := replica.node()
+	other.ID = "n2"
+	b, own := primary.connect(Config{Schema: "divergent"}, other), replica.connect(Config{Schema: "divergent"})
+	own.sql("UPDATE @meta SET value = 1e18")
+	for _, on := range []*bench{b, own} {
+		on.do("", micro("append", "k1", history.Int(1)))
+	}
+	require.Equal(t, history.OK, b.do(sqlspec.Comparison).Type)
+	own.do("", micro("append", "k1", history.Int(2)))
+	require.Contains(t, b.do(sqlspec.Comparison).Error, history.ErrorImpossible+": replicas at rest differ")
+}
+
+// checkLostCommit crashes a server that acknowledges commits before it writes them.
+func checkLostCommit(t *testing.T, s *server) {
+	b := s.connect(Config{Schema: "lost", Isolation: "snapshot-isolation"})
+	s.crash()
+	s.start("--synchronous_commit=off", "--wal_writer_delay=10s", "--wal_writer_flush_after=1GB")
+	load := b.load(1, 20)
+	require.Equal(t, history.OK, b.do("", micro("append", "k1", history.Int(1000))).Type)
+	s.crash()
+	s.start()
+	require.Contains(t, b.finish(load), "lost")
+}

@@ -1,0 +1,125 @@
+package sqlclient
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"coup/internal/format"
+	"coup/internal/sqlspec"
+)
+
+// A script sends a sequence of statements, and writes down each with its result. After an error it sends nothing more,
+// and returns empty results, so a caller needs to check only at the end.
+type script struct {
+	ctx      context.Context
+	config   *Config
+	session  session
+	prepared bool   // statements with literals are sent as prepared statements
+	planner  string // the planner mode in effect
+	wait     func() // is called before each statement, if it is set
+	log      []string
+	err      error
+}
+
+// An impossibleError describes a response that no correct database can give. Its first sentence becomes the signature
+// of the failure, so keys and values belong in a second one.
+type impossibleError struct{ error }
+
+// impossible ends the script with an impossibleError, unless it has already failed.
+func (s *script) impossible(format string, arguments ...any) {
+	if s.err == nil {
+		s.err = impossibleError{fmt.Errorf(format, arguments...)}
+	}
+}
+
+// qualify replaces each @ with the schema. Nothing else confines the client, because a pooler would lose a search path.
+func (c *Config) qualify(sql string) string {
+	return strings.NewReplacer("@>", "@>", "@@", "@@", "@", c.Schema+".").Replace(sql)
+}
+
+// do sends a statement, in which @ stands for the schema.
+func (s *script) do(statement string, arguments ...any) result {
+	if s.err != nil {
+		return result{}
+	}
+	return s.send(s.config.qualify(fmt.Sprintf(statement, arguments...)))
+}
+
+// send is like do for a statement that is complete.
+func (s *script) send(sql string) (r result) {
+	if s.err != nil {
+		return r
+	}
+	if s.wait != nil {
+		s.wait()
+	}
+	var remarks []string
+	if s.prepared && strings.Contains(sql, literalMark) && !strings.HasPrefix(sql, "DECLARE") {
+		parameterized, values := withParameters(s.config.Protocol, sql)
+		r, s.err = s.session.runPrepared(s.ctx, s.planner, parameterized, values)
+		remarks = append(remarks, "prepared")
+	} else {
+		r, s.err = s.session.run(s.ctx, withLiterals(sql))
+	}
+	if s.err != nil {
+		r, remarks = result{}, append(remarks, "error: "+s.err.Error())
+	} else if len(r.rows) > 0 || r.count > 0 || strings.Contains(sql, literalMark) {
+		remarks = append(remarks, r.String())
+	}
+	line := format.Truncate(withLiterals(sql), maxShown) + ";"
+	if len(remarks) > 0 {
+		line += " -- " + strings.Join(remarks, ", ")
+	}
+	s.log = append(s.log, strings.Join(strings.Fields(line), " "))
+	return r
+}
+
+// tolerate clears the error if it is of one of the classes, and reports whether it was.
+func (s *script) tolerate(classes ...errorClass) bool {
+	for _, class := range classes {
+		if s.err != nil && classOf(s.err) == class {
+			s.err = nil
+			return true
+		}
+	}
+	return false
+}
+
+// forbid makes the error an impossible one if it is of one of the classes.
+func (s *script) forbid(statement string, classes ...errorClass) {
+	if err := s.err; s.tolerate(classes...) {
+		s.impossible("%s failed: %v", statement, err)
+	}
+}
+
+// forbidDuplicate is like forbid for a duplicate key. The name of the index is not part of the signature, because it
+// changes during a rebuild. kind is that of the statement, which a search then avoids; it may be empty.
+func (s *script) forbidDuplicate(kind, statement string) {
+	if err := s.err; s.tolerate(duplicate) {
+		s.impossible("%s%s failed with a duplicate key. The error is: %v", sqlspec.Blame(kind), statement, err)
+	}
+}
+
+// rollBack ends the open transaction, and reports whether the session can be used again. It keeps the script's error.
+func (s *script) rollBack() bool {
+	err := s.err
+	s.err, s.wait, s.planner = nil, nil, ""
+	s.do("ROLLBACK")
+	usable := s.err == nil
+	if err != nil {
+		s.err = err
+	}
+	return usable
+}
+
+// postgresql reports whether the dialect is PostgreSQL's.
+func (s *script) postgresql() bool { return s.config.Protocol == PostgreSQL }
+
+// either returns the first text for PostgreSQL, and the second for MySQL.
+func (s *script) either(postgresql, mysql string) string {
+	if s.postgresql() {
+		return postgresql
+	}
+	return mysql
+}

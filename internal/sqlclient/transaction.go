@@ -1,0 +1,311 @@
+package sqlclient
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"coup/history"
+	"coup/internal/sqlspec"
+)
+
+// A microOp is one step of a history.Txn.
+type microOp struct {
+	f, key  string
+	element int64
+}
+
+var validKey = regexp.MustCompile(`^[\w./-]{1,180}$`)
+
+// parseTransaction rejects keys that would need quoting, because the dialects differ in that.
+func parseTransaction(value history.Value) (ops []microOp, err error) {
+	list, _ := value.(history.List)
+	for _, op := range list.Elements() {
+		op, _ := op.(history.List)
+		parts := append(op.Elements(), nil, nil, nil)
+		f, _ := parts[0].(history.Text)
+		key, _ := parts[1].(history.Text)
+		element, _ := parts[2].(history.Int)
+		if f != "r" && f != "append" && f != "scan" || !validKey.MatchString(string(key)) {
+			return nil, fmt.Errorf("the SQL client cannot perform %.100s", op)
+		}
+		ops = append(ops, microOp{string(f), string(key), int64(element)})
+	}
+	return ops, nil
+}
+
+// A transaction spells the micro-operations of one history.Txn.
+type transaction struct {
+	script
+	features *features
+	random   *rand.Rand
+	alone    bool // it has one micro-operation
+	readOnly bool // it was declared so
+	deferred bool // constraints are deferred
+	// committing is set once COMMIT may have been sent. Until then, the transaction cannot have taken effect.
+	committing bool
+	used       []string // the names of its spellings and paths
+}
+
+// oneIn reports true at random, if the run uses a kind of statement.
+func (t *transaction) oneIn(n int, kind string) bool {
+	if t.random.IntN(n) != 0 || !t.features.has[kind] {
+		return false
+	}
+	t.used = append(t.used, kind)
+	return true
+}
+
+// perform runs the micro-operations and commits. It returns them with their results.
+func (t *transaction) perform(ops []microOp) (done []history.Value) {
+	t.alone, t.prepared = len(ops) == 1, t.oneIn(3, sqlspec.Prepared)
+	t.readOnly = t.random.IntN(3) == 0 && !slices.ContainsFunc(ops, func(op microOp) bool { return op.f == "append" })
+	if t.planner = t.features.modes[t.random.IntN(len(t.features.modes))]; t.postgresql() {
+		t.beginPostgreSQL(slices.ContainsFunc(ops, func(op microOp) bool { return sqlspec.Group(op.key) == "" }))
+	} else {
+		t.beginMySQL()
+	}
+	if t.err != nil && classOf(t.err) != missing {
+		t.err = fmt.Errorf("%w: %v", errNotBegun, t.err)
+	}
+	for _, op := range ops {
+		if !t.readOnly && !t.deferred && t.oneIn(1000, sqlspec.InlineDDL) {
+			t.do("%s", t.features.inline[t.random.IntN(len(t.features.inline))])
+		}
+		var value history.Value = history.Int(op.element)
+		switch op.f {
+		case "r":
+			value = t.read(op.key)
+		case "scan":
+			value = t.scan(op.key)
+		default:
+			t.write(op)
+		}
+		done = append(done, history.ListOf(history.Text(op.f), history.Text(op.key), value))
+	}
+	if t.config.BeforeCommit != "" {
+		t.send(t.config.BeforeCommit)
+	}
+	t.committing = t.err == nil
+	if t.do("COMMIT"); t.committing {
+		t.forbidDuplicate("", "a commit")
+	}
+	t.forbid("a valid statement", missing, corrupt, violated)
+	return done
+}
+
+var errNotBegun = errors.New("could not begin")
+
+// beginPostgreSQL changes no setting for longer than the transaction, so that it works through a pooler. READ WRITE
+// makes a standby refuse: it has no serializable level, and its snapshots may order commits differently.
+//
+// A rewrite or swap makes a table look empty to older snapshots, unless the transaction had locked it before; see
+// "Caveats" in the manual's chapter on concurrency control. Those changes apply only to lists, so items stays unlocked.
+func (t *transaction) beginPostgreSQL(usesLists bool) {
+	statements := []string{"BEGIN ISOLATION LEVEL " + strings.ToUpper(t.config.Level) + " READ WRITE"}
+	if t.readOnly {
+		statements = append(statements, "SET TRANSACTION READ ONLY")
+	}
+	if statements = append(statements, t.features.settings...); t.planner != "" {
+		statements = append(statements, t.planner)
+	}
+	if usesLists && t.features.has[lockTable] {
+		statements = append(statements, "LOCK @lists IN ACCESS SHARE MODE")
+	}
+	t.do("%s", strings.Join(statements, "; "))
+}
+
+// beginMySQL relies on the session's level. READ WRITE makes a replica refuse, but not for a privileged user.
+func (t *transaction) beginMySQL() {
+	if t.readOnly = false; t.config.SinglePrimary && t.isReadOnly() {
+		t.err = errReadOnly
+	}
+	if t.random.IntN(2) == 0 && t.features.has[consistentSnapshot] {
+		t.do("START TRANSACTION READ WRITE, WITH CONSISTENT SNAPSHOT")
+	} else {
+		t.do("START TRANSACTION READ WRITE")
+	}
+}
+
+// choosePath returns one of the paths that the planner's mode allows and that fits. If none does, the planner chooses.
+func (t *transaction) choosePath(table string, fits func(path) bool) path {
+	var all []path
+	for _, p := range t.features.paths[t.planner] {
+		if p.table != table || !fits(p) {
+			continue
+		}
+		if all = append(all, p); p.index != "" && !t.postgresql() { // a table scan locks every row
+			all = append(all, p, p, p, p)
+		}
+	}
+	if len(all) == 0 {
+		return path{table: table, column: "k", equal: "k = %s", unhinted: true}
+	}
+	p := all[t.random.IntN(len(all))]
+	t.used = append(t.used, p.String())
+	return p
+}
+
+func (t *transaction) row(key string) row {
+	of := tables[0]
+	if sqlspec.Group(key) != "" {
+		of = tables[1]
+	}
+	p := t.choosePath(of.name, func(path) bool { return true })
+	return row{key: key, table: of.name, content: of.content, from: p.from(t.config.Protocol), where: p.where(key)}
+}
+
+// spell performs one of the actions in a way that it chooses at random.
+func (t *transaction) spell(r row, actions ...action) result {
+	var chosen spelling
+	total := 0
+	for _, s := range t.features.spellings {
+		if slices.Contains(actions, s.action) && (t.alone || !s.alone) && !(t.readOnly && s.writes) {
+			if total += s.weight; t.random.IntN(total) < s.weight {
+				chosen = s
+			}
+		}
+	}
+	t.used = append(t.used, chosen.name)
+	return chosen.do(t, r)
+}
+
+var validList = regexp.MustCompile(`^-?\d{1,18}(,-?\d{1,18})*$`)
+
+// content returns the list that a read found, as text, or "" if it found no row.
+func (t *transaction) content(r row, found result) string {
+	switch {
+	case len(found.rows) == 0:
+	case len(found.rows) > 1:
+		t.impossible("a read found several rows for one primary key. The key is %s", r.key)
+	case found.value() != r.key:
+		t.impossible("a read returned a row that does not match its condition. It asked for %s, and got %.100q", r.key,
+			found.value())
+	case r.table != "lists":
+		return strconv.Itoa(sqlspec.Inserted)
+	case len(found.rows[0]) != 2 || !validList.MatchString(found.rows[0][1]):
+		t.impossible("a read returned a value that is not a list. The row is %.100q", found.rows[0])
+	default:
+		return found.rows[0][1]
+	}
+	return ""
+}
+
+func listOf(content string) history.Value {
+	if content == "" {
+		return history.Absent{}
+	}
+	var elements []history.Value
+	for element := range strings.SplitSeq(content, ",") {
+		elements = append(elements, history.ParseScalar(element))
+	}
+	return history.ListOf(elements...)
+}
+
+var (
+	liveItem    = history.ListOf(history.Int(sqlspec.Inserted))
+	deletedItem = history.ListOf(history.Int(sqlspec.Inserted), history.Int(sqlspec.Deleted))
+)
+
+// read looks into removed only after it has found no row. A row moves there and never back, so the result is right even
+// if the two statements have different snapshots.
+func (t *transaction) read(key string) history.Value {
+	r := t.row(key)
+	if r.table == "lists" {
+		return listOf(t.content(r, t.spell(r, readRow)))
+	}
+	if t.content(r, t.spell(r, readRow, findItem)) != "" {
+		return liveItem
+	}
+	if t.content(r, t.do("SELECT k FROM @removed WHERE grp = %s AND k = %s", number(idOf(sqlspec.Group(key))),
+		text(key))) != "" {
+		return deletedItem
+	}
+	return history.Absent{}
+}
+
+// scan reads the items of a group, in the same order of tables as read.
+func (t *transaction) scan(group string) history.Value {
+	from, where := "@items", fmt.Sprintf("grp = %s", number(idOf(group)))
+	if p := t.choosePath("items", func(p path) bool { return p.column == "grp" }); p.column == "grp" {
+		from, where = p.from(t.config.Protocol), fmt.Sprintf(p.equal, p.valueFor(group))
+	}
+	var found []history.Value
+	seen := map[string]history.Value{}
+	add := func(rows result, content history.Value) {
+		for _, row := range rows.rows {
+			switch key := row[0]; {
+			case sqlspec.Group(key) != group:
+				t.impossible("a scan returned a row that does not match its condition. It asked for %s, and got %.100q", group, key)
+			case seen[key] == content:
+				t.impossible("a scan returned a row twice. The key is %.100q", key)
+			case seen[key] == nil:
+				seen[key], found = content, append(found, history.ListOf(history.Text(key), content))
+			}
+		}
+	}
+	add(t.do("SELECT k FROM %s WHERE %s", from, where), liveItem)
+	add(t.do("SELECT k FROM @removed WHERE grp = %s", number(idOf(group))), deletedItem)
+	return history.ListOf(found...)
+}
+
+// errNoRow refuses the delete of an item whose insert the transaction does not see. Only real time forbids that.
+var errNoRow = errors.New("the row to delete is not visible")
+
+// changedOne checks the count of a write whose row is known to exist, or which creates it.
+func (t *transaction) changedOne(r row, changed result) {
+	if changed.count != 1 {
+		t.impossible("a write of one row reported another count. It changed %d rows for %s", changed.count, r.key)
+	}
+}
+
+func (t *transaction) write(op microOp) {
+	if t.err != nil { // it must not be taken for an error of this write
+		return
+	}
+	r := t.row(op.key)
+	r.element = strconv.FormatInt(op.element, 10)
+	if t.oneIn(10, sqlspec.Savepoint) { // a write that nobody may ever see
+		if r.table == "lists" {
+			t.undone("UPDATE %s SET v = concat(v, ',-1') WHERE %s", r.from, r.where)
+		} else {
+			t.undone("%s", t.deleteRow(r))
+		}
+	}
+	if t.oneIn(10, sqlspec.Savepoint) {
+		t.do("SAVEPOINT kept")
+		defer t.do("RELEASE SAVEPOINT kept")
+	}
+	switch {
+	case r.table == "lists":
+		t.changedOne(r, t.spell(r, appendList))
+	case op.element == sqlspec.Inserted:
+		t.changedOne(r, t.spell(r, insertItem))
+		t.forbidDuplicate("", "the only insert of a key")
+	default:
+		deleted := t.spell(r, deleteItem)
+		if deleted.count == 0 && t.err == nil {
+			t.err = errNoRow
+		}
+		t.changedOne(r, deleted)
+		t.do("INSERT INTO @removed VALUES (%s, %s)", number(idOf(sqlspec.Group(op.key))), text(op.key))
+		t.forbidDuplicate("", "the record of a row's only delete")
+	}
+}
+
+// outcome returns what is known about a transaction that has ended.
+func (t *transaction) outcome() history.Type {
+	switch {
+	case t.err == nil:
+		return history.OK
+	case classOf(t.err) == conflict:
+		return history.Fail
+	case t.committing, fromServer(t.err) && classOf(t.err) == unknown:
+		return history.Info
+	}
+	return history.Fail
+}

@@ -1,0 +1,75 @@
+// Package sqlspec holds the conventions that the workload sql shares with its client. It imports no driver.
+//
+// The workload sends ordinary transactions on lists, so that every checker of those applies. A key without a slash is a
+// list of any length. A key such as k3/7 is an item: a row that is inserted at most once and deleted at most once. The
+// history shows it as a list too, which is [Inserted] while the row exists and [Inserted, Deleted] afterward. The
+// versions of an item thus have a known order, and a statement that only reveals whether the row exists is a read.
+package sqlspec
+
+import "strings"
+
+// Workload is the name of the workload.
+const Workload = "sql"
+
+// The elements of an item.
+const (
+	Inserted = 1
+	Deleted  = 2
+)
+
+// Group returns the prefix that an item shares with the others of its group, including the slash, or "" for a list.
+func Group(key string) string { return key[:strings.LastIndexByte(key, '/')+1] }
+
+// The classes of the empty transactions that ask the client for a check of its own.
+const (
+	// Audit checks the indexes, the constraints and the schema of one node.
+	Audit = "audit"
+	// Comparison checks that all nodes hold the same rows. It is sent only when no client writes.
+	Comparison = "comparison of replicas"
+)
+
+// The kinds of statements and access paths that a run can do without.
+const (
+	Upsert       = "upsert"
+	Merge        = "merge"
+	Join         = "join"
+	Subquery     = "subquery"
+	Cursor       = "cursor"
+	LockingRead  = "locking-read"
+	DeleteInsert = "delete-insert"
+	RowCount     = "row-count"
+	ConflictRead = "conflict-read"
+	Savepoint    = "savepoint"
+	Prepared     = "prepared"
+	Deferred     = "deferred"
+	InlineDDL    = "inline-ddl"
+
+	SecondaryIndex = "secondary-index"
+	SpecialIndex   = "special-index"
+	TableScan      = "table-scan"
+)
+
+// Kinds returns all of those kinds.
+func Kinds() []string {
+	return []string{Upsert, Merge, Join, Subquery, Cursor, LockingRead, DeleteInsert, RowCount, ConflictRead, Savepoint,
+		Prepared, Deferred, InlineDDL, SecondaryIndex, SpecialIndex, TableScan}
+}
+
+// Blame returns the start of the description of an impossible response that one kind of statement has caused. It is
+// empty for an empty kind.
+func Blame(kind string) string {
+	if kind == "" {
+		return ""
+	}
+	return "[" + kind + "] "
+}
+
+// CutBlame splits such a description into the kind, if it has one, and the rest.
+func CutBlame(description string) (kind, rest string) {
+	for _, kind := range Kinds() {
+		if rest, has := strings.CutPrefix(description, Blame(kind)); has {
+			return kind, rest
+		}
+	}
+	return "", description
+}

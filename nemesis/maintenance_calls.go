@@ -36,14 +36,19 @@ func AnySucceeded(calls []MaintenanceCall) bool {
 // A WorkloadController is a View through which a fault can direct the clients.
 type WorkloadController interface {
 	// StopClients keeps clients from starting operations until resume is called. It waits briefly for the writes in
-	// flight. f is the workload's own operation that follows, for which it may prepare, or "". resume is nil if the
-	// workload cannot be stopped.
-	StopClients(ctx context.Context, f history.F) (resume func())
-	// AnnounceLag tells the workload that a follower is about to be partitioned for a long time, and waits until it can
-	// have reacted.
-	AnnounceLag(ctx context.Context, node string)
+	// flight. resume is nil if the workload cannot be stopped.
+	StopClients(ctx context.Context) (resume func())
 	// Maintain sends a maintenance operation of the workload to a node, and records it in the history.
 	Maintain(ctx context.Context, f history.F, node string) (history.Type, error)
+}
+
+// A WorkloadNotifier is a View through which a fault can let the workload prepare. Each method waits until the
+// workload can have reacted.
+type WorkloadNotifier interface {
+	// AnnounceStop says that the clients are about to be stopped for one of the workload's own operations.
+	AnnounceStop(ctx context.Context)
+	// AnnounceLag says that a follower is about to be partitioned for a long time.
+	AnnounceLag(ctx context.Context, node string)
 }
 
 const (
@@ -238,8 +243,12 @@ func (r *maintainer) awaitQuietDisk(ctx context.Context, node string, quiet time
 
 // stopClients stops the clients, if the workload allows that, until resume is called.
 func (r *maintainer) stopClients(ctx context.Context) (resume func()) {
+	// Any other operation should find writes that are as recent as possible.
+	if clients, notifies := r.scene.View.(WorkloadNotifier); notifies && r.Operation != "" {
+		clients.AnnounceStop(ctx)
+	}
 	if clients, directs := r.scene.View.(WorkloadController); directs {
-		resume = clients.StopClients(ctx, r.Operation)
+		resume = clients.StopClients(ctx)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

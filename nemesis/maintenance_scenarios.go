@@ -224,7 +224,7 @@ func (m *Maintenance) duringCatchUp(ctx context.Context, s *Scene) (Installed, O
 func (m *Maintenance) duringRejoin(ctx context.Context, s *Scene) (Installed, Outcome) {
 	r := m.begin(ctx, s)
 	lagging := Without(r.order, s.Leader)[0]
-	if clients, directs := s.View.(WorkloadController); directs {
+	if clients, notifies := s.View.(WorkloadNotifier); notifies {
 		clients.AnnounceLag(ctx, lagging)
 	}
 	f, outcome := r.active(Isolating.Hit(ctx, s.Cluster, []string{lagging}))

@@ -31,7 +31,10 @@ type workloadControl struct {
 	calls   int // maintenance operations so far
 }
 
-var _ nemesis.WorkloadController = (*laneView)(nil)
+var (
+	_ nemesis.WorkloadController = (*laneView)(nil)
+	_ nemesis.WorkloadNotifier   = (*laneView)(nil)
+)
 
 // onLoop runs f on the loop's goroutine and waits for it. It returns false if the World has ended. w may be nil.
 func (w *workloadControl) onLoop(f func(*loop)) bool {
@@ -52,13 +55,9 @@ func (w *workloadControl) onLoop(f func(*loop)) bool {
 }
 
 // StopClients implements nemesis.WorkloadController. Clients that hold leases are not stopped.
-func (w *workloadControl) StopClients(ctx context.Context, f history.F) (resume func()) {
+func (w *workloadControl) StopClients(ctx context.Context) (resume func()) {
 	if w == nil || w.loop.options.ReliesOnLeases() {
 		return nil
-	}
-	if f != "" { // any other operation should find writes that are as recent as possible
-		w.onLoop(func(l *loop) { l.notify(workload.Quiescing) })
-		nemesis.Pause(ctx, quiescingTime)
 	}
 	w.onLoop(func(l *loop) { l.idle = true })
 	ctx, cancel := context.WithTimeout(ctx, idleWait)
@@ -69,7 +68,14 @@ func (w *workloadControl) StopClients(ctx context.Context, f history.F) (resume 
 	return func() { w.onLoop(func(l *loop) { l.idle = false }) }
 }
 
-// AnnounceLag implements nemesis.WorkloadController.
+// AnnounceStop implements nemesis.WorkloadNotifier.
+func (w *workloadControl) AnnounceStop(ctx context.Context) {
+	if w != nil && !w.loop.options.ReliesOnLeases() && w.onLoop(func(l *loop) { l.notify(workload.Quiescing) }) {
+		nemesis.Pause(ctx, quiescingTime)
+	}
+}
+
+// AnnounceLag implements nemesis.WorkloadNotifier.
 func (w *workloadControl) AnnounceLag(ctx context.Context, node string) {
 	if w.onLoop(func(l *loop) { l.notify(workload.FallingBehind, node) }) {
 		nemesis.Pause(ctx, lagNoticeTime)

@@ -157,11 +157,11 @@ cluster-tests: ## test faults on real clusters in containers and namespaces; a t
 browser-tests: ## test the HTML pages and their speed in headless Chromium; skipped with a reason if it is missing. PICTURES=DIR saves screenshots
 	COUP_PICTURES="$(abspath $(PICTURES))" COUP_PAGE="$(COUP_PAGE)" go test -vet=off -count=1 -timeout 20m -v -run '$(PAGES)' ./internal/present/web
 
-.PHONY: setup-tests
 .PHONY: endpoint-tests
 endpoint-tests: ## test --endpoints against PostgreSQL, MariaDB and Redis on loopback; a test skips if its server is not installed
 	COUP_ENDPOINT_TESTS=1 go test -vet=off -count=1 -timeout 20m ./internal/testing/failovers
 
+.PHONY: setup-tests
 setup-tests: ## test what coup reports for ordinary setup mistakes; needs sudo, curl, and the servers and drivers of the four protocols
 	COUP_SETUP_TESTS=1 go test $(if $(filter 0,$(shell id -u)),,-exec 'sudo -E -H env "PATH=$(PATH)" GOFLAGS=-buildvcs=false') -vet=off -count=1 -timeout 30m -parallel 3 ./internal/testing/mistakes
 

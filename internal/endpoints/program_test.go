@@ -153,7 +153,8 @@ func TestClientsFollowDNS(t *testing.T) {
 		require.Equal(t, "127.0.0.1:"+port, target.address())
 	}
 	answer.Store([]string{"127.0.0.2"})
-	require.Eventually(t, func() bool { return r.cluster.Nodes()[0].ClientURL == second.URL }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return r.cluster.Nodes()[0].ClientURL == second.URL }, time.Minute,
+		time.Millisecond)
 	require.Equal(t, history.OK, r.do(history.Write, "n1", history.Int(1)).Type)
 	require.Equal(t, []string{testKey, "theirs"}, second.has())
 }

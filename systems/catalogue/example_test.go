@@ -7,7 +7,7 @@ import (
 	"coup/systems/catalogue"
 )
 
-// A product can have several settings, such as these two of Redis Cluster. Pass the name of one to --system.
+// A product can have several settings, such as these of Redis Cluster. Pass the name of one to --system.
 func ExampleSettings() {
 	for _, setting := range catalogue.Settings() {
 		if strings.HasPrefix(setting.Name, "redis/cluster") {
@@ -16,5 +16,6 @@ func ExampleSettings() {
 	}
 	// Output:
 	// redis/cluster
+	// redis/cluster-declared
 	// redis/cluster-wait
 }

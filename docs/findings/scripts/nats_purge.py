@@ -26,7 +26,7 @@ def experiment(program: str, control: bool) -> bool:
     disk.lose_power(server)
     start(program)
     info = f"$JS.API.STREAM.INFO.{nats.STREAM}"
-    state = sandbox.wait_for("the stream", lambda: nats.request("n1", info).get("state"))
+    state: dict[str, int] = sandbox.wait_for("the stream", lambda: nats.request("n1", info).get("state"))
     print(f"{MESSAGES} messages were purged; after a power loss, the stream has {state['messages']}")
     return bool(state["messages"])
 

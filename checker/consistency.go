@@ -3,12 +3,17 @@ package checker
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"sort"
+	"strings"
 	"time"
 
 	"coup/checker/internal/consistency"
+	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/format"
 	"coup/internal/judge/guarantee"
 )
 
@@ -40,16 +45,23 @@ func LossWindows(evidence Evidence, options Options) (spans []Span) {
 	return spans
 }
 
-func checkConsistency(ctx context.Context, j *checkState) {
+// circumstances returns the input for checking a run against its guarantee, without the operations.
+func (j checkState) circumstances() consistency.Input {
 	g, e := j.options.guarantee(), j.evidence
-	if !g.Weak() {
-		return
-	}
 	in := consistency.Input{Final: e.Timeline.Final, Sharded: consistency.Sharded(e.Observations),
 		Windows: consistency.Windows(e, g, j.options.Failover), Search: j.options.forRegister()}
 	if j.options.LossWindows != nil {
 		in.Windows = consistency.Given(j.options.LossWindows, g)
 	}
+	return in
+}
+
+func checkConsistency(ctx context.Context, j *checkState) {
+	g, e := j.options.guarantee(), j.evidence
+	if !g.Weak() {
+		return
+	}
+	in := j.circumstances()
 	if j.options.Model == setModel {
 		in.Sets = j.strict.Ops
 	} else {
@@ -72,7 +84,29 @@ func checkConsistency(ctx context.Context, j *checkState) {
 		result.Notes = append(result.Notes, "A loss may have reached back into the previous window, so the data of that "+
 			"window was accepted as it was found.")
 	}
+	if g.Eventual.Bound > 0 && in.Final > 0 {
+		result.Notes = append(result.Notes, "The bound of eventual was counted from when the cluster had settled and "+
+			"recovered, not from when the faults were healed.")
+	}
+	if nodes := withoutFinalRead(e); g.StaleReads.Allowed && in.Final > 0 && len(nodes) > 0 {
+		result.Notes = append(result.Notes, "Convergence was not checked on the nodes that served no final read: "+
+			strings.Join(nodes, ", ")+".")
+	}
 	j.findings.consistency = &result
+}
+
+// withoutFinalRead returns the nodes through which no final read succeeded.
+func withoutFinalRead(e Evidence) []string {
+	nodes := map[string]bool{}
+	for _, o := range e.Observations {
+		nodes[o.Node] = true
+	}
+	for _, op := range e.Ops {
+		if op.F == history.Read && op.Outcome == history.OK && op.Invoke >= e.Timeline.Final {
+			delete(nodes, op.Node)
+		}
+	}
+	return slices.Sorted(maps.Keys(nodes))
 }
 
 // historyCatchUp is how long after the last write of a standalone history its reads count as final, unless the
@@ -96,16 +130,21 @@ func weakModels(kinds map[string][]history.Op, options Options) map[string][]his
 	return weak
 }
 
-// checkHistoryConsistency checks the registers and sets of a standalone history.
-func checkHistoryConsistency(ctx context.Context, registers, sets []history.Op, g guarantee.Guarantee,
-	options Options) consistency.Result {
+// historyInput returns the input for checking the registers and sets of a standalone history.
+func historyInput(registers, sets []history.Op, options Options) consistency.Input {
+	g := options.guarantee()
 	in := consistency.Input{Registers: registers, Sets: sets, Windows: consistency.Given(options.LossWindows, g),
 		Search: options.forRegister()}
-	var lastWrite, lastRead time.Duration
+	if options.Initial != nil {
+		var initial []history.Op
+		for _, key := range hist.ByKey(registers) {
+			initial = append(initial, hist.InitialWrite(history.Write, key.Key, options.Initial))
+		}
+		in.Registers = append(initial, registers...)
+	}
+	var lastWrite time.Duration
 	for _, op := range slices.Concat(registers, sets) {
 		switch {
-		case op.F == history.Read && op.Outcome == history.OK:
-			lastRead = max(lastRead, op.Invoke)
 		case op.F == history.Read || op.Outcome == history.Fail:
 		case op.Outcome == history.OK:
 			lastWrite = max(lastWrite, op.Return)
@@ -116,27 +155,88 @@ func checkHistoryConsistency(ctx context.Context, registers, sets []history.Op, 
 	for _, w := range in.Windows {
 		lastWrite = max(lastWrite, w.To)
 	}
-	catchUp := g.CatchUp(historyCatchUp)
-	in.Final = lastWrite + catchUp
+	in.Final = lastWrite + g.CatchUp(historyCatchUp)
+	return in
+}
+
+// checkHistoryConsistency checks a standalone history. Unlike a run, it may end before a key has to be current. Such a
+// key is undecided, unless it is linearizable.
+func checkHistoryConsistency(ctx context.Context, in consistency.Input, g guarantee.Guarantee) consistency.Result {
 	result := consistency.Check(ctx, in, g)
-	result.Finding = requireObservation(result.Finding, setModel, sets)
-	if g.StaleReads.Allowed && g.StaleReads.Bound == 0 && lastRead < in.Final && len(result.Told) == 0 &&
-		!slices.Contains(result.Measured.Held, guarantee.Linearizable) {
-		result.Unknown = append(result.Unknown, fmt.Sprintf("No read began at least %v after the last write, so stale "+
-			"reads cannot be told from lost writes. End the history with final reads, or declare a bound.", catchUp))
+	result.Finding = requireObservation(result.Finding, setModel, in.Sets)
+	if len(result.Told) > 0 || slices.Contains(result.Measured.Held, guarantee.Linearizable) {
+		return result
 	}
+	unbounded := g.StaleReads.Allowed && g.StaleReads.Bound == 0
+	endsEarly := func(ops []history.Op) (early []history.Op) {
+		last := map[string]time.Duration{} // when the last successful read of each key began
+		for _, op := range ops {
+			if op.F == history.Read && op.Outcome == history.OK {
+				last[op.Key] = max(last[op.Key], op.Invoke)
+			}
+		}
+		return slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool {
+			at := last[op.Key]
+			return at >= in.Final || !unbounded && !during(in.Windows, at-g.StaleReads.Bound, at)
+		})
+	}
+	rest := consistency.Input{Registers: endsEarly(in.Registers), Sets: endsEarly(in.Sets), Search: in.Search}
+	if slices.Contains(consistency.Check(ctx, rest, guarantee.Guarantee{}).Measured.Held, guarantee.Linearizable) {
+		return result
+	}
+	gap := "The last read of some keys was during a failover or power loss, so their replicas may never have " +
+		"converged. End the history with final reads."
+	if unbounded {
+		gap = fmt.Sprintf("For some keys, no read began at least %v after the last write, so stale reads "+
+			"cannot be told from lost writes. End the history with final reads, or declare a bound.",
+			g.CatchUp(historyCatchUp))
+	}
+	result.Unknown = append(result.Unknown, gap)
 	return result
 }
 
-// orderedOps returns the operations whose revisions must follow real time under a guarantee.
-func orderedOps(ops []history.Op, g guarantee.Guarantee) []history.Op {
-	switch {
-	case !g.Weak():
-		return ops
-	case g.Eventual.Allowed || g.AllowsLoss():
-		return nil
+// windowAfter returns the index of the first window that does not end before a moment.
+func windowAfter(windows []consistency.Window, at time.Duration) int {
+	return sort.Search(len(windows), func(i int) bool { return windows[i].To >= at })
+}
+
+// during reports whether a period overlaps a window.
+func during(windows []consistency.Window, from, to time.Duration) bool {
+	i := windowAfter(windows, from)
+	return i < len(windows) && windows[i].From <= to
+}
+
+// weakRevisions checks the revisions that must follow real time under a weaker guarantee. A loss may take revisions
+// back, so each period between two windows is checked by itself.
+func weakRevisions(ops []history.Op, g guarantee.Guarantee, in consistency.Input) Finding {
+	periods := make([][]history.Op, len(in.Windows)+1)
+	var all Finding
+	checked, exempt := 0, 0
+	for _, op := range ops {
+		stale := g.StaleReads.Allowed && (op.F == history.Read || op.Outcome == history.Fail)
+		if stale && op.F == history.Read && in.Final > 0 && op.Invoke >= in.Final {
+			stale, op.StoreRevision = false, 0 // only its own key must be current
+		}
+		switch {
+		case op.Revision == 0 && op.StoreRevision == 0:
+		case stale || g.Eventual.Allowed || during(in.Windows, op.Invoke, op.Return):
+			exempt++
+		default:
+			i := windowAfter(in.Windows, op.Invoke)
+			periods[i], checked = append(periods[i], op), checked+1
+		}
 	}
-	return slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool {
-		return op.F == history.Read || op.Outcome == history.Fail
-	})
+	for _, period := range periods {
+		found := Revisions(period)
+		for i, text := range found.Broken {
+			all.Add(found.Anomalies[i], "%s", text)
+		}
+	}
+	all.Skipped = checked == 0
+	all.Summary = fmt.Sprintf("%d operations carried a revision; %s.", checked,
+		format.Of(len(all.Broken), "contradiction"))
+	if exempt > 0 {
+		all.Notes = []string{"Revisions were not checked where the guarantee lets them go back."}
+	}
+	return all
 }

@@ -17,7 +17,6 @@ import (
 	"coup/checker/txn"
 	"coup/history"
 	"coup/internal/format"
-	"coup/internal/judge/guarantee"
 )
 
 // validateInitial calls CanBegin for the models of all objects in a history.
@@ -178,12 +177,14 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 	var result *LinearizabilityResult
 	objects := make(map[string]Finding)
 	var measured *record.Consistency
-	g, weak := options.guarantee(), weakModels(kinds, options)
+	var revisions Finding
+	weak := weakModels(kinds, options)
 	if len(weak) > 0 {
-		found := checkHistoryConsistency(ctx, weak[Register], weak[setModel], g, options)
-		objects[NameConsistency], measured = found.Finding, &found.Measured
+		g, in := options.guarantee(), historyInput(weak[Register], weak[setModel], options)
+		found := checkHistoryConsistency(ctx, in, g)
+		objects[NameConsistency], measured, revisions = found.Finding, &found.Measured, weakRevisions(ops, g, in)
 	} else {
-		g = guarantee.Guarantee{}
+		revisions = Revisions(ops)
 	}
 	if registers, any := kinds[Register]; any && weak[Register] == nil || len(ops) == 0 {
 		of := Linearizability(ctx, Evidence{Ops: registers}, options)
@@ -206,10 +207,9 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 			gaps, notes = nil, nil
 		}
 	}
-	revisions := Revisions(orderedOps(ops, g))
 	report := concludeHistory(result, objects, revisions, Summarize(evidence), slices.Concat(damage, gaps))
 	report.Scope.Consistency = format.Texts(measured, format.Readable)
-	report.Scope.Note(notes...)
+	report.Scope.Note(slices.Concat(notes, objects[NameConsistency].Notes, revisions.Notes)...)
 	report.suggestInitial(ops, options)
 	return report
 }

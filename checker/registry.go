@@ -81,7 +81,11 @@ var checkers = []row{
 		}
 	}, func(f Findings) *Finding { return f.Indexes }),
 	finding(NameRevisions, func(j *checkState) {
-		j.findings.Revisions = Revisions(orderedOps(j.strict.Ops, j.options.guarantee()))
+		if g := j.options.guarantee(); g.Weak() {
+			j.findings.Revisions = weakRevisions(j.strict.Ops, g, j.circumstances())
+		} else {
+			j.findings.Revisions = Revisions(j.strict.Ops)
+		}
 	}, func(f Findings) *Finding { return &f.Revisions }),
 	finding(NameStates, func(j *checkState) { j.findings.States = States(j.evidence.Observations) },
 		func(f Findings) *Finding { return &f.States }),

@@ -27,6 +27,7 @@ var declarations = []string{
 	"stale-reads=9ns,monotonic-reads,read-your-writes,sticky", "eventual", "eventual,monotonic-reads,read-your-writes",
 	"eventual,stale-reads=4ns", "failover-loss", "unsynced-loss=4ns", "stale-reads,failover-loss",
 	"stale-reads=6ns,monotonic-reads,read-your-writes,failover-loss=8ns",
+	"monotonic-reads,read-your-writes,failover-loss",
 }
 
 func parse(t testing.TB, declaration string) guarantee.Guarantee {

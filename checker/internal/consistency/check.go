@@ -72,8 +72,23 @@ func Check(ctx context.Context, in Input, g guarantee.Guarantee) (r Result) {
 	operations := hist.CountReal(in.Registers) + hist.CountReal(in.Sets)
 	r.Summary = fmt.Sprintf("%d of %s satisfy %s, %s.", len(c.objects)-len(broken)-len(c.unknown),
 		format.Of(len(c.objects), "key"), g, format.Of(operations, "operation"))
-	r.Skipped = operations == 0
+	r.Skipped, r.Notes = operations == 0, c.notes()
 	return r
+}
+
+// notes says where less was checked than the declaration may suggest.
+func (c *check) notes() (all []string) {
+	if c.Eventual.Bound > 0 {
+		all = append(all, "The bound of eventual applied only to the final reads, not to quiet periods before them.")
+	}
+	if slices.ContainsFunc(c.Windows, func(w Window) bool { return w.Bound > 0 }) {
+		all = append(all, "The bound on a loss applied to the time from the first lost write to the last, "+
+			"not to their age.")
+	}
+	if c.Sharded && len(c.Windows) > 0 {
+		all = append(all, "The shard of a key is not known, so each failover or power loss excused a loss in any key.")
+	}
+	return all
 }
 
 // A check holds the state of checking one history against one guarantee.
@@ -129,21 +144,30 @@ func (c *check) checkObject(o *object) *record.Reason {
 			return found
 		}
 	}
+	if !o.set && len(c.Windows) > 0 {
+		return c.checkSessionsAcrossLosses(o)
+	}
 	return nil
 }
 
-// checkConvergence requires the final reads of an object to agree, if replicas may lag.
+// checkConvergence requires the final reads of an object to agree, if replicas may lag. They may differ in a write with
+// an unknown outcome, if that can have taken effect between them.
 func (c *check) checkConvergence(o *object) *record.Reason {
+	settled := func(w *write, r *read) bool { return w.done.at < r.op.Invoke }
+	missing := func(r, other *read) *write {
+		wanted := slices.DeleteFunc(slices.Clone(other.elements), func(w *write) bool { return !settled(w, r) })
+		return o.lacking(r, wanted, 0)
+	}
 	var first *read
 	for _, r := range o.reads {
 		switch {
 		case !r.final || !c.StaleReads.Allowed:
 		case first == nil:
 			first = r
-		case !o.set && r.version != first.version:
+		case !o.set && r.version != first.version && settled(r.version, first) && settled(first.version, r):
 			return c.diverged(o, first, r, nil)
 		case o.set:
-			if w := cmp.Or(o.lacking(r, first.elements, 0), o.lacking(first, r.elements, 0)); w != nil {
+			if w := cmp.Or(missing(r, first), missing(first, r)); w != nil {
 				return c.diverged(o, first, r, w)
 			}
 		}

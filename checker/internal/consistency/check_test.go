@@ -14,7 +14,8 @@ import (
 )
 
 // script builds a history from lines such as "3 p0 x write 1" or "5 p1 s read [1 2]". The first word is the second in
-// which the operation happens. A line "5-8 loss" is a window, and "9 final" begins the final reads.
+// which the operation happens. A line "5-8 loss" is a window, and "9 final" begins the final reads. A
+// final "?" makes the outcome unknown. "refused 1 2 3" is a cas from 1 to 2 that found 3, and expects no value for 0.
 func script(t *testing.T, declaration, text string) (in Input) {
 	var spans []record.Span
 	number := func(word string) int {
@@ -35,6 +36,9 @@ func script(t *testing.T, declaration, text string) (in Input) {
 		}
 		op := history.Op{Index: int64(i), Process: number(words[1][1:]), Key: words[2], F: history.F(words[3]),
 			Invoke: at, Return: at + time.Second/10, Outcome: history.OK}
+		if last := len(words) - 1; words[last] == "?" {
+			words, op.Outcome, op.Return = words[:last], history.Info, history.Never
+		}
 		var values []history.Value
 		for _, word := range words[4:] {
 			values = append(values, history.Int(number(word)))
@@ -42,9 +46,15 @@ func script(t *testing.T, declaration, text string) (in Input) {
 		switch {
 		case op.F == "refused":
 			op.F, op.Outcome, op.Error = history.CAS, history.Fail, history.ErrorMismatch
+			if len(values) > 2 {
+				op.Held = values[2]
+			}
 			fallthrough
 		case op.F == history.CAS:
 			op.In = history.Pair{int64(number(words[4])), int64(number(words[5]))}
+			if words[4] == "0" {
+				op.In = history.Change{Old: history.Absent{}, New: values[1]}
+			}
 		case op.F == history.Read && op.Key == "s":
 			op.Out = history.ListOf(values...)
 		case len(values) == 0:
@@ -103,6 +113,52 @@ func TestViolationsAreNamedAndProven(t *testing.T) {
 			require.Len(t, r.Told[0].Proof, c.proof, r.Told[0].Details)
 			require.NotEmpty(t, r.Told[0].Details)
 			require.Empty(t, r.Measured.Held)
+		})
+	}
+}
+
+// Each history is valid with one ending, and a violation with the other.
+func TestBorderlineHistories(t *testing.T) {
+	const (
+		lostWrite = "1 p0 x write 1; 2 p0 x write 2; 10-11 loss; "
+		lostAdds  = "1 p0 s add 1; 2 p0 s add 2; 3 p0 s add 3; 10-11 loss; 15 p0 s add 4; "
+	)
+	for _, c := range []struct {
+		declaration, common, valid, invalid string
+		kind                                record.AnomalyKind
+	}{
+		{"monotonic-reads,failover-loss", lostWrite + "21 p1 x read 2", "22 p2 x read 1", "22 p1 x read 1",
+			record.AnomalyNonMonotonicRead},
+		{"monotonic-reads,failover-loss", lostWrite + "21 p1 x read 2", "22-23 loss; 24 p1 x read 1", "24 p1 x read 1",
+			record.AnomalyNonMonotonicRead},
+		{"read-your-writes,failover-loss", lostWrite + "21 p1 x write 3", "22 p2 x read 2", "22 p1 x read 2",
+			record.AnomalyOwnWriteMissed},
+		{"monotonic-reads,failover-loss", lostAdds + "21 p1 s read [1 2]", "22 p2 s read [1]", "22 p1 s read [1]",
+			record.AnomalyNonMonotonicRead},
+		{"stale-reads,failover-loss", lostAdds + "20 p1 s read [1 4]", "21 p1 s read [1 2 3]", "21 p1 s read [1 2 3 4]",
+			record.AnomalyReorderedWrites},
+		{"stale-reads,failover-loss", lostAdds + "20 p1 s read [1 4]", "21 p1 s read [1 2]", "21 p1 s read [1 3]",
+			record.AnomalyReorderedWrites},
+		{"stale-reads", "1 p0 x write 1; 2 p1 x write 2 ?; 8 final", "8 p2 x read 1; 9 p2 x read 2",
+			"7 p2 x read 2; 8 p2 x read 1; 9 p2 x read 2", record.AnomalyNotConverged},
+		{"stale-reads=1s", "1 p0 s add 1 ?; 8 final", "8 p2 s read []; 9 p2 s read [1]",
+			"8 p2 s read [1]; 9 p2 s read []", record.AnomalyNotConverged},
+		{"read-your-writes", "1 p0 x write 1; 2 p0 x write 2", "3 p1 x refused 2 3 1", "3 p0 x refused 2 3 1",
+			record.AnomalyOwnWriteMissed},
+		{"failover-loss=2s", "10-40 loss; 50-51 loss; 11 p0 s add 1; 39 p0 s add 2", "45 p1 s read [1]",
+			"45 p1 s read []; 60 p1 s read []", record.AnomalyLossTooLong},
+		{"failover-loss=2s", "10-40 loss; 50-51 loss; 11 p0 x write 1; 39 p0 x write 2", "45 p1 x read 1",
+			"45 p1 x read; 60 p1 x read", record.AnomalyLossTooLong},
+		{"stale-reads", "1 p0 x read", "4 p1 x write 1; 5 p0 x refused 0 3", "5 p0 x refused 0 3; 6 p1 x write 1",
+			record.AnomalyNotLinearizable},
+	} {
+		t.Run(c.declaration+": "+c.invalid, func(t *testing.T) {
+			r := checkScript(t, c.declaration, c.common+"; "+c.valid)
+			require.Empty(t, r.Told)
+			require.Empty(t, r.Unknown)
+			r = checkScript(t, c.declaration, c.common+"; "+c.invalid)
+			require.Len(t, r.Told, 1)
+			require.Equal(t, c.kind, r.Told[0].Anomaly.Kind, r.Told[0].Text)
 		})
 	}
 }

@@ -96,55 +96,84 @@ func (c *check) proveLosses(o *object) {
 	if len(c.lossesOf(o)) == 1 {
 		return
 	}
+	horizons := []time.Duration{history.Never}
+	for _, w := range o.chains {
+		if w.lostAt < len(c.Windows) && c.Windows[w.lostAt].Bound > 0 {
+			horizons = append(horizons, c.nextLoss(o, w))
+		}
+	}
+	slices.Sort(horizons)
+	for _, horizon := range slices.Compact(horizons) {
+		c.proveLossesBefore(o, horizon)
+	}
+}
+
+// nextLoss returns when the second window begins that may have lost a write, or Never.
+func (c *check) nextLoss(o *object, w *write) time.Duration {
+	if i := o.limits.firstLoss(w, w.lostAt+1); i < len(c.Windows) {
+		return c.Windows[i].From
+	}
+	return history.Never
+}
+
+// proveLossesBefore proves further losses from what had completed before a time.
+func (c *check) proveLossesBefore(o *object, horizon time.Duration) {
+	reads := slices.DeleteFunc(slices.Clone(o.reads), func(r *read) bool { return r.op.Return >= horizon })
+	chains := slices.DeleteFunc(slices.Clone(o.chains), func(w *write) bool { return w.done.at >= horizon })
 	after := func(w *write, b bound) bool {
 		return w.lostAt < len(c.Windows) && b.at > max(c.Windows[w.lostAt].To, w.done.at)
 	}
+	prove := func(w *write, by *history.Op) {
+		if w.missedBy == nil {
+			w.missedBy, w.goneBy = by, horizon
+		}
+	}
 	if o.set {
 		last := earliest
-		for _, r := range o.reads {
+		for _, r := range reads {
 			last.raise(bound{r.start, r.op})
 		}
-		for _, w := range o.chains {
+		for _, w := range chains {
 			if after(w, last) {
-				w.missedBy = last.op
+				prove(w, last.op)
 			}
 		}
 		return
 	}
 	// held is the latest moment at which each version was the register's value.
-	held := make(map[*write]bound, len(o.chains))
+	held := make(map[*write]bound, len(chains))
 	note := func(w *write, b bound) {
 		if was, known := held[w]; !known || b.at > was.at {
 			held[w] = b
 		}
 	}
-	for _, r := range o.reads {
+	for _, r := range reads {
 		if !o.mayHaveSeenDeletion(r) {
 			note(r.version, bound{r.start, r.op})
 		}
 	}
-	for _, w := range o.chains {
+	for _, w := range chains {
 		if note(w, w.begin()); w.parent != nil {
 			note(w.parent, w.begin())
 		}
 	}
-	byDone := view{o, 0, history.Never}.byDone()
+	byDone := view{o, 0, horizon}.byDone()
 	latest := make([]bound, len(byDone)+1) // of the first i versions in byDone
 	latest[0] = earliest
 	for i, w := range byDone {
 		latest[i+1] = latest[i]
 		latest[i+1].raise(held[w])
 	}
-	for _, w := range slices.Backward(o.chains) {
+	for _, w := range slices.Backward(chains) {
 		// A version that had taken effect before w last held is older than w.
 		proof := latest[sort.Search(len(byDone), func(i int) bool { return byDone[i].done.at >= held[w].at })]
 		if w.parent != nil {
 			proof.raise(held[w.parent])
 		}
 		if after(w, proof) {
-			w.missedBy = proof.op
+			prove(w, proof.op)
 		} else if w.parent != nil && w.parent.lostAt == w.lostAt {
-			w.missedBy = w.parent.missedBy
+			prove(w, w.parent.missedBy)
 		}
 	}
 }
@@ -181,7 +210,7 @@ func newest(writes []*write) (found *write) {
 }
 
 // excessiveLosses applies the bounds to the writes that were acknowledged within a window, as a former leader does
-// until it learns of its successor. A write counts only if no other window can have lost it.
+// until it learns of its successor. A write counts only if it was gone before another window can have lost it.
 func (c *check) excessiveLosses() (found []record.Reason) {
 	byKey := map[string]*object{}
 	for _, o := range c.objects {
@@ -191,7 +220,8 @@ func (c *check) excessiveLosses() (found []record.Reason) {
 		var shards []*limits // in order of their first loss
 		byShard := map[*limits][]*write{}
 		for _, w := range all {
-			if shard := byKey[w.op.Key].limits; shard.firstLoss(w, i+1) == len(c.Windows) {
+			if o := byKey[w.op.Key]; w.goneBy <= c.nextLoss(o, w) {
+				shard := o.limits
 				if byShard[shard] = append(byShard[shard], w); len(byShard[shard]) == 1 {
 					shards = append(shards, shard)
 				}

@@ -44,6 +44,7 @@ type write struct {
 	lostAt int
 	// missedBy is a read or cas after that window which proves that it was lost; nil if there is none.
 	missedBy *history.Op
+	goneBy   time.Duration // a time before which that proof is complete
 
 	// Scratch space for the algorithms.
 	stamp int
@@ -131,7 +132,7 @@ func (c *check) sessions() map[int64]int {
 		if c.Sticky && op.Outcome != history.OK && !hist.IsMismatch(*op) {
 			delete(open, op.Process)
 		}
-		if op.Outcome == history.OK && !c.inWindow(op) {
+		if (op.Outcome == history.OK || hist.IsMismatch(*op)) && !c.inWindow(op) {
 			sessions[op.Index] = now.session
 		}
 	}
@@ -213,7 +214,7 @@ func (c *check) newRegister(key hist.KeyOps, sessions map[int64]int) *object {
 				o.ambiguous = o.ambiguous || o.deletion != nil && (old == first || own[i] == o.deletion)
 			}
 		case mismatch && op.Held == nil:
-			if expected := byValue[old]; expected != nil && old != first {
+			if expected := byValue[old]; expected != nil && (old != first || o.deletion == nil) {
 				o.refusals = append(o.refusals, refusal{op, c.newRead(op).start, expected})
 			}
 		case mismatch && op.Held == old:
@@ -301,6 +302,7 @@ func (c *check) newSet(key hist.KeyOps, sessions map[int64]int) *object {
 		r, values := c.newRead(op), hist.Elements(op.Out)
 		r.elements = make([]*write, 0, len(values))
 		o.stamp++
+		moment := r.start // the state that it returned is no older than any of its elements
 		for _, value := range values {
 			w := byValue[value]
 			if w == nil {
@@ -310,8 +312,10 @@ func (c *check) newSet(key hist.KeyOps, sessions map[int64]int) *object {
 				o.violation, o.ambiguous = duplicated(o, op, w), false
 				return o
 			}
-			w.observe(op, r.start)
-			w.stamp, r.elements = o.stamp, append(r.elements, w)
+			w.stamp, r.elements, moment = o.stamp, append(r.elements, w), max(moment, w.op.Invoke)
+		}
+		for _, w := range r.elements {
+			w.observe(op, moment)
 		}
 		o.reads = append(o.reads, r)
 		o.addStep(sessions, op, nil, r)

@@ -44,28 +44,11 @@ func (r reference) accepts() bool {
 			r.reads = append(r.reads, i)
 		}
 	}
-	return r.converged() && r.chooseWriters(0)
+	return r.chooseWriters(0)
 }
 
 func (r *reference) isFinal(op history.Op) bool {
 	return op.F == history.Read && r.final > 0 && op.Invoke >= r.final
-}
-
-func (r *reference) converged() bool {
-	for _, i := range r.reads {
-		for _, j := range r.reads {
-			a, b := r.ops[i], r.ops[j]
-			if !r.StaleReads.Allowed || !r.isFinal(a) || !r.isFinal(b) || a.Key != b.Key {
-				continue
-			}
-			if !r.set && a.Out != b.Out || slices.ContainsFunc(hist.Elements(a.Out), func(e history.Value) bool {
-				return !slices.Contains(hist.Elements(b.Out), e)
-			}) {
-				return false
-			}
-		}
-	}
-	return true
 }
 
 // start returns the earliest moment whose state an operation may have found.
@@ -165,7 +148,7 @@ func (r *reference) findEffects() bool {
 // chooseLosses tries every fate for the writes from the nth on.
 func (r *reference) chooseLosses(n int) bool {
 	if n == len(r.writes) {
-		return r.lossesAllowed() && r.viewsConsistent()
+		return r.lossesAllowed() && r.sessionsOutlastLosses() && r.viewsConsistent()
 	}
 	w := r.writes[n]
 	for r.lost[w] = len(r.windows); r.lost[w] >= 0; r.lost[w]-- {
@@ -190,6 +173,10 @@ func (r *reference) lossesAllowed() bool {
 			if slices.Contains(r.saw[i], w) && (r.start(op) > window.To || isWrite && r.lost[i] > r.lost[w]) {
 				return false // it came back
 			}
+			afterward := func(x int) bool { return r.ops[x].Invoke > window.To }
+			if r.set && slices.Contains(r.saw[i], w) && slices.ContainsFunc(r.saw[i], afterward) {
+				return false // the set never had both
+			}
 			if !isWrite || op.Outcome != history.OK || r.sharded && op.Key != r.ops[w].Key {
 				continue
 			}
@@ -199,6 +186,38 @@ func (r *reference) lossesAllowed() bool {
 			}
 			if window.Bound > 0 && op.Invoke-r.done[w] > window.Bound && (before || r.strict && r.lost[i] == r.lost[w]) {
 				return false // not recent
+			}
+		}
+	}
+	return true
+}
+
+// sessionsOutlastLosses reports whether each read reflects what its session knew, unless that was lost in a window
+// between the two operations.
+func (r *reference) sessionsOutlastLosses() bool {
+	gap := func(i int) (n int) {
+		for n < len(r.windows) && r.windows[n].From <= r.ops[i].Return {
+			n++
+		}
+		return n
+	}
+	for _, i := range r.reads {
+		for j := range i {
+			var known []int
+			switch {
+			case r.ops[j].Key != r.ops[i].Key || !r.precedesInSession(j, i):
+			case r.MonotonicReads && slices.Contains(r.reads, j):
+				known = r.saw[j]
+			case r.ReadYourWrites && slices.Contains(r.writes, j):
+				known = []int{j}
+			}
+			for _, w := range known {
+				if w == initial || slices.Contains(r.saw[i], w) || gap(j) < gap(i) && r.lost[w] < gap(i) {
+					continue
+				}
+				if r.set || r.saw[i][0] == initial || r.done[r.saw[i][0]] < r.ops[w].Invoke {
+					return false
+				}
 			}
 		}
 	}
@@ -273,7 +292,12 @@ func (r *reference) someOrder(order, remaining, optional []int, valid func([]int
 func (r *reference) explains(key string, order []int, horizon time.Duration) bool {
 	reflects := map[int][]int{} // by read: the writes that it reflects
 	for _, i := range r.reads {
-		if op := r.ops[i]; op.Key != key || op.Return >= horizon {
+		if op := r.ops[i]; op.Key != key {
+			continue
+		} else if op.Return >= horizon {
+			if r.set && r.hasHole(i, order) {
+				return false
+			}
 			continue
 		}
 		if r.set {
@@ -309,6 +333,17 @@ func (r *reference) explains(key string, order []int, horizon time.Duration) boo
 	return !r.strict || r.Eventual.Allowed || r.explainsRefusals(key, order, horizon)
 }
 
+// hasHole reports whether a read of a set has one of these elements, but lacks one that was added before it.
+func (r *reference) hasHole(read int, elements []int) bool {
+	for _, w := range elements {
+		skipped := func(x int) bool { return r.done[x] < r.ops[w].Invoke && !slices.Contains(r.saw[read], x) }
+		if slices.Contains(r.saw[read], w) && slices.ContainsFunc(elements, skipped) {
+			return true
+		}
+	}
+	return false
+}
+
 // explainsRefusals reports whether each cas that failed without reporting a value can have found another one.
 func (r *reference) explainsRefusals(key string, order []int, horizon time.Duration) bool {
 	for _, op := range r.ops {
@@ -338,7 +373,8 @@ func (r *reference) explainsRefusals(key string, order []int, horizon time.Durat
 
 func (r *reference) precedesInSession(i, j int) bool {
 	a, b := r.ops[i], r.ops[j]
-	if i >= j || a.Process != b.Process || a.Outcome != history.OK || b.Outcome != history.OK {
+	failed := func(op history.Op) bool { return op.Outcome != history.OK && !hist.IsMismatch(op) }
+	if i >= j || a.Process != b.Process || failed(a) || failed(b) {
 		return false
 	}
 	for _, w := range r.windows {
@@ -347,6 +383,6 @@ func (r *reference) precedesInSession(i, j int) bool {
 		}
 	}
 	return !r.Sticky || !slices.ContainsFunc(r.ops[i:j+1], func(op history.Op) bool {
-		return op.Process == a.Process && (op.Asked != a.Asked || op.Outcome != history.OK && !hist.IsMismatch(op))
+		return op.Process == a.Process && (op.Asked != a.Asked || failed(op))
 	})
 }

@@ -158,6 +158,45 @@ func (c *check) sessionEdges(v view) (edges []edge) {
 	return edges
 }
 
+// checkSessionsAcrossLosses covers the reads of lost versions, which no view has after their window. A session must not
+// return to a version that is provably older than one that it knows, unless a window in between may have lost that.
+func (c *check) checkSessionsAcrossLosses(o *object) *record.Reason {
+	type known struct {
+		*write
+		by    *history.Op
+		kind  record.AnomalyKind
+		until int // the index of the window up to which it binds the session
+	}
+	sessions := map[int][]known{}
+	for _, s := range o.steps {
+		now := c.viewOf(s.op)
+		all := slices.DeleteFunc(sessions[s.session], func(k known) bool { return k.until < now })
+		next, binds := known{s.write, s.op, record.AnomalyOwnWriteMissed, now}, c.ReadYourWrites
+		if s.read != nil {
+			found := s.read.version
+			if o.mayHaveSeenDeletion(s.read) {
+				found = o.deletion
+			}
+			for _, k := range all {
+				if found.done.at < k.begin().at {
+					return brokenSession(o, k.kind, k.by, s.op, k.write, found.op, found.done.op)
+				}
+			}
+			next.write, next.kind, binds = s.read.version, record.AnomalyNonMonotonicRead, c.MonotonicReads
+		}
+		if binds {
+			next.until = max(now, next.lostAt)
+			if i := slices.IndexFunc(all, func(k known) bool { return k.until == next.until }); i < 0 {
+				all = append(all, next)
+			} else if next.begin().at > all[i].begin().at {
+				all[i] = next
+			}
+		}
+		sessions[s.session] = all
+	}
+	return nil
+}
+
 // readyBlocks is a heap of the blocks that wait for nothing but time, by their latest start.
 type readyBlocks []*block
 
@@ -260,7 +299,7 @@ func (c *check) checkRefusals(v view) *record.Reason {
 		latest[i] = two
 	}
 	for _, r := range v.refusals {
-		if r.op.Return >= v.horizon || !v.has(r.expected) || r.expected.done.at >= r.start {
+		if r.op.Return >= v.horizon || !v.has(r.expected) || r.expected.op != nil && r.expected.done.at >= r.start {
 			continue
 		}
 		begun := sort.Search(len(v.writes), func(i int) bool { return v.writes[i].begin().at > r.op.Return })
@@ -268,7 +307,7 @@ func (c *check) checkRefusals(v view) *record.Reason {
 		if rival == r.expected {
 			rival = latest[begun-1][1]
 		}
-		if rival.done.at < r.expected.op.Invoke {
+		if begun == 1 || rival.done.at < r.expected.begin().at { // the first write is the initial state
 			return refusedMatch(v.object, r.op, r.expected.op, r.expected.done.op)
 		}
 	}

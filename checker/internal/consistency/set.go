@@ -23,11 +23,10 @@ func (c *check) checkSet(v view) *record.Reason {
 	}
 	var reads []sized
 	for _, r := range v.reads {
-		if !v.hasRead(r) {
-			continue
-		}
-		if w := v.lacking(r, before(r.start), v.window); w != nil {
-			return c.missed(v.object, w, r.op, w.op, w.done.op, r.op)
+		if v.hasRead(r) { // a later read may lack what was lost, but must have no holes either
+			if w := v.lacking(r, before(r.start), v.window); w != nil {
+				return c.missed(v.object, w, r.op, w.op, w.done.op, r.op)
+			}
 		}
 		var newest *write
 		size := 0
@@ -41,7 +40,9 @@ func (c *check) checkSet(v view) *record.Reason {
 				return c.skipped(v.object, r, w, newest)
 			}
 		}
-		reads = append(reads, sized{r, size})
+		if v.hasRead(r) {
+			reads = append(reads, sized{r, size})
+		}
 	}
 	slices.SortStableFunc(reads, func(a, b sized) int { return cmp.Compare(a.size, b.size) })
 	for i := 1; i < len(reads) && !c.Eventual.Allowed; i++ {
@@ -77,7 +78,11 @@ func (c *check) checkSetSessions(v view) *record.Reason {
 			continue
 		}
 		if c.MonotonicReads && now.read != nil {
-			if w := v.lacking(s.read, now.read.elements, v.window); w != nil {
+			window := v.window
+			if c.viewOf(now.read.op) == c.viewOf(s.op) { // even a lost write must stay visible until the next window
+				window = 0
+			}
+			if w := v.lacking(s.read, now.read.elements, window); w != nil {
 				return brokenSession(v.object, record.AnomalyNonMonotonicRead, now.read.op, s.op, w)
 			}
 		}

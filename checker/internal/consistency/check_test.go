@@ -131,6 +131,8 @@ func TestBorderlineHistories(t *testing.T) {
 			record.AnomalyNonMonotonicRead},
 		{"monotonic-reads,failover-loss", lostWrite + "21 p1 x read 2", "22-23 loss; 24 p1 x read 1", "24 p1 x read 1",
 			record.AnomalyNonMonotonicRead},
+		{"monotonic-reads,failover-loss", "1 p0 x write 1; 2-3 loss; 4 p1 x read 1; 5 p2 x delete ?; 9 final",
+			"6 p4 x read; 7 p0 x write 2; 9 p3 x read", "6 p1 x read; 7 p0 x write 2; 9 p3 x read", record.AnomalyLostWrite},
 		{"read-your-writes,failover-loss", lostWrite + "21 p1 x write 3", "22 p2 x read 2", "22 p1 x read 2",
 			record.AnomalyOwnWriteMissed},
 		{"monotonic-reads,failover-loss", lostAdds + "21 p1 s read [1 2]", "22 p2 s read [1]", "22 p1 s read [1]",
@@ -174,6 +176,9 @@ func TestMeasuresAndStrongerGuarantees(t *testing.T) {
 		{"failover-loss", "1 p0 x write 1; 2 p0 x write 2; 3 p0 x cas 2 3; 4 p0 s add 1; 5-6 loss; 7 p1 x read 1; 8 p1 s read []",
 			"0s, 3 lost in 1.9s, []"},
 		{"stale-reads", "1 p0 x write 1; 2 p0 x delete; 9 p1 x read", "0s, 0 lost in 0s, [linearizable monotonic-reads read-your-writes]"},
+		// A former leader replaced 1, which its successor may have overwritten and not lost.
+		{"failover-loss=2s", "1 p0 x write 1; 5-9 loss; 6 p1 x write 2; 8 p2 x cas 1 3; 10 p1 x read 2",
+			"0s, 1 lost in 0s, []"},
 		// A write that was overwritten before anybody looked may have survived.
 		{"failover-loss", "1 p0 x write 1; 2-3 loss; 4 p1 x write 2; 5 p1 x read 2",
 			"0s, 0 lost in 0s, [linearizable no lost write]"},

@@ -186,7 +186,7 @@ func (c *check) findDeletionReads(o *object) (found bool) {
 		case s.read.version == initial && lasting[s.session] > c.viewOf(s.op):
 			move(s.read)
 		case s.read.version != initial && c.MonotonicReads:
-			lasting[s.session] = max(lasting[s.session], s.read.version.lostAt+1)
+			lasting[s.session] = max(lasting[s.session], s.read.version.lostAt+1, c.viewOf(s.op)+1)
 		}
 	}
 	if found {

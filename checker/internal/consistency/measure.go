@@ -153,7 +153,9 @@ func (c *check) proveLossesBefore(o *object, horizon time.Duration) {
 		}
 	}
 	for _, w := range chains {
-		if note(w, w.begin()); w.parent != nil {
+		// A cas that was acknowledged within the window that lost it may have run on a former leader's state.
+		doubtful := w.lostAt < len(c.Windows) && w.done.at >= c.Windows[w.lostAt].From
+		if note(w, w.begin()); w.parent != nil && !doubtful {
 			note(w.parent, w.begin())
 		}
 	}

@@ -195,6 +195,9 @@ func TestWorkloadsFindTheirBugs(t *testing.T) {
 		if TraitsOf(w.Name()).Revisions {
 			continue // see TestInjectedBugsInMemory in package liars
 		}
+		if TraitsOf(w.Name()).SQL {
+			continue // see TestPostgreSQLOnRealServers in package sqlclient
+		}
 		name, model := w.Name(), w.Model()
 		bugs := all[model]
 		require.NotEmpty(t, bugs, "plant a bug in store, above, that workloads of the model %s find", model)

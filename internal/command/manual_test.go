@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/cluster"
 	"coup/internal/campaign/batch"
 	"coup/internal/testing/knownbugs"
 	"coup/nemesis"
@@ -80,6 +81,14 @@ func TestFilesInDocsAreUpToDate(t *testing.T) {
 		text := f[1]
 		if strings.Contains(text, "[[cells]]") {
 			_, err := batch.Read("profile", []byte(text))
+			require.NoError(t, err, text)
+			continue
+		}
+		if strings.HasPrefix(text, "# failover.toml") { // a faults file for endpoints
+			system, err := file.ReadForEndpoints("", file.EndpointAccess{Name: "db", Workloads: []string{"set"},
+				Endpoints: &cluster.Endpoints{Writers: []string{"postgresql://127.0.0.1/db"}}})
+			require.NoError(t, err)
+			_, err = system.DefineFaults([]byte(text), "failover.toml")
 			require.NoError(t, err, text)
 			continue
 		}

@@ -32,10 +32,10 @@ func TestEachSettingIsFound(t *testing.T) {
 
 // Catches an error for a wrong name that does not list the valid ones.
 func TestAProductTellsItsSettings(t *testing.T) {
-	_, err := Find("postgresql")
+	_, err := Find("postgresql/none")
 	require.EqualError(t, err,
-		"there is no system postgresql: use one of postgresql/read-committed, postgresql/repeatable-read, postgresql/serializable, "+
-			"postgresql/sql")
+		"there is no system postgresql/none: use one of postgresql, postgresql/read-committed, "+
+			"postgresql/repeatable-read, postgresql/serializable, postgresql/sql")
 	path, err := Find("store.toml")
 	require.NoError(t, err)
 	require.Empty(t, path)

@@ -351,7 +351,7 @@ func TestALateResponseIsDiscarded(t *testing.T) {
 		"-c", `read a; read b; echo '{"result":"fail"}'; echo '{"result":"ok"}'; read c`}, t.TempDir())
 	require.NoError(t, err)
 	c := &connection{pool: &pool{idle: make(chan *program, 1)},
-		nodes: func() []cluster.Node { return []cluster.Node{{ID: "n1", ClientURL: "u"}} }}
+		nodes: func() []cluster.Node { return []cluster.Node{{ID: "n1", ClientURL: "u"}} }, endpoint: new(System).describe}
 	c.ended, c.end = context.WithCancel(t.Context())
 	defer c.Close()
 	c.idle <- p

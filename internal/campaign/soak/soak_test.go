@@ -21,7 +21,7 @@ import (
 // A soak's verdict is the worst verdict of its windows, except that coverage is checked across all windows together.
 func TestWindowsAddUp(t *testing.T) {
 	soak := func() *soaking {
-		return &soaking{Soak: Soak{WindowEnded: func(Window) {}}, report: Report{Verdict: checker.Pass}}
+		return &soaking{Soak: Soak{WindowEnded: func(Window) {}}, report: Report{Verdict: checker.Pass, Dir: t.TempDir()}}
 	}
 	few := checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: "Only 3."}
 	torn := checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage,

@@ -24,7 +24,8 @@ func TestEveryExcuseFromProgressEnds(t *testing.T) {
 		Ops:          []history.Op{{Asked: "n2", Outcome: history.OK, Return: 11 * time.Second}},
 		Observations: []record.Observation{{Node: "n1", Error: "refused"}},
 		Incidents:    []record.Incident{{Kind: record.IncidentExit, Node: "n2", Exit: &record.Exit{Planned: true}}},
-		Timeline:     record.Timeline{Again: time.Minute, End: time.Hour},
+		Timeline:     record.Timeline{Quiet: 50 * time.Second, Again: time.Minute, End: time.Hour},
+		Endpoints:    []record.Endpoint{{Node: "n1"}},
 	}, Limits{Members: []string{"n1", "n2"}, Start: time.Minute, MaxOutage: 20 * time.Second, Background: true})
 	for _, rule := range serviceRules() {
 		require.Equal(t, rule.ID == ruleStall, len(timeline.grants(rule)) == 0, rule.ID)

@@ -134,6 +134,9 @@ func TestGalleryIsUpToDate(t *testing.T) {
 		if _, own := specification.WorkloadOf(w.Model()); own {
 			continue // TestOwnModelsFindTheirBugs in package workload covers it
 		}
+		if workload.TraitsOf(w.Name()).SQL {
+			continue // TestPostgreSQLOnRealServers in package sqlclient covers it
+		}
 		if known[w.Model()] {
 			continue // another workload covers the same model and the same bugs
 		}

@@ -84,21 +84,27 @@ func TestFilesInDocsAreUpToDate(t *testing.T) {
 			require.NoError(t, err, text)
 			continue
 		}
+		path := filepath.Join(t.TempDir(), "store.toml")
+		endpoints := file.EndpointAccess{Name: "db", Workloads: []string{"set"},
+			Endpoints: &cluster.Endpoints{Writers: []string{"postgresql://127.0.0.1/db"}}}
 		if strings.HasPrefix(text, "# failover.toml") { // a faults file for endpoints
-			system, err := file.ReadForEndpoints("", file.EndpointAccess{Name: "db", Workloads: []string{"set"},
-				Endpoints: &cluster.Endpoints{Writers: []string{"postgresql://127.0.0.1/db"}}})
+			system, err := file.ReadForEndpoints("", endpoints)
 			require.NoError(t, err)
-			_, err = system.DefineFaults([]byte(text), "failover.toml")
+			_, err = system.DefineFaults([]byte(text), path)
+			require.NoError(t, err, text)
+			continue
+		} else if strings.HasPrefix(text, "# managed.toml") { // a system file for endpoints
+			require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
+			_, err := file.ReadForEndpoints(path, endpoints)
 			require.NoError(t, err, text)
 			continue
 		}
-		if !regexp.MustCompile(`(?m)^client`).MatchString(text) { // a page may show only part of a file
+		if !regexp.MustCompile(`(?m)^(client|\[sql\])`).MatchString(text) { // a page may show only part of a file
 			text = "client = [\"client\"]\n" + text
 		}
 		if !regexp.MustCompile(`(?m)^(start|unit|image|project)`).MatchString(text) {
 			text = "start = [\"store\"]\n" + text
 		}
-		path := filepath.Join(t.TempDir(), "store.toml")
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 		_, err := file.Read(path)
 		require.NoError(t, err, text)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"path"
+	"strings"
 	"testing"
 	"time"
 
@@ -173,7 +174,7 @@ func TestDisksOfAttachedContainersInDocker(t *testing.T) {
 	lives := func() int {
 		files, err := contents(t.Context(), y.engine, shop, "/data")
 		require.NoError(t, err)
-		return len(files["lives"])
+		return strings.Count(string(files["lives"]), "x") // a lost append may leave a zero
 	}
 	c := begin()
 	require.Equal(t, 2, ask(t, c.Nodes()[0]).Lives, "it was started again")

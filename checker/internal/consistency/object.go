@@ -17,10 +17,7 @@ type bound struct {
 	op *history.Op
 }
 
-var (
-	earliest = bound{at: hist.Earliest}
-	never    = bound{at: history.Never}
-)
+var earliest = bound{at: hist.Earliest}
 
 func (b *bound) lower(to bound) {
 	if to.at < b.at {

@@ -169,7 +169,7 @@ func testReal(t *testing.T, rules Rules, mountOptions string, mkfsOptions ...str
 	require.NoError(t, err)
 	defer func() { require.NoError(t, unix.Unmount(mountPoint, 0)) }()
 
-	stats, err := Run(Config{Rules: rules, New: e.reset, Sequences: 60, Skip: []Kind{FailedFsync},
+	stats, err := Run(Config{Rules: rules, New: e.reset, Sequences: 300, Skip: []Kind{FailedFsync},
 		Want: LostName | LostMode | LostTruncation | LostAppend | LostOverwrite | KeptName | KeptData})
 	require.NoError(t, err)
 	t.Logf("%+v", stats)

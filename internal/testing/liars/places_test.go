@@ -52,6 +52,7 @@ var (
 			except(untouched, "data-elsewhere", "asks-n1", "misconfigured", "no-downgrade"), theirs},
 		{"run", "hosts", nil, nil, unnamed},
 		{"run", "kubernetes", nil, nil, "none: `make kubernetes-tests` runs one store with two leaders"},
+		{"run", "endpoints", nil, nil, "none: `make endpoint-tests` loses commits at a real failover"},
 		{"run", "sim", nil, nil, "none: `sweep` covers the same runs"},
 		{"soak", "netns", command, slices.Concat(lies, soaked), ""},
 		{"soak", "docker", command, except(lies, "data-elsewhere", sharesAToken), readOnlyRoot},

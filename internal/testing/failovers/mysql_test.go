@@ -35,6 +35,6 @@ func TestMariaDB(t *testing.T) {
 	s.eachWorkload(url, sqlWorkloads...)
 
 	s.sh(sql + "'set global read_only = 1'")
-	require.Contains(t, s.coup(255, "run", "--endpoints", url), "read-only replica")
+	require.Contains(t, s.coup(255, "run", "--endpoints", url), "add the primary")
 	require.Equal(t, before, s.sh(sql+"'show databases'"))
 }

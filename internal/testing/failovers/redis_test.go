@@ -115,6 +115,7 @@ func TestDNS(t *testing.T) {
 		return client.Do(t.Context(), workload.Op{F: history.Write, Key: key, Value: history.Int(value), Node: "n1"})
 	}
 	require.Equal(t, history.OK, writeAt("127.0.0.1", 1).Type)
+	s.await(replica + "get " + key + " | grep -qx 1") // a replica that lacks the namespace would be refused
 	s.sh(replica + "replicaof no one")
 	require.Contains(t, writeAt("127.0.0.3", 2).Error, "unknown_server")
 	require.Equal(t, "0", s.sh(stranger+"dbsize"))

@@ -57,6 +57,14 @@ const ticksPerSecond = 100
 // resolution is 10 ms of CPU time.
 func (m *Meter) Idle() float64 { return m.idleAt(time.Now()) }
 
+// Busy is like Idle, but returns the share of the usable CPUs that have been busy, or 0 if that is unknown.
+func (m *Meter) Busy() float64 {
+	if len(m.allowedCPUs()) == 0 {
+		return 0
+	}
+	return max(0, 1-m.Idle()/float64(m.cpus))
+}
+
 func (m *Meter) idleAt(now time.Time) float64 {
 	const idleColumn, ioWaitColumn = 3, 4
 	stat, allowed, ticks := read(m.root, "proc/stat"), m.allowedCPUs(), uint64(0)
@@ -91,20 +99,50 @@ func (m *Meter) allowedCPUs() (cpus []int) {
 
 // used returns the ticks that the running processes have used since the previous call.
 func (m *Meter) used() (ticks uint64) {
-	const userField, systemField = 11, 12 // counted from the state
-	dirs, _ := filepath.Glob(filepath.Join(m.root, "proc", "[0-9]*"))
 	usage := map[string]uint64{}
-	for _, dir := range dirs {
-		stat := read(dir, "stat")
-		if fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:]); len(fields) > systemField {
-			user, _ := strconv.ParseUint(fields[userField], 10, 64)
-			system, _ := strconv.ParseUint(fields[systemField], 10, 64)
-			usage[dir] = user + system
-			ticks += usage[dir] - min(usage[dir], m.usage[dir])
-		}
+	for _, dir := range processes(m.root) {
+		usage[dir], _ = ticksOf(dir)
+		ticks += usage[dir] - min(usage[dir], m.usage[dir])
 	}
 	m.usage = usage
 	return ticks
+}
+
+// Used returns the CPU time that all visible processes and their exited children have used, and the bytes of memory
+// that they hold without sharing them.
+func Used() (cpu time.Duration, memory uint64) { return used("/") }
+
+func used(root string) (cpu time.Duration, memory uint64) {
+	const residentField, sharedField = 1, 2
+	for _, dir := range processes(root) {
+		own, children := ticksOf(dir)
+		cpu += time.Duration(own+children) * time.Second / ticksPerSecond
+		if pages := numbersAfter(read(dir, "statm"), ""); len(pages) > sharedField {
+			memory += (pages[residentField] - pages[sharedField]) * uint64(os.Getpagesize())
+		}
+	}
+	return cpu, memory
+}
+
+// processes returns the directories of the visible processes.
+func processes(root string) []string {
+	dirs, _ := filepath.Glob(filepath.Join(root, "proc", "[0-9]*")) // the pattern is valid
+	return dirs
+}
+
+// ticksOf returns the CPU time of the process with a directory, and of its exited children.
+func ticksOf(dir string) (own, children uint64) {
+	const firstField, count = 11, 4 // counted from the state: user and system time, and the same of the children
+	stat := read(dir, "stat")
+	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
+	if len(fields) < firstField+count {
+		return 0, 0
+	}
+	var ticks [count]uint64
+	for i := range ticks {
+		ticks[i], _ = strconv.ParseUint(fields[firstField+i], 10, 64)
+	}
+	return ticks[0] + ticks[1], ticks[2] + ticks[3]
 }
 
 // read returns the content of a file, or "" if it cannot be read.

@@ -35,6 +35,18 @@ func TestOnlyUsableCPUsCountAsIdle(t *testing.T) {
 	}
 }
 
+func TestUsedIncludesExitedChildrenButNoSharedMemory(t *testing.T) {
+	root := t.TempDir()
+	for _, pid := range []string{"7", "8"} {
+		write(t, root, "proc/"+pid+"/stat", pid+" (a) b) R 1 1 1 0 -1 0 0 0 0 0 100 20 3 4 20")
+		write(t, root, "proc/"+pid+"/statm", "900 50 20 1 0 1 0\n")
+	}
+	write(t, root, "proc/9/stat", "") // it has just exited
+	cpu, memory := used(root)
+	require.Equal(t, 2540*time.Millisecond, cpu)
+	require.EqualValues(t, 60*os.Getpagesize(), memory)
+}
+
 func TestAvailableMemoryIsWithinTheLimitOfAContainer(t *testing.T) {
 	root := t.TempDir()
 	require.Zero(t, availableMemory(root))

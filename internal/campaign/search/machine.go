@@ -2,9 +2,7 @@ package search
 
 import (
 	"fmt"
-	"os"
 	"runtime"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -66,16 +64,15 @@ const (
 
 // A Watch observes the load of the machine.
 type Watch struct {
-	begun       time.Time
-	idle, total uint64 // CPU time when it began
-	lowMemory   atomic.Bool
-	closed      chan struct{}
+	begun     time.Time
+	meter     *machine.Meter
+	lowMemory atomic.Bool
+	closed    chan struct{}
 }
 
 // WatchMachine starts a Watch, which the caller must close.
 func WatchMachine() *Watch {
-	w := &Watch{begun: time.Now(), closed: make(chan struct{})}
-	w.idle, w.total = cpuTime()
+	w := &Watch{begun: time.Now(), meter: machine.NewMeter(ThisMachine().CPUs), closed: make(chan struct{})}
 	go func() {
 		for tick := time.Tick(time.Second); ; {
 			select {
@@ -97,8 +94,8 @@ func (w *Watch) Close() { close(w.closed) }
 // Overload implements [Search.Overload].
 func (w *Watch) Overload(clusters []Cluster) []string {
 	l := load{lowMemory: w.lowMemory.Load()}
-	if idle, total := cpuTime(); total > w.total && idle >= w.idle && time.Since(w.begun) >= shortestWatch {
-		l.busy = 1 - float64(idle-w.idle)/float64(total-w.total)
+	if time.Since(w.begun) >= shortestWatch {
+		l.busy = w.meter.Busy()
 	}
 	for _, c := range clusters {
 		info, _, err := report.LoadFaults(c.Dir)
@@ -136,34 +133,4 @@ func (l load) warnings() []string {
 	}
 	return []string{"The machine was overloaded: " + strings.Join(signs, ", and ") + ". Each cluster then has time " +
 		"for fewer faults, and may be slow to recover. Use fewer --workers."}
-}
-
-// cpuTime returns the idle and the total time of all CPUs, in ticks. Both are 0 except on Linux.
-func cpuTime() (idle, total uint64) {
-	const firstIdle, lastIdle, lastOwn = 3, 4, 7 // later columns are included in earlier ones
-	for i, ticks := range numbersAfter("/proc/stat", "cpu ") {
-		if i >= firstIdle && i <= lastIdle {
-			idle += ticks
-		}
-		if i <= lastOwn {
-			total += ticks
-		}
-	}
-	return idle, total
-}
-
-// numbersAfter returns the numbers in the first line of a file that has a prefix, or nil if there is no such line.
-func numbersAfter(file, prefix string) (numbers []uint64) {
-	text, _ := os.ReadFile(file)
-	for line := range strings.Lines(string(text)) {
-		if rest, found := strings.CutPrefix(line, prefix); found {
-			for _, word := range strings.Fields(rest) {
-				if n, err := strconv.ParseUint(word, 10, 64); err == nil {
-					numbers = append(numbers, n)
-				}
-			}
-			break
-		}
-	}
-	return numbers
 }

@@ -11,11 +11,11 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"coup/cluster"
+	"coup/internal/machine"
 	"coup/internal/run/runner"
 	"coup/internal/run/schedule"
 )
@@ -159,21 +159,8 @@ func (o *memberObserver) measure() (m Measurement) {
 }
 
 func takeSample() sample {
-	const firstTime, lastTime, tick = 11, 14, 10 * time.Millisecond // of the process and its children, from the state on
 	s := sample{at: time.Now()}
-	dirs, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
-	for _, dir := range dirs {
-		stat, _ := os.ReadFile(filepath.Join(dir, "stat"))
-		if fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); len(fields) > lastTime {
-			for _, field := range fields[firstTime : lastTime+1] {
-				ticks, _ := strconv.Atoi(field)
-				s.cpu += time.Duration(ticks) * tick
-			}
-		}
-		if pages := numbersAfter(filepath.Join(dir, "statm"), ""); len(pages) > 2 { // resident, but not shared
-			s.memory += (pages[1] - pages[2]) * uint64(os.Getpagesize())
-		}
-	}
+	s.cpu, s.memory = machine.Used()
 	return s
 }
 

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -54,6 +55,7 @@ func combinationStrategies(spec Spec) []strategy.Strategy {
 type combiner struct {
 	conditions []nemesis.Condition
 	operations []string
+	claim      func(move string) bool // see Team; may be nil
 	*combinationHistory
 }
 
@@ -70,8 +72,8 @@ type combinationHistory struct {
 
 func newCombiner(spec Spec, run Run) combiner {
 	_, operations := nemesis.ConditionsAmong(spec.Faults, run.Traits)
-	return combiner{spec.Conditions(run.Traits), operations, &combinationHistory{played: map[string]int{},
-		performed: map[string]int{}, asked: map[string]int{}, reached: map[string]bool{},
+	return combiner{spec.Conditions(run.Traits), operations, run.Team.Claim, &combinationHistory{
+		played: map[string]int{}, performed: map[string]int{}, asked: map[string]int{}, reached: map[string]bool{},
 		misses: map[nemesis.Condition]int{}, resumes: map[nemesis.Condition]int{}}}
 }
 
@@ -97,15 +99,34 @@ func (c combiner) choose(rng *rand.Rand) string {
 		return ""
 	}
 	rng.Shuffle(len(sets), func(i, j int) { sets[i], sets[j] = sets[j], sets[i] })
-	set := nemesis.ConditionSet{Conditions: slices.MinFunc(sets, func(a, b []nemesis.Condition) int {
-		return cmp.Or(cmp.Compare(c.novelty(b), c.novelty(a)), cmp.Compare(c.played[setName(a)], c.played[setName(b)]))
-	})}
+	set := nemesis.ConditionSet{Conditions: c.claimBest(sets)}
 	if slices.Contains(set.Conditions, nemesis.InMaintenance) {
 		set.Operation = slices.MinFunc(nemesis.Shuffled(c.operations, rng), func(a, b string) int {
 			return cmp.Compare(c.performed[a], c.performed[b])
 		})
 	}
 	return set.String()
+}
+
+// claimBest returns the best of the sets that no other cluster of the team has played as often. Those of other clusters
+// count as played, so that the team does one search.
+func (c combiner) claimBest(sets [][]nemesis.Condition) []nemesis.Condition {
+	for {
+		best := slices.MinFunc(sets, func(a, b []nemesis.Condition) int {
+			return cmp.Or(cmp.Compare(c.novelty(b), c.novelty(a)), cmp.Compare(c.played[setName(a)], c.played[setName(b)]))
+		})
+		if c.claim == nil || c.claim(fmt.Sprint(setName(best), " ", c.played[setName(best)])) {
+			return best
+		}
+		c.countPlayed(best, maxTupleTries) // its owner tries again if it misses
+	}
+}
+
+func (c combiner) countPlayed(set []nemesis.Condition, tries int) {
+	c.played[setName(set)]++
+	for _, tuple := range nemesis.Tuples(set) {
+		c.asked[tuple] += tries
+	}
 }
 
 func setName(conditions []nemesis.Condition) string {
@@ -129,11 +150,8 @@ func (c combiner) healed(record *nemesis.Combination) {
 	}
 	set, observed := record.Set(), record.Reached()
 	c.episodes++
-	c.played[setName(set.Conditions)]++
+	c.countPlayed(set.Conditions, 1)
 	c.performed[set.Operation]++
-	for _, tuple := range nemesis.Tuples(set.Conditions) {
-		c.asked[tuple]++
-	}
 	for _, tuple := range nemesis.Tuples(observed) {
 		c.reached[tuple] = true
 	}

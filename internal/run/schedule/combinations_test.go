@@ -57,3 +57,19 @@ func TestAConditionThatIsNeverObservedIsNotReachedAndTakesLittleTime(t *testing.
 	require.Greater(t, tries, maxMisses, "it may occur later")
 	require.LessOrEqual(t, tries, 5)
 }
+
+func TestTheClustersOfATeamPlayDifferentSets(t *testing.T) {
+	owners := claims{}
+	var team []combiner
+	for number := range 3 {
+		c := newTestCombiner(t)
+		c.claim = owners.of(number + 1)
+		team = append(team, c)
+	}
+	var sets []string
+	for turn := range 15 + 20 + 15 {
+		sets = append(sets, playCombinations(team[turn%len(team)], 1, 1, "")...)
+	}
+	distinct := slices.Compact(slices.Sorted(slices.Values(sets)))
+	require.Len(t, distinct, len(sets))
+}

@@ -64,8 +64,8 @@ func (f *runFlags) inProcesses() bool { return f.Workers > 1 || f.grows }
 // playTeam is like play, for a run that may add clusters.
 func (f *runFlags) playTeam(stopCtx, killCtx context.Context, cmd *cobra.Command, e testbed.Environment,
 	t *terminal.Terminal) error {
-	smaller := !cmd.Flags().Changed("nodes") && !cmd.Flags().Changed("rate")
-	result, err := f.Team(stopCtx, killCtx, e, smaller, f.app.room, t)
+	lighter := !cmd.Flags().Changed("nodes") && !cmd.Flags().Changed("rate")
+	result, err := f.Team(stopCtx, killCtx, e, lighter, f.app.room, t)
 	if err != nil {
 		return err
 	}

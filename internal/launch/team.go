@@ -24,16 +24,17 @@ type TeamObserver interface {
 	Additional(number int) runner.Observer // see search.Team.Observe
 }
 
-// Team executes a run that adds clusters while the machine has room. smaller lets those have fewer nodes, unless the
-// system fixes their number. A nil room measures this machine. The caller has not entered the environment.
-func (r *Run) Team(stopCtx, killCtx context.Context, e testbed.Environment, smaller bool, room search.RoomFunc,
+// Team executes a run that adds clusters while the machine has room. lighter lets those have fewer nodes and a lower
+// rate, unless the system fixes the number of nodes. A nil room measures this machine. The caller has not entered the
+// environment.
+func (r *Run) Team(stopCtx, killCtx context.Context, e testbed.Environment, lighter bool, room search.RoomFunc,
 	observer TeamObserver) (search.TeamResult, error) {
 	if room == nil {
 		gauge := search.NewGauge()
 		defer gauge.Close()
 		room = gauge.Room
 	}
-	result, err := search.Team{Setup: r.setup(e, observer), Smaller: smaller && r.System.Traits().Nodes == 0,
+	result, err := search.Team{Setup: r.setup(e, observer), Lighter: lighter && r.System.Traits().Nodes == 0,
 		Run: r.processes(search.ThisMachine().CPUsOfWorker(search.MaxWorkers)).RunMember, Observe: observer.Additional,
 		Room: room}.Do(stopCtx, killCtx)
 	_ = web.WriteIndex(r.Options.Results) // the run's own report already covers write errors

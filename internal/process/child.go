@@ -28,6 +28,8 @@ type Child struct {
 	Grace time.Duration
 	// Signal, if not nil, replaces the interrupt.
 	Signal os.Signal
+	// Background lowers the CPU priority of the child and of the processes that it starts, except on Windows.
+	Background bool
 	// Stdout and Stderr, if not nil, get the child's output as it is written, in place of the fields of Result.
 	Stdout, Stderr io.Writer
 }
@@ -85,6 +87,9 @@ func (c Child) Run(stopCtx, killCtx context.Context) (Result, error) {
 	start := time.Now()
 	if err := child.Start(); err != nil {
 		return Result{ExitCode: -1}, err
+	}
+	if c.Background {
+		lowerPriority(child.Process)
 	}
 	ended := make(chan struct{})
 	defer close(ended)

@@ -21,6 +21,8 @@ func Interrupt(p *os.Process) error {
 	return windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(p.Pid))
 }
 
+func lowerPriority(*os.Process) {}
+
 // Time returns the CPU time that this process has used.
 func Time() time.Duration {
 	var began, ended, kernel, user windows.Filetime

@@ -26,16 +26,22 @@ type Room struct {
 const (
 	// maxAdditional bounds the additional clusters. The opening has about twenty moves, so more would gain little.
 	maxAdditional = 7
-	// smallerNodes is the size of an additional cluster, unless the user or the system has chosen one.
-	smallerNodes = 3
+	// An additional cluster has lighterNodes nodes and lighterRate of the rate, unless the user or the system has chosen
+	// either. Most of an episode is spent waiting for timeouts, so more clusters gain more than more operations do.
+	lighterNodes = 3
+	lighterRate  = 0.5
 	// harnessNodes is what coup and its clients cost, in nodes.
 	harnessNodes = 2
-	// restartsEvery is how often the default run has restarted as many nodes as a cluster has.
-	restartsEvery = 8 * time.Second
+	// idleCost is the share of a cluster's CPU time that does not depend on the rate, as for heartbeats.
+	idleCost = 0.4
+	// servingShare is what the workload costs under faults, as a share of its cost without them. Outages save more than
+	// bursts add.
+	servingShare = 0.75
+	// restartsEvery is how often the restarts of the default run have cost as much as the first start, which also
+	// creates the network and the data.
+	restartsEvery = 12 * time.Second
 	// leastCPUs is the least that a cluster is taken to cost. Faults and checks need CPU time however light the system is.
 	leastCPUs = 0.2
-	// reservedShare of the CPUs stays free for bursts, elections and checks.
-	reservedShare = 0.15
 	// memoryGrowth is how many times its memory after the warm-up a cluster may need later.
 	memoryGrowth = 2
 
@@ -44,24 +50,32 @@ const (
 	stalledShare = 0.1
 )
 
-// withNodes estimates the usage of a cluster with another number of nodes.
-func (u Usage) withNodes(nodes, measured int) Usage {
-	scale := float64(nodes+harnessNodes) / float64(measured+harnessNodes)
-	return Usage{u.CPUs * scale, time.Duration(float64(u.Start) * scale), uint64(float64(u.Memory) * scale)}
+// A size is what the usage of a cluster depends on.
+type size struct {
+	nodes int
+	rate  float64 // operations per second
+}
+
+// scaled estimates the usage of a cluster of another size than the measured one.
+func (u Usage) scaled(measured, to size) Usage {
+	nodes := float64(to.nodes+harnessNodes) / float64(measured.nodes+harnessNodes)
+	load := idleCost + (1-idleCost)*to.rate/measured.rate
+	return Usage{u.CPUs * nodes * load, time.Duration(float64(u.Start) * nodes), uint64(float64(u.Memory) * nodes)}
 }
 
 // underFaults estimates how many CPUs the cluster keeps busy once faults restart its nodes.
 func (u Usage) underFaults() float64 {
-	return max(leastCPUs, u.CPUs+u.Start.Seconds()/restartsEvery.Seconds())
+	return max(leastCPUs, servingShare*u.CPUs+u.Start.Seconds()/restartsEvery.Seconds())
 }
 
 // carries returns how many more clusters with a usage fit beside the running ones, which are expected to keep busy CPUs
 // busy. That expectation counts even if more are idle now, because a cluster costs little while a fault has stopped it.
+// No CPU time is reserved for bursts, because additional clusters yield to the first one and to other programs.
 func (r Room) carries(each Usage, busy float64) int {
 	if r.Stalled >= stalledFrom {
 		return 0
 	}
-	n := int((min(r.Idle, r.CPUs-busy) - reservedShare*r.CPUs) / each.underFaults())
+	n := int(min(r.Idle, r.CPUs-busy) / each.underFaults())
 	if r.Memory > 0 {
 		n = min(n, int(r.Memory/(memoryGrowth*max(each.Memory, coupMemory)))-1) // the running clusters grow too
 	}

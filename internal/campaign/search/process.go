@@ -71,7 +71,7 @@ func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup) (runner.Con
 }
 
 // RunMember implements [Team.Run]. The first cluster has all CPUs and prints its messages at once, as a single run
-// does. An additional one prints none.
+// does. An additional one prints none, and has a lower priority, so that it does not slow the first down.
 func (p Processes) RunMember(ctx, killCtx context.Context, s runner.Setup, m Member) (runner.Conclusion, error) {
 	if m.Additional() {
 		p.Stderr = io.Discard
@@ -103,7 +103,8 @@ func (p Processes) run(ctx, killCtx context.Context, s runner.Setup, m *Member) 
 		stop()
 	})()
 	events := &receiver{to: s.Observer}
-	child := process.Child{Program: p.Program, Arguments: slices.Concat(p.Arguments, []string{dir}), Stdout: events}
+	child := process.Child{Program: p.Program, Arguments: slices.Concat(p.Arguments, []string{dir}), Stdout: events,
+		Background: m != nil && m.Additional()}
 	if m != nil && !m.Additional() {
 		child.Stderr = p.Stderr
 	}

@@ -22,8 +22,8 @@ import (
 // widen the scope of a pass, but no pass depends on one.
 type Team struct {
 	Setup runner.Setup // of the first cluster; its Observer must be safe for concurrent use
-	// Smaller lets additional clusters have fewer nodes.
-	Smaller bool
+	// Lighter lets additional clusters have fewer nodes and a lower rate.
+	Lighter bool
 	// Run executes the run of one cluster; see runner.Run. It is called concurrently.
 	Run func(ctx, killCtx context.Context, s runner.Setup, m Member) (runner.Conclusion, error)
 	// Observe returns the observer of an additional cluster.
@@ -121,6 +121,7 @@ func (w *teamwork) measured(m Measurement) {
 	// A long run has time for the opening anyway, and its histories would multiply the memory that the checks need.
 	w.usage, w.until = m.Usage, time.Now().Add(min(o.Duration, o.EssentialsFrom))
 	room := w.room(measuredTime)
+	room.Idle += max(0, m.CPUs-m.underFaults()) // the first cluster needs less from now on
 	if m.Alone == "" {
 		w.grow(room)
 	} else if w.until = (time.Time{}); room.carries(m.Usage, m.underFaults()) > 0 {
@@ -128,12 +129,13 @@ func (w *teamwork) measured(m Measurement) {
 	}
 }
 
-// nodes returns the size of an additional cluster.
-func (w *teamwork) nodes() int {
-	if w.Smaller {
-		return min(smallerNodes, w.Setup.Options.Nodes)
+// sizes returns the size of the first cluster, and of an additional one.
+func (w *teamwork) sizes() (first, additional size) {
+	first = size{w.Setup.Options.Nodes, w.Setup.Options.Rate}
+	if w.Lighter {
+		return first, size{min(lighterNodes, first.nodes), lighterRate * first.rate}
 	}
-	return w.Setup.Options.Nodes
+	return first, first
 }
 
 // working returns the additional clusters that still inject faults, oldest first.
@@ -173,23 +175,24 @@ func (w *teamwork) grow(room Room) {
 	if left < shortest(w.Setup) || w.ctx.Err() != nil {
 		return
 	}
-	each := w.usage.withNodes(w.nodes(), w.Setup.Options.Nodes)
+	first, additional := w.sizes()
+	each := w.usage.scaled(first, additional)
 	busy := w.usage.underFaults() + float64(len(w.working()))*each.underFaults()
 	n := min(room.carries(each, busy), 1+maxAdditional-len(w.members))
 	for range n {
-		w.start(w.additional(left))
+		w.start(w.additional(additional, left))
 	}
 	if n > 0 {
 		w.note(fmt.Sprintf("%.1f CPUs are idle: adding %s of %s, at %.1f CPUs each", room.Idle, format.Of(n, "cluster"),
-			format.Of(w.nodes(), "node"), each.underFaults()))
+			format.Of(additional.nodes, "node"), each.underFaults()))
 	}
 }
 
 // additional returns the run of the next additional cluster.
-func (w *teamwork) additional(length time.Duration) runner.Setup {
+func (w *teamwork) additional(of size, length time.Duration) runner.Setup {
 	s := w.Setup
 	o := &s.Options
-	o.Nodes, o.Required, o.EssentialsFrom = w.nodes(), nil, 0
+	o.Nodes, o.Rate, o.Required, o.EssentialsFrom = of.nodes, of.rate, nil, 0
 	o.Duration = max(length, o.WarmUp+time.Second).Round(time.Second)
 	// Consecutive seeds would make two runs share most of their clusters.
 	o.Seed = random.Stream(o.Seed, fmt.Sprint("cluster ", len(w.members)+1)).Uint64N(maxSeed)

@@ -18,7 +18,7 @@ import (
 	"coup/nemesis"
 )
 
-var smallStore = Usage{CPUs: 0.5, Start: 400 * time.Millisecond, Memory: 200 << 20}
+var smallStore = Usage{CPUs: 0.9, Start: 1600 * time.Millisecond, Memory: 200 << 20}
 
 func TestHowManyClustersAMachineCarries(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -26,17 +26,17 @@ func TestHowManyClustersAMachineCarries(t *testing.T) {
 		room  Room
 		want  int
 	}{
-		"two idle CPUs":          {smallStore, Room{CPUs: 2, Idle: 1.5}, 2},
-		"one of them is busy":    {smallStore, Room{CPUs: 2, Idle: 0.5}, 0},
-		"four CPUs, one is busy": {smallStore, Room{CPUs: 4, Idle: 2.5}, 4},
+		"two idle CPUs":          {smallStore, Room{CPUs: 2, Idle: 1.1}, 2},
+		"one of them is busy":    {smallStore, Room{CPUs: 2, Idle: 0.1}, 0},
+		"four CPUs, one is busy": {smallStore, Room{CPUs: 4, Idle: 2.1}, 4},
 		"a quota on a big host":  {smallStore, Room{CPUs: 1, Idle: 15}, 0},
 		"little memory":          {smallStore, Room{CPUs: 8, Idle: 7.5, Memory: 900 << 20}, 1},
 		"stalls":                 {smallStore, Room{CPUs: 8, Idle: 7.5, Stalled: 0.2}, 0},
-		"a heavy system":         {Usage{CPUs: 1.3}, Room{CPUs: 2, Idle: 0.7}, 0},
-		"expensive restarts":     {Usage{CPUs: 0.3, Start: 10 * time.Second}, Room{CPUs: 2, Idle: 1.7}, 0},
-		"a tiny one, none idle":  {Usage{CPUs: 0.001}, Room{CPUs: 2, Idle: 0.4}, 0},
+		"a heavy system":         {Usage{CPUs: 1.5}, Room{CPUs: 2, Idle: 0.5}, 0},
+		"expensive restarts":     {Usage{CPUs: 0.3, Start: 15 * time.Second}, Room{CPUs: 2, Idle: 1.7}, 0},
+		"a tiny one, none idle":  {Usage{CPUs: 0.001}, Room{CPUs: 2, Idle: 0.15}, 0},
 	} {
-		require.Equal(t, c.want, c.room.carries(c.first.withNodes(3, 5), c.first.underFaults()), name)
+		require.Equal(t, c.want, c.room.carries(c.first.scaled(size{5, 200}, size{3, 100}), c.first.underFaults()), name)
 	}
 }
 
@@ -102,12 +102,12 @@ func (f *fakeTeam) do(t *testing.T) (r TeamResult) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
 		var err error
-		r, err = Team{Setup: s, Smaller: true, Run: f.run, Observe: func(int) runner.Observer { return runner.Silent{} },
+		r, err = Team{Setup: s, Lighter: true, Run: f.run, Observe: func(int) runner.Observer { return runner.Silent{} },
 			Room: func(time.Duration, float64) Room {
 				if f.room != nil {
 					return f.room(time.Since(begun))
 				}
-				return Room{CPUs: 2, Idle: 1.5}
+				return Room{CPUs: 2, Idle: 1.1}
 			}}.Do(t.Context(), t.Context())
 		require.NoError(t, errors.Join(err, r.Unwritten))
 	})
@@ -130,6 +130,7 @@ func TestTheFirstClusterOfATeamIsTheRunAsPlanned(t *testing.T) {
 	first, second, third := f.setups[1].Options, f.setups[2].Options, f.setups[3].Options
 	require.Len(t, first.Required, 4)
 	require.Equal(t, []int{5, 3, 3}, []int{first.Nodes, second.Nodes, third.Nodes})
+	require.Equal(t, []float64{200, 100, 100}, []float64{first.Rate, second.Rate, third.Rate})
 	require.NotEqual(t, second.Seed, third.Seed)
 	require.NoError(t, second.Validate(f.setups[2].Faults))
 	require.False(t, f.reclaims)
@@ -199,7 +200,7 @@ func TestATeamFollowsTheLoadOfTheMachine(t *testing.T) {
 			if since >= from && since < to {
 				return Room{CPUs: 2}
 			}
-			return Room{CPUs: 2, Idle: 1.5}
+			return Room{CPUs: 2, Idle: 1.1}
 		}}
 		require.Equal(t, checker.Pass, f.do(t).Report.Verdict)
 		return f

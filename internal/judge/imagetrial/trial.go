@@ -74,13 +74,15 @@ func outage(missed record.Incident) checker.Reason {
 }
 
 // Failure returns the failure for a trial's reasons. Neither they nor the events may be empty. ops is the history that
-// shows wrong data, if any.
-func (r Record) Failure(reasons []checker.Reason, ops []history.Op) checker.Failure {
+// shows wrong data, if any. If the reasons are several failures, it returns the first that is not known, if any is.
+func (r Record) Failure(reasons []checker.Reason, ops []history.Op, known []checker.KnownFailure) checker.Failure {
 	title := strings.TrimSuffix(reasons[0].Text, ".") // a failure that cannot be classified must still reach the verdict
-	f := checker.Failure{Verdict: reasons[0].Verdict, Title: title, Signature: title, Proof: []string{title + "."}}
-	if found := failure.Group(reasons, failure.Run{Members: r.Members, Ops: ops, Events: r.Events}); len(found) > 0 {
-		f = found[0]
+	found := failure.Group(reasons, failure.Run{Members: r.Members, Ops: ops, Events: r.Events})
+	if len(found) == 0 {
+		found = []checker.Failure{{Verdict: reasons[0].Verdict, Title: title, Signature: title, Proof: []string{title + "."}}}
 	}
+	failure.Label(found, known)
+	f := found[max(0, slices.IndexFunc(found, func(f checker.Failure) bool { return f.Known == "" }))]
 	f.At, f.Checker, f.Reasons = r.Events[0].Start, checker.NameCrashPoints, nil
 	for i := range f.Suspects {
 		f.Suspects[i].Text += " The crash was simulated from the recorded file operations. All nodes were then started " +

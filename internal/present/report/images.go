@@ -47,7 +47,7 @@ func (i *Info) judgeImages() {
 		var found []checker.Failure
 		for _, trial := range image.Trials {
 			if reasons := trial.Reasons(i.Check.Processes); len(reasons) > 0 && len(trial.Events) > 0 {
-				found = append(found, trial.Failure(reasons, nil))
+				found = append(found, trial.Failure(reasons, nil, i.Known))
 			}
 		}
 		if len(found) == 0 { // the search has skipped similar images, so this is no pass

@@ -122,9 +122,8 @@ func (e *explorer) events(t *trial) []nemesis.Event {
 func (e *explorer) failureOf(t *trial) Failure {
 	facts := e.recordOf(t)
 	facts.Events = e.events(t)
-	labeled := []checker.Failure{facts.Failure(e.reasons(t), t.problem.ops)}
-	failure.Label(labeled, e.Known)
-	return Failure{Failure: labeled[0], Events: facts.Events, Trials: []imagetrial.Record{facts}}
+	return Failure{Failure: facts.Failure(e.reasons(t), t.problem.ops, e.Known), Events: facts.Events,
+		Trials: []imagetrial.Record{facts}}
 }
 
 // maxKept is the number of failures whose images are kept.

@@ -82,7 +82,8 @@ func (e *explorer) prepare(s *state, whole bool, into func(node string) disktrac
 		return nil, err
 	}
 	begun, subject := time.Now(), s.source.trace.Node
-	t := &trial{state: s, whole: whole, complete: whole || e.single, patience: e.patience()}
+	t := &trial{state: s, whole: whole, complete: whole || e.single, patience: e.patience(),
+		required: e.controls.everyNode}
 	t.newClients = t.complete && e.clientsRemember && e.beforeWorkload(s.instant)
 	for _, trace := range e.traces {
 		launch, starts := trace.LaunchAt(s.instant)

@@ -24,6 +24,7 @@ type controls struct {
 	passedEarly     bool          // one in the middle of the workload
 	restless        bool          // the nodes did not come to rest in one that has passed
 	took            time.Duration // the slowest that has passed
+	everyNode       service       // what every node has served in the control for the lane of the whole cluster
 }
 
 // isolatedPatience is how long a control waits for idle nodes that clients may be unable to use through a proxy.
@@ -79,11 +80,14 @@ func (e *explorer) control(ctx context.Context, w *worker, node string, latest t
 				t.patience += e.Traits.Failover
 			}
 		}
-		t.newClients, t.minAlone = t.complete, minAlone
+		t.newClients, t.minAlone, t.surveys = t.complete, minAlone, t.whole && !e.single && !e.controls.sampling
 		e.progress("starting on a harmless image")
 		w.run(ctx, t)
 		if e.release(t); t.passed() && t.complete {
 			e.controls.took, e.controls.restless = max(e.controls.took, t.took), e.controls.restless || t.restless
+			if t.surveys {
+				e.controls.everyNode = t.surveyed
+			}
 		}
 		return t, t.err
 	}
@@ -159,6 +163,8 @@ const (
 	maxConfirmations = 3
 	// After maxRefutations, only every 2^n-th suspect with a symptom is tried again.
 	maxRefutations = 3
+	// maxAttempts is how often a confirmation is tried, if the whole cluster has shown wrong data or an exit.
+	maxAttempts = 3
 	// maxListed is the number of unconfirmed suspects that are described.
 	maxListed = 10
 )
@@ -255,15 +261,9 @@ func (e *explorer) reviewOne(ctx context.Context, t *trial) (settled bool, err e
 			return false, err
 		}
 	}
-	again, err := e.prepare(t.state, true, e.spareImage)
+	again, err := e.confirm(ctx, t)
 	if again == nil {
 		return false, err
-	}
-	again.careful = true
-	e.progress("confirming a suspect")
-	e.shared.run(ctx, again)
-	if e.release(again); again.err != nil || !again.finished {
-		return false, again.err
 	}
 	switch p := again.problem; {
 	case p == nil && t.problem.outage != "" && again.took > t.took: // it only needed more time
@@ -295,6 +295,26 @@ func (e *explorer) reviewOne(ctx context.Context, t *trial) (settled bool, err e
 		e.report(again, f)
 	}
 	return true, nil
+}
+
+// confirm starts the whole cluster on the images of a suspect, and returns the last such trial, or nil if that did not
+// get to its end. A recovery need not go the same way each time: another node may win the election, or the data may be
+// wrong only until the nodes have settled.
+func (e *explorer) confirm(ctx context.Context, t *trial) (*trial, error) {
+	for attempt := 1; ; attempt++ {
+		again, err := e.prepare(t.state, true, e.spareImage)
+		if again == nil {
+			return nil, err
+		}
+		again.careful, again.prompt = true, attempt > 1
+		e.progress("confirming a suspect")
+		e.shared.run(ctx, again)
+		if e.release(again); again.err != nil || !again.finished {
+			return nil, again.err
+		} else if again.problem != nil || !t.complete || t.problem.outage != "" || attempt == maxAttempts {
+			return again, nil
+		}
+	}
 }
 
 // report adds the failure that a confirmation has shown, unless an earlier one is like it.

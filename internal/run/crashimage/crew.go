@@ -94,6 +94,7 @@ func (e *explorer) begin(ctx context.Context, l *lane, t *trial) (err error) {
 			return err
 		}
 	}
+	t.due = e.begun.Add(e.Budget + maxOvertime)
 	e.charge()
 	c := &e.crew
 	c.trials, c.nodes, l.running, e.running[t.key] = c.trials+1, c.nodes+len(t.guests), l.running+1, t

@@ -168,7 +168,7 @@ func (e *explorer) note(format string, args ...any) {
 }
 
 const (
-	// maxOvertime is how long trials that have begun may exceed the budget.
+	// maxOvertime is how long trials that have begun may exceed the budget. Nodes that do not serve by then are suspects.
 	maxOvertime = time.Minute
 	// maxScans is how often the traces are sampled. Each sample has other calls of the common classes.
 	maxScans = 20
@@ -198,8 +198,9 @@ func (e *explorer) explore(ctx context.Context) (err error) {
 	e.noteExcluded()
 	limited, cancel := context.WithDeadline(ctx, e.begun.Add(e.Budget))
 	defer cancel()
-	// A trial that hangs must get to its end, or a short search would miss exactly those that matter.
-	overtime, cancel := context.WithDeadline(ctx, e.begun.Add(e.Budget+maxOvertime))
+	// A trial that hangs must get to its end, or a short search would miss exactly those that matter. This only stops
+	// one that still makes progress.
+	overtime, cancel := context.WithDeadline(ctx, e.begun.Add(e.Budget+2*maxOvertime))
 	defer cancel()
 	if e.single {
 		if _, err := e.controlIsolation(limited); err != nil {

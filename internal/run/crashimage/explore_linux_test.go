@@ -70,6 +70,9 @@ func exploreStore(t *testing.T, behavior string, nodes int, enough func(checker.
 	var events []history.Event
 	for i := range 20 {
 		op := workload.Op{F: history.Write, Key: fmt.Sprint("k", i%3), Value: history.Int(i), Node: "n1"}
+		if strings.HasPrefix(behavior, "follower-") {
+			op.Node = "n2"
+		}
 		invoked, done := op.Invocation(time.Since(s.Clock)), client().Do(t.Context(), op)
 		invoked.Index, done.Index, done.Time = int64(2*i), int64(2*i+1), time.Since(s.Clock)
 		events = append(events, invoked, done)
@@ -136,14 +139,25 @@ func TestImagesInNamespaces(t *testing.T) {
 		require.NotNil(t, r.Failures[0].Events[1].CrashPoint, "it needs a second crash")
 	})
 	for behavior, title := range map[string]string{"write-crashes": "the log is closed", "write-is-dropped": "stale value",
-		"write-destroys": "lost write", "write-is-refused": "a write at n1 fails: read-only"} {
-		t.Run("damage that only a write shows: "+behavior, func(t *testing.T) {
+		"write-destroys": "lost write", "write-is-refused": "a write at n1 fails: read-only",
+		"write-exits": "It had been serving", "serves-too-early": "lost write"} {
+		t.Run("damage after an interrupted compaction: "+behavior, func(t *testing.T) {
 			r, _ := exploreStore(t, behavior, 1, nil, func(s *Setup) {
 				s.Only = []string{"fsync log.tmp (new 1st)"}
 				s.Excluded = []checker.Span{{From: -time.Hour, To: s.Timeline.Load}}
 				if behavior == "write-is-refused" {
 					s.Formation = 10 * time.Second
 				}
+			})
+			require.Len(t, r.Failures, 1, r.Notes)
+			require.Contains(t, fmt.Sprint(r.Failures[0].Signature, r.Failures[0].Title, r.Failures[0].Proof), title)
+		})
+	}
+	for behavior, title := range map[string]string{"follower-refuses-reads": "a read at n2 fails: stuck",
+		"follower-refuses-writes": "a write at n2 fails: stuck", "follower-is-empty-until-a-write": "stale value"} {
+		t.Run("damage that a peer would cover up: "+behavior, func(t *testing.T) {
+			r, _ := exploreStore(t, behavior, 2, nil, func(s *Setup) {
+				s.Only, s.Formation = []string{"write pending (new 1st)"}, 5*time.Second
 			})
 			require.Len(t, r.Failures, 1, r.Notes)
 			require.Contains(t, fmt.Sprint(r.Failures[0].Signature, r.Failures[0].Title, r.Failures[0].Proof), title)

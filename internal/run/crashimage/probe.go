@@ -1,6 +1,7 @@
 package crashimage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -21,12 +22,13 @@ type probe struct {
 	client  workload.Client // nil until it is needed
 	process int
 	events  []history.Event
+	used    map[string]history.Int // see dataIndex.renew
 }
 
 // probe compares the data with the history. It then writes, and compares again, because some damage shows only at the
 // first write: the node may crash, refuse it, drop it, or overwrite older data.
 func (r *recovery) probe(ctx context.Context) {
-	p := &probe{recovery: r, process: r.data.index.process}
+	p := &probe{recovery: r, process: r.data.index.process, used: map[string]history.Int{}}
 	defer p.endProcess()
 	ctx = sqlspec.OnImage(ctx, sqlspec.Past{From: r.setup.Clock.Add(r.setup.Timeline.Load),
 		To: r.setup.Clock.Add(r.data.at)})
@@ -46,23 +48,42 @@ func (r *recovery) probe(ctx context.Context) {
 	if options.Model != checker.Register { // the other checkers may expect the final reads to follow a quiet period
 		lag = max(lag, catchUpTime)
 	}
-	r.written = p.compare(ctx, r.data.including(writes), lag, true)
+	c := r.data.including(writes)
+	if r.written = p.compare(ctx, c, lag, true); r.written && r.surveys {
+		read := c.reads(p.members, false).Next(p.now())
+		r.surveyed.reads = read.Kind == workload.Invoke && p.succeedsEverywhere(ctx, func() workload.Op { return read.Op })
+		r.surveyed.writes = p.succeedsEverywhere(ctx, func() workload.Op { return c.index.renew(writes[0], p.used) })
+	}
+}
+
+// succeedsEverywhere reports whether an operation succeeds at each node. In many systems, only the leader serves.
+func (p *probe) succeedsEverywhere(ctx context.Context, next func() workload.Op) bool {
+	return !slices.ContainsFunc(p.members, func(node string) bool {
+		op := next()
+		op.Node = node
+		return p.do(ctx, op, false).Type != history.OK
+	})
+}
+
+// after returns the member that follows a node.
+func (p *probe) after(node string) string {
+	return p.members[(slices.Index(p.members, node)+1)%len(p.members)]
 }
 
 // catchUpTime is how long replicas that may serve stale reads get to catch up, unless their guarantee has a bound.
 const catchUpTime = 15 * time.Second
 
 // compare reads the data and checks it, and reports whether the trial goes on. It repeats the reads for as long as
-// replicas may lag. The reads that follow the writes begin at the node that crashed, which must have applied those.
+// replicas may lag. It reads at the node that crashed, and before the writes, which may repair a key, also at a peer.
 func (p *probe) compare(ctx context.Context, c *dataCheck, lag time.Duration, afterWrites bool) bool {
-	first, node := len(p.events), ""
-	if afterWrites {
-		node = p.key.node
-	}
+	first := len(p.events)
 	for until := time.Now().Add(lag); ; {
 		last := !time.Now().Before(until)
 		p.endProcess()
-		complete := p.read(ctx, c.reads(p.members, !afterWrites), node)
+		complete := p.read(ctx, c.reads(p.members, !afterWrites), p.key.node)
+		if complete && !afterWrites && len(p.members) > 1 {
+			complete = p.read(ctx, c.reads(p.members, false), p.after(p.key.node))
+		}
 		if !p.supervise(ctx) {
 			return false
 		}
@@ -85,8 +106,10 @@ func (p *probe) compare(ctx context.Context, c *dataCheck, lag time.Duration, af
 // consumes reports whether a final read changes its object, as that of a queue does.
 func consumes(f history.F) bool { return f != history.Txn && f.Changes() }
 
-// read performs reads, and reports whether all have succeeded. Until one fails, they go to node, unless that is empty.
+// read performs reads, and reports whether all have succeeded. They go to node until one fails, or for good if that
+// node is required to serve them.
 func (p *probe) read(ctx context.Context, reads workload.Final, node string) bool {
+	required := node == p.key.node && p.required.reads
 	for p.progressed = time.Now(); ; {
 		next := reads.Next(p.now())
 		if next.Kind == workload.Done {
@@ -105,31 +128,34 @@ func (p *probe) read(ctx context.Context, reads workload.Final, node string) boo
 			p.aboutToChange()
 		}
 		done := p.do(ctx, op, false)
-		if reads.Completed(done); done.Type != history.OK {
+		if reads.Completed(done); done.Type != history.OK && !required {
 			node = ""
 		}
-		if !p.goesOn(ctx, done, "a read at "+op.Node) {
+		if !p.goesOn(ctx, done, "a read", op.Node, required) {
 			return false
 		}
 	}
 }
 
-// write makes changes, and reports whether all have succeeded. It begins at the node that crashed.
+// write makes changes, and reports whether all have succeeded. It begins at the node that crashed, and moves on after a
+// failure unless that node is required to serve them.
 func (p *probe) write(ctx context.Context, writes []workload.Op) bool {
 	p.aboutToChange()
 	p.progressed = time.Now()
-	at, used := slices.Index(p.members, p.key.node), map[string]history.Int{}
+	node := p.key.node
 	for _, change := range writes {
-		for try := 1; ; try, at = try+1, (at+1)%len(p.members) {
-			op := p.data.index.renew(change, used)
-			op.Node = p.members[at]
+		for try := 1; ; try++ {
+			op := p.data.index.renew(change, p.used)
+			op.Node = node
 			done := p.do(ctx, op, true)
 			if isImpossible(done) {
 				return p.rejectResponse(ctx, writes)
-			} else if !p.goesOn(ctx, done, "a write at "+op.Node) {
+			} else if !p.goesOn(ctx, done, "a write", node, p.required.writes) {
 				return false
 			} else if done.Type == history.OK || isCustom(op) && try == len(p.members) {
 				break
+			} else if !p.required.writes {
+				node = p.after(node)
 			}
 		}
 	}
@@ -178,6 +204,8 @@ func (p *probe) do(ctx context.Context, op workload.Op, keepFailure bool) histor
 	}
 	if done.Type == history.Info {
 		p.endProcess()
+	} else if done.Type == history.OK {
+		p.responded[cmp.Or(done.Node, op.Node)] = invoked.Time
 	}
 	done.Process = given
 	return done
@@ -188,7 +216,8 @@ func isImpossible(done history.Event) bool {
 }
 
 // goesOn reports whether another operation may follow one that has completed. After a failure it waits for a moment.
-func (p *probe) goesOn(ctx context.Context, done history.Event, what string) bool {
+// required means that no other node is tried.
+func (p *probe) goesOn(ctx context.Context, done history.Event, what, node string, required bool) bool {
 	switch {
 	case isImpossible(done):
 		return false
@@ -196,7 +225,11 @@ func (p *probe) goesOn(ctx context.Context, done history.Event, what string) boo
 		p.progressed = time.Now()
 		return true
 	}
-	return p.pause(ctx) && !p.timedOut(fmt.Sprintf("%s fails: %s", what, done.Error), "")
+	why := fmt.Sprintf("%s at %s fails: %s", what, node, done.Error)
+	if !required {
+		node = ""
+	}
+	return p.pause(ctx) && !p.timedOut(why, node)
 }
 
 // endProcess closes the client, so that the next operation belongs to a new process.

@@ -8,6 +8,8 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"strconv"
 	"strings"
@@ -59,6 +61,32 @@ func must(errs ...error) {
 	}
 }
 
+// follower returns the handler of a node other than the first. If the behavior begins with "follower-", it forwards
+// requests, and keeps the value of a write in the file pending meanwhile. A crash may leave that behind.
+func follower(behavior, pending, first string) http.HandlerFunc {
+	_, missing := os.Stat(pending)
+	damaged := missing == nil
+	target, err := url.Parse(first)
+	must(err)
+	return func(w http.ResponseWriter, r *http.Request) {
+		switch write := r.URL.RawQuery != ""; {
+		case !strings.HasPrefix(behavior, "follower-"):
+			http.Redirect(w, r, first+r.URL.RequestURI(), http.StatusTemporaryRedirect)
+		case damaged && behavior == "follower-refuses-reads" && !write,
+			damaged && behavior == "follower-refuses-writes" && write:
+			http.Error(w, "stuck", http.StatusServiceUnavailable)
+		case damaged && behavior == "follower-is-empty-until-a-write" && !write:
+		default:
+			if write {
+				damaged = damaged && behavior != "follower-is-empty-until-a-write"
+				must(os.WriteFile(pending, []byte(r.URL.RawQuery), 0o644))
+				defer func() { must(os.Remove(pending)) }()
+			}
+			httputil.NewSingleHostReverseProxy(target).ServeHTTP(w, r)
+		}
+	}
+}
+
 // serveStore runs a node. Any other than the first redirects to that one, and exits if it is not there.
 func serveStore(behavior, dir, outside, address, first string) {
 	port := fmt.Sprint(":", cluster.ClientPort)
@@ -66,11 +94,11 @@ func serveStore(behavior, dir, outside, address, first string) {
 		for try := 0; ; try++ {
 			if _, err := net.DialTimeout("tcp", first+port, 20*time.Millisecond); err == nil {
 				must(os.WriteFile(dir+"/joined", nil, 0o644))
-				must(http.ListenAndServe(port, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-					http.Redirect(w, r, "http://"+first+port+r.URL.RequestURI(), http.StatusTemporaryRedirect)
-				})))
+				must(http.ListenAndServe(port, follower(behavior, dir+"/pending", "http://"+first+port)))
 			} else if try == 2 && behavior == "impatient" {
 				log.Fatal("error: the first node is not there")
+			} else if behavior != "impatient" {
+				time.Sleep(100 * time.Millisecond) // a node that is never idle runs for maxAlone
 			}
 		}
 	}
@@ -104,18 +132,23 @@ func serveStore(behavior, dir, outside, address, first string) {
 		name = "log"
 	}
 	var mu sync.Mutex
+	started := time.Now()
 	file, writes := rewrite(name), 0
 	must(http.ListenAndServe(port, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		key, value := r.URL.Path[1:], r.URL.RawQuery
 		if value == "" {
-			fmt.Fprint(w, values[key])
+			if !damaged || behavior != "serves-too-early" || time.Since(started) > time.Second {
+				fmt.Fprint(w, values[key])
+			}
 			return
 		}
 		switch {
 		case damaged && behavior == "write-crashes":
 			log.Fatal("panic: the log is closed")
+		case damaged && behavior == "write-exits":
+			log.Fatal("the log is full")
 		case damaged && behavior == "write-is-dropped":
 			return
 		case damaged && behavior == "write-is-refused":

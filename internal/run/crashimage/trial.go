@@ -32,10 +32,14 @@ type trial struct {
 	// is complete in either lane.
 	whole, complete bool
 	// patience is how long idle nodes may fail to serve. A careful trial gives them all the time that the system
-	// declares, and lets them settle before it reads.
-	patience time.Duration
-	minAlone time.Duration // how long a node without its peers runs even if it is idle
-	careful  bool
+	// declares, and lets them settle before it reads, unless it is prompt.
+	patience        time.Duration
+	careful, prompt bool
+	due             time.Time     // if set, nodes that do not serve by then have an outage even if they are busy
+	minAlone        time.Duration // how long a node without its peers runs even if it is idle
+	// required is what the node that crashed must serve itself. A trial that surveys finds out what every node serves.
+	required service
+	surveys  bool
 	// newClients means that it must not use the clients of an earlier trial.
 	newClients bool
 	data       *dataCheck // nil if the data cannot be checked
@@ -53,6 +57,7 @@ type trial struct {
 	err            error // a failure of coup or the machine
 	withData       bool
 	written        bool      // it has accepted writes, and returned them
+	surveyed       service   // what every node has served
 	keptClients    bool      // those of an earlier trial
 	restless       bool      // the nodes were still busy when the time to settle was up
 	changedData    time.Time // when the first operation was invoked that may have changed the data
@@ -62,6 +67,9 @@ type trial struct {
 }
 
 func (t *trial) passed() bool { return t.finished && t.problem == nil && t.err == nil }
+
+// A service is the kinds of operations that a node serves.
+type service struct{ reads, writes bool }
 
 // A problem is what went wrong in a trial.
 type problem struct {
@@ -121,7 +129,8 @@ func (w *worker) run(ctx context.Context, t *trial) {
 	if t.err = w.connect(t); t.err != nil {
 		return
 	}
-	r := &recovery{worker: w, trial: t, begun: time.Now(), stalled: w.setup.Stalled(), down: map[string]time.Time{}}
+	r := &recovery{worker: w, trial: t, begun: time.Now(), stalled: w.setup.Stalled(), down: map[string]time.Time{},
+		responded: map[string]time.Duration{}}
 	r.progressed = r.begun
 	r.recover(ctx)
 	t.took = time.Since(r.begun)
@@ -163,10 +172,11 @@ type recovery struct {
 	*worker
 	*trial
 	begun, progressed time.Time
-	stalled           time.Duration        // at the beginning
-	deaths            int                  // that have been handled
-	down              map[string]time.Time // the nodes that await their restart
-	started           int                  // guests
+	stalled           time.Duration            // at the beginning
+	deaths            int                      // that have been handled
+	down              map[string]time.Time     // the nodes that await their restart
+	responded         map[string]time.Duration // by node, when the last operation that it served was sent
+	started           int                      // guests
 	settling          bool
 	sampled           time.Time
 	samples           int
@@ -179,7 +189,7 @@ func (r *recovery) recover(ctx context.Context) {
 		return
 	}
 	switch {
-	case r.careful:
+	case r.careful && !r.prompt:
 		r.settle(ctx, time.Second, 3*time.Second)
 	case !r.complete:
 		r.settle(ctx, 0, time.Second)
@@ -320,8 +330,8 @@ func (r *recovery) idle() bool {
 
 // timedOut reports whether the nodes have had enough time to serve, and then sets the problem.
 func (r *recovery) timedOut(why, node string) bool {
-	waited := time.Since(r.progressed)
-	if waited < r.setup.Formation && (r.careful || waited < r.patience || !r.idle()) {
+	waited, overdue := time.Since(r.progressed), !r.due.IsZero() && time.Now().After(r.due)
+	if !overdue && waited < r.setup.Formation && (r.careful || waited < r.patience || !r.idle()) {
 		return false
 	}
 	r.problem = &problem{outage: why, node: node, busy: !r.idle(),
@@ -370,6 +380,7 @@ func (r *recovery) handle(d cluster.Death) {
 	incident := r.setup.Exits.Incident(d, func(at time.Time) time.Duration { return at.Sub(r.setup.Clock) })
 	incidents := []record.Incident{incident}
 	if d.Again == "" { // a supervisor retries without waiting for the node's peers, so only its crashes count
+		incident.Exit.Responded = r.responded[d.Node]
 		r.exits = append(r.exits, incident)
 		incidents = r.exits
 	}

@@ -43,3 +43,22 @@ func TestANodeThatWaitsForItsPeersIsWatchedDuringARequest(t *testing.T) {
 	require.Nil(t, r.problem)
 	require.Less(t, connection.requests, idleSamples/2, "it was sampled only between requests")
 }
+
+// A spinningSandbox has nodes that are busy, and never accept a connection.
+type spinningSandbox struct{ idleSandbox }
+
+func (spinningSandbox) Accepts(context.Context, string) bool { return false }
+func (spinningSandbox) Busy() bool                           { return true }
+
+// Catches an endless recovery that leaves no trace, because the search ends before the system's time for a start.
+func TestARecoveryThatOutlastsTheSearchIsASuspect(t *testing.T) {
+	setup := &Setup{Formation: time.Hour, Stalled: func() time.Duration { return 0 }}
+	w := &worker{sandbox: spinningSandbox{}, setup: setup}
+	w.nodes.Store(&[]cluster.Node{{ID: "n1"}})
+	r := &recovery{worker: w, trial: &trial{complete: true, due: time.Now()}, begun: time.Now()}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	r.recover(ctx)
+	require.NotNil(t, r.problem)
+	require.Contains(t, r.problem.outage, "n1 does not respond")
+}

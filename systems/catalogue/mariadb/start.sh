@@ -4,6 +4,9 @@ shift 5
 run() { setpriv --reuid mysql --regid mysql --clear-groups "$@"; } # it refuses to run as root
 chmod a+x "$data/.." && chown mysql "$data" && cd "$data" || exit 1
 export TMPDIR="$data" # in /tmp, nodes whose processes have the same number would share files
+# A state transfer copies the whole redo log, which has 96 MiB by default.
+log_size=--innodb-log-file-size=16M
+set -- "$log_size" "$@"
 # A node that has copied another's files does not sync them, and after a power cut cannot start. notify.sh syncs them.
 # It also records that this node has been a donor, and so is no longer the only one with data.
 cat > notify.sh <<'SH'
@@ -41,7 +44,7 @@ grant reload on *.* to coup;
 create table coup.objects (name varchar(100) character set ascii collate ascii_bin primary key, elements mediumtext, total bigint);
 SQL
   rm -rf new && mkdir new && chown mysql new || exit 1
-  run mariadb-install-db --no-defaults --force --skip-test-db --datadir="$data/new" --extra-file="$data/tables.sql" > install.log || exit 1
+  run mariadb-install-db --no-defaults --force --skip-test-db --datadir="$data/new" --extra-file="$data/tables.sql" "$log_size" > install.log || exit 1
   find new -exec sync {} + && mv new db && sync . || exit 1
   set -- --wsrep-new-cluster "$@"
 else

@@ -217,10 +217,10 @@ disk-tests: ## test coup's file system against the durability model, real ext4 a
 	cd internal/testing/durability/stores && go test -count=1 -v -timeout 1h .
 
 .PHONY: bench-images
-bench-images: build ## search the crash points of some products for ten minutes each, and print the figures of their crash images; CASES selects them, e.g. CASES='sqlite ovsdb' FOR=2m; needs root and their packages
+bench-images: build ## search the crash points of some products for ten minutes each, and print the figures of their crash images; CASES selects them, e.g. CASES='sqlite ovsdb' FOR=2m FLAGS='--seed 2'; needs root and their packages
 	$(if $(filter benchmark,$(CASES)),go -C benchmark build -o bin/ ./cmd/benchnode)
-	COUP_LONG_DISK_TESTS=1 go test ./cluster/powerfs -count=1 -v -run TestRecordingOverhead
-	python3 internal/run/crashimage/measure.py --duration $(or $(FOR),10m) $(or $(CASES),postgresql mariadb)
+	$(if $(CASES),,COUP_LONG_DISK_TESTS=1 go test ./cluster/powerfs -count=1 -v -run TestRecordingOverhead)
+	python3 internal/run/crashimage/measure.py --duration $(or $(FOR),10m) $(FLAGS) $(or $(CASES),postgresql mariadb)
 
 crash-tests: ## test SEEDS crashes of the store, and as many with failing file operations, e.g. make crash-tests SEEDS=20000
 	COUP_CRASH_SEEDS=$(SEEDS) go test -vet=off ./raftnode/store -run 'TestCrash$$|TestCrashOfTheState|TestErrorsAtEveryFileOperation' -v -timeout 2h

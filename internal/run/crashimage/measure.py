@@ -9,6 +9,7 @@ import os
 import subprocess
 import tempfile
 import time
+from datetime import datetime
 from pathlib import Path
 
 STORES = "internal/testing/durability/stores/server/"
@@ -27,8 +28,10 @@ CASES = {
     "dqlite": ["--system", "dqlite", "--nodes", "3", "--rate", "50"],
     "litefs": ["--system", "litefs", "--rate", "50"],
 }
-COLUMNS = ["case", "verdict", "classes", "checked", "partly", "images", "with data", "partly", "skipped", "unconfirmed",
-           "live hits", "states/min", "checked/min on images", "own work", "MiB"]
+# A state is complete if the whole cluster was read and written on it, or if it failed. CPU time is the machine's.
+COLUMNS = ["case", "verdict", "classes", "classes checked", "classes partly", "images", "with data", "failed", "partly",
+           "skipped", "unconfirmed", "live hits", "seconds on images", "complete/min on images", "CPU s/complete",
+           "CPUs busy", "bound/min", "states/min", "own work", "MiB"]
 
 
 def hits(record: object) -> int:
@@ -38,17 +41,42 @@ def hits(record: object) -> int:
     return ("hit" in record) + sum(hits(value) for value in record.values())
 
 
+def busy_seconds() -> float:
+    """Returns the CPU time that the machine has used since it started."""
+    user, nice, system, _, _, irq, softirq = map(int, Path("/proc/stat").read_text().split()[1:8])
+    return (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK")
+
+
+def execute(command: list[str], log: Path) -> tuple[list[tuple[float, float]], int]:
+    """Runs a command. It returns samples of the time and of busy_seconds, and the most memory that it used, in MiB."""
+    samples = []
+    with open(log, "w") as output:
+        process = subprocess.Popen(command, stdout=output, stderr=output)
+        while True:
+            samples.append((time.time(), busy_seconds()))
+            pid, _, usage = os.wait4(process.pid, os.WNOHANG)
+            if pid:
+                return samples, usage.ru_maxrss >> 10
+            time.sleep(0.25)
+
+
+def cpu_on_images(results: Path, seconds: float, samples: list[tuple[float, float]]) -> float:
+    """Returns the CPU time that was used during the images, which are the last step of the first run."""
+    runs = [json.loads(file.read_text()) for file in results.glob("runs/run/*/run.json")]
+    end = min(datetime.fromisoformat(run["ended"]).timestamp() for run in runs if "ended" in run)
+    during = [busy for at, busy in samples if end - seconds <= at <= end]
+    return during[-1] - during[0] if during else 0
+
+
 def measure(case: str, options: argparse.Namespace) -> list[object]:
     """Runs a case with a new coverage file, and returns its row."""
     Path(options.results).mkdir(parents=True, exist_ok=True)
     results = Path(tempfile.mkdtemp(prefix=case + "-", dir=options.results))
     results.chmod(0o755)  # some products change their user, and then read their configuration from it
-    command = [options.coup, "run", "--env", "netns", "--faults", options.faults, "--duration", options.duration,
-               "--seed", "1", "--results", str(results), *CASES[case]]
-    begun = time.monotonic()
-    with open(results / "output.txt", "w") as output:
-        _, _, usage = os.wait4(subprocess.Popen(command, stdout=output, stderr=output).pid, 0)
-    minutes = (time.monotonic() - begun) / 60
+    faults = [] if options.faults == "default" else ["--faults", options.faults]
+    samples, memory = execute([options.coup, "run", "--env", "netns", *faults, "--duration", options.duration,
+                               "--seed", options.seed, "--results", str(results), *CASES[case]], results / "output.txt")
+    minutes = (samples[-1][0] - samples[0][0]) / 60
     run = results / "runs" / "latest"
     if not (run / "verdict.json").exists():
         return [case, f"none: see {results}/output.txt"]
@@ -56,14 +84,20 @@ def measure(case: str, options: argparse.Namespace) -> list[object]:
     images = verdict["scope"].get("crash_images", {})
     logs = results.glob("runs/run/*/faults.jsonl")  # the search may have continued live in a second run
     live = sum(hits(json.loads(line)) for log in logs for line in log.read_text().splitlines())
-    counts = [images.get(name, 0) for name in ("classes", "checked_classes", "partly_checked_classes", "checked",
-                                               "with_data", "partly_checked", "skipped", "unconfirmed")]
-    complete = images.get("checked", 0) + images.get("failed", 0)
+    classes, checked = images.get("classes", 0), images.get("checked_classes", 0)
+    counts = [images.get(name, 0) for name in ("partly_checked_classes", "checked", "with_data", "failed",
+                                               "partly_checked", "skipped", "unconfirmed")]
+    complete, seconds = images.get("with_data", 0) + images.get("failed", 0), images.get("took_ns", 0) / 1e9
+    cpu = cpu_on_images(results, seconds, samples) if seconds else 0
+    speed = [f"{seconds:.0f}"] + ["-"] * 4
+    if complete and cpu:  # the bound is the rate if all CPUs were busy
+        speed[1:] = [f"{60 * complete / seconds:.1f}", f"{cpu / complete:.2f}", f"{cpu / seconds:.1f}",
+                     f"{60 * len(os.sched_getaffinity(0)) * complete / cpu:.1f}"]
     rate = f"{(live + complete) / minutes:.0f} + {images.get('partly_checked', 0) / minutes:.0f} partly"
-    image_rate = f"{complete * 60e9 / max(images.get('took_ns', 0), 1):.0f}"
     own = f"{images.get('preparing_ns', 0) / max(images.get('recovering_ns', 0), 1):.0%}"
     titles = "".join("; " + failure["title"] for failure in verdict.get("distinct_failures", []))
-    return [case, verdict["verdict"] + titles, *counts, live, rate, image_rate, own, usage.ru_maxrss >> 10]
+    return [case, verdict["verdict"] + titles, classes, f"{checked} ({checked / max(classes, 1):.0%})", *counts, live,
+            *speed, rate, own, memory]
 
 
 def main() -> None:
@@ -71,7 +105,9 @@ def main() -> None:
     parser.add_argument("cases", nargs="+", choices=CASES)
     parser.add_argument("--coup", default="bin/coup", help="the program; an earlier release gives a baseline")
     parser.add_argument("--duration", default="10m")
-    parser.add_argument("--faults", default="crash-point", help="crash-point=live gives a baseline")
+    parser.add_argument("--faults", default="crash-point", help="crash-point=live gives a baseline, "
+                        "crash-point=running omits the first start, and default is the default run")
+    parser.add_argument("--seed", default="1")
     parser.add_argument("--results", default="results/runs/images")
     options = parser.parse_args()
     print("| " + " | ".join(COLUMNS) + " |\n" + "|---" * len(COLUMNS) + "|")

@@ -42,7 +42,7 @@ const RestartedByParent = "its own parent"
 const RestartedByCoup = "coup"
 
 // ParentRestartTime is how long a parent process may take to restart a server that it has stopped, for example in order
-// to repair its files.
+// to repair its files. A system that declares a longer start gets more; see [Traits.ParentRestartTime].
 const ParentRestartTime = time.Minute
 
 // IsRequestedExit reports whether a value of Death.Exit is that of a server that was asked to stop: code 0, SIGTERM or

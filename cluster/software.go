@@ -134,6 +134,9 @@ type Process struct {
 	// Port is the port on which the node serves clients. The environment sets it, and uses it to detect that the server
 	// has exited even if a wrapper script restarts the server.
 	Port int
+	// ParentRestartTime is how long such a script may take to restart a server that it has stopped. The environment
+	// sets it. Zero means [ParentRestartTime].
+	ParentRestartTime time.Duration
 }
 
 // Running is implemented by clusters that report which Software their nodes run.
@@ -151,6 +154,10 @@ func (t Traits) WithAdminAPI(has bool) Traits {
 // Restart returns how long a cluster of the given size may take to serve again after most of its nodes were down. Zero
 // means a few seconds.
 func (t Traits) Restart(nodes int) time.Duration { return t.PeerWait * time.Duration(max(nodes-1, 0)) }
+
+// ParentRestartTime returns how long a parent process may take to restart a server that it has stopped. That is no less
+// than a start may take, because the parent may do the same work, such as copying the data of another node.
+func (t Traits) ParentRestartTime() time.Duration { return max(ParentRestartTime, t.Start) }
 
 // TraitsOf returns the traits of the system that c runs. If c does not report its Software, the result has Leader,
 // AdminAPI and Failpoints set.

@@ -125,8 +125,10 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 	for i, f := range found {
 		n := &guest{cluster: a, id: a.Names()[i]}
 		for _, p := range f.parts {
+			t := a.Options.Software.Traits()
 			n.parts = append(n.parts, &part{instance{engine: a.client, node: n.id, id: p.ID, onExit: a.Died,
-				port: a.Options.Software.Traits().ServingPort(), server: &atomic.Pointer[string]{}}, strings.TrimPrefix(p.Name, "/")})
+				port: t.ServingPort(), parentRestartTime: t.ParentRestartTime(),
+				server: &atomic.Pointer[string]{}}, strings.TrimPrefix(p.Name, "/")})
 		}
 		n.reached.Store(&cluster.Node{})
 		hosts = append(hosts, n)

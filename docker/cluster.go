@@ -147,7 +147,8 @@ func (c *containers) prepareNode(ctx context.Context, name string) (n *node, err
 		}
 	}
 	n = &node{instance: instance{engine: c.client, node: name, port: t.ServingPort(), onExit: c.Died,
-		server: &atomic.Pointer[string]{}}, cluster: c, address: addressOf(c.subnet, number)}
+		parentRestartTime: t.ParentRestartTime(), server: &atomic.Pointer[string]{}},
+		cluster: c, address: addressOf(c.subnet, number)}
 	n.volumes = c.volumesOf(n)
 	exposed, published := network.PortSet{}, network.PortMap{}
 	for _, port := range portsOf(t) {

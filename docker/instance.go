@@ -27,6 +27,8 @@ type instance struct {
 	starts int                     // number of times that coup has started it
 	port   int                     // the port on which it serves clients
 	server *atomic.Pointer[string] // see tree.Served
+	// parentRestartTime is as in cluster.Process.
+	parentRestartTime time.Duration
 	// onExit is called when a server process exits while the container keeps running.
 	onExit func(cluster.Death)
 	stop   cluster.Stop // how to stop it gracefully

@@ -24,7 +24,7 @@ func (b *instance) watch(ctx context.Context, l *execution, begun time.Time) {
 		return
 	}
 	tree.Served{
-		First: first, Program: first, Port: b.port, Command: b.server,
+		First: first, Program: first, Port: b.port, Command: b.server, ParentRestartTime: b.parentRestartTime,
 		Processes: func() ([]tree.Process, error) { return tree.Below(first) },
 		Over: func() bool {
 			select {

@@ -158,7 +158,7 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	if p.Program, err = filepath.Abs(cmp.Or(p.Program, l.Binary)); err != nil {
 		return err
 	}
-	p.Port = l.Software.Traits().ServingPort()
+	p.Port, p.ParentRestartTime = l.Software.Traits().ServingPort(), l.Software.Traits().ParentRestartTime()
 	n.process.Store(&p)
 	if n.lives == 0 {
 		n.work = tree.WorkDir(p, string(n.Folder))

@@ -104,7 +104,7 @@ func (s *sandbox) Start(ctx context.Context, l cluster.Launch, starts int, image
 	if p.Program, err = filepath.Abs(cmp.Or(p.Program, l.Binary)); err != nil {
 		return err
 	}
-	if p.Port = traits.ServingPort(); s.annex != nil {
+	if p.Port, p.ParentRestartTime = traits.ServingPort(), traits.ParentRestartTime(); s.annex != nil {
 		if g.port, err = s.annex.port(original.address); err != nil {
 			return err
 		} else if err := s.annex.expose(original.address, append([]int{p.Port}, traits.Ports...)); err != nil {

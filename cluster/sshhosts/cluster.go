@@ -156,7 +156,7 @@ func (n *node) Start(ctx context.Context, of cluster.Launch) error {
 			}
 		}
 	}
-	p.Port = of.Software.Traits().ServingPort()
+	p.Port, p.ParentRestartTime = of.Software.Traits().ServingPort(), of.Software.Traits().ParentRestartTime()
 	o := n.cluster.Options
 	if err := n.agent.Order(ctx, "Start", n.id, n.lives, runs, p,
 		disks{o.PlainDisks, o.LoseUnsynced, o.PosixNames, o.FileSystem, o.Seed}); err != nil {

@@ -38,6 +38,8 @@ type Served struct {
 	First   int // PID of any of the node's processes
 	Program int // PID of the main program; needs no watching if it is the server
 	Port    int // the port on which the server listens
+	// ParentRestartTime is as in cluster.Process.
+	ParentRestartTime time.Duration
 	// Command holds the command line of the latest server, and persists across restarts of the node. It identifies a
 	// server that exits before it listens.
 	Command   *atomic.Pointer[string]
@@ -72,7 +74,7 @@ func (n Served) Watch() {
 			ended.Again, ended.Setup = cluster.RestartedByParent, known && command != ended.command
 			n.Died(ended.Death)
 			ended = nil
-		case overdue(&ended.Death):
+		case n.overdue(&ended.Death):
 			n.giveUp(ended)
 			ended = nil
 		default: // the real server may need long to listen
@@ -145,9 +147,9 @@ func (n Served) startedSince(ended *departure) bool {
 }
 
 // overdue reports whether the time allowed for restarting the server has passed.
-func overdue(ended *cluster.Death) bool {
+func (n Served) overdue(ended *cluster.Death) bool {
 	if cluster.IsRequestedExit(ended.Exit) {
-		return time.Since(ended.At) > cluster.ParentRestartTime
+		return time.Since(ended.At) > max(cluster.ParentRestartTime, n.ParentRestartTime)
 	}
 	return time.Since(ended.At) > replaceBound
 }

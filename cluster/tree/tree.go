@@ -118,6 +118,7 @@ func (p *Tree) watch(log string, before disk.Mark) {
 	Served{
 		First: p.Pid, Program: program, Port: p.life.Port, Command: p.life.Server, Processes: p.Processes,
 		Over: over, Stopped: func() bool { return p.killed.Load() || p.stopped.Load() },
+		ParentRestartTime: p.life.ParentRestartTime,
 		Wrote: func() []string {
 			p.output.flush()
 			wrote := disk.Lines(log, before)

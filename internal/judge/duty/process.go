@@ -119,8 +119,8 @@ func processRules() []Rule {
 		},
 	}, {
 		ID: ParentRestart, Duties: exit, Until: "It covers two exits after each fault, and two before the first.",
-		When: "A server exits with code 0, SIGTERM or SIGINT. Its parent process restarts it within a minute, and it " +
-			"serves again.",
+		When: "A server exits with code 0, SIGTERM or SIGINT. Its parent process restarts it within a minute, or " +
+			"within the `ready` time if that is longer, and it serves again.",
 		Grants: eachExit(func(_ *Timeline, i record.Incident) bool { return i.Exit.RestartedBy == parentProcess }),
 		Covers: func(s Symptom, _ record.Fault) bool {
 			return !s.Crashed && s.Requested && s.Back && s.Earlier < maxParentRestarts

@@ -210,6 +210,16 @@ func TestVerdictOfExits(t *testing.T) {
 	}.check(t)
 }
 
+// Catches an accusation of a parent whose restart a fault has interrupted, and a changed verdict for a stored run that
+// had given up on the parent before that fault.
+func TestALaterFaultMayPreventARestartForAsLongAsTheRunWaited(t *testing.T) {
+	stopped := func(waited int) *story {
+		return serving().exits(9, "", record.Exit{Status: cleanExit}).kill(100).serves(110).
+			with(func(s *story) { s.rules.Start, s.rules.ParentRestartTime = seconds(300), seconds(waited) })
+	}
+	stories{"inconclusive": {"five minutes": stopped(300)}, "exit": {"an older record": stopped(0)}}.check(t)
+}
+
 // Catches a crash that is mistaken for the exit that a fault was meant to cause, and an exit that is still excused
 // after the fault has ended.
 func TestExitsThatAFaultAllows(t *testing.T) {

@@ -27,6 +27,9 @@ type Rules struct {
 	NoClockGuard bool          `json:"no_clock_guard,omitempty"`
 	Start        time.Duration `json:"start_ns,omitempty"` // how long a node may take to start; 0 if undeclared
 	Past         Past          `json:"past,omitzero"`
+	// ParentRestartTime is how long the run waited for a parent to restart its server. It is 0 in older records, whose
+	// runs waited for cluster.ParentRestartTime whatever their Start.
+	ParentRestartTime time.Duration `json:"parent_restart_ns,omitempty"`
 }
 
 // Patterns is the stored form of systems.ExitPatterns.

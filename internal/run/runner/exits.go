@@ -23,7 +23,7 @@ const NameProcesses = checker.NameProcesses
 func (s Setup) exitRules() exits.Rules {
 	t := traits(s.System)
 	rules := exits.Rules{Leadership: s.Options.MaxReign, MaxClockOffset: t.MaxClockOffset, NoClockGuard: t.AdminAPI(),
-		Start: t.Start}
+		Start: t.Start, ParentRestartTime: t.ParentRestartTime()}
 	if s.System != nil {
 		rules.Patterns = exits.Patterns(systems.ExitPatternsOf(s.System))
 	}

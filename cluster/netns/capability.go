@@ -73,7 +73,7 @@ func check(w io.Writer) int {
 		cluster.NewCapability("clocks", true, "the clock of any program can be skewed", "allow ptrace; without it, clock faults work only on raftnode",
 			vdso.Possible()),
 		cluster.NewCapability("users", true, "a node can run as any user and group",
-			"run coup as root, for programs that refuse to run as root, such as PostgreSQL", Users()),
+			"run coup as root, for start scripts that switch to another user, such as Patroni's", Users()),
 	}
 	if features, err := tryFeatures(); err == nil {
 		found = append(found, features...)

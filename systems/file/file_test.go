@@ -207,6 +207,7 @@ func TestANodeThatChangesItsUserIsReported(t *testing.T) {
 		`start = ["sh", "-c", "exec server"]`:                                      "",
 		`start = ["runuser", "-u", "me", "server"]`:                                "runuser",
 		"start = [\"sh\", \"{files}/a\"]\nfiles = { a = \"exec gosu me server\" }": "gosu",
+		`start = ["sh", "-c", "chown me . || exec unshare --map-user=me server"]`:  "",
 		`start = ["sh", "start.sh"]`:                                               "chown",
 	} {
 		path := write(t, text+"\nclient = [\"sh\"]")
@@ -380,6 +381,8 @@ func TestTheClientReportsRoleAndReadiness(t *testing.T) {
 *role*n7*) echo '{"result":"ok","value":"leader","of":3}';;
 *role*n8*) echo '{"result":"ok","value":"leader","term":"7"}';;
 *role*n9*) echo '{"result":"ok","value":"leader","term":"seven"}';;
+*role*capital*) echo '{"result":"ok","value":"Leader"}';;
+*role*boolean*) echo '{"result":"ok","value":true}';;
 *role*n0*) echo '{"result":"ok","value":"leader","term":7,"of":"shard 3"}';;
 *) echo '{"result":"ok","value":"replica"}';; esac; done`
 	path := write(t, `start = ["sh"]
@@ -416,6 +419,8 @@ client = ["sh", "asks.sh"]`)
 	require.Equal(t, checker.Observation{Node: "n8", Role: "leader", Leader: "n8", Term: 7, Unsaved: true}, seen("n8"))
 	require.Contains(t, seen("n9").Error, `has term = "seven": it must be a whole number`)
 	require.Contains(t, seen("n0").Error, "has both of and term")
+	require.Equal(t, "leader", seen("capital").Role)
+	require.Equal(t, "leader", seen("boolean").Role)
 }
 
 // Catches a setting that keeps a value it should override or loses one it should inherit, and one that is mistaken for

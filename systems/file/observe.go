@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -176,8 +177,10 @@ func termOf(a response) (term uint64, err error) {
 // role decodes a node's role, and returns it with the node that most recently claimed to be leader. If shards have
 // separate leaders, a follower's leader is the leader of one of its shards, or of any shard if it names none.
 func (c *connection) role(node string, value json.RawMessage, parts []string) (role, leader string) {
-	if json.Unmarshal(value, &role) != nil || role != "leader" {
-		role = "follower"
+	var word string
+	_ = json.Unmarshal(value, &word) // it stays empty for any other type
+	if role = "follower"; strings.EqualFold(word, "leader") || string(value) == "true" {
+		role = "leader"
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // changesUser matches programs that change the user of a process or the owner of a file.
@@ -17,7 +18,8 @@ func UserChange(script string) string { return changesUser.FindString(script) }
 const maxScript = 1 << 16
 
 // ChangesUser returns the name of a program with which a node changes its user, or "" if none is found. It searches the
-// start command, the scripts that it names, and the node's files.
+// start command, the scripts that it names, and the node's files. It ignores a script that can also take the user's ID
+// with `unshare --map-user`, which needs no root.
 func (s *System) ChangesUser() string {
 	texts := slices.Concat(s.Start, slices.Collect(maps.Values(s.description.Files)))
 	for _, word := range s.Start {
@@ -29,7 +31,7 @@ func (s *System) ChangesUser() string {
 		}
 	}
 	for _, text := range texts {
-		if found := UserChange(text); found != "" {
+		if found := UserChange(text); found != "" && !strings.Contains(text, "--map-user") {
 			return found
 		}
 	}

@@ -77,7 +77,8 @@ func (f Facts) diagnose() diagnosis {
 	}
 	all = append(all, diagnosis{node: first,
 		symptom: "the cluster has not formed: " + cmp.Or(f.Lack, "the nodes do not agree on a leader"),
-		remedy:  "Check that `start` passes {peers} in the server's format, and that the client reports one leader."})
+		remedy: "Check that `start` passes {peers} in the server's format, and that the client reports the role " +
+			`"leader", in that word, for exactly one node.`})
 	return all[max(0, slices.IndexFunc(all, func(d diagnosis) bool { return d.lasting }))]
 }
 

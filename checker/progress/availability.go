@@ -165,7 +165,7 @@ func (a *availability) report(anomaly record.Anomaly, within record.Span, format
 			"at least %d bytes. If the system limits the size of values, lower --value-size.", text, size))
 		return
 	}
-	if never := a.neverSucceeded(anomaly); never != "" {
+	if never := neverSucceeded(anomaly, a.evidence, a.options); never != "" {
 		if !slices.Contains(a.found.Unknown, never) {
 			a.found.Unknown = append(a.found.Unknown, never)
 		}

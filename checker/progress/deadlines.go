@@ -1,11 +1,14 @@
 package progress
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
+	"coup/checker/internal/hist"
 	"coup/checker/record"
+	"coup/history"
 	"coup/internal/judge/duty"
 )
 
@@ -66,7 +69,7 @@ func doubtAbout(missed record.Incident, e record.Evidence, options Options) stri
 	if !e.Complete() {
 		return "the record is incomplete, so it may lack the cause."
 	}
-	if doubt := outsideFault(e, options); doubt != "" {
+	if doubt := cmp.Or(outsideFault(e, options), setupMistake(missed.Goal, e, options)); doubt != "" {
 		return doubt
 	}
 	// The runner's limits already allow for every excuse but planned exits.
@@ -79,6 +82,28 @@ func doubtAbout(missed record.Incident, e record.Evidence, options Options) stri
 		return "planned exits left no quorum for most of that time. Use a longer --max-leadership."
 	}
 	return record.BlameStall(missed.Stalled, waited.Length())
+}
+
+// setupMistake returns why the test's own settings or client may have made a goal unreachable, or "".
+func setupMistake(goal string, e record.Evidence, options Options) string {
+	switch goal {
+	case GoalFinalReads:
+		if neverSucceeded(record.Anomaly{Kind: record.AnomalyOperationOutage}, e, options) != "" {
+			return "that type of operation had never succeeded, even without a fault."
+		}
+	case GoalWarmUp:
+		served := 0
+		for _, op := range e.Ops {
+			if op.Outcome == history.OK || hist.IsMismatch(op) {
+				served++
+			}
+		}
+		if 2*served > len(e.Ops) {
+			return "most operations succeeded, so the system or its client may only be slower than the requested " +
+				"rate. Lower --rate, or raise --concurrency."
+		}
+	}
+	return ""
 }
 
 // outsideFault returns why an outage of endpoints that coup only watched proves nothing, or "" if it does.

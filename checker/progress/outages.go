@@ -166,19 +166,19 @@ func invokedWithin(ops []history.Op, kind history.F, within record.Span) (record
 
 // neverSucceeded explains the outage of an operation type that failed even before the first fault, and never worked.
 // That points to the setup, and not to a bug. It returns "" for any other outage.
-func (a *availability) neverSucceeded(outage record.Anomaly) string {
-	if outage.Kind != record.AnomalyOperationOutage || a.options.Troubled || a.options.Continued {
+func neverSucceeded(outage record.Anomaly, evidence record.Evidence, options Options) string {
+	if outage.Kind != record.AnomalyOperationOutage || options.Troubled || options.Continued {
 		return ""
 	}
-	kind, firstFault := cmp.Or(history.F(outage.Operation), history.Read), record.Never // final reads name no type
-	for _, f := range a.evidence.Faults {
+	kind, firstFault := cmp.Or(history.F(outage.Operation), finalKind(evidence)), record.Never // final reads name no type
+	for _, f := range evidence.Faults {
 		if f.Attempt != record.Skipped {
 			firstFault = min(firstFault, f.Begun)
 		}
 	}
 	var errors startup.Tally
-	for i := range a.evidence.Ops {
-		switch op := &a.evidence.Ops[i]; {
+	for i := range evidence.Ops {
+		switch op := &evidence.Ops[i]; {
 		case hist.KindOf(op) != kind || hist.IsMismatch(*op):
 		case op.Outcome == history.OK:
 			return ""
@@ -187,9 +187,17 @@ func (a *availability) neverSucceeded(outage record.Anomaly) string {
 		}
 	}
 	e := errors.MostFrequent()
-	if e.Count == 0 || !(startup.Facts{Crashed: len(a.evidence.FirstStart) > 0, Error: e}).IsSetupError() {
+	if e.Count == 0 || !(startup.Facts{Crashed: len(evidence.FirstStart) > 0, Error: e}).IsSetupError() {
 		return ""
 	}
 	return fmt.Sprintf("No %s ever succeeded, even without a fault.\nThe error: %s\nCheck that the server supports and "+
 		"permits this operation, and that the client sends it correctly.", kind, e.Text)
+}
+
+// finalKind returns the type of the final reads, which may be a transaction or a dequeue, for example.
+func finalKind(e record.Evidence) history.F {
+	if n := len(e.Ops) - 1; n >= 0 && e.Timeline.Final > 0 && e.Ops[n].Invoke >= e.Timeline.Final {
+		return hist.KindOf(&e.Ops[n])
+	}
+	return history.Read
 }

@@ -26,6 +26,9 @@ func TestAPassRequiresRecovery(t *testing.T) {
 	}{
 		"no write ever": {func(_ time.Duration, op workload.Op) bool { return op.F == history.Write }, false,
 			checker.Inconclusive, "No write ever succeeded"},
+		"no read ever": {func(_ time.Duration, op workload.Op) bool { return op.F == history.Read }, false,
+			checker.Inconclusive, "No read ever succeeded"},
+		"no read any more": {late(func(op workload.Op) bool { return op.F == history.Read }), false, checker.Unavailable, ""},
 		"no cas any more": {late(func(op workload.Op) bool { return op.F == history.CAS }), false, checker.Unavailable,
 			"No cas succeeded"},
 		"a node that refuses all": {late(func(op workload.Op) bool { return op.Node == "n3" }), false, checker.Unavailable,

@@ -48,7 +48,7 @@ func (p proof) explain(evidence record.Evidence) (lines []string, proving []reco
 		return lines, nil, a
 	case len(shown) == 1:
 		addLine("One operation on %s, at %s, is impossible by itself:", key, when)
-	case p.whole == 0:
+	case p.whole <= 1:
 		addLine("These %d operations on %s contradict each other:", len(shown), key)
 	case p.whole == 2:
 		addLine("The first operation on %s is linearizable. The next, at %s, contradicts it. These %d operations show the contradiction:", key, when,

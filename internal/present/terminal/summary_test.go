@@ -66,3 +66,17 @@ func TestABriefRunFitsOnOneScreen(t *testing.T) {
 		}
 	}
 }
+
+// Catches a brief verdict that hides the setup mistake behind a failure, or that lists what merely follows from one.
+func TestABriefFailureShowsTheDoubtsOfItsRun(t *testing.T) {
+	r := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{
+		{Verdict: checker.Violation, Text: "A write was lost."},
+		{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: "No node wrote to {data}."},
+		{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: "Too few reads."}}}
+	screen := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
+	require.Contains(t, screen.summary(r), "{data}")
+	require.NotRegexp(t, "Too few|coverage", screen.summary(r))
+
+	r.Reasons = slices.Insert(r.Reasons, 1, checker.Reason{Verdict: checker.Harness, Text: "The client exited."})
+	require.NotContains(t, screen.summary(r), "{data}")
+}

@@ -208,11 +208,20 @@ func (t *Terminal) verdictPassages(r checker.Report) []passage {
 			all = append(all, newPassage(t.details(details), 1, essential))
 		}
 	}
-	if t.Brief { // a run that has failed need not have tested enough
+	var doubts []checker.Reason
+	if t.Brief {
+		doubts = slices.DeleteFunc(slices.Clone(weaker), func(reason checker.Reason) bool {
+			// A run that has failed need not have tested enough, and a harness error causes doubts of its own.
+			return reason.Verdict != checker.Inconclusive || reason.Checker == checker.NameCoverage ||
+				slices.ContainsFunc(r.Reasons, func(r checker.Reason) bool { return r.Verdict == checker.Harness })
+		})
 		weaker = slices.DeleteFunc(weaker, func(r checker.Reason) bool { return r.Verdict == checker.Inconclusive })
 	}
 	if len(weaker) > 0 {
 		all = append(all, newPassage(t.weakerReasons(weaker), 1, useful))
+	}
+	if len(doubts) > 0 { // such as data outside {data}, which may explain the failure, or an exit that may be another
+		all = append(all, newPassage(t.weakerReasons(doubts), 2, useful))
 	}
 	return all
 }

@@ -22,8 +22,8 @@ func Interrupt(p *os.Process) error { return p.Signal(syscall.SIGTERM) }
 // backgroundNice gives a thread about a tenth of the CPU time of a normal one, while both have work.
 const backgroundNice = 10
 
-// lowerPriority makes a process that was started with OwnGroup yield the CPUs to others. It addresses the group, because
-// on Linux each thread has its own priority. The call fails only if the priority is even lower already.
+// lowerPriority makes a process that was started with OwnGroup yield the CPUs to others. It addresses the group,
+// because on Linux each thread has its own priority. The call fails only if the priority is even lower already.
 func lowerPriority(p *os.Process) { _ = unix.Setpriority(unix.PRIO_PGRP, p.Pid, backgroundNice) }
 
 // Time returns the CPU time that this process has used.

@@ -71,11 +71,12 @@ func TestABriefRunFitsOnOneScreen(t *testing.T) {
 func TestABriefFailureShowsTheDoubtsOfItsRun(t *testing.T) {
 	r := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{
 		{Verdict: checker.Violation, Text: "A write was lost."},
-		{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: "No node wrote to {data}."},
+		{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: runner.PowerLossUntested + "{data} is unused."},
+		{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: "Ended early."},
 		{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: "Too few reads."}}}
 	screen := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
 	require.Contains(t, screen.summary(r), "{data}")
-	require.NotRegexp(t, "Too few|coverage", screen.summary(r))
+	require.NotRegexp(t, "Too few|coverage|Ended early", screen.summary(r))
 
 	r.Reasons = slices.Insert(r.Reasons, 1, checker.Reason{Verdict: checker.Harness, Text: "The client exited."})
 	require.NotContains(t, screen.summary(r), "{data}")

@@ -209,21 +209,33 @@ func (t *Terminal) verdictPassages(r checker.Report) []passage {
 		}
 	}
 	var doubts []checker.Reason
-	if t.Brief {
-		doubts = slices.DeleteFunc(slices.Clone(weaker), func(reason checker.Reason) bool {
-			// A run that has failed need not have tested enough, and a harness error causes doubts of its own.
-			return reason.Verdict != checker.Inconclusive || reason.Checker == checker.NameCoverage ||
-				slices.ContainsFunc(r.Reasons, func(r checker.Reason) bool { return r.Verdict == checker.Harness })
-		})
+	if t.Brief { // a run that has failed need not have tested enough
+		doubts = doubtsBesideFailure(weaker)
 		weaker = slices.DeleteFunc(weaker, func(r checker.Reason) bool { return r.Verdict == checker.Inconclusive })
 	}
 	if len(weaker) > 0 {
 		all = append(all, newPassage(t.weakerReasons(weaker), 1, useful))
 	}
-	if len(doubts) > 0 { // such as data outside {data}, which may explain the failure, or an exit that may be another
+	if len(doubts) > 0 && r.Verdict != checker.Harness {
 		all = append(all, newPassage(t.weakerReasons(doubts), 2, useful))
 	}
 	return all
+}
+
+// doubtsBesideFailure returns the inconclusive reasons that may explain a failure or be a second one: data outside
+// {data}, an operation that never worked, or an unexplained exit. Beside a harness error, they only follow from that.
+func doubtsBesideFailure(weaker []checker.Reason) (doubts []checker.Reason) {
+	for _, r := range weaker {
+		switch {
+		case r.Verdict == checker.Harness:
+			return nil
+		case r.Verdict != checker.Inconclusive:
+		case r.Checker == runner.NameProcesses, r.Checker == checker.NameAvailability,
+			strings.HasPrefix(r.Text, runner.PowerLossUntested):
+			doubts = append(doubts, r)
+		}
+	}
+	return doubts
 }
 
 func (t *Terminal) bullet(text string) string { return "  - " + t.Hanging(text, 4) }

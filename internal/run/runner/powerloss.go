@@ -84,6 +84,9 @@ func (r *running) Fault(e nemesis.Event) error {
 	return r.Run.Fault(e)
 }
 
+// PowerLossUntested begins the finding that a power loss could not reach the nodes' data.
+const PowerLossUntested = "Power loss was not tested: "
+
 // report adds power losses that may not have touched any data to the run's record. They keep a run from passing if a
 // majority lost power at once, since the data then survived only because it was out of reach. Otherwise they only limit
 // the scope, because the other nodes or an auxiliary service may hold the data by design.
@@ -102,7 +105,7 @@ func (d diskUse) report(info *report.Info, nodes int, services bool) {
 			remedy = "Make the nodes keep their data there, or test plain kills with --lose-unsynced=false."
 		}
 	}
-	untested := "Power loss was not tested: " + why
+	untested := PowerLossUntested + why
 	if 2*d.mostOff <= nodes || services {
 		info.Scope.Note(untested)
 		return

@@ -17,7 +17,9 @@ CASES = {
     "postgresql": ["--system", "postgresql/serializable", "--rate", "50"],
     "mariadb": ["--system", "mariadb/snapshot", "--nodes", "1", "--rate", "50"],
     "rabbitmq": ["--system", "rabbitmq/quorum", "--nodes", "1", "--rate", "50"],
-    "etcd-3": ["--system", "etcd", "--nodes", "3", "--rate", "50"],
+    # With etcd's own default, no follower needs a snapshot. Otherwise the live search soon finds the bug in
+    # docs/findings/etcd-snapshot.md, and a run that has failed checks no images.
+    "etcd-3": ["--system", "etcd", "--nodes", "3", "--rate", "50", "--node-flag=--snapshot-catchup-entries=5000"],
     "patroni-3": ["--system", "patroni/synchronous", "--nodes", "3", "--rate", "50"],
     "mariadb-3": ["--system", "mariadb/snapshot", "--nodes", "3", "--rate", "50"],
     "sqlite": ["--system", STORES + "sqlite.toml"],

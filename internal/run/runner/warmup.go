@@ -19,8 +19,8 @@ const (
 // A baseline follows the warm-up, to tell when it has shown what the checkers compare a recovery with: which nodes
 // serve reads and changes.
 type baseline struct {
-	served, refused map[request]int
-	steady          int // successes since the nodes have been settled
+	asked, served, refused map[request]int
+	steady                 int // successes since the nodes have been settled
 }
 
 // A request is a kind of operation at one node.
@@ -32,12 +32,13 @@ type request struct {
 // add counts a completed operation. leader is empty unless the system reports one.
 func (b *baseline) add(op *history.Op, nodes []string, leader string) {
 	if b.served == nil {
-		b.served, b.refused = map[request]int{}, map[request]int{}
+		b.asked, b.served, b.refused = map[request]int{}, map[request]int{}, map[request]int{}
 	}
-	switch r := (request{op.Asked, op.F.Changes()}); {
-	case op.Outcome == history.Fail:
+	r := request{op.Asked, op.F.Changes()}
+	switch b.asked[r]++; op.Outcome {
+	case history.Fail:
 		b.refused[r]++
-	case op.Outcome == history.OK:
+	case history.OK:
 		if b.served[r]++; b.settled(nodes, leader, true) && b.settled(nodes, leader, false) {
 			b.steady++
 		} else {
@@ -53,7 +54,7 @@ func (b *baseline) settled(nodes []string, leader string, changes bool) bool {
 		return !slices.ContainsFunc(nodes, func(node string) bool { return !holds(request{node, changes}) })
 	}
 	return all(func(r request) bool { return b.served[r] >= settledFrom }) ||
-		all(func(r request) bool { return b.served[r]+b.refused[r] == 0 }) ||
+		all(func(r request) bool { return b.asked[r] == 0 }) ||
 		slices.Contains(nodes, leader) && all(func(r request) bool {
 			if r.node == leader {
 				return b.served[r] >= settledFrom

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/history"
 	"coup/workload"
 )
 
@@ -39,4 +40,18 @@ func TestTheWarmUpEndsOnceTheNodesServe(t *testing.T) {
 		require.LessOrEqual(t, first, c.to, name)
 		require.GreaterOrEqual(t, l.timeline.Quiet-l.timeline.Load, a.options.Duration, name)
 	}
+}
+
+func TestChangesOfUnknownOutcomeDoNotEndTheWarmUp(t *testing.T) {
+	var b baseline
+	play := func(write history.Type) {
+		for range 200 {
+			b.add(&history.Op{F: history.Write, Asked: "n1", Outcome: write}, []string{"n1"}, "")
+			b.add(&history.Op{F: history.Read, Asked: "n1", Outcome: history.OK}, []string{"n1"}, "")
+		}
+	}
+	play(history.Info)
+	require.False(t, b.complete(100))
+	play(history.OK)
+	require.True(t, b.complete(100))
 }

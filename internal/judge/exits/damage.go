@@ -63,7 +63,8 @@ func (j judge) damage(node string, within record.Span) (found Damage) {
 // nextRecovery returns the time from a node's first power loss after since until it had served again.
 func (j judge) nextRecovery(node string, since time.Duration) record.Span {
 	for _, f := range j.run.Faults {
-		if f.Begun >= since && slices.Contains(f.Killed, node) && f.Effect.Files == faultspec.FilesUnsynced {
+		killed := slices.Contains(f.Killed, node) || slices.Contains(f.Restarted, node)
+		if f.Begun >= since && killed && f.Effect.Files == faultspec.FilesUnsynced {
 			return record.Span{From: f.Begun, To: j.run.RespondedAt(node, f.From)}
 		}
 	}

@@ -407,6 +407,8 @@ func TestVerdictOfLogLines(t *testing.T) {
 			"undeclared":          serving().custom("", "").logs(11, corrupt),
 			"damage is read late": serving().custom(faultspec.FilesModified, "").serves(16).logs(90, corrupt),
 			"the next power loss": disk().serves(16).kill(20).logs(25, corrupt).serves(26),
+			"a restart in a combination": disk().serves(16).fault(20, record.Fault{Restarted: []string{"n1"},
+				Effect: record.Effect{Files: faultspec.FilesUnsynced}}).logs(22, corrupt),
 			"an earlier window": fresh().logs(5, corrupt).with(func(s *story) {
 				s.rules.Past = common.After(serving().custom("", "").Evidence, []string{"n1"})
 			}),

@@ -146,7 +146,11 @@ func powerLosses(f record.Fault, e record.Evidence) (all []record.Span) {
 	if e.Timeline.End == 0 && f.Cleared == record.Never { // the crashes of its recovery are not recorded yet
 		return []record.Span{{From: f.Begun, To: record.Never}}
 	}
-	if !sparesLeader(f, e.Observations) {
+	untilKilled := f
+	if len(f.Restarted) > 0 { // its target may have been elected before a later kill
+		untilKilled.From = f.To
+	}
+	if !sparesLeader(untilKilled, e.Observations) {
 		all = []record.Span{{From: f.Begun, To: f.Cleared}}
 		if keepsDead(f) {
 			all[0] = record.Span{From: servedUntil(f, e.Ops), To: f.From}

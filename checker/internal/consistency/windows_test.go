@@ -172,6 +172,16 @@ func TestACrashDuringTheRecoveryIsAPowerLoss(t *testing.T) {
 	require.Equal(t, []record.Span{{From: 10, To: 11}}, spans(30))
 }
 
+func TestAFaultMayRestartItsTargetAfterElectingIt(t *testing.T) {
+	e := record.Evidence{Timeline: record.Timeline{End: 30}, Faults: []record.Fault{{Attempt: record.Installed,
+		Targets: []string{"a"}, Restarted: []string{"a"}, Begun: 10, From: 11, To: 20, Cleared: 21,
+		Effect: record.Effect{Files: faultspec.FilesUnsynced, Process: faultspec.ProcessKilled}}},
+		Observations: []record.Observation{{Node: "a", Role: "follower", Time: 1}, {Node: "b", Role: "leader", Time: 1}}}
+	require.Empty(t, Windows(e, parse(t, "unsynced-loss"), 0))
+	e.Observations = append(e.Observations, record.Observation{Node: "a", Role: "leader", Time: 15})
+	require.Len(t, Windows(e, parse(t, "unsynced-loss"), 0), 1)
+}
+
 // Catches a loss that is excused while a node with a broken disk still serves, and one that is not after it has failed.
 func TestAPowerLossFollowsTheLastResponse(t *testing.T) {
 	f := record.Fault{Attempt: record.Installed, Targets: []string{"a"}, Killed: []string{"a"}, Lost: "lost 9 bytes",

@@ -70,8 +70,8 @@ func Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 	if o.Software == nil {
 		return nil, errors.New("netns: no program is specified for the nodes")
 	}
-	c := &local{Cluster: nodes.New[*node]("netns", o), published: tree.Publisher{OwnMounts: true},
-		recording: disktrace.FromContext(ctx), began: time.Now()}
+	c := &local{Cluster: nodes.New[*node]("netns", o), recording: disktrace.FromContext(ctx), began: time.Now(),
+		published: tree.Publisher{OwnMounts: true, Writable: writableWork}}
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("netns: %w", err), c.Close(context.WithoutCancel(ctx)))
 	}

@@ -131,9 +131,16 @@ func canConfine() bool {
 	return private != nil && unix.MountSetattr(unix.AT_FDCWD, "/", 0, &unix.MountAttr{}) == nil
 }
 
-// Confine makes all files read-only for this process and the nodes that it will start, except for its private /tmp, its
-// working directory, the user's cache and the given directories. The nodes then cannot damage the files of another
-// cluster. Call it inside the run's namespaces.
+// writableWork is a path of the working directory that only this process can use, and that stays writable. It is empty
+// unless Confine was called.
+var writableWork string
+
+// sharedCaches are the directories in the user's cache that several processes can safely write to at once.
+var sharedCaches = []string{"coup", "go-build"}
+
+// Confine makes all files read-only for this process and the nodes that it will start, except for its private /tmp,
+// sharedCaches and the given directories. The nodes then cannot damage the files of another cluster. Call it inside the
+// run's namespaces.
 func Confine(writable ...string) error {
 	work, err := os.Getwd()
 	if err != nil {
@@ -141,11 +148,20 @@ func Confine(writable ...string) error {
 	} else if !canConfine() {
 		return errors.New("netns: this machine cannot give a cluster a file system of its own")
 	}
-	if cache, err := os.UserCacheDir(); err == nil && os.MkdirAll(cache, 0o755) == nil {
-		writable = append(writable, cache)
+	if cache, err := os.UserCacheDir(); err == nil {
+		for _, name := range sharedCaches {
+			if _, err := os.Stat(filepath.Join(cache, name)); err == nil {
+				writable = append(writable, filepath.Join(cache, name))
+			}
+		}
 	}
+	detached, err := unix.OpenTree(unix.AT_FDCWD, work, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_RECURSIVE)
+	if err != nil {
+		return fmt.Errorf("netns: keep %s writable: %w", work, err)
+	}
+	writableWork = fmt.Sprint("/proc/self/fd/", detached)
 	dirs := []string{tmp, "/proc"}
-	for _, dir := range append(writable, work) {
+	for _, dir := range writable {
 		if dir, err = filepath.Abs(dir); err == nil {
 			err = bind(dir, dir) // only a whole mount can be writable
 		}
@@ -162,5 +178,5 @@ func Confine(writable ...string) error {
 		// This fails for a directory that is read-only outside as well.
 		_ = unix.MountSetattr(unix.AT_FDCWD, dir, 0, &unix.MountAttr{Attr_clr: unix.MOUNT_ATTR_RDONLY})
 	}
-	return os.Chdir(work) // onto its new mount
+	return os.Chdir(work) // onto its new mount, if it has one
 }

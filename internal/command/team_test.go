@@ -73,6 +73,14 @@ client = ["%[1]s", "client"]`, program, outside, script))
 		}
 		require.NoFileExists(t, mark)
 	})
+	t.Run("only coup writes to the working directory of an additional cluster", func(t *testing.T) {
+		result, _, _ := run(t, `work=$(dirname $(readlink coup.toml)); [ -w $out ] || { [ ! -w $work ] || exit 1; `+
+			`touch token; timeout 5 sh -c "until [ -L $work/token ]; do sleep 0.1; done"; }`)
+		require.Len(t, result.Clusters, 3)
+		for _, c := range result.Clusters {
+			require.NotContains(t, c.Ignored, "never served")
+		}
+	})
 	t.Run("a system that writes elsewhere runs alone", func(t *testing.T) {
 		result, _, output := run(t, `date >>$out/starts`)
 		require.Equal(t, checker.Pass, result.Report.Verdict)

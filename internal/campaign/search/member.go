@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -107,8 +108,8 @@ func (o *memberObserver) Step(s runner.Step) {
 	o.sender.Step(s)
 	switch {
 	case o.member.Additional():
-		if s.Name == runner.StepWarmUp && s.State == runner.StepDone && wasConfined(o.dir) {
-			o.dismissed.Store(true)
+		if s.Name == runner.StepWarmUp && s.State == runner.StepDone {
+			go o.watchLogs(o.dir)
 		}
 	case s.Name == runner.StepFirstStart && !o.repeated:
 		o.repeated, o.formed = true, takeSample()
@@ -122,6 +123,16 @@ func (o *memberObserver) Step(s runner.Step) {
 	default:
 		o.warming = nil
 	}
+}
+
+// watchLogs dismisses the cluster once it has tried to write where it cannot. It would not count, and must hand its
+// moves back while the others still have time for them. watchLogs may last as long as the process.
+func (o *memberObserver) watchLogs(dir string) {
+	const restFactor = 100 // long logs are read less often
+	for begun := time.Now(); !wasConfined(dir); begun = time.Now() {
+		time.Sleep(max(time.Second, restFactor*time.Since(begun)))
+	}
+	o.dismissed.Store(true)
 }
 
 // Progress implements runner.Observer.
@@ -164,13 +175,13 @@ func takeSample() sample {
 	return s
 }
 
-// wasConfined reports whether the logs of the run in dir show a write that failed because the cluster is an additional
-// one, for which most of the machine's files are read-only.
+// wasConfined reports whether the logs or the clients' errors of the run in dir show a write that failed because the
+// cluster is an additional one, for which most of the machine's files are read-only.
 func wasConfined(dir string) bool {
-	for _, pattern := range []string{"*.log", "*/*.log", "nodes/*/*.log"} {
+	for _, pattern := range []string{"*.log", "*/*.log", "nodes/*/*.log", "history.jsonl"} {
 		logs, _ := fs.Glob(os.DirFS(dir), pattern) // the pattern is valid
 		for _, name := range logs {
-			if mentions(filepath.Join(dir, name), "read-only file system") {
+			if mentionsReadOnly(filepath.Join(dir, name)) {
 				return true
 			}
 		}
@@ -178,8 +189,12 @@ func wasConfined(dir string) bool {
 	return false
 }
 
-// mentions reports whether a file contains a lowercase text, in any case.
-func mentions(path, text string) bool {
+// readOnlyError matches the error EROFS in lowercase text, as C, SQLite and Erlang print it. Random data may contain
+// the letters of its name.
+var readOnlyError = regexp.MustCompile(`read-only file system|readonly database|\berofs\b`)
+
+// mentionsReadOnly reports whether a file matches readOnlyError.
+func mentionsReadOnly(path string) bool {
 	file, err := os.Open(path)
 	if err != nil {
 		return false
@@ -189,7 +204,10 @@ func mentions(path, text string) bool {
 		line, _, err := lines.ReadLine()
 		if err != nil {
 			return false
-		} else if bytes.Contains(bytes.ToLower(line), []byte(text)) {
+		}
+		line = bytes.ToLower(line)
+		likely := bytes.Contains(line, []byte("only")) || bytes.Contains(line, []byte("erofs")) // this is much faster
+		if likely && readOnlyError.Match(line) {
 			return true
 		}
 	}

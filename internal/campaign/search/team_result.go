@@ -12,6 +12,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/faultname"
 	"coup/internal/format"
+	"coup/internal/judge/failure"
 	"coup/internal/present/report"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -52,7 +53,8 @@ func (r *TeamResult) add(c Cluster, nodes, planned int, err error, stopped bool)
 	r.Clusters = append(r.Clusters, TeamCluster{Cluster: c, Nodes: nodes, order: len(r.Clusters), smaller: nodes < planned,
 		confined: c.Number > 1 && c.Dir != "" && wasConfined(c.Dir)})
 	// A later cluster can show that an earlier one was large enough.
-	tolerant := slices.ContainsFunc(r.Clusters, func(c TeamCluster) bool { return c.smaller && c.survivedALoss() })
+	tolerant := slices.ContainsFunc(r.Clusters, TeamCluster.mayNeedMoreNodes) &&
+		slices.ContainsFunc(r.Clusters, func(c TeamCluster) bool { return c.smaller && c.survivedALoss() })
 	for i := range r.Clusters {
 		r.Clusters[i].Ignored = r.Clusters[i].whyIgnored(tolerant)
 	}
@@ -87,21 +89,24 @@ func (c TeamCluster) has(v checker.Verdict) bool {
 	return slices.ContainsFunc(c.Report.Reasons, func(r checker.Reason) bool { return r.Verdict == v })
 }
 
-// blames reports whether the cluster has found fault with the system.
-func (c TeamCluster) blames() bool { return c.has(checker.Violation) || c.has(checker.Unavailable) }
+// blames reports whether the cluster has found fault with the system. A harness error, such as a client program that
+// exits, may explain an outage.
+func (c TeamCluster) blames() bool {
+	return c.has(checker.Violation) || c.has(checker.Unavailable) && c.Report.Verdict != checker.Harness
+}
 
 // mayNeedMoreNodes reports whether the cluster failed as one does whose settings list more members than it has.
 func (c TeamCluster) mayNeedMoreNodes() bool {
-	return c.smaller && c.has(checker.Unavailable) && !c.has(checker.Violation)
+	return c.smaller && c.blames() && !c.has(checker.Violation)
 }
 
 // lossesOfANode are faults that take one node away for as long as they are active.
 var lossesOfANode = []string{"kill-leader", "kill-node", "isolate-leader", "isolate-follower", "pause-leader",
 	"pause-isolated-leader", "kill-isolated-leader"}
 
-// survivedALoss reports whether the cluster acknowledged a change while it lacked a node.
+// survivedALoss reports whether the cluster acknowledged a change while it lacked a node, and could replace a leader.
 func (c TeamCluster) survivedALoss() bool {
-	return slices.ContainsFunc(c.Report.Coverage.Rows, func(row checker.CoverageRow) bool {
+	served := slices.ContainsFunc(c.Report.Coverage.Rows, func(row checker.CoverageRow) bool {
 		changes := row.Write.OK + row.CAS.OK
 		for f, count := range row.Others {
 			if f.Changes() {
@@ -110,11 +115,33 @@ func (c TeamCluster) survivedALoss() bool {
 		}
 		return changes > 0 && slices.Contains(lossesOfANode, row.Fault)
 	})
+	if !served {
+		return false
+	}
+	_, evidence, err := report.Load(c.Dir)
+	return err == nil && canFailOver(evidence)
 }
 
-// failed reports whether a failure has decided the run.
+// canFailOver reports whether another node took over while the leader was lost, or whether the nodes report no leader.
+// A primary may serve without a replica although the settings require more votes for a failover than are left.
+func canFailOver(e checker.Evidence) bool {
+	leads := slices.DeleteFunc(slices.Clone(e.Observations), func(o checker.Observation) bool {
+		return o.Role != nemesis.RoleLeader
+	})
+	return len(leads) == 0 || slices.ContainsFunc(e.Faults, func(f checker.Fault) bool {
+		return slices.Contains(lossesOfANode, f.Name) && slices.ContainsFunc(leads, func(o checker.Observation) bool {
+			return f.Attempt == checker.Installed && f.From <= o.Asked && o.Time <= f.To &&
+				!slices.Contains(f.Targets, o.Node) && slices.ContainsFunc(leads, func(before checker.Observation) bool {
+				return before.Time < f.From && slices.Contains(f.Targets, before.Node) &&
+					(len(o.Of) == 0 || len(record.Intersection(o.Of, before.Of)) > 0)
+			})
+		})
+	})
+}
+
+// failed reports whether a failure has decided the run. A known one has not: another cluster may find a new one.
 func (r *TeamResult) failed() bool {
-	return slices.ContainsFunc(r.Clusters, func(c TeamCluster) bool { return c.counts() && c.blames() })
+	return slices.ContainsFunc(r.Clusters, func(c TeamCluster) bool { return c.counts() && c.news() > 0 })
 }
 
 // conclude chooses the decisive cluster, and makes it the latest run in a results directory.
@@ -124,7 +151,7 @@ func (r TeamResult) conclude(results string) (TeamResult, error) {
 		return c.Number > 1 && !(c.counts() && c.blames())
 	})
 	decisive := slices.MinFunc(candidates, func(a, b TeamCluster) int {
-		return cmp.Or(checker.Compare(a.Report.Verdict, b.Report.Verdict), b.news()-a.news(), a.order-b.order)
+		return cmp.Or(b.news()-a.news(), checker.Compare(a.Report.Verdict, b.Report.Verdict), a.order-b.order)
 	})
 	r.Conclusion, r.Decisive = decisive.Conclusion, decisive.Number
 	if r.err != nil || len(r.Clusters) == 1 || r.Dir == "" {
@@ -132,16 +159,30 @@ func (r TeamResult) conclude(results string) (TeamResult, error) {
 	}
 	report.PointTo(filepath.Join(results, "runs"), r.Dir)
 	if r.Report.Verdict == checker.Pass {
-		added := r.addedScope()
-		r.Report.Scope = r.Report.Scope.Merge(added)
-		r.Unwritten = errors.Join(r.Unwritten, report.AddScope(r.Dir, added))
+		added, doubts := r.addedScope(), r.doubts()
+		r.Report = report.Supplemented(r.Report, added, doubts)
+		r.Unwritten = errors.Join(r.Unwritten, report.Supplement(r.Dir, added, doubts))
 	}
 	return r, nil
 }
 
+// doubts returns a reason for each cluster that does not count, but whose clients saw an anomaly. A refused write
+// explains a crash or an outage. Wrong data may come from the first cluster's files, but may just as well be a bug.
+func (r TeamResult) doubts() (all []checker.Reason) {
+	for _, c := range r.Clusters {
+		if c.confined && slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool {
+			return f.Verdict == checker.Violation && !failure.IsCrash(f)
+		}) {
+			all = append(all, checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: c.WhyIgnored()})
+		}
+	}
+	return all
+}
+
 // news returns 1 if the cluster has a failure that is not known, and otherwise 0.
 func (c TeamCluster) news() int {
-	if slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool { return f.Known == "" }) {
+	isNew := func(f checker.Failure) bool { return f.Known == "" }
+	if all := c.Report.DistinctFailures; c.blames() && (len(all) == 0 || slices.ContainsFunc(all, isNew)) {
 		return 1
 	}
 	return 0
@@ -151,15 +192,19 @@ func (c TeamCluster) news() int {
 func (r TeamResult) addedScope() *checker.Scope {
 	first := cmp.Or(r.Report.Scope, new(checker.Scope))
 	added := &checker.Scope{UntestedClasses: first.UntestedClasses, SkippedChecks: first.SkippedChecks}
-	var passed, notes []string
+	var passed, notes, limits []string
+	known := append(slices.Clone(first.Notes), runner.NoteAdditional)
 	for _, c := range r.Clusters[1:] {
 		if !c.counts() {
 			notes = append(notes, c.WhyIgnored())
 		} else if c.Report.Scope != nil {
 			own := *record.ScopeIn(c.Report.Scope, report.Within(r.Dir, c.Dir))
-			for _, note := range own.Notes {
-				if strings.HasPrefix(note, stalledDisk) {
-					notes = append(notes, fmt.Sprintf("Cluster %d: %s", c.Number, note))
+			// Its faults join the scope, and so must the notes that limit them.
+			for _, note := range nemesis.Without(own.Notes, known...) {
+				if text := fmt.Sprintf("Cluster %d: %s", c.Number, note); strings.HasPrefix(note, stalledDisk) {
+					notes = append(notes, text)
+				} else if !describesSchedule(note) {
+					limits, known = append(limits, text), append(known, note)
 				}
 			}
 			own.Notes, own.Skipped = nil, nil
@@ -174,8 +219,14 @@ func (r TeamResult) addedScope() *checker.Scope {
 		}
 		added.Note(text)
 	}
-	added.Note(notes...)
+	added.Note(append(notes, limits...)...)
 	return added
+}
+
+// describesSchedule reports whether a note says only how far one cluster's schedule got.
+func describesSchedule(note string) bool {
+	return slices.ContainsFunc([]string{"The adaptive schedule ", "The strategy "},
+		func(prefix string) bool { return strings.HasPrefix(note, prefix) })
 }
 
 // WhyIgnored returns a sentence about a cluster that has no bearing on the run.
@@ -184,5 +235,15 @@ func (c TeamCluster) WhyIgnored() string {
 	if c.Dir != "" {
 		name += " (" + filepath.Base(c.Dir) + ")"
 	}
-	return name + " does not count, because " + c.Ignored + "."
+	text := name + " does not count, because " + c.Ignored + "."
+	switch failures := c.Report.DistinctFailures; {
+	case len(failures) > 0:
+		text += " Its failure was: " + failures[0].Title + "."
+	case !c.confined && !c.Stopped && len(c.Report.Reasons) > 0:
+		text += " " + c.Report.Reasons[0].Text
+	}
+	if c.confined && c.blames() {
+		text += " Run with --workers 1 to see whether the write caused that."
+	}
+	return text
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/present/report"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -161,6 +162,13 @@ func TestTheVerdictOfATeam(t *testing.T) {
 		"an outage of three nodes that may need five": {ends{2: with(checker.Unavailable)}, checker.Pass, 1},
 		"an outage of three nodes that need two": {ends{2: with(checker.Unavailable), 3: survives},
 			checker.Unavailable, 2},
+		"an outage after a client has exited": {ends{2: func(r *checker.Report, _ string) {
+			r.Reasons = []checker.Reason{{Verdict: checker.Harness}, {Verdict: checker.Unavailable}}
+		}, 3: survives}, checker.Pass, 1},
+		"a client on a read-only file system": {ends{2: func(r *checker.Report, dir string) {
+			with(checker.Unavailable)(r, dir)
+			_ = os.WriteFile(filepath.Join(dir, "history.jsonl"), []byte(`{"error":"Read-only file system"}`), 0o644)
+		}, 3: survives}, checker.Pass, 1},
 		"a crash before the first request": {ends{2: func(r *checker.Report, _ string) {
 			r.Reasons, r.Stats.OK = []checker.Reason{{Verdict: checker.Violation}}, 0
 		}}, checker.Pass, 1},
@@ -191,6 +199,78 @@ func TestTheVerdictOfATeam(t *testing.T) {
 		for _, took := range f.ranFor {
 			require.Less(t, took, 11*time.Second, name)
 		}
+	}
+}
+
+func TestAKnownFailureOfOneClusterHidesNoNewOneOfAnother(t *testing.T) {
+	f := &fakeTeam{ends: func(number int, r *checker.Report, _ string) time.Duration {
+		switch number {
+		case 1:
+			r.Reasons, r.DistinctFailures = []checker.Reason{{Verdict: checker.Unavailable}}, []checker.Failure{{}}
+			return 30 * time.Second
+		case 2:
+			r.Reasons, r.DistinctFailures = []checker.Reason{{Verdict: checker.Violation}}, []checker.Failure{{Known: "#1"}}
+			return 5 * time.Second
+		}
+		return 0
+	}}
+	require.Equal(t, checker.Unavailable, f.do(t).Report.Verdict)
+}
+
+func TestAPassKeepsTheLimitsAndTheIgnoredFailuresOfAdditionalClusters(t *testing.T) {
+	f := &fakeTeam{ends: func(number int, r *checker.Report, _ string) time.Duration {
+		switch r.Scope.Note("A limit of all."); number {
+		case 2:
+			r.Scope.Note(runner.NoteAdditional, "A limit of one.", "The adaptive schedule injected 1 fault.")
+		case 3:
+			r.Reasons = []checker.Reason{{Verdict: checker.Unavailable}}
+			r.DistinctFailures = []checker.Failure{{Title: "no progress"}}
+		}
+		return 0
+	}}
+	notes := f.do(t).Report.Scope.Notes
+	require.Len(t, notes, 4)
+	require.Contains(t, notes[2], "Its failure was: no progress.")
+	require.Equal(t, "Cluster 2: A limit of one.", notes[3])
+}
+
+func TestWrongDataInAClusterThatDoesNotCountPreventsAPass(t *testing.T) {
+	for kind, want := range map[record.AnomalyKind]checker.Verdict{record.AnomalyLostWrite: checker.Inconclusive,
+		record.AnomalyExit: checker.Pass} {
+		f := &fakeTeam{ends: func(number int, r *checker.Report, dir string) time.Duration {
+			if number == 2 {
+				r.Reasons = []checker.Reason{{Verdict: checker.Violation}}
+				r.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Kind: kind}}
+				_ = os.WriteFile(filepath.Join(dir, "node.log"), []byte("warning: Read-only file system"), 0o644)
+			}
+			return 0
+		}}
+		require.Equal(t, want, f.do(t).Report.Verdict, kind)
+	}
+}
+
+func TestOnlyAFailoverWithoutTheLeaderShowsThatAClusterIsLargeEnough(t *testing.T) {
+	leads := func(node string, at time.Duration, of ...string) checker.Observation {
+		return checker.Observation{Node: node, Role: "leader", Asked: at, Time: at, Of: of}
+	}
+	with := func(seen ...checker.Observation) bool {
+		return canFailOver(checker.Evidence{Observations: seen, Faults: []checker.Fault{
+			{Name: "isolate-leader", Attempt: checker.Installed, Targets: []string{"n1"}, From: 10, To: 20}}})
+	}
+	require.True(t, with(), "the system has no leader")
+	require.True(t, with(leads("n1", 1), leads("n2", 15)))
+	require.False(t, with(leads("n1", 1), leads("n1", 15)))
+	require.False(t, with(leads("n1", 1), leads("n2", 25)), "all nodes could vote")
+	require.False(t, with(leads("n2", 1), leads("n2", 15)), "the fault hit a follower")
+	require.False(t, with(leads("n1", 1, "a"), leads("n2", 15, "b")), "another shard")
+}
+
+func TestTheSignsOfAReadOnlyFileSystem(t *testing.T) {
+	for line, want := range map[string]bool{"open: Read-only file system": true, "{error,erofs}": true,
+		"attempt to write a readonly database": true, "value=aGEroFsx": false} {
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "node.log"), []byte(line), 0o644))
+		require.Equal(t, want, wasConfined(dir), line)
 	}
 }
 

@@ -114,18 +114,26 @@ func checkAndWrite(ctx context.Context, dir string, info Info, onlyFailures bool
 	return report, nil
 }
 
-// AddScope adds what other clusters have tested to the record and the reports of a run that has just passed.
-func AddScope(dir string, added *checker.Scope) error {
+// Supplemented returns a report with what other clusters have tested, and with the doubts that they raise.
+func Supplemented(r checker.Report, added *checker.Scope, doubts []checker.Reason) checker.Report {
+	r.Scope, r.Reasons = r.Scope.Merge(added), slices.Concat(r.Reasons, doubts)
+	for _, doubt := range doubts {
+		r.Verdict = checker.Worst(r.Verdict, doubt.Verdict)
+	}
+	return r
+}
+
+// Supplement applies [Supplemented] to the record and the reports of a run that has just passed.
+func Supplement(dir string, added *checker.Scope, doubts []checker.Reason) error {
 	report, err := LoadVerdict(dir)
 	if err != nil {
 		return err
 	}
-	info, err := amend(dir, func(info *Info) { info.AddedScope = added })
+	info, err := amend(dir, func(info *Info) { info.AddedScope, info.Findings = added, append(info.Findings, doubts...) })
 	if err != nil {
 		return err
 	}
-	report.Scope = report.Scope.Merge(added)
-	return writeRun(dir, info, loadEvidence(dir, info), report)
+	return writeRun(dir, info, loadEvidence(dir, info), Supplemented(report, added, doubts))
 }
 
 // writeRun writes the reports of a single run.

@@ -47,7 +47,7 @@ type Info struct {
 	Check   CheckOptions    `json:"check"`
 	Scope   checker.Scope   `json:"scope,omitzero"` // see checker.Evidence
 	Started time.Time       `json:"started"`
-	// AddedScope is what the additional clusters of a default run have tested; see AddScope.
+	// AddedScope is what the additional clusters of a default run have tested; see Supplement.
 	AddedScope *checker.Scope `json:"added_scope,omitempty"`
 	// RecordVersion is the version of the run's records. It is 0 in runs without incidents.
 	RecordVersion int `json:"record_version,omitempty"`

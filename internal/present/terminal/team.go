@@ -37,7 +37,8 @@ func (t *Terminal) Team(r search.TeamResult, o runner.Options, interrupted bool)
 		name := fmt.Sprintf("Cluster %d, of %s,", c.Number, format.Of(c.Nodes, "node"))
 		switch {
 		case c.Number == r.Decisive && c.Number > 1:
-			t.Wrapf("%s has failed. The verdict and the report are those of that cluster.", name)
+			t.Wrapf("%s has failed. The verdict and the report describe that cluster. It could not write outside {data} "+
+				"and /tmp: if your system needs to, pass --workers 1.", name)
 		case c.Number == r.Decisive || c.Stopped:
 		case c.Ignored == "" && len(c.Report.DistinctFailures) > 0:
 			t.Wrapf("%s has failed too: see %s", name, RelativePath(c.Dir))

@@ -13,6 +13,9 @@ import (
 // NoteUnsyncedKept is in the scope of a run that kills nodes without a power loss.
 const NoteUnsyncedKept = "Killed nodes kept their unsynced writes, so a missing fsync could not be detected."
 
+// NoteAdditional is in the scope of an additional cluster.
+const NoteAdditional = "This is an additional cluster of a default run. The first cluster tests the required faults."
+
 // plannedCombinations returns the conditions that the run tries to combine, or nil.
 func (s Setup) plannedCombinations(traits cluster.Traits) *record.Combinations {
 	var names []string
@@ -36,7 +39,7 @@ func (s Setup) scope() checker.Scope {
 		scope.Note(NoteUnsyncedKept)
 	}
 	if s.Team.Additional {
-		scope.Note("This is an additional cluster of a default run. The first cluster tests the required faults.")
+		scope.Note(NoteAdditional)
 	}
 	if system, ok := s.System.(interface{ Warnings() []string }); ok {
 		scope.Note(system.Warnings()...)

@@ -130,7 +130,7 @@ func canFailOver(e checker.Evidence) bool {
 	})
 	return len(leads) == 0 || slices.ContainsFunc(e.Faults, func(f checker.Fault) bool {
 		return slices.Contains(lossesOfANode, f.Name) && slices.ContainsFunc(leads, func(o checker.Observation) bool {
-			return f.Attempt == checker.Installed && f.From <= o.Asked && o.Time <= f.To &&
+			return f.Attempt == checker.Installed && f.Begun <= o.Asked && o.Time <= f.To &&
 				!slices.Contains(f.Targets, o.Node) && slices.ContainsFunc(leads, func(before checker.Observation) bool {
 				return before.Time < f.From && slices.Contains(f.Targets, before.Node) &&
 					(len(o.Of) == 0 || len(record.Intersection(o.Of, before.Of)) > 0)

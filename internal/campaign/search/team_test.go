@@ -255,7 +255,7 @@ func TestOnlyAFailoverWithoutTheLeaderShowsThatAClusterIsLargeEnough(t *testing.
 	}
 	with := func(seen ...checker.Observation) bool {
 		return canFailOver(checker.Evidence{Observations: seen, Faults: []checker.Fault{
-			{Name: "isolate-leader", Attempt: checker.Installed, Targets: []string{"n1"}, From: 10, To: 20}}})
+			{Name: "isolate-leader", Attempt: checker.Installed, Targets: []string{"n1"}, Begun: 10, From: 18, To: 20}}})
 	}
 	require.True(t, with(), "the system has no leader")
 	require.True(t, with(leads("n1", 1), leads("n2", 15)))

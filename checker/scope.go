@@ -47,7 +47,7 @@ var faultClasses = []struct {
 	shown      func(Fault) bool
 }{
 	{"network", []string{"messages", "eclipses"}, func(f Fault) bool { return len(f.Cut) > 0 }},
-	{"process", []string{"crashes", "pauses"}, func(f Fault) bool { return len(f.Halted) > 0 }},
+	{"process", []string{"crashes", "pauses"}, func(f Fault) bool { return len(f.Halted)+len(f.Restarted) > 0 }},
 	{"disk", []string{"disk"}, func(f Fault) bool { return len(f.CrashHits) > 0 }},
 	{"clock", []string{"clocks"}, func(f Fault) bool { return len(f.Clocks) > 0 }},
 	{"membership", []string{"membership"}, func(Fault) bool { return false }},

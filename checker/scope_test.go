@@ -85,6 +85,8 @@ func TestAFaultTestsEveryClassWhoseEffectItShowed(t *testing.T) {
 	require.Equal(t, []string{"network", "process", "clock", "membership"}, untested(), "it only failed a call")
 	e.Faults[0].Halted, e.Faults[1].Cut = []string{"n1"}, []Link{{From: "n1", To: "n2"}}
 	require.Equal(t, []string{"clock", "membership"}, untested())
+	e.Faults[0].Halted, e.Faults[0].Restarted = nil, []string{"n1"}
+	require.Equal(t, []string{"clock", "membership"}, untested(), "it restarted a node while it was active")
 }
 
 // Catches a class that counts as tested by a fault that disturbed only single connections, or by a membership change

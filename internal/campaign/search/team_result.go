@@ -75,6 +75,8 @@ func (c TeamCluster) whyIgnored(tolerant bool) string {
 	case c.mayNeedMoreNodes() && !tolerant:
 		return fmt.Sprintf("its outage may only mean that the system's settings need more than %s (test that with "+
 			"--nodes %d)", format.Of(c.Nodes, "node"), c.Nodes)
+	case c.Report.Verdict == checker.Pass && (c.Report.Scope == nil || len(c.Report.Scope.Injected) == 0):
+		return "it ended before its first fault"
 	case c.blames() || c.Report.Verdict == checker.Pass:
 		return ""
 	case c.Report.Verdict == checker.Harness:

@@ -158,6 +158,7 @@ func TestTheVerdictOfATeam(t *testing.T) {
 		"a violation in the second":                   {ends{2: with(checker.Violation)}, checker.Violation, 2},
 		"a gap in the first":                          {ends{1: with(checker.Inconclusive)}, checker.Inconclusive, 1},
 		"a gap in the second":                         {ends{2: with(checker.Inconclusive)}, checker.Pass, 1},
+		"no fault in the second":                      {ends{2: func(r *checker.Report, _ string) { r.Scope.Injected = nil }}, checker.Pass, 1},
 		"an error in the second":                      {ends{2: with(checker.Harness)}, checker.Pass, 1},
 		"an outage of three nodes that may need five": {ends{2: with(checker.Unavailable)}, checker.Pass, 1},
 		"an outage of three nodes that need two": {ends{2: with(checker.Unavailable), 3: survives},

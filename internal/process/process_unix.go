@@ -19,8 +19,8 @@ func OwnGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true
 // Interrupt asks a process that was started with OwnGroup to exit.
 func Interrupt(p *os.Process) error { return p.Signal(syscall.SIGTERM) }
 
-// backgroundNice gives a thread about a tenth of the CPU time of a normal one, while both have work.
-const backgroundNice = 10
+// backgroundNice gives a thread about a third of the CPU time of a normal one, while both have work.
+const backgroundNice = 5
 
 // lowerPriority makes a process that was started with OwnGroup yield the CPUs to others. It addresses the group,
 // because on Linux each thread has its own priority. The call fails only if the priority is even lower already.

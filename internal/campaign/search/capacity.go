@@ -1,6 +1,7 @@
 package search
 
 import (
+	"math"
 	"runtime"
 	"sync"
 	"time"
@@ -45,9 +46,8 @@ const (
 	// memoryGrowth is how many times its memory after the warm-up a cluster may need later.
 	memoryGrowth = 2
 
-	// The machine is overloaded below idleShare, and from stalledShare on.
-	idleShare    = 0.03
-	stalledShare = 0.1
+	// The machine is overloaded once a cluster is stalled for stalledShare of the time. Busy CPUs alone do no harm.
+	stalledShare = 0.2
 )
 
 // A size is what the usage of a cluster depends on.
@@ -70,12 +70,13 @@ func (u Usage) underFaults() float64 {
 
 // carries returns how many more clusters with a usage fit beside the running ones, which are expected to keep busy CPUs
 // busy. That expectation counts even if more are idle now, because a cluster costs little while a fault has stopped it.
-// No CPU time is reserved for bursts, because additional clusters yield to the first one and to other programs.
+// The number is rounded, and no CPU time is reserved for bursts: additional clusters yield to the first one and to
+// other programs, and processes waste less time on waiting once the CPUs are busy.
 func (r Room) carries(each Usage, busy float64) int {
 	if r.Stalled >= stalledFrom {
 		return 0
 	}
-	n := int(min(r.Idle, r.CPUs-busy) / each.underFaults())
+	n := int(math.Round(min(r.Idle, r.CPUs-busy) / each.underFaults()))
 	if r.Memory > 0 {
 		n = min(n, int(r.Memory/(memoryGrowth*max(each.Memory, coupMemory)))-1) // the running clusters grow too
 	}
@@ -84,7 +85,7 @@ func (r Room) carries(each Usage, busy float64) int {
 
 // overloaded reports whether the clusters slow each other down.
 func (r Room) overloaded() bool {
-	return r.Idle < idleShare*r.CPUs || r.Stalled >= stalledShare || r.Memory > 0 && r.Memory < lowMemory
+	return r.Stalled >= stalledShare || r.Memory > 0 && r.Memory < lowMemory
 }
 
 const (

@@ -18,8 +18,8 @@ import (
 // A Team is a default run that adds clusters while the machine has room for them. They divide the opening; see
 // schedule.Team.
 //
-// The first cluster is the run as planned, and tests all required faults. So an additional cluster can add a failure or a
-// doubt, or widen the scope of a pass, but no pass depends on one.
+// The first cluster is the run as planned, and tests all required faults. So an additional cluster can add a failure or
+// a doubt, or widen the scope of a pass, but no pass depends on one.
 type Team struct {
 	Setup runner.Setup // of the first cluster; its Observer must be safe for concurrent use
 	// Lighter lets additional clusters have fewer nodes and a lower rate.

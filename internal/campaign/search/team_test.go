@@ -27,19 +27,22 @@ func TestHowManyClustersAMachineCarries(t *testing.T) {
 		room  Room
 		want  int
 	}{
-		"two idle CPUs":          {smallStore, Room{CPUs: 2, Idle: 1.1}, 2},
+		"two idle CPUs":          {smallStore, Room{CPUs: 2, Idle: 1}, 2},
 		"one of them is busy":    {smallStore, Room{CPUs: 2, Idle: 0.1}, 0},
-		"four CPUs, one is busy": {smallStore, Room{CPUs: 4, Idle: 2.1}, 4},
+		"four CPUs, one is busy": {smallStore, Room{CPUs: 4, Idle: 2.1}, 5},
 		"a quota on a big host":  {smallStore, Room{CPUs: 1, Idle: 15}, 0},
 		"little memory":          {smallStore, Room{CPUs: 8, Idle: 7.5, Memory: 900 << 20}, 1},
 		"stalls":                 {smallStore, Room{CPUs: 8, Idle: 7.5, Stalled: 0.2}, 0},
-		"a heavy system":         {Usage{CPUs: 1.5}, Room{CPUs: 2, Idle: 0.5}, 0},
-		"expensive restarts":     {Usage{CPUs: 0.3, Start: 15 * time.Second}, Room{CPUs: 2, Idle: 1.7}, 0},
-		"a tiny one, none idle":  {Usage{CPUs: 0.001}, Room{CPUs: 2, Idle: 0.15}, 0},
+		"a heavy system":         {Usage{CPUs: 1.8}, Room{CPUs: 2, Idle: 0.2}, 0},
+		"expensive restarts":     {Usage{CPUs: 0.3, Start: 20 * time.Second}, Room{CPUs: 2, Idle: 1.7}, 0},
+		"a tiny one, none idle":  {Usage{CPUs: 0.001}, Room{CPUs: 2, Idle: 0.05}, 0},
 	} {
 		require.Equal(t, c.want, c.room.carries(c.first.scaled(size{5, 200}, size{3, 100}), c.first.underFaults()), name)
 	}
 }
+
+// roomForTwo has no room for a third additional cluster of smallStore, although its idle CPUs do not change.
+var roomForTwo = Room{CPUs: 1.7, Idle: 0.8}
 
 // A fakeTeam runs clusters that take their duration in virtual time.
 type fakeTeam struct {
@@ -108,7 +111,7 @@ func (f *fakeTeam) do(t *testing.T) (r TeamResult) {
 				if f.room != nil {
 					return f.room(time.Since(begun))
 				}
-				return Room{CPUs: 2, Idle: 1.1}
+				return roomForTwo
 			}}.Do(t.Context(), t.Context())
 		require.NoError(t, errors.Join(err, r.Unwritten))
 	})
@@ -279,9 +282,9 @@ func TestATeamFollowsTheLoadOfTheMachine(t *testing.T) {
 	busyBetween := func(from, to time.Duration) *fakeTeam {
 		f := &fakeTeam{room: func(since time.Duration) Room {
 			if since >= from && since < to {
-				return Room{CPUs: 2}
+				return Room{CPUs: 2, Stalled: 0.3}
 			}
-			return Room{CPUs: 2, Idle: 1.1}
+			return roomForTwo
 		}}
 		require.Equal(t, checker.Pass, f.do(t).Report.Verdict)
 		return f

@@ -186,7 +186,7 @@ func TestTheVerdictOfATeam(t *testing.T) {
 			if c.ends[number] != nil {
 				c.ends[number](r, dir)
 			}
-			if len(r.Reasons) > 0 {
+			if len(r.Reasons) > 0 || r.Scope.Injected == nil {
 				return 10 * time.Second
 			}
 			return 0

@@ -44,9 +44,38 @@ func (l Logs) warnings(node string, faults []*fault) map[*fault][]string {
 	return found
 }
 
+// complaints holds the warnings of the nodes whose logs have been needed.
+type complaints struct {
+	logs   Logs
+	faults []*fault
+	byNode map[string]map[*fault][]string
+}
+
+func (c *complaints) of(node string) map[*fault][]string {
+	if c.byNode[node] == nil {
+		c.byNode[node] = c.logs.warnings(node, c.faults)
+	}
+	return c.byNode[node]
+}
+
+// routine reports whether a node logged a line after an ordinary restart, before any fault could have damaged its
+// files. An example is the announcement of a check for corruption, which a first start omits.
+func (c *complaints) routine(line string) bool {
+	suspicious := map[string]bool{}
+	for _, f := range c.faults {
+		for _, node := range f.Targets {
+			suspicious[node] = suspicious[node] || f.mayDamage()
+			if f.restarts() && !suspicious[node] && slices.Contains(c.of(node)[f], line) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // traceDamage follows what nodes complained about after a suspected restart back to the fault that caused it.
 func traceDamage(symptoms []*symptom, faults []*fault, logs Logs) {
-	warnings := map[string]map[*fault][]string{}
+	warnings := &complaints{logs: logs, faults: faults, byNode: map[string]map[*fault][]string{}}
 	type place struct {
 		suspect *fault
 		node    string
@@ -62,12 +91,9 @@ func traceDamage(symptoms []*symptom, faults []*fault, logs Logs) {
 			if s.damage.origin != nil || s.role == crash && !slices.Contains(s.nodes, node) {
 				continue
 			}
-			if warnings[node] == nil {
-				warnings[node] = logs.warnings(node, faults)
-			}
 			p := place{f, node, s.Anomaly.Crash}
 			if _, done := traced[p]; !done {
-				traced[p] = s.trace(node, faults, warnings[node])
+				traced[p] = s.trace(node, faults, warnings)
 			}
 			s.damage = traced[p]
 		}
@@ -75,7 +101,8 @@ func traceDamage(symptoms []*symptom, faults []*fault, logs Logs) {
 }
 
 // trace returns the damage that a node complained about after the suspect, if there is any.
-func (s *symptom) trace(node string, faults []*fault, warnings map[*fault][]string) (best damage) {
+func (s *symptom) trace(node string, faults []*fault, all *complaints) (best damage) {
+	warnings := all.of(node)
 	restarts := slices.DeleteFunc(s.candidates(faults), func(f *fault) bool {
 		return f.begun > s.suspect().begun || !f.restarts() || !slices.Contains(f.Targets, node)
 	})
@@ -106,7 +133,7 @@ func (s *symptom) trace(node string, faults []*fault, warnings map[*fault][]stri
 				return damage{restarts[i-1], node, line, file}
 			}
 		}
-		if best.origin == nil && origin.mayDamage() && complained(i, line) {
+		if best.origin == nil && origin.mayDamage() && complained(i, line) && !all.routine(line) {
 			best = damage{origin, node, line, ""}
 		}
 	}

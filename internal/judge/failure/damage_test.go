@@ -64,6 +64,25 @@ func TestDamageIsFollowedBackToItsFault(t *testing.T) {
 	}
 }
 
+func TestALineOfEveryRestartIsNoSignOfDamage(t *testing.T) {
+	const line = "starting initial corruption check"
+	faults := events(injected(1, nemesis.CrashPointSearch, 2, 3, "n1"), injected(2, "kill-node", 5, 6, "n2"),
+		injected(3, "kill-all", 30, 31, members...))
+	faults[0].CrashPoint = &nemesis.CrashPoint{Node: "n1", Hit: &crashpoint.Hit{Point: "create snapshot"}}
+	ops := []history.Op{write("k", 1, "n1", 20), op(history.Read, "k", nil, "n1", 32)}
+	suspect := func(ofOtherNode string) int {
+		const other = "nodes/n2/node.log"
+		logs := logOf("", line, "", line)
+		logs.Dir.(fstest.MapFS)[other] = &fstest.MapFile{Data: []byte("starting\n" + ofOtherNode + "\n")}
+		for id, size := range []int{0, 9, 9, 10 + len(ofOtherNode)} {
+			logs.Sizes[id][other] = int64(size)
+		}
+		return Group(judge("", ops), Run{Members: members, Ops: ops, Events: faults, Logs: logs})[0].Suspects[0].ID
+	}
+	require.Equal(t, 1, suspect("starting"))
+	require.Equal(t, 3, suspect(line))
+}
+
 func TestALineWithoutATimeIsDatedByItsPosition(t *testing.T) {
 	const line = "ERROR: bad statistics"
 	logged := record.Anomaly{Kind: record.AnomalyCorruptState, Nodes: []string{"n1"}, Crash: &record.Crash{Line: line}}

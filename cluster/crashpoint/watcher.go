@@ -95,6 +95,14 @@ func (w *Watcher) Starting(log string) {
 	w.killing.Wait() // or a late kill could hit the new process
 }
 
+// FlushLogWith makes the watcher call flush before it reads the log of the current start. A log that is copied from a
+// pipe needs that, or a call could overtake a line that the node printed before it.
+func (w *Watcher) FlushLogWith(flush func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.log.flush = flush
+}
+
 // Abandon turns watching off and lets all blocked calls proceed. It is for nodes that outlive coup, which can then no
 // longer kill or release them.
 func (w *Watcher) Abandon() {
@@ -381,13 +389,14 @@ type logTail struct {
 	file   *os.File
 	offset int64
 	buffer []byte
+	flush  func() // brings the file up to date; may be nil
 }
 
 // open starts at the end of a file. A log that cannot be opened has no crash points.
 func (t *logTail) open(path string) {
 	if t.file != nil {
 		_ = t.file.Close()
-		t.file = nil
+		t.file, t.flush = nil, nil
 	}
 	if path != "" {
 		t.file, _ = os.OpenFile(path, os.O_CREATE|os.O_RDONLY, 0o644)
@@ -408,6 +417,9 @@ func (t *logTail) skip() {
 func (t *logTail) read(each func(line string)) {
 	if t.file == nil {
 		return
+	}
+	if t.flush != nil {
+		t.flush()
 	}
 	if t.buffer == nil {
 		t.buffer = make([]byte, 64<<10)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -127,6 +128,14 @@ func TestALogLineStopsTheNextCall(t *testing.T) {
 		require.Empty(t, n.start(Mkdir, "c"))
 		require.Equal(t, "saved snapshot 2", n.await(0).Seen)
 		require.Equal(t, map[string]int{"mkdir a": 1, "log starting": 1}, n.Do(t.Context(), Request{Arm: &Plan{}}).Seen)
+	})
+}
+
+func TestACallDoesNotOvertakeALineThatIsStillInAPipe(t *testing.T) {
+	withNode(t, Plan{Pattern: "log saved snapshot", PatternMode: After}, func(t *testing.T, n *testNode) {
+		n.FlushLogWith(sync.OnceFunc(func() { n.print("saved snapshot") }))
+		require.Empty(t, n.start(Mkdir, "a"))
+		require.NotNil(t, n.await(0))
 	})
 }
 

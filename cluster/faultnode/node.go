@@ -114,6 +114,7 @@ func (n *Node) Start(ctx context.Context, l tree.Life) (err error) {
 	if n.disk != nil {
 		n.crash.watcher.Starting(filepath.Join(l.Kept, tree.LogFile))
 		n.crash.current.Store(nil)
+		l.Logging = n.crash.watcher.FlushLogWith
 	}
 	if l.Mount, err = n.mount(ctx); err != nil {
 		return err

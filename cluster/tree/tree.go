@@ -56,6 +56,8 @@ type Life struct {
 	Processes func(first int) ([]Process, error)
 	// Died is called if the node exits for any reason other than Kill or a clean Stop.
 	Died func(cluster.Death)
+	// Logging, if not nil, is called before the node starts. flush copies all that the node has printed to its log.
+	Logging func(flush func())
 }
 
 // LogFile is the name of a node's log.
@@ -74,6 +76,9 @@ func Start(l Life) (*Tree, error) {
 		return nil, err
 	}
 	defer log.Close()
+	if l.Logging != nil {
+		l.Logging(output.flush)
+	}
 	before := disk.End(path)
 	command := exec.Command(l.Program, l.Arguments...)
 	command.Dir = l.Dir

@@ -41,17 +41,19 @@ func execServer(t *testing.T) *httptest.Server {
 	}
 	mux.Handle("/api/v1/namespaces/test/pods/p/exec", websocket.Server{Handler: func(ws *websocket.Conn) {
 		defer ws.Close()
+		// kubectl discards output until it has set up its streams, which the first input shows.
+		var message []byte
+		if websocket.Message.Receive(ws, &message) != nil {
+			return
+		}
 		if ws.Request().FormValue("command") == "false" {
 			_ = websocket.Message.Send(ws, []byte("\x02complaint\n"))
 			_ = websocket.Message.Send(ws, []byte("\x03"+`{"status":"Failure","reason":"NonZeroExitCode",
 				"details":{"causes":[{"reason":"ExitCode","message":"3"}]}}`))
 			return
 		}
-		var message []byte
-		if websocket.Message.Receive(ws, &message) == nil {
-			_ = websocket.Message.Send(ws, append([]byte{stdoutChannel}, message[1:]...))
-			_ = websocket.Message.Send(ws, []byte("\x03"+`{"status":"Success"}`))
-		}
+		_ = websocket.Message.Send(ws, append([]byte{stdoutChannel}, message[1:]...))
+		_ = websocket.Message.Send(ws, []byte("\x03"+`{"status":"Success"}`))
 	}})
 	server := httptest.NewTLSServer(mux)
 	t.Cleanup(server.Close)
@@ -101,7 +103,7 @@ func throughProxy(t *testing.T, inEnvironment bool) {
 	defer client.Close()
 	run := func(pod, command string) (string, error) {
 		p, err := client.Exec(t.Context(), Pod{Metadata: Metadata{Name: pod, Namespace: "test"}}, "c", []string{command},
-			command == "echo")
+			true)
 		require.NoError(t, err)
 		defer p.Close()
 		_, _ = io.WriteString(p, "hello")

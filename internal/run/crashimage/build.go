@@ -203,14 +203,15 @@ func (p *passedImages) has(t *trial) bool {
 	})
 }
 
-// skip disposes of a trial if its result is known, or will be that of a running one.
-func (e *explorer) skip(t *trial) bool {
+// skip disposes of a trial if its result is known, or will be that of a running one. A trial without a watch says
+// nothing about one that needs it: its nodes may not have read the damaged file yet.
+func (e *explorer) skip(l *lane, t *trial) bool {
 	begun := time.Now()
 	defer func() { e.Counts.Preparing += time.Since(begun) }()
-	switch twin := e.running[t.key]; {
-	case e.passed.has(t):
+	switch twin, watched := e.running[t.key], e.needsWatch(l, t); {
+	case watched && e.watches.passed.has(t), !watched && e.passed.has(t):
 		e.countSkipped(t.state, t.complete)
-	case twin != nil:
+	case twin != nil && (!watched || twin.watch > 0):
 		twin.twins = append(twin.twins, t.state)
 	default:
 		return false

@@ -22,6 +22,7 @@ type controls struct {
 	tried, sampling bool          // the control for the lane of the whole cluster, and whether that has passed
 	passed          bool          // one of the whole cluster at the last instant, in the network of the run
 	passedEarly     bool          // one in the middle of the workload
+	watched         bool          // those in the network of the run have a watch, because a suspect has failed in its own
 	restless        bool          // the nodes did not come to rest in one that has passed
 	took            time.Duration // the slowest that has passed
 	everyNode       service       // what every node has served in the control for the lane of the whole cluster
@@ -81,6 +82,9 @@ func (e *explorer) control(ctx context.Context, w *worker, node string, latest t
 			}
 		}
 		t.newClients, t.minAlone, t.surveys = t.complete, minAlone, t.whole && !e.single && !e.controls.sampling
+		if e.controls.watched && w == e.shared {
+			t.watch = e.carefulWatch()
+		}
 		e.progress("starting on a harmless image")
 		w.run(ctx, t)
 		if e.release(t); t.passed() && t.complete {
@@ -251,6 +255,9 @@ func (e *explorer) reviewOne(ctx context.Context, t *trial) (settled bool, err e
 		t.lane.returned, t.lane.exhausted = append(t.lane.returned, t.state), false
 		return true, nil
 	}
+	if t.isLate() && !e.controls.watched {
+		e.controls.watched, e.controls.passed, e.controls.passedEarly = true, false, false
+	}
 	if !e.controls.passed {
 		if e.controls.passed, err = e.controlWhole(ctx, e.end); !e.controls.passed {
 			return false, err
@@ -306,7 +313,9 @@ func (e *explorer) confirm(ctx context.Context, t *trial) (*trial, error) {
 		if again == nil {
 			return nil, err
 		}
-		again.careful, again.prompt = true, attempt > 1
+		if again.careful, again.prompt = true, attempt > 1; t.isLate() {
+			again.watch = e.carefulWatch()
+		}
 		e.progress("confirming a suspect")
 		e.shared.run(ctx, again)
 		if e.release(again); again.err != nil || !again.finished {

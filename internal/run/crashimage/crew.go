@@ -3,6 +3,7 @@ package crashimage
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"coup/internal/machine"
@@ -16,7 +17,8 @@ import (
 type crew struct {
 	all, idle     []*worker
 	done          chan *trial
-	trials, nodes int // that are running
+	trials, nodes int          // that are running
+	watching      atomic.Int32 // trials that are in their watch
 
 	meter    *machine.Meter
 	measured time.Time
@@ -43,6 +45,9 @@ const (
 	memoryReserve, spaceReserve = 1 << 30, disktrace.MinFreeSpace + 4*disktrace.MaxImage
 )
 
+// working returns the number of running trials that are not in their watch.
+func (c *crew) working() int { return c.trials - int(c.watching.Load()) }
+
 // admits reports whether another trial may begin.
 func (c *crew) admits(cpus int) bool {
 	switch {
@@ -51,6 +56,8 @@ func (c *crew) admits(cpus int) bool {
 	case !c.room.memory || c.trials >= min(maxTrialsPerCPU*cpus, maxTrials):
 		return false
 	case c.trials < minTrials || c.nodes <= cpus:
+		return true
+	case c.room.space && (c.working() < minTrials || c.nodes*c.working()/c.trials <= cpus):
 		return true
 	}
 	return c.room.space && c.room.cpus >= minIdleCPUs && c.trials < c.before+max(1, int(c.room.cpus))
@@ -95,6 +102,7 @@ func (e *explorer) begin(ctx context.Context, l *lane, t *trial) (err error) {
 		}
 	}
 	t.due = e.begun.Add(e.Budget + maxOvertime)
+	e.assignWatch(l, t)
 	e.charge()
 	c := &e.crew
 	c.trials, c.nodes, l.running, e.running[t.key] = c.trials+1, c.nodes+len(t.guests), l.running+1, t
@@ -111,6 +119,9 @@ func (e *explorer) collect(t *trial) {
 	c := &e.crew
 	c.trials, c.nodes = c.trials-1, c.nodes-len(t.guests)
 	t.lane.running, t.lane.finished = t.lane.running-1, t.lane.finished+1
+	if t.watch > 0 {
+		e.watches.running--
+	}
 	if delete(e.running, t.key); t.worker != e.shared {
 		c.idle = append(c.idle, t.worker)
 	}

@@ -4,8 +4,9 @@
 // A run records the file operations of its nodes. Afterward, [Explore] chooses calls from those traces (choose.go),
 // builds the image of the data directory that a crash at each would have left (build.go), and starts the node on it
 // (trial.go), usually with its peers. Many such trials run at once (crew.go). Where the whole cluster runs, it is also
-// read and written (probe.go, writes.go), and its data is compared with the history up to the crash (data.go). A
-// problem is only a suspect until the whole cluster has shown it again, with no other trial beside it (confirm.go).
+// read and written (probe.go, writes.go), its data is compared with the history up to the crash (data.go), and it may
+// run on for a while (watch.go). A problem is only a suspect until the whole cluster has shown it again, with no other
+// trial beside it (confirm.go).
 package crashimage
 
 import (
@@ -57,6 +58,7 @@ type Setup struct {
 
 	Budget    time.Duration // the last trials and their confirmations may exceed it
 	Formation time.Duration // how long a cluster may take to serve after a restart
+	Watch     time.Duration // how long the nodes of some trials run on after they have passed; 0 means none do
 	CPUs      int
 	Seed      uint64
 	Only      []string // if not empty, the only points to explore
@@ -108,6 +110,7 @@ type explorer struct {
 	sources map[*disktrace.Trace]*source
 	spare   map[string][]disktrace.Image // by node
 	passed  passedImages
+	watches watches
 
 	alone, whole, steady lane
 	charged              time.Time // up to which the lanes have been charged
@@ -150,7 +153,8 @@ const probationShare = 3
 
 // isBehind reports whether live crashes would have checked more states by now.
 func (e *explorer) isBehind() bool {
-	return float64(e.Counts.Checked+e.Counts.PartlyChecked+e.Counts.Failed) < e.LiveRate*time.Since(e.begun).Seconds()
+	states := e.Counts.Checked + e.Counts.PartlyChecked + e.Counts.Failed + int(e.crew.watching.Load())
+	return float64(states) < e.LiveRate*time.Since(e.begun).Seconds()
 }
 
 // outOfTime reports whether no further trial may begin.
@@ -272,7 +276,7 @@ func (e *explorer) pass(ctx context.Context, l *lane, states []*state) {
 			continue
 		}
 		var t *trial
-		if t, e.err = e.prepare(s, l.whole, e.spareImage); t == nil || e.skip(t) {
+		if t, e.err = e.prepare(s, l.whole, e.spareImage); t == nil || e.skip(l, t) {
 			continue
 		}
 		if !e.awaitRoom(ctx, l) {
@@ -307,7 +311,9 @@ func (e *explorer) finish(t *trial) {
 		e.countPassed(t)
 	case t.passed():
 		e.countPassed(t)
-		e.passed.add(t)
+		if e.passed.add(t); t.watch > 0 {
+			e.watches.passed.add(t)
+		}
 		for _, twin := range t.twins {
 			e.countSkipped(twin, t.complete)
 		}

@@ -153,6 +153,16 @@ func TestImagesInNamespaces(t *testing.T) {
 			require.Contains(t, fmt.Sprint(r.Failures[0].Signature, r.Failures[0].Title, r.Failures[0].Proof), title)
 		})
 	}
+	for behavior, title := range map[string]string{"late-crash": "has met an old file", "late-loss": "lost write"} {
+		t.Run("damage that shows seconds after the recovery: "+behavior, func(t *testing.T) {
+			r, _ := exploreStore(t, behavior, 1, nil, func(s *Setup) {
+				s.Only, s.Watch, s.Budget = []string{"fsync log.tmp (new 1st)"}, lateDamage, 30*time.Second
+				s.Excluded = []checker.Span{{From: -time.Hour, To: s.Timeline.Load}}
+			})
+			require.Len(t, r.Failures, 1, r.Notes)
+			require.Contains(t, fmt.Sprint(r.Failures[0].Signature, r.Failures[0].Title, r.Failures[0].Proof), title)
+		})
+	}
 	for behavior, title := range map[string]string{"follower-refuses-reads": "a read at n2 fails: stuck",
 		"follower-refuses-writes": "a write at n2 fails: stuck", "follower-is-empty-until-a-write": "stale value"} {
 		t.Run("damage that a peer would cover up: "+behavior, func(t *testing.T) {
@@ -166,7 +176,7 @@ func TestImagesInNamespaces(t *testing.T) {
 	t.Run("whole clusters at once", func(t *testing.T) {
 		var sandboxes watchedSandboxes
 		r, _ := exploreStore(t, "correct", 3, func(c checker.CrashImages) bool { return c.WithData >= 10 },
-			sandboxes.watch)
+			sandboxes.watch, func(s *Setup) { s.Watch = time.Second })
 		require.Empty(t, r.Failures)
 		require.Zero(t, r.Counts.Unconfirmed, r.Counts.Suspects)
 		require.GreaterOrEqual(t, r.Counts.WithData, 10)

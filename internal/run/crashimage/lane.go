@@ -1,6 +1,9 @@
 package crashimage
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // A lane is a kind of trial that gets a share of the time.
 type lane struct {
@@ -12,6 +15,7 @@ type lane struct {
 
 	spent             time.Duration // the trials that run at a time are charged equally for it
 	running, finished int           // trials
+	watching          atomic.Int32  // running trials that are in their watch, which is free
 	returned          []*state      // chosen, but not tried yet
 	exhausted         bool
 }
@@ -46,7 +50,8 @@ func (e *explorer) charge() {
 	elapsed := time.Since(e.charged)
 	e.charged = e.charged.Add(elapsed)
 	for _, l := range []*lane{&e.alone, &e.whole, &e.steady} {
-		l.spent += elapsed * time.Duration(l.running) / time.Duration(max(e.crew.trials, 1))
+		working := l.running - int(l.watching.Load())
+		l.spent += elapsed * time.Duration(working) / time.Duration(max(e.crew.working(), working, 1))
 	}
 }
 

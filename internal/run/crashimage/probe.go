@@ -26,8 +26,9 @@ type probe struct {
 }
 
 // probe compares the data with the history. It then writes, and compares again, because some damage shows only at the
-// first write: the node may crash, refuse it, drop it, or overwrite older data.
-func (r *recovery) probe(ctx context.Context) {
+// first write: the node may crash, refuse it, drop it, or overwrite older data. It returns a function that repeats
+// the last comparison, or nil if there was none.
+func (r *recovery) probe(ctx context.Context) (reread func()) {
 	p := &probe{recovery: r, process: r.data.index.process, used: map[string]history.Int{}}
 	defer p.endProcess()
 	ctx = sqlspec.OnImage(ctx, sqlspec.Past{From: r.setup.Clock.Add(r.setup.Timeline.Load),
@@ -38,12 +39,20 @@ func (r *recovery) probe(ctx context.Context) {
 	if g.StaleReads.Allowed {
 		lag = g.CatchUp(catchUpTime)
 	}
+	again := func(c *dataCheck) func() {
+		return func() {
+			defer p.endProcess()
+			p.compare(ctx, c, lag, true)
+		}
+	}
 	if r.data.hasData && !p.compare(ctx, r.data, lag, false) {
-		return
+		return nil
 	}
 	writes := r.data.writes()
-	if len(writes) == 0 || !p.write(ctx, writes) {
-		return
+	if len(writes) == 0 && r.data.hasData {
+		return again(r.data)
+	} else if len(writes) == 0 || !p.write(ctx, writes) {
+		return nil
 	}
 	if options.Model != checker.Register { // the other checkers may expect the final reads to follow a quiet period
 		lag = max(lag, catchUpTime)
@@ -54,6 +63,7 @@ func (r *recovery) probe(ctx context.Context) {
 		r.surveyed.reads = read.Kind == workload.Invoke && p.succeedsEverywhere(ctx, func() workload.Op { return read.Op })
 		r.surveyed.writes = p.succeedsEverywhere(ctx, func() workload.Op { return c.index.renew(writes[0], p.used) })
 	}
+	return again(c)
 }
 
 // succeedsEverywhere reports whether an operation succeeds at each node. In many systems, only the leader serves.

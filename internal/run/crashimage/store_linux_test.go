@@ -55,6 +55,9 @@ func newStore(behavior, outside string) *systems.Server {
 		}}
 }
 
+// lateDamage is how long after its start a store with a late behavior shows its damage.
+const lateDamage = 4 * time.Second
+
 func must(errs ...error) {
 	if err := errors.Join(errs...); err != nil {
 		log.Fatal(err)
@@ -134,6 +137,18 @@ func serveStore(behavior, dir, outside, address, first string) {
 	var mu sync.Mutex
 	started := time.Now()
 	file, writes := rewrite(name), 0
+	if damaged {
+		time.AfterFunc(lateDamage, func() { // like a background task
+			mu.Lock()
+			defer mu.Unlock()
+			switch behavior {
+			case "late-crash":
+				log.Fatal("panic: the compaction has met an old file")
+			case "late-loss":
+				clear(values)
+			}
+		})
+	}
 	must(http.ListenAndServe(port, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()

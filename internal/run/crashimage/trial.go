@@ -37,6 +37,9 @@ type trial struct {
 	careful, prompt bool
 	due             time.Time     // if set, nodes that do not serve by then have an outage even if they are busy
 	minAlone        time.Duration // how long a node without its peers runs even if it is idle
+	// watch is how long the nodes run on after they have passed; see watch.go. watchCounts are raised meanwhile.
+	watch       time.Duration
+	watchCounts []*atomic.Int32
 	// required is what the node that crashed must serve itself. A trial that surveys finds out what every node serves.
 	required service
 	surveys  bool
@@ -61,9 +64,10 @@ type trial struct {
 	keptClients    bool      // those of an earlier trial
 	restless       bool      // the nodes were still busy when the time to settle was up
 	changedData    time.Time // when the first operation was invoked that may have changed the data
+	watchBegan     time.Time // zero if it has not got that far
 	exits          []record.Incident
 	usage          map[string]disktrace.Usage
-	took, overhead time.Duration
+	took, overhead time.Duration // took omits a watch in which the nodes have stayed up
 }
 
 func (t *trial) passed() bool { return t.finished && t.problem == nil && t.err == nil }
@@ -133,7 +137,10 @@ func (w *worker) run(ctx context.Context, t *trial) {
 		responded: map[string]time.Duration{}}
 	r.progressed = r.begun
 	r.recover(ctx)
-	t.took = time.Since(r.begun)
+	ended := time.Now()
+	if t.took = ended.Sub(r.begun); t.problem == nil && !t.watchBegan.IsZero() {
+		t.took = t.watchBegan.Sub(r.begun)
+	}
 	if t.finished = ctx.Err() == nil; !t.finished {
 		t.problem, t.err = nil, nil
 	}
@@ -144,7 +151,7 @@ func (w *worker) run(ctx context.Context, t *trial) {
 	if t.passed() {
 		r.searchLogs()
 	}
-	t.overhead = time.Since(r.begun) - t.took
+	t.overhead = time.Since(ended)
 }
 
 const (
@@ -178,6 +185,7 @@ type recovery struct {
 	responded         map[string]time.Duration // by node, when the last operation that it served was sent
 	started           int                      // guests
 	settling          bool
+	watching          bool
 	sampled           time.Time
 	samples           int
 	busy              uint32 // one bit for each sample, the latest in the lowest
@@ -196,13 +204,17 @@ func (r *recovery) recover(ctx context.Context) {
 	case r.data == nil || !r.data.hasData: // a node may respond before its recovery is complete
 		r.restless = !r.settle(ctx, 0, min(r.patience, maxSettle))
 	}
+	var reread func()
 	if r.data != nil && r.supervise(ctx) {
-		r.probe(ctx)
+		reread = r.probe(ctx)
 	}
 	if r.written && (r.careful || len(r.members) > 1) { // a replica may apply the writes later, and fail then
-		if r.settle(ctx, 0, time.Second); r.supervise(ctx) {
-			r.await(ctx)
-		}
+		r.settle(ctx, 0, time.Second)
+	}
+	// The exit of a server under a script is reported only seconds later, so the nodes must respond once more.
+	up := func() bool { return r.supervise(ctx) && r.complete && r.await(ctx) }
+	if up() && r.watch > 0 && r.watchNodes(ctx) && up() && reread != nil {
+		reread()
 	}
 	r.supervise(ctx)
 }
@@ -342,7 +354,7 @@ func (r *recovery) timedOut(why, node string) bool {
 // needsSamples reports whether the next step depends on the activity of the nodes. A sample reads the state of each of
 // their threads, which would cost a waiting cluster more than all that it does itself.
 func (r *recovery) needsSamples() bool {
-	return !r.complete || r.settling || len(r.down) > 0 || time.Since(r.progressed) >= r.patience
+	return !r.complete || r.settling || len(r.down) > 0 || !r.watching && time.Since(r.progressed) >= r.patience
 }
 
 // sample records whether the nodes are busy, unless it has just done so.

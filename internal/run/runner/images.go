@@ -32,6 +32,8 @@ const (
 	imageShare = 8
 	// replayedImageTime is how long a replay tries the images of a recorded point, if live hits have not failed.
 	replayedImageTime = time.Minute
+	// imageWatch is how long the nodes run on after they have passed on some images.
+	imageWatch = 5 * time.Second
 	// imageNoteEvery is how often the progress is printed as a line of its own.
 	imageNoteEvery = 30 * time.Second
 )
@@ -241,7 +243,7 @@ func (r *running) imageSetup(l *loop) (crashimage.Setup, error) {
 		Check: checker.Options{Model: check.Model, Isolation: check.Isolation, Queue: check.Queue,
 			Consistency: check.Consistency, LossWindows: checker.LossWindows(evidence, r.info.CheckOptions())},
 		Budget: r.imageBudget(l), Formation: nemesis.FormationTime(r.cluster) + traits.Restart(r.Options.Nodes),
-		CPUs: runtime.GOMAXPROCS(0), Seed: r.Options.Seed, Only: r.images.only,
+		Watch: imageWatch, CPUs: runtime.GOMAXPROCS(0), Seed: r.Options.Seed, Only: r.images.only,
 	}
 	for _, e := range r.images.events {
 		s.LastID = max(s.LastID, e.ID)

@@ -48,6 +48,7 @@ type Assignment struct {
 	Command         []string
 	Keep            map[string][]byte
 	Known           []checker.KnownFailure
+	ImagesAfter     runner.ImagesAfter
 	CPUs            int
 	Member          *Member // nil unless the cluster belongs to a Team
 
@@ -88,7 +89,7 @@ func (p Processes) run(ctx, killCtx context.Context, s runner.Setup, m *Member) 
 	}
 	defer os.RemoveAll(dir)
 	a := Assignment{Options: s.Options, Results: s.Options.Results, Binary: p.Binary, Command: s.Command, Keep: s.Keep,
-		Known: s.Known, CPUs: p.CPUs, Member: m}
+		Known: s.Known, ImagesAfter: s.ImagesAfter, CPUs: p.CPUs, Member: m}
 	for _, l := range s.Skipped {
 		a.Skipped = append(a.Skipped, checker.SkippedFault{Fault: l.Fault.Name,
 			Reason: strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")})
@@ -180,6 +181,7 @@ func (a Assignment) Run(ctx, killCtx context.Context, s runner.Setup, stdout io.
 	runtime.GOMAXPROCS(a.CPUs) // the environment variable would also limit the nodes
 	events := newSender(stdout)
 	s.Observer, s.Command, s.Keep, s.Known, s.Skipped = events, a.Command, a.Keep, a.Known, nil
+	s.ImagesAfter = a.ImagesAfter
 	for _, f := range a.Skipped {
 		s.Skipped = append(s.Skipped, nemesis.LeftOut{Fault: nemesis.Fault{Name: f.Fault}, Reason: errors.New(f.Reason)})
 	}

@@ -78,6 +78,7 @@ type worker struct {
 	clusters          int
 	inBroad, inNarrow time.Duration // the time that its clusters took, by the kind of avoidance
 	inMaintenance     time.Duration // and that of those which concentrated on maintenance
+	hadImages         bool          // one of its clusters has checked crash images
 	ctx               context.Context
 	stop              context.CancelCauseFunc
 }
@@ -181,6 +182,10 @@ func (g *searching) plan(w *worker) *attempt {
 	}
 	setup, avoiding := g.avoid.setup(broad, slices.Concat(g.subsets.blamed, omitted)...)
 	setup.Options.StopAtViolation = !toTheEnd
+	// Images after every failure would leave little time for clusters.
+	if setup.ImagesAfter = runner.NoFailure; g.KeepGoing && !w.hadImages {
+		setup.ImagesAfter = runner.AnyFailure
+	}
 	setup.Options.Duration = max(length, shortest).Round(time.Millisecond)
 	if o.Duration >= o.EssentialsFrom { // the length of the whole search counts
 		setup.Options.EssentialsFrom = min(o.EssentialsFrom, setup.Options.Duration)
@@ -229,6 +234,7 @@ func (g *searching) record(w *worker, a *attempt, c Cluster, err error) *attempt
 	r.took = g.Now().Sub(r.started)
 	c.Number, c.Worker, c.Seed, c.Avoiding, c.Took = a.number, w.index, a.setup.Options.Seed, a.avoiding, r.took-a.elapsed
 	c.Partial = a.partial
+	w.hadImages = w.hadImages || c.Report.Scope != nil && c.Report.Scope.CrashImages != nil
 	r.Clusters = append(r.Clusters, c)
 	slices.SortFunc(r.Clusters, func(a, b Cluster) int { return a.Number - b.Number })
 	if r.Ordinary() {

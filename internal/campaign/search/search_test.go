@@ -30,6 +30,7 @@ type world struct {
 	own    []nemesis.Fault // of the system
 	now    time.Time
 	setups []runner.Setup
+	images int                                // the cluster that checks crash images; 0 if none does
 	also   func(cluster int) []checker.Reason // further reasons; may be nil
 }
 
@@ -57,7 +58,9 @@ func (w *world) run(_, _ context.Context, s runner.Setup) (runner.Conclusion, er
 		r.Verdict = checker.Worst(r.Verdict, reason.Verdict)
 	}
 	failure.Label(r.DistinctFailures, s.KnownFailures())
-	w.now = w.now.Add(took)
+	if w.now = w.now.Add(took); len(w.setups) == w.images {
+		r.Scope = &checker.Scope{CrashImages: new(checker.CrashImages)}
+	}
 	return runner.Conclusion{Report: r, Dir: s.Options.Results + "/runs/run/cluster"}, nil
 }
 
@@ -96,6 +99,13 @@ func signatures(r Result) (all []string) {
 		all = append(all, f.Signature)
 	}
 	return all
+}
+
+func TestFailedClustersCheckImagesUntilOneHas(t *testing.T) {
+	w := &world{bugs: []bug{unsynced, restart, partition}, images: 2}
+	w.search(t, t.Context(), faults)
+	require.Equal(t, []runner.ImagesAfter{runner.AnyFailure, runner.AnyFailure, runner.NoFailure},
+		[]runner.ImagesAfter{w.setups[0].ImagesAfter, w.setups[1].ImagesAfter, w.setups[2].ImagesAfter})
 }
 
 func TestOneBugDoesNotHideTheNext(t *testing.T) {

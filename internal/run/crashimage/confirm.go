@@ -54,7 +54,7 @@ func (e *explorer) controlIsolated(ctx context.Context, node string, minAlone ti
 // not after latest.
 func (e *explorer) control(ctx context.Context, w *worker, node string, latest time.Time,
 	minAlone time.Duration) (*trial, error) {
-	for end := (time.Time{}); !end.Equal(e.end); { // the end moves if an image cannot be built
+	for end := (time.Time{}); !end.Equal(e.end); { // the end moves if an image is damaged, or cannot be built
 		end = e.end
 		s := &state{crash: disktrace.Crash{Mode: crashpoint.Process}, instant: e.lastUsable(latest)}
 		i := slices.IndexFunc(e.traces, func(t *disktrace.Trace) bool {
@@ -92,6 +92,11 @@ func (e *explorer) control(ctx context.Context, w *worker, node string, latest t
 			if t.surveys {
 				e.controls.everyNode = t.surveyed
 			}
+		} else if t.problem != nil && t.err == nil && t.complete && e.mayInheritDamage(s.instant) {
+			e.end = e.Clock.Add(e.Intact)
+			e.note("Only the time before the first fault has crash images, because the failure of the run may have " +
+				"damaged later ones.")
+			continue
 		}
 		return t, t.err
 	}
@@ -267,6 +272,15 @@ func (e *explorer) reviewOne(ctx context.Context, t *trial) (settled bool, err e
 		if e.controls.passedEarly, err = e.controlEarly(ctx); !e.controls.passedEarly {
 			return false, err
 		}
+	}
+	if at := t.state.instant; e.mayInheritDamage(at) && !at.After(e.end) {
+		if passed, err := e.controlWhole(ctx, at); !passed {
+			return false, err
+		}
+	}
+	if at := t.state.instant; e.mayInheritDamage(at) && at.After(e.end) {
+		e.unconfirmed(t, "it may have inherited the damage of the run's own failure")
+		return true, nil
 	}
 	again, err := e.confirm(ctx, t)
 	if again == nil {

@@ -49,12 +49,14 @@ type Setup struct {
 	Timeline checker.Timeline
 	Excluded []checker.Span // the periods that have no images; see Excluded
 	Until    time.Duration  // no later instant has images; 0 means no limit
-	Ops      []history.Op
-	Load     workload.Load
-	Check    checker.Options // the model and the guarantees of the history
-	Known    []checker.KnownFailure
-	LastID   int    // of the run's faults
-	Dir      string // the run's directory, which gets the images of failures
+	// Intact is 0 unless the run has failed. Later images may then have inherited the damage of that failure.
+	Intact time.Duration
+	Ops    []history.Op
+	Load   workload.Load
+	Check  checker.Options // the model and the guarantees of the history
+	Known  []checker.KnownFailure
+	LastID int    // of the run's faults
+	Dir    string // the run's directory, which gets the images of failures
 
 	Budget    time.Duration // the last trials and their confirmations may exceed it
 	Formation time.Duration // how long a cluster may take to serve after a restart

@@ -123,6 +123,16 @@ func TestImagesInNamespaces(t *testing.T) {
 		require.Empty(t, r.Failures)
 		require.Positive(t, r.Counts.Checked)
 	})
+	t.Run("a missing fsync in a run that has failed", func(t *testing.T) {
+		r, _ := exploreStore(t, "unsynced", 1, nil, func(s *Setup) { s.Intact = s.Timeline.Load })
+		require.Len(t, r.Failures, 1, r.Notes)
+	})
+	t.Run("damage that the failure of the run has left", func(t *testing.T) {
+		r, _ := exploreStore(t, "poisoned", 1, func(c checker.CrashImages) bool { return c.Unconfirmed > 0 },
+			func(s *Setup) { s.Intact = s.Ops[5].Invoke })
+		require.Empty(t, r.Failures)
+		require.Contains(t, strings.Join(r.Notes, " "), "Only the time before the first fault")
+	})
 	t.Run("a node that cannot restart", func(t *testing.T) {
 		r, dir := exploreStore(t, "refuses", 1, nil)
 		require.Len(t, r.Failures, 1, r.Notes)

@@ -18,7 +18,7 @@ CASES = {
     "mariadb": ["--system", "mariadb/snapshot", "--nodes", "1", "--rate", "50"],
     "rabbitmq": ["--system", "rabbitmq/quorum", "--nodes", "1", "--rate", "50"],
     # With etcd's own default, no follower needs a snapshot. Otherwise the live search soon finds the bug in
-    # docs/findings/etcd-snapshot.md, and a run that has failed checks no images.
+    # docs/findings/etcd-snapshot.md, and a run that has failed checks few images or none.
     "etcd-3": ["--system", "etcd", "--nodes", "3", "--rate", "50", "--node-flag=--snapshot-catchup-entries=5000"],
     "patroni-3": ["--system", "patroni/synchronous", "--nodes", "3", "--rate", "50"],
     "mariadb-3": ["--system", "mariadb/snapshot", "--nodes", "3", "--rate", "50"],

@@ -93,5 +93,10 @@ func (e *explorer) lastUsable(at time.Time) time.Time {
 	return at
 }
 
+// mayInheritDamage reports whether the failure of the run may have damaged the files by an instant.
+func (s *Setup) mayInheritDamage(at time.Time) bool {
+	return s.Intact > 0 && at.Sub(s.Clock) > s.Intact
+}
+
 // beforeWorkload reports whether an instant belongs to the first start.
 func (s *Setup) beforeWorkload(at time.Time) bool { return at.Sub(s.Clock) <= s.Timeline.Load }

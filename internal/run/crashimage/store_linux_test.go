@@ -113,6 +113,9 @@ func serveStore(behavior, dir, outside, address, first string) {
 	if damaged && behavior == "refuses" {
 		log.Fatal("error: log.tmp is in the way")
 	}
+	if _, err := os.Stat("poison"); err == nil {
+		log.Fatal("panic: the files are poisoned")
+	}
 	values := map[string]string{}
 	text, missing := os.ReadFile("log")
 	for line := range strings.Lines(string(text)) {
@@ -176,7 +179,12 @@ func serveStore(behavior, dir, outside, address, first string) {
 		if must(err); behavior != "unsynced" {
 			must(file.Sync())
 		}
-		if behavior == "outside" {
+		switch {
+		case behavior == "poisoned" && value == "5": // as if a fault had done that, until a later write repairs it
+			must(os.WriteFile("poison", nil, 0o644))
+		case behavior == "poisoned" && value == "15":
+			_ = os.Remove("poison") // an image may lack it
+		case behavior == "outside":
 			must(os.WriteFile(dir+"/last-write", []byte(value), 0o644))
 		}
 		if values[key], writes = value, writes+1; writes%8 == 0 {

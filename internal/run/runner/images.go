@@ -12,6 +12,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/internal/faultspec"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/present/report"
@@ -36,6 +37,16 @@ const (
 	imageWatch = 5 * time.Second
 	// imageNoteEvery is how often the progress is printed as a line of its own.
 	imageNoteEvery = 30 * time.Second
+)
+
+// ImagesAfter is a kind of failure of the workload after which a run still checks crash images.
+type ImagesAfter int
+
+// The kinds of failures.
+const (
+	KnownFailures ImagesAfter = iota // unless the run stops at a violation
+	AnyFailure
+	NoFailure
 )
 
 // crashImages is the state of a run that records its nodes' disks.
@@ -104,7 +115,7 @@ func (r *running) hasImages() bool {
 // liveDuration returns how long the workload runs, as far as is known now.
 func (r *running) liveDuration(l *loop) time.Duration {
 	d := r.Options.Duration
-	if !r.images.sole || !r.hasImages() || l.live.found != "" { // a run that has failed checks no images
+	if !r.images.sole || !r.hasImages() || l.live.found != "" { // a run that has failed sets no time aside
 		return d
 	}
 	end, cause := r.images.recording.Stopped()
@@ -131,44 +142,118 @@ func (r *running) announceEndOfRecording() {
 	}
 }
 
-// imageBudget returns the time for images after a workload that has ended as planned.
-func (r *running) imageBudget(l *loop) time.Duration {
+// imageBudget returns the time for images.
+func (r *running) imageBudget(l *loop, w imageWindow) time.Duration {
 	switch {
 	case r.images.only != nil:
 		return replayedImageTime
-	case r.images.sole:
+	case r.images.sole && w.intact == 0:
 		return r.Options.Duration - l.ranFor
+	case r.images.sole && r.ImagesAfter != AnyFailure: // otherwise later clusters need the time
+		return max(r.Options.Duration-l.ranFor, r.Options.Duration/imageShare)
 	}
 	return r.Options.Duration / imageShare
 }
 
-// imagesUntil returns the end of the time that has images, or 0 if the whole run has. ok is false if it has none.
+// An imageWindow is the part of a run that has images.
+type imageWindow struct {
+	until  time.Duration // 0 for the whole run
+	intact time.Duration // see crashimage.Setup; 0 unless the run goes on past its failure
+}
+
+// imageWindow returns the part of the run that has images. ok is false if it has none. diagnose returns the failures of
+// the run so far.
 //
 // Images from after a failure would inherit its damage, and blame their own crash for it. Any fault may have done that
-// damage. So a run that has failed checks only the time before its first fault, and only if it has set time aside.
-func (r *running) imagesUntil(l *loop) (until time.Duration, ok bool) {
+// damage. So a run that has failed checks only the time before its first fault, and only if it has set time aside. But
+// if its failures must not hide others, it checks the time before their suspects, and controls for inherited damage.
+func (r *running) imageWindow(l *loop, diagnose func() []checker.Failure) (w imageWindow, ok bool) {
 	failed := l.broken() || len(l.missed) > 0 || l.live.found != "" || l.timeline.Final == 0
 	if r.images.only != nil { // a failed first start does not end the loop
 		failed = failed || slices.ContainsFunc(l.exitRules.Judge(l.evidence()).Reasons, failure.IsSymptom)
 	}
 	if !failed {
-		return 0, true
+		return w, true
 	}
 	first := slices.IndexFunc(r.images.events, func(e nemesis.Event) bool { return !e.InFirstStart() })
-	if first < 0 || !r.images.sole || l.broken() || r.Options.StopAtViolation {
-		return 0, false
+	if first < 0 {
+		return w, false
 	}
-	return r.images.events[first].Start, true
+	intact := r.images.events[first].Start
+	if r.mayGoPastFailure(l) {
+		failures := diagnose()
+		isNew := func(f checker.Failure) bool { return f.Known == "" }
+		if len(failures) > 0 && (r.ImagesAfter == AnyFailure || !slices.ContainsFunc(failures, isNew)) {
+			until := onset(failures, intact, l.timeline)
+			return imageWindow{until, min(intact, until)}, true
+		}
+	}
+	if !r.images.sole || l.broken() || r.Options.StopAtViolation {
+		return w, false
+	}
+	return imageWindow{until: intact}, true
+}
+
+// mayGoPastFailure reports whether a failed run is to check images if its failures are of the right kind. Nothing but
+// the system may have ended it, and confirmations need its network.
+func (r *running) mayGoPastFailure(l *loop) bool {
+	wanted := r.ImagesAfter == AnyFailure ||
+		r.ImagesAfter == KnownFailures && len(r.info.Known) > 0 && !r.Options.StopAtViolation
+	return wanted && r.images.only == nil && !l.ended && !l.interrupted && !l.unhealed && l.setupError == nil &&
+		len(l.problems)+len(l.inconclusive) == 0 && !mayLeaveNetworkFault(r.images.events)
+}
+
+// mayLeaveNetworkFault reports whether a fault that acts on the network has not been healed.
+func mayLeaveNetworkFault(events []nemesis.Event) bool {
+	return slices.ContainsFunc(events, func(e nemesis.Event) bool {
+		return e.Phase == nemesis.Install && e.Result != nemesis.ResultSkipped && !e.InFirstStart() &&
+			nemesis.EffectOf(e).Network != faultspec.NetworkIntact &&
+			!slices.ContainsFunc(events, func(h nemesis.Event) bool { return h.ID == e.ID && h.Result == nemesis.ResultHealed })
+	})
+}
+
+// onset returns the time of the earliest symptom or suspect in the workload. It is firstFault for a failure without
+// either.
+func onset(failures []checker.Failure, firstFault time.Duration, t checker.Timeline) time.Duration {
+	earliest := checker.Never
+	for _, f := range failures {
+		times := []time.Duration{f.At}
+		for _, s := range f.Suspects {
+			times = append(times, s.At)
+		}
+		if times = slices.DeleteFunc(times, func(at time.Duration) bool { return at <= t.Load }); len(times) > 0 {
+			earliest = min(earliest, slices.Min(times))
+		} else if len(f.Suspects) == 0 || !f.Suspects[0].FirstStart { // that cluster was discarded
+			earliest = min(earliest, firstFault)
+		}
+	}
+	if earliest == checker.Never {
+		return firstFault
+	}
+	return earliest
+}
+
+// failuresSoFar checks the record of the run. It returns nil if it cannot, which the final check then reports.
+func (r *running) failuresSoFar(ctx context.Context) []checker.Failure {
+	if r.Run.Flush() != nil || r.Run.Update(r.info) != nil {
+		return nil
+	}
+	checked, _ := report.Diagnose(ctx, r.Run.Dir())
+	return checked.DistinctFailures
 }
 
 // exploreImages checks crash images. It stops the nodes.
 func (r *running) exploreImages(ctx context.Context, l *loop) {
 	r.announceEndOfRecording()
-	until, ok := r.imagesUntil(l)
-	if !r.hasImages() || ctx.Err() != nil || r.imageBudget(l) <= 0 {
+	if !r.hasImages() || ctx.Err() != nil {
+		return
+	}
+	window, ok := r.imageWindow(l, func() []checker.Failure { return r.failuresSoFar(ctx) })
+	budget := r.imageBudget(l, window)
+	if ctx.Err() != nil || budget <= 0 {
 		return
 	} else if !ok {
-		r.handOver(crashimage.Result{}, r.imageBudget(l)) // the verdict may still be a pass
+		r.handOver(crashimage.Result{}, budget) // the verdict may still be a pass
 		return
 	}
 	const step = "check crash images"
@@ -180,7 +265,11 @@ func (r *running) exploreImages(ctx context.Context, l *loop) {
 		r.problem("The history could not be read for the crash images: %v.", err)
 		return
 	}
-	if setup.Until = until; until > 0 {
+	if setup.Budget, setup.Until, setup.Intact = budget, window.until, window.intact; window.intact > 0 {
+		setup.LiveRate = 0 // no live crashes would follow
+		r.info.Scope.Note(fmt.Sprintf("The workload had failed, so there are no crash images after %s.",
+			format.Time(window.until)))
+	} else if window.until > 0 {
 		r.info.Scope.Note("The workload had failed, so only the time before its first fault has crash images.")
 	}
 	var drawn, noted time.Duration
@@ -212,7 +301,7 @@ func (r *running) exploreImages(ctx context.Context, l *loop) {
 	}
 	r.info.Scope.CrashImages = &result.Counts
 	r.info.Scope.Note(result.Notes...)
-	if state == StepDone && ctx.Err() == nil {
+	if state == StepDone && ctx.Err() == nil && window.intact == 0 {
 		r.handOver(result, setup.Budget)
 	}
 	r.Observer.Step(Step{Name: step, Detail: imageProgress(result.Counts, "", 0), State: state, Took: result.Counts.Took})
@@ -242,8 +331,8 @@ func (r *running) imageSetup(l *loop) (crashimage.Setup, error) {
 		Ops: evidence.Ops, Load: l.loaded, Known: r.info.Known, Dir: r.Run.Dir(),
 		Check: checker.Options{Model: check.Model, Isolation: check.Isolation, Queue: check.Queue,
 			Consistency: check.Consistency, LossWindows: checker.LossWindows(evidence, r.info.CheckOptions())},
-		Budget: r.imageBudget(l), Formation: nemesis.FormationTime(r.cluster) + traits.Restart(r.Options.Nodes),
-		Watch: imageWatch, CPUs: runtime.GOMAXPROCS(0), Seed: r.Options.Seed, Only: r.images.only,
+		Formation: nemesis.FormationTime(r.cluster) + traits.Restart(r.Options.Nodes),
+		Watch:     imageWatch, CPUs: runtime.GOMAXPROCS(0), Seed: r.Options.Seed, Only: r.images.only,
 	}
 	for _, e := range r.images.events {
 		s.LastID = max(s.LastID, e.ID)

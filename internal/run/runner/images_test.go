@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"path/filepath"
 	"testing"
 	"time"
@@ -81,9 +82,51 @@ func TestAFailedSearchChecksTheImagesBeforeItsFirstFault(t *testing.T) {
 		r := &running{Setup: c.setup, images: c.setup.planImages()}
 		r.images.events = []nemesis.Event{{Start: time.Second, FirstStart: true}, {Start: 9 * time.Second},
 			{Start: 20 * time.Second}}
-		until, ok := r.imagesUntil(c.loop)
+		window, ok := r.imageWindow(c.loop, nil)
 		require.Equal(t, c.ok, ok, name)
-		require.Equal(t, c.until, until, name)
+		require.Equal(t, imageWindow{until: c.until}, window, name)
+	}
+}
+
+// Catches a known bug that hides all bugs that images would find.
+func TestImagesAfterAFailureThatMustHideNoOther(t *testing.T) {
+	const firstFault, suspect = 9 * time.Second, 20 * time.Second
+	other, _ := nemesis.Find("kill-all")
+	fresh := checker.Failure{At: time.Minute, Suspects: []checker.Suspect{{At: 50 * time.Second}, {At: suspect}}}
+	known := fresh
+	known.Known = "https://example.org/1"
+	crashed, usual := loop{dead: true}, imageWindow{suspect, firstFault}
+	type failures = []checker.Failure
+	for name, c := range map[string]struct {
+		after    ImagesAfter
+		stops    bool
+		failures failures
+		loop     *loop
+		unhealed string
+		want     imageWindow
+	}{
+		"known":               {failures: failures{known}, want: usual},
+		"new":                 {failures: failures{known, fresh}},
+		"none that is proven": {},
+		"stops at a failure":  {stops: true, failures: failures{known}},
+		"keeps going":         {after: AnyFailure, stops: true, failures: failures{fresh}, want: usual},
+		"has had its images":  {after: NoFailure, failures: failures{known}},
+		"at an unknown time":  {after: AnyFailure, failures: failures{known, {}}, want: imageWindow{firstFault, firstFault}},
+		"before any fault":    {after: AnyFailure, failures: failures{{At: 5}}, want: imageWindow{5, 5}},
+		"harness error":       {failures: failures{known}, loop: &loop{problems: []string{"The client exited."}}},
+		"a node stays down":   {failures: failures{known}, unhealed: "kill-all", want: usual},
+		"a partition stays":   {failures: failures{known}, unhealed: "split"},
+	} {
+		s := imageSetupFor(t, time.Hour, "", other)
+		s.ImagesAfter, s.Options.StopAtViolation = c.after, c.stops
+		r := &running{Setup: s, images: s.planImages()}
+		r.info.Known, r.images.events = make([]checker.KnownFailure, 1), []nemesis.Event{{Start: firstFault}}
+		if c.unhealed != "" {
+			r.images.events = append(r.images.events, nemesis.Event{ID: 2, Fault: c.unhealed, Phase: nemesis.Install})
+		}
+		window, ok := r.imageWindow(cmp.Or(c.loop, &crashed), func() failures { return c.failures })
+		require.Equal(t, c.want, window, name)
+		require.Equal(t, c.want.until > 0, ok, name)
 	}
 }
 

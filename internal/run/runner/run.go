@@ -42,6 +42,8 @@ type Setup struct {
 	// Team divides the opening among several clusters. An additional one leaves the first start and crash images to the
 	// first, and does not become the latest run.
 	Team schedule.Team
+	// ImagesAfter says after which failures the run still checks crash images.
+	ImagesAfter ImagesAfter
 
 	continues *handover // nil unless the run continues the search of another with live crashes
 }

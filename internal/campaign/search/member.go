@@ -1,8 +1,6 @@
 package search
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -58,6 +55,9 @@ func (m Member) dismissal() string { return filepath.Join(m.Dir, fmt.Sprint("dis
 
 // dismiss makes the cluster end after its current episode, with the usual checks.
 func (m Member) dismiss() { _ = os.WriteFile(m.dismissal(), nil, 0o600) } // otherwise it ends with its duration
+
+// outside is the file in which the first cluster describes a write outside {data} that it has made after its warm-up.
+func (m Member) outside() string { return filepath.Join(m.Dir, "outside") }
 
 // A Measurement describes the first cluster of a Team at the end of its warm-up.
 type Measurement struct {
@@ -113,6 +113,10 @@ func (o *memberObserver) Step(s runner.Step) {
 		}
 	case s.Name == runner.StepFirstStart && !o.repeated:
 		o.repeated, o.formed = true, takeSample()
+	case s.Name == runner.StepHeal && s.State != runner.StepBegan: // by now, its nodes have been through recoveries
+		if err := o.checkApart(); err != nil {
+			_ = os.WriteFile(o.member.outside(), []byte(err.Error()), 0o600) // the logs may still show a refused write
+		}
 	case s.Name != runner.StepWarmUp:
 	case s.State == runner.StepBegan:
 		o.warming = []sample{takeSample()}
@@ -161,54 +165,22 @@ func (o *memberObserver) measure() (m Measurement) {
 	}
 	m.Usage = Usage{CPUs: (to.cpu - from.cpu).Seconds() / to.at.Sub(from.at).Seconds(),
 		Start: o.formed.cpu - o.began.cpu, Memory: to.memory}
-	if c, ok := o.cluster.(interface{ CheckApart(results string) error }); !ok {
-		m.Alone = "this environment cannot keep clusters apart"
-	} else if err := c.CheckApart(o.results); err != nil {
+	if err := o.checkApart(); err != nil {
 		m.Alone = err.Error()
 	}
 	return m
+}
+
+// checkApart returns why no other cluster may run beside this one, or nil.
+func (o *memberObserver) checkApart() error {
+	if c, ok := o.cluster.(interface{ CheckApart(results string) error }); ok {
+		return c.CheckApart(o.results)
+	}
+	return errors.New("this environment cannot keep clusters apart")
 }
 
 func takeSample() sample {
 	s := sample{at: time.Now()}
 	s.cpu, s.memory = machine.Used()
 	return s
-}
-
-// wasConfined reports whether the logs or the clients' errors of the run in dir show a write that failed because the
-// cluster is an additional one, for which most of the machine's files are read-only.
-func wasConfined(dir string) bool {
-	for _, pattern := range []string{"*.log", "*/*.log", "nodes/*/*.log", "history.jsonl"} {
-		logs, _ := fs.Glob(os.DirFS(dir), pattern) // the pattern is valid
-		for _, name := range logs {
-			if mentionsReadOnly(filepath.Join(dir, name)) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// readOnlyError matches the error EROFS in lowercase text, as C, SQLite and Erlang print it. Random data may contain
-// the letters of its name.
-var readOnlyError = regexp.MustCompile(`read-only file system|readonly database|\berofs\b`)
-
-// mentionsReadOnly reports whether a file matches readOnlyError.
-func mentionsReadOnly(path string) bool {
-	file, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer file.Close()
-	for lines := bufio.NewReader(file); ; {
-		line, _, err := lines.ReadLine()
-		if err != nil {
-			return false
-		}
-		line = bytes.ToLower(line)
-		likely := bytes.Contains(line, []byte("only")) || bytes.Contains(line, []byte("erofs")) // this is much faster
-		if likely && readOnlyError.Match(line) {
-			return true
-		}
-	}
 }

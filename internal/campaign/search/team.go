@@ -212,13 +212,14 @@ func (w *teamwork) dismissAll() {
 
 // record adds a cluster that has ended to the result.
 func (w *teamwork) record(m *member, c Cluster, err error) {
-	m.ended = true
+	outside, _ := os.ReadFile(m.outside()) // it seldom exists
+	m.ended, w.result.outside = true, string(outside)
 	own := w.result.add(c, m.options.Nodes, w.Setup.Options.Nodes, err, context.Cause(w.ctx) == errStopped)
 	if !own.counts() {
 		m.withdraw()
 		w.until = time.Time{} // the next one would fare no better
 	}
-	if !m.Additional() || own.confined || own.mayNeedMoreNodes() {
+	if !m.Additional() || own.confined || own.doubt != "" || own.mayNeedMoreNodes() {
 		w.dismissAll()
 	}
 }

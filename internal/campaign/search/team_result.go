@@ -26,7 +26,8 @@ type TeamResult struct {
 	Decisive int           // the number of that cluster
 	Clusters []TeamCluster // in the order in which they started
 
-	err error
+	err     error
+	outside string // see Member.outside
 }
 
 // A TeamCluster is the result of one cluster of a Team.
@@ -39,6 +40,8 @@ type TeamCluster struct {
 	order    int  // in which it ended
 	smaller  bool // it had fewer nodes than the first
 	confined bool // see wasConfined
+	// doubt says why a refused write may explain its failures although no log shows one, as a clause.
+	doubt string
 }
 
 // add takes in a cluster that has ended, and returns its result so far. stopped means that another has failed.
@@ -56,9 +59,26 @@ func (r *TeamResult) add(c Cluster, nodes, planned int, err error, stopped bool)
 	tolerant := slices.ContainsFunc(r.Clusters, TeamCluster.mayNeedMoreNodes) &&
 		slices.ContainsFunc(r.Clusters, func(c TeamCluster) bool { return c.smaller && c.survivedALoss() })
 	for i := range r.Clusters {
+		r.Clusters[i].doubt = r.Clusters[i].whyDoubtful(r.outside)
 		r.Clusters[i].Ignored = r.Clusters[i].whyIgnored(tolerant)
 	}
 	return r.Clusters[len(r.Clusters)-1]
+}
+
+// whyDoubtful returns the value of doubt. outside describes what the first cluster has written outside {data}, if
+// anything.
+func (c TeamCluster) whyDoubtful(outside string) string {
+	switch {
+	case c.Number == 1 || c.confined || !c.blames():
+		return ""
+	case outside != "":
+		return outside + ", which only the first cluster may"
+	case slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool {
+		return mayShowRefusedWrite(f, c.Dir)
+	}):
+		return "it may have tried to write outside {data}, which only the first cluster may"
+	}
+	return ""
 }
 
 // whyIgnored returns the value of Ignored. tolerant means that a smaller cluster has survived the loss of a node.
@@ -68,6 +88,8 @@ func (c TeamCluster) whyIgnored(tolerant bool) string {
 		return ""
 	case c.confined:
 		return "it tried to write outside {data}, which only the first cluster may"
+	case c.doubt != "":
+		return c.doubt
 	case c.Stopped:
 		return "it was stopped after another had failed"
 	case c.Report.Stats.OK == 0:
@@ -160,19 +182,22 @@ func (r TeamResult) conclude(results string) (TeamResult, error) {
 		return r, r.err
 	}
 	report.PointTo(filepath.Join(results, "runs"), r.Dir)
-	if r.Report.Verdict == checker.Pass {
-		added, doubts := r.addedScope(), r.doubts()
+	// The first cluster is inconclusive if it was stopped for a failure that it has then put in doubt.
+	if doubts := r.doubts(); r.Report.Verdict == checker.Pass ||
+		r.Report.Verdict == checker.Inconclusive && len(doubts) > 0 {
+		added := r.addedScope()
 		r.Report = report.Supplemented(r.Report, added, doubts)
 		r.Unwritten = errors.Join(r.Unwritten, report.Supplement(r.Dir, added, doubts))
 	}
 	return r, nil
 }
 
-// doubts returns a reason for each cluster that does not count, but whose clients saw an anomaly. A refused write
-// explains a crash or an outage. Wrong data may come from the first cluster's files, but may just as well be a bug.
+// doubts returns a reason for each cluster that does not count, but may have shown a bug. A refused write
+// explains a crash or an outage, if it is certain. Wrong data may come from the first cluster's files, but may just as
+// well be a bug.
 func (r TeamResult) doubts() (all []checker.Reason) {
 	for _, c := range r.Clusters {
-		if c.confined && slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool {
+		if c.doubt != "" || c.confined && slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool {
 			return f.Verdict == checker.Violation && !failure.IsCrash(f)
 		}) {
 			all = append(all, checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: c.WhyIgnored()})
@@ -244,7 +269,7 @@ func (c TeamCluster) WhyIgnored() string {
 	case !c.confined && !c.Stopped && len(c.Report.Reasons) > 0:
 		text += " " + c.Report.Reasons[0].Text
 	}
-	if c.confined && c.blames() {
+	if c.doubt != "" || c.confined && c.blames() {
 		text += " Run with --workers 1 to see whether the write caused that."
 	}
 	return text

@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -14,6 +15,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/cluster"
 	"coup/internal/present/report"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -47,7 +49,9 @@ var roomForTwo = Room{CPUs: 1.7, Idle: 0.8}
 // A fakeTeam runs clusters that take their duration in virtual time.
 type fakeTeam struct {
 	alone string
-	room  func(since time.Duration) Room // nil for room for two more
+	// outside is what the first cluster finds out about its writes when it ends.
+	outside string
+	room    func(since time.Duration) Room // nil for room for two more
 	// ends changes the report of a cluster, and returns after how long it ends by itself, or 0 for its duration.
 	ends func(number int, r *checker.Report, dir string) time.Duration
 
@@ -86,6 +90,11 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 	if ctx.Err() != nil {
 		r.Reasons = []checker.Reason{interrupted}
 	}
+	if !m.Additional() && f.outside != "" {
+		o := &memberObserver{sender: newSender(io.Discard), member: m, cluster: writesOutside{what: f.outside}}
+		o.Step(runner.Step{Name: runner.StepHeal, State: runner.StepDone})
+		o.close()
+	}
 	for _, reason := range r.Reasons {
 		r.Verdict = checker.Worst(r.Verdict, reason.Verdict)
 	}
@@ -96,6 +105,13 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 	return runner.Conclusion{Report: r, Dir: run.Dir()}, errors.Join(run.Close(),
 		report.WriteJSON(filepath.Join(run.Dir(), "verdict.json"), report.Verdict{Schema: 1, Report: r}))
 }
+
+type writesOutside struct {
+	cluster.Cluster
+	what string
+}
+
+func (c writesOutside) CheckApart(string) error { return errors.New(c.what) }
 
 func (f *fakeTeam) do(t *testing.T) (r TeamResult) {
 	s := withWorkers(t, nil).Setup
@@ -253,6 +269,37 @@ func TestWrongDataInAClusterThatDoesNotCountPreventsAPass(t *testing.T) {
 	}
 }
 
+// Catches a correct system that is blamed for a refused write which it reports in its own words, or not at all.
+func TestAFailureThatARefusedWriteMayExplainIsInconclusive(t *testing.T) {
+	for _, c := range []struct {
+		proof, outside string
+		want           checker.Verdict
+	}{
+		{"fatal: cannot create pid file '/var/run/store.pid'", "", checker.Inconclusive},
+		{`{"msg":"failed to open \"/usr/share/store/n1\""}`, "", checker.Inconclusive},
+		{"OperationalError: unable to open database file", "", checker.Inconclusive},
+		{"abort", "the system writes to /var/lib/n1, outside {data}", checker.Inconclusive},
+		{"abort", "", checker.Violation},
+		{"cannot open /tmp/coup-00001/n1/wal", "", checker.Violation},
+		{"failed to write /v3/kv/put", "", checker.Violation},
+		{"panic: failed to open the log\n\t/usr/src/store/log.go:12", "", checker.Violation},
+	} {
+		f := &fakeTeam{outside: c.outside, ends: func(number int, r *checker.Report, _ string) time.Duration {
+			if number != 2 {
+				return 0
+			}
+			r.Reasons = []checker.Reason{{Verdict: checker.Violation}}
+			r.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Proof: []string{c.proof}}}
+			return 10 * time.Second
+		}}
+		r := f.do(t)
+		require.Equal(t, c.want, r.Report.Verdict, c)
+		if c.want == checker.Inconclusive {
+			require.Contains(t, r.Report.Reasons[len(r.Report.Reasons)-1].Text, "--workers 1", c)
+		}
+	}
+}
+
 func TestOnlyAFailoverWithoutTheLeaderShowsThatAClusterIsLargeEnough(t *testing.T) {
 	leads := func(node string, at time.Duration, of ...string) checker.Observation {
 		return checker.Observation{Node: node, Role: "leader", Asked: at, Time: at, Of: of}
@@ -271,7 +318,8 @@ func TestOnlyAFailoverWithoutTheLeaderShowsThatAClusterIsLargeEnough(t *testing.
 
 func TestTheSignsOfAReadOnlyFileSystem(t *testing.T) {
 	for line, want := range map[string]bool{"open: Read-only file system": true, "{error,erofs}": true,
-		"attempt to write a readonly database": true, "value=aGEroFsx": false} {
+		"attempt to write a readonly database": true, "value=aGEroFsx": false, "open failed, errno=30": true,
+		"errno 300": false, "Kind(ReadOnlyFilesystem)": true} {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "node.log"), []byte(line), 0o644))
 		require.Equal(t, want, wasConfined(dir), line)

@@ -123,7 +123,7 @@ func Supplemented(r checker.Report, added *checker.Scope, doubts []checker.Reaso
 	return r
 }
 
-// Supplement applies [Supplemented] to the record and the reports of a run that has just passed.
+// Supplement applies [Supplemented] to the record and the reports of a run that has just ended.
 func Supplement(dir string, added *checker.Scope, doubts []checker.Reason) error {
 	report, err := LoadVerdict(dir)
 	if err != nil {

@@ -172,30 +172,30 @@ func (r *running) imageWindow(l *loop, diagnose func() []checker.Failure) (w ima
 	if r.images.only != nil { // a failed first start does not end the loop
 		failed = failed || slices.ContainsFunc(l.exitRules.Judge(l.evidence()).Reasons, failure.IsSymptom)
 	}
-	if !failed {
-		return w, true
-	}
 	first := slices.IndexFunc(r.images.events, func(e nemesis.Event) bool { return !e.InFirstStart() })
 	if first < 0 {
-		return w, false
+		return w, !failed
 	}
 	intact := r.images.events[first].Start
-	if r.mayGoPastFailure(l) {
+	if r.mayGoPastFailure(l) { // the loop does not notice every failure
 		failures := diagnose()
 		isNew := func(f checker.Failure) bool { return f.Known == "" }
 		if len(failures) > 0 && (r.ImagesAfter == AnyFailure || !slices.ContainsFunc(failures, isNew)) {
-			until := onset(failures, intact, l.timeline)
-			return imageWindow{until, min(intact, until)}, true
+			if until := onset(failures, intact, l.timeline); until != checker.Never {
+				return imageWindow{until, min(intact, until)}, true
+			} else if failed {
+				return imageWindow{l.timeline.End, intact}, true
+			}
 		}
 	}
-	if !r.images.sole || l.broken() || r.Options.StopAtViolation {
-		return w, false
+	if !failed || !r.images.sole || l.broken() || r.Options.StopAtViolation {
+		return w, !failed
 	}
 	return imageWindow{until: intact}, true
 }
 
-// mayGoPastFailure reports whether a failed run is to check images if its failures are of the right kind. Nothing but
-// the system may have ended it, and confirmations need its network.
+// mayGoPastFailure reports whether a run is to check images after failures of the right kind. Nothing but the
+// system may have ended it, and confirmations need its network.
 func (r *running) mayGoPastFailure(l *loop) bool {
 	wanted := r.ImagesAfter == AnyFailure ||
 		r.ImagesAfter == KnownFailures && len(r.info.Known) > 0 && !r.Options.StopAtViolation
@@ -212,8 +212,8 @@ func mayLeaveNetworkFault(events []nemesis.Event) bool {
 	})
 }
 
-// onset returns the time of the earliest symptom or suspect in the workload. It is firstFault for a failure without
-// either.
+// onset returns the time of the earliest symptom or suspect in the workload, which is firstFault for a failure without
+// either. It returns checker.Never if none of the failures can have damaged the files of the workload.
 func onset(failures []checker.Failure, firstFault time.Duration, t checker.Timeline) time.Duration {
 	earliest := checker.Never
 	for _, f := range failures {
@@ -221,14 +221,13 @@ func onset(failures []checker.Failure, firstFault time.Duration, t checker.Timel
 		for _, s := range f.Suspects {
 			times = append(times, s.At)
 		}
-		if times = slices.DeleteFunc(times, func(at time.Duration) bool { return at <= t.Load }); len(times) > 0 {
+		switch times = slices.DeleteFunc(times, func(at time.Duration) bool { return at <= t.Load }); {
+		case failure.IsHarmless(f.Kind):
+		case len(times) > 0:
 			earliest = min(earliest, slices.Min(times))
-		} else if len(f.Suspects) == 0 || !f.Suspects[0].FirstStart { // that cluster was discarded
+		case len(f.Suspects) == 0 || !f.Suspects[0].FirstStart: // otherwise that cluster was discarded
 			earliest = min(earliest, firstFault)
 		}
-	}
-	if earliest == checker.Never {
-		return firstFault
 	}
 	return earliest
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/internal/run/crashimage"
@@ -105,17 +106,19 @@ func TestImagesAfterAFailureThatMustHideNoOther(t *testing.T) {
 		unhealed string
 		want     imageWindow
 	}{
-		"known":               {failures: failures{known}, want: usual},
-		"new":                 {failures: failures{known, fresh}},
-		"none that is proven": {},
-		"stops at a failure":  {stops: true, failures: failures{known}},
-		"keeps going":         {after: AnyFailure, stops: true, failures: failures{fresh}, want: usual},
-		"has had its images":  {after: NoFailure, failures: failures{known}},
-		"at an unknown time":  {after: AnyFailure, failures: failures{known, {}}, want: imageWindow{firstFault, firstFault}},
-		"before any fault":    {after: AnyFailure, failures: failures{{At: 5}}, want: imageWindow{5, 5}},
-		"harness error":       {failures: failures{known}, loop: &loop{problems: []string{"The client exited."}}},
-		"a node stays down":   {failures: failures{known}, unhealed: "kill-all", want: usual},
-		"a partition stays":   {failures: failures{known}, unhealed: "split"},
+		"known":                 {failures: failures{known}, want: usual},
+		"new":                   {failures: failures{known, fresh}},
+		"none that is proven":   {},
+		"stops at a failure":    {stops: true, failures: failures{known}},
+		"keeps going":           {after: AnyFailure, stops: true, failures: failures{fresh}, want: usual},
+		"has had its images":    {after: NoFailure, failures: failures{known}},
+		"at an unknown time":    {after: AnyFailure, failures: failures{known, {}}, want: imageWindow{firstFault, firstFault}},
+		"before any fault":      {after: AnyFailure, failures: failures{{At: 5}}, want: imageWindow{5, 5}},
+		"unnoticed by the loop": {failures: failures{known}, loop: &loop{timeline: checker.Timeline{Final: 1}}, want: usual},
+		"harmless":              {after: AnyFailure, failures: failures{{Kind: record.AnomalyWatchGap, At: 5}, known}, want: usual},
+		"harness error":         {failures: failures{known}, loop: &loop{problems: []string{"The client exited."}}},
+		"a node stays down":     {failures: failures{known}, unhealed: "kill-all", want: usual},
+		"a partition stays":     {failures: failures{known}, unhealed: "split"},
 	} {
 		s := imageSetupFor(t, time.Hour, "", other)
 		s.ImagesAfter, s.Options.StopAtViolation = c.after, c.stops

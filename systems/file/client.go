@@ -29,6 +29,9 @@ type request struct {
 	// Nodes holds the URLs of all nodes by name. It is set for ready, because the program may have to form the cluster.
 	Nodes   map[string]string `json:"nodes,omitempty"`
 	Timeout float64           `json:"timeout"` // seconds
+	// Alone is set for role if there is only one node. A program that needs no more can do without ready, which would
+	// double the requests of each status poll.
+	Alone bool `json:"alone,omitempty"`
 	// Member is the node that a membership request changes. Such a request also has Nodes.
 	Member *memberField `json:"member,omitempty"`
 	// Endpoint is set if the node is an endpoint.

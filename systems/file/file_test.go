@@ -372,6 +372,7 @@ func TestTheClientReportsRoleAndReadiness(t *testing.T) {
 	const program = `while read line; do case "$line" in
 *hello*) echo '{"result":"ok","knows":["role","ready"]}';;
 *role*odd*) echo '{"result":"fail","error":"no table","impossible":true}';;
+*role*'"alone":true'*) echo '{"result":"ok","value":"leader","term":1}';;
 *ready*n3*) echo '{"result":"fail","error":"it copies"}';;
 *ready*) echo '{"result":"ok"}';;
 *role*n1*) echo '{"result":"ok","value":"leader"}';;
@@ -395,7 +396,8 @@ client = ["sh", "asks.sh"]`)
 	require.True(t, s.Traits().Leader)
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
-	c, err := s.Connect(systems.Settings{}, func() []cluster.Node { return nil })
+	var nodes []cluster.Node
+	c, err := s.Connect(systems.Settings{}, func() []cluster.Node { return nodes })
 	require.NoError(t, err)
 	defer c.Close()
 	seen := func(id string) (o checker.Observation) {
@@ -421,6 +423,8 @@ client = ["sh", "asks.sh"]`)
 	require.Contains(t, seen("n0").Error, "has both of and term")
 	require.Equal(t, "leader", seen("capital").Role)
 	require.Equal(t, "leader", seen("boolean").Role)
+	nodes = []cluster.Node{{ID: "n2"}}
+	require.Equal(t, "leader", seen("n2").Role, "it is told that it is alone")
 }
 
 // Catches a setting that keeps a value it should override or loses one it should inherit, and one that is mistaken for

@@ -78,6 +78,8 @@ func (c *connection) askClient(ctx context.Context, node cluster.Node) checker.O
 			for _, n := range c.nodes() {
 				question.Nodes[n.ID] = n.ClientURL
 			}
+		} else {
+			question.Alone = len(c.nodes()) == 1
 		}
 		a, err := queryObserver(ctx, c.observer(node.ID), question)
 		switch {

@@ -94,17 +94,12 @@ class NoRole(Basic):
 class Etcd(NoRole):
     """Adds the node's role."""
 
-    alone = False  # whether the cluster has only this node
-
-    def ready(self) -> None:
-        Etcd.alone = len(coup.request["nodes"]) == 1
-
     def role(self) -> str:
         try:
             status = self.post("maintenance/status")
             return "leader" if status.get("leader") == status["header"]["member_id"] else "follower"
         except (Unsupported, KeyError) as error:
-            if self.alone:
+            if coup.request.get("alone"):
                 return "leader"
             raise Unsupported(f'no status: {error} (give the client the argument "no-role")') from error
 

@@ -11,11 +11,11 @@ import coup  # noqa: E402
 MISSING = b"-ERR unknown command\r\n"
 
 
-def perform(protocol, name, op, value, *streams):
+def perform(protocol, name, op, value, *streams, **fields):
     """Performs an operation once for each stream, which is all that one connection receives."""
     coup.store = runpy.run_path(f"templates/{protocol}_client.py")[name]
     coup.client = coup.Client()
-    coup.client.request = {"op": op, "key": "k", "value": value, "url": "http://127.0.0.1:0", "timeout": 9}
+    coup.client.request = {"op": op, "key": "k", "value": value, "url": "http://127.0.0.1:0", "timeout": 9, **fields}
     sockets = [mock.Mock(**{"makefile.return_value": io.BytesIO(stream)}) for stream in streams]
     with mock.patch("socket.create_connection", side_effect=sockets), mock.patch("select.select", return_value=[[]]):
         return [coup.answer() for _ in streams][-1]
@@ -43,6 +43,11 @@ class Clients(unittest.TestCase):
     def test_a_closed_connection_is_opened_again(self):
         self.assertEqual(perform("redis", "Redis", "write", 1, b"", b"+OK\r\n")["result"], "ok")
         self.assertEqual(perform("etcd", "Etcd", "write", 1, *[response(200, b"{}")] * 2)["result"], "ok")
+
+    def test_a_status_poll_of_etcd_takes_one_request(self):
+        self.assertEqual(perform("etcd", "Etcd", "role", None, response(404, b""), alone=True)["value"], "leader")
+        self.assertEqual(perform("etcd", "Etcd", "role", None, response(404, b""))["result"], "info")
+        self.assertNotIn("ready", coup.declared())
 
     def test_missing_commands(self):
         self.assertEqual(perform("redis", "Redis", "read", None, MISSING * 2 + b"$1\r\n7\r\n")["value"], "7")

@@ -10,7 +10,7 @@ import (
 )
 
 // Damage may show only when a background task meets it, seconds after the recovery. So some trials end with a watch:
-// their nodes run on for Setup.Watch, and are then read again. That takes little CPU time, but holds memory and a network.
+// their nodes run on for Setup.Watch, and are then read again. That takes little CPU time, but holds memory.
 
 const (
 	// spareWatchesPerCPU bounds the running trials up to which any further one gets a watch.

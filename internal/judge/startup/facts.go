@@ -15,6 +15,12 @@ type Facts struct {
 	Operations int    `json:"operations,omitempty"` // how many were tried
 	Error      Error  `json:"error,omitzero"`       // their main error
 	Crashed    bool   `json:"crashed,omitempty"`    // coup has injected crashes into the first start
+	// Limit is how long a start may take, whether the user has set that or not. It is 0 in older records.
+	Limit    time.Duration `json:"limit_ns,omitempty"`
+	Failover time.Duration `json:"failover_ns,omitempty"` // as declared; 0 if it is not
+	// Unchanged is the time since the latest sign of progress: a node began to respond, or the cluster formed.
+	Unchanged time.Duration `json:"unchanged_ns,omitempty"`
+	Formed    bool          `json:"formed,omitempty"`
 	// ReadyRequest is true if the client answers the request ready, so that the nodes need no TCP port.
 	ReadyRequest bool `json:"ready_request,omitempty"`
 }

@@ -17,6 +17,13 @@ const Name = "setup"
 // Patience is how long the sign of a mistake must last before coup stops waiting.
 const Patience = 6 * time.Second
 
+// Even after the time for a start, nodes that have only just begun to respond get electionTime to form a cluster, and a
+// cluster that has only just formed gets servingTime to serve. A declared failover time adds to both.
+const (
+	electionTime = 10 * time.Second
+	servingTime  = 15 * time.Second
+)
+
 // A diagnosis is the most likely explanation of some facts.
 type diagnosis struct {
 	node    string // whose log is quoted
@@ -32,10 +39,21 @@ func (f Facts) IsSetupError() bool {
 	return !f.Crashed || m != nil && !m.damage
 }
 
-// Hopeless reports whether it is pointless to wait any longer. Without the sign of a mistake it never is, because the
-// nodes may only be slow.
+// Hopeless reports whether it is pointless to wait any longer. Without the sign of a mistake it never is before the
+// time for a start is over, because the nodes may only be slow.
 func (f Facts) Hopeless() bool {
-	return f.Waited >= f.Ready && f.IsSetupError() && f.diagnose().lasting
+	return f.Waited >= f.Ready && f.IsSetupError() && (f.diagnose().lasting || f.overdue())
+}
+
+// overdue reports whether all nodes respond, but have got no further in the time for a start. The steps of a run each
+// have a deadline of their own, which would add up to a multiple of that time.
+func (f Facts) overdue() bool {
+	grace := electionTime
+	if f.Formed {
+		grace = servingTime
+	}
+	return f.Limit > 0 && f.Waited >= f.Limit && f.Unchanged >= grace+f.Failover && !f.Crashed && len(f.Nodes) > 0 &&
+		!slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.Error.Count > 0 })
 }
 
 // Symptom describes in one line what the run is waiting for.

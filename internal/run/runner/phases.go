@@ -64,6 +64,7 @@ func (l *loop) awaitLeader() bool {
 	}
 	for !l.broken() {
 		if missing().none() {
+			l.start.formed()
 			node, term := l.monitor.leader()
 			l.done("wait for a leader", leadership(node, term), begun)
 			return true

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -30,7 +31,13 @@ type startWatch struct {
 	facts    startup.Facts             // without Nodes and Error
 	statuses map[string]*startup.Tally // by node: the errors since its last response
 	errors   startup.Tally             // of operations
+	advanced time.Duration             // when a node last began to respond, or the cluster formed
 	worked   bool
+}
+
+func newStartWatch(traits cluster.Traits, clock func() time.Duration) *startWatch {
+	return &startWatch{clock: clock, statuses: map[string]*startup.Tally{}, facts: startup.Facts{Ready: traits.Start,
+		Limit: cmp.Or(traits.Start, leaderBound), Failover: traits.Failover, Port: traits.ServingPort()}}
 }
 
 // watchStart makes the loop end with a setup error if the cluster never works. The context is canceled if it does so
@@ -39,8 +46,7 @@ func (r *running) watchStart(ctx context.Context, world *realtime, l *loop) (_ c
 	if r.info.Check.Continued || l.traits.AdminAPI() { // coup sets raftnode up by itself, so any failure is raftnode's
 		return ctx, func() {}
 	}
-	w := &startWatch{clock: func() time.Duration { return world.Now() - world.Stalled() },
-		facts: startup.Facts{Ready: l.traits.Start, Port: l.traits.ServingPort()}, statuses: map[string]*startup.Tally{}}
+	w := newStartWatch(l.traits, func() time.Duration { return world.Now() - world.Stalled() })
 	if s, ok := r.System.(interface{ ReadyTime() time.Duration }); ok {
 		w.facts.Ready = s.ReadyTime()
 	}
@@ -82,11 +88,23 @@ func (w *startWatch) observed(node, failure string) {
 	if w.worked {
 		return
 	}
+	if errors := w.statuses[node]; failure == "" && (errors == nil || errors.MostFrequent().Count > 0) {
+		w.advanced = w.clock()
+	}
 	if w.statuses[node] == nil || failure == "" {
 		w.statuses[node] = &startup.Tally{}
 	}
 	if failure != "" {
 		w.statuses[node].Add(failure, w.clock())
+	}
+}
+
+// formed records that the workload is about to begin. w may be nil.
+func (w *startWatch) formed() {
+	if w != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.facts.Formed, w.advanced = true, w.clock()
 	}
 }
 
@@ -117,6 +135,7 @@ func (w *startWatch) snapshot() (f startup.Facts, waiting bool) {
 	w.mu.Lock()
 	f, waiting = w.facts, !w.worked
 	f.Waited, f.Error = w.clock(), w.errors.Main()
+	f.Unchanged = f.Waited - w.advanced
 	for _, node := range slices.Sorted(maps.Keys(w.statuses)) {
 		f.Nodes = append(f.Nodes, startup.Node{ID: node, Error: w.statuses[node].Main()})
 	}

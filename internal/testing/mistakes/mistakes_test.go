@@ -34,6 +34,8 @@ var mistakes = []setup{
 	{"python/syntax error", `coup init; method 'def ('`, "SyntaxError"},
 	{"python/exception", `coup init; edit coup_client.py 's/self.send/self.sned/'`, "sned"},
 	{"python/exception in role", `coup init; method 'def role(self): return leader'`, "NameError"},
+	{"python/no leader", `coup init; method 'def role(self): return "follower"'; echo 'ready = "5s"' >>coup.toml`,
+		"has not formed"},
 	{"python/debug output", `coup init; edit coup_client.py 's/self.send/print("sending"); &/'`, "JSON.*sending"},
 	{"python/UDP without ready", `udp_server`, "UDP.*ready"},
 	{"go/compile error", goKit + `edit coup_client.go 's/r.Key/r.Name/'`, "r.Name undefined"},

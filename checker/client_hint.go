@@ -1,21 +1,21 @@
 package checker
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/checker/internal/hist"
 	"coup/history"
 )
 
-// hintAtClient adds a hint to the earliest violation if a bug in a user's own client is a likely cause, and moves that
-// violation to the front. client describes that client; it is empty for coup's own clients.
-//
-// A violation before the first fault is not enough for the hint, because real systems serve stale reads and lose
-// updates without any fault. The history must also show one of the symptoms that clientSymptom looks for.
-func (r *Report) hintAtClient(evidence Evidence, client string) {
-	if client == "" {
+// hintAtSetup gives a hint to the violations that appeared before the first fault, because their usual cause is a bug
+// in a user's own client, or nodes that do not know each other. They remain violations: real systems also serve stale
+// reads and lose updates without any fault.
+func (r *Report) hintAtSetup(evidence Evidence, options Options) {
+	if options.Troubled || options.Continued {
 		return
 	}
 	firstFault := Never
@@ -24,65 +24,166 @@ func (r *Report) hintAtClient(evidence Evidence, client string) {
 			firstFault = min(firstFault, f.Begun)
 		}
 	}
-	first := -1
-	for i, reason := range r.Reasons {
-		if reason.Verdict == Violation && reason.At > 0 && (first < 0 || reason.At < r.Reasons[first].At) {
-			first = i
+	var early []*Reason
+	onRegisters := Never // the time of the first violation of linearizability
+	for i := range r.Reasons {
+		reason := &r.Reasons[i]
+		if reason.Verdict != Violation || reason.At <= 0 || reason.At >= firstFault || reason.Checker == NameProcesses ||
+			reason.Checker == NameCrashPoints {
+			continue
+		}
+		if early = append(early, reason); reason.Checker == NameLinearizability {
+			onRegisters = min(onRegisters, reason.At)
 		}
 	}
-	if first < 0 || r.Reasons[first].At >= firstFault || r.Reasons[first].Checker != NameLinearizability {
+	var ops []history.Op
+	if onRegisters != Never {
+		ops = slices.DeleteFunc(slices.Clone(evidence.Ops), func(op history.Op) bool { return op.Invoke >= firstFault })
+	}
+	advice := setupAdvice(ops, onRegisters, options)
+	if advice == "" {
 		return
 	}
-	symptom := clientSymptom(evidence.Ops, r.Reasons[first].At, firstFault)
-	if symptom == "" {
-		return
+	when := "It appeared before any fault was injected."
+	if len(evidence.FirstStart) > 0 {
+		when = "It appeared before any fault other than the crashes of the first start."
 	}
-	reason := r.Reasons[first]
-	reason.Text += fmt.Sprintf(" This happened at %s, before any fault. Check that %s %s.", hist.Time(reason.At), client,
-		symptom)
-	r.Reasons = slices.Insert(slices.Delete(r.Reasons, first, first+1), 0, reason)
+	for _, reason := range early {
+		reason.Hint = when + " " + advice + " If the setup is right, the system has a bug."
+	}
 }
 
-// clientSymptom looks for signs of a faulty client in the register operations that began before the first fault. It
-// returns what the user should check, or "" if there is no such sign. violation is the time of the first violation.
-func clientSymptom(ops []history.Op, violation, firstFault time.Duration) string {
-	type write struct {
-		key   string
-		value history.Value
+// setupAdvice returns what the user should check, or "" if nothing points to the setup. ops are the register operations
+// before the first fault, and violation is the time of their first violation.
+func setupAdvice(ops []history.Op, violation time.Duration, options Options) string {
+	if readsOnlyOwnWrites(ops) {
+		return "Each node returned only the values that were written through it. Check that the nodes replicate: " +
+			"`start` must pass {peers} in the server's format."
 	}
-	possible := map[write]bool{} // false if every write of this value was reported as failed
-	for _, op := range ops {
-		w := write{op.Key, op.In}
-		switch v := op.In.(type) {
-		case history.Pair:
-			w.value = history.Int(v[1])
-		case history.Change:
-			w.value = v.New
+	if options.Client == "" {
+		return ""
+	}
+	if symptom := cmp.Or(readSymptom(ops, violation), casSymptom(ops, violation)); symptom != "" {
+		if strings.HasSuffix(symptom, noValueRead) && len(options.Members) > 1 {
+			symptom += ". Also check that the nodes replicate"
 		}
-		if op.Invoke < firstFault && (op.F == history.Write || op.F == history.CAS) {
+		return fmt.Sprintf("Check that %s %s.", options.Client, symptom)
+	}
+	text := "Check that " + options.Client + " maps each operation and its result correctly"
+	if len(options.Members) != 1 {
+		text += ", and that the nodes replicate to each other"
+	}
+	return text + "."
+}
+
+// A keyValue is a value of one register.
+type keyValue struct {
+	key   string
+	value history.Value
+}
+
+// storedBy returns what an operation tries to store. ok is false unless it is a write or a cas.
+func storedBy(op history.Op) (w keyValue, ok bool) {
+	w = keyValue{op.Key, op.In}
+	switch v := op.In.(type) {
+	case history.Pair:
+		w.value = history.Int(v[1])
+	case history.Change:
+		w.value = v.New
+	}
+	return w, op.F == history.Write || op.F == history.CAS
+}
+
+// leastOwnReads is the number of reads from which it is no coincidence that each returned a write of its own node.
+const leastOwnReads = 6
+
+// readsOnlyOwnWrites reports whether several nodes returned values, and none a value that another node had received.
+func readsOnlyOwnWrites(ops []history.Op) bool {
+	through := map[keyValue]string{}
+	for _, op := range ops {
+		if w, ok := storedBy(op); ok {
+			through[w] = op.Node
+		}
+	}
+	reads, nodes := 0, map[string]bool{}
+	for _, op := range ops {
+		if op.F != history.Read || op.Outcome != history.OK || op.Out == nil {
+			continue
+		}
+		if node, written := through[keyValue{op.Key, op.Out}]; !written || node != op.Node {
+			return false
+		}
+		reads, nodes[op.Node] = reads+1, true
+	}
+	return reads >= leastOwnReads && len(nodes) > 1
+}
+
+const noValueRead = "no read returned a value"
+
+// readSymptom returns what the reads suggest that a client does wrong, as the end of "Check that the client", or "".
+func readSymptom(ops []history.Op, violation time.Duration) string {
+	possible := map[keyValue]bool{}          // false if every write of this value was reported as failed
+	firstWrite := map[string]time.Duration{} // by key
+	for _, op := range ops {
+		if w, ok := storedBy(op); ok {
 			possible[w] = possible[w] || op.Outcome != history.Fail
+			firstWrite[op.Key] = min(op.Invoke, cmp.Or(firstWrite[op.Key], Never))
 		}
 	}
-	reads, found := 0, 0
-	for _, op := range ops {
-		if op.F != history.Read || op.Outcome != history.OK || op.Return >= firstFault {
+	var reads, found, written int
+	var wrong *history.Op // the first read of a value that no write can have stored
+	for i, op := range ops {
+		if op.F != history.Read || op.Outcome != history.OK {
 			continue
 		}
 		if reads++; op.Out == nil {
 			continue
 		}
-		found++
-		switch mayApply, written := possible[write{op.Key, op.Out}]; {
-		case op.Return > violation:
-		case !written:
-			return "uses the requested key and returns values unchanged: a read returned a value that was never " +
-				"written to its key"
-		case !mayApply:
-			return "reports fail only for operations that can never take effect: a read returned the value of a failed write"
+		mayApply, sent := possible[keyValue{op.Key, op.Out}]
+		if found++; sent {
+			written++
+		}
+		if !mayApply && wrong == nil && op.Return <= violation {
+			wrong = &ops[i]
 		}
 	}
 	if reads > 0 && found == 0 {
-		return "reads and writes the same key: no read returned a value"
+		return "reads and writes the same key: " + noValueRead
+	}
+	if wrong == nil {
+		return ""
+	}
+	switch _, sent := possible[keyValue{wrong.Key, wrong.Out}]; {
+	case sent:
+		return "reports fail only for operations that can never take effect: a read returned the value of a failed write"
+	case written == 0 && found > 1:
+		return "returns the stored value with its type unchanged: no read returned a value that had been written"
+	case wrong.Return < cmp.Or(firstWrite[wrong.Key], Never):
+		return "returns null for a missing key: a read returned a value before anything was written to its key"
+	}
+	return "uses the requested key and returns values unchanged: a read returned a value that was never written to its key"
+}
+
+// casSymptom is like readSymptom for compare-and-set.
+func casSymptom(ops []history.Op, violation time.Duration) string {
+	var swapped, mismatched int
+	var offender history.Op
+	for _, op := range ops {
+		switch {
+		case hist.IsMismatch(op):
+			mismatched++
+		case op.F == history.CAS && op.Outcome == history.OK:
+			swapped++
+		}
+		if op.F == history.CAS && op.Return == violation {
+			offender = op
+		}
+	}
+	switch {
+	case hist.IsMismatch(offender) && swapped == 0:
+		return "passes the expected and the new value of a cas in the right order and type: no cas succeeded"
+	case offender.Outcome == history.OK && mismatched == 0:
+		return "compares the value in a cas, and reports a mismatch: every cas was confirmed, even with an old value"
 	}
 	return ""
 }

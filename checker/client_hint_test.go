@@ -1,49 +1,75 @@
 package checker
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/internal/checkertest"
 	"coup/history"
 )
 
-// The hint must appear for the symptoms of a faulty client, and not for a stale read, which real systems serve
-// without any fault.
-func TestClientHint(t *testing.T) {
+// A violation before the first fault stays one, but its hint must name the mistake that the history suggests.
+func TestSetupHint(t *testing.T) {
 	stale := func(ms int) []history.Op {
 		return []history.Op{write(90, ms, ms+1, -5), write(90, ms+10, ms+11, -6), read(90, ms+20, ms+21, -5)}
 	}
 	unwritten := func(ms int) []history.Op { return []history.Op{write(90, ms, ms+1, -6), read(90, ms+20, ms+21, -7)} }
-	failed := func(ms int) []history.Op {
-		ops := stale(ms)
-		ops[0].Outcome = history.Fail
-		return ops
-	}
+	failed := stale(2000)
+	failed[0].Outcome = history.Fail
+	confirmed := append(stale(2000)[:2],
+		checkertest.Operation(90, 2020, 2021, history.CAS, history.Pair{-5, -7}, nil, history.OK))
 	for name, c := range map[string]struct {
-		ops          []history.Op
-		client, hint string
+		ops     []history.Op
+		options Options
+		hint    string
 	}{
-		"stale read":            {stale(2000), "the client", ""},
-		"value never written":   {unwritten(2000), "the client", "Check that the client uses the requested key"},
-		"failed write was read": {failed(2000), "the client", "Check that the client reports fail only"},
-		"coup's own client":     {unwritten(2000), "", ""},
-		"after the first fault": {unwritten(20_000), "the client", ""},
+		"stale read": {stale(2000), Options{Client: "it"},
+			"before any fault was injected. Check that it maps .*, and that the nodes replicate.*has a bug"},
+		"value never written":   {unwritten(2000), Options{Client: "it"}, "Check that it uses the requested key"},
+		"failed write was read": {failed, Options{Client: "it"}, "Check that it reports fail only"},
+		"missing key":           {[]history.Op{read(90, 2000, 2001, 0)}, Options{Client: "it"}, "null for a missing key"},
+		"cas does not compare":  {confirmed, Options{Client: "it"}, "compares the value in a cas"},
+		"coup's own client":     {unwritten(2000), Options{}, "^$"},
+		"after the first fault": {unwritten(20_000), Options{Client: "it"}, "^$"},
+		"later window":          {unwritten(2000), Options{Client: "it", Continued: true}, "^$"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := passingRun()
+			if name == "missing key" {
+				c.ops[0].Out = history.Int(0)
+			}
 			for _, op := range append(c.ops, read(90, 61_500, 61_501, -6)) {
 				e.Ops = append(e.Ops, on(op, "odd"))
 			}
-			report := Check(t.Context(), e, Options{Client: c.client})
+			report := Check(t.Context(), e, c.options)
 			require.Equal(t, Violation, report.Verdict)
-			if c.hint == "" {
-				require.NotContains(t, report.Reasons[0].Text, "Check that")
-			} else {
-				require.Contains(t, report.Reasons[0].Text, c.hint)
-			}
+			require.Regexp(t, c.hint, report.Reasons[0].Hint)
 		})
 	}
-	require.Contains(t, clientSymptom([]history.Op{write(1, 1, 2, 5), {F: history.Read, Outcome: history.OK}}, 1, Never),
-		"no read returned a value")
+}
+
+func TestSetupAdvice(t *testing.T) {
+	// Each of three nodes gets a write and two reads.
+	replies := func(reply func(written int) history.Value) (ops []history.Op) {
+		for i := 1; i <= 3; i++ {
+			w, r := write(i, 10*i, 10*i+1, int64(i)), read(i, 10*i+2, 10*i+3, 1)
+			w.Node, r.Node, r.Out = fmt.Sprint("n", i), fmt.Sprint("n", i), reply(i)
+			ops = append(ops, w, r, r)
+		}
+		return ops
+	}
+	swapped := checkertest.Operation(1, 2, 3, history.CAS, history.Pair{1, 2}, nil, history.Fail)
+	swapped.Error = history.ErrorMismatch
+	for want, ops := range map[string][]history.Op{
+		"written through it":       replies(func(i int) history.Value { return history.Int(i) }),
+		"maps each operation":      replies(func(int) history.Value { return history.Int(1) }),
+		"with its type unchanged":  replies(func(i int) history.Value { return history.Text(fmt.Sprint(i)) }),
+		"no read returned a value": replies(func(int) history.Value { return nil }),
+		"in the right order":       {write(1, 0, 1, 1), swapped},
+	} {
+		require.Contains(t, setupAdvice(ops, ops[len(ops)-1].Return, Options{Client: "it"}), want)
+	}
+	require.NotContains(t, setupAdvice(nil, 0, Options{Client: "it", Members: []string{"n1"}}), "replicate")
 }

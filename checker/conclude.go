@@ -91,7 +91,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 
 	report.addLostWrites(evidence)
 	report.quoteErrors(evidence)
-	report.hintAtClient(evidence, options.Client)
+	report.hintAtSetup(evidence, options)
 	report.decide()
 	return report.Bounded()
 }

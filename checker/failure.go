@@ -44,6 +44,8 @@ type Failure struct {
 	// report only counts these symptoms.
 	Reasons  []int     `json:"reasons,omitempty"`
 	Suspects []Suspect `json:"suspects,omitempty"` // most likely first
+	// Hint is the [Reason.Hint] of the first symptom that has one.
+	Hint string `json:"hint,omitempty"`
 	// Variants lists the other causes that symptoms of this failure had. Each may be another bug, so the failure is only
 	// known if they are too.
 	Variants []Variant `json:"variants,omitempty"`

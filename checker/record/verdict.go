@@ -17,6 +17,8 @@ type Reason struct {
 	Rule    string        `json:"rule,omitempty"`
 	At      time.Duration `json:"at_ns,omitempty"`
 	Details []string      `json:"details,omitempty"` // additional lines of explanation
+	// Hint says what to rule out in the test's setup before blaming the system. It is empty if nothing points there.
+	Hint string `json:"hint,omitempty"`
 	// Proof lists operations that suffice to show the violation, if there are few enough.
 	Proof   []Operation `json:"proof,omitempty"`
 	Drawing string      `json:"drawing,omitempty" text:"whole"` // SVG of a cycle of transactions

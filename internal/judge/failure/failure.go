@@ -250,7 +250,7 @@ func describe(group []*symptom, faults []*fault, run Run) checker.Failure {
 	f.Specific, f.LogPattern = first.distinction()
 	f.Uncertain, f.Transient = first.uncertain && first.damage.origin == nil || isStray(group), first.transient
 	for _, s := range group {
-		f.Symptoms += s.count
+		f.Symptoms, f.Hint = f.Symptoms+s.count, cmp.Or(f.Hint, s.Hint)
 		// The proof must fit the suspects, which are those of the first symptom.
 		if s.signature() == f.Signature && s.role == first.role && s.suspect() == first.suspect() &&
 			s.index != omitted && len(s.Proof) > 0 && len(s.Proof) < len(proof.Proof) {

@@ -172,8 +172,11 @@ type FailureLine struct {
 	Quotes      []string // lines to show verbatim below the text
 }
 
-// FailureLines describes a failure besides its title and proof.
+// FailureLines describes a failure besides its title and proof. Its hint, if it has one, comes first.
 func FailureLines(f checker.Failure) (lines []FailureLine) {
+	if f.Hint != "" {
+		lines = append(lines, FailureLine{Label: "check first", Text: f.Hint})
+	}
 	for i, s := range f.Suspects {
 		line := FailureLine{Label: "suspect", Text: s.Text}
 		if s.Confirmed {

@@ -54,3 +54,20 @@ func TestReportsShowAFailureWithItsSuspect(t *testing.T) {
 	require.True(t, checked.DistinctFailures[0].Suspects[0].Confirmed)
 	require.Equal(t, f.Suspects[0].Log, checked.DistinctFailures[0].Suspects[0].Log)
 }
+
+func TestReportsShowAHintAndNoSuspectBeforeAnyFault(t *testing.T) {
+	stale := checker.Reason{Verdict: checker.Violation, Checker: checker.NameLinearizability, At: time.Second,
+		Text: "k1 is not linearizable.", Hint: "Check the client."}
+	info := Info{Name: "run", Findings: []checker.Reason{stale}}
+	run, err := Create(t.TempDir(), info)
+	require.NoError(t, err)
+	require.NoError(t, run.Close())
+	_, err = run.Check(t.Context(), info)
+	require.NoError(t, err)
+	for _, name := range []string{fileReport, fileSummary} {
+		text, err := os.ReadFile(filepath.Join(run.Dir(), name))
+		require.NoError(t, err)
+		require.Contains(t, string(text), stale.Hint)
+		require.False(t, strings.Contains(string(text), "from the suspect to"), name)
+	}
+}

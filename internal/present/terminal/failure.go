@@ -75,7 +75,11 @@ func (t *Terminal) failures(r checker.Report) (passages []passage) {
 				passages = append(passages, whole(t.bullet(r.Reasons[index].Text)))
 			}
 		}
-		for j, line := range report.FailureLines(f) {
+		lines := report.FailureLines(f)
+		if f.Hint != "" {
+			passages, lines = append(passages, whole(t.failureLine(lines[0]))), lines[1:]
+		}
+		for j, line := range lines {
 			least := 0
 			if j == 0 || line.Label == "signature" { // the first line has the main suspect
 				least = 3

@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/present/report"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 )
@@ -80,4 +81,15 @@ func TestABriefFailureShowsTheDoubtsOfItsRun(t *testing.T) {
 
 	r.Reasons = slices.Insert(r.Reasons, 1, checker.Reason{Verdict: checker.Harness, Text: "The client exited."})
 	require.NotContains(t, screen.summary(r), "{data}")
+}
+
+// Catches a hint that is lost when reasons are grouped, or that is cut off to make room for a long proof.
+func TestAHintIsShownInFull(t *testing.T) {
+	r := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{{Verdict: checker.Violation,
+		Checker: checker.NameLinearizability, Text: "k1 is not linearizable.", At: 1,
+		Details: slices.Repeat([]string{strings.Repeat("word ", 40)}, 12),
+		Hint:    strings.Repeat("Check this. ", 25) + "Finally."}}}
+	r.DistinctFailures = report.HistoryFailures(r.Reasons)
+	screen := &Terminal{Brief: true, Width: func() int { return 80 }}
+	require.Regexp(t, `(?s)check first Check this.*Finally`, screen.summary(r))
 }

@@ -169,6 +169,9 @@ func (j judge) rule(e *exit) {
 		e.key = e.identity()
 	}
 	e.reason = accuse(verdict, anomaly, e.describe()+why, e.excerpt)
+	if e.served && !j.restartedBefore(e) {
+		hintAtStart(&e.reason, e)
+	}
 }
 
 // describe describes an exit without judging it.

@@ -56,6 +56,9 @@ func (j judge) notFormed(i record.Incident, exits []*exit) checker.Reason {
 		}
 	}
 	reason.Checker, reason.Details = checker.NameCrashPoints, details
+	if culprit != nil {
+		hintAtStart(&reason, culprit)
+	}
 	return reason
 }
 

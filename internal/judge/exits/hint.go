@@ -1,0 +1,35 @@
+package exits
+
+import (
+	"regexp"
+	"slices"
+
+	"coup/checker"
+	"coup/checker/record"
+)
+
+// alreadyInitialized matches the errors of commands that work only once, such as mkdir and initdb.
+var alreadyInitialized = regexp.MustCompile(`(?i)file exists|already exists|not empty`)
+
+const repeatableStart = "The node found files of its earlier start. Check that its start command works twice on the " +
+	"same data: use `mkdir -p`, and initialize only an empty directory."
+
+// hintAtStart adds a hint to the reason for an exit that suggests a start command which works only once.
+func hintAtStart(reason *checker.Reason, e *exit) {
+	if e.Answered || !slices.ContainsFunc(e.Log[max(0, len(e.Log)-tailLines):], alreadyInitialized.MatchString) {
+		return
+	}
+	if reason.Verdict == checker.Violation || reason.Verdict == checker.Unavailable {
+		reason.Hint = repeatableStart
+	} else { // only a failure shows its hint
+		reason.Text = sentence(reason.Text) + " " + repeatableStart
+	}
+}
+
+// restartedBefore reports whether a node had already come back from a kill before one of its exits.
+func (j judge) restartedBefore(e *exit) bool {
+	return slices.Contains(j.Past.Served, e.Node) || slices.ContainsFunc(j.run.Faults, func(f record.Fault) bool {
+		killed := slices.Contains(f.Killed, e.Node) || slices.Contains(f.Restarted, e.Node)
+		return killed && j.run.RespondedAt(e.Node, f.To) < e.At
+	})
+}

@@ -1,0 +1,27 @@
+package exits
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAStartCommandThatWorksOnlyOnce(t *testing.T) {
+	const mkdir = "mkdir: cannot create directory '/data/db': File exists"
+	for name, c := range map[string]struct {
+		*story
+		hinted bool
+	}{
+		"mkdir":             {restarted().thrice(15, mkdir), true},
+		"initdb":            {restarted().thrice(15, `initdb: error: directory "pg" exists but is not empty`), true},
+		"run ended":         {restarted().fails(15, mkdir), true},
+		"another error":     {restarted().thrice(15, "bad checksum"), false},
+		"restarted earlier": {restarted().serves(15).kill(20).thrice(25, mkdir), false},
+		"while it served":   {serving().fails(5, mkdir), false},
+		"never served":      {fresh().thrice(1, mkdir), false},
+	} {
+		reason := c.rules.Judge(c.Evidence).Reasons[0]
+		require.Equal(t, c.hinted, strings.Contains(reason.Text+reason.Hint, "works twice"), "%s: %+v", name, reason)
+	}
+}

@@ -116,6 +116,7 @@ type loop struct {
 	usesDisks    func() bool // reports whether the warm-up has written to a data directory; may be nil
 	writers      writers
 	start        *startWatch    // nil if a failure to start is a finding
+	mismatch     *mismatchProbe // nil unless the clients send cas in real time
 	setupError   *startup.Facts // set if the cluster never worked
 	live         liveCheck
 	ended        bool // the World has ended
@@ -374,7 +375,7 @@ func (l *loop) drive(g workload.Generator, until time.Duration) {
 		case workload.Wait:
 			l.step(min(wake, next.At))
 		case workload.Invoke:
-			l.submit(g, l.revisit(next.Op))
+			l.submit(g, l.mismatch.alter(l.revisit(next.Op)))
 		}
 	}
 }
@@ -415,6 +416,7 @@ func (l *loop) submit(g workload.Generator, op workload.Op) {
 		}
 		l.recent.add(l.completed)
 		l.measure(&l.completed)
+		l.mismatch.completed(&l.completed)
 		l.writers.completed(op, began, c.Type)
 		l.injector.watch.completed(op, began, &c.Event)
 		l.successes.count(&l.completed, l.hasBackgroundFaults())

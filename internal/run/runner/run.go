@@ -381,6 +381,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *
 	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
 	world.control = &workloadControl{loop: l, clients: world.Clients}
 	l.successes.earlier, l.usesDisks = r.info.Check.Servers, r.usesDisks
+	l.mismatch = newMismatchProbe(o, l.capabilities)
 	if r.previous != nil {
 		l.recallPrimary(r.previous)
 		schedule.Continue(l.injector.schedule, r.previous.injector.schedule)

@@ -546,6 +546,33 @@ func TestACommonClientErrorIsReportedOnce(t *testing.T) {
 	require.Equal(t, []string{"the client program has ended."}, l.problems)
 }
 
+// failedSteps is an Observer that collects the names of the steps that failed.
+type failedSteps struct {
+	Silent
+	names []string
+}
+
+func (f *failedSteps) Step(s Step) {
+	if s.State == StepFailed {
+		f.names = append(f.names, s.Name)
+	}
+}
+
+// Catches the crash of a client that is shown as a failure to heal.
+func TestHealingFailsOnlyIfAFaultRemains(t *testing.T) {
+	for result, want := range map[nemesis.Result][]string{nemesis.ResultHealed: nil, nemesis.ResultNotHealed: {StepHeal}} {
+		w, steps := newFakeWorld(), &failedSteps{}
+		fault := &fakeFault{name: "stop", world: w, install: func(int) nemesis.Outcome {
+			w.client = errors.New("the client program has ended")
+			return nemesis.Outcome{Result: nemesis.ResultInstalled}
+		}, heal: func(int) nemesis.Outcome { return nemesis.Outcome{Result: result} }}
+		l := newLoop(w, testOptions(), subject{nodes: w.nodes}, []nemesis.Fault{fault.fault()}, &memoryRecorder{}, steps)
+		l.run()
+		require.Equal(t, want, steps.names)
+		require.Zero(t, l.timeline.Final)
+	}
+}
+
 // Catches a fault that declares that it needs a minute, and is ended after half of that.
 func TestAFaultHasTheTimeThatItNeeds(t *testing.T) {
 	for timeout, want := range map[time.Duration]time.Duration{0: 30 * time.Second, time.Minute: time.Minute} {

@@ -2,12 +2,14 @@ package runner
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"coup/checker"
 	"coup/checker/progress"
 	"coup/internal/format"
 	"coup/internal/run/schedule"
+	"coup/nemesis"
 	"coup/workload"
 )
 
@@ -198,7 +200,7 @@ func (l *loop) heal() bool {
 	for _, f := range l.injector.faults {
 		bound = max(bound, f.Patience+repairBound)
 	}
-	limit := l.deadline(bound)
+	limit, earlier := l.deadline(bound), len(l.problems)+len(l.inconclusive)
 	l.injector.finish()
 	for !l.ended && !l.injector.idle() {
 		if limit.over() {
@@ -216,7 +218,10 @@ func (l *loop) heal() bool {
 			l.step(limit.end())
 		}
 	}
-	if l.ended || l.unhealed || len(l.problems)+len(l.inconclusive) > 0 {
+	// An earlier error, such as the crash of a client, ends the run too, but is no failure of this step.
+	errors := len(l.problems) + len(l.inconclusive)
+	left := slices.ContainsFunc(l.faultEvents, func(e nemesis.Event) bool { return e.Result == nemesis.ResultNotHealed })
+	if l.ended || l.unhealed || errors > earlier || errors > 0 && left {
 		l.failed(StepHeal, "", begun)
 		return false
 	}

@@ -23,10 +23,20 @@ MISSING = re.compile(r"unknown .*command|unsupported|not (support|allowed|implem
 
 Command = tuple[Any, ...]
 supported: dict[tuple[Command, ...], bool] = {}
+denied: dict[str, str] = {}  # the error for each command that the server has, but does not permit
 
 
 class ErrorReply(ConnectionError):
     """An error that the server sent."""
+
+
+def lacking(commands: list[str], argument: str) -> Exception:
+    """Returns the error for commands that cannot be used. The client does not need them if it has the argument."""
+    remedy = f'give the client the argument "{argument}"'
+    for command in commands:
+        if command in denied:
+            return coup.Refused(f"{denied[command]}: permit that command, or {remedy}")
+    return coup.Refused(f"unknown commands {' and '.join(commands)}: {remedy}")
 
 
 class Basic(coup.Connection):
@@ -88,6 +98,8 @@ class Basic(coup.Connection):
             except (ErrorReply, coup.Refused) as error:
                 if not MISSING.search(str(error)):
                     raise coup.Refused(str(error)) from error
+                if str(error).startswith("NOPERM"):
+                    denied[commands[0][0]] = str(error)
                 supported[commands] = False
             except ConnectionError as error:  # some proxies hang up on a command that they lack
                 hint = f': after {commands[0][0]} (if the server lacks it, give the client the argument "basic")'
@@ -124,7 +136,7 @@ class NoRole(Basic):
             return self.execute(("EVAL", ON_PRIMARY + CAS, 1, key, old, new)) == 1
         script = self.supports(("EVAL", "return 1", 1, "coup"))
         if not script and not self.supports(("WATCH", "coup"), ("MULTI",), ("EXEC",)):
-            raise coup.Refused('unknown commands EVAL and WATCH: give the client the argument "basic"')
+            raise lacking(["EVAL", "WATCH"], "basic")
         if str(self.read(key)) != str(old):
             return False
         # A replica may make these comparisons with an old value, so their failure is not reported as a mismatch.
@@ -154,7 +166,7 @@ class Redis(NoRole):
     def role(self) -> str:
         role = self.reported_role()
         if not role and not self.alone:
-            raise coup.Refused('unknown command ROLE: give the client the argument "no-role"')
+            raise lacking(["ROLE", "INFO"], "no-role")
         return "leader" if role in (None, "master", "leader") else "replica"
 
     def read(self, key: str) -> Any:

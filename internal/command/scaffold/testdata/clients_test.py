@@ -58,5 +58,10 @@ class Clients(unittest.TestCase):
         self.assertEqual(perform("redis", "NoRole", "cas", [1, 2], old + b":1\r\n")["result"], "ok")
         self.assertNotIn("mismatch", perform("redis", "NoRole", "cas", [1, 2], old + b":0\r\n"))
 
+    def test_a_denied_command_is_not_called_unknown(self):
+        denied = b"-NOPERM no permissions to run the command\r\n"
+        self.assertRegex(perform("redis", "NoRole", "cas", [1, 2], denied * 5)["error"], "^NOPERM no perm.*basic")
+        self.assertRegex(perform("redis", "NoRole", "cas", [1, 2], MISSING * 5)["error"], "^unknown commands.*basic")
+
 
 unittest.main()

@@ -104,7 +104,7 @@ func checkAndWrite(ctx context.Context, dir string, info Info, onlyFailures bool
 	report := checker.Check(ctx, evidence, options)
 	report.DistinctFailures = DistinctFailures(dir, info, evidence.Ops, report.Reasons)
 	noteStrictDisks(dir, info, &report)
-	report.Scope = report.Scope.Merge(info.AddedScope)
+	report.Scope = withAdded(report.Scope, info.AddedScope)
 	if onlyFailures && (report.Verdict == checker.Pass || report.Verdict == checker.Inconclusive) {
 		return report, nil
 	}
@@ -116,7 +116,7 @@ func checkAndWrite(ctx context.Context, dir string, info Info, onlyFailures bool
 
 // Supplemented returns a report with what other clusters have tested, and with the doubts that they raise.
 func Supplemented(r checker.Report, added *checker.Scope, doubts []checker.Reason) checker.Report {
-	r.Scope, r.Reasons = r.Scope.Merge(added), slices.Concat(r.Reasons, doubts)
+	r.Scope, r.Reasons = withAdded(r.Scope, added), slices.Concat(r.Reasons, doubts)
 	for _, doubt := range doubts {
 		r.Verdict = checker.Worst(r.Verdict, doubt.Verdict)
 	}

@@ -3,7 +3,9 @@ package report
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"coup/checker"
@@ -38,7 +40,11 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 	add("injected", injected...)
 	add("background", s.Background...)
 	if len(s.Injected)+len(s.Background) == 0 && len(s.UntestedClasses) > 0 {
-		add("injected", "no faults")
+		if attempted := faultname.AllPrinted(attemptedFaults(s)); len(attempted) > 0 {
+			add("injected", "only attempts that did not complete or were not proven: "+strings.Join(attempted, ", "))
+		} else {
+			add("injected", "no faults")
+		}
 	}
 	var skipped, reasons []string
 	byReason := map[string][]string{}
@@ -87,6 +93,39 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 		add("note", note)
 	}
 	return lines
+}
+
+// attemptedFaults returns the fault types that were begun, but do not count as tested. One of them may still have
+// caused a failure, which then kept it from completing.
+func attemptedFaults(s *checker.Scope) (names []string) {
+	for _, f := range s.Skipped {
+		if strings.HasPrefix(f.Reason, "planned, but not proven active") {
+			names = append(names, f.Fault)
+		}
+	}
+	return names
+}
+
+// unreachedTypes matches the note in which the adaptive schedule sums up a cluster that left out some fault types.
+var unreachedTypes = regexp.MustCompile(`^(The adaptive schedule .*)\. A longer run .* did not reach (\d+) types?\.$`)
+
+// withAdded returns the scope of a run's first cluster together with what its additional clusters have tested.
+func withAdded(first, added *checker.Scope) *checker.Scope {
+	merged := first.Merge(added)
+	if first == nil || added == nil {
+		return merged
+	}
+	reached := len(nemesis.Without(added.Injected, slices.Concat(first.Injected, attemptedFaults(first))...))
+	for i, note := range merged.Notes {
+		if m := unreachedTypes.FindStringSubmatch(note); m != nil && reached > 0 {
+			rest := "The additional clusters reached the other types."
+			if n, _ := strconv.Atoi(m[2]); n > reached {
+				rest = "A longer run will cover more: this one did not reach " + format.Of(n-reached, "type") + " in any cluster."
+			}
+			merged.Notes[i] = m[1] + " in the first cluster. " + rest
+		}
+	}
+	return merged
 }
 
 func workloadOf(s *checker.Scope) (items []string) {

@@ -116,6 +116,9 @@ func relevantTo(ops []history.Op) []history.Op {
 // checkObject checks the operations on one key. If it cannot decide, undecided says what the model did.
 func (g *guard) checkObject(key string, ops []history.Op) (c *counterexample, undecided string) {
 	for _, part := range g.partition(relevantTo(ops)) {
+		if c != nil { // only an earlier violation matters, since its time decides which fault is suspected
+			part = relevantTo(register.Until(part, c.culprit.Return-1))
+		}
 		s := g.search(part, routineAudits)
 		if s.result == porcupine.Illegal {
 			// Before the system is accused, the model is audited on every step that the accusation rests on.
@@ -130,8 +133,10 @@ func (g *guard) checkObject(key string, ops []history.Op) (c *counterexample, un
 			})
 			c = &counterexample{key, relevantTo(register.Until(part, culprit.Return)), *culprit}
 			g.auditViolation(*c, part, ops)
-			return c, ""
 		}
+	}
+	if c != nil {
+		return c, ""
 	}
 	return nil, undecided
 }

@@ -203,6 +203,9 @@ func (s *search) model() porcupine.Model {
 		Init: func() any {
 			defer s.catch("Init")
 			state := own.Init()
+			if states, _ := state.([]any); s.isStateSet(state) && len(states) == 0 {
+				s.fail("has no initial state, so it allows nothing: make Init return a list of at least one state")
+			}
 			s.equal(state, state) // reports a missing Equal, even if the search compares no states
 			return s.keep(state)
 		},

@@ -56,6 +56,9 @@ func (g *guard) partitionOperations(ops []history.Op) (parts [][]int) {
 					return p.Call == o.Call && p.Return == o.Return && p.Input == o.Input
 				})
 			}
+			if i >= 0 && i < len(all) && (all[i].Input != o.Input || all[i].Output != o.Output) {
+				i = -1 // Step would get the original, which it may not expect
+			}
 			positions = append(positions, i)
 		}
 		parts = append(parts, positions)
@@ -81,6 +84,11 @@ func (g *guard) partitionEvents(ops []history.Op) (parts [][]int) {
 	for _, group := range g.spec.Model.PartitionEvent(events) {
 		var positions []int
 		for _, e := range group {
+			if e.Id >= 0 && e.Id < len(ops) {
+				if in, out := inputAndOutput(ops[e.Id]); e.Value != in && e.Value != out {
+					e.Id = -1
+				}
+			}
 			positions = append(positions, e.Id)
 		}
 		parts = append(parts, positions)

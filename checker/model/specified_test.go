@@ -293,6 +293,52 @@ func TestPartitionedAndNondeterministicModels(t *testing.T) {
 		record.Violation, "left() -> 5")
 }
 
+// byArgument returns a model in which each of two arguments has its own tickets. edit is applied to each operation.
+func byArgument(edit func(*porcupine.Operation)) porcupine.Model {
+	m := ticketModel()
+	m.Partition = func(all []porcupine.Operation) [][]porcupine.Operation {
+		parts := make([][]porcupine.Operation, 2)
+		for _, op := range all {
+			i := op.Input.(history.Input).Argument.(history.Int)
+			edit(&op)
+			parts[i] = append(parts[i], op)
+		}
+		return parts
+	}
+	return m
+}
+
+// Catches a violation that is dated too late, so that a later fault is suspected.
+func TestTheEarliestViolationOfAllPartsIsReported(t *testing.T) {
+	ops := sequence(left, 3, left, 7, left, 8)
+	for i := range ops {
+		ops[i].In = history.Int(i % 2)
+	}
+	reasons := checkWith(t.Context(), byArgument(func(*porcupine.Operation) {}), ops, register.Options{})
+	requireReason(t, reasons, record.Violation, "process 1")
+}
+
+// Catches a correct store that is accused because Step does not get the results that Partition made.
+func TestAPartitionThatRewritesResultsIsADefect(t *testing.T) {
+	ops := sequence(left, 30)
+	ops[0].In = history.Int(0)
+	byOperation := byArgument(func(op *porcupine.Operation) { op.Output = history.Output{Value: history.Int(3)} })
+	byEvent := ticketModel()
+	byEvent.PartitionEvent = func(all []porcupine.Event) [][]porcupine.Event {
+		all[1].Value = history.Output{Value: history.Int(3)}
+		return [][]porcupine.Event{all}
+	}
+	for _, m := range []porcupine.Model{byOperation, byEvent} {
+		requireReason(t, checkWith(t.Context(), m, ops, register.Options{}), record.Harness, "changed an operation")
+	}
+}
+
+func TestANondeterministicModelNeedsAnInitialState(t *testing.T) {
+	m := (&porcupine.NondeterministicModel{Init: func() []any { return nil },
+		Step: func(state, _, _ any) []any { return []any{state} }}).ToModel()
+	requireReason(t, checkWith(t.Context(), m, sequence(left, 3), register.Options{}), record.Harness, "no initial state")
+}
+
 // Catches a soak that accuses a late effect of an operation without a response, or misses a lost one.
 func TestLaterReadsAreCheckedWithTheModel(t *testing.T) {
 	ops := sequence(take, 1, take, -1, take, -2, left, 2)

@@ -9,12 +9,14 @@ package kit
 
 import (
 	"context"
+	"encoding"
 	"encoding/json"
 	"errors"
 	"io"
 	"net"
 	"net/http"
 	"os"
+	"reflect"
 	"runtime"
 	"slices"
 	"sync"
@@ -233,9 +235,13 @@ func serve(in io.Reader, out io.Writer, do Do, hello line) error {
 }
 
 func outcome(a Answer, err error) line {
-	if stored, raw := a.Value.([]byte); raw { // JSON would encode it in base64
-		if a.Value = nil; stored != nil {
-			a.Value = string(stored)
+	switch v := reflect.ValueOf(a.Value); a.Value.(type) {
+	case json.Marshaler, encoding.TextMarshaler:
+	default:
+		if v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8 { // JSON would encode it in base64
+			if a.Value = nil; !v.IsNil() {
+				a.Value = string(v.Bytes())
+			}
 		}
 	}
 	var network *net.OpError

@@ -75,6 +75,9 @@ func TestOutcomes(t *testing.T) {
 // Catches stored bytes that reach coup in base64, and an impossible response that becomes an ordinary failure.
 func TestResults(t *testing.T) {
 	require.Equal(t, "7", outcome(Answer{Value: []byte("7")}, nil).Value)
+	type rawBytes []byte // as in database/sql
+	require.Equal(t, "7", outcome(Answer{Value: rawBytes("7")}, nil).Value)
+	require.Equal(t, json.RawMessage("[7]"), outcome(Answer{Value: json.RawMessage("[7]")}, nil).Value)
 	require.Nil(t, outcome(Answer{Value: []byte(nil)}, nil).Value)
 	require.True(t, outcome(Answer{}, ErrImpossible).Impossible)
 }

@@ -164,6 +164,9 @@ func readSymptom(ops []history.Op, violation time.Duration) string {
 	return "uses the requested key and returns values unchanged: a read returned a value that was never written to its key"
 }
 
+// leastMismatches is the number of mismatches without any success that make a cas suspicious.
+const leastMismatches = 3
+
 // casSymptom is like readSymptom for compare-and-set.
 func casSymptom(ops []history.Op, violation time.Duration) string {
 	var swapped, mismatched int
@@ -180,7 +183,7 @@ func casSymptom(ops []history.Op, violation time.Duration) string {
 		}
 	}
 	switch {
-	case hist.IsMismatch(offender) && swapped == 0:
+	case swapped == 0 && (hist.IsMismatch(offender) || mismatched >= leastMismatches):
 		return "passes the expected and the new value of a cas in the right order and type: no cas succeeded"
 	case offender.Outcome == history.OK && mismatched == 0:
 		return "compares the value in a cas, and reports a mismatch: every cas was confirmed, even with an old value"

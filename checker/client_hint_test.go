@@ -67,6 +67,7 @@ func TestSetupAdvice(t *testing.T) {
 		"maps each operation":      replies(func(int) history.Value { return history.Int(1) }),
 		"with its type unchanged":  replies(func(i int) history.Value { return history.Text(fmt.Sprint(i)) }),
 		"no read returned a value": replies(func(int) history.Value { return nil }),
+		"no cas succeeded":         {write(1, 0, 1, 1), swapped, swapped, swapped, read(1, 4, 5, 1)},
 		"in the right order":       {write(1, 0, 1, 1), swapped},
 	} {
 		require.Contains(t, setupAdvice(ops, ops[len(ops)-1].Return, Options{Client: "it"}), want)

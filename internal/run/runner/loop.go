@@ -278,6 +278,9 @@ func (l *loop) observed(round Round) {
 	l.notifySilence(round.Nodes)
 	l.handleExits(round.Deaths)
 	l.pollLogs()
+	if l.start != nil && l.start.pending != nil {
+		l.giveUp(*l.start.pending)
+	}
 	if round.Failure != nil {
 		l.problem("coup has lost control of the nodes: %v.", round.Failure)
 	}

@@ -26,6 +26,7 @@ type startWatch struct {
 	clock   func() time.Duration // the run's time without stalls
 	inspect func(*startup.Facts) // adds the nodes' sockets to the facts; it may take seconds
 	hints   chan string          // for the observer, which only the loop may call; nil in virtual time
+	pending *startup.Facts       // on which the loop gives up once it has polled the nodes; only the loop uses it
 
 	mu       sync.Mutex
 	facts    startup.Facts             // without Nodes and Error
@@ -185,8 +186,13 @@ func (l *loop) neverWorked(limit deadline) bool {
 	return l.setupError != nil
 }
 
-// giveUp ends the run with a setup error, unless an operation has succeeded or the run is ending anyway.
+// giveUp ends the run with a setup error, unless an operation has succeeded or the run is ending anyway. It first lets
+// the loop poll the nodes once, to say what they lack.
 func (l *loop) giveUp(f startup.Facts) {
+	if len(l.round.Nodes) == 0 && l.start.pending == nil { // the loop does not poll during the first start
+		l.start.pending = &f
+		return
+	}
 	if l.counts.ok == 0 && !l.broken() {
 		f.Lack, l.setupError = l.lacks(disagreement).text, &f
 	}

@@ -47,3 +47,15 @@ func TestWhenAClusterThatRespondsIsGivenUp(t *testing.T) {
 		require.Equal(t, c.want, now, name)
 	}
 }
+
+// Catches "no node has been queried yet" as the reason for a cluster that was given up on during its first start.
+func TestASetupErrorSaysWhatTheNodesLack(t *testing.T) {
+	w := newFakeWorld()
+	w.leaderless = true
+	l := newLoop(w, testOptions(), subject{nodes: w.nodes}, nil, &memoryRecorder{}, nil)
+	l.start = newStartWatch(l.traits, w.Now)
+	l.giveUp(startup.Facts{})
+	l.run()
+	require.Contains(t, l.setupError.Lack, "leader")
+	require.Less(t, w.Now(), time.Second)
+}

@@ -14,7 +14,7 @@ import (
 
 const (
 	// spareWatchesPerCPU bounds the running trials up to which any further one gets a watch.
-	spareWatchesPerCPU = 2
+	spareWatchesPerCPU = 1
 	// Watches that keep other trials waiting may take 1/costlyWatchPart of the time.
 	costlyWatchPart = 4
 	watchInterval   = 100 * time.Millisecond
@@ -26,6 +26,14 @@ type watchKey struct {
 	mode  crashpoint.Mode
 }
 
+// watchKeyOf ignores the mode for a cluster, whose idle nodes would otherwise take too much CPU time from other trials.
+func (e *explorer) watchKeyOf(t *trial) watchKey {
+	if !e.single {
+		return watchKey{class: t.state.class}
+	}
+	return watchKey{t.state.class, t.state.crash.Mode}
+}
+
 // watches holds what decides which trials get one.
 type watches struct {
 	had     map[watchKey]bool
@@ -34,9 +42,9 @@ type watches struct {
 	costly  time.Duration // the sum of those that have kept other trials waiting
 }
 
-// needsWatch reports whether a trial is the first of its class and mode, and there is time to watch it.
+// needsWatch reports whether a trial is the first with its watchKey, and there is time to watch it.
 func (e *explorer) needsWatch(l *lane, t *trial) bool {
-	return e.Watch > 0 && t.complete && !e.watches.had[watchKey{t.state.class, t.state.crash.Mode}] &&
+	return e.Watch > 0 && t.complete && !e.watches.had[e.watchKeyOf(t)] &&
 		(!e.isWatchCostly(l) || e.watches.costly+e.Watch <= time.Since(e.begun)/costlyWatchPart)
 }
 
@@ -59,7 +67,7 @@ func (e *explorer) assignWatch(l *lane, t *trial) {
 	if e.isWatchCostly(l) {
 		w.costly += e.Watch
 	}
-	w.had[watchKey{t.state.class, t.state.crash.Mode}], w.running = true, w.running+1
+	w.had[e.watchKeyOf(t)], w.running = true, w.running+1
 	t.watch, t.watchCounts = e.Watch, []*atomic.Int32{&l.watching, &e.crew.watching}
 }
 

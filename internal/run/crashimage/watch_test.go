@@ -23,6 +23,8 @@ func TestWhichTrialsGetAWatch(t *testing.T) {
 		require.True(t, watched(whole, crashpoint.After))
 	}
 	require.False(t, watched(whole, crashpoint.After))
+	require.False(t, watched(whole, crashpoint.Torn))
+	e.single = true
 	require.True(t, watched(whole, crashpoint.Torn), "the first in its mode")
 	e.serial = true
 	require.True(t, watched(whole, crashpoint.Names))

@@ -24,6 +24,8 @@ const (
 	electionTime = 3 * time.Second
 	// blockedTime is how long a read may be in flight before another is sent to the same node.
 	blockedTime = 400 * time.Millisecond
+	// retryTime is how long a change must take to count as delayed. TCP does not retransmit sooner.
+	retryTime = 200 * time.Millisecond
 	// freezePause is the minimum time between two freezes that no fault triggered. It limits the number of keys.
 	freezePause = 2 * time.Second
 
@@ -33,6 +35,7 @@ const (
 	auditedLatest  = 50 // most recently written keys in an audit
 	auditedDeleted = 30 // deleted keys in an audit
 	auditedOthers  = 50 // keys in an audit that are chosen at random from the whole run
+	auditedDelayed = 20 // keys in an audit whose change was delayed
 )
 
 // readers adds read-only clients to a load, and directs them to the nodes and keys that are most likely to reveal bugs:
@@ -42,7 +45,7 @@ const (
 //   - A new leader or a restarted node may serve reads before it has applied its log. While writes stall, the most
 //     recently written keys are read at every node. Those keys are frozen, so that no later write hides a loss.
 //   - A node that recovers from its disk or from a snapshot may lose, corrupt or resurrect keys. It gets an audit: a
-//     series of reads of changed, deleted and old keys.
+//     series of reads of changed, deleted and old keys, and of those whose change was delayed.
 //
 // Readers write in two cases. They send a write to a leader that a fault has just hit, which leaves an uncommitted
 // entry in its log. And since the writers may all be blocked at that leader, they send one to the first node that
@@ -62,11 +65,13 @@ type readers struct {
 	next       time.Duration // earliest time of the next operation by any reader
 	background time.Duration // when the next background read is due
 
-	recent  []string        // keys whose change was acknowledged last, newest first
-	frozen  []string        // recent, as it was at the last freezes, newest first
-	all     []string        // keys that may have been changed, in the order of the first one
-	known   map[string]bool // the keys in all
-	deleted []string        // the latest keys that were deleted and not written again, oldest first
+	recent  []string              // keys whose change was acknowledged last, newest first
+	frozen  []string              // recent, as it was at the last freezes, newest first
+	all     []string              // keys that may have been changed, in the order of the first one
+	known   map[string]bool       // the keys in all
+	deleted []string              // the latest keys that were deleted and not written again, oldest first
+	delayed []string              // the latest keys whose change was slow or got no response, oldest first
+	invoked map[int]time.Duration // when each ordinary client sent its operation
 
 	lastChange time.Duration // when a change was last acknowledged
 	usualGap   time.Duration // moving average of the time between two such changes
@@ -117,7 +122,8 @@ func withReaders(load Load, base *pace, t target) Load {
 	g := &readers{Load: load, base: base, target: t, random: random, nodes: o.Nodes,
 		slots: newSlots(o.Concurrency, o.Readers, o.Nodes, random),
 		tick:  max(time.Millisecond, time.Duration(float64(time.Second)/o.Rate)),
-		state: map[string]*nodeState{}, inFlight: map[int]probe{}, known: map[string]bool{}, frozenAt: -freezePause}
+		state: map[string]*nodeState{}, inFlight: map[int]probe{}, known: map[string]bool{}, frozenAt: -freezePause,
+		invoked: map[int]time.Duration{}}
 	base.slots.stride += o.Readers
 	base.others, g.slots.stride = g.slots, base.slots.stride
 	return g
@@ -193,6 +199,9 @@ func (g *readers) inspect(now time.Duration, s *nodeState) {
 		}
 	}
 	for i := range max(auditedLatest, auditedDeleted, auditedOthers) {
+		for n := 3 * i; n < min(3*i+3, len(g.delayed)); n++ {
+			add(g.delayed[len(g.delayed)-1-n])
+		}
 		for _, key := range g.frozen[min(2*i, len(g.frozen)):min(2*i+2, len(g.frozen))] {
 			add(key)
 		}
@@ -225,6 +234,9 @@ func (g *readers) stallsAt() time.Duration {
 // Next implements Generator.
 func (g *readers) Next(now time.Duration) Next {
 	next := g.Load.Next(now)
+	if next.Kind == Invoke {
+		g.invoked[next.Op.Process] = now
+	}
 	if next.Kind != Wait || g.base.recovered || len(g.recent) == 0 {
 		return next
 	}
@@ -340,6 +352,7 @@ func (g *readers) Completed(e history.Event) {
 	if !own {
 		g.Load.Completed(e)
 		g.changed(e)
+		g.noteDelay(e)
 		return
 	}
 	delete(g.inFlight, e.Process)
@@ -355,6 +368,17 @@ func (g *readers) Completed(e history.Event) {
 	if s.serving && g.stalled && p.invoked >= g.stalledAt && s.faults == 0 && e.Time-s.wrote >= blockedTime &&
 		g.target.write != nil {
 		s.wantsWrite = true
+	}
+}
+
+// noteDelay records the key of a change that the system has probably retried. If a copy takes effect again, it restores
+// an old value.
+func (g *readers) noteDelay(e history.Event) {
+	took := e.Time - g.invoked[e.Process]
+	delete(g.invoked, e.Process)
+	if key, changes := changedKey(e); changes && e.Type != history.Fail && (e.Type != history.OK || took >= retryTime) &&
+		!slices.Contains(g.delayed, key) {
+		g.delayed = append(g.delayed[max(0, len(g.delayed)+1-auditedDelayed):], key)
 	}
 }
 

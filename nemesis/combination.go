@@ -26,6 +26,7 @@ const stagePoll = 25 * time.Millisecond
 type combinationOptions struct {
 	set        ConditionSet // empty means a random triple
 	operations []Fault      // the system's own faults, which know how to perform its maintenance
+	impossible []Condition  // those that the cluster does not support, if it is known
 }
 
 func (o combinationOptions) fault() Fault {
@@ -42,7 +43,7 @@ func (o combinationOptions) fault() Fault {
 	f.Value = Value{Meaning: "conditions joined by +, each " + conditionWords + OrDrawn, Now: o.set.String(),
 		With: func(value string) (Fault, error) {
 			set, err := ParseConditions(value)
-			return combinationOptions{set, o.operations}.fault(), err
+			return combinationOptions{set, o.operations, o.impossible}.fault(), err
 		}}
 	return f
 }
@@ -82,11 +83,21 @@ func WithMaintenance(faults, own []Fault) []Fault {
 	faults = slices.Clone(faults)
 	for i, f := range faults {
 		if f.Combines() {
-			faults[i] = combinationOptions{f.combination.set, own}.fault()
+			faults[i] = combinationOptions{f.combination.set, own, f.combination.impossible}.fault()
 			faults[i].Weight = f.Weight
 		}
 	}
 	return faults
+}
+
+// combiningOn returns the fault with the knowledge of which conditions a cluster supports, for [ConditionsAmong].
+func (f Fault) combiningOn(c cluster.Cluster) Fault {
+	options := *f.combination
+	options.impossible = slices.DeleteFunc(slices.Clone(allConditions), func(condition Condition) bool {
+		return condition.possible(c) == nil
+	})
+	f.combination = &options
+	return f
 }
 
 // combining returns the fault with the conditions of an entry of a schedule. It omits those that a cluster turns out
@@ -96,7 +107,7 @@ func (f Fault) combining(conditions string) Fault {
 	if err != nil {
 		return f
 	}
-	other := combinationOptions{set, f.combination.operations}.fault()
+	other := combinationOptions{set, f.combination.operations, f.combination.impossible}.fault()
 	other.Uses = nil
 	return other
 }
@@ -209,6 +220,10 @@ func (c *combination) Heal(ctx context.Context) Outcome {
 	}
 	parts.Failure = c.Failure
 	o := parts.Heal(ctx)
+	if c.record.Unrestored = false; c.removal != nil && o.Result == ResultHealed {
+		o = o.and(c.removal.Heal(ctx))
+		c.record.Unrestored = o.Result != ResultHealed
+	}
 	if c.calls != nil && o.Result == ResultHealed {
 		defer context.AfterFunc(ctx, c.calls.abandon)()
 		c.calls.running.Wait()
@@ -220,7 +235,7 @@ func (c *combination) Heal(ctx context.Context) Outcome {
 		record.Observed = observe(slices.Clip(record.Observed), InMaintenance, c.maintainedAtPeak())
 	}
 	o.Targets, o.Crashes, o.Maintenance = []string{c.target}, c.kills, c.returned
-	o.Combination, o.Untested = &record, record.untested()
+	o.Combination, o.Untested, o.Membership = &record, record.untested(), c.removal.listings()
 	return o
 }
 

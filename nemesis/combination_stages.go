@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"coup/cluster"
@@ -26,51 +25,14 @@ const (
 	combinedRest = 40 * time.Millisecond
 )
 
-// choices holds the random choices of a combination. All are made whatever the conditions are, so that a minimization
-// can remove one condition without changing the others.
-type choices struct {
-	target string
-	others []string // the other nodes, in a random order
-	triple int      // selects the conditions if nobody has chosen them
-
-	backlog       int  // writes that a lagging node misses
-	snapshots     int  // most systems keep some entries before their latest snapshot
-	holdsPeers    bool // requests that nodes forward are held, too
-	killsFirst    bool // the kill comes before the election
-	awaitsRestart bool
-	restartsAgain bool
-	favorsTarget  bool // the target is the only node that can win the election
-	releasesLast  bool // the held requests arrive after everything else
-
-	order   []Condition        // in which the conditions end
-	hurries map[Condition]bool // the next step does not wait for the result of this condition's end
-}
-
-func drawChoices(s *Scene) choices {
-	oneIn := func(n int) bool { return s.Rand.IntN(n) == 0 }
-	nodes := Shuffled(IDs(s.Cluster), s.Rand)
-	aimed := *s
-	if role := []string{RoleLeader, RoleFollower, RoleFollower}[s.Rand.IntN(3)]; s.Prefer == "" {
-		aimed.Prefer = role
-	}
-	nodes = aimed.preferred(nodes)
-	c := choices{target: nodes[0], others: nodes[1:], triple: s.Rand.IntN(1 << 20),
-		backlog: []int{5, 50, 400}[s.Rand.IntN(3)], snapshots: 1 + s.Rand.IntN(2), holdsPeers: oneIn(3),
-		killsFirst: oneIn(2), awaitsRestart: !oneIn(4), restartsAgain: oneIn(3), favorsTarget: !oneIn(3),
-		releasesLast: oneIn(2), order: slices.Clone(allConditions), hurries: map[Condition]bool{}}
-	s.Rand.Shuffle(len(c.order), func(i, j int) { c.order[i], c.order[j] = c.order[j], c.order[i] })
-	for _, condition := range allConditions {
-		c.hurries[condition] = oneIn(4)
-	}
-	return c
-}
-
 // conditionStates holds what the stages of a combination have done and seen.
 type conditionStates struct {
 	partition *Partition      // nil until the first link is cut
 	probes    []cluster.Probe // of its current links
 	lags      bool            // the target is cut off
 	laggingAt time.Duration   // since when
+	courts    bool            // the target reaches some voters nevertheless, but no leader
+	straggler string          // another node that is cut off, until the target leads
 	election  []cluster.Link  // the links that are cut for the election
 	former    string          // the leader before the election
 	electedAt Watch           // as of the start of the election
@@ -84,67 +46,13 @@ type conditionStates struct {
 	traps    *trapSet
 	requests []cluster.Catch // the operations of clients among its catches
 
+	removal *removal // nil until a member may have been removed
+
 	operation *Maintenance
 	calls     *maintainer // nil until they begin
 	stopCalls func()
 	callsPeak time.Duration // the peak by the clock of the calls
 	returned  []MaintenanceCall
-}
-
-// plan sets the stages. The conditions that need a working cluster come first, and the shortest-lived ones last.
-func (c *combination) plan() {
-	add := func(condition Condition, stages ...stage) {
-		if c.set.has(condition) {
-			c.stages = append(c.stages, stages...)
-		}
-	}
-	add(HeldRequest, stage{do: c.holdRequests, writes: true})
-	add(Lagging, c.fallBehind())
-	add(Snapshotted, c.awaitSnapshot())
-	if c.killsFirst {
-		add(Restarted, stage{do: c.kill})
-	}
-	add(MidElection, c.deposeLeader())
-	if !c.killsFirst {
-		add(Restarted, stage{do: c.kill})
-	}
-	add(Restarted, c.restart(c.awaitsRestart))
-	add(InMaintenance, c.maintain())
-	c.stages = append(c.stages, stage{do: c.peak})
-
-	// Between nodes, a receiver learns that the sender of held bytes was reset only once the partition is over.
-	releasesLast := c.releasesLast || c.holdsPeers
-	lags, undecided := c.set.has(Lagging), c.set.has(MidElection)
-	for _, condition := range c.order {
-		var end []stage
-		switch {
-		case !c.set.has(condition):
-		case condition == Lagging:
-			end, lags = []stage{c.rejoin(undecided)}, false
-		case condition == MidElection:
-			end, undecided = c.elect(lags), false
-		case condition == Restarted && c.restartsAgain:
-			end = []stage{{do: c.kill}, c.restart(true)}
-		case condition == HeldRequest && !releasesLast:
-			end = []stage{c.release()}
-		}
-		if len(end) > 0 && c.hurries[condition] && condition != MidElection {
-			end[len(end)-1].limit = 0
-		}
-		c.stages = append(c.stages, end...)
-	}
-	// A lagging node cannot win, so its turn comes once it has caught up.
-	if c.favorsTarget && c.set.has(Lagging) {
-		add(MidElection, slices.Concat([]stage{c.reconnect()}, c.promote())...)
-	}
-	add(MidElection, c.reconnect())
-	if releasesLast {
-		add(HeldRequest, c.release())
-	}
-	add(InMaintenance, stage{limit: reactionTime}, stage{do: func(context.Context) error {
-		c.stopMaintenance()
-		return nil
-	}})
 }
 
 // peak records the conditions that hold. Whether a maintenance call succeeds is known only later.
@@ -165,6 +73,7 @@ func (c *combination) peak(ctx context.Context) error {
 	r.Observed = observe(r.Observed, Snapshotted, c.snapshot)
 	r.Observed = observe(r.Observed, MidElection, c.leaderless(w))
 	r.Observed = observe(r.Observed, HeldRequest, c.heldRequest())
+	r.Observed = observe(r.Observed, Reconfigured, c.reconfigured())
 	return nil
 }
 
@@ -173,8 +82,11 @@ func (c *combination) failover() time.Duration { return cluster.TraitsOf(c.scene
 // cut makes the partition that the lag and the election need now.
 func (c *combination) cut(ctx context.Context) (err error) {
 	on, nodes, links := c.scene.Cluster, IDs(c.scene.Cluster), slices.Clone(c.election)
-	if c.lags {
+	if c.lags && !c.courts {
 		links = append(links, minus(isolated(nodes, []string{c.target}), links)...)
+	}
+	if c.straggler != "" {
+		links = append(links, minus(isolated(nodes, []string{c.straggler}), links)...)
 	}
 	if c.partition == nil {
 		network := on.(cluster.Partitioner)
@@ -184,7 +96,7 @@ func (c *combination) cut(ctx context.Context) (err error) {
 		c.partition = &Partition{Executor: Executor{on}, Network: network, Nodes: IDs(on), Targets: []string{c.target}}
 	}
 	for _, node := range nodes {
-		if node == c.target && c.lags || node == c.former {
+		if node == c.target && c.lags || node == c.former || node == c.straggler {
 			_, extended := extendToServices(c.scene.Cluster, []string{node}, links)
 			links = append(links, minus(extended, links)...)
 		}
@@ -194,16 +106,19 @@ func (c *combination) cut(ctx context.Context) (err error) {
 	return err
 }
 
-// fallBehind partitions the target until it has missed some writes.
-func (c *combination) fallBehind() stage {
+// fallBehind partitions the target until it has missed that many writes.
+func (c *combination) fallBehind(writes int) stage {
 	return stage{writes: true, limit: lagWait + c.failover(),
 		do: func(ctx context.Context) error {
-			c.lags = true
+			// The straggler must leave a quorum, even without the leader that the target is going to replace.
+			if c.lags = true; c.promotes() && c.relays && len(c.others) >= 4 && !c.set.has(Reconfigured) {
+				c.straggler = Without(c.others, c.scene.Leader)[0]
+			}
 			return c.cut(ctx)
 		},
 		until: func(_ context.Context, w Watch) bool {
 			c.laggingAt = c.began.Now
-			return c.lag(w) != "" && (w.Writes-c.began.Writes >= c.backlog || c.set.has(Snapshotted))
+			return c.lag(w) != "" && w.Writes-c.began.Writes >= writes
 		}}
 }
 
@@ -219,22 +134,45 @@ func (c *combination) lag(w Watch) string {
 	return c.target + " was partitioned while other nodes acknowledged writes"
 }
 
-// rejoin reconnects the target, and waits for it to catch up unless the election still keeps it from that.
-func (c *combination) rejoin(undecided bool) stage {
-	s := stage{do: func(ctx context.Context) error {
+// rejoin ends the target's lag. An election may still keep it from catching up.
+func (c *combination) rejoin() stage {
+	return stage{do: func(ctx context.Context) error {
 		c.lags = false
 		return c.cut(ctx)
 	}}
-	if !undecided {
-		s.until, s.limit = c.caughtUp, rejoinWait+c.failover()
-	}
-	return s
 }
 
-// caughtUp reports whether the target has all that the cluster had at the start of the stage.
-func (c *combination) caughtUp(_ context.Context, w Watch) bool {
-	n := w.node(c.target)
-	return n.Wrote > c.began.Now || n.Asked > c.began.Now && n.Leader != "" && n.Applied >= max(1, c.began.applied())
+// awaitCatchUp waits until the target has caught up. If early is set, the first sign that it does so is enough.
+func (c *combination) awaitCatchUp(early bool) stage {
+	watch := snapshotWatch{node: c.target, counts: showsSnapshot, left: 1}
+	return stage{limit: rejoinWait + c.failover(), until: func(ctx context.Context, w Watch) bool {
+		n := w.node(c.target)
+		if early && c.set.has(Snapshotted) {
+			watch.poll(ctx, c.scene.Cluster.(crashpoint.Cluster))
+		}
+		return c.caughtUp(w, c.target) || early && (watch.left <= 0 || n.Asked > c.began.Now && n.Leader != "" &&
+			n.Role != RoleLeader)
+	}}
+}
+
+// caughtUp reports whether a node has all that the cluster had at the start of the stage.
+func (c *combination) caughtUp(w Watch, node string) bool {
+	n := w.node(node)
+	return n.Served > c.began.Now || n.Asked > c.began.Now && n.Leader != "" && n.Applied >= max(1, c.began.applied())
+}
+
+// relay reconnects the straggler, which then has to catch up from a leader that has only just caught up itself.
+func (c *combination) relay() stage {
+	var node string
+	return stage{limit: rejoinWait + c.failover(),
+		do: func(ctx context.Context) error {
+			if node, c.straggler = c.straggler, ""; node == "" {
+				return nil
+			}
+			c.election = isolated(IDs(c.scene.Cluster), []string{c.former})
+			return c.cut(ctx)
+		},
+		until: func(_ context.Context, w Watch) bool { return node == "" || c.caughtUp(w, node) }}
 }
 
 // awaitSnapshot waits until the target has made a snapshot. If the target lags, it waits for the node that will have
@@ -244,7 +182,7 @@ func (c *combination) awaitSnapshot() stage {
 	return stage{writes: true, limit: snapshotWait, until: func(ctx context.Context, w Watch) bool {
 		if watch.node == "" {
 			if watch.node = c.target; c.lags {
-				watch.node, watch.left = cmp.Or(w.leader(0, c.target), c.others[0]), c.snapshots
+				watch.node, watch.left = cmp.Or(w.leader(0, c.target), c.connected()[0]), c.snapshots
 			}
 		}
 		if watch.poll(ctx, c.scene.Cluster.(crashpoint.Cluster)); watch.call != "" {
@@ -254,101 +192,8 @@ func (c *combination) awaitSnapshot() stage {
 	}}
 }
 
-// deposeLeader cuts all links, so that the election which follows cannot end.
-func (c *combination) deposeLeader() stage {
-	return stage{limit: ElectionWait + c.failover(),
-		do: func(ctx context.Context) error {
-			c.electedAt = c.watcher.Watch()
-			ignored := ""
-			if c.lags {
-				ignored = c.target
-			}
-			c.former, c.election = cmp.Or(c.electedAt.leader(0, ignored), c.scene.Leader), allLinks(IDs(c.scene.Cluster))
-			return c.cut(ctx)
-		},
-		until: func(_ context.Context, w Watch) bool {
-			c.electedAt.Now = c.began.Now
-			return c.leaderless(w) != ""
-		}}
-}
-
-// leaderless returns the evidence that an election is going on, or "". The target does not count, because it also knows
-// no leader if it lags or has restarted. A former leader may not notice that it was deposed.
-func (c *combination) leaderless(w Watch) string {
-	if c.election == nil || w.leader(c.electedAt.Now, c.former) != "" && w.leader(c.electedAt.Now, c.former) != c.target {
-		return ""
-	}
-	for _, n := range w.Nodes {
-		switch before := c.electedAt.node(n.ID); {
-		case n.ID == c.target || !n.Responded || n.Asked < c.electedAt.Now || n.Role == RoleLeader:
-		case strings.HasSuffix(n.Role, "candidate"):
-			return fmt.Sprintf("%s was a %s", n.ID, n.Role)
-		case before.Role == RoleLeader:
-			return n.ID + " had stepped down"
-		case before.Leader != "" && n.Leader == "":
-			return n.ID + " had lost its leader"
-		}
-	}
-	return ""
-}
-
-// candidacy returns the links to cut so that only the target can reach a majority, which excludes the former leader.
-func (c *combination) candidacy() []cluster.Link {
-	nodes := IDs(c.scene.Cluster)
-	voters := Without(c.others, c.former)[:len(nodes)/2]
-	majority := append([]string{c.target}, voters...)
-	return slices.Concat(Between(majority, Without(nodes, majority...)), allLinks(voters))
-}
-
-// elect lets the election end. lags means that the target will still be cut off then.
-func (c *combination) elect(lags bool) []stage {
-	favors := c.favorsTarget && !c.set.has(Lagging)
-	return c.awaitElection(func() []cluster.Link {
-		switch nodes := IDs(c.scene.Cluster); {
-		case favors:
-			return c.candidacy()
-		case lags && len(nodes)-2 <= len(nodes)/2: // there is no majority without the former leader
-			return nil
-		default:
-			return isolated(nodes, []string{c.former})
-		}
-	})
-}
-
-// promote makes the target the only node that can win another election.
-func (c *combination) promote() []stage {
-	// The voters lose the leader first, so that the target's log is at least as long as theirs.
-	drain := stage{limit: drainTime, do: func(ctx context.Context) error {
-		c.former = cmp.Or(c.watcher.Watch().leader(0, c.target), c.former)
-		c.election = minus(c.candidacy(), isolated(IDs(c.scene.Cluster), []string{c.target}))
-		return c.cut(ctx)
-	}}
-	return append([]stage{drain}, c.awaitElection(c.candidacy)...)
-}
-
-// awaitElection cuts the given links for the election, and waits until its winner has had time to commit.
-func (c *combination) awaitElection(links func() []cluster.Link) []stage {
-	return []stage{{limit: ElectionWait + c.failover(),
-		do: func(ctx context.Context) error {
-			c.election = links()
-			return c.cut(ctx)
-		},
-		until: func(_ context.Context, w Watch) bool {
-			cutOff := c.former
-			if c.election == nil || c.former == c.target && c.favorsTarget && !c.set.has(Lagging) {
-				cutOff = ""
-			}
-			return w.leader(c.began.Now, cutOff) != ""
-		}}, {limit: commitTime}}
-}
-
-// reconnect restores the links that are cut for the election.
-func (c *combination) reconnect() stage {
-	return stage{until: c.caughtUp, limit: rejoinWait + c.failover(), do: func(ctx context.Context) error {
-		c.election = nil
-		return c.cut(ctx)
-	}}
-}
+// connected returns the voters other than the target that are not cut off for the whole combination.
+func (c *combination) connected() []string { return Without(c.others, c.straggler, c.record.Removed) }
 
 func (c *combination) kill(ctx context.Context) error {
 	down, states, err := KillNodes(ctx, c.scene.Cluster, []string{c.target})
@@ -380,55 +225,6 @@ func (c *combination) restart(awaitResponse bool) stage {
 		}
 	}
 	return s
-}
-
-// holdRequests holds requests of clients, and resets their senders, who then retry or give up. A restart would close
-// the connections to the target.
-func (c *combination) holdRequests(ctx context.Context) error {
-	s, receivers := c.scene, append([]string{c.target}, c.others...)
-	if c.set.has(Restarted) {
-		receivers = c.others
-	}
-	if slices.Contains(receivers, s.Leader) {
-		receivers = append([]string{s.Leader}, Without(receivers, s.Leader)...)
-	}
-	links := towards([]string{cluster.Clients}, receivers[:min(3, len(receivers))])
-	if c.holdsPeers && slices.Contains(receivers, s.Leader) {
-		links = append(links, towards(IDs(s.Cluster), []string{s.Leader})...)
-	}
-	if len(links) == 0 {
-		return nil
-	}
-	c.traps = &trapSet{Executor: c.By, network: s.Cluster.(cluster.Interceptor)}
-	for _, l := range links {
-		c.traps.set = append(c.traps.set, cluster.Trap{Action: cluster.Hold, Link: l, Most: 2, ResetSender: true})
-	}
-	if err := c.traps.arm(ctx, s.View); err != nil && err != errNoTraffic {
-		return err
-	}
-	// Later catches may be status requests.
-	c.requests = slices.DeleteFunc(slices.Clone(c.traps.catches), func(c cluster.Catch) bool { return !ofClients(c.Link) })
-	return nil
-}
-
-// heldRequest returns the evidence that a request can still arrive although its sender has given up, or "".
-func (c *combination) heldRequest() string {
-	for _, now := range c.record.Catches {
-		same := func(was cluster.Catch) bool { return was.Connection == now.Connection }
-		if now.Withheld > 0 && now.SenderGone && !now.ReceiverGone && slices.ContainsFunc(c.requests, same) {
-			return "a client had given up on a request that was still on its way to " + now.To
-		}
-	}
-	return ""
-}
-
-func (c *combination) release() stage {
-	return stage{limit: reactionTime, do: func(ctx context.Context) error {
-		if c.traps != nil {
-			_ = c.traps.release(ctx) // healing tries again, and reports a failure
-		}
-		return nil
-	}}
 }
 
 // maintain repeats the operation on the target, or wherever it can run, and waits for the first call to begin.

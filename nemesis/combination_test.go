@@ -22,11 +22,12 @@ func TestConditionsAreSpelledInOneOrder(t *testing.T) {
 
 func TestAnExcludedFaultIsNotCombined(t *testing.T) {
 	for list, want := range map[string][]Condition{
-		"default":                     {Lagging, Restarted, Snapshotted, MidElection, HeldRequest},
+		"default":                     {Lagging, Restarted, Snapshotted, MidElection, HeldRequest, Reconfigured},
+		"default,-membership":         {Lagging, Restarted, Snapshotted, MidElection, HeldRequest},
 		"default,-kill":               {Lagging, Snapshotted, MidElection},
 		"default,-network":            {Restarted, Snapshotted},
-		"default,-leader,-disk":       {Lagging, Restarted, HeldRequest},
-		"default,-late-after-restart": {Lagging, Restarted, Snapshotted, MidElection},
+		"default,-leader,-disk":       {Lagging, Restarted, HeldRequest, Reconfigured},
+		"default,-late-after-restart": {Lagging, Restarted, Snapshotted, MidElection, Reconfigured},
 	} {
 		faults, err := Parse(list)
 		require.NoError(t, err)

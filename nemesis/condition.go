@@ -21,11 +21,12 @@ const (
 	Snapshotted   Condition = "snapshotted"  // the target, or a peer if it lags, has just made a snapshot
 	MidElection   Condition = "mid-election" // the nodes have lost their leader, and have not elected another
 	HeldRequest   Condition = "held-request" // a client has given up on a request that has yet to arrive
+	Reconfigured  Condition = "reconfigured" // a member other than the target has just been removed
 	InMaintenance Condition = "maintenance"  // a maintenance operation runs
 )
 
 // allConditions has the order in which conditions are listed.
-var allConditions = []Condition{Lagging, Restarted, Snapshotted, MidElection, HeldRequest, InMaintenance}
+var allConditions = []Condition{Lagging, Restarted, Snapshotted, MidElection, HeldRequest, Reconfigured, InMaintenance}
 
 // operationPrefix precedes the name of the operation in the spelling of InMaintenance.
 const operationPrefix = "in-"
@@ -55,7 +56,7 @@ func ParseConditions(text string) (set ConditionSet, err error) {
 	return set, nil
 }
 
-const conditionWords = "lagging, restarted, snapshotted, mid-election, held-request or in-OPERATION"
+const conditionWords = "lagging, restarted, snapshotted, mid-election, held-request, reconfigured or in-OPERATION"
 
 func inOrder(conditions []Condition) []Condition {
 	absent := func(c Condition) bool { return !slices.Contains(conditions, c) }
@@ -107,9 +108,12 @@ func Tuples(conditions []Condition) (names []string) {
 // ConditionsAmong returns the conditions that a run with these faults may cause, and the operations for InMaintenance.
 // A condition needs the fault that causes it alone, so whatever a user excludes is also excluded from combinations.
 func ConditionsAmong(faults []Fault, traits cluster.Traits) (conditions []Condition, operations []string) {
+	var impossible []Condition
 	for _, f := range faults {
 		switch {
 		case f.custom:
+		case f.Combines():
+			impossible = f.combination.impossible
 		case f.scenario == UnderLoad:
 			conditions, operations = append(conditions, InMaintenance), append(operations, f.Maintenance())
 		case f.Name == "isolate-follower":
@@ -120,10 +124,13 @@ func ConditionsAmong(faults []Fault, traits cluster.Traits) (conditions []Condit
 			conditions = append(conditions, MidElection)
 		case f.Name == "late-after-restart" && f.Value.Now == "":
 			conditions = append(conditions, HeldRequest)
+		case f.Name == "late-after-reconfig":
+			conditions = append(conditions, Reconfigured)
 		case f.UsesCrashPoints():
 			conditions = append(conditions, Snapshotted)
 		}
 	}
+	conditions = slices.DeleteFunc(conditions, func(c Condition) bool { return slices.Contains(impossible, c) })
 	return inOrder(conditions), operations
 }
 
@@ -148,14 +155,16 @@ func (c Condition) possible(on cluster.Cluster) error {
 		return disks.CrashPointsPossible(crashpoint.Rename)
 	case c == HeldRequest:
 		return toIntercept(on)
+	case c == Reconfigured:
+		return errors.Join(toRemoveBystander(on), toReportLeader(on))
 	}
 	return toWait(on)
 }
 
-// possibleConditions returns the conditions that a cluster supports, apart from InMaintenance.
+// possibleConditions returns the conditions that a cluster supports, apart from those that must be named.
 func possibleConditions(on cluster.Cluster) []Condition {
 	return slices.DeleteFunc(slices.Clone(allConditions), func(c Condition) bool {
-		return c == InMaintenance || c.possible(on) != nil
+		return c == InMaintenance || c == Reconfigured || c.possible(on) != nil
 	})
 }
 
@@ -171,6 +180,11 @@ type Combination struct {
 	Probes  []cluster.Probe                 `json:"probes,omitempty"`  // of that partition
 	Catches []cluster.Catch                 `json:"catches,omitempty"` // the connections that were held at the peak
 	Killed  map[string]cluster.ProcessState `json:"killed,omitempty"`  // the target just after its first kill
+
+	Removed string   `json:"removed,omitempty"` // the member whose removal was requested and not refused
+	Voters  []string `json:"voters,omitempty"`  // as the leader listed them afterward
+	// Unrestored means that all else was healed, but that the member could not be added again.
+	Unrestored bool `json:"unrestored,omitempty"`
 }
 
 // An ObservedCondition is a condition with the observation that shows it.

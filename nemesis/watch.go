@@ -15,7 +15,7 @@ type Watch struct {
 	Nodes  []WatchedNode
 }
 
-// A WatchedNode holds the latest status of a node, and its latest write.
+// A WatchedNode holds the latest status of a node, and its latest successful operations.
 type WatchedNode struct {
 	ID        string
 	Asked     time.Duration // when the status was requested
@@ -25,6 +25,7 @@ type WatchedNode struct {
 	Term      uint64
 	Applied   uint64
 	Wrote     time.Duration // when the latest write that succeeded at this node was invoked
+	Served    time.Duration // the same for any operation but a local read
 }
 
 // node returns what is known about a node, which may be nothing.

@@ -74,6 +74,7 @@ func describeCombination(p nemesis.Planned, set nemesis.ConditionSet, follows, p
 	}{
 		{nemesis.HeldRequest, "hold some requests in the network until their clients give up"},
 		{nemesis.Lagging, "partition that node until it has missed writes"},
+		{nemesis.Reconfigured, "remove another follower from the members"},
 		{nemesis.Snapshotted, "wait for a snapshot"},
 		{nemesis.MidElection, "partition all nodes until they start an election"},
 		{nemesis.Restarted, kill},

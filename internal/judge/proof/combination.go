@@ -29,12 +29,19 @@ func (v *verifier) combined() {
 		case nemesis.HeldRequest:
 			peak.needs(nemesis.OfConnections)
 			peak.intercepted(nil)
+		case nemesis.Reconfigured:
+			if len(c.Voters) == 0 || c.Removed == "" || slices.Contains(c.Voters, c.Removed) {
+				v.contradict("the member %q is recorded as removed, but the voters are %v", c.Removed, c.Voters)
+			}
 		case nemesis.InMaintenance:
 			v.needs(nemesis.OfMaintenance)
 		}
 		if !slices.Contains(c.Set().Conditions, condition) {
 			v.contradict("it observed the condition %s, but asked for %s", condition, c.Requested)
 		}
+	}
+	if c.Removed != "" {
+		v.restored(nemesis.ClassMembership)
 	}
 	for node, state := range c.Killed {
 		if state.State != "dead" {

@@ -219,6 +219,9 @@ func (s *memberStore) list(ctx context.Context, at cluster.Node) (voters, learne
 		time.Since(s.changed) < 2*time.Second {
 		members = s.lagging[len(s.lagging)-1] // every node is one change behind
 	}
+	if _, restarted := s.restarted.Load(at.ID); restarted && s.bug == "takes the members from its flags" {
+		members = s.initial
+	}
 	for id, votes := range members {
 		if votes {
 			voters = append(voters, id)

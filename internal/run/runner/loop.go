@@ -308,7 +308,8 @@ func (l *loop) fault(e nemesis.Event, class, excuse string) {
 	}
 	l.notifyFault(e)
 	l.recordFault(e)
-	if e.Result == nemesis.ResultNotHealed && class == nemesis.ClassMembership {
+	if e.Result == nemesis.ResultNotHealed &&
+		(class == nemesis.ClassMembership || e.Combination != nil && e.Combination.Unrestored) {
 		l.unhealed = true // only the system can undo it, so the checkers decide who is to blame
 	} else if e.Result == nemesis.ResultNotHealed && !l.dead {
 		l.broke(excuse, "%s could not be healed: %s.", faultname.Printed(e.Fault), e.Reason)

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -44,24 +45,26 @@ func (l *watchLog) observed(round []checker.Observation) {
 		nodes[i] = nemesis.WatchedNode{ID: o.Node, Asked: o.Asked, Responded: o.Error == "", Role: o.Role, Leader: o.Leader,
 			Term: o.Term, Applied: o.Applied}
 		if was := l.node(o.Node); was != nil {
-			nodes[i].Wrote = was.Wrote
+			nodes[i].Wrote, nodes[i].Served = was.Wrote, was.Served
 		}
 	}
 	l.watch.Nodes = nodes
 }
 
-// completed counts an operation if it is a successful write.
+// completed records an operation if it has succeeded, and is not a local read.
 func (l *watchLog) completed(op workload.Op, invoked time.Duration, result *history.Event) {
-	if result.Type != history.OK || !needsQuorum(op) {
+	if result.Type != history.OK || op.Here {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.watch.Writes++
-	if n := l.node(op.Node); n != nil && (result.Node == "" || result.Node == op.Node) {
-		n.Wrote = max(n.Wrote, invoked)
-	} else if n := l.node(result.Node); n != nil { // the client was redirected
-		n.Wrote = max(n.Wrote, invoked)
+	if needsQuorum(op) {
+		l.watch.Writes++
+	}
+	if n := l.node(cmp.Or(result.Node, op.Node)); n != nil { // the client may have been redirected
+		if n.Served = max(n.Served, invoked); needsQuorum(op) {
+			n.Wrote = max(n.Wrote, invoked)
+		}
 	}
 }
 

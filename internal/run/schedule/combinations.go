@@ -40,13 +40,14 @@ func combinationStrategies(spec Spec) []strategy.Strategy {
 		return nil
 	}
 	return []strategy.Strategy{{
-		Name: nemesis.CombinationFault, Share: 100, Length: 5 * time.Second, Opening: -1,
+		Name: nemesis.CombinationFault, Share: 150, Length: 5 * time.Second, Opening: -1,
 		First: []move{{Fault: nemesis.CombinationFault, Load: strategy.Burst}},
 		Episode: func(d dice, first move) []move {
 			// The damage may be only in the target's memory, which clients must read first, or only on its disk.
 			again := killAgain(d)
 			again[0].Delay += auditTime
-			return append([]move{first}, strategy.Pick(d, nil, nil, again, hitNewLeader(d))...)
+			all := []move{{Fault: "kill-all", After: strategy.WhenServing, Delay: auditTime}}
+			return append([]move{first}, strategy.Pick(d, nil, again, again, again, all, hitNewLeader(d))...)
 		},
 	}}
 }
@@ -113,13 +114,23 @@ func (c combiner) choose(rng *rand.Rand) string {
 func (c combiner) claimBest(sets [][]nemesis.Condition) []nemesis.Condition {
 	for {
 		best := slices.MinFunc(sets, func(a, b []nemesis.Condition) int {
-			return cmp.Or(cmp.Compare(c.novelty(b), c.novelty(a)), cmp.Compare(c.played[setName(a)], c.played[setName(b)]))
+			return cmp.Or(cmp.Compare(c.novelty(b), c.novelty(a)), cmp.Compare(c.turn(a), c.turn(b)))
 		})
 		if c.claim == nil || c.claim(fmt.Sprint(setName(best), " ", c.played[setName(best)])) {
 			return best
 		}
 		c.countPlayed(best, maxTupleTries) // its owner tries again if it misses
 	}
+}
+
+// turn returns when a set is due again. A set comes up in proportion to its pairs and triples. One with a restart does
+// so half as often, because the restart erases what the other conditions have left in the target's memory.
+func (c combiner) turn(set []nemesis.Condition) float64 {
+	weight := float64(len(nemesis.Tuples(set)))
+	if slices.Contains(set, nemesis.Restarted) {
+		weight /= 2
+	}
+	return float64(c.played[setName(set)]+1) / weight
 }
 
 func (c combiner) countPlayed(set []nemesis.Condition, tries int) {

@@ -13,7 +13,7 @@ import (
 )
 
 func newTestCombiner(t *testing.T) combiner {
-	faults, err := nemesis.Parse("default", nemesis.Maintenance{Name: "compact"}.Faults()...)
+	faults, err := nemesis.Parse("default,-membership", nemesis.Maintenance{Name: "compact"}.Faults()...)
 	require.NoError(t, err)
 	c := newCombiner(Spec{Adaptive: true, Faults: faults}, Run{Traits: cluster.Traits{Leader: true}})
 	require.Len(t, c.conditions, 6)
@@ -45,8 +45,15 @@ func TestFewEpisodesReachAllPairsAndTriples(t *testing.T) {
 }
 
 func TestEverySetGetsItsTurnAfterThat(t *testing.T) {
-	const sets = 15 + 20 + 15
-	require.Len(t, slices.Compact(slices.Sorted(slices.Values(playCombinations(newTestCombiner(t), 1, sets, "")))), sets)
+	// In a round, each set comes up once for each of its pairs and triples, and twice if it has no restart.
+	const round = (5+2*10)*1 + (10+2*10)*4 + (10+2*5)*10
+	played := map[string]int{}
+	for _, set := range playCombinations(newTestCombiner(t), 1, round, "") {
+		played[set]++
+	}
+	require.Len(t, played, 15+20+15)
+	require.Equal(t, 1, played["lagging+restarted"])
+	require.Equal(t, 2*10, played["lagging+snapshotted+mid-election+held-request"])
 }
 
 func TestAConditionThatIsNeverObservedIsNotReachedAndTakesLittleTime(t *testing.T) {
@@ -67,7 +74,7 @@ func TestTheClustersOfATeamPlayDifferentSets(t *testing.T) {
 		team = append(team, c)
 	}
 	var sets []string
-	for turn := range 15 + 20 + 15 {
+	for turn := range 9 {
 		sets = append(sets, playCombinations(team[turn%len(team)], 1, 1, "")...)
 	}
 	distinct := slices.Compact(slices.Sorted(slices.Values(sets)))

@@ -23,7 +23,18 @@ type cession struct {
 	move move
 }
 
-func (c cession) name() string { return c.turn.Name + ": " + c.move.Fault }
+// weakerInSmallClusters holds the faults that test less with fewer than five nodes. The outdated candidate then has a
+// single voter, which usually wins the election itself.
+var weakerInSmallClusters = []string{"stale-candidate", "deposed-candidate"}
+
+// name returns the name under which a cluster claims a move. A larger cluster repeats what a smaller one tests less.
+func (c cession) name(nodes int) string {
+	name := c.turn.Name + ": " + c.move.Fault
+	if nodes < 5 && slices.Contains(weakerInSmallClusters, c.move.Fault) {
+		name += " in a small cluster"
+	}
+	return name
+}
 
 // leaveEssentials makes an additional cluster skip the essentials. Their strategies keep their places in the opening,
 // so that it begins with a failover, but those with long episodes get no last call.
@@ -43,10 +54,11 @@ func (r *rotation) claimOpening(claim func(move string) bool) {
 		return
 	}
 	for i, c := range r.ceded {
-		if slices.Contains(c.turn.First, c.move) && claim(c.name()) {
+		if slices.Contains(c.turn.First, c.move) && claim(c.name(r.nodes)) {
 			r.ceded = slices.Delete(r.ceded, i, i+1)
 			c.turn.deck = slices.Insert(c.turn.deck, 0, c.move)
 			c.turn.opening++
+			c.turn.spent -= c.turn.cost
 			r.episodes[c.turn.Name]--
 			break
 		}
@@ -54,11 +66,12 @@ func (r *rotation) claimOpening(claim func(move string) bool) {
 	for r.opens() {
 		t := r.nextOfOpening()
 		c := cession{t, t.deck[0]}
-		if claim(c.name()) {
+		if claim(c.name(r.nodes)) {
 			return
 		}
 		t.remove(0)
 		r.episodes[t.Name]++ // the clusters together keep the order of one opening
+		t.spent += t.cost    // and they do not all repeat it afterward
 		r.ceded = append(r.ceded, c)
 	}
 }

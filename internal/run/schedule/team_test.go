@@ -83,3 +83,10 @@ func TestAnAdditionalClusterLeavesTheEssentialsToTheFirst(t *testing.T) {
 		require.NotContains(t, opening, fault)
 	}
 }
+
+func TestALargerClusterRepeatsWhatASmallOneTestsLess(t *testing.T) {
+	small, large, owners := rotationOf(t, nemesis.Default, Share{}), rotationOf(t, nemesis.Default, Share{}), claims{}
+	small.nodes = 3
+	require.Subset(t, wholeOpening(small, owners.of(2)), weakerInSmallClusters)
+	require.ElementsMatch(t, weakerInSmallClusters, wholeOpening(large, owners.of(1)))
+}

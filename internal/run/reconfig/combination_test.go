@@ -1,0 +1,115 @@
+package reconfig_test
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/cluster"
+	"coup/history/membership"
+	"coup/internal/judge/proof"
+	"coup/nemesis"
+)
+
+// A watchedStore is a memberStore that a combination can observe. Clients write at every node that the leader reaches.
+type watchedStore struct {
+	*memberStore
+	began  time.Time
+	writes int
+}
+
+func (s *watchedStore) Watch() nemesis.Watch {
+	w, leaders := nemesis.Watch{Now: time.Since(s.began)}, s.Leaders(s.t.Context())
+	for _, id := range nemesis.IDs(s) {
+		n := nemesis.WatchedNode{ID: id, Asked: w.Now, Responded: true, Role: "candidate"}
+		if leaders != nil && !s.Cuts[cluster.Link{From: leaders[0], To: id}] && s.Processes[id].State == "running" {
+			s.writes++
+			n.Role, n.Leader, n.Wrote, n.Served = nemesis.RoleFollower, leaders[0], w.Now, w.Now
+		}
+		if slices.Contains(leaders, id) {
+			n.Role = nemesis.RoleLeader
+		}
+		w.Nodes = append(w.Nodes, n)
+	}
+	w.Writes = s.writes
+	return w
+}
+
+// combine plays a combination to its end, and returns its events and the violation that it has found by itself.
+func (s *memberStore) combine(conditions string, seed uint64) (events []nemesis.Event, violation error) {
+	faults, err := nemesis.Parse("combination=" + conditions)
+	require.NoError(s.t, err)
+	active, installed := faults[0].Install(s.t.Context(), s, &watchedStore{memberStore: s, began: time.Now()},
+		rand.New(rand.NewPCG(seed, 1)))
+	require.NotNil(s.t, active, installed.Reason)
+	for periodic := active.(nemesis.Periodic); periodic.Rest() >= 0; periodic.Act(s.t.Context()) {
+		time.Sleep(periodic.Rest())
+	}
+	return []nemesis.Event{
+		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Install, Outcome: installed},
+		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Heal, Outcome: active.Heal(s.t.Context())},
+	}, active.(interface{ Violation() error }).Violation()
+}
+
+func TestACombinationRemovesAMemberAndAddsItAgain(t *testing.T) {
+	others := []nemesis.Condition{nemesis.Lagging, nemesis.Restarted, nemesis.MidElection}
+	for _, conditions := range nemesis.Subsets(others, 1, len(others)) {
+		set := nemesis.ConditionSet{Conditions: append(conditions, nemesis.Reconfigured)}.String()
+		for seed := range uint64(12) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newMemberStore(t, 4+int(seed%3), "linearizable", "", seed)
+				events, violation := s.combine(set, seed)
+				healed := events[1].Outcome
+				require.NoError(t, violation)
+				require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
+				require.Contains(t, healed.Combination.Reached(), nemesis.Reconfigured, "%s, seed %d", set, seed)
+				require.NoError(t, healed.Membership.Check())
+				require.Equal(t, healed.Targets[0], healed.Membership.Requests[len(healed.Membership.Requests)-1].Node)
+				require.ElementsMatch(t, nemesis.IDs(s), slices.Collect(maps.Keys(s.members)))
+				require.True(t, s.Whole())
+
+				run := proof.Run{Members: nemesis.IDs(s)}
+				require.Empty(t, proof.Examine(events, run))
+				healed.Combination.Voters = run.Members
+				require.NotEmpty(t, proof.Examine(events, run), "the member is still listed")
+			})
+		}
+	}
+}
+
+func TestACombinationFindsMembersThatARestartBringsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "linearizable", "takes the members from its flags", 1)
+		events, violation := s.combine("restarted+reconfigured", 1)
+		require.ErrorAs(t, violation, new(*membership.Violation))
+		require.ErrorAs(t, events[1].Membership.Check(), new(*membership.Violation))
+	})
+}
+
+func TestARefusedRemovalIsNotReached(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		events, _ := newMemberStore(t, 5, "linearizable", "fails", 1).combine("restarted+reconfigured", 1)
+		require.Equal(t, nemesis.ResultHealed, events[1].Result, events[1].Reason)
+		require.Contains(t, events[1].Untested, "observed only restarted")
+	})
+}
+
+func TestOnlyMembersThatCanRejoinAreRemovedInACombination(t *testing.T) {
+	selection, err := nemesis.Choose(nemesis.Default)
+	require.NoError(t, err)
+	for style := range memberStyles {
+		for _, nodes := range []int{3, 5} {
+			faults, _, err := selection.On(newMemberStore(t, nodes, style, "", 1))
+			require.NoError(t, err)
+			late, _ := nemesis.Find("late-after-reconfig") // the store cannot hold messages
+			conditions, _ := nemesis.ConditionsAmong(append(faults, late), cluster.Traits{Leader: true})
+			require.Equal(t, nodes == 5 && (style == "linearizable" || style == "stale"),
+				slices.Contains(conditions, nemesis.Reconfigured), "%s, %d nodes", style, nodes)
+		}
+	}
+}

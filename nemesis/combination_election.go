@@ -40,6 +40,9 @@ func (c *combination) leaderless(w Watch) string {
 	if c.election == nil || w.leader(c.electedAt.Now, c.former) != "" && w.leader(c.electedAt.Now, c.former) != c.target {
 		return ""
 	}
+	if w.node(c.target).Role == RoleLeader && c.electedAt.node(c.target).Role != RoleLeader { // it has won after all
+		return ""
+	}
 	for _, n := range w.Nodes {
 		switch before := c.electedAt.node(n.ID); {
 		case n.ID == c.target || n.ID == c.straggler || n.ID == c.record.Removed:

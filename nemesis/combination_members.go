@@ -40,16 +40,16 @@ func membershipFeatures(a cluster.Administered) cluster.MembershipFeatures {
 	return cluster.MembershipFeatures{}
 }
 
-// A removal is the removal of a member that may have taken effect.
+// A removal is a request to remove a member.
 type removal struct {
 	*membershipFault
+	leader    string              // which got the request
 	undecided bool                // its outcome is unknown
 	history   *membership.History // nil unless listings are linearizable
 	violation error
 }
 
-// removeMember asks the leader once to remove a follower. It does nothing if the leader refuses, as some do while a
-// member is unreachable.
+// removeMember asks the leader once to remove a follower. Some systems refuse that while a member is unreachable.
 func (c *combination) removeMember(ctx context.Context) error {
 	s, ignored := c.scene, ""
 	if c.lags {
@@ -69,22 +69,35 @@ func (c *combination) removeMember(ctx context.Context) error {
 	if voters, err := admin.Members(ctx, leader, true); err != nil || !sameNodes(voters, nodes) {
 		return nil
 	}
-	request := membership.Request{Op: membership.Remove, Member: member, Node: leader, Invoke: c.elapsed(),
-		Result: membership.OK}
-	err := admin.Remove(ctx, leader, member)
-	if errors.As(err, new(*cluster.RefusedError)) {
+	c.removal, c.record.Voters, r.leader = r, nodes, leader
+	request := membership.Request{Op: membership.Remove, Member: member, Node: leader, Invoke: c.elapsed()}
+	switch err := admin.Remove(ctx, leader, member); {
+	case err == nil:
+		c.record.Removed, request.Result = member, membership.OK
+	case errors.As(err, new(*cluster.RefusedError)): // the listings and the healing do not rely on that
+		request.Result, request.Error = membership.Refused, cluster.SummarizeOutput(err.Error())
+	default:
+		c.record.Removed, r.undecided = member, true
 		return nil
 	}
-	c.removal, c.record.Removed, r.undecided = r, member, err != nil
-	if request.Return = c.elapsed(); r.undecided {
-		return nil
-	}
-	if membershipFeatures(r.by).LinearizableList {
+	if request.Return = c.elapsed(); membershipFeatures(r.by).LinearizableList {
 		r.history = &membership.History{Version: membership.Version, Initial: membership.Config{Voters: nodes},
 			Requests: []membership.Request{request}}
 	}
-	c.record.Voters = c.list(ctx, leader)
 	return nil
+}
+
+// reconfigure removes a member, and waits until the leader lists the result. Some systems need a moment for that.
+func (c *combination) reconfigure() stage {
+	return stage{do: c.removeMember, limit: responseWait, until: func(ctx context.Context, _ Watch) bool {
+		if c.removal == nil || c.removal.undecided {
+			return true
+		}
+		if voters := c.list(ctx, c.removal.leader); voters != nil {
+			c.record.Voters = voters
+		}
+		return c.record.Removed == "" || c.reconfigured() != "" || c.removal.violation != nil
+	}}
 }
 
 func sameNodes(a, b []string) bool {
@@ -131,17 +144,14 @@ func (c *combination) list(ctx context.Context, node string) []string {
 
 // listMembers asks the target for the members, which it may have learned from a snapshot or recovered from its disk.
 func (c *combination) listMembers() []stage {
-	return c.with(Reconfigured, stage{do: func(ctx context.Context) error {
-		if c.removal != nil && c.removal.history != nil {
-			c.list(ctx, c.target)
-		}
-		return nil
+	return c.with(Reconfigured, stage{limit: responseWait, until: func(ctx context.Context, _ Watch) bool {
+		return c.removal == nil || c.removal.history == nil || c.list(ctx, c.target) != nil
 	}})
 }
 
 // reconfigured returns the evidence that the members have changed, or "".
 func (c *combination) reconfigured() string {
-	if r := c.record; r.Voters == nil || slices.Contains(r.Voters, r.Removed) {
+	if r := c.record; r.Removed == "" || slices.Contains(r.Voters, r.Removed) {
 		return ""
 	}
 	return c.record.Removed + " had been removed from the members"

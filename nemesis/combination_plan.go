@@ -79,7 +79,7 @@ func (c *combination) causes() []stage {
 	stages := slices.Concat(
 		c.with(HeldRequest, stage{do: c.holdRequests, writes: true}),
 		c.with(Lagging, c.fallBehind(backlog)),
-		c.with(Reconfigured, stage{do: c.removeMember}),
+		c.with(Reconfigured, c.reconfigure()),
 		c.with(Snapshotted, c.awaitSnapshot()))
 	if c.interruptsTransfer() {
 		stages = append(stages, c.interruptTransfer()...)

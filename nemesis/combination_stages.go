@@ -46,7 +46,7 @@ type conditionStates struct {
 	traps    *trapSet
 	requests []cluster.Catch // the operations of clients among its catches
 
-	removal *removal // nil until a member may have been removed
+	removal *removal // nil until a request is sent
 
 	operation *Maintenance
 	calls     *maintainer // nil until they begin
@@ -158,7 +158,10 @@ func (c *combination) awaitCatchUp(early bool) stage {
 // caughtUp reports whether a node has all that the cluster had at the start of the stage.
 func (c *combination) caughtUp(w Watch, node string) bool {
 	n := w.node(node)
-	return n.Served > c.began.Now || n.Asked > c.began.Now && n.Leader != "" && n.Applied >= max(1, c.began.applied())
+	if n.Applied == 0 { // an index says more, because a node may pass requests on to the leader
+		return n.Served > c.began.Now
+	}
+	return n.Asked > c.began.Now && (n.Leader != "" || n.Served > c.began.Now) && n.Applied >= c.began.applied()
 }
 
 // relay reconnects the straggler, which then has to catch up from a leader that has only just caught up itself.

@@ -87,6 +87,7 @@ func TestAnElectionNeedsAVoterThatHasLostItsLeader(t *testing.T) {
 		"only the target":         {[]WatchedNode{node("n1", "candidate", ""), leader, voter}, false},
 		"an earlier status":       {[]WatchedNode{target, leader, outdated}, false},
 		"no response":             {[]WatchedNode{target, leader, {ID: "n3", Asked: time.Second}}, false},
+		"the target has won":      {[]WatchedNode{node("n1", "leader", "n1"), node("n2", "follower", ""), voter}, false},
 		"it is over":              {[]WatchedNode{target, node("n2", "follower", ""), node("n3", "leader", "n3")}, false},
 	} {
 		assert.Equal(t, test.elects, c.leaderless(Watch{Nodes: test.nodes}) != "", name)

@@ -182,7 +182,7 @@ type Combination struct {
 	Killed  map[string]cluster.ProcessState `json:"killed,omitempty"`  // the target just after its first kill
 
 	Removed string   `json:"removed,omitempty"` // the member whose removal was requested and not refused
-	Voters  []string `json:"voters,omitempty"`  // as the leader listed them afterward
+	Voters  []string `json:"voters,omitempty"`  // as the leader last listed them, before or after that
 	// Unrestored means that all else was healed, but that the member could not be added again.
 	Unrestored bool `json:"unrestored,omitempty"`
 }

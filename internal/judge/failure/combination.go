@@ -18,6 +18,14 @@ func (f *fault) addCombination(heal *nemesis.Event) {
 	}
 }
 
+// removed returns the member that the fault may have removed as a part of a combination, or "".
+func (f *fault) removed() string {
+	if f.Combination == nil {
+		return ""
+	}
+	return f.Combination.Removed
+}
+
 // operation returns the name of the maintenance operation that the fault performs, or "".
 func (f *fault) operation() string {
 	if f.Combination != nil {
@@ -30,8 +38,12 @@ func (f *fault) operation() string {
 func (f *fault) combinationAction() string {
 	c := f.Combination
 	if len(c.Observed) == 0 {
-		return fmt.Sprintf("%s was the target of a combination from %s (%s=%s)", f.names(f.Targets), format.Time(f.begun),
-			f.Fault, c.Requested)
+		removal := ""
+		if c.Removed != "" {
+			removal = ", which asked to remove the member " + c.Removed
+		}
+		return fmt.Sprintf("%s was the target of a combination from %s%s (%s=%s)", f.names(f.Targets),
+			format.Time(f.begun), removal, f.Fault, c.Requested)
 	}
 	var clauses []string
 	for _, o := range c.Observed {

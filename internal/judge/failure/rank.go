@@ -110,7 +110,7 @@ func (f *fault) touch(nodes []string) float64 {
 		return firstNode
 	case len(f.Targets) == 0 || slices.ContainsFunc(f.Targets, involved) || f.class == nemesis.ClassMembership:
 		return secondNode
-	case f.class == nemesis.ClassNetwork && !f.isolatesOnlyTargets(), len(f.catches) > 0:
+	case f.class == nemesis.ClassNetwork && !f.isolatesOnlyTargets(), len(f.catches) > 0, f.removed() != "":
 		return secondNode
 	case f.hitLeader():
 		return leaderOnly

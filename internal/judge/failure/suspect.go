@@ -93,7 +93,7 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 	}
 	for _, f := range faults {
 		noEffect := f.Untested != "" && len(f.Links)+len(f.killed)+len(f.paused)+len(f.maintained()) == 0 && f.Members == nil
-		acted := len(f.hits) > 0 || f.changedMembers()
+		acted := len(f.hits) > 0 || f.changedMembers() || f.removed() != ""
 		f.cause, f.unproven = f.findCause(), !acted && (f.Result != nemesis.ResultInstalled || noEffect)
 		f.onlyDelays = len(f.killed) == 0 && nemesis.Recorded(f.Event).Declared().Files == faultspec.FilesDelayed
 	}
@@ -119,7 +119,7 @@ func (f *fault) findCause() string {
 		return crashPoint + " " + f.hits[len(f.hits)-1].Hit.Point
 	case len(f.catches) > 0 && (f.Combination == nil || len(f.killed) == 0):
 		return f.connectionCause()
-	case f.class == nemesis.ClassMembership:
+	case f.class == nemesis.ClassMembership, f.removed() != "" && len(f.killed) == 0:
 		return membershipChange
 	case f.class == nemesis.ClassClock:
 		return wrongClock

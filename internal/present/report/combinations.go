@@ -17,6 +17,9 @@ func addCombination(f *record.Fault, heal nemesis.Event) {
 	for _, l := range heal.Links {
 		f.Cut = append(f.Cut, record.Link(l))
 	}
+	if heal.Combination.Unrestored { // like any membership change that could not be undone
+		f.Voters = heal.Combination.Voters
+	}
 	if heal.Crashes > 0 {
 		f.Restarted, f.Lost = f.Targets, lost(heal.Combination.Killed)
 	}

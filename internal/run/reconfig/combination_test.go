@@ -99,6 +99,25 @@ func TestARefusedRemovalIsNotReached(t *testing.T) {
 	})
 }
 
+func TestARefusedRemovalThatTakesEffectIsFoundAndUndone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "linearizable", "refuses what it does", 1)
+		_, violation := s.combine("restarted+reconfigured", 1)
+		require.ErrorAs(t, violation, new(*membership.Violation))
+		require.Len(t, s.members, 5)
+	})
+}
+
+func TestACombinationWaitsForAListingThatLags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "stale", "", 1)
+		s.listingLag = time.Second
+		events, _ := s.combine("restarted+reconfigured", 1)
+		require.Equal(t, nemesis.ResultHealed, events[1].Result, events[1].Reason)
+		require.Contains(t, events[1].Combination.Reached(), nemesis.Reconfigured)
+	})
+}
+
 func TestOnlyMembersThatCanRejoinAreRemovedInACombination(t *testing.T) {
 	selection, err := nemesis.Choose(nemesis.Default)
 	require.NoError(t, err)

@@ -33,6 +33,8 @@ type memberStore struct {
 	server *systems.Server
 	bug    string
 
+	listingLag time.Duration // how long a listing that is not linearizable misses a change
+
 	restarted  sync.Map    // by node
 	leaderless atomic.Bool // no node leads
 	diverged   atomic.Bool // each follower slowly lists only itself, and every change is refused
@@ -61,7 +63,7 @@ var memberStyles = map[string]func(*systems.Membership){
 
 func newMemberStore(t *testing.T, nodes int, style, bug string, seed uint64) *memberStore {
 	s := &memberStore{Cluster: fakecluster.New(nodes), t: t, bug: bug, rng: rand.New(rand.NewPCG(seed, 7)),
-		members: map[string]bool{}, leader: "n1", made: nodes}
+		members: map[string]bool{}, leader: "n1", made: nodes, listingLag: 2 * time.Second}
 	for i, n := range s.Present {
 		s.members[n.ID], s.Present[i] = true, nodeNamed(n.ID)
 	}
@@ -216,7 +218,7 @@ func (s *memberStore) list(ctx context.Context, at cluster.Node) (voters, learne
 	defer s.mu.Unlock()
 	members := s.members
 	if !s.server.Membership.LinearizableList && s.server.Membership.Add != nil && len(s.lagging) > 0 &&
-		time.Since(s.changed) < 2*time.Second {
+		time.Since(s.changed) < s.listingLag {
 		members = s.lagging[len(s.lagging)-1] // every node is one change behind
 	}
 	if _, restarted := s.restarted.Load(at.ID); restarted && s.bug == "takes the members from its flags" {
@@ -263,6 +265,8 @@ func (s *memberStore) change(apply func(id string)) func(context.Context, cluste
 			apply(member.ID)
 		}
 		switch {
+		case s.bug == "refuses what it does" && len(s.lagging) == 1:
+			return systems.Failed(errors.New("leadership lost"))
 		case commits, s.bug == "acknowledges too early":
 			return nil
 		case s.bug == "refuses too early":

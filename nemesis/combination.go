@@ -90,14 +90,20 @@ func WithMaintenance(faults, own []Fault) []Fault {
 	return faults
 }
 
-// combiningOn returns the fault with the knowledge of which conditions a cluster supports, for [ConditionsAmong].
-func (f Fault) combiningOn(c cluster.Cluster) Fault {
-	options := *f.combination
-	options.impossible = slices.DeleteFunc(slices.Clone(allConditions), func(condition Condition) bool {
-		return condition.possible(c) == nil
-	})
-	f.combination = &options
-	return f
+// CombiningOn returns the faults with [CombinationFault] knowing which conditions a cluster does not support, so that
+// [ConditionsAmong] omits them.
+func CombiningOn(faults []Fault, c cluster.Cluster) []Fault {
+	faults = slices.Clone(faults)
+	for i, f := range faults {
+		if f.Combines() {
+			options := *f.combination
+			options.impossible = slices.DeleteFunc(slices.Clone(allConditions), func(condition Condition) bool {
+				return condition.possible(c) == nil
+			})
+			faults[i].combination = &options
+		}
+	}
+	return faults
 }
 
 // combining returns the fault with the conditions of an entry of a schedule. It omits those that a cluster turns out

@@ -45,7 +45,7 @@ func (c *combination) leaderless(w Watch) string {
 	}
 	for _, n := range w.Nodes {
 		switch before := c.electedAt.node(n.ID); {
-		case n.ID == c.target || n.ID == c.straggler || n.ID == c.record.Removed:
+		case n.ID == c.target || n.ID == c.victim || n.ID == c.straggler || n.ID == c.record.Removed:
 		case !n.Responded || n.Asked < c.electedAt.Now || n.Role == RoleLeader:
 		case strings.HasSuffix(n.Role, "candidate"):
 			return fmt.Sprintf("%s was a %s", n.ID, n.Role)

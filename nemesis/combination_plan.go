@@ -19,16 +19,16 @@ type choices struct {
 	holdsPeers    bool // messages between nodes are held too, which include the requests that they forward
 	holdsTransfer bool // so is the first attempt to bring the lagging target up to date
 	killsFirst    bool // the kill comes before the election
+	sparesTarget  bool // if the target lags, the kill hits a peer
 	awaitsRestart bool
+	restartsAgain bool // the target is restarted once more while the other conditions end
+	restartsEarly bool // that happens at the first sign that it catches up, if it lags
 	favorsTarget  bool // the target is the only node that can win the election
-	relays        bool // another node lags too, and catches up from the target once that has won
 	releasesLast  bool // the held requests arrive after everything else
 
+	hurries bool // the next step comes at the first sign that the target catches up
+
 	order []Condition // in which the conditions end
-	// restartsAfter, modulo the number of other conditions plus one, counts those that end before the target is
-	// restarted once more. Zero means never.
-	restartsAfter int
-	hurries       map[Condition]bool // the next step does not wait for the result of this condition's end
 }
 
 func drawChoices(s *Scene) choices {
@@ -41,13 +41,10 @@ func drawChoices(s *Scene) choices {
 	nodes = aimed.preferred(nodes)
 	c := choices{target: nodes[0], others: nodes[1:], triple: s.Rand.IntN(1 << 20),
 		backlog: []int{5, 50, 400}[s.Rand.IntN(3)], snapshots: 1 + s.Rand.IntN(2), holdsPeers: !oneIn(4),
-		holdsTransfer: oneIn(2), killsFirst: oneIn(2), awaitsRestart: !oneIn(4), favorsTarget: !oneIn(4),
-		relays: !oneIn(4), releasesLast: oneIn(2), order: slices.Clone(allConditions),
-		restartsAfter: s.Rand.IntN(1 << 20), hurries: map[Condition]bool{}}
+		holdsTransfer: !oneIn(3), killsFirst: oneIn(2), sparesTarget: oneIn(3), awaitsRestart: !oneIn(4),
+		restartsAgain: !oneIn(4), restartsEarly: !oneIn(3), favorsTarget: !oneIn(4), releasesLast: oneIn(2),
+		hurries: oneIn(2), order: slices.Clone(allConditions)}
 	s.Rand.Shuffle(len(c.order), func(i, j int) { c.order[i], c.order[j] = c.order[j], c.order[i] })
-	for _, condition := range allConditions {
-		c.hurries[condition] = oneIn(2)
-	}
 	return c
 }
 
@@ -55,6 +52,8 @@ func drawChoices(s *Scene) choices {
 func (c *combination) promotes() bool {
 	return c.favorsTarget && c.set.has(Lagging) && c.set.has(MidElection)
 }
+
+func (c *combination) killsPeer() bool { return c.sparesTarget && c.set.has(Lagging) }
 
 // plan sets the stages.
 func (c *combination) plan() {
@@ -100,31 +99,38 @@ func (c *combination) interruptsTransfer() bool {
 func (c *combination) ends() []stage {
 	// Between nodes, a receiver learns that the sender of held bytes was reset only once the partition is over.
 	releasesLast := c.releasesLast || c.holdsPeers || c.interruptsTransfer()
-	var steps [][]stage
+	var stages, again []stage
+	if c.restartsAgain && !c.killsPeer() {
+		again = c.with(Restarted, stage{do: c.kill}, c.restart(true))
+	}
 	lags, undecided := c.set.has(Lagging), c.set.has(MidElection)
 	for _, condition := range c.order {
 		switch {
 		case !c.set.has(condition):
+			continue
 		case condition == Lagging:
-			steps, lags = append(steps, []stage{c.rejoin()}), false
+			stages, lags = append(stages, c.rejoin()), false
 		case condition == MidElection:
-			steps, undecided = append(steps, c.elect(lags)), false
+			stages, undecided = append(stages, c.elect(lags)...), false
 		case condition == HeldRequest && !releasesLast:
-			steps = append(steps, []stage{c.release()})
+			stages = append(stages, c.release())
+			continue
+		default:
+			continue
 		}
-		if last := len(steps) - 1; c.set.has(Lagging) && !lags && !undecided && c.set.has(condition) &&
-			(condition == Lagging || condition == MidElection) {
-			steps[last] = append(steps[last], c.awaitCatchUp(c.hurries[Lagging]))
+		switch {
+		case !c.set.has(Lagging) || lags || undecided: // the target has nothing to catch up on, or cannot yet
+		case again != nil && c.restartsEarly:
+			stages, again = slices.Concat(stages, []stage{c.awaitCatchUp(true)}, again), nil
+		default:
+			stages = append(stages, c.awaitCatchUp(c.hurries && c.promotes()))
 		}
 	}
 	if c.promotes() {
-		steps = append(steps, slices.Concat([]stage{c.reconnect(), c.awaitCatchUp(false)}, c.listMembers(), c.promote(),
-			[]stage{c.relay()}))
+		stages = slices.Concat(stages, []stage{c.reconnect(), c.awaitCatchUp(c.hurries)}, c.listMembers(), c.promote(),
+			[]stage{c.relay()})
 	}
-	if at := c.restartsAfter % (len(steps) + 1); at > 0 && c.set.has(Restarted) {
-		steps = slices.Insert(steps, at, []stage{{do: c.kill}, c.restart(true)})
-	}
-	stages := slices.Concat(slices.Concat(steps...), c.with(MidElection, c.reconnect()))
+	stages = slices.Concat(stages, again, c.with(MidElection, c.reconnect()))
 	if c.set.has(Lagging) || c.set.has(MidElection) || c.set.has(Restarted) {
 		stages = append(stages, c.awaitCatchUp(false))
 	}

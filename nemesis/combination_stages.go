@@ -39,7 +39,8 @@ type conditionStates struct {
 
 	snapshot string // the evidence for one
 
-	down      *dead // nil until the first kill
+	victim    string // the node to kill; empty until the first kill
+	down      *dead
 	kills     int
 	restarted string // the evidence for that
 
@@ -111,7 +112,7 @@ func (c *combination) fallBehind(writes int) stage {
 	return stage{writes: true, limit: lagWait + c.failover(),
 		do: func(ctx context.Context) error {
 			// The straggler must leave a quorum, even without the leader that the target is going to replace.
-			if c.lags = true; c.promotes() && c.relays && len(c.others) >= 4 && !c.set.has(Reconfigured) {
+			if c.lags = true; c.promotes() && len(c.others) >= 4 && !c.set.has(Reconfigured) {
 				c.straggler = Without(c.others, c.scene.Leader)[0]
 			}
 			return c.cut(ctx)
@@ -199,7 +200,14 @@ func (c *combination) awaitSnapshot() stage {
 func (c *combination) connected() []string { return Without(c.others, c.straggler, c.record.Removed) }
 
 func (c *combination) kill(ctx context.Context) error {
-	down, states, err := KillNodes(ctx, c.scene.Cluster, []string{c.target})
+	if c.victim = c.target; c.killsPeer() {
+		// The peer should be the one that brings the target up to date later.
+		leader := cmp.Or(c.watcher.Watch().leader(0, c.target), c.connected()[0])
+		if c.victim = leader; c.set.has(MidElection) {
+			c.victim = Without(c.connected(), cmp.Or(c.former, leader))[0]
+		}
+	}
+	down, states, err := KillNodes(ctx, c.scene.Cluster, []string{c.victim})
 	if c.down = down; err != nil {
 		return err
 	}
@@ -209,21 +217,21 @@ func (c *combination) kill(ctx context.Context) error {
 	return nil
 }
 
-// restart restarts the target. If that fails, it skips all other stages: the exit is reported as such, and healing
+// restart restarts the victim. If that fails, it skips all other stages: the exit is reported as such, and healing
 // tries again.
 func (c *combination) restart(awaitResponse bool) stage {
 	s := stage{do: func(ctx context.Context) error {
 		back := c.down.Heal(ctx)
 		if back.Result != ResultHealed {
 			c.stages = nil
-		} else if back.Processes[c.target].State == "running" {
-			c.restarted = c.target + " had just restarted"
+		} else if back.Processes[c.victim].State == "running" {
+			c.restarted = c.victim + " had just restarted"
 		}
 		return nil
 	}}
 	if awaitResponse {
 		s.limit, s.until = responseWait, func(_ context.Context, w Watch) bool {
-			n := w.node(c.target)
+			n := w.node(c.victim)
 			return n.Responded && n.Asked >= c.began.Now
 		}
 	}

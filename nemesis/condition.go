@@ -17,7 +17,7 @@ type Condition string
 // The conditions.
 const (
 	Lagging       Condition = "lagging"      // the target is partitioned, and has missed writes
-	Restarted     Condition = "restarted"    // the target has just been killed and restarted
+	Restarted     Condition = "restarted"    // the target, or maybe a peer if it lags, has just restarted
 	Snapshotted   Condition = "snapshotted"  // the target, or a peer if it lags, has just made a snapshot
 	MidElection   Condition = "mid-election" // the nodes have lost their leader, and have not elected another
 	HeldRequest   Condition = "held-request" // a client has given up on a request that has yet to arrive
@@ -179,7 +179,7 @@ type Combination struct {
 	Links   []cluster.Link                  `json:"links,omitempty"`   // those that were cut at the peak
 	Probes  []cluster.Probe                 `json:"probes,omitempty"`  // of that partition
 	Catches []cluster.Catch                 `json:"catches,omitempty"` // the connections that were held at the peak
-	Killed  map[string]cluster.ProcessState `json:"killed,omitempty"`  // the target just after its first kill
+	Killed  map[string]cluster.ProcessState `json:"killed,omitempty"`  // the restarted node just after its first kill
 
 	Removed string   `json:"removed,omitempty"` // the member whose removal was requested and not refused
 	Voters  []string `json:"voters,omitempty"`  // as the leader last listed them, before or after that

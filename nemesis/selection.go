@@ -228,8 +228,6 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 			err = fmt.Errorf("%s needs at least %d nodes: this cluster has %d", f.Label(), f.maintenance.MinNodes, n)
 		}
 		switch {
-		case err == nil && f.Combines():
-			faults = append(faults, f.combiningOn(c))
 		case err == nil:
 			faults = append(faults, f)
 		case s.named[f.Name]:

@@ -64,6 +64,9 @@ func describeCombination(p nemesis.Planned, set nemesis.ConditionSet, follows, p
 	} else if p.State != nil && p.State.Target == nemesis.RoleFollower {
 		node = "a follower"
 	}
+	if slices.Contains(set.Conditions, nemesis.Lagging) {
+		kill += " or one of its peers"
+	}
 	if powerLoss {
 		kill += ", discarding unsynced data as in a power loss"
 	}

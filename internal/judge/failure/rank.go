@@ -106,7 +106,8 @@ func (f *fault) touch(nodes []string) float64 {
 	involved := func(node string) bool { return slices.Contains(nodes, node) }
 	hit := func(c *nemesis.CrashPoint) bool { return c.Node == nodes[0] }
 	switch {
-	case len(nodes) == 0 || slices.Contains(f.Targets, nodes[0]) || slices.ContainsFunc(f.hits, hit):
+	case len(nodes) == 0 || slices.Contains(f.Targets, nodes[0]) || slices.ContainsFunc(f.hits, hit),
+		f.Combination != nil && slices.Contains(f.killed, nodes[0]):
 		return firstNode
 	case len(f.Targets) == 0 || slices.ContainsFunc(f.Targets, involved) || f.class == nemesis.ClassMembership:
 		return secondNode

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -21,7 +22,7 @@ func addCombination(f *record.Fault, heal nemesis.Event) {
 		f.Voters = heal.Combination.Voters
 	}
 	if heal.Crashes > 0 {
-		f.Restarted, f.Lost = f.Targets, lost(heal.Combination.Killed)
+		f.Restarted, f.Lost = slices.Sorted(maps.Keys(heal.Combination.Killed)), lost(heal.Combination.Killed)
 	}
 }
 

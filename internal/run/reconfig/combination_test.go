@@ -119,14 +119,12 @@ func TestACombinationWaitsForAListingThatLags(t *testing.T) {
 }
 
 func TestOnlyMembersThatCanRejoinAreRemovedInACombination(t *testing.T) {
-	selection, err := nemesis.Choose(nemesis.Default)
+	faults, err := nemesis.Parse(nemesis.Default)
 	require.NoError(t, err)
 	for style := range memberStyles {
 		for _, nodes := range []int{3, 5} {
-			faults, _, err := selection.On(newMemberStore(t, nodes, style, "", 1))
-			require.NoError(t, err)
-			late, _ := nemesis.Find("late-after-reconfig") // the store cannot hold messages
-			conditions, _ := nemesis.ConditionsAmong(append(faults, late), cluster.Traits{Leader: true})
+			s := newMemberStore(t, nodes, style, "", 1)
+			conditions, _ := nemesis.ConditionsAmong(nemesis.CombiningOn(faults, s), cluster.TraitsOf(s))
 			require.Equal(t, nodes == 5 && (style == "linearizable" || style == "stale"),
 				slices.Contains(conditions, nemesis.Reconfigured), "%s, %d nodes", style, nodes)
 		}

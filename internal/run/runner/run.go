@@ -375,8 +375,10 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *
 	r.logs.logs.Restart()
 	o, traits := r.Options, r.System.Traits()
 	o.Isolation, o.Consistency = isolation(o, r.System), consistency(o, r.System)
+	faults := nemesis.CombiningOn(nemesis.WithMaintenance(r.crash.covered(r.Faults), systems.Faults(r.System)), r.cluster)
+	r.info.Scope.Combinations = plannedCombinations(o.Spec(faults), traits)
 	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System), r.Team},
-		nemesis.WithMaintenance(r.crash.covered(r.Faults), systems.Faults(r.System)), r, r.Observer)
+		faults, r, r.Observer)
 	r.phases, l.exits, l.logs, l.exitRules, l.earlier = l, r.exits, r.logs, r.info.Check.Processes, r.earlier
 	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
 	world.control = &workloadControl{loop: l, clients: world.Clients}
@@ -418,7 +420,7 @@ func (r *running) fit() bool {
 func (r *running) note(l *loop) {
 	r.info.Problems = append(r.info.Problems, l.problems...)
 	r.info.Findings = append(r.info.Findings, l.found()...)
-	r.info.Scope.MaxValueSize, r.info.Scope.Combinations = l.largestValue, r.plannedCombinations(l.traits)
+	r.info.Scope.MaxValueSize = l.largestValue
 	if system, ok := r.System.(interface{ ScopeNotes() []string }); ok {
 		r.info.Scope.Note(system.ScopeNotes()...)
 	}

@@ -7,6 +7,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/internal/run/schedule"
 	"coup/nemesis"
 )
 
@@ -17,9 +18,9 @@ const NoteUnsyncedKept = "Killed nodes kept their unsynced writes, so a missing 
 const NoteAdditional = "This is an additional cluster of a default run. The first cluster tests the required faults."
 
 // plannedCombinations returns the conditions that the run tries to combine, or nil.
-func (s Setup) plannedCombinations(traits cluster.Traits) *record.Combinations {
+func plannedCombinations(spec schedule.Spec, traits cluster.Traits) *record.Combinations {
 	var names []string
-	for _, c := range s.Options.Spec(s.Faults).Conditions(traits) {
+	for _, c := range spec.Conditions(traits) {
 		names = append(names, string(c))
 	}
 	if names == nil {

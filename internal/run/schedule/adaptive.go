@@ -76,6 +76,7 @@ func newAdaptive(spec Spec, run Run) *adaptive {
 	a.rotation.divide(spec.Share)
 	if run.Team.Additional {
 		a.leaveEssentials()
+		a.leaveCandidates()
 	}
 	if spec.Shuffle {
 		a.rotation.shuffle()

@@ -47,7 +47,7 @@ func combinationStrategies(spec Spec) []strategy.Strategy {
 			again := killAgain(d)
 			again[0].Delay += auditTime
 			all := []move{{Fault: "kill-all", After: strategy.WhenServing, Delay: auditTime}}
-			return append([]move{first}, strategy.Pick(d, nil, again, again, again, all, hitNewLeader(d))...)
+			return append([]move{first}, strategy.Pick(d, nil, again, again, again, again, all)...)
 		},
 	}}
 }
@@ -124,11 +124,15 @@ func (c combiner) claimBest(sets [][]nemesis.Condition) []nemesis.Condition {
 }
 
 // turn returns when a set is due again. A set comes up in proportion to its pairs and triples. One with a restart does
-// so half as often, because the restart erases what the other conditions have left in the target's memory.
+// so half as often, because the restart erases what the other conditions have left in the target's memory. A lag behind
+// a snapshot counts three times, since it is the only way to make a node install one.
 func (c combiner) turn(set []nemesis.Condition) float64 {
 	weight := float64(len(nemesis.Tuples(set)))
 	if slices.Contains(set, nemesis.Restarted) {
 		weight /= 2
+	}
+	if slices.Contains(set, nemesis.Lagging) && slices.Contains(set, nemesis.Snapshotted) {
+		weight *= 3
 	}
 	return float64(c.played[setName(set)]+1) / weight
 }

@@ -46,14 +46,15 @@ func TestFewEpisodesReachAllPairsAndTriples(t *testing.T) {
 
 func TestEverySetGetsItsTurnAfterThat(t *testing.T) {
 	// In a round, each set comes up once for each of its pairs and triples, and twice if it has no restart.
-	const round = (5+2*10)*1 + (10+2*10)*4 + (10+2*5)*10
+	// Those that make a node install a snapshot come up three times as often.
+	const round = (5+2*10)*1 + (10+2*10)*4 + (10+2*5)*10 + 2*((0+2*1)*1+(1+2*3)*4+(3+2*3)*10)
 	played := map[string]int{}
 	for _, set := range playCombinations(newTestCombiner(t), 1, round, "") {
 		played[set]++
 	}
 	require.Len(t, played, 15+20+15)
 	require.Equal(t, 1, played["lagging+restarted"])
-	require.Equal(t, 2*10, played["lagging+snapshotted+mid-election+held-request"])
+	require.Equal(t, 3*2*10, played["lagging+snapshotted+mid-election+held-request"])
 }
 
 func TestAConditionThatIsNeverObservedIsNotReachedAndTakesLittleTime(t *testing.T) {

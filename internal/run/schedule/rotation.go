@@ -16,7 +16,6 @@ import (
 // second try of the right move, and shares alone would let a few slow episodes crowd the others out of a short run.
 type rotation struct {
 	random   *rand.Rand
-	nodes    int
 	turns    []*turn
 	reserve  []*turn        // the strategies of other workers, for when none of turns is left
 	episodes map[string]int // by strategy, including the current one
@@ -34,7 +33,7 @@ type turn struct {
 }
 
 func newRotation(rng *rand.Rand, strategies []strategy.Strategy, spec Spec) *rotation {
-	r, faults := &rotation{random: rng, nodes: spec.Nodes, episodes: map[string]int{}}, spec.ByName()
+	r, faults := &rotation{random: rng, episodes: map[string]int{}}, spec.ByName()
 	for _, s := range withUnlistedFaults(strategies, spec.Faults) {
 		listed := s.First
 		var distinct []move

@@ -23,17 +23,22 @@ type cession struct {
 	move move
 }
 
+func (c cession) name() string { return c.turn.Name + ": " + c.move.Fault }
+
 // weakerInSmallClusters holds the faults that test less with fewer than five nodes. The outdated candidate then has a
 // single voter, which usually wins the election itself.
 var weakerInSmallClusters = []string{"stale-candidate", "deposed-candidate"}
 
-// name returns the name under which a cluster claims a move. A larger cluster repeats what a smaller one tests less.
-func (c cession) name(nodes int) string {
-	name := c.turn.Name + ": " + c.move.Fault
-	if nodes < 5 && slices.Contains(weakerInSmallClusters, c.move.Fault) {
-		name += " in a small cluster"
+// leaveCandidates makes a small additional cluster leave those moves of the opening to the first, which may be larger.
+func (a *adaptive) leaveCandidates() {
+	if a.spec.Nodes >= 5 {
+		return
 	}
-	return name
+	for _, fault := range weakerInSmallClusters {
+		if t, _ := a.rotation.take(fault); t != nil {
+			t.spent += t.cost
+		}
+	}
 }
 
 // leaveEssentials makes an additional cluster skip the essentials. Their strategies keep their places in the opening,
@@ -54,7 +59,7 @@ func (r *rotation) claimOpening(claim func(move string) bool) {
 		return
 	}
 	for i, c := range r.ceded {
-		if slices.Contains(c.turn.First, c.move) && claim(c.name(r.nodes)) {
+		if slices.Contains(c.turn.First, c.move) && claim(c.name()) {
 			r.ceded = slices.Delete(r.ceded, i, i+1)
 			c.turn.deck = slices.Insert(c.turn.deck, 0, c.move)
 			c.turn.opening++
@@ -66,7 +71,7 @@ func (r *rotation) claimOpening(claim func(move string) bool) {
 	for r.opens() {
 		t := r.nextOfOpening()
 		c := cession{t, t.deck[0]}
-		if claim(c.name(r.nodes)) {
+		if claim(c.name()) {
 			return
 		}
 		t.remove(0)

@@ -84,9 +84,16 @@ func TestAnAdditionalClusterLeavesTheEssentialsToTheFirst(t *testing.T) {
 	}
 }
 
-func TestALargerClusterRepeatsWhatASmallOneTestsLess(t *testing.T) {
-	small, large, owners := rotationOf(t, nemesis.Default, Share{}), rotationOf(t, nemesis.Default, Share{}), claims{}
-	small.nodes = 3
-	require.Subset(t, wholeOpening(small, owners.of(2)), weakerInSmallClusters)
-	require.ElementsMatch(t, weakerInSmallClusters, wholeOpening(large, owners.of(1)))
+func TestASmallAdditionalClusterLeavesTheCandidatesToTheFirst(t *testing.T) {
+	faults, err := nemesis.Parse(nemesis.Default)
+	require.NoError(t, err)
+	opening := func(nodes int, additional bool) []string {
+		spec := Spec{Faults: faults, Nodes: nodes, Duration: time.Minute}
+		return wholeOpening(newAdaptive(spec, Run{Team: Team{Additional: additional}}).rotation, nil)
+	}
+	require.Subset(t, opening(3, false), weakerInSmallClusters)
+	require.Subset(t, opening(5, true), weakerInSmallClusters)
+	for _, fault := range weakerInSmallClusters {
+		require.NotContains(t, opening(3, true), fault)
+	}
 }

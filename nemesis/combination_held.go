@@ -55,10 +55,9 @@ func (c *combination) interruptTransfer() []stage {
 		if c.traps == nil {
 			return nil
 		}
-		var traps []cluster.Trap
-		for _, l := range towards([]string{cmp.Or(c.watcher.Watch().leader(0, c.target), c.scene.Leader)}, []string{c.target}) {
-			traps = append(traps, cluster.Trap{Action: cluster.Hold, Link: l, Most: 1, MinSize: bulkSize, ResetSender: true})
-		}
+		from := cmp.Or(c.watcher.Watch().leader(0, c.target), c.connected()[0])
+		traps := []cluster.Trap{{Action: cluster.Hold, Link: cluster.Link{From: from, To: c.target}, Most: 1,
+			MinSize: bulkSize, ResetSender: true}}
 		if err := errors.Join(c.traps.look(ctx), c.traps.network.SetTraps(ctx, traps)); err != nil {
 			return err
 		}

@@ -128,7 +128,8 @@ func (c *combination) list(ctx context.Context, node string) []string {
 	} else {
 		members.Voters, err = admin.Members(ctx, node, true)
 	}
-	if err != nil || len(members.Voters) == 0 || len(Without(slices.Concat(members.Voters, members.Learners), nodes...)) > 0 {
+	strangers := Without(slices.Concat(members.Voters, members.Learners), nodes...)
+	if err != nil || len(members.Voters) == 0 || len(strangers) > 0 {
 		return nil
 	}
 	request.Return, request.Listed = c.elapsed(), &membership.Config{Voters: slices.Sorted(slices.Values(members.Voters)),

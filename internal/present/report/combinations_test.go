@@ -39,9 +39,10 @@ func TestTheRecoveryFromACombinationAllowsForItsEffects(t *testing.T) {
 	faults, err := JoinFaults([]nemesis.Event{
 		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Install, Outcome: nemesis.Outcome{Targets: []string{"n1"}}},
 		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Heal, Outcome: nemesis.Outcome{Result: nemesis.ResultHealed,
-			Crashes: 1, Links: []cluster.Link{{From: "n1", To: "n2"}}, Combination: &nemesis.Combination{}}}})
+			Crashes: 1, Links: []cluster.Link{{From: "n1", To: "n2"}}, Combination: &nemesis.Combination{
+				Killed: map[string]cluster.ProcessState{"n2": {State: "dead"}}}}}})
 	require.NoError(t, err)
 	require.Equal(t, []record.Link{{From: "n1", To: "n2"}}, faults[0].Cut)
-	require.Equal(t, []string{"n1"}, faults[0].Restarted)
+	require.Equal(t, []string{"n2"}, faults[0].Restarted, "the kill may hit a peer of the target")
 	require.True(t, faults[0].Unclear)
 }

@@ -44,12 +44,13 @@ func TestFewEpisodesReachAllPairsAndTriples(t *testing.T) {
 	}
 }
 
+// In a round, each set comes up once for each of its pairs and triples, and twice if it has no restart. Those that make
+// a node install a snapshot come up three times as often.
+const combinationRound = (5+2*10)*1 + (10+2*10)*4 + (10+2*5)*10 + 2*((0+2*1)*1+(1+2*3)*4+(3+2*3)*10)
+
 func TestEverySetGetsItsTurnAfterThat(t *testing.T) {
-	// In a round, each set comes up once for each of its pairs and triples, and twice if it has no restart.
-	// Those that make a node install a snapshot come up three times as often.
-	const round = (5+2*10)*1 + (10+2*10)*4 + (10+2*5)*10 + 2*((0+2*1)*1+(1+2*3)*4+(3+2*3)*10)
 	played := map[string]int{}
-	for _, set := range playCombinations(newTestCombiner(t), 1, round, "") {
+	for _, set := range playCombinations(newTestCombiner(t), 1, combinationRound, "") {
 		played[set]++
 	}
 	require.Len(t, played, 15+20+15)
@@ -66,7 +67,7 @@ func TestAConditionThatIsNeverObservedIsNotReachedAndTakesLittleTime(t *testing.
 	require.LessOrEqual(t, tries, 5)
 }
 
-func TestTheClustersOfATeamPlayDifferentSets(t *testing.T) {
+func TestTheClustersOfATeamDoOneSearch(t *testing.T) {
 	owners := claims{}
 	var team []combiner
 	for number := range 3 {
@@ -75,9 +76,9 @@ func TestTheClustersOfATeamPlayDifferentSets(t *testing.T) {
 		team = append(team, c)
 	}
 	var sets []string
-	for turn := range 9 {
+	for turn := range combinationRound {
 		sets = append(sets, playCombinations(team[turn%len(team)], 1, 1, "")...)
 	}
-	distinct := slices.Compact(slices.Sorted(slices.Values(sets)))
-	require.Len(t, distinct, len(sets))
+	require.ElementsMatch(t, playCombinations(newTestCombiner(t), 1, combinationRound, ""), sets)
+	require.Len(t, slices.Compact(slices.Sorted(slices.Values(sets[:2*len(team)]))), 2*len(team))
 }

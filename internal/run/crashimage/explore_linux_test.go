@@ -129,7 +129,11 @@ func TestImagesInNamespaces(t *testing.T) {
 	})
 	t.Run("damage that the failure of the run has left", func(t *testing.T) {
 		r, _ := exploreStore(t, "poisoned", 1, func(c checker.CrashImages) bool { return c.Unconfirmed > 0 },
-			func(s *Setup) { s.Intact = s.Ops[5].Invoke })
+			func(s *Setup) {
+				// While the damage is being done or repaired, a power loss may show it although a mere kill does not.
+				during := func(op history.Op) checker.Span { return checker.Span{From: op.Invoke, To: op.Return} }
+				s.Intact, s.Excluded = s.Ops[5].Invoke, []checker.Span{during(s.Ops[5]), during(s.Ops[15])}
+			})
 		require.Empty(t, r.Failures)
 		require.Contains(t, strings.Join(r.Notes, " "), "Only the time before the first fault")
 	})

@@ -275,12 +275,12 @@ func TestReadersAuditAnUncommittedWrite(t *testing.T) {
 
 // A retried write that takes effect twice restores an old value of its key, which may have been retired long ago.
 func TestReadersAuditADelayedWrite(t *testing.T) {
-	const delayedAt, healed = 10 * time.Second, 30 * time.Second
+	const delayedAt, healed, audit = 10 * time.Second, 30 * time.Second, 200 * time.Millisecond
 	for seed := range uint64(5) {
 		c := &replicated{notices: map[time.Duration]Notice{healed: {FaultHealed, []string{"n1"}}}}
 		delayed, read := map[string]bool{}, map[string]bool{}
 		c.intercept = func(op Op, e *history.Event) bool {
-			if op.Node == "n1" && op.F == history.Read && c.now >= healed && delayed[op.Key] {
+			if op.Node == "n1" && op.F == history.Read && c.now >= healed && c.now < healed+audit && delayed[op.Key] {
 				read[op.Key] = true
 			}
 			if op.F != history.Write || c.now < delayedAt || len(delayed) == 5 {
@@ -289,7 +289,7 @@ func TestReadersAuditADelayedWrite(t *testing.T) {
 			delayed[op.Key], e.Type, e.Time = true, history.Info, c.now+retryTime
 			return true
 		}
-		c.run(t, full(seed), healed+500*time.Millisecond)
+		c.run(t, full(seed), healed+time.Second)
 		require.GreaterOrEqual(t, len(read), 3, "seed %d: only some keys are saved for the final reads", seed)
 	}
 }

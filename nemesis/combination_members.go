@@ -23,7 +23,7 @@ func toRemoveBystander(c cluster.Cluster) error {
 		return errNoMembershipAPI
 	}
 	if RejoinsEmpty(a) || a.AddedFirst() || membershipFeatures(a).JoinsOnStart {
-		return errors.New("a system whose removed nodes keep running and can rejoin with their data")
+		return errRejoinsEmpty
 	}
 	if len(c.Nodes()) < minReconfiguredNodes {
 		return fmt.Errorf("at least %d nodes", minReconfiguredNodes)
@@ -100,10 +100,6 @@ func (c *combination) reconfigure() stage {
 	}}
 }
 
-func sameNodes(a, b []string) bool {
-	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
-}
-
 // elapsed returns the time since the run began.
 func (c *combination) elapsed() time.Duration {
 	if clock, ok := c.scene.View.(RunClock); ok {
@@ -172,7 +168,7 @@ func (r *removal) Heal(ctx context.Context) Outcome {
 		r.undecided, r.pending = false, time.Now().Add(PendingTime)
 	}
 	o := r.membershipFault.Heal(ctx)
-	o.Processes = nil // they would replace those of the target
+	o.Processes = nil // the combination reports the process that it has killed
 	return o
 }
 

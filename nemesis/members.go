@@ -97,13 +97,15 @@ func toChangeMembers(keepsData bool) Ability {
 		case a == nil:
 			return errNoMembershipAPI
 		case keepsData && RejoinsEmpty(a):
-			return errors.New("a system whose removed nodes keep running and can rejoin with their data")
+			return errRejoinsEmpty
 		}
 		return nil
 	}
 }
 
 var errNoMembershipAPI = errors.New("a system with a membership API: see docs/guides/membership.md")
+
+var errRejoinsEmpty = errors.New("a system whose removed nodes keep running and can rejoin with their data")
 
 // MembershipAPI returns the cluster's software if it implements the generic membership API, and nil otherwise.
 func MembershipAPI(c cluster.Cluster) cluster.Administered {
@@ -286,11 +288,15 @@ func (r *membershipFault) withMembers(ctx context.Context,
 // whole returns an error if the members differ from the original ones.
 func (r *membershipFault) whole(ctx context.Context) error {
 	return r.withMembers(ctx, func(context.Context, cluster.Administrator, string) error {
-		if !slices.Equal(r.members, slices.Sorted(slices.Values(r.before))) {
+		if !sameNodes(r.members, r.before) {
 			return fmt.Errorf("the members are %v, but should be %v", r.members, r.before)
 		}
 		return nil
 	})
+}
+
+func sameNodes(a, b []string) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
 // dismiss kills a node and deletes it together with its disk.

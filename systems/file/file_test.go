@@ -424,7 +424,7 @@ client = ["sh", "asks.sh"]`)
 	require.Equal(t, "leader", seen("capital").Role)
 	require.Equal(t, "leader", seen("boolean").Role)
 	nodes = []cluster.Node{{ID: "n2"}}
-	require.Equal(t, "leader", seen("n2").Role, "it is told that it is alone")
+	require.Equal(t, "leader", seen("n2").Role, "the request says that there is only one node")
 }
 
 // Catches a setting that keeps a value it should override or loses one it should inherit, and one that is mistaken for

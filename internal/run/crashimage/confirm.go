@@ -40,14 +40,15 @@ func (e *explorer) patience() time.Duration {
 	return patience
 }
 
-// controlIsolated runs a control at the last instant, in a network of its own.
-func (e *explorer) controlIsolated(ctx context.Context, node string, minAlone time.Duration) (*trial, error) {
+// controlIsolated runs a control in a network of its own.
+func (e *explorer) controlIsolated(ctx context.Context, node string, latest time.Time,
+	minAlone time.Duration) (*trial, error) {
 	w, err := e.hire()
 	if err != nil {
 		return nil, err
 	}
 	defer func() { e.crew.idle = append(e.crew.idle, w) }()
-	return e.control(ctx, w, node, e.end, minAlone)
+	return e.control(ctx, w, node, latest, minAlone)
 }
 
 // control runs a control on a node, or on the whole cluster if node is empty. It is at the last usable instant that is
@@ -134,7 +135,7 @@ func (e *explorer) controlEarly(ctx context.Context) (passed bool, err error) {
 // controlIsolation checks that the whole system works in a network of its own. If it does not, for example because it
 // redirects clients to its own address, its trials get the network of the run. It reports whether either works.
 func (e *explorer) controlIsolation(ctx context.Context) (passed bool, err error) {
-	t, err := e.controlIsolated(ctx, "", 0)
+	t, err := e.controlIsolated(ctx, "", e.lastEarlyInstant(), 0)
 	if err != nil || t.problem == nil {
 		return err == nil && t.passed(), err
 	}
@@ -246,7 +247,7 @@ func (e *explorer) reviewOne(ctx context.Context, t *trial) (settled bool, err e
 	s := e.symptoms[signature]
 	if !t.complete && !s.compared {
 		// A node may look idle just before it exits, so the control gets more time than the suspect needed.
-		control, err := e.controlIsolated(ctx, t.key.node, 2*t.took)
+		control, err := e.controlIsolated(ctx, t.key.node, e.end, 2*t.took)
 		if err != nil {
 			return false, err
 		}

@@ -18,6 +18,8 @@ type source struct {
 	parent *state // the image that the recovery began with; nil for a trace of the run
 	end    time.Time
 	number int // counts the recoveries from 1
+	// lateFrom is the time of the first entry past the horizon, or zero.
+	lateFrom time.Time
 }
 
 // A point is one call in a trace.
@@ -54,6 +56,7 @@ type class struct {
 	name   string
 	points []point
 	calls  int
+	weight float64 // of the calls, while they are being sampled; see horizon.weight
 	// seconds counts the seconds of the workload in which it has calls, for each node. second is the last of them.
 	seconds, second int
 	// tries counts the states that were chosen, and next is the number of the next one in the sample. Both are for a node
@@ -120,6 +123,10 @@ const (
 
 // sample returns a random sample of the usable calls of each point in a trace, as classes of their own.
 func (e *explorer) sample(s *source, into map[string]*class) error {
+	h, err := e.horizonOf(s)
+	if err != nil {
+		return err
+	}
 	var namer crashpoint.Namer
 	for r := s.trace.Read(0); ; {
 		position := r.Position
@@ -131,6 +138,9 @@ func (e *explorer) sample(s *source, into map[string]*class) error {
 			return err
 		case entry.Kind == disktrace.Mount:
 			namer = crashpoint.Namer{}
+		}
+		if s.lateFrom.IsZero() && h.isLate(position) {
+			s.lateFrom = entry.At
 		}
 		if entry.Call.Op == "" {
 			continue
@@ -150,10 +160,11 @@ func (e *explorer) sample(s *source, into map[string]*class) error {
 			second != c.second {
 			c.seconds, c.second = c.seconds+1, second
 		}
-		if c.calls++; len(c.points) < sampleSize {
+		weight := h.weight(position)
+		if c.calls, c.weight = c.calls+1, c.weight+weight; len(c.points) < sampleSize {
 			c.points = append(c.points, point{s, position, c.name})
-		} else if i := e.rand.IntN(c.calls); i < sampleSize {
-			c.points[i] = point{s, position, c.name}
+		} else if i := e.rand.Float64() * c.weight / weight; i < sampleSize {
+			c.points[int(i)] = point{s, position, c.name}
 		}
 	}
 }

@@ -13,13 +13,17 @@ import (
 	"coup/checker"
 )
 
-// wasConfined reports whether the logs or the clients' errors of the run in dir show a write that failed because the
-// cluster is an additional one, for which most of the machine's files are read-only.
-func wasConfined(dir string) bool {
+// mentionsReadOnly reports whether the logs or the clients' errors of the run in dir speak of a read-only file. Most of
+// the machine's files are read-only for an additional cluster, so that shows a refused write, unless the first cluster
+// speaks of one too. dir may be empty.
+func mentionsReadOnly(dir string) bool {
+	if dir == "" {
+		return false
+	}
 	for _, pattern := range []string{"*.log", "*/*.log", "nodes/*/*.log", "history.jsonl"} {
 		logs, _ := fs.Glob(os.DirFS(dir), pattern) // the pattern is valid
 		for _, name := range logs {
-			if mentionsReadOnly(filepath.Join(dir, name)) {
+			if hasReadOnlyError(filepath.Join(dir, name)) {
 				return true
 			}
 		}
@@ -31,8 +35,8 @@ func wasConfined(dir string) bool {
 // the letters of its name.
 var readOnlyError = regexp.MustCompile(`read[- ]?only ?file ?system|readonly database|\berofs\b|\b(errno|os error)[ :=]{1,3}30\b`)
 
-// mentionsReadOnly reports whether a file matches readOnlyError.
-func mentionsReadOnly(path string) bool {
+// hasReadOnlyError reports whether a file matches readOnlyError.
+func hasReadOnlyError(path string) bool {
 	file, err := os.Open(path)
 	if err != nil {
 		return false
@@ -52,6 +56,15 @@ func mentionsReadOnly(path string) bool {
 	}
 }
 
+func textOf(f checker.Failure) string {
+	return strings.Join(append([]string{f.Title}, f.Proof...), "\n")
+}
+
+// showsRefusedWrite reports whether the proof of a failure matches readOnlyError.
+func showsRefusedWrite(f checker.Failure) bool {
+	return readOnlyError.MatchString(strings.ToLower(textOf(f)))
+}
+
 // failedWrite matches a message about a file that could not be written, without its cause. The group is the path.
 var failedWrite = regexp.MustCompile(`(?i)(?:(?:cannot|can't|could not|couldn't|unable to|failed(?: to)?|error:?) ` +
 	`(?:re)?(?:open|creat|writ|sav|mkdir|mak|renam|remov|delet|lock|touch|append)[\w :]{0,40}?|` +
@@ -63,7 +76,7 @@ const unopenedDatabase = "unable to open database file"
 // mayShowRefusedWrite reports whether the proof of a failure of the run in dir speaks of a file that an additional
 // cluster cannot write. The rest of the logs does not count: most systems warn of files that they can do without.
 func mayShowRefusedWrite(f checker.Failure, dir string) bool {
-	text := strings.Join(append([]string{f.Title}, f.Proof...), "\n")
+	text := textOf(f)
 	return strings.Contains(text, unopenedDatabase) ||
 		slices.ContainsFunc(failedWrite.FindAllStringSubmatch(text, -1), func(match []string) bool {
 			return isReadOnly(filepath.Clean(match[1]), dir)

@@ -59,6 +59,16 @@ func (m Member) dismiss() { _ = os.WriteFile(m.dismissal(), nil, 0o600) } // oth
 // outside is the file in which the first cluster describes a write outside {data} that it has made after its warm-up.
 func (m Member) outside() string { return filepath.Join(m.Dir, "outside") }
 
+// firstRun is a symbolic link to the run directory of the first cluster. It is missing until that has started.
+func (m Member) firstRun() string { return filepath.Join(m.Dir, "first") }
+
+// linkRun creates firstRun if the cluster is the first. Without it, any mention of a read-only file counts.
+func (m Member) linkRun(dir string) {
+	if dir, err := filepath.Abs(dir); err == nil && !m.Additional() {
+		_ = os.Symlink(dir, m.firstRun())
+	}
+}
+
 // A Measurement describes the first cluster of a Team at the end of its warm-up.
 type Measurement struct {
 	Usage
@@ -74,6 +84,7 @@ func (m Member) join(s *runner.Setup, events sender) {
 	s.Observer, s.Team = o, schedule.Team{Claim: m.claim, Additional: m.Additional(), Dismissed: o.dismissed.Load}
 	s.Start = func(ctx context.Context, options cluster.Options) (_ cluster.Cluster, err error) {
 		o.dir, o.began = options.Dir, takeSample()
+		m.linkRun(options.Dir)
 		o.cluster, err = start(ctx, options)
 		return o.cluster, err
 	}
@@ -133,10 +144,12 @@ func (o *memberObserver) Step(s runner.Step) {
 // moves back while the others still have time for them. watchLogs may last as long as the process.
 func (o *memberObserver) watchLogs(dir string) {
 	const restFactor = 100 // long logs are read less often
-	for begun := time.Now(); !wasConfined(dir); begun = time.Now() {
+	for begun := time.Now(); !mentionsReadOnly(dir); begun = time.Now() {
 		time.Sleep(max(time.Second, restFactor*time.Since(begun)))
 	}
-	o.dismissed.Store(true)
+	if !mentionsReadOnly(o.member.firstRun()) {
+		o.dismissed.Store(true)
+	}
 }
 
 // Progress implements runner.Observer.

@@ -213,7 +213,7 @@ func (w *teamwork) dismissAll() {
 // record adds a cluster that has ended to the result.
 func (w *teamwork) record(m *member, c Cluster, err error) {
 	outside, _ := os.ReadFile(m.outside()) // it seldom exists
-	m.ended, w.result.outside = true, string(outside)
+	m.ended, w.result.outside, w.result.first = true, string(outside), m.firstRun()
 	own := w.result.add(c, m.options.Nodes, w.Setup.Options.Nodes, err, context.Cause(w.ctx) == errStopped)
 	if !own.counts() {
 		m.withdraw()

@@ -28,6 +28,7 @@ type TeamResult struct {
 
 	err     error
 	outside string // see Member.outside
+	first   string // see Member.firstRun
 }
 
 // A TeamCluster is the result of one cluster of a Team.
@@ -37,11 +38,14 @@ type TeamCluster struct {
 	// Ignored says why an additional cluster has no bearing on the run, as a clause. It is empty if it has.
 	Ignored string
 
-	order    int  // in which it ended
-	smaller  bool // it had fewer nodes than the first
-	confined bool // see wasConfined
-	// doubt says why a refused write may explain its failures although no log shows one, as a clause.
-	doubt string
+	order   int  // in which it ended
+	smaller bool // it had fewer nodes than the first
+	// readOnly means that its record mentions a read-only file, and confined that the record of the first does not.
+	readOnly, confined bool
+	// doubt says why its limits may explain its failures although nothing proves that, as a clause. undersized means that
+	// the limit is its size, and not a refused write.
+	doubt      string
+	undersized bool
 }
 
 // add takes in a cluster that has ended, and returns its result so far. stopped means that another has failed.
@@ -54,26 +58,32 @@ func (r *TeamResult) add(c Cluster, nodes, planned int, err error, stopped bool)
 	}
 	c.Stopped = stopped && c.Report.Verdict == checker.Inconclusive
 	r.Clusters = append(r.Clusters, TeamCluster{Cluster: c, Nodes: nodes, order: len(r.Clusters), smaller: nodes < planned,
-		confined: c.Number > 1 && c.Dir != "" && wasConfined(c.Dir)})
-	// A later cluster can show that an earlier one was large enough.
-	tolerant := slices.ContainsFunc(r.Clusters, TeamCluster.mayNeedMoreNodes) &&
-		slices.ContainsFunc(r.Clusters, func(c TeamCluster) bool { return c.smaller && c.survivedALoss() })
+		readOnly: c.Number > 1 && mentionsReadOnly(c.Dir)})
+	// A later cluster can show that an earlier one was large enough, or that it logged nothing unusual.
+	shown := r.tolerance()
+	routine := slices.ContainsFunc(r.Clusters, func(c TeamCluster) bool { return c.readOnly }) &&
+		mentionsReadOnly(r.first)
 	for i := range r.Clusters {
-		r.Clusters[i].doubt = r.Clusters[i].whyDoubtful(r.outside)
-		r.Clusters[i].Ignored = r.Clusters[i].whyIgnored(tolerant)
+		c := &r.Clusters[i]
+		c.confined = c.readOnly && !routine
+		c.doubt = c.suspectedWrite(r.outside)
+		if c.undersized = c.doubt == "" && !c.confined && shown == lostAnyNode && c.mayLackVotes(); c.undersized {
+			c.doubt = c.sizeExcuse()
+		}
+		c.Ignored = c.whyIgnored(shown)
 	}
 	return r.Clusters[len(r.Clusters)-1]
 }
 
-// whyDoubtful returns the value of doubt. outside describes what the first cluster has written outside {data}, if
-// anything.
-func (c TeamCluster) whyDoubtful(outside string) string {
+// suspectedWrite returns why a refused write may explain the failures of the cluster, or "" if it cannot or certainly
+// does. outside describes what the first cluster has written outside {data}, if anything.
+func (c TeamCluster) suspectedWrite(outside string) string {
 	switch {
 	case c.Number == 1 || c.confined || !c.blames():
 		return ""
 	case outside != "":
 		return outside + ", which only the first cluster may"
-	case slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool {
+	case c.readOnly || slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool {
 		return mayShowRefusedWrite(f, c.Dir)
 	}):
 		return "it may have tried to write outside {data}, which only the first cluster may"
@@ -81,8 +91,8 @@ func (c TeamCluster) whyDoubtful(outside string) string {
 	return ""
 }
 
-// whyIgnored returns the value of Ignored. tolerant means that a smaller cluster has survived the loss of a node.
-func (c TeamCluster) whyIgnored(tolerant bool) string {
+// whyIgnored returns the value of Ignored, given what the smaller clusters have survived.
+func (c TeamCluster) whyIgnored(shown tolerance) string {
 	switch {
 	case c.Number == 1:
 		return ""
@@ -94,9 +104,8 @@ func (c TeamCluster) whyIgnored(tolerant bool) string {
 		return "it was stopped after another had failed"
 	case c.Report.Stats.OK == 0:
 		return "it never served a request"
-	case c.mayNeedMoreNodes() && !tolerant:
-		return fmt.Sprintf("its outage may only mean that the system's settings need more than %s (test that with "+
-			"--nodes %d)", format.Of(c.Nodes, "node"), c.Nodes)
+	case c.mayNeedMoreNodes() && shown == lostNoNode:
+		return c.sizeExcuse()
 	case c.Report.Verdict == checker.Pass && (c.Report.Scope == nil || len(c.Report.Scope.Injected) == 0):
 		return "it ended before its first fault"
 	case c.blames() || c.Report.Verdict == checker.Pass:
@@ -117,50 +126,6 @@ func (c TeamCluster) has(v checker.Verdict) bool {
 // exits, may explain an outage.
 func (c TeamCluster) blames() bool {
 	return c.has(checker.Violation) || c.has(checker.Unavailable) && c.Report.Verdict != checker.Harness
-}
-
-// mayNeedMoreNodes reports whether the cluster failed as one does whose settings list more members than it has.
-func (c TeamCluster) mayNeedMoreNodes() bool {
-	return c.smaller && c.blames() && !c.has(checker.Violation)
-}
-
-// lossesOfANode are faults that take one node away for as long as they are active.
-var lossesOfANode = []string{"kill-leader", "kill-node", "isolate-leader", "isolate-follower", "pause-leader",
-	"pause-isolated-leader", "kill-isolated-leader"}
-
-// survivedALoss reports whether the cluster acknowledged a change while it lacked a node, and could replace a leader.
-func (c TeamCluster) survivedALoss() bool {
-	served := slices.ContainsFunc(c.Report.Coverage.Rows, func(row checker.CoverageRow) bool {
-		changes := row.Write.OK + row.CAS.OK
-		for f, count := range row.Others {
-			if f.Changes() {
-				changes += count.OK
-			}
-		}
-		return changes > 0 && slices.Contains(lossesOfANode, row.Fault)
-	})
-	if !served {
-		return false
-	}
-	_, evidence, err := report.Load(c.Dir)
-	return err == nil && canFailOver(evidence)
-}
-
-// canFailOver reports whether another node took over while the leader was lost, or whether the nodes report no leader.
-// A primary may serve without a replica although the settings require more votes for a failover than are left.
-func canFailOver(e checker.Evidence) bool {
-	leads := slices.DeleteFunc(slices.Clone(e.Observations), func(o checker.Observation) bool {
-		return o.Role != nemesis.RoleLeader
-	})
-	return len(leads) == 0 || slices.ContainsFunc(e.Faults, func(f checker.Fault) bool {
-		return slices.Contains(lossesOfANode, f.Name) && slices.ContainsFunc(leads, func(o checker.Observation) bool {
-			return f.Attempt == checker.Installed && f.Begun <= o.Asked && o.Time <= f.To &&
-				!slices.Contains(f.Targets, o.Node) && slices.ContainsFunc(leads, func(before checker.Observation) bool {
-				return before.Time < f.From && slices.Contains(f.Targets, before.Node) &&
-					(len(o.Of) == 0 || len(record.Intersection(o.Of, before.Of)) > 0)
-			})
-		})
-	})
 }
 
 // failed reports whether a failure has decided the run. A known one has not: another cluster may find a new one.
@@ -192,13 +157,14 @@ func (r TeamResult) conclude(results string) (TeamResult, error) {
 	return r, nil
 }
 
-// doubts returns a reason for each cluster that does not count, but may have shown a bug. A refused write
-// explains a crash or an outage, if it is certain. Wrong data may come from the first cluster's files, but may just as
-// well be a bug.
+// doubts returns a reason for each cluster that does not count, but may have shown a bug. A refused write that is
+// certain explains an outage, a failed start, and a crash that mentions it. Wrong data may come from the first
+// cluster's files, but may just as well be a bug.
 func (r TeamResult) doubts() (all []checker.Reason) {
 	for _, c := range r.Clusters {
 		if c.doubt != "" || c.confined && slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool {
-			return f.Verdict == checker.Violation && !failure.IsCrash(f)
+			explained := failure.IsCrash(f) && (c.Report.Stats.OK == 0 || showsRefusedWrite(f))
+			return f.Verdict == checker.Violation && !explained
 		}) {
 			all = append(all, checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: c.WhyIgnored()})
 		}
@@ -269,7 +235,7 @@ func (c TeamCluster) WhyIgnored() string {
 	case !c.confined && !c.Stopped && len(c.Report.Reasons) > 0:
 		text += " " + c.Report.Reasons[0].Text
 	}
-	if c.doubt != "" || c.confined && c.blames() {
+	if c.doubt != "" && !c.undersized || c.confined && c.blames() {
 		text += " Run with --workers 1 to see whether the write caused that."
 	}
 	return text

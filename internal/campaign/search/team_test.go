@@ -70,6 +70,7 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 	if err != nil {
 		return runner.Conclusion{}, err
 	}
+	m.linkRun(run.Dir())
 	own := []string{"kill-leader", "split", "bridge", "kill-all"}[(m.Number-1)%4]
 	r := checker.Report{Verdict: checker.Pass, Stats: checker.Stats{OK: 1}, Scope: &checker.Scope{Injected: []string{own}}}
 	length, begun := s.Options.Duration, time.Now()
@@ -254,18 +255,25 @@ func TestAPassKeepsTheLimitsAndTheIgnoredFailuresOfAdditionalClusters(t *testing
 	require.Equal(t, "Cluster 2: A limit of one.", notes[3])
 }
 
-func TestWrongDataInAClusterThatDoesNotCountPreventsAPass(t *testing.T) {
-	for kind, want := range map[record.AnomalyKind]checker.Verdict{record.AnomalyLostWrite: checker.Inconclusive,
-		record.AnomalyExit: checker.Pass} {
+func TestAViolationThatARefusedWriteDoesNotExplainPreventsAPass(t *testing.T) {
+	for _, c := range []struct {
+		kind  record.AnomalyKind
+		proof string
+		want  checker.Verdict
+	}{
+		{record.AnomalyLostWrite, "Read-only file system", checker.Inconclusive},
+		{record.AnomalyExit, "panic: the lease has expired", checker.Inconclusive},
+		{record.AnomalyExit, "panic: open /var/lib/n1: Read-only file system", checker.Pass},
+	} {
 		f := &fakeTeam{ends: func(number int, r *checker.Report, dir string) time.Duration {
 			if number == 2 {
 				r.Reasons = []checker.Reason{{Verdict: checker.Violation}}
-				r.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Kind: kind}}
+				r.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Kind: c.kind, Proof: []string{c.proof}}}
 				_ = os.WriteFile(filepath.Join(dir, "node.log"), []byte("warning: Read-only file system"), 0o644)
 			}
 			return 0
 		}}
-		require.Equal(t, want, f.do(t).Report.Verdict, kind)
+		require.Equal(t, c.want, f.do(t).Report.Verdict, c)
 	}
 }
 
@@ -304,16 +312,55 @@ func TestOnlyAFailoverWithoutTheLeaderShowsThatAClusterIsLargeEnough(t *testing.
 	leads := func(node string, at time.Duration, of ...string) checker.Observation {
 		return checker.Observation{Node: node, Role: "leader", Asked: at, Time: at, Of: of}
 	}
-	with := func(seen ...checker.Observation) bool {
-		return canFailOver(checker.Evidence{Observations: seen, Faults: []checker.Fault{
+	with := func(seen ...checker.Observation) tolerance {
+		return failoverIn(checker.Evidence{Observations: seen, Faults: []checker.Fault{
 			{Name: "isolate-leader", Attempt: checker.Installed, Targets: []string{"n1"}, Begun: 10, From: 18, To: 20}}})
 	}
-	require.True(t, with(), "the system has no leader")
-	require.True(t, with(leads("n1", 1), leads("n2", 15)))
-	require.False(t, with(leads("n1", 1), leads("n1", 15)))
-	require.False(t, with(leads("n1", 1), leads("n2", 25)), "all nodes could vote")
-	require.False(t, with(leads("n2", 1), leads("n2", 15)), "the fault hit a follower")
-	require.False(t, with(leads("n1", 1, "a"), leads("n2", 15, "b")), "another shard")
+	require.Equal(t, lostAnyNode, with(), "the nodes report no leader")
+	require.Equal(t, lostLeader, with(leads("n1", 1), leads("n2", 15)))
+	require.Equal(t, lostNoNode, with(leads("n1", 1), leads("n1", 15)))
+	require.Equal(t, lostNoNode, with(leads("n1", 1), leads("n2", 25)), "all nodes could vote")
+	require.Equal(t, lostNoNode, with(leads("n2", 1), leads("n2", 15)), "the fault hit a follower")
+	require.Equal(t, lostNoNode, with(leads("n1", 1, "a"), leads("n2", 15, "b")), "another shard")
+}
+
+// Catches a correct system that is blamed because its elections need three votes, and its client reports no roles.
+func TestWithoutRolesTheSizeOfAClusterMayExplainAnOutageOfAllNodes(t *testing.T) {
+	for kind, want := range map[record.AnomalyKind]checker.Verdict{record.AnomalyOutage: checker.Inconclusive,
+		record.AnomalyNodeOutage: checker.Unavailable} {
+		f := &fakeTeam{ends: func(number int, r *checker.Report, _ string) time.Duration {
+			if number != 2 {
+				r.Coverage.Rows = []checker.CoverageRow{{Fault: "kill-node", Write: checker.Count{OK: 1}}}
+				return 0
+			}
+			r.Reasons = []checker.Reason{{Verdict: checker.Unavailable}}
+			r.DistinctFailures = []checker.Failure{{Verdict: checker.Unavailable, Kind: kind}}
+			return 10 * time.Second
+		}}
+		r := f.do(t)
+		require.Equal(t, want, r.Report.Verdict, kind)
+		if want == checker.Inconclusive {
+			require.Contains(t, r.Report.Reasons[len(r.Report.Reasons)-1].Text, "--nodes 3")
+		}
+	}
+}
+
+// A replica may refuse writes in the words of a read-only file system.
+func TestWhatTheFirstClusterLogsTooShowsNoRefusedWrite(t *testing.T) {
+	for _, fails := range []bool{false, true} {
+		f := &fakeTeam{ends: func(number int, r *checker.Report, dir string) time.Duration {
+			_ = os.WriteFile(filepath.Join(dir, "history.jsonl"), []byte("attempt to write a readonly database"), 0o644)
+			if fails && number == 2 {
+				r.Reasons = []checker.Reason{{Verdict: checker.Unavailable}}
+			}
+			return 0
+		}}
+		if r := f.do(t); fails {
+			require.Equal(t, checker.Inconclusive, r.Report.Verdict)
+		} else {
+			require.Contains(t, r.Report.Scope.Injected, "split", "the fault of the second cluster")
+		}
+	}
 }
 
 func TestTheSignsOfAReadOnlyFileSystem(t *testing.T) {
@@ -322,7 +369,7 @@ func TestTheSignsOfAReadOnlyFileSystem(t *testing.T) {
 		"errno 300": false, "Kind(ReadOnlyFilesystem)": true} {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "node.log"), []byte(line), 0o644))
-		require.Equal(t, want, wasConfined(dir), line)
+		require.Equal(t, want, mentionsReadOnly(dir), line)
 	}
 }
 

@@ -1,12 +1,10 @@
 package nemesis
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"coup/cluster"
@@ -25,6 +23,7 @@ const stagePoll = 25 * time.Millisecond
 // combinationOptions holds the settings of the fault.
 type combinationOptions struct {
 	set        ConditionSet // empty means a random triple
+	scheduled  bool         // a schedule has chosen the set, and not the user
 	operations []Fault      // the system's own faults, which know how to perform its maintenance
 	impossible []Condition  // those that the cluster does not support, if it is known
 }
@@ -43,10 +42,12 @@ func (o combinationOptions) fault() Fault {
 	f.Value = Value{Meaning: "conditions joined by +, each " + conditionWords + OrDrawn, Now: o.set.String(),
 		With: func(value string) (Fault, error) {
 			set, err := ParseConditions(value)
-			return combinationOptions{set, o.operations, o.impossible}.fault(), err
+			return combinationOptions{set: set, operations: o.operations, impossible: o.impossible}.fault(), err
 		}}
 	return f
 }
+
+func (o combinationOptions) isNamed() bool { return o.set.Conditions != nil && !o.scheduled }
 
 func (o combinationOptions) effect() Effect {
 	may := func(c Condition) bool { return o.set.Conditions == nil || o.set.has(c) }
@@ -83,7 +84,9 @@ func WithMaintenance(faults, own []Fault) []Fault {
 	faults = slices.Clone(faults)
 	for i, f := range faults {
 		if f.Combines() {
-			faults[i] = combinationOptions{f.combination.set, own, f.combination.impossible}.fault()
+			options := *f.combination
+			options.operations = own
+			faults[i] = options.fault()
 			faults[i].Weight = f.Weight
 		}
 	}
@@ -113,7 +116,9 @@ func (f Fault) combining(conditions string) Fault {
 	if err != nil {
 		return f
 	}
-	other := combinationOptions{set, f.combination.operations, f.combination.impossible}.fault()
+	options := *f.combination
+	options.set, options.scheduled = set, !options.isNamed()
+	other := options.fault()
 	other.Uses = nil
 	return other
 }
@@ -123,7 +128,7 @@ func (o combinationOptions) install(_ context.Context, s *Scene) (Installed, Out
 	if !watches {
 		return nil, Skipped(errors.New("the nodes cannot be observed"))
 	}
-	c := &combination{scene: s, watcher: watcher, set: o.set, choices: drawChoices(s)}
+	c := &combination{scene: s, watcher: watcher, set: o.set, named: o.isNamed(), choices: drawChoices(s)}
 	c.By, c.Rests, c.Step = Executor{s.Cluster}, Regularly(stagePoll), c.advance
 	if c.set.Conditions == nil {
 		possible := possibleConditions(s.Cluster)
@@ -165,6 +170,7 @@ type combination struct {
 	scene   *Scene
 	watcher Watcher
 	set     ConditionSet
+	named   bool // by the user
 	choices
 	conditionStates
 
@@ -241,7 +247,7 @@ func (c *combination) Heal(ctx context.Context) Outcome {
 		record.Observed = observe(slices.Clip(record.Observed), InMaintenance, c.maintainedAtPeak())
 	}
 	o.Targets, o.Crashes, o.Maintenance = []string{c.target}, c.kills, c.returned
-	o.Combination, o.Untested, o.Membership = &record, record.untested(), c.removal.listings()
+	o.Combination, o.Untested, o.Membership = &record, record.untested(c.named), c.removal.listings()
 	return o
 }
 
@@ -253,18 +259,19 @@ func observe(all []ObservedCondition, c Condition, evidence string) []ObservedCo
 	return append(all, ObservedCondition{c, evidence})
 }
 
-// untested returns the value of Outcome.Untested.
-func (c *Combination) untested() string {
-	requested := c.Set().Conditions
+// untested returns the value of Outcome.Untested. A set that the user has named needs all of its conditions.
+func (c *Combination) untested(named bool) string {
+	needed := len(c.Set().Conditions)
+	if !named {
+		needed = min(needed, 2)
+	}
 	switch {
 	case c.Peak == 0:
 		return "ended before all of its conditions held"
-	case len(c.Observed) >= min(2, len(requested)):
+	case len(c.Observed) >= needed:
 		return ""
+	case len(c.Observed) == 0:
+		return fmt.Sprintf("asked for %s, but observed none of them", c.Requested)
 	}
-	var observed []string
-	for _, condition := range c.Reached() {
-		observed = append(observed, "only "+string(condition))
-	}
-	return fmt.Sprintf("asked for %s, but observed %s", c.Requested, cmp.Or(strings.Join(observed, ""), "none of them"))
+	return fmt.Sprintf("asked for %s, but observed only %s", c.Requested, ConditionSet{c.Reached(), c.Set().Operation})
 }

@@ -49,6 +49,18 @@ func TestARecordedCombinationIsReplayedAndReduced(t *testing.T) {
 		"combination=lagging+restarted"}, reduced)
 }
 
+func TestOnlyASetThatTheUserHasNamedNeedsAllOfItsConditions(t *testing.T) {
+	entry := Planned{Conditions: "lagging+restarted+snapshotted"}
+	for list, named := range map[string]bool{CombinationFault: false, CombinationFault + "=" + entry.Conditions: true} {
+		faults, err := Parse(list)
+		require.NoError(t, err)
+		options := faults[0].As(entry).combination
+		record := Combination{Requested: entry.Conditions, Peak: 1,
+			Observed: []ObservedCondition{{Condition: Lagging}, {Condition: Restarted}}}
+		assert.Equal(t, named, record.untested(options.isNamed()) != "", list)
+	}
+}
+
 func TestLagNeedsAWriteElsewhereAfterThePartition(t *testing.T) {
 	c := combination{choices: choices{target: "n1"}, conditionStates: conditionStates{lags: true, laggingAt: time.Second}}
 	const before, after = time.Second - 1, time.Second + 1

@@ -2,8 +2,10 @@ package failure
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
+	"coup/cluster"
 	"coup/internal/format"
 	"coup/nemesis"
 )
@@ -34,23 +36,53 @@ func (f *fault) operation() string {
 	return nemesis.Recorded(f.Event).Maintenance()
 }
 
-// combinationAction describes a combination, without the final period.
-func (f *fault) combinationAction() string {
+// combinationAction describes a combination, without the final period. The failure itself may have kept coup from
+// observing a condition, so it also names the actions that no observation covers.
+func (f *fault) combinationAction(s *symptom) string {
 	c := f.Combination
-	if len(c.Observed) == 0 {
-		removal := ""
-		if c.Removed != "" {
-			removal = ", which asked to remove the member " + c.Removed
+	name := fmt.Sprintf("(%s=%s)", f.Fault, c.Requested)
+	if s.at < c.Peak || len(c.Observed) == 0 {
+		text := fmt.Sprintf("%s was the target of a combination from %s", f.names(f.Targets), format.Time(f.begun))
+		if actions := f.unobservedActions(nil); len(actions) > 0 {
+			text += ", which " + enumerate(actions)
 		}
-		return fmt.Sprintf("%s was the target of a combination from %s%s (%s=%s)", f.names(f.Targets),
-			format.Time(f.begun), removal, f.Fault, c.Requested)
+		return text + " " + name
 	}
 	var clauses []string
 	for _, o := range c.Observed {
 		clauses = append(clauses, o.Evidence)
 	}
-	if n := len(clauses); n > 1 {
-		clauses[n-1] = "and " + clauses[n-1]
+	text := fmt.Sprintf("At %s, %s %s", format.Time(c.Peak), enumerate(clauses), name)
+	if actions := f.unobservedActions(c.Reached()); len(actions) > 0 {
+		text += ". The fault also " + enumerate(actions)
 	}
-	return fmt.Sprintf("At %s, %s (%s=%s)", format.Time(c.Peak), strings.Join(clauses, ", "), f.Fault, c.Requested)
+	return text
+}
+
+// unobservedActions returns what a combination has done to cause conditions other than the observed ones.
+func (f *fault) unobservedActions(observed []nemesis.Condition) (actions []string) {
+	requested := f.Combination.Set().Conditions
+	add := func(c nemesis.Condition, done bool, action string) {
+		if done && slices.Contains(requested, c) && !slices.Contains(observed, c) {
+			actions = append(actions, action)
+		}
+	}
+	sparesTarget := func(l cluster.Link) bool {
+		return !slices.Contains(f.Targets, l.From) && !slices.Contains(f.Targets, l.To)
+	}
+	add(nemesis.Lagging, len(f.Links) > 0, "partitioned "+strings.Join(f.Targets, ", "))
+	add(nemesis.Reconfigured, f.removed() != "", "asked to remove the member "+f.removed())
+	add(nemesis.MidElection, slices.ContainsFunc(f.Links, sparesTarget), "partitioned all nodes to force an election")
+	add(nemesis.Restarted, len(f.killed) > 0, "restarted "+strings.Join(f.killed, ", "))
+	add(nemesis.InMaintenance, len(f.maintained()) > 0, "ran "+f.operation()+" on "+strings.Join(f.maintained(), ", "))
+	return actions
+}
+
+// enumerate joins clauses, as in "a, b, and c".
+func enumerate(clauses []string) string {
+	last := len(clauses) - 1
+	if last == 0 {
+		return clauses[0]
+	}
+	return strings.Join(clauses[:last], ", ") + ", and " + clauses[last]
 }

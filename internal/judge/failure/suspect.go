@@ -220,7 +220,7 @@ func (f *fault) describe(s *symptom) checker.Suspect {
 // action describes what the fault did, without the final period.
 func (f *fault) action(s *symptom) string {
 	if f.Combination != nil {
-		return f.combinationAction()
+		return f.combinationAction(s)
 	}
 	if len(f.catches) > 0 {
 		return f.connectionAction()

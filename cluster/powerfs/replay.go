@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
-	"golang.org/x/sys/unix"
 
 	"coup/internal/run/disktrace"
 )
@@ -27,6 +26,7 @@ type Replay struct {
 	// written has the files that are kept open for further writes, with the time of the last. Opening a file and setting
 	// its time take longer than most writes.
 	written map[*inode]time.Time
+	began   time.Time // a little earlier, since the times of files are coarse
 	failed  error
 }
 
@@ -38,7 +38,7 @@ const maxWritten = 32
 func NewReplay(t *disktrace.Trace, dir string, rules Rules) (*Replay, error) {
 	d, err := New(dir, dir+".removed", rules, nil)
 	return &Replay{disk: d, trace: t.Read(0), inodes: map[uint64]*inode{}, hashes: map[uint64]contentHash{},
-		written: map[*inode]time.Time{}}, err
+		written: map[*inode]time.Time{}, began: time.Now().Add(-time.Second)}, err
 }
 
 // Close removes the replay's directory.
@@ -58,6 +58,7 @@ func (r *Replay) advance(position int64) error {
 		}
 		if err == nil {
 			err = r.perform(e)
+			r.backdate(e)
 		}
 		if err == nil && (len(r.written) == maxWritten || r.trace.Position >= position) {
 			err = r.closeWritten()
@@ -86,13 +87,11 @@ func (r *Replay) write(n *inode, e disktrace.Entry) error {
 	return nil
 }
 
-// closeWritten closes the written files, and gives them the times that they had in the run. Programs such as rsync take
-// files with equal sizes and times to be equal.
+// closeWritten closes the written files, and gives them the times that they had in the run.
 func (r *Replay) closeWritten() (err error) {
 	for n, at := range r.written {
 		r.disk.close(n)
-		times := []unix.Timespec{{Nsec: unix.UTIME_OMIT}, unix.NsecToTimespec(at.UnixNano())}
-		err = errors.Join(err, unix.UtimesNano(r.disk.path(n), times))
+		err = errors.Join(err, setModified(r.disk.path(n), at))
 	}
 	clear(r.written)
 	return err

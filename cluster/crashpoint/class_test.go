@@ -107,3 +107,17 @@ func TestCallsInADirectoryThatRecoveryDeletesDoNotCount(t *testing.T) {
 	c.Collect(Restart, Report{Directories: map[string]bool{"new": false}})
 	require.Empty(t, c.Summary().Discarded, "one recovery has read it")
 }
+
+func TestARecoveryUsesADirectoryIfItTakesOrLooksForAFile(t *testing.T) {
+	w := Watcher{SeesReads: true}
+	w.Do(t.Context(), Request{Arm: &Plan{}})
+	w.Starting("")
+	for _, c := range []Call{{Op: Rename, Path: "merge/data", To: "log"}, {Op: Rmdir, Path: "merge"},
+		{Op: Rmdir, Path: "tmp"}, {Op: Mkdir, Path: "tmp"}} {
+		w.Call(t.Context(), c, nil)
+	}
+	w.Missed("tmp/marker") // that is another directory by now
+	w.Missed("staged/marker")
+	require.Equal(t, map[string]bool{"merge": true, "tmp": false, "staged": true},
+		w.Do(t.Context(), Request{Arm: &Plan{}}).Directories)
+}

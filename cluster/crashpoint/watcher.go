@@ -153,7 +153,7 @@ func (w *Watcher) Call(power context.Context, c Call, tear func()) Decision {
 	}
 	decision, stalled := Proceed, chan struct{}(nil)
 	if !w.dying {
-		w.noteRemoval(c)
+		w.noteDirectoryCall(c)
 		point := w.names.name(c)
 		w.called = true
 		w.count(point)

@@ -21,7 +21,7 @@ var crashOps = map[Op]crashpoint.Op{
 
 // Watch installs a hook that passes the disk's calls to a watcher. It must precede Serve.
 func (d *Disk) Watch(w *crashpoint.Watcher) {
-	w.SeesReads, d.opened = true, w.Opened
+	w.SeesReads, d.opened, d.missed = true, w.Opened, w.Missed
 	d.SetHook(func(power context.Context, call Call) syscall.Errno {
 		op := crashOps[call.Op]
 		if op == "" {

@@ -70,8 +70,9 @@ type Disk struct {
 	rules   Rules
 	tear    func(seed uint64)
 	hook    atomic.Pointer[Hook]
-	opened  func(path string) // unless nil, called when a file is opened for reading
-	reads   *reads            // nil unless they are tracked
+	// Unless they are nil, opened is called when a file is opened for reading, and missed when one is not found.
+	opened, missed func(path string)
+	reads          *reads // nil unless they are tracked
 	// unmounted is closed when the latest mount is gone; nil before the first.
 	unmounted      chan struct{}
 	directRequests sync.Map // the write requests in progress that have O_DIRECT, by their Done channel

@@ -204,7 +204,7 @@ func TestImagesHaveTheModificationTimesOfTheRun(t *testing.T) {
 		return errors.Join(err, writeAll(fd, []byte("x"), 0), unix.Close(fd))
 	}
 	require.NoError(t, errors.Join(write("set"), os.Chtimes(r.point+"/set", set, set), write("written"),
-		unix.Unmount(r.point, unix.MNT_DETACH)))
+		write("cut"), os.Truncate(r.point+"/cut", 0), os.Mkdir(r.point+"/dir", 0o755), unix.Unmount(r.point, unix.MNT_DETACH)))
 	ended := time.Now()
 	time.Sleep(50 * time.Millisecond) // the kernel's clock for files is coarse
 	image := disktrace.Image{Dir: filepath.Join(r.scratch, "image")}
@@ -212,7 +212,7 @@ func TestImagesHaveTheModificationTimesOfTheRun(t *testing.T) {
 		_, err := replay.Image(image, r.file.Size(), disktrace.Crash{Mode: crashpoint.Process})
 		return err
 	}))
-	for name, latest := range map[string]time.Time{"set": set, "written": ended} {
+	for name, latest := range map[string]time.Time{"set": set, "written": ended, "cut": ended, "dir": ended, ".": ended} {
 		info, err := os.Stat(filepath.Join(image.Dir, name))
 		require.NoError(t, err)
 		require.WithinRange(t, info.ModTime(), set, latest, name)
@@ -225,7 +225,7 @@ func TestReadsNameWhatARecoverySaw(t *testing.T) {
 	}
 	dir := memoryDir(t)
 	backing, point := filepath.Join(dir, "backing"), filepath.Join(dir, "mounted")
-	for _, name := range []string{"db/read", "db/checked", "db/ignored", "new/discarded"} {
+	for _, name := range []string{"db/read", "db/checked", "db/ignored", "new/discarded", "merge/data"} {
 		file := filepath.Join(backing, name)
 		require.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte("x"), 0o644)))
 	}
@@ -239,9 +239,11 @@ func TestReadsNameWhatARecoverySaw(t *testing.T) {
 	_, err = unix.Read(fd, make([]byte, 1))
 	require.NoError(t, errors.Join(err, unix.Close(fd), unix.Access(point+"/moved/checked", 0)))
 	require.Error(t, unix.Access(point+"/moved/missing", 0))
+	require.Error(t, unix.Access(point+"/merge/finished", 0))
+	require.NoError(t, os.RemoveAll(point+"/merge"))
 	require.NoError(t, m.powerLoss(nil, func() {}))
 	require.Equal(t, disktrace.Reads{".": true, "db": false, "moved": false, "new": false, "db/read": true,
-		"db/checked": false, "db/missing": false}, d.Reads())
+		"db/checked": false, "db/missing": false, "merge": true, "merge/data": false, "merge/finished": false}, d.Reads())
 }
 
 // TestRecordingOverhead prints the write rates with and without a trace. The rounds alternate, so that a busy machine

@@ -40,14 +40,22 @@ func (n *node) reply(ctx context.Context, child *inode, stat *syscall.Stat_t, ou
 }
 
 func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (found *fs.Inode, errno syscall.Errno) {
+	var missing string
 	errno = n.locked(func(d *Disk) error {
 		var stat syscall.Stat_t
-		child, err := d.lookup(entry{n.inode, name}, &stat)
+		e := entry{n.inode, name}
+		child, err := d.lookup(e, &stat)
 		if err == nil {
 			found = n.reply(ctx, child, &stat, out)
+		} else if errors.Is(err, syscall.ENOENT) {
+			d.noteMissing(e)
+			missing = e.path()
 		}
 		return err
 	})
+	if missing != "" && n.disk.missed != nil {
+		n.disk.missed(missing)
+	}
 	return found, errno
 }
 

@@ -12,7 +12,7 @@ import (
 // reads tracks what a program has seen of the files that the disk had before its first mount.
 type reads struct {
 	paths   disktrace.Reads
-	files   []string // the paths of the regular files that were read
+	files   []string // the paths of the regular files that were read, and of those that were missing
 	removed map[string]bool
 }
 
@@ -22,7 +22,7 @@ func (d *Disk) TrackReads() {
 }
 
 // Reads returns the paths that the program has looked up or read. It omits those inside a directory that the program
-// has removed without reading any file in it.
+// has removed without reading any file in it, or looking for one in vain.
 func (d *Disk) Reads() disktrace.Reads {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -64,6 +64,13 @@ func (d *Disk) noteRead(n *inode) {
 	}
 	if d.reads.paths[n.origin] = true; !n.isDir() {
 		d.reads.files = append(d.reads.files, n.origin)
+	}
+}
+
+// noteMissing notes that the program has looked for an entry that does not exist.
+func (d *Disk) noteMissing(e entry) {
+	if d.reads != nil && e.dir.origin != "" {
+		d.reads.files = append(d.reads.files, path.Join(e.dir.origin, e.name))
 	}
 }
 

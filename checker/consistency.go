@@ -45,6 +45,10 @@ func LossWindows(evidence Evidence, options Options) (spans []Span) {
 	return spans
 }
 
+// SyncDelays returns the periods of a run in which a node may have been unable to sync. They do not count toward the
+// bound of a power loss. To check a part of the run with Options.LossWindows, pass them as Evidence.Stalls.
+func SyncDelays(evidence Evidence) []Span { return consistency.SyncDelays(evidence) }
+
 // AnnotateWrites adds to what a run has left behind the times of its writes, if Options.Consistency allows the next run
 // to find some of them lost. clock is as for [LeftBehind].
 func AnnotateWrites(left []*Stored, evidence Evidence, options Options, clock time.Duration) {
@@ -59,7 +63,7 @@ func (j checkState) circumstances() consistency.Input {
 	in := consistency.Input{Final: e.Timeline.Final, Sharded: consistency.Sharded(e.Observations),
 		Windows: consistency.Windows(e, g, j.options.Failover), Search: j.options.forRegister()}
 	if j.options.LossWindows != nil {
-		in.Windows = consistency.Given(j.options.LossWindows, g)
+		in.Windows = consistency.Given(j.options.LossWindows, e.Stalls, g)
 	}
 	return in
 }
@@ -150,7 +154,7 @@ func weakModels(kinds map[string][]history.Op, options Options) map[string][]his
 // historyInput returns the input for checking the registers and sets of a standalone history.
 func historyInput(registers, sets []history.Op, options Options) consistency.Input {
 	g := options.guarantee()
-	in := consistency.Input{Registers: registers, Sets: sets, Windows: consistency.Given(options.LossWindows, g),
+	in := consistency.Input{Registers: registers, Sets: sets, Windows: consistency.Given(options.LossWindows, nil, g),
 		Search: options.forRegister()}
 	if options.Initial != nil {
 		var initial []history.Op

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"time"
 
 	"coup/cluster/nodes"
 	"coup/cluster/powerfs"
@@ -45,6 +46,14 @@ func (c *local) EndRun(ctx context.Context) (dir string, err error) {
 		}
 		return nil
 	}))
+}
+
+// ChangedWorkDir implements disktrace.Environment.
+func (c *local) ChangedWorkDir(id string, after time.Time) bool {
+	host, _ := c.hosts.Load(id)
+	n := host.(*node)
+	info, err := os.Stat(n.work)
+	return err == nil && n.work != string(n.Folder) && info.ModTime().After(after)
 }
 
 // Replay implements disktrace.Environment.

@@ -187,6 +187,8 @@ func (s *sandbox) Deaths() []cluster.Death {
 	return slices.Clone(s.deaths)
 }
 
+func (s *sandbox) Kill(ctx context.Context, node string) error { return s.nodes[node].Kill(ctx) }
+
 func (s *sandbox) Restart(ctx context.Context, node string) error {
 	g := s.nodes[node]
 	g.life.Before++

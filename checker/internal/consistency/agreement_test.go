@@ -105,7 +105,7 @@ func smallHistory(seed uint64, g guarantee.Guarantee, set bool) Input {
 	for at := 3 + ticks(12); g.AllowsLoss() && len(spans) < 2 && at < 30; at += 5 + ticks(20) {
 		spans = append(spans, record.Span{From: at, To: at + ticks(8)})
 	}
-	in.Windows = Given(spans, g)
+	in.Windows = Given(spans, nil, g)
 	for i := range in.Windows {
 		if w := &in.Windows[i]; !w.Failover && chance(50) {
 			w.MaxAge = w.Bound

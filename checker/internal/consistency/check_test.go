@@ -69,7 +69,7 @@ func script(t *testing.T, declaration, text string) (in Input) {
 			in.Registers = append(in.Registers, op)
 		}
 	}
-	in.Windows = Given(spans, parse(t, declaration))
+	in.Windows = Given(spans, nil, parse(t, declaration))
 	return in
 }
 

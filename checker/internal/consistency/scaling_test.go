@@ -59,9 +59,9 @@ func longHistory(g guarantee.Guarantee, set bool, n, perKey int) Input {
 		ops[i] = op
 	}
 	if set {
-		return Input{Sets: ops, Windows: Given(spans, g)}
+		return Input{Sets: ops, Windows: Given(spans, nil, g)}
 	}
-	return Input{Registers: ops, Windows: Given(spans, g)}
+	return Input{Registers: ops, Windows: Given(spans, nil, g)}
 }
 
 // Catches a benchmark that measures an early exit.

@@ -34,8 +34,7 @@ const (
 // Windows returns the periods of a run in which a guarantee allows writes to be lost. failover is the time that the
 // system declares for one, or 0.
 func Windows(e record.Evidence, g guarantee.Guarantee, failover time.Duration) (all []Window) {
-	faults := slices.DeleteFunc(slices.Clone(e.Faults), func(f record.Fault) bool { return f.Attempt == record.Skipped })
-	roles := HasRoles(e.Observations)
+	faults, roles := attempted(e), HasRoles(e.Observations)
 	if g.FailoverLoss.Allowed && len(e.Endpoints) > 0 {
 		all = endpointFailovers(e, faults, max(stepDownTime, 2*failover))
 	} else if g.FailoverLoss.Allowed && roles {
@@ -46,17 +45,10 @@ func Windows(e record.Evidence, g guarantee.Guarantee, failover time.Duration) (
 		span := record.Span{From: max(0, last-noticeTime), To: last}
 		all = append(all, Window{Loss: record.Loss{Span: span, Failover: true, Assumed: true}})
 	}
-	held := slices.Clone(e.Stalls)
 	for _, f := range faults {
-		if f.Effect.Files == faultspec.FilesUnsynced { // it may block the disk first, or cut the power repeatedly
-			held = append(held, record.Span{From: f.Begun, To: lastPowerLoss(f)})
-		}
 		for _, span := range crashLoops(f, e.Observations) {
 			if g.UnsyncedLoss.Allowed {
 				all = append(all, Window{Loss: record.Loss{Span: span, PowerLoss: true}})
-			}
-			if !slices.Contains(held, span) { // each of its power losses may take as much as the bound
-				held = append(held, span)
 			}
 		}
 		if g.FailoverLoss.Allowed && !roles && mayDepose(f) && !hitsOnlyNode(f, e) {
@@ -70,6 +62,7 @@ func Windows(e record.Evidence, g guarantee.Guarantee, failover time.Duration) (
 		}
 	}
 	all = merge(all, g)
+	held := SyncDelays(e)
 	for i := range all {
 		w := &all[i]
 		for _, f := range record.ActiveDuring(faults, record.Span{From: w.From - 1, To: plus(w.To, 1)}) {
@@ -79,19 +72,46 @@ func Windows(e record.Evidence, g guarantee.Guarantee, failover time.Duration) (
 			if !w.Failover {
 				w.MaxAge = w.From - reachBack(delays(faults, e.Stalls, disturbsNode), w.From, w.Bound)
 			}
-			w.Bound = withDelays(delays(faults, held, delaysSyncs), w.Span, w.Bound)
+			w.Bound = withDelays(held, w.Span, w.Bound)
 		}
 	}
 	return all
 }
 
-// Given returns the windows for periods that the caller knows of. Each counts as every cause that g allows.
-func Given(spans []record.Span, g guarantee.Guarantee) (all []Window) {
+func attempted(e record.Evidence) []record.Fault {
+	return slices.DeleteFunc(slices.Clone(e.Faults), func(f record.Fault) bool { return f.Attempt == record.Skipped })
+}
+
+// SyncDelays returns the periods that do not count toward the bound of a power loss, ordered as by delays.
+func SyncDelays(e record.Evidence) []record.Span {
+	faults, held := attempted(e), slices.Clone(e.Stalls)
+	for _, f := range faults {
+		if f.Effect.Files == faultspec.FilesUnsynced { // it may block the disk first, or cut the power repeatedly
+			held = append(held, record.Span{From: f.Begun, To: lastPowerLoss(f)})
+		}
+		for _, span := range crashLoops(f, e.Observations) {
+			if !slices.Contains(held, span) { // each of its power losses may take as much as the bound
+				held = append(held, span)
+			}
+		}
+	}
+	return delays(faults, held, delaysSyncs)
+}
+
+// Given returns the windows for periods that the caller knows of. Each counts as every cause that g allows. The stalls
+// extend the bound of a power loss.
+func Given(spans, stalls []record.Span, g guarantee.Guarantee) (all []Window) {
 	for _, span := range spans {
 		all = append(all, Window{Loss: record.Loss{Span: span, Failover: g.FailoverLoss.Allowed,
 			PowerLoss: g.UnsyncedLoss.Allowed}})
 	}
-	return merge(all, g)
+	all, stalls = merge(all, g), delays(nil, stalls, nil)
+	for i, w := range all {
+		if w.Bound > 0 && w.PowerLoss {
+			all[i].Bound = withDelays(stalls, w.Span, w.Bound)
+		}
+	}
+	return all
 }
 
 // plus adds a duration to a time that may be Never.

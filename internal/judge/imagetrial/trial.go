@@ -23,6 +23,10 @@ type Record struct {
 	Events  []nemesis.Event `json:"events"` // describe the simulated crash like an injected fault
 	// Incidents are either exits, matching log lines or one missed deadline. There are none if the data was wrong.
 	Incidents []record.Incident `json:"incidents,omitempty"`
+	// RestartedAgain means that the server had passed, and was then killed and restarted once more.
+	RestartedAgain bool `json:"restarted_again,omitempty"`
+	// ChangedWorkDir means that the node that crashed had created or removed files in its working directory in the run.
+	ChangedWorkDir bool `json:"changed_work_dir,omitempty"`
 }
 
 // React judges the last of a trial's exits. No response counts as service, so an exit is a violation only if it is a
@@ -87,6 +91,13 @@ func (r Record) Failure(reasons []checker.Reason, ops []history.Op, known []chec
 	for i := range f.Suspects {
 		f.Suspects[i].Text += " The crash was simulated from the recorded file operations. All nodes were then started " +
 			"on the files that they had at that instant."
+		if r.RestartedAgain {
+			f.Suspects[i].Text += " The failure showed only after further writes, a kill and a second restart."
+		}
+	}
+	if r.ChangedWorkDir && f.Hint == "" {
+		f.Hint = "The node changes files in its working directory, which crash images lack. If its recovery needs them, " +
+			"this failure is false: move them into {data}, or use --faults crash-point=live."
 	}
 	return f
 }

@@ -23,3 +23,11 @@ func TestAKnownFailureDoesNotHideAnotherOnTheSameImage(t *testing.T) {
 	require.Equal(t, "report", r.Failure(reasons[:1], nil, known).Known)
 	require.Empty(t, r.Failure(reasons, nil, known).Known)
 }
+
+func TestAFailureWarnsOfFilesThatItsImageLacks(t *testing.T) {
+	r := Record{Members: []string{"n1"}, Events: []nemesis.Event{{ID: 1}}}
+	reasons := []checker.Reason{outage(record.Incident{At: 9})}
+	require.Empty(t, r.Failure(reasons, nil, nil).Hint)
+	r.ChangedWorkDir = true
+	require.Contains(t, r.Failure(reasons, nil, nil).Hint, "working directory")
+}

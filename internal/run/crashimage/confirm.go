@@ -151,7 +151,7 @@ func (e *explorer) controlSampling(ctx context.Context) (err error) {
 	defer cancel()
 	e.controls.tried = true
 	if e.controls.sampling, err = e.controlIsolation(limited); err == nil && !e.controls.sampling {
-		e.note("No crash image was checked with the whole cluster, which takes too long to start for this run.")
+		e.note("No crash image was checked with the whole cluster, which did not come up in the time that was left.")
 		e.over = e.LiveRate > 0
 	}
 	return err

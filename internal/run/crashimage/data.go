@@ -14,7 +14,7 @@ import (
 	"coup/workload"
 )
 
-// A data check reads the keys that were changed last, and some others at random.
+// A data check reads the keys that were used last, and some others at random.
 const recentKeys, olderKeys = 24, 8
 
 // A dataIndex prepares the checks of the data at any instant of a history.
@@ -22,6 +22,7 @@ type dataIndex struct {
 	ops     []history.Op // by invocation
 	load    workload.Load
 	options checker.Options
+	delays  []checker.Span // see checker.SyncDelays
 	seed    uint64
 	returns []time.Duration // of the operations that completed, in order
 	loadMu  sync.Mutex      // a Load is not safe for concurrent use
@@ -129,10 +130,14 @@ func (d *dataIndex) at(at time.Duration) *dataCheck {
 		return nil
 	}
 	for i, seen := c.invoked()-1, map[string]bool{}; i >= 0; i-- {
-		if !succeeded(i) {
-			continue
-		} else if c.hasData = d.keys == nil || c.hasData || len(d.keys[i]) > 0; d.keys == nil {
+		switch inFlight := d.ops[i].F.Changes() && d.ops[i].Outcome == history.OK; {
+		case succeeded(i) && d.keys == nil:
+			c.hasData = true
 			return c
+		case succeeded(i):
+			c.hasData = c.hasData || len(d.keys[i]) > 0
+		case !inFlight || d.keys == nil:
+			continue
 		}
 		for _, key := range d.keys[i] {
 			switch {
@@ -240,16 +245,22 @@ func (c *dataCheck) check(ctx context.Context, events []history.Event, final int
 	return violations, ops, decided
 }
 
+// untilCrash returns the parts of periods of the run that precede the crash.
+func (c *dataCheck) untilCrash(periods []checker.Span) (parts []checker.Span) {
+	for _, p := range periods {
+		if p.From <= c.at {
+			parts = append(parts, checker.Span{From: p.From, To: min(p.To, c.at+1)})
+		}
+	}
+	return parts
+}
+
 func (c *dataCheck) judge(ctx context.Context, ops []history.Op, t checker.Timeline) (violations []checker.Reason,
 	decided bool) {
 	options := c.index.options
-	options.LossWindows = []checker.Span{{From: c.at + 1, To: c.at + 1}} // just after what had completed
-	for _, earlier := range c.index.options.LossWindows {
-		if earlier.From <= c.at {
-			options.LossWindows = append(options.LossWindows, checker.Span{From: earlier.From, To: min(earlier.To, c.at+1)})
-		}
-	}
-	report := checker.Judge(ctx, checker.Evidence{Ops: ops, Timeline: t}, options)
+	crash := checker.Span{From: c.at + 1, To: c.at + 1} // just after what had completed
+	options.LossWindows = append(c.untilCrash(options.LossWindows), crash)
+	report := checker.Judge(ctx, checker.Evidence{Ops: ops, Timeline: t, Stalls: c.untilCrash(c.index.delays)}, options)
 	violations = slices.DeleteFunc(report.Reasons, func(r checker.Reason) bool { return r.Verdict != checker.Violation })
 	return violations, !slices.ContainsFunc(report.Checkers, func(r checker.Result) bool {
 		return (r.Name == checker.NameLinearizability || r.Name == checker.NameObjects ||

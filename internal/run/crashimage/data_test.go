@@ -70,6 +70,40 @@ func TestOnlyWhatWasAcknowledgedBeforeTheCrashMustSurvive(t *testing.T) {
 	}
 }
 
+// writesOf returns a history in which the i-th write, of the value i, begins at second i and takes half a second.
+func writesOf(t *testing.T, keys ...string) []history.Op {
+	var events []history.Event
+	for i, key := range keys {
+		op, at := workload.Op{F: history.Write, Key: key, Value: history.Int(i)}, time.Duration(i)*time.Second
+		invoked, done := op.Invocation(at), op.Invocation(at+time.Second/2)
+		invoked.Index, done.Index, done.Type = int64(2*i), int64(2*i+1), history.OK
+		events = append(events, invoked, done)
+	}
+	ops, err := history.Ops(events)
+	require.NoError(t, err)
+	return ops
+}
+
+func TestAKeyIsReadWhileItsFirstWriteIsInFlight(t *testing.T) {
+	c := newDataIndex(writesOf(t, "x", "y", "z"), nil, checker.Options{}, 1).at(1200 * time.Millisecond)
+	require.Equal(t, []string{"y", "x"}, c.keys)
+}
+
+func TestADelayOfTheRunExtendsTheBoundOfALossInAnImage(t *testing.T) {
+	const s = time.Second
+	for delay, valid := range map[checker.Span]bool{{From: s, To: 20 * s}: true, {From: 0, To: s}: false,
+		{From: 7 * s, To: 20 * s}: false} {
+		d := newDataIndex(writesOf(t, "x", "x", "x", "x", "x", "x"), nil, checker.Options{Consistency: "unsynced-loss=1s"}, 1)
+		d.delays = []checker.Span{delay}
+		read := workload.Op{F: history.Read, Key: "x", Process: 1}
+		invoked, done := read.Invocation(100*s), read.Invocation(101*s)
+		done.Index, done.Type, done.Value = 1, history.OK, history.Int(1)
+		violations, _, decided := d.at(6*s).check(t.Context(), []history.Event{invoked, done}, 0)
+		require.True(t, decided)
+		require.Equal(t, valid, len(violations) == 0, delay)
+	}
+}
+
 func TestFaultsThatExcuseAFailureHaveNoImages(t *testing.T) {
 	var events []nemesis.Event
 	for i, name := range []string{"kill-node", "fail-fsync", "pause-leader", "kill-node", "jump-clock", "torn-write"} {

@@ -54,6 +54,7 @@ type Setup struct {
 	Ops    []history.Op
 	Load   workload.Load
 	Check  checker.Options // the model and the guarantees of the history
+	Delays []checker.Span  // see checker.SyncDelays
 	Known  []checker.KnownFailure
 	LastID int    // of the run's faults
 	Dir    string // the run's directory, which gets the images of failures
@@ -195,6 +196,7 @@ func (e *explorer) explore(ctx context.Context) (err error) {
 		}
 	}
 	e.single, e.data = servers == 1, newDataIndex(e.Ops, e.Load, e.Check, e.Seed)
+	e.data.delays = e.Delays
 	if e.shared, err = e.newWorker(false); err != nil {
 		return err
 	}

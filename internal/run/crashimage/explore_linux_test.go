@@ -177,6 +177,15 @@ func TestImagesInNamespaces(t *testing.T) {
 			require.Contains(t, fmt.Sprint(r.Failures[0].Signature, r.Failures[0].Title, r.Failures[0].Proof), title)
 		})
 	}
+	t.Run("damage that shows at the next restart", func(t *testing.T) {
+		r, _ := exploreStore(t, "hides-later-writes", 1, nil, func(s *Setup) {
+			s.Only, s.Watch, s.Budget = []string{"fsync log.tmp (new 1st)"}, 100*time.Millisecond, 30*time.Second
+			s.Excluded = []checker.Span{{From: -time.Hour, To: s.Timeline.Load}}
+		})
+		require.Len(t, r.Failures, 1, r.Notes)
+		require.Equal(t, "lost write", r.Failures[0].Signature)
+		require.Contains(t, r.Failures[0].Suspects[0].Text, "second restart")
+	})
 	for behavior, title := range map[string]string{"follower-refuses-reads": "a read at n2 fails: stuck",
 		"follower-refuses-writes": "a write at n2 fails: stuck", "follower-is-empty-until-a-write": "stale value"} {
 		t.Run("damage that a peer would cover up: "+behavior, func(t *testing.T) {

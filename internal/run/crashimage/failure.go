@@ -121,7 +121,8 @@ func (e *explorer) events(t *trial) []nemesis.Event {
 // failureOf returns the failure that a confirmation has shown.
 func (e *explorer) failureOf(t *trial) Failure {
 	facts := e.recordOf(t)
-	facts.Events = e.events(t)
+	facts.Events, facts.RestartedAgain = e.events(t), t.restartedAgain
+	facts.ChangedWorkDir = e.Environment.ChangedWorkDir(t.key.node, e.Clock.Add(e.Timeline.Load))
 	return Failure{Failure: facts.Failure(e.reasons(t), t.problem.ops, e.Known), Events: facts.Events,
 		Trials: []imagetrial.Record{facts}}
 }

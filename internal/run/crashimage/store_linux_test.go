@@ -119,6 +119,9 @@ func serveStore(behavior, dir, outside, address, first string) {
 	values := map[string]string{}
 	text, missing := os.ReadFile("log")
 	for line := range strings.Lines(string(text)) {
+		if line == "torn\n" {
+			break
+		}
 		if key, value, ok := strings.Cut(line, "="); ok && strings.HasSuffix(value, "\n") && !strings.Contains(line, "\x00") {
 			values[key] = strings.TrimSpace(value)
 		}
@@ -140,6 +143,10 @@ func serveStore(behavior, dir, outside, address, first string) {
 	var mu sync.Mutex
 	started := time.Now()
 	file, writes := rewrite(name), 0
+	if damaged && behavior == "hides-later-writes" {
+		_, err := file.WriteString("torn\n")
+		must(err)
+	}
 	if damaged {
 		time.AfterFunc(lateDamage, func() { // like a background task
 			mu.Lock()

@@ -65,6 +65,7 @@ type trial struct {
 	restless       bool      // the nodes were still busy when the time to settle was up
 	changedData    time.Time // when the first operation was invoked that may have changed the data
 	watchBegan     time.Time // zero if it has not got that far
+	restartedAgain bool      // after its watch
 	exits          []record.Incident
 	usage          map[string]disktrace.Usage
 	took, overhead time.Duration // took omits a watch in which the nodes have stayed up
@@ -214,7 +215,9 @@ func (r *recovery) recover(ctx context.Context) {
 	// The exit of a server under a script is reported only seconds later, so the nodes must respond once more.
 	up := func() bool { return r.supervise(ctx) && r.complete && r.await(ctx) }
 	if up() && r.watch > 0 && r.watchNodes(ctx) && up() && reread != nil {
-		reread()
+		if reread(); r.supervise(ctx) && r.restartAgain(ctx) && up() {
+			reread()
+		}
 	}
 	r.supervise(ctx)
 }

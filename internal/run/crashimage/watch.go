@@ -2,10 +2,13 @@ package crashimage
 
 import (
 	"context"
+	"errors"
+	"os"
 	"sync/atomic"
 	"time"
 
 	"coup/cluster/crashpoint"
+	"coup/internal/judge/guarantee"
 	"coup/internal/process"
 )
 
@@ -89,6 +92,25 @@ func (r *recovery) watchNodes(ctx context.Context) bool {
 		}
 	}
 	return true
+}
+
+// restartAgain kills and restarts a single server that has taken writes, and reports whether it has. A recovery may
+// leave damage, such as a torn record, that hides later writes from the next one. In a cluster, the peers would repair
+// that. Where a kill may lose writes or deliver messages again, the reads could prove nothing.
+func (r *recovery) restartAgain(ctx context.Context) bool {
+	d := r.data.index
+	if len(r.members) > 1 || !r.written || d.keys == nil ||
+		guarantee.For(d.options.Consistency, d.options.Model).AllowsLoss() {
+		return false
+	}
+	r.restartedAgain = true
+	if r.err = r.sandbox.Kill(ctx, r.key.node); errors.Is(r.err, os.ErrProcessDone) {
+		r.err = nil // it has just exited by itself, which supervise handles
+		return false
+	} else if r.err == nil {
+		r.err = r.sandbox.Restart(ctx, r.key.node)
+	}
+	return r.err == nil
 }
 
 // isLate reports whether a trial has had a problem that showed only in its watch.

@@ -3,6 +3,7 @@ package disktrace
 import (
 	"context"
 	"hash/maphash"
+	"time"
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
@@ -21,6 +22,9 @@ type Environment interface {
 	EndRun(ctx context.Context) (dir string, err error)
 	// Replay returns a replay of a trace. It takes over dir, which must hold the disk's initial content.
 	Replay(t *Trace, dir string) (Replay, error)
+	// ChangedWorkDir reports whether a node has created or removed a file in its working directory after a time, if that
+	// is not its data directory. Images lack such files.
+	ChangedWorkDir(node string, after time.Time) bool
 	// Sandbox returns a place for nodes, which keeps its files in dir. If isolated is false it uses the network of the
 	// run, where clients can follow redirects. No other sandbox may have nodes while that one has.
 	Sandbox(dir string, isolated bool) (Sandbox, error)
@@ -94,6 +98,8 @@ type Sandbox interface {
 	// Start starts a node on an image, which it changes. starts is how often the node has been started before. If
 	// record is not nil, it receives the node's file operations.
 	Start(ctx context.Context, l cluster.Launch, starts int, image string, record *Trace) error
+	// Kill kills a node, which loses no data. That is no death.
+	Kill(ctx context.Context, node string) error
 	// Restart starts a node again that has exited.
 	Restart(ctx context.Context, node string) error
 	// Accepts reports whether a node accepts connections on its client port.

@@ -330,6 +330,7 @@ func (r *running) imageSetup(l *loop) (crashimage.Setup, error) {
 		Ops: evidence.Ops, Load: l.loaded, Known: r.info.Known, Dir: r.Run.Dir(),
 		Check: checker.Options{Model: check.Model, Isolation: check.Isolation, Queue: check.Queue,
 			Consistency: check.Consistency, LossWindows: checker.LossWindows(evidence, r.info.CheckOptions())},
+		Delays:    checker.SyncDelays(evidence),
 		Formation: nemesis.FormationTime(r.cluster) + traits.Restart(r.Options.Nodes),
 		Watch:     imageWatch, CPUs: runtime.GOMAXPROCS(0), Seed: r.Options.Seed, Only: r.images.only,
 	}

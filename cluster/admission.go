@@ -3,7 +3,72 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
+	"time"
+
+	"coup/internal/process"
 )
+
+const (
+	// admitRetryDelay is the delay between attempts to add a node as a member, and between listings of the members.
+	admitRetryDelay = 100 * time.Millisecond
+	// maxListedWait bounds awaitListed, because a node may be partitioned or paused, and need not list a learner.
+	maxListedWait = time.Second
+)
+
+// Admit adds newcomer as a member if the software requires that before the node's first start. It retries refused
+// requests until ctx ends. Environments call it from Grower.Add.
+func Admit(ctx context.Context, s Software, nodes []Node, newcomer Node) (err error) {
+	admit, replaced := ctx.Value(admissionKey{}).(admission)
+	if replaced {
+		err = admit(newcomer)
+	}
+	a, ok := s.(Administered)
+	if err != nil || !ok || !a.AddedFirst() {
+		return err
+	}
+	if !replaced {
+		err = addMember(ctx, a, nodes, newcomer)
+	}
+	if err == nil {
+		awaitListed(ctx, a, nodes, newcomer)
+	}
+	return err
+}
+
+func addMember(ctx context.Context, a Administered, nodes []Node, newcomer Node) error {
+	orders := a.Administer(nodes)
+	defer orders.Close()
+	for {
+		var refused *RefusedError
+		err := errors.New("there is no node to query")
+		for _, n := range nodes {
+			if err = orders.Add(ctx, n.ID, newcomer); err == nil || !errors.As(err, &refused) {
+				return err
+			}
+		}
+		if process.Sleep(ctx, admitRetryDelay) != nil {
+			return err
+		}
+	}
+}
+
+// awaitListed waits until the nodes that respond list a new member. That member may ask any one of them for the members
+// when it starts, and exit if it is not among them, as in etcd.
+func awaitListed(ctx context.Context, a Administered, nodes []Node, newcomer Node) {
+	orders := a.Administer(append(slices.Clone(nodes), newcomer)) // a listing may have only its address
+	defer orders.Close()
+	ctx, cancel := context.WithTimeout(ctx, maxListedWait)
+	defer cancel()
+	for _, n := range nodes {
+		for {
+			listed, err := orders.Members(ctx, n.ID, false)
+			if err != nil || slices.Contains(listed, newcomer.ID) || process.Sleep(ctx, admitRetryDelay) != nil {
+				break
+			}
+		}
+	}
+}
 
 type admissionKey struct{}
 

@@ -3,10 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
-
-	"coup/internal/process"
 )
 
 // ClientPort is the port on which every node serves clients, unless Traits.Port overrides it. Each node has its own
@@ -231,32 +228,3 @@ type RefusedError struct{ Err error }
 
 func (e *RefusedError) Error() string { return e.Err.Error() }
 func (e *RefusedError) Unwrap() error { return e.Err }
-
-// admitRetryDelay is the delay between attempts to add a node as a member.
-const admitRetryDelay = 100 * time.Millisecond
-
-// Admit adds newcomer as a member if the software requires that before the node's first start. It retries refused
-// requests until ctx ends. Environments call it from Grower.Add.
-func Admit(ctx context.Context, s Software, nodes []Node, newcomer Node) error {
-	if admit, ok := ctx.Value(admissionKey{}).(admission); ok {
-		return admit(newcomer)
-	}
-	a, ok := s.(Administered)
-	if !ok || !a.AddedFirst() {
-		return nil
-	}
-	orders := a.Administer(nodes)
-	defer orders.Close()
-	for {
-		var refused *RefusedError
-		err := errors.New("there is no node to query")
-		for _, n := range nodes {
-			if err = orders.Add(ctx, n.ID, newcomer); err == nil || !errors.As(err, &refused) {
-				return err
-			}
-		}
-		if process.Sleep(ctx, admitRetryDelay) != nil {
-			return err
-		}
-	}
-}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/cluster"
@@ -108,6 +109,9 @@ func (p *Plan) fitFaults(r Request) (err error) {
 	if r.Selection, err = r.Selection.FitMaintenance(cmp.Or(p.Options.Workload, workload.Default), onRequest); err != nil {
 		return &runner.OptionError{Option: "faults", Problem: err.Error()}
 	}
+	if err := checkCombinedOperation(r); err != nil {
+		return &runner.OptionError{Option: "faults", Problem: err.Error()}
+	}
 	// Nobody knows in advance how long a user's command and the recovery from it will take.
 	commands := r.System.Traits().Endpoints() != nil && len(r.Selection.Faults()) > 0
 	adaptive := r.Selection.Adaptive() ||
@@ -129,6 +133,23 @@ func (p *Plan) fitFaults(r Request) (err error) {
 		p.Options.Overtime = r.Options.Overtime
 	}
 	return err
+}
+
+// checkCombinedOperation returns an error if a combination names a maintenance operation that the system lacks.
+func checkCombinedOperation(r Request) error {
+	declared := nemesis.MaintenanceAmong(systems.Faults(r.System))
+	for _, f := range r.Selection.Faults() {
+		set, _ := nemesis.ParseConditions(f.Value.Now)
+		if !f.Combines() || set.Operation == "" || slices.Contains(declared, set.Operation) {
+			continue
+		}
+		hint := ": it declares none"
+		if len(declared) > 0 {
+			hint = ": use " + strings.Join(declared, " or ")
+		}
+		return fmt.Errorf("%s: the system has no maintenance operation %q%s", f.Name, set.Operation, hint)
+	}
+	return nil
 }
 
 // skip omits the faults for which reason returns an error, unless the user named them.

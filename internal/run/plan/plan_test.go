@@ -155,3 +155,18 @@ func TestAStallMayBlockUnlessItIsNamedOrTheSystemSurvivesIt(t *testing.T) {
 	require.Empty(t, mayBlock("default", true))
 	require.Empty(t, mayBlock("stall-leader", false))
 }
+
+func TestACombinationNeedsTheOperationThatItNames(t *testing.T) {
+	r := request(t, "combination=lagging+in-compcat")
+	_, err := Make(r)
+	require.ErrorContains(t, err, `no maintenance operation "compcat": it declares none`)
+
+	r.System.(*systems.Server).CustomFaults = nemesis.Maintenance{Name: "compact", Operation: "compact",
+		Workloads: []string{"registers"}}.Faults()
+	_, err = Make(r)
+	require.ErrorContains(t, err, `no maintenance operation "compcat": use compact`)
+
+	r.Selection = request(t, "combination=lagging+in-compact").Selection
+	_, err = Make(r)
+	require.NoError(t, err)
+}

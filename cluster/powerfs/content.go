@@ -206,7 +206,7 @@ func (d *Disk) logMapping(n *inode, diskSize int64, replaced pageMap) *record {
 
 func undoMapping(d *Disk, r *record, lost *cluster.LostData) error {
 	n := r.inodes[0]
-	return d.whileOpen(n, func() error {
+	return d.undoContent(n, func() error {
 		err := d.restore(n, r.sizeBefore, r.pages, lost, func(int64, savedPage) sectorMask { return 0 })
 		// Blank pages read as zeros anyway, and their space matters only on a full disk.
 		n.content.reserved = slices.Clone(n.content.reserved) // a clone of the disk shares it

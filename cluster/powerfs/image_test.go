@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
@@ -207,16 +208,21 @@ func TestImagesHaveTheModificationTimesOfTheRun(t *testing.T) {
 		write("cut"), os.Truncate(r.point+"/cut", 0), os.Mkdir(r.point+"/dir", 0o755), unix.Unmount(r.point, unix.MNT_DETACH)))
 	ended := time.Now()
 	time.Sleep(50 * time.Millisecond) // the kernel's clock for files is coarse
-	image := disktrace.Image{Dir: filepath.Join(r.scratch, "image")}
+	latest := map[string]time.Time{"set": set, "written": ended, "cut": ended, "dir": ended, ".": ended}
 	require.NoError(t, r.withReplay(func(replay *Replay) error {
-		_, err := replay.Image(image, r.file.Size(), disktrace.Crash{Mode: crashpoint.Process})
-		return err
+		for _, mode := range []crashpoint.Mode{crashpoint.Process, crashpoint.Names} { // the latter undoes the writes
+			image := disktrace.Image{Dir: filepath.Join(r.scratch, fmt.Sprint("image-", mode))}
+			if _, err := replay.Image(image, r.file.Size(), disktrace.Crash{Mode: mode}); err != nil {
+				return err
+			}
+			for name := range latest {
+				if info, err := os.Stat(filepath.Join(image.Dir, name)); assert.NoError(t, err) {
+					assert.WithinRange(t, info.ModTime(), set, latest[name], "%s in the mode %s", name, mode)
+				}
+			}
+		}
+		return nil
 	}))
-	for name, latest := range map[string]time.Time{"set": set, "written": ended, "cut": ended, "dir": ended, ".": ended} {
-		info, err := os.Stat(filepath.Join(image.Dir, name))
-		require.NoError(t, err)
-		require.WithinRange(t, info.ModTime(), set, latest, name)
-	}
 }
 
 func TestReadsNameWhatARecoverySaw(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -261,11 +262,24 @@ func (d *Disk) cutAppend(c *content, chance *rand.Rand) int64 {
 	return c.diskSize
 }
 
+// undoContent is like whileOpen, but keeps the file's modification time. A power loss makes no file newer, and some
+// stores order their files by that time.
+func (d *Disk) undoContent(n *inode, undo func() error) error {
+	return d.whileOpen(n, func() error {
+		var before syscall.Stat_t
+		if err := errors.Join(syscall.Fstat(n.fd, &before), undo()); err != nil {
+			return err
+		}
+		_ = setModified(d.path(n), time.Unix(before.Mtim.Unix())) // an open file may have no name
+		return nil
+	})
+}
+
 // restore sets the size of a backing file and writes saved pages back to it, except for the sectors that keep returns.
 func (d *Disk) restore(
 	n *inode, size int64, pages pageMap, lost *cluster.LostData, keep func(page int64, saved savedPage) sectorMask,
 ) error {
-	return d.whileOpen(n, func() error {
+	return d.undoContent(n, func() error {
 		if err := syscall.Ftruncate(n.fd, size); err != nil {
 			return err
 		}

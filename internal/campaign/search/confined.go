@@ -3,6 +3,7 @@ package search
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -60,9 +61,14 @@ func textOf(f checker.Failure) string {
 	return strings.Join(append([]string{f.Title}, f.Proof...), "\n")
 }
 
-// showsRefusedWrite reports whether the proof of a failure matches readOnlyError.
-func showsRefusedWrite(f checker.Failure) bool {
-	return readOnlyError.MatchString(strings.ToLower(textOf(f)))
+// showsRefusedWrite reports whether a crash's own message matches readOnlyError. The rest of its proof does not count,
+// because that may begin with a warning of every start. reasons are those of its report.
+func showsRefusedWrite(f checker.Failure, reasons []checker.Reason) bool {
+	if len(f.Reasons) == 0 {
+		return false
+	}
+	a := reasons[f.Reasons[0]].Anomaly
+	return a != nil && a.Crash != nil && readOnlyError.MatchString(strings.ToLower(cmp.Or(a.Crash.Line, a.Crash.LastLine)))
 }
 
 // failedWrite matches a message about a file that could not be written, without its cause. The group is the path.

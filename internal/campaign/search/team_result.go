@@ -163,7 +163,7 @@ func (r TeamResult) conclude(results string) (TeamResult, error) {
 func (r TeamResult) doubts() (all []checker.Reason) {
 	for _, c := range r.Clusters {
 		if c.doubt != "" || c.confined && slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool {
-			explained := failure.IsCrash(f) && (c.Report.Stats.OK == 0 || showsRefusedWrite(f))
+			explained := failure.IsCrash(f) && (c.Report.Stats.OK == 0 || showsRefusedWrite(f, c.Report.Reasons))
 			return f.Verdict == checker.Violation && !explained
 		}) {
 			all = append(all, checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: c.WhyIgnored()})

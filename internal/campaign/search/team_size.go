@@ -47,7 +47,8 @@ func (c TeamCluster) mayNeedMoreNodes() bool {
 func (c TeamCluster) mayLackVotes() bool {
 	return c.mayNeedMoreNodes() && c.Report.Stats.OK > 0 &&
 		slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool {
-			return failure.KindOf(f) == record.AnomalyOutage
+			kind := failure.KindOf(f) // followers may go on serving reads
+			return kind == record.AnomalyOutage || kind == record.AnomalyOperationOutage
 		})
 }
 

@@ -256,19 +256,23 @@ func TestAPassKeepsTheLimitsAndTheIgnoredFailuresOfAdditionalClusters(t *testing
 }
 
 func TestAViolationThatARefusedWriteDoesNotExplainPreventsAPass(t *testing.T) {
+	const refused = "open /var/lib/n1: Read-only file system"
 	for _, c := range []struct {
 		kind  record.AnomalyKind
-		proof string
+		crash *record.Crash
 		want  checker.Verdict
 	}{
-		{record.AnomalyLostWrite, "Read-only file system", checker.Inconclusive},
-		{record.AnomalyExit, "panic: the lease has expired", checker.Inconclusive},
-		{record.AnomalyExit, "panic: open /var/lib/n1: Read-only file system", checker.Pass},
+		{record.AnomalyLostWrite, nil, checker.Inconclusive},
+		{record.AnomalyExit, &record.Crash{Line: "panic: the lease has expired"}, checker.Inconclusive},
+		{record.AnomalyExit, &record.Crash{FirstError: refused, LastLine: "bad log index"}, checker.Inconclusive},
+		{record.AnomalyExit, &record.Crash{Line: "panic: " + refused}, checker.Pass},
+		{record.AnomalyExit, &record.Crash{LastLine: refused}, checker.Pass},
 	} {
 		f := &fakeTeam{ends: func(number int, r *checker.Report, dir string) time.Duration {
 			if number == 2 {
-				r.Reasons = []checker.Reason{{Verdict: checker.Violation}}
-				r.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Kind: c.kind, Proof: []string{c.proof}}}
+				r.Reasons = []checker.Reason{{Verdict: checker.Violation, Anomaly: &record.Anomaly{Kind: c.kind, Crash: c.crash}}}
+				r.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Kind: c.kind, Proof: []string{refused},
+					Reasons: []int{0}}}
 				_ = os.WriteFile(filepath.Join(dir, "node.log"), []byte("warning: Read-only file system"), 0o644)
 			}
 			return 0
@@ -327,7 +331,7 @@ func TestOnlyAFailoverWithoutTheLeaderShowsThatAClusterIsLargeEnough(t *testing.
 // Catches a correct system that is blamed because its elections need three votes, and its client reports no roles.
 func TestWithoutRolesTheSizeOfAClusterMayExplainAnOutageOfAllNodes(t *testing.T) {
 	for kind, want := range map[record.AnomalyKind]checker.Verdict{record.AnomalyOutage: checker.Inconclusive,
-		record.AnomalyNodeOutage: checker.Unavailable} {
+		record.AnomalyOperationOutage: checker.Inconclusive, record.AnomalyNodeOutage: checker.Unavailable} {
 		f := &fakeTeam{ends: func(number int, r *checker.Report, _ string) time.Duration {
 			if number != 2 {
 				r.Coverage.Rows = []checker.CoverageRow{{Fault: "kill-node", Write: checker.Count{OK: 1}}}

@@ -5,6 +5,7 @@ package netns
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -49,11 +50,19 @@ func (c *local) EndRun(ctx context.Context) (dir string, err error) {
 }
 
 // ChangedWorkDir implements disktrace.Environment.
-func (c *local) ChangedWorkDir(id string, after time.Time) bool {
+func (c *local) ChangedWorkDir(id string, after time.Time) (changed bool) {
 	host, _ := c.hosts.Load(id)
 	n := host.(*node)
-	info, err := os.Stat(n.work)
-	return err == nil && n.work != string(n.Folder) && info.ModTime().After(after)
+	if n.work == string(n.Folder) {
+		return false
+	}
+	_ = filepath.Walk(n.work, func(_ string, info fs.FileInfo, err error) error { // it follows no link
+		if changed = err == nil && info.ModTime().After(after); changed {
+			return filepath.SkipAll
+		}
+		return nil
+	})
+	return changed
 }
 
 // Replay implements disktrace.Environment.

@@ -25,7 +25,7 @@ type Record struct {
 	Incidents []record.Incident `json:"incidents,omitempty"`
 	// RestartedAgain means that the server had passed, and was then killed and restarted once more.
 	RestartedAgain bool `json:"restarted_again,omitempty"`
-	// ChangedWorkDir means that the node that crashed had created or removed files in its working directory in the run.
+	// ChangedWorkDir means that the node that crashed had changed or removed files in its working directory in the run.
 	ChangedWorkDir bool `json:"changed_work_dir,omitempty"`
 }
 

@@ -14,8 +14,8 @@ import (
 	"coup/workload"
 )
 
-// A data check reads the keys that were used last, and some others at random.
-const recentKeys, olderKeys = 24, 8
+// A data check reads the keys that were used last, some that have a write in flight, and some others at random.
+const recentKeys, inFlightKeys, olderKeys = 24, 8, 8
 
 // A dataIndex prepares the checks of the data at any instant of a history.
 type dataIndex struct {
@@ -124,7 +124,8 @@ type dataCheck struct {
 
 // at returns the check for a crash at an instant, or nil if the objects expire by themselves.
 func (d *dataIndex) at(at time.Duration) *dataCheck {
-	c, older := &dataCheck{index: d, at: at}, []string(nil)
+	c := &dataCheck{index: d, at: at}
+	var older, pending []string
 	succeeded := func(i int) bool { return d.ops[i].Outcome == history.OK && d.ops[i].Return <= at }
 	if checker.PropertiesOf(d.options.Model).Leases {
 		return nil
@@ -136,7 +137,10 @@ func (d *dataIndex) at(at time.Duration) *dataCheck {
 			return c
 		case succeeded(i):
 			c.hasData = c.hasData || len(d.keys[i]) > 0
-		case !inFlight || d.keys == nil:
+		case inFlight && d.keys != nil:
+			pending = append(pending, d.keys[i]...)
+			continue
+		default:
 			continue
 		}
 		for _, key := range d.keys[i] {
@@ -153,6 +157,12 @@ func (d *dataIndex) at(at time.Duration) *dataCheck {
 	chance := rand.New(rand.NewPCG(d.seed, uint64(d.completedBy(at))))
 	chance.Shuffle(len(older), func(i, j int) { older[i], older[j] = older[j], older[i] })
 	c.keys = append(c.keys, older[:min(len(older), olderKeys)]...)
+	most := len(c.keys) + inFlightKeys
+	for _, key := range pending {
+		if len(c.keys) < most && !slices.Contains(c.keys, key) {
+			c.keys = append(c.keys, key)
+		}
+	}
 	return c
 }
 

@@ -1,6 +1,7 @@
 package crashimage
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -86,7 +87,22 @@ func writesOf(t *testing.T, keys ...string) []history.Op {
 
 func TestAKeyIsReadWhileItsFirstWriteIsInFlight(t *testing.T) {
 	c := newDataIndex(writesOf(t, "x", "y", "z"), nil, checker.Options{}, 1).at(1200 * time.Millisecond)
-	require.Equal(t, []string{"y", "x"}, c.keys)
+	require.Equal(t, []string{"x", "y"}, c.keys)
+}
+
+func TestWritesInFlightDoNotDisplaceTheLastAcknowledgedOnes(t *testing.T) {
+	var keys []string
+	for i := range 200 {
+		keys = append(keys, fmt.Sprint("k", i))
+	}
+	ops := writesOf(t, keys...)
+	for i := 150; i < len(ops); i++ {
+		ops[i].Return = time.Hour
+	}
+	c := newDataIndex(ops, nil, checker.Options{}, 1).at(10 * time.Minute)
+	require.Subset(t, c.keys, keys[150-recentKeys:150])
+	require.Subset(t, c.keys, keys[200-inFlightKeys:])
+	require.Len(t, c.keys, recentKeys+inFlightKeys+olderKeys)
 }
 
 func TestADelayOfTheRunExtendsTheBoundOfALossInAnImage(t *testing.T) {

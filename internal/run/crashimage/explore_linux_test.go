@@ -117,6 +117,12 @@ func TestImagesInNamespaces(t *testing.T) {
 		r, _ := exploreStore(t, "unsynced", 1, nil)
 		require.Len(t, r.Failures, 1, r.Notes)
 		require.Equal(t, "lost write", r.Failures[0].Signature)
+		require.NotContains(t, r.Failures[0].Hint, "working directory")
+	})
+	t.Run("a file in the working directory", func(t *testing.T) {
+		r, _ := exploreStore(t, "unsynced-with-journal", 1, nil)
+		require.Len(t, r.Failures, 1, r.Notes)
+		require.Contains(t, r.Failures[0].Hint, "working directory")
 	})
 	t.Run("a missing fsync after the end of the images", func(t *testing.T) {
 		r, _ := exploreStore(t, "unsynced", 1, nil, func(s *Setup) { s.Until = s.Timeline.Load })
@@ -185,6 +191,14 @@ func TestImagesInNamespaces(t *testing.T) {
 		require.Len(t, r.Failures, 1, r.Notes)
 		require.Equal(t, "lost write", r.Failures[0].Signature)
 		require.Contains(t, r.Failures[0].Suspects[0].Text, "second restart")
+	})
+	t.Run("a logged crash that needs no second restart", func(t *testing.T) {
+		r, _ := exploreStore(t, "survives-a-crash", 1, nil, func(s *Setup) {
+			s.Only, s.Watch, s.Budget = []string{"fsync log.tmp (new 1st)"}, 100*time.Millisecond, 30*time.Second
+			s.Excluded = []checker.Span{{From: -time.Hour, To: s.Timeline.Load}}
+		})
+		require.Len(t, r.Failures, 1, r.Notes)
+		require.NotContains(t, r.Failures[0].Suspects[0].Text, "second restart")
 	})
 	for behavior, title := range map[string]string{"follower-refuses-reads": "a read at n2 fails: stuck",
 		"follower-refuses-writes": "a write at n2 fails: stuck", "follower-is-empty-until-a-write": "stale value"} {

@@ -105,10 +105,14 @@ func serveStore(behavior, dir, outside, address, first string) {
 			}
 		}
 	}
-	if must(os.Chdir(dir)); behavior == "outside" {
+	work, err := os.Getwd()
+	if behavior == "unsynced-with-journal" {
+		must(os.MkdirAll("journal", 0o755))
+	}
+	if must(err, os.Chdir(dir)); behavior == "outside" {
 		must(os.Chdir(outside))
 	}
-	_, err := os.Stat("log.tmp")
+	_, err = os.Stat("log.tmp")
 	damaged := err == nil // a crash has interrupted a compaction
 	if damaged && behavior == "refuses" {
 		log.Fatal("error: log.tmp is in the way")
@@ -143,6 +147,9 @@ func serveStore(behavior, dir, outside, address, first string) {
 	var mu sync.Mutex
 	started := time.Now()
 	file, writes := rewrite(name), 0
+	if damaged && behavior == "survives-a-crash" {
+		fmt.Fprintln(os.Stderr, "panic: a helper has met an old file\n\ngoroutine 7 [running]:\nmain.helper()")
+	}
 	if damaged && behavior == "hides-later-writes" {
 		_, err := file.WriteString("torn\n")
 		must(err)
@@ -183,7 +190,7 @@ func serveStore(behavior, dir, outside, address, first string) {
 			clear(values)
 		}
 		_, err := fmt.Fprintf(file, "%s=%s\n", key, value)
-		if must(err); behavior != "unsynced" {
+		if must(err); !strings.HasPrefix(behavior, "unsynced") {
 			must(file.Sync())
 		}
 		switch {
@@ -191,6 +198,8 @@ func serveStore(behavior, dir, outside, address, first string) {
 			must(os.WriteFile("poison", nil, 0o644))
 		case behavior == "poisoned" && value == "15":
 			_ = os.Remove("poison") // an image may lack it
+		case behavior == "unsynced-with-journal" && value == "15":
+			must(os.WriteFile(work+"/journal/1", nil, 0o644))
 		case behavior == "outside":
 			must(os.WriteFile(dir+"/last-write", []byte(value), 0o644))
 		}

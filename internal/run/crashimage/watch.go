@@ -103,12 +103,14 @@ func (r *recovery) restartAgain(ctx context.Context) bool {
 		guarantee.For(d.options.Consistency, d.options.Model).AllowsLoss() {
 		return false
 	}
-	r.restartedAgain = true
+	if r.searchLogs(); r.problem != nil || r.err != nil { // such a problem does not need the restart
+		return false
+	}
 	if r.err = r.sandbox.Kill(ctx, r.key.node); errors.Is(r.err, os.ErrProcessDone) {
 		r.err = nil // it has just exited by itself, which supervise handles
 		return false
 	} else if r.err == nil {
-		r.err = r.sandbox.Restart(ctx, r.key.node)
+		r.restartedAgain, r.err = true, r.sandbox.Restart(ctx, r.key.node)
 	}
 	return r.err == nil
 }

@@ -22,7 +22,7 @@ type Environment interface {
 	EndRun(ctx context.Context) (dir string, err error)
 	// Replay returns a replay of a trace. It takes over dir, which must hold the disk's initial content.
 	Replay(t *Trace, dir string) (Replay, error)
-	// ChangedWorkDir reports whether a node has created or removed a file in its working directory after a time, if that
+	// ChangedWorkDir reports whether a node has changed or removed a file in its working directory after a time, if that
 	// is not its data directory. Images lack such files.
 	ChangedWorkDir(node string, after time.Time) bool
 	// Sandbox returns a place for nodes, which keeps its files in dir. If isolated is false it uses the network of the

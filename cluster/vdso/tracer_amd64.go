@@ -43,6 +43,10 @@ const options = unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_TRACEFORK | unix.PTRACE
 // stopTimeout bounds the wait for all threads to stop, or to detach.
 const stopTimeout = 10 * time.Second
 
+// handlerTimeout bounds the wait for a signal handler to return. A garbage collector can keep a thread in one until
+// the other threads run again.
+const handlerTimeout = 2 * time.Second
+
 // handle attaches to new processes and applies a new fault.
 func (t *tracer) handle(r request) error {
 	if r.Fault != nil && *r.Fault != (Fault{}) {
@@ -53,20 +57,8 @@ func (t *tracer) handle(r request) error {
 		}
 	}
 	maps.DeleteFunc(t.yielded, func(_ int, at time.Time) bool { return r.Fault != nil || time.Since(at) > stopTimeout })
-	var fresh []*thread
-	var failures []error
-	for _, pid := range r.PIDs {
-		if _, yielded := t.yielded[pid]; yielded {
-			continue
-		}
-		attached, err := t.attach(pid, r.Fault != nil)
-		if fresh = append(fresh, attached...); err != nil {
-			failures = append(failures, fmt.Errorf("trace process %d to change its clock: %w", pid, err))
-		}
-	}
-	if r.Fault == nil {
-		failures = append(failures, t.freeze(fresh))
-	} else {
+	failures := []error{t.freezeUntraced(r.PIDs, r.Fault != nil)}
+	if r.Fault != nil {
 		failures = append(failures, t.freeze(slices.Collect(maps.Values(t.threads))))
 		if t.version == 0 { // an earlier run may have left an offset in these processes
 			for _, pid := range r.PIDs {
@@ -81,6 +73,27 @@ func (t *tracer) handle(r request) error {
 	t.resumeAll()
 	failures, t.failure = append(failures, t.failure), nil
 	return errors.Join(failures...)
+}
+
+// freezeUntraced attaches to the threads of processes that are not traced yet, and freezes them. It then looks again,
+// because the kernel does not attach a thread whose creation had begun before its parent was seized.
+func (t *tracer) freezeUntraced(pids []int, evenPaused bool) error {
+	for {
+		var fresh []*thread
+		var failures []error
+		for _, pid := range pids {
+			if _, yielded := t.yielded[pid]; yielded {
+				continue
+			}
+			attached, err := t.attach(pid, evenPaused)
+			if fresh = append(fresh, attached...); err != nil {
+				failures = append(failures, fmt.Errorf("trace process %d to change its clock: %w", pid, err))
+			}
+		}
+		if err := errors.Join(append(failures, t.freeze(fresh))...); err != nil || len(fresh) == 0 {
+			return err
+		}
+	}
 }
 
 func (t *tracer) change(s skew) { t.skew, t.version = s, t.version+1 }
@@ -147,7 +160,7 @@ func (t *tracer) freeze(threads []*thread) error {
 			th.interrupted = ptrace(unix.PTRACE_INTERRUPT, th.id, 0) == nil
 		}
 	}
-	for deadline := time.Now().Add(stopTimeout); ; time.Sleep(100 * time.Microsecond) {
+	for start := time.Now(); ; time.Sleep(100 * time.Microsecond) {
 		t.collect()
 		frozen := true
 		for _, th := range threads {
@@ -155,7 +168,8 @@ func (t *tracer) freeze(threads []*thread) error {
 			case t.threads[th.id] != th: // it has exited
 			case !th.stopped:
 				frozen = frozen && state(th.id) != 'R' && state(th.id) != 't'
-			case !th.paused && th.inVDSO():
+			case th.paused:
+			case th.inVDSO(), th.process.version == 0 && time.Since(start) < handlerTimeout && th.returnsToVDSO():
 				frozen = false
 				t.stepOut(th)
 			}
@@ -163,7 +177,7 @@ func (t *tracer) freeze(threads []*thread) error {
 		if frozen {
 			return nil
 		}
-		if time.Now().After(deadline) {
+		if time.Since(start) > stopTimeout {
 			return fmt.Errorf("a process did not stop within %v to have its clock changed", stopTimeout)
 		}
 	}
@@ -177,7 +191,10 @@ func (t *tracer) stepOut(th *thread) {
 	}
 	_ = ptrace(th.process.resumeRequest(), th.id, 0)
 	time.Sleep(50 * time.Microsecond)
-	th.interrupted = ptrace(unix.PTRACE_INTERRUPT, th.id, 0) == nil
+	// A thread that is interrupted during a stop would stop again as soon as it resumes, and so never advance.
+	if t.collect(); !th.stopped {
+		th.interrupted = ptrace(unix.PTRACE_INTERRUPT, th.id, 0) == nil
+	}
 }
 
 // handleStop waits for one event and resumes the thread. It returns false if there are no tracees.
@@ -288,12 +305,6 @@ func (t *tracer) yield(starter *thread) {
 		time.Sleep(100 * time.Microsecond)
 	}
 	t.resumeAll()
-}
-
-func (th *thread) inVDSO() bool {
-	var r unix.PtraceRegs
-	from, to, err := findVDSO(procDir(th.id))
-	return err == nil && unix.PtraceGetRegs(th.id, &r) == nil && from <= int64(r.Rip) && int64(r.Rip) < to
 }
 
 func ptrace(request, id int, data uintptr) error {

@@ -70,6 +70,42 @@ func TestMonotonicClockNeverGoesBackward(t *testing.T) {
 	require.Positive(t, readings)
 }
 
+// A signal handler can interrupt the kernel's clock_gettime before the first patch, and return to it afterward.
+func TestFreezeWaitsForAHandlerThatInterruptedAReading(t *testing.T) {
+	c := exec.Command("/proc/self/exe")
+	c.Env = append(os.Environ(), tellTime+"=spin")
+	p := run(t, c)
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	tr := &tracer{threads: map[int]*thread{}}
+	defer tr.release()
+	require.NoError(t, tr.freezeUntraced([]int{p.pid}, false))
+	var reader *thread
+	for deadline := time.Now().Add(time.Minute); reader == nil; tr.collect() {
+		require.True(t, time.Now().Before(deadline), "no thread was stopped while it read the clock")
+		for _, th := range tr.threads {
+			if th.stopped && th.signal != 0 && th.inVDSO() {
+				reader = th
+			} else if th.stopped {
+				th.stopped = false
+				require.NoError(t, unix.PtraceCont(th.id, 0))
+				time.Sleep(time.Millisecond)
+				require.NoError(t, unix.Tgkill(p.pid, th.id, unix.SIGURG))
+			}
+		}
+	}
+	// A single step delivers the signal, and stops at the first instruction of its handler.
+	require.NoError(t, ptrace(unix.PTRACE_SINGLESTEP, reader.id, uintptr(reader.signal)))
+	_, err := unix.Wait4(reader.id, nil, unix.WALL, nil)
+	require.NoError(t, err)
+	reader.signal = 0
+	require.False(t, reader.inVDSO())
+	require.True(t, reader.returnsToVDSO())
+
+	require.NoError(t, tr.freeze([]*thread{reader}))
+	require.False(t, reader.returnsToVDSO())
+}
+
 // After a rate fault, the monotonic clock keeps its offset and runs at the real rate.
 func TestHealedClockRunsAtTheRealRate(t *testing.T) {
 	since := now(unix.CLOCK_MONOTONIC)

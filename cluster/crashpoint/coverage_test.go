@@ -45,7 +45,7 @@ func (c *Coverage) aimAt(t Trigger) Attempt {
 }
 
 func TestADamagedFileIsSetAside(t *testing.T) {
-	for _, text := range []string{"", `{"version":1,"poi`, "null", `{"version":3}`, `{"version":1,"points":{"x y":{}}}`,
+	for _, text := range []string{"", `{"version":1,"poi`, "null", `{"version":4}`, `{"version":1,"points":{"x y":{}}}`,
 		`{"version":1,"points":{"mkdir a":{"hits":{"after":-1}}}}`} {
 		path := filepath.Join(t.TempDir(), "coverage.json")
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))

@@ -108,6 +108,11 @@ type Plan struct {
 	Known []string `json:"known,omitempty"`
 	// NewLines extends New to log lines that are crash points.
 	NewLines bool `json:"new_lines,omitempty"`
+	// Any, unless empty, is the mode of all other calls whose classes are not in Except.
+	Any    Mode            `json:"any,omitempty"`
+	Except map[string]bool `json:"except,omitempty"`
+	// Skip is how many armed calls pass before one is hit. With Any, it does not apply to Points.
+	Skip int `json:"skip,omitempty"`
 	// Seed determines which data survives in Torn mode.
 	Seed uint64 `json:"seed,omitempty"`
 }
@@ -118,6 +123,8 @@ type Hit struct {
 	Mode  Mode   `json:"mode"`
 	// Seen is the call with its actual paths, or the start of the actual log line.
 	Seen string `json:"seen"`
+	// Earlier is how often the node had passed the same point because of Plan.Skip.
+	Earlier int `json:"earlier,omitempty"`
 }
 
 // A Request is sent to a node's Watcher. The first one turns watching on.

@@ -19,8 +19,8 @@ import (
 )
 
 // coverageVersion is the version of the coverage file's format, including the way points are named. A file of version 1
-// has the counts of a single build, and no classes.
-const coverageVersion = 2
+// has the counts of a single build, and no classes. One of version 2 has no situations, so all count as untried.
+const coverageVersion = 3
 
 // Open is OpenBuild for a program that has only one build.
 func Open(path string) (*Coverage, error) { return OpenBuild(path, "") }
@@ -111,6 +111,9 @@ func (r record) validate() error {
 		numbers = slices.AppendSeq(append(numbers, p.Misses, p.LastHit), maps.Values(p.Builds))
 		numbers = slices.AppendSeq(slices.AppendSeq(numbers, maps.Values(p.Seen)), maps.Values(p.Hits))
 		numbers = slices.AppendSeq(slices.AppendSeq(numbers, maps.Values(p.Images)), maps.Values(p.PartlyChecked))
+		for _, s := range p.Situations {
+			numbers = slices.AppendSeq(append(numbers, s.Seen), maps.Values(s.Hits))
+		}
 	}
 	if i := slices.IndexFunc(numbers, func(n int) bool { return n < 0 || int64(n) > 1<<50 }); i >= 0 {
 		return fmt.Errorf("%d is not a valid count", numbers[i])

@@ -64,7 +64,7 @@ func TestAFileOfVersion1IsMigrated(t *testing.T) {
 	for _, mark := range []string{"", "\ufeff"} {
 		path := filepath.Join(t.TempDir(), "coverage.json")
 		require.NoError(t, os.WriteFile(path, append([]byte(mark), text...), 0o644))
-		for range 2 { // the second time it has version 2
+		for range 2 { // the second time it has the current version
 			c, err := OpenBuild(path, "build")
 			require.NoError(t, err)
 			s := c.Summary()

@@ -42,6 +42,8 @@ type classCounts struct {
 	// Images and PartlyChecked count, by build, the crash images of the class that were checked fully and partly.
 	Images        map[string]int `json:"images,omitempty"`
 	PartlyChecked map[string]int `json:"partly_checked,omitempty"`
+	// Situations has the counts of rounds. Their hits are not in Hits.
+	Situations map[Situation]situationCounts `json:"situations,omitempty"`
 }
 
 func (p classCounts) seen() int { return sum(p.Seen) }
@@ -59,6 +61,7 @@ func (p classCounts) plus(more classCounts) classCounts {
 	addCounts(&p.Builds, more.Builds)
 	addCounts(&p.Images, more.Images)
 	addCounts(&p.PartlyChecked, more.PartlyChecked)
+	addSituations(&p.Situations, more.Situations)
 	p.Misses, p.LastHit = p.Misses+more.Misses, max(p.LastHit, more.LastHit)
 	return p
 }

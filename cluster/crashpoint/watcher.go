@@ -57,6 +57,7 @@ type Watcher struct {
 	plan    Plan
 	known   map[string]bool // the latest Plan.Known
 	pattern *regexp.Regexp  // of plan.Pattern
+	skipped map[string]int  // the points that have passed because of plan.Skip
 	passing *Hit            // an armed point was passed, and the node is about to be stopped
 	hit     *Hit
 	signal  chan struct{} // closed at the hit
@@ -161,8 +162,11 @@ func (w *Watcher) Call(power context.Context, c Call, tear func()) Decision {
 			w.countActivity(point)
 		}
 		w.count(point)
-		if mode := w.armed(point, operand(point)); mode != "" {
-			hit := &Hit{Point: point, Mode: mode, Seen: Describe(c)}
+		if mode := w.armed(point, operand(point)); mode != "" && w.skips(point) {
+			w.plan.Skip--
+			addCounts(&w.skipped, map[string]int{point: 1})
+		} else if mode != "" {
+			hit := &Hit{Point: point, Mode: mode, Seen: Describe(c), Earlier: w.skipped[point]}
 			switch {
 			case mode == Torn && c.Op == Fsync:
 				tear()
@@ -232,6 +236,11 @@ func (w *Watcher) countActivity(point string) {
 	}
 }
 
+// skips reports whether an armed call is to pass.
+func (w *Watcher) skips(point string) bool {
+	return w.plan.Skip > 0 && (w.plan.Any == "" || w.plan.Points[classOf(point, w.plan.Points)] == "")
+}
+
 // armed returns the mode in which a point is armed, or "". Patterns are matched against text.
 func (w *Watcher) armed(point, text string) Mode {
 	if w.hit != nil || w.passing != nil {
@@ -251,6 +260,9 @@ func (w *Watcher) armed(point, text string) Mode {
 	}
 	if w.plan.New && (OpOf(point) != Log || w.plan.NewLines && w.called) && !w.known[classOf(point, w.known)] {
 		return variants(OpOf(point))[0].Mode
+	}
+	if w.plan.Any != "" && OpOf(point) != Log && !w.plan.Except[classOf(point, w.plan.Except)] {
+		return w.plan.Any
 	}
 	return ""
 }
@@ -368,7 +380,7 @@ func (w *Watcher) Do(ctx context.Context, r Request) (report Report) {
 	released := r.Release && w.endStall()
 	if r.Arm != nil {
 		report = Report{Hit: w.hit, Released: released, Seen: w.seen, Dropped: w.dropped, Directories: w.directories}
-		w.dropped, w.directories = 0, nil
+		w.dropped, w.directories, w.skipped = 0, nil, nil
 		w.release()
 		w.plan, w.pattern, w.passing, w.hit, w.seen, w.signal = *r.Arm, nil, nil, nil, nil, make(chan struct{})
 		if w.plan.Known != nil {

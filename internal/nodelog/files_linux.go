@@ -29,7 +29,9 @@ type follower struct {
 	since    time.Time
 	searched bool // the files that existed at first are known
 	open     map[fileID]*source
-	buffer   []byte
+	// announced holds the logs that the node has opened since the last search, and their sizes before that.
+	announced map[string]int64
+	buffer    []byte
 }
 
 type fileID struct {
@@ -69,6 +71,7 @@ func isLogName(path string) bool {
 // discover finds the log files below the roots, and those that the processes have open. processes are directories in
 // /proc.
 func (f *follower) discover(processes []string) {
+	f.addAnnounced()
 	for _, root := range f.roots {
 		left := maxEntries
 		_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error { // files come and go
@@ -89,7 +92,7 @@ func (f *follower) discover(processes []string) {
 			path, _ := os.Readlink(link)
 			if !filepath.IsAbs(path) || strings.HasPrefix(path, "/dev/") ||
 				fd.Name() != "1" && fd.Name() != "2" && !isLogName(path) && !datedSuffix.MatchString(path) ||
-				filepath.Dir(path) == f.kept && filepath.Ext(path) == ".log" { // that is searched where it is
+				f.searchedInPlace(path) {
 				continue
 			}
 			if info, err := fd.Info(); err != nil || info.Mode()&0o200 == 0 { // it is open only for reading
@@ -100,6 +103,32 @@ func (f *follower) discover(processes []string) {
 			} else if !onFUSE(process, fd.Name()) {
 				f.add(link, path, false)
 			}
+		}
+	}
+}
+
+func (f *follower) searchedInPlace(path string) bool {
+	return filepath.Dir(path) == f.kept && filepath.Ext(path) == ".log"
+}
+
+// announce notes a log that may not exist yet, unless a search of the roots finds it anyway.
+func (f *follower) announce(path string, size int64) {
+	below := func(dir string) bool { return strings.HasPrefix(path, dir+"/") }
+	if _, known := f.announced[path]; !known && len(f.announced) < maxOpen && !f.searchedInPlace(path) &&
+		!slices.ContainsFunc(f.roots, below) && !below("/proc") && filepath.Dir(path) != "/dev" {
+		f.announced[path] = size
+	}
+}
+
+// addAnnounced follows the announced logs that exist by now.
+func (f *follower) addAnnounced() {
+	for path, size := range f.announced {
+		if _, err := os.Stat(path); err != nil {
+			continue
+		}
+		delete(f.announced, path)
+		if s := f.add(path, path, false); s != nil {
+			s.seek(size)
 		}
 	}
 }
@@ -119,17 +148,18 @@ func onFUSE(process, fd string) bool {
 }
 
 // add follows a file, unless it does so already. It skips the content of an older file, which may be that of another
-// run. isNew is assumed if the file system does not record when a file was created.
-func (f *follower) add(path, name string, isNew bool) {
+// run. isNew is assumed if the file system does not record when a file was created. It returns nil unless it has
+// begun to follow the file.
+func (f *follower) add(path, name string, isNew bool) *source {
 	var info unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &info)
 	id := fileID{info.Dev_major, info.Dev_minor, info.Ino}
 	if err != nil || info.Mode&unix.S_IFMT != unix.S_IFREG || f.open[id] != nil || len(f.open) == maxOpen {
-		return
+		return nil
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		return
+		return nil
 	}
 	name = strings.ReplaceAll(strings.TrimSuffix(name, ".log"), "/", "-")
 	s := &source{file: file, name: "file" + strings.ToValidUTF8(name[max(0, len(name)-nameBytes):], "") + ".log"}
@@ -141,6 +171,7 @@ func (f *follower) add(path, name string, isNew bool) {
 	if f.open[id] = s; !isNew {
 		s.seek(int64(info.Size))
 	}
+	return s
 }
 
 func (s *source) seek(offset int64) {
@@ -156,6 +187,7 @@ func (s *source) before() []byte {
 
 // copy copies the new text of all files, and forgets those that have been removed.
 func (f *follower) copy() {
+	f.addAnnounced()
 	for id, s := range f.open {
 		var info unix.Stat_t
 		err := unix.Fstat(int(s.file.Fd()), &info)
@@ -203,6 +235,9 @@ func (s *source) quotesBinary(content []byte) bool {
 
 func (f *follower) close() {
 	for _, s := range f.open {
+		if s.offset == 0 || isText(s.anchor) { // see BufferGaps
+			appendTo(filepath.Join(f.kept, Dir), s.name, nil)
+		}
 		_ = s.file.Close()
 	}
 }

@@ -1,8 +1,10 @@
 package nodelog
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -91,4 +93,24 @@ func TestAnOpenLogFileIsFoundAnywhere(t *testing.T) {
 		all += text
 	}
 	require.Contains(t, all, "broken\n")
+}
+
+func TestALogThatIsReopenedForEachLineIsFound(t *testing.T) {
+	kept, dir := t.TempDir(), t.TempDir()
+	appendTo(dir, "server.log", []byte("old\n"))
+	r := NewRecorder(kept, time.Now())
+	for i, line := range []string{"one\n", "two\n"} {
+		r.Opens(dir+"/server.log", int64(4+4*i))
+		appendTo(dir, "server.log", []byte(line))
+	}
+	r.Close()
+	require.Equal(t, []string{"one\ntwo\n"}, slices.Collect(maps.Values(logsIn(t, kept))))
+}
+
+func TestALogFileThatWasNeverFlushedIsNoted(t *testing.T) {
+	run, data := t.TempDir(), t.TempDir()
+	appendTo(data, "server.log", nil)
+	require.Empty(t, BufferGaps(os.DirFS(run)))
+	NewRecorder(run+"/nodes/n1", time.Now(), data).Close()
+	require.Len(t, BufferGaps(os.DirFS(run)), 1)
 }

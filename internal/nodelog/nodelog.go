@@ -5,6 +5,7 @@ package nodelog
 
 import (
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 )
@@ -22,6 +23,8 @@ const (
 	ParentSent = "kernel: a parent sent its child " // likewise
 	Raised     = "kernel: another process raised "  // likewise
 	Incomplete = "kernel: some events are missing"
+	Watched    = "kernel: all processes of this start are watched"
+	Failed     = "kernel: a child process exited with an error" // only the first of each start
 )
 
 // A Signal is a signal that means a crash.
@@ -46,6 +49,13 @@ func All(run fs.FS) []string {
 func Owner(path string) (node string, further bool) {
 	parts := strings.Split(path, "/")
 	return parts[1], len(parts) > 3
+}
+
+// NoChildFailed reports whether the kernel has seen every exit of a node's child processes, and none was a crash or
+// an error.
+func NoChildFailed(run fs.FS, node string) bool {
+	events, _ := fs.ReadFile(run, path.Join("nodes", node, Dir, KernelFile))
+	return len(events) > 0 && strings.ReplaceAll(string(events), Watched+"\n", "") == ""
 }
 
 // Unbuffered is an environment variable that keeps Python from holding back output, which a kill would discard.

@@ -19,6 +19,7 @@ type Recorder struct {
 	dir       string
 	stop      chan struct{}
 	processes func() []string
+	failed    sync.Once
 
 	mu       sync.Mutex
 	files    *follower // nil once it is closed
@@ -30,7 +31,8 @@ type Recorder struct {
 // the log files below the roots, and the whole of those that were created after since.
 func NewRecorder(kept string, since time.Time, roots ...string) *Recorder {
 	r := &Recorder{dir: filepath.Join(kept, Dir), stop: make(chan struct{}), processes: func() []string { return nil }}
-	r.files = &follower{kept: kept, roots: roots, since: since, open: map[fileID]*source{}}
+	r.files = &follower{kept: kept, roots: roots, since: since, open: map[fileID]*source{},
+		announced: map[string]int64{}}
 	r.files.discover(nil)
 	return r
 }
@@ -56,8 +58,28 @@ func (r *Recorder) Watch(children *procwatch.Tree, processes func() []string) {
 	}()
 }
 
-// Died records that a signal has killed a child process, if that signal means a crash.
-func (r *Recorder) Died(s syscall.Signal) { r.record(Died, s) }
+// Died records that a signal has killed a child process, if that signal means a crash. The signal 0 stands for an
+// exit with an error, with which a signal handler may end a crash.
+func (r *Recorder) Died(s syscall.Signal) {
+	if r.record(Died, s); s == 0 {
+		r.failed.Do(func() { appendTo(r.dir, KernelFile, []byte(Failed+"\n")) })
+	}
+}
+
+// WatchedFromStart records that no process has run before the kernel began to report to Died.
+func (r *Recorder) WatchedFromStart() { appendTo(r.dir, KernelFile, []byte(Watched+"\n")) }
+
+// Opens takes a file that the node is about to open for writing, and its size. If it is a log, the rest is copied.
+func (r *Recorder) Opens(path string, size int64) {
+	if !isLogName(path) && !datedSuffix.MatchString(path) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.files != nil {
+		r.files.announce(path, size)
+	}
+}
 
 // ParentSent records that a process has sent such a signal to its child.
 func (r *Recorder) ParentSent(s syscall.Signal) {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An event is a struct proc_event. For a fork, Thread and Process are those of the parent.
+// An event is a struct proc_event. For a fork, Thread and Process identify the parent.
 type event struct {
 	Kind, _         uint32
 	_               uint64
@@ -65,8 +65,8 @@ type Tree struct {
 }
 
 // Start watches the init process that start creates on the calling thread. died is called for each descendant that a
-// signal kills, except for the first one, which is the main program. It must not block. Start always calls start, and
-// returns nil if the kernel reports no events.
+// signal kills, and with 0 for one that exits with an error, except for the first one, which is the main program. It
+// must not block. Start always calls start, and returns nil if the kernel reports no events.
 func Start(start func(), died func(syscall.Signal)) *Tree {
 	t := &Tree{feed: shared(), died: died}
 	if t.feed == nil {
@@ -164,6 +164,8 @@ func (f *feed) handle(e event) {
 		}
 		if status.Signaled() && !m.main {
 			m.tree.died(status.Signal())
+		} else if status != 0 && !m.main {
+			m.tree.died(0)
 		}
 	}
 }
@@ -180,7 +182,7 @@ func (f *feed) fork(e event, parent *member) {
 	case parent != nil:
 		f.add(pid, member{tree: parent.tree, main: parent.init})
 		parent.init = false
-	default: // the PID may be that of a member whose exit was dropped
+	default: // the PID may belong to a member whose exit was dropped
 		delete(f.members, pid)
 	}
 }

@@ -27,7 +27,7 @@ func TestEventsAreAssignedToTheirTree(t *testing.T) {
 		require.NoError(t, err)
 		f.handle(e)
 	}
-	require.Equal(t, []syscall.Signal{syscall.SIGSEGV}, deaths)
+	require.Equal(t, []syscall.Signal{0, syscall.SIGSEGV}, deaths)
 	require.Empty(t, f.members)
 }
 

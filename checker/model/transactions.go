@@ -46,11 +46,7 @@ func ConcludeTransactions(result txn.Result, level string) (finding record.Findi
 		if guaranteed.Forbids(a) && a.Circle > 0 && !a.Short() && short {
 			longer = append(longer, a.Name)
 		} else if guaranteed.Forbids(a) {
-			reason := record.Anomaly{Kind: kindOf(a), Rule: a.Name, Since: a.Since, At: a.At, Count: a.Count,
-				SQL: result.SQL, Message: a.Refusal}.
-				Reason(record.Violation, "%s%s: %s", a.Name, times(a), a.Text)
-			reason.Details, reason.Drawing = a.Story, a.Drawing
-			finding.Told = append(finding.Told, reason)
+			finding.Told = append(finding.Told, violationOf(a, result.SQL))
 		} else if !slices.Contains(allowed, a.Name) {
 			allowed = append(allowed, a.Name)
 		}
@@ -91,6 +87,17 @@ func ConcludeTransactions(result txn.Result, level string) (finding record.Findi
 		format.Of(result.Written, "write")))
 	finding.Summary = strings.Join(summary, " ")
 	return finding
+}
+
+// violationOf returns the reason for a forbidden anomaly. sql means that its story has statements.
+func violationOf(a txn.Anomaly, sql bool) record.Reason {
+	reason := record.Anomaly{Kind: kindOf(a), Rule: a.Name, Since: a.Since, At: a.At, Count: a.Count, SQL: sql,
+		Message: a.Refusal}.Reason(record.Violation, "%s%s: %s", a.Name, times(a), a.Text)
+	reason.Details, reason.Drawing = a.Story, a.Drawing
+	for _, example := range a.Examples {
+		reason.Omitted = append(reason.Omitted, violationOf(example, sql))
+	}
+	return reason
 }
 
 // kindOf returns the kind that an anomaly of transactions shares with those of other objects, if there is one.

@@ -33,6 +33,8 @@ type Anomaly struct {
 	Refusal string
 	// Drawing is an SVG of the cycle, or empty if there is nothing to draw.
 	Drawing string
+	// Examples holds more cycles of a write skew, if the history has SQL. Their statements may show different bugs.
+	Examples []Anomaly
 
 	at     forbids
 	byScan bool // it appears only if keys that a scan did not find count as reads

@@ -102,6 +102,34 @@ func (j *analysis) cycles() {
 		}
 	}
 	j.inferred(g)
+	if len(j.h.sql) > 0 {
+		j.addExamples(connect(serial, anybody))
+	}
+}
+
+// addExamples adds to each kind of write skew the shortest such cycle through every transaction, within a budget.
+func (j *analysis) addExamples(c *components) {
+	for _, kind := range shapes {
+		a := j.found[kind.name]
+		if a == nil || kind.at != serial || !c.cyclic {
+			continue
+		}
+		s, met := newSearch(c, false), map[string]bool{}
+		for _, start := range s.starts() {
+			if s.steps < 0 {
+				break
+			}
+			if cycle := j.h.shorten(s.from(start, kind, mostShort)); cycle != nil && !met[among(cycle)] {
+				met[among(cycle)] = true
+				example := c.g.explainCycle(cycle)
+				example.Name, example.Count, example.at, example.Drawing = a.Name, 1, a.at, ""
+				for _, step := range cycle {
+					example.At = max(example.At, j.h.txns[step.txn].end)
+				}
+				a.Examples = append(a.Examples, example)
+			}
+		}
+	}
 }
 
 // has reports whether a cycle of this shape has been found in the given scope or a weaker one. For an unnamed shape,

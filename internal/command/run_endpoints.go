@@ -21,7 +21,7 @@ func (a *app) bindEndpoints(flags *pflag.FlagSet) {
 		"postgresql://user@host/db; the password is in $"+endpoints.PasswordVariable)
 	flags.StringArrayVar(&a.Endpoints.Readers, "readers", nil, "with --endpoints: `URLs` that get only reads")
 	flags.StringSliceVar(&a.Endpoints.AcceptedRisks, "accept-risk", nil, "with --endpoints: run although these "+
-		"`settings` may harm other users: "+strings.Join(endpoints.Risks, ", "))
+		"`settings` may harm other users; a refusal names them")
 }
 
 // bindEndpointFiles adds the flags of a command that uses endpoints without starting a run.

@@ -23,7 +23,7 @@ type budget struct {
 	reclaim func()                // if not nil, it closes the sessions of an idle client
 }
 
-// reclaimPause is how long a client waits for a connection before it takes that of an idle one.
+// reclaimPause is how long a client waits for a connection before it takes one from an idle client.
 const reclaimPause = 20 * time.Millisecond
 
 // acquire waits until there is room for a connection.

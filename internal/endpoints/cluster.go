@@ -114,8 +114,8 @@ func (c *Cluster) Close(ctx context.Context) error {
 		if c.namespace == "" || !c.system.canRemove() {
 			return
 		}
-		if err := c.system.removeNamespace(ctx, c.namespace, removeTimeout); err != nil {
-			c.system.warnf("%s could not be removed: %v. Run `coup clean` with the same --endpoints later", c.namespace, err)
+		if err := c.system.removeOwnNamespace(ctx, c.namespace); err != nil {
+			c.system.warnf("%v", err)
 		}
 	})
 	return nil

@@ -84,7 +84,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 	c.using.Lock()
 	defer c.using.Unlock()
 	done := c.inner.Do(ctx, op)
-	if done.Type != history.OK && c.failure == nil {
+	if (done.Type != history.OK || c.system.harm.Load() != nil) && c.failure == nil {
 		c.failure = c.system.SetupProblem()
 	}
 	if done.Error = c.system.redact(done.Error); done.Error != "" && done.SQL != "" { // it quotes the error

@@ -134,6 +134,7 @@ func (d *direct) Observe(ctx context.Context, node cluster.Node) checker.Observa
 				d.emptied.Store(node.ID, true)
 			}
 		case st.primary:
+			d.system.noteHazards(l.target, st.hazards)
 			o.Role, o.Server = "leader", l.target.identify(st, time.Now())
 		default:
 			o.Role = "follower"

@@ -38,7 +38,7 @@ func newFakeRedis(t *testing.T, info string) *fakeRedis {
 	f := &fakeRedis{url: "redis://" + l.Addr().String()}
 	info = "role:master\n" + strings.ReplaceAll(info, " ", "\n")
 	for command, reply := range map[string]string{"INFO": fmt.Sprintf("$%d\r\n%s", len(info), info), "SET": "+OK",
-		"EXISTS": ":1", "GET": "$-1", "AUTH": "+OK"} {
+		"EXISTS": ":1", "GET": "$-1", "AUTH": "+OK", "SCAN": "*2\r\n$1\r\n0\r\n*0", "DEL": ":0"} {
 		f.replies.Store(command, reply)
 	}
 	go func() {
@@ -121,6 +121,11 @@ func TestClientsFollowTheTableOfErrors(t *testing.T) {
 	}
 }
 
+func TestDoctorNamesANamespaceThatItCannotRemove(t *testing.T) {
+	e := Environment{Writers: []string{newFakeRedis(t, "").url}} // its SCAN finds no keys
+	require.Regexp(t, `coup_\w+ could not be removed.*coup clean`, fmt.Sprint(e.Capabilities(t.Context())))
+}
+
 func TestHarmfulSettingsAreRefusedBeforeAnyWrite(t *testing.T) {
 	const evicting = "maxmemory:900000000 maxmemory_policy:allkeys-lru"
 	for info, want := range map[string]string{
@@ -138,6 +143,55 @@ func TestHarmfulSettingsAreRefusedBeforeAnyWrite(t *testing.T) {
 		Warnf: func(format string, args ...any) { warnings += fmt.Sprintf(format, args...) }}, "set")
 	require.NoError(t, err)
 	require.Regexp(t, "cannot read maxclients.*allkeys-lru", warnings)
+}
+
+func TestNothingIsWrittenThatCannotBeRemoved(t *testing.T) {
+	for _, command := range []string{"SCAN", "DEL"} {
+		f := newFakeRedis(t, "")
+		f.replies.Store(command, "-NOPERM no")
+		_, _, err := f.start(t, Environment{}, "set")
+		require.ErrorContains(t, err, "--accept-risk leftovers")
+		require.False(t, f.wasWritten())
+	}
+}
+
+func TestARunEndsBeforeMemoryIsFull(t *testing.T) {
+	for _, accepted := range [][]string{nil, {riskMemory}} {
+		f := newFakeRedis(t, "")
+		r, connection, err := f.start(t, Environment{AcceptedRisks: accepted}, workload.Default)
+		require.NoError(t, err)
+		const info = "role:master\nmaxmemory:900000000\nused_memory:899000000"
+		f.replies.Store("INFO", fmt.Sprintf("$%d\r\n%s", len(info), info))
+		connection.Observe(t.Context(), r.cluster.Nodes()[0])
+		require.Equal(t, history.OK, r.do(history.Read, "n1", nil).Type)
+		require.Equal(t, accepted == nil, r.client.(workload.Fallible).Failure() != nil)
+	}
+}
+
+func TestSharedQuotasOfMySQL(t *testing.T) {
+	for setting, want := range map[string]string{"max_prepared_stmt_count=16382": `^\[\]$`,
+		"max_prepared_stmt_count=100": riskQuota, "MAX_UPDATES_PER_HOUR 20": riskQuota,
+		"default_storage_engine=MyISAM": "no transactions"} {
+		var v survey
+		name, value, _ := strings.Cut(setting, "=")
+		v.addMySQLSettings(map[string]string{name: value}, setting)
+		v.requireStatements(10)
+		require.Regexp(t, want, fmt.Sprint(v.hazards))
+	}
+}
+
+func TestAWrongPasswordIsNotRepeatedIfThatLocksTheAccount(t *testing.T) {
+	for allowed, want := range map[string]int{"10": 1, "4294967295": 3} {
+		var v survey
+		v.addMySQLSettings(map[string]string{"max_password_errors": allowed}, "")
+		at, attempts := new(target), 0
+		at.locksAccounts.Store(v.locksAccounts)
+		for range 3 {
+			_, err := logIn(at, func() (session, error) { attempts++; return nil, &mysql.MySQLError{Number: 1045} })
+			require.Error(t, err)
+		}
+		require.Equal(t, want, attempts)
+	}
 }
 
 func TestReplicationFilters(t *testing.T) {

@@ -39,7 +39,7 @@ func (e *Environment) Capabilities(ctx context.Context) (all []cluster.Capabilit
 			err = s.tryOperations(ctx, namespace)
 		}
 		if created {
-			err = errors.Join(err, s.removeNamespace(context.WithoutCancel(ctx), namespace, removeTimeout))
+			err = errors.Join(err, s.removeOwnNamespace(context.WithoutCancel(ctx), namespace))
 		}
 		add("namespace", false, "no setting forbids one, every endpoint sees it, and coup can use and remove it",
 			"name the servers of one system, with the settings and the rights that docs/guides/endpoints.md lists", err)

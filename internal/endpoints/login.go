@@ -17,6 +17,19 @@ type lockout struct {
 	first, last time.Time
 }
 
+// logIn calls open, unless a server that locks accounts has rejected the password. More attempts would then lock out
+// everybody else who uses the account.
+func logIn[T any](t *target, open func() (T, error)) (opened T, err error) {
+	if refusal := t.wrongPassword.Load(); refusal != nil {
+		return opened, *refusal
+	}
+	opened, err = open()
+	if code, _ := classify(err); code == "error "+wire.MySQLWrongPassword && t.locksAccounts.Load() {
+		t.wrongPassword.Store(new(err))
+	}
+	return opened, err
+}
+
 // noteLogin records the result of a login.
 func (t *target) noteLogin(err error, now time.Time) {
 	t.mu.Lock()
@@ -31,8 +44,12 @@ func (t *target) noteLogin(err error, now time.Time) {
 	}
 }
 
-// SetupProblem returns an error if coup is locked out of a server that it needs. That is no outage of the system.
+// SetupProblem returns an error if coup is locked out of a server that it needs, or is about to harm one. That is
+// no outage of the system.
 func (s *System) SetupProblem() error {
+	if harm := s.harm.Load(); harm != nil {
+		return *harm
+	}
 	grace := lockoutGrace
 	if failover := s.Traits().Failover; failover > 0 {
 		grace = min(grace, failover/2)

@@ -102,6 +102,14 @@ func (s *System) awaitNamespace(ctx context.Context, t *target, name string) err
 	})
 }
 
+// removeOwnNamespace removes the namespace that this process has created. Its error names what remains.
+func (s *System) removeOwnNamespace(ctx context.Context, name string) error {
+	if err := s.removeNamespace(ctx, name, removeTimeout); err != nil {
+		return fmt.Errorf("%s could not be removed: %w. Run `coup clean` with the same --endpoints later", name, err)
+	}
+	return nil
+}
+
 // removeNamespace removes a namespace through every writer that is a primary. It tries for at most patience, until one
 // has succeeded. It returns errAbsent if none has the namespace.
 func (s *System) removeNamespace(ctx context.Context, name string, patience time.Duration) error {

@@ -19,7 +19,7 @@ type vocabulary struct {
 	// switches stand for an sslmode. The result is by lowercase value, and empty if that value demands nothing.
 	switches map[string]map[string]string
 	ignored  []string // affect neither the server that is reached nor the security
-	// inherit returns the settings that the product's own client would add to those of a URL. It may be nil.
+	// inherit returns the settings that the product's own client would add to a URL. It may be nil.
 	inherit func(given settings) (settings, error)
 }
 

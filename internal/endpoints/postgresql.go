@@ -33,6 +33,13 @@ var postgreSQLDialect = &dialect{
 	// After a failover, the synchronous standby may be gone. The setting must end with the transaction, or a pooler would
 	// pass it on to other clients.
 	remove: []string{"begin", "set local synchronous_commit = local", "drop schema if exists %s cascade", "commit"},
+	// Ours are the members of the schema, and their parts. Only a normal dependency (n) makes an object not a part.
+	dependent: `with recursive ours (class, id) as (
+			select tableoid, oid from pg_namespace where nspname = ?
+			union select classid, objid from pg_depend join ours on refclassid = class and refobjid = id
+			where deptype <> 'n' or class = 'pg_namespace'::regclass)
+		select pg_describe_object(classid, objid, objsubid) from pg_depend join ours on refclassid = class and refobjid = id
+		where (classid, objid) not in (select class, id from ours) limit 1`,
 	put:    "insert into @.coup_numbers values (?, ?) on conflict (k) do update set v = excluded.v",
 	add:    "insert into @.coup_numbers as t values (?, ?) on conflict (k) do update set v = t.v + excluded.v",
 	append: "insert into @.coup_lists as t values (?, ?) on conflict (k) do update set v = t.v || excluded.v",
@@ -44,6 +51,7 @@ var postgreSQLDialect = &dialect{
 		return statement
 	},
 	inspect: surveyPostgreSQL,
+	watched: postgreSQLConsumers,
 	catalog: postgreSQLCatalog,
 }
 

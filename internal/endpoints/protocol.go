@@ -60,7 +60,8 @@ type status struct {
 	primary bool
 	server  string // changes when another server becomes the primary; empty if unknown
 	// uptime is set if server may have changed by a mere restart. It may be up to a second too long.
-	uptime *time.Duration
+	uptime  *time.Duration
+	hazards []hazard // those that coup's own data can cause during a run
 }
 
 var (
@@ -88,7 +89,7 @@ func namespaceOf(keyPrefix string) (string, error) {
 func (k *protocol) connect(ctx context.Context, t *target, namespace string, within *budget) (session, string, error) {
 	l := &line{address: t.address(), budget: within}
 	defer l.seal()
-	s, err := k.open(ctx, t.endpoint, l, namespace)
+	s, err := logIn(t, func() (session, error) { return k.open(ctx, t.endpoint, l, namespace) })
 	return s, l.address, err
 }
 

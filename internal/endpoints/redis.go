@@ -89,7 +89,17 @@ func (s *redisSession) status(ctx context.Context) (st status, err error) {
 	if uptime, err := time.ParseDuration(info["uptime_in_seconds"] + "s"); err == nil && !replicated {
 		st.uptime = &uptime
 	}
+	most, _ := strconv.ParseInt(info["maxmemory"], 10, 64)
+	used, _ := strconv.ParseInt(info["used_memory"], 10, 64)
+	if most > 0 && most-used < minFreeMemory/2 {
+		st.hazards = []hazard{lowMemory(most, used)}
+	}
 	return st, err
+}
+
+func lowMemory(most, used int64) hazard {
+	return hazard{riskMemory, fmt.Sprintf("maxmemory is %d MiB, with %d in use, so coup's keys can make the server "+
+		"refuse your writes", most>>20, used>>20)}
 }
 
 // minFreeMemory is the room below maxmemory that a run needs for its keys and the buffers of its clients, in bytes.
@@ -102,13 +112,21 @@ func (s *redisSession) survey(ctx context.Context) (v survey) {
 			return value
 		}
 		values, err := redis.StringMap(s.call(ctx, "CONFIG", "GET", name))
-		if values[name] == "" {
+		if _, reported := values[name]; !reported {
 			v.unreadable(name, cmp.Or(err, errors.New("the server does not report it")))
 		}
 		return values[name]
 	}
 	v.instance = info["run_id"]
 	v.addLimit("maxclients, the max number of clients,", setting("maxclients"), info["connected_clients"])
+	if events := setting("notify-keyspace-events"); strings.ContainsAny(events, "KE") {
+		v.add("", "notify-keyspace-events is %q, so your subscribers may get events for coup's keys", events)
+	}
+	if info["role"] == "master" && !s.reader {
+		_, err := s.call(ctx, "SCAN", 0, "MATCH", s.marker(), "COUNT", 1)
+		v.requireRemoval("SCAN", err)
+		v.requireRemoval("DEL", s.delete(ctx, s.namespace+"-absent"))
+	}
 	most, _ := strconv.ParseInt(setting("maxmemory"), 10, 64)
 	if most <= 0 {
 		return v
@@ -118,8 +136,7 @@ func (s *redisSession) survey(ctx context.Context) (v survey) {
 		v.add(riskMemory, "maxmemory-policy is %s, with %d of %d MiB in use, so coup's keys can evict yours", policy,
 			used>>20, most>>20)
 	} else if most-used < minFreeMemory {
-		v.add(riskMemory, "maxmemory is %d MiB, with %d in use, so coup's keys can make the server refuse your writes",
-			most>>20, used>>20)
+		v.hazards = append(v.hazards, lowMemory(most, used))
 	}
 	return v
 }

@@ -27,6 +27,8 @@ type dialect struct {
 	create    string
 	has       string // a query for whether a schema exists
 	remove    []string
+	// dependent, if not empty, is a query for an object outside of a schema that remove would drop with it.
+	dependent string
 	// The statements that insert a row, or else replace its value, add to it, or append to it.
 	put, add, append string
 	begin            func(level string) []string
@@ -39,6 +41,7 @@ type dialect struct {
 	enter   string
 	catalog string // see watchCatalog
 	inspect func(context.Context, *sqlSession) survey
+	watched []hazardQuery // are repeated during a run
 }
 
 // sqlTables defines the tables of a namespace. The last one shows that it is complete.
@@ -59,6 +62,7 @@ type sqlSession struct {
 	conn       *sql.Conn // unlike db, it never retries
 	namespace  string
 	reader     bool
+	watchedAt  time.Time
 	failed     int  // how many of the queries in identify do not work here
 	identified bool // one has worked, so an error is no reason to try the next
 }
@@ -69,7 +73,7 @@ func openSQL(ctx context.Context, d *dialect, c driver.Connector, namespace stri
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	return &sqlSession{dialect: d, db: db, conn: conn, namespace: namespace, reader: reader}, nil
+	return &sqlSession{dialect: d, db: db, conn: conn, namespace: namespace, reader: reader, watchedAt: time.Now()}, nil
 }
 
 func (s *sqlSession) close() {
@@ -110,6 +114,7 @@ func (s *sqlSession) status(ctx context.Context) (st status, err error) {
 	if err := s.scan(ctx, &st.primary, "select "+s.isPrimary); err != nil || !st.primary {
 		return st, err
 	}
+	st.hazards = s.watch(ctx)
 	for ; s.failed < len(s.identify); s.failed++ {
 		var uptime sql.NullInt64
 		err := classified(s.conn.QueryRowContext(ctx, s.identify[s.failed]).Scan(&st.server, &uptime))
@@ -156,6 +161,12 @@ func (s *sqlSession) remove(ctx context.Context) error {
 	var has bool
 	if err := s.scan(ctx, &has, s.dialect.has, s.namespace); err != nil || !has {
 		return cmp.Or(err, errAbsent)
+	}
+	if s.dependent != "" { // a compatible server may lack the catalog
+		var object string
+		if s.scan(ctx, &object, s.dependent, s.namespace) == nil {
+			return fmt.Errorf("your %s depends on it: drop that first", object)
+		}
 	}
 	for _, statement := range s.dialect.remove {
 		if _, err := s.exec(ctx, strings.ReplaceAll(statement, "%s", s.namespace)); err != nil {

@@ -76,7 +76,7 @@ func (s *System) openLink(ctx context.Context, node string) (sqlclient.Link, err
 	}
 	l := &line{address: t.address(), budget: &t.budget}
 	defer l.seal()
-	link, err := s.protocol.link(ctx, t.endpoint, l)
+	link, err := logIn(t, func() (sqlclient.Link, error) { return s.protocol.link(ctx, t.endpoint, l) })
 	t.noteLogin(err, time.Now())
 	link.Current = func() bool { return t.address() == l.address }
 	return link, err

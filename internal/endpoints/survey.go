@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"coup/internal/sqlclient"
+	"coup/internal/sqlspec"
+	"coup/internal/wire"
 )
 
 // The risks that --accept-risk can name.
@@ -15,16 +19,23 @@ const (
 	riskFilter      = "replication-filter"
 	riskReplica     = "writable-replica"
 	riskMemory      = "maxmemory"
+	riskSlotLimit   = "slot-limit"
+	riskQuota       = "quota"
+	riskLeftovers   = "leftovers"
 )
 
 // Risks lists the settings because of which coup refuses a server, unless the user accepts them.
-var Risks = []string{riskPublication, riskSlot, riskFilter, riskReplica, riskMemory}
+var Risks = []string{riskPublication, riskSlot, riskFilter, riskReplica, riskMemory, riskSlotLimit, riskQuota,
+	riskLeftovers}
 
 // A survey is what a server's settings say about the effect of a run on its other users.
 type survey struct {
 	hazards  []hazard
 	limits   []limit
 	instance string // is the same for two endpoints that lead to one server; empty if unknown
+	// statements limits the prepared statements of all users together. It is zero if there is no limit.
+	statements    limit
+	locksAccounts bool // wrong passwords block an account
 }
 
 // A hazard is a setting through which coup's data would affect the user's own.
@@ -33,7 +44,7 @@ type hazard struct {
 	text string
 }
 
-// A limit is one on the number of connections.
+// A limit is one on the number of connections or statements.
 type limit struct {
 	name      string
 	max, used int // used does not include the survey's own session
@@ -52,6 +63,30 @@ func (v *survey) add(risk, format string, arguments ...any) {
 // unreadable adds a warning about a setting that the server did not show.
 func (v *survey) unreadable(setting string, err error) {
 	v.add("", "coup cannot read %s, so check it yourself: %v", setting, err)
+}
+
+// requireRemoval adds a hazard if the error of a harmless request shows that the server would refuse the cleanup.
+func (v *survey) requireRemoval(request string, err error) {
+	if _, class := classify(err); class == wire.Unsupported {
+		v.add(riskLeftovers, "the server refuses %s, so coup could not remove its data: %v", request, err)
+	}
+}
+
+// requireStatements adds a hazard if some sessions of the workload sql could use up the prepared statements.
+func (v *survey) requireStatements(sessions int) {
+	if l, need := v.statements, sessions*sqlclient.MaxPrepared; l.max > 0 && l.room() < need {
+		v.add(riskQuota, "%s is %d, with %d in use, and coup prepares up to %d statements unless sql.omit has %q", l.name,
+			l.max, l.used, need, sqlspec.Prepared)
+	}
+}
+
+// noteHazards ends the run at a hazard that has arisen during it, unless the user has accepted its risk.
+func (s *System) noteHazards(t *target, all []hazard) {
+	for _, h := range all {
+		if !slices.Contains(s.accepted, h.risk) {
+			s.harm.Store(new(fmt.Errorf("%s: %s. To continue in that case, add --accept-risk %s", t.URL, h.text, h.risk)))
+		}
+	}
 }
 
 const (
@@ -76,8 +111,11 @@ func (s *System) inspect(ctx context.Context, namespace string) (refusal error) 
 			return fmt.Errorf("%s: %w", t.URL, err)
 		}
 		sharing[surveys[i].instance]++
+		t.locksAccounts.Store(surveys[i].locksAccounts)
+		surveys[i].requireStatements(s.preparingSessions())
 	}
 	sharing[""] = 1
+	s.harm.Store(nil)
 	reported := map[hazard]bool{}
 	for i, t := range s.targets {
 		for _, h := range surveys[i].hazards {
@@ -100,6 +138,16 @@ func (s *System) inspect(ctx context.Context, namespace string) (refusal error) 
 		t.budget.resize(size - ownConnections)
 	}
 	return refusal
+}
+
+// preparingSessions returns how many sessions at an endpoint keep prepared statements.
+func (s *System) preparingSessions() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.sql.chosen || !slices.Contains(s.sql.database.Kinds(), sqlspec.Prepared) {
+		return 0
+	}
+	return 2*s.clients + 1 // the final reads and the repetitions have their own
 }
 
 // connectionsWithin returns the most connections to hold at each of several endpoints that share a server's limits.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // records returns the rows of the first query that works, by the lowercase names of their columns. If none does, it
@@ -55,13 +56,53 @@ func (v *survey) addLimit(name, most, used string) {
 	}
 }
 
-// postgreSQLHazards has a query for the names of each kind of object that reacts to coup's tables.
-var postgreSQLHazards = []struct{ risk, catalog, name, condition, text string }{
+// A hazardQuery finds the names of one kind of object that reacts to coup's tables.
+type hazardQuery struct{ risk, catalog, name, condition, text string }
+
+func (s *sqlSession) findHazards(ctx context.Context, queries []hazardQuery) (v survey) {
+	for _, h := range queries {
+		for _, r := range s.records(ctx, &v, h.catalog, "select "+h.name+" from "+h.catalog+" where "+h.condition) {
+			v.add(h.risk, h.text, r[h.name])
+		}
+	}
+	return v
+}
+
+// watchInterval is how often the status requests of a session look for new hazards.
+const watchInterval = 2 * time.Second
+
+// watch returns the hazards that end a run, or nil if it is too early to look again.
+func (s *sqlSession) watch(ctx context.Context) []hazard {
+	if time.Since(s.watchedAt) < watchInterval {
+		return nil
+	}
+	s.watchedAt = time.Now()
+	return slices.DeleteFunc(s.findHazards(ctx, s.watched).hazards, func(h hazard) bool { return h.risk == "" })
+}
+
+// postgreSQLConsumers finds what would receive coup's changes.
+var postgreSQLConsumers = []hazardQuery{
 	{riskPublication, "pg_publication", "pubname", "puballtables", "the publication %q is FOR ALL TABLES. It would " +
 		"include coup's tables, and a subscriber that lacks them stops replicating for good"},
 	{riskSlot, "pg_replication_slots", "slot_name",
 		"database = current_database() and plugin not in ('pgoutput', 'pglogical_output', 'pglogical')",
 		"the logical replication slot %q uses no publication, so its consumer would get the changes to coup's tables"},
+}
+
+// publishingFunctions finds the functions that alter a publication, and their direct and indirect callers.
+const publishingFunctions = `with recursive f as (
+	select oid, proname from pg_proc where prosrc ~* 'alter\s+publication|replication_set_add'
+	union select p.oid, p.proname from pg_proc p join f
+		on strpos(lower(translate(p.prosrc, ' "', '')), lower(f.proname) || '(') > 0) select oid from f`
+
+// postgreSQLHazards finds the other objects.
+var postgreSQLHazards = []hazardQuery{
+	{riskPublication, "pg_event_trigger", "evtname", "evtenabled <> 'D' and evtfoid in (" + publishingFunctions + ")",
+		"the event trigger %q changes a publication. It may " +
+			"add coup's tables, and a subscriber that lacks them stops replicating for good"},
+	{riskSlotLimit, "pg_replication_slots", "slot_name",
+		"not active and restart_lsn is not null and current_setting('max_slot_wal_keep_size', true) <> '-1'",
+		"the replication slot %q is inactive, and is lost if this run's WAL exceeds max_slot_wal_keep_size"},
 	{"", "pg_replication_slots", "slot_name", "not active and restart_lsn is not null",
 		"the replication slot %q is inactive, so the server keeps the WAL that this run writes"},
 	{"", "pg_event_trigger", "evtname", "evtenabled <> 'D'", "the event trigger %q may run when coup changes its schema"},
@@ -80,11 +121,7 @@ union all select 'the CONNECTION LIMIT of the database', datconnlimit,
 	from pg_database where datname = current_database()`
 
 func surveyPostgreSQL(ctx context.Context, s *sqlSession) (v survey) {
-	for _, h := range postgreSQLHazards {
-		for _, r := range s.records(ctx, &v, h.catalog, "select "+h.name+" from "+h.catalog+" where "+h.condition) {
-			v.add(h.risk, h.text, r[h.name])
-		}
-	}
+	v = s.findHazards(ctx, slices.Concat(postgreSQLConsumers, postgreSQLHazards))
 	for _, r := range s.records(ctx, &v, "max_connections", postgreSQLLimits) {
 		v.addLimit(r["name"], r["most"], r["used"])
 	}
@@ -99,8 +136,10 @@ func surveyMySQL(ctx context.Context, s *sqlSession) (v survey) {
 	variables := map[string]string{}
 	for _, r := range slices.Concat(
 		s.records(ctx, &v, "max_connections", "show variables where variable_name in ('max_connections', "+
-			"'max_user_connections', 'hostname', 'port', 'server_id', 'log_bin', 'binlog_format', 'wsrep_on')"),
-		s.records(ctx, &v, "Threads_connected", "show global status like 'Threads_connected'")) {
+			"'max_user_connections', 'hostname', 'port', 'server_id', 'log_bin', 'binlog_format', 'wsrep_on', "+
+			"'max_prepared_stmt_count', 'max_password_errors', 'default_storage_engine')"),
+		s.records(ctx, &v, "Threads_connected", "show global status where variable_name in ('Threads_connected', "+
+			"'Prepared_stmt_count')")) {
 		variables[strings.ToLower(r["variable_name"])] = r["value"]
 	}
 	v.instance = strings.TrimSpace(variables["hostname"] + " " + variables["port"] + " " + variables["server_id"])
@@ -109,9 +148,13 @@ func surveyMySQL(ctx context.Context, s *sqlSession) (v survey) {
 		"used from information_schema.processlist where user = substring_index(user(), '@', 1)") {
 		v.addLimit("max_user_connections", r["most"], r["used"])
 	}
-	var grant string
-	if s.scan(ctx, &grant, "show create user current_user()") == nil && hourlyLimit.MatchString(grant) {
-		v.add("", "the account has %s, which this run may use up", hourlyLimit.FindString(grant))
+	var account string
+	if err := s.scan(ctx, &account, "show create user current_user()"); err != nil {
+		v.unreadable("the quotas of the account", err)
+	}
+	v.addMySQLSettings(variables, account)
+	if st, _ := s.status(ctx); st.primary && !s.reader { // without IF EXISTS, it fails and does not reach the binary log
+		v.requireRemoval("DROP DATABASE", s.execAll(ctx, []string{"drop database " + s.namespace + "_absent"}))
 	}
 	if variables["wsrep_on"] == "ON" {
 		v.add("", "wsrep_on is set, so each of coup's schema changes briefly blocks the commits of the whole cluster")
@@ -133,6 +176,22 @@ func surveyMySQL(ctx context.Context, s *sqlSession) (v survey) {
 		}
 	}
 	return v
+}
+
+// addMySQLSettings adds what follows from the server's variables and the output of SHOW CREATE USER.
+func (v *survey) addMySQLSettings(variables map[string]string, account string) {
+	if quota := hourlyLimit.FindString(account); quota != "" {
+		v.add(riskQuota, "the account has %s, which this run may use up for all of its users", quota)
+	}
+	v.statements.name = "max_prepared_stmt_count"
+	v.statements.max, _ = strconv.Atoi(variables[v.statements.name])
+	v.statements.used, _ = strconv.Atoi(variables["prepared_stmt_count"])
+	const unlimited = "4294967295"
+	v.locksAccounts = cmp.Or(variables["max_password_errors"], unlimited) != unlimited ||
+		strings.Contains(account, "FAILED_LOGIN_ATTEMPTS")
+	if engine := variables["default_storage_engine"]; slices.Contains([]string{"MyISAM", "Aria", "MEMORY"}, engine) {
+		v.add("", "default_storage_engine is %s, which has no transactions, so expect violations of isolation", engine)
+	}
 }
 
 // addFilters adds the filters in a replication status that would drop any of coup's changes. Those that ignore named

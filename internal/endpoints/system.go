@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"coup/checker"
 	"coup/cluster"
@@ -31,7 +32,8 @@ type System struct {
 	faultsText []byte
 	accepted   []string // some of Risks
 	idle       idleClients
-	effects    sync.Map // has the maintenance operations that have changed the catalog
+	effects    sync.Map              // has the maintenance operations that have changed the catalog
+	harm       atomic.Pointer[error] // see noteHazards
 
 	mu        sync.Mutex
 	namespace string // of the latest cluster

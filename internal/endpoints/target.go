@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"coup/checker"
@@ -29,6 +30,9 @@ type target struct {
 	budget  budget
 	node    string
 	resolve func(ctx context.Context, host string) ([]string, error)
+
+	locksAccounts atomic.Bool           // see survey
+	wrongPassword atomic.Pointer[error] // see logIn
 
 	mu      sync.Mutex
 	current string   // IP:PORT; empty until the first lookup has succeeded

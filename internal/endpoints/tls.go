@@ -34,7 +34,7 @@ func stricter(a, b string) string {
 
 func (p endpoint) atLeast(mode string) bool { return stricter(p.SSLMode, mode) == p.SSLMode }
 
-// chooseTLS sets the mode and the files, and rejects contradictory settings. given are those of the URL itself. The
+// chooseTLS sets the mode and the files, and rejects contradictory settings. given are the URL's own settings. The
 // environment can make the default mode stricter, but not weaker.
 func (p *endpoint) chooseTLS(given settings) error {
 	always := slices.Contains([]string{"rediss", "https", "tls"}, p.Scheme)

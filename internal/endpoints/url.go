@@ -33,7 +33,7 @@ var defaultPorts = map[string]int{"postgresql": 5432, "postgres": 5432, "mysql":
 
 // An endpoint is a URL, completed with what the product's own client takes from its environment.
 type endpoint struct {
-	file.Endpoint // Password is that of the URL, until Environment.Parse completes it
+	file.Endpoint // Password comes from the URL, until Environment.Parse completes it
 	settings      settings
 }
 

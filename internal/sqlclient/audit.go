@@ -251,6 +251,7 @@ func (a *audit) checkTable(of table) {
 	}
 	if of.name == "items" {
 		a.checkRivals(rows)
+		a.checkLedger(s)
 	}
 	catalog := a.indexes(of.name)
 	for _, p := range a.features.indexes {
@@ -314,6 +315,13 @@ func (a *audit) checkIndex(p path, s sample, want [][]string) {
 		a.used = append(a.used, p.audited())
 	}
 	a.requireRows(p, query, want)
+	if p.sortKey != "" && p.column != "k" { // the order of keys depends on the collation
+		order := []direction{ascending, descending}[a.random.IntN(2)]
+		sorted := a.requireRows(p, fmt.Sprintf("%s ORDER BY %s %s", query, p.sortKey, order), want)
+		if disorder := p.disorder(sorted, order); disorder != "" {
+			a.impossible(p.outOfOrder(), "%s", disorder)
+		}
+	}
 	if p.kind == sqlspec.SpecialIndex && p.between != "" {
 		a.checkLookups(p, s, want)
 	}
@@ -339,10 +347,12 @@ func (a *audit) checkLookups(p path, s sample, all [][]string) {
 }
 
 // requireRows names the index in the signature, so that a known failure of one does not cover the others.
-func (a *audit) requireRows(p path, query string, want [][]string) {
-	if difference := differ(want, a.do("%s", query).rows); difference != "" {
+func (a *audit) requireRows(p path, query string, want [][]string) (got [][]string) {
+	got = a.do("%s", query).rows
+	if difference := differ(want, got); difference != "" {
 		a.impossible(finding{Code: sqlspec.IndexDisagrees, Subject: p.String(), Kind: p.kind}, "It %s", difference)
 	}
+	return got
 }
 
 // differ describes a difference between two multisets of rows, as a predicate of the second one, or returns "".

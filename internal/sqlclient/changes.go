@@ -269,7 +269,8 @@ func (d *Database) chooseForm(operation string) (_ *change, _ form, ok bool) {
 }
 
 func (d *Database) perform(ctx context.Context, at cluster.Node, c *change, f form) error {
-	if f.stamps { // generations must take effect in order
+	probes := f.transactional && slices.Contains(d.config.Omit, sqlspec.InlineDDL)
+	if f.stamps || probes { // generations must take effect in order, and probes share their tables
 		select {
 		case d.stamping <- struct{}{}:
 			defer func() { <-d.stamping }()
@@ -285,6 +286,9 @@ func (d *Database) perform(ctx context.Context, at cluster.Node, c *change, f fo
 	defer c.close()
 	if c.isReadOnly() {
 		return errReadOnly
+	}
+	if probes {
+		c.requireTransactionalDDL()
 	}
 	var before map[property]int64
 	if f.stamps {

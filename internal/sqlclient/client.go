@@ -63,7 +63,9 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 	t := &transaction{script: *c.script(ctx, node),
 		random: rand.New(rand.NewPCG(c.seed+uint64(op.Process)<<32+c.count, xxhash.Sum64String(fmt.Sprint(op.Value))))}
 	t.features = c.ready(&t.script, node)
-	t.log, t.wanted, t.seed = nil, op.Form, c.seed
+	if t.log, t.wanted = nil, op.Form; t.wanted == "" {
+		t.mix, t.throttle = mixOf(c.seed, c.operations.Add(1)), &c.throttle
+	}
 	switch {
 	case t.err != nil:
 	case op.Class == sqlspec.Audit:

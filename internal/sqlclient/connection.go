@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"coup/checker"
@@ -30,6 +31,9 @@ type Connection struct {
 	ended   context.Context
 	end     context.CancelFunc
 	workers sync.WaitGroup
+
+	operations atomic.Uint64 // of all clients so far
+	throttle   throttle
 
 	mu       sync.Mutex
 	features *features // nil until the schema exists
@@ -270,6 +274,11 @@ func (c *Connection) unused(used map[string]bool) (names []string) {
 	for _, p := range c.features.indexes {
 		if c.features.isProven(p) {
 			note(p.audited())
+		}
+	}
+	for _, e := range extras {
+		if c.features.has[e.needs] {
+			note(e.name)
 		}
 	}
 	for _, kind := range []string{sqlspec.Savepoint, sqlspec.Prepared, sqlspec.InlineDDL} {

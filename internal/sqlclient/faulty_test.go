@@ -71,6 +71,11 @@ func (b *bench) requireAudit(t *testing.T, complaint string) {
 func checkCorrect(t *testing.T, s *server, isolation string) {
 	b := s.connect(Config{Schema: "correct", Isolation: isolation})
 	require.Empty(t, b.db.features.lacking)
+	// PostgreSQL before 15.20 has bugs in these two.
+	b.features.inline = slices.DeleteFunc(b.features.inline, func(s string) bool { return strings.Contains(s, "CLUSTER") })
+	b.features.spellings = slices.DeleteFunc(b.features.spellings,
+		func(s spelling) bool { return s.name == "select by address" })
+	checkPreparedAreBounded(t, b)
 	load := b.load(3, 600)
 	for _, f := range schemaChanges {
 		if f.protocol == s.protocol {
@@ -78,6 +83,7 @@ func checkCorrect(t *testing.T, s *server, isolation string) {
 			b.requireAudit(t, "")
 		}
 	}
+	b.operations.Store(broadMixes * mixLength)
 	b.drive(load, 300)
 	require.Empty(t, b.finish(load))
 	for _, p := range b.features.indexes {
@@ -87,6 +93,19 @@ func checkCorrect(t *testing.T, s *server, isolation string) {
 		require.NotEqual(t, history.Info, e.Type, e.Error)
 	}
 	require.NoError(t, b.db.Drop(t.Context(), s.node()))
+}
+
+func checkPreparedAreBounded(t *testing.T, b *bench) {
+	s := b.db.open(t.Context(), b.server.node())
+	defer s.close()
+	s.prepared = true
+	for i := range 2 * MaxPrepared {
+		s.do("SELECT %d + %s", i, number(1))
+	}
+	held := s.do("%s", s.either("SELECT count(*) FROM pg_prepared_statements",
+		"SELECT sum(if(variable_name = 'COM_STMT_CLOSE', -1, 1) * variable_value) FROM information_schema.session_status "+
+			"WHERE variable_name IN ('COM_STMT_PREPARE', 'COM_STMT_CLOSE')"))
+	require.Equal(t, fmt.Sprint(MaxPrepared), held.value(), s.err)
 }
 
 // checkDamage damages a new schema for each case, and expects the audit's complaint.
@@ -184,6 +203,16 @@ func checkChangedPayload(t *testing.T, s *server) {
 	require.Contains(t, perform("select of a large value on items", workload.ReadOf("k1/1")).Findings,
 		sqlspec.LargeValueChanged)
 	require.Contains(t, b.do(sqlspec.Audit).Findings, sqlspec.LargeValueChanged)
+	b.sql("UPDATE @items SET payload = NULL, bytes = NULL")
+	require.Contains(t, b.do(sqlspec.Audit).Findings, sqlspec.LargeValueChanged)
+	require.Equal(t, "k1/1", damagedPayload(result{rows: [][]string{{"k1/1", "", ""}}}, false))
+	for _, form := range []string{"count of an update of a large value", "count of an update", "count of a merge",
+		"update returning"} {
+		require.Equal(t, history.OK, perform(form+" on items", workload.ReadOf("k1/1")).Type)
+	}
+	b.requireAudit(t, "")
+	b.sql("UPDATE @items SET n = n - 1")
+	b.requireAudit(t, "that an increment was lost")
 }
 
 // A committingSession commits when it is asked to roll back.

@@ -4,15 +4,18 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 
 	"coup/internal/sqlspec"
+	"coup/internal/wire"
 )
 
 // The features that are neither kinds of statements nor rows of the table meta.
 const (
 	lockTable          = "LOCK TABLE"
+	rereads            = "rereads" // every server has them
 	validator          = "validator"
 	heapValidator      = "verify_heapam"
 	loggedTables       = "logged tables"
@@ -40,7 +43,7 @@ var postgresqlSettings = []string{"SET LOCAL lock_timeout = 200", "SET LOCAL jit
 
 // probe tries out every feature, in transactions that it rolls back. meta holds the names in that table.
 func (s *script) probe(meta []string) *features {
-	f := &features{has: map[string]bool{}, paths: map[string][]path{}, explain: "EXPLAIN"}
+	f := &features{has: map[string]bool{rereads: true}, paths: map[string][]path{}, explain: "EXPLAIN"}
 	for _, name := range meta {
 		f.has[name] = true
 	}
@@ -54,7 +57,7 @@ func (s *script) probe(meta []string) *features {
 		try(t)
 		t.rollBack()
 		if _, wrong := t.err.(sqlspec.Findings); wrong || t.err == nil || classOf(t.err) == corrupt ||
-			classOf(t.err) == duplicate {
+			classOf(t.err) == duplicate || name != "" && s.postgresql() && isServerBug(t.err) {
 			return true // the workload will show what is wrong
 		}
 		if !lacksFeature(t.err) {
@@ -126,6 +129,14 @@ func (s *script) probe(meta []string) *features {
 	return f
 }
 
+// notImplemented matches the messages of compatible databases that have no separate code for what they lack.
+var notImplemented = regexp.MustCompile(`(?i)support|implement|syntax|pars(e|ing)`)
+
+// isServerBug reports whether an error is an internal one that does not name a missing feature.
+func isServerBug(err error) bool {
+	return classOf(err) == wire.Internal && !notImplemented.MatchString(err.Error())
+}
+
 // The keys of the rows that exist during a probe.
 const probeList, probeItem = "probe", "probe/1"
 
@@ -144,6 +155,16 @@ func (s spelling) try(t *transaction) {
 		r.element = "2"
 		s.do(t, r)
 	}
+	if t.err != nil && !s.needsOptionalSchema(t.features) && !notImplemented.MatchString(t.err.Error()) {
+		t.forbid(missing, violated)
+	}
+}
+
+// needsOptionalSchema reports whether the spelling relies on a column or a deferrable constraint that a correct server
+// may lack. For any other, a missing object or a violated constraint is as wrong in the probe as it is later.
+func (s spelling) needsOptionalSchema(f *features) bool {
+	return s.kind == sqlspec.TIDScan || s.kind == sqlspec.Deferred ||
+		(s.kind == sqlspec.LargeValue || s.also == sqlspec.LargeValue) && !f.has[sqlspec.LargeValue]
 }
 
 // probePaths keeps each path in those modes in which its plan shows it.
@@ -210,8 +231,8 @@ func (f *features) without(c *Config, omitted []string) *features {
 		return omits(s.kind) || omits(s.also) || s.predicate && !c.judgesPredicates()
 	})
 	// A table scan makes its transaction conflict with all writers.
-	for _, mode := range slices.Concat(slices.Repeat([]string{indexScans}, 12), slices.Repeat([]string{bitmapScans}, 7),
-		[]string{tableScans, tidScans, ""}) {
+	for _, mode := range slices.Concat(slices.Repeat([]string{indexScans}, 18), slices.Repeat([]string{bitmapScans}, 9),
+		[]string{tableScans, tidScans, hashJoins, mergeJoins, parallelScans, ""}) {
 		used.paths[mode] = slices.DeleteFunc(slices.Clone(f.proven[mode]), func(p path) bool { return omits(p.kind) })
 		if len(used.paths[mode]) > 0 {
 			used.modes = append(used.modes, mode)

@@ -25,6 +25,7 @@ type mysqlConn interface {
 }
 
 type mysqlStatement interface {
+	io.Closer
 	driver.StmtExecContext
 	driver.StmtQueryContext
 }
@@ -118,6 +119,9 @@ func (s *mysqlSession) run(ctx context.Context, sql string) (result, error) {
 
 func (s *mysqlSession) runPrepared(ctx context.Context, _, sql string, arguments []any) (result, error) {
 	if s.prepared[sql] == nil {
+		if err := makeRoom(s.prepared, mysqlStatement.Close); err != nil {
+			return result{}, mysqlError(err)
+		}
 		statement, err := s.conn.PrepareContext(ctx, sql)
 		if err != nil {
 			return result{}, mysqlError(err)

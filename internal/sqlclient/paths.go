@@ -3,6 +3,7 @@ package sqlclient
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,29 +22,42 @@ type path struct {
 
 	// The conditions are formats that take a value, a list of values, or two bounds. The audit needs among or between.
 	equal, among, between string
-	unhinted              bool // MySQL is left to choose the index
-	bitmap                bool // PostgreSQL can use it only in a bitmap scan
+	unhinted              bool   // MySQL is left to choose the index
+	bitmap                bool   // PostgreSQL can use it only in a bitmap scan
+	sortKey               string // the expression by which a B-tree is ordered
+	suffix                string // follows the condition of a plain read
 
 	// The remaining fields are those of scanPaths.
-	mode   string // of PostgreSQL's planner
-	node   string // the text that its plan must contain
-	source string // replaces the table, with VALUE for the value to look up; if it is set, only plain reads can use it
+	mode   string    // of PostgreSQL's planner
+	node   string    // the text that its plan must contain; in MySQL, the join type
+	source string    // a query that replaces the table, with $value for the value to look up
+	order  direction // that of source; empty if it has none
+	rare   bool      // only narrow mixes use it
 }
 
 // The modes of PostgreSQL's planner, of which each allows one type of scan.
 const (
-	indexScans  = "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off"
-	bitmapScans = "SET LOCAL enable_seqscan = off; SET LOCAL enable_indexscan = off"
-	tableScans  = "SET LOCAL enable_indexscan = off; SET LOCAL enable_bitmapscan = off"
-	tidScans    = indexScans + "; SET LOCAL enable_tidscan = on"
+	indexScans    = "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off"
+	bitmapScans   = "SET LOCAL enable_seqscan = off; SET LOCAL enable_indexscan = off"
+	tableScans    = "SET LOCAL enable_indexscan = off; SET LOCAL enable_bitmapscan = off"
+	tidScans      = indexScans + "; SET LOCAL enable_tidscan = on"
+	hashJoins     = indexScans + "; SET LOCAL enable_nestloop = off; SET LOCAL enable_mergejoin = off"
+	mergeJoins    = indexScans + "; SET LOCAL enable_nestloop = off; SET LOCAL enable_hashjoin = off"
+	parallelScans = tableScans + "; SET LOCAL parallel_setup_cost = 0; SET LOCAL parallel_tuple_cost = 0; " +
+		"SET LOCAL min_parallel_table_scan_size = 0"
 )
+
+// assignedValue matches the values in a mode.
+var assignedValue = regexp.MustCompile(`= \w+`)
 
 // rebuiltIndex starts the name of the index that the operation sql-index replaces. A generation completes it.
 const rebuiltIndex = "lists_rebuilt_"
 
 func ordered(name, kind, table, column, index, expression, create string) path {
+	terms := strings.Split(expression, " AND ")
 	return path{name: name, kind: kind, table: table, column: column, index: index, create: create,
-		equal: expression + " = %s", among: expression + " IN (%s)", between: expression + " BETWEEN %s AND %s"}
+		sortKey: terms[len(terms)-1],
+		equal:   expression + " = %s", among: expression + " IN (%s)", between: expression + " BETWEEN %s AND %s"}
 }
 
 func tableScan(table, column string) path {
@@ -93,7 +107,13 @@ func postgresqlPaths() []path {
 		}
 		all = append(all, tableScan(t.name, t.column))
 	}
-	return all
+	// The index only estimates the distance to a circle, so the scan has to reorder its rows.
+	const circle = "circle(point(id >> 40, 0), 1)"
+	return append(all, path{name: "nearest-neighbor GiST", kind: special, table: "lists", column: "id",
+		index: "lists_nearest", create: "CREATE INDEX lists_nearest ON @lists USING gist (" + circle + ")",
+		equal:   circle + " && circle(point(%[1]s::bigint >> 40, 0), 1) AND id + 0 - 0 = %[1]s",
+		between: circle + " && circle(point(0, 0), 1e9) AND id + 0 - 0 BETWEEN %s AND %s",
+		suffix:  " ORDER BY " + circle + " <-> point(0, 1e6)"})
 }
 
 func mysqlPaths() []path {
@@ -156,13 +176,18 @@ func (p path) from(protocol Protocol) string {
 
 // valueFor returns what the path looks up to find a key.
 func (p path) valueFor(key string) literal {
-	switch p.column {
-	case "id":
-		return number(idOf(key))
-	case "grp":
-		return number(idOf(sqlspec.Group(key)))
+	if p.column == "k" {
+		return text(key)
 	}
-	return text(key)
+	return number(p.numberFor(key))
+}
+
+// numberFor is like valueFor for the columns id and grp.
+func (p path) numberFor(key string) int64 {
+	if p.column == "grp" {
+		return idOf(sqlspec.Group(key))
+	}
+	return idOf(key)
 }
 
 // where returns the condition that finds one row.
@@ -177,12 +202,16 @@ func (p path) where(key string) string {
 // proves reports whether the output of EXPLAIN shows the path.
 func (p path) proves(protocol Protocol, plan result) bool {
 	return slices.ContainsFunc(plan.rows, func(row []string) bool {
+		if p.node != "" && protocol == MySQL {
+			return slices.Contains(row, p.node)
+		}
 		if p.node != "" {
 			return strings.Contains(strings.Join(row, " "), p.node)
 		}
 		if protocol == PostgreSQL {
-			return strings.Contains(row[0], " "+cmp.Or(p.index, "Seq Scan")) ||
-				p.index == "" && strings.HasPrefix(row[0], "Seq Scan")
+			line := strings.ReplaceAll(row[0], `"`, "") // quote_all_identifiers applies to plans
+			return strings.Contains(line, " "+cmp.Or(p.index, "Seq Scan")) ||
+				p.index == "" && strings.HasPrefix(line, "Seq Scan")
 		}
 		if p.index == "" {
 			return slices.Contains(row, "ALL")

@@ -26,26 +26,37 @@ func payloadOf(key string) string {
 
 func insertWithPayload(t *transaction, r row) result {
 	id, payload := idOf(r.key), payloadOf(r.key)
-	return t.do("INSERT INTO @items (k, id, grp, parent, bytes, payload) VALUES (%s, %s, %s, %s, %s, %s)", text(r.key),
-		number(id), number(idOf(sqlspec.Group(r.key))), number(id%parents), number(int64(len(payload))), text(payload))
+	inserted := t.do("INSERT INTO @items (k, id, grp, parent, bytes, payload) VALUES (%s, %s, %s, %s, %s, %s)",
+		text(r.key), number(id), number(idOf(sqlspec.Group(r.key))), number(id%parents), number(int64(len(payload))),
+		text(payload))
+	return t.record(r, ledgerEntry{bytes: len(payload)}, inserted)
 }
 
 // togglePayload reads an item by an update that sets its large value, or makes it NULL.
 func togglePayload(t *transaction, r row) result {
-	set := "bytes = NULL, payload = NULL"
-	if payload := payloadOf(r.key); t.random.IntN(2) == 0 {
+	set, payload := "bytes = NULL, payload = NULL", ""
+	if t.random.IntN(2) == 0 {
+		payload = payloadOf(r.key)
 		set = fmt.Sprintf("bytes = %s, payload = %s", number(int64(len(payload))), text(payload))
 	}
-	return r.found(t.do("UPDATE %s SET %s WHERE %s", r.from, set, r.where).count)
+	updated := t.do("UPDATE %s SET n = n + 1, %s WHERE %s", r.from, set, r.where)
+	if updated.count == 1 {
+		t.requireColumn(r, "coalesce(length(payload), 0)", len(payload))
+		t.record(r, ledgerEntry{added: 1, version: integer(t.ownColumn(r, "n")), bytes: len(payload)}, updated)
+	}
+	return r.found(updated.count)
 }
 
 // payloadColumns are the columns that damagedPayload needs.
 const payloadColumns = "k, bytes, payload"
 
-// damagedPayload returns the key of a row whose large value is neither NULL nor intact, or "".
-func damagedPayload(found result) string {
+// damagedPayload returns the key of a row with a wrong large value, or "". It accepts NULL if nullable is set.
+func damagedPayload(found result, nullable bool) string {
 	for _, row := range found.rows {
-		if want := payloadOf(row[0]); row[1]+row[2] != "" && (row[1] != strconv.Itoa(len(want)) || row[2] != want) {
+		if nullable && row[1]+row[2] == "" {
+			continue
+		}
+		if want := payloadOf(row[0]); row[1] != strconv.Itoa(len(want)) || row[2] != want {
 			return row[0]
 		}
 	}
@@ -57,7 +68,7 @@ var payloadChanged = finding{Code: sqlspec.LargeValueChanged, Kind: sqlspec.Larg
 func selectPayload(t *transaction, r row) result {
 	r.content = payloadColumns
 	found := selectRow(t, r)
-	if key := damagedPayload(found); key != "" {
+	if key := damagedPayload(found, true); key != "" {
 		t.impossible(payloadChanged, "The key is %.100q", key)
 	}
 	return found
@@ -74,7 +85,7 @@ func (a *audit) checkPayloads() {
 	a.plan(tableScans)
 	if key := damagedPayload(a.do("SELECT %s FROM @items JOIN (SELECT k AS chosen FROM @items WHERE bytes IS NOT NULL OR "+
 		"payload IS NOT NULL ORDER BY id < %d, id LIMIT %d) c ON k = chosen", payloadColumns, a.random.Int64N(maxID),
-		auditedPayloads)); key != "" {
+		auditedPayloads), false); key != "" {
 		a.impossible(payloadChanged, "The key is %.100q", key)
 	}
 }

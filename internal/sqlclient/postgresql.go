@@ -18,6 +18,7 @@ import (
 type postgresqlSession struct {
 	conn     *pgconn.PgConn
 	prepared map[string]string // names by plan and text
+	named    int               // the number of names so far
 }
 
 func dialPostgreSQL(ctx context.Context, c *Config, address string) (session, error) {
@@ -87,7 +88,11 @@ func (s *postgresqlSession) run(ctx context.Context, sql string) (result, error)
 func (s *postgresqlSession) runPrepared(ctx context.Context, plan, sql string, arguments []any) (result, error) {
 	name, known := s.prepared[plan+sql]
 	if !known {
-		name = fmt.Sprint("coup_", len(s.prepared))
+		if err := makeRoom(s.prepared, func(name string) error { return s.conn.Deallocate(ctx, name) }); err != nil {
+			return result{}, postgresqlError(err)
+		}
+		s.named++
+		name = fmt.Sprint("coup_", s.named)
 		if _, err := s.conn.Prepare(ctx, name, sql, nil); err != nil {
 			return result{}, postgresqlError(err)
 		}

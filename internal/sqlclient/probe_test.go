@@ -52,14 +52,19 @@ func TestPostgreSQLProbeOnRealServers(t *testing.T) {
 	}
 	f, _ := b.probeThrough(`(TRUNCATE \S+); ROLLBACK TO SAVEPOINT undone`, "$1")
 	require.Len(t, f.inline, len(inlineChanges)-1)
+	f, _ = b.probeThrough(`^MERGE .*`, "DO 'BEGIN RAISE internal_error; END'")
+	require.Empty(t, f.lacking, "a form that is broken must stay in use")
+	f, _ = b.probeThrough(`^(MERGE |SELECT .*ctid).*`, "SELECT absent")
+	require.Equal(t, []string{"select by address"}, f.lacking, "only a system column may be missing")
 	b.requireAudit(t, "")
 	require.Equal(t, "0", b.sql("SELECT count(*) FROM pg_tables WHERE tablename LIKE 'scratch%'"))
 
 	b.db.config.Omit = []string{sqlspec.InlineDDL, sqlspec.Merge}
 	f, sent := b.probeThrough(`^EXPLAIN .*`, "SELECT 'a plan'")
-	require.NotRegexp(t, "REINDEX|MERGE", sent)
+	require.NotRegexp(t, "REINDEX|MERGE|ALTER|scratch", sent)
 	b.db.features = f
 	require.Contains(t, b.db.Notes()[0], "No index was tested")
+	require.NoError(t, b.db.change(t.Context(), s.node(), opSwap))
 }
 
 func TestMariaDBProbeOnRealServers(t *testing.T) {
@@ -68,6 +73,11 @@ func TestMariaDBProbeOnRealServers(t *testing.T) {
 	s.start()
 	f, _ := s.connect(Config{}).probeThrough(`^EXPLAIN SELECT`, "EXPLAIN FORMAT=JSON SELECT")
 	require.True(t, f.forcesIndex())
+}
+
+func TestAPlanMayQuoteItsIndex(t *testing.T) {
+	plan := result{rows: [][]string{{`Index Scan using "items_pkey" on "items"`}}}
+	require.True(t, path{index: "items_pkey"}.proves(PostgreSQL, plan))
 }
 
 func TestWordsForReadOnly(t *testing.T) {

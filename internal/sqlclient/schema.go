@@ -23,6 +23,14 @@ type table struct {
 var tables = []table{{"lists", "id", "k, v", "id, n"}, {"items", "grp", "k", "grp, id, parent, n"},
 	{"removed", "grp", "k", "grp"}}
 
+// tableOf returns the table of a key or group.
+func tableOf(key string) table {
+	if sqlspec.Group(key) != "" {
+		return tables[1]
+	}
+	return tables[0]
+}
+
 // maxID is the largest result of idOf.
 const maxID = 1<<62 - 1
 
@@ -51,7 +59,7 @@ var constraints = []struct{ name, create string }{
 	{foreignKey, "ALTER TABLE @items ADD CONSTRAINT items_parent FOREIGN KEY (parent) REFERENCES @parents (id)"},
 }
 
-// The table meta has a row for each optional index and constraint that the server has accepted, and these two.
+// The table meta has a row for each optional part of the schema that the server has accepted, and these two.
 const (
 	metaComplete = "complete" // inserted last, so the schema is complete if it exists
 	metaBarrier  = "barrier"  // see compare
@@ -82,7 +90,7 @@ func (s *script) createSchema() {
 			s.err = err
 		}
 	}
-	s.do("DROP TABLE IF EXISTS @meta, @lists, @items, @removed, @spare")
+	s.do("DROP TABLE IF EXISTS @meta, @lists, @items, @removed, @spare, @%s", ledger)
 	s.do("DROP TABLE IF EXISTS @parents")
 	s.do("CREATE TABLE @meta (name varchar(100) PRIMARY KEY, value bigint NOT NULL DEFAULT 0)")
 	s.do("CREATE TABLE @parents (id integer PRIMARY KEY)")
@@ -103,6 +111,7 @@ func (s *script) createSchema() {
 			s.err = nil
 		}
 	}
+	optional(ledger, s.createLedger())
 	if !s.omits(sqlspec.LargeValue) {
 		optional(sqlspec.LargeValue, "ALTER TABLE @items ADD COLUMN bytes integer, ADD COLUMN payload text")
 	}

@@ -15,18 +15,32 @@ const dropScratch = "DROP TABLE IF EXISTS @scratch_items, @scratch_items_moved, 
 // probeDDL finds out which schema changes are part of their transaction. The absence of an error does not show that:
 // some servers keep DDL after a rollback, and others commit the open transaction first.
 func (s *script) probeDDL(f *features) {
+	if s.omits(sqlspec.InlineDDL) {
+		f.has[transactionalDDL] = true // until requireTransactionalDDL shows otherwise
+		return
+	}
 	defer s.do(dropScratch)
-	s.createScratch()
-	if !s.undoes("ALTER TABLE @items DROP COLUMN n; ALTER TABLE @items RENAME TO items_moved", false) {
+	if f.has[transactionalDDL] = s.undoesDDL(); !f.has[transactionalDDL] {
 		f.lacking = append(f.lacking, transactionalDDL)
 		return
 	}
-	f.has[transactionalDDL] = true
 	for _, change := range inlineChanges {
-		if !s.omits(sqlspec.InlineDDL) && !(s.omits(sqlspec.Savepoint) && strings.Contains(change, "SAVEPOINT")) &&
-			s.undoes(change, true) {
+		if !(s.omits(sqlspec.Savepoint) && strings.Contains(change, "SAVEPOINT")) && s.undoes(withTimeout(change), true) {
 			f.inline = append(f.inline, change)
 		}
+	}
+}
+
+func (s *script) undoesDDL() bool {
+	s.createScratch()
+	return s.undoes("ALTER TABLE @items DROP COLUMN n; ALTER TABLE @items RENAME TO items_moved", false)
+}
+
+// requireTransactionalDDL makes up for an omitted probe, before maintenance that depends on its result.
+func (s *script) requireTransactionalDDL() {
+	undone := s.undoesDDL()
+	if s.do(dropScratch); !undone && s.err == nil {
+		s.err = &serverError{code: "ROLLBACK", message: "the server lacks " + transactionalDDL, class: unsupported}
 	}
 }
 

@@ -22,6 +22,24 @@ type session interface {
 	close()
 }
 
+// MaxPrepared is the number of statements that a session keeps prepared. They take the server's memory, and in MySQL
+// count toward a limit for all users.
+const MaxPrepared = 64
+
+// makeRoom releases an arbitrary statement if a session has MaxPrepared.
+func makeRoom[T any](prepared map[string]T, release func(T) error) error {
+	for key, statement := range prepared {
+		if len(prepared) < MaxPrepared {
+			break
+		}
+		delete(prepared, key)
+		if err := release(statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // A result is the response to a statement.
 type result struct {
 	rows  [][]string // NULL is an empty string
@@ -40,7 +58,7 @@ func (r result) value() string {
 func (r result) isTrue() bool { return r.value() == "t" || r.value() == "1" }
 
 // maxShown is the number of bytes of a statement or its result that the history keeps.
-const maxShown = 400
+const maxShown = 600
 
 func (r result) String() string {
 	if len(r.rows) == 0 {

@@ -25,7 +25,7 @@ type spelling struct {
 	also     string   // a second kind to which it belongs, if any
 	protocol Protocol // empty for both
 	action   action
-	weight   int
+	weight   int // in the broad mix; with 0, only narrow mixes use it
 	// predicate means that it relies on a row count or a conflict; see Config.judgesPredicates.
 	predicate bool
 	// alone means that it must be the only action of its transaction.
@@ -43,6 +43,7 @@ func (s spelling) on(table string) string { return s.name + " on " + table }
 type row struct {
 	key, table, content string
 	from, where         string
+	suffix              string // see path.suffix
 	element             string // to append
 }
 
@@ -91,7 +92,7 @@ func (r row) found(count int64) (rows result) {
 	return rows
 }
 
-func selectRow(t *transaction, r row) result { return t.selectWith(r, "") }
+func selectRow(t *transaction, r row) result { return t.selectWith(r, r.suffix) }
 
 func (t *transaction) selectWith(r row, clause string) result {
 	return t.do("SELECT %s FROM %s WHERE %s%s", r.content, r.from, r.where, clause)
@@ -141,6 +142,8 @@ var spellings = []spelling{
 			}
 			return t.do("MOVE ALL c; FETCH BACKWARD ALL c")
 		}},
+	{name: "select by address", kind: sqlspec.TIDScan, protocol: PostgreSQL, action: readRow, predicate: true,
+		do: selectByAddress},
 	{name: "select for update", kind: sqlspec.LockingRead, action: readRow, weight: 1, writes: true,
 		do: func(t *transaction, r row) result { return t.selectWith(r, " FOR UPDATE") }},
 	{name: "select for share", kind: sqlspec.LockingRead, action: readRow, weight: 1, writes: true,
@@ -150,6 +153,8 @@ var spellings = []spelling{
 	{name: "select for key share", kind: sqlspec.LockingRead, protocol: PostgreSQL, action: readRow, weight: 1,
 		writes: true,
 		do:     func(t *transaction, r row) result { return t.selectWith(r, " FOR KEY SHARE") }},
+	{name: "select for no key update", kind: sqlspec.LockingRead, protocol: PostgreSQL, action: readRow, writes: true,
+		do: func(t *transaction, r row) result { return t.selectWith(r, " FOR NO KEY UPDATE") }},
 	{name: "select in a savepoint that is undone", kind: sqlspec.Savepoint, protocol: PostgreSQL, action: readRow,
 		weight: 1,
 		do: func(t *transaction, r row) result {
@@ -157,7 +162,8 @@ var spellings = []spelling{
 		}},
 	{name: "update returning", kind: sqlspec.RowCount, protocol: PostgreSQL, action: readRow, weight: 1, writes: true,
 		predicate: true, do: func(t *transaction, r row) result {
-			return t.do("UPDATE %s SET n = n + 1 WHERE %s RETURNING %s", r.from, r.where, r.content)
+			return t.record(r, incremented,
+				t.do("UPDATE %s SET n = n + 1 WHERE %s RETURNING %s", r.from, r.where, r.content))
 		}},
 
 	{name: "select of a large value", kind: sqlspec.LargeValue, action: readItem, weight: 3, do: selectPayload},
@@ -166,7 +172,13 @@ var spellings = []spelling{
 		writes: true, predicate: true, do: togglePayload},
 	{name: "count of an update", kind: sqlspec.RowCount, action: findItem, weight: 1, writes: true, predicate: true,
 		do: func(t *transaction, r row) result {
-			return r.found(t.do("UPDATE %s SET n = n + 1 WHERE %s", r.from, r.where).count)
+			return r.found(t.record(r, incremented, t.do("UPDATE %s SET n = n + 1 WHERE %s", r.from, r.where)).count)
+		}},
+	{name: "count of a merge", kind: sqlspec.RowCount, also: sqlspec.Merge, protocol: PostgreSQL, action: findItem,
+		weight: 1, writes: true, predicate: true, do: func(t *transaction, r row) result {
+			merged := t.do("MERGE INTO @items USING (SELECT 1 AS one) m ON %s WHEN MATCHED AND n < 0 THEN DELETE "+
+				"WHEN MATCHED THEN UPDATE SET n = n + 1", r.where)
+			return r.found(t.record(r, incremented, merged).count)
 		}},
 	// InnoDB may release the locks of a statement that is rolled back, and then no longer protects what it has read.
 	{name: "count of a delete that is undone", kind: sqlspec.RowCount, protocol: PostgreSQL, action: findItem, weight: 1,
@@ -306,15 +318,4 @@ var spellings = []spelling{
 		do: func(t *transaction, r row) result {
 			return t.do("MERGE INTO @items USING (SELECT 1 AS one) m ON %s WHEN MATCHED THEN DELETE", r.where)
 		}},
-}
-
-// inlineChanges are schema changes within a transaction that leave the schema as it was. MySQL has none, because its
-// DDL commits the transaction; see "SQL statements That Cause an Implicit Commit" in MariaDB's manual.
-var inlineChanges = []string{
-	"CREATE INDEX items_inline ON @items (n); DROP INDEX @items_inline",
-	"ALTER TABLE @items RENAME TO items_moved; ALTER TABLE @items_moved RENAME TO items",
-	"ALTER TABLE @items RENAME n TO moved; ALTER TABLE @items RENAME moved TO n",
-	"REINDEX INDEX @items_pkey",
-	"SAVEPOINT undone; TRUNCATE @removed; ROLLBACK TO SAVEPOINT undone",
-	"SAVEPOINT undone; ALTER TABLE @items DROP COLUMN n; ROLLBACK TO SAVEPOINT undone",
 }

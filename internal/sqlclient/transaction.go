@@ -43,11 +43,12 @@ type transaction struct {
 	script
 	features *features
 	random   *rand.Rand
-	alone    bool   // it has one micro-operation
-	readOnly bool   // it was declared so
-	deferred bool   // constraints are deferred
-	competes bool   // it inserts a rival, so a duplicate key is a conflict
-	seed     uint64 // of the run; see weight
+	alone    bool // it has one micro-operation
+	readOnly bool // it was declared so
+	deferred bool // constraints are deferred
+	competes bool // it inserts a rival, so a duplicate key is a conflict
+	mix      mix
+	throttle *throttle
 	// snapshotFirst means that MySQL has taken its snapshot at the start, and not at the first plain read.
 	snapshotFirst bool
 	// committing is set once COMMIT may have been sent. Until then, the transaction cannot have taken effect.
@@ -64,7 +65,7 @@ type transaction struct {
 
 // oneIn reports true at random, if the run uses a kind of statement.
 func (t *transaction) oneIn(n int, kind string) bool {
-	if t.random.IntN(n) != 0 && kind != t.wanted || !t.features.has[kind] {
+	if !t.chance(kind, n, 2) || !t.features.has[kind] {
 		return false
 	}
 	t.use(kind, kind)
@@ -99,7 +100,18 @@ func (t *transaction) chooseMode() string {
 			modes = fitting
 		}
 	}
-	return modes[t.random.IntN(len(modes))]
+	return choose(t, modes, equally)
+}
+
+// switchMode may choose another mode of the planner, so that one transaction can combine any paths.
+func (t *transaction) switchMode() {
+	if t.planner == "" || !t.chance("another mode", 10, 1) {
+		return
+	}
+	if mode := t.chooseMode(); mode != t.planner {
+		t.do("%s; %s", assignedValue.ReplaceAllString(t.planner, "TO DEFAULT"), mode)
+		t.planner = mode
+	}
 }
 
 func (t *transaction) wants(p path) bool { return t.wanted != "" && p.String() == t.wanted }
@@ -118,12 +130,14 @@ func (t *transaction) perform(ops []microOp) (done []history.Value) {
 		t.err = fmt.Errorf("%w: %v", errNotBegun, t.err)
 	}
 	t.sameKeys = true
-	for _, op := range ops {
+	for i, op := range ops {
+		if i == 0 {
+			t.addChange(op.key)
+		} else {
+			t.switchMode()
+		}
 		if t.err == nil {
 			t.step = len(t.forms)
-		}
-		if !t.readOnly && !t.deferred && t.oneIn(1000>>(t.seed%3), sqlspec.InlineDDL) {
-			t.do("%s", t.features.inline[t.random.IntN(len(t.features.inline))])
 		}
 		var value history.Value = history.Int(op.element)
 		switch op.f {
@@ -137,6 +151,8 @@ func (t *transaction) perform(ops []microOp) (done []history.Value) {
 			t.written[op.key] = op.element
 		}
 		done = append(done, history.ListOf(history.Text(op.f), history.Text(op.key), value))
+		t.addExtras(false)
+		t.addChange(op.key)
 	}
 	if t.sameKeys = false; t.config.BeforeCommit != "" {
 		t.send(t.config.BeforeCommit)
@@ -187,17 +203,19 @@ func (t *transaction) beginMySQL() {
 func (t *transaction) choosePath(table string, fits func(path) bool) path {
 	var all []path
 	for _, p := range t.features.paths[t.planner] {
-		if p.table != table || !fits(p) {
-			continue
-		}
-		if all = append(all, p); p.index != "" && !t.postgresql() { // a table scan locks every row
-			all = append(all, p, p, p, p)
+		if p.table == table && fits(p) && (!p.rare || t.mix != 0 || t.wants(p)) {
+			all = append(all, p)
 		}
 	}
 	if len(all) == 0 {
 		return path{table: table, column: "k", equal: "k = %s", unhinted: true}
 	}
-	p := all[t.random.IntN(len(all))]
+	p := choose(t, all, func(p path) (string, int) {
+		if p.index == "" { // in MySQL, a table scan locks every row
+			return p.name, 1
+		}
+		return p.name, 4
+	})
 	if i := slices.IndexFunc(all, t.wants); i >= 0 {
 		p = all[i]
 	}
@@ -205,48 +223,38 @@ func (t *transaction) choosePath(table string, fits func(path) bool) path {
 	return p
 }
 
-// row returns the target of any action.
+// row returns the target of any action. In MySQL, a subquery may read a snapshot while its statement locks the latest
+// state, so only plain reads use a path with a source.
 func (t *transaction) row(key string) row {
-	r, _ := t.rowThrough(key, func(p path) bool { return p.source == "" })
+	r, _ := t.rowThrough(key, func(p path) bool { return p.source == "" || t.postgresql() })
 	return r
 }
 
 func (t *transaction) rowThrough(key string, fits func(path) bool) (row, path) {
-	of := tables[0]
-	if sqlspec.Group(key) != "" {
-		of = tables[1]
-	}
+	of := tableOf(key)
 	p := t.choosePath(of.name, fits)
-	return row{key: key, table: of.name, content: of.content, from: p.from(t.config.Protocol), where: p.where(key)}, p
-}
-
-// weight returns the relative frequency of a spelling. Each seed favors a quarter of them, so that some runs often
-// combine spellings that are rare.
-func (t *transaction) weight(s spelling) int {
-	if (uint64(idOf(s.name))*(2*t.seed+1))>>32%4 == 0 {
-		return s.weight + 4
+	r := row{key: key, table: of.name, content: of.content, from: p.from(t.config.Protocol), where: p.where(key),
+		suffix: p.suffix}
+	if p.source != "" && t.postgresql() {
+		r.where = "k = ANY (ARRAY(" + p.query(PostgreSQL, "k", key, r.where) + "))"
 	}
-	return s.weight
+	return r, p
 }
 
 // spell performs one of the actions in a way that it chooses at random.
 func (t *transaction) spell(r row, actions ...action) result {
-	var chosen spelling
-	total := 0
-	for _, s := range t.features.spellings {
+	var all []*spelling
+	for i, s := range t.features.spellings {
 		if slices.Contains(actions, s.action) && (t.alone || !s.alone) && !(t.readOnly && s.writes) {
-			if s.on(r.table) == t.wanted {
-				chosen = s
-				break
-			}
-			weight := t.weight(s)
-			if total += weight; t.random.IntN(total) < weight {
-				chosen = s
-			}
+			all = append(all, &t.features.spellings[i])
 		}
 	}
+	chosen := choose(t, all, func(s *spelling) (string, int) { return s.name, s.weight })
+	if i := slices.IndexFunc(all, func(s *spelling) bool { return s.on(r.table) == t.wanted }); i >= 0 {
+		chosen = all[i]
+	}
 	t.use(chosen.name, chosen.on(r.table))
-	t.spelled = chosen
+	t.spelled = *chosen
 	return chosen.do(t, r)
 }
 
@@ -291,9 +299,9 @@ var (
 func (t *transaction) find(key string) (row, result) {
 	r, p := t.rowThrough(key, func(p path) bool { return p.source == "" || t.wanted == "" || t.wants(p) })
 	switch {
-	case p.source != "":
+	case p.source != "" && (!t.postgresql() || t.random.IntN(3) > 0):
 		t.spelled = spelling{}
-		return r, t.do("%s", p.query(t.config.Protocol, r.content, key, r.where))
+		return r, t.readThrough(p, r.content, key, p.where(key))
 	case r.table == "lists":
 		return r, t.spell(r, readRow)
 	case isRival(key): // an insert could conflict with another rival
@@ -352,9 +360,9 @@ func (t *transaction) requireOwn(key string, read history.Value) {
 
 // scan reads the items of a group, in the same order of tables as read.
 func (t *transaction) scan(group string) history.Value {
-	query := fmt.Sprintf("SELECT k FROM @items WHERE grp = %s", number(idOf(group)))
-	if p := t.choosePath("items", func(p path) bool { return p.column == "grp" }); p.column == "grp" {
-		query = p.query(t.config.Protocol, "k", group, fmt.Sprintf(p.equal, p.valueFor(group)))
+	p := t.choosePath("items", func(p path) bool { return p.column == "grp" })
+	if p.column != "grp" {
+		p.column, p.equal = "grp", "grp = %s"
 	}
 	var found []history.Value
 	seen := map[string]history.Value{}
@@ -373,7 +381,7 @@ func (t *transaction) scan(group string) history.Value {
 			}
 		}
 	}
-	add(t.do("%s", query), liveItem)
+	add(t.readThrough(p, "k", group, fmt.Sprintf(p.equal, p.valueFor(group))), liveItem)
 	add(t.do("SELECT k FROM @removed WHERE grp = %s", number(idOf(group))), deletedItem)
 	for key := range t.written {
 		if sqlspec.Group(key) == group {

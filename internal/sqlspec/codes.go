@@ -42,6 +42,10 @@ const (
 	ReplicasDiffer              Code = "replicas-differ"
 	UniqueValueTwice            Code = "unique-value-twice"
 	LargeValueChanged           Code = "large-value-changed"
+	OutOfOrder                  Code = "out-of-order"
+	WrongAddress                Code = "wrong-address"
+	ChangeAlteredRows           Code = "change-altered-rows"
+	WrongIncrements             Code = "wrong-increments"
 )
 
 // signatures holds the text from which the signature of each code is derived, with %s for the subject. Users store
@@ -84,4 +88,8 @@ var signatures = map[Code]string{
 	ReplicasDiffer:              "replicas at rest differ",
 	UniqueValueTwice:            "an audit found two rows with one unique value",
 	LargeValueChanged:           "a large value is not the one that was written",
+	OutOfOrder:                  "the %s returned rows out of order",
+	WrongAddress:                "a read returned an address at which its row does not exist",
+	ChangeAlteredRows:           "maintenance within a transaction lost or changed its rows",
+	WrongIncrements:             "an audit found that an increment was lost or repeated",
 }

@@ -68,7 +68,7 @@ var dataFile = regexp.MustCompile(`\b(base|global|pg_tblspc)/\d|status of transa
 
 // PostgreSQLClass returns the class of an error.
 func PostgreSQLClass(code, message string) Class {
-	if code == "58P01" { // a file does not exist, which may also be that of an extension
+	if code == "58P01" { // a file does not exist, which may also belong to an extension
 		if dataFile.MatchString(message) {
 			return Corrupt
 		}
@@ -101,8 +101,11 @@ var MySQL = Table{
 	"1235": Unsupported, "1800": Unsupported, "1845": Unsupported, "1846": Unsupported,
 
 	"1045": Login, "1129": Login, "1130": Login, "1698": Login, "1820": Login, "1862": Login, "3118": Login,
-	"4151": Login, "1040": Full, "1203": Full, "1226": Full,
+	"3955": Login, "4150": Login, "4151": Login, "1040": Full, "1203": Full, "1226": Full,
 }
+
+// MySQLWrongPassword is the code of the refusals that count toward locking an account.
+const MySQLWrongPassword = "1045"
 
 // Redis has the first words of error replies.
 var Redis = Table{

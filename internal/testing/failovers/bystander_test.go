@@ -71,6 +71,37 @@ func (s site) refuses(urls, setting string) {
 	}
 }
 
+// Catches harm through the user's objects that react to coup's tables, or depend on them.
+func TestPostgreSQLObjectsOfOthers(t *testing.T) {
+	p := newPair(t, false)
+	p.script(`sql $primary 'create schema coup_0123456789ab authorization app; create table coup_0123456789ab.t (n int);
+create view mine as table coup_0123456789ab.t'
+sql $primary 'create procedure helper() language plpgsql as $$begin alter publication p add table t; end$$;
+create function publish() returns event_trigger language plpgsql as $$begin call helper(); end$$;
+create event trigger publish on table_rewrite execute function publish()'
+sql $primary 'alter system set max_slot_wal_keep_size = 1000'; sql $primary 'select pg_reload_conf()'
+sql $primary "select pg_create_physical_replication_slot('idle', true)"`)
+	p.refuses(p.both(), "--accept-risk publication")
+	p.refuses(p.both(), "--accept-risk slot-limit")
+	p.coup(255, "clean", "--endpoints", p.url(p.primary), "--leftover", "coup_0123456789ab")
+	p.script(`sql $primary 'drop view mine; create table mine (saved coup_0123456789ab.t)'`)
+	p.coup(255, "clean", "--endpoints", p.url(p.primary), "--leftover", "coup_0123456789ab")
+	p.script(`sql $primary 'select saved from mine'`)
+}
+
+// Catches a run that keeps writing to a publication that was created after its start.
+func TestPostgreSQLLatePublication(t *testing.T) {
+	p := newPair(t, false)
+	run := p.start(append([]string{"run", "--endpoints", p.url(p.primary), "--duration", "30s"}, light...)...)
+	p.script(`for i in $(seq 300); do
+	[ -z "$(sql $primary "select 1 from pg_namespace where nspname like 'coup\_%'")" ] || break; sleep 0.1
+done
+sql $primary 'create publication everything for all tables'`)
+	code, output := run.wait()
+	require.NotZero(t, code)
+	require.Contains(t, output, "--accept-risk")
+}
+
 func TestPostgreSQLBystander(t *testing.T) {
 	p := newPair(t, false)
 	p.script(`sql $primary 'create table orders (id int primary key); create publication everything for all tables'`)

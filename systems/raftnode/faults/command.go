@@ -9,6 +9,7 @@ import (
 
 	"coup/nemesis"
 	"coup/raftnode/api"
+	"coup/raftnode/client"
 	"coup/raftnode/raft"
 )
 
@@ -181,7 +182,9 @@ func truncateLog(ctx context.Context, t nodeReports, _ nemesis.Rand) (nemesis.Or
 	if err != nil {
 		return nemesis.Order{}, err
 	}
-	if _, err := t.Truncate(ctx, id); err != nil {
+	// A node that keeps few entries has already discarded them, when it took the snapshot.
+	_, err = t.Truncate(ctx, id)
+	if refused, ok := errors.AsType[*client.Error](err); err != nil && (!ok || refused.Type != api.NothingToTruncate) {
 		return nemesis.Order{}, refusal(err)
 	}
 	after, err := proveStatus(ctx, t, id, func(s api.Status) error {

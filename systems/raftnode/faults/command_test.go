@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -10,6 +11,8 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/raftnode/api"
+	"coup/raftnode/client"
 )
 
 func commands() []nemesis.Fault {
@@ -101,4 +104,33 @@ func TestIneffectiveAdminCommandsAreDetected(t *testing.T) {
 			})
 		})
 	}
+}
+
+// emptyLog is a node that has nothing to truncate after a snapshot up to index 20.
+type emptyLog struct {
+	operator
+	first uint64
+}
+
+func (emptyLog) TakeSnapshot(context.Context, string) (api.SnapshotAnswer, error) {
+	return api.SnapshotAnswer{}, nil
+}
+
+func (emptyLog) Truncate(context.Context, string) (api.SnapshotAnswer, error) {
+	return api.SnapshotAnswer{}, &client.Error{Type: api.NothingToTruncate, Definite: true}
+}
+
+func (l emptyLog) Status(context.Context, string) (s api.Status, _ error) {
+	s.Snapshot, s.First = 20, l.first
+	return s, nil
+}
+
+func TestTruncationBySnapshotNeedsTheSameProof(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		order, err := truncateLog(t.Context(), nodeReports{operator: emptyLog{first: 21}, node: "n1"}, nil)
+		require.NoError(t, err)
+		require.Equal(t, uint64(21), order.After)
+		_, err = truncateLog(t.Context(), nodeReports{operator: emptyLog{first: 11}, node: "n1"}, nil)
+		require.ErrorContains(t, err, "its log begins at 11")
+	})
 }

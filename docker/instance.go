@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"coup/cluster"
+	"coup/internal/faultspec"
 	"coup/internal/process"
 )
 
@@ -193,7 +194,7 @@ func (b *instance) Stop(ctx context.Context) error {
 	defer cancel()
 	err := b.end(within, &b.life.stopped, name)
 	if err != nil && within.Err() != nil {
-		return errors.Join(fmt.Errorf("it was still running %v after SIG%s, and was killed", b.stop.GracePeriod(), name), b.Kill(ctx))
+		return errors.Join(faultspec.HungShutdown(b.stop.GracePeriod(), name), b.Kill(ctx))
 	}
 	if err != nil {
 		return err

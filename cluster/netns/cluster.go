@@ -20,6 +20,7 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/cluster/tree"
+	"coup/internal/judge/outside"
 	"coup/internal/run/disktrace"
 	"coup/internal/run/pinned"
 )
@@ -77,6 +78,7 @@ func Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 	c := &local{Cluster: nodes.New[*node]("netns", o), recording: disktrace.FromContext(ctx),
 		program:   pinned.FromContext(ctx),
 		published: tree.Publisher{OwnMounts: true}, unwatched: append(sharedCaches(), resolve(o.Dir))}
+	c.writes.adopt(outside.WantsWatch(ctx))
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("netns: %w", err), c.Close(context.WithoutCancel(ctx)))
 	}
@@ -194,7 +196,7 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	}
 	err = n.Node.Start(ctx, tree.Life{Process: p, Node: l.ID, Kept: n.kept, Before: n.lives, Server: &n.server,
 		In:  func(start func() error) error { return n.Do(func() error { return confined(start) }) },
-		Dir: n.work, Watch: n.cluster.watch(string(n.Folder), string(n.Folder)),
+		Dir: n.work, Watch: n.writeWatch(),
 		Processes: func(int) ([]tree.Process, error) { return tree.InNetwork(n.Link) }, Died: n.cluster.Died})
 	if err == nil {
 		n.lives++

@@ -28,8 +28,8 @@ const (
 	maxMirrored = 10_000
 )
 
-// A privateTmp is a /tmp, and a $TMPDIR, in which new names belong to one run. What they already hold keeps its path
-// and its file type, because the programs under test and their input may be there.
+// A privateTmp is a /tmp, a $TMPDIR and a /dev/shm in which new names belong to one run. What they already hold keeps
+// its path and its file type, because the programs under test and their input may be there.
 type privateTmp struct {
 	Dir   string   // holds its files
 	Roots []string // the directories that it replaces, beginning with /tmp; empty if that is impossible
@@ -51,7 +51,7 @@ func UsePrivateTmp(paths ...string) (remove func()) {
 	if err == nil {
 		p.Dir, err = makeTempDir(self)
 	}
-	for _, root := range slices.Compact([]string{tmp, resolve(os.TempDir())}) {
+	for _, root := range privateRoots(resolve(os.TempDir())) {
 		// New files in a recorded directory must outlast the run.
 		if err != nil || slices.ContainsFunc(append(paths, "."), func(path string) bool { return resolve(path) == root }) {
 			break
@@ -63,6 +63,15 @@ func UsePrivateTmp(paths ...string) (remove func()) {
 	}
 	// The mounts in the directory exist only inside the namespaces, so this does not reach the machine's files.
 	return func() { _ = os.RemoveAll(p.Dir) }
+}
+
+// privateRoots returns the directories that a privateTmp replaces, given $TMPDIR.
+func privateRoots(temp string) []string {
+	roots := slices.Compact([]string{tmp, temp})
+	if info, err := os.Lstat(sharedMemory); err == nil && info.IsDir() && !within(temp, sharedMemory) {
+		roots = append(roots, sharedMemory)
+	}
+	return roots
 }
 
 // mountPrivateTmp replaces /tmp if UsePrivateTmp has asked for that. If it fails, /tmp remains the machine's.
@@ -87,7 +96,9 @@ func mountPrivateTmp() (err error) {
 		}
 	}
 	for i, root := range p.Roots {
-		if err := bind(strconv.Itoa(i), root); err != nil {
+		if err := unix.Mount(strconv.Itoa(i), root, "", unix.MS_MOVE, ""); err != nil {
+			return err
+		} else if err := unix.Mount("", root, "", unix.MS_PRIVATE, ""); err != nil {
 			return err
 		}
 	}
@@ -103,9 +114,32 @@ func (p *privateTmp) mirror(root, into string) error {
 	} else if len(entries) > maxMirrored {
 		return fmt.Errorf("%s has more than %d entries", root, maxMirrored)
 	}
+	if root == sharedMemory { // a plain directory works too, but writes the memory to disk
+		_ = unix.Mount("tmpfs", into, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=1777")
+	}
 	for _, entry := range entries {
 		from, to := filepath.Join(root, entry.Name()), filepath.Join(into, entry.Name())
 		if err := p.mirrorEntry(from, to); errors.Is(err, fs.ErrNotExist) { // it has just been removed
+			_ = os.Remove(to)
+		} else if err != nil {
+			return err
+		}
+	}
+	return p.mountEntries(root, into)
+}
+
+// mountEntries turns a mirror into a mount that can be moved, and mounts its entries. No copy of those mounts may
+// exist, not even a hidden one, or a node could neither remove nor rename the entries.
+func (p *privateTmp) mountEntries(root, into string) error {
+	if err := errors.Join(bind(into, into), unix.Mount("", into, "", unix.MS_UNBINDABLE, "")); err != nil {
+		return err
+	}
+	for _, from := range p.mounted {
+		if filepath.Dir(from) != root {
+			continue
+		}
+		to := filepath.Join(into, filepath.Base(from))
+		if err := bind(from, to); errors.Is(err, fs.ErrNotExist) {
 			_ = os.Remove(to)
 		} else if err != nil {
 			return err
@@ -140,7 +174,7 @@ func (p *privateTmp) mirrorEntry(from, to string) error {
 		return err
 	}
 	p.mounted = append(p.mounted, from)
-	return bind(from, to)
+	return nil
 }
 
 func bind(from, to string) error { return unix.Mount(from, to, "", unix.MS_BIND|unix.MS_REC, "") }

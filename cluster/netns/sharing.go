@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"coup/cluster/netns/pid1"
@@ -21,6 +22,9 @@ const maxWrites = 10_000
 
 // A writeLog collects the writes of a cluster's nodes outside their data directories.
 type writeLog struct {
+	wanted  bool        // see outside.WithWatch
+	tracing atomic.Bool // see TraceUses
+
 	mu      sync.Mutex
 	watched bool
 	byPath  map[string]outside.Write
@@ -47,7 +51,7 @@ func (l *writeLog) add(path string, shared bool) {
 // watch returns the watch for a node, or nil if the run has neither other clusters nor crash images. own is a directory
 // that is discarded with the node, or its data directory again.
 func (c *local) watch(data, own string) *pid1.Watch {
-	if !hasCompany && c.recording == nil {
+	if !hasCompany && !c.writes.wanted && c.recording == nil {
 		return nil
 	}
 	data, own = resolve(data), resolve(own)
@@ -102,6 +106,9 @@ func (c *local) OutsideWrites() (writes []outside.Write, watched bool) {
 	c.writes.mu.Unlock()
 	for i, w := range writes {
 		info, err := os.Lstat(w.Path)
+		if err == nil {
+			writes[i].Type = info.Mode().Type()
+		}
 		if writes[i].Gone = err != nil; err == nil && info.ModTime().After(w.Last) { // it may have stayed open
 			writes[i].Last = info.ModTime()
 		}

@@ -390,6 +390,7 @@ func TestChildCrashesAndLogFilesAreRecordedInNamespaces(t *testing.T) {
 	if len(nodelog.Gaps(os.DirFS(c.Options.Dir))) > 0 {
 		t.Skip("the kernel does not report process events here")
 	}
-	require.ElementsMatch(t, []string{nodelog.Died + "SIGSEGV", nodelog.ParentSent + "SIGABRT", nodelog.Died + "SIGABRT", ""},
+	require.ElementsMatch(t, []string{nodelog.Died + "SIGSEGV", nodelog.ParentSent + "SIGABRT",
+		nodelog.Died + "SIGABRT", "", nodelog.Watched},
 		strings.Split(read(nodelog.KernelFile), "\n"))
 }

@@ -23,6 +23,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/disk"
 	"coup/cluster/netns/pid1"
+	"coup/internal/faultspec"
 	"coup/internal/nodelog"
 	"coup/internal/procwatch"
 )
@@ -78,6 +79,28 @@ func (l Life) ownDirs() (dirs []string) {
 	return dirs
 }
 
+// tracesUses reports whether the start only shows which files the node uses. Its logs outside its own directories are
+// then not copied, because that would count as a read.
+func (l Life) tracesUses() bool { return l.Watch != nil && l.Watch.Uses != nil }
+
+// watchLogs returns l.Watch, extended to find the log files that are open only for a moment. Watching slows some calls
+// down, so a node that has no Watch gets one only if single lines of its logs matter.
+func (l Life) watchLogs(logs *nodelog.Recorder) *pid1.Watch {
+	w := pid1.Watch{Data: l.Data, Active: func() {}, Writes: func(string) {}}
+	switch {
+	case l.tracesUses():
+		return l.Watch
+	case l.Watch != nil:
+		w = *l.Watch
+	case !l.LineBuffered:
+		return nil
+	case l.Mount != nil:
+		w.Data = l.Mount.Over
+	}
+	w.Opens = logs.Opens
+	return &w
+}
+
 // LogFile is the name of a node's log.
 const LogFile = "node.log"
 
@@ -109,7 +132,7 @@ func Start(l Life) (*Tree, error) {
 	began, kills := time.Now(), memoryKills()
 	p.logs = nodelog.NewRecorder(l.Kept, began, l.ownDirs()...)
 	err = l.In(func() (err error) {
-		start := func() { p.Node, err = pid1.StartWatched(command, l.Before, l.Mount, l.Watch) }
+		start := func() { p.Node, err = pid1.StartWatched(command, l.Before, l.Mount, l.watchLogs(p.logs)) }
 		p.children = procwatch.Start(start, p.logs.Died)
 		return err
 	})
@@ -118,7 +141,15 @@ func Start(l Life) (*Tree, error) {
 		p.logs.Close()
 		return nil, err
 	}
-	p.logs.Watch(p.children, func() []string { return Dirs(p.Processes()) })
+	if p.children != nil {
+		p.logs.WatchedFromStart()
+	}
+	p.logs.Watch(p.children, func() []string {
+		if l.tracesUses() {
+			return nil
+		}
+		return Dirs(p.Processes())
+	})
 	go func() {
 		defer close(p.done)
 		for signal := range p.ParentSignals {
@@ -246,7 +277,7 @@ func (p *Tree) Stop(ctx context.Context) error {
 	defer cancel()
 	err := p.end(within, syscall.Signal(number))
 	if err != nil && within.Err() != nil {
-		return errors.Join(fmt.Errorf("it was still running %v after SIG%s, and was killed", order.GracePeriod(), name), p.Kill(ctx))
+		return errors.Join(faultspec.HungShutdown(order.GracePeriod(), name), p.Kill(ctx))
 	}
 	if err != nil {
 		return err

@@ -101,6 +101,7 @@ func run(after string) int {
 	}()
 	go t.serveCommands()
 	status := t.reap()
+	writes.reportReads()
 	if t.killed.Load() { // the node did not exit by itself, so there is no status to report
 		return 128 + int(syscall.SIGKILL)
 	}

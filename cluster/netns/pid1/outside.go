@@ -22,6 +22,8 @@ const (
 	ended      = 'e' // followed by the wait status
 	watching   = 'w' // the Watch is in place
 	writing    = 'W' // followed by a path that the node is about to change
+	using      = 'u' // followed by a Use and a path
+	opening    = 'O' // followed by the size and the path of a file that the node is about to open for writing
 	signaled   = 'p' // a process is sending a crash signal; followed by a value of ParentSignals
 	done       = 'd' // response to a command; followed by the node's Unix time in nanoseconds
 	stop       = 'S' // command: pause all processes
@@ -87,6 +89,9 @@ func StartWatched(command *exec.Cmd, life int, mount *Mount, watch *Watch) (*Nod
 	if watch != nil {
 		dirs := append([]string{watch.Data}, watch.Mirrors...)
 		command.Env = append(command.Env, watchVariable+"="+strings.Join(dirs, "\n"))
+		if watch.Uses != nil {
+			command.Env = append(command.Env, usesVariable+"=1")
+		}
 	}
 	if mount != nil {
 		defer mount.Device.Close()
@@ -164,6 +169,13 @@ func (n *Node) listen() {
 			n.watch.Active()
 		case writing:
 			n.watch.Writes(text)
+		case using:
+			n.watch.Uses(text[1:], Use(text[0]))
+		case opening:
+			number, path, _ := strings.Cut(text, " ")
+			if size, err := strconv.ParseInt(number, 10, 64); err == nil && n.watch.Opens != nil {
+				n.watch.Opens(path, size)
+			}
 		case done:
 			now, _ := strconv.ParseInt(text, 10, 64)
 			select {

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -19,16 +18,26 @@ type Watch struct {
 	// Data is the node's data directory. A path in it is reported only once, because it matters only if it leads
 	// elsewhere through a symbolic link.
 	Data string
-	// Mirrors lists directories whose entries coup has mounted there. The node can remove them all the same.
+	// Mirrors lists directories whose entries coup has mounted there. The node can remove and rename them all the same.
 	Mirrors []string
 	// Active is called once the node is being watched, which needs seccomp and a /proc of its own.
 	Active func()
 	// Writes gets an absolute path, whose symbolic links are not resolved. The node waits if it takes long.
 	Writes func(path string)
+	// Uses, unless nil, also gets the paths that the node reads or looks up, before Writes does. That slows the node down.
+	Uses func(path string, use Use)
+	// Opens, unless nil, also gets each path outside Data that is opened for writing, and the size of its earlier content.
+	Opens func(path string, size int64)
 }
 
 // watchVariable is the environment variable that holds Watch.Data and Watch.Mirrors, one per line.
 const watchVariable = "COUP_PID1_WATCH"
+
+// usesVariable is set if Watch.Uses is.
+const usesVariable = "COUP_PID1_USES"
+
+// writeFlags are the flags with which opening a file may change it.
+const writeFlags = syscall.O_WRONLY | syscall.O_RDWR | syscall.O_CREAT
 
 // A pathUse is what a call does with a path.
 type pathUse int
@@ -41,9 +50,11 @@ const (
 	removesDir                // like changes
 	replaces                  // whether or not it exists
 	binds                     // like creates, but the argument is a socket address
+	looksUp                   // nothing
+	locks                     // nothing, and the argument is a descriptor
 )
 
-// A pathArgument describes an argument of a call that changes files.
+// A pathArgument describes an argument of a watched call.
 type pathArgument struct {
 	call  uint32
 	index int
@@ -74,11 +85,13 @@ func pathArguments() []pathArgument {
 type writeWatch struct {
 	data      string
 	mirrors   []string
+	uses      bool
 	arguments []pathArgument
 	begun     chan struct{} // closed once coup expects its messages
 
 	mu       sync.Mutex
-	reported map[string]bool // paths in data
+	reported map[string]bool // paths in data, and uses
+	unread   map[string]int  // inotify descriptors by path; see awaitsRead
 }
 
 // maxRemembered bounds writeWatch.reported.
@@ -86,13 +99,18 @@ const maxRemembered = 4096
 
 // newWriteWatch returns nil if the node is not to be watched, or cannot be.
 func newWriteWatch(ownProc bool) *writeWatch {
-	data := os.Getenv(watchVariable)
+	data, uses := os.Getenv(watchVariable), os.Getenv(usesVariable) != ""
+	os.Unsetenv(usesVariable)
 	if os.Unsetenv(watchVariable); data == "" || !ownProc {
 		return nil
 	}
 	dirs := strings.Split(data, "\n")
-	return &writeWatch{data: dirs[0], mirrors: dirs[1:], arguments: pathArguments(), begun: make(chan struct{}),
-		reported: map[string]bool{}}
+	w := &writeWatch{data: dirs[0], mirrors: dirs[1:], arguments: pathArguments(), begun: make(chan struct{}),
+		reported: map[string]bool{}, uses: uses}
+	if uses {
+		w.arguments = append(w.arguments, lookupArguments()...)
+	}
+	return w
 }
 
 // begin starts the reports. w may be nil.
@@ -107,52 +125,85 @@ func (w *writeWatch) begin() {
 func (w *writeWatch) filter() (filter []syscall.SockFilter) {
 	for _, a := range w.arguments {
 		then := []syscall.SockFilter{notify}
-		if a.use == opens {
+		if a.call == syscall.SYS_FCNTL {
+			then = lockFilter()
+		} else if a.use == opens && !w.uses {
 			then = []syscall.SockFilter{loadArgument(a.index + 1),
-				{Code: hasBits, K: syscall.O_WRONLY | syscall.O_RDWR | syscall.O_CREAT, Jf: 1}, notify, allow}
+				{Code: hasBits, K: writeFlags, Jf: 1}, notify, allow}
 		}
 		filter = append(append(filter, syscall.SockFilter{Code: equals, K: a.call, Jf: uint8(len(then))}), then...)
 	}
 	return filter
 }
 
-// serve reports the paths of a call, and lets the kernel perform it unchanged.
+// serve reports the paths of a call, and lets the kernel perform it unchanged, unless it renames a mirrored entry.
 func (w *writeWatch) serve(listener uintptr, n notification) {
-	defer respond(listener, response{id: n.id, flags: responseContinue})
-	process := fmt.Sprint("/proc/", n.pid)
+	r := response{id: n.id, flags: responseContinue}
+	defer func() { respond(listener, r) }()
+	if isOwnThread(n.pid) {
+		return
+	}
+	var mirrored []string
 	for _, a := range w.arguments {
-		if a.call != n.call || n.pid == 1 {
+		if a.call != n.call {
 			continue
 		}
-		name := a.read(process, n)
-		base := a.base(process, name, n)
-		dir, err := os.Readlink(base)
-		if name == "" || err != nil {
-			continue
-		}
-		path := filepath.Join(dir, name)
-		// Looking at the data directory would count as a read of the node, and hang while its disk is stalled.
-		if inData := strings.HasPrefix(path+"/", w.data+"/"); inData && w.isNew(path) ||
-			!inData && a.affects(base+"/"+strings.TrimRight(name, "/"), path, n) {
-			<-w.begun
-			sendMessage("%c%s", writing, path)
-			if slices.Contains(w.mirrors, filepath.Dir(path)) && a.removes(path, n) {
-				_ = syscall.Unmount(path, syscall.MNT_DETACH|unmountNoFollow) // most entries are not mounted
+		if path, changed := w.report(a, n); changed && w.isMirrored(path) {
+			if mirrored = append(mirrored, path); a.removes(path, n) {
+				unmount(path)
 			}
 		}
 	}
+	if len(mirrored) == 2 && renameMounted(mirrored[0], mirrored[1], n) { // no other call changes two paths
+		r.flags = 0
+	}
 }
 
-const unmountNoFollow, atRemoveDir = 0x8, 0x200
-
-// removes reports whether the call would remove a file or an empty directory, unless that is a mount point.
-func (a pathArgument) removes(path string, n notification) bool {
-	if a.use == removesDir || a.use == unlinks && a.at && n.args[2]&atRemoveDir != 0 {
-		entries, err := os.ReadDir(path)
-		return err == nil && len(entries) == 0
+// report sends the messages about an argument. It returns its path, and whether it was reported as a write.
+func (w *writeWatch) report(a pathArgument, n notification) (path string, changed bool) {
+	process := fmt.Sprint("/proc/", n.pid)
+	name, base := ".", fmt.Sprint(process, "/fd/", int32(n.args[0]))
+	if a.use != locks {
+		name = a.read(process, n)
+		base = a.base(process, name, n)
 	}
-	file, err := os.Lstat(path)
-	return a.use == unlinks && err == nil && !file.IsDir()
+	dir, err := os.Readlink(base)
+	if name == "" || err != nil {
+		return "", false
+	}
+	<-w.begun
+	path = filepath.Join(dir, name)
+	use := a.useBy(n)
+	if w.uses && use == Reads && w.awaitsRead(path, n.args[a.index+1]) {
+		use = Appends
+	}
+	if w.uses && use != 0 && w.isNew(string(rune(use))+path) {
+		sendMessage("%c%c%s", using, use, path)
+	}
+	switch {
+	case a.use == looksUp, a.use == locks, a.use == opens && n.args[a.index+1]&writeFlags == 0:
+	case strings.HasPrefix(path+"/", w.data+"/"):
+		// Looking at the data directory would count as a read of the node, and hang while its disk is stalled.
+		changed = w.isNew(path)
+	default:
+		changed = a.affects(base+"/"+strings.TrimRight(name, "/"), path, n)
+		if changed && a.use == opens {
+			sendMessage("%c%d %s", opening, keptSize(path, n.args[a.index+1]), path)
+		}
+	}
+	if changed {
+		sendMessage("%c%s", writing, path)
+	}
+	return path, changed
+}
+
+// keptSize returns the size that a file will have once it is opened with the given flags.
+func keptSize(path string, flags uint64) int64 {
+	file, err := os.Stat(path)
+	if err != nil || flags&syscall.O_TRUNC != 0 {
+		return 0
+	}
+	return file.Size()
 }
 
 func (w *writeWatch) isNew(path string) bool {

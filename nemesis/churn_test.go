@@ -25,7 +25,7 @@ func TestChurnPartitionsEachLeader(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFake(size)
 				view := &fakeLeaders{[]string{"n1"}}
-				in, out := leaderChurn.Install(t.Context(), f, view, random(seed))
+				in, out := leaderChurn.Install(t.Context(), f, view, seeded(seed))
 				require.Equal(t, ResultInstalled, out.Result, out.Reason)
 				require.Equal(t, []string{"n1"}, out.Targets)
 				r := in.(*shortLeaderships)
@@ -88,7 +88,7 @@ func TestChurnReportsALeaderThatStays(t *testing.T) {
 	for _, lie := range []string{"cut", "restore"} {
 		f := newFake(3)
 		f.Virtual = true
-		in, out := leaderChurn.Install(t.Context(), f, leaders{"n1"}, random(1))
+		in, out := leaderChurn.Install(t.Context(), f, leaders{"n1"}, seeded(1))
 		require.Equal(t, ResultInstalled, out.Result, out.Reason)
 		r := in.(*shortLeaderships)
 		f.Pretends, r.view = []string{lie}, leaders{"n2"}

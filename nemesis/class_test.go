@@ -27,7 +27,7 @@ func TestEachClassHasItsOwnRhythm(t *testing.T) {
 	timing := Timing{Start: 3 * time.Second, End: 200 * time.Second, Interval: 7 * time.Second, Window: 4 * time.Second}
 	gaps := map[time.Duration]bool{}
 	for seed := range uint64(50) {
-		plan := Overlapping(func(class string) Rand { return random(seed*100 + uint64(len(class))) }, faults, timing)
+		plan := Overlapping(func(class string) Rand { return seeded(seed*100 + uint64(len(class))) }, faults, timing)
 		came := map[string]int{}
 		lanes := map[string][]Planned{}
 		overlaps := 0

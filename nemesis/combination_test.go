@@ -62,7 +62,7 @@ func TestOnlyASetThatTheUserHasNamedNeedsAllOfItsConditions(t *testing.T) {
 }
 
 func TestLagNeedsAWriteElsewhereAfterThePartition(t *testing.T) {
-	c := combination{choices: choices{target: "n1"}, conditionStates: conditionStates{lags: true, laggingAt: time.Second}}
+	c := steering{choices: choices{target: "n1"}, conditionStates: conditionStates{lags: true, laggingAt: time.Second}}
 	const before, after = time.Second - 1, time.Second + 1
 	for name, test := range map[string]struct {
 		nodes []WatchedNode
@@ -83,7 +83,7 @@ func TestAnElectionNeedsAVoterThatHasLostItsLeader(t *testing.T) {
 		return WatchedNode{ID: id, Asked: time.Second, Responded: true, Role: role, Leader: leader}
 	}
 	target, leader, voter := node("n1", "follower", "n2"), node("n2", "leader", "n2"), node("n3", "follower", "n2")
-	c := combination{choices: choices{target: "n1"}, conditionStates: conditionStates{former: "n2",
+	c := steering{choices: choices{target: "n1"}, conditionStates: conditionStates{former: "n2",
 		election: allLinks([]string{"n1", "n2", "n3"}), electedAt: Watch{Now: time.Second,
 			Nodes: []WatchedNode{target, leader, voter}}}}
 	outdated := node("n3", "candidate", "")

@@ -156,7 +156,7 @@ func (c Condition) possible(on cluster.Cluster) error {
 	case c == HeldRequest:
 		return toIntercept(on)
 	case c == Reconfigured:
-		return errors.Join(toRemoveBystander(on), toReportLeader(on))
+		return toRemoveBystander(on)
 	}
 	return toWait(on)
 }
@@ -168,9 +168,14 @@ func possibleConditions(on cluster.Cluster) []Condition {
 	})
 }
 
-// A Combination records an injection of [CombinationFault]. The install event has only Requested.
+// A Combination records an injection of [CombinationFault]. The install event has only Requested and Round.
 type Combination struct {
-	Requested string `json:"requested"` // see ConditionSet.String
+	Requested string `json:"requested"` // see ConditionSet.String; empty if the round has no steering
+	// Round is the script of the other actors and, on healing, the steps that they took. It is nil if there are none.
+	Round *Round `json:"round,omitempty"`
+	// Actions lists all changes to the cluster. One that is not recorded as healed has lasted until the round was. Earlier
+	// releases recorded none.
+	Actions []RoundAction `json:"actions,omitempty"`
 	// Peak is when all conditions had been caused, and none had been ended. It is 0 if the fault was healed before that.
 	Peak time.Duration `json:"peak_ns,omitempty"`
 	// Observed holds the conditions that were seen to hold at the peak.
@@ -215,7 +220,7 @@ func (c *Combination) Set() (set ConditionSet) {
 // Restarts reports whether the entry is a combination that kills and restarts a node.
 func (p Planned) Restarts() bool {
 	set, _ := ParseConditions(p.Conditions)
-	return set.has(Restarted)
+	return set.has(Restarted) || p.Round.kills()
 }
 
 // FewerConditions returns the entry with each of its conditions removed in turn. It returns nil unless the entry

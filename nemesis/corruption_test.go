@@ -113,7 +113,7 @@ func TestDamagedFilesArePutBack(t *testing.T) {
 				}
 				fault := named(name)
 				require.NoError(t, fault.Check(s))
-				in, out := fault.Install(t.Context(), s, s, random(3))
+				in, out := fault.Install(t.Context(), s, s, seeded(3))
 				require.Equal(t, ResultInstalled, out.Result, out.Reason)
 				node := out.Targets[0]
 				require.Equal(t, "log", out.Damage.File)
@@ -155,7 +155,7 @@ func TestALeaderThatMayLeadAgainIsSpared(t *testing.T) {
 			for _, id := range IDs(s) {
 				s.files[id] = map[string][]byte{"log": log}
 			}
-			in, out := named("flip-bits").Install(t.Context(), s, s, random(seed))
+			in, out := named("flip-bits").Install(t.Context(), s, s, seeded(seed))
 			require.Equal(t, ResultInstalled, out.Result, out.Reason)
 			require.NotEqual(t, []string{"n1"}, out.Targets)
 			require.Equal(t, ResultHealed, in.Heal(t.Context()).Result)

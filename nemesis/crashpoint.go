@@ -22,6 +22,8 @@ type CrashPoint struct {
 	Node    string             `json:"node"` // the node that was armed or, if all were, hit
 	Trigger crashpoint.Trigger `json:"trigger"`
 	Scope   crashpoint.Scope   `json:"scope,omitempty"`
+	// Situation is set for a hit in a round.
+	Situation crashpoint.Situation `json:"situation,omitempty"`
 	// Long is set if the trigger kept a node down for longer than usual.
 	Long bool `json:"long,omitempty"`
 	// Everywhere is set if all nodes were armed.
@@ -297,6 +299,11 @@ func (f Fault) changed(change func(*CrashFault)) Fault {
 
 // WithCoverage returns the fault that counts crash points in, and chooses them by, the coverage of a run.
 func (f Fault) WithCoverage(coverage *crashpoint.Coverage) Fault {
+	if f.Combines() {
+		options := *f.combination
+		options.coverage = coverage
+		f.combination = &options
+	}
 	return f.changed(func(c *CrashFault) { c.Coverage = coverage })
 }
 
@@ -304,7 +311,7 @@ func (f Fault) WithCoverage(coverage *crashpoint.Coverage) Fault {
 // search, whose choices depend on its coverage and not only on the seed.
 func (f Fault) As(p Planned) Fault {
 	if f.Combines() {
-		return f.combining(p.Conditions)
+		return f.combining(p)
 	}
 	if p.CrashHits == nil || p.CrashHits.Install == nil {
 		return f

@@ -81,7 +81,7 @@ func TestCustomFaultsAreProven(t *testing.T) {
 				f, err := lightSwitch().Fault()
 				require.NoError(t, err)
 				nodes := &commander{fake: newFake(3), light: "off", script: map[string]string{c.word: c.does}}
-				installed, outcome := f.Install(t.Context(), nodes, leaders{"n1"}, random(1))
+				installed, outcome := f.Install(t.Context(), nodes, leaders{"n1"}, seeded(1))
 				require.Equal(t, c.install, outcome.Result, outcome.Reason)
 				if c.install == ResultSkipped {
 					require.Nil(t, installed)
@@ -114,7 +114,7 @@ func TestCustomFaultsHitTheirTargets(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, f.Check(&commander{fake: newFake(3)}))
 			nodes := &commander{fake: newFake(3), light: "off"}
-			installed, outcome := f.Install(t.Context(), nodes, leaders{"n2"}, random(seed))
+			installed, outcome := f.Install(t.Context(), nodes, leaders{"n2"}, seeded(seed))
 			require.Equal(t, ResultInstalled, outcome.Result, outcome.Reason)
 			hit[outcome.Targets[0]] = true
 			before := len(nodes.ran)
@@ -180,7 +180,7 @@ func TestServicesAreHitOnlyByName(t *testing.T) {
 		nodes := newFake(3)
 		nodes.Processes["registry"] = cluster.ProcessState{State: "running", PID: 99}
 		require.NoError(t, f.Check(nodes))
-		installed, outcome := f.Install(t.Context(), nodes, leaders{}, random(1))
+		installed, outcome := f.Install(t.Context(), nodes, leaders{}, seeded(1))
 		require.Equal(t, ResultInstalled, outcome.Result, outcome.Reason)
 		require.Equal(t, []string{"registry"}, outcome.Targets)
 		e := Event{Fault: f.Name, Outcome: outcome}
@@ -216,7 +216,7 @@ func TestPartitionedNodesLoseTheServices(t *testing.T) {
 		nodes := newFake(3)
 		f, known := Find(name)
 		require.True(t, known)
-		installed, outcome := f.Install(t.Context(), coordinated{nodes}, leaders{"n1"}, random(1))
+		installed, outcome := f.Install(t.Context(), coordinated{nodes}, leaders{"n1"}, seeded(1))
 		require.Equal(t, ResultInstalled, outcome.Result, outcome.Reason)
 		if name == "one-way" {
 			require.LessOrEqual(t, len(nodes.Cuts), cut)
@@ -251,7 +251,7 @@ func TestCustomFaultsPartitionTheNamedSide(t *testing.T) {
 			require.NoError(t, err)
 			nodes := &commander{fake: newFake(5), light: output}
 			require.NoError(t, f.Check(nodes))
-			installed, outcome := f.Install(t.Context(), nodes, leaders{"n2"}, random(1))
+			installed, outcome := f.Install(t.Context(), nodes, leaders{"n2"}, seeded(1))
 			require.Equal(t, []string{"look n2"}, nodes.ran)
 			if reason != "" {
 				require.Equal(t, ResultSkipped, outcome.Result)
@@ -278,7 +278,7 @@ func TestACustomFaultRestartsItsTargetBeforeItEnds(t *testing.T) {
 		f, err := own.Fault()
 		require.NoError(t, err)
 		nodes := &commander{fake: newFake(3), light: "off"}
-		installed, outcome := f.Install(t.Context(), nodes, leaders{"n1"}, random(1))
+		installed, outcome := f.Install(t.Context(), nodes, leaders{"n1"}, seeded(1))
 		require.NoError(t, nodes.Kill(t.Context(), outcome.Targets[0]))
 		healed := installed.Heal(t.Context())
 		require.Equal(t, ResultHealed, healed.Result, healed.Reason)

@@ -70,6 +70,9 @@ func (d DiskFault) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 		outcome.Failpoints, err = b.begin(ctx, faults)
 		if err == nil && d.Ends != "" && machine {
 			outcome.Failpoints, err = b.fail(ctx, grace)
+			if clock, has := s.View.(RunClock); has && err == nil && !b.intact.IsZero() {
+				outcome.IntactUntil = clock.Elapsed() - time.Since(b.intact)
+			}
 		}
 		if errors.Is(err, errNoFailedCall) {
 			b.Breaker.ExpectExit(b.Node, "")
@@ -103,6 +106,7 @@ type BrokenDisk struct {
 	Was  cluster.ProcessState // the process before the fault
 
 	before cluster.DiskCounts // the disk's counters before the fault
+	intact time.Time          // no call had failed by then; zero if unknown
 }
 
 // WriteTime is how long a node may take to write to its disk. When faults overlap, a leader may have to be elected
@@ -146,8 +150,10 @@ func (b *BrokenDisk) fail(ctx context.Context, grace time.Duration) (map[string]
 	failed := func(c cluster.DiskCounts) uint64 {
 		return c.SyncsFailed + c.WritesFailed + c.BytesRefused + c.ReadsFailed
 	}
+	asked := time.Now()
 	output, err := b.showsWithin(ctx, WriteTime, func(now cluster.Failpoints) error {
 		if failed(now.Disk.Counts) == failed(b.before) {
+			b.intact, asked = asked, time.Now()
 			return fmt.Errorf("%s %w", b.Node, errNoFailedCall)
 		}
 		return nil

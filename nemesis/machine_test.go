@@ -63,7 +63,7 @@ func TestRebootsAreProven(t *testing.T) {
 			faults, err := Parse("reboot=leader")
 			require.NoError(t, err)
 			installed, outcome := faults[0].Install(t.Context(), &machines{fake: newFake(3), lazy: lazy},
-				leaders{"n1"}, random(1))
+				leaders{"n1"}, seeded(1))
 			require.Equal(t, want, outcome.Result, outcome.Reason)
 			require.Equal(t, !lazy, installed.Heal(t.Context()).Result == ResultHealed)
 		}
@@ -75,7 +75,7 @@ func TestRebootsAreProven(t *testing.T) {
 func TestANodeWithAFullDiskRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &machines{fake: newFake(3), full: map[string]bool{}, expected: map[string]string{}}
-		installed, outcome := named("no-space").Install(t.Context(), c, leaders{"n1"}, random(1))
+		installed, outcome := named("no-space").Install(t.Context(), c, leaders{"n1"}, seeded(1))
 		require.Equal(t, ResultInstalled, outcome.Result, outcome.Reason)
 		node := outcome.Targets[0]
 		require.Equal(t, map[string]string{node: noSpaceText}, c.expected)

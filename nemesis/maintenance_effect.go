@@ -19,6 +19,11 @@ const (
 	effectPoll = 50 * time.Millisecond
 	// maxProbes is the number of faults that look for an effect before the operation counts as having none.
 	maxProbes = 2
+	// proofLifetime is how long faults rely on the proof of an effect, unless the operation is throttled: the system would
+	// then accept the confirmation instead of the fault's own call.
+	proofLifetime = 3 * time.Second
+	// lostEffectPause is the time between two looks for an effect that has vanished.
+	lostEffectPause = 10 * time.Second
 )
 
 // refusal matches a log line that may only report that a request was not carried out.
@@ -29,19 +34,17 @@ var refusal = regexp.MustCompile(`(?i)\b(err|error|fatal|fail(ed|ure)|denied|ref
 // logWrite matches an append to a text log, which a refused request causes too.
 var logWrite = regexp.MustCompile(`^write (.*[^#]\.(log|err|out)|(.*/)?(LOG|logfile|logs/.*))$`)
 
-// prepare is like begin, but first proves that the operation has an effect, unless an earlier fault has done so. A
+// prepare is like begin, but first proves that the operation has an effect, unless a recent fault has done so. A
 // successful call is no proof: many tools exit with 0 after the server has refused their request.
 func (m *Maintenance) prepare(ctx context.Context, s *Scene) *maintainer {
 	r := m.begin(ctx, s)
-	if o := r.known(); o.effect != "" || o.probes >= maxProbes {
+	switch o := r.known(); {
+	case o.proof.found && o.effect != "" && !o.throttled && time.Since(o.probed) > proofLifetime:
+		r.confirmEffect(ctx, false)
+	case o.effect == "" && (o.probes < maxProbes || o.proof.found && time.Since(o.probed) > lostEffectPause):
+		r.proveEffect(ctx)
+	default:
 		return r
-	}
-	effect := r.probe(ctx, false)
-	if effect == "" && r.accepted() && r.seesDisks() { // it may use the same files as the load
-		effect = r.probe(ctx, true)
-	}
-	if effect != "" || r.accepted() {
-		r.learn(func(o *operationState) { o.effect, o.probes = effect, o.probes+1 })
 	}
 	r.requireAnother()
 	Pause(ctx, maintenanceRest)
@@ -49,6 +52,47 @@ func (m *Maintenance) prepare(ctx context.Context, s *Scene) *maintainer {
 		s.Leader = leader // the operation may have moved it
 	}
 	return r
+}
+
+// An effectProof describes how an effect was seen, so that one call can confirm it.
+type effectProof struct {
+	found bool
+	idle  bool // the clients were stopped
+	// files means that the activity consists of file operations. A log line is then no substitute for them.
+	files    bool
+	activity []string // empty for a new leader
+}
+
+// proveEffect looks for an effect of the operation, and records the result unless all calls were refused.
+func (r *maintainer) proveEffect(ctx context.Context) {
+	r.requireAnother()
+	effect := r.probe(ctx, false)
+	if effect == "" && r.accepted() && r.seesDisks() { // it may use the same files as the load
+		effect = r.probe(ctx, true)
+	}
+	if effect != "" || r.accepted() && ctx.Err() == nil {
+		r.learn(func(o *operationState) { o.effect, o.probes, o.probed = effect, o.probes+1, time.Now() })
+	}
+}
+
+// confirmEffect checks that a call still has the proven effect, and otherwise requires a new proof. A refused call
+// shows nothing, and neither does one without work. written means that a write has followed the previous call.
+func (r *maintainer) confirmEffect(ctx context.Context, written bool) {
+	o := r.known()
+	if !o.proof.found || o.effect == "" {
+		return
+	}
+	p := effectProbe{maintainer: r, filesOnly: o.proof.idle, routine: map[string]bool{},
+		effects: append([]string{}, o.proof.activity...)}
+	for _, node := range r.choose(ctx, 1) {
+		switch moved, err := p.round(ctx, node); {
+		case err != nil:
+		case moved || len(p.effects) > 0:
+			r.learn(func(o *operationState) { o.probed = time.Now() })
+		case written || r.awaitWrite(ctx):
+			r.proveEffect(ctx)
+		}
+	}
 }
 
 // probe returns an effect of the operation, or "". That is a new leader, or activity that follows two calls and is
@@ -64,8 +108,10 @@ func (r *maintainer) probe(ctx context.Context, idle bool) string {
 		case err != nil && p.took >= r.Timeout/2:
 			try = maintenanceTries
 		case err != nil:
+			r.learn(func(o *operationState) { o.throttled = o.throttled || successes > 0 })
 			r.order = append(Without(r.order, nodes...), nodes...) // another node may accept it
 		case moved:
+			r.learn(func(o *operationState) { o.proof = effectProof{found: true} })
 			return "the leader changed"
 		case len(p.effects) == 0:
 			return ""
@@ -80,6 +126,12 @@ func (r *maintainer) probe(ctx context.Context, idle bool) string {
 	if p.lag > 0 {
 		r.learn(func(o *operationState) { o.lag, o.lagKnown = p.lag, true })
 	}
+	proof := effectProof{found: true, idle: idle, activity: p.effects}
+	isLogLine := func(name string) bool { return crashpoint.OpOf(name) == crashpoint.Log }
+	if files := slices.DeleteFunc(slices.Clone(p.effects), isLogLine); len(files) > 0 {
+		proof.files, proof.activity = true, files
+	}
+	r.learn(func(o *operationState) { o.proof = proof })
 	return slices.Min(p.effects)
 }
 
@@ -102,7 +154,7 @@ func (p *effectProbe) round(ctx context.Context, node string) (moved bool, err e
 		p.awaitQuietDisk(ctx, node, longestQuiet)
 		wait = effectPoll
 	}
-	activity := p.watchActivity(ctx, node, !p.filesOnly)
+	activity := p.watchActivity(ctx, node, !p.filesOnly && !p.known().proof.files)
 	Pause(ctx, p.control)
 	for _, name := range activity() {
 		p.routine[name] = true

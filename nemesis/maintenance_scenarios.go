@@ -115,18 +115,33 @@ func (m *Maintenance) underLoad(ctx context.Context, s *Scene) (Installed, Outco
 		nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(nodes, r.choose(ctx, 2)))))
 	}
 	f, last := Compose(s.Cluster), time.Now()
+	written := func() (changed, known bool) { // since the last call
+		clients, watches := s.View.(ClientWatcher)
+		if !watches {
+			return false, false
+		}
+		service, known := clients.Service(last)
+		return service.Changed, known
+	}
 	f.Rests, f.Step = Regularly(maintenanceRest), func(ctx context.Context) error {
-		if clients, watches := s.View.(ClientWatcher); watches {
-			if service, known := clients.Service(last); known && !service.Changed {
-				return nil // further calls could turn short interruptions into an outage, or excuse a real one
-			}
+		if changed, known := written(); known && !changed {
+			return nil // further calls could turn short interruptions into an outage, or excuse a real one
 		}
 		at := slices.Repeat(r.choose(ctx, 2), 2)
 		_ = Executor{s.Cluster}.Each(at[:min(len(at), 1+f.Turn%2)], r.callUndisturbed) // the errors are recorded
 		last = time.Now()
 		return nil
 	}
-	return r.active(f, Outcome{Result: ResultInstalled, Targets: nodes})
+	active, outcome := r.active(f, Outcome{Result: ResultInstalled, Targets: nodes})
+	active.beforeHealing = func(ctx context.Context) { // no later fault may confirm the effect
+		if !r.known().proof.found || !Pause(ctx, maintenanceRest-time.Since(last)) {
+			return
+		}
+		if changed, known := written(); changed || !known {
+			r.confirmEffect(ctx, changed)
+		}
+	}
+	return active, outcome
 }
 
 // justAfter holds the longest delays from the end of an operation to its fault. Many programs make the result durable

@@ -29,12 +29,15 @@ type operationState struct {
 	effect  string          // its observed effect; empty if none was seen
 	probes  int             // how often its calls succeeded without one
 	routine map[string]bool // the activity of plain load
+	proof   effectProof     // the latest one, even if the effect has vanished since
+	probed  time.Time       // when coup last looked for the effect
 	// lag is the time from the end of a call to its background work, or 0. lagKnown means that coup has waited for that.
 	lag      time.Duration
 	lagKnown bool
 
 	worked      bool // a call has succeeded
 	onFollowers bool // one has succeeded on a follower, so no follower needs to refuse it
+	throttled   bool // a probe's call was refused just after one had succeeded
 	abandoned   bool // retries have failed for the whole outage limit
 }
 

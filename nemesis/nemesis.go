@@ -73,6 +73,14 @@ type Outcome struct {
 	Processes    map[string]cluster.ProcessState `json:"processes,omitempty"`    // process states by node
 	// Refused means that the fault was skipped because its command returned an error.
 	Refused bool `json:"refused,omitempty"`
+	// HungShutdown means that a node was killed because it did not stop within its grace period. It is set when a
+	// failure is stored. Use ShutdownHung, which also handles older records.
+	HungShutdown *bool `json:"hung_shutdown,omitempty"`
+	// CleanShutdown means that a node stopped cleanly on its signal. Use StoppedCleanly, which also handles the faults
+	// whose success implies that.
+	CleanShutdown bool `json:"clean_shutdown,omitempty"`
+	// IntactUntil is a time of the run by which a disk fault had not yet failed a call, or 0.
+	IntactUntil time.Duration `json:"intact_until_ns,omitempty"`
 	// Connections holds the single connections that the fault has held or reset.
 	Connections *Connections `json:"connections,omitempty"`
 	// Failpoints holds each node's failpoint report.

@@ -22,7 +22,7 @@ type leaders []string
 
 func (l leaders) Leaders(context.Context) []string { return l }
 
-func random(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
+func seeded(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
 
 func TestEveryFaultIsInstalledProvenAndHealed(t *testing.T) {
 	for _, fault := range All() {
@@ -31,7 +31,7 @@ func TestEveryFaultIsInstalledProvenAndHealed(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					f := newFake(5)
 					require.NoError(t, fault.Check(f))
-					in, out := fault.Install(t.Context(), f, leaders{"n2"}, random(seed))
+					in, out := fault.Install(t.Context(), f, leaders{"n2"}, seeded(seed))
 					require.Equal(t, ResultInstalled, out.Result, out.Reason)
 					f.Mu.Lock()
 					require.False(t, f.Whole())
@@ -55,7 +55,7 @@ func TestLostNodesAreNotAwaited(t *testing.T) {
 	for _, fails := range [][]string{nil, {"restart"}} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake(3)
-			in, out := named("kill-all").Install(t.Context(), f, leaders{"n2"}, random(1))
+			in, out := named("kill-all").Install(t.Context(), f, leaders{"n2"}, seeded(1))
 			require.Equal(t, ResultInstalled, out.Result, out.Reason)
 			f.Gone, f.Fails = "n1", fails
 			healed := in.Heal(t.Context())
@@ -78,7 +78,7 @@ func TestNoFaultTrustsTheCluster(t *testing.T) {
 						if f.Pretends = lies; fails {
 							f.Pretends, f.Fails = nil, lies
 						}
-						in, out := fault.Install(t.Context(), f, leaders{"n2"}, random(1))
+						in, out := fault.Install(t.Context(), f, leaders{"n2"}, seeded(1))
 						if slices.Contains(f.Asked, lie) {
 							require.Equal(t, ResultIndeterminate, out.Result)
 							return
@@ -157,7 +157,7 @@ func TestIneffectiveFaultsAreDetected(t *testing.T) {
 					}
 					faults, err := Parse(c.fault)
 					require.NoError(t, err)
-					in, out := faults[0].Install(t.Context(), f, leaders{"n1"}, random(1))
+					in, out := faults[0].Install(t.Context(), f, leaders{"n1"}, seeded(1))
 					require.Equal(t, c.install, out.Result, how)
 					out = in.Heal(t.Context())
 					if how == "fails" && c.lie == "kill" {
@@ -176,7 +176,7 @@ func TestIneffectiveFaultsAreDetected(t *testing.T) {
 func TestSkippedWithoutALeader(t *testing.T) {
 	for _, fault := range All() {
 		f := newFake(5)
-		_, out := fault.Install(t.Context(), f, leaders{}, random(1))
+		_, out := fault.Install(t.Context(), f, leaders{}, seeded(1))
 		require.Equal(t, ResultSkipped, out.Result, fault.Name)
 		require.NotEmpty(t, out.Reason)
 		require.True(t, f.Whole())
@@ -184,7 +184,7 @@ func TestSkippedWithoutALeader(t *testing.T) {
 }
 
 func TestTheLeaderWithTheHighestTermIsTargeted(t *testing.T) {
-	_, out := KillLeader.Install(t.Context(), newFake(5), leaders{"n4", "n2"}, random(1))
+	_, out := KillLeader.Install(t.Context(), newFake(5), leaders{"n4", "n2"}, seeded(1))
 	require.Equal(t, []string{"n2"}, out.Targets)
 }
 
@@ -192,7 +192,7 @@ func TestPartitionsLeaveAMajority(t *testing.T) {
 	for _, nodes := range []int{3, 4, 5, 7} {
 		for seed := range uint64(50) {
 			f := newFake(nodes)
-			_, out := Split.Install(t.Context(), f, leaders{"n1"}, random(seed))
+			_, out := Split.Install(t.Context(), f, leaders{"n1"}, seeded(seed))
 			require.Len(t, out.Targets, (nodes-1)/2, "the minority of %d", nodes)
 			require.Len(t, out.Links, 2*len(out.Targets)*(nodes-len(out.Targets)))
 		}
@@ -204,7 +204,7 @@ func TestOneWayTakesTheLeadersMajority(t *testing.T) {
 	for _, nodes := range []int{3, 4, 5, 7} {
 		directions, sizes := map[bool]bool{}, map[int]bool{}
 		for seed := range uint64(50) {
-			_, out := named("one-way").Install(t.Context(), newFake(nodes), leaders{"n1"}, random(seed))
+			_, out := named("one-way").Install(t.Context(), newFake(nodes), leaders{"n1"}, seeded(seed))
 			outgoing := out.Links[0].From == "n1"
 			for _, l := range out.Links {
 				require.Equal(t, outgoing, l.From == "n1")
@@ -223,7 +223,7 @@ func TestOneWayTakesTheLeadersMajority(t *testing.T) {
 func TestSplitTakesTheLeaderToEitherSide(t *testing.T) {
 	sides := map[bool]bool{}
 	for seed := range uint64(30) {
-		_, out := Split.Install(t.Context(), newFake(5), leaders{"n1"}, random(seed))
+		_, out := Split.Install(t.Context(), newFake(5), leaders{"n1"}, seeded(seed))
 		sides[slices.Contains(out.Targets, "n1")] = true
 	}
 	require.Len(t, sides, 2)
@@ -271,7 +271,7 @@ func TestParse(t *testing.T) {
 func TestPlan(t *testing.T) {
 	timing := Timing{Start: 3 * time.Second, End: 3*time.Second + time.Duration(len(All())+1)*defaultInterval}
 	for seed := range uint64(100) {
-		plan := Plan(random(seed), All(), timing)
+		plan := Plan(seeded(seed), All(), timing)
 		require.GreaterOrEqual(t, len(plan), len(All()), "every kind at least once")
 		seen := map[string]int{}
 		last := timing.Start
@@ -286,9 +286,9 @@ func TestPlan(t *testing.T) {
 			}
 		}
 		require.Less(t, last, timing.End)
-		require.Equal(t, plan, Plan(random(seed), All(), timing), "the same seed, the same plan")
+		require.Equal(t, plan, Plan(seeded(seed), All(), timing), "the same seed, the same plan")
 	}
-	require.Empty(t, Plan(random(1), nil, timing))
+	require.Empty(t, Plan(seeded(1), nil, timing))
 }
 
 func TestRetryLeavesHalfOfTheWindow(t *testing.T) {
@@ -304,7 +304,7 @@ func TestRetryLeavesHalfOfTheWindow(t *testing.T) {
 func TestTheBridgeCrashesUntilItIsHealed(t *testing.T) {
 	f := newFake(5)
 	f.Virtual = true
-	in, out := crashBridge.Install(t.Context(), f, leaders{"n1"}, random(3))
+	in, out := crashBridge.Install(t.Context(), f, leaders{"n1"}, seeded(3))
 	require.Equal(t, ResultInstalled, out.Result, out.Reason)
 	require.NotContains(t, out.Targets, "n1")
 	bridge := in.(Periodic)
@@ -323,7 +323,7 @@ func TestTheBridgeCrashesUntilItIsHealed(t *testing.T) {
 
 	f = newFake(5)
 	f.Virtual = true
-	in, out = crashBridge.Install(t.Context(), f, leaders{"n1"}, random(3))
+	in, out = crashBridge.Install(t.Context(), f, leaders{"n1"}, seeded(3))
 	require.Equal(t, ResultInstalled, out.Result, out.Reason)
 	f.Fails = []string{"kill"}
 	bridge = in.(Periodic)
@@ -342,7 +342,7 @@ func TestUnderVirtualTimeNothingWaits(t *testing.T) {
 				f := newFake(5)
 				f.Virtual, f.Pretends = true, lies
 				begun := time.Now()
-				in, out := fault.Install(t.Context(), f, leaders{"n2"}, random(1))
+				in, out := fault.Install(t.Context(), f, leaders{"n2"}, seeded(1))
 				require.Contains(t, []Result{ResultInstalled, ResultIndeterminate}, out.Result)
 				require.NotNil(t, in)
 				in.Heal(t.Context())

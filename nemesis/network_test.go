@@ -20,7 +20,7 @@ func drawCluster(t *rapid.T, least int) (nodes []string, leader string, rng *ran
 	for i := range rapid.IntRange(least, 11).Draw(t, "nodes") {
 		nodes = append(nodes, fmt.Sprintf("n%d", i+1))
 	}
-	return nodes, rapid.SampledFrom(nodes).Draw(t, "leader"), random(rapid.Uint64().Draw(t, "seed"))
+	return nodes, rapid.SampledFrom(nodes).Draw(t, "leader"), seeded(rapid.Uint64().Draw(t, "seed"))
 }
 
 // sees returns the nodes that a node can reach in both directions, including itself.
@@ -172,9 +172,9 @@ func TestStagedPartitionsHealAtAnyStage(t *testing.T) {
 		for acts := range 12 {
 			f := newFake(5)
 			f.Virtual = true
-			in, out := named(name).Install(t.Context(), f, leaders{"n1"}, random(uint64(acts)))
+			in, out := named(name).Install(t.Context(), f, leaders{"n1"}, seeded(uint64(acts)))
 			require.Equal(t, ResultInstalled, out.Result, out.Reason)
-			_, steps := choose(IDs(f), "n1", random(uint64(acts)))
+			_, steps := choose(IDs(f), "n1", seeded(uint64(acts)))
 			s := in.(*CompositeFault)
 			for i := range acts {
 				if s.Rest() < 0 {
@@ -202,7 +202,7 @@ func TestStagedPartitionsHealAtAnyStage(t *testing.T) {
 func TestAFailedStepIsReported(t *testing.T) {
 	f := newFake(5)
 	f.Virtual = true
-	in, out := named("flapping").Install(t.Context(), f, leaders{"n1"}, random(1))
+	in, out := named("flapping").Install(t.Context(), f, leaders{"n1"}, seeded(1))
 	require.Equal(t, ResultInstalled, out.Result, out.Reason)
 	f.Pretends = []string{"restore"}
 	play(t, in, 3)
@@ -288,7 +288,7 @@ func TestOtherLinksMustBeSpared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for seed := range uint64(10) {
 			c := leaky{newFake(5)}
-			_, out := named("loss").Install(t.Context(), c, leaders{"n1"}, random(seed))
+			_, out := named("loss").Install(t.Context(), c, leaders{"n1"}, seeded(seed))
 			if len(out.Targets) == 5 {
 				continue
 			}
@@ -310,7 +310,7 @@ func TestDegradedNodesAreRandom(t *testing.T) {
 		for seed := range uint64(40) {
 			f := newFake(5)
 			f.Virtual = true
-			_, out := named(c.fault).Install(t.Context(), f, leaders{"n1"}, random(seed))
+			_, out := named(c.fault).Install(t.Context(), f, leaders{"n1"}, seeded(seed))
 			require.Equal(t, ResultInstalled, out.Result, out.Reason)
 			sizes[len(out.Targets)] = true
 			if len(out.Targets) == 1 {

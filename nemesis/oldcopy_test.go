@@ -118,7 +118,7 @@ func TestAnOldCopyIsForRemovedNodes(t *testing.T) {
 					c.change(s)
 					ctx, cancel := context.WithTimeout(t.Context(), oldCopy.Patience)
 					defer cancel()
-					in, out := oldCopy.Install(ctx, s, s, random(seed))
+					in, out := oldCopy.Install(ctx, s, s, seeded(seed))
 					require.Equal(t, c.result, out.Result, out.Reason)
 					require.Contains(t, out.Reason, c.reason)
 					if c.result == ResultInstalled {

@@ -166,9 +166,15 @@ func allOrEach(links []cluster.Link, do func([]cluster.Link) error) error {
 
 // probe probes all links until the results match carries, and returns the last results. A busy machine drops occasional
 // datagrams, so a link counts as working if most arrive, and as cut if none does.
-func (s *Partition) probe(ctx context.Context, carries func(cluster.Link) bool) (probes []cluster.Probe, err error) {
+func (s *Partition) probe(ctx context.Context, carries func(cluster.Link) bool) ([]cluster.Probe, error) {
+	return s.probeLinks(ctx, allLinks(s.Nodes), carries)
+}
+
+// probeLinks is like probe for some of the links.
+func (s *Partition) probeLinks(ctx context.Context, links []cluster.Link,
+	carries func(cluster.Link) bool) (probes []cluster.Probe, err error) {
 	err = s.Prove(ctx, func(ctx context.Context) error {
-		latest, failure := s.Network.Probe(ctx, present(s.Cluster, allLinks(s.Nodes)))
+		latest, failure := s.Network.Probe(ctx, present(s.Cluster, links))
 		if failure != nil {
 			return failure
 		}

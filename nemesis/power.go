@@ -112,7 +112,7 @@ var powerOff = Action{Fault: Fault{
 	Proof: "the processes have exited on request, and their disks report the lost data; after healing, they run with " +
 		"new PIDs",
 }, Hit: func(ctx context.Context, c cluster.Cluster, targets []string) (Installed, Outcome) {
-	d, after, err := stopNodes(ctx, c, targets)
+	d, after, anyClean, err := stopNodes(ctx, c, targets)
 	if err == nil {
 		err = d.Each(targets, func(id string) error { return ensureDead(ctx, c.(cluster.Killer), id) })
 	}
@@ -124,7 +124,7 @@ var powerOff = Action{Fault: Fault{
 			err = fmt.Errorf("%s has exited, but its disk reports no power loss", id)
 		}
 	}
-	return d, Outcome{Result: ResultInstalled, Targets: targets, Processes: after}.Unless(err)
+	return d, Outcome{Result: ResultInstalled, Targets: targets, Processes: after, CleanShutdown: anyClean}.Unless(err)
 }}
 
 // tornJoin replaces a node with an empty one, which loses power while it creates its first files.

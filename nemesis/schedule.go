@@ -25,6 +25,8 @@ type Planned struct {
 	CrashHits *CrashHits `json:"crash_hits,omitempty"`
 	// Conditions are those of a combination; see ConditionSet.String. If it is empty, the fault chooses them.
 	Conditions string `json:"conditions,omitempty"`
+	// Round is the script of its other actors. With one, empty Conditions mean that there are none.
+	Round *Round `json:"round,omitempty"`
 	// Like, unless 0, takes the place of ID in the random choices; see Again.
 	Like int `json:"like,omitempty"`
 	// State is set by a replay that goes by the state of the cluster, and not by At and HealAt.
@@ -49,13 +51,16 @@ func Schedule(events []Event, load, workload time.Duration) ([]Planned, error) {
 			plan = append(plan, Planned{ID: e.ID, Seed: *e.Seed, Fault: e.Fault, At: e.Start - load, HealAt: workload,
 				Follows: e.Follows, Brief: e.Brief, Load: e.Load, Prefer: e.Prefer, Like: e.Like})
 			if e.Combination != nil {
-				plan[len(plan)-1].Conditions = e.Combination.Requested
+				plan[len(plan)-1].Conditions, plan[len(plan)-1].Round = e.Combination.Requested, e.Combination.Round
 			}
 			if e.CrashPoint != nil {
 				plan[len(plan)-1].CrashHits = &CrashHits{Install: e.CrashPoint}
 			}
 		case e.Phase == Heal && known:
 			plan[i].HealAt = e.Start - load
+			if e.Combination != nil && plan[i].Round != nil {
+				plan[i].Round = cmp.Or(e.Combination.Round, new(Round))
+			}
 			if hits := plan[i].CrashHits; hits != nil {
 				hits.Recovery = e.CrashPoint
 			}

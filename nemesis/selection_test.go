@@ -97,7 +97,7 @@ func TestWeightsShapeThePlan(t *testing.T) {
 	s, err := Choose("kill-leader,split:3")
 	require.NoError(t, err)
 	count := map[string]int{}
-	for _, p := range Plan(random(1), s.Faults(), Timing{End: 1000 * time.Second, Interval: time.Second}) {
+	for _, p := range Plan(seeded(1), s.Faults(), Timing{End: 1000 * time.Second, Interval: time.Second}) {
 		count[p.Fault]++
 	}
 	require.InDelta(t, 3*count["kill-leader"], count["split"], 4)

@@ -91,10 +91,10 @@ func TestSelectorsBreakOrSpareAQuorumExactly(t *testing.T) {
 		}
 		for seed := range uint64(20) {
 			s := clusterView{nodes: nodes, leaders: []string{"n1"}, config: c}
-			broken := s.quorumBreakers(random(seed))
+			broken := s.quorumBreakers(seeded(seed))
 			require.Len(t, broken, least, c)
 			require.False(t, keepsQuorum(c, broken))
-			spared, err := s.spared(random(seed), len(nodes))
+			spared, err := s.spared(seeded(seed), len(nodes))
 			if most == 0 {
 				require.Error(t, err)
 				continue
@@ -104,7 +104,7 @@ func TestSelectorsBreakOrSpareAQuorumExactly(t *testing.T) {
 			require.True(t, keepsQuorum(c, spared))
 		}
 	}
-	_, err := clusterView{config: cluster.Members{Voters: voters(1, 2)}}.spared(random(1), 2)
+	_, err := clusterView{config: cluster.Members{Voters: voters(1, 2)}}.spared(seeded(1), 2)
 	require.ErrorContains(t, err, "every voter is needed")
 }
 
@@ -125,7 +125,7 @@ func TestFaultsHitTheSelectedNodes(t *testing.T) {
 						f, err := fault.Value.With(a.word)
 						require.NoError(t, err)
 						require.Equal(t, a.keeps, f.KeepsQuorum)
-						in, out := f.Install(t.Context(), e, leaders{"n2", "n1"}, random(seed))
+						in, out := f.Install(t.Context(), e, leaders{"n2", "n1"}, seeded(seed))
 						if a.word == "learners" && len(e.config.Learners) == 0 {
 							require.Equal(t, ResultSkipped, out.Result)
 							continue
@@ -184,7 +184,7 @@ func TestNodesNeededForAQuorumAreNotHit(t *testing.T) {
 			e.config = cluster.Members{Voters: voters(1, 2)}
 			f, err := named("kill").Value.With(word)
 			require.NoError(t, err)
-			_, out := f.Install(t.Context(), e, leaders{"n1"}, random(1))
+			_, out := f.Install(t.Context(), e, leaders{"n1"}, seeded(1))
 			require.Equal(t, ResultSkipped, out.Result, word)
 			require.True(t, e.Whole())
 		}
@@ -206,7 +206,7 @@ func TestSelectorsUnderVirtualTime(t *testing.T) {
 	}
 	words := map[string]bool{}
 	for seed := range uint64(60) {
-		in, out := named("pause").Install(context.Background(), f, leaders{"n3"}, random(seed))
+		in, out := named("pause").Install(context.Background(), f, leaders{"n3"}, seeded(seed))
 		require.Equal(t, ResultInstalled, out.Result, out.Reason)
 		words[out.Aim] = true
 		require.Equal(t, ResultHealed, in.Heal(context.Background()).Result)
@@ -227,7 +227,7 @@ func TestNodesAreHitByTheirNames(t *testing.T) {
 		fault, err := named(name).Value.With(nodes)
 		require.NoError(t, err)
 		require.NoError(t, fault.Check(f))
-		in, out := fault.Install(t.Context(), f, leaders{"n3"}, random(1))
+		in, out := fault.Install(t.Context(), f, leaders{"n3"}, seeded(1))
 		require.Equal(t, ResultInstalled, out.Result, out.Reason)
 		require.Equal(t, []string{"n1", "n4"}, out.Targets)
 		require.ElementsMatch(t, cut, out.Links)

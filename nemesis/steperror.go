@@ -1,6 +1,10 @@
 package nemesis
 
-import "strings"
+import (
+	"strings"
+
+	"coup/internal/faultspec"
+)
 
 // noRollback introduces the part of a healed upgrade's Reason that explains why it was not rolled back.
 const noRollback = "the upgrade cannot be rolled back, so all nodes keep the second program: "
@@ -20,4 +24,17 @@ func (o Outcome) StepError() string {
 	step, _, _ := strings.Cut(o.Reason, noRollback) // earlier releases stored only the sentence
 	step, _, _ = strings.Cut(step, legacyNoRollback)
 	return strings.TrimSuffix(step, "; ")
+}
+
+// ShutdownHung reports whether a node was killed because it did not stop within its grace period.
+func (o Outcome) ShutdownHung() bool {
+	if o.HungShutdown != nil {
+		return *o.HungShutdown
+	}
+	return faultspec.IsHungShutdown(o.Reason)
+}
+
+// StoppedCleanly reports whether the event shows that the program can stop cleanly on its signal.
+func (e Event) StoppedCleanly() bool {
+	return e.CleanShutdown || e.Result == ResultInstalled && Recorded(e).uses(ToStop)
 }

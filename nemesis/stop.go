@@ -56,17 +56,20 @@ func inTurn(s *Scene) []string { return Shuffled(IDs(s.Cluster), s.Rand) }
 
 // StopNode stops a node gracefully and verifies that it has exited.
 func StopNode(ctx context.Context, c cluster.Cluster, id string) (*dead, map[string]cluster.ProcessState, error) {
-	return stopNodes(ctx, c, []string{id})
+	d, after, _, err := stopNodes(ctx, c, []string{id})
+	return d, after, err
 }
 
 // stopNodes is StopNode for several nodes at once. A node that had to be killed, or that exited uncleanly, is an error
-// although it is dead.
-func stopNodes(ctx context.Context, c cluster.Cluster, nodes []string) (*dead, map[string]cluster.ProcessState, error) {
-	failures := make([]error, len(nodes))
-	d, after, err := endNodes(ctx, c, nodes, func(ctx context.Context, id string) error {
+// although it is dead. anyClean means that at least one node stopped cleanly.
+func stopNodes(ctx context.Context, c cluster.Cluster,
+	nodes []string) (d *dead, after map[string]cluster.ProcessState, anyClean bool, err error) {
+	failures, clean := make([]error, len(nodes)), make([]bool, len(nodes))
+	d, after, err = endNodes(ctx, c, nodes, func(ctx context.Context, id string) error {
 		i := slices.Index(nodes, id)
 		failures[i] = c.(cluster.Stopper).Stop(ctx, id)
+		clean[i] = failures[i] == nil
 		return failures[i]
 	})
-	return d, after, cmp.Or(err, errors.Join(failures...))
+	return d, after, slices.Contains(clean, true), cmp.Or(err, errors.Join(failures...))
 }

@@ -56,3 +56,12 @@ func (w Watch) applied() (index uint64) {
 	}
 	return index
 }
+
+// caughtUp reports whether a node has all that the cluster had at an earlier time.
+func (w Watch) caughtUp(node string, earlier Watch) bool {
+	n := w.node(node)
+	if n.Applied == 0 { // an index says more, because a node may pass requests on to the leader
+		return n.Served > earlier.Now
+	}
+	return n.Asked > earlier.Now && (n.Leader != "" || n.Served > earlier.Now) && n.Applied >= earlier.applied()
+}

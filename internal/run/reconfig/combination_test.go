@@ -44,15 +44,16 @@ func (s *watchedStore) Watch() nemesis.Watch {
 func (s *memberStore) combine(conditions string, seed uint64) (events []nemesis.Event, violation error) {
 	faults, err := nemesis.Parse("combination=" + conditions)
 	require.NoError(s.t, err)
-	active, installed := faults[0].Install(s.t.Context(), s, &watchedStore{memberStore: s, began: time.Now()},
-		rand.New(rand.NewPCG(seed, 1)))
+	view := &watchedStore{memberStore: s, began: time.Now()}
+	active, installed := faults[0].Install(s.t.Context(), s, view, rand.New(rand.NewPCG(seed, 1)))
 	require.NotNil(s.t, active, installed.Reason)
 	for periodic := active.(nemesis.Periodic); periodic.Rest() >= 0; periodic.Act(s.t.Context()) {
 		time.Sleep(periodic.Rest())
 	}
 	return []nemesis.Event{
 		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Install, Outcome: installed},
-		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Heal, Outcome: active.Heal(s.t.Context())},
+		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Heal, Outcome: active.Heal(s.t.Context()),
+			End: time.Since(view.began)},
 	}, active.(interface{ Violation() error }).Violation()
 }
 

@@ -21,47 +21,37 @@ const (
 	responseWait = 1500 * time.Millisecond
 	// reactionTime is how long the nodes get to act on the end of a condition that has no visible result.
 	reactionTime = 200 * time.Millisecond
-	// combinedRest is the time between two maintenance calls, which are to overlap the ends of the other conditions.
-	combinedRest = 40 * time.Millisecond
 )
 
 // conditionStates holds what the stages of a combination have done and seen.
 type conditionStates struct {
-	partition *Partition      // nil until the first link is cut
-	probes    []cluster.Probe // of its current links
-	lags      bool            // the target is cut off
-	laggingAt time.Duration   // since when
-	courts    bool            // the target reaches some voters nevertheless, but no leader
-	straggler string          // another node that is cut off, until the target leads
-	election  []cluster.Link  // the links that are cut for the election
-	former    string          // the leader before the election
-	electedAt Watch           // as of the start of the election
+	partition *roundCut      // nil if no link is cut
+	lags      bool           // the target is cut off
+	laggingAt time.Duration  // since when
+	courts    bool           // the target reaches some voters nevertheless, but no leader
+	straggler string         // another node that is cut off, until the target leads
+	election  []cluster.Link // the links that are cut for the election
+	former    string         // the leader before the election
+	electedAt Watch          // as of the start of the election
 
 	snapshot string // the evidence for one
 
-	victim    string // the node to kill; empty until the first kill
-	down      *dead
-	kills     int
-	restarted string // the evidence for that
+	victim      string // the node to kill; empty until the first kill
+	leaveVictim func() // leaves the gate of its process
+	restarted   string // the evidence for that
 
-	traps    *trapSet
-	requests []cluster.Catch // the operations of clients among its catches
+	requests []cluster.Catch // the operations of clients among the catches
 
-	removal *removal // nil until a request is sent
-
-	operation *Maintenance
-	calls     *maintainer // nil until they begin
-	stopCalls func()
-	callsPeak time.Duration // the peak by the clock of the calls
-	returned  []MaintenanceCall
+	calls     *roundMaintenance // nil until they begin
+	callsPeak time.Duration     // the peak by the clock of the calls
 }
 
 // peak records the conditions that hold. Whether a maintenance call succeeds is known only later.
-func (c *combination) peak(ctx context.Context) error {
+func (c *steering) peak(ctx context.Context) error {
 	w, r := c.watcher.Watch(), &c.record
 	r.Peak = w.Now
 	if c.partition != nil {
-		r.Links, r.Probes = slices.Clone(c.partition.Left), c.probes
+		r.Links, r.Probes = c.partition.links, c.partition.Install.Probes
 	}
 	if c.traps != nil && c.traps.look(ctx) == nil {
 		r.Catches = c.traps.catches
@@ -78,23 +68,14 @@ func (c *combination) peak(ctx context.Context) error {
 	return nil
 }
 
-func (c *combination) failover() time.Duration { return cluster.TraitsOf(c.scene.Cluster).Failover }
-
 // cut makes the partition that the lag and the election need now.
-func (c *combination) cut(ctx context.Context) (err error) {
-	on, nodes, links := c.scene.Cluster, IDs(c.scene.Cluster), slices.Clone(c.election)
+func (c *steering) cut(ctx context.Context) (err error) {
+	nodes, links := IDs(c.scene.Cluster), slices.Clone(c.election)
 	if c.lags && !c.courts {
 		links = append(links, minus(isolated(nodes, []string{c.target}), links)...)
 	}
 	if c.straggler != "" {
 		links = append(links, minus(isolated(nodes, []string{c.straggler}), links)...)
-	}
-	if c.partition == nil {
-		network := on.(cluster.Partitioner)
-		if services := cluster.TraitsOf(on).Services; len(services) > 0 {
-			on = withServices{on, network, services}
-		}
-		c.partition = &Partition{Executor: Executor{on}, Network: network, Nodes: IDs(on), Targets: []string{c.target}}
 	}
 	for _, node := range nodes {
 		if node == c.target && c.lags || node == c.former || node == c.straggler {
@@ -102,13 +83,26 @@ func (c *combination) cut(ctx context.Context) (err error) {
 			links = append(links, minus(extended, links)...)
 		}
 	}
-	c.partition.Links = append(c.partition.Links, minus(links, c.partition.Links)...)
-	c.probes, err = c.partition.Become(ctx, links)
-	return err
+	// Cut before restoring, so that a newly isolated node never communicates with one that is being reconnected.
+	previous := c.partition
+	if c.partition = nil; len(links) > 0 {
+		alone := slices.DeleteFunc(slices.Clone(nodes), func(node string) bool {
+			return len(minus(isolated(nodes, []string{node}), links)) > 0
+		})
+		c.partition = c.cutLinks(ctx, SteeringActor, alone, links)
+	}
+	if previous != nil {
+		c.restoreLinks(ctx, previous)
+	}
+	if c.partition == nil {
+		return nil
+	}
+	<-c.partition.proven
+	return c.partition.err
 }
 
 // fallBehind partitions the target until it has missed that many writes.
-func (c *combination) fallBehind(writes int) stage {
+func (c *steering) fallBehind(writes int) stage {
 	return stage{writes: true, limit: lagWait + c.failover(),
 		do: func(ctx context.Context) error {
 			// The straggler must leave a quorum, even without the leader that the target is going to replace.
@@ -124,7 +118,7 @@ func (c *combination) fallBehind(writes int) stage {
 }
 
 // lag returns the evidence that the target lags, or "".
-func (c *combination) lag(w Watch) string {
+func (c *steering) lag(w Watch) string {
 	wrote := func(n WatchedNode) bool { return n.ID != c.target && n.Wrote > c.laggingAt }
 	switch own := w.node(c.target).Applied; {
 	case !c.lags || !slices.ContainsFunc(w.Nodes, wrote) || own > 0 && own >= w.applied():
@@ -136,7 +130,7 @@ func (c *combination) lag(w Watch) string {
 }
 
 // rejoin ends the target's lag. An election may still keep it from catching up.
-func (c *combination) rejoin() stage {
+func (c *steering) rejoin() stage {
 	return stage{do: func(ctx context.Context) error {
 		c.lags = false
 		return c.cut(ctx)
@@ -144,29 +138,20 @@ func (c *combination) rejoin() stage {
 }
 
 // awaitCatchUp waits until the target has caught up. If early is set, the first sign that it does so is enough.
-func (c *combination) awaitCatchUp(early bool) stage {
+func (c *steering) awaitCatchUp(early bool) stage {
 	watch := snapshotWatch{node: c.target, counts: showsSnapshot, left: 1}
 	return stage{limit: rejoinWait + c.failover(), until: func(ctx context.Context, w Watch) bool {
 		n := w.node(c.target)
 		if early && c.set.has(Snapshotted) {
 			watch.poll(ctx, c.scene.Cluster.(crashpoint.Cluster))
 		}
-		return c.caughtUp(w, c.target) || early && (watch.left <= 0 || n.Asked > c.began.Now && n.Leader != "" &&
+		return w.caughtUp(c.target, c.began) || early && (watch.left <= 0 || n.Asked > c.began.Now && n.Leader != "" &&
 			n.Role != RoleLeader)
 	}}
 }
 
-// caughtUp reports whether a node has all that the cluster had at the start of the stage.
-func (c *combination) caughtUp(w Watch, node string) bool {
-	n := w.node(node)
-	if n.Applied == 0 { // an index says more, because a node may pass requests on to the leader
-		return n.Served > c.began.Now
-	}
-	return n.Asked > c.began.Now && (n.Leader != "" || n.Served > c.began.Now) && n.Applied >= c.began.applied()
-}
-
 // relay reconnects the straggler, which then has to catch up from a leader that has only just caught up itself.
-func (c *combination) relay() stage {
+func (c *steering) relay() stage {
 	var node string
 	return stage{limit: rejoinWait + c.failover(),
 		do: func(ctx context.Context) error {
@@ -176,12 +161,12 @@ func (c *combination) relay() stage {
 			c.election = isolated(IDs(c.scene.Cluster), []string{c.former})
 			return c.cut(ctx)
 		},
-		until: func(_ context.Context, w Watch) bool { return node == "" || c.caughtUp(w, node) }}
+		until: func(_ context.Context, w Watch) bool { return node == "" || w.caughtUp(node, c.began) }}
 }
 
 // awaitSnapshot waits until the target has made a snapshot. If the target lags, it waits for the node that will have
 // to bring it up to date.
-func (c *combination) awaitSnapshot() stage {
+func (c *steering) awaitSnapshot() stage {
 	watch := snapshotWatch{counts: showsSnapshot, left: 1}
 	return stage{writes: true, limit: snapshotWait, until: func(ctx context.Context, w Watch) bool {
 		if watch.node == "" {
@@ -197,9 +182,9 @@ func (c *combination) awaitSnapshot() stage {
 }
 
 // connected returns the voters other than the target that are not cut off for the whole combination.
-func (c *combination) connected() []string { return Without(c.others, c.straggler, c.record.Removed) }
+func (c *steering) connected() []string { return Without(c.others, c.straggler, c.record.Removed) }
 
-func (c *combination) kill(ctx context.Context) error {
+func (c *steering) kill(ctx context.Context) error {
 	if c.victim = c.target; c.killsPeer() {
 		// The peer should be the one that brings the target up to date later.
 		leader := cmp.Or(c.watcher.Watch().leader(0, c.target), c.connected()[0])
@@ -207,24 +192,28 @@ func (c *combination) kill(ctx context.Context) error {
 			c.victim = Without(c.connected(), cmp.Or(c.former, leader))[0]
 		}
 	}
-	down, states, err := KillNodes(ctx, c.scene.Cluster, []string{c.victim})
-	if c.down = down; err != nil {
-		return err
+	if c.processes[c.victim] == nil { // a simulation has added it
+		c.victim = c.target
 	}
-	if c.kills++; c.record.Killed == nil {
-		c.record.Killed = states
+	c.leaveVictim = c.processes[c.victim].claim()
+	ctx, cancel := c.By.Healing(ctx) // the wait for another actor does not count
+	defer cancel()
+	a := c.begin(SteeringActor, "kill-node", c.victim)
+	err := c.killNode(ctx, a)
+	if err == nil && c.record.Killed == nil {
+		c.record.Killed = a.Install.Processes
 	}
-	return nil
+	return err
 }
 
 // restart restarts the victim. If that fails, it skips all other stages: the exit is reported as such, and healing
 // tries again.
-func (c *combination) restart(awaitResponse bool) stage {
+func (c *steering) restart(awaitResponse bool) stage {
 	s := stage{do: func(ctx context.Context) error {
-		back := c.down.Heal(ctx)
-		if back.Result != ResultHealed {
+		defer c.leaveVictim()
+		if !c.restartNode(ctx, c.victim) {
 			c.stages = nil
-		} else if back.Processes[c.victim].State == "running" {
+		} else {
 			c.restarted = c.victim + " had just restarted"
 		}
 		return nil
@@ -239,35 +228,27 @@ func (c *combination) restart(awaitResponse bool) stage {
 }
 
 // maintain repeats the operation on the target, or wherever it can run, and waits for the first call to begin.
-func (c *combination) maintain() stage {
+func (c *steering) maintain() stage {
 	return stage{limit: responseWait,
 		do: func(ctx context.Context) error {
-			at, rest := []string{c.target}, combinedRest
-			if c.operation.On != "" {
-				at = append(at, c.others...)
-			}
-			if c.operation.On == RoleLeader { // it may start an election each time
-				rest = maintenanceRest
-			}
-			c.calls = c.operation.begin(ctx, c.scene)
-			c.stopCalls = c.calls.repeat(func() []string { return at }, rest)
+			c.calls = c.startMaintenance(ctx, SteeringActor, c.scene, c.options.operation(c.set.Operation), c.target)
 			return nil
 		},
 		until: func(context.Context, Watch) bool { return c.calls.accepted() }}
 }
 
-func (c *combination) stopMaintenance() {
-	if c.stopCalls != nil {
-		c.stopCalls()
+func (c *steering) stopMaintenance() {
+	if c.calls != nil {
+		c.calls.stop()
 	}
 }
 
 // maintainedAtPeak returns the evidence that the operation ran while the other conditions held, or "". No call begins
 // before they do.
-func (c *combination) maintainedAtPeak() string {
-	for _, call := range c.returned {
+func (c *steering) maintainedAtPeak() string {
+	for _, call := range c.calls.action.Install.Maintenance {
 		if call.Outcome == history.OK && !call.NoEffect && c.record.Peak > 0 && call.Start <= c.callsPeak {
-			return call.Node + " was running " + c.operation.Name
+			return call.Node + " was running " + c.set.Operation
 		}
 	}
 	return ""

@@ -49,19 +49,19 @@ func drawChoices(s *Scene) choices {
 }
 
 // promotes reports whether the target gets an election of its own, after it has caught up. It cannot win while it lags.
-func (c *combination) promotes() bool {
+func (c *steering) promotes() bool {
 	return c.favorsTarget && c.set.has(Lagging) && c.set.has(MidElection)
 }
 
-func (c *combination) killsPeer() bool { return c.sparesTarget && c.set.has(Lagging) }
+func (c *steering) killsPeer() bool { return c.sparesTarget && c.set.has(Lagging) }
 
 // plan sets the stages.
-func (c *combination) plan() {
+func (c *steering) plan() {
 	c.stages = slices.Concat(c.causes(), []stage{{do: c.peak}}, c.ends())
 }
 
 // with returns the stages if the combination has the condition, and else nil.
-func (c *combination) with(condition Condition, stages ...stage) []stage {
+func (c *steering) with(condition Condition, stages ...stage) []stage {
 	if !c.set.has(condition) {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (c *combination) with(condition Condition, stages ...stage) []stage {
 
 // causes returns the stages that cause the conditions. Those that need a working cluster come first, and the
 // shortest-lived ones last.
-func (c *combination) causes() []stage {
+func (c *steering) causes() []stage {
 	backlog := c.backlog
 	if c.set.has(Snapshotted) {
 		backlog = 1
@@ -91,12 +91,12 @@ func (c *combination) causes() []stage {
 		c.with(InMaintenance, c.maintain()))
 }
 
-func (c *combination) interruptsTransfer() bool {
+func (c *steering) interruptsTransfer() bool {
 	return c.holdsTransfer && c.set.has(HeldRequest) && c.set.has(Lagging) && c.set.has(Snapshotted)
 }
 
 // ends returns the stages that end the conditions.
-func (c *combination) ends() []stage {
+func (c *steering) ends() []stage {
 	// Between nodes, a receiver learns that the sender of held bytes was reset only once the partition is over.
 	releasesLast := c.releasesLast || c.holdsPeers || c.interruptsTransfer()
 	var stages, again []stage

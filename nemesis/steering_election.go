@@ -14,7 +14,7 @@ import (
 
 // deposeLeader cuts all links, so that the election which follows cannot end. If the target has missed writes, it keeps
 // its links to a majority, because it must not win either.
-func (c *combination) deposeLeader() stage {
+func (c *steering) deposeLeader() stage {
 	return stage{limit: ElectionWait + c.failover(),
 		do: func(ctx context.Context) error {
 			c.electedAt = c.watcher.Watch()
@@ -36,7 +36,7 @@ func (c *combination) deposeLeader() stage {
 
 // leaderless returns the evidence that an election is going on, or "". The target does not count, because it also knows
 // no leader if it lags or has restarted. A former leader may not notice that it was deposed.
-func (c *combination) leaderless(w Watch) string {
+func (c *steering) leaderless(w Watch) string {
 	if c.election == nil || w.leader(c.electedAt.Now, c.former) != "" && w.leader(c.electedAt.Now, c.former) != c.target {
 		return ""
 	}
@@ -59,10 +59,10 @@ func (c *combination) leaderless(w Watch) string {
 }
 
 // quorum returns the size of a majority of the voters.
-func (c *combination) quorum() int { return len(Without(IDs(c.scene.Cluster), c.record.Removed))/2 + 1 }
+func (c *steering) quorum() int { return len(Without(IDs(c.scene.Cluster), c.record.Removed))/2 + 1 }
 
 // candidacy returns the links to cut so that only the target can reach a majority, which excludes the former leader.
-func (c *combination) candidacy() []cluster.Link {
+func (c *steering) candidacy() []cluster.Link {
 	nodes := IDs(c.scene.Cluster)
 	voters := Without(c.connected(), c.former)[:c.quorum()-1]
 	majority := append([]string{c.target}, voters...)
@@ -70,7 +70,7 @@ func (c *combination) candidacy() []cluster.Link {
 }
 
 // elect lets the election end. lags means that the target will still be cut off then.
-func (c *combination) elect(lags bool) []stage {
+func (c *steering) elect(lags bool) []stage {
 	return c.awaitElection(func() []cluster.Link {
 		voters := c.connected()
 		if !lags {
@@ -88,7 +88,7 @@ func (c *combination) elect(lags bool) []stage {
 }
 
 // promote makes the target the only node that can win another election.
-func (c *combination) promote() []stage {
+func (c *steering) promote() []stage {
 	// The voters lose the leader first, so that the target's log is at least as long as theirs.
 	drain := stage{limit: drainTime, do: func(ctx context.Context) error {
 		c.former = cmp.Or(c.watcher.Watch().leader(0, c.target), c.former)
@@ -99,7 +99,7 @@ func (c *combination) promote() []stage {
 }
 
 // awaitElection cuts the given links for the election, and waits until its winner has had time to commit.
-func (c *combination) awaitElection(links func() []cluster.Link) []stage {
+func (c *steering) awaitElection(links func() []cluster.Link) []stage {
 	return []stage{{limit: ElectionWait + c.failover(),
 		do: func(ctx context.Context) error {
 			c.election, c.courts = links(), false
@@ -115,7 +115,7 @@ func (c *combination) awaitElection(links func() []cluster.Link) []stage {
 }
 
 // reconnect restores the links that are cut for the election.
-func (c *combination) reconnect() stage {
+func (c *steering) reconnect() stage {
 	return stage{do: func(ctx context.Context) error {
 		c.election = nil
 		return c.cut(ctx)

@@ -13,7 +13,7 @@ import (
 
 // holdRequests holds requests of clients, and resets their senders, who then retry or give up. A restart would close
 // the connections to the target.
-func (c *combination) holdRequests(ctx context.Context) error {
+func (c *steering) holdRequests(ctx context.Context) error {
 	s, receivers := c.scene, append([]string{c.target}, c.others...)
 	if c.set.has(Restarted) {
 		receivers = c.others
@@ -35,11 +35,11 @@ func (c *combination) holdRequests(ctx context.Context) error {
 	if len(links) == 0 {
 		return nil
 	}
-	c.traps = &trapSet{Executor: c.By, network: s.Cluster.(cluster.Interceptor)}
+	var traps []cluster.Trap
 	for _, l := range links {
-		c.traps.set = append(c.traps.set, cluster.Trap{Action: cluster.Hold, Link: l, Most: 2, ResetSender: true})
+		traps = append(traps, cluster.Trap{Action: cluster.Hold, Link: l, Most: 2, ResetSender: true})
 	}
-	if err := c.traps.arm(ctx, s.View); err != nil && err != errNoTraffic {
+	if err := c.setTraps(ctx, SteeringActor, c.target, traps); err != nil {
 		return err
 	}
 	// Later catches may be status requests.
@@ -49,7 +49,7 @@ func (c *combination) holdRequests(ctx context.Context) error {
 
 // interruptTransfer lets the lagging target begin to catch up, holds the first large message to it, and partitions it
 // again. That message is the snapshot if the target needs one.
-func (c *combination) interruptTransfer() []stage {
+func (c *steering) interruptTransfer() []stage {
 	var before int
 	reconnect := func(ctx context.Context) error {
 		if c.traps == nil {
@@ -65,7 +65,7 @@ func (c *combination) interruptTransfer() []stage {
 		return c.cut(ctx)
 	}
 	caught := func(ctx context.Context, w Watch) bool {
-		return c.traps == nil || c.caughtUp(w, c.target) || c.traps.look(ctx) != nil ||
+		return c.traps == nil || w.caughtUp(c.target, c.began) || c.traps.look(ctx) != nil ||
 			slices.ContainsFunc(c.traps.catches[min(before, len(c.traps.catches)):],
 				func(catch cluster.Catch) bool { return catch.To == c.target && !ofClients(catch.Link) })
 	}
@@ -73,7 +73,7 @@ func (c *combination) interruptTransfer() []stage {
 }
 
 // heldRequest returns the evidence that a request can still arrive although its sender has given up, or "".
-func (c *combination) heldRequest() string {
+func (c *steering) heldRequest() string {
 	for _, now := range c.record.Catches {
 		same := func(was cluster.Catch) bool { return was.Connection == now.Connection }
 		if now.Withheld > 0 && now.SenderGone && !now.ReceiverGone && slices.ContainsFunc(c.requests, same) {
@@ -83,10 +83,10 @@ func (c *combination) heldRequest() string {
 	return ""
 }
 
-func (c *combination) release() stage {
+func (c *steering) release() stage {
 	return stage{limit: reactionTime, do: func(ctx context.Context) error {
 		if c.traps != nil {
-			_ = c.traps.release(ctx) // healing tries again, and reports a failure
+			c.releaseTraps(ctx)
 		}
 		return nil
 	}}

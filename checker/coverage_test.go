@@ -29,6 +29,10 @@ func TestFaultsThatTestedNothingAreNotCounted(t *testing.T) {
 			}
 		}, 1, 1, 0},
 		"a step timed out": {func(e *Evidence) { e.Faults[1].StepError = "context deadline exceeded" }, 1, 0, 1},
+		"a shutdown hung while the machine stalled": {func(e *Evidence) {
+			e.Faults[1].StepError, e.Faults[1].HungShutdown = "any wording", true
+			e.Stalls = []Span{{From: e.Faults[1].Begun, To: at(23_000)}}
+		}, 1, 0, 1},
 		"a step timed out while the machine stalled": {func(e *Evidence) {
 			e.Faults[1].StepError, e.Stalls = "context deadline exceeded", []Span{{From: at(21_000), To: at(23_000)}}
 		}, 1, 1, 0},

@@ -184,6 +184,22 @@ func TestMaintenanceWithoutAnEffectIsNotTested(t *testing.T) {
 	}
 }
 
+func TestMaintenanceThatLosesItsEffectIsReported(t *testing.T) {
+	for _, faults := range []string{"compact+idle-kill", "compact+load"} {
+		var calls atomic.Int32
+		done := rewritingStore{}.run(t, faults, Maintenance{Name: "compact",
+			Do: func(ctx context.Context, at cluster.Node, nodes []cluster.Node) error {
+				if calls.Add(1) > 4 {
+					return nil
+				}
+				return compactStore(ctx, at, nodes)
+			}})
+		require.Equal(t, checker.Inconclusive, done.Verdict, "%v", done.Reasons)
+		require.Contains(t, fmt.Sprint(done.Reasons), "no longer had a visible effect")
+		require.Contains(t, fmt.Sprint(done.Scope.Notes), "not tested to the end")
+	}
+}
+
 func TestCrashesAreAimedAtBackgroundWork(t *testing.T) {
 	for unsynced, want := range map[bool]checker.Verdict{true: checker.Violation, false: checker.Pass} {
 		done := rewritingStore{unsynced: unsynced, delay: 700 * time.Millisecond}.

@@ -16,6 +16,7 @@ const (
 	classMultiRead  = "multi-key read-only txn"
 	classMultiOp    = "multi-operation txn" // on one key
 	classScan       = "scan"
+	classRenewal    = "session renewal"
 )
 
 // Notify implements Listener.

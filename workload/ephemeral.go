@@ -24,6 +24,12 @@ type ephemeral struct {
 	held map[int]Op // each process's last acknowledged write
 	next map[int]Op // each process's last invoked write
 	refusals
+
+	// A session that has expired rightly refuses its release. So the owner of one such key at a time renews and
+	// releases it in turn, until the release succeeds or the renewals fail too.
+	unreleased string
+	renewed    bool // since its latest release
+	confirmation
 }
 
 // The probabilities, in percent, that a client closes its session or abandons it. Otherwise it writes its key again.
@@ -42,11 +48,15 @@ func (g *ephemeral) hold(process int) Op {
 	}
 	op, holds := g.held[process]
 	_, refused := g.first[process]
+	retries := op.Key == g.unreleased
 	switch roll := g.random.IntN(100); {
-	case holds && roll < releasePercent:
+	case holds && (retries && g.renewed || !retries && roll < releasePercent):
 		return Op{F: history.Release, Key: op.Key}
-	case holds && (refused || roll >= releasePercent+leavePercent):
+	case holds && (refused || retries || roll >= releasePercent+leavePercent):
 		op.Value = g.next[process].Value.(history.Int) + 1
+		if g.options.Varied {
+			op.Class = classRenewal
+		}
 	default:
 		g.created++
 		op = Op{F: history.Write, Key: g.key(g.created), Value: history.Int(1)}
@@ -61,7 +71,7 @@ const maxRetryTime = 5 * time.Second
 
 // Completed implements Generator. A client abandons a key if it is unsure whether the key still exists.
 func (g *ephemeral) Completed(e history.Event) {
-	if !g.slots.release(e) || e.F == history.Read {
+	if g.now = e.Time; !g.slots.release(e) || e.F == history.Read {
 		return
 	}
 	final, held := g.final(e), g.held[e.Process]
@@ -75,7 +85,24 @@ func (g *ephemeral) Completed(e history.Event) {
 	case e.Type != history.Fail || final || held.Key != e.Key:
 		delete(g.held, e.Process)
 	}
+	g.followRelease(e)
 }
+
+// followRelease updates the unreleased key after a change has completed.
+func (g *ephemeral) followRelease(e history.Event) {
+	holds := g.held[e.Process].Key == e.Key
+	if g.unreleased == "" && e.F == history.Release && g.options.Varied && !g.begun {
+		g.unreleased = e.Key
+	}
+	if e.Key == g.unreleased {
+		if g.renewed = e.Type == history.OK; !holds {
+			g.unreleased = ""
+		}
+	}
+}
+
+// Confirming implements Confirmer.
+func (g *ephemeral) Confirming() bool { return g.hasTime(g.options.MaxWait) && g.unreleased != "" }
 
 // Final implements Load. Every key must disappear, because no client keeps its session alive.
 func (g *ephemeral) Final(o FinalReadOptions) Final {

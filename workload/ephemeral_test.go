@@ -37,3 +37,14 @@ func TestClientsStartNewSessionsAfterAllExpired(t *testing.T) {
 	}
 	require.Greater(t, served, ended+maxRetryTime)
 }
+
+func TestRenewalsAreAClassOfWork(t *testing.T) {
+	g := ephemeralWorkload.Load(Options{Seed: 1, Nodes: []string{"n1"}, Concurrency: 1, Varied: true, Until: Never})
+	for now := time.Duration(0); now < time.Minute; now += time.Second {
+		op := g.Next(now).Op
+		require.Equal(t, op.F == history.Write && op.Value != history.Int(1), op.Class == classRenewal)
+		e := op.Invocation(now)
+		e.Type = history.OK
+		g.Completed(e)
+	}
+}

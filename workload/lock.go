@@ -14,7 +14,7 @@ var lockWorkload = Definition{
 	Load: func(o Options) Load {
 		o = o.withDefaults()
 		g := &locks{pace: newPace(o, "lock"), held: make(map[int]history.Event), silent: make(map[int]bool)}
-		g.generate, g.created = g.nextOp, o.Keys
+		g.generate, g.created, g.failover = g.nextOp, o.Keys, o.MaxWait
 		return g
 	},
 }
@@ -24,6 +24,7 @@ type locks struct {
 	pace
 	held map[int]history.Event // the completion of each process's successful acquire
 	refusals
+	retries
 
 	// Occasionally a client abandons a lock right after acquiring it, as if it had crashed, and the lock must then
 	// expire. Only locks with fencing tokens expire, so tokens records whether the system returns them.
@@ -42,6 +43,14 @@ func (g *locks) nextOp(process int) Op {
 	if taken, holds := g.held[process]; holds {
 		return Op{F: history.Release, Key: taken.Key, Value: taken.Value}
 	}
+	if s := g.due(g.slots.nodes); s != nil {
+		if slot := g.slots.slot(process); s.F == history.Acquire {
+			if g.slots.node[slot] = s.Node; s.steps%2 == 0 { // to show that the lock works at other nodes
+				g.slots.move(process)
+			}
+		}
+		return Op{F: history.Acquire, Key: s.Key}
+	}
 	op := Op{F: history.Acquire, Key: g.key(1 + g.random.IntN(g.created))}
 	op.Last = g.tokens.HasTokens() && g.left.Key == "" && g.next >= g.pauseUntil &&
 		g.random.IntN(100) < abandonPercent
@@ -54,6 +63,7 @@ func (g *locks) Completed(e history.Event) {
 	if !g.slots.release(e) {
 		return
 	}
+	g.note(e, g.options.Varied)
 	taken, silent := e.F == history.Acquire && e.Type == history.OK, g.silent[e.Process]
 	delete(g.silent, e.Process)
 	if taken {

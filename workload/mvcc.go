@@ -68,6 +68,7 @@ type multiVersion struct {
 	auditUntil time.Duration // see auditTime
 	lag        laggingNode
 	silence    silentWatches
+	refused    refusedWatches
 }
 
 func newMultiVersion(o Options) Load {
@@ -123,6 +124,9 @@ func (g *multiVersion) choose(now time.Duration) Op {
 	if now >= g.quietUntil {
 		if op, due := g.provoke(now); due {
 			return op
+		}
+		if key, due := g.refused.change(); due {
+			return g.write(g.byKey[key])
 		}
 	}
 	o, can := g.pick(), g.options.Capabilities
@@ -222,6 +226,10 @@ func (g *multiVersion) stream(now time.Duration, process int) Op {
 	}
 	if op, due := g.confirmingStream(now, process); due {
 		return op
+	}
+	if key, retries := g.refused.current(); retries && g.watchers.slots.slot(process) == 0 {
+		request := history.StreamRequest{Starts: []int64{g.changeOf(key, 1).revision}, Duration: longestStream}
+		return Op{F: history.WatchStream, Key: key, Value: request.Value(), Patient: true}
 	}
 	can, start := g.options.Capabilities, g.anyRevision(g.pick().key)
 	request := history.StreamRequest{

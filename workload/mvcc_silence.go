@@ -69,10 +69,11 @@ func (g *multiVersion) closed(e history.Event) {
 	w.long = slices.DeleteFunc(w.long, func(long Op) bool { return long.Process == e.Process })
 	results, _ := e.Value.(history.List)
 	watches := results.Elements()
-	if e.Type != history.OK || w.closed || len(watches) == 0 || s.ends == 0 || s.request.Duration > longestStream {
+	if e.Type != history.OK || len(watches) == 0 || s.ends == 0 {
+		g.refused.note(e, false, false) // the run repeats a stream that fails
 		return
 	}
-	through := s.request.Starts[0] - 1
+	through, canceled := s.request.Starts[0]-1, false
 	messages, _ := watches[0].(history.List)
 	for _, message := range messages.Elements() {
 		message, _ := message.(history.List)
@@ -80,13 +81,18 @@ func (g *multiVersion) closed(e history.Event) {
 		if revision, isChange := first.(history.Int); isChange {
 			through = int64(revision)
 		} else if first == history.MessageCompacted {
-			return
+			canceled = true
 		}
+	}
+	worked, early := through >= s.request.Starts[0], e.Time < s.ends-s.request.Duration/2
+	g.refused.note(e, worked, !worked && !canceled && early && g.options.Varied)
+	if canceled || w.closed || s.request.Duration > longestStream {
+		return
 	}
 	if e.Time >= s.ends-suspiciousDelay && slices.ContainsFunc(g.changes[s.Key], func(revision int64) bool {
 		return revision > through && w.acknowledged[revision] < s.ends-suspiciousDelay
 	}) {
-		if through >= s.request.Starts[0] { // it had begun well
+		if worked { // it had begun well
 			s.start = fromNew
 		}
 		w.suspects[s.start], w.pending[s.start] = &s, &s
@@ -141,5 +147,5 @@ func (g *multiVersion) Confirming() bool {
 	if !w.closed {
 		w.closed, w.pending = true, w.suspects
 	}
-	return len(w.long) > 0 || w.pending != [watchStarts]*openStream{}
+	return g.refused.confirming(g.options.MaxWait) || len(w.long) > 0 || w.pending != [watchStarts]*openStream{}
 }

@@ -66,7 +66,7 @@ func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 	if now < p.next {
 		return Next{Kind: Wait, At: min(p.next, p.options.Until)}
 	}
-	process, node, free := p.slots.claim()
+	process, _, free := p.slots.claim()
 	if !free {
 		return Next{Kind: Wait, At: p.options.Until}
 	}
@@ -84,7 +84,7 @@ func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 	} else {
 		op = generate(process)
 	}
-	op.Process, op.Node = process, cmp.Or(p.focus, node)
+	op.Process, op.Node = process, cmp.Or(p.focus, p.slots.node[p.slots.slot(process)]) // generate may have moved it
 	return Next{Kind: Invoke, Op: op}
 }
 

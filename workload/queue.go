@@ -6,7 +6,7 @@ var queueWorkload = Definition{
 	Name: "queue", Checker: "queue",
 	Summary: "enqueue and dequeue elements: each must come out exactly once, first in, first out",
 	Load: func(o Options) Load {
-		g := &queue{newRotating(o, "queue")}
+		g := &queue{newRotating(o, "queue"), map[string]bool{}}
 		g.generate, g.rare = g.choose, []func() (Op, bool){g.enqueueInOldest}
 		return g
 	},
@@ -16,7 +16,10 @@ var queueWorkload = Definition{
 const dequeuePercent = 45
 
 // queue is the Load of the queue workload.
-type queue struct{ *rotating }
+type queue struct {
+	*rotating
+	full map[string]bool // by key: its latest repetition was a refused enqueue
+}
 
 func (g *queue) choose(int) Op {
 	o := g.active[g.random.IntN(len(g.active))]

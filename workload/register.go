@@ -101,7 +101,8 @@ type Registers struct {
 	free   []*register // scratch space for change
 	quiet  []*register // likewise
 	varied
-	servers servers
+	servers  servers
+	prepared map[history.Pair]*register // the key on which each refused cas is to be repeated
 }
 
 // A register is the generator's state for one key.
@@ -124,7 +125,8 @@ type register struct {
 // NewRegisters returns a register load that starts at time 0.
 func NewRegisters(options Options) *Registers {
 	options = options.withDefaults()
-	g := &Registers{pace: newPace(options, "register"), byKey: make(map[string]*register)}
+	g := &Registers{pace: newPace(options, "register"), byKey: make(map[string]*register),
+		prepared: make(map[history.Pair]*register)}
 	if g.generate = g.choose; options.Varied {
 		g.vary()
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"coup/history"
+	"coup/internal/judge/requests"
 	"coup/internal/sqlspec"
 )
 
@@ -80,6 +81,24 @@ func (g *growOnly) Repeat(op Op) (Op, bool) {
 		op.Value = history.Int(o.elements)
 	}
 	return op, true
+}
+
+// Repeat leaves a new key to expire. Each attempt needs a new client, since the session of the last may have ended.
+func (*ephemeral) Repeat(op Op) (Op, bool) {
+	op.Last = requests.OpensSession(op.F, op.Value)
+	return op, op.Last || op.F == history.Read
+}
+
+// Repeat dequeues after an enqueue that was refused again, since the queue may be full.
+func (g *queue) Repeat(op Op) (Op, bool) {
+	if op.F == history.Enqueue && g.full[op.Key] {
+		return Op{F: history.Dequeue, Key: op.Key}, true
+	}
+	return g.rotating.Repeat(op)
+}
+
+func (g *queue) Repeated(e history.Event) {
+	g.full[e.Key] = e.F == history.Enqueue && e.Type != history.OK
 }
 
 func (g *counter) Repeat(op Op) (Op, bool) {

@@ -80,3 +80,41 @@ func TestASilentWatchIsConfirmed(t *testing.T) {
 		require.Equal(t, []bool{silent, silent, silent}, []bool{len(long) > 0, compactions > 0, provoked > 10})
 	}
 }
+
+// Catches a repetition with another value, and one on a key that may already hold the value.
+func TestAValueIsRepeatedOnANewKey(t *testing.T) {
+	for _, w := range All() {
+		if w.Model() == "lock" || w.Model() == "ephemeral" || w.Model() == "bank" || hasOwnModel(w) {
+			continue
+		}
+		g, used := w.Load(Options{Nodes: []string{"n1"}, Varied: true, Readers: 1}), map[string]bool{}
+		for now := time.Duration(0); now < time.Second; now += time.Millisecond {
+			next := g.Next(now)
+			if next.Kind != Invoke {
+				continue
+			}
+			done := next.Op.Invocation(now)
+			done.Type, used[done.Key] = history.Fail, true
+			g.Completed(done)
+			if _, number := done.Value.(history.Int); number && done.F.Changes() {
+				again, ok := RepeatValue(g, next.Op)
+				require.True(t, ok, w.Name())
+				require.Equal(t, done.Value, again.Value, w.Name())
+				require.False(t, used[again.Key], w.Name())
+				used[again.Key] = true
+			}
+		}
+	}
+	again, _ := RepeatValue(new(appends), Op{F: history.Txn, Value: history.ListOf(appendOf("old", 7))})
+	require.Equal(t, history.ListOf(appendOf("1", 7)), again.Value)
+}
+
+func TestARepetitionMakesRoomInAFullQueue(t *testing.T) {
+	g := queueWorkload.Load(Options{Nodes: []string{"n1"}}).(*queue)
+	refused := g.enqueue(g.active[0])
+	for _, want := range []history.F{history.Enqueue, history.Dequeue, history.Enqueue} {
+		op, _ := g.Repeat(refused)
+		require.Equal(t, want, op.F)
+		g.Repeated(history.Event{F: op.F, Key: op.Key, Type: history.Fail})
+	}
+}

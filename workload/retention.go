@@ -19,6 +19,7 @@ var retentionWorkload = Definition{
 // log must have been read since the last fault, and since its own last removal, before it gets another.
 type retention struct {
 	*rotating
+	retries
 	retained map[string][]uint64 // by key: the revisions of acknowledged entries whose removal was not requested yet
 	verified map[string]bool     // the logs that have had such a read
 	reading  map[int]string      // by process: the log that a read in flight will verify
@@ -27,7 +28,7 @@ type retention struct {
 func newRetention(o Options) Load {
 	g := &retention{rotating: newRotating(o, "retention"), retained: map[string][]uint64{},
 		verified: map[string]bool{}, reading: map[int]string{}}
-	g.generate = g.choose
+	g.generate, g.failover = g.choose, o.MaxWait
 	for _, f := range []history.F{history.Trim, history.Purge} {
 		g.rare = append(g.rare, func() (Op, bool) { return g.removeIfDeclared(f) })
 	}
@@ -35,6 +36,9 @@ func newRetention(o Options) Load {
 }
 
 func (g *retention) choose(process int) Op {
+	if s := g.due(g.slots.nodes); s != nil {
+		return g.retry(process, s)
+	}
 	o := g.pick()
 	switch roll := g.random.IntN(100); {
 	case roll < 55, g.burst && roll < 90:
@@ -49,6 +53,21 @@ func (g *retention) choose(process int) Op {
 	}
 	g.reading[process] = o.key
 	return readOf(o.key)
+}
+
+// retry returns the next step toward a removal that was refused: a new entry, a read, and then the removal.
+func (g *retention) retry(process int, s *suspect) Op {
+	switch o := g.byKey[s.Key]; {
+	case s.steps%3 == 1:
+		g.count(o)
+		return Op{F: history.Publish, Key: o.key, Value: history.Int(o.elements)}
+	case s.steps%3 == 0 && g.verified[s.Key]:
+		if op, ok := g.remove(s.F, s.Key); ok {
+			return op
+		}
+	}
+	g.reading[process] = s.Key
+	return readOf(s.Key)
 }
 
 func (g *retention) removeIfDeclared(f history.F) (Op, bool) {
@@ -66,7 +85,10 @@ func (g *retention) Maintain(_ time.Duration, f history.F) (Op, bool) {
 	if len(logs) == 0 {
 		return Op{}, false
 	}
-	key := logs[g.random.IntN(len(logs))].key
+	return g.remove(f, logs[g.random.IntN(len(logs))].key)
+}
+
+func (g *retention) remove(f history.F, key string) (Op, bool) {
 	switch entries := g.retained[key]; {
 	case f == history.Purge:
 		delete(g.retained, key)
@@ -93,6 +115,7 @@ func (g *retention) Maintained(e history.Event) {
 func (g *retention) Completed(e history.Event) {
 	g.rotating.Completed(e)
 	g.Maintained(e)
+	g.note(e, g.options.Varied && (e.F == history.Trim || e.F == history.Purge))
 	if key, counts := g.reading[e.Process]; counts && e.Type == history.OK {
 		g.verified[key] = true
 	}

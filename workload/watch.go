@@ -17,6 +17,7 @@ var watchWorkload = Definition{
 		g.watchers = g.addWatchers(reportsPerSecond)
 		g.watchers.slots.stays = true
 		g.watching = make([]watching, g.watchers.options.Concurrency)
+		g.generate = g.chooseBesideWatchers
 		return g
 	},
 }
@@ -46,7 +47,18 @@ type watches struct {
 	watching []watching        // by watcher
 	changed  map[string]uint64 // highest acknowledged revision of each key
 	byValue  bool              // changes that are acknowledged without a revision are tracked by their values
+	refused  refusedWatches
 }
+
+func (g *watches) chooseBesideWatchers(process int) Op {
+	if key, due := g.refused.change(); due {
+		return g.operation(g.byKey[key], history.Write)
+	}
+	return g.choose(process)
+}
+
+// Confirming implements Confirmer.
+func (g *watches) Confirming() bool { return g.refused.confirming(g.options.MaxWait) }
 
 // Forgotten is the prefix of the error of a watch whose node no longer has all changes since the requested revision.
 // The watcher then starts over.
@@ -111,6 +123,14 @@ func (g *watches) Next(now time.Duration) Next {
 func (g *watches) watch(process int, now time.Duration) Op {
 	slot := g.watchers.slots.slot(process)
 	w := &g.watching[slot]
+	if key, retries := g.refused.current(); retries {
+		if !g.isBehind(w) && !slices.ContainsFunc(g.watching, func(other watching) bool { return other.key == key }) {
+			*w = watching{key: key, unreported: map[history.Value]bool{}}
+		}
+		if w.key == key {
+			return w.op()
+		}
+	}
 	// Every second watcher leaves a retired key early, so that some watcher always has changes to receive.
 	idle := g.byValue && slot%2 == 0 && !slices.Contains(g.active, g.byKey[w.key]) && w.from > g.changed[w.key]
 	if (now >= w.until || idle) && !w.awaitsWrite() {
@@ -121,6 +141,11 @@ func (g *watches) watch(process int, now time.Duration) Op {
 		}
 	}
 	return w.op()
+}
+
+// isBehind reports whether a watcher has not received the last change to its key.
+func (g *watches) isBehind(w *watching) bool {
+	return w.from > 0 && w.from <= g.changed[w.key] || w.awaitsWrite()
 }
 
 func (w *watching) op() Op {
@@ -157,7 +182,10 @@ func (g *watches) Completed(e history.Event) {
 	if w := &g.watching[slots.slot(e.Process)]; e.Type == history.OK && e.Revision > 0 {
 		w.from = e.Revision + 1
 	}
-	if changes, ok := e.Value.(history.List); ok && e.Type == history.OK && g.byValue {
+	changes, _ := e.Value.(history.List)
+	worked := e.Type == history.OK && (e.Revision > 0 || len(changes.Elements()) > 0)
+	g.refused.note(e, worked, !worked && g.byValue)
+	if e.Type == history.OK && g.byValue {
 		for _, change := range changes.Elements() {
 			if pair, ok := change.(history.List); ok && len(pair.Elements()) == 2 {
 				delete(g.watching[slots.slot(e.Process)].unreported, pair.Elements()[1])
@@ -204,7 +232,7 @@ type finalWatches struct {
 // behind returns the watchers that have not received the last change to their key.
 func (g *finalWatches) behind() (all []int) {
 	for i, w := range g.load.watching {
-		if w.from > 0 && w.from <= g.load.changed[w.key] || w.awaitsWrite() {
+		if g.load.isBehind(&w) {
 			all = append(all, i)
 		}
 	}

@@ -57,12 +57,6 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 	if len(a.found.Broken)+len(a.found.Unknown) == earlier { // else a whole type or node fails, with all of its kinds
 		a.failingKinds(ledger)
 	}
-	a.internalErrors()
-	a.lateNotifications()
-	if len(a.found.Broken) == 0 {
-		a.found.Unknown = append(a.found.Unknown, withoutOldVersions(evidence)...)
-	}
-	a.unexpiredLease()
 	a.blockedHealing()
 	if record.Overlapping(evidence.Faults) {
 		var left time.Duration
@@ -72,9 +66,9 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 		a.summary("Faults overlapped. They left a healthy quorum, which had to make progress, for %.1f of %.1f s.",
 			left.Seconds(), record.LoadPhase(evidence).Length().Seconds())
 	}
-	a.unexplainedOutages()
-	a.writeOutages()
+	a.episodes(&before)
 	if len(a.found.Broken) == 0 {
+		a.found.Unknown = append(a.found.Unknown, withoutOldVersions(evidence)...)
 		a.interruptedOutages()
 	}
 	if len(a.found.Broken) > 0 || a.found.Summary == "" {
@@ -86,8 +80,25 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 		}
 	}
 	a.failedMaintenance()
+	a.lostEffects()
 	a.found.Summary += describeStalls(evidence)
 	return a.found
+}
+
+// episodes reports the failures that nothing later in a run can make up for, and that a killed run therefore keeps.
+func (a *availability) episodes(before *Work) {
+	a.internalErrors()
+	a.lateNotifications()
+	a.unexpiredLease()
+	a.unexplainedOutages()
+	a.writeOutages()
+	if len(a.found.Broken) == 0 { // a wider outage includes those of its nodes and objects
+		a.nodeOutages(before)
+	}
+	if len(a.found.Broken) == 0 {
+		a.silentNodes()
+		a.stuckObjects()
+	}
 }
 
 // availability accumulates the result of the availability check.

@@ -21,7 +21,8 @@ func WithUntestedFaults(e record.Evidence, options Options) record.Evidence {
 		}
 		active := record.Span{From: f.Begun, To: min(f.Cleared, max(e.Timeline.End, f.From))}
 		switch {
-		case f.StepError != "" && len(record.ActiveDuring(e.Faults, active)) <= 1 && record.StallExcuse(e, active) == "":
+		case f.StepError != "" && len(record.ActiveDuring(e.Faults, active)) <= 1 &&
+			(f.HungShutdown || record.StallExcuse(e, active) == ""):
 			faults[i].Attempt, faults[i].Reason = record.Indeterminate, "a later step failed: "+f.StepError
 		case f.StepError != "": // another fault or the machine may be the cause, so a repetition can make up for it
 			faults[i].Missed = "was incomplete, because a step failed: " + f.StepError

@@ -16,7 +16,7 @@ import (
 // sent during the fault. If it did, the fault was not active, and its coverage is meaningless. Requests sent earlier
 // are ignored, because their responses may have been in transit.
 func HaltedNodeResponses(evidence record.Evidence) (found []string) {
-	for _, f := range evidence.Faults {
+	for _, f := range record.ByAction(evidence.Faults) {
 		if f.Attempt != record.Installed || len(f.Halted) == 0 || !evidence.KnowsEnd(f) {
 			continue
 		}

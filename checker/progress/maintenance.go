@@ -2,6 +2,7 @@ package progress
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"coup/checker/internal/hist"
@@ -52,6 +53,29 @@ func (a *availability) failedMaintenance() {
 				hist.Time(last.To), last.Error))
 		}
 		reported = append(reported, last.Operation)
+	}
+}
+
+// lostEffects reports each required operation that had an effect, and that in the end only claimed to succeed.
+func (a *availability) lostEffects() {
+	worked, required, lost := map[string]bool{}, map[string]bool{}, map[string]record.MaintenanceCall{}
+	for _, f := range a.evidence.Faults {
+		named := slices.ContainsFunc(a.evidence.Plan, func(p record.Plan) bool { return p.Fault == f.Name && !p.Optional })
+		for _, c := range f.Maintenance {
+			switch required[c.Operation] = required[c.Operation] || named; {
+			case c.NoEffect:
+				lost[c.Operation] = c
+			case c.Succeeded:
+				worked[c.Operation] = true
+				delete(lost, c.Operation)
+			}
+		}
+	}
+	for _, operation := range slices.Sorted(maps.Keys(lost)) {
+		if c := lost[operation]; worked[operation] && required[operation] {
+			record.AddDoubt(&a.found, doubt.LostEffect, fmt.Sprintf("The maintenance operation %s may have stopped "+
+				"working: it succeeded on %s at %s, but no longer had a visible effect.", operation, c.Node, hist.Time(c.To)))
+		}
 	}
 }
 

@@ -53,3 +53,16 @@ func TestAnInternalErrorOfMaintenanceNeedsAFault(t *testing.T) {
 		require.Len(t, a.found.Unknown, want)
 	}
 }
+
+func TestRequiredMaintenanceMustKeepItsEffect(t *testing.T) {
+	doubts := func(optional bool, calls ...record.MaintenanceCall) []string {
+		a := newAvailability(record.Evidence{Faults: []record.Fault{{Name: "f", Maintenance: calls}},
+			Plan: []record.Plan{{Fault: "f", Optional: optional}}}, Options{})
+		a.lostEffects()
+		return a.found.Unknown
+	}
+	works, idles := record.MaintenanceCall{Succeeded: true}, record.MaintenanceCall{Succeeded: true, NoEffect: true}
+	require.Len(t, doubts(false, works, idles), 1)
+	require.Empty(t, doubts(false, works, idles, works))
+	require.Empty(t, doubts(true, works, idles))
+}

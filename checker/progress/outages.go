@@ -44,12 +44,15 @@ func (a *availability) outages(healthy []record.Span) {
 	}
 }
 
-// OutagesSoFar returns the outages of a run that was killed. It has not recorded the machine's stalls, so they are
-// inconclusive.
+// OutagesSoFar returns the outages and other failures of service in a run that was killed. It has not recorded the
+// machine's stalls, so they are inconclusive.
 func OutagesSoFar(evidence record.Evidence, options Options) []record.Reason {
 	a := newAvailability(evidence, options)
 	a.outages(healthySpans(a.excuses))
-	a.unexplainedOutages()
+	before, _, _ := workBeforeAndAfter(evidence, a.options)
+	a.failingKinds(a.countRefusals())
+	a.episodes(&before)
+	a.failedMaintenance()
 	if t := evidence.Timeline; t.Quiet > 0 {
 		rest := record.Span{From: t.Quiet, To: max(t.Quiet, hist.LastEvent(evidence.Ops))}
 		for _, owed := range a.excuses.Owed(rest, duty.Serve) {

@@ -95,7 +95,9 @@ func (a *availability) internalErrors() {
 // countRefusals counts the refusals that have no excuse, and returns the ledger of all requests.
 func (a *availability) countRefusals() *requests.Ledger {
 	e, ledger := &a.evidence, requests.NewLedger(a.options.Model, a.options.ExpectedErrors)
-	ledger.AnyNode = a.options.Troubled
+	if a.options.Troubled {
+		ledger.Members = finalMembers(e)
+	}
 	owed := a.excuses.Owed(record.Span{To: record.Never}, duty.Accept)
 	excused := func(op *history.Op) bool {
 		span := inProgress(e, op)
@@ -104,15 +106,41 @@ func (a *availability) countRefusals() *requests.Ledger {
 	}
 	ops := hist.Pointers(e.Ops)
 	if !slices.ContainsFunc(ops, func(op *history.Op) bool { return requests.Refused(op) && !excused(op) }) {
-		return ledger
+		ops = nil // saves the time for the ledger
 	}
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(a.Completion, b.Completion) })
 	var errors startup.Tally
 	count := 0
+	refused := func(text string, at time.Duration) {
+		count++
+		errors.Add(cmp.Or(text, "no response"), at)
+	}
+	// Until the first excuse, a refusal also counts if its node serves only later.
+	var early []*history.Op
+	calm := true
 	for _, op := range ops {
-		if ledger.Add(op, excused(op)) {
-			count++
-			errors.Add(cmp.Or(op.Error, "no response"), op.Invoke)
+		calm = calm && !excused(op)
+		served := ledger.Serves(op.Asked, requests.Changes(op), op.Invoke)
+		switch unexplained := ledger.Add(op, excused(op)); {
+		case unexplained:
+			refused(op.Error, op.Invoke)
+		case calm && requests.Refused(op) && !requests.IsAudit(op):
+			early = append(early, op)
+		case calm && !served && op.Outcome == history.OK:
+			early = slices.DeleteFunc(early, func(was *history.Op) bool {
+				serves := ledger.Serves(was.Asked, requests.Changes(was), was.Invoke)
+				if serves {
+					refused(was.Error, was.Invoke)
+				}
+				return serves
+			})
+		}
+	}
+	for _, f := range e.Faults {
+		for _, c := range f.Maintenance {
+			if !c.Succeeded && (c.Retry || !excused(&history.Op{Invoke: c.From, Return: c.To})) {
+				refused(c.Error, c.From)
+			}
 		}
 	}
 	if most := errors.MostFrequent(); count > 0 {
@@ -120,6 +148,16 @@ func (a *availability) countRefusals() *requests.Ledger {
 			MostFrequent: format.Readable(format.Truncate(most.Text, maxQuoted))}
 	}
 	return ledger
+}
+
+// finalMembers returns the members after background faults. It is empty, but not nil, if the record does not list them.
+func finalMembers(e *record.Evidence) []string {
+	for _, i := range e.Incidents {
+		if i.Kind == record.IncidentMembers {
+			return i.Nodes
+		}
+	}
+	return []string{}
 }
 
 // failingKinds reports the kinds of requests that only failed, while their nodes served others.
@@ -139,14 +177,7 @@ func (a *availability) failingKinds(ledger *requests.Ledger) {
 	}
 	switch {
 	case len(outages) > 0:
-		s := outages[0]
-		span := record.Span{From: slices.Min(s.Tries), To: slices.Max(s.Tries)}
-		anomaly := record.Anomaly{Kind: record.AnomalyOperationOutage, Operation: string(s.Operation), Key: s.Key,
-			Since: span.From, Count: len(s.Tries)}
-		if s.Node != "" {
-			anomaly.Kind, anomaly.Nodes = record.AnomalyNodeRefuses, []string{s.Node}
-		}
-		a.report(anomaly, span, "%s", describeStreaks(outages))
+		a.reportStreaks(outages)
 	case len(undecided) > 0:
 		record.AddDoubt(&a.found, doubt.RefusedKind, fmt.Sprintf("%s The run does not show that such a request works.\n"+
 			"The last error: %s", describeStreaks(undecided), format.Truncate(undecided[0].Error, maxQuoted)))
@@ -158,6 +189,18 @@ func (a *availability) failingKinds(ledger *requests.Ledger) {
 			}
 		}
 	}
+}
+
+// reportStreaks reports kinds that failed for longer than an outage may last.
+func (a *availability) reportStreaks(outages []*requests.Streak) {
+	s := outages[0]
+	span := record.Span{From: slices.Min(s.Tries), To: slices.Max(s.Tries)}
+	anomaly := record.Anomaly{Kind: record.AnomalyOperationOutage, Operation: string(s.Operation), Key: s.Key,
+		Since: span.From, Count: len(s.Tries)}
+	if s.Node != "" {
+		anomaly.Kind, anomaly.Nodes = record.AnomalyNodeRefuses, []string{s.Node}
+	}
+	a.report(anomaly, span, "%s", describeStreaks(outages))
 }
 
 // failedFor returns how long a kind was tried in vain, without excuses, stalls and long pauses between two tries.

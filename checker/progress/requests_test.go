@@ -9,6 +9,7 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/judge/requests"
 )
 
 // steadyWrites returns a minute of writes to three keys at two nodes. errorOf decides which of them fail.
@@ -148,5 +149,58 @@ func TestAnInternalErrorOfAStatusRequestNeedsAnExcuse(t *testing.T) {
 		a := newAvailability(e, Options{ExpectedErrors: []string{c.expected}})
 		a.internalErrors()
 		require.Len(t, a.found.Unknown, c.unknown, name)
+	}
+}
+
+func TestOnlyFinalMembersMustServeEachKind(t *testing.T) {
+	for member, broken := range map[string]int{"n1": 1, "n2": 0} {
+		e := steadyWrites(func(op *history.Op) string {
+			return map[bool]string{true: "no"}[op.Key == "k1" && op.Asked == "n1" && op.Invoke > at(10_000)]
+		})
+		e.Timeline.Again = at(1000)
+		e.Incidents = []record.Incident{{Kind: record.IncidentMembers, Nodes: []string{"n0", member}}}
+		a := newAvailability(e, Options{Troubled: true})
+		a.failingKinds(a.countRefusals())
+		require.Len(t, a.found.Broken, broken, member)
+	}
+}
+
+func TestEarlyRefusalsAndThoseOfMaintenanceAreCounted(t *testing.T) {
+	e := steadyWrites(func(op *history.Op) string { // n1 is a follower
+		return map[bool]string{true: "no"}[op.Asked == "n1" || op.Invoke < at(300)]
+	}, activeFault(9000, 11_000, true)...)
+	e.Faults[0].Maintenance = []record.MaintenanceCall{{Span: record.Span{From: at(9100), To: at(9200)}, Error: "busy"}}
+	a := newAvailability(e, Options{})
+	a.countRefusals()
+	require.Equal(t, &record.Refusals{Count: 4, Times: 3, MostFrequent: "no"}, a.found.Refusals)
+}
+
+func TestWatchingExcusesInternalErrorsOnlyNearADisturbance(t *testing.T) {
+	for name, c := range map[string]struct{ until, failover, timeout, unknown int }{
+		"no sign":          {until: 10_000, unknown: 1},
+		"an outage":        {until: 12_000},
+		"a failover":       {until: 10_000, failover: 12_000},
+		"a later failover": {until: 10_000, failover: 30_000, unknown: 1},
+		"a timeout":        {until: 10_000, timeout: 9000},
+	} {
+		e := steadyWrites(func(op *history.Op) string {
+			return map[bool]string{true: "XX000"}[op.Invoke >= at(10_000) && op.Invoke <= at(c.until)]
+		})
+		e.Endpoints, e.Ops[c.timeout/50].Outcome = []record.Endpoint{{Node: "n0"}}, history.Info
+		e.Observations = []record.Observation{{Server: "a"}, {Server: "b", Asked: at(c.failover), Time: at(c.failover)}}
+		a := newAvailability(e, Options{})
+		a.internalErrors()
+		require.Len(t, a.found.Unknown, c.unknown, name)
+	}
+}
+
+func TestARepeatedValueMustBeAccepted(t *testing.T) {
+	for process, unknown := range map[int]int{0: 0, requests.FirstRepeatProcess: 1} {
+		a := newAvailability(steadyWrites(func(op *history.Op) string {
+			op.Process, op.In = process, history.Int(op.Index%7)
+			return map[bool]string{true: "no"}[op.In == history.Int(3)]
+		}), Options{})
+		a.failingKinds(a.countRefusals())
+		require.Len(t, a.found.Unknown, unknown)
 	}
 }

@@ -28,7 +28,7 @@ func (a *availability) unexpiredLease() {
 		for i := range key.Ops {
 			op := &key.Ops[i]
 			if !findsHeld(op) {
-				if op.F != history.Read {
+				if op.F != history.Read && (op.F != history.Acquire || op.Outcome != history.Fail) {
 					if lastSign = max(lastSign, op.Invoke); op.Return != history.Never {
 						lastSign = max(lastSign, op.Return)
 					}

@@ -22,6 +22,17 @@ func ActiveDuring(faults []Fault, span Span) (found []Fault) {
 	return found
 }
 
+// ByAction returns the faults with each round replaced by its actions. A round excuses nothing by itself.
+func ByAction(faults []Fault) (all []Fault) {
+	for _, f := range faults {
+		if f.Actions == nil {
+			all = append(all, f)
+		}
+		all = append(all, f.Actions...)
+	}
+	return all
+}
+
 // Overlapping reports whether any two faults were active at the same time.
 func Overlapping(faults []Fault) bool {
 	return slices.ContainsFunc(faults, func(f Fault) bool {
@@ -135,6 +146,9 @@ type Fault struct {
 	// TriggerKills are the nodes whose power it cut before From, perhaps several times, in order to reach a crash point.
 	TriggerKills []string
 
+	// IntactUntil is a time by which a disk fault had not yet failed a call, or 0.
+	IntactUntil time.Duration
+
 	// Effect is what the fault declared that it may do.
 	Effect Effect
 	Custom bool // the system under test defines it
@@ -171,6 +185,9 @@ type Fault struct {
 
 	// StepError is the error of a step that the fault performed while it was active, or empty if no step failed.
 	StepError string
+	// HungShutdown means that a node did not stop within its grace period. A stall of the machine cannot explain that,
+	// because the node was killed before it could show that it was only late.
+	HungShutdown bool
 
 	// Did is what was done to the targets, such as "killed". It is set only if the fault's name implies a role, such as
 	// leader, and it is unknown whether the targets had that role.
@@ -185,6 +202,12 @@ type Fault struct {
 
 	// Membership holds the membership requests that it sent; nil if it records none.
 	Membership *membership.History
+
+	// Actions holds what the actors of a round did, each as a fault with the round's ID and name. It is nil for other
+	// faults, and for a round whose end was not recorded.
+	Actions []Fault
+	// SparesLeader is set for such an action if it, and all that overlap it, left a known leader alone.
+	SparesLeader bool
 
 	Clocks []Clock // clocks that it skewed, or may have skewed
 }
@@ -278,4 +301,5 @@ type MaintenanceCall struct {
 	Succeeded       bool
 	Error           string
 	Retry           bool // it repeats a refused operation that had worked before, while the cluster served
+	NoEffect        bool // it succeeded, but the operation had no visible effect at that time
 }

@@ -22,6 +22,8 @@ const (
 	IncidentNotFormed IncidentKind = "not-formed"
 	// IncidentDeadline is a wait for Goal that began at Since, and that the run gave up at At.
 	IncidentDeadline IncidentKind = "deadline"
+	// IncidentMembers lists in Nodes the members that background faults have left, once the cluster has settled.
+	IncidentMembers IncidentKind = "members"
 )
 
 // An Incident is a fact about the nodes that neither the history nor their status shows. It carries no verdict. Its
@@ -35,6 +37,9 @@ type Incident struct {
 	Exit    *Exit    `json:"exit,omitempty"`
 	Log     []string `json:"log,omitempty"`     // the relevant lines of the node's log
 	Repeats int      `json:"repeats,omitempty"` // further matching lines that this incident stands for
+	// NoDeath means that the line speaks of a death by a signal, although the kernel had reported every exit of the
+	// node's child processes, and none of them had crashed or failed.
+	NoDeath bool `json:"no_death,omitempty"`
 	// Injecting lists the faults that were being injected. A fault is recorded only after its injection.
 	Injecting []Injection `json:"injecting,omitempty"`
 

@@ -26,6 +26,15 @@ func Lasting(reasons []checker.Reason) (lasting []checker.Reason) {
 	return lasting
 }
 
+// BesideKnown returns the reasons that keep a run inconclusive even if all its failures are known. An early end is not
+// among them, because it matters only if too little was tested.
+func BesideKnown(reasons []checker.Reason) []checker.Reason {
+	return slices.DeleteFunc(Lasting(reasons), func(r checker.Reason) bool {
+		endedEarly := r.Checker == checker.NameRun && r.Doubt == "" && r.Anomaly == nil
+		return r.Verdict != checker.Inconclusive || endedEarly
+	})
+}
+
 // comparers are the checkers that cannot decide if a run ends before they have enough to compare.
 var comparers = []string{checker.NameObjects, checker.NameDurability, checker.NameLeaders, checker.NameVotes,
 	checker.NameIndexes, checker.NameStates, checker.NameConsistency, checker.NameMembership, checker.NameLeaseReads}

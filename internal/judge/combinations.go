@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -22,6 +23,40 @@ func addCombination(f *record.Fault, heal nemesis.Event) {
 	if heal.Crashes > 0 {
 		f.Restarted, f.Lost = slices.Sorted(maps.Keys(heal.Combination.Killed)), lost(heal.Combination.Killed)
 	}
+	addActions(f, heal.Actions())
+}
+
+// addActions adds the actions of a round.
+func addActions(f *record.Fault, actions []nemesis.RoundAction) {
+	slices.SortStableFunc(actions, func(a, b nemesis.RoundAction) int {
+		return cmp.Compare(a.Install.Start, b.Install.Start)
+	})
+	for i, a := range actions {
+		joined, _ := JoinFaults([]nemesis.Event{a.Install, a.Heal}) // without its healing, an action never ends
+		if len(joined) == 0 {
+			f.Actions = nil
+			return
+		}
+		action := joined[0]
+		if action.Name = f.Name; i > 0 { // an excuse finds its fault by this time
+			action.Begun = max(action.Begun, f.Actions[i-1].Begun+1)
+		}
+		if action.Attempt == record.Installed && len(action.Killed) > 0 { // unlike the search, it has no triggers
+			action.Unclear = false
+		}
+		action.SparesLeader = !slices.ContainsFunc(actions, func(other nemesis.RoundAction) bool {
+			return other.Install.Start <= a.Heal.End && other.Heal.End >= a.Install.Start && mayHitLeader(other.Install)
+		})
+		f.Actions, f.CrashHits = append(f.Actions, action), append(f.CrashHits, action.CrashHits...)
+		f.Restarted = append(f.Restarted, nemesis.Without(action.Killed, f.Restarted...)...)
+		f.Lost = cmp.Or(f.Lost, action.Lost)
+	}
+}
+
+// mayHitLeader reports whether an action may cause a failover. Failovers that follow each other at once can keep a
+// correct cluster from serving, although it has a quorum at all times.
+func mayHitLeader(e nemesis.Event) bool {
+	return len(e.Leaders) != 1 || len(e.Targets) != 1 || e.Targets[0] == e.Leaders[0]
 }
 
 // reachedCombinations adds the conditions that the faults have observed to those that the run planned to combine, which

@@ -57,6 +57,7 @@ func evidenceOf(r rundir.Record) checker.Evidence {
 	aim(e.Faults, events, e.Observations)
 	e.Problems = append(e.Problems, derive(e.Faults, events, info)...)
 	e.Findings = append(e.Findings, refusedFaults(e, events, info.Check)...)
+	e.Findings = append(e.Findings, hungShutdowns(e, events, info.Check)...)
 	checkActionLogs(&e, r, events)
 	info.Check.Processes.Apply(&e)
 	return e

@@ -36,6 +36,7 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 			} else {
 				f.Healing, f.Reason = checker.NotHealed, e.Reason
 			}
+			f.HungShutdown = f.HungShutdown || e.ShutdownHung()
 			addMaintenance(f, e)
 			addCombination(f, e)
 			for _, lapse := range e.Lapses { // from then on, the fault may have been active, but is not proven
@@ -60,7 +61,8 @@ func Installed(e nemesis.Event) checker.Fault {
 		Healing: checker.Unhealed, Reason: e.Reason, Breach: e.Breach, Begun: e.Start, From: e.End, To: checker.Never,
 		Cleared: checker.Never,
 		Clocks:  clocks(e.Clocks), Brief: e.Brief, Effect: nemesis.EffectOf(e), TriggerKills: e.TriggerKills,
-		Routine: fault.Class == nemesis.ClassOperator && len(e.Maintenance) > 0,
+		Routine: fault.Class == nemesis.ClassOperator && len(e.Maintenance) > 0, IntactUntil: e.IntactUntil,
+		HungShutdown: e.ShutdownHung(),
 	}
 	addMaintenance(&f, e)
 	for _, node := range e.Targets {

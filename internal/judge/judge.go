@@ -39,6 +39,7 @@ func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 		options.Pages = filepath.Join(r.Dir, rundir.DirPages)
 	}
 	report := check(ctx, evidence, options)
+	DoubtInherited(r.Info.Inherited, &report)
 	report.DistinctFailures = Failures(r, report.Reasons)
 	noteStrictDisks(r, &report)
 	report.Scope = withAdded(report.Scope, r.Info.AddedScope)

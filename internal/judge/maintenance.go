@@ -19,7 +19,7 @@ func addMaintenance(f *checker.Fault, e nemesis.Event) {
 		if !c.Unsent && e.Combination == nil { // the faults of a combination explain a refusal
 			f.Maintenance = append(f.Maintenance, record.MaintenanceCall{Span: record.Span{From: c.Start, To: c.End},
 				Operation: nemesis.Recorded(e).Maintenance(), Node: c.Node, Succeeded: c.Outcome == history.OK,
-				Error: c.Error, Retry: c.Retry})
+				Error: c.Error, Retry: c.Retry, NoEffect: c.NoEffect})
 		}
 		if c.MayBlock > 0 {
 			f.Blocked = append(f.Blocked, checker.Span{From: c.Start, To: min(c.End, c.Start+c.MayBlock)})
@@ -43,6 +43,11 @@ func untestedMaintenance(events []nemesis.Event) (notes []string) {
 			notes = append(notes, fmt.Sprintf("The maintenance operation %s was not tested, because it never succeeded "+
 				"in %s. The first error: %s", operation, format.Of(len(all), "call"), cmp.Or(all[0].Error, "none was given")))
 		case slices.ContainsFunc(all, func(c nemesis.MaintenanceCall) bool { return c.Effect != "" }):
+			succeeded := slices.DeleteFunc(all, func(c nemesis.MaintenanceCall) bool { return c.Outcome != history.OK })
+			if succeeded[len(succeeded)-1].NoEffect {
+				notes = append(notes, fmt.Sprintf("The maintenance operation %s was not tested to the end, because its "+
+					"later calls succeeded with no visible effect. Check that the server still carries it out.", operation))
+			}
 		case slices.ContainsFunc(all, func(c nemesis.MaintenanceCall) bool { return c.NoEffect }):
 			notes = append(notes, fmt.Sprintf("The maintenance operation %s was not tested, because it had no visible "+
 				"effect: no file operation, log line or new leader. Check that the server carries it out.", operation))

@@ -25,7 +25,7 @@ type refusal struct {
 }
 
 // refusedFaults reports each fault type that had worked, and whose command then failed: until the end of the run, or
-// for longer than an outage may last. Another active fault, a planned exit or a stall excuses an attempt.
+// for longer than an outage may last. Another active fault or a planned exit excuses an attempt.
 func refusedFaults(e checker.Evidence, events []nemesis.Event, check rundir.CheckOptions) (reasons []checker.Reason) {
 	proven, open := slices.Clone(check.Proven), map[string]refusal{}
 	for _, event := range events {
@@ -51,6 +51,7 @@ func refusedFaults(e checker.Evidence, events []nemesis.Event, check rundir.Chec
 }
 
 func excusesRefusal(e checker.Evidence, attempt nemesis.Event, check rundir.CheckOptions) bool {
+	e.Stalls = nil // only a later success shows that a stall was the cause
 	unproven := checker.Fault{Attempt: checker.Indeterminate, Begun: attempt.Start, From: attempt.End}
 	return len(record.ActiveDuring(e.Faults, checker.Span{From: attempt.Start, To: attempt.End})) > 0 ||
 		duty.Build(e, duty.Limits{Members: check.Members, Start: check.Start}).Spoiled(unproven)

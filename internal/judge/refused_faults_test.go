@@ -29,9 +29,9 @@ func TestARefusedFaultMustWorkAgainSoon(t *testing.T) {
 	}
 	soak := rundir.CheckOptions{Proven: []string{"snapshot"}}
 	require.Len(t, refusedFaults(checker.Evidence{}, attempts("r"), soak), 1)
-	for _, excused := range []checker.Evidence{
-		{Stalls: []checker.Span{{To: ms(9)}}}, {Faults: []checker.Fault{{Attempt: checker.Installed, Cleared: ms(9)}}},
-	} {
-		require.Empty(t, refusedFaults(excused, attempts("r"), soak))
-	}
+	disturbed := checker.Evidence{Faults: []checker.Fault{{Attempt: checker.Installed, Cleared: ms(9)}}}
+	require.Empty(t, refusedFaults(disturbed, attempts("r"), soak))
+	stalled := checker.Evidence{Stalls: []checker.Span{{To: ms(9)}}}
+	require.Len(t, refusedFaults(stalled, attempts("r"), soak), 1)
+	require.Empty(t, refusedFaults(stalled, attempts("ri"), soak))
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -39,4 +40,12 @@ func TestAFaultThatIsNoLongerInjectedPreventsAPass(t *testing.T) {
 		}
 		require.Len(t, s.Conclude(checker.Options{}), want, windows)
 	}
+}
+
+func TestAnOutageAddsUpAcrossWindows(t *testing.T) {
+	s := Soak{MaxOutage: 10 * time.Second}
+	require.Empty(t, s.Add(Window{First: true, Served: true, After: ms(6000)}))
+	require.Empty(t, s.Add(Window{Served: true, Before: ms(3000), After: ms(6000)}))
+	require.Len(t, s.Add(Window{Served: true, Before: ms(4000), After: ms(6000)}), 1)
+	require.Empty(t, s.Add(Window{First: true, Served: true, Before: ms(4000)}), "the cluster is new")
 }

@@ -102,7 +102,7 @@ func (r *Run) Accept(ctx context.Context, a search.Assignment, e testbed.Environ
 	if err := r.CheckRealNodes(e.Name); err != nil {
 		return err
 	}
-	if err := r.Build(ctx); err != nil || !a.Member.Additional() {
+	if err := r.Build(ctx); err != nil || !a.Member.Confined() {
 		return err
 	}
 	return netns.Confine(a.Directories()...)

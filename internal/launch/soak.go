@@ -1,11 +1,15 @@
 package launch
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 
+	"coup/internal/campaign/ledger"
 	"coup/internal/campaign/soak"
 	"coup/internal/present/terminal"
 	"coup/internal/process"
@@ -16,6 +20,7 @@ import (
 	"coup/internal/version"
 	"coup/nemesis"
 	"coup/systems"
+	"coup/systems/file"
 )
 
 // RotateFaults lets the windows of a soak rotate through all supported faults, not just those that fit into the first
@@ -35,12 +40,63 @@ func (r *Run) RotateFaults(selection nemesis.Selection) (always []string) {
 func (r *Run) Soak(e testbed.Environment, observer runner.Observer, s soak.Soak) soak.Soak {
 	s.Setup = runner.Setup{
 		Options: r.Options, Faults: r.Selected, System: r.System, Start: e.Start, Observer: observer,
-		Command: r.commandLine(), Version: version.Self(),
+		Command: r.commandLine(), Version: version.Self(), Known: r.Known,
 	}
 	s.Alive = func(status string) { process.Notify("READY=1\nWATCHDOG=1\nSTATUS=" + status) }
 	r.Skipped = append(r.Skipped, s.LeftOut()...)
 	s.Skipped = r.Skipped
 	return s
+}
+
+// Origin returns the origin of a new soak.
+func (r *Run) Origin(subject ledger.Subject) soak.Origin {
+	origin := soak.Origin{Subject: &subject, Known: r.Known}
+	if r.System.Traits().Attached == nil {
+		origin.Start, origin.Rules = r.startOf(r.Options.System), r.rulesOf(r.Options.System)
+	}
+	return origin
+}
+
+// startOf returns a digest of how a system file starts a node now, or "" if name is no valid system file.
+func (r *Run) startOf(name string) string {
+	system, err := r.Testbed.FindSystem(name)
+	scripted, ok := system.(systems.Scripted)
+	if err != nil || !ok {
+		return ""
+	}
+	description, _ := scripted.Code()
+	return fmt.Sprintf("%.6x", sha256.Sum256([]byte(description)))
+}
+
+// rulesOf is like startOf, for what the system file counts as a failure.
+func (r *Run) rulesOf(name string) string {
+	system, err := r.Testbed.FindSystem(name)
+	described, ok := system.(*file.System)
+	if err != nil || !ok {
+		return ""
+	}
+	t := described.Traits()
+	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %v %v %v %v", described.Broken,
+		t.ExpectedErrors, systems.Consistency(system), described.Isolation(), systems.QueueGuarantee(system), t.Failover,
+		t.Start, t.MaxClockOffset)))
+}
+
+// Resumable is like [soak.Resumable], but also requires that the nodes would be started and checked as before.
+func (r *Run) Resumable(dir string) error {
+	info, recorded, err := soak.Recorded(dir)
+	var o runner.Options
+	err = cmp.Or(soak.Resumable(dir), err, json.Unmarshal(info.Options, &o))
+	if err != nil || recorded.Origin.Start == "" {
+		return err
+	}
+	if now := r.startOf(o.System); now != "" && now != recorded.Origin.Start { // LoadSoak reports an invalid file
+		return fmt.Errorf("start, environment, files or image has changed in %s, so it would test another system", o.System)
+	}
+	if now, before := r.rulesOf(o.System), recorded.Origin.Rules; now != "" && before != "" && now != before {
+		return fmt.Errorf("broken, expected_errors, a guarantee or a time limit has changed in %s: restore it, or start "+
+			"a new soak", o.System)
+	}
+	return nil
 }
 
 // LoadSoak adopts the settings of a soak to resume, and removes its former cluster.
@@ -70,10 +126,8 @@ func (r *Run) LoadSoak(ctx context.Context, dir string) (e testbed.Environment, 
 	if r.System, err = r.Testbed.FindSystem(o.System, o.Containers...); err != nil {
 		return e, recorded, refuse(err)
 	}
-	if o.Endpoints != nil {
-		if err := r.System.Check(o.Settings()); err != nil {
-			return e, recorded, refuse(err)
-		}
+	if err := r.System.Check(o.Settings()); err != nil { // it also learns what the client supports
+		return e, recorded, refuse(err)
 	}
 	if len(o.Faults) > 0 {
 		if r.Selected, err = nemesis.Parse(strings.Join(o.Faults, ","), systems.Faults(r.System)...); err != nil {
@@ -85,7 +139,7 @@ func (r *Run) LoadSoak(ctx context.Context, dir string) (e testbed.Environment, 
 			return e, recorded, refuse(err)
 		}
 	}
-	r.Options = o
+	r.Options, r.Known = o, recorded.Origin.Known
 	if e, err = r.Testbed.ChooseFor(ctx, info.Environment, r.System); err != nil {
 		return e, recorded, err
 	}

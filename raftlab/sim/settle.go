@@ -84,6 +84,15 @@ func (w *World) settle() error {
 	return w.Err()
 }
 
+// FinalMembers returns the members of a cluster that has settled.
+func (w *World) FinalMembers() (ids []string) {
+	members, _ := w.inForce()
+	for _, id := range members.Members() {
+		ids = append(ids, string(id))
+	}
+	return ids
+}
+
 // introduce restarts the read-only peers with the current members as upstreams. The membership was uncertain until
 // there was a leader.
 func (w *World) introduce() {

@@ -130,6 +130,9 @@ func (s *System) KnownFailures() []checker.KnownFailure {
 	var version string
 	if slices.ContainsFunc(s.Known, func(e findings.Entry) bool { return len(e.Versions) > 0 }) {
 		version, _ = s.Product(context.Background())
+		if version == "" && len(s.Packages) > 0 && s.release == "" && !s.attached() && !s.containers() {
+			version = "unpackaged" // the program comes from elsewhere, and may have the fix
+		}
 	}
 	return findings.In(version, s.Known)
 }

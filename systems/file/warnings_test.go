@@ -94,6 +94,10 @@ sql = {protocol = "Postgres", level = "REPEATABLE_READ"}`)
 }
 
 func TestAKnownFailureAppliesOnlyToItsVersions(t *testing.T) {
+	unpackaged, err := readText(t, "start = ['s']\npackages = ['not-installed']\n"+
+		"[[known_failures]]\nsignature = 'outage'\nversions = ['1.2.0']\nlink = 'l'")
+	require.NoError(t, err)
+	require.Empty(t, unpackaged.KnownFailures())
 	for version, want := range map[string]int{"v1.2.0": 1, "v1.2.1": 0} {
 		s, err := readText(t, "start = ['s']\nprogram.s = ['go', 'install', 'example.org/s@{version}']\nversion = '"+version+
 			"'\n[[known_failures]]\nsignature = 'outage'\nversions = ['1.2.0']\nlink = 'l'")

@@ -64,7 +64,7 @@ func Windows(e record.Evidence, g guarantee.Guarantee, failover time.Duration) (
 	for i := range all {
 		w := &all[i]
 		for _, f := range record.ActiveDuring(faults, record.Span{From: w.From - 1, To: plus(w.To, 1)}) {
-			w.Faults = append(w.Faults, f.ID)
+			w.Faults = slices.Compact(append(w.Faults, f.ID))
 		}
 		if !w.Failover {
 			w.Synced = lastTotalLoss(e, w.From)
@@ -80,7 +80,7 @@ func Windows(e record.Evidence, g guarantee.Guarantee, failover time.Duration) (
 }
 
 func attempted(e record.Evidence) []record.Fault {
-	return slices.DeleteFunc(slices.Clone(e.Faults), func(f record.Fault) bool { return f.Attempt == record.Skipped })
+	return slices.DeleteFunc(record.ByAction(e.Faults), func(f record.Fault) bool { return f.Attempt == record.Skipped })
 }
 
 // SyncDelays returns the periods that do not count toward the bound of a power loss, ordered as by delays.

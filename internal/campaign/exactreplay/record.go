@@ -144,7 +144,7 @@ func readRecord(dir string) (r record, err error) {
 	if err != nil {
 		return r, err
 	}
-	if err := json.Unmarshal(text, &r); err != nil {
+	if err := plaintext.RewordJSON(json.Unmarshal(text, &r)); err != nil {
 		return r, fmt.Errorf("%s: %w", recordFile, err)
 	}
 	if r.Version > recordVersion {

@@ -8,13 +8,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"time"
 
 	"coup/checker"
-	facts "coup/checker/record"
+	"coup/internal/judge"
 	"coup/internal/present/report"
 	"coup/internal/process"
 	"coup/internal/run/rundir"
@@ -89,9 +88,6 @@ func Ordered() *Order {
 // runTimeout bounds a run in real time, like the default timeout of "go test".
 var runTimeout = 10 * time.Minute
 
-// crashLine matches the line with which the Go runtime explains a crash.
-var crashLine = regexp.MustCompile(`(?m)^(panic: |fatal error: ).*$`)
-
 // Do runs an order in a new process. A run that fails is kept in o.Results with everything that [Load] needs.
 func (t Test) Do(ctx context.Context, o Order) (done Outcome, err error) {
 	if o.Staging, err = Stage(o.Results); err != nil {
@@ -140,37 +136,9 @@ func (t Test) Do(ctx context.Context, o Order) (done Outcome, err error) {
 
 // explain returns the finding for a child that exited before its run was complete.
 func (t Test) explain(output, exit string, timedOut bool) checker.Reason {
-	r := checker.Reason{Verdict: checker.Harness, Checker: checker.NameProcesses}
-	lines := strings.Split(strings.TrimSpace(output), "\n")
-	r.Details = lines[max(0, len(lines)-40):]
-	crash := crashLine.FindStringIndex(output)
-	if crash != nil {
-		lines = strings.Split(strings.TrimSpace(output[crash[0]:]), "\n")
-		r.Details = lines[:min(len(lines), 40)]
-	}
-	switch {
-	case timedOut:
-		r.Text = fmt.Sprintf("The run did not end within %v, probably because a goroutine never blocks.", runTimeout)
-		r.Details = strings.Split(strings.TrimSpace(runningGoroutine.FindString(output)), "\n")
-	case crash == nil:
-		r.Text = fmt.Sprintf("The test exited during the run (%v). A node must call Host.Fail instead of os.Exit or "+
-			"log.Fatal.", exit)
-	case strings.Contains(lines[0], "couptest.Simulate:") || strings.Contains(lines[0], "test timed out"):
-		r.Text = "The run is stuck: " + lines[0]
-	case t.Inexact == "" && strings.HasPrefix(lines[0], "panic: "):
-		// The patched runtime turns the panic of a node into an exit of that node.
-		r.Text = "A goroutine that belongs to no node crashed the test: " + lines[0]
-	case strings.Contains(lines[0], syscall.EIO.Error()) || strings.Contains(lines[0], syscall.ENOSPC.Error()):
-		r.Text = "A node panicked after a disk fault and ended the whole test. It must call Host.Fail instead: " + lines[0]
-	default:
-		r.Verdict, r.Text = checker.Violation, "A node crashed: "+lines[0]
-		r.Anomaly = &checker.Anomaly{Kind: facts.AnomalyExit, Crash: &facts.Crash{Line: lines[0]}, Wording: r.Text}
-	}
-	return r
+	return judge.TestExit{Output: output, Status: exit, TimedOut: timedOut, Limit: runTimeout,
+		Exact: t.Inexact == ""}.Reason()
 }
-
-// runningGoroutine matches the stack of the simulated goroutine that was running when the child got SIGQUIT.
-var runningGoroutine = regexp.MustCompile(`(?m)^goroutine .*synctest bubble.*:\n(?:.+\n)+`)
 
 // outputFile holds the output of a child that crashed.
 const outputFile = "output.txt"

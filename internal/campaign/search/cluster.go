@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/cluster"
 	"coup/history"
 	"coup/internal/judge/clusters"
+	"coup/internal/judge/outside"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
 )
@@ -23,6 +25,8 @@ type Cluster struct {
 	Avoiding string `json:"avoiding"` // see Search.Starting
 	// Problem says why the cluster has no verdict. It is nil if there is one.
 	Problem *checker.Reason `json:"problem,omitempty"`
+
+	leftovers []outside.Write // the files behind Left
 }
 
 // errNotStarted means that a cluster was interrupted before its run had begun.
@@ -55,11 +59,16 @@ func (g *searching) cluster(a *attempt) (Cluster, error) {
 		}
 	}}
 	if g.KeepGoing {
-		watch.patience = time.Minute + 10*traits.Failover + 2*traits.Restart(setup.Options.Nodes)
+		watch.patience = time.Minute + traits.Start + 10*traits.Failover + 2*traits.Restart(setup.Options.Nodes)
 	}
 	setup.Observer = relay{watch, g, a}
+	setup.Aside = setup.Aside || a.Role != clusters.Planned
+	left := watchLeftovers(&setup, g.tracedIn(a))
 	conclusion, err := g.Run(ctx, g.killCtx, setup, a.member)
 	c := Cluster{Conclusion: conclusion, Facts: a.Facts, Seed: setup.Options.Seed, Avoiding: a.avoiding}
+	c.leftovers = left()
+	c.Left = outside.Directories(c.leftovers, func(outside.Write) bool { return true })
+	c.Recovered = outside.Directories(c.leftovers, outside.Write.IsState)
 	c.Stalled, c.Stopped = watch.stalled, context.Cause(a.worker.ctx) == errStopped && c.Report.Verdict != checker.Pass
 	for _, f := range conclusion.Report.DistinctFailures {
 		watch.Failure(f)
@@ -68,6 +77,39 @@ func (g *searching) cluster(a *attempt) (Cluster, error) {
 		c.noteLastSuccesses()
 	}
 	return c, err
+}
+
+// tracedIn returns the files of earlier clusters whose uses a cluster traces. Only a control can afford that.
+func (g *searching) tracedIn(a *attempt) (files []outside.Write) {
+	if a.Role == clusters.Control {
+		g.locked(func() {
+			for _, c := range g.result.Clusters {
+				files = append(files, c.leftovers...)
+			}
+		})
+	}
+	return files
+}
+
+// watchLeftovers returns a function that lists, after the run, the files outside {data} that its nodes have left or
+// recovered from. It sees nothing of a run in another process; see [Member.outside].
+func watchLeftovers(s *runner.Setup, traced []outside.Write) func() []outside.Write {
+	var started []outside.Observer
+	start := s.Start
+	s.Start = func(ctx context.Context, options cluster.Options) (cluster.Cluster, error) {
+		c, err := start(outside.WithWatch(ctx, traced), options)
+		if o, sees := c.(outside.Observer); sees && err == nil {
+			started = append(started, o)
+		}
+		return c, err
+	}
+	return func() (all []outside.Write) {
+		for _, o := range started {
+			writes, _ := o.OutsideWrites() // a write that is not seen excuses nothing
+			all = append(all, writes...)
+		}
+		return slices.DeleteFunc(all, func(w outside.Write) bool { return !w.Shared || w.Gone && !w.IsState() })
+	}
 }
 
 // noteLastSuccesses sets LastRead and LastChange. Without a history they stay 0, which explains no outage.

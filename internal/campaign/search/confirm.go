@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"coup/internal/format"
 	"coup/internal/judge/clusters"
 	"coup/internal/run/plan"
 	"coup/internal/run/rundir"
@@ -30,28 +31,33 @@ func (g *searching) confirm() {
 		if number == 0 {
 			return
 		}
-		setup, err := g.repetition(number, role)
+		facts := clusters.Facts{Role: role, Confirms: number,
+			Smaller: role == clusters.Confined && g.result.Clusters[number-1].record().MayNeedNodes()}
+		setup, err := g.repetition(facts)
 		if err != nil { // the failure stays unconfirmed
 			g.note(fmt.Sprintf("cluster %d cannot be replayed: %v", number, err))
 			return
 		}
 		g.locked(func() {
-			g.note(fmt.Sprintf("running a %s for cluster %d, alone and at full size", role, number))
-			g.start(&attempt{Facts: clusters.Facts{Role: role, Confirms: number}, worker: g.newWorker(0), setup: setup})
+			g.note(fmt.Sprintf("repeating cluster %d alone, with %s (%s)", number,
+				format.Of(setup.Options.Nodes, "node"), role))
+			g.start(&attempt{Facts: facts, worker: g.newWorker(0), setup: setup})
 		})
 		g.running.Wait()
 	}
 }
 
-// repetition returns the run that repeats a cluster at full size: with its recorded faults, or with none for a control.
-func (g *searching) repetition(number int, role clusters.Role) (runner.Setup, error) {
-	s := g.attempts[number-1].setup
+// repetition returns the run that repeats a cluster: with its recorded faults, or with none for a control.
+func (g *searching) repetition(f clusters.Facts) (runner.Setup, error) {
+	s := g.attempts[f.Confirms-1].setup
 	o := &s.Options
-	s.Observer, o.Nodes, o.Rate = g.Setup.Observer, g.Setup.Options.Nodes, g.Setup.Options.Rate
+	if s.Observer = g.Setup.Observer; !f.Smaller {
+		o.Nodes, o.Rate = g.Setup.Options.Nodes, g.Setup.Options.Rate
+	}
 	o.Required, o.Share, o.EssentialsFrom, o.StopAtViolation = nil, schedule.Share{}, 0, true
 	o.Schedule, o.Duration = []nemesis.Planned{}, o.WarmUp+leastWorkload
-	if role == clusters.Confirmation {
-		dir := g.result.Clusters[number-1].Dir
+	if f.Role != clusters.Control {
+		dir := g.result.Clusters[f.Confirms-1].Dir
 		if dir == "" {
 			return s, errors.New("it has left no record")
 		}
@@ -60,7 +66,7 @@ func (g *searching) repetition(number int, role clusters.Role) (runner.Setup, er
 			return s, err
 		}
 		if t := info.Timeline; t.Load > 0 {
-			o.Duration = max(o.Duration, cmp.Or(t.Quiet, t.End)-t.Load)
+			o.Duration = max(o.Duration, cmp.Or(t.Quiet, t.End)-t.Load+leastWorkload) // the failure may come a little later
 		}
 		recorded, err := nemesis.Schedule(events, info.Timeline.Load, o.Duration)
 		if err != nil {

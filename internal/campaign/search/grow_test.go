@@ -167,7 +167,9 @@ func TestTheVerdictOfATeam(t *testing.T) {
 	}
 	violation, outage := with(checker.Violation), with(checker.Unavailable)
 	neverServes := func(r *checker.Report) { r.Stats.OK = 0; violation(r) }
+	crash := func(r *checker.Report) { violation(r); r.Reasons[0].Checker = checker.NameProcesses }
 	type ends = map[int]func(*checker.Report)
+	neverForm := ends{2: neverServes, 3: neverServes, 4: neverServes, 5: neverServes}
 	for name, c := range map[string]struct {
 		ends                        ends
 		want                        checker.Verdict
@@ -181,8 +183,11 @@ func TestTheVerdictOfATeam(t *testing.T) {
 		"an error in the second":        {ends{2: with(checker.Harness)}, checker.Inconclusive, 0, 1, 4},
 		"an outage that recurs":         {ends{2: outage, 5: outage}, checker.Unavailable, 0, 2, 5},
 		"an outage that does not":       {ends{2: outage}, checker.Inconclusive, 0, 1, 6},
-		"three nodes that never form":   {ends{2: neverServes, 3: neverServes}, checker.Pass, 0, 1, 5},
-		"a refused write":               {ends{2: violation}, checker.Pass, 2, 1, 6},
+		"three nodes that never form":   {neverForm, checker.Pass, 0, 1, 7},
+		"a rare failure to start":       {ends{2: neverServes}, checker.Inconclusive, 0, 1, 7},
+		"a refused write":               {ends{2: crash, 4: crash, 5: crash}, checker.Pass, 2, 1, 8},
+		"a flaky crash beside a write":  {ends{2: crash, 4: crash}, checker.Inconclusive, 2, 1, 9},
+		"a rare crash beside a write":   {ends{2: crash}, checker.Inconclusive, 2, 1, 8},
 		"a bug beside a refused write":  {ends{2: violation, 5: violation}, checker.Violation, 2, 2, 5},
 		"files that the first has left": {ends{2: violation, 4: violation}, checker.Inconclusive, 2, 1, 4},
 	} {
@@ -200,9 +205,9 @@ func TestTheVerdictOfATeam(t *testing.T) {
 		require.True(t, Exists(r.Dir), name)
 		for _, later := range r.Clusters[3:] {
 			s := f.setups[later.Number]
-			require.Equal(t, 5, s.Options.Nodes, name)
+			require.Equal(t, later.Role == clusters.Confined && c.outside == 0, s.Options.Nodes < 5, name)
 			require.NoError(t, s.Options.Validate(s.Faults), name)
-			require.Equal(t, later.Role == clusters.Confirmation, slices.Equal(s.Options.Faults, []string{"split"}), name)
+			require.Equal(t, later.Role != clusters.Control, slices.Equal(s.Options.Faults, []string{"split"}), name)
 		}
 		if c.want == checker.Pass {
 			require.NotContains(t, r.Report.Scope.Injected, "split", name)
@@ -216,18 +221,21 @@ func TestTheVerdictOfATeam(t *testing.T) {
 }
 
 func TestAKnownFailureOfOneClusterHidesNoNewOneOfAnother(t *testing.T) {
+	known := checker.Failure{Known: "#1", Signature: "crash", Verdict: checker.Violation}
 	f := &fakeTeam{ends: func(number int, r *checker.Report, _ string) time.Duration {
 		switch number {
 		case 1:
 			r.Reasons, r.DistinctFailures = []checker.Reason{{Verdict: checker.Unavailable}}, []checker.Failure{{}}
 			return 30 * time.Second
 		case 2:
-			r.Reasons, r.DistinctFailures = []checker.Reason{{Verdict: checker.Violation}}, []checker.Failure{{Known: "#1"}}
+			r.Reasons, r.DistinctFailures = []checker.Reason{{Verdict: checker.Violation}}, []checker.Failure{known}
 			return 5 * time.Second
 		}
 		return 0
 	}}
-	require.Equal(t, checker.Unavailable, f.do(t).Report.Verdict)
+	got := f.do(t).Report
+	require.Equal(t, checker.Unavailable, got.Verdict)
+	require.Contains(t, got.Reasons[len(got.Reasons)-1].Text, "Another cluster has failed too")
 }
 
 func TestAPassKeepsTheLimitsAndTheDismissedFailuresOfAdditionalClusters(t *testing.T) {
@@ -236,7 +244,7 @@ func TestAPassKeepsTheLimitsAndTheDismissedFailuresOfAdditionalClusters(t *testi
 		case 2:
 			r.Scope.Note(runner.NoteAdditional, "A limit of one.")
 			record.AddNotes(r.Scope, record.NoteSchedule, "The adaptive schedule injected 1 fault.")
-		case 3:
+		case 3, 4, 5:
 			r.Reasons, r.Stats.OK = []checker.Reason{{Verdict: checker.Unavailable}}, 0
 			r.DistinctFailures = []checker.Failure{{Title: "no progress"}}
 		}

@@ -34,6 +34,9 @@ type Member struct {
 // Additional reports whether the cluster only uses idle CPUs.
 func (m Member) Additional() bool { return m.Role == clusters.Additional }
 
+// Confined reports whether the files of the machine must be read-only for its nodes.
+func (m Member) Confined() bool { return m.Additional() || m.Role == clusters.Confined }
+
 // A claim is a symbolic link with the name of a move, because creating one is atomic. Its target is its owner's number.
 const claimPrefix = "claim "
 

@@ -51,8 +51,8 @@ func (g *searching) plan(w *worker) *attempt {
 	if focused {
 		broad, omitted = false, append(omitted, otherFaults)
 	}
-	// These may run to their end, and must leave time for others.
-	if broad || toTheEnd || len(omitted) > 0 || g.avoid.canFocus() && w.clusters > 0 {
+	// These may run to their end, and must leave time for others. A first cluster has no successor if it passes.
+	if w.clusters > 0 && (broad || toTheEnd || len(omitted) > 0 || g.avoid.canFocus()) {
 		length = min(length, max(time.Minute, 15*failover, o.Duration/clusters.EnoughShare))
 	}
 	setup, avoiding := g.avoid.setup(broad, slices.Concat(g.subsets.blamed, omitted)...)

@@ -71,7 +71,7 @@ type outcome struct {
 // Run implements [Search.Run]. The cluster that leads has all CPUs and prints its messages at once, as a single run
 // does. An additional one has a lower priority, so that it does not slow that one down.
 func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup, m Member) (runner.Conclusion, error) {
-	if m.Leads || m.Role == clusters.Confirmation {
+	if m.Leads || m.Role == clusters.Confirmation || m.Role == clusters.Confined {
 		p.CPUs = 0
 	}
 	dir, err := os.MkdirTemp("", "coup-worker-")

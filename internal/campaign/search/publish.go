@@ -21,8 +21,9 @@ import (
 // FileClusters is the file in the directory of a search from which its verdict can be derived again.
 const FileClusters = "clusters.json"
 
-// schema is the version of FileClusters. Version 1 had only planned clusters, and lacks their conditions.
-const schema = 2
+// schema is the version of FileClusters. Version 1 had only planned clusters, and lacks their conditions. Version
+// 2 had no confined replays.
+const schema = 3
 
 // FileEntries is the file in the directory of a search that has the known-failure entries for its new failures.
 const FileEntries = "known-failures.toml"
@@ -159,7 +160,8 @@ func Check(ctx context.Context, dir string) (Result, error) {
 		if _, valid := errors.AsType[*rundir.UnwrittenError](c.Unwritten); c.Unwritten != nil && !valid {
 			return r, fmt.Errorf("cluster %d: %w", c.Number, c.Unwritten)
 		}
-		if r.Grows && c.Number == 1 { // its record has the earlier result of the others
+		supplemented := slices.ContainsFunc(c.Report.Reasons, func(r checker.Reason) bool { return r.In != "" })
+		if r.Grows && (c.Number == 1 || supplemented) { // its record has the earlier result of the others
 			stored, err := rundir.Read(c.Dir)
 			if err != nil {
 				return r, err

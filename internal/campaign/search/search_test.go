@@ -262,6 +262,7 @@ func TestKnownStaleValuesDoNotEndACluster(t *testing.T) {
 	w := &world{}
 	w.search(t, t.Context(), faults, checker.KnownFailure{Signature: "stale value", Link: "x"})
 	require.False(t, w.setups[0].Options.StopAtViolation)
+	require.Equal(t, 10*time.Minute, w.setups[0].Options.Duration, "a pass must cover the whole duration")
 }
 
 func TestOnlyFaultsWithTheSameEffectAreAvoided(t *testing.T) {

@@ -33,18 +33,15 @@ func (r *Result) publishSingle() {
 		return
 	}
 	r.Unwritten = errors.Join(r.Unwritten, rundir.WriteJSON(filepath.Join(r.Dir, FileClusters), r))
-	if slices.ContainsFunc(r.Report.Reasons, failure.IsSymptom) {
+	var scope *checker.Scope
+	doubts := run.Beside(decisive.record())
+	if !slices.ContainsFunc(r.Report.Reasons, failure.IsSymptom) {
+		scope = r.addedScope(run)
+	} else if len(doubts) == 0 {
 		return
 	}
-	var doubts []checker.Reason
-	for _, reason := range run.Verdict().Reasons {
-		if reason.In != decisive.record().In {
-			reason.Checker, reason.Rule, reason.In = checker.NameRun, "", cmp.Or(reason.In, ".")
-			doubts = append(doubts, reason)
-		}
-	}
 	var err error
-	r.Report, err = report.Supplement(r.Dir, r.Report, r.addedScope(run), doubts)
+	r.Report, err = report.Supplement(r.Dir, r.Report, scope, doubts)
 	r.Unwritten = errors.Join(r.Unwritten, err)
 }
 

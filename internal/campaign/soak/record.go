@@ -38,6 +38,7 @@ type startRecord struct {
 	Window time.Duration `json:"window_ns"` // 0 in records of earlier versions
 	Always []string      `json:"always,omitempty"`
 	Info   rundir.Info   `json:"info"`
+	Origin Origin        `json:"origin,omitzero"`
 }
 
 // resumeRecord records that the soak was resumed on a new cluster. Of an earlier end record, only

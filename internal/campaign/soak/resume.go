@@ -31,7 +31,7 @@ func Recorded(dir string) (rundir.Info, Soak, error) {
 		return rundir.Info{}, Soak{}, err
 	}
 	begun := lines[0].Begun
-	return begun.Info, Soak{Window: begun.Window, Always: begun.Always}, nil
+	return begun.Info, Soak{Window: begun.Window, Always: begun.Always, Origin: begun.Origin}, nil
 }
 
 // Check checks a soak from the records in its directory, even if it was killed, and rewrites its report. It checks

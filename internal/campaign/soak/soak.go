@@ -14,8 +14,10 @@ import (
 
 	"coup/checker"
 	facts "coup/checker/record"
+	"coup/internal/campaign/ledger"
 	"coup/internal/format"
 	"coup/internal/judge"
+	"coup/internal/judge/failure"
 	"coup/internal/present/report"
 	"coup/internal/run/pinned"
 	"coup/internal/run/rundir"
@@ -35,7 +37,17 @@ type Soak struct {
 	Begun        func(time.Time) // called with the soak's effective start time; may be nil
 	WindowEnded  func(Window)
 	// Alive, if not nil, is called with a status line every few seconds while the soak makes progress.
-	Alive func(status string)
+	Alive  func(status string)
+	Origin Origin
+}
+
+// An Origin holds what a resumed soak must know about its first command, besides the options. It is empty in the
+// records of earlier releases.
+type Origin struct {
+	Subject *ledger.Subject        `json:"subject,omitempty"`
+	Known   []checker.KnownFailure `json:"known_failures,omitempty"` // the content of --known
+	Start   string                 `json:"start,omitempty"`          // a digest of how the system file starts a node
+	Rules   string                 `json:"rules,omitempty"`          // a digest of what it counts as a failure
 }
 
 // A Window is the result of one window.
@@ -169,7 +181,8 @@ func (s Soak) begin(ctx context.Context) (*soaking, error) {
 	}
 	k := &soaking{Soak: s, begun: begun, report: newReport(dir), first: 1}
 	k.judge.MaxOutage = info.Check.MaxGap
-	k.unwritten = k.appendRecord(record{Begun: &startRecord{At: begun, Window: s.Window, Always: s.Always, Info: info}})
+	k.unwritten = k.appendRecord(record{Begun: &startRecord{At: begun, Window: s.Window, Always: s.Always, Info: info,
+		Origin: s.Origin}})
 	k.mark = rundir.MarkSoak(dir)
 	k.enter(info)
 	return k, nil
@@ -283,6 +296,7 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	}
 	o.Duration, o.Continues = length, o.Adaptive && k.hasOpened()
 	o.Seed = k.seed(n)
+	o.StopAtViolation = o.StopAtViolation && !failure.ListsStaleValues(setup.KnownFailures())
 	if o.Adaptive {
 		o.Required = slices.Concat(o.Required, nemesis.Without(k.retries(), o.Required...))
 	}

@@ -2,6 +2,7 @@ package soak
 
 import (
 	"context"
+	"crypto/rand"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/testing/inprocess"
 	"coup/systems"
@@ -54,11 +56,11 @@ func TestTheVerdictOfASoak(t *testing.T) {
 	for name, c := range map[string]struct {
 		cluster   cluster.Cluster
 		system    systems.System
-		duration  time.Duration
-		interrupt bool // after the first window
+		duration  time.Duration // at least one whole window runs; a stall in it must not call for another
+		interrupt bool          // after the first window
 		want      checker.Verdict
 	}{
-		"to its end":   {inprocess.Cluster{}, inprocess.NewRegisters(), time.Second, false, checker.Pass},
+		"to its end":   {inprocess.Cluster{}, inprocess.NewRegisters(), time.Millisecond, false, checker.Pass},
 		"interrupted":  {inprocess.Cluster{}, inprocess.NewRegisters(), time.Hour, true, checker.Inconclusive},
 		"a lost write": {inprocess.Cluster{}, forgetful{inprocess.NewRegisters()}, time.Hour, false, checker.Violation},
 		"a crash":      {crashing{}, inprocess.NewRegisters(), time.Hour, false, checker.Violation},
@@ -126,4 +128,30 @@ type replaceable struct{ *inprocess.Registers }
 
 func (r *replaceable) Connect(systems.Settings, func() []cluster.Node) (systems.Connection, error) {
 	return r, nil
+}
+
+// rebuilt is a system whose code is different whenever coup looks at it.
+type rebuilt struct{ forgetful }
+
+func (rebuilt) Code() (string, []string) { return rand.Text(), nil }
+
+// Catches a failure that is blamed on a build that never ran, and a lost write that passes for a listed stale value
+// because its window had no final reads.
+func TestAFailedWindowCanBeIdentified(t *testing.T) {
+	o := shortWindows(t)
+	o.Duration, o.StopAtViolation = time.Second, true
+	origin := Origin{Known: []checker.KnownFailure{{Signature: "stale value", Link: "1"}}, Start: "a"}
+	report, err := Soak{Window: time.Second, WindowEnded: func(Window) {}, Origin: origin,
+		Setup: runner.Setup{Options: o, System: rebuilt{forgetful{inprocess.NewRegisters()}}, Observer: runner.Silent{},
+			Known: origin.Known,
+			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return inprocess.Cluster{}, nil }},
+	}.Run(t.Context(), t.Context())
+	require.NoError(t, err)
+	begun, recorded, err := Recorded(report.Dir)
+	require.NoError(t, err)
+	require.Equal(t, origin, recorded.Origin)
+	window, err := rundir.LoadInfo(report.Windows[0].Dir)
+	require.NoError(t, err)
+	require.Equal(t, begun.Build, window.Build)
+	require.NotContains(t, string(window.Options), "stop_at_violation")
 }

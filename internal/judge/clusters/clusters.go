@@ -23,6 +23,7 @@ const (
 	Planned      Role = ""             // the first cluster, or one of a worker
 	Additional   Role = "additional"   // uses idle CPUs, at a lower priority and with confined nodes
 	Confirmation Role = "confirmation" // replays the faults of another cluster
+	Confined     Role = "confined"     // replays them with confined nodes, or also fewer, to test that as the cause
 	Control      Role = "control"      // has no faults, and shows whether the files that others have left do harm
 )
 
@@ -31,7 +32,7 @@ type Facts struct {
 	Number   int           `json:"number"` // from 1, in the order in which the clusters started
 	Worker   int           `json:"worker"` // from 0
 	Role     Role          `json:"role,omitempty"`
-	Confirms int           `json:"confirms,omitempty"` // the cluster that a confirmation or a control is for
+	Confirms int           `json:"confirms,omitempty"` // the cluster that a replay or a control is for
 	Nodes    int           `json:"nodes,omitempty"`
 	Took     time.Duration `json:"took_ns"`
 	Stalled  bool          `json:"stalled,omitempty"` // coup ended it because it had stopped serving
@@ -43,6 +44,10 @@ type Facts struct {
 	Starved bool `json:"starved,omitempty"` // it was stalled while other clusters ran
 	// Outside lists the directories outside {data} in which its writes were refused, or met those of other clusters.
 	Outside []string `json:"outside,omitempty"`
+	// Left lists the directories outside {data} in which it has left files, if one cluster runs at a time.
+	Left []string `json:"left,omitempty"`
+	// Recovered lists those from which its nodes were seen to read state.
+	Recovered []string `json:"recovered,omitempty"`
 	// LastRead and LastChange are when the last successful operations were invoked, if a smaller cluster has failed.
 	LastRead   time.Duration `json:"last_read_ns,omitempty"`
 	LastChange time.Duration `json:"last_change_ns,omitempty"`
@@ -78,7 +83,8 @@ func isCutShort(r checker.Reason) bool {
 // adverse returns what went wrong in the cluster, as opposed to what it did not test.
 func (c Cluster) adverse() []checker.Reason {
 	return slices.DeleteFunc(slices.Clone(c.Report.Reasons), func(r checker.Reason) bool {
-		unplayed := c.Role == Confirmation && r.Checker == checker.NameRun // it could not inject a recorded fault
+		// A replay may be unable to inject a recorded fault.
+		unplayed := (c.Role == Confirmation || c.Role == Confined) && r.Checker == checker.NameRun
 		return r.Gap == record.GapCoverage || isCutShort(r) && (c.Stopped || unplayed)
 	})
 }

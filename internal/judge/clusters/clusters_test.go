@@ -39,13 +39,18 @@ func TestOnlyEvidenceDismissesAFailure(t *testing.T) {
 		"an overloaded machine":       {Facts{Starved: true, LastChange: 9}, outage, 3, checker.Inconclusive},
 		"no doubt":                    {Facts{}, outage, 0, checker.Unavailable},
 		"an unproven recovery":        {Facts{}, unproven, 0, checker.Inconclusive},
-		"a refused write":             {refused, wrong, 2, checker.Pass},
+		"a refused write":             {refused, exit, 3, checker.Inconclusive},
 		"a write without a replay":    {refused, wrong, 0, checker.Inconclusive},
 	} {
 		c.facts.Number, c.facts.Role = 2, Additional
 		r := Run{Workers: 1, Clusters: []Cluster{ending(Facts{Number: 1}), ending(c.facts, c.reason)}}
 		for i := range c.passes {
 			r.Clusters = append(r.Clusters, ending(Facts{Number: 3 + i, Role: Confirmation, Confirms: 2}))
+		}
+		require.NotEqual(t, checker.Pass, r.Verdict().Verdict, "%s: it may have been a rare bug", name)
+		if again := c.facts; again.Smaller {
+			again.Number, again.Role, again.Confirms = 9, Confined, 2
+			r.Clusters = append(r.Clusters, ending(again, c.reason))
 		}
 		require.Equal(t, c.want, r.Verdict().Verdict, name)
 		r.Workers, r.Clusters[1].Role, r.Clusters[1].Worker = 2, Planned, 1
@@ -72,5 +77,58 @@ func TestAKnownAnomalyDoesNotExcuseAStall(t *testing.T) {
 		c := Cluster{Facts: Facts{Stalled: true}}
 		c.Report.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Checker: name, Known: "x"}}
 		require.Equal(t, counts, c.bears(ended, true), name)
+	}
+}
+
+func TestARefusedWriteExplainsOnlyWhatRecursConfined(t *testing.T) {
+	crash := []checker.Reason{{Verdict: checker.Violation, Checker: checker.NameProcesses}}
+	wrong := []checker.Reason{{Verdict: checker.Violation, Checker: checker.NameLinearizability}}
+	for name, c := range map[string]struct {
+		first, confined []checker.Reason
+		want            checker.Verdict
+	}{
+		"it needs the file": {crash, crash, checker.Pass},
+		"a rare crash":      {crash, nil, checker.Inconclusive},
+		"another failure":   {crash, wrong, checker.Inconclusive},
+		"wrong data":        {wrong, wrong, checker.Inconclusive},
+	} {
+		r := Run{Workers: 1, Clusters: []Cluster{ending(Facts{Number: 1}),
+			ending(Facts{Number: 2, Role: Additional, Outside: []string{"/run"}}, c.first...)}}
+		for number, role := r.Pending(); number > 0; number, role = r.Pending() {
+			r.Clusters = append(r.Clusters, ending(Facts{Number: len(r.Clusters) + 1, Role: role, Confirms: number},
+				map[Role][]checker.Reason{Confined: c.confined}[role]...))
+		}
+		require.Equal(t, c.want, r.Verdict().Verdict, name)
+	}
+}
+
+func TestInheritedFilesPutInDoubtOnlyWhatAControlShowsToo(t *testing.T) {
+	with := func(f Facts, signature string) Cluster {
+		if signature == "" {
+			return ending(f)
+		}
+		c := ending(f, checker.Reason{Verdict: checker.Violation})
+		c.Report.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Signature: signature}}
+		return c
+	}
+	const wrong, crash = "value that nobody wrote", "crash: bad snapshot"
+	for name, c := range map[string]struct {
+		first, control string
+		want           Standing
+	}{
+		"old data": {crash, wrong, Open}, "harmless files": {crash, "", Counts},
+		"another failure": {crash, crash, Counts}, "a bug that needs no fault": {wrong, wrong, Counts},
+	} {
+		r := Run{KeepGoing: true, Workers: 1, Clusters: []Cluster{
+			with(Facts{Number: 1, Left: []string{"/var/lib"}}, c.first), with(Facts{Number: 2}, wrong)}}
+		number, role := r.Pending()
+		require.Equal(t, Control, role, name)
+		r.Clusters = append(r.Clusters, with(Facts{Number: 3, Role: role, Confirms: number}, c.control))
+		number, _ = r.Pending()
+		require.Zero(t, number, name)
+		require.Equal(t, Counts, r.Rule(r.Clusters[1]).Standing, "%s: nothing was read", name)
+		r.Clusters[2].Recovered = r.Clusters[0].Left
+		require.Equal(t, Counts, r.Rule(r.Clusters[0]).Standing, name)
+		require.Equal(t, c.want, r.Rule(r.Clusters[1]).Standing, name)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/format"
-	"coup/internal/judge/failure"
 	"coup/internal/judge/outside"
 )
 
@@ -40,19 +39,24 @@ const (
 )
 
 // Rule decides whether a cluster counts. A failure that is in doubt counts once it recurs in a confirmation. It is
-// dismissed if confirmations pass, and an observed write or the smaller size explains it.
+// dismissed if confirmations pass, and its confinement or its smaller size explains it.
 func (r Run) Rule(c Cluster) Ruling {
 	doubt, passes := r.doubt(c), r.passes(c)
 	switch {
 	case c.Role == Control:
 		return Ruling{Unneeded, "it was a control without faults"}
+	case c.Role == Confined:
+		return r.ruleConfined(c)
 	case c.Role != Planned && len(c.adverse()) == 0 && c.Report.Verdict != checker.Pass:
 		return Ruling{Unneeded, "it tested too little"}
+	case r.mayHaveInherited(c):
+		return Ruling{Open, outside.Describe(r.inherited(c)) + ", and with the files that earlier clusters have left " +
+			"there, a cluster without faults fails in the same way"}
 	case doubt == "" || r.recurs(c):
 		return Ruling{}
 	case r.controlFailed(c):
 		return Ruling{Open, doubt + ", and a cluster without faults did not pass with the files that are there now"}
-	case passes >= passesToDismiss && c.explained():
+	case passes >= passesToDismiss && r.explained(c):
 		return Ruling{Dismissed, fmt.Sprintf("%s, and its faults passed %d times in a full-size cluster that ran alone",
 			doubt, passes)}
 	case len(r.confirmations(c)) == 0:
@@ -86,13 +90,6 @@ func (r Run) doubt(c Cluster) string {
 
 func (c Cluster) neverServed() bool { return c.Report.Stats.OK == 0 }
 
-// explained reports whether a condition of the cluster is known to cause failures like its own. Settings that need more
-// nodes keep a cluster from forming, or from serving until a lost node is back.
-func (c Cluster) explained() bool {
-	return len(c.Outside) > 0 || c.Smaller && (c.neverServed() || !slices.ContainsFunc(c.adverse(),
-		func(r checker.Reason) bool { return !c.mayLackQuorum(r) }))
-}
-
 func (c Cluster) mayLackQuorum(r checker.Reason) bool {
 	switch a := r.Anomaly; {
 	case a == nil:
@@ -105,10 +102,12 @@ func (c Cluster) mayLackQuorum(r checker.Reason) bool {
 	return false
 }
 
-// confirmations returns the replays of a cluster. Those that never served had no faults, and so share theirs.
-func (r Run) confirmations(of Cluster) []Cluster {
+func (r Run) confirmations(of Cluster) []Cluster { return r.replays(of, Confirmation) }
+
+// replays returns the replays of a cluster. Those that never served had no faults, and so share theirs.
+func (r Run) replays(of Cluster, role Role) []Cluster {
 	return slices.DeleteFunc(slices.Clone(r.Clusters), func(c Cluster) bool {
-		return c.Role != Confirmation || c.Confirms != of.Number && !(of.neverServed() &&
+		return c.Role != role || c.Confirms != of.Number && !(of.neverServed() &&
 			slices.ContainsFunc(r.Clusters, func(o Cluster) bool { return o.Number == c.Confirms && o.neverServed() }))
 	})
 }
@@ -121,10 +120,7 @@ func (r Run) passes(of Cluster) int {
 func (r Run) recurs(of Cluster) bool {
 	if all := of.Report.DistinctFailures; len(all) > 0 {
 		want := all[max(0, slices.IndexFunc(all, isNew))]
-		return slices.ContainsFunc(r.Clusters, func(c Cluster) bool {
-			return c.Role == Confirmation &&
-				slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool { return failure.Similar(f, want) })
-		})
+		return slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.Role == Confirmation && c.shows(want) })
 	}
 	want := of.adverse()[0]
 	return slices.ContainsFunc(r.confirmations(of), func(c Cluster) bool {
@@ -145,18 +141,24 @@ func (r Run) Decided() bool {
 	return !r.KeepGoing && slices.ContainsFunc(r.counted(), Cluster.hasNewFailure)
 }
 
-// Pending returns the number of the next cluster that needs a confirmation or a control, and which of the two. The
+// Pending returns the number of the next cluster that needs a replay or a control, and the role of that. The
 // number is 0 if there is none.
 func (r Run) Pending() (number int, need Role) {
 	for _, c := range r.Clusters {
 		done, most := r.confirmations(c), maxConfirmations
-		if !c.explained() && !c.failed() {
+		if !r.mayBeExplained(c) && !c.failed() {
 			most = 1 // no number of passes would change the verdict
 		}
 		switch {
-		case r.Rule(c).Standing != Open, r.Decided(), r.controlFailed(c), len(done) >= most:
+		case len(r.inherited(c)) > 0: // a replay would inherit the same files
+			if !r.hasControl() {
+				return c.Number, Control
+			}
+		case c.Confirms > 0, r.Rule(c).Standing != Open, r.Decided(), r.controlFailed(c), len(done) >= most:
 		case slices.ContainsFunc(done, func(c Cluster) bool { return len(c.adverse()) > 0 }): // that counts by itself
-		case len(c.Outside) > 0 && !slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.Role == Control }):
+		case r.mayBeExplained(c) && !r.explained(c):
+			return c.Number, Confined // first, because the others may create the files that it lacked
+		case len(c.Outside) > 0 && !r.hasControl():
 			return c.Number, Control
 		default:
 			return c.Number, Confirmation
@@ -179,6 +181,8 @@ func (r Run) Explain(c Cluster) string {
 	text := fmt.Sprintf("The failure of cluster %d is %s: %s. It was: %s", c.Number, state, ruling.Why, symptom)
 	if len(c.Outside) > 0 {
 		return text + " Move those files into {data}, or use --workers 1."
+	} else if r.mayHaveInherited(c) {
+		return text + " Move those files into {data}."
 	} else if c.Smaller {
 		return text + fmt.Sprintf(" To test that size, use --nodes %d.", c.Nodes)
 	}

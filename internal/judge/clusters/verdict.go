@@ -196,3 +196,22 @@ func (r Run) Decisive() int {
 	}
 	return 1
 }
+
+// Beside returns what the other clusters add to the reasons of the decisive one. If that has failed, its verdict
+// stands, and they only point to what else went wrong.
+func (r Run) Beside(decisive Cluster) (added []checker.Reason) {
+	for _, reason := range r.Verdict().Reasons {
+		if reason.In == decisive.In || decisive.failed() && reason.In == "" {
+			continue
+		}
+		if failure.IsSymptom(reason) {
+			reason = checker.Reason{Verdict: checker.Inconclusive, In: reason.In, Anomaly: reason.Anomaly,
+				Text: "Another cluster has failed too: " + reason.Text, Details: reason.Details}
+		} else if decisive.failed() {
+			reason.Verdict = checker.Inconclusive
+		}
+		reason.Checker, reason.Rule, reason.In = checker.NameRun, "", cmp.Or(reason.In, ".")
+		added = append(added, reason)
+	}
+	return added
+}

@@ -8,10 +8,10 @@ import (
 
 // This file finds the code that called a library. Any number of bugs end in one bounds check of a dependency.
 
-// A frame is a call in a stack trace of Java or JavaScript.
+// A frame is a call in a stack trace of Java, JavaScript or Python.
 type frame struct {
 	function string // empty in the standard library
-	project  string // the root of its Java package, or its npm package; empty if it has none, as only a program's own code
+	project  string // the root of its Java package, or its installed package; empty only in a program's own code
 }
 
 var (

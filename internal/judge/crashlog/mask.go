@@ -166,3 +166,8 @@ var (
 		the timeout to too torn twice type underflow unknown update version vote wal was went were when while with without
 		write wrong zero properties undefined`)
 )
+
+var errorCode = regexp.MustCompile(`(?i)\b(?:errno|os error|error[ _]code)[ :=]+-?\d+\b`)
+
+// ErrorCode returns a part of a message such as "errno 5", or "". Signatures mask it, although it tells errors apart.
+func ErrorCode(message string) string { return errorCode.FindString(message) }

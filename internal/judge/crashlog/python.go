@@ -12,6 +12,7 @@ var (
 	pythonErrno = regexp.MustCompile(`^\[Errno -?\d+\] `)
 	// pythonLibrary matches the standard library. An installed program is in a directory with a dash, like site-packages.
 	pythonLibrary = regexp.MustCompile(`^<frozen |/lib(?:64)?/python[\d.]+/[^-]*$`)
+	pythonPackage = regexp.MustCompile(`/(?:site|dist)-packages/[^/]+`)
 	// pythonLiteral matches a statement that contains the text of its error message.
 	pythonLiteral = regexp.MustCompile(`^(?:raise|assert) .*["'].*\pL\pL+ `)
 	// pythonWrapper matches a statement that inserts another error into its message.
@@ -54,7 +55,7 @@ func pythonReports(lines []line, reach int) (all []report) {
 // pythonTraceback parses the traceback that starts at a line. raised reports whether it ends with a raise statement.
 func pythonTraceback(lines []line, from, reach int) (r report, raised bool) {
 	r = report{from: from, to: from, generic: true}
-	var functions []string
+	var frames []frame
 	statements, function, innermost := map[string]string{}, "", ""
 	for i, awaited := from, false; i < len(lines) && i-r.to < reach && r.kind == ""; i++ {
 		text, grouped := strings.CutPrefix(lines[i].text, "| ") // the margin of an exception group
@@ -63,7 +64,7 @@ func pythonTraceback(lines []line, from, reach int) (r report, raised bool) {
 			// Whether a comprehension has a frame depends on the version.
 			if !pythonLibrary.MatchString(m[1]) && !strings.HasSuffix(m[2], "comp>") {
 				function = m[2]
-				functions = append(functions, function)
+				frames = append(frames, frame{function, pythonPackage.FindString(m[1])})
 			}
 		} else if awaited && (lines[i].indented || grouped) {
 			innermost, _, _ = strings.Cut(text, " # ")
@@ -73,11 +74,17 @@ func pythonTraceback(lines []line, from, reach int) (r report, raised bool) {
 			r.to, r.kind, r.message = i, m[1], pythonErrno.ReplaceAllString(m[2], "")
 		}
 	}
-	slices.Reverse(functions)
+	slices.Reverse(frames)
+	functions := functionsOf(frames)
 	if r.kind == "RecursionError" {
 		r.place = recursionOf(functions)
 	} else if r.place = placeOf(functions); r.place != "" {
 		r.code = statements[r.place[strings.LastIndex(r.place, " ")+1:]]
+		// The top level may be only the launcher of an installed program.
+		r.detail = strings.TrimSuffix(withCallers(r.place, frames), " from <module>")
+		if len(r.detail) <= len(r.place) {
+			r.detail = ""
+		}
 	}
 	r.onlyData = dataErrors[r.kind] || r.code == innermost && pythonLiteral.MatchString(r.code) &&
 		!pythonWrapper.MatchString(r.code) && !pythonDetail.MatchString(r.code)

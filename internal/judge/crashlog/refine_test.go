@@ -35,6 +35,9 @@ func TestRefinementSeparatesBugsAndKeepsTheirAlias(t *testing.T) {
 			"java.io.EOFException in org.db.Log.BUG", ""},
 		{failed, "RangeError: bad size\n    at read (/a/node_modules/@b/c/i.js:1:2)\n    at BUG (/a/s.js:3:4)",
 			"RangeError: bad size in read from BUG", "RangeError: bad size in read"},
+		{failed, "Traceback (most recent call last):\n  File \"/s.py\", line 2, in BUG\n    size(b)\n" +
+			"  File \"/v/site-packages/codec.py\", line 9, in size\n    b[k]\nKeyError: 4",
+			"KeyError in size from BUG: b[k]", "KeyError in size: b[k]"},
 		{failed, thrown + noise + "\tat db.Log.BUG(Log.java:4)", "java.io.EOFException in db.Log.BUG", failed},
 		{failed, "panic: bad size" + noise + "goroutine 1 [running]:\nmain.BUG()", "panic: bad size in main.BUG",
 			"panic: bad size"},

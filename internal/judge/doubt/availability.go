@@ -8,7 +8,7 @@ var (
 		"It is within the limit without the stalls, but those took a fifth of the run.")
 	Interrupted = define("interrupted", "an outage at the end of a run",
 		"The run was interrupted before the outage had reached its limit.")
-	IncompleteRecord = define("incomplete-record", "an outage or a missed deadline",
+	IncompleteRecord = define("incomplete-record", "an outage, a late watch or lease, or a missed deadline",
 		"The run was killed or has lost data, so its record may lack the cause.")
 	WatchOnly = define("watch-only", "an outage or a missed deadline",
 		"coup only watched endpoints, and no `failover` time is declared.")
@@ -28,6 +28,10 @@ var (
 		"Too few operations were attempted, or for too short a time.")
 	RolledBack = define("rolled-back", "an outage of half the limit or more",
 		"coup undid an upgrade before the outage had reached its limit.")
+	SilentNode = define("silent-node", "a node that responds to nothing for longer than an outage may last",
+		"It recovered, and clients did not need it meanwhile.")
+	StuckObject = define("stuck-object", "a lock, a log or a watched key that keeps refusing one operation",
+		"It was not tried for as long as an outage may last.")
 	OrphanedLock = define("orphaned-lock", "an outage of a lock without fencing tokens",
 		"A client may have left it locked, and it need not expire.")
 )

@@ -16,6 +16,8 @@ var (
 		"No node had written to `{data}`.")
 	RefusedMaintenance = define("refused-maintenance", "a maintenance operation that had worked before",
 		"It was not repeated for as long as an outage may last, or another fault was active.")
+	LostEffect = define("lost-effect", "a maintenance operation in `--faults` that no longer has a visible effect",
+		"Its calls succeed, and it may have had nothing to do.")
 	Resumed = define("resumed", "a harness error before a soak was resumed",
 		"Whatever stopped the soak may have caused it.")
 )

@@ -39,6 +39,7 @@ func lastsForever(files faultspec.FileEffect) bool {
 // Damages returns when which node's files may be damaged, in the order of the faults. The page cache hides the effect
 // of a failed call until the next power loss, so only a check after that shows that the files are intact.
 func (r DamageRule) Damages(faults []record.Fault) (all []Damage) {
+	faults = record.ByAction(faults)
 	for _, f := range faults {
 		if f.Attempt == record.Skipped || !r.MayDamage(f.Effect.Files) {
 			continue

@@ -3,10 +3,10 @@ package duty
 import (
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"coup/checker/record"
+	"coup/history"
 	"coup/internal/faultspec"
 )
 
@@ -139,22 +139,22 @@ func processRules() []Rule {
 			return !s.Crashed && s.Requested && s.Back && s.Earlier < maxParentRestarts
 		},
 	}, {
-		ID: ClockGuard, Duties: exit, Until: "3 s after the fault is healed, or 10 s if the node names its clock.",
+		ID: ClockGuard, Duties: exit, Until: "10 s after the fault is healed.",
 		When: "The node's clock is wrong by more than `max_clock_offset`. It exits with a message about its " +
-			"clock that is no runtime error, or has logged nothing at all.",
+			"clock that is no runtime error.",
 		Grants: eachTarget(func(t *Timeline, f record.Fault, node string) (time.Duration, bool) {
 			limit := t.Limits.ClockOffset
 			return later(f.Cleared, reactionTime), limit > 0 && t.ClockOffset(f, node) > limit
 		}),
 		Covers: func(s Symptom, f record.Fault) bool {
-			return s.GuardsClock && (s.BlamesClock || !s.Crashed && strings.Join(s.Log, "") == "") && FollowsSkew(s, f)
+			return s.GuardsClock && s.BlamesClock && FollowsSkew(s, f)
 		},
 	}, {
 		ID: DiskErrorLog, Duties: []Duty{LogNoCrash},
 		When:  "A fault fails the node's disk calls or modifies its files. " + ifRefused,
 		Until: "The node serves after the fault is healed; at most 30 s or its declared start time after that.",
 		Grants: eachTarget(func(t *Timeline, f record.Fault, node string) (time.Duration, bool) {
-			limit := later(f.Cleared, max(maxDiskRecovery, t.Limits.Start))
+			limit := min(t.servedAfterDiskFault(f, node), later(f.Cleared, max(maxDiskRecovery, t.Limits.Start)))
 			return min(t.RespondedAt(node, f.Cleared), limit), BreaksDisk(f.Effect)
 		}),
 		Covers: diskExplains,
@@ -181,6 +181,21 @@ func (t *Timeline) Excuse(s Symptom) (record.Excuse, bool) {
 	return record.Excuse{}, false
 }
 
+// servedAfterDiskFault returns when the history first shows that a node served after a fault had broken its disk. That
+// can precede RespondedAt, because a response is recorded only after a whole round has ended.
+func (t *Timeline) servedAfterDiskFault(f record.Fault, node string) time.Duration {
+	at := record.Never
+	if !BreaksDisk(f.Effect) {
+		return at
+	}
+	for i := range t.Ops {
+		if op := &t.Ops[i]; op.Outcome == history.OK && op.Node == node && op.Invoke >= f.Cleared {
+			at = min(at, op.Return)
+		}
+	}
+	return at
+}
+
 // Span returns when the symptom appeared. A log is searched whenever an excuse begins or ends, so the instants of the
 // searches themselves are excluded.
 func (s Symptom) Span() record.Span {
@@ -192,6 +207,9 @@ func (s Symptom) Span() record.Span {
 
 // diskExplains reports whether a disk fault accounts for a symptom. A refused write damages neither files nor memory.
 func diskExplains(s Symptom, f record.Fault) bool {
+	if f.Effect.Files == faultspec.FilesFailedCall { // a node can see a full disk without a failed call
+		return f.IntactUntil == 0 || s.At >= f.IntactUntil
+	}
 	return !s.Unsound || f.Effect.Files != faultspec.FilesRefused
 }
 

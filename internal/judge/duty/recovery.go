@@ -54,6 +54,9 @@ func (t *Timeline) recoveryFrom(f record.Fault) recovery {
 		}
 	}
 	r.recovered = max(r.reconnected, up+ResumeTime+t.Limits.Failover)
+	for _, action := range f.Actions {
+		r.recovered = max(r.recovered, t.RecoveredAt(action))
+	}
 	return r
 }
 

@@ -35,6 +35,11 @@ func requestRules() []Rule {
 		Until: "The node has acknowledged a change since then and since the last election, or the cluster has " +
 			"[recovered](#recovery).",
 	}, {
+		ID: "outside-disturbance", Duties: []Duty{AvoidInternalErrors}, Grants: outsideDisturbances,
+		When: "Under `outside-faults`, a node changes its status, a request has an unknown outcome without an internal " +
+			"error, or all writes fail for " + format.Short(shortestOutage) + ".",
+		Until: "It covers " + format.Short(disturbanceMargin) + " before and after that.",
+	}, {
 		ID: ruleAudit, Duties: []Duty{AvoidInternalErrors}, // see InternalError
 		When:  "An SQL audit overlaps a schema change, which may drop an index that the audit has just listed.",
 		Until: "The audit ends. A later one must succeed.",

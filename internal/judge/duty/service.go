@@ -46,7 +46,7 @@ func serviceRules() []Rule {
 		When:   "The simulator causes faults throughout the workload.",
 		Until:  "They have stopped, and the cluster has settled.",
 	}, {
-		ID: "outside-faults", Duties: []Duty{Serve, Notify, Expire, Accept, AvoidInternalErrors},
+		ID: "outside-faults", Duties: []Duty{Serve, Notify, Expire, Accept},
 		Grants: outsideFaults,
 		When:   "coup only [watches endpoints](../guides/endpoints.md#watch-only), and no `failover` time is declared.",
 		Until:  "The workload ends.",
@@ -221,6 +221,9 @@ func plannedDowntimes(t *Timeline) (all []record.Excuse) {
 // Spoiled reports whether a machine stall or a node's planned downtime may be the only reason that an injection was
 // not proven. Such an attempt tests nothing, but its type still counts as tested if another injection was proven.
 func (t *Timeline) Spoiled(f record.Fault) bool {
+	if f.HungShutdown {
+		return false
+	}
 	overlaps := func(down record.Excuse) bool { return down.Span.From <= f.From && f.Begun < down.Span.To }
 	return record.SpoiledByStall(t.Evidence, f) ||
 		f.Attempt == record.Indeterminate && f.StepError == "" && slices.ContainsFunc(plannedDowntimes(t), overlaps)

@@ -12,6 +12,15 @@ func (t *Timeline) Owed(within record.Span, duties ...Duty) []record.Span {
 	return owed
 }
 
+// OwedBy returns the parts of a span in which no fault or recovery is under way, and the node has no excuse of its own.
+func (t *Timeline) OwedBy(node string, within record.Span) []record.Span {
+	owed := t.Owed(within, Serve, RespondInTime)
+	for _, x := range t.OwnExcuses(node, within) {
+		owed = without(owed, x.Span)
+	}
+	return owed
+}
+
 // Covering returns the excuses that take time out of [Timeline.Owed]. It omits those that add nothing to earlier ones.
 func (t *Timeline) Covering(within record.Span, duties ...Duty) []record.Excuse {
 	_, used := t.subtract(within, duties)

@@ -20,6 +20,7 @@ type Timeline struct {
 
 // Build returns the timeline of a record, which may be that of a run in progress.
 func Build(e record.Evidence, limits Limits) *Timeline {
+	e.Faults = record.ByAction(e.Faults)
 	t := &Timeline{Evidence: e, Limits: limits, end: record.Never, rules: Rules(), granted: map[string][]record.Excuse{}}
 	if e.Timeline.End > 0 {
 		t.end = e.Timeline.End

@@ -40,6 +40,15 @@ func noticedSignal(line string) nodelog.Signal {
 
 func isSignalNotice(line string) bool { return noticedSignal(line).Name != "" }
 
+// handlerNotice matches the signal notices of a process that is still running.
+var handlerNotice = regexp.MustCompile(`(?i)\b(got signal|crashed)\b`)
+
+// onlyClaimsDeath reports whether a line matches only as the notice of a death, which the kernel must have seen too.
+func onlyClaimsDeath(line string, patterns Patterns) bool {
+	return isSignalNotice(line) && !handlerNotice.MatchString(line) && !isUnmistakable(line) &&
+		!mentions(line, patterns.Broken)
+}
+
 // mayShowSignal reports whether a line may be about a death by the given signal.
 func mayShowSignal(line string, s nodelog.Signal) bool {
 	return noticedSignal(line) == s ||

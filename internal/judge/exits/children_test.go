@@ -87,3 +87,30 @@ func TestAChildCrashIsDatedBeforeTheOutputIsCollected(t *testing.T) {
 	require.Len(t, found, 1)
 	require.Equal(t, seconds(3), found[0].Since)
 }
+
+func TestOnlyTheKernelRefutesANoticeOfADeath(t *testing.T) {
+	const mention, watched = "a worker that is killed by SIGSEGV will be restarted", nodelog.Watched + "\n"
+	for name, c := range map[string]struct{ kernel, line, want string }{
+		"nothing died":       {watched, mention, ""},
+		"watched too late":   {"", mention, "logged-crash"},
+		"events are missing": {watched + nodelog.Incomplete + "\n", mention, "logged-crash"},
+		"a child failed":     {watched + nodelog.Failed + "\n", mention, "logged-crash"},
+		"a handler's report": {watched, "mysqld got signal 11", "logged-crash"},
+	} {
+		l, s := OpenLogs(t.TempDir(), common.Patterns), serving()
+		appendLog(t, l, "logs/kernel.log", c.kernel)
+		for _, i := range matchesIn(t, l, c.line+"\n") {
+			i.Since, i.At = seconds(11), seconds(12)
+			s.add(i)
+		}
+		require.Equal(t, c.want, s.outcome(), name)
+	}
+}
+
+func TestADiskFaultExcusesNothingBeforeItsFirstFailedCall(t *testing.T) {
+	for at, excused := range map[int]bool{11: false, 14: true} {
+		s := serving().fault(10, record.Fault{Effect: record.Effect{Files: faultspec.FilesFailedCall},
+			IntactUntil: seconds(13)}).logs(at, goPanic)
+		require.Equal(t, excused, s.outcome() == "disk-error-log", at)
+	}
+}

@@ -150,7 +150,7 @@ func (d diagnosis) identity() string {
 			break
 		}
 	}
-	return number.ReplaceAllString(strings.Join(parts, "\n"), "0")
+	return number.ReplaceAllString(strings.Join(parts, "\n"), "0") + crashlog.ErrorCode(parts[1]+" "+parts[2])
 }
 
 // isRuntimePanic reports whether a line is one with which the runtime of Go or Rust aborts a defective program.

@@ -350,10 +350,10 @@ func TestAnExitAfterAClockJump(t *testing.T) {
 	stories{
 		duty.ClockGuard: {
 			"a panic":  skewed(1).logs(11, guard).fails(11, guard),
-			"an exit":  skewed(1).fails(11, ""),
 			"an abort": skewed(1).exits(11, "FATAL: clock offset is 5s", abort).logs(11, "Aborted"),
 		},
 		"inconclusive": {
+			"a silent exit":      skewed(1).fails(11, ""),
 			"undeclared":         skewed(0).fails(11, guard),
 			"just after healing": skewed(0).fails(20, guard),
 			"another reason":     skewed(1).fails(11, banner+"\nFATAL: the index is inconsistent"),

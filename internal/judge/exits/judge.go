@@ -12,6 +12,8 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/cluster"
+	"coup/internal/faultspec"
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
 	"coup/nemesis"
@@ -103,6 +105,14 @@ func (r Rules) newJudge(e record.Evidence) judge {
 // the node of an incident.
 func unrecordedFaults(e record.Evidence) (faults []record.Fault) {
 	for _, i := range e.Incidents {
+		for _, f := range record.ActiveDuring(e.Faults, record.Span{From: i.At, To: i.At}) {
+			// A round records its actions when it ends, and gives this permit only for a failed call.
+			if fault, _ := nemesis.Find(f.Name); fault.Combines() && !f.Custom && f.Healing == record.Unhealed &&
+				i.Exit != nil && i.Exit.Permit == cluster.AnyExit {
+				f.Targets, f.Effect.Files, f.Begun, f.Cleared = []string{i.Node}, faultspec.FilesFailedCall, f.From+1, i.At+1
+				faults = append(faults, f)
+			}
+		}
 		for _, pending := range i.Injecting {
 			if slices.ContainsFunc(e.Faults, func(f record.Fault) bool { return f.ID == pending.ID }) {
 				continue

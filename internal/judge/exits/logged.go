@@ -91,6 +91,11 @@ func (j judge) logLine(i record.Incident) ruling {
 	if !d.crashed && (!served || j.beforeLoad(i.At) && refusal(i.Log[:reportEnd(i.Log, 0)], leakable) == "") {
 		return found // the setup was not complete yet
 	}
+	if i.NoDeath && !j.exitedAround(i) {
+		found.reason = remark("The log of %s mentions a crash signal, but the kernel saw no process fail: %s", i.Node,
+			i.Log[0])
+		return found
+	}
 	symptom.Unsound = d.unsound()
 	if excuse, ok := j.run.Excuse(symptom); ok {
 		found.excuse, found.reason = excuse, remark("The log of %s reports a failure that was not counted, because %s "+
@@ -125,6 +130,13 @@ func (j judge) logLine(i record.Incident) ruling {
 	return found
 }
 
+// exitedAround reports whether the node's server exited at about the time of a line.
+func (j judge) exitedAround(line record.Incident) bool {
+	return slices.ContainsFunc(j.run.Incidents, func(i record.Incident) bool {
+		return i.Kind == record.IncidentExit && coincide(line, record.Incident{Node: i.Node, Since: i.At, At: i.At})
+	})
+}
+
 // beyondClockLimit reports whether a node was allowed to stop because of its clock when it logged a line.
 func (j judge) beyondClockLimit(i record.Incident) bool {
 	return slices.ContainsFunc(j.run.Excuses(duty.StayUp, i.Node, record.Span{From: i.Since, To: i.At}),
@@ -132,7 +144,8 @@ func (j judge) beyondClockLimit(i record.Incident) bool {
 }
 
 // laterCrash judges the crash that ended a process after it had reported corrupt state, since the exit's own ruling
-// cites only that report. An abort without a message belongs to the report. lines have their own rulings.
+// cites only that report. An exit or abort without a message belongs to the report, unless the node went on serving.
+// lines have their own rulings.
 func (j judge) laterCrash(e *exit, lines []record.Incident) []ruling {
 	if !e.broken || e.reported || e.reason.Verdict != checker.Violation {
 		return nil
@@ -146,7 +159,8 @@ func (j judge) laterCrash(e *exit, lines []record.Incident) []ruling {
 	crash := *e
 	crash.diagnosis = diagnose(*e.Exit, rest, j.Patterns.once(e.served))
 	silent := crash.cited == "" || shellNotice.MatchString(crash.cited)
-	if !crash.crashed || silent && isAbort(e.Exit.Status) || slices.ContainsFunc(lines, func(i record.Incident) bool {
+	belongs := (!crash.crashed || silent && isAbort(e.Exit.Status)) && !j.outlivedReports(e)
+	if belongs || slices.ContainsFunc(lines, func(i record.Incident) bool {
 		return i.Node == e.Node && sameLine(i.Log[0], crash.cited)
 	}) {
 		return nil
@@ -154,4 +168,17 @@ func (j judge) laterCrash(e *exit, lines []record.Incident) []ruling {
 	anomaly := record.Anomaly{Kind: record.AnomalyExit, Nodes: []string{e.Node}, Since: e.At, At: e.At, Crash: &crash.said}
 	return []ruling{{node: e.Node, key: crash.identity(), count: 1,
 		reason: accuse(violation(""), anomaly, crash.describe(), crash.excerpt)}}
+}
+
+// outlivedReports reports whether a process still served well after its last report of corrupt state, and then exited
+// by itself.
+func (j judge) outlivedReports(e *exit) bool {
+	var last time.Duration
+	for _, i := range j.run.Incidents {
+		if i.Kind == record.IncidentLogged && i.Node == e.Node && i.Since <= e.At && len(i.Log) > 0 &&
+			mentions(i.Log[0], j.Patterns.Broken) {
+			last = max(last, i.At)
+		}
+	}
+	return last > 0 && !e.Exit.StopRequested && !killed(*e.Exit) && e.Exit.Responded > last+reportTime
 }

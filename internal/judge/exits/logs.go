@@ -17,6 +17,7 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/internal/judge/crashlog"
 	"coup/internal/nodelog"
 )
 
@@ -44,6 +45,11 @@ type match struct {
 	offset int64
 }
 
+// absorb makes m stand for another match too.
+func (m *match) absorb(other match) {
+	m.Repeats, m.NoDeath = m.Repeats+1, m.NoDeath && other.NoDeath
+}
+
 const (
 	// fileCursors stores the cursors, so that the search can be completed after coup was killed.
 	fileCursors = "nodes/searched.json"
@@ -52,9 +58,9 @@ const (
 	maxLogLine = 16 << 20
 	// traceTime is how long a process may take to write the rest of a crash report.
 	traceTime = 200 * time.Millisecond
-	// A node may report the same problem with every request. One search of a log yields at most maxMatches incidents,
-	// and only the first maxReports of a run have more than shortReport lines.
-	maxMatches, maxReports, shortReport = 20, 200, 3
+	// A node may report the same problem with every request. One search of a log yields maxMatches incidents, and then
+	// one for each signature, up to maxSignatures in all. Only the first maxReports of a run exceed shortReport lines.
+	maxMatches, maxSignatures, maxReports, shortReport = 20, 100, 200, 3
 )
 
 // OpenLogs prepares a search of the logs below dir, from where an earlier one was saved.
@@ -131,6 +137,7 @@ func (l *Logs) Take(now time.Duration) (found []record.Incident) {
 		if l.reports[m.file]++; l.reports[m.file] > maxReports {
 			m.Log = slices.Clone(m.Log[:min(len(m.Log), shortReport)])
 		}
+		m.NoDeath = m.NoDeath && nodelog.NoChildFailed(os.DirFS(l.dir), m.Node)
 		found = append(found, m.Incident)
 	}
 	return found
@@ -172,11 +179,15 @@ func (l *Logs) search(name string, template record.Incident) error {
 				m.Log = report
 			}
 		}
+		m.NoDeath = onlyClaimsDeath(line, l.patterns) // Take asks the kernel
 		key := diagnoseReport(m.Log, l.patterns).identity()
+		if _, repeated := seen[key]; !repeated && len(seen) >= maxMatches {
+			key = crashlog.Identify(crashlog.Crash{Message: m.Log[0]}).Signature
+		}
 		if i, repeated := seen[key]; repeated {
-			l.held[i].Repeats++
-		} else if len(seen) == maxMatches {
-			l.held[len(l.held)-1].Repeats++
+			l.held[i].absorb(m)
+		} else if len(seen) == maxSignatures {
+			l.held[len(l.held)-1].absorb(m)
 		} else {
 			seen[key], l.held = len(l.held), append(l.held, m)
 		}

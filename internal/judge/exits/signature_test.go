@@ -3,6 +3,7 @@ package exits
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -101,4 +102,34 @@ func TestAnEntryForAnotherErrorMustMatchItsLog(t *testing.T) {
 		require.Len(t, found, 1)
 		assert.Equal(t, covered, found[0].Known != "", pattern)
 	}
+}
+
+func TestAnEntryForOneMessageDoesNotCoverItsNeighbor(t *testing.T) {
+	for listed, other := range map[string]string{"errno 5": "errno 28", "t1_users": "t1_orders"} {
+		known := []checker.KnownFailure{{Signature: "crash: ...", Log: listed, Link: "a"}}
+		for _, pair := range [][2]string{{listed, other}, {other, listed}, {listed, listed}} {
+			first, second := corrupt+": "+pair[0], corrupt+": "+pair[1]
+			reasons := common.Judge(serving().logs(3, first+"\n"+second).logs(3, second).serves(8).Evidence).Reasons
+			unknown := slices.ContainsFunc(failure.Group(reasons, failure.Run{Known: known}),
+				func(f checker.Failure) bool { return f.Known == "" })
+			assert.Equal(t, first != second, unknown, pair)
+		}
+	}
+}
+
+func TestAMessageDoesNotExplainAMuchLaterExit(t *testing.T) {
+	known := failure.Offer(failure.Group(common.Judge(serving().fails(9, corrupt).Evidence).Reasons, failure.Run{}))
+	for served, want := range map[int]int{3: 1, 8: 2} {
+		reasons := common.Judge(serving().logs(3, corrupt).serves(served).fails(9, corrupt).Evidence).Reasons
+		require.Len(t, failure.Group(reasons, failure.Run{Known: known}), want)
+	}
+}
+
+func TestAFloodOfOneMessageHidesNoOther(t *testing.T) {
+	var log strings.Builder
+	for i := range 2 * maxSignatures {
+		log.WriteString(corrupt + ` in key "` + strings.Repeat("k", i+1) + "\"\n")
+	}
+	found := matchesIn(t, OpenLogs(t.TempDir(), common.Patterns), log.String()+corrupt+" in the snapshot\n")
+	require.Contains(t, found[len(found)-1].Log[0], "snapshot")
 }

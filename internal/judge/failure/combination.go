@@ -20,6 +20,26 @@ func (f *fault) addCombination(heal *nemesis.Event) {
 	}
 }
 
+// scriptedActions returns the actions in the heal event of a round as faults of their own, so that a failure has the
+// same cause in a round as after a single fault. The steering's actions are left to its conditions.
+func scriptedActions(heal nemesis.Event) (all []*fault) {
+	for _, a := range heal.Actions() {
+		if a.Actor == nemesis.SteeringActor || len(a.Install.Targets) == 0 {
+			continue
+		}
+		if a.Operation != "" {
+			a.Install.Fault = nemesis.UnderLoad.Of(a.Operation)
+		}
+		for _, f := range joinFaults([]nemesis.Event{a.Install, a.Heal}) {
+			if f.Members != nil {
+				f.class, f.cause = nemesis.ClassMembership, membershipChange
+			}
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
 // removed returns the member that the fault may have removed as a part of a combination, or "".
 func (f *fault) removed() string {
 	if f.Combination == nil {
@@ -40,6 +60,9 @@ func (f *fault) operation() string {
 // observing a condition, so it also names the actions that no observation covers.
 func (f *fault) combinationAction(s *symptom) string {
 	c := f.Combination
+	if c.Requested == "" {
+		return fmt.Sprintf("A round of concurrent faults began at %s (%s)", format.Time(f.begun), f.Fault)
+	}
 	name := fmt.Sprintf("(%s=%s)", f.Fault, c.Requested)
 	if s.at < c.Peak || len(c.Observed) == 0 {
 		text := fmt.Sprintf("%s was the target of a combination from %s", f.names(f.Targets), format.Time(f.begun))

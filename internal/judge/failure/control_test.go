@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 func TestACauseIsOfferedOnlyAfterAControl(t *testing.T) {
@@ -36,4 +37,14 @@ func TestAnEntryIsOfferedOnce(t *testing.T) {
 	require.Len(t, Offer(found), 3)
 	require.NotEmpty(t, Offer(found)[0].Causes)
 	require.Empty(t, Offer(found)[1].Causes)
+}
+
+func TestAControlWithAnotherErrorNumberDoesNotClearTheSuspect(t *testing.T) {
+	full := checker.Failure{Title: "page: errno 28", Signature: "crash: page: errno *", Kind: record.AnomalyCorruptState,
+		Suspects: []checker.Suspect{{ID: 1}}}
+	found := []checker.Failure{full, full}
+	found[1].Title = "page: errno 5"
+	ControlOf(checker.Report{Stats: checker.Stats{OK: 9}, DistinctFailures: found[1:]}).Apply(found)
+	require.False(t, found[0].NeedsNoFault)
+	require.True(t, found[1].NeedsNoFault)
 }

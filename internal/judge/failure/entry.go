@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/internal/judge/crashlog"
 	"coup/nemesis"
 )
 
@@ -65,6 +66,22 @@ func patternOfFile(name string) string {
 
 var asciiWord, digits = regexp.MustCompile(`^\w+$`), regexp.MustCompile(`\d+`)
 
+// patternOfErrorCode returns a regular expression for the error number of a crash, or "" if it has none. The signature
+// masks that number like any other, although another one means another error.
+func patternOfErrorCode(f checker.Failure) string {
+	code := crashlog.ErrorCode(f.Title)
+	if pattern := code + `\b`; code != "" && IsCrash(f) && hasLog(checker.KnownFailure{Log: pattern}, f) {
+		return pattern
+	}
+	return ""
+}
+
+// DifferInErrorCode reports whether two crashes name different error numbers, and so need an entry each.
+func DifferInErrorCode(a, b checker.Failure) bool {
+	first, second := crashlog.ErrorCode(a.Title), crashlog.ErrorCode(b.Title)
+	return IsCrash(a) && first != "" && second != "" && first != second
+}
+
 // HasEntry reports whether a failure can be listed without hiding other bugs: it has a crash site, a log line, a
 // file or a confirmed cause, and its suspect has had a control. A crash in a first start or in an image is the only
 // fault of its cluster.
@@ -95,6 +112,9 @@ func Offer(failures []checker.Failure) (all []checker.KnownFailure) {
 				needsFault := !v.NeedsNoFault && !(f.NeedsNoFault && v.Signature == f.Signature)
 				if needsFault {
 					k.Causes, k.Log = []string{v.Cause}, f.LogPattern
+				}
+				if k.Log == "" && v.Signature == f.Signature {
+					k.Log = patternOfErrorCode(f)
 				}
 				if (!needsFault || v.Cause == f.Cause) && !strings.HasSuffix(v.Signature, unclassified) {
 					all = withEntry(all, first, k)

@@ -123,3 +123,42 @@ func TestAnAliasKeepsMatchingWithAWarning(t *testing.T) {
 	Label(found, []checker.KnownFailure{{Signature: found[0].Signature, Strict: true, Link: "new"}})
 	require.Equal(t, []string{"new", ""}, []string{found[0].Known, found[1].Known})
 }
+
+func TestTheLogOfAnEntryMustMatchEachMessage(t *testing.T) {
+	known := []checker.KnownFailure{{Signature: "responses: a duplicate key", Log: "old index", Link: "x"}}
+	for _, repeats := range []int{1, 2 * record.MaxReasons} {
+		for last, want := range map[string]int{"old": 1, "primary": 2} {
+			var finding record.Finding
+			for i, index := range append(slices.Repeat([]string{"old"}, repeats), last) {
+				finding.Add(record.Anomaly{Kind: record.AnomalyImpossible, Message: "a duplicate key", At: seconds(float64(i + 1))},
+					"A duplicate key in the %s index.", index)
+			}
+			_, reasons := record.Conclude(finding)
+			for i := range reasons {
+				reasons[i].Checker = checker.NameResponses
+			}
+			found := Group(reasons, Run{Known: known})
+			require.Len(t, found, want)
+			require.Equal(t, "x", found[0].Known)
+			require.Equal(t, last == "old", found[want-1].Known != "")
+		}
+	}
+}
+
+func TestAPrintedEntryKeepsTheErrorNumber(t *testing.T) {
+	failed := func(number string) []checker.Failure {
+		line := "fatal: cannot apply the entry: errno " + number
+		return Group([]checker.Reason{exited("n1", line, 3, line)}, Run{Members: members})
+	}
+	entry := offered(t, failed("2"))[0]
+	require.True(t, Matches(entry, failed("2")[0]))
+	require.False(t, Matches(entry, failed("28")[0]))
+}
+
+func TestAnEntryForAnyCrashCoversOnlyTheErrorThatItQuotes(t *testing.T) {
+	entry := checker.KnownFailure{Signature: "crash: ...", Log: "has a gap"}
+	f := checker.Failure{Signature: "crash: KeyError in load", Proof: []string{"the index has a gap"}}
+	require.True(t, Matches(entry, f))
+	f.Variants = []checker.Variant{{Signature: "crash: the index has a gap"}}
+	require.False(t, Matches(entry, f))
+}

@@ -69,7 +69,7 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 	addSuspects(symptoms, faults)
 	dateCounters(symptoms, run.Ops, faults)
 	addLossSuspects(symptoms, faults, len(run.Members))
-	symptoms = mergeOmitted(symptoms)
+	symptoms = mergeOmitted(symptoms, run.Known)
 	traceDamage(symptoms, faults, run.Logs)
 	addTornWriteSuspects(symptoms, run.Ops, faults)
 	findIncomplete(symptoms, run)
@@ -170,6 +170,10 @@ func (k knownSymptoms) failure(s *symptom) checker.Failure {
 // excuse s although no entry describes it.
 func (k knownSymptoms) wouldHide(first, s *symptom) bool {
 	v, needed := s.variant(first, k.faults)
+	// A signature masks the names in a message, so only the entry's log tells two such symptoms apart.
+	if !needed && (s.hasOwnMessage() && s.signature() == first.signature() || s.isSkewWithSQL() && first.isWriteSkew()) {
+		v, needed = first.identity(first, k.faults), true
+	}
 	// The group's proof may come from a later symptom, so the entry's log does not count yet.
 	if !needed || !lists(k.run.Known, first.identity(first, k.faults)) {
 		return false

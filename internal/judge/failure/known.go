@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/internal/judge/crashlog"
 	"coup/internal/plaintext"
 )
 
@@ -71,7 +73,17 @@ func isSignature(text string) bool {
 
 // Matches reports whether an entry describes a failure, apart from its variants.
 func Matches(k checker.KnownFailure, f checker.Failure) bool {
-	return hasVariant(k, identityOf(f)) && (k.Log == "" || hasLog(k, f))
+	return hasVariant(k, identityOf(f)) && (k.Log == "" || hasLog(k, f) && !describesOtherError(k, f))
+}
+
+// describesOtherError reports whether an entry for any crash matches only because of another error that the process had
+// logged before this one.
+func describesOtherError(k checker.KnownFailure, f checker.Failure) bool {
+	log, err := regexp.Compile(logPattern(k))
+	return err == nil && retyped(k.Signature) == "crash: ..." && !log.MatchString(f.Title) &&
+		!log.MatchString(f.Signature) && slices.ContainsFunc(f.Variants, func(v checker.Variant) bool {
+		return log.MatchString(v.Signature)
+	})
 }
 
 func hasVariant(k checker.KnownFailure, v checker.Variant) bool {
@@ -124,7 +136,21 @@ func hasLog(k checker.KnownFailure, f checker.Failure) bool {
 		lines = slices.Concat(lines, []string{f.Suspects[0].Text}, f.Suspects[0].Log)
 	}
 	log, err := regexp.Compile(logPattern(k))
-	return err == nil && slices.ContainsFunc(lines, log.MatchString)
+	return err == nil && slices.ContainsFunc(lines, func(line string) bool {
+		return log.MatchString(line) && !isOtherMessage(f, line)
+	})
+}
+
+// isOtherMessage reports whether a line near a `broken` message is another one with the same signature. That is a
+// symptom of its own, so an entry for it says nothing about f.
+func isOtherMessage(f checker.Failure, line string) bool {
+	if f.Kind != record.AnomalyCorruptState || len(f.Proof) < 2 || line == f.Proof[1] {
+		return false
+	}
+	hasSignature := func(line string) bool {
+		return "crash: "+crashlog.Identify(crashlog.Crash{Message: line}).Signature == f.Signature
+	}
+	return hasSignature(f.Proof[1]) && hasSignature(line)
 }
 
 // unlisted returns the index of the first variant of a failure that no entry lists, or -1.

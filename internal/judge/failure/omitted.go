@@ -1,6 +1,11 @@
 package failure
 
-import "coup/checker"
+import (
+	"regexp"
+	"slices"
+
+	"coup/checker"
+)
 
 // A verdict lists only the first few anomalies of a checker, and counts the others. Those are classified too, because a
 // known failure would otherwise cover any other bug that shows later.
@@ -32,18 +37,41 @@ func expand(index int, r checker.Reason, nodes []string) (all []*symptom) {
 }
 
 // mergeOmitted keeps only the earliest of the omitted symptoms that are alike, which then counts for all of them.
-func mergeOmitted(symptoms []*symptom) (kept []*symptom) {
+// Messages are alike only if the log patterns of the same entries match them.
+func mergeOmitted(symptoms []*symptom, known []checker.KnownFailure) (kept []*symptom) {
+	var patterns []*regexp.Regexp
+	for _, k := range known {
+		if pattern, err := regexp.Compile(logPattern(k)); err == nil && k.Log != "" {
+			patterns = append(patterns, pattern)
+		}
+	}
 	type kind struct {
 		checker, signature string
 		suspect            *fault
 		former             former
+		matches            string
+	}
+	matches := func(s *symptom) (all string) {
+		for _, pattern := range patterns {
+			if (s.hasOwnMessage() || s.isSkewWithSQL()) && slices.ContainsFunc(s.evidence(), pattern.MatchString) {
+				all += pattern.String() + "\n"
+			}
+		}
+		return all
+	}
+	listedSkews := map[[2]string]bool{}
+	for _, s := range symptoms {
+		if s.index != omitted && s.isSkewWithSQL() {
+			listedSkews[[2]string{s.Rule, matches(s)}] = true
+		}
 	}
 	earliest := map[kind]*symptom{}
 	for _, s := range symptoms {
-		k := kind{s.Checker, s.signature(), s.suspect(), s.former}
+		k := kind{s.Checker, s.signature(), s.suspect(), s.former, matches(s)}
 		switch first := earliest[k]; {
 		case s.index != omitted:
 			kept = append(kept, s)
+		case listedSkews[[2]string{s.Rule, k.matches}]: // the listed example stands for it
 		case first == nil:
 			earliest[k], kept = s, append(kept, s)
 		case s.at < first.at:

@@ -3,6 +3,7 @@ package failure
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -82,4 +83,43 @@ func TestAKnownFailureDoesNotCoverAnomaliesThatWereNotDescribed(t *testing.T) {
 func TestReturnedTextDoesNotDecideTheSignature(t *testing.T) {
 	found := groupHistory("", nil, op(history.Read, "k", history.Text("the write had failed"), "n1", 1))
 	require.Equal(t, []string{unwritten}, signatures(found))
+}
+
+// writeSkews returns the reasons for a history that has an impossible response, and a write skew with each statement.
+func writeSkews(t *testing.T, statements ...string) []checker.Reason {
+	lines := `{"process":0,"type":"invoke","f":"txn","value":[["r","z",null]]}
+{"process":0,"type":"fail","f":"txn","error":"impossible_response: gone"}
+`
+	for i, sql := range statements {
+		lines += fmt.Sprintf(`{"process":0,"type":"invoke","f":"txn","value":[["r","x%[1]d",null],["append","y%[1]d",1]]}
+{"process":1,"type":"invoke","f":"txn","value":[["r","y%[1]d",null],["append","x%[1]d",1]]}
+{"process":0,"type":"ok","f":"txn","value":[["r","x%[1]d",null],["append","y%[1]d",1]],"sql":%[2]q}
+{"process":1,"type":"ok","f":"txn","value":[["r","y%[1]d",null],["append","x%[1]d",1]]}
+`, i, sql)
+	}
+	var events []history.Event
+	_, err := history.Scan(strings.NewReader(lines), "", func(batch []history.Event) error {
+		events = append(events, batch...)
+		return nil
+	})
+	require.NoError(t, err)
+	ops, err := history.Ops(events)
+	require.NoError(t, err)
+	return checker.CheckHistory(t.Context(), ops, nil, checker.Options{Isolation: "serializable"}).Reasons
+}
+
+func TestAKnownWriteSkewDoesNotCoverOneWithOtherStatements(t *testing.T) {
+	const skew = "transactions: G2-item"
+	require.ElementsMatch(t, []string{"responses: gone", skew}, signatures(Group(writeSkews(t, "ctid", "other"), Run{})),
+		"the response does not explain the cycles")
+	run := Run{Known: []checker.KnownFailure{{Signature: skew, Log: "ctid", Link: "x"}}}
+	for statements, want := range map[string][]string{"ctid ctid": {"x"}, "ctid other": {"x", ""}, "other ctid": {""}} {
+		var links []string
+		for _, f := range Group(writeSkews(t, strings.Fields(statements)...), run) {
+			if f.Signature == skew {
+				links = append(links, f.Known)
+			}
+		}
+		require.ElementsMatch(t, want, links, statements)
+	}
 }

@@ -55,6 +55,7 @@ type fault struct {
 // joinFaults returns the faults that may have had an effect, in the order of their injection.
 func joinFaults(events []nemesis.Event) (faults []*fault) {
 	byID := map[int]*fault{}
+	var actions []*fault
 	for _, e := range events {
 		f := byID[e.ID]
 		switch {
@@ -70,7 +71,10 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 			f.cleared, f.Untested = e.End, cmp.Or(f.Untested, e.Untested)
 			f.Maintenance = slices.Concat(f.Maintenance, e.Maintenance)
 			if f.killedLater = e.Crashes > 0; e.Combination != nil {
-				f.addCombination(&e)
+				actions = append(actions, scriptedActions(e)...)
+				if f.addCombination(&e); e.Combination.Requested == "" { // it consists of those actions
+					faults = slices.DeleteFunc(faults, func(other *fault) bool { return other == f })
+				}
 			}
 		}
 		if f.Connections != nil && e.Connections != nil {
@@ -97,6 +101,7 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 		f.cause, f.unproven = f.findCause(), !acted && (f.Result != nemesis.ResultInstalled || noEffect)
 		f.onlyDelays = len(f.killed) == 0 && nemesis.Recorded(f.Event).Declared().Files == faultspec.FilesDelayed
 	}
+	faults = append(faults, actions...)
 	slices.SortStableFunc(faults, func(a, b *fault) int { return cmp.Compare(a.begun, b.begun) })
 	return faults
 }

@@ -79,6 +79,11 @@ func (s *symptom) onlyLogged() bool {
 	return s.Anomaly.Crash != nil && (kind == record.AnomalyLoggedCrash || kind == record.AnomalyCorruptState)
 }
 
+// hasOwnMessage reports whether the symptom consists of an error message of the system.
+func (s *symptom) hasOwnMessage() bool {
+	return s.onlyLogged() || s.Anomaly.Kind == record.AnomalyImpossible
+}
+
 // mostProof is the maximum number of lines of a proof. The reason has the rest.
 const mostProof = 13
 
@@ -137,6 +142,9 @@ func (s *symptom) followsFrom(other *symptom) bool {
 		if other.role == secondary {
 			return other.Checker == s.Checker && other.strength() < s.strength()
 		}
+		if s.isWriteSkew() && other.Anomaly.Kind == record.AnomalyImpossible { // that request is in no cycle
+			return false
+		}
 		return other.role == primary && !IsHarmless(other.Anomaly.Kind) &&
 			(s.suspect() == other.suspect() || other.at <= s.at)
 	case outage, partial:
@@ -167,6 +175,9 @@ func (s *symptom) strength() int { return slices.Index(isolationAnomalies, s.Rul
 // isWriteSkew reports whether the symptom is a cycle of transactions that each read a valid snapshot. Damaged files do
 // not explain that.
 func (s *symptom) isWriteSkew() bool { return s.Rule == "G2-item" || s.Rule == "G2" }
+
+// isSkewWithSQL reports whether the symptom is a write skew whose statements can tell one bug from another.
+func (s *symptom) isSkewWithSQL() bool { return s.isWriteSkew() && s.Anomaly.SQL }
 
 func notWordChars(r rune) bool {
 	return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '_'

@@ -52,5 +52,13 @@ func Of(system, program string) []checker.KnownFailure {
 	return In(version.File(program), builtIn()[name])
 }
 
+// OfRelease is like [Of] for the release that the name stands for, whose program need not have been built yet.
+func OfRelease(system string) []checker.KnownFailure {
+	if name, release, _ := strings.Cut(system, "@"); release != "" {
+		return In(release, builtIn()[name])
+	}
+	return nil
+}
+
 // IsOwn reports whether an entry is one of coup's findings, which a user cannot edit.
 func IsOwn(k checker.KnownFailure) bool { return strings.HasPrefix(k.Link, "docs/findings/") }

@@ -16,11 +16,13 @@ type Outcome string
 // The outcomes.
 const (
 	Untried       Outcome = "untried"        // the search ended first
+	InternalError Outcome = "internal-error" // the nodes recovered, but then returned one; it needs no confirmation
 	Recovered     Outcome = "recovered"      // the whole cluster passed on the same images, alone
 	Undecided     Outcome = "undecided"      // it failed, but in a way that the machine may have caused
 	Reported      Outcome = "reported"       // another image has shown the same symptom, as a failure
 	Replaced      Outcome = "replaced"       // the whole cluster showed another failure
 	Inherited     Outcome = "inherited"      // a harmless image shows that the run's own failure had damaged the files
+	NeedsPeers    Outcome = "needs-peers"    // a node that runs alone has the same symptom on a harmless image
 	ControlFailed Outcome = "control-failed" // the system does not work on a harmless image
 )
 
@@ -58,7 +60,7 @@ func (s Suspect) Rule() (dismissed bool, why string) {
 	case s.Outcome == ControlFailed && len(s.Outside) > 0:
 		return true, outside.Describe(s.Outside) + ", which images lack"
 	case s.Outcome == ControlFailed:
-		return false, "the system does not even recover from a kill of all nodes, although coup saw no write outside " +
+		return false, "the system does not even recover from a kill of all nodes, although coup saw no state outside " +
 			"{data}. Test that with --faults kill-all, or omit images with crash-point=live"
 	case passed && s.WithoutPeers:
 		return true, "the node ran without its peers, and " + recovered
@@ -70,6 +72,10 @@ func (s Suspect) Rule() (dismissed bool, why string) {
 		return true, outside.Describe(s.Outside) + ", which concurrent trials share, and " + recovered
 	case s.Outcome == Recovered:
 		return false, "it did not recur, but nothing explains it"
+	case s.Outcome == InternalError:
+		return false, "the data was right, but no fault explains this internal error, and expected_errors lacks it"
+	case s.Outcome == NeedsPeers:
+		return s.WithoutPeers, "without its peers, the node has the same symptom on a harmless image"
 	case s.Outcome == Undecided:
 		return false, "the whole cluster failed too, but a stall or the machine may be the cause"
 	}
@@ -109,4 +115,17 @@ func Vanished(writes []outside.Write, instant time.Time) []string {
 	return ChangedAfter(slices.DeleteFunc(slices.Clone(writes), func(w outside.Write) bool {
 		return !w.Gone || w.First.After(instant)
 	}), instant)
+}
+
+// State returns the writes that may explain why nodes fail on an image that has lost nothing.
+func State(writes []outside.Write) []outside.Write {
+	return slices.DeleteFunc(slices.Clone(writes), func(w outside.Write) bool { return !w.IsState() })
+}
+
+// Contended returns the writes that may explain a problem that showed only beside other trials. A lock or a socket may
+// stop a node, but cannot make it return wrong data.
+func Contended(writes []outside.Write, wrongData bool) []outside.Write {
+	return slices.DeleteFunc(slices.Clone(writes), func(w outside.Write) bool {
+		return !w.IsContended() || wrongData && !w.IsState() && w.Use&outside.Scratch == 0
+	})
 }

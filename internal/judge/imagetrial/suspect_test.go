@@ -1,6 +1,7 @@
 package imagetrial
 
 import (
+	"io/fs"
 	"testing"
 	"time"
 
@@ -38,4 +39,18 @@ func TestOnlyAFileThatExistedAtTheCrashHasVanished(t *testing.T) {
 		write("/archive/a", 3, 6, true), write("/dev/shm/a", 3, 6, true)}
 	require.Equal(t, []string{"/archive"}, Vanished(writes, time.Unix(5, 0)))
 	require.Equal(t, []string{"/log", "/after", "/archive"}, ChangedAfter(writes, time.Unix(5, 0)))
+}
+
+func TestOnlyAFileThatANodeDependsOnIsEvidence(t *testing.T) {
+	writes := []outside.Write{
+		{Path: "snapshot", Use: outside.Read}, {Path: "marker", Use: outside.LookedUp},
+		{Path: "sorted", Use: outside.Scratch},
+		{Path: "server.pid", Use: outside.Read}, {Path: "lock", Use: outside.Appended | outside.Locked},
+		{Path: "socket", Type: fs.ModeSocket, Use: outside.LookedUp},
+		{Path: "status"}, {Path: "log", Use: outside.Appended | outside.LookedUp},
+		{Path: "logs", Type: fs.ModeDir, Use: outside.LookedUp},
+	}
+	require.Equal(t, writes[:2], State(writes))
+	require.Equal(t, writes[:3], Contended(writes, true))
+	require.Equal(t, writes[:6], Contended(writes, false))
 }

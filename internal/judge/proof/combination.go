@@ -49,6 +49,41 @@ func (v *verifier) combined() {
 		}
 	}
 	v.discrepancies = append(v.discrepancies, peak.discrepancies...)
+	for _, a := range v.Actions() {
+		v.acted(a)
+	}
+}
+
+// acted checks an action of a round like the single fault whose events it has.
+func (v *verifier) acted(a nemesis.RoundAction) {
+	if a.Install.Start < v.installed[v.ID].Start || a.Heal.End < a.Install.Start || a.Heal.End > v.End {
+		v.contradict("an action from %s to %s is outside its round", at(a.Install.Start), at(a.Heal.End))
+	}
+	if a.Install.Result != nemesis.ResultInstalled {
+		return // it earns no coverage, and the round's own evidence shows that it is over
+	}
+	done, undone := verifier{Event: a.Install, history: v.history}, verifier{Event: a.Heal, history: v.history}
+	switch {
+	case !done.fault().Combines():
+		done.install()
+		if len(a.Heal.Links) > 0 { // other actions may have kept all of its links cut
+			undone.needs(nemesis.OfLinks)
+		}
+		undone.linksRestored()
+		undone.alive(a.Install)
+	case a.Install.Connections != nil:
+		done.needs(nemesis.OfConnections)
+		done.intercepted(nil)
+		undone.released(a.Install)
+	case a.Install.Members != nil:
+		done.membersChanged(nemesis.ClassMembership)
+		undone.restored(nemesis.ClassMembership)
+	default:
+		done.needs(nemesis.OfMaintenance)
+	}
+	for _, d := range append(done.discrepancies, undone.discrepancies...) {
+		v.addDiscrepancy(d.Missing, "in its action at %s, %s", at(a.Install.Start), d.Text)
+	}
 }
 
 // atPeak returns the install event of a combination with the evidence of its peak, from which healing must return.

@@ -4,6 +4,7 @@ package requests
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -12,13 +13,16 @@ import (
 	"coup/internal/sqlspec"
 )
 
-// A Kind is a set of requests that a system may refuse while it serves all others. One of Key, Class and Form is set.
+// A Kind is a set of requests that a system may refuse while it serves all others. One of Key, Class, Form and
+// Value is set.
 type Kind struct {
 	Operation history.F
 	Changes   bool // the requests modify data
 	// Key is a key, or the prefix of keys that are each written only once.
 	Key, Class, Form string
 	Node             string // empty for all nodes
+	// Value is a number that the requests write, to any key.
+	Value history.Int
 }
 
 // anyChange is the Operation of all modifying operations of a user's workload. The state of an object may rule out one
@@ -32,6 +36,8 @@ func (k Kind) Custom() bool { return k.Operation == anyChange }
 func (k Kind) String() string {
 	text := cmp.Or(k.Class, k.Operation.String()+" of "+k.Key)
 	switch {
+	case k.Value != 0:
+		text = fmt.Sprintf("%s with the value %d", k.Operation, k.Value)
 	case k.Form != "":
 		text = `statement of the form "` + k.Form + `"`
 	case k.Key != "" && k.Operation == history.Txn && k.Changes:
@@ -64,6 +70,11 @@ func Changes(op *history.Op) (changes bool) {
 var stateful = []history.F{history.Acquire, history.Release, history.Watch, history.Compact, history.Trim,
 	history.Purge}
 
+// OpensSession reports whether a request of the ephemeral workload is the first write of its key.
+func OpensSession(f history.F, value history.Value) bool {
+	return f == history.Write && value == history.Int(1)
+}
+
 // IsAudit reports whether a request is one of the SQL client's own checks, which the workload retries by itself.
 func IsAudit(op *history.Op) bool { return op.Class == sqlspec.Audit || op.Class == sqlspec.Comparison }
 
@@ -87,14 +98,43 @@ func appendKinds(all []Kind, op *history.Op, changes bool) []Kind {
 	}
 	if op.F != history.Txn {
 		add(Kind{Key: op.Key})
+		if value := written(op); value != 0 {
+			add(Kind{Value: value})
+		}
 	} else if list, is := op.In.(history.List); is {
 		for _, part := range list.Elements() {
 			if f, key := access(part); key != "" && changes != (f == "r" || f == "read" || f == "scan") {
 				add(Kind{Key: key})
 			}
+			if value := appended(part); value != 0 {
+				add(Kind{Value: value})
+			}
 		}
 	}
 	return all
+}
+
+// written returns the number that an operation of a built-in workload writes, or 0.
+func written(op *history.Op) history.Int {
+	if !op.F.Changes() || op.F.Workload() != "" {
+		return 0
+	}
+	if swap, is := op.In.(history.Pair); is && op.F == history.CAS {
+		return history.Int(swap[1])
+	}
+	value, _ := op.In.(history.Int)
+	return value
+}
+
+// appended returns the number that a micro-operation appends to a list, or 0. Under a prefix, numbers are only markers.
+func appended(part history.Value) (value history.Int) {
+	list, _ := part.(history.List)
+	if parts := list.Elements(); len(parts) == 3 && parts[0] == history.Text("append") {
+		if key, _ := parts[1].(history.Text); !strings.Contains(string(key), "/") {
+			value, _ = parts[2].(history.Int)
+		}
+	}
+	return value
 }
 
 // access returns the function of a micro-operation, and the Key of its kind.
@@ -114,7 +154,7 @@ func narrowed(op history.Op, k Kind) history.Op {
 	op.Class, op.Forms, op.SQL = k.Class, k.Form, ""
 	if list, is := op.In.(history.List); is && op.F == history.Txn {
 		for _, part := range list.Elements() {
-			if f, key := access(part); f == "append" && key == k.Key {
+			if f, key := access(part); f == "append" && key == k.Key || k.Value != 0 && appended(part) == k.Value {
 				op.In = history.ListOf(part)
 				break
 			}

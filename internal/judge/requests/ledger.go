@@ -8,6 +8,8 @@ import (
 )
 
 const (
+	// FirstRepeatProcess is the first process number of repetitions. It is far above those of any load.
+	FirstRepeatProcess = 1 << 22
 	// ServingTime is how long after a success a node counts as serving reads, or changes.
 	ServingTime = 5 * time.Second
 	// MinTries is the number of failures from which a streak is not a coincidence.
@@ -29,9 +31,12 @@ type Streak struct {
 
 // A Ledger derives streaks from completions.
 type Ledger struct {
-	// AnyNode means that a kind need not work at a particular node, because background faults may have removed that
-	// node from the cluster. Its requests can still succeed, if the client retries them elsewhere.
-	AnyNode bool
+	// Members, unless nil, lists the only nodes at which each kind must work. Requests to a node that has been removed
+	// can still succeed, if the client retries them elsewhere.
+	Members []string
+	// MaxValues is the number of refused values that a run follows at a time, in order to repeat them. If it is 0, the
+	// ledger follows those that the run has repeated.
+	MaxValues int
 
 	sessions bool     // every change belongs to a session
 	expected []string // see IsExpected
@@ -40,6 +45,7 @@ type Ledger struct {
 	worked  map[Kind]success          // the latest one
 	sharing map[bool]sharing          // by Kind.Changes
 	open    map[Kind]*Streak
+	values  int       // the open streaks whose kind is a value
 	streaks []*Streak // oldest first
 	kinds   []Kind    // scratch space
 }
@@ -75,17 +81,21 @@ func (l *Ledger) Add(op *history.Op, excused bool) (unexplained bool) {
 	of, refused := service{op.Asked, Changes(op)}, Refused(op)
 	if l.kinds = l.kinds[:0]; !slices.Contains(stateful, op.F) && !(l.sessions && of.changes) {
 		l.kinds = appendKinds(l.kinds, op, of.changes)
+	} else if OpensSession(op.F, op.In) {
+		l.followOpening(op)
 	}
 	expected := refused && IsExpected(op.Error, l.expected)
 	for _, k := range l.kinds {
 		switch {
+		case k.Value != 0:
+			l.followValue(k, op)
 		case !refused, expected && k.Custom() && op.Outcome == history.Fail:
 			l.succeed(k, op)
 		case l.Serves(op.Asked, of.changes, op.Invoke):
 			if l.open[k] != nil || l.open[k.at(op.Asked)] == nil { // else it is known to work at other nodes
 				l.fail(k, op)
 			}
-			if l.shared(of.changes) && !expected {
+			if l.shared(of.changes) && !expected && (l.Members == nil || slices.Contains(l.Members, op.Asked)) {
 				l.fail(k.at(op.Asked), op)
 			}
 		}
@@ -106,7 +116,7 @@ func (l *Ledger) Serves(node string, changes bool, at time.Duration) bool {
 // shared reports whether several nodes serve each key. Otherwise a node may rightly refuse the keys of another.
 func (l *Ledger) shared(changes bool) bool {
 	s := l.sharing[changes]
-	return !l.AnyNode && s.turns >= max(minTurns, s.successes/turnShare)
+	return s.turns >= max(minTurns, s.successes/turnShare)
 }
 
 func (l *Ledger) succeed(k Kind, op *history.Op) {
@@ -122,7 +132,7 @@ func (l *Ledger) succeed(k Kind, op *history.Op) {
 		l.worked[k] = success{op.Asked, op.Return}
 		if s := l.open[k]; s != nil && !mismatch {
 			s.Ended = true
-			delete(l.open, k)
+			l.close(k)
 		}
 	}
 }
@@ -136,8 +146,43 @@ func (l *Ledger) fail(k Kind, op *history.Op) {
 	if s == nil {
 		s = &Streak{Kind: k, Request: narrowed(*op, k), Worked: worked}
 		l.open[k], l.streaks = s, append(l.streaks, s)
+		if k.Value != 0 {
+			l.values++
+		}
 	}
 	s.Tries, s.Error = append(s.Tries, op.Invoke), op.Error
+}
+
+// followValue takes a request that writes a value. The load writes each value too rarely to show that it always fails,
+// so only repetitions extend such a streak.
+func (l *Ledger) followValue(k Kind, op *history.Op) {
+	s, counts := l.open[k], op.Process >= FirstRepeatProcess
+	if s == nil && l.MaxValues > 0 {
+		counts = l.values < l.MaxValues
+	}
+	switch {
+	case s != nil && op.Outcome == history.OK:
+		s.Ended = true
+		l.close(k)
+	case counts && Refused(op) && l.Serves(op.Asked, true, op.Invoke):
+		l.fail(k, op)
+	}
+}
+
+func (l *Ledger) close(k Kind) {
+	if delete(l.open, k); k.Value != 0 {
+		l.values--
+	}
+}
+
+// followOpening takes the first write of an ephemeral key. Another session may repeat it, but only while it is certain
+// that the key has no owner.
+func (l *Ledger) followOpening(op *history.Op) {
+	if k := (Kind{Operation: op.F, Changes: true, Key: op.Key}); op.Outcome != history.Fail {
+		l.succeed(k, op)
+	} else if l.Serves(op.Asked, true, op.Invoke) {
+		l.fail(k, op)
+	}
 }
 
 // Streaks returns the streaks that are open, or that ended after MinTries, oldest first. The slice is valid until the
@@ -159,7 +204,7 @@ func (l *Ledger) Excuse(since time.Duration) {
 	l.streaks = slices.DeleteFunc(l.streaks, func(s *Streak) bool {
 		withdrawn := !s.Ended && s.Request.Return >= since
 		if withdrawn {
-			delete(l.open, s.Kind)
+			l.close(s.Kind)
 		}
 		return withdrawn
 	})

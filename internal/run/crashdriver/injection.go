@@ -51,6 +51,10 @@ type injection struct {
 	recovered bool                  // an attempt during recovery was made
 	escaped   bool                  // the latest of them reached no crash point
 	recovery  []*nemesis.CrashPoint // the hits during recovery
+
+	// These are the results of the trigger Stop, as in nemesis.Outcome.
+	cleanShutdown bool
+	hungShutdown  *bool
 }
 
 func newInjection(c nemesis.CrashFault, s *nemesis.Scene) *injection {
@@ -107,7 +111,7 @@ func (driver) Install(ctx context.Context, c nemesis.CrashFault,
 			outcome.Reason = strings.TrimPrefix(outcome.Reason+"; "+err.Error(), "; ")
 		}
 	}
-	outcome.TriggerKills = r.restarted
+	outcome.TriggerKills, outcome.CleanShutdown, outcome.HungShutdown = r.restarted, r.cleanShutdown, r.hungShutdown
 	outcome.CrashPoint, r.installed, r.afterHit = record, time.Now(), crashpoint.Restart
 	if record.Trigger == crashpoint.Lag && record.Hit != nil { // it has not caught up yet
 		r.afterHit = crashpoint.Lag

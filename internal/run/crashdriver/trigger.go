@@ -7,6 +7,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/internal/faultspec"
 	"coup/nemesis"
 )
 
@@ -79,7 +80,7 @@ func (r *injection) provoke(ctx, waiting context.Context, t crashpoint.Trigger, 
 	case crashpoint.Load:
 		nemesis.Pause(waiting, loadTime)
 	case crashpoint.Stop:
-		_ = r.Cluster.(cluster.Stopper).Stop(ctx, node) // it fails if the node is hit
+		r.stop(ctx, waiting, node)
 		nemesis.Pause(waiting, settleTime)
 	case crashpoint.Election:
 		r.elect(ctx, waiting)
@@ -103,6 +104,17 @@ func (r *injection) provoke(ctx, waiting context.Context, t crashpoint.Trigger, 
 			r.awaitRecovery(waiting, id)
 			return nil
 		})
+	}
+}
+
+// stop shuts a node down, and notes the result unless a hit has disturbed the shutdown.
+func (r *injection) stop(ctx, waiting context.Context, node string) {
+	switch err := r.Cluster.(cluster.Stopper).Stop(ctx, node); {
+	case waiting.Err() != nil:
+	case err == nil:
+		r.cleanShutdown = true
+	case faultspec.IsHungShutdown(err.Error()):
+		r.hungShutdown = new(true)
 	}
 }
 

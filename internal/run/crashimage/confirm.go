@@ -5,17 +5,19 @@ import (
 	"errors"
 	"math/bits"
 	"slices"
+	"time"
 
 	"coup/checker"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/imagetrial"
+	"coup/internal/judge/outside"
 )
 
 // A symptom holds what is known about the problems that have one signature.
 type symptom struct {
 	seen, refuted int
-	// outcome and passes are those of the latest refutation. They stand for the suspects that are not tried again.
+	// outcome and passes come from the latest refutation. They stand for the suspects that are not tried again.
 	outcome   imagetrial.Outcome
 	passes    int
 	confirmed []*class
@@ -56,7 +58,7 @@ func (e *explorer) suspect(t *trial) {
 func (e *explorer) isSettled(t *trial, s *symptom) bool {
 	switch n := len(s.confirmed); {
 	case s.needsPeers && !t.complete:
-		e.countPassed(t)
+		e.passIfDismissed(t, e.newSuspect(t, imagetrial.NeedsPeers, 0))
 	case n > 0 && !s.reported && e.failureOf(t).Known == "": // a known failure must not hide this one
 		return false
 	case n > 0 && t.problem.outage != "" && t.worker != e.shared && (t.problem.busy || t.problem.excuse != ""):
@@ -77,26 +79,49 @@ func (e *explorer) countFailed(s *state) {
 
 // unconfirmed records a suspect that is not reported as a failure. The judge decides whether it counts.
 func (e *explorer) unconfirmed(t *trial, outcome imagetrial.Outcome, passes int) {
+	e.addSuspect(e.newSuspect(t, outcome, passes))
+}
+
+// passIfDismissed counts a trial as passed if the judge dismisses its suspect. The report lists one of each kind.
+func (e *explorer) passIfDismissed(t *trial, s imagetrial.Suspect) {
+	if dismissed, _ := s.Rule(); !dismissed {
+		e.addSuspect(s)
+		return
+	}
+	e.countPassed(t)
+	if e.storeSuspect(s) {
+		e.Counts.Suspects = append(e.Counts.Suspects, s.String())
+	}
+}
+
+func (e *explorer) newSuspect(t *trial, outcome imagetrial.Outcome, passes int) imagetrial.Suspect {
 	s := imagetrial.Suspect{Text: format.Readable(e.describeCrash(t.state) + ": " + e.summary(t)),
 		Conditions: imagetrial.Conditions{Outcome: outcome, Passes: passes, WithoutPeers: !t.complete,
 			Impatient: t.problem.impatient, OldClients: e.mayLackSetup(t)}}
 	if failed, is := errors.AsType[*controlError](e.err); is && outcome == imagetrial.Untried {
 		s.Outcome, s.Outside = failed.Outcome, failed.Outside
 	} else if outcome == imagetrial.Recovered && t.worker != e.shared {
-		s.Outside = imagetrial.ChangedAfter(e.outsideWrites(), e.begun)
+		s.Outside = imagetrial.ChangedAfter(imagetrial.Contended(e.outsideWrites(), t.problem.ops != nil), e.begun)
 	}
-	e.addSuspect(s)
+	return s
 }
 
 func (e *explorer) addSuspect(s imagetrial.Suspect) {
 	if e.Counts.Unconfirmed++; len(e.Counts.Suspects) < maxListed {
 		e.Counts.Suspects = append(e.Counts.Suspects, s.String())
 	}
-	if !slices.ContainsFunc(e.Suspects, func(other imagetrial.Suspect) bool {
+	e.storeSuspect(s)
+}
+
+// storeSuspect keeps a suspect for the judge, and returns true, unless one with the same conditions is stored.
+func (e *explorer) storeSuspect(s imagetrial.Suspect) bool {
+	if slices.ContainsFunc(e.Suspects, func(other imagetrial.Suspect) bool {
 		return other.Conditions == s.Conditions && slices.Equal(other.Outside, s.Outside)
 	}) {
-		e.Suspects = append(e.Suspects, s)
+		return false
 	}
+	e.Suspects = append(e.Suspects, s)
+	return true
 }
 
 // mayLackSetup reports whether a client may remember that it has set up the cluster of an earlier image, and have
@@ -107,6 +132,7 @@ func (e *explorer) mayLackSetup(t *trial) bool {
 
 // review confirms or refutes the suspects, one at a time and with no other trial running. It returns e.err.
 func (e *explorer) review(ctx context.Context) error {
+	begun := time.Now()
 	e.drain()
 	for _, t := range e.suspects {
 		if e.err == nil && ctx.Err() == nil && !e.over {
@@ -118,6 +144,10 @@ func (e *explorer) review(ctx context.Context) error {
 		if !e.isSettled(t, e.symptoms[e.signature(t)]) {
 			e.unconfirmed(t, imagetrial.Untried, 0)
 		}
+	}
+	if len(e.Failures) > 0 {
+		refund := min(time.Since(begun), e.Refund)
+		e.Budget, e.Refund = e.Budget+refund, e.Refund-refund
 	}
 	e.suspects = nil
 	return e.err
@@ -145,7 +175,7 @@ func (e *explorer) reviewOne(ctx context.Context, t *trial) (settled bool, err e
 		e.controls.watched, e.controls.passed, e.controls.passedEarly = true, false, false
 	}
 	if !e.controls.passed {
-		if e.controls.passed, err = e.controlWhole(ctx, e.end, e.outsideDirectories()); !e.controls.passed {
+		if e.controls.passed, err = e.controlWhole(ctx, e.end, anyWrite); !e.controls.passed {
 			return false, err
 		}
 	}
@@ -154,9 +184,9 @@ func (e *explorer) reviewOne(ctx context.Context, t *trial) (settled bool, err e
 			return false, err
 		}
 	}
-	vanished := imagetrial.Vanished(e.outsideWrites(), t.state.instant)
-	if at := t.state.instant; (e.mayInheritDamage(at) || len(vanished) > 0) && !at.After(e.end) {
-		if passed, err := e.controlWhole(ctx, at, vanished); !passed {
+	vanished := func(w []outside.Write) []string { return imagetrial.Vanished(w, t.state.instant) }
+	if at := t.state.instant; (e.mayInheritDamage(at) || len(vanished(e.outsideWrites())) > 0) && !at.After(e.end) {
+		if passed, err := e.controlOutside(ctx, at, vanished); !passed {
 			return false, err
 		}
 	}
@@ -175,11 +205,14 @@ func (e *explorer) reviewOne(ctx context.Context, t *trial) (settled bool, err e
 	switch p := again.problem; {
 	case p == nil && t.problem.impatient && again.took > t.took: // it only needed more time
 		e.controls.took = max(e.controls.took, again.took)
-		e.countPassed(again)
+		e.passIfDismissed(again, e.newSuspect(t, imagetrial.Recovered, passes))
 	case p == nil && mayLackSetup:
 		e.clientsRemember = true
 		e.unconfirmed(t, imagetrial.Recovered, passes)
 	case p == nil:
+		if !e.controls.traced && t.complete && len(imagetrial.ChangedAfter(e.outsideWrites(), e.begun)) > 0 {
+			err = e.traceUses(ctx, t)
+		}
 		refute(imagetrial.Recovered)
 		if t.complete && t.problem.outage != "" && !t.problem.busy { // the proxies may be the cause
 			e.refuted++
@@ -198,7 +231,7 @@ func (e *explorer) reviewOne(ctx context.Context, t *trial) (settled bool, err e
 		e.countFailed(t.state)
 		e.report(again, f)
 	}
-	return true, nil
+	return true, err
 }
 
 // confirm starts the whole cluster on the images of a suspect, and returns the last such trial, or nil if that did not
@@ -223,7 +256,7 @@ func (e *explorer) confirm(ctx context.Context, t *trial) (last *trial, passes i
 			return nil, passes, again.err
 		} else if again.problem != nil {
 			return again, passes, nil
-		} else if passes++; passes == enough || t.problem.impatient && again.took > t.took {
+		} else if passes++; passes == enough {
 			return again, passes, nil
 		}
 	}

@@ -2,6 +2,7 @@ package crashimage
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -20,6 +21,8 @@ type controls struct {
 	passed          bool          // one of the whole cluster at the last instant, in the network of the run
 	passedEarly     bool          // one in the middle of the workload
 	watched         bool          // those in the network of the run have a watch, because a suspect has failed in its own
+	traced          bool          // traceUses has run
+	unexplained     *controlError // see controlOutside
 	restless        bool          // the nodes did not come to rest in one that has passed
 	took            time.Duration // the slowest that has passed
 	everyNode       service       // what every node has served in the control for the lane of the whole cluster
@@ -102,7 +105,10 @@ func (e *explorer) control(ctx context.Context, w *worker, node string, latest t
 }
 
 // A controlError is the failure of a control, which ends the search.
-type controlError struct{ imagetrial.Suspect }
+type controlError struct {
+	imagetrial.Suspect
+	signature string
+}
 
 func (c *controlError) Error() string {
 	if len(c.Outside) > 0 {
@@ -117,28 +123,68 @@ func (e *explorer) outsideWrites() []outside.Write {
 	return writes
 }
 
-// outsideDirectories returns where the nodes of the run or of any trial have written outside their data.
-func (e *explorer) outsideDirectories() []string {
-	return outside.Directories(e.outsideWrites(), func(outside.Write) bool { return true })
+// maxTraced bounds the start with which traceUses repeats a trial.
+const maxTraced = 30 * time.Second
+
+// traceUses starts the whole cluster on the images of a trial again, only to see which outside files the nodes use.
+// Tracing changes their timing, so the result of that start means nothing.
+func (e *explorer) traceUses(ctx context.Context, of *trial) error {
+	t, err := e.prepare(of.state, true, e.spareImage)
+	if t == nil {
+		return err
+	}
+	// The end of the budget must not withhold the evidence for a problem that has been seen.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxTraced)
+	defer cancel()
+	e.Environment.TraceUses(true)
+	defer e.Environment.TraceUses(false)
+	t.newClients, t.watch, e.controls.traced = true, of.watch, true
+	e.progress("tracing the files that a recovery uses")
+	e.shared.run(ctx, t)
+	e.release(t)
+	return t.err
+}
+
+// A selection returns the directories of those writes that an image may lack or contradict.
+type selection func([]outside.Write) []string
+
+func anyWrite(writes []outside.Write) []string {
+	return outside.Directories(writes, func(outside.Write) bool { return true })
 }
 
 // controlWhole runs a control of the whole cluster. If that fails, it returns a *controlError with the directories that
 // would explain it.
-func (e *explorer) controlWhole(ctx context.Context, latest time.Time, dirs []string) (passed bool, err error) {
+func (e *explorer) controlWhole(ctx context.Context, latest time.Time, lacking selection) (passed bool, err error) {
 	e.drain()
 	t, err := e.control(ctx, e.shared, "", latest, 0)
-	if err == nil && t.problem != nil {
-		err = &controlError{imagetrial.Suspect{Conditions: imagetrial.Conditions{Outcome: imagetrial.ControlFailed},
-			Text: format.Readable("The image of a harmless crash: " + e.summary(t)), Outside: dirs}}
+	if err != nil || t.problem == nil {
+		return err == nil && t.passed(), err
 	}
-	return err == nil && t.passed(), err
+	state := func() []string { return lacking(imagetrial.State(e.outsideWrites())) }
+	if len(state()) == 0 && len(lacking(e.outsideWrites())) > 0 {
+		err = e.traceUses(ctx, t)
+	}
+	return false, errors.Join(err, &controlError{imagetrial.Suspect{Outside: state(),
+		Conditions: imagetrial.Conditions{Outcome: imagetrial.ControlFailed},
+		Text:       format.Readable("The image of a harmless crash: " + e.summary(t))}, e.signature(t)})
+}
+
+// controlOutside runs a control whose only purpose is to show state outside the data directories. If it fails without
+// such state, that may be the very bug that a suspect has shown, so the confirmation goes on.
+func (e *explorer) controlOutside(ctx context.Context, at time.Time, lacking selection) (goOn bool, err error) {
+	goOn, err = e.controlWhole(ctx, at, lacking)
+	if failed, is := errors.AsType[*controlError](err); is && len(failed.Outside) == 0 {
+		e.controls.unexplained = failed
+		return true, nil
+	}
+	return goOn, err
 }
 
 // controlEarly runs controls of the whole cluster during the workload, until one passes. State outside the data
 // directories is from the end of the run, so it contradicts all of them. A bug may affect some.
 func (e *explorer) controlEarly(ctx context.Context) (passed bool, err error) {
-	dirs := imagetrial.ChangedAfter(e.written, e.Clock.Add(e.Timeline.Load))
-	if len(dirs) == 0 {
+	changed := func(w []outside.Write) []string { return imagetrial.ChangedAfter(w, e.Clock.Add(e.Timeline.Load)) }
+	if len(changed(e.written)) == 0 {
 		return true, nil
 	}
 	completed := e.data.completedBy(e.end.Sub(e.Clock))
@@ -147,7 +193,7 @@ func (e *explorer) controlEarly(ctx context.Context) (passed bool, err error) {
 		if completed > 0 {
 			at = e.data.returns[completed/divisor]
 		}
-		if passed, err = e.controlWhole(ctx, e.Clock.Add(at), dirs); err == nil {
+		if passed, err = e.controlOutside(ctx, e.Clock.Add(at), changed); err == nil {
 			break
 		}
 	}
@@ -162,7 +208,7 @@ func (e *explorer) controlIsolation(ctx context.Context) (passed bool, err error
 		return err == nil && t.passed(), err
 	}
 	e.serial = true
-	e.controls.passed, err = e.controlWhole(ctx, e.end, e.outsideDirectories())
+	e.controls.passed, err = e.controlWhole(ctx, e.end, anyWrite)
 	return e.controls.passed, err
 }
 

@@ -29,6 +29,7 @@ type dataIndex struct {
 	loadMu  sync.Mutex      // a Load is not safe for concurrent use
 	process int             // the first that is unused
 	largest map[string]history.Int
+	swaps   bool // a cas has succeeded
 
 	// These are nil unless the keys are independent, so that a sample of them can be checked.
 	keys  [][]string // of each operation
@@ -51,6 +52,7 @@ func newDataIndex(ops []history.Op, load workload.Load, options checker.Options,
 		if d.process = max(d.process, op.Process+1); !checked || op.AskedLease { // a fault may excuse such a read
 			continue
 		}
+		d.swaps = d.swaps || op.F == history.CAS && op.Outcome == history.OK
 		if d.ops = append(d.ops, op); op.Return != history.Never {
 			d.returns = append(d.returns, op.Return)
 		}

@@ -23,6 +23,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/history"
+	"coup/internal/format"
 	"coup/internal/judge/exits"
 	"coup/internal/judge/imagetrial"
 	"coup/internal/judge/outside"
@@ -61,6 +62,7 @@ type Setup struct {
 	Dir    string // the run's directory, which gets the images of failures
 
 	Budget    time.Duration // the last trials and their confirmations may exceed it
+	Refund    time.Duration // how much of the time for confirming failures is added to the budget
 	Formation time.Duration // how long a cluster may take to serve after a restart
 	Watch     time.Duration // how long the nodes of some trials run on after they have passed; 0 means none do
 	CPUs      int
@@ -139,14 +141,24 @@ type explorer struct {
 }
 
 // Explore stops the nodes of a run, and explores its crash states until the budget is used up or ctx is done.
-func Explore(ctx context.Context, s Setup) Result {
-	e := &explorer{Setup: s, rand: random.Stream(s.Seed, "crash images"), begun: time.Now(),
+func Explore(ctx context.Context, s Setup) Result { return newExplorer(s).run(ctx) }
+
+func newExplorer(s Setup) *explorer {
+	return &explorer{Setup: s, rand: random.Stream(s.Seed, "crash images"), begun: time.Now(),
 		cursors: map[*disktrace.Trace]*cursor{}, sources: map[*disktrace.Trace]*source{},
 		symptoms: map[string]*symptom{}, spare: map[string][]disktrace.Image{}, whole: lane{whole: true},
 		steady: lane{whole: true, steady: true}, charged: time.Now(),
 		crew: crew{done: make(chan *trial, maxTrials), meter: machine.NewMeter()}, running: map[imageKey]*trial{}}
+}
+
+func (e *explorer) run(ctx context.Context) Result {
 	err := e.explore(ctx)
 	if failed, is := errors.AsType[*controlError](err); is {
+		e.addSuspect(failed.Suspect)
+	} else if failed := e.controls.unexplained; failed != nil {
+		if slices.ContainsFunc(e.Failures, func(f Failure) bool { return f.Signature == failed.signature }) {
+			failed.Outcome = imagetrial.Reported
+		}
 		e.addSuspect(failed.Suspect)
 	}
 	e.Worthwhile = err == nil && e.Counts.Checked+e.Counts.Failed > 0 && !e.slow && !e.isBehind()
@@ -217,7 +229,7 @@ func (e *explorer) explore(ctx context.Context) (err error) {
 	defer cancel()
 	// A trial that hangs must get to its end, or a short search would miss exactly those that matter. This only stops
 	// one that still makes progress.
-	overtime, cancel := context.WithDeadline(ctx, e.begun.Add(e.Budget+2*maxOvertime))
+	overtime, cancel := context.WithDeadline(ctx, e.begun.Add(e.Budget+e.Refund+2*maxOvertime))
 	defer cancel()
 	if e.single {
 		if _, err := e.controlIsolation(limited); err != nil {
@@ -228,7 +240,7 @@ func (e *explorer) explore(ctx context.Context) (err error) {
 		var states []*state
 		l := e.nextLane()
 		if l != nil && l.whole && !e.controls.tried {
-			err = e.controlSampling(limited)
+			err = e.controlSampling(ctx)
 			continue
 		} else if l != nil {
 			states = e.choose(l, e.batchSize(l))
@@ -338,6 +350,10 @@ func (e *explorer) finish(t *trial) {
 }
 
 func (e *explorer) countPassed(t *trial) {
+	if t.internalError != "" {
+		e.addSuspect(imagetrial.Suspect{Conditions: imagetrial.Conditions{Outcome: imagetrial.InternalError},
+			Text: format.Readable(e.describeCrash(t.state) + ": " + t.internalError)})
+	}
 	if t.complete {
 		e.Counts.Checked++
 	} else {

@@ -80,17 +80,17 @@ func exploreStore(t *testing.T, behavior string, nodes int, enough func(checker.
 	}
 	s.Ops, err = history.Ops(events)
 	require.NoError(t, err)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
+	var e *explorer
 	s.Environment, s.Progress = c.(disktrace.Environment), func(counts checker.CrashImages, activity string) {
 		if activity == "" && enough != nil && enough(counts) {
-			cancel()
+			e.Budget = 0 // an interrupt would leave the last suspects unreviewed
 		}
 	}
 	for _, change := range changes {
 		change(&s)
 	}
-	return Explore(ctx, s), dir
+	e = newExplorer(s)
+	return e.run(t.Context()), dir
 }
 
 func TestImagesInNamespaces(t *testing.T) {
@@ -246,6 +246,10 @@ func TestImagesInNamespaces(t *testing.T) {
 		require.Empty(t, imagetrial.Doubts(r.Suspects))
 		require.False(t, r.Worthwhile)
 	})
+	t.Run("an outside file that no recovery reads", func(t *testing.T) {
+		r, _ := exploreStore(t, "forgets-and-logs", 1, nil)
+		require.Len(t, r.Failures, 1, r.Notes)
+	})
 	t.Run("a node that exits without its peer", func(t *testing.T) {
 		r, _ := exploreStore(t, "impatient", 2, func(c checker.CrashImages) bool {
 			return c.WithData > 0 && c.PartlyChecked > c.Classes // each has had its turn
@@ -253,6 +257,8 @@ func TestImagesInNamespaces(t *testing.T) {
 		require.Empty(t, r.Failures)
 		require.Empty(t, r.Notes)
 		require.Zero(t, r.Counts.Unconfirmed, r.Counts.Suspects)
+		require.Contains(t, fmt.Sprint(r.Counts.Suspects), "dismissed: without its peers")
+		require.Empty(t, imagetrial.Doubts(r.Suspects))
 		require.Positive(t, r.Counts.PartlyChecked*r.Counts.WithData)
 	})
 }

@@ -27,7 +27,7 @@ func Excluded(events []nemesis.Event) (periods []checker.Span) {
 		}
 		f, period := nemesis.Recorded(e), checker.Span{From: e.Start, To: healed(events, e.ID)}
 		switch files := nemesis.EffectOf(e).Files; {
-		case damageRule.MayDamage(files):
+		case damageRule.MayDamage(files), f.Combines():
 			for _, d := range damages {
 				if d.Fault.ID == e.ID {
 					period.To = max(period.To, d.To)

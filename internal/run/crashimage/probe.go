@@ -12,6 +12,7 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/internal/judge/guarantee"
+	"coup/internal/judge/requests"
 	"coup/internal/sqlspec"
 	"coup/workload"
 )
@@ -23,6 +24,7 @@ type probe struct {
 	process int
 	events  []history.Event
 	used    map[string]history.Int // see dataIndex.renew
+	writers []string               // the nodes that have accepted a write since they started
 }
 
 // probe compares the data with the history. It then writes, and compares again, because some damage shows only at the
@@ -42,6 +44,9 @@ func (r *recovery) probe(ctx context.Context) (reread func()) {
 	again := func(c *dataCheck) func() {
 		return func() {
 			defer p.endProcess()
+			if p.restartedAgain {
+				p.writers = nil
+			}
 			p.compare(ctx, c, lag, true)
 		}
 	}
@@ -153,11 +158,16 @@ func (p *probe) write(ctx context.Context, writes []workload.Op) bool {
 	p.aboutToChange()
 	p.progressed = time.Now()
 	node := p.key.node
-	for _, change := range writes {
+	for i, change := range writes {
 		for try := 1; ; try++ {
 			op := p.data.index.renew(change, p.used)
 			op.Node = node
 			done := p.do(ctx, op, true)
+			if done.Type == history.OK {
+				if p.writers = append(p.writers, node); i == 0 && op.F == history.Write && p.data.index.swaps {
+					done = p.swap(ctx, op)
+				}
+			}
 			if isImpossible(done) {
 				return p.rejectResponse(ctx, writes)
 			} else if !p.goesOn(ctx, done, "a write", node, p.required.writes) {
@@ -170,6 +180,18 @@ func (p *probe) write(ctx context.Context, writes []workload.Op) bool {
 		}
 	}
 	return true
+}
+
+// swap follows a write with a cas, which a store may handle differently. A mismatch counts as a success here, and is
+// left to the checker.
+func (p *probe) swap(ctx context.Context, write workload.Op) history.Event {
+	op := p.data.index.renew(write, p.used)
+	op.F, op.Value = history.CAS, history.Pair{int64(write.Value.(history.Int)), int64(op.Value.(history.Int))}
+	done := p.do(ctx, op, true)
+	if strings.HasPrefix(done.Error, history.ErrorMismatch) {
+		done.Type = history.OK
+	}
+	return done
 }
 
 // rejectResponse sets the problem after an impossible response to a write. It returns false.
@@ -208,6 +230,10 @@ func (p *probe) do(ctx context.Context, op workload.Op, keepFailure bool) histor
 	if done.Time = p.now(); done.Type != history.Fail || keepFailure || isImpossible(done) {
 		invoked.Index, done.Index = int64(len(p.events)), int64(len(p.events)+1)
 		p.events = append(p.events, invoked, done)
+	}
+	if slices.Contains(p.writers, op.Node) && requests.IsInternal(done.Error) &&
+		!requests.IsExpected(done.Error, p.data.index.options.ExpectedErrors) {
+		p.internalError = cmp.Or(p.internalError, fmt.Sprintf("a %s at %s failed: %s", op.F, op.Node, done.Error))
 	}
 	if fallible, ok := p.client.(workload.Fallible); ok && fallible.Failure() != nil {
 		p.err = fallible.Failure()

@@ -120,6 +120,11 @@ func serveStore(behavior, dir, outside, address, first string) {
 	if _, err := os.Stat("poison"); err == nil {
 		log.Fatal("panic: the files are poisoned")
 	}
+	if behavior == "forgets-and-logs" {
+		if _, err := os.Stat("checkpoint"); err != nil {
+			_ = os.Remove("log")
+		}
+	}
 	values := map[string]string{}
 	text, missing := os.ReadFile("log")
 	for line := range strings.Lines(string(text)) {
@@ -200,6 +205,8 @@ func serveStore(behavior, dir, outside, address, first string) {
 			_ = os.Remove("poison") // an image may lack it
 		case behavior == "unsynced-with-journal" && value == "15":
 			must(os.WriteFile(work+"/journal/1", nil, 0o644))
+		case behavior == "forgets-and-logs" && value == "15":
+			must(os.WriteFile("checkpoint", nil, 0o644), os.WriteFile(outside+"/status", nil, 0o644))
 		case behavior == "outside":
 			must(os.WriteFile(dir+"/last-write", []byte(value), 0o644))
 		}

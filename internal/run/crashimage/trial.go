@@ -60,6 +60,7 @@ type trial struct {
 	err            error // a failure of coup or the machine
 	withData       bool
 	written        bool      // it has accepted writes, and returned them
+	internalError  string    // the first one of a node that had accepted a write
 	surveyed       service   // what every node has served
 	keptClients    bool      // those of an earlier trial
 	restless       bool      // the nodes were still busy when the time to settle was up

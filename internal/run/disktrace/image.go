@@ -20,6 +20,8 @@ const (
 // An Environment is a cluster that has recorded its nodes' disks, and can run nodes on earlier states of them.
 type Environment interface {
 	outside.Observer // it also sees the nodes in sandboxes
+	// TraceUses sets whether nodes that start from now on add to [outside.Write.Use], which slows them down.
+	TraceUses(on bool)
 	// EndRun kills all nodes and services. It returns a directory for images, which the cluster removes.
 	EndRun(ctx context.Context) (dir string, err error)
 	// Replay returns a replay of a trace. It takes over dir, which must hold the disk's initial content.

@@ -2,11 +2,14 @@ package imageplan
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/internal/judge/imagetrial"
 	"coup/internal/run/crashimage"
 	"coup/nemesis"
 )
@@ -68,4 +71,20 @@ func (h *Handover) Describe(scope *checker.Scope) {
 	if scope.Note(h.images.Notes...); h.images.Counts.Took > 0 {
 		scope.CrashImages = &h.images.Counts
 	}
+}
+
+// Inherited returns the directories outside {data} from which the first cluster was seen to recover, unless they were
+// removed with it. h may be nil.
+func (h *Handover) Inherited() (dirs []string) {
+	if h == nil {
+		return nil
+	}
+	for _, s := range h.images.Suspects {
+		for _, dir := range s.Outside {
+			if _, err := os.Stat(dir); err == nil && s.Outcome == imagetrial.ControlFailed && !slices.Contains(dirs, dir) {
+				dirs = append(dirs, dir)
+			}
+		}
+	}
+	return dirs
 }

@@ -18,11 +18,15 @@ const (
 	// They take one third if the recording has stopped by then, so that the rest of the search is live.
 	// Maintenance does not count as another fault.
 	soleImagesFrom = 30 * time.Second
-	// Any other run of at least imagesFrom spends a further 1/imageShare of its duration on them.
-	imagesFrom = 2 * time.Minute
+	// Any other run of at least schedule.LongRun spends a further 1/imageShare of its duration on them.
 	imageShare = 8
+	// A search that goes on past failures spends up to twice that share to reach leastSearchTime, because the controls
+	// and the first trials take equally long however short it is.
+	leastSearchTime = 75 * time.Second
 	// replayedImageTime is how long a replay tries the images of a recorded point, if live hits have not failed.
 	replayedImageTime = time.Minute
+	// mostRefund suffices for the controls and the confirmation of an outage.
+	mostRefund = 2 * time.Minute
 )
 
 // After is a kind of failure of the workload after which a run still checks crash images.
@@ -83,13 +87,15 @@ func New(r Run) Plan {
 	p.FirstStart, _ = s.Faults[i].FirstStart()
 	others := func(f nemesis.Fault) bool { return !f.UsesCrashImages() && f.Maintenance() == "" }
 	p.sole = s.Recorded == nil && s.Adaptive && !slices.ContainsFunc(s.Faults, others) && s.Duration >= soleImagesFrom
-	p.Records = p.sole || p.Only != nil || s.Recorded == nil && s.Recipe == "" && (s.Duration >= imagesFrom || r.Owed > 0)
+	p.Records = p.sole || p.Only != nil || s.Recorded == nil && s.Recipe == "" &&
+		(s.Duration >= schedule.LongRun || r.Owed > 0)
 	return p
 }
 
 // Owed returns the least time that a search with this plan must still spend on images, after it has spent some.
 func (p Plan) Owed(spent time.Duration) time.Duration {
-	if least := p.run.Spec.Duration / imageShare; p.Records && spent < least/2 {
+	share := p.run.Spec.Duration / imageShare
+	if least := max(share, min(2*share, leastSearchTime)); p.Records && spent < least/2 {
 		return least - spent
 	}
 	return 0
@@ -122,6 +128,15 @@ func (p Plan) Budget(ranFor time.Duration, w Window) time.Duration {
 		return max(d-ranFor, d/imageShare)
 	}
 	return max(d/imageShare, p.run.Owed)
+}
+
+// Refund returns how long the confirmations of failures may take without using up the budget. A search that goes on
+// past a failure must not lose its other images to it.
+func (p Plan) Refund() time.Duration {
+	if p.run.After != AnyFailure {
+		return 0
+	}
+	return mostRefund
 }
 
 // EndsAt reports whether no further image is checked after one has shown a failure.

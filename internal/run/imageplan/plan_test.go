@@ -8,6 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster/crashpoint"
+	"coup/internal/judge/imagetrial"
 	"coup/internal/run/crashimage"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
@@ -56,5 +57,21 @@ func TestAShortClusterSpendsTheTimeThatItsSearchOwes(t *testing.T) {
 	run.Stops, run.Policy = true, Policy{After: AnyFailure, Owed: 40 * time.Second}
 	require.True(t, New(run).Records)
 	require.Equal(t, run.Owed, New(run).Budget(time.Minute, Window{}))
+	require.Positive(t, New(run).Refund())
 	require.False(t, New(run).EndsAt(checker.Failure{}))
+}
+
+func TestTheSecondClusterInheritsOnlyStateThatStillExists(t *testing.T) {
+	state := t.TempDir()
+	h := Handover{images: crashimage.Result{Suspects: []imagetrial.Suspect{
+		{Conditions: imagetrial.Conditions{Outcome: imagetrial.ControlFailed}, Outside: []string{state, state + "/gone"}},
+		{Conditions: imagetrial.Conditions{Outcome: imagetrial.Recovered}, Outside: []string{t.TempDir()}}}}}
+	require.Equal(t, []string{state}, h.Inherited())
+}
+
+func TestAShortSearchOwesALargerShare(t *testing.T) {
+	for duration, owed := range map[time.Duration]time.Duration{time.Minute: 0, 2 * time.Minute: 30 * time.Second,
+		8 * time.Minute: 75 * time.Second, 80 * time.Minute: 10 * time.Minute} {
+		require.Equal(t, owed, New(runOf(t, "crash-point,kill-all", duration)).Owed(0), duration)
+	}
 }

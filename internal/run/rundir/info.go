@@ -66,6 +66,8 @@ type Info struct {
 	ImageFailures []ImageFailure `json:"image_failures,omitempty"`
 	// ImageSuspects has one problem of each kind that crash images showed, and their confirmations did not.
 	ImageSuspects []imagetrial.Suspect `json:"image_suspects,omitempty"`
+	// Inherited lists the directories outside {data} that hold the state of the cluster whose search this run continues.
+	Inherited []string `json:"inherited,omitempty"`
 	// LogSizes holds, by fault ID and path, the length of each node's log once the fault had been injected. It is empty
 	// if the logs are only collected at the end.
 	LogSizes map[int]map[string]int64 `json:"log_sizes,omitempty"`
@@ -122,6 +124,8 @@ type CheckOptions struct {
 	Continued bool `json:"continued,omitempty"`
 	// Proven lists the fault types that took effect in earlier windows of a soak.
 	Proven []string `json:"proven_faults,omitempty"`
+	// StoppedCleanly means that a node stopped cleanly on its signal in an earlier window of a soak.
+	StoppedCleanly bool `json:"stopped_cleanly,omitempty"`
 	// Servers is checker.Options.Servers.
 	Servers map[history.F][]string `json:"servers,omitempty"`
 	// SelfContained is checker.Options.SelfContained.

@@ -124,7 +124,7 @@ func LoadInfo(dir string) (Info, error) {
 	if err != nil {
 		return info, fmt.Errorf("%s is not a run directory: %w", filepath.Dir(path), err)
 	}
-	if err := json.Unmarshal(text, &info); err != nil {
+	if err := plaintext.RewordJSON(json.Unmarshal(text, &info)); err != nil {
 		return info, fmt.Errorf("%s: %w", path, err)
 	}
 	if info.Schema != Schema {

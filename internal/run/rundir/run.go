@@ -150,6 +150,9 @@ func (r *Run) Fault(e nemesis.Event) error {
 	if e.Phase == nemesis.Install {
 		e.Effect = nemesis.EffectOf(e)
 	}
+	if e.Reason != "" && e.Result != nemesis.ResultSkipped {
+		e.HungShutdown = new(e.ShutdownHung())
+	}
 	if err := r.faults.Encode(e); err != nil {
 		return fmt.Errorf("writing the faults: %w", err)
 	}

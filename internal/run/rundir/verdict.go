@@ -22,7 +22,7 @@ func LoadVerdict(dir string) (checker.Report, error) {
 		return checker.Report{}, fmt.Errorf("read the verdict of %s: %w: run `coup check` to create it", dir, err)
 	}
 	var v Verdict
-	if err := json.Unmarshal(text, &v); err != nil {
+	if err := plaintext.RewordJSON(json.Unmarshal(text, &v)); err != nil {
 		return checker.Report{}, fmt.Errorf("%s: %w", filepath.Join(dir, FileVerdict), err)
 	}
 	if v.Schema != Schema {

@@ -28,7 +28,7 @@ func (o Options) guarantee() guarantee.Guarantee { return guarantee.For(o.Consis
 func (l *loop) awaitLosses() {
 	ends := func() (end time.Duration) {
 		past := l.pastFaults()
-		past.Observations = l.roles
+		past.Observations = l.monitor.roles
 		for _, w := range checker.LossWindows(past,
 			checker.Options{Model: l.options.Model(), Consistency: l.options.Consistency, Failover: l.traits.Failover}) {
 			if w.To != record.Never {

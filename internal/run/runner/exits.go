@@ -13,6 +13,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/judge/duty"
 	"coup/internal/judge/exits"
+	"coup/nemesis"
 	"coup/systems"
 )
 
@@ -28,6 +29,36 @@ func (s Setup) exitRules() exits.Rules {
 		rules.Patterns = exits.Patterns(systems.ExitPatternsOf(s.System))
 	}
 	return rules
+}
+
+// An exitTracker holds what the judge of exits needs during a run, and what that judge has decided.
+type exitTracker struct {
+	nopTracker
+	rules       exits.Rules
+	feed        *exitFeed
+	responses   responses
+	incidents   []record.Incident // as recorded, except for log lines
+	faultEvents []nemesis.Event   // as recorded, except for the first start
+	selfExits   int               // leaders that exited after Options.MaxReign
+	dead        bool              // one of the exits ends the run
+}
+
+// faulted implements tracker. It waits for the next response of each node that has been healed.
+func (t *exitTracker) faulted(e nemesis.Event) {
+	t.faultEvents = append(t.faultEvents, e)
+	if e.Phase == nemesis.Heal {
+		install := t.faultEvents[slices.IndexFunc(t.faultEvents, func(o nemesis.Event) bool { return o.ID == e.ID })]
+		for _, node := range install.Targets {
+			t.responses.await(node, e.End, duty.BreaksDisk(nemesis.EffectOf(install)))
+		}
+		for _, a := range e.Actions() {
+			if duty.BreaksDisk(nemesis.EffectOf(a.Install)) {
+				for _, node := range a.Install.Targets {
+					t.responses.await(node, e.End, true)
+				}
+			}
+		}
+	}
 }
 
 // An exitFeed returns each exit of a cluster once.
@@ -51,12 +82,13 @@ func (f *exitFeed) next(unexpected []cluster.Death) []cluster.Death {
 
 // handleExits records the new exits, and restarts their nodes or ends the run.
 func (l *loop) handleExits(unexpected []cluster.Death) {
-	for _, death := range l.exits.next(unexpected) {
+	for _, death := range l.exits.feed.next(unexpected) {
 		l.recordExit(death)
-		reaction, now := l.exitRules.React(l.evidence()), l.world.Now()
+		reaction, now := l.exits.rules.React(l.evidence()), l.world.Now()
 		switch {
 		case reaction.Excuse == duty.PlannedExit:
-			l.selfExits++
+			l.exits.selfExits++
+			l.repeater.ledger.Excuse(l.onClock(death.At))
 			l.observer.Note(now, fmt.Sprintf("%s reached its leadership limit and exited", death.Node))
 		case reaction.Excuse == duty.OutsideStop:
 			l.observer.Note(now, fmt.Sprintf("%s was stopped from outside coup (%s) and is being restarted", death.Node,
@@ -66,10 +98,10 @@ func (l *loop) handleExits(unexpected []cluster.Death) {
 		}
 		switch {
 		case reaction.EndsRun:
-			l.dead = true
+			l.exits.dead = true
 			l.announce(reaction.Reason)
 		case reaction.Restart:
-			l.injector.restartLater(death.Node, l.selfExits)
+			l.injector.restartLater(death.Node, l.exits.selfExits)
 		case l.live.stops && death.Permit == "" && reaction.Reason.Verdict == checker.Violation:
 			l.live.report(death.Node + " crashed")
 		}
@@ -78,13 +110,13 @@ func (l *loop) handleExits(unexpected []cluster.Death) {
 
 // recordExit records an exit together with the node's last responses.
 func (l *loop) recordExit(d cluster.Death) {
-	i := l.exitRules.Incident(d, l.onClock)
-	i.Exit.Responded, i.Injecting = l.responses.before(d.Node, i.At), l.injector.injections()
+	i := l.exits.rules.Incident(d, l.onClock)
+	i.Exit.Responded, i.Injecting = l.exits.responses.before(d.Node, i.At), l.injector.injections()
 	if followed := l.monitor.followed[d.Node]; followed < i.At { // the node may have restarted and responded since
 		i.Exit.Followed = followed
 	}
-	l.responses.await(d.Node, i.At, false)
-	if latest := l.responses.before(d.Node, checker.Never); latest > max(i.At, 0) {
+	l.exits.responses.await(d.Node, i.At, false)
+	if latest := l.exits.responses.before(d.Node, checker.Never); latest > max(i.At, 0) {
 		l.responded(d.Node, latest)
 	}
 	l.recordIncident(i)
@@ -100,8 +132,8 @@ func (l *loop) onClock(at time.Time) time.Duration {
 
 // evidence returns the part of the record so far that the judge of exits reads.
 func (l *loop) evidence() checker.Evidence {
-	faults, _ := judge.JoinFaults(l.faultEvents) // the verdict reports a malformed record
-	return checker.Evidence{Faults: faults, Incidents: l.incidents, Timeline: l.timeline}
+	faults, _ := judge.JoinFaults(l.exits.faultEvents) // the verdict reports a malformed record
+	return checker.Evidence{Faults: faults, Incidents: l.exits.incidents, Timeline: l.timeline}
 }
 
 // recordLastExits records the exits that were reported after the loop had ended, and returns their number. It ignores
@@ -135,7 +167,7 @@ func (r *running) followUpExits(ctx context.Context) (refused error) {
 		return nil
 	}
 	evidence := r.phases.evidence()
-	for _, found := range r.phases.exitRules.Judge(evidence).Reasons {
+	for _, found := range r.phases.exits.rules.Judge(evidence).Reasons {
 		a := found.Anomaly
 		if found.Checker != NameProcesses || !isExit(found) {
 			continue

@@ -3,6 +3,7 @@ package runner
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -13,15 +14,16 @@ import (
 	"coup/internal/judge/exits"
 	"coup/systems"
 	"coup/systems/raftnode"
+	"coup/workload"
 )
 
 var exitPatterns = exits.Patterns(systems.ExitPatternsOf(raftnode.System{}))
 
 func exitsOf(l *loop) []record.Incident {
-	return slices.DeleteFunc(slices.Clone(l.incidents), func(i record.Incident) bool { return i.Exit == nil })
+	return slices.DeleteFunc(slices.Clone(l.exits.incidents), func(i record.Incident) bool { return i.Exit == nil })
 }
 
-func exitReasons(l *loop) []checker.Reason { return l.exitRules.Judge(l.evidence()).Reasons }
+func exitReasons(l *loop) []checker.Reason { return l.exits.rules.Judge(l.evidence()).Reasons }
 
 // Catches a node that failed to start but counts as having served, because its next process responded before the exit
 // was noticed, and a list of responses that grows with the run.
@@ -31,11 +33,11 @@ func TestResponsesCountOnlyForTheirOwnProcess(t *testing.T) {
 		if at < 50*time.Second || at > 115*time.Second {
 			l.responded("n1", at)
 		}
-		require.Less(t, len(l.responses["n1"].sent), 3000)
+		require.Less(t, len(l.exits.responses["n1"].sent), 3000)
 	}
-	require.Equal(t, 49990*time.Millisecond, l.responses.before("n1", 52*time.Second))
-	require.Zero(t, l.responses.before("n2", checker.Never))
-	require.Len(t, l.incidents, 1)
+	require.Equal(t, 49990*time.Millisecond, l.exits.responses.before("n1", 52*time.Second))
+	require.Zero(t, l.exits.responses.before("n2", checker.Never))
+	require.Len(t, l.exits.incidents, 1)
 }
 
 // Catches a run that gives up on a node after one failed start, and one that retries forever.
@@ -47,9 +49,10 @@ func TestANodeThatDoesNotStartIsTriedAgain(t *testing.T) {
 			w.dead["n3"] = true // killed by a fault
 			require.NoError(t, fakeCluster{w}.Restart(t.Context(), "n3"))
 		}}
-		l, _ := play(t, w, testOptions(), nil)
+		var l *loop // an exit has the machine's time, which must not advance beside the world's
+		synctest.Test(t, func(t *testing.T) { l, _ = play(t, w, testOptions(), nil) })
 		require.Len(t, exitsOf(l), min(fails, exits.MaxStarts))
-		require.Equal(t, fails > 1, l.dead)
+		require.Equal(t, fails > 1, l.exits.dead)
 		require.Equal(t, fails == 1, l.timeline.Final > 0, "the run came to its end")
 		require.Equal(t, verdict, exitReasons(l)[0].Verdict)
 	}
@@ -76,9 +79,25 @@ func TestALeaderThatExitsAsConfiguredIsRestarted(t *testing.T) {
 	require.Len(t, exitsOf(l), 2)
 	require.Empty(t, exitReasons(l))
 	require.Empty(t, l.problems)
-	require.Equal(t, 2, l.selfExits)
+	require.Equal(t, 2, l.exits.selfExits)
 	require.Equal(t, []string{"n2", "n3"}, w.restarted)
 	require.Positive(t, l.timeline.Final, "the run came to its end")
+}
+
+// Catches a soak that spends its time on repeating the requests that each planned election has refused.
+func TestRefusalsAfterAPlannedExitAreNotRepeated(t *testing.T) {
+	for _, planned := range []bool{true, false} {
+		w, o := newFakeWorld(), testOptions()
+		o.MaxReign = 5 * time.Second
+		w.refuses = func(workload.Op) bool { return w.now > 10200*time.Millisecond && w.now < 13*time.Second }
+		if planned {
+			w.events = map[time.Duration]func(){10200 * time.Millisecond: func() {
+				w.deaths = []cluster.Death{{Node: "n1", Exit: exitPatterns.ReignOver}}
+			}}
+		}
+		l, _ := play(t, w, o, nil)
+		require.Equal(t, planned, len(l.repeater.states) < 100, "%d were repeated", len(l.repeater.states))
+	}
 }
 
 // Catches a run that passes although a leader exited with the code for its leadership limit long before reaching it.
@@ -92,7 +111,7 @@ func TestALeaderThatExitsTooEarlyHasCrashed(t *testing.T) {
 	}}
 	l, _ := play(t, w, o, &fakeFault{name: "stop"})
 	require.Len(t, exitsOf(l), 1)
-	require.Zero(t, l.selfExits)
+	require.Zero(t, l.exits.selfExits)
 	found := exitReasons(l)[0]
 	require.Equal(t, checker.Violation, found.Verdict)
 	require.Equal(t, record.AnomalyEarlyExit, found.Anomaly.Kind)
@@ -116,7 +135,7 @@ func TestACrashDuringAFaultIsNotAConfiguredExit(t *testing.T) {
 	require.True(t, died)
 	require.Len(t, exitsOf(l), 1)
 	require.Equal(t, record.AnomalyExit, exitReasons(l)[0].Anomaly.Kind)
-	require.Zero(t, l.selfExits)
+	require.Zero(t, l.exits.selfExits)
 	require.Empty(t, w.restarted)
 	require.Zero(t, l.timeline.Quiet)
 }

@@ -20,11 +20,10 @@ import (
 
 const (
 	// The search spends an eighth of the duration on first starts, in addition to the duration, but only in a run that
-	// is simulated or at least searchesFirstStartFrom long. It spends a quarter if the run has no other fault and no
+	// is simulated or lasts at least schedule.LongRun. It spends a quarter if the run has no other fault and no
 	// crash images.
-	firstStartShare        = 8
-	soleFirstStartShare    = 4
-	searchesFirstStartFrom = 2 * time.Minute
+	firstStartShare     = 8
+	soleFirstStartShare = 4
 	// namedFirstStarts is how many times a named crash point is hit. firstStartMisses is how many consecutive starts
 	// may reach no crash point before the search stops.
 	namedFirstStarts = 3
@@ -39,7 +38,7 @@ func (s *Setup) splitFirstStart() (c crashPoints) {
 		return c
 	}
 	replay := slices.ContainsFunc(s.Options.Schedule, func(p nemesis.Planned) bool { return p.CrashHits != nil })
-	long := s.Options.Duration >= searchesFirstStartFrom && !s.Team.Additional ||
+	long := s.Options.Duration >= schedule.LongRun && !s.Team.Additional ||
 		s.Options.Environment == simulatedEnvironment
 	s.Options.Schedule = slices.DeleteFunc(slices.Clone(s.Options.Schedule), func(p nemesis.Planned) bool {
 		early := p.CrashHits != nil && p.CrashHits.Install.AtFirstStart()
@@ -242,9 +241,9 @@ func (s *firstStarts) explain(ctx context.Context, incident record.Incident, hit
 		incident.Hits = append(incident.Hits, record.CrashHit{Node: hit.Node, Point: hit.Hit.Point, At: incident.Since,
 			Repeat: format.Quote(alone.Spell())})
 	}
-	round := slices.DeleteFunc(slices.Clone(s.phases.incidents),
+	round := slices.DeleteFunc(slices.Clone(s.phases.exits.incidents),
 		func(i record.Incident) bool { return i.Exit == nil || i.At < incident.Since })
-	found := s.phases.exitRules.Judge(checker.Evidence{Incidents: append(round, incident)}).Reasons[0]
+	found := s.phases.exits.rules.Judge(checker.Evidence{Incidents: append(round, incident)}).Reasons[0]
 	for _, node := range names(s.cluster) {
 		if slices.ContainsFunc(round, func(i record.Incident) bool { return i.Node == node }) ||
 			slices.ContainsFunc(hits, func(c *nemesis.CrashPoint) bool { return c.Node == node }) {

@@ -110,7 +110,7 @@ func (r *running) ending(ctx context.Context, l *loop) imageplan.Ending {
 			len(l.problems)+len(l.inconclusive) > 0,
 		Diagnose: func() []checker.Failure { return r.failuresSoFar(ctx) }}
 	if r.images.Only != nil { // a failed first start does not end the loop
-		e.Failed = e.Failed || slices.ContainsFunc(l.exitRules.Judge(l.evidence()).Reasons, failure.IsSymptom)
+		e.Failed = e.Failed || slices.ContainsFunc(l.exits.rules.Judge(l.evidence()).Reasons, failure.IsSymptom)
 	}
 	return e
 }
@@ -153,6 +153,7 @@ func (r *running) exploreImages(ctx context.Context, l *loop) {
 		return
 	}
 	setup.Budget, setup.Until, setup.Intact = budget, window.Until, window.Intact
+	setup.Refund = r.images.Refund()
 	setup.LiveRate = r.images.LiveRate(r.images.events, l.timeline, window)
 	r.info.Scope.Note(window.Notes()...)
 	var drawn, noted time.Duration

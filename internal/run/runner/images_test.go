@@ -75,7 +75,7 @@ func TestAFailedSearchChecksTheImagesBeforeItsFirstFault(t *testing.T) {
 	}{
 		"passed":             {sole, &loop{timeline: ended}, 0, true},
 		"unavailable":        {sole, &loop{timeline: ended, missed: outage}, 9 * time.Second, true},
-		"ended early":        {sole, &loop{dead: true}, 0, false},
+		"ended early":        {sole, &loop{exits: exitTracker{dead: true}}, 0, false},
 		"stops at a failure": {stopping, &loop{timeline: ended, missed: outage}, 0, false},
 		"has other faults":   {imageSetupFor(t, time.Hour, "", other), &loop{timeline: ended, missed: outage}, 0, false},
 	} {
@@ -99,7 +99,7 @@ func TestImagesAfterAFailureThatMustHideNoOther(t *testing.T) {
 	upTo := func(until, intact time.Duration) imageplan.Window {
 		return imageplan.Window{Until: until, Intact: intact}
 	}
-	crashed, usual := loop{dead: true}, upTo(suspect, firstFault)
+	crashed, usual := loop{exits: exitTracker{dead: true}}, upTo(suspect, firstFault)
 	type failures = []checker.Failure
 	for name, c := range map[string]struct {
 		after    imageplan.After

@@ -16,6 +16,7 @@ import (
 	"coup/internal/run/schedule"
 	"coup/internal/run/witness"
 	"coup/nemesis"
+	"coup/nemesis/strategy"
 	"coup/workload"
 )
 
@@ -58,11 +59,14 @@ type injector struct {
 	claims       *claims
 	watch        watchLog
 	plannedExits bool // leaders exit by themselves
+	// postpones, unless nil, reports whether a fault that is due on a cluster without faults must wait.
+	postpones func(now time.Duration) bool
 
 	begun      bool      // the schedule was started
 	running    bool      // new faults may be installed
 	installing bool      // a fault that installsAlone is being installed
 	noRetries  bool      // the verdict is certain, so an attempt to heal is not repeated
+	discarding bool      // the cluster is removed without final checks, so it need not get a round's member back
 	violation  error     // the first that an active fault has found
 	repairing  bool      // nodes are being restarted, outside of all lanes
 	restarts   []restart // oldest first
@@ -107,10 +111,12 @@ func (c *cure) incomplete() bool {
 	return ok && gradual.Incomplete()
 }
 
-// needsWrites reports whether the fault's remaining steps wait for writes.
-func (c *cure) needsWrites() bool {
-	waiting, ok := c.installed.(interface{ NeedsWrites() bool })
-	return ok && waiting.NeedsWrites()
+// load returns how the fault wants the clients to work now, or "" if it has no preference.
+func (c *cure) load() strategy.Load {
+	if shaping, ok := c.installed.(interface{ Load() strategy.Load }); ok {
+		return shaping.Load()
+	}
+	return ""
 }
 
 func newInjector(world World, spec schedule.Spec, run schedule.Run, listener faultListener) *injector {
@@ -179,6 +185,17 @@ func (s *injector) injections() (all []record.Injection) {
 	return all
 }
 
+// unrecorded is like injections, but includes an active round, which records its actions only when it ends.
+func (s *injector) unrecorded() []record.Injection {
+	all := s.injections()
+	for _, l := range s.lanes {
+		if l.Active != nil && l.Active.Install.Combination != nil {
+			all = append(all, record.Injection{ID: l.id, Fault: l.fault})
+		}
+	}
+	return all
+}
+
 // act does what is due, and returns when to call it again at the latest.
 func (s *injector) act(now time.Duration) time.Duration {
 	if s.repairing {
@@ -227,7 +244,7 @@ func (s *injector) startNext(l *lane, now time.Duration) time.Duration {
 	switch step, wake := s.schedule.Next(l.Lane, now); {
 	case step == nil:
 		return wake
-	case s.stuck():
+	case s.stuck(), s.postpones != nil && step.Planned.Follows == 0 && s.idle() && s.postpones(now):
 		return now + blockedRetry
 	case !s.installing || !installsAlone(step.Fault):
 		s.install(l, step.Fault, step.Planned)
@@ -296,7 +313,7 @@ func (s *injector) install(l *lane, fault nemesis.Fault, planned nemesis.Planned
 		} else {
 			l.Active, l.cure = &schedule.Active{Install: event, Fault: judge.Installed(event)}, &cure{installed: installed}
 			l.cure.scheduleAct(i.End)
-			l.Active.Incomplete, l.Active.NeedsWrites = l.cure.incomplete(), l.cure.needsWrites()
+			l.Active.Incomplete, l.Active.Load = l.cure.incomplete(), l.cure.load()
 			s.noteViolation(installed)
 		}
 		s.schedule.Injected(l.Lane, event, i.Start-l.since)
@@ -324,7 +341,7 @@ func (s *injector) actAgain(l *lane) {
 		l.Busy = false
 		cure.scheduleAct(i.End)
 		if a := l.Active; a.Incomplete {
-			a.Incomplete, a.NeedsWrites, a.Stepped = cure.incomplete(), cure.needsWrites(), i.End
+			a.Incomplete, a.Load, a.Stepped = cure.incomplete(), cure.load(), i.End
 		}
 		s.noteViolation(cure.installed)
 		if i.Err != nil {
@@ -365,7 +382,8 @@ func (s *injector) heal(l *lane) {
 			} else {
 				cure.uncounted++
 			}
-			if cure.counted < healAttempts && !s.noRetries {
+			needless := s.discarding && outcome.Combination != nil && outcome.Combination.Unrestored
+			if cure.counted < healAttempts && !s.noRetries && !needless {
 				cure.retryAt = i.End + healPause
 				return
 			}

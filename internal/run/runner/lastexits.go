@@ -22,9 +22,9 @@ func (r *running) awaitLastExits(ctx context.Context) {
 // exitsKnownBy returns when the exits of all nodes that have stopped responding must have been reported, or 0.
 func (l *loop) exitsKnownBy() (at time.Duration) {
 	for node, status := range l.monitor.last {
-		last := l.responses.before(node, record.Never)
+		last := l.exits.responses.before(node, record.Never)
 		reported := func(i record.Incident) bool { return i.Exit != nil && i.Node == node && i.At >= last }
-		if status.Error != "" && last > 0 && !slices.ContainsFunc(l.incidents, reported) {
+		if status.Error != "" && last > 0 && !slices.ContainsFunc(l.exits.incidents, reported) {
 			at = max(at, last+maxExitDelay)
 		}
 	}

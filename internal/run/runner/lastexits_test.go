@@ -15,7 +15,7 @@ func TestTheRunWaitsForTheExitOfANodeThatFellSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, r := new(loop), &running{logs: &logWatch{remote: new(remoteLog)}}
 		r.phases, l.monitor, l.timeline.Final = l, newMonitor(), 1
-		l.responses = responses{"n1": {sent: []time.Duration{time.Second}}}
+		l.exits.responses = responses{"n1": {sent: []time.Duration{time.Second}}}
 		wait := func(status string) time.Duration {
 			r.clock, l.monitor.last["n1"] = time.Now(), checker.Observation{Error: status}
 			r.awaitLastExits(t.Context())
@@ -23,7 +23,7 @@ func TestTheRunWaitsForTheExitOfANodeThatFellSilent(t *testing.T) {
 		}
 		require.Zero(t, wait(""))
 		require.Equal(t, time.Second+maxExitDelay, wait("refused"))
-		l.incidents = []record.Incident{{Node: "n1", At: 2 * time.Second, Exit: new(record.Exit)}}
+		l.exits.incidents = []record.Incident{{Node: "n1", At: 2 * time.Second, Exit: new(record.Exit)}}
 		require.Zero(t, wait("refused"))
 	})
 }

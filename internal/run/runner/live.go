@@ -63,7 +63,7 @@ func (c *liveCheck) watch(run *rundir.Run, virtual bool) (stop func()) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ignored := c.ignored
-	c.recheck = &recheck{virtual: virtual, prepare: func() checkTask {
+	c.recheck = &recheck{virtual: virtual, urgent: c.stops, prepare: func() checkTask {
 		_ = run.Flush() // the loop and the final check report a record that cannot be written or read
 		return func() []checker.Reason {
 			result, _ := judge.Diagnose(ctx, run.Dir())
@@ -137,6 +137,9 @@ const (
 	// A recheck covers the whole run so far, so the pauses must grow. In real time each is this many times as long as
 	// the last check took, which limits rechecks to a tenth of one CPU.
 	recheckPauseFactor = 9
+	// A run that stops at a violation wastes the pause after it. So a pause exceeds urgentPause there only as far as
+	// urgentPauseFactor demands.
+	urgentPause, urgentPauseFactor = 10 * time.Second, 2
 	// In virtual time, a run must not depend on the speed of the machine. A pause is then this fraction of the time so
 	// far, so that all rechecks together cost about as much as five final checks.
 	recheckPauseDivisor = 4
@@ -146,6 +149,7 @@ const (
 type recheck struct {
 	prepare func() checkTask
 	virtual bool
+	urgent  bool // the run stops at a violation
 
 	next      time.Duration         // when the next check may begin
 	began     time.Duration         // when the latest check began
@@ -197,6 +201,8 @@ func (r *recheck) finish(now time.Duration, found []checker.Reason) {
 	pause := recheckPauseFactor * (now - r.began)
 	if r.virtual {
 		pause = now / recheckPauseDivisor
+	} else if r.urgent {
+		pause = min(pause, max(urgentPause, urgentPauseFactor*(now-r.began)))
 	}
 	if len(found) > 0 {
 		pause = 0

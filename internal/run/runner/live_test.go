@@ -181,3 +181,9 @@ func TestOnlyToleratedAnomaliesAreIgnored(t *testing.T) {
 	found.Add(record.Anomaly{Kind: record.AnomalyRevisions}, "went back")
 	require.True(t, slices.ContainsFunc(record.TimedReasons(checker.Violation, found), counts))
 }
+
+func TestASlowRecheckDoesNotDelayTheStopForMinutes(t *testing.T) {
+	r := recheck{urgent: true}
+	r.finish(8*time.Second, nil)
+	require.Equal(t, 24*time.Second, r.next)
+}

@@ -14,6 +14,7 @@ import (
 	"coup/internal/judge/exits"
 	"coup/internal/nodelog"
 	"coup/nemesis"
+	"coup/systems"
 )
 
 const (
@@ -35,6 +36,10 @@ type logWatch struct {
 	remote cluster.Cluster
 	flush  func() // completes the local logs
 	dir    string
+
+	// Only the loop uses these.
+	searched time.Duration // when local logs were last searched
+	fetches  int           // of remote logs: 1 is in progress, and a second may be due
 }
 
 func newLogWatch(c cluster.Cluster, dir string, patterns exits.Patterns) *logWatch {
@@ -46,6 +51,12 @@ func newLogWatch(c cluster.Cluster, dir string, patterns exits.Patterns) *logWat
 		w.remote = c
 	}
 	return w
+}
+
+// restart prepares for a run, whose clock starts at zero.
+func (w *logWatch) restart() {
+	w.logs.Restart()
+	w.searched, w.fetches = 0, 0
 }
 
 // fetch collects and searches remote logs. The final search makes up for a failure, and reports it.
@@ -84,19 +95,19 @@ func (l *loop) searchLogs() {
 	switch now, injecting := l.world.Now(), l.injector.injections(); {
 	case l.logs == nil || l.timeline.End > 0:
 	case l.logs.remote == nil:
-		l.searched = now
+		l.logs.searched = now
 		l.logs.flush()
 		_ = l.logs.logs.Search(record.Span{From: now, To: now}, injecting) // the final search reports a lasting error
-	case l.fetches > 0:
-		l.fetches = 2
+	case l.logs.fetches > 0:
+		l.logs.fetches = 2
 	default:
-		l.fetches = 1
+		l.logs.fetches = 1
 		l.world.Inject(logsLane, func(ctx context.Context, _ cluster.Cluster, _ nemesis.View) error {
 			l.logs.fetch(ctx, l.world.Now, injecting)
 			return nil
 		}, func(Injected) {
-			again := l.fetches > 1
-			if l.fetches = 0; again {
+			again := l.logs.fetches > 1
+			if l.logs.fetches = 0; again {
 				l.searchLogs()
 			}
 		})
@@ -110,12 +121,12 @@ func (l *loop) pollLogs() {
 	}
 	defer l.logs.mu.Unlock()
 	switch now := l.world.Now(); {
-	case now < l.searched+searchInterval:
+	case now < l.logs.searched+searchInterval:
 	case l.logs.remote == nil:
 		l.searchLogs()
-	case l.fetches == 0: // a fetch that ends an excuse must be the first to see the lines before it
-		_ = l.logs.logs.SearchFurther(record.Span{From: l.searched - copyDelay, To: now}, l.injector.injections())
-		l.searched = now
+	case l.logs.fetches == 0: // a fetch that ends an excuse must be the first to see the lines before it
+		_ = l.logs.logs.SearchFurther(record.Span{From: l.logs.searched - copyDelay, To: now}, l.injector.injections())
+		l.logs.searched = now
 	}
 	if err := l.logs.deliver(l.world.Now(), l.recorder.Incident); err != nil {
 		l.problem("An incident could not be recorded: %v.", err)
@@ -142,6 +153,9 @@ func (r *running) finishLogs() (n int) {
 	}
 	if r.cluster != nil && r.cluster.Environment() != "memory" { // its nodes have neither processes nor log files
 		r.info.Scope.Note(nodelog.Gaps(os.DirFS(r.logs.dir))...)
+		if len(r.info.Check.Processes.Patterns.Broken) > len(systems.CommonExitPatterns().Broken) {
+			r.info.Scope.Note(nodelog.BufferGaps(os.DirFS(r.logs.dir))...)
+		}
 	}
 	var now time.Duration
 	if !r.clock.IsZero() {

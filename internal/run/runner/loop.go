@@ -12,7 +12,6 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/faultname"
-	"coup/internal/judge/duty"
 	"coup/internal/judge/exits"
 	"coup/internal/judge/startup"
 	"coup/internal/run/schedule"
@@ -47,14 +46,21 @@ type recorder interface {
 	Timeline(checker.Timeline) error
 }
 
+// hooks let the owner of a real cluster take part in the loop. All but announce may be nil.
+type hooks struct {
+	announce   func(checker.Reason) // reports a finding at once
+	firstStart func() bool          // crashes the first start, and reports whether a cluster is left
+	usesDisks  func() bool          // reports whether the warm-up has written to a data directory
+	duration   func() time.Duration // of the workload, if that can be less than in the options; it may grow
+}
+
 // A loop executes one run in one World. It uses only the goroutine that calls run.
 type loop struct {
-	world     World
-	options   Options
-	workload  workload.Workload
-	announce  func(checker.Reason) // reports a finding at once
-	exitRules exits.Rules          // classify the exits of the nodes' processes
-	traits    cluster.Traits       // of the nodes
+	hooks
+	world    World
+	options  Options
+	workload workload.Workload
+	traits   cluster.Traits // of the nodes
 	// Canceling stop or kill ends the run at the next event, like a user's first or second interrupt. They are polled
 	// because nothing else can interrupt a World that runs in virtual time.
 	stop, kill context.Context
@@ -76,43 +82,28 @@ type loop struct {
 	changing  int  // those in flight that may change data
 	idle      bool // a fault has stopped the clients
 	recent    recentOps
-	visits    map[int]visit // by process; nil unless the guarantee has sessions and faults are still injected
 	unused    int           // process numbers from this one up have never been used
 	earlier   Rereader      // nil unless the run is part of a Session
-	last      time.Duration // time of the latest recorded event
 	recorded  history.Event // the latest recorded event
 	completed history.Op    // the latest completed operation
 	drawn     time.Duration // time of the latest Progress report
 	left      time.Duration // when the workload ends; 0 if it is not running
-	polling   bool
-	polled    time.Duration
-	pollEvery time.Duration
+	poller    poller
 	round     Round // the latest round of status responses
 
 	timeline     checker.Timeline
-	roles        []checker.Observation // as recorded; nil unless the guarantee allows a loss
-	responses    responses
-	incidents    []record.Incident // as recorded, except for log lines
-	faultEvents  []nemesis.Event   // as recorded, except for the first start
-	exits        *exitFeed
-	logs         *logWatch            // nil if the nodes have no logs
-	searched     time.Duration        // when local logs were last searched
-	fetches      int                  // of remote logs: 1 is in progress, and a second may be due
-	firstStart   func() bool          // crashes the first start, and reports whether a cluster is left; may be nil
-	lastID       int                  // of the faults in the first start
-	duration     func() time.Duration // of the workload, if that can be less than in the options; it may grow
-	ranFor       time.Duration        // its last value
-	loaded       workload.Load        // the generator of the workload
-	dead         bool                 // one of the exits ends the run
-	selfExits    int                  // leaders that exited after Options.MaxReign
-	problems     []string             // harness errors
-	missed       []string             // the goals whose deadlines have passed
-	unhealed     bool                 // a membership change could not be undone
-	inconclusive []string             // failures during a machine stall, which prove nothing
+	exits        exitTracker
+	logs         *logWatch     // nil if the nodes have no logs
+	lastID       int           // of the faults in the first start
+	ranFor       time.Duration // the last result of hooks.duration
+	loaded       workload.Load // the generator of the workload
+	problems     []string      // harness errors
+	missed       []string      // the goals whose deadlines have passed
+	unhealed     bool          // a membership change could not be undone
+	inconclusive []string      // failures during a machine stall, which prove nothing
 	interrupted  bool
 	successes    successes
 	maintenance  *nemesis.MaintenanceState // nil in a Simulation
-	usesDisks    func() bool               // reports whether the warm-up has written to a data directory; may be nil
 	writers      writers
 	start        *startWatch    // nil if a failure to start is a finding
 	setupError   *startup.Facts // set if the cluster never worked
@@ -132,13 +123,13 @@ type subject struct {
 // newLoop creates a loop. observer may be nil.
 func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r recorder, observer Observer) *loop {
 	l := &loop{world: world, options: o, nodes: s.nodes, capabilities: s.capabilities, recorder: r, observer: observer,
-		monitor: newMonitor(), responses: responses{}, exits: &exitFeed{}, pollEvery: pollInterval,
+		monitor: newMonitor(), poller: poller{every: pollInterval}, hooks: hooks{announce: func(checker.Reason) {}},
 		traits: *cmp.Or(s.traits, &cluster.Traits{Leader: true}), stop: context.Background(), kill: context.Background(),
-		exitRules: exits.Rules{Leadership: o.MaxReign}, announce: func(checker.Reason) {}}
+		exits: exitTracker{rules: exits.Rules{Leadership: o.MaxReign}, feed: &exitFeed{}, responses: responses{}}}
 	l.workload, _ = workload.Find(o.Workload) // Validate has rejected unknown names
 	if simulated, ok := world.(Simulation); ok {
 		l.options.Overtime *= virtualOvertime
-		l.pollEvery = simulatedPoll
+		l.poller.every = simulatedPoll
 		traits := cluster.TraitsOf(simulated.Cluster())
 		l.traits.Scans, l.traits.Leader = traits.Scans, traits.Leader
 	}
@@ -156,7 +147,7 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 	l.notifier.now, l.successes.background = world.Now, l.hasBackgroundFaults()
 	l.sizes.size = o.variedSizes(l.capabilities, l.traits)
 	l.repeater = newRepeater(o.Model(), l.traits.ExpectedErrors)
-	l.trackers = []tracker{&l.recent, &l.sizes, &l.writers, &l.injector.watch, &l.successes, &l.notifier}
+	l.trackers = []tracker{&l.exits, &l.recent, &l.sizes, &l.writers, &l.injector.watch, &l.successes, &l.notifier}
 	return l
 }
 
@@ -164,16 +155,6 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 func (l *loop) track(t tracker) (stop func()) {
 	l.trackers = append(l.trackers, t)
 	return func() { l.trackers = slices.DeleteFunc(l.trackers, func(other tracker) bool { return other == t }) }
-}
-
-// revise returns the request that the trackers want to send instead of op.
-func (l *loop) revise(op workload.Op) workload.Op {
-	for _, t := range l.trackers {
-		if r, revises := t.(reviser); revises {
-			op = r.revise(op)
-		}
-	}
-	return op
 }
 
 // notify passes an event to the workload, if it adapts to events.
@@ -219,7 +200,7 @@ func (l *loop) interrupt() { l.interrupted = true }
 // broken reports whether the run must end early, because it was interrupted, a live check found a violation, the
 // harness failed, or a node exited unexpectedly and cannot continue.
 func (l *loop) broken() bool {
-	return l.ended || l.interrupted || l.live.stopped() || len(l.problems)+len(l.inconclusive) > 0 || l.dead ||
+	return l.ended || l.interrupted || l.live.stopped() || len(l.problems)+len(l.inconclusive) > 0 || l.exits.dead ||
 		l.unhealed || l.setupError != nil
 }
 
@@ -233,13 +214,11 @@ func (l *loop) problem(format string, args ...any) {
 // step waits for the next event, at most until the given time. Meanwhile it polls the nodes.
 func (l *loop) step(until time.Duration) {
 	now := l.world.Now()
-	if !l.polling && now >= l.polled+l.pollEvery {
-		l.polling, l.polled = true, now
+	if now >= l.poller.due() {
+		l.poller.pending, l.poller.began = true, now
 		l.world.Observe(l.observed)
 	}
-	if !l.polling {
-		until = min(until, l.polled+l.pollEvery)
-	}
+	until = min(until, l.poller.due())
 	if now >= l.drawn+progressEvery {
 		l.progress(now)
 	}
@@ -273,56 +252,8 @@ func (l *loop) progress(now time.Duration) {
 	l.observer.Progress(p)
 }
 
-// observed handles a round of status responses from the nodes.
-func (l *loop) observed(round Round) {
-	l.polling, l.round = false, round
-	if round.Present != nil && !slices.Equal(round.Present, l.nodes) {
-		l.nodes = round.Present
-		if l.generator != nil {
-			l.generator.Ask(l.nodes)
-		}
-	}
-	news, leaders := l.monitor.saw(round.Nodes)
-	for _, o := range news {
-		if err := l.recorder.Observation(o); err != nil {
-			l.problem("An observation could not be recorded: %v.", err)
-		}
-	}
-	if l.options.guarantee().AllowsLoss() {
-		l.roles = append(l.roles, news...)
-	}
-	for _, leader := range leaders {
-		l.observer.Leader(leader)
-	}
-	for _, t := range l.trackers {
-		t.observed(round.Nodes)
-	}
-	l.handleExits(round.Deaths)
-	l.pollLogs()
-	if l.start != nil && l.start.pending != nil {
-		l.giveUp(*l.start.pending)
-	}
-	if round.Failure != nil {
-		l.problem("coup has lost control of the nodes: %v.", round.Failure)
-	}
-	l.injector.schedule.Polled(schedule.Status{Nodes: l.nodes, Responses: l.writers.required(round.Nodes),
-		Changes: news, Agreed: l.lacks(disagreement).none(), SelfExits: l.selfExits})
-	for _, o := range round.Nodes {
-		if o.Error == "" && (o.Role != "" || o.Term > 0) { // a connection alone may have reached only Docker's proxy
-			l.responded(o.Node, o.Asked)
-		}
-	}
-}
-
 // fault implements faultListener.
 func (l *loop) fault(e nemesis.Event, class, excuse string) {
-	l.faultEvents = append(l.faultEvents, e)
-	if e.Phase == nemesis.Heal {
-		install := l.faultEvents[slices.IndexFunc(l.faultEvents, func(o nemesis.Event) bool { return o.ID == e.ID })]
-		for _, node := range install.Targets {
-			l.responses.await(node, e.End, duty.BreaksDisk(nemesis.EffectOf(install)))
-		}
-	}
 	l.recordFault(e)
 	for _, t := range l.trackers {
 		t.faulted(e)
@@ -330,7 +261,7 @@ func (l *loop) fault(e nemesis.Event, class, excuse string) {
 	if e.Result == nemesis.ResultNotHealed &&
 		(class == nemesis.ClassMembership || e.Combination != nil && e.Combination.Unrestored) {
 		l.unhealed = true // only the system can undo it, so the checkers decide who is to blame
-	} else if e.Result == nemesis.ResultNotHealed && !l.dead {
+	} else if e.Result == nemesis.ResultNotHealed && !l.exits.dead {
 		l.broke(excuse, "%s could not be healed: %s.", faultname.Printed(e.Fault), e.Reason)
 	}
 }
@@ -345,7 +276,7 @@ func (l *loop) recordFault(e nemesis.Event) {
 
 // recordIncident adds an incident to the run's record.
 func (l *loop) recordIncident(incident record.Incident) {
-	l.incidents = append(l.incidents, incident)
+	l.exits.incidents = append(l.exits.incidents, incident)
 	if err := l.recorder.Incident(incident); err != nil {
 		l.problem("An incident could not be recorded: %v.", err)
 	}
@@ -354,111 +285,4 @@ func (l *loop) recordIncident(incident record.Incident) {
 // broke implements faultListener.
 func (l *loop) broke(excuse, format string, args ...any) {
 	l.addFinding(&l.problems, excuse, format, args...)
-}
-
-// lacks returns why the nodes are not yet in the state that why checks for. If the nodes do not
-// report a leader, it only checks that they all respond.
-func (l *loop) lacks(why func([]checker.Observation) shortfall) shortfall {
-	if !l.traits.Leader {
-		why = unresponsive
-	}
-	return why(l.writers.required(l.round.Nodes))
-}
-
-// drive runs a generator and the fault schedule until the given time, or until the generator is done.
-func (l *loop) drive(g workload.Generator, until time.Duration) {
-	l.generator = g
-	defer func() { l.generator = nil }()
-	for !l.broken() {
-		now := l.world.Now()
-		if l.injector.over(now, now >= until) {
-			return
-		}
-		if l.injector.violation != nil {
-			l.live.report("the membership is not linearizable")
-		}
-		if l.live.poll(now, l.injector.injections); l.live.stopped() {
-			return
-		}
-		wake := l.injector.act(now)
-		if now < until {
-			wake = min(wake, until)
-		}
-		if l.idle {
-			l.step(wake)
-			continue
-		}
-		l.repeatBeside(now)
-		next := g.Next(now)
-		switch next.Kind {
-		case workload.Done:
-			if next.Err != nil {
-				l.problem("No further operation could be generated: %v.", next.Err)
-			}
-			return
-		case workload.Wait:
-			l.step(min(wake, next.At))
-		case workload.Invoke:
-			l.submit(g, l.revise(l.revisit(next.Op)))
-		}
-	}
-}
-
-// submit records an operation's invocation, then starts it.
-func (l *loop) submit(g workload.Generator, op workload.Op) {
-	began := l.world.Now()
-	_, later := g.(unrecorded)
-	if !later {
-		l.record(op.Invocation(began))
-	}
-	changes := op.F.Changes()
-	if l.inFlight++; changes {
-		l.changing++
-	}
-	l.successes.before.Expect(op.Class)
-	l.unused = max(l.unused, op.Process+1)
-	completed := l.injector.schedule.Invoked()
-	l.world.Submit(op, func(c Completion) {
-		if l.inFlight--; changes {
-			l.changing--
-		}
-		if c.Broken != nil {
-			l.problem("%v.", c.Broken)
-		}
-		if !later {
-			l.record(c.Event)
-			l.compareWithEarlier(c.Event)
-		}
-		l.counts.add(c.Type, c.Time, c.Time-began)
-		if c.Type == history.OK {
-			l.responded(c.Node, began)
-		}
-		l.completed = history.Op{
-			F: op.F, In: op.Value, Asked: op.Node, Invoke: began, Outcome: c.Type, Out: c.Value, Revision: c.Revision,
-			Error: c.Error, Class: op.Class, Node: c.Node, Return: c.Time, Key: op.Key, Forms: c.Forms,
-		}
-		for _, t := range l.trackers {
-			t.completed(op, &l.completed)
-		}
-		completed(&l.completed, l.world.Now())
-		g.Completed(c.Event)
-	})
-}
-
-// record appends an event to the history. Completions are recorded when the loop notices them, so an event may be
-// slightly older than the previous one. It then gets the previous event's time, which can only lengthen its operation
-// and is therefore safe for the checkers.
-func (l *loop) record(e history.Event) {
-	l.last = max(l.last, e.Time)
-	l.recorded = e
-	l.recorded.Time = l.last
-	l.write(&l.recorded)
-}
-
-// drain waits for operations in flight. Those that do not complete in time stay open in the history.
-func (l *loop) drain() {
-	for limit := l.deadline(workload.Op{}.WithLongTimeout().Timeout(l.options.OpTimeout) + drainSlack); l.inFlight > 0 &&
-		!l.ended && !limit.over(); {
-		l.step(limit.end())
-	}
 }

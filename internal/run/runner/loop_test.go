@@ -394,7 +394,7 @@ func play(t *testing.T, w *fakeWorld, o Options, fault *fakeFault) (*loop, *memo
 		faults = append(faults, fault.fault())
 	}
 	l := newLoop(w, o, subject{nodes: w.nodes}, faults, recorded, nil)
-	l.exitRules.Patterns = exitPatterns
+	l.exits.rules.Patterns = exitPatterns
 	for at, do := range w.events {
 		w.at(at, do)
 	}
@@ -651,8 +651,23 @@ func TestHealing(t *testing.T) {
 			return nemesis.Outcome{Result: nemesis.ResultInstalled}
 		}}
 		l, _ := play(t, w, testOptions(), fault)
-		require.True(t, l.dead)
+		require.True(t, l.exits.dead)
 		require.Equal(t, 1, fault.heals)
+	})
+	t.Run("of a round's members is not repeated after an interrupt", func(t *testing.T) {
+		for unrestored, want := range map[bool]int{true: 1, false: healAttempts} {
+			var l *loop
+			w := newFakeWorld()
+			fault := &fakeFault{name: "stop", world: w, heal: func(int) nemesis.Outcome {
+				return nemesis.Outcome{Result: nemesis.ResultNotHealed, Combination: &nemesis.Combination{Unrestored: unrestored}}
+			}, install: func(int) nemesis.Outcome {
+				l.interrupt()
+				return nemesis.Outcome{Result: nemesis.ResultInstalled}
+			}}
+			l = newLoop(w, testOptions(), subject{nodes: w.nodes}, []nemesis.Fault{fault.fault()}, &memoryRecorder{}, nil)
+			l.run()
+			require.Equal(t, want, fault.heals)
+		}
 	})
 	t.Run("that fails voids the run", func(t *testing.T) {
 		fault := &fakeFault{name: "stop", heal: func(int) nemesis.Outcome {
@@ -794,7 +809,7 @@ func TestAnUnresponsiveNodeWithoutLeaders(t *testing.T) {
 	w := newFakeWorld()
 	w.dead[w.nodes[1]] = true
 	l := newLoop(w, testOptions(), subject{nodes: w.nodes}, nil, &memoryRecorder{}, nil)
-	l.exitRules.Patterns, l.traits = exitPatterns, cluster.Traits{}
+	l.exits.rules.Patterns, l.traits = exitPatterns, cluster.Traits{}
 	l.run()
 	require.Equal(t, []string{progress.GoalResponses}, l.missed)
 }

@@ -100,6 +100,11 @@ func (w *workloadControl) AnnounceLag(ctx context.Context, node string) {
 	}
 }
 
+// Audit implements nemesis.Auditor.
+func (w *workloadControl) Audit(node string) {
+	w.onLoop(func(l *loop) { l.notify(workload.FaultHealed, node) })
+}
+
 // Maintain implements nemesis.WorkloadController. The operation does not count as progress of the clients.
 func (w *workloadControl) Maintain(ctx context.Context, f history.F, node string) (history.Type, error) {
 	var load workload.Maintainer

@@ -17,6 +17,7 @@ const roleLeader = "leader"
 
 // A monitor keeps the latest status of each node, and detects changes in later ones.
 type monitor struct {
+	roles     []checker.Observation // as recorded; nil unless the guarantee allows a loss
 	last      map[string]checker.Observation
 	followed  map[string]time.Duration // when each node last reported not being leader (request time)
 	led       map[uint64]bool          // terms in which a leader was seen

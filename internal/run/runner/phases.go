@@ -15,11 +15,7 @@ import (
 // run executes all phases of the run, and leaves its findings in the loop's fields.
 func (l *loop) run() {
 	if (l.firstStart == nil || l.firstStart()) && l.awaitLeader() {
-		if g := l.options.guarantee(); g.MonotonicReads || g.ReadYourWrites {
-			l.visits = map[int]visit{}
-		}
 		load := l.load()
-		l.visits = nil
 		over := l.world.Now()
 		l.recent.collects = l.replicasMayLag()
 		if l.heal() {
@@ -116,6 +112,9 @@ func (l *loop) load() workload.Load {
 		SwitchOnFailure: !l.traits.AdminAPI(), // keeps the simulator's seeds reproducible; it runs only raftnode
 	})
 	l.notifier.listener, _ = g.(workload.Listener)
+	if sessions := o.guarantee(); sessions.MonotonicReads || sessions.ReadYourWrites {
+		defer l.track(&revisitor{visits: map[int]visit{}})()
+	}
 	l.trackRefusals(g)
 	warm, step := l.deadline(o.WarmUp), max(o.WarmUp, pollInterval)
 	var idle, saved time.Duration // the parts of the warm-up in which the nodes were still starting, and that it skipped
@@ -211,11 +210,12 @@ func (l *loop) heal() bool {
 			break
 		}
 		// Nodes that outlive the run must be left without faults, so keep retrying for them.
-		l.injector.noRetries = (l.dead || l.live.stopped()) && l.traits.Attached == nil
+		l.injector.noRetries = (l.exits.dead || l.live.stopped()) && l.traits.Attached == nil
+		l.injector.discarding = l.interrupted && l.traits.Attached == nil
 		l.step(min(limit.end(), l.injector.act(l.world.Now())))
 	}
 	// A Simulation restarts dead nodes itself.
-	if _, settles := l.world.(Simulation); !settles && !l.ended && !l.dead && !l.unhealed && len(l.problems) == 0 {
+	if _, settles := l.world.(Simulation); !settles && !l.ended && !l.exits.dead && !l.unhealed && len(l.problems) == 0 {
 		l.injector.repair(nil)
 		for !l.ended && !l.injector.idle() && !limit.over() {
 			l.step(limit.end())
@@ -223,7 +223,8 @@ func (l *loop) heal() bool {
 	}
 	// An earlier error, such as the crash of a client, ends the run too, but is no failure of this step.
 	errors := len(l.problems) + len(l.inconclusive)
-	left := slices.ContainsFunc(l.faultEvents, func(e nemesis.Event) bool { return e.Result == nemesis.ResultNotHealed })
+	left := slices.ContainsFunc(l.exits.faultEvents,
+		func(e nemesis.Event) bool { return e.Result == nemesis.ResultNotHealed })
 	if l.ended || l.unhealed || errors > earlier || errors > 0 && left {
 		l.failed(StepHeal, "", begun)
 		return false

@@ -6,6 +6,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/judge/requests"
@@ -14,8 +15,8 @@ import (
 )
 
 const (
-	// firstRepeatProcess is far above the process numbers of any load.
-	firstRepeatProcess = 1 << 22
+	// maxRefusedValues bounds the values that wait for their repetition, since each costs a new key.
+	maxRefusedValues = 16
 	// repeatGrace is how long the workload has to succeed with a refused kind by itself.
 	repeatGrace = time.Second
 	// The pause between two repetitions of a request doubles from firstRepeatPause to maxRepeatPause. Each unknown outcome
@@ -55,16 +56,24 @@ type repetition struct {
 }
 
 func newRepeater(model string, expected []string) *repeater {
-	return &repeater{ledger: requests.NewLedger(model, expected), faults: map[int]bool{}, process: firstRepeatProcess,
+	ledger := requests.NewLedger(model, expected)
+	ledger.MaxValues = maxRefusedValues
+	return &repeater{ledger: ledger, faults: map[int]bool{}, process: requests.FirstRepeatProcess,
 		states: map[*requests.Streak]*repetition{}}
 }
 
 func (r *repeater) completed(request workload.Op, done *history.Op) {
 	op := *done
+	op.Process = request.Process
 	if op.AskedLease = request.Lease; op.F == history.Dequeue && history.ReportsEmpty(op.Error) {
 		op.Outcome = history.OK
 	}
-	r.ledger.Add(&op, len(r.faults) > 0 || op.Invoke < r.excusedTill)
+	r.ledger.Add(&op, r.excused(&op))
+}
+
+// excused reports whether a request that has just completed overlapped a fault.
+func (r *repeater) excused(op *history.Op) bool {
+	return len(r.faults) > 0 || op.Invoke < r.excusedTill
 }
 
 func (r *repeater) faulted(e nemesis.Event) {
@@ -104,7 +113,13 @@ func (r *repeater) due(now time.Duration) (op workload.Op, ok bool) {
 	if r.inFlight != nil || now < r.next {
 		return op, false
 	}
+	failingValues := 0
 	s := r.oldest(now, func(s *requests.Streak, state *repetition) bool {
+		if s.Value != 0 && len(s.Tries) >= requests.MinTries {
+			if failingValues++; failingValues > 1 { // one decides the verdict, so the others wait for it
+				return false
+			}
+		}
 		return now >= state.due && (r.ending || now >= s.Request.Return+repeatGrace && state.unknown < maxUnknownRepeats)
 	})
 	if r.next = now + repeatInterval; s == nil {
@@ -112,16 +127,23 @@ func (r *repeater) due(now time.Duration) (op workload.Op, ok bool) {
 	}
 	state, was := r.states[s], s.Request
 	op = workload.Op{F: was.F, Key: was.Key, Value: was.In, Lease: was.AskedLease, Class: was.Class, Form: was.Forms}
+	repeat := workload.Repeat
+	if s.Value != 0 {
+		repeat = workload.RepeatValue
+	}
 	// Overwriting a register would hide that it has lost its value, so a read comes first.
-	if _, overwrites := was.OnRegister(); overwrites && s.Changes && !state.read {
+	if _, overwrites := was.OnRegister(); overwrites && s.Changes && s.Value == 0 && !state.read {
 		op, state.read = workload.Op{F: history.Read, Key: was.Key}, true
-	} else if op, ok = workload.Repeat(r.load, op); ok {
+	} else if op, ok = repeat(r.load, op); ok {
 		state.read = false
 	} else {
 		state.impossible = true
 		return op, false
 	}
 	op.Process, op.Node, op.Patient, r.inFlight = r.process, r.nodeFor(s, state.sent, now), true, state
+	if op.Last {
+		r.process++
+	}
 	return op, true
 }
 
@@ -185,10 +207,22 @@ func (r *repeater) Ask(nodes []string) { r.nodes = nodes }
 // keeps its faults and operations.
 func (l *loop) trackRefusals(load workload.Load) {
 	_, simulated := l.world.(Simulation)
-	l.repeater.ledger.AnyNode = l.hasBackgroundFaults()
 	if l.repeater.load, l.repeater.beside = load, !simulated; !l.hasBackgroundFaults() {
-		l.track(l.repeater)
+		if l.track(l.repeater); !simulated {
+			l.postponeFaults()
+		}
 	}
+}
+
+// trackRefusalsOfMembers starts to follow requests after background faults, which may have changed the membership.
+func (l *loop) trackRefusalsOfMembers() {
+	members := l.nodes
+	if s, changes := l.world.(interface{ FinalMembers() []string }); changes {
+		members = s.FinalMembers()
+	}
+	l.recordIncident(record.Incident{Kind: record.IncidentMembers, At: l.world.Now(), Nodes: members})
+	l.repeater.ledger.Members = members
+	l.track(l.repeater)
 }
 
 // repeatBeside sends a repetition while the load runs, if one is due and no fault is active.

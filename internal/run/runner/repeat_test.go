@@ -9,6 +9,8 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/judge/requests"
+	"coup/nemesis"
 	"coup/workload"
 )
 
@@ -31,6 +33,14 @@ func TestRefusedRequestsAreRepeated(t *testing.T) {
 			change, is := op.Value.(history.Pair)
 			return is && third(op) && w.keys[op.Key] == history.Value(history.Int(change[0]))
 		}, checker.Unavailable, "No cas of k"},
+		"certain values": {func(_ *fakeWorld, op workload.Op) bool {
+			value, is := op.Value.(history.Int)
+			return is && value%7 == 0
+		}, checker.Inconclusive, "No write with the value"},
+		"swaps to certain values": {func(_ *fakeWorld, op workload.Op) bool {
+			change, is := op.Value.(history.Pair)
+			return is && change[1]%7 == 0
+		}, checker.Inconclusive, "No cas with the value"},
 		"keys at one node": {func(_ *fakeWorld, op workload.Op) bool { return third(op) && op.Node == "n2" },
 			checker.Unavailable, " at n2 succeeded"},
 	} {
@@ -54,7 +64,7 @@ func TestRepetitionsHideNoLostWrite(t *testing.T) {
 		w.refuses = refuses
 		l, recorded := play(t, w, testOptions(), &fakeFault{name: "stop"})
 		for _, e := range recorded.events {
-			if e.Type == history.Invoke && e.Process >= firstRepeatProcess && e.Time < l.timeline.Quiet {
+			if e.Type == history.Invoke && e.Process >= requests.FirstRepeatProcess && e.Time < l.timeline.Quiet {
 				all = append(all, e.F)
 			}
 		}
@@ -64,4 +74,53 @@ func TestRepetitionsHideNoLostWrite(t *testing.T) {
 	require.Empty(t, repetitions(func(op workload.Op) bool { return op.Node != "n1" }), "followers refuse everything")
 	require.Equal(t, []history.F{history.Read, history.Write},
 		repetitions(func(op workload.Op) bool { return op.F == history.Write && op.Key == "k2" })[:2])
+}
+
+// Catches a fault that cures an outage before it has reached its limit, and faults that wait for longer than needed.
+func TestFaultsWaitForAnOutage(t *testing.T) {
+	for name, fails := range map[string]func(workload.Op) bool{
+		"all requests": func(workload.Op) bool { return true },
+		"changes":      func(op workload.Op) bool { return op.F.Changes() },
+		"one key":      func(op workload.Op) bool { return op.F == history.Write && op.Key == "k2" },
+	} {
+		for _, until := range []time.Duration{16 * time.Second, time.Hour} {
+			w, o := newFakeWorld(), testOptions()
+			o.WarmUp, o.Duration, o.Rate = 8*time.Second, time.Minute, 50
+			fault := &fakeFault{name: "stop"}
+			w.refuses = func(op workload.Op) bool {
+				return fault.attempts == 0 && w.now > 2*time.Second && w.now < until && fails(op)
+			}
+			l, _ := play(t, w, o, fault)
+			require.NotEmpty(t, l.exits.faultEvents, name)
+			require.Equal(t, nemesis.Install, l.exits.faultEvents[0].Phase, name)
+			injected := l.exits.faultEvents[0].Start
+			require.GreaterOrEqual(t, injected, min(until, o.WarmUp+checker.MaxGap), name)
+			require.Less(t, injected, until+3*time.Second, name)
+		}
+	}
+}
+
+// Catches an ephemeral key that is never tried again, and one that a second session writes.
+func TestOnlyAnEphemeralKeyWithoutAnOwnerIsRepeated(t *testing.T) {
+	ephemeral, _ := workload.Find("ephemeral")
+	for _, outcome := range []history.Type{history.Fail, history.Info} {
+		for _, value := range []history.Int{1, 2} {
+			r := newRepeater("ephemeral", nil)
+			r.nodes = []string{"n1"}
+			r.load = ephemeral.Load(workload.Options{Nodes: r.nodes})
+			op := history.Op{F: history.Write, Key: "k1", In: value, Asked: "n1", Outcome: history.OK}
+			r.completed(workload.Op{}, &op)
+			op.Key, op.Outcome = "k2", outcome
+			r.completed(workload.Op{}, &op)
+			writers := map[int]bool{}
+			for now := time.Second; now < 5*time.Second; now += time.Second {
+				if again, due := r.due(now); due {
+					if r.Completed(history.Event{Type: history.Fail}); again.F == history.Write {
+						writers[again.Process] = true
+					}
+				}
+			}
+			require.Equal(t, outcome == history.Fail && value == 1, len(writers) > 1)
+		}
+	}
 }

@@ -47,9 +47,9 @@ func (r responses) before(node string, at time.Duration) (last time.Duration) {
 
 // responded notes that a node has responded to a request that was sent at the given time.
 func (l *loop) responded(node string, sent time.Duration) {
-	t := l.responses.of(node)
+	t := l.exits.responses.of(node)
 	if t.sent = append(t.sent, max(sent, 1)); len(t.sent) > 2 && sent-t.sent[1] > 2*maxExitDelay {
-		last := l.responses.before(node, sent-maxExitDelay)
+		last := l.exits.responses.before(node, sent-maxExitDelay)
 		t.sent = slices.DeleteFunc(t.sent, func(at time.Duration) bool { return at < last })
 	}
 	if t.served || sent < t.since || node == "" {

@@ -3,12 +3,10 @@ package runner
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"time"
@@ -18,12 +16,10 @@ import (
 	"coup/cluster"
 	"coup/internal/format"
 	"coup/internal/judge"
-	"coup/internal/judge/findings"
 	"coup/internal/run/imageplan"
 	"coup/internal/run/rundir"
 	"coup/internal/run/schedule"
 	"coup/internal/sqlspec"
-	"coup/internal/version"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -105,6 +101,7 @@ func runCluster(ctx, killCtx context.Context, s Setup) (Conclusion, *imageplan.H
 		return Conclusion{}, nil, err
 	}
 	s.Images.Continues.Describe(&info.Scope)
+	info.Inherited = s.Images.Continues.Inherited()
 	create := rundir.Create
 	if s.Aside {
 		create = rundir.CreateAside
@@ -173,123 +170,6 @@ type running struct {
 	unwritten error      // see Conclusion
 
 	selfExits int // leaders that exited after Options.MaxReign
-}
-
-// KnownFailures returns the failures that the system or the user lists as known.
-func (s Setup) KnownFailures() []checker.KnownFailure {
-	if listing, ok := s.System.(systems.KnownToFail); ok {
-		return slices.Concat(listing.KnownFailures(), s.Known)
-	}
-	if s.System == nil {
-		return s.Known
-	}
-	return slices.Concat(s.Known, findings.Of(s.System.Name(), s.Options.Binary))
-}
-
-// Info returns the initial content of run.json.
-func (s Setup) Info(now time.Time) (rundir.Info, error) {
-	if s.Options.LoseUnsynced && s.Options.Environment != simulatedEnvironment {
-		s.Options.DiskRules = CurrentDiskRules
-	}
-	options, err := json.Marshal(s.Options)
-	if err != nil {
-		return rundir.Info{}, fmt.Errorf("encode the options: %w", err)
-	}
-	versions := map[string]string{"go": runtime.Version(), "coup": s.Version}
-	var lease *checker.LeaseBound
-	var program, server *rundir.Program
-	if s.Simulate != nil {
-		versions["raftnode"] = s.Version // simulated nodes are part of this program
-	} else {
-		versions[s.System.Name()] = version.File(s.Options.Binary)
-		program = rundir.ProgramAt(s.Options.Binary)
-		if p, ok := s.System.(systems.Packaged); ok {
-			release, path := p.Product(context.Background())
-			versions[s.System.Name()], server = cmp.Or(release, versions[s.System.Name()]), rundir.ProgramAt(path)
-		}
-		if leased, ok := s.System.(systems.Leased); ok {
-			lease = leased.LeaseBound(s.Options.Settings())
-		}
-	}
-	client := ""
-	if own, ok := s.System.(systems.OwnClient); ok {
-		client = own.OwnClient()
-	}
-	build := ""
-	if s.Simulate == nil {
-		build = identifyBuild(s.System, rundir.Info{Versions: versions, Program: program, Server: server}).id
-	}
-	_, offset := now.Local().Zone()
-	return rundir.Info{
-		Name: s.Options.Name, Seed: s.Options.Seed, Command: s.Command, Environment: s.Options.Environment,
-		Versions: versions, Program: program, Server: server, Build: build,
-		Options: options, Plan: s.Options.Spec(s.Faults).Requirements(), Started: now.UTC(),
-		Recipe: s.recipe(), Scope: s.scope(), UTCOffset: &offset, Known: s.KnownFailures(),
-		Extension: rundir.ExtensionFor(s.Options.Workload), Endpoints: endpointsOf(traits(s.System)),
-		Check: rundir.CheckOptions{
-			AllowNoFaults: len(s.Faults) == 0, Troubled: len(s.Options.Trouble) > 0, Members: members(s.Options),
-			SelfContained: len(traits(s.System).Services) == 0 && traits(s.System).Attached == nil,
-			MaxGap:        maxGap(s.System), Failover: traits(s.System).Failover,
-			Restart: traits(s.System).Restart(s.Options.Nodes), Start: traits(s.System).Start, Client: client,
-			Model: s.Options.Model(), Isolation: isolation(s.Options, s.System), Lease: lease,
-			Processes:      s.exitRules(),
-			Consistency:    consistency(s.Options, s.System),
-			Queue:          systems.QueueGuarantee(s.System),
-			ExpectedErrors: traits(s.System).ExpectedErrors,
-			AutoCompacts:   s.capabilities().AutoCompacts,
-			Operations:     s.Options.operations(s.capabilities()),
-			LeaseReads:     s.Options.leaseReads() > 0, ActionLogs: s.Options.ActionLog && s.Simulate == nil,
-		},
-	}, nil
-}
-
-// isolation returns the level to check transactions against: the one in the options, or else the one that the system
-// guarantees.
-func isolation(o Options, of systems.System) string {
-	if promising, ok := of.(systems.Isolating); ok && o.Isolation == "" {
-		return promising.Isolation()
-	}
-	return o.Isolation
-}
-
-// traits returns a system's traits, or the zero value for the simulator's nil system.
-func traits(of systems.System) (t cluster.Traits) {
-	if of != nil {
-		t = of.Traits()
-	}
-	return t
-}
-
-// maxGap returns how long a healthy quorum of a system may go without a successful operation. It allows for two
-// failovers, because the first election after a fault may fail. 0 selects the checker's default, for systems with a
-// fast failover.
-func maxGap(of systems.System) time.Duration {
-	if traits(of).Failover == 0 {
-		return 0
-	}
-	return checker.MaxGap + 2*traits(of).Failover
-}
-
-// members returns the names of the cluster's initial nodes.
-func members(o Options) (all []string) {
-	for i := range o.Nodes {
-		all = append(all, fmt.Sprint("n", i+1))
-	}
-	return all
-}
-
-// recipe returns how the steps of a recipe are measured; nil if the run has none.
-func (s Setup) recipe() *rundir.Recipe {
-	if s.Options.Recipe == "" {
-		return nil
-	}
-	r := &rundir.Recipe{Name: s.Options.Recipe}
-	if recipe, err := nemesis.FindRecipe(r.Name); err == nil && recipe.Graceful {
-		if electing, ok := s.System.(systems.Electing); ok {
-			r.ElectionTimeout = electing.ElectionTimeout(s.Options.Settings())
-		}
-	}
-	return r
 }
 
 // Timeline implements recorder.
@@ -399,14 +279,14 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *
 	if r.earlier != nil {
 		r.earlier.Begin(r.info.Clock)
 	}
-	r.logs.logs.Restart()
+	r.logs.restart()
 	o, traits := r.Options, r.System.Traits()
 	o.Isolation, o.Consistency = isolation(o, r.System), consistency(o, r.System)
 	faults := nemesis.CombiningOn(nemesis.WithMaintenance(r.crash.covered(r.Faults), systems.Faults(r.System)), r.cluster)
 	r.info.Scope.Combinations = plannedCombinations(o.Spec(faults), traits)
 	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System), r.Team},
 		faults, r, r.Observer)
-	r.phases, l.exits, l.logs, l.exitRules, l.earlier = l, r.exits, r.logs, r.info.Check.Processes, r.earlier
+	r.phases, l.exits.feed, l.logs, l.exits.rules, l.earlier = l, r.exits, r.logs, r.info.Check.Processes, r.earlier
 	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
 	l.maintenance = r.maintenanceState()
 	world.control = &workloadControl{loop: l, clients: world.Clients}
@@ -464,110 +344,5 @@ func (r *running) note(l *loop) {
 		record.AddNotes(&r.info.Scope, record.NoteSchedule, l.summary().Notes...)
 	}
 	r.disks.report(&r.info, r.Options.Nodes, len(l.traits.Services) > 0)
-	r.selfExits = l.selfExits
-}
-
-// conclude checks the records, saves the nodes' logs and, unless the run passed, their data, and removes the cluster.
-func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
-	if err := r.Run.Close(); err != nil {
-		r.problem("The run's files could not be written: %v.", err)
-	}
-	r.reportCrashPoints(killCtx)
-	r.noteDiskLimits(killCtx) // some depend on the calls that the program has made
-	r.awaitLastExits(killCtx)
-	r.collect(killCtx, false)
-	r.recordLastExits()
-	r.finishLogs()
-	if err := r.followUpExits(killCtx); err != nil {
-		return Conclusion{}, err
-	}
-	report := r.check(killCtx)
-	found := len(r.info.Problems) + len(r.info.Findings)
-	if report.Verdict != checker.Pass {
-		r.collect(killCtx, true)
-		if r.info.Program != nil {
-			if err := r.Run.KeepProgram(r.info.Program); err != nil {
-				r.unwritten = errors.Join(r.unwritten, fmt.Errorf("the node binary could not be saved: %w", err))
-			}
-		}
-	}
-	late := r.finishLogs() // the nodes have kept running during the check
-	r.close()
-	if late += r.recordLastExits(); late > 0 || len(r.info.Problems)+len(r.info.Findings) > found {
-		report = r.check(killCtx)
-	}
-	return Conclusion{Report: report, Dir: r.Run.Dir(), Unwritten: r.unwritten}, nil
-}
-
-// check completes run.json and judges the run's record. The verdict is valid even if the reports cannot be written.
-func (r *running) check(ctx context.Context) checker.Report {
-	begun := time.Now()
-	ended := begun.UTC()
-	r.info.Ended = &ended
-	r.Observer.Step(Step{Name: "check", State: StepBegan})
-	recorded, err := r.Run.Seal(r.info)
-	result := judge.Verdict(ctx, recorded, judge.Options{})
-	r.unwritten = nil
-	if err = errors.Join(err, r.publish(result)); err != nil {
-		r.unwritten = &rundir.UnwrittenError{Err: err}
-	}
-	r.Observer.Step(Step{Name: "check", Detail: format.Of(result.Report.Stats.Invoked, "operation"), State: StepDone,
-		Took: time.Since(begun)})
-	return result.Report
-}
-
-// publish writes the verdict and the reports of the run.
-func (r *running) publish(result judge.Result) error {
-	if v := result.Report.Verdict; r.ReportOnlyFailures && (v == checker.Pass || v == checker.Inconclusive) {
-		return nil
-	}
-	err := rundir.WriteVerdict(result.Dir, result.Report)
-	if r.Render != nil {
-		err = errors.Join(err, r.Render(result))
-	}
-	return err
-}
-
-// collect copies the nodes' logs into the run's directory, and also their data if data is set.
-func (r *running) collect(killCtx context.Context, data bool) {
-	if r.cluster == nil || killCtx.Err() != nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(killCtx, collectBound)
-	defer cancel()
-	stalls := detectStalls(time.Now())
-	defer stalls.Close()
-	if err := r.cluster.Collect(ctx, data); err != nil && killCtx.Err() == nil {
-		r.failed(stalls, "The nodes' logs could not be collected: %v.", err)
-	}
-}
-
-// close removes the cluster. It is idempotent.
-func (r *running) close() {
-	if r.world != nil {
-		r.world.Close()
-	}
-	if r.cluster == nil {
-		return
-	}
-	begun := time.Now()
-	stalls := detectStalls(begun)
-	defer stalls.Close()
-	r.dismantle()
-	r.Observer.Step(Step{Name: "remove the cluster", State: StepBegan})
-	if err := CloseCluster(r.cluster); err != nil {
-		r.Observer.Step(Step{Name: "remove the cluster", Detail: "run `coup clean` to remove the leftovers", State: StepFailed,
-			Took: time.Since(begun)})
-		r.failed(stalls, "The cluster could not be removed: %v.", err)
-	} else {
-		r.Observer.Step(Step{Name: "remove the cluster", State: StepDone, Took: time.Since(begun)})
-	}
-	r.cluster = nil
-}
-
-// CloseCluster removes the cluster, even after an interrupt.
-func CloseCluster(c cluster.Cluster) error {
-	ctx, cancel := context.WithTimeout(context.Background(), closeBound)
-	defer cancel()
-	return c.Close(ctx)
+	r.selfExits = l.exits.selfExits
 }

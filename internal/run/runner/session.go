@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"coup/checker"
@@ -16,6 +17,7 @@ import (
 	"coup/internal/judge/exits"
 	"coup/internal/nodelog"
 	"coup/internal/run/rundir"
+	"coup/nemesis"
 	"coup/systems"
 )
 
@@ -29,6 +31,8 @@ type Session struct {
 	rest  []record.Incident // since the last run
 	// servers are the nodes that must keep serving each operation type.
 	servers map[history.F][]string
+	// stoppedCleanly is true once a node has stopped cleanly on its signal.
+	stoppedCleanly bool
 }
 
 // StartSession starts a cluster whose logs go to dir. info describes the session as a whole. If the cluster does not
@@ -64,8 +68,9 @@ func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, ea
 		return SessionRun{}, err
 	}
 	info.Name, info.Check.Processes.Past, info.Check.Servers = name, s.past, s.servers
-	info.Check.Proven = proven
+	info.Check.Proven, info.Check.StoppedCleanly = proven, s.stoppedCleanly
 	info.Program, info.Versions = s.base.info.Program, s.base.info.Versions // the file may have been rebuilt
+	info.Server, info.Build = s.base.info.Server, s.base.info.Build
 	run, err := rundir.Create(s.base.dir, info)
 	if err != nil {
 		return SessionRun{}, err
@@ -78,6 +83,7 @@ func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, ea
 	}
 	s.last, r.info.Check.Continued = r, s.runs > 1
 	s.servers = r.loop(ctx, killCtx, s.nodes).servers()
+	s.stoppedCleanly = s.stoppedCleanly || slices.ContainsFunc(r.phases.exits.faultEvents, nemesis.Event.StoppedCleanly)
 	r.reportCrashPoints(killCtx)
 	r.collect(killCtx, false)
 	r.finishLogs()

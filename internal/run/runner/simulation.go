@@ -2,14 +2,12 @@ package runner
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"coup/checker"
-	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/format"
+	"coup/internal/judge"
 )
 
 // A Simulation is a World with its own cluster and virtual clock. It can inspect its nodes' internal state, so it finds
@@ -38,31 +36,11 @@ type Failure struct {
 
 // The checkers that report the failures of a Simulation.
 const (
-	NameInvariants = "invariants"
-	NameLiveness   = "liveness"
+	NameInvariants = judge.NameInvariants
+	NameLiveness   = judge.NameLiveness
 )
 
-// reason converts the failure to a finding. The verdict is unavailable if the cluster made no progress, and violation
-// otherwise.
-func (f Failure) reason() checker.Reason {
-	r := checker.Reason{
-		Verdict: checker.Violation, Checker: NameInvariants, Rule: f.Check, At: f.At,
-		Anomaly: &checker.Anomaly{Kind: record.AnomalyInvariant, Rule: f.Check, At: f.At},
-		Text:    fmt.Sprintf("%s does not hold at %.3f s: %s", f.Check, f.At.Seconds(), sentence(f.Text)),
-	}
-	switch {
-	case strings.HasPrefix(f.Check, "L"):
-		r.Checker = NameLiveness
-		if f.Check == "L1" || f.Check == "L2" {
-			r.Verdict = checker.Unavailable
-		}
-	case !strings.HasPrefix(f.Check, "I") && f.Check != "stale" && f.Check != "orders" && f.Check != "space":
-		r.Checker = NameProcesses
-	}
-	return r
-}
-
-func sentence(text string) string { return strings.TrimSuffix(text, ".") + "." }
+func (f Failure) reason() checker.Reason { return judge.SimulatorCheck(f.Check, f.Text, f.At) }
 
 // settle replaces quiet in a Simulation, because the background faults must be stopped, and because a Simulation can
 // check more than its nodes report.

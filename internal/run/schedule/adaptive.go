@@ -17,13 +17,15 @@ import (
 // plays episodes of the strategies.
 type adaptive struct {
 	pacer
-	rotation *rotation
-	required []string // faults that must still be tested
-	duties   duties
-	lastID   int
-	tour     tour
-	combiner combiner
-	backlog  backlog
+	rotation  *rotation
+	required  []string // faults that must still be tested
+	duties    duties
+	lastID    int
+	tour      tour
+	combiner  combiner
+	backlog   backlog
+	roundTime time.Duration // the total of all rounds
+	unspent   time.Duration // what was left of the duration at the latest call of Over
 
 	turn         *turn // the strategy of the current episode; nil for a required fault
 	duty         *duty // what the current episode is for, if it is for an essential
@@ -137,7 +139,7 @@ func (a *adaptive) nextMove(now time.Duration) (wake time.Duration) {
 		entry.Follows = a.previous.ID
 	}
 	if a.faults[move.Fault].Combines() {
-		entry.Conditions = a.combiner.choose(random.Stream(a.spec.Seed, fmt.Sprint("conditions of fault ", entry.ID)))
+		entry.Conditions, entry.Round = a.nextRound(random.Stream(a.spec.Seed, fmt.Sprint("conditions of fault ", entry.ID)))
 	}
 	a.enqueue(a.tour.aim(entry), move.Hold)
 	a.moves, a.inEpisode, a.cued = a.moves[1:], true, 0
@@ -167,8 +169,10 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 			Hold: strategy.Hold{AtLeast: time.Duration(a.misses[fault]) * a.failover, Tested: true}}}
 	}
 	overdue := ""
-	if duty == nil {
-		overdue = a.backlog.next(a.rotation, a.spec.Duration-elapsed)
+	if duty == nil && a.owesRound(elapsed) && !a.backlog.isUrgent(now) {
+		overdue = nemesis.CombinationFault
+	} else if duty == nil {
+		overdue = a.backlog.next(a.rotation, a.end()-now)
 	}
 	if duty == nil && overdue == "" {
 		a.rotation.claimOpening(a.run.Team.Claim)
@@ -268,8 +272,11 @@ func (a *adaptive) HealAt(l *Lane, now time.Duration) time.Duration {
 // node if the leader is unknown.
 func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
 	a.pacer.Healed(l, install, heal)
+	defer a.reserveBacklogTime(heal.End)
 	a.dropFailingMaintenance(install, heal)
-	a.combiner.healed(heal.Combination)
+	if a.combiner.healed(heal.Combination); heal.Combination != nil {
+		a.roundTime += heal.End - install.Start
+	}
 	switch {
 	case len(a.duties) == 0 || install.Result != nemesis.ResultInstalled || install.Custom():
 	case judge.Missed(install, a.observations):
@@ -299,6 +306,8 @@ func (a *adaptive) Polled(s Status) {
 
 // Over implements Schedule. The workload outlasts its duration for an active fault, and for the required ones.
 func (a *adaptive) Over(now time.Duration, expired bool) bool {
-	expired = expired || a.run.Team.dismissed() && len(a.moves) == 0 && a.lane.exhausted()
+	a.unspent = max(0, a.end()-now)
+	expired = expired && (a.extension == 0 || now >= a.end()) ||
+		a.run.Team.dismissed() && len(a.moves) == 0 && a.lane.exhausted()
 	return expired && a.lane.Idle() && (!a.owes() || now >= a.end()+a.spec.Overtime)
 }

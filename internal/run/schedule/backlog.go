@@ -15,7 +15,27 @@ type backlog struct {
 	faults []string
 	turns  map[string]int
 	yield  bool // the previous episode came from the backlog
+
+	attempted map[string]int // 1 for each fault that this cluster has had
+	reserved  time.Duration  // until when it precedes rounds; see reserveBacklogTime
 }
+
+// backlogTime is the least time for faults that the system has never had. The essentials and rounds of a slow system
+// would otherwise fill every short run.
+const backlogTime = 20 * time.Second
+
+// reserveBacklogTime gives that time to the backlog once the essentials are tested, if necessary from the overtime.
+func (a *adaptive) reserveBacklogTime(now time.Duration) {
+	b := &a.backlog
+	if b.reserved == 0 && b.hasUntried() && len(a.spec.Turns) > 0 && a.spec.RequiresEssentials() && !a.owes() {
+		b.reserved = now + backlogTime
+		a.extension = min(max(b.reserved-a.end(), 0), a.spec.Overtime)
+	}
+}
+
+func (b *backlog) hasUntried() bool { return len(b.faults) > 0 && b.turns[b.faults[0]] == 0 }
+
+func (b *backlog) isUrgent(now time.Duration) bool { return now < b.reserved && b.hasUntried() }
 
 // newBacklog returns the backlog of the strategies that a rotation plays. It is empty if there were no earlier runs.
 func newBacklog(spec Spec, r *rotation) backlog {
@@ -60,4 +80,18 @@ func (b *backlog) next(r *rotation, left time.Duration) string {
 }
 
 // played removes a fault that the run has attempted.
-func (b *backlog) played(fault string) { b.faults = nemesis.Without(b.faults, fault) }
+func (b *backlog) played(fault string) {
+	if b.attempted == nil {
+		b.attempted = map[string]int{}
+	}
+	b.faults, b.attempted[fault] = nemesis.Without(b.faults, fault), 1
+}
+
+// rest returns the backlog of a soak's next window: the faults that no window has attempted. Each window has a new
+// rotation, which would seldom get to those with a small share.
+func (b *backlog) rest(spec Spec, r *rotation) backlog {
+	spec.Turns = b.attempted
+	next := newBacklog(spec, r)
+	next.attempted = b.attempted
+	return next
+}

@@ -27,3 +27,42 @@ func TestFaultsWithTheFewestTurnsFollowTheRequiredOnes(t *testing.T) {
 	require.ElementsMatch(t, []string{"split", "one-way"}, got[1:3])
 	require.Equal(t, []string{"kill-leader", usual[1], "jump-clock"}, []string{got[0], got[3], got[4]})
 }
+
+func TestTheWindowsOfASoakReachEveryFault(t *testing.T) {
+	faults, err := nemesis.Parse("kill-leader,pause-isolated-leader,kill-node,torn-write,jump-clock,split,one-way")
+	require.NoError(t, err)
+	var previous Schedule
+	reached := map[string]bool{}
+	for seed := range uint64(len(faults)) {
+		a := newAdaptive(Spec{Seed: seed, Faults: faults, Nodes: 3, Adaptive: true, Duration: time.Minute, Shuffle: true},
+			Run{})
+		Continue(a, previous)
+		fault := a.nextEpisode(0)[0].Fault
+		a.backlog.played(fault)
+		reached[fault], previous = true, a
+	}
+	require.Len(t, reached, len(faults))
+}
+
+// Catches short runs that all inject the same faults, because their essentials take the whole duration.
+func TestUntriedFaultsGetTimeAfterSlowEssentials(t *testing.T) {
+	faults, err := nemesis.Parse("isolate-leader,split")
+	require.NoError(t, err)
+	const s = time.Second
+	for name, c := range map[string]struct {
+		splits                 int
+		healed, overtime, ends time.Duration
+	}{
+		"slow": {0, 55 * s, time.Minute, 75 * s}, "fast": {0, 10 * s, time.Minute, 60 * s},
+		"little overtime": {0, 55 * s, 5 * s, 65 * s}, "nothing untried": {1, 55 * s, time.Minute, 60 * s},
+	} {
+		a := newAdaptive(Spec{Seed: 1, Faults: faults, Nodes: 3, Adaptive: true, Duration: time.Minute,
+			EssentialsFrom: time.Minute, Overtime: c.overtime,
+			Turns: map[string]int{"isolate-leader": 2, "split": c.splits}}, Run{})
+		a.duties = nil
+		a.Healed(a.lane, nemesis.Event{}, nemesis.Event{End: c.healed})
+		require.False(t, a.Over(c.ends-s, c.ends > time.Minute), name)
+		require.True(t, a.Over(c.ends, true), name)
+		require.Equal(t, "split", a.nextEpisode(c.healed)[0].Fault, name)
+	}
+}

@@ -8,11 +8,14 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/random"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
 )
 
 const (
+	// steeredEvery is how many rounds there are for each that steers the cluster into a set of conditions.
+	steeredEvery = 3
 	// maxConditions is how many conditions an episode combines. Four cover four triples at once. More would hide bugs:
 	// a restart repairs what is wrong in memory, and a snapshot what is wrong in the log.
 	maxConditions = 4
@@ -40,16 +43,31 @@ func combinationStrategies(spec Spec) []strategy.Strategy {
 		return nil
 	}
 	return []strategy.Strategy{{
-		Name: nemesis.CombinationFault, Share: 150, Length: 5 * time.Second, Opening: -1,
+		Name: nemesis.CombinationFault, Share: 300, Length: 5 * time.Second, Opening: -1,
 		First: []move{{Fault: nemesis.CombinationFault, Load: strategy.Burst}},
 		Episode: func(d dice, first move) []move {
-			// The damage may be only in the target's memory, which clients must read first, or only on its disk.
-			again := killAgain(d)
-			again[0].Delay += auditTime
-			all := []move{{Fault: "kill-all", After: strategy.WhenServing, Delay: auditTime}}
-			return append([]move{first}, strategy.Pick(d, nil, again, again, again, again, all)...)
+			// The calm has shown the damage in memory. A restart shows that on the disks.
+			all := []move{{Fault: "kill-all", After: strategy.WhenServing}}
+			return append([]move{first}, strategy.Pick(d, nil, killAgain(d), all)...)
 		},
 	}}
+}
+
+// nextRound returns the conditions and the script of the next round. Either may be missing.
+func (a *adaptive) nextRound(rng *rand.Rand) (conditions string, script *nemesis.Round) {
+	if a.combiner.conditions == nil { // the user has named them
+		return "", nil
+	}
+	draw := func(steered bool) *nemesis.Round {
+		seed := random.Stream(a.spec.Seed, fmt.Sprint("round ", a.lastID)).Uint64()
+		return nemesis.DrawRound(seed, a.spec.Faults, a.spec.Nodes, a.run.Traits, steered)
+	}
+	if a.combiner.rounds++; a.combiner.rounds%steeredEvery != 0 {
+		if script = draw(false); script != nil {
+			return "", script
+		}
+	}
+	return a.combiner.choose(rng), draw(true)
 }
 
 // A combiner chooses the conditions of each combination, by what the earlier ones have reached.
@@ -62,7 +80,8 @@ type combiner struct {
 
 // A combinationHistory holds the results of the combinations on one cluster.
 type combinationHistory struct {
-	episodes  int
+	rounds    int
+	episodes  int            // the rounds with steering
 	played    map[string]int // episodes, by their set of conditions
 	performed map[string]int // episodes, by their maintenance operation
 	asked     map[string]int // by pair or triple
@@ -83,6 +102,7 @@ func Continue(s, earlier Schedule) {
 	next, adapts := s.(*adaptive)
 	if previous, adapted := earlier.(*adaptive); adapts && adapted {
 		next.combiner.combinationHistory = previous.combiner.combinationHistory
+		next.backlog = previous.backlog.rest(next.spec, next.rotation)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"coup/checker"
 	"coup/nemesis"
+	"coup/nemesis/strategy"
 	"coup/workload"
 )
 
@@ -31,8 +32,8 @@ type Active struct {
 	// latest of those steps ended, or 0.
 	Incomplete bool
 	Stepped    time.Duration
-	// NeedsWrites is true while one of those steps is still to wait for writes.
-	NeedsWrites bool
+	// Load is the load that those steps ask for, if any.
+	Load strategy.Load
 }
 
 // Idle reports whether the lane has no fault, and none is being injected.

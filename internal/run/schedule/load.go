@@ -12,6 +12,7 @@ type loadShape struct {
 	notify        func(workload.NoticeKind)
 	mayChangeRate bool // the user has not chosen the rate
 
+	current     strategy.Load
 	burst, lull bool
 	lullFollows bool          // the current move has begun with a burst
 	focusUntil  time.Duration // when the focus ends at the latest; 0 if there is none
@@ -21,11 +22,19 @@ type loadShape struct {
 func (s *loadShape) set(load strategy.Load, focusLimit time.Duration) {
 	s.setRate(&s.burst, load == strategy.Burst, workload.BurstBegan, workload.BurstEnded)
 	s.setRate(&s.lull, load == strategy.Lull, workload.LullBegan, workload.LullEnded)
-	s.lullFollows = load == strategy.Burst
+	s.current, s.lullFollows = load, load == strategy.Burst
 	s.endFocusAt(workload.Never)
 	if load == strategy.Focus {
 		s.focusUntil = focusLimit
 		s.notify(workload.FocusBegan)
+	}
+}
+
+// follow changes the load within a move that has begun with a burst.
+func (s *loadShape) follow(load strategy.Load, focusLimit time.Duration) {
+	if lullFollows := s.lullFollows; lullFollows && load != s.current {
+		s.set(load, focusLimit)
+		s.lullFollows = lullFollows
 	}
 }
 

@@ -28,12 +28,15 @@ type pacer struct {
 	targets  map[int][]string // by fault ID
 	injected map[string]int   // faults with a proven effect, by name
 
+	calm     calm
 	status   Status
 	progress progress        // since the current hold began to count, or since the last healing
 	failover time.Duration   // from a fault of the leader to the next successful write, as measured
 	lastOK   time.Duration   // when an operation last succeeded
 	ok, all  int             // successful and completed operations
 	servers  map[string]bool // the nodes that served clients concurrently before the first fault
+
+	extension time.Duration // the part of the overtime that counts as duration; see reserveBacklogTime
 }
 
 func newPacer(spec Spec, run Run) pacer {
@@ -47,7 +50,7 @@ func newPacer(spec Spec, run Run) pacer {
 }
 
 // end returns when the workload's duration is over.
-func (p *pacer) end() time.Duration { return p.start + p.spec.Duration }
+func (p *pacer) end() time.Duration { return p.start + p.spec.Duration + p.extension }
 
 // Lanes implements Schedule.
 func (p *pacer) Lanes() []*Lane { return []*Lane{p.lane} }
@@ -97,6 +100,14 @@ func (p *pacer) Injected(l *Lane, e nemesis.Event, _ time.Duration) {
 		p.load.endBurst()
 		p.load.endFocusAt(workload.Never)
 	}
+	p.calm = calm{}
+	if e.Combination != nil {
+		before := p.progress
+		if p.previous.ID == 0 { // Begin has cleared the nodes that served in the warm-up
+			before.served = p.servers
+		}
+		p.calm = newCalm(before, p.servers)
+	}
 	p.previous, p.targets[e.ID], p.progress = e, e.Targets, newProgress(e.End+p.hold.AtLeast)
 	p.window, p.tested = checker.CoverageRow{Fault: e.Fault, KeepsQuorum: p.plans[e.Fault].KeepsQuorum, Windows: 1,
 		Owed:  1,
@@ -107,9 +118,7 @@ func (p *pacer) Injected(l *Lane, e nemesis.Event, _ time.Duration) {
 // held until clients make progress, or until the availability checker would report that they did not.
 func (p *pacer) healAt(earliest, now time.Duration) time.Duration {
 	if p.combining(p.lane) {
-		if !p.lane.Active.NeedsWrites {
-			p.load.endBurst() // without a quorum, it would only add operations with unknown outcomes
-		}
+		p.load.follow(p.lane.Active.Load, now+focusFailovers*p.failover)
 		return now + pollInterval
 	}
 	if active := p.lane.Active; p.faults[active.Install.Fault].Combines() {

@@ -8,15 +8,13 @@ import (
 )
 
 const (
-	// longPartitionsFrom is the shortest run that has long partitions. One would take a third of a default run.
-	longPartitionsFrom = 2 * time.Minute
 	// longPartition outlasts the usual keepalive timeouts, so that nodes close their connections and open new ones.
 	longPartition = 15 * time.Second
 )
 
 // longPartitionStrategies returns the strategy for long partitions, if the run has the time and three nodes.
 func longPartitionStrategies(spec Spec) []strategy.Strategy {
-	if spec.Duration < longPartitionsFrom || spec.Nodes < 3 {
+	if spec.Duration < LongRun || spec.Nodes < 3 {
 		return nil
 	}
 	return []strategy.Strategy{{

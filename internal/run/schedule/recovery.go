@@ -56,6 +56,8 @@ func (p *pacer) recovered(now time.Duration) bool {
 	switch {
 	case p.spec.Background: // background faults may keep some node down at all times
 		return working || waited > p.outage()
+	case !p.calm.over(p.progress, now):
+		return false
 	case !working:
 		return waited > p.outage()+max(p.run.Traits.Restart(p.spec.Nodes), p.run.Traits.Start)
 	case !p.progress.caughtUp:
@@ -67,6 +69,9 @@ func (p *pacer) recovered(now time.Duration) bool {
 // serving reports whether the nodes serve clients again. It waits only for nodes that served before the first fault,
 // and only for a while.
 func (p *pacer) serving(now time.Duration, nodes []string) bool {
+	if !p.spec.Background && !p.calm.over(p.progress, now) {
+		return false
+	}
 	if len(p.servers) == 0 || now-p.progress.since > servingPatience+p.failover {
 		return p.progress.writes > 0 && (p.progress.caughtUp || p.spec.Background)
 	}

@@ -10,9 +10,9 @@ import (
 
 const powerOff = "power-off"
 
-// shutdownsFrom is the shortest run that shuts the whole cluster down unless the user asks for it. Many systems take
-// long to stop, and one that ignores the signal would spend a third of a default run on its grace period.
-const shutdownsFrom = 2 * time.Minute
+// LongRun is the shortest run that has time for slow tests without being asked: shutdowns of the whole cluster, long
+// partitions, crashes in the first start, and crash images. One of these can take a third of a default run.
+const LongRun = 2 * time.Minute
 
 // shutdownStrategies returns the strategy for power-off, if the run has that fault. Other runs do not get it, because
 // every strategy takes part in the random choices of the rotation.
@@ -31,6 +31,6 @@ func shutdownStrategies(spec Spec) []strategy.Strategy {
 
 // omitsShutdowns reports whether the run is too short for a power-off that it does not require.
 func (s Spec) omitsShutdowns() bool {
-	return s.Duration < shutdownsFrom && !slices.Contains(s.Required, powerOff) &&
+	return s.Duration < LongRun && !slices.Contains(s.Required, powerOff) &&
 		!s.ByName()[powerOff].Custom()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	_ "coup/examples/reservations" // registers the workload of one run
 	"coup/internal/campaign/search"
 	"coup/internal/campaign/soak"
 	"coup/internal/judge"
@@ -26,8 +27,19 @@ import (
 type expectation struct {
 	Verdict  checker.Verdict
 	Failures []string // signatures, in the order of the report
+	Doubts   []string // optional, and only for one cluster: rules that must be among its reasons
 	Suspects []string // optional: the ID of the first suspect and the causes of each failure
 	Former   []string // signatures that release 14945703 gave the run, which known failures may list
+}
+
+// assertVerdict also compares the doubts, because a mere gap in coverage would hide that a rule no longer works.
+func (want expectation) assertVerdict(t *testing.T, verdict checker.Verdict, reasons []checker.Reason) {
+	assert.Equal(t, want.Verdict, verdict, "%+v", reasons)
+	var doubts []string
+	for _, r := range reasons {
+		doubts = append(doubts, r.Doubt)
+	}
+	assert.Subset(t, doubts, want.Doubts, "%+v", reasons)
 }
 
 func TestRunsAreJudgedAsExpected(t *testing.T) {
@@ -44,7 +56,7 @@ func TestRunsAreJudgedAsExpected(t *testing.T) {
 			if soak.Exists(dir) {
 				soaked, err := soak.Check(t.Context(), dir)
 				require.NoError(t, err)
-				require.Equal(t, want.Verdict, soaked.Verdict, "%+v", soaked.Reasons)
+				want.assertVerdict(t, soaked.Verdict, soaked.Reasons)
 				return
 			}
 			if found, _ := filepath.Glob(filepath.Join(dir, "*", search.FileClusters)); len(found) > 0 {
@@ -53,7 +65,7 @@ func TestRunsAreJudgedAsExpected(t *testing.T) {
 			}
 			got, err := judge.Diagnose(t.Context(), dir)
 			require.NoError(t, err)
-			assert.Equal(t, want.Verdict, got.Verdict, "%+v", got.Reasons)
+			want.assertVerdict(t, got.Verdict, got.Reasons)
 			var signatures, former []string
 			for _, f := range got.DistinctFailures {
 				signatures, former = append(signatures, f.Signature), append(former, f.FormerSignature)
@@ -106,6 +118,7 @@ func requireWordingIsIgnored(t *testing.T, dir string, want checker.Report) {
 		}
 	}
 	garble(got.Reasons)
+	judge.DoubtInherited(info.Inherited, &got)
 	require.Equal(t, want.Verdict, got.Verdict)
 	recorded, err := rundir.Read(dir)
 	require.NoError(t, err)

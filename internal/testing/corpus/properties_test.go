@@ -20,6 +20,7 @@ import (
 	"coup/history"
 	"coup/internal/campaign/soak"
 	"coup/internal/judge"
+	"coup/internal/judge/duty"
 	"coup/internal/run/rundir"
 	"coup/nemesis"
 )
@@ -98,6 +99,13 @@ func calmOperations(r rundir.Record) (calm []*history.Op) {
 	return calm[len(calm)/2:]
 }
 
+// nearOutsideFault reports whether a run that only watched saw signs of somebody else's fault around an operation.
+func nearOutsideFault(r rundir.Record, op *history.Op) bool {
+	e := checker.Evidence{Endpoints: r.Info.Endpoints, Plan: r.Info.Plan, Ops: r.Ops, Observations: r.Observations}
+	span := checker.Span{From: op.Invoke, To: op.Return}
+	return len(duty.Build(e, duty.Limits{}).Excuses(duty.AvoidInternalErrors, op.Asked, span)) > 0
+}
+
 // checkProperties adds adverse facts to the passing run in dir. None may leave a pass, and nothing that passes may
 // then restore it.
 func checkProperties(t *testing.T, dir string, passed checker.Report) {
@@ -106,12 +114,12 @@ func checkProperties(t *testing.T, dir string, passed checker.Report) {
 	for _, i := range random.Perm(len(kinds))[:min(*factsPerRun, len(kinds))] {
 		r, err := rundir.Read(dir)
 		require.NoError(t, err)
-		if kinds[i] == "internal error" && (checker.Evidence{Endpoints: r.Info.Endpoints, Plan: r.Info.Plan}).Watched() {
-			continue // somebody else's fault may be active at any time
-		}
 		calm := calmOperations(r)
 		require.NotEmpty(t, calm)
 		op := calm[random.IntN(len(calm))]
+		if kinds[i] == "internal error" && nearOutsideFault(r, op) {
+			continue
+		}
 		t.Run(fmt.Sprintf("%s, seed %d", kinds[i], *seed), func(t *testing.T) {
 			adverseFacts[kinds[i]](&r, op)
 			failed := judge.Verdict(t.Context(), r, judge.Options{Quick: true}).Report

@@ -1,0 +1,73 @@
+package runner
+
+import (
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/internal/run/schedule"
+)
+
+// A poller paces the rounds of status requests, of which at most one is pending.
+type poller struct {
+	every, began time.Duration
+	pending      bool
+}
+
+// due returns when the next round begins.
+func (p poller) due() time.Duration {
+	if p.pending {
+		return checker.Never
+	}
+	return p.began + p.every
+}
+
+// observed handles a round of status responses from the nodes.
+func (l *loop) observed(round Round) {
+	l.poller.pending, l.round = false, round
+	if round.Present != nil && !slices.Equal(round.Present, l.nodes) {
+		l.nodes = round.Present
+		if l.generator != nil {
+			l.generator.Ask(l.nodes)
+		}
+	}
+	news, leaders := l.monitor.saw(round.Nodes)
+	for _, o := range news {
+		if err := l.recorder.Observation(o); err != nil {
+			l.problem("An observation could not be recorded: %v.", err)
+		}
+	}
+	if l.options.guarantee().AllowsLoss() {
+		l.monitor.roles = append(l.monitor.roles, news...)
+	}
+	for _, leader := range leaders {
+		l.observer.Leader(leader)
+	}
+	for _, t := range l.trackers {
+		t.observed(round.Nodes)
+	}
+	l.handleExits(round.Deaths)
+	l.pollLogs()
+	if l.start != nil && l.start.pending != nil {
+		l.giveUp(*l.start.pending)
+	}
+	if round.Failure != nil {
+		l.problem("coup has lost control of the nodes: %v.", round.Failure)
+	}
+	l.injector.schedule.Polled(schedule.Status{Nodes: l.nodes, Responses: l.writers.required(round.Nodes),
+		Changes: news, Agreed: l.lacks(disagreement).none(), SelfExits: l.exits.selfExits})
+	for _, o := range round.Nodes {
+		if o.Error == "" && (o.Role != "" || o.Term > 0) { // a connection alone may have reached only Docker's proxy
+			l.responded(o.Node, o.Asked)
+		}
+	}
+}
+
+// lacks returns why the nodes are not yet in the state that why checks for. If the nodes do not
+// report a leader, it only checks that they all respond.
+func (l *loop) lacks(why func([]checker.Observation) shortfall) shortfall {
+	if !l.traits.Leader {
+		why = unresponsive
+	}
+	return why(l.writers.required(l.round.Nodes))
+}

@@ -188,7 +188,7 @@ func (f *batchFlags) divide(cmd *cobra.Command, p *batch.Profile) (*shard.Record
 	if err != nil {
 		return nil, err
 	}
-	p.Cells = p.Cells[from : from+record.Seeds]
+	p.Cells = record.Share(p.Cells, from)
 	if f.resume == automatic {
 		return record, record.Resume(f.results, os.Getenv)
 	}

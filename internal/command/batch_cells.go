@@ -17,8 +17,10 @@ import (
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/search"
 	"coup/internal/command/scaffold"
+	"coup/internal/judge/findings"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
+	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/raftnode"
 )
@@ -59,11 +61,20 @@ func (a *app) describeCell(c *batch.Cell, cmd *cobra.Command) (err error) {
 		c.KeepGoing = cmd.Name() == "run" && environment != testbed.Simulator && c.Expect == "" &&
 			!flags.Changed("keep-going") && !run.Options.StopAtViolation && !a.NamesPods() &&
 			search.Supports(runner.Setup{Options: run.Options, System: system}) == nil
+		chosen, _ := run.chooseFaults() // they have been validated
+		c.CrashPoints = cmd.Name() == "run" && environment != testbed.Simulator && environment != testbed.Docker &&
+			system.Traits().Attached == nil && run.Options.Recipe == "" &&
+			slices.ContainsFunc(chosen.Selection.Faults(), nemesis.Fault.UsesCrashImages)
 	} else if system, err = a.FindSystem(cmp.Or(name, raftnode.Name)); err != nil {
 		return err
 	}
 	c.Subject, c.Tested = subjectOf(cmd, system, name, environment), system.Name()
-	c.Subject.Program, c.SystemEntries = c.Program, runner.Setup{System: system}.KnownFailures()
+	setup := runner.Setup{System: system}
+	setup.Options.Binary, _ = flags.GetString("binary")
+	c.Subject.Program, c.SystemEntries = c.Program, setup.KnownFailures()
+	if _, ownList := system.(systems.KnownToFail); !ownList && !flags.Changed("binary") {
+		c.SystemEntries = findings.OfRelease(system.Name())
+	}
 	// A replay keeps its own environment and seed, and gets the cell's program and nodes.
 	accepted := a.fresh().newBisect().Flags()
 	flags.Visit(func(f *pflag.Flag) {

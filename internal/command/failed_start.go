@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
+	"coup/internal/campaign/shard"
 	"coup/internal/present/archive"
 	"coup/internal/present/report"
 	"coup/internal/present/web"
@@ -31,13 +32,9 @@ func (a *app) recordFailedStart(cmd *cobra.Command, began time.Time, message str
 		slices.Contains(a.arguments, "--dry-run") || slices.Contains(a.arguments, "--print") {
 		return
 	}
-	results := runner.Defaults().Results
-	for i, word := range a.arguments { // the parser stops at the first invalid flag
-		if value, is := strings.CutPrefix(word, "--results="); is {
-			results = value
-		} else if word == "--results" && i+1 < len(a.arguments) {
-			results = a.arguments[i+1]
-		}
+	results := cmp.Or(a.valueOf("--results"), runner.Defaults().Results)
+	if s, err := shard.Parse(a.valueOf("--shard"), os.Getenv); err == nil {
+		shard.FailedToStart(results, cmd.Name(), s, began)
 	}
 	if cmd.Name() == "merge" {
 		results = cmp.Or(cmd.Flags().Arg(0), results)
@@ -62,4 +59,16 @@ func (a *app) recordFailedStart(cmd *cobra.Command, began time.Time, message str
 		Findings: []report.Finding{{Name: cmd.CommandPath(), Verdict: checker.Harness, Reasons: []string{message}}},
 	}.Write(dir) // the message has been printed
 	_ = web.WriteIndex(results)
+}
+
+// valueOf returns the last value of a flag, or "". Unlike the parser, it does not stop at the first invalid flag.
+func (a *app) valueOf(flag string) (last string) {
+	for i, word := range a.arguments {
+		if value, is := strings.CutPrefix(word, flag+"="); is {
+			last = value
+		} else if word == flag && i+1 < len(a.arguments) {
+			last = a.arguments[i+1]
+		}
+	}
+	return last
 }

@@ -14,6 +14,7 @@ import (
 	"coup/checker"
 	"coup/internal/campaign"
 	"coup/internal/campaign/ledger"
+	"coup/internal/campaign/series"
 	"coup/internal/command/cli"
 	"coup/internal/present/terminal"
 	"coup/internal/present/web"
@@ -26,8 +27,8 @@ import (
 	"coup/systems/raftnode"
 )
 
-// settingFlags are the flags of [ledger.Subject.Settings]. The flags of a resumed soak are not known, so it has
-// settings of its own.
+// settingFlags are the flags of [ledger.Subject.Settings]. A soak that an earlier release began has not recorded
+// them, so it has settings of its own when it is resumed by name.
 var settingFlags = strings.Fields(`consistency containers context endpoints hosts isolation lose-unsynced namespace
 	node-flag pods readers reads resume`)
 
@@ -44,7 +45,7 @@ func subjectOf(cmd *cobra.Command, system systems.System, name, environment stri
 		s.Image = described.Image
 	}
 	for _, name := range settingFlags {
-		if f := cmd.Flags().Lookup(name); f != nil && f.Changed {
+		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && (name != "resume" || f.Value.String() != automatic) {
 			s.Settings = append(s.Settings, "--"+name+"="+secret.Scrub(f.Value.String()))
 		}
 	}
@@ -98,11 +99,34 @@ func (f *sweepFlags) rememberSweep(cmd *cobra.Command, dir string, fill func(*le
 	if err != nil || isChild() && f.record == nil {
 		return
 	}
-	test := ledger.NewTest(subjectOf(cmd, system, f.system, f.environment), time.Now(), dir)
+	test := ledger.NewTest(subjectOf(cmd, system, f.system, f.environment), f.begun, dir)
 	fill(test)
 	if remember(f.results, test); f.record != nil {
 		f.record.Test = test
 		_ = f.record.Write(f.results) // the sweep has written it before, and reports errors
+	}
+}
+
+// rememberFailures returns a series.Series.SoFar that records each failure when it first shows, in case the sweep is
+// killed. The runs are counted at its end.
+func (f *sweepFlags) rememberFailures(cmd *cobra.Command, dir string) func(series.Report) {
+	seen := map[[3]string]bool{}
+	var firsts series.Report
+	return func(soFar series.Report) {
+		run, before := soFar.Runs[len(soFar.Runs)-1], len(seen)
+		for _, found := range run.DistinctFailures {
+			seen[[3]string{found.Signature, found.Cause, found.Known}] = true
+		}
+		if len(seen) == before {
+			return
+		}
+		if firsts.Runs = append(firsts.Runs, run); f.record != nil {
+			f.record.Series = &soFar
+		}
+		f.rememberSweep(cmd, dir, func(t *ledger.Test) {
+			firsts.AddTo(t)
+			t.Runs = 0
+		})
 	}
 }
 

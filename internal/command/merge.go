@@ -147,7 +147,7 @@ func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results stri
 		for _, line := range lost {
 			t.Printf("  - %s\n", t.Hanging(line, 4))
 		}
-		return cli.Finish(merged.Verdict, nil, asJSON, merged)
+		return cli.Finish(merged.Verdict, shard.WriteSeries(all, merged, results), asJSON, merged)
 	}
 	merged, err := commands.MergeSweeps(all, lost, results, a.raftnodeSuffix())
 	if err != nil {

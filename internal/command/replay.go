@@ -59,7 +59,7 @@ Exit codes are the same as for coup run, except with --git-bisect.`,
 		"test the current build for git bisect run: exit with 0 for a pass, 1 for the same failure, and otherwise 125")
 	flags.StringVar(&f.script, "script", "", "")
 	_ = flags.MarkHidden("script")
-	flags.StringVar(&f.knownFile, "known", "", "TOML `file` that lists known failures, besides those of the system file")
+	flags.StringVar(&f.knownFile, "known", "", knownUsage)
 	return cmd
 }
 

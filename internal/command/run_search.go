@@ -18,11 +18,14 @@ import (
 	"coup/internal/run/testbed"
 )
 
+// knownUsage is the help text of --known.
+const knownUsage = "TOML `file` that lists known failures, in addition to any in the system file"
+
 // bindSearch adds the flags that give a run several clusters.
 func (f *runFlags) bindSearch(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.KeepGoing, "keep-going", false,
 		"after a failure, go on with a fresh cluster that avoids its cause; known failures do not fail the run")
-	flags.StringVar(&f.knownFile, "known", "", "TOML `file` that lists known failures, besides those of the system file")
+	flags.StringVar(&f.knownFile, "known", "", knownUsage)
 	flags.IntVar(&f.Workers, "workers", f.Workers, "clusters that run at once under one verdict; each needs about "+
 		"one CPU (default: 1, but a default run in netns adds clusters while CPUs are idle)")
 	flags.Lookup("workers").DefValue = "0" // hide the default, which the usage text explains

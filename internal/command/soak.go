@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -32,6 +33,7 @@ type soakFlags struct {
 	always    []string // faults that every window includes
 	resume    string   // the value of --resume
 	directory string   // directory of the soak to resume; empty for a new one
+	origin    soak.Origin
 }
 
 func (a *app) newSoak() *cobra.Command {
@@ -80,6 +82,7 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "number of concurrent clients")
 	flags.BoolVar(&o.Overlap, "overlap", false, overlapUsage)
 	flags.DurationVar(&o.Interval, "interval", o.Interval, "average time from one fault to the next")
+	flags.StringVar(&f.knownFile, "known", "", knownUsage)
 	flags.BoolVar(&f.json, "json", false, cli.JSONUsage)
 	flags.StringVar(&f.resume, "resume", "",
 		"resume an unfinished soak: a `RUN`, latest, or auto to resume this command's latest soak or start a new one")
@@ -100,6 +103,12 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	if err := f.checkSearch(e); err != nil {
+		return err
+	}
+	if f.directory == "" {
+		f.origin = f.Origin(subjectOf(cmd, f.System, f.Options.System, e.Name))
+	}
 	if err := os.Setenv("TMPDIR", process.LastingTempDir()); err != nil {
 		return err
 	}
@@ -113,6 +122,7 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 		Window:      f.window,
 		Always:      f.always,
 		Resume:      f.directory,
+		Origin:      f.origin,
 		Begun:       func(at time.Time) { observer.begun = at },
 		WindowEnded: func(w soak.Window) { t.Printf("%s", windowLine(time.Since(observer.begun), w)) },
 	})
@@ -126,13 +136,15 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	}
 	flush := t.Detach()
 	soaked, err := test.Run(stopCtx, killCtx)
+	if f.useRecord(cmd, e); f.subject != nil {
+		f.subject = cmp.Or(f.origin.Subject, f.subject)
+	}
+	f.rememberRun(soaked.Dir, soaked.Whole) // first, because the output may stay blocked
 	flush()
 	if _, ok := errors.AsType[*rundir.UnwrittenError](err); err != nil && !ok {
 		return err
 	}
 	printSoak(t, soaked, f.Options.Repeat)
-	f.useRecord(cmd, e)
-	f.rememberRun(soaked.Dir, soaked.Whole)
 	return cli.Finish(soaked.Verdict, err, f.json, soaked)
 }
 

@@ -31,8 +31,7 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	}
 	var more []string
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if !slices.Contains([]string{"resume", "results", "json", "verbose", "endpoints", "readers", "accept-risk"},
-			flag.Name) {
+		if !slices.Contains(strings.Fields("resume results json verbose endpoints readers accept-risk known"), flag.Name) {
 			more = append(more, "--"+flag.Name)
 		}
 	})
@@ -52,10 +51,14 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	if !soak.Exists(dir) {
 		return "", fmt.Errorf("there is no soak %s: see `coup runs`", format.Quote(f.resume))
 	}
-	if err := soak.Resumable(dir); err != nil {
+	if err := f.Resumable(dir); err != nil {
 		return "", fmt.Errorf("%s cannot be resumed: %w", terminal.RelativePath(dir), err)
 	}
 	f.directory, err = filepath.Abs(dir)
+	runs := filepath.Dir(filepath.Dir(f.directory))
+	if filepath.Base(runs) == "runs" && !cmd.Flags().Changed("results") {
+		f.Options.Results = terminal.RelativePath(filepath.Dir(runs))
+	}
 	return "resuming " + terminal.RelativePath(dir), err
 }
 
@@ -65,7 +68,7 @@ func (f *soakFlags) resumeLatest() (why string, err error) {
 	if err != nil || dir == "" {
 		return "", err
 	}
-	if err := soak.Resumable(dir); err != nil {
+	if err := f.Resumable(dir); err != nil {
 		return fmt.Sprintf("starting a new soak, because %s cannot be resumed: %v", terminal.RelativePath(dir), err), nil
 	}
 	f.directory, err = filepath.Abs(dir)
@@ -75,6 +78,6 @@ func (f *soakFlags) resumeLatest() (why string, err error) {
 // recorded loads the settings of the soak to resume.
 func (f *soakFlags) recorded(cmd *cobra.Command) (testbed.Environment, error) {
 	e, recorded, err := f.LoadSoak(cmd.Context(), f.directory)
-	f.window, f.always = recorded.Window, recorded.Always
+	f.window, f.always, f.origin = recorded.Window, recorded.Always, recorded.Origin
 	return e, err
 }

@@ -31,9 +31,11 @@ type sweepFlags struct {
 	system      string
 	systemNote  string // see chooseSystem
 	environment string
-	results     string        // the results directory
-	write       string        // page to update; real nodes only
-	failedFirst bool          // real nodes only
+	results     string // the results directory
+	write       string // page to update; real nodes only
+	failedFirst bool   // real nodes only
+	knownFile   string // real nodes only
+	begun       time.Time
 	shard       string        // the value of --shard
 	record      *shard.Record // nil unless the sweep is a shard
 }
@@ -72,6 +74,7 @@ coup merge to combine the shards into one report.`,
   coup sweep ./store --run TestCluster`,
 		Args: cli.OneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			f.begun = time.Now()
 			if len(args) > 0 {
 				return f.sweepTest(cmd, args[0])
 			}
@@ -118,6 +121,7 @@ coup merge to combine the shards into one report.`,
 		"run only this share of the seeds, such as 3/8; auto or auto/8 reads the share from the CI job's environment")
 	flags.BoolVar(&f.failedFirst, "failed-first", false,
 		"on real nodes: start with the seeds that did not pass in the previous sweep")
+	flags.StringVar(&f.knownFile, "known", "", "on real nodes: "+knownUsage)
 	cli.WriteFlag(flags, &f.write, "on real nodes: update the generated results in this page")
 	return cmd
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
+	"coup/internal/campaign/search"
 	"coup/internal/campaign/series"
 	"coup/internal/command/cli"
 	"coup/internal/format"
@@ -21,7 +22,7 @@ import (
 // simulatorOnly and realOnly list the sweep flags that apply only to the simulator and only to real nodes.
 var (
 	simulatorOnly = []string{"store", "only"}
-	realOnly      = []string{"write", "failed-first"}
+	realOnly      = []string{"write", "failed-first", "known"}
 )
 
 // onRealNodes runs the sweep on real nodes.
@@ -29,6 +30,11 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	for _, flag := range simulatorOnly {
 		if cmd.Flags().Changed(flag) {
 			return cli.Usagef("--%s applies only to --env sim", flag)
+		}
+	}
+	if f.knownFile != "" {
+		if _, err := search.ReadKnown(f.knownFile); err != nil {
+			return cli.Usagef("--known: %w", err)
 		}
 	}
 	plan := f.planSystem
@@ -50,6 +56,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	if err := s.Begin(begun); err != nil {
 		return err
 	}
+	s.KnownFile, s.SoFar = f.knownFile, f.rememberFailures(cmd, s.Results)
 	f.printTitle(t, cmd)
 	t.Wrapf("%s: %s; on %s", p.name, f.Describe(), s.Environment)
 	p.printLimits(t)

@@ -30,7 +30,7 @@ type Result struct {
 	Ops     int             `json:"operations,omitempty"`
 	// Listed holds the links of its failures, if it failed and all of them match entries for known failures.
 	Listed []string `json:"listed,omitempty"`
-	// Untested explains why the cell cannot have reached the failure that it expects. It is empty if the cell can have.
+	// Untested explains why the expected failure cannot account for the verdict. It is empty if it can.
 	Untested string `json:"untested,omitempty"`
 	// Dir holds the cell's records, relative to the batch's directory. It is empty if none were kept.
 	Dir       string `json:"dir,omitempty"`
@@ -58,7 +58,7 @@ type Report struct {
 	Replays     []Replay      `json:"replays,omitempty"`
 	// Overview is the record of failures after the batch, for the systems that it tested.
 	Overview *overview.Overview `json:"overview,omitempty"`
-	Warnings []string           `json:"warnings,omitempty"` // problems with that record
+	Warnings []string           `json:"warnings,omitempty"` // problems with that record or the known failures
 }
 
 // A Batch is one execution of a profile.
@@ -125,13 +125,17 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 		if cell.KeepGoing { // it may need overtime to test enough besides its known failures
 			limit = max(limit, min(3*slot, time.Until(ends)-Profile{Cells: b.Cells[i+1:]}.needed()))
 		}
+		watch := b.newWatcher(result, r.Began)
 		if err := b.prepare(stopCtx, cell); err != nil {
 			result.Verdict, result.Reasons, result.Took = checker.Harness, []string{err.Error()}, time.Since(began)
 		} else {
-			b.do(stopCtx, killCtx, r.Began, &result, slot, limit)
+			watch.during(killCtx, func() { b.do(stopCtx, killCtx, r.Began, &result, slot, limit) })
 		}
 		if result.Test != nil {
-			b.update(&r, func(record *ledger.Record) { record.Observe(result.Test) })
+			b.update(&r, func(record *ledger.Record) {
+				record.Withdraw(watch.added)
+				record.Observe(result.Test)
+			})
 		}
 		if result.Verdict == checker.Pass && cell.Command[0] != "soak" { // a soak's own report is worth keeping
 			_ = os.RemoveAll(filepath.Join(b.Dir, filepath.FromSlash(result.Dir))) // best effort
@@ -148,7 +152,10 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	}
 	b.minimizeFailures(stopCtx, killCtx, &r, ends)
 	if stopCtx.Err() == nil && r.Warnings == nil { // otherwise the record may lack a sighting
-		b.update(&r, func(record *ledger.Record) { record.CloseFixed(r.Began) })
+		b.update(&r, func(record *ledger.Record) { record.CloseFixed(r.Began, b.unsearched(r, record)...) })
+	}
+	if r.Complete() { // a batch that is resumed must have no warnings but those about the record
+		r.Warnings = append(r.Warnings, r.looseMatches()...)
 	}
 	r.Summarize(b.Results, b.Dir)
 	b.bound(r)
@@ -249,7 +256,7 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 	}
 	arguments = append(arguments, "--json", "--results="+dir)
 	b.shareCrashPoints(dir)
-	known, err := r.knownFlag(r.Command[0], dir)
+	known, err := r.knownFlag(arguments[0], dir)
 	if err != nil {
 		r.Verdict, r.Reasons = checker.Harness, []string{"The known failures could not be passed on: " + err.Error()}
 		return
@@ -286,7 +293,7 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 		}
 	}
 	if r.Expect != "" && r.Verdict == r.Expect {
-		r.Untested = t.untested()
+		r.Untested = cmp.Or(t.untested(), r.unexpected(t))
 	}
 	if r.acceptListed(t, arguments) && !r.AsExpected() {
 		r.Failed = failed(r.Cell, arguments, t)
@@ -305,7 +312,7 @@ func (c Cell) arguments(slot time.Duration) []string {
 			all = append(all, fmt.Sprintf("--%s=%v", flag, value))
 		}
 	}
-	add(commands[name], cmp.Or(c.Lasts, (slot-overhead(name, slot)).Truncate(time.Second)))
+	add(commands[name], c.duration(slot))
 	if name == "sweep" {
 		add("seeds", 0)
 	}

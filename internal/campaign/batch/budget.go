@@ -1,10 +1,12 @@
 package batch
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"coup/internal/format"
+	"coup/internal/run/schedule"
 )
 
 const (
@@ -82,6 +84,15 @@ func overhead(command string, slot time.Duration) time.Duration {
 		return min(slot/3, time.Minute)
 	}
 	return min(slot/3, 15*time.Second+slot/20)
+}
+
+// duration returns the duration or budget with which the cell's command ends within a slot.
+func (c Cell) duration(slot time.Duration) time.Duration {
+	d := slot - overhead(c.Command[0], slot)
+	if c.CrashPoints && d > schedule.LongRun { // the first start and the crash images each add an eighth
+		d = max(d*4/5, schedule.LongRun)
+	}
+	return cmp.Or(c.Lasts, d.Truncate(time.Second))
 }
 
 // limit returns the time after which a cell is interrupted, given its slot and the remaining time of the batch.

@@ -44,3 +44,12 @@ func TestDiskLimitKeepsUnexpectedFailuresLongest(t *testing.T) {
 	require.DirExists(t, filepath.Join(b.Dir, "new"))
 	require.NoDirExists(t, filepath.Join(b.Dir, "known"))
 }
+
+// Catches a healthy system whose cell is interrupted, and a night that has no time left for minimizing.
+func TestASlotHasRoomForTheFirstStartAndCrashImages(t *testing.T) {
+	plain, searching := Cell{Command: []string{"run"}}, Cell{Command: []string{"run"}, CrashPoints: true}
+	require.Equal(t, plain.duration(time.Hour), searching.duration(time.Hour)*5/4)
+	require.Equal(t, plain.duration(time.Minute), searching.duration(time.Minute), "a short run has neither")
+	searching.Lasts = 40 * time.Minute
+	require.Equal(t, searching.Lasts, searching.duration(time.Hour))
+}

@@ -14,9 +14,12 @@ import (
 	"coup/checker"
 	"coup/internal/format"
 	"coup/internal/judge"
+	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
+	"coup/internal/plaintext"
 	"coup/internal/present/archive"
 	"coup/internal/run/rundir"
+	"coup/internal/run/runner"
 )
 
 // readEntries converts the decoded known_failures tables of a cell.
@@ -25,7 +28,7 @@ func readEntries(tables any) (entries []checker.KnownFailure, err error) {
 	if err == nil {
 		decoder := json.NewDecoder(bytes.NewReader(text))
 		decoder.DisallowUnknownFields()
-		err = decoder.Decode(&entries)
+		err = plaintext.RewordJSON(decoder.Decode(&entries))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: write each entry as a table [[cells.%[1]s]] with the keys signature, link, and "+
@@ -39,10 +42,13 @@ func (c Cell) searches() bool {
 	return c.KeepGoing || c.Command[0] == "run" && slices.Contains(c.Command, "--keep-going=true")
 }
 
-// knownFlag returns the argument that passes the cell's entries to a run or replay, after writing them into dir.
+// knownFlag returns the argument that passes the cell's entries to a command, after writing them into dir.
 // That then reports the symptoms that they do not cover as failures of their own.
 func (c Cell) knownFlag(command, dir string) ([]string, error) {
-	if command != "run" && command != "replay" || len(c.Entries) == 0 {
+	if command == "check" || command == "sweep" && c.simulated() || len(c.Entries) == 0 {
+		return nil, nil
+	}
+	if c.Program != "" && (command == "soak" || command == "sweep") { // an older coup lacks the flag there
 		return nil, nil
 	}
 	path := filepath.Join(dir, "known.toml")
@@ -52,10 +58,6 @@ func (c Cell) knownFlag(command, dir string) ([]string, error) {
 	return []string{"--known=" + path}, os.WriteFile(path, []byte(strings.Join(failure.Format(c.Entries), "\n")), 0o644)
 }
 
-// enoughShare is the part of its duration that a cell must have lasted to be accepted with a listed failure. A search
-// requires as much.
-const enoughShare = 4
-
 // acceptListed sets Listed if the cell's entries explain its failures. If too little was tested besides them, or
 // something else is unexplained, it makes the cell inconclusive instead, and returns false.
 func (r *Result) acceptListed(t runSummary, arguments []string) (verdictStands bool) {
@@ -64,14 +66,14 @@ func (r *Result) acceptListed(t runSummary, arguments []string) (verdictStands b
 		return true
 	}
 	links := r.listed(t)
-	for _, reason := range judge.Lasting(t.allReasons()) {
-		endedEarly := reason.Checker == checker.NameRun && reason.Doubt == "" && reason.Anomaly == nil // see cutShort
-		if links != nil && reason.Verdict == checker.Inconclusive && !endedEarly && !r.AsExpected() {
-			r.Verdict, r.Reasons = checker.Inconclusive, slices.Insert(r.Reasons, 0, reason.Text)
-			return false
-		}
+	if doubts := judge.BesideKnown(t.allReasons()); links != nil && len(doubts) > 0 && !r.AsExpected() {
+		r.Verdict, r.Reasons = checker.Inconclusive, slices.Insert(r.Reasons, 0, doubts[0].Text)
+		return false
 	}
-	why := cmp.Or(t.untested(), t.cutShort(arguments))
+	why := cmp.Or(t.untested(), t.cutShort(arguments), t.seedsCutShort())
+	if t.interrupted { // without the failure, it would not have passed either
+		why = "it was interrupted"
+	}
 	if links == nil || why == "" {
 		r.Listed = links
 		return true
@@ -81,7 +83,7 @@ func (r *Result) acceptListed(t runSummary, arguments []string) (verdictStands b
 	}
 	text := fmt.Sprintf("All failures are known (%s), but too little was tested besides them: %s.",
 		strings.Join(links, ", "), why)
-	if r.Command[0] == "run" {
+	if r.Command[0] == "run" && !t.interrupted {
 		text += " Set keep-going = true to continue after them."
 	}
 	r.Verdict, r.Reasons = checker.Inconclusive, slices.Insert(r.Reasons, 0, text)
@@ -102,13 +104,44 @@ func (r *Result) acceptSearch(t runSummary, arguments []string) {
 			return
 		}
 	}
-	one := runSummary{Run: filepath.Join(t.Run, filepath.FromSlash(t.Distinct[0].In))}
-	checked, err := rundir.LoadVerdict(one.Run)
-	one.Stats = &checked.Stats
-	one.Coverage, _ = json.Marshal(checked.Coverage) // it was read from JSON
-	if err == nil && one.untested() == "" && one.cutShort(arguments) == "" {
+	if testedEnough(filepath.Join(t.Run, filepath.FromSlash(t.Distinct[0].In)), arguments) {
 		r.Verdict, r.Listed, r.Reasons = t.Distinct[0].Verdict, links(t.Distinct), []string{t.Distinct[0].Title}
 	}
+}
+
+// testedEnough reports whether the failed run in dir, which had these arguments, may be accepted with a listed failure.
+func testedEnough(dir string, arguments []string) bool {
+	checked, err := rundir.LoadVerdict(dir)
+	one := runSummary{Run: dir, Stats: &checked.Stats}
+	one.Coverage, _ = json.Marshal(checked.Coverage) // it was read from JSON
+	return err == nil && one.untested() == "" && one.cutShort(arguments) == ""
+}
+
+// seedsCutShort says how many seeds of a sweep tested too little. It returns "" if the others had enough of its time.
+func (t runSummary) seedsCutShort() string {
+	var total, tested time.Duration
+	runs, short := t.runs(), 0
+	for _, run := range runs {
+		total += run.Took
+		if run.Verdict == checker.Pass || testedEnough(run.Dir, []string{"--duration=" + plannedFor(run.Dir).String()}) {
+			tested += run.Took
+		} else {
+			short++
+		}
+	}
+	if tested >= total/clusters.EnoughShare {
+		return ""
+	}
+	return fmt.Sprintf("%d of %s ended early or had no fault", short, format.Of(len(runs), "seed"))
+}
+
+// plannedFor returns the planned duration of the run in dir, or 0 if it is unknown.
+func plannedFor(dir string) time.Duration {
+	var options runner.Options
+	if info, err := rundir.LoadInfo(dir); err != nil || json.Unmarshal(info.Options, &options) != nil {
+		return 0
+	}
+	return options.Duration
 }
 
 // cutShort says how early a run or soak with these arguments ended. It returns "" if it lasted long enough.
@@ -123,7 +156,7 @@ func (t runSummary) cutShort(arguments []string) string {
 	if t.Windows == nil {
 		lasted = archive.At(t.Run).Length
 	}
-	if lasted >= planned/enoughShare || hasFlag(arguments, "recipe") { // the duration of a recipe is only a limit
+	if lasted >= planned/clusters.EnoughShare || hasFlag(arguments, "recipe") { // a recipe's duration is only a limit
 		return ""
 	}
 	return fmt.Sprintf("it ended after %s of %s", format.Time(lasted), format.Time(planned))
@@ -177,4 +210,22 @@ func (t runSummary) allReasons() (reasons []checker.Reason) {
 		reasons = append(reasons, run.Reasons...)
 	}
 	return reasons
+}
+
+// looseMatches returns a warning for each entry that has covered a failure only by an older signature. Nobody sees the
+// output of the cell, which has the same warning.
+func (r Report) looseMatches() (warnings []string) {
+	for _, t := range r.Tests() {
+		var failures []checker.Failure
+		for _, s := range t.Sightings {
+			if s.Failure.Known != t.Expected {
+				failures = append(failures, s.Failure)
+			}
+		}
+		for _, sentence := range failure.LooseMatches(failures, t.Known) {
+			warnings = append(warnings, strings.TrimSuffix(sentence, "."))
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
 }

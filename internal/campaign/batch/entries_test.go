@@ -3,6 +3,7 @@ package batch
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/campaign/series"
 	"coup/internal/judge/failure"
 	"coup/internal/run/rundir"
 )
@@ -119,6 +121,33 @@ func TestAKnownFailureExcusesNothingElse(t *testing.T) {
 		}
 		r.acceptListed(runSummary{Verdict: r.Verdict, Run: dir, Reasons: []json.RawMessage{json.RawMessage(c.reason)},
 			Distinct: []checker.Failure{{Verdict: checker.Violation, Known: "1"}}}, []string{"--duration=" + c.duration})
+		require.Equal(t, c.accepted, r.AsExpected(), name)
+	}
+}
+
+func TestAListedFailureDoesNotExcuseASweepThatTestedLittle(t *testing.T) {
+	for name, c := range map[string]struct {
+		lasted, passed        time.Duration
+		injected              int
+		interrupted, accepted bool
+	}{
+		"long enough":        {lasted: time.Minute, injected: 1, accepted: true},
+		"other seeds passed": {lasted: time.Second, passed: time.Minute, accepted: true},
+		"ended early":        {lasted: time.Second, injected: 1},
+		"no fault":           {lasted: time.Minute},
+		"interrupted":        {lasted: time.Minute, injected: 1, interrupted: true},
+	} {
+		dir := t.TempDir()
+		runs, err := json.Marshal([]series.Run{{Verdict: checker.Pass, Took: c.passed},
+			{Verdict: checker.Violation, Dir: dir, OK: 9, Took: c.lasted, DistinctFailures: []checker.Failure{{Known: "1"}}}})
+		require.NoError(t, errors.Join(err,
+			rundir.WriteJSON(filepath.Join(dir, "run.json"),
+				rundir.Info{Schema: rundir.Schema, Timeline: checker.Timeline{End: c.lasted},
+					Options: []byte(`{"duration_ns":60000000000}`)}),
+			os.WriteFile(filepath.Join(dir, "verdict.json"), fmt.Appendf(nil,
+				`{"schema":1,"verdict":"violation","stats":{"ok":9},"coverage":{"rows":[{"windows":%d}]}}`, c.injected), 0o644)))
+		r := Result{Cell: Cell{Command: []string{"sweep"}}, Verdict: checker.Violation}
+		r.acceptListed(runSummary{Verdict: r.Verdict, Runs: runs, interrupted: c.interrupted}, r.Command)
 		require.Equal(t, c.accepted, r.AsExpected(), name)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
@@ -28,7 +29,7 @@ type Known struct {
 	Bug    bool            `json:"bug,omitempty"`  // a published bug, as opposed to a documented limitation
 	// Checkers lists the checkers that detect the problem; empty means any. A finding of another checker is unexpected.
 	Checkers []string `json:"checkers,omitempty"`
-	// ReasonPattern is a regular expression that at least one reason must match. Empty matches any reason.
+	// ReasonPattern is a regular expression that a reason of each failure must match. Empty matches any reason.
 	ReasonPattern string `json:"says,omitempty"`
 	// Entries lists known failures by signature: those of the cell, and then those of the whole profile.
 	Entries []checker.KnownFailure `json:"known_failures,omitempty"`
@@ -151,6 +152,44 @@ func (t runSummary) untested() string {
 		}
 	}
 	return ""
+}
+
+// unexpected names a failure of a command that is neither listed nor described by ReasonPattern, or returns "".
+func (k Known) unexpected(t runSummary) string {
+	pattern, err := regexp.Compile(k.ReasonPattern)
+	if err != nil || k.ReasonPattern == "" {
+		return ""
+	}
+	var described, others []checker.Failure
+	add := func(failures []checker.Failure, reasons []checker.Reason) {
+		for _, f := range failures {
+			matches := func(i int) bool { return i < len(reasons) && pattern.MatchString(reasons[i].Text) }
+			if slices.ContainsFunc(f.Reasons, matches) || len(f.Proof) > 0 && pattern.MatchString(f.Proof[0]) {
+				described = append(described, f)
+			} else if !k.lists(f) {
+				others = append(others, f)
+			}
+		}
+	}
+	add(t.Distinct, t.allReasons())
+	for _, run := range t.runs() {
+		add(run.DistinctFailures, run.Reasons)
+	}
+	for _, f := range others {
+		if !slices.ContainsFunc(described, func(d checker.Failure) bool { // one bug causes several kinds of cycles
+			return failure.Similar(d, f) || d.Kind == record.AnomalyIsolation && f.Kind == d.Kind
+		}) {
+			return fmt.Sprintf("the failure %q does not match says", f.Signature)
+		}
+	}
+	return ""
+}
+
+// lists reports whether a failure is known, by an entry of its run or of the cell.
+func (k Known) lists(f checker.Failure) bool {
+	labeled := []checker.Failure{f}
+	failure.Label(labeled, k.Entries)
+	return f.Known != "" || labeled[0].Known != ""
 }
 
 // coverage returns the coverage of a run or a soak; other commands have none.

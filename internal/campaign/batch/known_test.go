@@ -54,3 +54,11 @@ func TestAnExpectationThatMatchesAnyFailureGetsAWarning(t *testing.T) {
 		require.Empty(t, p.Warnings(), name)
 	}
 }
+
+func TestAnExpectedFailureHidesNoOther(t *testing.T) {
+	known, expected := Known{ReasonPattern: "has a gap"}, checker.Failure{Proof: []string{"the index has a gap"}}
+	both := runSummary{Distinct: []checker.Failure{expected, {Signature: "lost write"}}}
+	require.Contains(t, known.unexpected(both), "lost write")
+	known.Entries = []checker.KnownFailure{{Signature: "lost write", Link: "1"}}
+	require.Empty(t, known.unexpected(both))
+}

@@ -33,8 +33,7 @@ func (b Batch) minimizeFailures(stopCtx, killCtx context.Context, r *Report, end
 	var calibrate []string
 	for _, e := range record.Sorted(r.Began) {
 		c, ok := b.cellFor(e)
-		if !ok || !e.Reproducer.Exists() ||
-			!slices.ContainsFunc(r.Tests(), func(t *ledger.Test) bool { return shows(record, t, e) }) {
+		if !ok || !e.Reproducer.Exists() || !r.Shows(record, e) {
 			continue
 		}
 		isNew := e.Failure().Known == "" && !e.Reproducer.Minimized
@@ -64,10 +63,15 @@ func (b Batch) minimizeFailures(stopCtx, killCtx context.Context, r *Report, end
 	b.replayInTurn(stopCtx, killCtx, r, calibrate, time.Until(ends), uncalibrated)
 }
 
+// Shows reports whether a cell or a replay has shown the failure of an entry.
+func (r Report) Shows(record *ledger.Record, e *ledger.Entry) bool {
+	return slices.ContainsFunc(r.Tests(), func(t *ledger.Test) bool { return shows(record, t, e) })
+}
+
 // shows reports whether a test, which may be nil, has shown the failure of an entry.
 func shows(record *ledger.Record, t *ledger.Test, e *ledger.Entry) bool {
 	return t != nil &&
-		slices.ContainsFunc(t.Sightings, func(s ledger.Sighting) bool { return record.Find(t.System, s.Failure) == e })
+		slices.ContainsFunc(t.Sightings, func(s ledger.Sighting) bool { return record.Find(t.Subject, s.Failure) == e })
 }
 
 // minimize minimizes the reproducer of an entry, stores the result in the record, and returns its steps.

@@ -49,6 +49,7 @@ type Cell struct {
 	SystemEntries []checker.KnownFailure `json:"-"` // the known failures that the system itself lists
 	ReplayFlags   []string               `json:"-"` // make `coup replay` test the same program and nodes
 	KeepGoing     bool                   `json:"-"` // the batch adds --keep-going
+	CrashPoints   bool                   `json:"-"` // it is a run that searches them, which takes extra time
 }
 
 // same reports whether another cell runs the same command.

@@ -33,7 +33,7 @@ func (c Cell) allKnown() []checker.KnownFailure { return slices.Concat(c.SystemE
 // newTest returns an empty result of a cell, or of a replay in its terms.
 func (b Batch) newTest(c Cell, round time.Time) *ledger.Test {
 	t := ledger.NewTest(c.Subject, round, b.Dir)
-	t.Cell, t.Known = c.Command, c.allKnown()
+	t.Cell, t.Known = c.Command, c.Entries
 	return t
 }
 

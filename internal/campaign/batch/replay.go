@@ -204,7 +204,11 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 	case child.Problem != nil:
 		r.Problem = child.Problem.Text
 	case t.Gone || p.Command != nil && t.Verdict == checker.Pass:
-		r.Outcome = ledger.Passed
+		if relaxed := relaxedSince(run, t.Run, e.Failure()); relaxed != "" {
+			r.Problem = "it passed, but the system file no longer has the same " + relaxed
+		} else {
+			r.Outcome = ledger.Passed
+		}
 	default:
 		r.Problem = cmp.Or(t.Conclusion, "its verdict is "+string(t.Verdict))
 	}

@@ -143,3 +143,63 @@ func TestReplaysRotateWithinAQuarterOfTheBudget(t *testing.T) {
 		require.Contains(t, calls, turn)
 	}
 }
+
+// The batch reads the system file before a cell's Prepare command has upgraded the system.
+func TestOnlyItsRunAppliesTheEntriesOfASystem(t *testing.T) {
+	p := newProject(t)
+	p.respond("run", "new", false)
+	p.cell.SystemEntries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
+	p.night(checker.Violation, ledger.Open)
+}
+
+func TestAKilledCellKeepsItsUnlistedFailure(t *testing.T) {
+	for command, dir := range map[string]string{"run": "runs/run/1", "sweep": "runs/sweep/1/7/runs/run/1"} {
+		p := &project{t: t, dir: t.TempDir()}
+		run := filepath.Join(p.dir, dir)
+		require.NoError(t, os.MkdirAll(filepath.Dir(run), 0o755))
+		require.NoError(t, os.Rename(p.respond("run", "", false, gap), run))
+		rundir.PointTo(filepath.Join(p.dir, "runs"), filepath.Join(p.dir, "runs", command, "1"))
+		cell := Cell{Command: []string{command}}
+		require.Equal(t, []string{"check", run}, takeUp(t.Context(), cell, p.dir))
+		cell.Entries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
+		require.Nil(t, takeUp(t.Context(), cell, p.dir))
+	}
+}
+
+// Only the command itself can match an entry against each symptom, before it groups them.
+func TestEveryTestOnRealNodesGetsTheEntriesOfItsProfile(t *testing.T) {
+	for line, flags := range map[string]int{"run": 1, "soak": 1, "sweep --env=netns": 1, "sweep": 0, "check": 0} {
+		cell := Cell{Command: strings.Fields(line)}
+		cell.Entries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
+		known, err := cell.knownFlag(cell.Command[0], t.TempDir())
+		require.NoError(t, err)
+		require.Len(t, known, flags, line)
+	}
+}
+
+func TestABatchWarnsOfAnEntryThatMatchesOnlyAnAlias(t *testing.T) {
+	p, refined := newProject(t), gap
+	refined.Signature, refined.Alias = gap.Signature+" in load", gap.Signature
+	p.cell.Entries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
+	p.respond("run", "old", false, refined)
+	r := Batch{Profile: Profile{Budget: time.Hour, Cells: []Cell{p.cell, p.cell}}, Dir: t.TempDir(),
+		OnResult: func(Result) {}}.Run(t.Context(), t.Context())
+	require.Len(t, r.Warnings, 1)
+	require.Contains(t, r.Warnings[0], refined.Signature)
+}
+
+func TestAFailureIsRecordedBeforeItsCellEnds(t *testing.T) {
+	p := &project{t: t, dir: t.TempDir()}
+	run := filepath.Join(p.dir, "runs", "run", "1")
+	require.NoError(t, os.MkdirAll(filepath.Dir(run), 0o755))
+	require.NoError(t, os.Rename(p.respond("run", "old", false, gap), run))
+	b := Batch{Dir: p.dir, Results: t.TempDir()}
+	w := b.newWatcher(Result{}, time.Now())
+	w.poll()
+	record, err := ledger.Load(b.Results)
+	require.NoError(t, err)
+	require.Len(t, record.Entries, 1)
+	require.DirExists(t, record.Evidence(record.Entries[0]))
+	record.Withdraw(w.added)
+	require.Empty(t, record.Entries, "the result of the cell decides whether the failure counts")
+}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -67,7 +68,8 @@ func (b *Batch) Resume(before Report) {
 }
 
 // takeUp returns the arguments that resume a cell that was running when the batch was killed, or nil if it must start
-// over. Only a soak can be resumed. If the orphaned command is still shutting down, takeUp waits for it first.
+// over. Only a soak can be resumed, but any cell keeps an unlisted failure that it had found. If the orphaned command
+// is still shutting down, takeUp waits for it first.
 func takeUp(ctx context.Context, c Cell, directory string) []string {
 	dir, err := rundir.Latest(filepath.Join(directory, "runs"))
 	if err != nil {
@@ -80,12 +82,38 @@ func takeUp(ctx context.Context, c Cell, directory string) []string {
 	}
 	switch {
 	case c.Command[0] != "soak" || !soak.Exists(dir):
+		if failed := c.failedRun(directory); failed != "" {
+			return []string{"check", failed}
+		}
 		_ = os.RemoveAll(directory) // its partial records are of no use
 		return nil
 	case soak.Resumable(dir) != nil: // it finished, but its result was not collected
 		return []string{"check", dir}
 	}
 	return []string{"soak", "--resume=" + dir}
+}
+
+// failedRun returns a run in the cell's results directory that has an unlisted failure, or "".
+func (c Cell) failedRun(results string) string {
+	for _, dir := range runsIn(results) {
+		verdict, _ := rundir.LoadVerdict(dir) // a run that was killed has none
+		for _, f := range verdict.DistinctFailures {
+			if !c.lists(f) && c.Expect == "" {
+				return dir
+			}
+		}
+	}
+	return ""
+}
+
+// runsIn returns the directories of the runs in a cell's results directory, including those of a sweep.
+func runsIn(results string) (dirs []string) {
+	files, _ := fs.Glob(os.DirFS(results), "runs/*/*/"+rundir.FileInfo) // the pattern is well formed
+	seeds, _ := fs.Glob(os.DirFS(results), "runs/sweep/*/*/runs/*/*/"+rundir.FileInfo)
+	for _, file := range append(files, seeds...) {
+		dirs = append(dirs, filepath.Join(results, filepath.Dir(file)))
+	}
+	return dirs
 }
 
 // longestEnd is how long an interrupted command may take to heal the cluster and check its records.

@@ -18,10 +18,14 @@ type Candidate struct {
 	simplified int // how many simplifications led to it
 }
 
-// Size returns the number of faults. Each crash point hit counts as one.
+// Size returns the number of faults. Each crash point hit, and each action of a round, counts as one.
 func (c Candidate) Size() (size int) {
 	for _, p := range c.Faults {
-		size += max(1, len(replay.Hits(p)))
+		if p.Round != nil {
+			size += max(1, roundSize(p))
+		} else {
+			size += max(1, len(replay.Hits(p)))
+		}
 	}
 	return size
 }
@@ -112,8 +116,8 @@ func (s *Search) reductions(best Candidate) (all []Candidate) {
 		}
 	}
 	if !s.Exact {
-		all = slices.Concat(withoutIdleTime(best), fewerHits(best, s.First.Points), all, s.simplifications(best),
-			s.omissions(best))
+		all = slices.Concat(withoutIdleTime(best), fewerHits(best, s.First.Points), all,
+			smallerRounds(best, s.First.Points), s.simplifications(best), s.omissions(best))
 	}
 	return slices.DeleteFunc(all, func(c Candidate) bool { return !s.better(c, best) })
 }

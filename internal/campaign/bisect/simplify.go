@@ -15,7 +15,7 @@ func (s *Search) simplifications(c Candidate) (all []Candidate) {
 	for i, p := range c.Faults {
 		fault, _ := nemesis.Find(p.Fault)
 		kills = kills || slices.Contains(fault.Wants(), nemesis.OfDeath) || p.Restarts()
-		needsDisks = needsDisks || p.CrashHits != nil || fault.Class == nemesis.ClassDisk
+		needsDisks = needsDisks || p.CrashHits != nil || p.Round.Crashes() > 0 || fault.Class == nemesis.ClassDisk
 		hits := replay.Hits(p)
 		if len(hits) == 1 && hits[0].Scope != "" {
 			one := *hits[0]
@@ -27,7 +27,7 @@ func (s *Search) simplifications(c Candidate) (all []Candidate) {
 		}
 		for _, name := range fault.Simpler(s.Nodes, len(hits) == 1 && hits[0].Scope == "") {
 			q := p
-			q.Fault, q.CrashHits, q.Conditions = name, nil, ""
+			q.Fault, q.CrashHits, q.Conditions, q.Round = name, nil, "", nil
 			all = append(all, c.with(i, q))
 		}
 		for _, q := range p.FewerConditions() {

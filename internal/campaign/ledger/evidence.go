@@ -178,12 +178,12 @@ func (r *Record) Adopt(shard *Record, round time.Time) {
 		if theirs.Imported() {
 			continue
 		}
-		e := cmp.Or(r.Find(theirs.System, theirs.Failure()), first(r.of(theirs.System), func(e *Entry) bool {
+		e := cmp.Or(r.Find(theirs.Subject(), theirs.Failure()), first(r.of(theirs.System), func(e *Entry) bool {
 			return e.ID == theirs.ID && e.Last.At.Equal(theirs.Last.At) // it has been listed since
 		}))
 		if e == nil {
 			copied := *theirs
-			copied.Reproducer = Reproducer{}
+			copied.Reproducer = Reproducer{Settings: theirs.Reproducer.Settings}
 			e = r.add(&copied)
 		}
 		if theirs.First.At.Before(e.First.At) {

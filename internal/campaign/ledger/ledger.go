@@ -75,7 +75,7 @@ const (
 var States = []State{New, Back, Open, Known, Fixed}
 
 // An Entry is the history of one bug. Failures with the same signature share an entry, unless only one of them is
-// listed as known, or their causes suggest different bugs.
+// listed as known, their configurations differ, or their causes suggest different bugs.
 type Entry struct {
 	ID     string `json:"id"`
 	System System `json:"system"`
@@ -105,6 +105,11 @@ type Moment struct {
 
 // Failure returns the failure that stands for the entry.
 func (e *Entry) Failure() checker.Failure { return e.Samples[0] }
+
+// Subject returns what was tested when the reproducer of the entry was recorded.
+func (e *Entry) Subject() Subject {
+	return Subject{System: e.System, Settings: e.Reproducer.Settings, Program: e.Reproducer.Program}
+}
 
 // Imported reports whether the entry comes from format 1, which had only the command that failed.
 func (e *Entry) Imported() bool { return e.Failure().Signature == "" }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 var (
@@ -235,4 +236,43 @@ func TestLimitsDropFixedFailuresFirst(t *testing.T) {
 	r.enforceLimits()
 	require.Nil(t, r.Entry(fixed.ID))
 	require.Equal(t, []any{1, "kept", ""}, []any{r.Dropped, r.Entries[0].Reproducer.Dir, r.Entries[1].Reproducer.Dir})
+}
+
+func TestAnotherConfigurationIsNeitherKnownNorFixedAlong(t *testing.T) {
+	with := func(setting string, known ...checker.KnownFailure) *Test {
+		test := result(2, "old", known, crash)
+		test.Settings = []string{setting}
+		return test
+	}
+	require.Equal(t, []State{Open, Known}, finish(found(4, 0), with("--reads=stale", entry)))
+	require.Equal(t, []State{Open}, finish(found(4, 0), with("--namespace=tonight")))
+
+	r := found(4, 0)
+	r.Observe(with("--node-flag=[--compress]"))
+	replay(r, 3, "new", Passed, 9)
+	require.Equal(t, []State{Fixed, Open}, finish(r, result(3, "new", nil)))
+}
+
+func TestTheListOfOneCellDoesNotApplyToAnother(t *testing.T) {
+	r, test := found(4, 0), result(2, "old", []checker.KnownFailure{entry}, crash)
+	r.Entries[0].Reproducer.Cell, test.Cell = []string{"run", "--nodes=3"}, []string{"run", "--nodes=1"}
+	require.Equal(t, []State{Open, Known}, finish(r, test))
+}
+
+func TestAnotherErrorNumberIsANewFailure(t *testing.T) {
+	r, f := new(Record), crash
+	f.Kind, f.Title = record.AnomalyCorruptState, "n1 crashed: errno 5"
+	r.Observe(result(1, "old", nil, f))
+	f.Title = "n2 crashed: errno 5"
+	require.Equal(t, []State{Open}, finish(r, result(2, "old", nil, f)))
+	f.Title = "n1 crashed: errno 28"
+	require.Equal(t, []State{Open, New}, finish(r, result(3, "old", nil, f)))
+}
+
+func TestAFailureOfAKilledTestIsNotFixed(t *testing.T) {
+	r := found(20, 0)
+	replay(r, 2, "new", Passed, 3)
+	require.Empty(t, r.Anticipate(result(2, "new", nil, crash)))
+	replay(r, 3, "new", Passed, 1)
+	require.Equal(t, []State{Open}, finish(r, result(3, "new", nil)))
 }

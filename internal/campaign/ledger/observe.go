@@ -12,6 +12,25 @@ import (
 // Observe adds a test to the record, unless it has been added before.
 func (r *Record) Observe(t *Test) { r.observe(t, nil) }
 
+// Anticipate adds the failures of an unfinished test without counting its runs, and returns the IDs of the new entries.
+// Only a violation changes an existing entry, because the test may yet attribute an outage to an overloaded machine.
+func (r *Record) Anticipate(t *Test) (ids []string) {
+	for _, s := range t.Sightings {
+		if s.Failure.Verdict != checker.Violation && r.Find(t.Subject, s.Failure) != nil {
+			continue
+		}
+		if e := r.sight(t, s, nil); e.First.At.Equal(t.At) {
+			ids = append(ids, e.ID)
+		}
+	}
+	return ids
+}
+
+// Withdraw removes the entries of [Record.Anticipate] once their test has a result, unless another has shown them.
+func (r *Record) Withdraw(ids []string) {
+	r.Entries = slices.DeleteFunc(r.Entries, func(e *Entry) bool { return e.Runs == 0 && slices.Contains(ids, e.ID) })
+}
+
 // observe is like Observe. If the test is a replay, replayed is its entry.
 func (r *Record) observe(t *Test, replayed *Entry) {
 	if slices.Contains(r.Counted, t.ID) {
@@ -82,18 +101,28 @@ func (r *Record) of(s System) []*Entry {
 	return slices.DeleteFunc(slices.Clone(r.Entries), func(e *Entry) bool { return e.System != s || e.Imported() })
 }
 
+// configuredAs returns the entries that were found in the system and the configuration of a subject.
+func (r *Record) configuredAs(s Subject) []*Entry {
+	return slices.DeleteFunc(r.of(s.System), func(e *Entry) bool {
+		return e.Subject().Configuration() != s.Configuration()
+	})
+}
+
 // sight adds one failure of a test, and returns its entry.
 func (r *Record) sight(t *Test, s Sighting, replayed *Entry) *Entry {
 	f, now := s.Failure, Moment{At: t.At, Run: t.Run, Version: s.Version, Build: s.Build}
-	for _, e := range r.of(t.System) {
-		// The user may have changed the list. Within a round, another label means that only some cells list it.
-		if old := e.Failure(); old.Signature == f.Signature && old.Known != f.Known && e.Last.At.Before(t.Round) {
+	for _, e := range r.configuredAs(t.Subject) {
+		// The user may have changed the list. Within a round, or in another cell, another label means that only some
+		// cells list it.
+		otherCell := t.Cell != nil && e.Reproducer.Cell != nil && e != replayed && !slices.Equal(t.Cell, e.Reproducer.Cell)
+		if old := e.Failure(); old.Signature == f.Signature && old.Known != f.Known && e.Last.At.Before(t.Round) &&
+			!otherCell {
 			r.relabel(e, t.link)
 		}
 	}
 	e := replayed
 	if e == nil || !sameName(e.Failure(), f) {
-		e = r.Find(t.System, f)
+		e = r.Find(t.Subject, f)
 	}
 	if e == nil {
 		e = r.add(&Entry{System: t.System, Samples: []checker.Failure{f}, First: now})
@@ -105,7 +134,7 @@ func (r *Record) sight(t *Test, s Sighting, replayed *Entry) *Entry {
 		r.replaceReproducer(e, t, s)
 	}
 	e.showed(now)
-	for _, other := range r.of(t.System) {
+	for _, other := range r.configuredAs(t.Subject) {
 		switch old := other.Failure(); {
 		case other == e:
 		case old.Signature != f.Signature &&
@@ -137,8 +166,8 @@ func (e *Entry) showed(now Moment) {
 }
 
 // Find returns the entry to which a failure belongs, or nil.
-func (r *Record) Find(s System, f checker.Failure) *Entry {
-	named := slices.DeleteFunc(r.of(s), func(e *Entry) bool { return !sameName(e.Failure(), f) })
+func (r *Record) Find(s Subject, f checker.Failure) *Entry {
+	named := slices.DeleteFunc(r.configuredAs(s), func(e *Entry) bool { return !sameName(e.Failure(), f) })
 	with := func(same func(a, b checker.Failure) bool) *Entry {
 		return first(named, func(e *Entry) bool {
 			return slices.ContainsFunc(e.Samples, func(sample checker.Failure) bool { return same(sample, f) })
@@ -147,7 +176,9 @@ func (r *Record) Find(s System, f checker.Failure) *Entry {
 	return cmp.Or(with(sameSample), with(sameBug), first(named, func(e *Entry) bool { return e.Fixed != nil }))
 }
 
-func sameName(a, b checker.Failure) bool { return a.Signature == b.Signature && a.Known == b.Known }
+func sameName(a, b checker.Failure) bool {
+	return a.Signature == b.Signature && a.Known == b.Known && !failure.DifferInErrorCode(a, b)
+}
 
 func sameBug(a, b checker.Failure) bool {
 	return len(failure.Distinguish([]checker.Failure{a, b})) == 1
@@ -180,7 +211,7 @@ func (r *Record) relabel(e *Entry, link func(checker.Failure) string) {
 		e.Samples = unlisted
 		return
 	}
-	twin := r.Find(e.System, listed[0])
+	twin := r.Find(e.Subject(), listed[0])
 	if e.Samples = listed; twin != nil && twin != e && twin.Fixed == nil && !e.Reproducer.Exists() {
 		r.Remove(e.ID) // it was split off, and is now listed too
 	}

@@ -142,14 +142,26 @@ func (e *Entry) MayBeFixed() bool {
 }
 
 // CloseFixed marks the failures as fixed that have what [Entry.Required] demands, and that were replayed in a round
-// without showing in it. Call it once all tests of the round have been added.
-func (r *Record) CloseFixed(round time.Time) {
+// without showing in it. Call it once all tests of the round have been added. untested holds the IDs of the failures
+// that the round has not searched for as it should have.
+func (r *Record) CloseFixed(round time.Time, untested ...string) {
 	for _, e := range r.Entries {
 		p := e.Reproducer
 		passes, runs, ok := e.Required()
 		if ok && e.Fixed == nil && p.Passes >= passes && e.Absent >= runs && p.Problem == "" &&
-			e.Last.At.Before(round) && !p.Replayed.At.Before(round) {
+			e.Last.At.Before(round) && !p.Replayed.At.Before(round) && !slices.Contains(untested, e.ID) {
 			e.Fixed = &p.Replayed
+		}
+	}
+	r.tally(round)
+}
+
+// Reopen withdraws the fixes of a round that are in doubt. A shard decides on them without the other shards' results.
+// A failure that one of those has shown since is not back, because it was never fixed.
+func (r *Record) Reopen(round time.Time, inDoubt func(*Entry) bool) {
+	for _, e := range r.Entries {
+		if e.Fixed != nil && !e.Fixed.At.Before(round) && inDoubt(e) {
+			e.Fixed = nil
 		}
 	}
 	r.tally(round)

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/checker"
@@ -24,6 +25,15 @@ type Subject struct {
 	Settings []string `json:"settings,omitempty"`
 	Program  string   `json:"program,omitempty"` // another coup binary that runs the test
 	Image    string   `json:"image,omitempty"`   // the name of the nodes' image, unless coup builds it
+}
+
+// Configuration returns the settings that decide how the system behaves and what it guarantees. The others, such as its
+// addresses, may change between two tests without making a failure another bug.
+func (s Subject) Configuration() string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(s.Settings), func(setting string) bool {
+		flag, _, _ := strings.Cut(setting, "=")
+		return !slices.Contains([]string{"--consistency", "--isolation", "--node-flag", "--reads"}, flag)
+	}), " ")
 }
 
 // A Test is the result of a run, soak or sweep, as far as the record needs it.
@@ -73,10 +83,10 @@ func (t *Test) AddRun(dir string, verdict checker.Report) {
 	}
 	for _, f := range verdict.DistinctFailures {
 		s := Sighting{Failure: f, Dir: filepath.Join(dir, filepath.FromSlash(f.In))}
-		if t.Known == nil {
-			t.Known = rundir.KnownFailures(s.Dir)
+		if len(t.Sightings) == 0 { // only the run knows which entries apply to the version that it has tested
+			t.Known = slices.Concat(rundir.KnownFailures(s.Dir), t.Known)
 		}
-		if f.Known == "" { // a sweep or soak does not get the entries of its profile
+		if f.Known == "" { // the command may not have had the entries of its profile
 			s.Failure.Known = t.link(f)
 		}
 		s.Version, s.Build = t.Identify(s.Dir)

@@ -59,7 +59,7 @@ func (r *Record) decode(text []byte) error {
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) {
 		return r.decodeCommands(text)
 	}
-	err := json.Unmarshal(text, r)
+	err := plaintext.RewordJSON(json.Unmarshal(text, r))
 	switch {
 	case r.Format > format:
 		return fmt.Errorf("it has format %d, but this release reads up to %d: upgrade coup", r.Format, format)
@@ -87,7 +87,7 @@ func (r *Record) decodeCommands(text []byte) error {
 		Command       []string
 		Passed        int
 	}
-	if err := json.Unmarshal(text, &commands); err != nil {
+	if err := plaintext.RewordJSON(json.Unmarshal(text, &commands)); err != nil {
 		return fmt.Errorf("%w: %w", errDamaged, err)
 	}
 	for _, c := range latest(commands, maxEntries) {

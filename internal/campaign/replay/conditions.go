@@ -21,6 +21,9 @@ type condition struct {
 	metBy func(replay *Recording) bool
 }
 
+// maxNamedConditions limits a conclusion, since one first start can have dozens of crash points.
+const maxNamedConditions = 3
+
 func cannotTell(why string) string {
 	return "The replay cannot tell whether the failure is gone: " + why + "."
 }

@@ -80,3 +80,7 @@ func TestAnUnmetConditionIsPartOfTheVerdict(t *testing.T) {
 			slices.ContainsFunc(stored.Reasons, func(r checker.Reason) bool { return r.Text == result.String() }))
 	}
 }
+
+func TestAConclusionNamesOnlyTheFirstConditions(t *testing.T) {
+	require.Equal(t, cannotTell("a; b; c; and 2 more"), Result{Unmet: []string{"a", "b", "c", "d", "e"}}.String())
+}

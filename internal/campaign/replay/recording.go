@@ -18,6 +18,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/internal/judge/failure"
+	"coup/internal/plaintext"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -52,7 +53,7 @@ func Load(dir string) (*Recording, error) {
 	o := &r.Options
 	options := json.NewDecoder(bytes.NewReader(info.Options))
 	options.DisallowUnknownFields()
-	if err := options.Decode(o); err != nil {
+	if err := plaintext.RewordJSON(options.Decode(o)); err != nil {
 		return nil, fmt.Errorf("its options come from another version of coup: %w", err)
 	}
 	if err := info.CanRepeat(o.Workload); err != nil {

@@ -2,6 +2,7 @@ package replay
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -177,6 +178,9 @@ func (r Result) String() string {
 		return "A failure with a different signature appeared, which the same bug may cause: " + r.Failure.Signature
 	case r.Match == Different:
 		return "Not reproduced, but a different failure appeared: " + r.Failure.Signature
+	case len(r.Unmet) > maxNamedConditions:
+		return cannotTell(fmt.Sprintf("%s; and %d more", strings.Join(r.Unmet[:maxNamedConditions], "; "),
+			len(r.Unmet)-maxNamedConditions))
 	case len(r.Unmet) > 0:
 		return cannotTell(strings.Join(r.Unmet, "; "))
 	case strings.Contains(r.missed(), "+"):

@@ -37,6 +37,11 @@ func Steps(faults []nemesis.Planned, own []nemesis.Fault, powerLoss bool) []Step
 		}
 		if set, err := nemesis.ParseConditions(p.Conditions); err == nil {
 			steps = append(steps, Step{ID: p.ID, Fault: p.Fault, Text: describeCombination(p, set, follows, powerLoss)})
+		}
+		if p.Round != nil {
+			steps = append(steps, roundSteps(p, powerLoss)...)
+		}
+		if p.Round != nil || p.Conditions != "" {
 			continue
 		}
 		fault, _ := nemesis.Find(p.Fault)

@@ -34,8 +34,15 @@ func Info(environment string, first uint64, begun time.Time, options map[string]
 // RunAndWrite is like Run, and keeps the report in s.Results up to date. The error says why it could not be written.
 func (s Series) RunAndWrite(stopCtx, killCtx context.Context, about func() rundir.Info,
 	onRun func(done int, r Run)) (Report, error) {
+	afterRun := s.SoFar
 	s.SoFar = func(r Report) {
 		r.Verdict = r.Tally().Verdict(false)
+		if afterRun != nil && len(r.Runs) > 0 {
+			afterRun(r)
+		}
+		if n := len(r.Runs); n > 0 && r.Runs[n-1].Verdict != checker.Pass { // for Failed, in case the sweep is killed
+			_ = rundir.WriteJSON(filepath.Join(s.Results, FileReport), r)
+		}
 		page := r.Page(about(), s.Results)
 		page.Notes = []string{Unfinished}
 		_ = page.Write(s.Results) // it is written again at the end

@@ -39,6 +39,7 @@ type Series struct {
 	KeepGoing   bool          // continue after a failure
 	Again       []uint64      // seeds to run before the others
 	Results     string        // directory for the runs
+	KnownFile   string        // the value of --known for each run; may be empty
 	Program     string        // path of the coup binary; empty for this program
 	Patience    time.Duration // time limit per run; 0 for 10 times its duration plus 30 minutes
 	SoFar       func(Report)  // called after each run with the report so far; may be nil
@@ -124,6 +125,9 @@ func (r *Report) merge(p Report) {
 // once executes the run of a seed in a child process. It removes the run's directory if it passed.
 func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 	run := s.Choose(seed)
+	if s.KnownFile != "" {
+		run.Arguments = append(slices.Clip(run.Arguments), "--known="+s.KnownFile)
+	}
 	directory := filepath.Join(s.Results, fmt.Sprint(seed))
 	one := Run{Seed: seed, Verdict: checker.Pass, Reasons: []checker.Reason{}, Repeat: run.Options.Repeat,
 		Nodes: run.Options.Nodes, Dir: directory, kinds: map[string]int{}}

@@ -167,3 +167,14 @@ func TestSeedsOfASystemTakeTurnsWithClusterSizes(t *testing.T) {
 	require.Equal(t, []string{"run", "--nodes=1", "--seed=4"}, choose(4).Arguments)
 	require.Equal(t, "coup run '--system=a b' --seed=5", choose(5).Options.Repeat)
 }
+
+func TestAFailedSeedIsStoredBeforeTheSweepEnds(t *testing.T) {
+	runs, s := t.TempDir(), fourRuns(t, stand(t, checker.Violation, 1))
+	s.Results, s.Seeds = filepath.Join(runs, "sweep", "1"), 1
+	require.NoError(t, os.MkdirAll(s.Results, 0o755))
+	var seeds []uint64
+	_, err := s.RunAndWrite(t.Context(), t.Context(), func() rundir.Info { return rundir.Info{} },
+		func(int, Run) { seeds, _ = Failed(runs, s.Environment, "") })
+	require.NoError(t, err)
+	require.Equal(t, []uint64{7}, seeds)
+}

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"path/filepath"
 
 	"coup/internal/campaign/batch"
@@ -29,4 +31,14 @@ func (r *Record) EarlierAttempt(results string) (before batch.Report, dir string
 		return batch.Report{}, "", err
 	}
 	return before, dir, nil
+}
+
+// Share returns the shard's cells, which begin at the index from, and records what they are a share of.
+func (r *Record) Share(cells []batch.Cell, from int) []batch.Cell {
+	digest := sha256.New()
+	for _, c := range cells {
+		fmt.Fprintf(digest, "%q %q\n", c.Program, c.Command)
+	}
+	r.Profile = fmt.Sprintf("%.6x", digest.Sum(nil))
+	return cells[from : from+r.Seeds]
 }

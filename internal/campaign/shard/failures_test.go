@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/campaign/batch"
 	"coup/internal/campaign/ledger"
 )
 
@@ -29,4 +30,60 @@ func TestAMergeCountsEachShardOnce(t *testing.T) {
 		require.Equal(t, 2, record.Entries[0].Runs)
 		require.Equal(t, ledger.New, record.State(record.Entries[0], time.Time{}))
 	}
+}
+
+func TestAFixNeedsTheCellsOfAllShards(t *testing.T) {
+	subject, tonight := ledger.Subject{System: ledger.System{Name: "store"}}, time.Now()
+	failing := func(at time.Time) *ledger.Test {
+		test := ledger.NewTest(subject, at, "")
+		test.At = at
+		test.AddSimulation(checker.Violation, []ledger.Seed{{Verdict: checker.Violation, Check: "I4"}})
+		return test
+	}
+	for name, c := range map[string]struct {
+		test  *ledger.Test // of the second shard
+		ended bool
+		want  ledger.State
+	}{
+		"passed":    {ledger.NewTest(subject, tonight, ""), true, ledger.Fixed},
+		"killed":    {ledger.NewTest(subject, tonight, ""), false, ledger.Open},
+		"no result": {nil, true, ledger.Open},
+		"showed it": {failing(tonight), true, ledger.Open},
+	} {
+		results := t.TempDir()
+		require.NoError(t, ledger.Update(results, func(r *ledger.Record) {
+			r.Observe(failing(tonight.Add(-time.Hour)))
+			r.Entries[0].Fixed = &ledger.Moment{At: tonight}
+		}))
+		cells := &batch.Report{Cells: []batch.Result{{Cell: batch.Cell{Subject: subject}, Test: c.test}}}
+		all := []Record{{Shard: Shard{1, 2}, Command: []string{"batch"}, Began: tonight, Ended: true, results: results},
+			{Shard: Shard{2, 2}, Began: tonight, Ended: c.ended, Cells: cells}}
+		for _, into := range []string{t.TempDir(), results} {
+			require.NoError(t, MergeFailures(all, into))
+			record, err := ledger.Load(into)
+			require.NoError(t, err)
+			require.Equal(t, c.want, record.State(record.Entries[0], tonight), name)
+		}
+	}
+}
+
+func TestAnOutdatedShardIsMissing(t *testing.T) {
+	results, began := t.TempDir(), time.Now()
+	finish := func(number int, first, second string) {
+		r := Record{Shard: Shard{number, 2}, Command: []string{"batch"}, Began: began, Ended: true, Seeds: 1}
+		r.Share([]batch.Cell{{Command: []string{first}}, {Command: []string{second}}}, number-1)
+		require.NoError(t, r.Write(results))
+	}
+	missing := func() []Shard {
+		all, _, err := Read([]string{results})
+		require.NoError(t, err)
+		return Missing(all)
+	}
+	finish(1, "run", "soak")
+	finish(2, "soak", "run")
+	require.Len(t, missing(), 1, "neither has run the soak")
+	finish(2, "run", "soak")
+	require.Empty(t, missing())
+	FailedToStart(results, "batch", Shard{2, 2}, began.Add(time.Hour))
+	require.Equal(t, []Shard{{2, 2}}, missing())
 }

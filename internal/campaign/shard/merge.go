@@ -84,6 +84,25 @@ func MergeSeries(all []Record) (merged series.Report, ok bool) {
 	return merged, len(parts) > 0
 }
 
+// WriteSeries writes the report of a merged sweep on real nodes to a new directory in results.
+func WriteSeries(all []Record, merged series.Report, results string) error {
+	dir, err := rundir.CreateSeries(filepath.Join(results, "runs"), "sweep", time.Now())
+	if err != nil {
+		return err
+	}
+	options := map[string]any{}
+	if merged.System != "" {
+		options["system"] = merged.System
+	}
+	page := merged.Page(series.Info(merged.Environment, merged.First, time.Now(), options), dir)
+	for _, s := range Missing(all) {
+		page.Notes = append(page.Notes, "Shard "+s.String()+" is missing.")
+	}
+	return errors.Join(rundir.WriteJSON(filepath.Join(dir, series.FileReport), merged), page.Write(dir))
+}
+
+func (r Record) isBatch() bool { return slices.Index(r.Command, "batch") == 0 }
+
 // MergeFailures adds what the shards have found to the record of failures of a results directory. It is idempotent.
 func MergeFailures(all []Record, results string) error {
 	round := slices.MinFunc(all, func(a, b Record) int { return a.Began.Compare(b.Began) }).Began
@@ -98,6 +117,12 @@ func MergeFailures(all []Record, results string) error {
 	slices.SortStableFunc(tests, func(a, b *ledger.Test) int { return a.At.Compare(b.At) })
 	var unread error
 	err := ledger.Update(results, func(record *ledger.Record) {
+		inDoubt := func(e *ledger.Entry) bool {
+			return all[0].isBatch() && len(Missing(all)) > 0 || slices.ContainsFunc(all, func(r Record) bool {
+				return r.Cells != nil && (r.Cells.LacksResult(e) || r.Cells.Shows(record, e))
+			})
+		}
+		record.Reopen(round, inDoubt)
 		for _, t := range tests {
 			t.Round = round
 			record.Observe(t)
@@ -111,6 +136,7 @@ func MergeFailures(all []Record, results string) error {
 				record.Adopt(theirs, round)
 			}
 		}
+		record.Reopen(round, inDoubt)
 	})
 	return errors.Join(err, unread)
 }

@@ -47,6 +47,8 @@ type Record struct {
 	Batch   string `json:"batch,omitempty"`
 	Resumed int    `json:"resumed,omitempty"` // how many times the batch was continued after an interruption
 
+	// Profile is a digest of the cells of all shards. The shares of different profiles do not add up to either.
+	Profile string `json:"profile,omitempty"`
 	// Test is what a sweep adds to the record of failures.
 	Test *ledger.Test `json:"record,omitempty"`
 
@@ -124,10 +126,10 @@ func Read(dirs []string) (all []Record, left []string, err error) {
 	found := len(all)
 	all = slices.DeleteFunc(all, func(r Record) bool {
 		return r.Shard.Of != latest.Shard.Of || !slices.Equal(r.Command, latest.Command) || r.Program != latest.Program ||
-			r.Round != latest.Round
+			r.Round != latest.Round || r.Profile != latest.Profile
 	})
 	if others := found - len(all); others > 0 {
-		left = append(left, fmt.Sprintf("%s from other sweeps, rounds or builds of coup; only the latest is used",
+		left = append(left, fmt.Sprintf("%s from other sweeps, profiles, rounds or builds of coup; only the latest is used",
 			format.Of(others, "shard")))
 	}
 	times := make(map[Shard]int)
@@ -149,7 +151,7 @@ func read(path string) (r Record, err error) {
 	if err != nil {
 		return r, err
 	}
-	if err := json.Unmarshal(text, &r); err != nil {
+	if err := plaintext.RewordJSON(json.Unmarshal(text, &r)); err != nil {
 		return r, fmt.Errorf("%s: %w", path, err)
 	}
 	if r.Schema != 1 || r.Shard.Of < 1 || r.Shard.Number < 1 || r.Shard.Number > r.Shard.Of || len(r.Command) == 0 {

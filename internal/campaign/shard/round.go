@@ -83,3 +83,13 @@ func (r *Record) next(results string) string {
 	}
 	return strconv.Itoa(latest)
 }
+
+// FailedToStart marks the earlier record of a shard as incomplete, so that a merge does not take its pass for the
+// result of a command that began later.
+func FailedToStart(results, command string, s Shard, began time.Time) {
+	r, err := read(Record{Command: []string{command}, Shard: s}.path(results))
+	if err == nil && r.Began.Before(began) && !r.failed() {
+		r.Ended = false
+		_ = r.Write(results) // the command has already failed
+	}
+}

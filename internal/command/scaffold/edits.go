@@ -59,13 +59,8 @@ var clientEdits = map[string][]edit{
                 pass
         self.connection.autocommit(False)
 `},
-		{`try:
-            self.connection.commit()
-        except pymysql.Error as error:
-            if error.args[0] != ER.LOCK_DEADLOCK:
-                raise
-            self.refuse(error)  # another node had changed the same rows
-`, "self.connection.commit()  # after any error, a replicated server may still commit\n"},
+		{"APPEND = ", tuple("ROLLED_BACK", codes(wire.MySQL, wire.Conflict)) + "APPEND = "},
+		{"error.args[0] != ER.LOCK_DEADLOCK", "str(error.args[0]) not in ROLLED_BACK"},
 	},
 	"postgresql": {
 		{"DeadlockDetected, SerializationFailure, UndefinedTable, ", ""},

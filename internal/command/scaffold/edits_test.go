@@ -39,7 +39,7 @@ func TestClientsFollowTheTableOfErrors(t *testing.T) {
 				want = [2]string{"impossible", "impossible"}
 			case protocol == "redis" && !class.Undone():
 				want[0] = "unknown"
-			case protocol == "redis", protocol == "postgresql" && class == wire.Conflict:
+			case protocol == "redis", class == wire.Conflict:
 				want[1] = "refused"
 			case class == wire.Missing:
 				want[0] = "impossible"

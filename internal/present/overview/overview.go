@@ -101,6 +101,7 @@ func describe(r *ledger.Record, e *ledger.Entry, v View) Failure {
 		}
 	}
 	fact("signature", f.Signature)
+	fact("configuration", e.Subject().Configuration())
 	fact("known", f.Known)
 	fact("first seen", when(&e.First))
 	fact("returned", when(e.Returned))
@@ -166,6 +167,8 @@ func replays(e *ledger.Entry) string {
 		say("Replays therefore cannot show that it is fixed.")
 	case p.Passes >= passes && e.Absent < runs:
 		say("Enough replays have passed. It must also be absent from %s.", format.Of(runs-e.Absent, "more run"))
+	case p.Passes >= passes:
+		say("Enough replays have passed. Its cells must also run to their end in one batch.")
 	case p.Passes > 0:
 		say("On a changed build, %d of the %d replays that a fix requires have passed.", p.Passes, passes)
 	}

@@ -17,7 +17,8 @@ import (
 //go:embed overview.html
 var text string
 
-var section = template.Must(template.New("").Funcs(template.FuncMap{"visible": format.Visible}).Parse(text))
+var section = template.Must(template.New("").Funcs(
+	template.FuncMap{"visible": format.Visible, "code": report.WithCode}).Parse(text))
 
 // HTML returns the overview as a part of a page that defines coup's colors.
 func (o *Overview) HTML() (template.HTML, error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,6 +58,15 @@ func FailureLines(f checker.Failure) (lines []FailureLine) {
 		lines = append(lines, FailureLine{Label: "data", Text: strings.Join(f.Data[:min(len(f.Data), 3)], ", ")})
 	}
 	lines = append(lines, FailureLine{Label: "signature", Text: f.Signature})
+	shown := []string{f.Signature}
+	for _, v := range f.Variants { // each needs a known-failure entry of its own
+		if !slices.Contains(shown, v.Signature) {
+			shown = append(shown, v.Signature)
+		}
+	}
+	if len(shown) > 1 {
+		lines = append(lines, FailureLine{Label: "includes", Text: strings.Join(shown[1:], "; ")})
+	}
 	if f.Known != "" {
 		lines = append(lines, FailureLine{Label: "known", Text: f.Known})
 	}

@@ -62,12 +62,13 @@ func TestTheCheckersGetTheRunsRequirements(t *testing.T) {
 		SelfContained: true, Queue: checker.QueueGuarantee{Delivery: checker.AtLeastOnce}, Start: 7, Continued: true,
 		AutoCompacts: true, ExpectedErrors: []string{"busy"}, Consistency: "stale-reads",
 	}
-	wanted.Processes.Start, wanted.Proven = 7, []string{"snapshot"}
+	wanted.Processes.Start, wanted.Proven, wanted.StoppedCleanly = 7, []string{"snapshot"}, true
 	from, to := reflect.ValueOf(wanted), reflect.ValueOf((rundir.Info{Check: wanted}).CheckOptions())
 	for i := range from.NumField() {
 		name := from.Type().Field(i).Name
 		require.False(t, from.Field(i).IsZero(), "%s: set it here, too", name)
-		if name != "ActionLogs" && name != "Processes" && name != "Proven" { // package judge handles these
+		// Package judge handles these.
+		if name != "ActionLogs" && name != "Processes" && name != "Proven" && name != "StoppedCleanly" {
 			require.Equal(t, from.Field(i).Interface(), to.FieldByName(name).Interface(), name)
 		}
 	}

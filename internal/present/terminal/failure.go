@@ -81,7 +81,7 @@ func (t *Terminal) failures(r checker.Report) (passages []passage) {
 		}
 		for j, line := range lines {
 			least := 0
-			if j == 0 || line.Label == "signature" { // the first line has the main suspect
+			if j == 0 || line.Label == "signature" || line.Label == "includes" { // the first line has the main suspect
 				least = 3
 			}
 			passages = append(passages, newPassage(t.failureLine(line), least, useful))

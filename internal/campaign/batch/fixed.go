@@ -1,0 +1,75 @@
+package batch
+
+import (
+	"slices"
+	"strings"
+
+	"coup/checker"
+	"coup/history"
+	"coup/internal/campaign/ledger"
+	"coup/internal/judge/failure"
+	"coup/internal/run/rundir"
+)
+
+// A failure also disappears if nothing looks for it any more. This file keeps that from counting as a fix.
+
+// unsearched returns the IDs of the failures that the cells of a batch had no full chance to show. A change can defeat
+// a reproducer and leave the bug, which only a cell then finds.
+func (b Batch) unsearched(r Report, record *ledger.Record) (ids []string) {
+	for _, e := range record.Entries {
+		own, _ := b.cellFor(e)
+		if r.LacksResult(e) || slices.ContainsFunc(r.Cells, func(c Result) bool {
+			return c.couldShow(e) && c.same(own) && c.Test.Runs == 0
+		}) {
+			ids = append(ids, e.ID)
+		}
+	}
+	return ids
+}
+
+// LacksResult reports whether a cell that could have shown a failure has no result.
+func (r Report) LacksResult(e *ledger.Entry) bool {
+	return slices.ContainsFunc(r.Undone, func(c Cell) bool { return c.couldShow(e) }) ||
+		slices.ContainsFunc(r.Cells, func(c Result) bool {
+			return c.couldShow(e) && (c.Test == nil || c.Verdict == checker.Harness)
+		})
+}
+
+func (c Cell) couldShow(e *ledger.Entry) bool {
+	return c.Missing == "" && c.Subject.System == e.System && e.Reproducer.Fits(c.Subject)
+}
+
+// relaxedSince is like relaxed, for the directories of two runs. A seed has no recorded run, and repeats its own flags.
+func relaxedSince(recorded, replayed string, f checker.Failure) string {
+	before, unrecorded := rundir.LoadInfo(recorded)
+	now, err := rundir.LoadInfo(replayed)
+	if recorded == "" || unrecorded != nil || err != nil {
+		return ""
+	}
+	return relaxed(before.Check, now.Check, f)
+}
+
+// relaxed names a requirement on which a failure may depend, and that no longer holds. It returns "" if there is none.
+func relaxed(before, now rundir.CheckOptions, f checker.Failure) string {
+	quotedOnlyIn := func(texts, others []string) bool {
+		quoted := func(text string) bool { return strings.Contains(strings.Join(f.Proof, "\n"), text) }
+		return slices.ContainsFunc(texts, quoted) && !slices.ContainsFunc(others, quoted)
+	}
+	switch {
+	case quotedOnlyIn(before.Processes.Patterns.Broken, now.Processes.Patterns.Broken):
+		return "value of broken"
+	case quotedOnlyIn(now.ExpectedErrors, before.ExpectedErrors):
+		return "value of expected_errors"
+	case slices.ContainsFunc(before.Operations, func(op history.F) bool { return !slices.Contains(now.Operations, op) }):
+		return "operations in its client"
+	case failure.IsCrash(f):
+	case f.Verdict == checker.Unavailable:
+		if now.MaxGap > before.MaxGap || now.Failover > before.Failover || now.Restart > before.Restart ||
+			now.Start > before.Start {
+			return "time limits"
+		}
+	case now.Consistency != before.Consistency || now.Isolation != before.Isolation || now.Queue != before.Queue:
+		return "guarantees"
+	}
+	return ""
+}

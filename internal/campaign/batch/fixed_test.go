@@ -1,0 +1,41 @@
+package batch
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/history"
+	"coup/internal/campaign/ledger"
+	"coup/internal/run/rundir"
+)
+
+func TestRelaxedRequirementsAreNoFix(t *testing.T) {
+	var none, watching rundir.CheckOptions
+	watching.Processes.Patterns.Broken = []string{"has a gap"}
+	logged := gap
+	logged.Proof = []string{"the index has a gap"}
+	require.NotEmpty(t, relaxed(watching, none, logged))
+	require.Empty(t, relaxed(watching, watching, logged))
+	require.Empty(t, relaxed(watching, none, gap), "its proof does not have that text")
+	withCAS := rundir.CheckOptions{Operations: []history.F{history.CAS}}
+	require.NotEmpty(t, relaxed(withCAS, none, gap))
+	require.Empty(t, relaxed(none, withCAS, gap))
+
+	stale, outage := checker.Failure{Verdict: checker.Violation}, checker.Failure{Verdict: checker.Unavailable}
+	weak, patient := rundir.CheckOptions{Consistency: "eventual"}, rundir.CheckOptions{Failover: time.Hour}
+	require.NotEmpty(t, relaxed(none, weak, stale))
+	require.NotEmpty(t, relaxed(none, patient, outage))
+	require.Empty(t, relaxed(none, patient, stale)+relaxed(none, weak, outage)+relaxed(patient, none, outage))
+}
+
+func TestAFixNeedsTheResultsOfTheCells(t *testing.T) {
+	record := &ledger.Record{Entries: []*ledger.Entry{{ID: "a", Samples: []checker.Failure{gap}}}}
+	passed := Result{Verdict: checker.Pass, Test: &ledger.Test{Runs: 1}}
+	other := Cell{Subject: ledger.Subject{System: ledger.System{Name: "other"}}}
+	require.Empty(t, Batch{}.unsearched(Report{Cells: []Result{passed}, Undone: []Cell{other}}, record))
+	require.NotEmpty(t, Batch{}.unsearched(Report{Cells: []Result{passed}, Undone: []Cell{{}}}, record))
+	require.NotEmpty(t, Batch{}.unsearched(Report{Cells: []Result{passed, {Verdict: checker.Harness}}}, record))
+}

@@ -1,0 +1,21 @@
+package command
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/internal/campaign/batch"
+)
+
+func TestOnlyACellThatSearchesCrashPointsGetsTimeForThem(t *testing.T) {
+	for line, searches := range map[string]bool{
+		"run --env=netns": true, "run --env=netns --faults=kill-leader": false, "run --env=sim": false,
+		"soak --env=netns": false,
+	} {
+		cells := []batch.Cell{{Command: strings.Fields(line)}}
+		require.NoError(t, testApp().checkCells(t.Context(), cells), line)
+		require.Equal(t, searches, cells[0].CrashPoints, line)
+	}
+}

@@ -90,7 +90,10 @@ func TestFreezeWaitsForAHandlerThatInterruptedAReading(t *testing.T) {
 				th.stopped = false
 				require.NoError(t, unix.PtraceCont(th.id, 0))
 				time.Sleep(time.Millisecond)
-				require.NoError(t, unix.Tgkill(p.pid, th.id, unix.SIGURG))
+				// A signal that is sent during a stop would stop the thread again before it advances.
+				if tr.collect(); !th.stopped {
+					require.NoError(t, unix.Tgkill(p.pid, th.id, unix.SIGURG))
+				}
 			}
 		}
 	}

@@ -20,7 +20,8 @@ const variable = "COUP_PID1"
 func init() {
 	if after := os.Getenv(variable); os.Getpid() == 1 && after != "" {
 		os.Unsetenv(variable)
-		os.Exit(run(after))
+		// Under the race detector, os.Exit(0) sleeps for a second, during which a dead node would look idle.
+		syscall.Exit(run(after))
 	}
 }
 

@@ -82,7 +82,11 @@ func exploreStore(t *testing.T, behavior string, nodes int, enough func(checker.
 	require.NoError(t, err)
 	var e *explorer
 	s.Environment, s.Progress = c.(disktrace.Environment), func(counts checker.CrashImages, activity string) {
-		if activity == "" && enough != nil && enough(counts) {
+		switch {
+		case activity != "" || enough == nil || !enough(counts):
+		case e.crew.trials > 0:
+			e.drain() // running trials may add classes, and each calls Progress again
+		default:
 			e.Budget = 0 // an interrupt would leave the last suspects unreviewed
 		}
 	}
@@ -252,7 +256,7 @@ func TestImagesInNamespaces(t *testing.T) {
 	})
 	t.Run("a node that exits without its peer", func(t *testing.T) {
 		r, _ := exploreStore(t, "impatient", 2, func(c checker.CrashImages) bool {
-			return c.WithData > 0 && c.PartlyChecked > c.Classes // each has had its turn
+			return c.WithData > 0 && c.PartlyChecked > c.Classes && len(c.Suspects) > 0
 		})
 		require.Empty(t, r.Failures)
 		require.Empty(t, r.Notes)

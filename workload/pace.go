@@ -57,6 +57,9 @@ func newPace(options Options, name string) pace {
 // time.
 const timerSlack = 2 * time.Millisecond
 
+// burstSlack replaces timerSlack in a burst. A busy machine then gets writes in batches, which cost it less.
+const burstSlack = 50 * time.Millisecond
+
 // turn implements Generator.Next. If an operation is due and a process is idle, it calls generate to choose the
 // operation.
 func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
@@ -66,18 +69,20 @@ func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 	if now < p.next {
 		return Next{Kind: Wait, At: min(p.next, p.options.Until)}
 	}
+	p.slots.balances = p.burst
 	process, _, free := p.slots.claim()
 	if !free {
 		return Next{Kind: Wait, At: p.options.Until}
 	}
 	interval := time.Duration(float64(time.Second) / p.options.Rate)
+	slack := timerSlack
 	if p.burst {
-		interval /= BurstFactor
+		interval, slack = interval/BurstFactor, burstSlack
 	} else if p.lull {
 		interval *= LullFactor
 	}
 	// Catch up after a late call, but not after a long stall, which would cause a burst.
-	p.next = max(p.next, now-max(interval, timerSlack)) + time.Duration(p.random.Int64N(int64(2*interval)))
+	p.next = max(p.next, now-max(interval, slack)) + time.Duration(p.random.Int64N(int64(2*interval)))
 	var op Op
 	if p.options.Varied {
 		op = p.classified(process, generate)

@@ -22,10 +22,12 @@ const meanOpsPerNode = 20
 // slots are the logical clients. A slot runs one process at a time. After an operation with an unknown outcome, that
 // process is replaced with a new one, whose number is higher by stride and which picks a random node.
 type slots struct {
-	first           int  // lowest process number
-	stride          int  // the number of slots, or more if other slots use the numbers in between
-	stays           bool // disables the occasional random change of node
-	switchOnFailure bool // a slot changes its node after a failed operation
+	first           int             // lowest process number
+	stride          int             // the number of slots, or more if other slots use the numbers in between
+	stays           bool            // disables the occasional random change of node
+	switchOnFailure bool            // a slot changes its node after a failed operation
+	balances        bool            // see balance
+	serving         map[string]bool // by node, whether its latest operation has succeeded
 	process         []int
 	node            []string
 	busy            []bool
@@ -48,7 +50,7 @@ const firstBackoff = 8
 func newSlots(first, count int, nodes []string, random *rand.Rand) *slots {
 	s := &slots{
 		first: first, stride: count, process: make([]int, count), node: make([]string, count), busy: make([]bool, count),
-		nodes: nodes, random: random,
+		nodes: nodes, random: random, serving: map[string]bool{},
 	}
 	for i := range count {
 		s.process[i] = first + i
@@ -85,9 +87,31 @@ func (s *slots) claim() (process int, node string, ok bool) {
 	if !s.stays && s.random.IntN(meanOpsPerNode) == 0 {
 		s.node[i] = s.randomNode()
 	}
+	if s.balances {
+		s.balance(i)
+	}
 	s.coverLeaders(i)
 	s.busy[i] = true
 	return s.process[i], s.node[i], true
+}
+
+// balance moves a slot to a serving node that has fewer operations in flight than its own. Otherwise all slots would
+// soon wait for their timeouts at one node that does not respond.
+func (s *slots) balance(slot int) {
+	for _, node := range s.nodes {
+		if s.serving[node] && s.inFlight(node)+1 < s.inFlight(s.node[slot]) {
+			s.node[slot] = node
+		}
+	}
+}
+
+func (s *slots) inFlight(node string) (count int) {
+	for i, busy := range s.busy {
+		if busy && s.node[i] == node {
+			count++
+		}
+	}
+	return count
 }
 
 // setLeaders replaces the nodes that report being the leader.
@@ -116,6 +140,7 @@ func (s *slots) coverLeaders(slot int) {
 
 // served records whether a node has served an operation.
 func (s *slots) served(node string, ok bool) {
+	s.serving[node] = ok
 	for i := range s.leaders {
 		if l := &s.leaders[i]; l.node == node && ok {
 			l.backoff = firstBackoff

@@ -78,3 +78,22 @@ func TestEveryLeaderGetsAClient(t *testing.T) {
 		}
 	}
 }
+
+func TestABurstGoesOnWhileANodeDoesNotRespond(t *testing.T) {
+	g := NewRegisters(Options{Seed: 1, Nodes: []string{"n1", "n2", "n3"}})
+	g.Notify(0, Notice{Kind: BurstBegan})
+	answered, waiting := 0, 0
+	for now := time.Duration(0); now < 10*time.Second; {
+		switch next := g.Next(now); {
+		case next.Kind != Invoke:
+			now = next.At
+		case next.Op.Node == "n3":
+			waiting++
+		default:
+			answered++
+			g.Completed(history.Event{Process: next.Op.Process, Type: history.OK, F: next.Op.F, Key: next.Op.Key, Time: now})
+		}
+	}
+	require.InEpsilon(t, 10*100*BurstFactor, answered, 0.1)
+	require.Positive(t, waiting)
+}

@@ -18,7 +18,7 @@ import (
 
 const (
 	// confirmationTime is how long confirmations may begin, unless the search itself is longer.
-	confirmationTime = 10 * time.Minute
+	confirmationTime = 4 * longestAdditional
 	// leastWorkload is how long a confirmation or a control runs after its warm-up, even without faults.
 	leastWorkload = 5 * time.Second
 )

@@ -18,6 +18,8 @@ const (
 	settleTime = 6 * time.Second
 	// shortestAdditional is the shortest workload of an additional cluster, for a system with a fast failover.
 	shortestAdditional = 15 * time.Second
+	// longestAdditional is the longest. The histories of a long run would multiply the memory that the checks need.
+	longestAdditional = 5 * time.Minute
 	// maxSeed keeps the seeds of additional clusters easy to type.
 	maxSeed = 1_000_000_000
 )
@@ -43,8 +45,7 @@ func (g *searching) measured(m Measurement) {
 	o, room := g.Setup.Options, g.room(measuredTime)
 	room.Idle += max(0, m.CPUs-m.underFaults()) // the first cluster needs less from now on
 	if m.Alone == "" {
-		// A long run has time for the opening anyway, and its histories would multiply the memory that the checks need.
-		g.growth = growth{m.Usage, g.Now().Add(min(o.Duration, o.EssentialsFrom)), g.result.started}
+		g.growth = growth{m.Usage, g.Now().Add(min(o.Duration, max(o.EssentialsFrom, longestAdditional))), g.result.started}
 		g.grow(room)
 	} else if room.carries(m.Usage, m.underFaults()) > 0 {
 		g.note("one cluster runs alone, because " + m.Alone)

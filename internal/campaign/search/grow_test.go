@@ -50,9 +50,10 @@ var roomForTwo = Room{CPUs: 1.7, Idle: 0.8}
 
 // A fakeTeam runs clusters that take their duration in virtual time.
 type fakeTeam struct {
-	alone   string
-	outside int                            // the cluster that writes outside {data}; 0 for none
-	room    func(since time.Duration) Room // nil for room for two more
+	alone    string
+	outside  int                            // the cluster that writes outside {data}; 0 for none
+	room     func(since time.Duration) Room // nil for room for two more
+	duration time.Duration                  // of a run that is longer than the default
 	// ends changes the report of a cluster, and returns after how long it ends by itself, or 0 for its duration.
 	ends func(number int, r *checker.Report, dir string) time.Duration
 
@@ -113,7 +114,7 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 
 func (f *fakeTeam) do(t *testing.T) (r Result) {
 	s := withWorkers(t, nil).Setup
-	s.Options.EssentialsFrom = time.Minute
+	s.Options.EssentialsFrom, s.Options.Duration = time.Minute, max(s.Options.Duration, f.duration)
 	ring, _ := nemesis.Find("majorities-ring")
 	s.Faults = append(s.Faults, ring)
 	f.setups, f.ranFor = map[int]runner.Setup{}, map[int]time.Duration{}
@@ -277,4 +278,12 @@ func TestATeamFollowsTheLoadOfTheMachine(t *testing.T) {
 	require.Len(t, shrunk.setups, 3, "a dismissed cluster must not be replaced")
 	require.Less(t, shrunk.ranFor[3], 11*time.Second)
 	require.Greater(t, shrunk.ranFor[2], 50*time.Second)
+}
+
+func TestAdditionalClustersLastFiveMinutesAtMost(t *testing.T) {
+	for run, want := range map[time.Duration]time.Duration{3 * time.Minute: 3 * time.Minute, time.Hour: 5 * time.Minute} {
+		f := &fakeTeam{duration: run}
+		f.do(t)
+		require.Equal(t, want, f.setups[2].Options.Duration)
+	}
 }

@@ -160,6 +160,9 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 		a.turn.spent += (now - a.episodeBegan).Seconds() / a.turn.Share
 	}
 	duty := a.nextDuty(now)
+	if duty != nil && a.owesFirstRound(elapsed) {
+		duty = nil
+	}
 	a.turn, a.duty, a.episodeBegan = nil, nil, now
 	// A required fault that keeps missing alternates with the other faults, so that it does not take all the time.
 	if len(a.required) > 0 && (a.previous.Fault != a.required[0] || now >= a.end()) {

@@ -11,6 +11,8 @@ const (
 	earlyShare = 0.4
 	// earlyFrom is the shortest run that has early rounds. A shorter one needs all its time for the opening.
 	earlyFrom = 30 * time.Second
+	// After 1/firstRoundPart of the duration, no round delays the essentials. A slow system needs its time for them.
+	firstRoundPart = 5
 )
 
 // owesRound reports whether the next episode is a round out of turn. The opening can take a whole run, so one cluster
@@ -23,4 +25,10 @@ func (a *adaptive) owesRound(elapsed time.Duration) bool {
 	}
 	due := team.Additional || (a.roundTime+t.Length/2).Seconds() < earlyShare*elapsed.Seconds()
 	return due && (team.Claim == nil || team.Claim("early rounds"))
+}
+
+// owesFirstRound reports whether a round even precedes the remaining essentials.
+func (a *adaptive) owesFirstRound(elapsed time.Duration) bool {
+	return a.rotation.episodes[nemesis.CombinationFault] == 0 && elapsed < a.spec.Duration/firstRoundPart &&
+		len(a.required) == 0 && a.owesRound(elapsed)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
 )
 
@@ -96,4 +97,14 @@ func TestASmallAdditionalClusterLeavesTheCandidatesToTheFirst(t *testing.T) {
 	for _, fault := range weakerInSmallClusters {
 		require.NotContains(t, opening(3, true), fault)
 	}
+}
+
+func TestOneEarlyRoundPrecedesTheEssentialsOfAFastSystem(t *testing.T) {
+	faults, err := nemesis.Parse(nemesis.Default)
+	require.NoError(t, err)
+	spec := Spec{Faults: nemesis.CombiningOn(faults, fakecluster.New(5)), Nodes: 5, Duration: time.Minute, Adaptive: true}
+	a := newAdaptive(spec, Run{})
+	require.Equal(t, nemesis.CombinationFault, a.nextEpisode(7 * time.Second)[0].Fault)
+	require.Contains(t, spec.Essentials(), a.nextEpisode(8 * time.Second)[0].Fault)
+	require.Contains(t, spec.Essentials(), newAdaptive(spec, Run{}).nextEpisode(20 * time.Second)[0].Fault)
 }

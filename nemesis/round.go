@@ -49,6 +49,8 @@ type round struct {
 	running   int // actors
 	actions   []*RoundAction
 	played    []Step
+	events    []roundEvent
+	newEvent  chan struct{}   // closed at the next one
 	loads     []strategy.Load // that the current steps ask for, the latest last
 	failure   error           // the first of an actor
 	violation error
@@ -67,7 +69,7 @@ func newRound(o combinationOptions, s *Scene, w Watcher) *round {
 	r.By, r.Rests, r.Step = Executor{s.Cluster}, Regularly(stagePoll), r.advance
 	r.options.coverage = cmp.Or(o.coverage, new(crashpoint.Coverage))
 	r.healing, r.stop = context.WithCancel(context.Background())
-	r.network.gate = make(gate, 1)
+	r.network.gate, r.newEvent = make(gate, 1), make(chan struct{})
 	for _, node := range r.nodes {
 		r.processes[node] = &roundProcess{gate: make(gate, 1)}
 	}
@@ -115,10 +117,9 @@ func (r *round) play(ctx context.Context, actor string) {
 		if s.Actor != actor {
 			continue
 		}
-		if r.await(max(s.Wait, r.began+s.At-r.now()), func(Watch) bool { return r.over() }) {
+		if !r.awaitStart(&s) {
 			return
 		}
-		s.Wait, s.At = 0, r.now()-r.began
 		if r.take(ctx, &s) {
 			r.mu.Lock()
 			r.played = append(r.played, s)

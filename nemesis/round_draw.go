@@ -33,7 +33,7 @@ var actors = []actor{
 	{"second lag", 50, false, func(d *draw) bool { return d.may(Lagging) && d.nodes >= 5 }, lagOf(2)},
 	{"restart", 45, false, func(d *draw) bool { return d.kills }, (*draw).restart},
 	{"crash point", 60, true, (*draw).canCrash, (*draw).crashPoint},
-	{"election", 45, false, func(d *draw) bool { return d.may(MidElection) }, (*draw).election},
+	{"election", 60, false, func(d *draw) bool { return d.may(MidElection) }, (*draw).election},
 	{"members", 80, false, func(d *draw) bool { return d.reconfigures }, (*draw).members},
 	{"connections", 55, false, func(d *draw) bool { return d.may(HeldRequest) && !d.reconfigures }, (*draw).connections},
 	{"maintenance", 50, false, func(d *draw) bool { return d.may(InMaintenance) }, (*draw).maintenance},
@@ -78,13 +78,17 @@ func DrawRound(seed uint64, faults []Fault, nodes int, traits cluster.Traits, st
 	for again := true; again; again = !steered && len(cast) < min(3, len(able)) {
 		cast = slices.DeleteFunc(slices.Clone(able), func(a actor) bool { return !d.chance(a.percent) })
 	}
-	for _, a := range cast {
+	for i, a := range cast {
 		d.Rand = random.Stream(seed, fmt.Sprint("actor ", a.name))
 		longestWait := d.time(200*time.Millisecond, 2*time.Second)
+		reactions := []int{0, 50, 100}[d.IntN(3)] // in percent
 		for range scriptSteps {
 			s := a.step(d)
 			s.Actor, s.Seed = a.name, uint64(d.Uint32())
 			s.Wait += d.time(10*time.Millisecond, longestWait)
+			if i > 0 && s.Writes == 0 && d.chance(reactions) { // the first actor and the lags supply the events
+				d.react(&s)
+			}
 			r.Steps = append(r.Steps, s)
 		}
 	}
@@ -92,6 +96,15 @@ func DrawRound(seed uint64, faults []Fault, nodes int, traits cluster.Traits, st
 		return nil
 	}
 	return r
+}
+
+// react makes a step begin just after an event of another actor.
+func (d *draw) react(s *Step) {
+	s.Reacts, s.Wait = true, d.time(time.Millisecond, 500*time.Millisecond)
+	s.SameNode = s.Kind != StepDepose && d.killsAny() && d.chance(60)
+	if s.Kind == StepCrash {
+		s.Crashes[0].Skip = d.number(1, 20) - 1
+	}
 }
 
 func (d *draw) may(c Condition) bool { return slices.Contains(d.conditions, c) }

@@ -116,6 +116,9 @@ func (t *turn) remove(ctx context.Context) bool {
 		return false
 	}
 	m := t.removal
+	if t.stream("event").IntN(2) == 0 {
+		t.announce(t.node)
+	}
 	if t.changeMember(ctx, membership.Remove, t.own.Leader) != membership.Refused {
 		if !t.awaitMember(ctx, false) {
 			return true
@@ -123,8 +126,7 @@ func (t *turn) remove(ctx context.Context) bool {
 		if t.hold(); m.history != nil { // a victim may have learned the members from a snapshot or from its disk
 			t.list(ctx, Without(t.nodes[1:], t.node)[0])
 		}
-		leader := t.watcher.Watch().leader(0, t.node)
-		if leader == "" || t.over() || t.changeMember(ctx, membership.Add, leader) == membership.Refused {
+		if !t.addAgain(ctx) {
 			return true
 		}
 	}
@@ -132,6 +134,18 @@ func (t *turn) remove(ctx context.Context) bool {
 		t.undo(m.action, func() Outcome { return Outcome{Result: ResultHealed, Members: &cluster.Members{Voters: m.voters}} })
 	}
 	return true
+}
+
+// addAgain asks leaders to add the node of the step until one does not refuse, and reports whether there was one.
+func (t *turn) addAgain(ctx context.Context) (accepted bool) {
+	t.await(adminTimeout+t.failover(), func(w Watch) bool {
+		if leader := w.leader(0, t.node); leader != "" && !t.over() {
+			t.announce(t.node)
+			accepted = t.changeMember(ctx, membership.Add, leader) != membership.Refused
+		}
+		return accepted || t.over() || !Pause(t.healing, ProofPause)
+	})
+	return accepted
 }
 
 // awaitMember reports whether a leader lists the node of the step as wanted, which decides the latest request.

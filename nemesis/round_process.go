@@ -171,7 +171,9 @@ func (t *turn) awaitHit(ctx context.Context, situation crashpoint.Situation, c C
 	caused := make(chan struct{})
 	go func() { // a start may block at the armed call
 		defer close(caused)
-		event()
+		if event(); situation != crashpoint.Serving {
+			t.announceReturn()
+		}
 	}()
 	for open := t.window(situation); open(); {
 		asked := t.now()

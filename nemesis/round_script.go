@@ -47,6 +47,12 @@ type Step struct {
 	// The step begins Wait after the actor's previous one has ended, and at least At after the start of the round.
 	Wait time.Duration `json:"wait_ns,omitempty"`
 	At   time.Duration `json:"at_ns,omitempty"`
+	// Reacts makes Wait count from the next event of another actor instead, such as the return of a node or the end of an
+	// election. With SameNode, the node of that event replaces Rank. The record of a round has neither. It has After, the
+	// Seed of the step that caused the event, which takes precedence over At while the script has that step.
+	Reacts   bool   `json:"reacts,omitempty"`
+	SameNode bool   `json:"same_node,omitempty"`
+	After    uint64 `json:"after,omitempty"`
 	// The change is held for Hold, or until clients have completed Writes writes, unless that is 0. In an election,
 	// both count from its end.
 	Hold   time.Duration `json:"hold_ns,omitempty"`
@@ -89,6 +95,14 @@ func (r *Round) steps() []Step { return cmp.Or(r, new(Round)).Steps }
 
 func (r *Round) has(kinds ...StepKind) bool {
 	return slices.ContainsFunc(r.steps(), func(s Step) bool { return slices.Contains(kinds, s.Kind) })
+}
+
+// Cause returns the step that [Step.After] refers to, or nil.
+func (r *Round) Cause(s Step) *Step {
+	if i := slices.IndexFunc(r.steps(), func(other Step) bool { return s.After != 0 && other.Seed == s.After }); i >= 0 {
+		return &r.Steps[i]
+	}
+	return nil
 }
 
 // Crashes returns the number of crashes in all steps. r may be nil.

@@ -16,6 +16,8 @@ import (
 const (
 	// turnTime is the timeout of a step, which no wait of its own comes close to.
 	turnTime = 2 * time.Minute
+	// writePatience, plus a failover, is how long a step waits for the next write.
+	writePatience = 800 * time.Millisecond
 	// readTime is how long clients get to read from a node that has caught up.
 	readTime = 400 * time.Millisecond
 )
@@ -27,6 +29,8 @@ type turn struct {
 	own   *Scene // with the step's random choices, and the current leader
 	node  string
 	chain []Crash // to arm
+
+	announced bool // its event
 }
 
 // An Auditor is a View that can ask the clients to read from a node that has just returned.
@@ -40,6 +44,7 @@ func (r *round) take(ctx context.Context, s *Step) bool {
 	defer cancel()
 	on, own := r.scene.Cluster, *r.scene
 	t := &turn{round: r, step: s, own: &own}
+	defer t.announce("")
 	own.Rand, own.Leader = t.stream("step"), cmp.Or(r.watcher.Watch().leader(0, ""), own.Leader)
 	if t.node = own.Leader; s.Rank >= 0 {
 		t.node = r.nodes[s.Rank%len(r.nodes)]
@@ -73,13 +78,20 @@ func (r *round) watchNow() Watch {
 	return w
 }
 
-// hold waits for as long as the step holds its change.
+// hold waits for as long as the step holds its change. It gives up on writes that other actors keep from succeeding.
 func (t *turn) hold() {
 	s, began := t.step, t.watchNow()
-	t.await(s.Hold, func(w Watch) bool { return t.over() || s.Writes > 0 && w.Writes-began.Writes >= s.Writes })
-	if w := t.watchNow(); t.over() {
-		if s.Writes = min(s.Writes, w.Writes-began.Writes); s.Writes == 0 {
-			s.Hold = min(s.Hold, w.Now-began.Now)
+	progress, stalled := began, false
+	t.await(s.Hold, func(w Watch) bool {
+		if w.Writes > progress.Writes {
+			progress = w
+		}
+		stalled = s.Writes > 0 && w.Now-progress.Now > writePatience+t.failover()
+		return stalled || t.over() || s.Writes > 0 && w.Writes-began.Writes >= s.Writes
+	})
+	if w := t.watchNow(); stalled || t.over() {
+		if s.Writes = min(s.Writes, w.Writes-began.Writes); s.Writes == 0 || stalled {
+			s.Writes, s.Hold = 0, min(s.Hold, w.Now-began.Now)
 		}
 	}
 }
@@ -87,7 +99,11 @@ func (t *turn) hold() {
 // claim enters the gate of the node. ok is false if the node does not run, or if the round has ended meanwhile.
 func (t *turn) claim(ctx context.Context) (leave func(), ok bool) {
 	leave = t.processes[t.node].claim()
-	t.step.At = t.now() - t.began
+	at := t.now() - t.began
+	if t.step.After != 0 {
+		t.step.Wait += at - t.step.At
+	}
+	t.step.At = at
 	return leave, !t.over() && t.isRunning(ctx, t.node)
 }
 
@@ -97,6 +113,7 @@ func (t *turn) cause(ctx context.Context, situation crashpoint.Situation, event 
 	leave := t.processes[t.node].claimWithin(3 * hitPoll)
 	if leave == nil {
 		event()
+		t.announceReturn()
 		return
 	}
 	defer leave()
@@ -109,6 +126,7 @@ func (t *turn) cause(ctx context.Context, situation crashpoint.Situation, event 
 
 // audit makes clients read from the node, and waits for that if the step says so.
 func (t *turn) audit() {
+	t.announceReturn()
 	began := t.watchNow()
 	waits := t.step.Audit && t.await(rejoinWait, func(w Watch) bool { return t.over() || w.caughtUp(t.node, began) })
 	if clients, can := t.scene.View.(Auditor); can {
@@ -187,6 +205,7 @@ func (t *turn) crash(ctx context.Context) bool {
 // awaitLeader waits until a node other than former has claimed to lead since a time, and then holds the step's change.
 func (t *turn) awaitLeader(since time.Duration, former string) {
 	if t.await(ElectionWait*2/3+t.failover(), func(w Watch) bool { return t.over() || w.leader(since, former) != "" }) {
+		t.announce(t.watcher.Watch().leader(since, former))
 		t.hold()
 	}
 }

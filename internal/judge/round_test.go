@@ -110,6 +110,25 @@ func TestAReplayedRoundTakesTheSameActions(t *testing.T) {
 	require.Equal(t, events[1].Actions(), playRound(t, plan[0].Round.Steps...)[1].Actions())
 }
 
+func TestAStepReactsToTheSameEventInAReplay(t *testing.T) {
+	const delay = 7 * time.Millisecond
+	events := playRound(t, nemesis.Step{Kind: nemesis.StepPartition, Rank: 2, Hold: 2 * time.Second, Seed: 5},
+		nemesis.Step{Kind: nemesis.StepKill, Rank: 1, Reacts: true, SameNode: true, Wait: delay})
+	steps := events[1].Combination.Round.Steps
+	steps[0].Hold /= 2
+	for _, actions := range [][]nemesis.RoundAction{events[1].Actions(), playRound(t, steps...)[1].Actions()} {
+		require.Equal(t, actions[0].Install.Targets, actions[1].Install.Targets)
+		require.Equal(t, actions[0].Heal.End+delay, actions[1].Install.Start)
+	}
+	alone := playRound(t, steps[1])[1].Actions()
+	require.Equal(t, events[1].Actions()[1].Install.Start, alone[0].Install.Start, "a bisect has removed its cause")
+}
+
+func TestALagEndsIfNoWriteSucceeds(t *testing.T) {
+	heal := playRound(t, nemesis.Step{Kind: nemesis.StepPartition, Rank: 1, Hold: time.Minute, Writes: 100})[1]
+	require.Less(t, heal.Combination.Round.Steps[0].Hold, time.Second)
+}
+
 // failedCallRound returns a round of 9 s, in which a call of n1 fails during the first 3 s.
 func failedCallRound(t *testing.T) []record.Fault {
 	events := playRound(t, roundStep(nemesis.StepKill, 0, 1, 3), roundStep(nemesis.StepPartition, 1, 5, 9))

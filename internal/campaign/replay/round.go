@@ -28,9 +28,11 @@ var stepTexts = map[nemesis.StepKind]string{
 // roundSteps describes the script of a round. Its times count from the start of the round.
 func roundSteps(p nemesis.Planned, powerLoss bool) (all []Step) {
 	for _, s := range p.Round.Steps {
-		node := cmp.Or(map[int]string{nemesis.RankLeader: "the current leader", 0: "the first leader"}[s.Rank],
-			fmt.Sprint("follower ", s.Rank))
+		node := nodeOf(s)
 		when := fmt.Sprintf("%.1f s into a round", s.At.Seconds())
+		if cause := p.Round.Cause(s); cause != nil {
+			when += fmt.Sprintf(", %d ms after %s", s.Wait.Milliseconds(), eventOf(*cause))
+		}
 		if text, acts := stepTexts[s.Kind]; acts {
 			arguments := []any{node, heldFor(s)}
 			if s.Kind == nemesis.StepMaintain {
@@ -58,6 +60,24 @@ func roundSteps(p nemesis.Planned, powerLoss bool) (all []Step) {
 		}
 	}
 	return all
+}
+
+func nodeOf(s nemesis.Step) string {
+	return cmp.Or(map[int]string{nemesis.RankLeader: "the current leader", 0: "the first leader"}[s.Rank],
+		fmt.Sprint("follower ", s.Rank))
+}
+
+// eventOf describes the moment of a step to which others react.
+func eventOf(s nemesis.Step) string {
+	switch s.Kind {
+	case nemesis.StepDepose, nemesis.StepElect:
+		return "the election"
+	case nemesis.StepRemove:
+		return "the membership request"
+	case nemesis.StepMaintain:
+		return "the start of " + s.Operation
+	}
+	return "the return of " + nodeOf(s)
 }
 
 func heldFor(s nemesis.Step) string {

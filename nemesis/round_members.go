@@ -116,6 +116,9 @@ func (t *turn) remove(ctx context.Context) bool {
 		return false
 	}
 	m := t.removal
+	if t.recordStart(); slices.Contains(m.action.Install.Leaders, t.node) { // a replay may have elected another node
+		t.step.Rank = RankLeader
+	}
 	if t.stream("event").IntN(2) == 0 {
 		t.announce(t.node)
 	}

@@ -99,12 +99,17 @@ func (t *turn) hold() {
 // claim enters the gate of the node. ok is false if the node does not run, or if the round has ended meanwhile.
 func (t *turn) claim(ctx context.Context) (leave func(), ok bool) {
 	leave = t.processes[t.node].claim()
+	t.recordStart()
+	return leave, !t.over() && t.isRunning(ctx, t.node)
+}
+
+// recordStart records that the step begins only now, because other actors have delayed it.
+func (t *turn) recordStart() {
 	at := t.now() - t.began
 	if t.step.After != 0 {
 		t.step.Wait += at - t.step.At
 	}
 	t.step.At = at
-	return leave, !t.over() && t.isRunning(ctx, t.node)
 }
 
 // cause is like crashAfter for a step that has not claimed the node. It hardly delays the event for another actor,

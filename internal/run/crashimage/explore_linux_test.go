@@ -256,13 +256,21 @@ func TestImagesInNamespaces(t *testing.T) {
 	})
 	t.Run("a node that exits without its peer", func(t *testing.T) {
 		r, _ := exploreStore(t, "impatient", 2, func(c checker.CrashImages) bool {
-			return c.WithData > 0 && c.PartlyChecked > c.Classes && len(c.Suspects) > 0
+			return c.WithData > 0 && c.PartlyChecked > c.Classes
 		})
 		require.Empty(t, r.Failures)
 		require.Empty(t, r.Notes)
 		require.Zero(t, r.Counts.Unconfirmed, r.Counts.Suspects)
-		require.Contains(t, fmt.Sprint(r.Counts.Suspects), "dismissed: without its peers")
 		require.Empty(t, imagetrial.Doubts(r.Suspects))
 		require.Positive(t, r.Counts.PartlyChecked*r.Counts.WithData)
+	})
+	// Images of the first start come last, so a slow machine may not reach those of n2 among all others.
+	t.Run("the judge dismisses such an exit", func(t *testing.T) {
+		r, _ := exploreStore(t, "impatient", 2, func(c checker.CrashImages) bool { return len(c.Suspects) > 0 },
+			func(s *Setup) { s.Only = []string{"create joined", "fsync log"} })
+		require.Empty(t, r.Failures)
+		require.Zero(t, r.Counts.Unconfirmed, r.Counts.Suspects)
+		require.Contains(t, fmt.Sprint(r.Counts.Suspects), "dismissed: without its peers")
+		require.Empty(t, imagetrial.Doubts(r.Suspects))
 	})
 }

@@ -137,6 +137,20 @@ func TestModelAllowsWhatExt4LeavesInNamespaces(t *testing.T) {
 
 func TestModelAllowsWhatXFSLeavesInNamespaces(t *testing.T) { testReal(t, XFS, "") }
 
+// useStablePages makes a write wait for the writeback of its page. Otherwise the device may read a page while a write
+// is being copied into it, which tears a sector, and the model's sectors are atomic.
+func useStablePages(t *testing.T, device string) (restore func()) {
+	setting := filepath.Join("/sys/block", filepath.Base(device), "queue", "stable_writes")
+	before, err := os.ReadFile(setting)
+	if err == nil {
+		err = os.WriteFile(setting, []byte("1"), 0)
+	}
+	if err != nil {
+		t.Skip("needs a loop device with stable pages: ", err)
+	}
+	return func() { require.NoError(t, os.WriteFile(setting, before, 0)) }
+}
+
 // testReal catches a guarantee that a real file system does not give, and a model that permits much more loss than the
 // file system shows.
 func testReal(t *testing.T, rules Rules, mountOptions string, mkfsOptions ...string) {
@@ -163,6 +177,7 @@ func testReal(t *testing.T, rules Rules, mountOptions string, mkfsOptions ...str
 	e := &loop{Dir: Dir{Path: filepath.Join(mountPoint, "data")}, kind: rules.String(), options: mountOptions,
 		device: strings.TrimSpace(string(out)), mountPoint: mountPoint}
 	defer func() { require.NoError(t, exec.Command("losetup", "--detach", e.device).Run()) }()
+	defer useStablePages(t, e.device)()
 	if err = e.mount(); errors.Is(err, unix.ENODEV) {
 		t.Skipf("the kernel lacks %v", rules)
 	}

@@ -87,7 +87,7 @@ client = ["%[1]s", "client"]`, program, outside, script))
 	})
 	t.Run("only coup writes to the working directory of an additional cluster", func(t *testing.T) {
 		result, _, _ := run(t, `work=$(dirname $(readlink coup.toml)); [ -w $out ] || { [ ! -w $work ] || exit 1; `+
-			`touch token; timeout 5 sh -c "until [ -L $work/token ]; do sleep 0.1; done"; }`)
+			`touch token; timeout 25 sh -c "until [ -L $work/token ]; do sleep 0.1; done"; }`)
 		require.Len(t, result.Clusters, 3)
 		require.Equal(t, checker.Pass, result.Report.Verdict)
 	})

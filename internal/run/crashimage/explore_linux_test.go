@@ -182,7 +182,7 @@ func TestImagesInNamespaces(t *testing.T) {
 	for behavior, title := range map[string]string{"late-crash": "has met an old file", "late-loss": "lost write"} {
 		t.Run("damage that shows seconds after the recovery: "+behavior, func(t *testing.T) {
 			r, _ := exploreStore(t, behavior, 1, nil, func(s *Setup) {
-				s.Only, s.Watch, s.Budget = []string{"fsync log.tmp (new 1st)"}, lateDamage, 30*time.Second
+				s.Only, s.Watch = []string{"fsync log.tmp (new 1st)"}, lateDamage
 				s.Excluded = []checker.Span{{From: -time.Hour, To: s.Timeline.Load}}
 			})
 			require.Len(t, r.Failures, 1, r.Notes)
@@ -191,7 +191,7 @@ func TestImagesInNamespaces(t *testing.T) {
 	}
 	t.Run("damage that shows at the next restart", func(t *testing.T) {
 		r, _ := exploreStore(t, "hides-later-writes", 1, nil, func(s *Setup) {
-			s.Only, s.Watch, s.Budget = []string{"fsync log.tmp (new 1st)"}, 100*time.Millisecond, 30*time.Second
+			s.Only, s.Watch = []string{"fsync log.tmp (new 1st)"}, 100*time.Millisecond
 			s.Excluded = []checker.Span{{From: -time.Hour, To: s.Timeline.Load}}
 		})
 		require.Len(t, r.Failures, 1, r.Notes)
@@ -200,7 +200,7 @@ func TestImagesInNamespaces(t *testing.T) {
 	})
 	t.Run("a logged crash that needs no second restart", func(t *testing.T) {
 		r, _ := exploreStore(t, "survives-a-crash", 1, nil, func(s *Setup) {
-			s.Only, s.Watch, s.Budget = []string{"fsync log.tmp (new 1st)"}, 100*time.Millisecond, 30*time.Second
+			s.Only, s.Watch = []string{"fsync log.tmp (new 1st)"}, 100*time.Millisecond
 			s.Excluded = []checker.Span{{From: -time.Hour, To: s.Timeline.Load}}
 		})
 		require.Len(t, r.Failures, 1, r.Notes)

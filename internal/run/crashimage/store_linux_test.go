@@ -150,7 +150,7 @@ func serveStore(behavior, dir, outside, address, first string) {
 		name = "log"
 	}
 	var mu sync.Mutex
-	started := time.Now()
+	firstRead := sync.OnceValue(time.Now)
 	file, writes := rewrite(name), 0
 	if damaged && behavior == "survives-a-crash" {
 		fmt.Fprintln(os.Stderr, "panic: a helper has met an old file\n\ngoroutine 7 [running]:\nmain.helper()")
@@ -176,7 +176,7 @@ func serveStore(behavior, dir, outside, address, first string) {
 		defer mu.Unlock()
 		key, value := r.URL.Path[1:], r.URL.RawQuery
 		if value == "" {
-			if !damaged || behavior != "serves-too-early" || time.Since(started) > time.Second {
+			if !damaged || behavior != "serves-too-early" || time.Since(firstRead()) > time.Second {
 				fmt.Fprint(w, values[key])
 			}
 			return

@@ -279,6 +279,7 @@ func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
 	a.dropFailingMaintenance(install, heal)
 	if a.combiner.healed(heal.Combination); heal.Combination != nil {
 		a.roundTime += heal.End - install.Start
+		a.moves = append(a.repeatedMaintenance(heal), a.moves...)
 	}
 	switch {
 	case len(a.duties) == 0 || install.Result != nemesis.ResultInstalled || install.Custom():

@@ -7,16 +7,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/history"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
 	"coup/workload"
 )
 
 func TestTheCalmLastsUntilTheClusterIsAsHealthyAsBefore(t *testing.T) {
-	both := map[string]bool{"n1": true, "n2": true}
+	both := map[string]service{"n1": reads, "n2": reads}
 	healthy := progress{ok: minOK, writes: minWrites, caughtUp: true, served: both}
 	lagging, refusing, readOnly := healthy, healthy, healthy
-	lagging.caughtUp, refusing.served, readOnly.writes = false, map[string]bool{"n1": true}, 0
+	lagging.caughtUp, refusing.served, readOnly.writes = false, map[string]service{"n1": reads}, 0
 	for _, damaged := range []progress{lagging, refusing, readOnly} {
 		p := pacer{calm: newCalm(healthy, both), servers: both, progress: damaged}
 		require.False(t, p.recovered(time.Hour))
@@ -65,10 +66,79 @@ func TestADismissalAfterARoundIsNoGap(t *testing.T) {
 
 func TestTheFirstCalmWaitsForTheServersOfTheWarmUp(t *testing.T) {
 	p := newPacer(Spec{}, Run{})
-	p.progress.writes, p.progress.served = 1, map[string]bool{"n1": true, "n2": true}
+	p.progress.writes, p.progress.served = 1, map[string]service{"n1": reads, "n2": reads}
 	p.Begin(Baseline{})
 	p.enqueue(nemesis.Planned{ID: 1}, strategy.Hold{})
 	p.Injected(p.lane, nemesis.Event{ID: 1, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled,
 		Combination: new(nemesis.Combination)}}, 0)
 	require.ElementsMatch(t, []string{"n1", "n2"}, p.calm.servers)
+}
+
+func TestTheCalmWaitsForEachKindThatAllNodesServed(t *testing.T) {
+	serving := func(n1, n2 []history.F) progress {
+		p := newProgress(0)
+		for node, kinds := range map[string][]history.F{"n1": n1, "n2": n2} {
+			for _, f := range kinds {
+				p.completed(&history.Op{Asked: node, F: f, Outcome: history.OK})
+			}
+		}
+		return p
+	}
+	ends := func(before, after progress) bool {
+		c := newCalm(before, before.served)
+		return c.over(after, time.Minute) || c.over(after, time.Hour)
+	}
+	both := []history.F{history.Read, history.Write}
+	require.True(t, ends(serving(both, both), serving(both, both)))
+	require.False(t, ends(serving(both, both), serving(both, both[:1])))
+	require.False(t, ends(serving(both, both), serving(both, both[1:])))
+	require.True(t, ends(serving(both, both[:1]), serving(both[:1], both)), "a primary and its replica have swapped")
+}
+
+func TestTheCalmLetsTheCheckersJudgeARefusedRequest(t *testing.T) {
+	nodes := []string{"n1", "n2", "n3"}
+	play := func(p *pacer, swappers []string) {
+		for _, node := range nodes {
+			p.completed(&history.Op{Asked: node, F: history.Write, Outcome: history.OK}, 0)
+			p.completed(&history.Op{Asked: node, F: history.CAS, Outcome: history.Fail}, 0)
+		}
+		for _, node := range swappers {
+			p.completed(&history.Op{Asked: node, F: history.CAS, Outcome: history.OK}, 0)
+		}
+	}
+	for name, c := range map[string]struct {
+		before, after []string
+		waits         bool
+	}{
+		"as before":       {nodes[:2], nodes[:2], false},
+		"one node fewer":  {nodes[:2], nodes[:1], true},
+		"another primary": {nodes[:1], nodes[2:], false},
+		"no node":         {nodes[:1], nil, true},
+	} {
+		p := newPacer(Spec{}, Run{})
+		play(&p, c.before)
+		p.Begin(Baseline{})
+		for _, waits := range []bool{c.waits, false} {
+			p.enqueue(nemesis.Planned{ID: 1}, strategy.Hold{})
+			p.Injected(p.lane, nemesis.Event{ID: 1, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled,
+				Combination: new(nemesis.Combination)}}, 0)
+			play(&p, c.after)
+			require.False(t, p.calm.over(p.progress, time.Second))
+			require.Equal(t, waits, !p.calm.over(p.progress, p.outage()), name)
+			require.True(t, p.calm.over(p.progress, time.Second+p.outage()), name)
+		}
+	}
+}
+
+func TestMaintenanceThatFailedLastInARoundIsRepeated(t *testing.T) {
+	alone, found := nemesis.Find("compact+load")
+	require.True(t, found)
+	for last, repeats := range map[history.Type]int{history.OK: 0, history.Info: 1} {
+		a := newAdaptive(Spec{Faults: []nemesis.Fault{alone}}, Run{})
+		action := nemesis.RoundAction{Operation: "compact"}
+		action.Install.Maintenance = []nemesis.MaintenanceCall{{Outcome: history.Fail}, {Outcome: last}}
+		a.Healed(a.lane, nemesis.Event{}, nemesis.Event{Outcome: nemesis.Outcome{
+			Combination: &nemesis.Combination{Actions: []nemesis.RoundAction{action}}}})
+		require.Len(t, a.moves, repeats)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"coup/history"
 	"coup/internal/random"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
@@ -92,6 +93,26 @@ func maintenanceEpisode(d dice, first move, faults map[string]nemesis.Fault, sol
 		}
 	}
 	return []move{first}
+}
+
+// repeatedMaintenance returns a move for each operation whose last call in a round failed. Only a call without another
+// fault shows whether the round has broken it.
+func (a *adaptive) repeatedMaintenance(heal nemesis.Event) (moves []move) {
+	failed := map[string]bool{}
+	for _, action := range heal.Actions() {
+		for _, c := range action.Install.Maintenance {
+			if !c.Unsent {
+				failed[action.Operation] = c.Outcome != history.OK
+			}
+		}
+	}
+	for _, f := range a.spec.Faults {
+		operation := f.Maintenance()
+		if failed[operation] && f.Scenario() == nemesis.UnderLoad && a.failedMaintenance[operation] < maxMaintenanceMisses {
+			moves = append(moves, move{Fault: f.Name, After: strategy.WhenServing, Hold: hold{Writes: 1}})
+		}
+	}
+	return moves
 }
 
 // maxMaintenanceMisses is how many faults an operation gets to succeed for the first time.

@@ -30,11 +30,12 @@ type pacer struct {
 
 	calm     calm
 	status   Status
-	progress progress        // since the current hold began to count, or since the last healing
-	failover time.Duration   // from a fault of the leader to the next successful write, as measured
-	lastOK   time.Duration   // when an operation last succeeded
-	ok, all  int             // successful and completed operations
-	servers  map[string]bool // the nodes that served clients concurrently before the first fault
+	progress progress           // since the current hold began to count, or since the last healing
+	failover time.Duration      // from a fault of the leader to the next successful write, as measured
+	lastOK   time.Duration      // when an operation last succeeded
+	ok, all  int                // successful and completed operations
+	servers  map[string]service // the nodes that served clients concurrently before the first fault
+	expected map[request]bool   // see expectedRequests
 
 	extension time.Duration // the part of the overtime that counts as duration; see reserveBacklogTime
 }
@@ -60,8 +61,9 @@ func (p *pacer) Begin(b Baseline) {
 	if !b.OneServer && !p.spec.Background {
 		p.servers = p.progress.served
 	}
+	p.expected = expectedRequests(p.progress)
 	p.start, p.failover = b.Start, max(p.run.Traits.Failover, initialFailover)
-	p.progress.since, p.progress.served = b.Now, map[string]bool{}
+	p.progress.since, p.progress.served = b.Now, map[string]service{}
 }
 
 // enqueue makes an entry the next fault.
@@ -107,6 +109,7 @@ func (p *pacer) Injected(l *Lane, e nemesis.Event, _ time.Duration) {
 			before.served = p.servers
 		}
 		p.calm = newCalm(before, p.servers)
+		p.calm.expected, p.calm.patience = p.expected, p.outage()
 	}
 	p.previous, p.targets[e.ID], p.progress = e, e.Targets, newProgress(e.End+p.hold.AtLeast)
 	p.window, p.tested = checker.CoverageRow{Fault: e.Fault, KeepsQuorum: p.plans[e.Fault].KeepsQuorum, Windows: 1,

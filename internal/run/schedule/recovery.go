@@ -6,14 +6,31 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/judge/requests"
 )
+
+// A service is a set of kinds of operations.
+type service uint8
+
+const (
+	reads service = 1 << iota
+	changes
+)
+
+// A request is a type of operation at a node, or at any node if that is empty.
+type request struct {
+	node string
+	f    history.F
+}
 
 // progress records the activity of clients and nodes since a point in time.
 type progress struct {
 	since  time.Duration
 	ok     int
 	writes int
-	served map[string]bool // the nodes at which an operation succeeded
+	served map[string]service // what has succeeded at each node
+	// accepted tells whether a request was accepted at least once. It omits refusals by nodes that did not serve yet.
+	accepted map[request]bool
 	// applied is the highest applied index in the first round of observations, which all nodes must reach.
 	applied  uint64
 	observed bool // there was such a round
@@ -21,17 +38,27 @@ type progress struct {
 }
 
 func newProgress(since time.Duration) progress {
-	return progress{since: since, served: map[string]bool{}}
+	return progress{since: since, served: map[string]service{}, accepted: map[request]bool{}}
 }
 
 func (p *progress) completed(op *history.Op) {
-	if op.Invoke < p.since || op.Outcome != history.OK {
+	if op.Invoke < p.since {
+		return
+	}
+	if refused := requests.Refused(op); !refused || p.served[op.Asked] != 0 {
+		for _, r := range []request{{op.Asked, op.F}, {"", op.F}} {
+			p.accepted[r] = p.accepted[r] || !refused
+		}
+	}
+	if op.Outcome != history.OK {
 		return
 	}
 	p.ok++
-	p.served[op.Asked] = true
 	if op.F.Changes() {
 		p.writes++
+		p.served[op.Asked] |= changes
+	} else {
+		p.served[op.Asked] |= reads
 	}
 }
 
@@ -75,7 +102,7 @@ func (p *pacer) serving(now time.Duration, nodes []string) bool {
 	if len(p.servers) == 0 || now-p.progress.since > servingPatience+p.failover {
 		return p.progress.writes > 0 && (p.progress.caughtUp || p.spec.Background)
 	}
-	return !slices.ContainsFunc(nodes, func(node string) bool { return p.servers[node] && !p.progress.served[node] })
+	return !slices.ContainsFunc(nodes, func(n string) bool { return p.servers[n] != 0 && p.progress.served[n] == 0 })
 }
 
 // outage is slightly longer than the time without progress that the availability checker allows.

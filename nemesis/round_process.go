@@ -164,6 +164,11 @@ func (t *turn) disarming() Installed {
 	}}
 }
 
+// A LogSearcher is a View that can search the nodes' logs at once, so that a later action does not excuse their lines.
+type LogSearcher interface {
+	SearchLogs()
+}
+
 // awaitHit arms the node, causes an event, and acts on a hit. It returns that action, or nil if there was no hit.
 func (t *turn) awaitHit(ctx context.Context, situation crashpoint.Situation, c Crash, event func()) *RoundAction {
 	coverage, since := t.options.coverage, t.now()
@@ -182,10 +187,16 @@ func (t *turn) awaitHit(ctx context.Context, situation crashpoint.Situation, c C
 		}
 		since = asked
 	}
-	exits, explains := t.scene.Cluster.(cluster.ExitExplainer)
-	if explains && c.Mode == crashpoint.Fail { // disarming fails the call
-		exits.ExpectExit(t.node, cluster.AnyExit)
-		defer exits.ExpectExit(t.node, "")
+	var intactUntil time.Duration
+	if c.Mode == crashpoint.Fail { // disarming fails the call
+		if logs, can := t.scene.View.(LogSearcher); can {
+			logs.SearchLogs()
+		}
+		intactUntil = t.now()
+		if exits, explains := t.scene.Cluster.(cluster.ExitExplainer); explains {
+			exits.ExpectExit(t.node, cluster.AnyExit)
+			defer exits.ExpectExit(t.node, "")
+		}
 	}
 	report := t.arm(ctx, crashpoint.Plan{})
 	coverage.CollectIn(situation, report)
@@ -196,7 +207,7 @@ func (t *turn) awaitHit(ctx context.Context, situation crashpoint.Situation, c C
 	}
 	t.step.Crashes = append(t.step.Crashes, Crash{Point: hit.Point, Mode: hit.Mode, Skip: hit.Earlier})
 	a := t.begin(t.step.Actor, CrashPointSearch, t.node)
-	a.Install.Start = since
+	a.Install.Start, a.Install.IntactUntil = since, intactUntil
 	a.Install.CrashPoint = &CrashPoint{Node: t.node, Trigger: triggerFor[situation], Situation: situation, Hit: hit}
 	reaction := DrawTime(t.stream("reaction"), 100*time.Millisecond, 1200*time.Millisecond)
 	switch hit.Mode {

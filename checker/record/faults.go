@@ -254,6 +254,8 @@ type CrashHit struct {
 	At          time.Duration // when the attempt began
 	Repeat      string        // value of --faults that hits only this point; empty if the fault already does
 	Others      bool          `json:",omitempty"` // the action hit other nodes too
+	// ProcessOnly means that the node was killed without a power loss.
+	ProcessOnly bool `json:",omitempty"`
 }
 
 // noticeTime is how long status requests may take to show that a node is down.

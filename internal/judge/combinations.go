@@ -38,6 +38,7 @@ func addActions(f *record.Fault, actions []nemesis.RoundAction) {
 			return
 		}
 		action := joined[0]
+		action.Routine = a.Operation != ""
 		if action.Name = f.Name; i > 0 { // an excuse finds its fault by this time
 			action.Begun = max(action.Begun, f.Actions[i-1].Begun+1)
 		}

@@ -153,3 +153,11 @@ func TestAFailedCallInARoundMayDamageFiles(t *testing.T) {
 	rule := duty.DamageRule{Verified: func(string, record.Fault) time.Duration { return record.Never }}
 	require.Len(t, rule.Damages(failedCallRound(t)), 1)
 }
+
+func TestMaintenanceInARoundExcusesNoInternalError(t *testing.T) {
+	events := playRound(t, roundStep(nemesis.StepPartition, 0, 1, 3))
+	require.True(t, excusedAt(t, events, duty.AvoidInternalErrors, "n1", 2))
+	action := &events[1].Combination.Actions[0]
+	action.Operation, action.Install.Links = "compact", nil
+	require.False(t, excusedAt(t, events, duty.AvoidInternalErrors, "n1", 2))
+}

@@ -25,7 +25,7 @@ func Annotate(reads []*record.Stored, e record.Evidence, windows []Window, clock
 			lastLoss = w.To
 		}
 	}
-	synced := lastTotalLoss(e, e.Timeline.Final)
+	synced := lastTotalLoss(attempted(e), e.Observations, e.Timeline.Final)
 	writes := map[string][]record.StoredWrite{}
 	for i := range e.Ops {
 		op := &e.Ops[i]

@@ -67,7 +67,7 @@ func Windows(e record.Evidence, g guarantee.Guarantee, failover time.Duration) (
 			w.Faults = slices.Compact(append(w.Faults, f.ID))
 		}
 		if !w.Failover {
-			w.Synced = lastTotalLoss(e, w.From)
+			w.Synced = lastTotalLoss(faults, e.Observations, w.From)
 		}
 		if w.Bound > 0 && w.PowerLoss {
 			if !w.Failover {
@@ -164,11 +164,12 @@ func cutsPower(f record.Fault) bool {
 
 // lastTotalLoss returns the beginning of the last fault before a time that was seen to discard the unsynced data of
 // every node at once, or 0.
-func lastTotalLoss(e record.Evidence, before time.Duration) time.Duration {
-	for _, f := range slices.Backward(e.Faults) {
+func lastTotalLoss(faults []record.Fault, observations []record.Observation, before time.Duration) time.Duration {
+	keptCache := func(hit record.CrashHit) bool { return hit.ProcessOnly }
+	for _, f := range slices.Backward(faults) {
 		spared := func(o record.Observation) bool { return !slices.Contains(f.Killed, o.Node) }
-		if f.From < before && f.Effect.Files == faultspec.FilesUnsynced && f.Lost != "" && len(e.Observations) > 0 &&
-			!slices.ContainsFunc(e.Observations, spared) {
+		if f.From < before && f.Effect.Files == faultspec.FilesUnsynced && f.Lost != "" && len(observations) > 0 &&
+			!slices.ContainsFunc(observations, spared) && !slices.ContainsFunc(f.CrashHits, keptCache) {
 			return f.Begun
 		}
 	}
@@ -189,8 +190,36 @@ func powerLosses(f record.Fault, e record.Evidence) (all []record.Span) {
 		if keepsDead(f) {
 			all[0] = record.Span{From: servedUntil(f, e.Ops), To: f.From}
 		}
+	} else if elected, unprotected := electionBeforeNextChange(f.From, e); unprotected {
+		all = []record.Span{{From: f.Begun, To: elected}}
 	}
 	return all
+}
+
+// electionBeforeNextChange returns when a new leader was first seen after a follower's power loss, unless the old one
+// had acknowledged a further change by then. Such a change puts the earlier ones on a quorum again. Without it, the
+// follower may help to elect a node that lacks them.
+func electionBeforeNextChange(lost time.Duration, e record.Evidence) (seen time.Duration, found bool) {
+	changed := record.Never
+	for _, op := range e.Ops[sort.Search(len(e.Ops), func(i int) bool { return e.Ops[i].Invoke >= lost }):] {
+		if op.Invoke >= changed {
+			break
+		} else if op.Outcome == history.OK && op.F.Changes() {
+			changed = min(changed, op.Return)
+		}
+	}
+	previous := map[string]record.Observation{}
+	for _, o := range e.Observations {
+		if o.Error != "" {
+			continue
+		}
+		if was, known := previous[o.Node]; known && o.Time > lost && o.Role == "leader" && was.Role != "leader" {
+			// A node that was silent for long has not led all that time.
+			return o.Time, changed > max(was.Asked, o.Time-noticeTime)
+		}
+		previous[o.Node] = o
+	}
+	return 0, false
 }
 
 // keepsDead reports whether the targets of a fault stayed dead until it was healed.

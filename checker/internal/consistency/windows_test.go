@@ -233,3 +233,32 @@ func TestALossAtAnAssumedFailoverNeedsAnotherWriter(t *testing.T) {
 		require.Len(t, Check(t.Context(), in, parse(t, "failover-loss")).Unknown, doubts, writer)
 	}
 }
+
+func TestAPowerLossInARoundSyncsItsSurvivors(t *testing.T) {
+	kill := func(at time.Duration) record.Fault {
+		return record.Fault{Attempt: record.Installed, Targets: []string{"a"}, Killed: []string{"a"}, Lost: "nothing",
+			Begun: at, From: at + 1, To: at + 2, Cleared: at + 3, Effect: record.Effect{Files: faultspec.FilesUnsynced}}
+	}
+	e := record.Evidence{Observations: []record.Observation{{Node: "a"}},
+		Faults: []record.Fault{{Actions: []record.Fault{kill(10), kill(20)}}}}
+	require.EqualValues(t, 10, Windows(e, parse(t, "unsynced-loss"), 0)[1].Synced)
+	e.Faults[0].Actions[0].CrashHits = []record.CrashHit{{Node: "a", ProcessOnly: true}}
+	require.Zero(t, Windows(e, parse(t, "unsynced-loss"), 0)[1].Synced)
+}
+
+func TestAFollowersPowerLossCountsIfItsLeaderCommitsNothingMore(t *testing.T) {
+	const s = time.Second
+	windows := func(followed, invoked, acknowledged time.Duration) []Window {
+		return Windows(record.Evidence{
+			Faults: []record.Fault{{Attempt: record.Installed, Targets: []string{"b"}, Killed: []string{"b"},
+				Begun: 10 * s, From: 11 * s, Effect: record.Effect{Files: faultspec.FilesUnsynced}}},
+			Observations: []record.Observation{{Node: "a", Role: "leader"}, {Node: "b", Role: "follower"},
+				{Node: "c", Role: "follower", Asked: followed, Time: followed}, {Node: "c", Role: "leader", Time: 20 * s}},
+			Ops: []history.Op{{F: history.Write, Outcome: history.OK, Invoke: invoked, Return: acknowledged}},
+		}, parse(t, "unsynced-loss"), 0)
+	}
+	require.Equal(t, record.Span{From: 10 * s, To: 20 * s}, windows(19*s, 12*s, 20*s)[0].Span)
+	require.Len(t, windows(19*s, 9*s, 12*s), 1, "the follower may have had that write too")
+	require.Empty(t, windows(19*s, 12*s, 19*s))
+	require.Empty(t, windows(0, 12*s, 13*s), "the successor was silent")
+}

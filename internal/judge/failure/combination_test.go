@@ -26,3 +26,12 @@ func TestASuspectedCombinationNamesWhatTheFailureKeptFromBeingObserved(t *testin
 	require.Equal(t, "n1 was the target of a combination from 1.0s, which partitioned n1, partitioned all nodes to force "+
 		"an election, and ran compact on n2 (combination="+requested+")", faults[0].action(&symptom{at: 3 * time.Second}))
 }
+
+func TestMaintenanceWithoutAResponseCanBeASuspect(t *testing.T) {
+	for outcome, unproven := range map[history.Type]bool{history.Info: false, history.Fail: true} {
+		install := nemesis.Event{Phase: nemesis.Install, Outcome: nemesis.Outcome{Result: nemesis.ResultIndeterminate,
+			Targets: []string{"n1"}, Maintenance: []nemesis.MaintenanceCall{{Node: "n1", Outcome: outcome}}}}
+		round := &nemesis.Combination{Actions: []nemesis.RoundAction{{Operation: "compact", Install: install}}}
+		require.Equal(t, unproven, scriptedActions(nemesis.Event{Outcome: nemesis.Outcome{Combination: round}})[0].unproven)
+	}
+}

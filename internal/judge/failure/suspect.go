@@ -96,8 +96,8 @@ func joinFaults(events []nemesis.Event) (faults []*fault) {
 		}
 	}
 	for _, f := range faults {
-		noEffect := f.Untested != "" && len(f.Links)+len(f.killed)+len(f.paused)+len(f.maintained()) == 0 && f.Members == nil
-		acted := len(f.hits) > 0 || f.changedMembers() || f.removed() != "" || len(f.TriggerKills) > 0
+		noEffect := f.Untested != "" && len(f.Links)+len(f.killed)+len(f.paused) == 0 && f.Members == nil
+		acted := len(f.hits) > 0 || f.changedMembers() || f.removed() != "" || len(f.TriggerKills)+len(f.maintained()) > 0
 		f.cause, f.unproven = f.findCause(), !acted && (f.Result != nemesis.ResultInstalled || noEffect)
 		f.onlyDelays = len(f.killed) == 0 && nemesis.Recorded(f.Event).Declared().Files == faultspec.FilesDelayed
 	}

@@ -33,6 +33,7 @@ type workloadControl struct {
 
 var (
 	_ nemesis.WorkloadController = (*laneView)(nil)
+	_ nemesis.LogSearcher        = (*laneView)(nil)
 	_ nemesis.WorkloadNotifier   = (*laneView)(nil)
 	_ nemesis.MaintenanceTracker = (*laneView)(nil)
 )
@@ -104,6 +105,9 @@ func (w *workloadControl) AnnounceLag(ctx context.Context, node string) {
 func (w *workloadControl) Audit(node string) {
 	w.onLoop(func(l *loop) { l.notify(workload.FaultHealed, node) })
 }
+
+// SearchLogs implements nemesis.LogSearcher.
+func (w *workloadControl) SearchLogs() { w.onLoop((*loop).searchLogs) }
 
 // Maintain implements nemesis.WorkloadController. The operation does not count as progress of the clients.
 func (w *workloadControl) Maintain(ctx context.Context, f history.F, node string) (history.Type, error) {

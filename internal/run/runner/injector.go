@@ -60,7 +60,7 @@ type injector struct {
 	watch        watchLog
 	plannedExits bool // leaders exit by themselves
 	// postpones, unless nil, reports whether a fault that is due on a cluster without faults must wait.
-	postpones func(now time.Duration) bool
+	postpones func(now time.Duration, followUp bool) bool
 
 	begun      bool      // the schedule was started
 	running    bool      // new faults may be installed
@@ -244,7 +244,7 @@ func (s *injector) startNext(l *lane, now time.Duration) time.Duration {
 	switch step, wake := s.schedule.Next(l.Lane, now); {
 	case step == nil:
 		return wake
-	case s.stuck(), s.postpones != nil && step.Planned.Follows == 0 && s.idle() && s.postpones(now):
+	case s.stuck(), s.postpones != nil && s.idle() && s.postpones(now, step.Planned.Follows != 0):
 		return now + blockedRetry
 	case !s.installing || !installsAlone(step.Fault):
 		s.install(l, step.Fault, step.Planned)

@@ -25,6 +25,9 @@ type postponer struct {
 	refused map[bool][]time.Duration
 	delay   *deadline // nil unless a fault is waiting
 	expired bool      // a delay has reached its limit, so the record already shows the outage
+
+	afterRound bool          // the latest fault was a round, whose calm ends before an outage could look suspicious
+	due        time.Duration // when the waiting fault became due
 }
 
 func (p *postponer) completed(_ workload.Op, op *history.Op) {
@@ -42,11 +45,18 @@ func (p *postponer) faulted(e nemesis.Event) {
 	if p.delay = nil; p.repeater.faults[e.ID] {
 		clear(p.refused)
 	}
+	if e.Phase == nemesis.Install && p.repeater.faults[e.ID] {
+		p.afterRound = e.Combination != nil
+	}
 }
 
-// postpones reports whether a fault that is due must wait.
-func (p *postponer) postpones(now time.Duration) bool {
-	if p.expired || !p.failing(now) {
+// postpones reports whether a fault that is due must wait. A follow-up aims at a recovery, so it does so only after a
+// round.
+func (p *postponer) postpones(now time.Duration, followUp bool) bool {
+	if p.delay == nil {
+		p.due = now
+	}
+	if p.expired || followUp && !p.afterRound || !p.failing(now) && !p.refusedInCalm(now) {
 		p.delay = nil
 		return false
 	}
@@ -69,6 +79,19 @@ func (p *postponer) failing(now time.Duration) bool {
 	}
 	return lasts(p.refused[true]) || lasts(p.refused[false]) ||
 		p.repeater.oldest(now, func(s *requests.Streak, _ *repetition) bool { return lasts(s.Tries) }) != nil
+}
+
+// refusedInCalm reports whether a kind of request was refused twice in the calm of a round, and has not succeeded since.
+func (p *postponer) refusedInCalm(now time.Duration) bool {
+	return p.afterRound && p.repeater.oldest(now, func(s *requests.Streak, _ *repetition) bool {
+		refusals := 0
+		for _, at := range s.Tries {
+			if p.repeater.excusedTill <= at && at <= p.due {
+				refusals++
+			}
+		}
+		return refusals >= 2
+	}) != nil
 }
 
 // postponeFaults makes faults wait for the end of an outage. The repeater must already be a tracker.

@@ -1,11 +1,6 @@
 package schedule
 
-import (
-	"maps"
-	"time"
-
-	"coup/history"
-)
+import "time"
 
 // calmReadTime is how long clients get to read from the victims of a round, once all have recovered.
 const calmReadTime = 500 * time.Millisecond
@@ -17,31 +12,37 @@ type calm struct {
 	active   bool
 	caughtUp bool          // the nodes had caught up before the round
 	servers  []string      // those that served then, side by side
-	common   service       // what each server did in the warm-up, so that it depends on no role
 	healthy  time.Duration // when all of that held again; 0 until then
 
-	expected map[request]bool // is shared by all calms of a run
-	patience time.Duration    // the time after which the checkers have judged a refused request
+	// expected is the result of expectedServices, which all calms of a run share.
+	expected map[string]service
+	patience time.Duration // the time after which the checkers have judged a missing service
 }
 
-// expectedRequests returns the requests that were accepted in the warm-up. If only one node accepted a type, it may
-// depend on a role, and is expected of the cluster but not of that node.
-func expectedRequests(warmUp progress) map[request]bool {
-	all, nodes := map[request]bool{}, map[history.F]int{}
-	for r, accepted := range warmUp.accepted {
-		if all[r] = accepted; accepted && r.node != "" {
-			nodes[r.f]++
+// anyNode stands for the cluster as a whole.
+const anyNode = ""
+
+// expectedServices returns what the nodes and anyNode have served in the warm-up. A service of only one node may depend
+// on its role, so it is not expected of that node.
+func expectedServices(warmUp map[string]service, oneServer bool) map[string]service {
+	var some, several service
+	for _, served := range warmUp {
+		some, several = some|served, several|some&served
+	}
+	expected := map[string]service{}
+	for node, served := range warmUp {
+		if !oneServer {
+			expected[node] = served & several
 		}
 	}
-	maps.DeleteFunc(all, func(r request, accepted bool) bool { return !accepted || r.node != "" && nodes[r.f] < 2 })
-	return all
+	expected[anyNode] = some
+	return expected
 }
 
 // newCalm returns the calm after a round, given the progress just before it.
 func newCalm(before progress, servers map[string]service) calm {
-	c := calm{active: before.writes > 0, caughtUp: before.caughtUp, common: reads | changes}
-	for node, served := range servers {
-		c.common &= served
+	c := calm{active: before.writes > 0, caughtUp: before.caughtUp}
+	for node := range servers {
 		if before.served[node] != 0 {
 			c.servers = append(c.servers, node)
 		}
@@ -53,7 +54,7 @@ func newCalm(before progress, servers map[string]service) calm {
 func (c *calm) over(since progress, now time.Duration) bool {
 	if c.active && c.healthy == 0 {
 		for _, node := range c.servers {
-			if served := since.served[node]; served == 0 || served&c.common != c.common {
+			if since.served[node] == 0 {
 				return false
 			}
 		}
@@ -62,19 +63,25 @@ func (c *calm) over(since progress, now time.Duration) bool {
 		}
 		c.healthy = now
 	}
-	return !c.active || now >= c.healthy+calmReadTime && !c.awaitsRequest(since, now)
+	return !c.active || now >= c.healthy+calmReadTime && !c.awaitsService(since, now)
 }
 
-// awaitsRequest reports whether an expected request has only been refused since the round. A correct node may do that
-// for good, such as after its shards have moved, so a run waits for the checkers only once for each request.
-func (c *calm) awaitsRequest(since progress, now time.Duration) bool {
-	for r := range c.expected {
-		if accepted, sent := since.accepted[r]; sent && !accepted {
-			if now < c.healthy+c.patience {
-				return true
-			}
-			delete(c.expected, r)
+// awaitsService reports whether an expected service has been missing since the round. A correct node may give one up,
+// such as after its shards have moved, so a run waits for the checkers only once for each.
+func (c *calm) awaitsService(since progress, now time.Duration) bool {
+	served := map[string]service{}
+	for node, kinds := range since.served {
+		served[node] |= kinds
+		served[anyNode] |= kinds
+	}
+	for node, kinds := range served {
+		if c.expected[node]&^kinds == 0 {
+			continue
 		}
+		if now < c.healthy+c.patience {
+			return true
+		}
+		c.expected[node] &= kinds
 	}
 	return false
 }

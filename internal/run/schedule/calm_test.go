@@ -1,6 +1,8 @@
 package schedule
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -74,48 +76,26 @@ func TestTheFirstCalmWaitsForTheServersOfTheWarmUp(t *testing.T) {
 	require.ElementsMatch(t, []string{"n1", "n2"}, p.calm.servers)
 }
 
-func TestTheCalmWaitsForEachKindThatAllNodesServed(t *testing.T) {
-	serving := func(n1, n2 []history.F) progress {
-		p := newProgress(0)
-		for node, kinds := range map[string][]history.F{"n1": n1, "n2": n2} {
-			for _, f := range kinds {
-				p.completed(&history.Op{Asked: node, F: f, Outcome: history.OK})
+func TestTheCalmLetsTheCheckersJudgeAMissingService(t *testing.T) {
+	play := func(p *pacer, nodes string) { // a word for each node, with a letter for each transaction
+		for i, kinds := range strings.Fields(nodes) {
+			for _, kind := range kinds {
+				p.completed(&history.Op{Asked: fmt.Sprint("n", i), F: history.Txn, Outcome: history.OK,
+					In: history.ListOf(history.ListOf(history.Text(kind), history.Text("k"), history.Int(1)))}, 0)
 			}
-		}
-		return p
-	}
-	ends := func(before, after progress) bool {
-		c := newCalm(before, before.served)
-		return c.over(after, time.Minute) || c.over(after, time.Hour)
-	}
-	both := []history.F{history.Read, history.Write}
-	require.True(t, ends(serving(both, both), serving(both, both)))
-	require.False(t, ends(serving(both, both), serving(both, both[:1])))
-	require.False(t, ends(serving(both, both), serving(both, both[1:])))
-	require.True(t, ends(serving(both, both[:1]), serving(both[:1], both)), "a primary and its replica have swapped")
-}
-
-func TestTheCalmLetsTheCheckersJudgeARefusedRequest(t *testing.T) {
-	nodes := []string{"n1", "n2", "n3"}
-	play := func(p *pacer, swappers []string) {
-		for _, node := range nodes {
-			p.completed(&history.Op{Asked: node, F: history.Write, Outcome: history.OK}, 0)
-			p.completed(&history.Op{Asked: node, F: history.CAS, Outcome: history.Fail}, 0)
-		}
-		for _, node := range swappers {
-			p.completed(&history.Op{Asked: node, F: history.CAS, Outcome: history.OK}, 0)
 		}
 	}
 	for name, c := range map[string]struct {
-		before, after []string
+		before, after string
 		waits         bool
 	}{
-		"as before":       {nodes[:2], nodes[:2], false},
-		"one node fewer":  {nodes[:2], nodes[:1], true},
-		"another primary": {nodes[:1], nodes[2:], false},
-		"no node":         {nodes[:1], nil, true},
+		"as before":             {"rw rw r", "rw rw r", false},
+		"one writer fewer":      {"rw rw r", "rw r r", true},
+		"one reader fewer":      {"rw rw", "rw w", true},
+		"another primary":       {"rw r", "r rw", false},
+		"a read-only sole node": {"rw", "r", true},
 	} {
-		p := newPacer(Spec{}, Run{})
+		p := newPacer(Spec{}, Run{SettleTimeout: time.Minute})
 		play(&p, c.before)
 		p.Begin(Baseline{})
 		for _, waits := range []bool{c.waits, false} {
@@ -124,8 +104,8 @@ func TestTheCalmLetsTheCheckersJudgeARefusedRequest(t *testing.T) {
 				Combination: new(nemesis.Combination)}}, 0)
 			play(&p, c.after)
 			require.False(t, p.calm.over(p.progress, time.Second))
-			require.Equal(t, waits, !p.calm.over(p.progress, p.outage()), name)
-			require.True(t, p.calm.over(p.progress, time.Second+p.outage()), name)
+			require.Equal(t, waits, !p.calm.over(p.progress, time.Minute+p.outage()), name)
+			require.True(t, p.calm.over(p.progress, time.Hour), name)
 		}
 	}
 }

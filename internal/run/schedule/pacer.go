@@ -35,7 +35,7 @@ type pacer struct {
 	lastOK   time.Duration      // when an operation last succeeded
 	ok, all  int                // successful and completed operations
 	servers  map[string]service // the nodes that served clients concurrently before the first fault
-	expected map[request]bool   // see expectedRequests
+	expected map[string]service // in each calm
 
 	extension time.Duration // the part of the overtime that counts as duration; see reserveBacklogTime
 }
@@ -61,7 +61,7 @@ func (p *pacer) Begin(b Baseline) {
 	if !b.OneServer && !p.spec.Background {
 		p.servers = p.progress.served
 	}
-	p.expected = expectedRequests(p.progress)
+	p.expected = expectedServices(p.progress.served, b.OneServer)
 	p.start, p.failover = b.Start, max(p.run.Traits.Failover, initialFailover)
 	p.progress.since, p.progress.served = b.Now, map[string]service{}
 }
@@ -109,7 +109,7 @@ func (p *pacer) Injected(l *Lane, e nemesis.Event, _ time.Duration) {
 			before.served = p.servers
 		}
 		p.calm = newCalm(before, p.servers)
-		p.calm.expected, p.calm.patience = p.expected, p.outage()
+		p.calm.expected, p.calm.patience = p.expected, p.outageAfterRound()
 	}
 	p.previous, p.targets[e.ID], p.progress = e, e.Targets, newProgress(e.End+p.hold.AtLeast)
 	p.window, p.tested = checker.CoverageRow{Fault: e.Fault, KeepsQuorum: p.plans[e.Fault].KeepsQuorum, Windows: 1,

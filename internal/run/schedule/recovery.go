@@ -17,20 +17,12 @@ const (
 	changes
 )
 
-// A request is a type of operation at a node, or at any node if that is empty.
-type request struct {
-	node string
-	f    history.F
-}
-
 // progress records the activity of clients and nodes since a point in time.
 type progress struct {
 	since  time.Duration
 	ok     int
 	writes int
 	served map[string]service // what has succeeded at each node
-	// accepted tells whether a request was accepted at least once. It omits refusals by nodes that did not serve yet.
-	accepted map[request]bool
 	// applied is the highest applied index in the first round of observations, which all nodes must reach.
 	applied  uint64
 	observed bool // there was such a round
@@ -38,24 +30,18 @@ type progress struct {
 }
 
 func newProgress(since time.Duration) progress {
-	return progress{since: since, served: map[string]service{}, accepted: map[request]bool{}}
+	return progress{since: since, served: map[string]service{}}
 }
 
 func (p *progress) completed(op *history.Op) {
-	if op.Invoke < p.since {
-		return
-	}
-	if refused := requests.Refused(op); !refused || p.served[op.Asked] != 0 {
-		for _, r := range []request{{op.Asked, op.F}, {"", op.F}} {
-			p.accepted[r] = p.accepted[r] || !refused
-		}
-	}
-	if op.Outcome != history.OK {
+	if op.Invoke < p.since || op.Outcome != history.OK {
 		return
 	}
 	p.ok++
 	if op.F.Changes() {
 		p.writes++
+	}
+	if requests.Changes(op) { // unlike a transaction that only reads
 		p.served[op.Asked] |= changes
 	} else {
 		p.served[op.Asked] |= reads
@@ -108,4 +94,9 @@ func (p *pacer) serving(now time.Duration, nodes []string) bool {
 // outage is slightly longer than the time without progress that the availability checker allows.
 func (p *pacer) outage() time.Duration {
 	return checker.MaxGap + 2*p.run.Traits.Failover + 2*p.run.OpTimeout
+}
+
+// outageAfterRound is like outage, but includes the time that is excused for the recovery from a round.
+func (p *pacer) outageAfterRound() time.Duration {
+	return p.outage() + p.run.SettleTimeout + max(p.run.Traits.Restart(p.spec.Nodes), p.run.Traits.Start)
 }

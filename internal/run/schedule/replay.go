@@ -92,8 +92,7 @@ func (r *replay) calming(now time.Duration) bool {
 
 // givesUp reports whether the calm has lasted so long that the final checks must decide.
 func (r *replay) givesUp(now time.Duration) bool {
-	limit := r.outage() + r.run.SettleTimeout + max(r.run.Traits.Restart(r.spec.Nodes), r.run.Traits.Start)
-	r.stuck = r.calming(now) && r.calm.healthy == 0 && now-r.progress.since > limit
+	r.stuck = r.calming(now) && r.calm.healthy == 0 && now-r.progress.since > r.outageAfterRound()
 	return r.stuck
 }
 

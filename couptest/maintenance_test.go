@@ -109,7 +109,11 @@ func compactStore(ctx context.Context, at cluster.Node, _ []cluster.Node) error 
 }
 
 func (s rewritingStore) run(t *testing.T, faults string, m Maintenance) exactreplay.Outcome {
-	done, _ := simulateOnce(t, Plan{Nodes: 1, Faults: faults, Seed: 1, Rate: 30, Duration: 20 * time.Second,
+	return s.runFor(t, 20*time.Second, faults, m)
+}
+
+func (s rewritingStore) runFor(t *testing.T, duration time.Duration, faults string, m Maintenance) exactreplay.Outcome {
+	done, _ := simulateOnce(t, Plan{Nodes: 1, Faults: faults, Seed: 1, Rate: 30, Duration: duration,
 		Results: t.TempDir(), System: &Server{SystemName: "store", Ask: queryStore, Operations: []string{"read", "write"},
 			Maintenance: []Maintenance{m}}}, s.start)
 	require.Empty(t, done.Error)
@@ -177,7 +181,7 @@ func TestMaintenanceWithoutAnEffectIsNotTested(t *testing.T) {
 	for faults, want := range map[string]checker.Verdict{
 		"default,compact": checker.Inconclusive, "default": checker.Pass,
 	} {
-		done := rewritingStore{}.run(t, faults, ignored)
+		done := rewritingStore{}.runFor(t, time.Minute, faults, ignored) // maintenance follows the first rounds
 		require.Equal(t, want, done.Verdict, "%v", done.Reasons)
 		require.NotContains(t, fmt.Sprint(done.Scope.Injected), "compact")
 		require.Contains(t, strings.Join(done.Scope.Notes, " "), "no visible effect")

@@ -121,6 +121,18 @@ func TestWithoutRolesOnlyClientsShowThatAnOutageBlockedHealing(t *testing.T) {
 	require.True(t, BlockedByOutage(e, *f, options))
 }
 
+func TestALeaderThatCommitsNothingBlocksHealing(t *testing.T) {
+	e, options := twoKills(), Options{Members: []string{"n1", "n2", "n3"}}
+	f := &e.Faults[1]
+	f.Healing, f.Cleared, f.Voters = record.NotHealed, record.Never, options.Members
+	e.Timeline.End = at(100_000)
+	e.Observations = []record.Observation{{Node: "n1", Role: "leader"}, {Node: "n2"}, {Node: "n3"}}
+	e.Ops = append(e.Ops, history.Op{F: history.Read, Outcome: history.Fail, Invoke: at(90_000), Return: at(90_001)})
+	require.False(t, BlockedByOutage(e, *f, options), "no write was tried")
+	e.Ops[len(e.Ops)-1].F = history.Write
+	require.True(t, BlockedByOutage(e, *f, options))
+}
+
 func TestAnOutageThatARestartEndsDoesNotPassSilently(t *testing.T) {
 	for name, c := range map[string]struct {
 		from, to int // the outage; the fault is active from 10 to 24 s

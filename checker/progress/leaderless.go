@@ -10,8 +10,8 @@ import (
 	"coup/internal/judge/duty"
 )
 
-// BlockedByOutage reports whether a membership change could not be undone because a healthy cluster had no leader for
-// the last Options.MaxGap of the run. That is a failure of the system, and not of coup.
+// BlockedByOutage reports whether a membership change could not be undone because a healthy cluster had no working
+// leader for the last Options.MaxGap of the run. That is a failure of the system, and not of coup.
 func BlockedByOutage(e record.Evidence, f record.Fault, options Options) bool {
 	last := lastGap(e, options)
 	if f.Healing != record.NotHealed || f.Voters == nil || !e.Complete() || f.To > last.From ||
@@ -25,6 +25,9 @@ func BlockedByOutage(e record.Evidence, f record.Fault, options Options) bool {
 	}
 	// The voters may be the original ones, the changed ones, or anything between.
 	nodes := slices.Compact(slices.Sorted(slices.Values(slices.Concat(options.Members, f.Voters, f.Targets))))
+	end := hist.LastEvent(e.Ops)
+	tried := record.Span{From: end - last.Length(), To: end}
+	commitsNothing := f.To <= tried.From && lastWriteOutage(e.Ops, tried) == tried
 	var down []string
 	hadLeader := false
 	for _, node := range nodes {
@@ -35,7 +38,7 @@ func BlockedByOutage(e record.Evidence, f record.Fault, options Options) bool {
 				seen, hadLeader = true, hadLeader || leads
 			}
 		}
-		if leads {
+		if leads && !commitsNothing {
 			return false
 		}
 		if !seen || e.Silent(node, last) {
@@ -43,7 +46,7 @@ func BlockedByOutage(e record.Evidence, f record.Fault, options Options) bool {
 		}
 	}
 	// If the nodes report no roles, only the clients can tell, and they may stop before the last attempts to heal.
-	refused := lastWriteOutage(e.Ops, record.Span{From: f.Begun, To: hist.LastEvent(e.Ops)})
+	refused := lastWriteOutage(e.Ops, record.Span{From: f.Begun, To: end})
 	return (hadLeader || refused.Length() >= last.Length()/2) &&
 		duty.Serving(nodes, []record.Fault{{Down: down, Voters: f.Voters}, {Voters: options.Members}}) != nil
 }
@@ -57,7 +60,7 @@ func (a *availability) blockedHealing() {
 	for _, f := range a.evidence.Faults {
 		if last := lastGap(a.evidence, a.options); BlockedByOutage(a.evidence, f, a.options) {
 			a.report(record.Anomaly{Kind: record.AnomalyOutage, Since: last.From}, last,
-				"No leader was seen from %s to %s although a quorum responded, so %s could not be healed.",
+				"No working leader was seen from %s to %s although a quorum responded, so %s could not be healed.",
 				hist.Time(last.From), hist.Time(last.To), faultname.Printed(f.Name))
 		}
 	}

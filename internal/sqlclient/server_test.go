@@ -66,7 +66,7 @@ func newServer(t testing.TB, protocol Protocol) *server {
 func (s *server) command(program string, arguments ...string) *exec.Cmd {
 	c := exec.Command(program, arguments...)
 	c.Dir, c.SysProcAttr = s.dir, &syscall.SysProcAttr{}
-	c.Env = append(c.Environ(), "TMPDIR="+s.dir) // at startup, MariaDB deletes all temporary tables there
+	c.Env = append(c.Environ(), "TMPDIR="+s.dir)                              // at startup, MariaDB deletes all temporary tables there
 	if nobody, err := user.Lookup("nobody"); os.Getuid() == 0 && err == nil { // both products refuse to run as root
 		id, _ := strconv.Atoi(nobody.Uid)
 		c.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(id), Gid: uint32(id)}

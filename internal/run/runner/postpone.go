@@ -81,7 +81,7 @@ func (p *postponer) failing(now time.Duration) bool {
 		p.repeater.oldest(now, func(s *requests.Streak, _ *repetition) bool { return lasts(s.Tries) }) != nil
 }
 
-// refusedInCalm reports whether a kind of request was refused twice in the calm of a round, and has not succeeded since.
+// refusedInCalm reports whether a kind of request was refused twice after a round, and has not succeeded since.
 func (p *postponer) refusedInCalm(now time.Duration) bool {
 	return p.afterRound && p.repeater.oldest(now, func(s *requests.Streak, _ *repetition) bool {
 		refusals := 0

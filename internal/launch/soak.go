@@ -43,7 +43,9 @@ func (r *Run) Soak(e testbed.Environment, observer runner.Observer, s soak.Soak)
 		Command: r.commandLine(), Version: version.Self(), Known: r.Known,
 	}
 	s.Alive = func(status string) { process.Notify("READY=1\nWATCHDOG=1\nSTATUS=" + status) }
-	r.Skipped = append(r.Skipped, s.LeftOut()...)
+	if s.Resume == "" || len(r.Skipped) == 0 { // otherwise LoadSoak has restored them
+		r.Skipped = append(r.Skipped, s.LeftOut()...)
+	}
 	s.Skipped = r.Skipped
 	return s
 }
@@ -139,7 +141,7 @@ func (r *Run) LoadSoak(ctx context.Context, dir string) (e testbed.Environment, 
 			return e, recorded, refuse(err)
 		}
 	}
-	r.Options, r.Known = o, recorded.Origin.Known
+	r.Options, r.Known, r.Skipped = o, recorded.Origin.Known, recorded.Skipped
 	if e, err = r.Testbed.ChooseFor(ctx, info.Environment, r.System); err != nil {
 		return e, recorded, err
 	}

@@ -16,6 +16,7 @@ import (
 	"coup/internal/present/report"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
+	"coup/nemesis"
 )
 
 // Exists reports whether dir holds a soak that can be checked again.
@@ -24,14 +25,19 @@ func Exists(dir string) bool {
 	return err == nil
 }
 
-// Recorded returns the run information and window settings with which the soak in dir started.
+// Recorded returns the run information, window settings and skipped faults with which the soak in dir started.
 func Recorded(dir string) (rundir.Info, Soak, error) {
 	lines, err := readRecords(filepath.Join(dir, rundir.FileWindows))
 	if err != nil {
 		return rundir.Info{}, Soak{}, err
 	}
 	begun := lines[0].Begun
-	return begun.Info, Soak{Window: begun.Window, Always: begun.Always, Origin: begun.Origin}, nil
+	s := Soak{Window: begun.Window, Always: begun.Always, Origin: begun.Origin}
+	for _, f := range begun.Info.Scope.Skipped {
+		left := nemesis.LeftOut{Fault: nemesis.Fault{Name: f.Fault}, Reason: errors.New(f.Reason)}
+		s.Skipped = append(s.Skipped, left)
+	}
+	return begun.Info, s, nil
 }
 
 // Check checks a soak from the records in its directory, even if it was killed, and rewrites its report. It checks
@@ -118,6 +124,8 @@ func (s Soak) resume(ctx context.Context) (_ *soaking, err error) {
 	}
 	now := time.Now()
 	k.begun, k.first = now.Add(-k.report.Took), k.recorded+1
+	k.course.Truncate(k.report.Took) // the repeat of an interrupted window takes its place on the time axis
+	k.unwritten = errors.Join(k.unwritten, k.course.Store(s.Resume))
 	k.report.Resumed++
 	k.addOutsideWindows(judge.Lasting(rest.Reasons()))
 	if err := k.appendRecord(record{Resumed: &resumeRecord{At: now, Begun: k.begun, Remainder: rest}}); err != nil {

@@ -12,6 +12,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/exits"
+	"coup/internal/present/report"
 )
 
 // resumeAndEnd resumes a recorded soak, ends it at once, and returns its verdict. A later check must agree.
@@ -102,4 +103,29 @@ func TestAnInterruptedOpeningIsRepeated(t *testing.T) {
 		require.NoError(t, again.mark.Close())
 		require.Equal(t, !early, again.hasOpened())
 	}
+}
+
+// Catches a chart that draws an interrupted window and its repeat on top of each other.
+func TestResumingRemovesTheInterruptedWindowFromTheChart(t *testing.T) {
+	k := soakDir(t, windowRecord{}, windowRecord{Early: true})
+	e := checker.Evidence{Ops: []history.Op{{Return: 59 * time.Second, Outcome: history.OK}}}
+	var want report.Course
+	want.Add(e, 0)
+	k.course.Add(e, 0)
+	k.course.Add(e, time.Minute)
+	require.NoError(t, k.course.Store(k.report.Dir))
+	resumeAndEnd(t, k)
+	require.Equal(t, want, report.LoadCourse(k.report.Dir))
+}
+
+func TestSkippedFaultsAreRestored(t *testing.T) {
+	k := &soaking{report: newReport(t.TempDir())}
+	begun := startRecord{Window: time.Minute}
+	begun.Info.Scope.Skipped = []checker.SkippedFault{{Fault: "delay", Reason: "needs netem"}}
+	require.NoError(t, k.appendRecord(record{Begun: &begun}))
+	_, s, err := Recorded(k.report.Dir)
+	require.NoError(t, err)
+	require.Len(t, s.Skipped, 1)
+	require.Equal(t, "delay", s.Skipped[0].Fault.Name)
+	require.EqualError(t, s.Skipped[0].Reason, "needs netem")
 }

@@ -96,6 +96,16 @@ func (c *Course) Add(run checker.Evidence, at time.Duration) {
 	}
 }
 
+// Truncate removes the stretches that begin at or after end. A stretch that spans end cannot be split, and is kept.
+func (c *Course) Truncate(end time.Duration) {
+	for i := range c.Stretches {
+		if time.Duration(i)*c.Width >= end {
+			c.Stretches = c.Stretches[:i]
+			return
+		}
+	}
+}
+
 // stretch returns the stretch that contains a time, and creates it if necessary.
 func (c *Course) stretch(at time.Duration) *stretch {
 	c.Width = cmp.Or(c.Width, shortest)

@@ -7,16 +7,30 @@ import (
 	"coup/internal/format"
 )
 
-// InMarkdown escapes text so that Markdown shows it literally, on one line, with no markup, link or image.
+// InMarkdown escapes text so that Markdown shows it literally, on one line, with no markup, link or image. The
+// exception is a part between backquotes, which is shown as code, as in WithCode. Such a part must not contain markup
+// or a column separator, so that it is harmless even if the surrounding Markdown breaks the code span.
 func InMarkdown(text string) string {
-	text = inlineMarkup.Replace(strings.TrimSpace(format.Readable(text)))
-	text = underscores.ReplaceAllStringFunc(text, func(match string) string {
+	text = strings.TrimSpace(format.Readable(text))
+	var b strings.Builder
+	end := 0
+	for _, at := range quotedCode.FindAllStringSubmatchIndex(text, -1) {
+		if code := text[at[2]:at[3]]; cell(inlineMarkup.Replace(code)) == code {
+			b.WriteString(escapeInline(text[end:at[0]]) + codeSpan(code))
+			end = at[1]
+		}
+	}
+	return listMarker.ReplaceAllString(b.String()+escapeInline(text[end:]), `$1\$2$3`)
+}
+
+// escapeInline escapes the markup that can occur anywhere in a line.
+func escapeInline(text string) string {
+	return underscores.ReplaceAllStringFunc(inlineMarkup.Replace(text), func(match string) string {
 		if match[0] != '_' && match[len(match)-1] != '_' {
 			return match // an underscore inside a word, as in not_leader, is not markup
 		}
 		return strings.ReplaceAll(match, "_", `\_`)
 	})
-	return listMarker.ReplaceAllString(text, `$1\$2$3`)
 }
 
 var (

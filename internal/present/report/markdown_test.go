@@ -11,10 +11,22 @@ func TestMarkdownShowsTextLiterally(t *testing.T) {
 		"not_leader at 1.5 s":    "not_leader at 1.5 s",
 		"**bold** _it_ ~~gone~~": `\*\*bold\*\* \_it\_ \~\~gone\~\~`,
 		"![x](http://a) <b>":     `!\[x](http\://a) &lt;b&gt;`,
-		"# title `code` \\[":     "\\# title \\`code\\` \\\\\\[",
+		"# title `code` \\[":     "\\# title `code` \\\\\\[",
 		"- item":                 `\- item`,
 		"12. item":               `12\. item`,
 		"---":                    `\---`,
+	} {
+		require.Equal(t, want, InMarkdown(text))
+	}
+}
+
+func TestMarkdownShowsOnlyPlainCodeAsCode(t *testing.T) {
+	for text, want := range map[string]string{
+		"`log` and `_wal/1.db`": "`log` and `_wal/1.db`",
+		"`a` <b> `c":            "`a` &lt;b&gt; \\`c",
+		"\\`a`":                 "\\\\`a`",
+		"`a|b`":                 "\\`a|b\\`",
+		"`<b>` `![x](y)`":       "\\`&lt;b&gt;\\` \\`!\\[x](y)\\`",
 	} {
 		require.Equal(t, want, InMarkdown(text))
 	}

@@ -37,9 +37,13 @@ start command in coup.toml. No file is ever overwritten.`,
 			} else if err != nil {
 				return err
 			}
+			width := 0
+			for _, f := range files {
+				width = max(width, len(f.Path))
+			}
 			var text strings.Builder
 			for _, f := range files {
-				fmt.Fprintf(&text, "wrote %-16s %s\n", f.Path, f.Purpose)
+				fmt.Fprintf(&text, "wrote %-*s  %s\n", width, f.Path, f.Purpose)
 			}
 			if options.Protocol != "" {
 				fmt.Fprintf(&text, "\nPut your server's command in the key start of %s.", scaffold.SystemFile)

@@ -56,7 +56,7 @@ var guides = map[string]string{
 	"coup report":  "../guides/reproduce.md",
 	"coup run":     "../guides/your-system.md",
 	"coup runs":    "../guides/results.md#list-runs",
-	"coup soak":    "../guides/ci.md#soak-tests",
+	"coup soak":    "../guides/leader-suicide-soak.md",
 	"coup systems": "../guides/catalogue.md",
 }
 

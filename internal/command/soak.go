@@ -159,7 +159,8 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e testbed.Environment, err error) 
 	}
 	whole := f.Options.Duration
 	if whole < f.window {
-		return e, cli.Usagef("--duration: %v is shorter than one window of %v", whole, f.window)
+		return e, cli.Usagef("--duration: %v is shorter than one window of %v: increase it, or decrease --window",
+			whole, f.window)
 	}
 	f.Options.Duration = f.window // all named faults must fit into one window
 	if f.faults.File == "" && !cmd.Flags().Changed("faults") && fixedScheduleFlag(cmd) != "" {

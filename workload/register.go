@@ -165,10 +165,13 @@ func (g *Registers) Written() []string {
 	return keys
 }
 
+// burstWritePercent leaves room for a few swaps in a burst, whose absence would count as an outage.
+const burstWritePercent = 97
+
 // choose chooses the next operation and its key at random.
 func (g *Registers) choose(int) Op {
 	switch roll := g.random.IntN(100); {
-	case g.burst, g.focus != "":
+	case g.burst && roll < burstWritePercent, g.focus != "":
 		return g.change(history.Write)
 	case roll < readPercent:
 		return g.operation(g.active[g.random.IntN(len(g.active))], history.Read)

@@ -195,6 +195,13 @@ func TestABurstWritesAtAHigherRate(t *testing.T) {
 	require.InEpsilon(t, changes[0], changes[2], 0.25)
 }
 
+func TestSwapsSucceedInABurst(t *testing.T) {
+	ops, _ := (&replicated{notices: map[time.Duration]Notice{0: {Kind: BurstBegan}}}).run(t, full(1), 3*time.Second)
+	require.True(t, slices.ContainsFunc(ops, func(op history.Op) bool {
+		return op.F == history.CAS && op.Outcome == history.OK && op.Invoke > time.Second && op.Invoke < 2*time.Second
+	}))
+}
+
 func TestAFocusSendsTheWritersToTheLeaderAndStillWritesAtItsSuccessor(t *testing.T) {
 	const began, elected, ended = 2 * time.Second, 2500 * time.Millisecond, 3 * time.Second
 	c := &replicated{notices: map[time.Duration]Notice{

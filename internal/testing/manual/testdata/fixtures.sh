@@ -83,6 +83,7 @@ interrupted_batch() {
 shards() {
   printf 'budget = "1m"\n[[cells]]\ncommand = "sweep"\nseeds = 2\nnodes = [3, 5]\nops = [500, 600, 700, 800]\n' \
     >eight.toml
+  echo 'system = "raftnode"' >>eight.toml
   for i in $(seq 8); do coup batch --profile eight.toml --shard "$i/8" --results "shard-$i"; done
 }
 

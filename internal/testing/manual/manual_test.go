@@ -22,9 +22,10 @@ const root = "../../.."
 
 var (
 	// program matches the start of a command. Tests in cmd/raftnode run the commands of raftnode's manual.
-	program = `(?:(?:\S*bin/)?(?:coup|make|measure|sim\.test|peers) [a-z-]|go (?:run|test|build|mod) |git bisect |sudo docs/)`
+	program = `(?:(?:\S*bin/)?(?:coup|make|measure|sim\.test|peers) [a-z-]|go (?:run|test|build|mod|install) |` +
+		`git bisect |sudo docs/)`
 	// inBlock matches a command in an indented block or in a workflow, and inSpan one in a code span.
-	inBlock = `^(?:    |\s+- run: )((?:\$ )?(?:\S*machines \d |.*\| |[A-Z]+=\S+ )*` + program + `.*)$`
+	inBlock = `^(?:    |\s+- run: )((?:\$ )?(?:\S*machines \d |.*\| |[A-Z_]+=\S+ )*` + program + `.*)$`
 	inSpan  = "`((?:[A-Z]+=\\S+ )?(?:bin/)?coup\\s[a-z]+\\s[^`]+)`"
 	command = regexp.MustCompile("(?m)" + inBlock + "|" + inSpan)
 

@@ -81,6 +81,7 @@ var rules = []rule{
 	// The findings run as printed. A coup command may miss its bug, but a script must show it.
 	{match: `findings/.*: coup run `, exits: []int{0, 1, 2, 3}, prints: `(?m)^(PASS|VIOLATION|INCONCLUSIVE|UNAVAILABLE) `},
 	{match: `nats-vote.md: coup run `, add: "--duration 1m", partly: "the bug takes hours to show"},
+	{match: `findings/.*: coup run .*--keep-going --duration`, add: "--duration 1m", partly: "it is a long search"},
 	{match: `: sudo docs/findings/`, needs: "as_root true", replace: []string{"sudo ", `shows_bug "$ROOT"/`}},
 	{match: `findings/(README.md|tarantool-)`, needs: "installed tarantool"},
 	{match: `findings/openldap-`, needs: "installed openldap"},
@@ -115,8 +116,9 @@ var rules = []rule{
 		`-seeds 2`, `-bugs lease-in-ticks -seeds 1`, `-first 4`, `-bugs snapshot-not-synced -seeds 1`},
 		add: "BASELINE=HEAD DURATION=20s"},
 	{match: `make benchmark #`, add: `MEASURE="-bugs lease-in-ticks -seeds 1"`},
-	{match: `benchmark.md: (go|\S*bin/)`, in: "benchmark"},
+	{match: `benchmark.md: (go|\S*bin/)`, unless: `BenchmarkEntries`, in: "benchmark"},
 	{match: `benchmark.md: \.\./bin/coup`, exits: mayViolate},
+	{match: `benchmark.md: .*--stop-at-violation`, add: "--duration 2m --rate 200 --interval 7s", exits: violation},
 	{match: `bin/measure`, add: "-bugs snapshot-not-applied -seeds 1", prints: "snapshot-not-applied"},
 	{match: `bin/sim.test -test`, add: "-budget 2s", prints: "PASS"},
 	{match: `bin/peers`, fixture: "make peers && mkdir profiles", replace: []string{"DIR", "profiles"},

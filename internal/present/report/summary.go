@@ -8,7 +8,6 @@ import (
 	"text/template"
 
 	"coup/checker"
-	"coup/checker/record"
 	"coup/internal/faultname"
 	"coup/internal/format"
 	"coup/internal/run/rundir"
@@ -29,13 +28,9 @@ var summaries = template.Must(template.New("").Funcs(template.FuncMap{
 	"section": func(title string, rows [][]string) string {
 		return fmt.Sprintf("## %s\n\n%s\n", title, docgen.Table(rows))
 	},
-	"table": func(rows [][]string) string {
-		return docgen.Table(format.Texts(rows, func(text string) string { return cell(InMarkdown(text)) }))
-	},
-	"membership": func(faults []checker.Fault) [][]string { return format.Texts(membershipTable(faults), cell) },
-	"failovers":  func(all []checker.Failover) [][]string { return format.Texts(Failovers(all), cell) },
-	"endpoints":  func(all []record.Endpoint) [][]string { return format.Texts(endpointsTable(all), cell) },
-	"code":       codeSpan, "codeBlock": CodeBlock,
+	"table":      func(rows [][]string) string { return docgen.Table(format.Texts(rows, InMarkdown)) },
+	"membership": membershipTable, "failovers": Failovers, "endpoints": endpointsTable,
+	"code": codeSpan, "codeBlock": CodeBlock,
 }).ParseFS(summaryTexts, "*.tmpl"))
 
 // writeSummary writes the Markdown summary for a CI job's page. parts is the table of runs in a series, or nil for a

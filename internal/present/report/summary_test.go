@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/run/rundir"
 )
 
@@ -65,4 +66,12 @@ func TestReportsNameTheSystem(t *testing.T) {
 	require.Contains(t, page.String(), "<title>INCONCLUSIVE: run of orders-db on netns")
 	require.NoError(t, writeJUnit(&junit, info, report))
 	require.Contains(t, junit.String(), `<testsuite name="coup.run.netns.orders-db" tests="1" failures="0" errors="1"`)
+}
+
+// Catches a column separator that is escaped twice, which leaves a backslash or splits the cell.
+func TestSummaryEscapesColumnSeparatorsOnce(t *testing.T) {
+	info := rundir.Info{Endpoints: []record.Endpoint{{Node: "n1", URL: "a|b\nc"}}}
+	var summary strings.Builder
+	require.NoError(t, writeSummary(&summary, info, checker.Evidence{}, checker.Report{}, nil))
+	require.Contains(t, summary.String(), `| n1 | writer | a\|b c |`)
 }

@@ -59,7 +59,7 @@ func (t *Terminal) failures(r checker.Report) (passages []passage) {
 		if f.Known != "" {
 			title += " [known]"
 		}
-		heading := newPassage(t.Hanging(title, 0), 2, essential)
+		heading := prose(t.Hanging(title, 0), 2, essential)
 		for j, line := range heading.lines {
 			heading.lines[j] = "  " + t.Paint(Bold, line)
 		}
@@ -84,7 +84,7 @@ func (t *Terminal) failures(r checker.Report) (passages []passage) {
 			if j == 0 || line.Label == "signature" || line.Label == "includes" { // the first line has the main suspect
 				least = 3
 			}
-			passages = append(passages, newPassage(t.failureLine(line), least, useful))
+			passages = append(passages, prose(t.failureLine(line), least, useful))
 		}
 		if f.In != "" {
 			passages = append(passages, whole(t.failureLine(report.FailureLine{Label: "run", Text: filepath.FromSlash(f.In)})))

@@ -13,6 +13,7 @@ type passage struct {
 	lines []string
 	least int  // how many lines are always shown; with 0, it is shown whole or not at all
 	rank  rank // passages of a lower rank get the spare lines first
+	prose bool // it is shortened at its end, because a gap would interrupt a sentence
 }
 
 type rank int
@@ -25,7 +26,14 @@ const (
 
 func newPassage(text string, least int, r rank) passage {
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
-	return passage{lines, min(least, len(lines)), r}
+	return passage{lines: lines, least: min(least, len(lines)), rank: r}
+}
+
+// prose returns a passage that is read from its start, unlike a proof or a traceback.
+func prose(text string, least int, r rank) passage {
+	p := newPassage(text, least, r)
+	p.prose = true
+	return p
 }
 
 // whole returns a passage that is never shortened.
@@ -72,7 +80,7 @@ func (p passage) shortened(n int) []string {
 	if n == len(p.lines) {
 		return p.lines
 	}
-	if n <= 3 {
+	if p.prose || n <= 3 {
 		last := p.lines[n-1]
 		if end := strings.LastIndex(last[:max(0, len(last)-3)], " "); end > len(last)/2 &&
 			!strings.Contains(last[end:], paintEnds) {

@@ -46,14 +46,14 @@ func (t *Terminal) scopePassages(r checker.Report) (all []passage) {
 		switch text := t.scopeLine(line); {
 		case r.Verdict != checker.Pass && len(r.DistinctFailures) > 0:
 			if line.Label == "injected" {
-				all = append(all, newPassage(text, 1, optional))
+				all = append(all, prose(text, 1, optional))
 			}
 		case line.Label == "note":
-			all = append(all, newPassage(text, 0, useful))
+			all = append(all, prose(text, 0, useful))
 		case line.Label == "skipped":
-			all = append(all, newPassage(text, 1, optional))
+			all = append(all, prose(text, 1, optional))
 		case line.Label != "checked" && line.Label != record.NoteSchedule: // the counts of faults say as much
-			all = append(all, newPassage(text, 1, useful))
+			all = append(all, prose(text, 1, useful))
 		}
 	}
 	return all

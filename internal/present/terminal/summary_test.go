@@ -70,6 +70,21 @@ func TestABriefRunFitsOnOneScreen(t *testing.T) {
 	}
 }
 
+// Catches a sentence that an omission interrupts, and that then goes on.
+func TestSentencesAreShortenedAtTheirEnd(t *testing.T) {
+	long := "Beginning " + strings.Repeat("many words ", 300) + "ending."
+	for name, r := range map[string]checker.Report{
+		"title": {Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Title: long}}},
+		"suspect": {Verdict: checker.Violation,
+			DistinctFailures: []checker.Failure{{Suspects: []checker.Suspect{{Text: long}}}}},
+		"scope": {Verdict: checker.Pass, Scope: &checker.Scope{SkippedChecks: []string{long}}},
+	} {
+		summary := (&Terminal{Brief: true, Width: func() int { return 80 }}).summary(r)
+		require.Regexp(t, `(?s)Beginning.*\w \.\.\.\n`, summary, name)
+		require.NotContains(t, summary, "ending", name)
+	}
+}
+
 // Catches a brief verdict that hides the setup mistake behind a failure, or that lists what merely follows from one.
 func TestABriefFailureShowsTheDoubtsOfItsRun(t *testing.T) {
 	r := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{

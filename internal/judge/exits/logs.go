@@ -19,6 +19,7 @@ import (
 	"coup/cluster"
 	"coup/internal/judge/crashlog"
 	"coup/internal/nodelog"
+	"coup/internal/plaintext"
 )
 
 // Logs searches the logs of a cluster's nodes as they grow, and returns each match once. It is not safe for concurrent
@@ -66,8 +67,8 @@ const (
 // OpenLogs prepares a search of the logs below dir, from where an earlier one was saved.
 func OpenLogs(dir string, patterns Patterns) *Logs {
 	l := &Logs{dir: dir, patterns: patterns, reports: map[string]int{}, dated: map[string]string{}}
-	if text, err := os.ReadFile(filepath.Join(dir, fileCursors)); err != nil || json.Unmarshal(text, &l.cursors) != nil ||
-		l.cursors == nil {
+	if text, err := plaintext.ReadBytes(filepath.Join(dir, fileCursors)); err != nil ||
+		json.Unmarshal(text, &l.cursors) != nil || l.cursors == nil {
 		l.cursors = map[string]cursor{} // searching everything again misses nothing
 	}
 	return l

@@ -76,7 +76,8 @@ func (r Result) Single() bool { return r.Workers == 1 && !r.record().Searched() 
 // Occurrences returns the failures that count, in order, including repetitions.
 func (r Result) Occurrences() []checker.Failure { return r.record().Occurrences() }
 
-// Unseen returns the known failures that no cluster showed. It returns none if no cluster has served under a fault.
+// Unseen returns the known failures that no cluster showed. It returns none if no cluster has served under a fault,
+// except those that need no fault after a pass.
 func (r Result) Unseen() []checker.KnownFailure {
 	if !slices.ContainsFunc(r.Clusters, func(c Cluster) bool {
 		return c.Report.Verdict == checker.Pass || c.Report.Stats.OK > 0 && injected(c.Report) > 0
@@ -84,8 +85,9 @@ func (r Result) Unseen() []checker.KnownFailure {
 		return nil
 	}
 	seen := r.Occurrences()
+	faulted := slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return injected(c.Report) > 0 })
 	return slices.DeleteFunc(slices.Clone(r.Known), func(k checker.KnownFailure) bool {
-		return findings.IsOwn(k) ||
+		return findings.IsOwn(k) || !faulted && !slices.Contains(k.Causes, failure.NoFault) ||
 			slices.ContainsFunc(seen, func(f checker.Failure) bool { return failure.Matches(k, f) })
 	})
 }

@@ -182,6 +182,12 @@ func TestWithoutAFailureASearchIsAnOrdinaryRun(t *testing.T) {
 	require.Len(t, w.setups, 1)
 	require.Equal(t, 10*time.Minute, w.setups[0].Options.Duration)
 	require.Equal(t, r.Clusters[0].Conclusion, r.Conclusion)
+	r.Clusters[0].Report.Faults = []checker.FaultCount{{Fault: "kill-all", Installed: 1}}
+	require.Len(t, r.Unseen(), 1)
+
+	r.Clusters[0].Report.Faults = nil
+	require.Empty(t, r.Unseen(), "without a fault, it could not have occurred")
+	r.Known[0].Causes = []string{"no fault"}
 	require.Len(t, r.Unseen(), 1)
 }
 

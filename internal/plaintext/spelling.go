@@ -23,6 +23,7 @@ var synonyms = map[string][]string{
 	"stale-reads":        {"staleread"},
 	"monotonic-reads":    {"monotonicread"},
 	"read-your-writes":   {"readyourownwrites", "readmywrites"},
+	"none":               {"unordered"},
 	"postgresql":         {"postgres", "pg", "pgsql"},
 	"mariadb":            {"mysql"},
 	"redis":              {"valkey", "resp"},

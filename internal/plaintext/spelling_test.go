@@ -26,3 +26,12 @@ func TestParseDuration(t *testing.T) {
 		require.Error(t, err, text)
 	}
 }
+
+func TestAValueWithoutQuotationMarksNamesItsKey(t *testing.T) {
+	for _, text := range []string{"ready = 5 min", "a = 1\r\nready = 10s\r\n", "ready = soon"} {
+		require.ErrorContains(t, DecodeTOML([]byte(text), new(any)), "the value of ready", text)
+	}
+	for _, text := range []string{"a = true\na = true", "a = 'b", "a = \"\"\"\npath = C:\\q\n\"\"\""} {
+		require.NotContains(t, DecodeTOML([]byte(text), new(any)).Error(), "the value of", text)
+	}
+}

@@ -38,7 +38,7 @@ func DecodeTOML(text []byte, into any) error {
 		return fmt.Errorf("line %d: %s", at, cause)
 	}
 	if !strings.Contains(err.Error(), "cannot decode") && !strings.Contains(err.Error(), "cannot store") {
-		return fmt.Errorf("line %d: %s", row, oneLine(err))
+		return fmt.Errorf("line %d: %s%s", row, oneLine(err), quotingAdvice(text, row))
 	}
 	// The decoder's own message names Go types, and its key ends where an inline table begins.
 	if cause := misfit(text, root, wrong.Key(), false); cause != "" {
@@ -48,6 +48,23 @@ func DecodeTOML(text []byte, into any) error {
 		return DecodeTOML(text, new(any))
 	}
 	return fmt.Errorf("line %d: the value of %s has the wrong type", row, strings.Join(wrong.Key(), "."))
+}
+
+// bareValue matches a line whose value has a letter, and is neither a string, a list nor a table.
+var bareValue = regexp.MustCompile(`^\s*([\w.-]+)\s*=[^"'\[{#]*\pL`)
+
+// quotingAdvice returns advice for a row such as "ready = 5 min", and otherwise "".
+func quotingAdvice(text []byte, row int) string {
+	lines := bytes.SplitAfter(text, []byte("\n"))
+	if row < 1 || row > len(lines) {
+		return ""
+	}
+	valid := func(lines ...[]byte) bool { return toml.Unmarshal(bytes.Join(lines, nil), new(any)) == nil }
+	m := bareValue.FindSubmatch(lines[row-1])
+	if m == nil || valid(lines[row-1]) || !valid(lines[:row-1]...) { // the row may be within a long string
+		return ""
+	}
+	return fmt.Sprintf("; if the value of %s is a text or a duration, put it in quotation marks", m[1])
 }
 
 // misfit explains a value in a document that does not fit the type root, or returns "". With unknown, it explains an
@@ -138,7 +155,7 @@ func misplaced(root reflect.Type, key []string) string {
 func HasKey(t reflect.Type, key string) bool {
 	table, _ := follow(t, nil)
 	_, found := follow(t, []string{key})
-	return found && table.Kind() == reflect.Struct && key == strings.ToLower(key) // PORT is an environment variable
+	return found && table.Kind() == reflect.Struct && key != strings.ToUpper(key) // PORT is an environment variable
 }
 
 // kinds describes each kind of value for error messages.

@@ -52,10 +52,12 @@ func (s *System) validate() error {
 			`start is missing: the program of a node and its arguments, such as start = ["./server", "--listen", ":{port}"]; ` +
 				`or set image = "NAME"`)
 	}
+	key := "port"
 	for _, port := range append([]int{cmp.Or(s.Port, cluster.ClientPort)}, s.Ports...) {
 		if port < 1 || port > 65535 {
-			return fmt.Errorf("%d is not a valid port: use 1 to 65535", port)
+			return fmt.Errorf("%s: %d is not a valid port: use 1 to 65535", key, port)
 		}
+		key = "ports"
 	}
 	if len(s.Client) == 0 && s.to.Endpoints == nil && s.SQL == nil || len(s.Client) > 0 && s.Client[0] == "" {
 		return errors.New(`client is missing: the program that sends requests to nodes, such as client = ["python3", "client.py"]`)

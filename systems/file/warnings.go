@@ -22,6 +22,9 @@ func (s *System) Warnings() []string {
 	known := slices.Concat(placeholders, slices.Collect(maps.Keys(s.Service)))
 	warnings := tableWarnings(reflect.ValueOf(s.description), "", nil, known)
 	warnings = slices.Concat(warnings, s.ineffectiveKeys(), systems.DeclarationWarnings(s.declared))
+	if slices.ContainsFunc(s.Broken, func(text string) bool { return strings.TrimSpace(text) == "" }) {
+		warnings = append(warnings, "In the system file, broken has a blank text, which matches ordinary log lines.")
+	}
 	slices.Sort(warnings)
 	return slices.Compact(warnings)
 }
@@ -52,10 +55,15 @@ func (s *System) ineffectiveKeys() (warnings []string) {
 			warn("maintenance.%s can never run, because min_nodes is %d and nodes is %d.", name, m.MinNodes, s.nodes)
 		}
 	}
-	for name := range s.own.Fault {
+	for name, f := range s.own.Fault {
 		if _, kept := s.Fault[name]; !kept {
 			warn("fault.%s is ignored with --endpoints, because its commands are meant to run in a node.", name)
+		} else if f.KeepsQuorum && f.Effect.Quorum == "" && s.nodes > 0 && s.nodes < 3 {
+			warn("fault.%s.keeps_quorum has no effect with fewer than three nodes. Use effect.quorum = \"kept\".", name)
 		}
+	}
+	if s.own.StartTimeout != "" && s.start < s.ready {
+		warn("start_timeout has no effect, because ready is longer.")
 	}
 	if s.description.Version == "" && len(s.Packages) == 0 &&
 		slices.ContainsFunc(s.own.Known, func(e findings.Entry) bool { return len(e.Versions) > 0 }) {

@@ -18,6 +18,7 @@ func readText(t *testing.T, text string) (*System, error) {
 }
 
 func TestLikelyMistakesAreNamed(t *testing.T) {
+	const quorate = "fault.a = {begin = ['a'], proof = ['b'], keeps_quorum = true}"
 	for text, want := range map[string]string{
 		"[environment]\nMODE = 'a'\nisolation = 'serializable'":     "isolation is below [environment]",
 		"isolation = 'serializable'":                                "isolation has no effect",
@@ -26,6 +27,12 @@ func TestLikelyMistakesAreNamed(t *testing.T) {
 		"[maintenance.a]\ncommand = ['a']\nworkloads = ['set']":     "maintenance.a is for workloads",
 		"nodes = 1\nmaintenance.a = {request = 'a', min_nodes = 3}": "can never run",
 		"workloads = ['bank']\nisolation = 'serializable'":          "",
+		"[environment]\nFailover = '5s'":                            "Failover is below [environment]",
+		"ready = '5m'\nstart_timeout = '10s'":                       "start_timeout has no effect",
+		"ready = '10s'\nstart_timeout = '5m'":                       "",
+		"broken = ['']":                                             "broken has a blank text",
+		"nodes = 2\n" + quorate:                                     "keeps_quorum has no effect",
+		"nodes = 3\n" + quorate:                                     "",
 		"[environment]\nPORT = '1'":                                 "",
 		"[files]\nfailover = '10s'":                                 "failover is below [files]",
 		"[files]\nconf = 'dir {dta}'":                               `{dta} in files."conf" is not a placeholder and is left as it is; did you mean "data"?`,
@@ -50,6 +57,7 @@ func TestLikelyMistakesAreNamed(t *testing.T) {
 		"start = ['s']\n[environment]\nnodes = 3":                    "move it above [environment]",
 		"start = ['s', '" + strings.Repeat("{peers}", 20_000) + "']": "{peers} could expand to more than the limit",
 		"start = ['s']\ndelivery = 'twice'":                          `delivery: there is no guarantee "twice"`,
+		"start = ['s']\nports = [0]":                                 "ports: 0 is not",
 		"start = ['awk', '{print}']":                                 "write {lbrace}print}",
 	} {
 		_, err := readText(t, text)
@@ -83,6 +91,7 @@ workloads = ["SQL", "Queue", "Set"]
 isolation = "REPEATABLE READ"
 consistency = "Stale Reads = 5 sec, read_your_writes"
 delivery = "At Least Once"
+ordering = "Unordered"
 file_system = "XFS"
 ready = "5 min"
 stop.signal = "sigint"

@@ -84,9 +84,6 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return cli.Usagef("--profile: %w", err)
 	}
-	for _, warning := range profile.Warnings() {
-		cli.Warnf("warning: %s", warning)
-	}
 	if f.budget < 0 {
 		return cli.Usagef("--budget: %v: must not be negative", f.budget)
 	}
@@ -98,6 +95,9 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	}
 	if err := f.app.checkCells(cmd.Context(), profile.Cells); err != nil {
 		return cli.Usagef("--profile: %s: %w", f.profile, err)
+	}
+	for _, warning := range profile.Warnings() {
+		cli.Warnf("warning: %s", warning)
 	}
 	whole := profile.Cells
 	var record *shard.Record

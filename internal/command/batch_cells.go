@@ -22,6 +22,7 @@ import (
 	"coup/internal/run/testbed"
 	"coup/nemesis"
 	"coup/systems"
+	"coup/systems/file"
 	"coup/systems/raftnode"
 )
 
@@ -69,6 +70,9 @@ func (a *app) describeCell(c *batch.Cell, cmd *cobra.Command) (err error) {
 		return err
 	}
 	c.Subject, c.Tested = subjectOf(cmd, system, name, environment), system.Name()
+	if described, ok := system.(*file.System); ok {
+		c.Warnings = described.Warnings()
+	}
 	setup := runner.Setup{System: system}
 	setup.Options.Binary, _ = flags.GetString("binary")
 	c.Subject.Program, c.SystemEntries = c.Program, setup.KnownFailures()

@@ -3,6 +3,7 @@ package batch
 import (
 	"encoding/json"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -61,4 +62,21 @@ func TestAnExpectedFailureHidesNoOther(t *testing.T) {
 	require.Contains(t, known.unexpected(both), "lost write")
 	known.Entries = []checker.KnownFailure{{Signature: "lost write", Link: "1"}}
 	require.Empty(t, known.unexpected(both))
+}
+
+func TestNoKeyOfACellIsDroppedSilently(t *testing.T) {
+	p, err := Read("mine", []byte(`budget = "1h"
+disk = "2 gb"
+cells = [{command = "sweep", env = "Sim", keep_going = false}, {command = "run", keep_going = true},
+  {command = "run", program = ["a", "b"], Duration = "5s"}]`))
+	require.NoError(t, err)
+	require.True(t, p.Cells[0].simulated())
+	require.NotContains(t, p.Cells[0].arguments(time.Minute), "--keep-going=true")
+	require.True(t, p.Cells[1].searches())
+	require.Len(t, p.Warnings(), 2)
+	require.Contains(t, p.Warnings()[0], "cell 3: Duration is ignored")
+	require.Contains(t, p.Warnings()[1], "cell 3: program is ignored")
+
+	_, err = Read("mine", []byte("[[cells]]\ncommand = 'run'\nbudget = '1h'"))
+	require.ErrorContains(t, err, "move it above")
 }

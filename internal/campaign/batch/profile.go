@@ -29,6 +29,8 @@ type Profile struct {
 	Budget time.Duration // for all cells together, checking included
 	Disk   int64         // maximum bytes for the records of failed cells
 	Cells  []Cell
+
+	ignored []string // a warning for each key that has no effect
 }
 
 // A Cell is one command of a batch.
@@ -48,6 +50,7 @@ type Cell struct {
 	Subject       ledger.Subject         `json:"subject,omitzero"`
 	SystemEntries []checker.KnownFailure `json:"-"` // the known failures that the system itself lists
 	ReplayFlags   []string               `json:"-"` // make `coup replay` test the same program and nodes
+	Warnings      []string               `json:"-"` // about its system file
 	KeepGoing     bool                   `json:"-"` // the batch adds --keep-going
 	CrashPoints   bool                   `json:"-"` // it is a run that searches them, which takes extra time
 }
@@ -99,6 +102,9 @@ func Read(name string, text []byte) (p Profile, err error) {
 		return p, fmt.Errorf("%s: %w", name, err)
 	}
 	p.Name = name
+	if file.Budget == "" && slices.ContainsFunc(file.Cells, func(c map[string]any) bool { return c["budget"] != nil }) {
+		return p, fmt.Errorf("%s: budget is within a cell: move it above the first [[cells]]", name)
+	}
 	if p.Budget, err = plaintext.ParseDuration(file.Budget); err != nil || p.Budget <= 0 {
 		return p, fmt.Errorf("%s: budget = %q: use the total duration for all cells, such as 5h", name, file.Budget)
 	}
@@ -106,6 +112,9 @@ func Read(name string, text []byte) (p Profile, err error) {
 		return p, fmt.Errorf("%s: disk = %q: use a size such as 2GB", name, file.Disk)
 	}
 	for i, keys := range file.Cells {
+		for _, text := range ignoredKeys(keys) {
+			p.ignored = append(p.ignored, fmt.Sprintf("%s, cell %d: %s", name, i+1, text))
+		}
 		cells, err := expand(keys)
 		if err != nil {
 			return p, fmt.Errorf("%s, cell %d: %w", name, i+1, err)
@@ -130,9 +139,45 @@ func Read(name string, text []byte) (p Profile, err error) {
 	return p, nil
 }
 
-// Warnings names the cells whose expectation is so broad that it could hide a new bug.
-func (p Profile) Warnings() (warnings []string) {
+// ignoredKeys describes the keys of a [[cells]] table that are accepted, but have no effect.
+func ignoredKeys(keys map[string]any) (all []string) {
+	command, _ := keys["command"].(string)
+	for _, name := range slices.Sorted(maps.Keys(keys)) {
+		if _, text := keys[name].(string); name == "program" && !text {
+			all = append(all, "program is ignored, because it is not a string: write one cell for each program")
+		} else if overridden(command, name) {
+			all = append(all, name+" is ignored, because the batch sets it")
+		}
+	}
+	return all
+}
+
+// overridden reports whether a key, in any letter case, is a flag that the batch passes to every such command.
+func overridden(command, key string) bool {
+	return slices.Contains([]string{commands[command], "results", "json"}, strings.ToLower(key))
+}
+
+// flagOf returns the argument for a key of a cell. The command accepts other spellings too, but the batch looks for
+// this one.
+func flagOf(command, key string, value any) string {
+	if !overridden(command, key) {
+		key = strings.ReplaceAll(strings.ToLower(key), "_", "-")
+	}
+	if text, is := value.(string); is && key == "env" {
+		value = plaintext.Canonical(text, "sim")
+	}
+	return fmt.Sprintf("--%s=%v", key, value)
+}
+
+// Warnings names the keys that have no effect, and the cells whose expectation could hide a new bug.
+func (p Profile) Warnings() []string {
+	warnings := slices.Clone(p.ignored)
 	for _, c := range p.Cells {
+		for _, text := range c.Warnings { // nobody sees the output of the cell
+			if text = c.Tested + ": " + text; !slices.Contains(warnings, text) {
+				warnings = append(warnings, text)
+			}
+		}
 		if c.Expect != "" && c.ReasonPattern == "" && len(c.Checkers) == 0 {
 			warnings = append(warnings, fmt.Sprintf("%s, cell %q: expect = %q matches every failure with that verdict, "+
 				"including a new bug: add says or checkers", p.Name, c.Name, c.Expect))
@@ -151,7 +196,7 @@ func size(text string) (bytes int64, err error) {
 	if _, err := fmt.Sscanf(text, "%g%s", &number, &unit); err != nil || number <= 0 {
 		return 0, errors.New("no size")
 	}
-	factor, known := map[string]float64{"MB": 1e6, "GB": 1e9}[unit]
+	factor, known := map[string]float64{"MB": 1e6, "GB": 1e9}[strings.ToUpper(unit)]
 	if !known {
 		return 0, errors.New("no unit")
 	}
@@ -206,7 +251,7 @@ func expand(keys map[string]any) ([]Cell, error) {
 				default:
 					return nil, fmt.Errorf("%s: use strings, numbers, true or false", name)
 				}
-				word := fmt.Sprintf("--%s=%v", name, value)
+				word := flagOf(command, name, value)
 				if len(word)+len(cell.Name) > maxCellText || len(cell.Command) > maxCellFlags {
 					return nil, fmt.Errorf("%.60s: a cell is limited to %d flags, and to %d bytes in all", name, maxCellFlags,
 						maxCellText)

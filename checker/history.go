@@ -259,6 +259,7 @@ func concludeHistory(result *LinearizabilityResult, objects map[string]Finding, 
 	for _, m := range Models() {
 		report.Scope.Note(objects[m.Name].Notes...)
 	}
+	report.hintAtRefusals(Options{})
 	report.decide()
 	return report.Bounded()
 }

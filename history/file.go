@@ -163,6 +163,8 @@ func rewordTypeError(err error) error {
 	if wrong, is := errors.AsType[*json.UnmarshalTypeError](err); is && wrong.Field != "" {
 		return fmt.Errorf("%q must be %s, not a %s", strings.TrimPrefix(wrong.Field, "fields."), plain(wrong.Type),
 			wrong.Value)
+	} else if is && wrong.Type.Kind() == reflect.Struct {
+		return fmt.Errorf("expected a JSON object, not a JSON %s", wrong.Value)
 	}
 	return err
 }

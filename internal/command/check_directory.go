@@ -24,7 +24,11 @@ func (a *app) checkDirectory(parent context.Context, dir string, options checker
 	defer release()
 	rows := [][]string{{"history", "operations", "verdict", ""}}
 	var verdicts []checker.Verdict
+	var scopes []*checker.Scope // of the history files
 	enter := func(path string, report checker.Report) {
+		if !cli.IsRun(path) {
+			scopes = append(scopes, report.Scope)
+		}
 		why := ""
 		if len(report.Reasons) > 0 {
 			why = terminal.Shorten(report.Reasons[0].Text, 80)
@@ -43,6 +47,13 @@ func (a *app) checkDirectory(parent context.Context, dir string, options checker
 	if len(verdicts)+len(rest.Unchecked) == 0 {
 		return cli.Usagef("%s is not a run directory and contains no history (.edn, .jsonl, .json, .txt or .log)",
 			terminal.RelativePath(dir))
+	}
+	if len(scopes) > 0 {
+		warnInapplicable(options, scopes...)
+	}
+	declares := options.Isolation != "" || options.Consistency != "" || options.Queue != (checker.QueueGuarantee{})
+	if declares && len(scopes) < len(verdicts) {
+		cli.Warnf("warning: the given guarantee applies only to history files; a run records its own")
 	}
 	t.Printf("%s", t.Table(rows))
 	if len(rest.Others) > 0 {

@@ -11,6 +11,7 @@ import (
 	"coup/history"
 	"coup/internal/command/cli"
 	"coup/internal/format"
+	"coup/internal/judge/guarantee"
 	"coup/internal/judge/historyfile"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
@@ -37,14 +38,22 @@ func (a *app) checkHistory(parent context.Context, path string, options checker.
 	}
 	t.Step(runner.Step{Name: "check", Detail: format.Of(report.Stats.Invoked, "operation"), State: runner.StepDone,
 		Took: time.Since(begun)})
-	warnInapplicable(options, report)
+	warnInapplicable(options, report.Scope)
 	printHistoryVerdict(t, h, report, pages)
 	return cli.Finish(report.Verdict, nil, asJSON, resultOf("", report))
 }
 
 // warnInapplicable warns about the declared guarantees that concern none of the checked operations.
-func warnInapplicable(options checker.Options, r checker.Report) {
-	lacks := func(f history.F) bool { return r.Scope != nil && !slices.Contains(r.Scope.Operations, f) }
+func warnInapplicable(options checker.Options, scopes ...*checker.Scope) {
+	lacks := func(f history.F) bool {
+		return !slices.ContainsFunc(scopes, func(s *checker.Scope) bool {
+			return s == nil || slices.Contains(s.Operations, f)
+		})
+	}
+	if g, _ := guarantee.Parse(options.Consistency); g.Weak() &&
+		!slices.ContainsFunc(scopes, func(s *checker.Scope) bool { return s == nil || s.Consistency != nil }) {
+		cli.Warnf("warning: --consistency has no effect, because it applies to none of the checked objects")
+	}
 	if options.Isolation != "" && lacks(history.Txn) {
 		cli.Warnf("warning: --isolation has no effect, because no transaction was checked")
 	}
@@ -95,6 +104,9 @@ func printHistoryVerdict(t *terminal.Terminal, h historyfile.File, r checker.Rep
 		t.Printf("  - %s\n", t.Hanging(reason.Text, 4))
 		for _, detail := range reason.Details {
 			t.Printf("    %s\n", t.Hanging(detail, 6))
+		}
+		if reason.Hint != "" {
+			t.Printf("    %s\n", t.Hanging(format.Readable(reason.Hint), 6))
 		}
 	}
 	t.Scope(r.Scope)

@@ -65,7 +65,7 @@ func (r *Replay) LoadScript(ctx context.Context, e testbed.Environment, path str
 	var script replay.Script
 	text, err := plaintext.ReadFile(path)
 	if err == nil {
-		err = json.Unmarshal(text, &script)
+		err = plaintext.RewordJSON(json.Unmarshal(text, &script))
 	}
 	if err == nil {
 		r.run.Options.Name, r.run.OnlyFailures = replay.MinimizedName, true

@@ -22,7 +22,7 @@ import (
 func Load(dir string) (r Report, err error) {
 	text, err := plaintext.ReadFile(filepath.Join(dir, FileReport))
 	if err == nil {
-		err = json.Unmarshal(text, &r)
+		err = plaintext.RewordJSON(json.Unmarshal(text, &r))
 	}
 	return r, err
 }

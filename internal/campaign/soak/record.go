@@ -15,6 +15,7 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/internal/judge"
+	"coup/internal/plaintext"
 	"coup/internal/run/rundir"
 )
 
@@ -92,7 +93,7 @@ func readRecords(path string) (lines []record, err error) {
 	whole := wholeLines(file)
 	for whole.Scan() {
 		var r record
-		if err := json.Unmarshal(whole.Bytes(), &r); err != nil {
+		if err := plaintext.RewordJSON(json.Unmarshal(whole.Bytes(), &r)); err != nil {
 			return nil, fmt.Errorf("%s, line %d: %w", path, len(lines)+1, err)
 		}
 		if r.Schema < 1 || r.Schema > recordSchema {

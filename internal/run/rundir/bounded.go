@@ -29,7 +29,7 @@ func ReadBounded(path, field string, limit int, into any) error {
 	for d := json.NewDecoder(bytes.NewReader(text)); ; {
 		token, err := d.Token()
 		if err != nil {
-			return json.Unmarshal(text, into) // which reports any syntax error
+			return plaintext.RewordJSON(json.Unmarshal(text, into)) // which reports any syntax error
 		}
 		if name, is := token.(string); !is {
 			continue

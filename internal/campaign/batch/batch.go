@@ -312,7 +312,7 @@ func (c Cell) arguments(slot time.Duration) []string {
 			all = append(all, fmt.Sprintf("--%s=%v", flag, value))
 		}
 	}
-	add(commands[name], c.duration(slot))
+	all = append(all, fmt.Sprintf("--%s=%v", commands[name], c.duration(slot)))
 	if name == "sweep" {
 		add("seeds", 0)
 	}
@@ -323,7 +323,7 @@ func (c Cell) arguments(slot time.Duration) []string {
 }
 
 func hasFlag(arguments []string, name string) bool {
-	return slices.ContainsFunc(arguments,
+	return slices.ContainsFunc(canonical(arguments),
 		func(a string) bool { return a == "--"+name || strings.HasPrefix(a, "--"+name+"=") })
 }
 

@@ -39,7 +39,7 @@ func readEntries(tables any) (entries []checker.KnownFailure, err error) {
 
 // searches reports whether the cell is a run that continues after failures. Such a run accepts known failures itself.
 func (c Cell) searches() bool {
-	return c.KeepGoing || c.Command[0] == "run" && slices.Contains(c.Command, "--keep-going=true")
+	return c.KeepGoing || c.Command[0] == "run" && slices.Contains(canonical(c.Command), "--keep-going=true")
 }
 
 // knownFlag returns the argument that passes the cell's entries to a command, after writing them into dir.

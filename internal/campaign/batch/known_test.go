@@ -73,6 +73,8 @@ cells = [{command = "sweep", env = "Sim", keep_going = false}, {command = "run",
 	require.True(t, p.Cells[0].simulated())
 	require.NotContains(t, p.Cells[0].arguments(time.Minute), "--keep-going=true")
 	require.True(t, p.Cells[1].searches())
+	require.True(t, p.Cells[1].same(Cell{Command: []string{"run", "--keep_going=true"}}), "as stored batches have it")
+	require.Contains(t, p.Cells[2].arguments(time.Minute), "--duration="+p.Cells[2].duration(time.Minute).String())
 	require.Len(t, p.Warnings(), 2)
 	require.Contains(t, p.Warnings()[0], "cell 3: Duration is ignored")
 	require.Contains(t, p.Warnings()[1], "cell 3: program is ignored")

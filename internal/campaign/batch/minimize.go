@@ -131,6 +131,6 @@ func (b Batch) shrink(stopCtx, killCtx context.Context, c Cell, command []string
 
 // simulated reports whether a sweep runs in the simulator.
 func (c Cell) simulated() bool {
-	ofRaftnode := !hasFlag(c.Command, "system") || slices.Contains(c.Command, "--system=raftnode")
-	return slices.Contains(c.Command, "--env=sim") || ofRaftnode && !hasFlag(c.Command, "env")
+	ofRaftnode := !hasFlag(c.Command, "system") || slices.Contains(canonical(c.Command), "--system=raftnode")
+	return slices.Contains(canonical(c.Command), "--env=sim") || ofRaftnode && !hasFlag(c.Command, "env")
 }

@@ -145,28 +145,26 @@ func ignoredKeys(keys map[string]any) (all []string) {
 	for _, name := range slices.Sorted(maps.Keys(keys)) {
 		if _, text := keys[name].(string); name == "program" && !text {
 			all = append(all, "program is ignored, because it is not a string: write one cell for each program")
-		} else if overridden(command, name) {
+		} else if slices.Contains([]string{commands[command], "results", "json"}, strings.ToLower(name)) {
 			all = append(all, name+" is ignored, because the batch sets it")
 		}
 	}
 	return all
 }
 
-// overridden reports whether a key, in any letter case, is a flag that the batch passes to every such command.
-func overridden(command, key string) bool {
-	return slices.Contains([]string{commands[command], "results", "json"}, strings.ToLower(key))
-}
-
-// flagOf returns the argument for a key of a cell. The command accepts other spellings too, but the batch looks for
-// this one.
-func flagOf(command, key string, value any) string {
-	if !overridden(command, key) {
-		key = strings.ReplaceAll(strings.ToLower(key), "_", "-")
+// canonical returns arguments in the spelling that the batch looks for. A cell's command stays as it was typed, because
+// stored batches and reproducers identify the cell by it.
+func canonical(arguments []string) []string {
+	arguments = slices.Clone(arguments)
+	for i, word := range arguments {
+		if name, value, found := strings.Cut(word, "="); found {
+			if name = strings.ReplaceAll(strings.ToLower(name), "_", "-"); name == "--env" {
+				value = plaintext.Canonical(value, "sim")
+			}
+			arguments[i] = name + "=" + value
+		}
 	}
-	if text, is := value.(string); is && key == "env" {
-		value = plaintext.Canonical(text, "sim")
-	}
-	return fmt.Sprintf("--%s=%v", key, value)
+	return arguments
 }
 
 // Warnings names the keys that have no effect, and the cells whose expectation could hide a new bug.
@@ -251,7 +249,7 @@ func expand(keys map[string]any) ([]Cell, error) {
 				default:
 					return nil, fmt.Errorf("%s: use strings, numbers, true or false", name)
 				}
-				word := flagOf(command, name, value)
+				word := fmt.Sprintf("--%s=%v", name, value)
 				if len(word)+len(cell.Name) > maxCellText || len(cell.Command) > maxCellFlags {
 					return nil, fmt.Errorf("%.60s: a cell is limited to %d flags, and to %d bytes in all", name, maxCellFlags,
 						maxCellText)

@@ -66,7 +66,7 @@ func window(soak Cell) time.Duration {
 
 // withoutSeed returns a command without the flags that choose its seeds and its output, and without further ones.
 func withoutSeed(command []string, further ...string) []string {
-	return slices.DeleteFunc(slices.Clone(command), func(word string) bool {
+	return slices.DeleteFunc(canonical(command), func(word string) bool {
 		name, _, _ := strings.Cut(word, "=")
 		return slices.Contains(further, name) ||
 			slices.Contains([]string{"--json", "--results", "--seed", "--seeds", "--first", "--budget", "--keep-going"}, name)

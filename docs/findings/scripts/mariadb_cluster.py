@@ -25,7 +25,7 @@ class Node:
         self.data.mkdir()
         shutil.chown(self.data, "mysql")
         self.disk.sync()
-        self.socket = self.data / "mysqld.sock"
+        self.socket = f"/run/{name}.sock"  # /run is private, and a path below TMPDIR may be too long for a socket
 
     def install(self) -> None:
         """Creates the system tables. Only the first node needs this, because the others copy its files."""

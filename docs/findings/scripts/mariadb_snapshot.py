@@ -20,7 +20,7 @@ def experiment(control: bool) -> bool:
     node.start("--wsrep-on=OFF", "--innodb-snapshot-isolation=ON")
     node.sql("create table test.t (k int primary key, g int, v int, key (g)); insert into test.t values (1, 1, 0)")
 
-    session = pymysql.connect(unix_socket=str(node.socket), user="root").cursor()
+    session = pymysql.connect(unix_socket=node.socket, user="root").cursor()
     session.execute("start transaction with consistent snapshot")
     node.sql("delete from test.t where k = 1")
     try:

@@ -27,6 +27,9 @@ const (
 	Failed     = "kernel: a child process exited with an error" // only the first of each start
 )
 
+// IsStatus reports whether a line is one of KernelFile that names no signal. The node did not write it.
+func IsStatus(line string) bool { return line == Incomplete || line == Watched || line == Failed }
+
 // A Signal is a signal that means a crash.
 type Signal struct {
 	Number      int // on Linux

@@ -165,7 +165,7 @@ func (l *Logs) search(name string, template record.Incident) error {
 	lines := linesAt(file, offset)
 	for ; lines.Scan(); offset += int64(len(lines.Bytes())) {
 		line, m := strings.TrimRight(lines.Text(), "\r\n"), match{template, name, offset}
-		broken := mentions(line, l.patterns.Broken)
+		broken := mentions(line, l.patterns.Broken) && !nodelog.IsStatus(line)
 		if offset == 0 && strings.HasPrefix(line, cluster.UnreadableLog) {
 			m.Kind = record.IncidentUnreadableLog
 		} else if !broken && !isUnmistakable(line) && !isSignalNotice(line) &&

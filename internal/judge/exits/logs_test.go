@@ -13,6 +13,7 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/disk"
+	"coup/internal/nodelog"
 )
 
 // appendLog appends to a log of n1, and returns its path.
@@ -55,6 +56,15 @@ func TestCrashOfANodeThatRestartsItself(t *testing.T) {
 		s.Incidents = append(s.Incidents, matchesIn(t, OpenLogs(t.TempDir(), common.Patterns), "serving\n"+c.log)...)
 		require.Equal(t, c.want, s.outcome(), Brief(c.log))
 	}
+}
+
+// Catches a node that is accused of a line that coup wrote.
+func TestBrokenDoesNotMatchTheStatusOfTheKernelLog(t *testing.T) {
+	l := OpenLogs(t.TempDir(), Patterns{Broken: []string{"kernel:"}})
+	appendLog(t, l, filepath.Join(nodelog.Dir, nodelog.KernelFile),
+		nodelog.Watched+"\n"+nodelog.Failed+"\n"+nodelog.Incomplete+"\n")
+	require.Empty(t, matchesIn(t, l, "serving\n"))
+	require.Len(t, matchesIn(t, l, "kernel: bad page\n"), 1)
 }
 
 // Catches a line that is missed or counted twice when a log grows, is shortened or replaced, or a soak is resumed.

@@ -11,6 +11,7 @@ import (
 
 	"coup/internal/campaign/ledger"
 	"coup/internal/campaign/soak"
+	"coup/internal/plaintext"
 	"coup/internal/present/terminal"
 	"coup/internal/process"
 	"coup/internal/run/plan"
@@ -87,7 +88,7 @@ func (r *Run) rulesOf(name string) string {
 func (r *Run) Resumable(dir string) error {
 	info, recorded, err := soak.Recorded(dir)
 	var o runner.Options
-	err = cmp.Or(soak.Resumable(dir), err, json.Unmarshal(info.Options, &o))
+	err = cmp.Or(soak.Resumable(dir), err, plaintext.RewordJSON(json.Unmarshal(info.Options, &o)))
 	if err != nil || recorded.Origin.Start == "" {
 		return err
 	}
@@ -111,7 +112,7 @@ func (r *Run) LoadSoak(ctx context.Context, dir string) (e testbed.Environment, 
 		return e, recorded, refuse(err)
 	}
 	o := runner.Defaults()
-	if err := json.Unmarshal(info.Options, &o); err != nil {
+	if err := plaintext.RewordJSON(json.Unmarshal(info.Options, &o)); err != nil {
 		return e, recorded, refuse(err)
 	}
 	o.Results = r.Options.Results

@@ -140,7 +140,7 @@ func (k *soaking) loadPast() error {
 		return nil // a fresh cluster holds no earlier data
 	}
 	if err == nil {
-		err = json.Unmarshal(text, &k.past)
+		err = plaintext.RewordJSON(json.Unmarshal(text, &k.past))
 	}
 	if err == nil && k.past.Schema != 1 {
 		err = fmt.Errorf("it has schema %d; this program reads schema 1", k.past.Schema)

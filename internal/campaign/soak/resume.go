@@ -13,6 +13,7 @@ import (
 	"coup/checker"
 	"coup/internal/judge"
 	"coup/internal/judge/exits"
+	"coup/internal/plaintext"
 	"coup/internal/present/report"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
@@ -207,7 +208,7 @@ func (k *soaking) load(ctx context.Context) (ended *endRecord, err error) {
 	k.begun, k.info, k.first = lines[0].Begun.At, lines[0].Begun.Info, 1
 	k.judge.MaxOutage, k.course = k.info.Check.MaxGap, report.LoadCourse(dir)
 	if k.again {
-		if err := json.Unmarshal(k.info.Options, &k.Options); err != nil {
+		if err := plaintext.RewordJSON(json.Unmarshal(k.info.Options, &k.Options)); err != nil {
 			return nil, fmt.Errorf("%s: the options: %w", dir, err)
 		}
 	}

@@ -154,8 +154,40 @@ func misplaced(root reflect.Type, key []string) string {
 // HasKey reports whether the struct type t has a field for a TOML key.
 func HasKey(t reflect.Type, key string) bool {
 	table, _ := follow(t, nil)
-	_, found := follow(t, []string{key})
+	_, found := follow(t, []string{strings.ReplaceAll(key, "-", "_")})
 	return found && table.Kind() == reflect.Struct && key != strings.ToUpper(key) // PORT is an environment variable
+}
+
+// RepeatedKeys returns the keys that a valid document for the type t has more than once, in different letter case.
+func RepeatedKeys(text []byte, t reflect.Type) (repeated []string) {
+	var visit func(value any, path []string)
+	visit = func(value any, path []string) {
+		switch value := value.(type) {
+		case []any:
+			for _, element := range value {
+				visit(element, path)
+			}
+		case map[string]any:
+			table, _ := follow(t, path)
+			seen := map[string]bool{}
+			for name, element := range value {
+				if table.Kind() != reflect.Map { // whose keys are the user's own names
+					name = strings.ToLower(name)
+				}
+				key := append(slices.Clip(path), name)
+				if seen[name] {
+					repeated = append(repeated, strings.Join(key, "."))
+				}
+				seen[name] = true
+				visit(element, key)
+			}
+		}
+	}
+	var document any
+	if toml.Unmarshal(text, &document) == nil {
+		visit(document, nil)
+	}
+	return repeated
 }
 
 // kinds describes each kind of value for error messages.

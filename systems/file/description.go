@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -234,7 +235,7 @@ func (s *System) decode(path string) error {
 	err = plaintext.DecodeTOML(text, d)
 	d.Known = append(d.Known, inherited...)
 	d.canonicalize()
-	s.own = own
+	s.own, s.repeated = own, append(s.repeated, plaintext.RepeatedKeys(text, reflect.TypeOf(own))...)
 	return err
 }
 

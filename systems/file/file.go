@@ -22,6 +22,7 @@ import (
 type System struct {
 	description
 	own      description // as typed, and without what it inherits
+	repeated []string    // the keys that a file has more than once
 	dir      string      // the file's directory, against which programs are resolved
 	nodes    int         // required number of nodes; 0 for any
 	failover time.Duration

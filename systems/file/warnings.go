@@ -35,6 +35,9 @@ func (s *System) ineffectiveKeys() (warnings []string) {
 	warn := func(format string, arguments ...any) {
 		warnings = append(warnings, "In the system file, "+fmt.Sprintf(format, arguments...))
 	}
+	for _, key := range s.repeated {
+		warn("%s appears more than once, in different letter case. A later value replaces an earlier one.", key)
+	}
 	listed := s.description.Workloads
 	for key, value := range map[string]string{"isolation": s.own.Isolation, "consistency": s.own.Consistency,
 		"delivery": s.own.Delivery, "ordering": s.own.Ordering} {

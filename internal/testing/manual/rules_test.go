@@ -153,6 +153,9 @@ var rules = []rule{
 	{match: `action-log.md: .*FILE`, replace: []string{"FILE...", "results/runs/latest/nodes/*/actions.ndjson"}},
 
 	// Pages with special systems.
+	// These crash points can expose etcd's snapshot bug, whose sign is a database that has reverted.
+	{match: `crash-points.md: coup run .*--system etcd .*snap/`, exits: mayViolate,
+		prints: `(?ms)^(PASS|INCONCLUSIVE) |findings/etcd-snapshot\.md.*member/snap/db.\s+has\s+its\s+earlier`},
 	{match: `your-system.md: .*((single|careless).toml|go mod init)`, skip: "TestTheStoresOfPagesInNamespaces runs it"},
 	{match: `reproduce.md: coup (report|logs|replay|bisect)`, fixture: "failed_run"},
 	{match: `reproduce.md: coup replay`, exits: violation},

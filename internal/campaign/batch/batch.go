@@ -59,6 +59,12 @@ type Report struct {
 	// Overview is the record of failures after the batch, for the systems that it tested.
 	Overview *overview.Overview `json:"overview,omitempty"`
 	Warnings []string           `json:"warnings,omitempty"` // problems with that record or the known failures
+	// InputWarnings are about the profile and its system files, such as a declaration that has no effect.
+	InputWarnings []string `json:"input_warnings,omitempty"`
+}
+
+func (r *Report) addInputWarnings(warnings []string) {
+	r.InputWarnings = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.InputWarnings, warnings))))
 }
 
 // A Batch is one execution of a profile.
@@ -88,6 +94,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 		r.Began = time.Now().UTC()
 	}
 	r.Budget = b.Budget
+	r.addInputWarnings(b.Warnings())
 	ends := time.Now().Add(b.Budget - r.Took)
 	// keep writes a provisional report, in case the batch is killed.
 	keep := func(begun *Result, rest []Cell) {
@@ -177,6 +184,7 @@ func Merge(parts []Report) Report {
 		all.Profile, all.Took = p.Profile, all.Took+p.Took
 		all.Cells, all.Undone = append(all.Cells, p.Cells...), append(all.Undone, p.Undone...)
 		all.Replays, all.Warnings = append(all.Replays, p.Replays...), append(all.Warnings, p.Warnings...)
+		all.addInputWarnings(p.InputWarnings)
 	}
 	all.decideVerdict()
 	return all

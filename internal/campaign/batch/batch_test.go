@@ -142,6 +142,7 @@ func TestAnExpectedFailureDoesNotFailTheBatch(t *testing.T) {
 	require.True(t, crash.AsExpected())
 	crash.Checkers = []string{"linearizability"}
 	require.False(t, crash.AsExpected(), "a crash was not known")
+	require.Contains(t, crash.known(), "processes reported it, and checkers lists only linearizability")
 
 	known.Prepare = []string{"sh", "-c", "echo no compiler; exit 1"}
 	r = night(checker.Pass, 0)

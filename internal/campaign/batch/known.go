@@ -112,8 +112,14 @@ func (r Result) AsExpected() bool {
 	if err != nil || r.Untested != "" || r.ReasonPattern != "" && !slices.ContainsFunc(r.Reasons, pattern.MatchString) {
 		return false
 	}
-	other := func(name string) bool { return !slices.Contains(r.Checkers, name) }
-	return r.Expect != "" && r.Verdict == r.Expect && (r.Checkers == nil || !slices.ContainsFunc(r.SeenBy, other))
+	return r.Expect != "" && r.Verdict == r.Expect && len(r.unlistedCheckers()) == 0
+}
+
+// unlistedCheckers returns the checkers that reported the cell's failure, although Checkers does not allow them to.
+func (r Result) unlistedCheckers() []string {
+	return slices.DeleteFunc(slices.Clone(r.SeenBy), func(name string) bool {
+		return r.Checkers == nil || slices.Contains(r.Checkers, name)
+	})
 }
 
 // known describes the cell's expected failure and whether it occurred.
@@ -129,6 +135,9 @@ func (r Result) known() string {
 		return "known failure, not reproduced: " + r.Link
 	case r.Untested != "":
 		return fmt.Sprintf("not the known failure, because %s: %s", r.Untested, r.Link)
+	case r.Verdict == r.Expect && len(r.unlistedCheckers()) > 0:
+		return fmt.Sprintf("not the known failure, because %s reported it, and checkers lists only %s: %s",
+			strings.Join(r.unlistedCheckers(), ", "), strings.Join(r.Checkers, ", "), r.Link)
 	}
 	return "a different failure is known: " + r.Link
 }

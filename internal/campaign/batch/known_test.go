@@ -82,3 +82,9 @@ cells = [{command = "sweep", env = "Sim", keep_going = false}, {command = "run",
 	_, err = Read("mine", []byte("[[cells]]\ncommand = 'run'\nbudget = '1h'"))
 	require.ErrorContains(t, err, "move it above")
 }
+
+func TestADiskLimitMayHaveABinaryUnit(t *testing.T) {
+	p, err := Read("mine", []byte("budget = '1h'\ndisk = '2 GiB'\ncells = [{command = 'run'}]"))
+	require.NoError(t, err)
+	require.Equal(t, int64(2<<30), p.Disk)
+}

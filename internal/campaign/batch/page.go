@@ -129,8 +129,8 @@ func (r Report) Write(dir string) error {
 		page.TopMarkdown = r.Overview.Markdown()
 		page.Top, err = r.Overview.HTML()
 	}
-	for _, warning := range r.Warnings {
-		page.Line += " Warning: " + warning + "."
+	for _, warning := range slices.Concat(r.Warnings, r.InputWarnings) {
+		page.Line += " Warning: " + strings.TrimSuffix(warning, ".") + "."
 	}
 	if len(r.Replays) > 0 {
 		page.Tables = append(page.Tables, report.Table{Name: "Replays", Rows: r.replayRows(), Folded: true})

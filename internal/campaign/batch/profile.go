@@ -194,7 +194,7 @@ func size(text string) (bytes int64, err error) {
 	if _, err := fmt.Sscanf(text, "%g%s", &number, &unit); err != nil || number <= 0 {
 		return 0, errors.New("no size")
 	}
-	factor, known := map[string]float64{"MB": 1e6, "GB": 1e9}[strings.ToUpper(unit)]
+	factor, known := map[string]float64{"MB": 1e6, "GB": 1e9, "MIB": 1 << 20, "GIB": 1 << 30}[strings.ToUpper(unit)]
 	if !known {
 		return 0, errors.New("no unit")
 	}

@@ -188,6 +188,23 @@ func TestABatchWarnsOfAnEntryThatMatchesOnlyAnAlias(t *testing.T) {
 	require.Contains(t, r.Warnings[0], refined.Signature)
 }
 
+func TestTheReportsOfABatchWarnOfAnIgnoredDeclaration(t *testing.T) {
+	p, dir := newProject(t), t.TempDir()
+	p.cell.Warnings = []string{"broken has no effect"}
+	p.respond("run", "old", false)
+	r := Batch{Profile: Profile{Budget: time.Hour, Cells: []Cell{p.cell}}, Dir: dir,
+		OnResult: func(Result) {}}.Run(t.Context(), t.Context())
+	stored, err := Load(dir)
+	require.NoError(t, err)
+	require.Len(t, stored.InputWarnings, 1)
+	require.NoError(t, Merge([]Report{r, stored}).Write(dir))
+	for _, name := range []string{"summary.md", "report.html"} {
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		require.NoError(t, err)
+		require.Equal(t, 1, strings.Count(string(text), "broken has no effect"), name)
+	}
+}
+
 func TestAFailureIsRecordedBeforeItsCellEnds(t *testing.T) {
 	p := &project{t: t, dir: t.TempDir()}
 	run := filepath.Join(p.dir, "runs", "run", "1")

@@ -76,8 +76,8 @@ func (r Result) Single() bool { return r.Workers == 1 && !r.record().Searched() 
 // Occurrences returns the failures that count, in order, including repetitions.
 func (r Result) Occurrences() []checker.Failure { return r.record().Occurrences() }
 
-// Unseen returns the known failures that no cluster showed. It returns none if no cluster has served under a fault,
-// except those that need no fault after a pass.
+// Unseen returns the known failures that no cluster showed, although the faults that cause them were injected. It
+// returns none unless a cluster has passed, or has served under a fault.
 func (r Result) Unseen() []checker.KnownFailure {
 	if !slices.ContainsFunc(r.Clusters, func(c Cluster) bool {
 		return c.Report.Verdict == checker.Pass || c.Report.Stats.OK > 0 && injected(c.Report) > 0
@@ -85,9 +85,15 @@ func (r Result) Unseen() []checker.KnownFailure {
 		return nil
 	}
 	seen := r.Occurrences()
-	faulted := slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return injected(c.Report) > 0 })
+	var causes []string
+	for _, c := range r.Clusters {
+		if c.Dir != "" && len(r.Known) > 0 {
+			events, _, _ := rundir.ReadLines[nemesis.Event](filepath.Join(c.Dir, rundir.FileFaults)) // no record, no advice
+			causes = append(causes, failure.InjectedCauses(events)...)
+		}
+	}
 	return slices.DeleteFunc(slices.Clone(r.Known), func(k checker.KnownFailure) bool {
-		return findings.IsOwn(k) || !faulted && !slices.Contains(k.Causes, failure.NoFault) ||
+		return findings.IsOwn(k) || !failure.CouldOccur(k, causes) ||
 			slices.ContainsFunc(seen, func(f checker.Failure) bool { return failure.Matches(k, f) })
 	})
 }

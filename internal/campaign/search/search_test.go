@@ -2,6 +2,9 @@ package search
 
 import (
 	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -182,10 +185,19 @@ func TestWithoutAFailureASearchIsAnOrdinaryRun(t *testing.T) {
 	require.Len(t, w.setups, 1)
 	require.Equal(t, 10*time.Minute, w.setups[0].Options.Duration)
 	require.Equal(t, r.Clusters[0].Conclusion, r.Conclusion)
-	r.Clusters[0].Report.Faults = []checker.FaultCount{{Fault: "kill-all", Installed: 1}}
+	r.Clusters[0].Dir = t.TempDir()
+	split := func(outcome nemesis.Outcome) {
+		e := nemesis.Event{Fault: "split", Phase: nemesis.Install, Outcome: outcome}
+		line, err := json.Marshal(e)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(filepath.Join(r.Clusters[0].Dir, rundir.FileFaults), append(line, '\n'), 0o600))
+	}
+	split(nemesis.Outcome{Result: nemesis.ResultInstalled})
+	require.Empty(t, r.Unseen(), "it needs a power loss")
+	r.Known[0].Causes = []string{failure.Partition}
 	require.Len(t, r.Unseen(), 1)
 
-	r.Clusters[0].Report.Faults = nil
+	split(nemesis.Outcome{Result: nemesis.ResultIndeterminate})
 	require.Empty(t, r.Unseen(), "without a fault, it could not have occurred")
 	r.Known[0].Causes = []string{"no fault"}
 	require.Len(t, r.Unseen(), 1)

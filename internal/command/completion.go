@@ -65,6 +65,7 @@ func (a *app) choices() map[string]func() []string {
 		},
 		"delivery": words(model.ExactlyOnce, model.AtLeastOnce, model.AtMostOnce),
 		"ordering": words(model.FIFO, model.PerProducer, model.Unordered),
+		"mix":      words(runner.FullMix, runner.BasicMix),
 		"api":      words("http", "grpc"),
 		"reads":    words("linearizable", "follower", "lease", "mixed"),
 		"store":    words(sim.StoreMemory, sim.StorePebble),

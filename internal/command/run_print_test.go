@@ -11,6 +11,7 @@ import (
 	"coup/internal/faultname"
 	"coup/internal/present/terminal"
 	"coup/nemesis"
+	"coup/systems/file"
 	"coup/systems/raftnode"
 )
 
@@ -19,6 +20,7 @@ func TestOnlyADryRunListsManyFaults(t *testing.T) {
 		f := testApp().newRunFlags()
 		cmd := f.command()
 		require.NoError(t, cmd.ParseFlags(arguments))
+		f.System = raftnode.System{}
 		all := nemesis.Every()
 		f.Options.Faults = nemesis.Names(all[:20])
 		for _, fault := range all[20:40] {
@@ -39,6 +41,20 @@ func TestOnlyADryRunListsManyFaults(t *testing.T) {
 	require.Contains(t, long, os.ErrPermission.Error())
 	for _, name := range nemesis.Names(nemesis.Every()[:40]) {
 		require.Contains(t, long, name)
+	}
+}
+
+func TestAFileSystemWithoutPowerLossGetsAWarning(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("store.toml", []byte("start = ['a']\nclient = ['b']\nfile_system = 'xfs'"), 0o644))
+	system, err := file.Read("store.toml")
+	require.NoError(t, err)
+	for _, loses := range []bool{false, true} {
+		f := testApp().newRunFlags()
+		f.System, f.Options.LoseUnsynced = system, loses
+		var out strings.Builder
+		f.limits(&terminal.Terminal{Out: &out, Width: func() int { return 80 }})
+		require.Equal(t, !loses, strings.Contains(out.String(), `file_system = "xfs" has no effect`), out.String())
 	}
 }
 

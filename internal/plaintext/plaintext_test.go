@@ -136,7 +136,7 @@ func TestErrorsOfTOMLSayWhatToWrite(t *testing.T) {
 		"nam = 'a'":                         "line 1: there is no key nam; there are name, port, start, service",
 		"\nname = “a”":                      "line 2: “ is a typographic quotation mark",
 		"name = 'a'\nname = 'b'":            "line 2: ",
-		"port = 99999999999999999999999999": "line 1: ",
+		"port = 99999999999999999999999999": "line 1: the number in port is out of range",
 		"port = ":                           "line 1: ",
 	} {
 		var file struct {

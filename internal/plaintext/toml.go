@@ -37,6 +37,9 @@ func DecodeTOML(text []byte, into any) error {
 	if at, cause := typographic(strings.Split(string(text), "\n"), row); cause != "" {
 		return fmt.Errorf("line %d: %s", at, cause)
 	}
+	if key := wrong.Key(); len(key) > 0 && outOfRange.MatchString(err.Error()) {
+		return fmt.Errorf("line %d: the number in %s is out of range", row, strings.Join(key, "."))
+	}
 	if !strings.Contains(err.Error(), "cannot decode") && !strings.Contains(err.Error(), "cannot store") {
 		return fmt.Errorf("line %d: %s%s", row, oneLine(err), quotingAdvice(text, row))
 	}
@@ -49,6 +52,9 @@ func DecodeTOML(text []byte, into any) error {
 	}
 	return fmt.Errorf("line %d: the value of %s has the wrong type", row, strings.Join(wrong.Key(), "."))
 }
+
+// outOfRange matches the decoder's errors about a number that its field cannot hold.
+var outOfRange = regexp.MustCompile(`number is too large|cannot be stored in|value out of range`)
 
 // bareValue matches a line whose value has a letter, and is neither a string, a list nor a table.
 var bareValue = regexp.MustCompile(`^\s*([\w.-]+)\s*=[^"'\[{#]*\pL`)

@@ -132,10 +132,21 @@ type CheckOptions struct {
 	SelfContained bool `json:"self_contained,omitempty"`
 }
 
+const unnamedSystem = "system under test"
+
+// VersionKey returns the key of a system in Info.Versions. That is its name, unless the name is taken, as that of
+// coup.toml is.
+func VersionKey(system string) string {
+	if system == "go" || system == "coup" {
+		return unnamedSystem
+	}
+	return system
+}
+
 // System returns the name of the system under test, or "" if the run did not record it.
 func (i Info) System() string {
 	for _, name := range slices.Sorted(maps.Keys(i.Versions)) {
-		if name != "go" && name != "coup" {
+		if VersionKey(name) != unnamedSystem {
 			return name
 		}
 	}

@@ -28,7 +28,7 @@ type systemBuild struct {
 
 func identifyBuild(system systems.System, info rundir.Info) systemBuild {
 	b := systemBuild{system: system.Name()}
-	identity := b.system + " " + info.Versions[b.system]
+	identity := b.system + " " + info.Versions[rundir.VersionKey(b.system)]
 	if info.Program != nil {
 		identity += " " + info.Program.SHA256
 	}

@@ -44,11 +44,12 @@ func (s Setup) Info(now time.Time) (rundir.Info, error) {
 	if s.Simulate != nil {
 		versions["raftnode"] = s.Version // simulated nodes are part of this program
 	} else {
-		versions[s.System.Name()] = version.File(s.Options.Binary)
+		key := rundir.VersionKey(s.System.Name())
+		versions[key] = version.File(s.Options.Binary)
 		program = rundir.ProgramAt(s.Options.Binary)
 		if p, ok := s.System.(systems.Packaged); ok {
 			release, path := p.Product(context.Background())
-			versions[s.System.Name()], server = cmp.Or(release, versions[s.System.Name()]), rundir.ProgramAt(path)
+			versions[key], server = cmp.Or(release, versions[key]), rundir.ProgramAt(path)
 		}
 		if leased, ok := s.System.(systems.Leased); ok {
 			lease = leased.LeaseBound(s.Options.Settings())

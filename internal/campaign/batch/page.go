@@ -17,6 +17,7 @@ import (
 	"coup/internal/present/overview"
 	"coup/internal/present/report"
 	"coup/internal/run/rundir"
+	"coup/internal/version"
 )
 
 // FileReport holds the Report as JSON, next to report.html and summary.md.
@@ -121,7 +122,8 @@ func (r Report) Write(dir string) error {
 	options, err := json.Marshal(map[string]any{"faults": []string{"by cell"}, "system": Systems(r.all())})
 	page := report.Series{
 		Info: rundir.Info{Name: "batch " + r.Profile, Started: r.Began, Timeline: checker.Timeline{End: r.Took},
-			Options: options}, Verdict: r.Verdict, Line: r.Line() + ".",
+			Options: options, Versions: map[string]string{"coup": version.Self()}},
+		Verdict: r.Verdict, Line: r.Line() + ".",
 		Tables: append(r.news(), report.Table{Name: "All cells", Rows: r.Rows(), Pages: pages}),
 		Files:  []string{FileReport},
 	}

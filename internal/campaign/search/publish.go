@@ -81,11 +81,7 @@ func (r *Result) write() error {
 			series.Notes = append(series.Notes, reason.Text)
 		}
 	}
-	scope := [][]string{{"", "all clusters together"}}
-	for _, line := range report.ScopeLines(r.Report.Scope, false) {
-		scope = append(scope, []string{line.Label, line.Text})
-	}
-	series.Tables = append(series.Tables, report.Table{Name: "Scope", Rows: scope})
+	series.Tables = append(series.Tables, report.ScopeTable(r.Report.Scope, "clusters"))
 	return errors.Join(series.Write(r.Dir), r.writeEntries(), unwritten)
 }
 

@@ -24,9 +24,10 @@ const Unfinished = "The sweep has not finished: it is still running, or was kill
 func Info(environment string, first uint64, begun time.Time, options map[string]any) rundir.Info {
 	text, _ := json.Marshal(options) // strings and numbers cannot fail
 	info := rundir.Info{Name: "sweep", Seed: first, Command: os.Args, Environment: environment, Options: text,
-		Started: begun.UTC(), Timeline: checker.Timeline{End: time.Since(begun)}}
+		Started: begun.UTC(), Timeline: checker.Timeline{End: time.Since(begun)},
+		Versions: map[string]string{"coup": version.Self()}}
 	if options["system"] == nil {
-		info.Versions = map[string]string{"raftnode": version.Self()}
+		info.Versions["raftnode"] = version.Self()
 	}
 	return info
 }
@@ -56,7 +57,7 @@ func (s Series) RunAndWrite(stopCtx, killCtx context.Context, about func() rundi
 // Page returns the report of a series whose directory is dir.
 func (r Report) Page(about rundir.Info, dir string) report.Series {
 	page := report.Series{
-		Info: about, Verdict: r.Verdict, Ops: r.Ops, OK: r.OK,
+		Info: about, Verdict: r.Verdict, Ops: r.Ops, OK: r.OK, Scope: r.Scope,
 		Line:   r.Summary() + "; testing " + cmp.Or(r.System, "raftnode") + ".",
 		Repeat: about.Repeat(),
 		Files:  []string{FileReport},

@@ -13,6 +13,7 @@ import (
 	"coup/checker"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
+	"coup/internal/version"
 )
 
 // stand returns a fake coup binary that writes the files of a run with the given verdict, and exits with the given
@@ -177,4 +178,15 @@ func TestAFailedSeedIsStoredBeforeTheSweepEnds(t *testing.T) {
 		func(int, Run) { seeds, _ = Failed(runs, s.Environment, "") })
 	require.NoError(t, err)
 	require.Equal(t, []uint64{7}, seeds)
+}
+
+func TestTheReportsOfASweepHaveItsScopeAndVersion(t *testing.T) {
+	r, dir := Report{Verdict: checker.Pass, Scope: &checker.Scope{UntestedClasses: []string{"clock"}}}, t.TempDir()
+	require.NoError(t, r.Page(Info("netns", 1, time.Now(), map[string]any{"system": "etcd"}), dir).Write(dir))
+	for name, want := range map[string]string{"report.html": "clock faults", "summary.md": "clock faults",
+		"junit.xml": "clock faults", "series.json": version.Number} {
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		require.NoError(t, err)
+		require.Contains(t, string(text), want, name)
+	}
 }

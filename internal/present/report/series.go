@@ -32,6 +32,8 @@ type Series struct {
 	Files    []string // other files in the report's directory
 	// Checked, if not nil, is the content of verdict.json. Otherwise that has one reason for each finding and note.
 	Checked *checker.Report `text:"whole"`
+	// Scope, if not nil, is what the runs covered together.
+	Scope *checker.Scope `text:"whole"`
 	// Top and TopMarkdown come first in the page and in the summary. They must be escaped already.
 	Top         template.HTML `text:"whole"`
 	TopMarkdown string        `text:"whole"`
@@ -74,6 +76,15 @@ type Table struct {
 	Pages map[int]string `text:"whole"`
 }
 
+// ScopeTable returns the table of what the parts of a series, such as "runs", covered together.
+func ScopeTable(scope *checker.Scope, parts string) Table {
+	rows := [][]string{{"", "all " + parts + " together"}}
+	for _, line := range ScopeLines(scope, false) {
+		rows = append(rows, []string{line.Label, line.Text})
+	}
+	return Table{Name: "Scope", Rows: rows}
+}
+
 //go:embed series.html
 var seriesText string
 
@@ -86,7 +97,7 @@ var seriesPage = template.Must(template.New("series").Funcs(template.FuncMap{
 // Write writes the series' reports to dir: report.html and summary.md for people, and verdict.json, junit.xml and
 // series.json for programs.
 func (s Series) Write(dir string) error {
-	checked := checker.Report{Verdict: s.Verdict, Reasons: []checker.Reason{},
+	checked := checker.Report{Verdict: s.Verdict, Reasons: []checker.Reason{}, Scope: s.Scope,
 		Stats: checker.Stats{Invoked: s.Ops, OK: s.OK}}
 	for _, f := range s.Findings {
 		reason := checker.Reason{Verdict: f.Verdict, Checker: "runs", Text: f.Name}
@@ -101,6 +112,9 @@ func (s Series) Write(dir string) error {
 	checked.Checkers = []checker.Result{{Name: "runs", Verdict: s.Verdict, Summary: s.Line}}
 	if s.Checked != nil {
 		checked = *s.Checked
+	}
+	if s.Scope != nil {
+		s.Tables = append(slices.Clip(s.Tables), ScopeTable(s.Scope, "runs"))
 	}
 	info := s.Info
 	info.Schema = rundir.Schema

@@ -22,7 +22,6 @@ import (
 	"coup/internal/run/testbed"
 	"coup/nemesis"
 	"coup/systems"
-	"coup/systems/file"
 	"coup/systems/raftnode"
 )
 
@@ -44,8 +43,13 @@ func (a *app) useLocalSystem(cells []batch.Cell) {
 		environment, _ := flags.GetString("env")
 		faults, _ := flags.GetString("faults-file")
 		simulated := flags.Changed("env") && strings.EqualFold(environment, testbed.Simulator)
-		if !flags.Changed("system") && !simulated && !cell.Endpoints.Given() && cell.raftnodeFlag(cmd) == "" &&
-			c.Program == "" && filepath.Clean(faults) != scaffold.SystemFile {
+		if flags.Changed("system") || simulated || cell.Endpoints.Given() || c.Program != "" ||
+			filepath.Clean(faults) == scaffold.SystemFile {
+			continue
+		}
+		if flag := cell.raftnodeFlag(cmd); flag != "" {
+			cells[i].Warnings = []string{raftnodeInstead("./"+scaffold.SystemFile, flag)}
+		} else {
 			cells[i].Command = append(slices.Clip(c.Command), "--system="+scaffold.SystemFile)
 		}
 	}
@@ -57,12 +61,14 @@ func (a *app) describeCell(c *batch.Cell, cmd *cobra.Command) (err error) {
 	name, _ := flags.GetString("system")
 	environment, _ := flags.GetString("env")
 	var system systems.System
+	planned := runner.Setup{Options: runner.Defaults()}
 	if run := a.parsed; run != nil {
 		system, name = run.System, run.Options.System
 		c.KeepGoing = cmd.Name() == "run" && environment != testbed.Simulator && c.Expect == "" &&
 			!flags.Changed("keep-going") && !run.Options.StopAtViolation && !a.NamesPods() &&
 			search.Supports(runner.Setup{Options: run.Options, System: system}) == nil
 		chosen, _ := run.chooseFaults() // they have been validated
+		planned.Options, planned.Faults = run.Options, chosen.Selection.Faults()
 		c.CrashPoints = cmd.Name() == "run" && environment != testbed.Simulator && environment != testbed.Docker &&
 			system.Traits().Attached == nil && run.Options.Recipe == "" &&
 			slices.ContainsFunc(chosen.Selection.Faults(), nemesis.Fault.UsesCrashImages)
@@ -70,9 +76,8 @@ func (a *app) describeCell(c *batch.Cell, cmd *cobra.Command) (err error) {
 		return err
 	}
 	c.Subject, c.Tested = subjectOf(cmd, system, name, environment), system.Name()
-	if described, ok := system.(*file.System); ok {
-		c.Warnings = described.Warnings()
-	}
+	planned.System = system
+	c.Warnings = slices.Concat(c.Warnings, a.warnings, planned.Warnings())
 	setup := runner.Setup{System: system}
 	setup.Options.Binary, _ = flags.GetString("binary")
 	c.Subject.Program, c.SystemEntries = c.Program, setup.KnownFailures()

@@ -79,23 +79,19 @@ coup infers the model of each object from its operations, unless --model names o
 				found = dir
 			}
 			if soak.Exists(found) {
+				for _, text := range historyFlags(cmd) {
+					a.warnf("%s", text)
+				}
 				return a.checkSoak(cmd.Context(), found, asJSON)
 			}
 			if info, err := os.Stat(name); err == nil && info.IsDir() && !cli.IsRun(name) && !search.Exists(found) {
 				if asJSON {
 					return cli.Usagef("--json applies to a single run or history, not to a directory of them; to list runs, use `coup runs --json`")
 				}
-				return a.checkDirectory(cmd.Context(), name, options)
+				return a.checkDirectory(cmd, name, options)
 			}
-			for _, flag := range [][2]string{{"model", "a run records its workload"},
-				{"isolation", "a run records its isolation level"}, {"initial", "the registers of a run start out absent"},
-				{"delivery", "a run records what its queues guarantee"}, {"ordering", "a run records what its queues guarantee"},
-				{"consistency", "a run records its guarantee"}, {"losses", "a run records its failovers and power losses"},
-				{"auto-compact", "a run records what its client declared"},
-				{"pages", "a run keeps its visualizations in its own directory"}} {
-				if f := cmd.Flags().Lookup(flag[0]); f.Changed && (f.Value.String() != "" || f.Name == "initial") {
-					return cli.Usagef("--%s applies only to a history file; %s", flag[0], flag[1])
-				}
+			if unusable := historyFlags(cmd); len(unusable) > 0 {
+				return cli.Usagef("%s", unusable[0])
 			}
 			if search.Exists(found) {
 				return a.checkClusters(cmd.Context(), found, asJSON)
@@ -141,6 +137,21 @@ coup infers the model of each object from its operations, unless --model names o
 	cmd.Flags().StringVar(&options.Pages, "pages", "",
 		"write visualizations of the violations in FILE to this directory")
 	return cmd
+}
+
+// historyFlags returns a sentence for each given flag that cannot apply to a run.
+func historyFlags(cmd *cobra.Command) (unusable []string) {
+	for _, flag := range [][2]string{{"model", "a run records its workload"},
+		{"isolation", "a run records its isolation level"}, {"initial", "the registers of a run start out absent"},
+		{"delivery", "a run records what its queues guarantee"}, {"ordering", "a run records what its queues guarantee"},
+		{"consistency", "a run records its guarantee"}, {"losses", "a run records its failovers and power losses"},
+		{"auto-compact", "a run records what its client declared"},
+		{"pages", "a run keeps its visualizations in its own directory"}} {
+		if f := cmd.Flags().Lookup(flag[0]); f.Changed && (f.Value.String() != "" || f.Name == "initial") {
+			unusable = append(unusable, fmt.Sprintf("--%s applies only to a history file; %s", flag[0], flag[1]))
+		}
+	}
+	return unusable
 }
 
 // checkSoak checks a soak again from its records.

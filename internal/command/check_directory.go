@@ -6,7 +6,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"coup/checker"
+	"coup/internal/campaign/soak"
 	"coup/internal/command/cli"
 	"coup/internal/format"
 	"coup/internal/judge/historyfile"
@@ -14,19 +17,19 @@ import (
 )
 
 // checkDirectory checks all history files and runs below a directory, and prints one row for each.
-func (a *app) checkDirectory(parent context.Context, dir string, options checker.Options) error {
+func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Options) error {
 	dir, err := filepath.EvalSymlinks(dir) // such as Jepsen's store/latest
 	if err != nil {
 		return cli.Usage(err)
 	}
 	t := a.terminal(os.Stdout)
-	stopCtx, _, release := terminal.Interrupts(parent, t)
+	stopCtx, _, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	rows := [][]string{{"history", "operations", "verdict", ""}}
 	var verdicts []checker.Verdict
 	var scopes []*checker.Scope // of the history files
 	enter := func(path string, report checker.Report) {
-		if !cli.IsRun(path) {
+		if !cli.IsRun(path) && !soak.Exists(path) {
 			scopes = append(scopes, report.Scope)
 		}
 		why := ""
@@ -40,7 +43,7 @@ func (a *app) checkDirectory(parent context.Context, dir string, options checker
 		rows = append(rows, []string{name, format.Count(report.Stats.Invoked), string(report.Verdict), why})
 		verdicts = append(verdicts, report.Verdict)
 	}
-	rest, err := historyfile.CheckAll(stopCtx, dir, options, enter)
+	rest, err := historyfile.CheckAll(stopCtx, dir, options, checkIfSoak, enter)
 	if err != nil {
 		return err
 	}
@@ -51,9 +54,10 @@ func (a *app) checkDirectory(parent context.Context, dir string, options checker
 	if len(scopes) > 0 {
 		warnInapplicable(options, scopes...)
 	}
-	declares := options.Isolation != "" || options.Consistency != "" || options.Queue != (checker.QueueGuarantee{})
-	if declares && len(scopes) < len(verdicts) {
-		cli.Warnf("warning: the given guarantee applies only to history files; a run records its own")
+	if len(scopes) < len(verdicts) {
+		for _, text := range historyFlags(cmd) {
+			a.warnf("%s", text)
+		}
 	}
 	t.Printf("%s", t.Table(rows))
 	if len(rest.Others) > 0 {
@@ -66,4 +70,17 @@ func (a *app) checkDirectory(parent context.Context, dir string, options checker
 	worst := checker.Worst(checker.Pass, verdicts...)
 	t.Printf("\n%s", t.Headline(worst, worst.Meaning()))
 	return cli.Finish(worst, nil, false, nil)
+}
+
+// checkIfSoak is a historyfile.CheckSoak.
+func checkIfSoak(ctx context.Context, dir string) (r checker.Report, found bool, err error) {
+	if !soak.Exists(dir) {
+		return r, false, nil
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return r, true, err
+	}
+	soaked, err := soak.Check(ctx, dir)
+	r.Verdict, r.Reasons, r.Stats.Invoked = soaked.Verdict, soaked.Reasons, soaked.Ops
+	return r, true, err
 }

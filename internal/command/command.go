@@ -21,7 +21,6 @@ import (
 	"coup/internal/format"
 	"coup/internal/kubernetes"
 	"coup/internal/present/terminal"
-	"coup/internal/process"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
@@ -47,6 +46,7 @@ type app struct {
 	program   terminal.Program
 	arguments []string // the command line as it was typed
 	typed     typedFlags
+	warnings  []string        // see warnf
 	parsed    *runFlags       // the run or soak, once its flags are valid
 	room      search.RoomFunc // replaces the measurement of the machine in tests
 }
@@ -141,11 +141,7 @@ Exit codes: 0 pass, 1 violation, 2 inconclusive, 3 unavailable, 254 usage error,
 			if err := errors.Join(a.canonicalizeChoices(cmd), checkOutputPaths(cmd)); err != nil {
 				return err
 			}
-			for _, warning := range a.typed.resolveRepeats() {
-				if os.Getenv(process.ChildVariable) == "" && !a.OnlyValidate { // coup overrides flags on purpose
-					cli.Warnf("warning: %s", secret.Scrub(warning))
-				}
-			}
+			a.warnOfIgnoredFlags(cmd)
 			*started = true
 			return nil
 		},

@@ -74,9 +74,13 @@ func useImplicitSystem(cmd *cobra.Command, name, raftnodeFlag string) (note stri
 	note = fmt.Sprintf("using %s, because --system is not given", shown)
 	if raftnodeFlag != "" {
 		name = raftnode.Name
-		note = fmt.Sprintf("warning: testing raftnode, not %s, because %s applies only to raftnode", shown, raftnodeFlag)
+		note = "warning: " + raftnodeInstead(shown, raftnodeFlag)
 	}
 	return note, cmd.Flags().Set("system", name)
+}
+
+func raftnodeInstead(system, flag string) string {
+	return fmt.Sprintf("testing raftnode, not %s, because %s applies only to raftnode", system, flag)
 }
 
 // useLocalSystem chooses between raftnode and the system file in the working directory, if the user named no system.

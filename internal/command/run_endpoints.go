@@ -80,6 +80,7 @@ func (f *runFlags) useEndpoints(cmd *cobra.Command) error {
 // chooseFaults parses the selection of faults. On endpoints, the faults file has already become part of the system.
 func (f *runFlags) chooseFaults() (cli.FaultChoice, error) {
 	flags := f.faults
+	flags.Warnf = f.app.warnf
 	if f.app.Endpoints.Given() {
 		flags.File = ""
 	}

@@ -37,7 +37,7 @@ func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	}
 	o.Workload = systems.WorkloadOf(f.System, o.Workload)
 	if cmd.Flags().Changed("isolation") && !declaration.Applies("isolation", o.Workload) {
-		cli.Warnf("warning: --isolation has no effect, because this workload has no transactions")
+		f.app.warnf("--isolation has no effect, because this workload has no transactions")
 	}
 	if err := f.app.CheckOwnWorkload(*o); err != nil {
 		return cli.Usage(err)

@@ -56,14 +56,8 @@ func (f *runFlags) limits(t *terminal.Terminal) {
 		}
 		t.Wrapf("%s", text)
 	}
-	if name := f.System.Traits().FileSystem; name != "" && !f.Options.LoseUnsynced {
-		t.Wrapf("%s file_system = %q has no effect on kills, because they keep unsynced writes",
-			t.Paint(terminal.Yellow, "warning:"), name)
-	}
-	if system, ok := f.System.(interface{ Warnings() []string }); ok {
-		for _, warning := range system.Warnings() {
-			t.Wrapf("%s %s", t.Paint(terminal.Yellow, "warning:"), warning)
-		}
+	for _, warning := range (runner.Setup{Options: f.Options, System: f.System, Faults: f.Selected}).Warnings() {
+		t.Wrapf("%s %s", t.Paint(terminal.Yellow, "warning:"), warning)
 	}
 }
 

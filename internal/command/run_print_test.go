@@ -20,7 +20,6 @@ func TestOnlyADryRunListsManyFaults(t *testing.T) {
 		f := testApp().newRunFlags()
 		cmd := f.command()
 		require.NoError(t, cmd.ParseFlags(arguments))
-		f.System = raftnode.System{}
 		all := nemesis.Every()
 		f.Options.Faults = nemesis.Names(all[:20])
 		for _, fault := range all[20:40] {

@@ -111,7 +111,8 @@ func (f *sweepFlags) planSystem(cmd *cobra.Command) (p sweepPlan, err error) {
 // planRun plans `coup run` with the given flags, and resolves the sweep's environment.
 func (f *sweepFlags) planRun(ctx context.Context, flags []string) (*runFlags, error) {
 	run := f.app.fresh().newRunFlags()
-	run.app.OnlyValidate = f.app.OnlyValidate
+	run.app.OnlyValidate, run.app.warnings = f.app.OnlyValidate, f.app.warnings
+	defer func() { f.app.warnings = run.app.warnings }()
 	cmd := run.command()
 	cmd.SetContext(ctx)
 	if err := cmd.ParseFlags(flags); err != nil {

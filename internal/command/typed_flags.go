@@ -48,7 +48,7 @@ func (s spelledDuration) Set(text string) error {
 }
 
 // resolveRepeats returns a warning for each flag that takes one value but got different ones. It combines those of
-// --consistency if it can, since a dropped term would go unchecked.
+// --consistency unless that weakens the last one, since a dropped term would go unchecked.
 func (typed typedFlags) resolveRepeats() (warnings []string) {
 	for f, values := range typed {
 		values = slices.Compact(values)
@@ -58,7 +58,7 @@ func (typed typedFlags) resolveRepeats() (warnings []string) {
 		effect := fmt.Sprintf("only the last value applies, %q", values[len(values)-1])
 		switch joined := strings.Join(values, ","); f.Name {
 		case "consistency":
-			if _, err := guarantee.Parse(joined); err == nil && f.Value.Set(joined) == nil {
+			if onlyRestricts(joined, values[len(values)-1]) && f.Value.Set(joined) == nil {
 				effect = fmt.Sprintf("all its terms apply, as in %q", joined)
 			}
 		case "faults", "losses":
@@ -68,6 +68,16 @@ func (typed typedFlags) resolveRepeats() (warnings []string) {
 	}
 	slices.Sort(warnings)
 	return warnings
+}
+
+// onlyRestricts reports whether a guarantee is valid, and allows nothing that its part last forbids.
+func onlyRestricts(whole, last string) bool {
+	allows := func(g guarantee.Guarantee) [5]bool {
+		return [5]bool{g.StaleReads.Allowed, g.Eventual.Allowed, g.FailoverLoss.Allowed, g.UnsyncedLoss.Allowed, g.Sticky}
+	}
+	combined, err := guarantee.Parse(whole)
+	alone, incomplete := guarantee.Parse(last) // as sticky is
+	return err == nil && (incomplete != nil || allows(combined) == allows(alone))
 }
 
 // canonicalizeChoices corrects the spelling of the flags that take one of a fixed set of words.

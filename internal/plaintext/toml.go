@@ -164,7 +164,7 @@ func HasKey(t reflect.Type, key string) bool {
 	return found && table.Kind() == reflect.Struct && key != strings.ToUpper(key) // PORT is an environment variable
 }
 
-// RepeatedKeys returns the keys that a valid document for the type t has more than once, in different letter case.
+// RepeatedKeys returns a warning for each key that a valid document for the type t repeats in another letter case.
 func RepeatedKeys(text []byte, t reflect.Type) (repeated []string) {
 	var visit func(value any, path []string)
 	visit = func(value any, path []string) {
@@ -182,7 +182,8 @@ func RepeatedKeys(text []byte, t reflect.Type) (repeated []string) {
 				}
 				key := append(slices.Clip(path), name)
 				if seen[name] {
-					repeated = append(repeated, strings.Join(key, "."))
+					repeated = append(repeated, strings.Join(key, ".")+
+						" appears more than once, in different letter case. A later value replaces an earlier one.")
 				}
 				seen[name] = true
 				visit(element, key)

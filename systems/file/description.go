@@ -228,7 +228,7 @@ func (s *System) decode(path string) error {
 	inherited := d.Known
 	if own.Consistency != "" && own.Consistency != d.Consistency { // these would hide the violations of the new guarantee
 		inherited = slices.DeleteFunc(inherited, func(k findings.Entry) bool {
-			return k.Signature == "stale value" || k.Signature == "lost write"
+			return failure.CoversStaleOrLost(k.Signature)
 		})
 	}
 	d.Known = nil // decoding would merge the entries by position

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -123,6 +124,7 @@ func (s *System) DefineFaults(text []byte, path string) (list string, err error)
 	if err != nil {
 		return "", err
 	}
+	s.ofFaultsFile = plaintext.RepeatedKeys(text, reflect.TypeOf(f))
 	beside, selected := &System{dir: dir}, map[string]map[string]any{}
 	for name, entry := range f.Fault {
 		if selected[name] = map[string]any{}; entry.Weight != nil {
@@ -132,6 +134,10 @@ func (s *System) DefineFaults(text []byte, path string) (list string, err error)
 		_, isMaintenance := s.Maintenance[name]
 		switch defines := len(entry.Begin)+len(entry.End)+len(entry.Proof)+len(entry.Side) > 0; {
 		case !defines && (isFault || isMaintenance):
+			if !reflect.ValueOf(entry.fault).IsZero() {
+				s.ofFaultsFile = append(s.ofFaultsFile, fmt.Sprintf("fault.%s can only set weight, because the system file "+
+					"defines it. Move its other keys there.", name))
+			}
 			continue
 		case isFault || isMaintenance:
 			return "", fmt.Errorf("fault.%s: the system file already has this name: choose another", name)

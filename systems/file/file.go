@@ -21,23 +21,24 @@ import (
 // A System is a system under test that a TOML file describes.
 type System struct {
 	description
-	own      description // as typed, and without what it inherits
-	repeated []string    // the keys that a file has more than once
-	dir      string      // the file's directory, against which programs are resolved
-	nodes    int         // required number of nodes; 0 for any
-	failover time.Duration
-	stop     cluster.Stop      // parsed from description.Stop
-	ready    time.Duration     // parsed from description.Ready
-	start    time.Duration     // parsed from description.StartTimeout
-	built    string            // ID of the image built from Build
-	made     map[string]string // paths of the built Programs, by name
-	release  string            // the Debian release or exact version of the Packages; empty for the installed ones
-	root     string            // where that release is unpacked
-	bare     bool              // nodes run directly on this machine, without the image
-	to       cluster.Attachment
-	leads    bool     // the client program supports the request role
-	scans    bool     // the client program supports prefix scans
-	declared []string // the client program's response to hello
+	own          description // as typed, and without what it inherits
+	repeated     []string    // warnings about repeated keys
+	ofFaultsFile []string    // warnings from DefineFaults
+	dir          string      // the file's directory, against which programs are resolved
+	nodes        int         // required number of nodes; 0 for any
+	failover     time.Duration
+	stop         cluster.Stop      // parsed from description.Stop
+	ready        time.Duration     // parsed from description.Ready
+	start        time.Duration     // parsed from description.StartTimeout
+	built        string            // ID of the image built from Build
+	made         map[string]string // paths of the built Programs, by name
+	release      string            // the Debian release or exact version of the Packages; empty for the installed ones
+	root         string            // where that release is unpacked
+	bare         bool              // nodes run directly on this machine, without the image
+	to           cluster.Attachment
+	leads        bool     // the client program supports the request role
+	scans        bool     // the client program supports prefix scans
+	declared     []string // the client program's response to hello
 	// concurrent means that one process of the client program can serve many clients.
 	concurrent bool
 	faults     []nemesis.Fault

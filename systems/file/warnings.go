@@ -35,8 +35,11 @@ func (s *System) ineffectiveKeys() (warnings []string) {
 	warn := func(format string, arguments ...any) {
 		warnings = append(warnings, "In the system file, "+fmt.Sprintf(format, arguments...))
 	}
-	for _, key := range s.repeated {
-		warn("%s appears more than once, in different letter case. A later value replaces an earlier one.", key)
+	for _, text := range s.repeated {
+		warn("%s", text)
+	}
+	for _, text := range s.ofFaultsFile {
+		warnings = append(warnings, "In the faults file, "+text)
 	}
 	listed := s.description.Workloads
 	for key, value := range map[string]string{"isolation": s.own.Isolation, "consistency": s.own.Consistency,
@@ -58,11 +61,9 @@ func (s *System) ineffectiveKeys() (warnings []string) {
 			warn("maintenance.%s can never run, because min_nodes is %d and nodes is %d.", name, m.MinNodes, s.nodes)
 		}
 	}
-	for name, f := range s.own.Fault {
+	for name := range s.own.Fault {
 		if _, kept := s.Fault[name]; !kept {
 			warn("fault.%s is ignored with --endpoints, because its commands are meant to run in a node.", name)
-		} else if f.KeepsQuorum && f.Effect.Quorum == "" && s.nodes > 0 && s.nodes < 3 {
-			warn("fault.%s.keeps_quorum has no effect with fewer than three nodes. Use effect.quorum = \"kept\".", name)
 		}
 	}
 	if s.own.StartTimeout != "" && s.start < s.ready {

@@ -18,7 +18,6 @@ func readText(t *testing.T, text string) (*System, error) {
 }
 
 func TestLikelyMistakesAreNamed(t *testing.T) {
-	const quorate = "fault.a = {begin = ['a'], proof = ['b'], keeps_quorum = true}"
 	for text, want := range map[string]string{
 		"[environment]\nMODE = 'a'\nisolation = 'serializable'":     "isolation is below [environment]",
 		"isolation = 'serializable'":                                "isolation has no effect",
@@ -35,8 +34,6 @@ func TestLikelyMistakesAreNamed(t *testing.T) {
 		"[environment]\nno_proxy = 'a'\nNO_PROXY = 'a'":             "",
 		"[environment]\nfile-system = 'xfs'":                        "file-system is below [environment]",
 		"broken = ['']":                                             "broken has a blank text",
-		"nodes = 2\n" + quorate:                                     "keeps_quorum has no effect",
-		"nodes = 3\n" + quorate:                                     "",
 		"[environment]\nPORT = '1'":                                 "",
 		"[files]\nfailover = '10s'":                                 "failover is below [files]",
 		"[files]\nconf = 'dir {dta}'":                               `{dta} in files."conf" is not a placeholder and is left as it is; did you mean "data"?`,
@@ -116,5 +113,28 @@ func TestAKnownFailureAppliesOnlyToItsVersions(t *testing.T) {
 			"'\n[[known_failures]]\nsignature = 'outage'\nversions = ['1.2.0']\nlink = 'l'")
 		require.NoError(t, err)
 		require.Len(t, s.KnownFailures(), want)
+	}
+}
+
+func TestAFaultsFileCannotChangeAFaultSilently(t *testing.T) {
+	for keys, want := range map[string]string{"weight = 2": "^$", "effect.quorum = 'kept'": "can only set weight",
+		"weight = 2\nWeight = 3": "more than once"} {
+		s, err := readText(t, "start = ['a']\nfault.a = {begin = ['a'], proof = ['b']}")
+		require.NoError(t, err)
+		_, err = s.DefineFaults([]byte("[fault.a]\n"+keys), "faults.toml")
+		require.NoError(t, err)
+		require.Regexp(t, want, strings.Join(s.Warnings(), "\n"))
+	}
+}
+
+func TestANewGuaranteeInheritsNoEntryThatHidesItsViolations(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("new.toml", []byte("like = 'old.toml'\nconsistency = 'stale-reads'"), 0o644))
+	for signature, inherited := range map[string]int{"lost write ": 0, "stale ...": 0, "crash: gap": 1} {
+		require.NoError(t, os.WriteFile("old.toml", []byte("start = ['a']\nclient = ['b']\n"+
+			"known_failures = [{link = 'x', causes = ['kill'], signature = '"+signature+"'}]"), 0o644))
+		s, err := Read("new.toml")
+		require.NoError(t, err)
+		require.Len(t, s.Known, inherited, signature)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -50,7 +51,7 @@ type Cell struct {
 	Subject       ledger.Subject         `json:"subject,omitzero"`
 	SystemEntries []checker.KnownFailure `json:"-"` // the known failures that the system itself lists
 	ReplayFlags   []string               `json:"-"` // make `coup replay` test the same program and nodes
-	Warnings      []string               `json:"-"` // about its system file
+	Warnings      []string               `json:"-"` // about its flags and its system file
 	KeepGoing     bool                   `json:"-"` // the batch adds --keep-going
 	CrashPoints   bool                   `json:"-"` // it is a run that searches them, which takes extra time
 }
@@ -102,6 +103,9 @@ func Read(name string, text []byte) (p Profile, err error) {
 		return p, fmt.Errorf("%s: %w", name, err)
 	}
 	p.Name = name
+	for _, warning := range plaintext.RepeatedKeys(text, reflect.TypeOf(file)) {
+		p.ignored = append(p.ignored, name+": "+warning)
+	}
 	if file.Budget == "" && slices.ContainsFunc(file.Cells, func(c map[string]any) bool { return c["budget"] != nil }) {
 		return p, fmt.Errorf("%s: budget is within a cell: move it above the first [[cells]]", name)
 	}

@@ -8,13 +8,15 @@ import (
 
 	"coup/cluster"
 	"coup/internal/plaintext"
+	"coup/internal/run/faultlist"
 	"coup/nemesis"
 )
 
 // FaultFlags holds the flags that select faults: --faults, --faults-file and --upgrade-to.
 type FaultFlags struct {
 	List, File string
-	UpgradeTo  string // the value of --upgrade-to; may be empty
+	UpgradeTo  string               // the value of --upgrade-to; may be empty
+	Warnf      func(string, ...any) // gets the warnings of Choose; may be nil
 
 	flags *pflag.FlagSet // nil until Bind
 }
@@ -54,6 +56,7 @@ func (f *FaultFlags) Choose(own ...nemesis.Fault) (c FaultChoice, err error) {
 		if list, err = nemesis.ReadFile(c.File); err != nil {
 			return c, Usagef("%s: %w", flag, err)
 		}
+		f.warnOfDropped(c.File)
 	}
 	c.List = list
 	c.Selection, err = nemesis.Choose(list, own...)
@@ -66,6 +69,19 @@ func (f *FaultFlags) Choose(own ...nemesis.Fault) (c FaultChoice, err error) {
 		return c, Usagef("%s: %w", flag, err)
 	}
 	return c, nil
+}
+
+// warnOfDropped warns about the faults that a selection from a file does not include.
+func (f *FaultFlags) warnOfDropped(file []byte) {
+	if f.Warnf == nil {
+		return
+	}
+	if f.flags != nil && f.flags.Changed("faults") {
+		f.Warnf("--faults has no effect, because --faults-file replaces it")
+	}
+	for _, warning := range faultlist.FileWarnings(file) {
+		f.Warnf("--faults-file: %s", warning)
+	}
 }
 
 // On splits the selection into the faults that the cluster supports and those that must be skipped.

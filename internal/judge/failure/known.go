@@ -118,6 +118,11 @@ func covers(listed, text string) bool {
 	return listed == text || open && strings.HasPrefix(text, prefix)
 }
 
+// CoversStaleOrLost reports whether the signature of an entry matches stale values or lost writes.
+func CoversStaleOrLost(signature string) bool {
+	return covers(signature, staleValue) || covers(signature, lostWrite)
+}
+
 // retyped undoes what copying through a terminal, a web page or a word processor does to a signature or a cause.
 func retyped(text string) string { return typography.Replace(plaintext.SingleSpaced(text)) }
 

@@ -3,8 +3,8 @@ package historyfile
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,8 +23,11 @@ type Rest struct {
 	Unchecked []string // why a history or a run could not be checked
 }
 
-// CheckAll checks all history files and runs below a directory, and passes each verdict to each.
-func CheckAll(ctx context.Context, dir string, options checker.Options,
+// A CheckSoak checks the soak in a directory, if there is one.
+type CheckSoak func(ctx context.Context, dir string) (r checker.Report, found bool, err error)
+
+// CheckAll checks all history files, runs and soaks below a directory, and passes each verdict to each.
+func CheckAll(ctx context.Context, dir string, options checker.Options, checkSoak CheckSoak,
 	each func(path string, r checker.Report)) (rest Rest, err error) {
 	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || ctx.Err() != nil {
@@ -37,7 +40,15 @@ func CheckAll(ctx context.Context, dir string, options checker.Options,
 			return nil
 		}
 		if entry.IsDir() {
-			if _, err := os.Stat(filepath.Join(path, "run.json")); err != nil {
+			if checked, found, err := checkSoak(ctx, path); found {
+				if _, unwritten := errors.AsType[*rundir.UnwrittenError](err); err == nil || unwritten {
+					each(path, checked)
+					return filepath.SkipDir
+				}
+				rest.Unchecked = append(rest.Unchecked, terminal.RelativePath(path)+": "+err.Error())
+			}
+			if !cli.IsRun(path) {
+				rest.addSeries(path)
 				return nil
 			}
 			checked, err := report.Check(ctx, path)
@@ -69,6 +80,18 @@ func CheckAll(ctx context.Context, dir string, options checker.Options,
 		return nil
 	})
 	return rest, err
+}
+
+// addSeries adds a batch, sweep or search that did not pass. The runs that it has kept may not show why.
+func (r *Rest) addSeries(dir string) {
+	if !cli.Exists(filepath.Join(dir, report.FileSeries)) {
+		return
+	}
+	if stored, err := rundir.LoadVerdict(dir); err != nil {
+		r.Unchecked = append(r.Unchecked, err.Error())
+	} else if stored.Verdict != checker.Pass {
+		r.Unchecked = append(r.Unchecked, fmt.Sprintf("%s: its stored verdict is %s", terminal.RelativePath(dir), stored.Verdict))
+	}
 }
 
 // isCopy reports whether path is one of the derived files that Jepsen stores next to a history: the same operations in

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -68,6 +69,9 @@ func ReadFile(text []byte) (list string, err error) {
 	}
 	return strings.Join(items, ","), nil
 }
+
+// FileWarnings returns a sentence for each part of a valid faults file that has no effect.
+func FileWarnings(text []byte) []string { return plaintext.RepeatedKeys(text, reflect.TypeFor[file]()) }
 
 // texts converts a TOML list of strings, or a single string, to a slice.
 func texts(value any) (items []string, err error) {

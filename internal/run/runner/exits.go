@@ -27,6 +27,8 @@ func (s Setup) exitRules() exits.Rules {
 		Start: t.Start, ParentRestartTime: t.ParentRestartTime()}
 	if s.System != nil {
 		rules.Patterns = exits.Patterns(systems.ExitPatternsOf(s.System))
+		added, _ := s.upgradeRules()
+		rules.Patterns.Broken = slices.Concat(added, rules.Patterns.Broken)
 	}
 	return rules
 }

@@ -42,8 +42,6 @@ func (s Setup) scope() checker.Scope {
 	if s.Team.Additional {
 		scope.Note(NoteAdditional)
 	}
-	if system, ok := s.System.(interface{ Warnings() []string }); ok {
-		record.Warn(&scope, system.Warnings()...)
-	}
+	record.Warn(&scope, s.Warnings()...)
 	return scope
 }

@@ -77,8 +77,13 @@ func (s Spec) Plan() []nemesis.Planned {
 	return plan
 }
 
-// Requirements returns the coverage that the verdict requires of each fault type. With background faults, no fault can
-// guarantee a healthy majority. With fewer than three nodes, the majority needs every node.
+// KeepsQuorum reports whether a fault leaves a healthy majority in this run. With background faults, none can guarantee
+// that. With fewer than three nodes, the majority needs every node.
+func (s Spec) KeepsQuorum(f nemesis.Fault) bool {
+	return f.KeepsQuorum && !s.Background && (s.Nodes >= 3 || sparesEveryNode(f))
+}
+
+// Requirements returns the coverage that the verdict requires of each fault type.
 func (s Spec) Requirements() []checker.Plan {
 	counts := map[string]int{}
 	for _, planned := range s.Plan() {
@@ -86,8 +91,7 @@ func (s Spec) Requirements() []checker.Plan {
 	}
 	plans := []checker.Plan{}
 	for _, f := range s.Faults {
-		p := checker.Plan{Fault: f.Name, Count: counts[f.Name], Joint: f.CountsJoint,
-			KeepsQuorum: f.KeepsQuorum && !s.Background && (s.Nodes >= 3 || sparesEveryNode(f))}
+		p := checker.Plan{Fault: f.Name, Count: counts[f.Name], Joint: f.CountsJoint, KeepsQuorum: s.KeepsQuorum(f)}
 		if p.KeepsQuorum && slices.Contains(s.MayBlock, f.Name) {
 			p.KeepsQuorum, p.MayBlock = false, true
 		}

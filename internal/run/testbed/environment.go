@@ -69,6 +69,12 @@ func (e Environment) RequireRealNodes(command string) error {
 // reasonVariable passes the reason for choosing an environment to the command when it is executed again inside it.
 const reasonVariable = "COUP_ENVIRONMENT_REASON"
 
+// Entered reports whether Enter has started this process, which then repeats what the first one has done.
+func Entered() bool {
+	_, set := os.LookupEnv(reasonVariable)
+	return set
+}
+
 // Enter executes this program again inside the environment if that is necessary, and returns its exit code. If entered
 // is false, the work can continue in this process.
 func (e Environment) Enter() (code int, entered bool, err error) {

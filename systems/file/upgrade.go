@@ -1,0 +1,39 @@
+package file
+
+import (
+	"fmt"
+	"path/filepath"
+	"reflect"
+	"slices"
+
+	"coup/nemesis"
+)
+
+// keysOfTheRun apply to a whole run, so an upgrade cannot change them.
+var keysOfTheRun = []string{"nodes", "ready", "start_timeout", "fault", "client", "workloads", "isolation",
+	"consistency", "delivery", "ordering", "failover", "max_value_size", "max_clock_offset", "survives_disk_stall",
+	"expected_errors", "file_system", "maintenance", "sql", "known_failures"}
+
+// UpgradeRules returns what the system file that the nodes are upgraded to adds to broken, and the warnings about that
+// file. It returns nothing for another target, or for a file that Upgrade refuses to read.
+func (s *System) UpgradeRules(to string) (broken, warnings []string) {
+	if !Is(to) {
+		return nil, nil
+	}
+	next, err := Read(to)
+	if err != nil {
+		return nil, nil
+	}
+	warnings = nemesis.Without(next.Warnings(), s.Warnings()...)
+	for field, value := range reflect.ValueOf(next.description).Fields() {
+		key, first := field.Tag.Get("toml"), reflect.ValueOf(s.description).FieldByIndex(field.Index)
+		if slices.Contains(keysOfTheRun, key) && !reflect.ValueOf(next.own).FieldByIndex(field.Index).IsZero() &&
+			!reflect.DeepEqual(value.Interface(), first.Interface()) {
+			warnings = append(warnings, key+" has no effect, because the first system file sets it for the whole run.")
+		}
+	}
+	for i, text := range warnings {
+		warnings[i] = fmt.Sprintf("%s: %s", filepath.Base(to), text)
+	}
+	return nemesis.Without(next.Broken, s.Broken...), warnings
+}

@@ -34,7 +34,7 @@ func (p proof) explain(evidence record.Evidence) (lines []string, proving []reco
 	addLine := func(format string, arguments ...any) { lines = append(lines, fmt.Sprintf(format, arguments...)) }
 	a = record.Anomaly{Kind: record.AnomalyMissedWrite, Nodes: []string{culprit.Node}, Key: culprit.Key,
 		At: culprit.Return}
-	addLine("%s", contradiction(culprit, p.ops, &a))
+	addLine("%s", contradiction(observerOf(culprit, ended, p.ops), p.ops, &a))
 	if len(p.could) > 0 {
 		addLine("It could have read %s.", p.alternatives())
 	}
@@ -69,6 +69,20 @@ func (p proof) explain(evidence record.Evidence) (lines []string, proving []reco
 		proving = nil
 	}
 	return lines, proving, a
+}
+
+// observerOf returns the operation that saw the effect of last before last was reported as failed, or else last.
+func observerOf(last history.Op, ended, all []history.Op) history.Op {
+	if last.Outcome != history.Fail {
+		return last
+	}
+	_, value := hist.Arguments(&last)
+	_, other := writing(value, all)
+	i := slices.IndexFunc(ended, func(op history.Op) bool { return value != nil && before(op) == value })
+	if other != nil || i < 0 {
+		return last
+	}
+	return ended[i]
 }
 
 // alternatives formats the values that the read could legally have returned.

@@ -57,6 +57,8 @@ func Action(op history.Op) string {
 	}
 	if op.Outcome == history.Info {
 		did = "possibly " + did
+	} else if op.Outcome == history.Fail && op.F != history.Read && !IsMismatch(op) {
+		did += " (reported as failed)"
 	}
 	return fmt.Sprintf("process %d %s%s", op.Process, did, Via(" through", op))
 }

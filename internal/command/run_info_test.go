@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/record"
+	"coup/internal/campaign/ledger"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -54,8 +55,25 @@ func TestAQuorumThatTheRunCannotKeepGetsAWarning(t *testing.T) {
 
 func TestNoKeyOfTheNextVersionIsDroppedSilently(t *testing.T) {
 	t.Chdir(t.TempDir())
-	require.NoError(t, os.WriteFile("next.toml", []byte(minimalSystem+"broken = ['bad page']\nfailover = '2s'"), 0o644))
-	info, warnings := plannedInfo(t, "broken = ['bad log']", "rolling-upgrade=next.toml", 3)
+	require.NoError(t, os.WriteFile("base.toml", []byte(minimalSystem+"broken = ['bad page']\nfailover = '2s'"), 0o644))
+	require.NoError(t, os.WriteFile("next.toml",
+		[]byte("like = 'base.toml'\nready = '1 min'\nconsistency = 'Linearizable'"), 0o644))
+	info, warnings := plannedInfo(t, "broken = ['bad log']\nready = '60s'", "rolling-upgrade=next.toml", 3)
 	require.Subset(t, info.Check.Processes.Patterns.Broken, []string{"bad log", "bad page"})
 	require.Regexp(t, `^next.toml: failover has no effect.*$`, warnings)
+}
+
+func TestTheRulesOfASoakIncludeThoseOfItsUpgrade(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("coup.toml", []byte(minimalSystem), 0o644))
+	system, err := file.Read("coup.toml")
+	require.NoError(t, err)
+	rules := func(next string, faults ...string) string {
+		require.NoError(t, os.WriteFile("next.toml", []byte(minimalSystem+next), 0o644))
+		f := testApp().newRunFlags()
+		f.System, f.Options.System, f.Options.Faults = system, "coup.toml", faults
+		return f.Origin(ledger.Subject{}).Rules
+	}
+	require.Equal(t, rules(""), rules("", "rolling-upgrade=next.toml"))
+	require.NotEqual(t, rules(""), rules("broken = ['bad page']", "rolling-upgrade=next.toml"))
 }

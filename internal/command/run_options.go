@@ -88,7 +88,7 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 		return cli.Usage(err)
 	}
 	changed := cmd.Flags().Changed
-	f.FaultsFile = f.chosen.File
+	f.FaultsFile, f.FlagWarnings = f.chosen.File, f.app.warnings
 	if s, is := f.System.(*endpoints.System); is {
 		f.FaultsFile = s.FaultsText()
 	}

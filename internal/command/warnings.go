@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,11 +18,11 @@ import (
 // caller. One that coup has started stays silent, because coup overrides flags on purpose.
 func (a *app) warnf(layout string, arguments ...any) {
 	text := secret.Scrub(fmt.Sprintf(layout, arguments...))
-	if slices.Contains(a.warnings, text) {
+	if os.Getenv(process.ChildVariable) != "" || slices.Contains(a.warnings, text) {
 		return
 	}
 	a.warnings = append(a.warnings, text)
-	if os.Getenv(process.ChildVariable) == "" && !a.OnlyValidate && !testbed.Entered() {
+	if !a.OnlyValidate && !testbed.Entered() {
 		cli.Warnf("warning: %s", text)
 	}
 }
@@ -32,7 +33,17 @@ func (a *app) warnOfIgnoredFlags(cmd *cobra.Command) {
 		a.warnf("%s", warning)
 	}
 	flags := cmd.Flags()
-	if name, err := flags.GetString("system"); err == nil && name == "" && flags.Changed("system") {
-		a.warnf("--system is empty, so coup may test another system than you mean, such as raftnode")
+	for _, name := range subjectFlags {
+		if values := a.typed[flags.Lookup(name)]; len(values) > 0 && strings.TrimSpace(values[len(values)-1]) == "" {
+			a.warnf("--%s is empty, so coup may not test what you mean", name)
+		}
+	}
+	environment, _ := flags.GetString("env")
+	if flags.Changed("hosts") && flags.Changed("env") && environment != "auto" && environment != testbed.Hosts {
+		a.warnf("--hosts has no effect with --env %s", environment)
 	}
 }
+
+// subjectFlags choose what is tested. An empty value usually comes from a variable that is not set.
+var subjectFlags = []string{"system", "binary", "upgrade-to", "endpoints", "containers", "pods", "hosts", "workload",
+	"faults-file", "consistency", "isolation", "delivery", "ordering"}

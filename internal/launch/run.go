@@ -33,11 +33,12 @@ type Run struct {
 	Skipped    []nemesis.LeftOut // the selected faults that are skipped
 	FaultsFile []byte            // the content of --faults-file; nil if not given
 
-	Workers     int
-	KeepGoing   bool
-	Controlled  bool                   // compare new failures with a run without faults
-	NamedBinary string                 // the value of --binary, before the program is built
-	Known       []checker.KnownFailure // the content of --known
+	Workers      int
+	KeepGoing    bool
+	Controlled   bool                   // compare new failures with a run without faults
+	NamedBinary  string                 // the value of --binary, before the program is built
+	Known        []checker.KnownFailure // the content of --known
+	FlagWarnings []string               // see runner.Setup
 
 	Files        map[string][]byte // for the directory of a replay
 	OnlyFailures bool              // write reports only if the run fails
@@ -89,7 +90,7 @@ func (r *Run) setup(e testbed.Environment, observer runner.Observer) runner.Setu
 	setup := runner.Setup{
 		Options: r.Options, Faults: r.Selected, System: r.System, Start: e.Start, Observer: observer,
 		Command: r.commandLine(), Version: version.Self(), Skipped: r.Skipped, Known: r.Known,
-		ReportOnlyFailures: r.OnlyFailures, Keep: r.Files, Render: report.Render,
+		ReportOnlyFailures: r.OnlyFailures, Keep: r.Files, Render: report.Render, FlagWarnings: r.FlagWarnings,
 	}
 	if r.FaultsFile != nil {
 		setup.Keep = map[string][]byte{keptFile: r.FaultsFile}

@@ -55,7 +55,7 @@ func (r *Run) Soak(e testbed.Environment, observer runner.Observer, s soak.Soak)
 func (r *Run) Origin(subject ledger.Subject) soak.Origin {
 	origin := soak.Origin{Subject: &subject, Known: r.Known}
 	if r.System.Traits().Attached == nil {
-		origin.Start, origin.Rules = r.startOf(r.Options.System), r.rulesOf(r.Options.System)
+		origin.Start, origin.Rules = r.startOf(r.Options.System), r.rulesOf(r.Options.System, r.Options.Faults)
 	}
 	return origin
 }
@@ -71,15 +71,18 @@ func (r *Run) startOf(name string) string {
 	return fmt.Sprintf("%.6x", sha256.Sum256([]byte(description)))
 }
 
-// rulesOf is like startOf, for what the system file counts as a failure.
-func (r *Run) rulesOf(name string) string {
+// rulesOf is like startOf, for what the system file counts as a failure, and that of an upgrade among the faults.
+func (r *Run) rulesOf(name string, faults []string) string {
 	system, err := r.Testbed.FindSystem(name)
 	described, ok := system.(*file.System)
 	if err != nil || !ok {
 		return ""
 	}
 	t := described.Traits()
-	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %v %v %v %v", described.Broken,
+	selected, _ := nemesis.Parse(strings.Join(faults, ","), described.Faults()...) // LoadSoak reports an invalid list
+	added, _ := described.UpgradeRules(runner.UpgradeTarget(selected))
+	broken := slices.Concat(described.Broken, added)
+	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %v %v %v %v", broken,
 		t.ExpectedErrors, systems.Consistency(system), described.Isolation(), systems.QueueGuarantee(system), t.Failover,
 		t.Start, t.MaxClockOffset)))
 }
@@ -95,9 +98,10 @@ func (r *Run) Resumable(dir string) error {
 	if now := r.startOf(o.System); now != "" && now != recorded.Origin.Start { // LoadSoak reports an invalid file
 		return fmt.Errorf("start, environment, files or image has changed in %s, so it would test another system", o.System)
 	}
-	if now, before := r.rulesOf(o.System), recorded.Origin.Rules; now != "" && before != "" && now != before {
-		return fmt.Errorf("broken, expected_errors, a guarantee or a time limit has changed in %s: restore it, or start "+
-			"a new soak", o.System)
+	now, before := r.rulesOf(o.System, o.Faults), recorded.Origin.Rules
+	if now != "" && before != "" && now != before && r.rulesOf(o.System, nil) != before { // older digests omit upgrades
+		return fmt.Errorf("broken, expected_errors, a guarantee or a time limit has changed in %s, or in the file of an "+
+			"upgrade: restore it, or start a new soak", o.System)
 	}
 	return nil
 }

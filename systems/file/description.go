@@ -226,7 +226,8 @@ func (s *System) decode(path string) error {
 		d.Name = "" // the name is not inherited
 	}
 	inherited := d.Known
-	if own.Consistency != "" && own.Consistency != d.Consistency { // these would hide the violations of the new guarantee
+	// These would hide the violations of a new guarantee.
+	if own.Consistency != "" && (d.Consistency == "" || !sameValue("consistency", own.Consistency, d.Consistency)) {
 		inherited = slices.DeleteFunc(inherited, func(k findings.Entry) bool {
 			return failure.CoversStaleOrLost(k.Signature)
 		})

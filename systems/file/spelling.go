@@ -1,11 +1,13 @@
 package file
 
 import (
+	"reflect"
 	"strings"
 
 	"coup/checker/model"
 	"coup/checker/txn"
 	"coup/cluster"
+	"coup/internal/judge/guarantee"
 	"coup/internal/plaintext"
 	"coup/workload"
 )
@@ -46,4 +48,19 @@ func canonicalizeWorkloads(typed []string) {
 	for i, name := range typed {
 		typed[i] = plaintext.Canonical(name, names...)
 	}
+}
+
+// sameValue reports whether two values of a key mean the same, however a guarantee or a duration is spelled.
+func sameValue(key string, a, b any) bool {
+	meaning := func(value any) any {
+		text, _ := value.(string)
+		if g, err := guarantee.Parse(text); key == "consistency" && err == nil {
+			return g
+		}
+		if d, err := plaintext.ParseDuration(text); err == nil {
+			return d
+		}
+		return value
+	}
+	return reflect.DeepEqual(meaning(a), meaning(b))
 }

@@ -27,9 +27,9 @@ func (s *System) UpgradeRules(to string) (broken, warnings []string) {
 	warnings = nemesis.Without(next.Warnings(), s.Warnings()...)
 	for field, value := range reflect.ValueOf(next.description).Fields() {
 		key, first := field.Tag.Get("toml"), reflect.ValueOf(s.description).FieldByIndex(field.Index)
-		if slices.Contains(keysOfTheRun, key) && !reflect.ValueOf(next.own).FieldByIndex(field.Index).IsZero() &&
-			!reflect.DeepEqual(value.Interface(), first.Interface()) {
-			warnings = append(warnings, key+" has no effect, because the first system file sets it for the whole run.")
+		set := !value.IsZero() && (key != "workloads" || next.own.Workloads != nil) // only that key has a default
+		if slices.Contains(keysOfTheRun, key) && set && !sameValue(key, value.Interface(), first.Interface()) {
+			warnings = append(warnings, key+" has no effect, because the first system file decides it for the whole run.")
 		}
 	}
 	for i, text := range warnings {

@@ -9,6 +9,7 @@ import (
 	"coup/cluster"
 	"coup/internal/plaintext"
 	"coup/internal/run/faultlist"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 )
 
@@ -61,8 +62,11 @@ func (f *FaultFlags) Choose(own ...nemesis.Fault) (c FaultChoice, err error) {
 	c.List = list
 	c.Selection, err = nemesis.Choose(list, own...)
 	if err == nil && f.UpgradeTo != "" {
+		listed := runner.UpgradeTarget(c.Selection.Faults())
 		if err = c.Selection.Adjust(nemesis.RollingUpgrade, f.UpgradeTo); err != nil {
 			flag = "--upgrade-to"
+		} else if listed != "" && listed != runner.UpgradeTarget(c.Selection.Faults()) && f.Warnf != nil {
+			f.Warnf("--upgrade-to replaces %s=%s", nemesis.RollingUpgrade, listed)
 		}
 	}
 	if err != nil {

@@ -49,6 +49,8 @@ type Setup struct {
 	Aside bool
 	// Images adapts the crash images to the search that the run is a part of.
 	Images imageplan.Policy
+	// FlagWarnings are about the command line, and become part of the scope.
+	FlagWarnings []string
 }
 
 // Conclusion is the result of a run.

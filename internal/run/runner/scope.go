@@ -42,6 +42,6 @@ func (s Setup) scope() checker.Scope {
 	if s.Team.Additional {
 		scope.Note(NoteAdditional)
 	}
-	record.Warn(&scope, s.Warnings()...)
+	record.Warn(&scope, slices.Concat(s.FlagWarnings, s.Warnings())...)
 	return scope
 }

@@ -35,9 +35,16 @@ func (s Setup) upgradeRules() (broken, warnings []string) {
 	system, ok := s.System.(interface {
 		UpgradeRules(to string) (broken, warnings []string)
 	})
-	i := slices.Index(nemesis.Names(s.Faults), nemesis.RollingUpgrade)
-	if !ok || i < 0 {
+	if !ok {
 		return nil, nil
 	}
-	return system.UpgradeRules(s.Faults[i].Value.Now)
+	return system.UpgradeRules(UpgradeTarget(s.Faults))
+}
+
+// UpgradeTarget returns the version that one of the faults upgrades to, or "".
+func UpgradeTarget(faults []nemesis.Fault) string {
+	if i := slices.Index(nemesis.Names(faults), nemesis.RollingUpgrade); i >= 0 {
+		return faults[i].Value.Now
+	}
+	return ""
 }

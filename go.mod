@@ -20,7 +20,7 @@ require (
 	github.com/moby/moby/client v0.6.3 // Docker's API
 	github.com/opencontainers/go-digest v1.0.0
 	github.com/opencontainers/image-spec v1.1.1
-	github.com/ory/dockertest/v3 v3.12.0 // starts containers in tests
+	github.com/ory/dockertest/v3 v3.12.0 // creates, starts and purges containers
 	github.com/pelletier/go-toml/v2 v2.4.3 // TOML, with line numbers in errors
 	github.com/peterh/liner v1.2.3 // line editor of coup repl
 	github.com/prometheus/client_golang v1.25.0

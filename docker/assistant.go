@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
+	dc "github.com/ory/dockertest/v3/docker"
 
 	"coup/cluster/relay"
 	"coup/cluster/rpc"
@@ -22,19 +22,21 @@ type assistant struct {
 }
 
 // startAssistant starts an assistant with only the capabilities that host adds.
-func (r *run) startAssistant(ctx context.Context, role string, c container.Config,
-	host container.HostConfig) (*assistant, error) {
+func (r *run) startAssistant(ctx context.Context, role string, c dc.Config,
+	host dc.HostConfig) (*assistant, error) {
 	whole := context.WithoutCancel(ctx)
 	c.Image, c.Cmd = r.agentImage, []string{role}
 	c.OpenStdin, c.StdinOnce, c.AttachStdin, c.AttachStdout = true, true, true, true
-	host.NetworkMode, host.CapDrop, host.ReadonlyRootfs, host.LogConfig = "none", []string{"ALL"}, true, boundedLog
+	host.NetworkMode = "none"
+	host.CapDrop = []string{"ALL"}
+	host.ReadonlyRootfs = true
 	host.SecurityOpt = append(host.SecurityOpt, "no-new-privileges")
-	made, err := r.client.ContainerCreate(whole, client.ContainerCreateOptions{Config: &c, HostConfig: &host,
+	id, err := r.pool.create(dc.CreateContainerOptions{Config: &c, HostConfig: &host,
 		Name: containerName(r.labels[labelRun], c.Labels[labelNode], role, fmt.Sprint(time.Now().UnixNano()))})
 	if err != nil {
 		return nil, err
 	}
-	attached, err := r.client.ContainerAttach(whole, made.ID, client.ContainerAttachOptions{Stream: true, Stdin: true,
+	attached, err := r.client.ContainerAttach(whole, id, client.ContainerAttachOptions{Stream: true, Stdin: true,
 		Stdout: true})
 	if err != nil {
 		return nil, err
@@ -43,8 +45,12 @@ func (r *run) startAssistant(ctx context.Context, role string, c container.Confi
 	if err != nil {
 		return nil, err
 	}
-	if _, err := r.client.ContainerStart(whole, made.ID, client.ContainerStartOptions{}); err != nil {
+	if err := r.pool.start(id); err != nil {
 		return nil, errors.Join(err, far.Close())
 	}
-	return &assistant{made.ID, far, rpc.Agent{Name: "the helper for " + role, URL: "http://agent", HTTP: far.HTTP()}}, nil
+	return newAssistant(role, id, far), nil
+}
+
+func newAssistant(role, container string, far *relay.Tunnel) *assistant {
+	return &assistant{container, far, rpc.Agent{Name: "the helper for " + role, URL: "http://agent", HTTP: far.HTTP()}}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
+	dc "github.com/ory/dockertest/v3/docker"
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
@@ -126,7 +127,7 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 		n := &guest{cluster: a, id: a.Names()[i]}
 		for _, p := range f.parts {
 			t := a.Options.Software.Traits()
-			n.parts = append(n.parts, &part{instance{engine: a.client, node: n.id, id: p.ID, onExit: a.Died,
+			n.parts = append(n.parts, &part{instance{engine: a.client, pool: a.pool, node: n.id, id: p.ID, onExit: a.Died,
 				port: t.ServingPort(), parentRestartTime: t.ParentRestartTime(), runDir: a.Options.Dir,
 				server: &atomic.Pointer[string]{}}, strings.TrimPrefix(p.Name, "/")})
 		}
@@ -166,8 +167,7 @@ func (n *guest) enter(ctx context.Context) error {
 	if before == "" {
 		return nil
 	}
-	_, err = n.cluster.client.ContainerRemove(ctx, before, client.ContainerRemoveOptions{Force: true})
-	return err
+	return n.cluster.pool.purge(before)
 }
 
 // join starts a helper in the node's current network namespace.
@@ -188,11 +188,11 @@ func (n *guest) join(ctx context.Context) (reached cluster.Node, err error) {
 	for _, p := range n.parts {
 		all = append(all, p.id)
 	}
-	h, err := a.startHelper(ctx, client.ContainerCreateOptions{
+	h, err := a.startHelper(ctx, dc.CreateContainerOptions{
 		Name: containerName(a.Options.Run, n.id, "net", fmt.Sprint(n.joined)),
-		Config: &container.Config{Labels: a.with(map[string]string{labelNode: n.id, labelOwns: ownsNetwork,
+		Config: &dc.Config{Labels: a.with(map[string]string{labelNode: n.id, labelOwns: ownsNetwork,
 			labelGuest: strings.Join(all, ",")})},
-		HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode("container:" + owner.ID)},
+		HostConfig: &dc.HostConfig{NetworkMode: "container:" + owner.ID},
 	}, n.member.Address, a.Options.Software.Traits())
 	if err != nil {
 		return reached, err

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
-	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,26 +33,37 @@ func Ping(ctx context.Context) error {
 // Capabilities tests the Docker daemon by starting a temporary node. It stops at the first required capability that is
 // missing. The result is cached for the life of the process.
 func (e Environment) Capabilities(ctx context.Context) []cluster.Capability {
-	trialResult.Lock()
-	defer trialResult.Unlock()
-	if trialResult.found[e] == nil {
-		self, err := os.Executable()
-		if err != nil {
-			return []cluster.Capability{{Name: "program", Detail: err.Error()}}
-		}
-		found := e.try(ctx, self)
+	program, err := e.agentProgram()
+	if err != nil {
+		return []cluster.Capability{{Name: "program", Detail: err.Error()}}
+	}
+	key := e.trialKey(program)
+	trialResults.Lock()
+	defer trialResults.Unlock()
+	if trialResults.found[key] == nil {
+		found := e.try(ctx, program)
 		if ctx.Err() != nil {
 			return found
 		}
-		trialResult.found[e] = found
+		trialResults.found[key] = found
+		shareTrial(key, found)
 	}
-	return trialResult.found[e]
+	return trialResults.found[key]
 }
 
-var trialResult = struct {
-	sync.Mutex
-	found map[Environment][]cluster.Capability
-}{found: map[Environment][]cluster.Capability{}}
+// require returns an error unless the trial has shown the named capability.
+func (e Environment) require(ctx context.Context, name string) error {
+	found := e.Capabilities(ctx)
+	for _, c := range found {
+		if c.Name == name && c.OK {
+			return nil
+		}
+		if c.Name == name {
+			return fmt.Errorf("%s: %s", c.Detail, c.Remedy)
+		}
+	}
+	return cluster.RequireCapabilities(found) // the trial has ended early
+}
 
 // trials numbers the trials of this process, to give them unique names.
 var trials atomic.Int64
@@ -72,6 +81,7 @@ func (e Environment) try(ctx context.Context, program string) (found []cluster.C
 	t := &trial{containers: containers{Cluster: nodes.New[*node]("docker",
 		cluster.Options{Nodes: 1, Software: trialSoftware{}})}}
 	t.environment = e
+	t.environment.Agent = program
 	t.ended, t.end = context.WithCancel(context.WithoutCancel(ctx))
 	defer t.end()
 	for _, step := range []struct {
@@ -124,17 +134,17 @@ const disks = "disks"
 
 func (t *trial) diskRemedy() string {
 	if !t.environment.DiskHelper {
-		return "--disk-helper enables both, using a helper with nearly full root privileges on the Docker host"
+		return "--disk-helper enables power loss and disk faults, using a helper with nearly full root privileges on the Docker host"
 	}
 	return "use a Docker daemon with " + fuse + " that grants SYS_ADMIN, or omit --disk-helper"
 }
 
 // cutPower restarts the node on coup's file system and simulates a power loss.
 func (t *trial) cutPower(ctx context.Context, _ string) (string, error) {
-	if !t.environment.DiskHelper {
-		return "", errors.New("killed containers keep their unsynced data, and disk faults are unavailable")
+	if err := checkLocalDisks(t.client); err != nil && !t.environment.DiskHelper {
+		return "", fmt.Errorf("killed containers keep their unsynced data, because %w", err)
 	}
-	if err := t.startDiskHelper(ctx, map[string]string{labelOwns: ownsDisks}); err != nil {
+	if err := t.startDiskServer(ctx, map[string]string{labelOwns: ownsDisks}); err != nil {
 		return "", err
 	}
 	t.Options.LoseUnsynced = true
@@ -145,7 +155,17 @@ func (t *trial) cutPower(ctx context.Context, _ string) (string, error) {
 	if err := t.Restart(ctx, "n1"); err != nil {
 		return "", err
 	}
-	return "a helper with SYS_ADMIN discards a killed container's unsynced data", t.Kill(ctx, "n1")
+	if err := t.awaitNode(ctx); err != nil {
+		return "", err
+	}
+	report, err := t.node.DiskReport(ctx)
+	if err != nil {
+		return "", err
+	}
+	if report.Counts.Changes == 0 {
+		return "", errors.New("the writes of containers do not reach coup's file system")
+	}
+	return "a killed container loses its unsynced data", t.Kill(ctx, "n1")
 }
 
 func (t *trial) reach(ctx context.Context, _ string) (string, error) {
@@ -153,6 +173,9 @@ func (t *trial) reach(ctx context.Context, _ string) (string, error) {
 	defer cancel()
 	c, err := dial(ctx)
 	if err != nil {
+		return "", err
+	}
+	if t.pool, err = newPool(c); err != nil {
 		return "", err
 	}
 	v, err := c.ServerVersion(ctx, client.ServerVersionOptions{})
@@ -199,26 +222,32 @@ func (t *trial) startHelper(ctx context.Context, _ string) (string, error) {
 	if t.node.helper.tunnelled {
 		return "responds through the Docker API: the daemon does not share this machine's 127.0.0.1", nil
 	}
-	return "responds on a port that Docker publishes on 127.0.0.1", nil
+	return "responds to direct connections", nil
 }
 
 func (t *trial) run(ctx context.Context, _ string) (string, error) {
 	if err := t.node.Start(ctx, t.LaunchOf("n1")); err != nil {
 		return "", err
 	}
+	return "an unprivileged container runs and responds to clients", t.awaitNode(ctx)
+}
+
+// awaitNode waits until the node responds.
+func (t *trial) awaitNode(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startBound)
 	defer cancel()
 	for {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, t.node.helper.clientURL, nil)
 		if err != nil {
-			return "", err
+			return err
 		}
+		request.Close = true
 		response, err := http.DefaultClient.Do(request)
 		if err == nil {
-			return "an unprivileged container runs and responds to clients", response.Body.Close()
+			return response.Body.Close()
 		}
 		if process.Sleep(ctx, 20*time.Millisecond) != nil {
-			return "", fmt.Errorf("a container was started, but does not respond: %w; its output: %s", err,
+			return fmt.Errorf("a container was started, but does not respond: %w; its output: %s", err,
 				lastLines(t.ended, t.client, t.node.id, 0))
 		}
 	}

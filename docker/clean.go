@@ -14,6 +14,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	images "github.com/moby/moby/api/types/image"
 	"github.com/moby/moby/client"
+
+	"coup/docker/agent"
 )
 
 // CleanOptions control what Clean removes.
@@ -55,6 +57,13 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 	if err != nil {
 		return nil, fmt.Errorf("docker: list the containers: %w", err)
 	}
+	containers, err := newPool(c)
+	if err != nil {
+		return nil, err
+	}
+	if !dryRun && checkLocalDisks(c) == nil {
+		_ = agent.UnmountStale() // a concurrent run may have been faster
+	}
 	var mu sync.Mutex
 	var failures []error
 	for _, helper := range found.Items {
@@ -83,23 +92,22 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 			failures = append(failures, fmt.Errorf("docker: remove the %s: %w", what, err))
 		}
 	}
+	var disconnecting sync.WaitGroup
+	if !dryRun {
+		disconnecting.Go(func() { disconnectHelpers(ctx, c, found.Items, which) })
+	}
 	// Remove helpers last, because Podman refuses to remove a container whose network another one uses.
 	for _, owns := range []string{"", ownsDisks, ownsNetwork} {
 		var group sync.WaitGroup
 		for _, container := range found.Items {
 			if container.Labels[labelOwns] == owns {
 				group.Go(func() {
-					sweep("container "+nameOf(container), container.Labels, func() error {
-						_, err := c.ContainerRemove(ctx, container.ID, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
-						return err
-					})
+					sweep("container "+nameOf(container), container.Labels, func() error { return containers.purge(container.ID) })
 				})
-			}
-			if owns == ownsNetwork {
-				group.Wait() // one at a time, so that updates of the network's endpoint count cannot race in the daemon
 			}
 		}
 		group.Wait()
+		disconnecting.Wait()
 	}
 	networks, err := c.NetworkList(ctx, client.NetworkListOptions{Filters: labelled})
 	if err != nil {
@@ -119,6 +127,21 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 		})
 	}
 	return removed, errors.Join(failures...)
+}
+
+// disconnectHelpers takes network helpers out of their networks one at a time, because concurrent updates of a
+// network's endpoint count race in the daemon. The helpers can then be removed all at once.
+func disconnectHelpers(ctx context.Context, c *client.Client, all []container.Summary,
+	which func(labels map[string]string) bool) {
+	for _, helper := range all {
+		if helper.Labels[labelOwns] != ownsNetwork || helper.NetworkSettings == nil || !which(helper.Labels) {
+			continue
+		}
+		for network := range helper.NetworkSettings.Networks {
+			// If this fails, the removal disconnects it.
+			_, _ = c.NetworkDisconnect(ctx, network, client.NetworkDisconnectOptions{Container: helper.ID})
+		}
+	}
 }
 
 // errStaleEndpoints means that the daemon has miscounted the endpoints of an empty network. Nothing runs in such a

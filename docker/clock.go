@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/moby/moby/api/types/container"
+	dc "github.com/ory/dockertest/v3/docker"
 
 	"coup/cluster"
 	"coup/cluster/nodes"
@@ -19,7 +19,6 @@ import (
 type clockHelper struct {
 	*assistant
 	faults cluster.ClockFaults
-	begun  time.Time
 }
 
 // clockHelperOf returns the clock helper of a running container, and starts one if necessary.
@@ -27,13 +26,13 @@ func (r *run) clockHelperOf(ctx context.Context, b *instance) (*clockHelper, err
 	if b.time != nil && !b.time.far.IsClosed() {
 		return b.time, nil
 	}
-	h, err := r.startAssistant(ctx, agent.Clock, container.Config{Labels: r.with(map[string]string{labelNode: b.node})},
-		container.HostConfig{PidMode: container.PidMode("container:" + b.id), AutoRemove: true,
+	h, err := r.startAssistant(ctx, agent.Clock, dc.Config{Labels: r.with(map[string]string{labelNode: b.node})},
+		dc.HostConfig{PidMode: "container:" + b.id, AutoRemove: true,
 			CapAdd: []string{"SYS_PTRACE", "DAC_OVERRIDE"}})
 	if err != nil {
 		return nil, fmt.Errorf("start the clock helper: %w", err)
 	}
-	b.time = &clockHelper{assistant: h, begun: time.Now()}
+	b.time = &clockHelper{assistant: h}
 	return b.time, nil
 }
 
@@ -62,12 +61,17 @@ func clockOf(ctx context.Context, r *run, b *instance) (c cluster.ClockReport, e
 	if b.life == nil || b.over() {
 		return c, nil
 	}
+	if b.life.pid != 0 && (b.time == nil || b.time.far.IsClosed()) {
+		// The container has this machine's clock. Disk faults ask for reports too, and must not wait for a helper.
+		elapsed := time.Now().Round(0).Sub(b.life.begun)
+		return cluster.ClockReport{True: elapsed, Seen: elapsed}, nil
+	}
 	k, err := r.clockHelperOf(ctx, b)
 	if err != nil {
 		return c, err
 	}
 	s, err := rpc.Call[agent.Sight](ctx, k.agent, "Look")
-	return cluster.ClockReport{Faults: k.faults, True: s.True.Sub(k.begun), Seen: s.Seen.Sub(k.begun),
+	return cluster.ClockReport{Faults: k.faults, True: s.True.Sub(b.life.begun), Seen: s.Seen.Sub(b.life.begun),
 		Offset: s.Seen.Sub(s.True)}, err
 }
 
@@ -78,17 +82,15 @@ func (r *run) checkBreakable(part cluster.Part, o cluster.Options) error {
 		return errors.New("the program has failpoints")
 	case part == cluster.Disk && r.disks != nil:
 		return nil
-	case part == cluster.Disk && !r.environment.DiskHelper:
-		return errors.New("containers need --disk-helper for that; pass it, or use --env netns")
+	case part == cluster.Disk && r.client != nil:
+		return errNoDiskServer
+	case part == cluster.Disk:
+		return r.environment.require(context.Background(), disks)
 	}
-	name := map[cluster.Part]string{cluster.Clock: clocks, cluster.Disk: disks}[part]
-	for _, c := range r.environment.Capabilities(context.Background()) {
-		if c.Name == name && !c.OK {
-			return fmt.Errorf("%s: %s", c.Detail, c.Remedy)
-		}
-	}
-	return nil
+	return r.environment.require(context.Background(), clocks)
 }
+
+var errNoDiskServer = errors.New("these containers need --disk-helper for that")
 
 // ByMachine implements cluster.MachineBreaker.
 func (c *containers) ByMachine(part cluster.Part) error { return c.checkBreakable(part, c.Options) }

@@ -17,10 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/containerd/errdefs"
-	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/api/types/network"
-	"github.com/moby/moby/client"
+	dc "github.com/ory/dockertest/v3/docker"
 
 	"coup/cluster"
 	"coup/cluster/nodes"
@@ -35,6 +32,9 @@ type containers struct {
 	run
 	network string // name of the Docker network
 	subnet  netip.Prefix
+
+	spare       atomic.Pointer[spare] // nil unless nodes are going to be added
+	supervisors sync.Map              // has a PID for each container on this machine; see supervisorOf
 
 	mu     sync.Mutex
 	images map[string]string // node images by program path
@@ -57,6 +57,8 @@ type node struct {
 	image   string            // of its latest container
 	upgrade string            // the Launch.UpgradedTo of its latest container
 	copied  map[string][]byte // tar archives of its directories, saved by Copy; nil if there is no copy
+
+	copyingActions sync.Mutex
 }
 
 // Start builds any missing images, creates the network and the containers, and returns once all processes are running.
@@ -93,8 +95,8 @@ func (c *containers) start(ctx context.Context, agent image) (err error) {
 	if c.agentImage, err = agent.ensure(ctx, c.client, c.Progress); err != nil {
 		return err
 	}
-	if c.environment.DiskHelper {
-		if err := c.startDiskHelper(ctx, map[string]string{labelOwns: ownsDisks}); err != nil {
+	if !c.Options.PlainDisks && c.servesDisks(ctx) {
+		if err := c.startDiskServer(ctx, map[string]string{labelOwns: ownsDisks}); err != nil {
 			return err
 		}
 		go c.watchTornWrites(func(id string, seed *uint64) error {
@@ -117,7 +119,8 @@ func (c *containers) start(ctx context.Context, agent image) (err error) {
 	}); err != nil {
 		return err
 	}
-	c.Room, c.Network = c.prepareNode, packet.NewNetwork(c.Place(hosts))
+	c.Room = c.hostFor
+	c.Network = packet.NewNetwork(c.Place(hosts))
 	c.Links, c.Free = c.Network, c.freeNode
 	if err := c.Settle(ctx, nodes.SettleBound); err != nil {
 		return err
@@ -151,36 +154,45 @@ func (c *containers) prepareNode(ctx context.Context, name string) (n *node, err
 			return slices.ContainsFunc(c.All(), func(n *nodes.Node[*node]) bool { return n.Host.address == address })
 		})
 	}
-	n = &node{instance: instance{engine: c.client, node: name, port: t.ServingPort(), onExit: c.Died,
+	n = &node{instance: instance{engine: c.client, pool: c.pool, created: true, node: name,
+		port: t.ServingPort(), onExit: c.Died,
 		parentRestartTime: t.ParentRestartTime(), server: &atomic.Pointer[string]{}, runDir: c.Options.Dir},
 		cluster: c, address: addressOf(c.subnet, number)}
 	n.volumes = c.volumesOf(n)
-	exposed, published := network.PortSet{}, network.PortMap{}
-	for _, port := range portsOf(t) {
-		exposed[port], published[port] = struct{}{}, []network.PortBinding{{HostIP: netip.MustParseAddr("127.0.0.1")}}
+	exposed := map[dc.Port]struct{}{}
+	published := map[dc.Port][]dc.PortBinding{}
+	if !routed(c.client, n.address) { // each published port costs a proxy process and several calls of iptables
+		for _, port := range portsOf(t) {
+			exposed[dc.Port(port.String())] = struct{}{}
+			published[dc.Port(port.String())] = []dc.PortBinding{{HostIP: "127.0.0.1"}}
+		}
 	}
-	n.helper, err = c.startHelper(ctx, client.ContainerCreateOptions{
+	n.helper, err = c.startHelper(ctx, dc.CreateContainerOptions{
 		Name: containerName(c.Options.Run, name, "net"),
-		Config: &container.Config{
+		Config: &dc.Config{
 			Labels: c.with(map[string]string{labelNode: name, labelOwns: ownsNetwork}), ExposedPorts: exposed,
 			Hostname: name, // the run's name may be too long for a host name
 		},
-		HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode(c.network), PortBindings: published},
-		NetworkingConfig: &network.NetworkingConfig{EndpointsConfig: map[string]*network.EndpointSettings{
-			c.network: {IPAMConfig: &network.EndpointIPAMConfig{IPv4Address: n.address}, Aliases: []string{name}},
+		HostConfig: &dc.HostConfig{NetworkMode: c.network, PortBindings: published},
+		NetworkingConfig: &dc.NetworkingConfig{EndpointsConfig: map[string]*dc.EndpointConfig{
+			c.network: {IPAMConfig: &dc.EndpointIPAMConfig{IPv4Address: n.address.String()}, Aliases: []string{name}},
 		}},
 	}, n.address, t)
+	if err == nil {
+		c.noteProcess(name+" network", n.helper.pid)
+	}
 	return n, err
 }
 
 // freeNode removes the containers and the volumes of a dead node.
-func (c *containers) freeNode(ctx context.Context, _ string, n *node) error {
+func (c *containers) freeNode(ctx context.Context, name string, n *node) error {
 	if err := n.Leave(ctx, true); err != nil {
 		return err
 	}
 	n.helper.closeTunnel()
-	_, err := c.client.ContainerRemove(ctx, n.helper.container, client.ContainerRemoveOptions{Force: true})
-	return err
+	c.supervisors.Delete(name)
+	c.supervisors.Delete(name + " network")
+	return c.pool.purge(n.helper.container)
 }
 
 func (n *node) Reached() cluster.Node {
@@ -200,10 +212,9 @@ func (n *node) Folders() (data, kept string) {
 }
 
 // Start implements nodes.Host. A container cannot change its image, arguments or environment, so an upgrade or a
-// rollback replaces the container. A node without a container gets a new one, into which its previously collected
-// action log is copied.
+// rollback replaces the container. A node without a container gets a new one.
 func (n *node) Start(ctx context.Context, l cluster.Launch) error {
-	l.LoseUnsynced = l.LoseUnsynced && n.volumes == nil // if the disk helper drops unsynced data, the program need not
+	l.LoseUnsynced = l.LoseUnsynced && n.volumes == nil // if coup's file system drops unsynced data, the program need not
 	first := n.life == nil && (l.Begins == cluster.Bootstrap || l.Begins == cluster.Auxiliary)
 	p, err := n.process(ctx, l)
 	if err == nil && n.id != "" && (p.Image != n.image || l.UpgradedTo != n.upgrade) {
@@ -213,21 +224,37 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 		return err
 	}
 	if n.id == "" {
-		if err := n.make(ctx, l, p, ""); err != nil {
-			return err
-		}
-		actions, err := os.ReadFile(filepath.Join(l.Dir, "nodes", l.ID, actionFile))
-		if err == nil {
-			err = upload(ctx, n.engine, n.id, dataDir, map[string][]byte{path.Join(path.Base(actionDir), actionFile): actions})
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := n.makeEmpty(ctx, l, p); err != nil {
 			return err
 		}
 	}
-	if err := n.start(ctx, n.cluster.ended, n.cluster.Died); err != nil || !first {
+	if err := n.start(ctx, n.cluster.ended, n.cluster.Died); err != nil {
 		return err
 	}
+	n.cluster.noteProcess(n.node, n.life.pid)
+	n.cluster.replaceSpare(n.node)
+	if l.ActionLog {
+		go n.actionCopy(ctx).follow(n.cluster.ended, n.life.ended)
+	}
+	if !first {
+		return nil
+	}
 	return n.healthy(ctx)
+}
+
+// makeEmpty creates a container with an empty disk, and copies the node's previously collected action log into it.
+func (n *node) makeEmpty(ctx context.Context, l cluster.Launch, p cluster.Process) error {
+	if err := n.make(ctx, l, p, ""); err != nil {
+		return err
+	}
+	actions, err := os.ReadFile(filepath.Join(l.Dir, "nodes", l.ID, actionFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return upload(ctx, n.engine, n.id, actionDir, map[string][]byte{actionFile: actions})
 }
 
 // process returns the node's process description with Image filled in.
@@ -241,55 +268,46 @@ func (n *node) process(ctx context.Context, l cluster.Launch) (p cluster.Process
 // make creates the node's container. If before is not empty, the container takes over the volumes of the container with
 // that ID.
 func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, before string) error {
-	// The request below is not cancelable, because the daemon could complete an abandoned request after cleanup and
-	// leak the container.
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	n.stop = p.Stop
 	data, _ := n.Folders()
-	config := &container.Config{Image: p.Image, Cmd: p.Arguments, User: p.User,
+	config := &dc.Config{Image: p.Image, Cmd: p.Arguments, User: p.User,
 		Env:    append([]string{nodelog.Unbuffered}, p.Environment...),
 		Labels: n.cluster.with(map[string]string{labelNode: n.node}), Volumes: map[string]struct{}{data: {}}}
 	if !n.cluster.foreign() {
 		config.Volumes[actionDir] = struct{}{} // a separate volume, which no fault touches
 	}
-	host := &container.HostConfig{
-		NetworkMode: container.NetworkMode("container:" + n.helper.container),
-		LogConfig:   boundedLog,
-	}
+	host := &dc.HostConfig{NetworkMode: "container:" + n.helper.container}
 	name := containerName(l.Run, n.node)
 	if before != "" {
 		name, host.VolumesFrom = containerName(l.Run, n.node, fmt.Sprint(n.made+1)), []string{before}
 	}
 	if n.cluster.foreign() {
-		config.Healthcheck = &container.HealthConfig{Interval: healthInterval} // for the image's health check, if any
+		config.Healthcheck = &dc.HealthConfig{Interval: healthInterval} // for the image's health check, if any
 	} else {
 		host.CapDrop, host.SecurityOpt, host.ReadonlyRootfs = []string{"ALL"}, []string{"no-new-privileges"}, true
 	}
-	made, err := n.engine.ContainerCreate(context.WithoutCancel(ctx), client.ContainerCreateOptions{Name: name,
-		Config: config, HostConfig: host})
-	if errdefs.IsNotFound(err) && n.cluster.foreign() {
+	id, err := n.pool.create(dc.CreateContainerOptions{Name: name, Config: config, HostConfig: host})
+	if errors.Is(err, dc.ErrNoSuchImage) && n.cluster.foreign() {
 		return fmt.Errorf("the Docker daemon has no image %s: run `docker pull %s` first", p.Image, p.Image)
 	}
 	if err != nil {
 		return fmt.Errorf("create %s: %w", name, err)
 	}
-	n.id, n.image, n.upgrade = made.ID, p.Image, l.UpgradedTo
+	n.id, n.image, n.upgrade = id, p.Image, l.UpgradedTo
 	n.made++
 	return n.writeFiles(ctx, p.Files)
 }
 
-// boundedLog keeps the last 400 MB of a container's output, so that a soak test cannot fill the disk. That is more than
-// a normal run writes, and it always includes a node's last log lines.
-var boundedLog = container.LogConfig{Type: "json-file", Config: map[string]string{"max-size": "100m", "max-file": "4"}}
-
 // dataDir is where a node keeps its data: an anonymous volume, removed with the container.
 const dataDir = "/data"
 
-// actionDir is where a node keeps its action log.
+// actionDir is where a node keeps its action log. It is not in dataDir, where a crash point could block the daemon as
+// it creates the mount point.
 const (
-	actionDir  = dataDir + "/actions"
+	actionDir  = "/actions"
 	actionFile = "actions.ndjson"
 )
 
@@ -309,7 +327,7 @@ func (n *node) writeFiles(ctx context.Context, files map[string][]byte) error {
 	if len(files) == 0 {
 		return nil
 	}
-	return upload(ctx, n.engine, n.id, dataDir, withPrefix(path.Base(actionDir), files))
+	return upload(ctx, n.engine, n.id, actionDir, files)
 }
 
 // withPrefix returns files with folder prepended to each name.
@@ -339,7 +357,7 @@ func (n *node) Leave(ctx context.Context, wipe bool) error {
 	if err := n.Collect(ctx, filepath.Join(n.cluster.Options.Dir, "nodes", n.node), false); err != nil {
 		return err
 	}
-	if _, err := n.engine.ContainerRemove(ctx, n.id, client.ContainerRemoveOptions{RemoveVolumes: true}); err != nil {
+	if err := n.pool.purge(n.id); err != nil {
 		return err
 	}
 	n.id = ""
@@ -359,41 +377,7 @@ func (n *node) Collect(ctx context.Context, dir string, data bool) error {
 	if err := n.keepLog(ctx, filepath.Join(dir, name), time.Time{}); err != nil {
 		return err
 	}
-	actions := n.cluster.Options.ActionLog
-	if !data && !actions {
-		return nil
-	}
-	now, err := state(ctx, n.engine, n.id)
-	if err != nil {
-		return err
-	}
-	if now.State == "running" {
-		if err := n.Pause(ctx); err != nil && !errors.Is(err, nodes.ErrFrozen) {
-			return err
-		}
-		defer func() { _ = n.Resume(context.WithoutCancel(ctx)) }()
-	}
-	if actions {
-		if err := download(ctx, n.engine, n.id, actionDir, dir); err != nil {
-			return err
-		}
-	}
-	if !data {
-		return nil
-	}
-	if !n.cluster.foreign() {
-		return download(ctx, n.engine, n.id, dataDir, filepath.Join(dir, "data"))
-	}
-	places, err := n.dataDirs(ctx)
-	if err != nil {
-		return err
-	}
-	for _, place := range places {
-		if err := download(ctx, n.engine, n.id, place, filepath.Join(dir, "data", filepath.FromSlash(place))); err != nil {
-			return err
-		}
-	}
-	return nil
+	return n.collectFiles(ctx, dir, data)
 }
 
 // KeepsLogsRemotely tells the runner that the logs reach the run's directory only through Collect.

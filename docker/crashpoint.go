@@ -24,7 +24,7 @@ func (a *attached) CrashPointsPossible(op crashpoint.Op) error {
 
 func (r *run) watches(op crashpoint.Op) error {
 	if op == crashpoint.Log {
-		return errors.New("the disk helper cannot read a container's log: name a file operation, or use --env netns")
+		return errors.New("coup's file system cannot read a container's log: name a file operation, or use --env netns")
 	}
 	return r.checkBreakable(cluster.Disk, cluster.Options{})
 }
@@ -32,7 +32,7 @@ func (r *run) watches(op crashpoint.Op) error {
 // CrashPoints implements nodes.CrashPointHost.
 func (b *instance) CrashPoints(ctx context.Context, r crashpoint.Request) (crashpoint.Report, error) {
 	if b.volumes == nil {
-		return crashpoint.Report{}, errors.New("the container does not use the disk helper")
+		return crashpoint.Report{}, errors.New("the container is not on coup's file system")
 	}
 	return rpc.Call[crashpoint.Report](ctx, b.volumes.agent, "CrashPoints", b.volumes.name, r)
 }

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
 	"path"
 	"path/filepath"
 	"strings"
@@ -17,10 +16,6 @@ import (
 	"coup/cluster"
 	"coup/cluster/disk"
 )
-
-// isEnvironmentFile reports whether a file on a node's volume belongs to the environment rather than to the node's
-// data.
-func isEnvironmentFile(file string) bool { return strings.HasPrefix(file, path.Base(actionDir)+"/") }
 
 // dataDirs returns the directories that hold the node's data. A third-party image may declare its own volumes.
 func (n *node) dataDirs(ctx context.Context) ([]string, error) {
@@ -44,8 +39,6 @@ func (n *node) eachFile(ctx context.Context, do func(name string, content io.Rea
 			return disk.EachFile(archive, func(name string, content io.Reader) error {
 				if name = stripTopDirectory(name); n.cluster.foreign() {
 					name = path.Join(place[1:], name)
-				} else if isEnvironmentFile(name) {
-					return nil
 				}
 				return do(name, content)
 			})
@@ -159,22 +152,10 @@ func (n *node) PutBack(ctx context.Context) error {
 // SetBack implements nodes.Host. Files cannot be deleted from a stopped container, so the node gets a new container
 // with a new volume.
 func (n *node) SetBack(ctx context.Context, files map[string][]byte) error {
-	if n.cluster.foreign() && len(files) == 0 { // a third-party image has no dataDir
-		return n.recreateEmpty(ctx)
-	}
-	now := map[string][]byte{}
-	if n.id != "" {
-		var err error
-		if now, err = contents(ctx, n.engine, n.id, dataDir); err != nil {
-			return err
-		}
-	}
-	maps.DeleteFunc(now, func(file string, _ []byte) bool { return !isEnvironmentFile(file) })
-	maps.Copy(now, files)
-	if err := n.recreateEmpty(ctx); err != nil {
+	if err := n.recreateEmpty(ctx); err != nil || len(files) == 0 { // a third-party image has no dataDir
 		return err
 	}
-	return upload(ctx, n.engine, n.id, dataDir, now)
+	return upload(ctx, n.engine, n.id, dataDir, files)
 }
 
 // recreateEmpty replaces the node's container with one that has an empty disk.
@@ -187,7 +168,7 @@ func (n *node) recreateEmpty(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return n.make(ctx, l, p, "")
+	return n.makeEmpty(ctx, l, p)
 }
 
 // recreate replaces the node's container with one for its current launch parameters. The volumes and their data are

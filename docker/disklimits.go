@@ -14,7 +14,7 @@ func (a *attached) DiskLimits(context.Context) []string { return a.diskLimits(a.
 
 // diskLimits reports that coup cannot intercept system calls in containers, which the Docker daemon starts.
 func (r *run) diskLimits(o cluster.Options) []string {
-	if !r.environment.DiskHelper || !o.LoseUnsynced {
+	if r.disks == nil || !o.LoseUnsynced || o.Software.Traits().Failpoints { // raftnode uses only fsync
 		return nil
 	}
 	return []string{cluster.SyncfsLimit}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -21,56 +20,25 @@ import (
 	"coup/internal/process"
 )
 
-// A diskHelper is the disk helper of a run. It serves the nodes' volumes, injects disk faults, and discards unsynced
-// data when a container is killed.
-type diskHelper struct{ *assistant }
-
-// fuse is the path of the FUSE device.
-const fuse = "/dev/fuse"
-
-// startDiskHelper starts the run's disk helper, which has nearly full root privileges on the Docker host.
-func (r *run) startDiskHelper(ctx context.Context, labels map[string]string) error {
-	about, err := r.client.Info(ctx, client.InfoOptions{})
-	if err != nil {
-		return fmt.Errorf("docker: find the Docker daemon's volumes: %w", err)
-	}
-	root := path.Join(about.Info.DockerRootDir, "volumes")
-	seen := func(target string, p mount.Propagation) mount.Mount {
-		return mount.Mount{Type: mount.TypeBind, Source: root, Target: target,
-			BindOptions: &mount.BindOptions{Propagation: p}}
-	}
-	h, err := r.startAssistant(ctx, agent.Disks, container.Config{Labels: r.with(labels)},
-		container.HostConfig{UsernsMode: "host",
-			Mounts: []mount.Mount{seen(agent.Below, mount.PropagationRSlave), seen(agent.Over, mount.PropagationRShared)},
-			CapAdd: []string{"SYS_ADMIN", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "MKNOD"},
-			// The default profiles forbid mounts.
-			SecurityOpt: []string{"apparmor=unconfined", "label=disable"},
-			Resources: container.Resources{Devices: []container.DeviceMapping{
-				{PathOnHost: fuse, PathInContainer: fuse, CgroupPermissions: "rw"}}}})
-	if err != nil {
-		return fmt.Errorf("docker: start the disk helper: %w", err)
-	}
-	r.disks = &diskHelper{h}
-	return nil
-}
-
-// volumes represents the volumes of a container that uses the disk helper.
+// volumes represents the volumes of a container that uses the disk server.
 type volumes struct {
-	*diskHelper
+	*diskServer
 	*cluster.Options
 	name    string            // identifies the container to the helper
 	only    string            // if set, only the volume mounted at this path is served
+	paths   []string          // as returned by volumesIn
+	pathsOf string            // the ID of the container that has those
 	lost    *cluster.LostData // what the latest kill discarded
 	mounted atomic.Bool       // the container has at least one volume
 	away    bool              // the daemon restarted the container itself, so it bypasses the helper
 }
 
-// volumesOf returns a node's volumes, or nil if there is no disk helper.
+// volumesOf returns a node's volumes, or nil if there is no disk server.
 func (c *containers) volumesOf(n *node) *volumes {
 	if c.disks == nil {
 		return nil
 	}
-	s := &volumes{diskHelper: c.disks, Options: &c.Options, name: n.node}
+	s := &volumes{diskServer: c.disks, Options: &c.Options, name: n.node}
 	if !c.foreign() {
 		s.only = dataDir
 	}
@@ -105,23 +73,25 @@ func (s *volumes) mountDuring(ctx context.Context, b *instance, start func() err
 		return start()
 	}
 	s.lost, s.away = nil, false
-	found, err := inspect(ctx, b.engine, b.id)
-	if err != nil {
-		return err
+	if s.pathsOf != b.id {
+		found, err := inspect(ctx, b.engine, b.id)
+		if err != nil {
+			return err
+		}
+		if s.paths, err = volumesIn(ctx, b.engine, found, s.only); err != nil {
+			return err
+		}
+		s.pathsOf = b.id
 	}
-	volumes, err := volumesIn(ctx, b.engine, found, s.only)
-	if err != nil {
-		return err
-	}
-	s.mounted.Store(len(volumes) > 0)
-	err = s.agent.Order(ctx, "Start", s.name, volumes, s.PosixNames, s.FileSystem)
+	s.mounted.Store(len(s.paths) > 0)
+	err := s.agent.Order(ctx, "Start", s.name, s.paths, s.PosixNames, s.FileSystem)
 	if err == nil {
 		err = start()
 	}
 	return errors.Join(err, s.agent.Order(context.WithoutCancel(ctx), "Started", s.name))
 }
 
-// Kill sends SIGKILL and waits for the container to exit. With the disk helper, it also simulates a power loss that
+// Kill sends SIGKILL and waits for the container to exit. With the disk server, it also simulates a power loss that
 // discards unsynced data. Half of the time, some of that data survives.
 func (b *instance) Kill(ctx context.Context) error {
 	if b.volumes == nil {
@@ -135,12 +105,9 @@ func (b *instance) Kill(ctx context.Context) error {
 
 // cutPower kills the container and discards its unsynced data. If seed is not nil, it selects data that survives.
 func (b *instance) cutPower(ctx context.Context, seed *uint64) error {
+	err := b.kill(ctx)
 	if b.volumes == nil || b.volumes.away {
-		return b.end(ctx, &b.life.killed, "KILL")
-	}
-	err := os.ErrProcessDone
-	if !b.over() {
-		err = b.volumes.killAndRelease(ctx, b, func() error { return b.end(ctx, &b.life.killed, "KILL") })
+		return err
 	}
 	if err != nil && !errors.Is(err, os.ErrProcessDone) || !b.volumes.LoseUnsynced {
 		return err
@@ -148,6 +115,27 @@ func (b *instance) cutPower(ctx context.Context, seed *uint64) error {
 	lost, failed := rpc.Call[cluster.LostData](ctx, b.volumes.agent, "Lose", b.volumes.name, seed)
 	b.volumes.lost = &lost
 	return errors.Join(err, cluster.LossError(failed))
+}
+
+// kill sends SIGKILL and waits for the container to exit. It returns os.ErrProcessDone if it had already exited.
+func (b *instance) kill(ctx context.Context) error {
+	if b.over() {
+		return os.ErrProcessDone
+	}
+	served := b.volumes != nil && !b.volumes.away
+	b.life.killed.Store(true)
+	if b.created && b.life.pid != 0 && killLocally(b.life.pid, b.id) {
+		var err error
+		if served {
+			err = b.volumes.agent.Order(ctx, "Release", b.volumes.name)
+		}
+		return errors.Join(err, b.awaitExit(ctx, "KILL"))
+	}
+	throughDaemon := func() error { return b.end(ctx, &b.life.killed, "KILL") }
+	if served {
+		return b.volumes.killAndRelease(ctx, b, throughDaemon)
+	}
+	return throughDaemon()
 }
 
 // killAndRelease calls kill and, once the signal has been sent, makes the disk release its blocked calls. A process
@@ -193,13 +181,16 @@ func (b *instance) BreakDisk(ctx context.Context, f cluster.DiskFaults) error {
 func (c *containers) Fsync() string { return c.fsync() }
 
 func (r *run) fsync() string {
-	if !r.environment.DiskHelper {
+	if r.disks == nil {
 		return ""
 	}
 	return cluster.SimulatedFsync
 }
 
-// watchTornWrites calls cut whenever the disk helper requests a power loss for a torn write. It returns when the run or
+// DisksByDefault reports whether the nodes are on coup's file system although the user has not asked for it.
+func (r *run) DisksByDefault() bool { return r.disks.isLocal() }
+
+// watchTornWrites calls cut whenever the disk server requests a power loss for a torn write. It returns when the run or
 // the helper ends.
 func (r *run) watchTornWrites(cut func(container string, seed *uint64) error) {
 	for {

@@ -14,10 +14,24 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
+	"coup/cluster/disk"
 	"coup/cluster/nodes"
 	"coup/cluster/rpc"
 	"coup/internal/testing/fakenode"
 )
+
+// contents returns the regular files in a container's directory, keyed by relative path.
+func contents(ctx context.Context, c *client.Client, container, source string) (map[string][]byte, error) {
+	files := map[string][]byte{}
+	var data dataReader
+	err := stream(ctx, c, container, source, func(archive io.Reader) error {
+		return disk.EachFile(archive, func(name string, content io.Reader) (err error) {
+			files[stripTopDirectory(name)], err = data.read(content)
+			return err
+		})
+	})
+	return files, err
+}
 
 // write makes a node write a file, and returns its response.
 func write(t *testing.T, n cluster.Node, query string) string {

@@ -19,6 +19,7 @@ type Environment struct {
 	// "<binary> packet-agent"; empty means this executable.
 	Agent string
 	// DiskHelper starts a helper that serves the nodes' volumes, to simulate power loss and disk faults. The helper has
-	// nearly full root privileges on the Docker host.
+	// nearly full root privileges on the Docker host. Without it, coup serves the volumes of the containers that it
+	// creates if it runs as root on that host.
 	DiskHelper bool
 }

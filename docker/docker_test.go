@@ -133,7 +133,7 @@ func reaches(t *testing.T, from, to cluster.Node) bool {
 // Catches nodes that get wrong arguments or privileges, or cannot be reached by clients or by each other, and data and
 // logs that cannot be copied out.
 func TestNodesRespondInDocker(t *testing.T) {
-	c := startCluster(t, cluster.Options{Nodes: 3, LoseUnsynced: true, NodeArguments: []string{"--extra", "yes"}})
+	c := startCluster(t, cluster.Options{Nodes: 3, LoseUnsynced: true, PlainDisks: true, NodeArguments: []string{"--extra", "yes"}})
 	require.Equal(t, "docker", c.Environment())
 	nodes := c.Nodes()
 	require.Len(t, nodes, 3)

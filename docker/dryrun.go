@@ -28,6 +28,9 @@ func (e Environment) dryRunAttached(ctx context.Context, count int, runs cluster
 	network *packet.Network) cluster.Cluster {
 	a := &attached{Cluster: nodes.DryRun[*guest]("docker", count, runs), Network: network,
 		run: run{environment: e}}
+	if !e.DiskHelper {
+		a.mixed = errNoDiskServer
+	}
 	to := *runs.Traits().Attached
 	if to.Compose != "" {
 		f, _ := readCompose(ctx, to.Compose) // Start reports any error

@@ -124,19 +124,6 @@ func (d *dataReader) read(r io.Reader) ([]byte, error) {
 	return content, err
 }
 
-// contents returns the regular files in a container's directory, keyed by relative path.
-func contents(ctx context.Context, c *client.Client, container, source string) (map[string][]byte, error) {
-	files := map[string][]byte{}
-	var data dataReader
-	err := stream(ctx, c, container, source, func(archive io.Reader) error {
-		return disk.EachFile(archive, func(name string, content io.Reader) (err error) {
-			files[stripTopDirectory(name)], err = data.read(content)
-			return err
-		})
-	})
-	return files, err
-}
-
 // stripTopDirectory strips the first element from a path in the archive of a directory, where every path begins with
 // the directory's name.
 func stripTopDirectory(name string) string {

@@ -50,7 +50,7 @@ func (a *attached) useDiskHelper(ctx context.Context, all []*guest) error {
 		}
 	}
 	labels := map[string]string{labelOwns: ownsDisks, labelGuest: strings.Join(ids, ",")}
-	if err := a.startDiskHelper(ctx, labels); err != nil {
+	if err := a.startDiskServer(ctx, labels); err != nil {
 		return err
 	}
 	go a.watchTornWrites(func(container string, seed *uint64) error {
@@ -63,7 +63,7 @@ func (a *attached) useDiskHelper(ctx context.Context, all []*guest) error {
 	})
 	for _, n := range all {
 		for _, p := range n.parts {
-			p.volumes = &volumes{diskHelper: a.disks, Options: &a.Options, name: p.name}
+			p.volumes = &volumes{diskServer: a.disks, Options: &a.Options, name: p.name}
 		}
 		a.Progress("restarting %s on coup's file system", n.parts[0].name)
 		if err := n.restart(ctx); err != nil {
@@ -82,10 +82,7 @@ func (n *guest) restart(ctx context.Context) error {
 		}
 	}
 	for _, p := range n.parts {
-		if err := p.volumes.mountDuring(ctx, &p.instance, func() error {
-			_, err := engine.ContainerStart(context.WithoutCancel(ctx), p.id, client.ContainerStartOptions{})
-			return err
-		}); err != nil {
+		if err := p.volumes.mountDuring(ctx, &p.instance, func() error { return p.pool.start(p.id) }); err != nil {
 			return fmt.Errorf("docker: restart %s: %w", p.name, err)
 		}
 	}

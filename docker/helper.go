@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/network"
-	"github.com/moby/moby/client"
+	dc "github.com/ory/dockertest/v3/docker"
 
 	"coup/cluster"
 	"coup/cluster/packet"
@@ -32,6 +32,7 @@ const (
 // helper is the container that owns a node's network namespace. It runs the packet agent.
 type helper struct {
 	container string
+	pid       int // as in execution
 	agent     *packet.Client
 	clientURL string       // the node's URL for clients
 	further   cluster.URLs // the URLs of the node's additional ports
@@ -51,7 +52,7 @@ func portsOf(serves cluster.Traits) (all []network.Port) {
 }
 
 // startHelper starts a helper with minimal privileges and waits until its agent responds.
-func (r *run) startHelper(ctx context.Context, o client.ContainerCreateOptions, address netip.Addr,
+func (r *run) startHelper(ctx context.Context, o dc.CreateContainerOptions, address netip.Addr,
 	serves cluster.Traits) (*helper, error) {
 	c := r.client
 	o.Config.Image = r.agentImage
@@ -59,21 +60,18 @@ func (r *run) startHelper(ctx context.Context, o client.ContainerCreateOptions, 
 	o.Config.Env = []string{packet.PathVariable + "=" + secret}
 	o.HostConfig.CapDrop, o.HostConfig.CapAdd = []string{"ALL"}, []string{"NET_ADMIN"}
 	o.HostConfig.SecurityOpt, o.HostConfig.ReadonlyRootfs = []string{"no-new-privileges"}, true
-	o.HostConfig.LogConfig = boundedLog
-	// Do not cancel these requests. The daemon could complete one after cleanup and leak the container.
-	whole := context.WithoutCancel(ctx)
-	made, err := c.ContainerCreate(whole, o)
+	id, err := r.pool.create(o)
 	if err != nil {
 		return nil, fmt.Errorf("docker: create %s: %w", o.Name, err)
 	}
-	if _, err := c.ContainerStart(whole, made.ID, client.ContainerStartOptions{}); err != nil {
+	if err := r.pool.start(id); err != nil {
 		return nil, fmt.Errorf("docker: start %s: %w", o.Name, err)
 	}
-	running, err := inspect(ctx, c, made.ID)
+	running, err := inspect(ctx, c, id)
 	if err != nil {
 		return nil, fmt.Errorf("docker: inspect %s: %w", o.Name, err)
 	}
-	h := &helper{container: made.ID, ports: serves.ClientPorts()}
+	h := &helper{container: id, pid: localPID(running), ports: serves.ClientPorts()}
 	direct := func(port network.Port) (string, error) {
 		// Prefer the container's own address. On a published port, the daemon's proxy accepts connections even if
 		// nothing listens, so a client could not tell that its connection was refused.
@@ -86,7 +84,7 @@ func (r *run) startHelper(ctx context.Context, o client.ContainerCreateOptions, 
 		}
 		return "http://127.0.0.1:" + bound[0].HostPort, nil
 	}
-	t := &tunnel{engine: c, container: made.ID}
+	t := &tunnel{engine: c, container: id}
 	t.life, h.closeTunnel = context.WithCancel(r.ended)
 	through := func(port network.Port) (string, error) { return t.listen(port.Num()) }
 	err = h.find(ctx, portsOf(serves), secret, direct, through)
@@ -94,7 +92,7 @@ func (r *run) startHelper(ctx context.Context, o client.ContainerCreateOptions, 
 		return nil, err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("docker: %s: %w; it printed: %s", o.Name, err, lastLines(ctx, c, made.ID, 0))
+		return nil, fmt.Errorf("docker: %s: %w; it printed: %s", o.Name, err, lastLines(ctx, c, id, 0))
 	}
 	return h, nil
 }

@@ -44,14 +44,18 @@ func imageOfAgent(binary, architecture string) (image, error) {
 
 // agentImage returns the image that helpers run.
 func (e Environment) agentImage(architecture string) (image, error) {
-	program := e.Agent
-	if program == "" {
-		var err error
-		if program, err = os.Executable(); err != nil {
-			return image{}, err
-		}
+	program, err := e.agentProgram()
+	if err != nil {
+		return image{}, err
 	}
 	return imageOfAgent(program, architecture)
+}
+
+func (e Environment) agentProgram() (string, error) {
+	if e.Agent != "" {
+		return e.Agent, nil
+	}
+	return os.Executable()
 }
 
 // agentCommand runs agent.Main in a helper.

@@ -22,12 +22,14 @@ import (
 
 // An instance is a container and the state of its latest start.
 type instance struct {
-	engine *client.Client
-	node   string                  // ID of the node that it belongs to
-	id     string                  // container ID; empty if there is no container
-	starts int                     // number of times that coup has started it
-	port   int                     // the port on which it serves clients
-	server *atomic.Pointer[string] // see tree.Served
+	engine  *client.Client
+	pool    *pool
+	created bool                    // coup has created it, so no restart policy undoes a kill that bypasses the daemon
+	node    string                  // ID of the node that it belongs to
+	id      string                  // container ID; empty if there is no container
+	starts  int                     // number of times that coup has started it
+	port    int                     // the port on which it serves clients
+	server  *atomic.Pointer[string] // see tree.Served
 	// parentRestartTime is as in cluster.Process.
 	parentRestartTime time.Duration
 	// onExit is called when a server process exits while the container keeps running.
@@ -35,7 +37,7 @@ type instance struct {
 	stop   cluster.Stop // how to stop it gracefully
 	life   *execution   // nil before the first start
 	time   *clockHelper // the latest clock helper; nil if none was needed
-	// volumes is nil unless the container uses the disk helper.
+	// volumes is nil unless the container uses the disk server.
 	volumes *volumes
 	copied  logCopy
 	runDir  string // the directory of the run
@@ -43,6 +45,8 @@ type instance struct {
 
 // An execution is one execution of a container, from its start to its exit.
 type execution struct {
+	begun   time.Time
+	pid     int           // its first process; 0 unless that is on this machine
 	killed  atomic.Bool   // we sent SIGKILL
 	stopped atomic.Bool   // we sent SIGTERM
 	ended   chan struct{} // closed when it has exited
@@ -60,10 +64,7 @@ type logRecorder interface {
 // daemon.
 func (b *instance) start(ctx, ended context.Context, died func(cluster.Death)) error {
 	begun := time.Now() // taken early, so that it precedes all log output
-	if err := b.volumes.mountDuring(ctx, b, func() error {
-		_, err := b.engine.ContainerStart(context.WithoutCancel(ctx), b.id, client.ContainerStartOptions{})
-		return err
-	}); err != nil {
+	if err := b.volumes.mountDuring(ctx, b, func() error { return b.pool.start(b.id) }); err != nil {
 		return err
 	}
 	b.follow(ended, begun, died)
@@ -75,6 +76,10 @@ func (b *instance) start(ctx, ended context.Context, died func(cluster.Death)) e
 // than Kill or a clean Stop, follow calls died with its log since begun.
 func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluster.Death)) {
 	l, id, before, order := &execution{ended: make(chan struct{})}, b.id, b.starts, b.stop
+	l.begun = begun
+	if found, err := inspect(ctx, b.engine, id); err == nil {
+		l.pid = localPID(found)
+	}
 	l.logs = b.recordLogs(ctx, l, begun)
 	b.life = l
 	seen := *b
@@ -223,11 +228,16 @@ func (b *instance) end(ctx context.Context, sent *atomic.Bool, signal string) er
 	if err != nil && !late {
 		return err
 	}
+	if err := b.awaitExit(ctx, signal); err != nil || !late {
+		return err
+	}
+	return os.ErrProcessDone
+}
+
+// awaitExit waits for the container to exit after a signal.
+func (b *instance) awaitExit(ctx context.Context, signal string) error {
 	select {
 	case <-b.life.ended:
-		if late {
-			return os.ErrProcessDone
-		}
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("SIG%s was sent, but it is still running: %w", signal, ctx.Err())

@@ -13,10 +13,11 @@ import (
 type run struct {
 	environment  Environment
 	client       *client.Client
+	pool         *pool
 	architecture string // the Docker host's architecture, as a GOARCH value
 	labels       map[string]string
 	agentImage   string
-	disks        *diskHelper     // nil without the disk helper
+	disks        *diskServer     // nil unless the nodes run on coup's file system
 	ended        context.Context // canceled when Close begins
 	end          context.CancelFunc
 }
@@ -25,6 +26,9 @@ type run struct {
 func (e Environment) begin(ctx context.Context, name string) (r run, err error) {
 	r.environment = e
 	if r.client, err = dial(ctx); err != nil {
+		return r, err
+	}
+	if r.pool, err = newPool(r.client); err != nil {
 		return r, err
 	}
 	if r.architecture, err = architectureOf(ctx, r.client); err != nil {
@@ -50,6 +54,10 @@ func (r *run) Close(ctx context.Context) error {
 	r.end()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
+	if r.disks.isLocal() {
+		_ = r.disks.far.Close() // it then releases blocked calls, which would keep a container from exiting
+		defer r.disks.stop()
+	}
 	_, err := remove(ctx, r.client, false, func(other map[string]string) bool {
 		return other[labelRun] == r.labels[labelRun] && other[labelOwner] == r.labels[labelOwner]
 	})

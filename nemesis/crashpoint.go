@@ -128,7 +128,7 @@ func (c CrashFault) fault() Fault {
 	f := Fault{
 		Name: c.Action + "@" + c.Pattern, Class: ClassOther, OnRequest: true, Leaderless: true, Halts: true, Minimum: 1,
 		RealNodes: true, Patience: 2 * time.Minute, Evidence: []Evidence{OfDeath}, Uses: []Ability{c.possible, ToKill},
-		Systems: "any system; containers need --disk-helper",
+		Systems: "any system; containers may need --disk-helper",
 		Proof:   "the node's disk reports the call or log line, and the process is dead; after healing, it has a new PID",
 		Do:      c.install, crash: &c,
 		Value: Value{Meaning: c.optionsInWords(), Now: c.crashOptions.String(), With: c.with},

@@ -180,7 +180,7 @@ func (f Fault) WorksWith() string {
 	case f.Systems != "":
 		return f.Systems
 	case f.Below == cluster.Disk:
-		return "any system; containers need --disk-helper"
+		return "any system; containers may need --disk-helper"
 	case f.Below == "" && f.Failpoints, f.Ambient:
 		return onlyRaftnode
 	}

@@ -32,7 +32,7 @@ var killVoters = Fault{
 	Class:  ClassOther, OnRequest: true, Halts: true, Minimum: 3, RealNodes: true, Patience: 2 * time.Minute,
 	Evidence: []Evidence{OfDeath, OfLinks},
 	Uses:     []Ability{CrashFault{}.possible, ToCut, ToKill, toReportLeader, toWait},
-	Systems:  "any system; containers need --disk-helper",
+	Systems:  "any system; containers may need --disk-helper",
 	Proof:    killProof + "; " + cutProof, Do: killAfterVote,
 }
 

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"time"
 
@@ -45,19 +46,22 @@ func Main(ctx context.Context, control string, role ...string) error {
 		return packet.Clear()
 	case role[0] == Clock:
 		return keepTime(ctx)
+	case role[0] == Disks && len(role) > 1:
+		return keepDisks(ctx, role[1])
 	case role[0] == Disks:
-		return keepDisks(ctx)
+		return keepDisks(ctx, Over)
 	case slices.Contains([]string{helper.Server, helper.Guard, helper.Relay}, role[0]):
 		return helper.Main(ctx, role[0])
 	case role[0] == Answer:
+		_ = os.WriteFile("/data/trial", []byte(Answer), 0o644) // must reach coup's file system
 		return rpc.Listen(ctx, fmt.Sprintf(":%d", cluster.ClientPort), http.HandlerFunc(
 			func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
 	}
 	return fmt.Errorf("there is no role %q for an agent", role[0])
 }
 
-// The role Disks sees the daemon's volume directory twice. Below shows the underlying files. Mounts made under Over
-// propagate to the daemon.
+// In a container, the role Disks sees the daemon's volume directory twice. Below shows the underlying files. Mounts made
+// under Over propagate to the daemon. Outside a container, the role takes the directory as an argument.
 const (
 	Below = "/below"
 	Over  = "/over"

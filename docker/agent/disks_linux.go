@@ -8,26 +8,26 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/cluster/disk"
+	"coup/cluster/nodes"
 	"coup/cluster/powerfs"
 	"coup/cluster/relay"
 	"coup/cluster/rpc"
 )
 
-// mountType is the type of coup's file system in the mount table.
-const mountType = "fuse.coup"
-
 // A diskServer mounts coup's file system over the volumes of containers. The daemon sees a mount only while the
 // container is starting. After that only the container has it, so the mount disappears when the container exits.
+// The working directory shows the files beneath the mounts.
 type diskServer struct {
+	root string // the volume directory, in which the daemon sees mounts
 	mu   sync.Mutex
 	all  map[string]*store
 	torn chan Torn
@@ -36,56 +36,47 @@ type diskServer struct {
 // A store holds the volumes of one container, which share their faults as if they were one disk.
 type store struct {
 	*disk.Faults
+	root    string // as in diskServer
 	watcher crashpoint.Watcher
 	mu      sync.Mutex               // held while the container starts or loses power
 	disks   map[string]*powerfs.Disk // by volume
+	aborts  []*os.File               // those of the latest mounts; see mount
 	over    bool                     // coup has disconnected
 }
 
 // keepDisks serves a diskServer until coup disconnects. It then clears all faults, and keeps serving the volumes for
-// as long as containers use them.
-func keepDisks(ctx context.Context) error {
-	syscall.Umask(0) // only the umask of the node's program must apply
-	if err := syscall.Mount("", Below, "", syscall.MS_PRIVATE|syscall.MS_REC, ""); err != nil {
-		return &os.PathError{Op: "stop mount propagation to", Path: Below, Err: err}
+// as long as containers use them. root is the daemon's volume directory, or Over in a helper container.
+func keepDisks(ctx context.Context, root string) (err error) {
+	syscall.Umask(0)               // only the umask of the node's program must apply
+	signal.Ignore(syscall.SIGPIPE) // coup may be killed before it has read a response
+	if root == Over {
+		err = enterHelperVolumes()
+	} else {
+		err = enterLocalVolumes(root)
 	}
-	if err := errors.Join(unmountForeign(), unmountStale()); err != nil {
+	if err = errors.Join(err, UnmountStale()); err != nil {
 		return err
 	}
-	k := &diskServer{all: map[string]*store{}, torn: make(chan Torn)}
+	k := &diskServer{root: root, all: map[string]*store{}, torn: make(chan Torn)}
 	mux := http.NewServeMux()
 	rpc.Serve(mux, k)
-	err := relay.ServeHTTP(ctx, mux)
+	err = relay.ServeHTTP(ctx, mux)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, s := range k.all {
-		err = errors.Join(err, s.end(context.WithoutCancel(ctx)))
-	}
-	return err
+	// One container may be waiting for its disk while another one keeps running.
+	return errors.Join(err, nodes.Each(slices.Collect(maps.Values(k.all)), func(s *store) error {
+		return s.end(context.WithoutCancel(ctx))
+	}))
 }
 
-// unmountForeign removes this helper's private copies of the mounts that other runs had made when it started. A copy
-// keeps its file system alive, and the other run waits for that to disappear after each kill.
-func unmountForeign() error {
-	table, err := os.ReadFile("/proc/self/mounts")
-	for line := range strings.Lines(string(table)) {
-		// The names of volumes have no characters that the table escapes.
-		if f := strings.Fields(line); len(f) > 2 && f[2] == mountType && strings.HasPrefix(f[1], Below+"/") {
-			err = errors.Join(err, syscall.Unmount(f[1], syscall.MNT_DETACH))
-		}
+// disconnect ends the file systems of a container that has exited. They usually end with it, but a mount namespace that
+// any program has created while the container was starting holds copies of the mounts. s.mu must be held.
+func (s *store) disconnect() {
+	for _, abort := range s.aborts {
+		_, _ = abort.WriteString("1") // if this fails, the disk waits for the last copy
+		_ = abort.Close()
 	}
-	return err
-}
-
-// unmountStale removes the mounts left by a diskServer that was killed while a container was starting.
-func unmountStale() error {
-	all, err := filepath.Glob(filepath.Join(Over, "*", "*"))
-	for _, volume := range all {
-		if _, dead := os.Stat(volume); errors.Is(dead, syscall.ENOTCONN) {
-			err = errors.Join(err, syscall.Unmount(volume, syscall.MNT_DETACH))
-		}
-	}
-	return err
+	s.aborts = nil
 }
 
 // end clears all faults and waits until the container no longer uses its volumes.
@@ -111,13 +102,13 @@ func (s *store) drop(ctx context.Context, volumes ...string) error {
 }
 
 // removed returns the directory for a volume's deleted files, which a power loss may bring back.
-func removed(volume string) string { return filepath.Join(Below, filepath.Dir(volume), "removed") }
+func removed(volume string) string { return filepath.Join(filepath.Dir(volume), "removed") }
 
 // leave detaches the mounts from the daemon's view, so that only the container has them. s.mu must be held.
 func (s *store) leave() error {
 	var failures []error
 	for volume := range s.disks {
-		err := syscall.Unmount(filepath.Join(Over, volume), syscall.MNT_DETACH)
+		err := syscall.Unmount(filepath.Join(s.root, volume), syscall.MNT_DETACH)
 		if err != nil && err != syscall.EINVAL { // EINVAL means that nothing is mounted
 			failures = append(failures, fmt.Errorf("unmount %s from the helper: %w", volume, err))
 		}
@@ -129,12 +120,15 @@ func (k *diskServer) of(container string) *store {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.all[container] == nil {
-		k.all[container] = &store{Faults: disk.NewFaults(), disks: map[string]*powerfs.Disk{}}
+		k.all[container] = &store{Faults: disk.NewFaults(), root: k.root, disks: map[string]*powerfs.Disk{}}
 	}
 	return k.all[container]
 }
 
 // The exported methods are the RPCs that coup calls.
+
+// Ping shows that the server has started.
+func (k *diskServer) Ping(context.Context) error { return nil }
 
 // Start mounts the file system over the volumes of a container that is about to start. posix and fileSystem select
 // its rules, as in cluster.Options.
@@ -146,6 +140,7 @@ func (k *diskServer) Start(ctx context.Context, container string, volumes []stri
 	if s.over {
 		return context.Canceled
 	}
+	s.disconnect()
 	if err := s.drop(ctx, slices.DeleteFunc(slices.Collect(maps.Keys(s.disks)), func(volume string) bool {
 		return slices.Contains(volumes, volume)
 	})...); err != nil {
@@ -157,7 +152,7 @@ func (k *diskServer) Start(ctx context.Context, container string, volumes []stri
 		d := s.disks[volume]
 		if d == nil {
 			var err error
-			if d, err = powerfs.New(filepath.Join(Below, volume), removed(volume), rules, func(seed uint64) {
+			if d, err = powerfs.New(volume, removed(volume), rules, func(seed uint64) {
 				go func() { k.torn <- Torn{container, seed} }()
 			}); err != nil {
 				return err
@@ -168,24 +163,15 @@ func (k *diskServer) Start(ctx context.Context, container string, volumes []stri
 		if err := d.Restart(ctx); err != nil {
 			return err
 		}
-		if err := mount(d, filepath.Join(Over, volume)); err != nil {
+		abort, err := mount(d, filepath.Join(s.root, volume))
+		if err != nil {
 			return err
+		}
+		if abort != nil {
+			s.aborts = append(s.aborts, abort)
 		}
 	}
 	return nil
-}
-
-func mount(d *powerfs.Disk, over string) error {
-	device, err := os.OpenFile(powerfs.Device, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer device.Close()
-	if err := syscall.Mount("coup", over, mountType, syscall.MS_NOSUID|syscall.MS_NODEV,
-		powerfs.MountOptions(int(device.Fd()))); err != nil {
-		return &os.PathError{Op: "mount a file system over", Path: over, Err: err}
-	}
-	return d.Serve(device)
 }
 
 // Started detaches the daemon's view of the mounts. It is called after every attempt to start a container.
@@ -211,6 +197,7 @@ func (k *diskServer) Lose(ctx context.Context, container string, seed *uint64) (
 	s := k.of(container)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.disconnect()
 	loss := s.watcher.TakeLoss()
 	for _, volume := range slices.Sorted(maps.Keys(s.disks)) {
 		lost, err := s.disks[volume].LoseAt(ctx, loss, chance)

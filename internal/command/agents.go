@@ -18,7 +18,7 @@ func newPacketAgent() *cobra.Command {
 		Use:    "packet-agent [relay|answer]",
 		Short:  "Serve the packet filter and probes of this network namespace over HTTP, or another helper role",
 		Hidden: true,
-		Args:   cobra.MaximumNArgs(1),
+		Args:   cobra.MaximumNArgs(2),
 		RunE: func(cmd *cobra.Command, role []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()

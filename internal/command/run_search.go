@@ -27,7 +27,7 @@ func (f *runFlags) bindSearch(flags *pflag.FlagSet) {
 		"after a failure, go on with a fresh cluster that avoids its cause; known failures do not fail the run")
 	flags.StringVar(&f.knownFile, "known", "", knownUsage)
 	flags.IntVar(&f.Workers, "workers", f.Workers, "clusters that run at once under one verdict; each needs about "+
-		"one CPU (default: 1, but a default run in netns adds clusters while CPUs are idle)")
+		"one CPU (default: 1, but a default run adds clusters while CPUs are idle)")
 	flags.Lookup("workers").DefValue = "0" // hide the default, which the usage text explains
 	flags.StringVar(&f.assignment, launch.AssignmentFlag, "", "run the cluster that this directory describes")
 	_ = flags.MarkHidden(launch.AssignmentFlag) // cannot fail: the flag exists
@@ -49,9 +49,10 @@ func (f *runFlags) checkSearch(e testbed.Environment) (err error) {
 	return nil
 }
 
-// isDefaultRun reports whether the command is `coup run` with the default faults in namespaces.
+// isDefaultRun reports whether the command is `coup run` with the default faults, on nodes that it creates.
 func (f *runFlags) isDefaultRun(cmd *cobra.Command, e testbed.Environment) bool {
-	return cmd.Name() == "run" && e.Name == testbed.Namespaces && f.Options.Adaptive && f.chosen.Selection.Adaptive()
+	return cmd.Name() == "run" && e.Disposable() && f.System.Traits().Attached == nil &&
+		f.Options.Adaptive && f.chosen.Selection.Adaptive()
 }
 
 // mayGrow reports whether the run adds clusters by itself. A run of a batch or a sweep does not, because its parent

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"path/filepath"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 
 // Catches a run that claims to simulate power loss where a kill loses no unsynced data.
 func TestPowerLossIsClaimedOnlyWhereItIsPossible(t *testing.T) {
+	t.Setenv("DOCKER_HOST", "unix://"+filepath.Join(t.TempDir(), "none")) // a local daemon could lose data
 	containers := testbed.Environment{Name: "docker", DryRun: docker.Environment{}.DryRun}
 	for system, refused := range map[string]bool{"etcd": true, "raftnode": false} {
 		f := testApp().newRunFlags()
@@ -20,6 +22,7 @@ func TestPowerLossIsClaimedOnlyWhereItIsPossible(t *testing.T) {
 		f.System, err = testApp().FindSystem(system)
 		require.NoError(t, err)
 		cmd := &cobra.Command{Use: "run"}
+		cmd.SetContext(t.Context())
 		cmd.Flags().Var((*unsynced)(&f.Options), "lose-unsynced", "")
 		require.NoError(t, f.fit(cmd, containers))
 		require.Equal(t, !refused, f.Options.LoseUnsynced, "the default asks for what there is")

@@ -102,7 +102,7 @@ func (r *Run) Accept(ctx context.Context, a search.Assignment, e testbed.Environ
 	if err := r.CheckRealNodes(e.Name); err != nil {
 		return err
 	}
-	if err := r.Build(ctx); err != nil || !a.Member.Confined() {
+	if err := r.Build(ctx); err != nil || !a.Member.Confined() || e.Name != testbed.Namespaces {
 		return err
 	}
 	return netns.Confine(a.Directories()...)
@@ -123,7 +123,7 @@ func (r *Run) RunAssignment(stopCtx, killCtx context.Context, a search.Assignmen
 
 // MayGrow reports whether the planned run could have additional clusters; see search.Search.Grows.
 func (r *Run) MayGrow(e testbed.Environment) bool {
-	return e.Name == testbed.Namespaces && !netns.Inside() && !r.KeepGoing && search.MayGrow(r.setup(e, nil))
+	return e.Disposable() && !netns.Inside() && !r.KeepGoing && search.MayGrow(r.setup(e, nil))
 }
 
 // UsePrivateTmp gives the cluster of an assignment a /tmp of its own if it runs in namespaces, which the caller is

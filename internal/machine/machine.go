@@ -101,13 +101,46 @@ func (m *Meter) used() (ticks uint64) {
 	return ticks
 }
 
-// Used returns the CPU time that all visible processes and their exited children have used, and the bytes of memory
-// that they hold without sharing them.
-func Used() (cpu time.Duration, memory uint64) { return used("/") }
+// Used returns the CPU time that this process, the other given ones and all their descendants have used, including
+// those that have exited, and the bytes of memory that they hold without sharing them.
+func Used(others ...int) (cpu time.Duration, memory uint64) {
+	self, _ := os.Readlink("/proc/self") // /proc may belong to another PID namespace
+	pids := []string{self}
+	for _, pid := range others {
+		pids = append(pids, strconv.Itoa(pid))
+	}
+	return used(descendants("/", pids))
+}
 
-func used(root string) (cpu time.Duration, memory uint64) {
-	const residentField, sharedField = 1, 2
+// descendants returns the directories of the given processes and of their descendants, each once.
+func descendants(root string, pids []string) (dirs []string) {
+	const parentField = 1
+	children := map[string][]string{}
 	for _, dir := range processes(root) {
+		if fields := statOf(dir); len(fields) > parentField {
+			children[fields[parentField]] = append(children[fields[parentField]], filepath.Base(dir))
+		}
+	}
+	seen := map[string]bool{}
+	for i := 0; i < len(pids); i++ {
+		if !seen[pids[i]] {
+			seen[pids[i]] = true
+			dirs = append(dirs, filepath.Join(root, "proc", pids[i]))
+			pids = append(pids, children[pids[i]]...)
+		}
+	}
+	return dirs
+}
+
+// statOf returns the status fields of the process with a directory, starting with its state.
+func statOf(dir string) []string {
+	stat := read(dir, "stat")
+	return strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
+}
+
+func used(dirs []string) (cpu time.Duration, memory uint64) {
+	const residentField, sharedField = 1, 2
+	for _, dir := range dirs {
 		own, children := ticksOf(dir)
 		cpu += time.Duration(own+children) * time.Second / ticksPerSecond
 		if pages := numbersAfter(read(dir, "statm"), ""); len(pages) > sharedField {
@@ -126,8 +159,7 @@ func processes(root string) []string {
 // ticksOf returns the CPU time of the process with a directory, and of its exited children.
 func ticksOf(dir string) (own, children uint64) {
 	const firstField, count = 11, 4 // counted from the state: user and system time, and the same of the children
-	stat := read(dir, "stat")
-	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
+	fields := statOf(dir)
 	if len(fields) < firstField+count {
 		return 0, 0
 	}

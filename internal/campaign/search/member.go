@@ -95,7 +95,7 @@ type Measurement struct {
 // A measurer is an Observer that is told of the Measurement.
 type measurer interface{ Measured(Measurement) }
 
-// join makes a run the member's. It must be called in the cluster's own process, whose /proc shows only that cluster.
+// join makes a run the member's. It must be called in the cluster's own process.
 // The caller must call leave after the run.
 func (m Member) join(s *runner.Setup, events sender) (leave func()) {
 	o, start := &memberObserver{sender: events, member: m}, s.Start
@@ -104,7 +104,7 @@ func (m Member) join(s *runner.Setup, events sender) (leave func()) {
 	var reporting sync.WaitGroup
 	running, cancel := context.WithCancel(context.Background())
 	s.Start = func(ctx context.Context, options cluster.Options) (_ cluster.Cluster, err error) {
-		o.began = takeSample()
+		o.began = o.takeSample()
 		o.cluster, err = start(ctx, options)
 		if c, sees := o.cluster.(outside.Observer); sees {
 			reporting.Go(func() { m.reportOutside(running, c) })
@@ -130,7 +130,7 @@ type memberObserver struct {
 	formed   sample   // when that began
 }
 
-// A sample holds the totals of all visible processes.
+// A sample holds the totals of the cluster's processes.
 type sample struct {
 	at     time.Time
 	cpu    time.Duration
@@ -146,10 +146,10 @@ func (o *memberObserver) Step(s runner.Step) {
 	switch {
 	case !o.member.Leads:
 	case s.Name == runner.StepFirstStart && !o.repeated:
-		o.repeated, o.formed = true, takeSample()
+		o.repeated, o.formed = true, o.takeSample()
 	case s.Name != runner.StepWarmUp:
 	case s.State == runner.StepBegan:
-		o.warming = []sample{takeSample()}
+		o.warming = []sample{o.takeSample()}
 	case s.State == runner.StepDone:
 		m := o.measure()
 		o.send(event{Measured: &m})
@@ -163,7 +163,7 @@ func (o *memberObserver) Step(s runner.Step) {
 func (o *memberObserver) Progress(p runner.Progress) {
 	o.sender.Progress(p)
 	if o.warming != nil {
-		o.warming = append(o.warming, takeSample())
+		o.warming = append(o.warming, o.takeSample())
 	}
 	if _, err := os.Stat(o.member.dismissal()); err == nil {
 		o.dismissed.Store(true)
@@ -171,7 +171,7 @@ func (o *memberObserver) Progress(p runner.Progress) {
 }
 
 func (o *memberObserver) measure() (m Measurement) {
-	from, to := o.warming[0], takeSample()
+	from, to := o.warming[0], o.takeSample()
 	for _, s := range o.warming {
 		if to.at.Sub(s.at) >= measuredTime {
 			from = s
@@ -199,8 +199,13 @@ func (o *memberObserver) checkApart() error {
 	return errors.New("this environment cannot keep clusters apart")
 }
 
-func takeSample() sample {
+// takeSample measures this process, its descendants, and the processes that a daemon runs for the cluster.
+func (o *memberObserver) takeSample() sample {
 	s := sample{at: time.Now()}
-	s.cpu, s.memory = machine.Used()
+	var others []int
+	if c, ok := o.cluster.(interface{ ProcessRoots() []int }); ok {
+		others = c.ProcessRoots()
+	}
+	s.cpu, s.memory = machine.Used(others...)
 	return s
 }

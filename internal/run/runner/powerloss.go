@@ -12,6 +12,19 @@ import (
 	"coup/nemesis"
 )
 
+// warningContainersKeepData takes the place of NoteUnsyncedKept where a flag would help.
+const warningContainersKeepData = "Killed containers kept their unsynced writes, so a missing fsync would pass. " +
+	"To test power loss, use --disk-helper, and leave --lose-unsynced on."
+
+// noteUnsyncedKept adds to the scope that the run's kills are not power losses.
+func (s Setup) noteUnsyncedKept(scope *checker.Scope) {
+	if s.Options.Environment == "docker" {
+		record.Warn(scope, warningContainersKeepData)
+		return
+	}
+	scope.Note(NoteUnsyncedKept)
+}
+
 // diskUse finds out whether a run's power losses could touch any data. They cannot if the nodes keep their data outside
 // the data directory. Nodes often write something there when they start, such as a lock file, so it counts only the
 // writes between the start of the workload and the first fault.
@@ -19,6 +32,7 @@ type diskUse struct {
 	before, after map[string]uint64 // mutating calls on each node's data directory at these two times, if they were read
 	watched       bool              // the workload has begun, on a cluster whose disks count calls
 	faulted       bool              // the first fault was injected
+	unrequested   bool              // containers lose power by default, and an image may keep its data outside any volume
 	mostOff       int               // the most nodes that lost power at once
 }
 
@@ -49,6 +63,9 @@ func (r *running) watchDiskUse(t checker.Timeline) {
 		return
 	}
 	r.disks = diskUse{before: r.diskChanges(), watched: true}
+	if c, ok := r.cluster.(interface{ DisksByDefault() bool }); ok {
+		r.disks.unrequested = c.DisksByDefault()
+	}
 }
 
 // usesDisks reports whether a node has written to its data directory since the workload began, or whether that cannot
@@ -105,7 +122,7 @@ func (d diskUse) report(info *rundir.Info, nodes int, services bool) {
 		}
 	}
 	untested := "Power loss was not tested: " + why
-	if 2*d.mostOff <= nodes || services {
+	if 2*d.mostOff <= nodes || services || d.unrequested {
 		record.Warn(&info.Scope, untested)
 		return
 	}

@@ -5,8 +5,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/record"
 	"coup/internal/run/rundir"
+	"coup/nemesis"
 )
+
+func TestContainersThatKeepUnsyncedDataGetAWarning(t *testing.T) {
+	kill, _ := nemesis.Find("kill-all")
+	s := Setup{Options: Options{Environment: "docker"}, Faults: []nemesis.Fault{kill}}
+	require.Contains(t, record.Warnings(new(s.scope())), warningContainersKeepData)
+	s.Options.LoseUnsynced = true
+	require.NotContains(t, s.scope().Notes, warningContainersKeepData)
+}
 
 func TestAPowerLossThatCouldTouchNoDataIsNotProven(t *testing.T) {
 	type calls = map[string]uint64
@@ -26,7 +36,9 @@ func TestAPowerLossThatCouldTouchNoDataIsNotProven(t *testing.T) {
 		"only a new node wrote": {use: diskUse{before: before, after: calls{"n1": 4, "n3": 7}, mostOff: 3}, nodes: 3,
 			findings: 1},
 		"writes were not counted": {use: diskUse{before: before, mostOff: 3}, nodes: 3, findings: 1},
-		"no node lost power":      {use: diskUse{before: before, after: before}, nodes: 3},
+		"containers lose power by default": {use: diskUse{before: before, after: before, mostOff: 3, unrequested: true},
+			nodes: 3, notes: 1},
+		"no node lost power": {use: diskUse{before: before, after: before}, nodes: 3},
 	} {
 		var info rundir.Info
 		c.use.report(&info, c.nodes, c.services)

@@ -250,6 +250,7 @@ func (r *running) startNodes(ctx context.Context) systems.Connection {
 		r.info.Fsync = disks.Fsync()
 	}
 	r.noteDiskLimits(ctx)
+	r.prepareSpares()
 	if !r.fit() || !r.watchCrashPoints(ctx) {
 		return nil
 	}

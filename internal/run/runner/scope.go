@@ -37,7 +37,7 @@ func (s Setup) scope() checker.Scope {
 		scope.Skipped = append(scope.Skipped, checker.SkippedFault{Fault: l.Fault.Name, Reason: reason})
 	}
 	if !s.Options.LoseUnsynced && slices.ContainsFunc(s.Faults, nemesis.Fault.Kills) {
-		scope.Note(NoteUnsyncedKept)
+		s.noteUnsyncedKept(&scope)
 	}
 	if s.Team.Additional {
 		scope.Note(NoteAdditional)

@@ -76,7 +76,7 @@ func bestOf(ctx context.Context, namespaces, containers Environment, failpoints,
 		if gaps := gapsOf(capabilities, failpoints); best == nil || len(gaps) <= len(bestGaps) {
 			best, bestGaps = &e, gaps
 		}
-		// Probing containers takes seconds, and without --disk-helper they cannot make up for lacking power loss.
+		// Probing containers takes seconds, and only power loss is worth that.
 		if preferContainers || len(bestGaps) == 0 || !failpoints && !slices.Contains(bestGaps, powerLoss) {
 			break
 		}

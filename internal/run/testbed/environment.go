@@ -53,6 +53,9 @@ func (e Environment) Missing(ctx context.Context) error {
 	return cluster.RequireCapabilities(e.Capabilities(ctx))
 }
 
+// Disposable reports whether coup can create any number of real clusters in the environment.
+func (e Environment) Disposable() bool { return e.Name == Namespaces || e.Name == Docker }
+
 // RequireRealNodes returns an error if e is the simulator. It is for commands that need real nodes.
 func (e Environment) RequireRealNodes(command string) error {
 	switch {

@@ -13,7 +13,7 @@ import (
 
 // needsDisk is what [nemesis.Fault.WorksWith] returns for a fault that needs coup's file system. The reference marks
 // those with a sign, which docs/faults.md explains.
-const needsDisk = "any system; containers need --disk-helper"
+const needsDisk = "any system; containers may need --disk-helper"
 
 // Reference returns the Markdown reference of the faults and their values. If others is true, it covers the faults that
 // work with systems other than raftnode. Otherwise it covers the raftnode-only faults.

@@ -1,0 +1,15 @@
+package runner
+
+import (
+	"slices"
+
+	"coup/nemesis"
+)
+
+// prepareSpares tells a cluster whose new nodes are slow to start that the run's faults may add some.
+func (r *running) prepareSpares() {
+	changesMembers := func(f nemesis.Fault) bool { return f.Class == nemesis.ClassMembership }
+	if c, ok := r.cluster.(interface{ PrepareSpares() }); ok && slices.ContainsFunc(r.Faults, changesMembers) {
+		c.PrepareSpares()
+	}
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"hash/crc32"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -47,7 +47,7 @@ type result struct {
 	bug             node.Bug
 	seed            int
 	verdict, reason string
-	// took is the time from the start of the run to the first evidence of the bug, or the duration if there is none.
+	// took is the time from the command to its verdict, or the duration if it found nothing.
 	// For a search it is the CPU time of all runs.
 	took time.Duration
 	cpu  time.Duration // used by the program
@@ -59,9 +59,15 @@ type result struct {
 // found reports whether the verdict blames the system. An inconclusive run or a harness error has found nothing.
 func (r result) found() bool { return r.verdict == "violation" || r.verdict == "unavailable" }
 
+// seedOf gives each bug seeds of its own, since runs with the same seed play nearly the same faults. The correct node
+// keeps the given one.
+func seedOf(bug node.Bug, seed int) uint64 {
+	return uint64(crc32.ChecksumIEEE([]byte(bug))) + uint64(seed)
+}
+
 // arguments returns the command line of one run.
 func (c *contender) arguments(bug node.Bug, seed int, results string, o options) []string {
-	args := []string{"--seed", fmt.Sprint(seed), "--duration", o.duration.String(), "--results", results}
+	args := []string{"--seed", fmt.Sprint(seedOf(bug, seed)), "--duration", o.duration.String(), "--results", results}
 	if o.rate > 0 {
 		args = append(args, "--rate", fmt.Sprint(o.rate))
 	}
@@ -110,7 +116,9 @@ func (c *contender) run(ctx context.Context, bug node.Bug, seed int, o options) 
 		return r, err
 	}
 	command.Env = append(command.Environ(), canaries.Environment())
+	begun := time.Now()
 	output, failed := command.CombinedOutput()
+	waited := time.Since(begun)
 	if r.triggers, err = canaries.Close(); err != nil {
 		return r, err
 	}
@@ -121,6 +129,9 @@ func (c *contender) run(ctx context.Context, bug node.Bug, seed int, o options) 
 		r.cpu = state.UserTime() + state.SystemTime()
 	}
 	err = r.read(filepath.Join(results, "runs", "latest"))
+	if r.found() {
+		r.took = waited
+	}
 	switch {
 	case err == nil && o.triage:
 		return r, c.triage(ctx, &r, results)
@@ -157,74 +168,20 @@ func (c *contender) search(ctx context.Context, bug node.Bug, number int, o opti
 	}
 }
 
-// runInfo is the part of run.json that dates a failure.
-type runInfo struct {
-	Clock    time.Time // when the run's times were zero
-	Timeline struct{ End time.Duration }
-	Scope    struct {
-		CrashImages struct {
-			Took time.Duration `json:"took_ns"`
-		} `json:"crash_images"`
-	}
-	ImageFailures []imageFailure `json:"image_failures"`
-}
-
-// An imageFailure has the time of its simulated crash, but was found only after the workload.
-type imageFailure struct {
-	At time.Duration `json:"at_ns"`
-}
-
-// read takes the verdict and its time from a run's directory.
+// read takes the verdict and its first reason from a run's directory.
 func (r *result) read(dir string) error {
 	var verdict struct {
 		Verdict string
-		Reasons []struct {
-			Verdict, Text string
-			At            time.Duration `json:"at_ns"`
-			In            string        // with several workers, the directory of the cluster
-		}
+		Reasons []struct{ Text string }
 	}
-	dir, err := filepath.EvalSymlinks(dir) // In is relative to the real directory
-	if err == nil {
-		err = readJSON(dir, "verdict.json", &verdict)
-	}
-	if err != nil {
+	if err := readJSON(dir, "verdict.json", &verdict); err != nil {
 		return err
 	}
-	var info runInfo
-	if r.verdict = verdict.Verdict; r.found() && len(verdict.Reasons) > 0 {
-		if err := readJSON(filepath.Join(dir, verdict.Reasons[0].In), "run.json", &info); err != nil {
-			return err
-		}
-		r.took = info.Timeline.End + info.Scope.CrashImages.Took // a crash has no time of its own, but ends the run
-	}
-	for _, reason := range verdict.Reasons {
-		if reason.Verdict != r.verdict || r.verdict == "pass" {
-			continue
-		}
-		if r.reason == "" {
-			r.reason = reason.Text
-		}
-		if r.found() && reason.At > 0 && !slices.Contains(info.ImageFailures, imageFailure{reason.At}) {
-			r.took = min(r.took, reason.At)
-		}
-	}
-	if r.found() {
-		r.took += lateness(dir, info.Clock)
+	r.verdict = verdict.Verdict
+	if len(verdict.Reasons) > 0 {
+		r.reason = verdict.Reasons[0].Text
 	}
 	return nil
-}
-
-// lateness returns how long after the first cluster of the run in dir a clock started.
-func lateness(dir string, clock time.Time) (late time.Duration) {
-	clusters, _ := os.ReadDir(filepath.Dir(dir)) // each run has its own results directory
-	for _, c := range clusters {
-		var info runInfo
-		if readJSON(filepath.Join(filepath.Dir(dir), c.Name()), "run.json", &info) == nil && !info.Clock.IsZero() {
-			late = max(late, clock.Sub(info.Clock))
-		}
-	}
-	return late
 }
 
 func readJSON(dir, name string, into any) error {

@@ -52,7 +52,8 @@ dist: ## build archives for Linux, macOS and Windows, Debian packages, images an
 module: ## copy the repository to DIR under a fetchable module path, e.g. make module MODULE=example.org/you/coup DIR=../coup-module
 	go run ./internal/tools/release/module -module "$(MODULE)" -out "$(DIR)"
 
-verify: build ## run a short test with common faults, on Docker or else in network namespaces
+verify: build ## test raftnode for a few seconds in the simulator, and for a minute on Docker or else in namespaces
+	bin/coup sweep --seeds 100
 	bin/coup verify --env $(ENV)
 
 run: build ## run a test for DURATION, e.g. make run DURATION=10m ENV=netns
@@ -94,10 +95,12 @@ docs: ## update the generated parts of the docs that need no measurement
 explore: build ## explore all schedules of small clusters on the real Raft core; writes docs/node/explore.md
 	bin/coup explore --all --write docs/node/explore.md
 
-# If DURATION is set, nightly runs only the profile.
 PROFILE ?= nightly
-ifeq ($(origin DURATION),file)
-nightly: build ## run store crash tests, fuzzing, all tests under the race detector, the manual's commands, the README's commands on a bare Debian, the tests on Kubernetes, and hours of runs that must all pass; writes results/mutants.md. With DURATION=30m, run only the cells of PROFILE within that time
+nightly: build ## run the chaos batch PROFILE for DURATION, which is 4h by default
+	bin/coup batch --profile $(PROFILE) --budget $(if $(filter file,$(origin DURATION)),4h,$(DURATION))
+
+.PHONY: long-tests
+long-tests: build ## run coup's own long tests, which take hours; writes results/mutants.md
 	$(MAKE) manifests
 	.ci/kernels
 	$(MAKE) crash-tests SEEDS=10000
@@ -114,10 +117,6 @@ nightly: build ## run store crash tests, fuzzing, all tests under the race detec
 	bin/coup sweep --env docker --first 1 --seeds 40 --faults all,disk,clock,messages,superseded-snapshot --keep-going --failed-first --write results/mutants.md
 	.ci/bare $$(date +%j | awk '{print $$1 % 2 ? "bookworm" : "trixie"}')
 	$(MAKE) kubernetes-tests
-else
-nightly: build
-	bin/coup batch --profile $(PROFILE) --budget $(DURATION)
-endif
 
 scenarios: build ## run all scenarios
 	bin/coup scenario -q raftlab/scenario/testdata

@@ -20,6 +20,6 @@
 // # Tests
 //
 // make test skews the clocks of real processes on the current kernel. On Linux amd64, it fails if that does not work.
-// make nightly also runs the script .ci/kernels, which boots the kernels of Debian 11, 12 and 13 and the newest
+// make long-tests also runs the script .ci/kernels, which boots the kernels of Debian 11, 12 and 13 and the newest
 // backported kernel in qemu, and runs the same tests on each.
 package vdso

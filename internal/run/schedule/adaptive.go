@@ -17,15 +17,16 @@ import (
 // plays episodes of the strategies.
 type adaptive struct {
 	pacer
-	rotation  *rotation
-	required  []string // faults that must still be tested
-	duties    duties
-	lastID    int
-	tour      tour
-	combiner  combiner
-	backlog   backlog
-	roundTime time.Duration // the total of all rounds
-	unspent   time.Duration // what was left of the duration at the latest call of Over
+	rotation     *rotation
+	required     []string // faults that must still be tested
+	duties       duties
+	lastID       int
+	tour         tour
+	combiner     combiner
+	backlog      backlog
+	roundTime    time.Duration // the total of all rounds
+	optionalFrom time.Duration // when the first episode began that was neither required nor essential
+	unspent      time.Duration // what was left of the duration at the latest call of Over
 
 	turn         *turn // the strategy of the current episode; nil for a required fault
 	duty         *duty // what the current episode is for, if it is for an essential
@@ -160,9 +161,6 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 		a.turn.spent += (now - a.episodeBegan).Seconds() / a.turn.Share
 	}
 	duty := a.nextDuty(now)
-	if duty != nil && a.owesFirstRound(elapsed) {
-		duty = nil
-	}
 	a.turn, a.duty, a.episodeBegan = nil, nil, now
 	// A required fault that keeps missing alternates with the other faults, so that it does not take all the time.
 	if len(a.required) > 0 && (a.previous.Fault != a.required[0] || now >= a.end()) {
@@ -172,7 +170,7 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 			Hold: strategy.Hold{AtLeast: time.Duration(a.misses[fault]) * a.failover, Tested: true}}}
 	}
 	overdue := ""
-	if duty == nil && a.owesRound(elapsed) && !a.backlog.isUrgent(now) {
+	if duty == nil && a.owesRound(now) && !a.backlog.isUrgent(now) {
 		overdue = nemesis.CombinationFault
 	} else if duty == nil {
 		overdue = a.backlog.next(a.rotation, a.end()-now)

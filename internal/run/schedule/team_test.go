@@ -99,12 +99,20 @@ func TestASmallAdditionalClusterLeavesTheCandidatesToTheFirst(t *testing.T) {
 	}
 }
 
-func TestOneEarlyRoundPrecedesTheEssentialsOfAFastSystem(t *testing.T) {
+// Catches rounds that claim a share of the time that slow essentials took.
+func TestRoundsLeaveMostOfTheTimeToTheOpening(t *testing.T) {
 	faults, err := nemesis.Parse(nemesis.Default)
 	require.NoError(t, err)
 	spec := Spec{Faults: nemesis.CombiningOn(faults, fakecluster.New(5)), Nodes: 5, Duration: time.Minute, Adaptive: true}
 	a := newAdaptive(spec, Run{})
-	require.Equal(t, nemesis.CombinationFault, a.nextEpisode(7 * time.Second)[0].Fault)
-	require.Contains(t, spec.Essentials(), a.nextEpisode(8 * time.Second)[0].Fault)
-	require.Contains(t, spec.Essentials(), newAdaptive(spec, Run{}).nextEpisode(20 * time.Second)[0].Fault)
+	require.Contains(t, spec.Essentials(), a.nextEpisode(7 * time.Second)[0].Fault)
+	a.duties = nil
+	var rounds []int
+	for second := 40; second < 60; second += 2 {
+		if a.nextEpisode(time.Duration(second) * time.Second)[0].Fault == nemesis.CombinationFault {
+			rounds = append(rounds, second)
+			a.roundTime += 5 * time.Second
+		}
+	}
+	require.Equal(t, []int{52}, rounds)
 }

@@ -230,9 +230,11 @@ func concludeHarness(run checkState) (summary string, reasons []Reason) {
 		return r.Checker == NameProcesses && r.Verdict != Pass
 	})
 	for _, f := range evidence.Faults {
+		_, unfinished := unfinishedChange(evidence, f, run.options)
 		switch excuse := record.StallExcuse(evidence, Span{From: f.To, To: f.To + healTimeout}); {
+		case f.Abandoned && evidence.Timeline.Interrupted:
 		case f.Healing == NotHealed && dead && (f.Class == "process" || len(f.Down) > 0):
-		case progress.BlockedByOutage(evidence, f, run.options.forProgress()): // the availability checker reports it
+		case unfinished, progress.BlockedByOutage(evidence, f, run.options.forProgress()): // another checker reports it
 			if i := slices.IndexFunc(run.report.Faults, func(c FaultCount) bool { return c.Fault == f.Name }); i >= 0 {
 				run.report.Faults[i].Verdict = Inconclusive
 			}
@@ -316,7 +318,7 @@ func (c *FaultCount) add(f Fault, finished bool) {
 	switch {
 	case f.Healing == Healed:
 		c.Healed++
-	case f.Attempt == Skipped:
+	case f.Attempt == Skipped, f.Abandoned:
 	case f.Healing == NotHealed || finished:
 		c.NotHealed++
 		c.Verdict = Harness

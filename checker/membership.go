@@ -51,5 +51,13 @@ var membershipRow = row{
 	applies: func(j checkState) bool {
 		return slices.ContainsFunc(j.evidence.Faults, func(f Fault) bool { return f.Membership != nil })
 	},
-	conclude: func(j checkState) (string, []Reason) { return record.Conclude(Membership(j.evidence.Faults)) },
+	conclude: func(j checkState) (string, []Reason) {
+		summary, reasons := record.Conclude(Membership(j.evidence.Faults))
+		for _, f := range j.evidence.Faults {
+			if reason, unfinished := unfinishedChange(j.evidence, f, j.options); unfinished {
+				reasons = append(reasons, reason)
+			}
+		}
+		return summary, reasons
+	},
 }

@@ -33,6 +33,10 @@ func writtenSize(v history.Value) int {
 // historyScope returns the part of the scope that follows from the history alone.
 func (r *Report) historyScope() *Scope {
 	s := &Scope{Keys: r.Linearizability.Keys, PorcupineKeys: r.Linearizability.Porcupine}
+	s.LinearizableOps = r.Linearizability.Ops
+	for _, key := range r.Linearizability.Suspect {
+		s.LinearizableOps -= key.Ops
+	}
 	for _, op := range r.Stats.Ops {
 		if op.OK > 0 {
 			s.Operations = append(s.Operations, op.F)
@@ -73,6 +77,8 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	s.Operations = slices.DeleteFunc(s.Operations, func(f history.F) bool {
 		return !slices.ContainsFunc(evidence.Ops, func(op history.Op) bool { return op.F == f && hist.HadEffect(&op) })
 	})
+	s.Leaders = countLeaders(evidence.Observations)
+	s.MembershipChanges = countMembershipChanges(evidence.Faults)
 	s.Forms = successfulForms(evidence.Ops)
 	s.Background, s.Injected, s.Combinations = known.Background, slices.Clone(known.Injected), known.Combinations
 	for _, count := range r.Faults {
@@ -157,6 +163,40 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	record.CopyNotes(s, &known)
 	record.AddExcuses(s, known.Excuses...)
 	return s
+}
+
+// countLeaders counts the terms in which a node was seen to lead or, without terms, how often a node took that role.
+func countLeaders(observations []Observation) (elected int) {
+	terms := map[uint64]bool{}
+	leads := map[string]bool{}
+	for _, o := range observations {
+		if o.Error != "" {
+			continue
+		}
+		for _, led := range o.Reigns {
+			terms[led.Term] = true
+		}
+		leader := o.Role == "leader"
+		if leader && o.Term > 0 {
+			terms[o.Term] = true
+		} else if leader && !leads[o.Node] {
+			elected++
+		}
+		leads[o.Node] = leader
+	}
+	return elected + len(terms)
+}
+
+// countMembershipChanges counts the acknowledged requests, and one change for a fault that records only its result.
+func countMembershipChanges(faults []Fault) (changes int) {
+	for _, f := range faults {
+		if f.Membership != nil {
+			changes += f.Membership.Stats().OK
+		} else if f.Class == "membership" && f.Attempt == Installed && f.Voters != nil {
+			changes++
+		}
+	}
+	return changes
 }
 
 // successfulForms returns the sorted forms of statements that were part of a successful operation.

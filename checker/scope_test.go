@@ -112,3 +112,11 @@ func TestAFaultWithoutTheEffectOfItsClassDoesNotTestIt(t *testing.T) {
 		require.Contains(t, strings.Join(r.Scope.Notes, " "), c.note)
 	}
 }
+
+func TestLeadersAreCountedWithAndWithoutTerms(t *testing.T) {
+	leader := func(node string, term uint64) Observation { return Observation{Node: node, Role: "leader", Term: term} }
+	missed := Observation{Node: "n3", Reigns: []Leadership{{Term: 2}}}
+	require.Equal(t, 3, countLeaders([]Observation{leader("n1", 1), leader("n1", 1), missed, leader("n1", 4)}))
+	silent := Observation{Node: "n1", Error: "timeout"}
+	require.Equal(t, 2, countLeaders([]Observation{leader("n1", 0), silent, leader("n1", 0), leader("n2", 0)}))
+}

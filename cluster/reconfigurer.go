@@ -19,6 +19,13 @@ type Reconfigurer interface {
 	Promote(ctx context.Context, node, member string) error
 }
 
+// A Replacer is a Reconfigurer that may be able to change several voters in one request.
+type Replacer interface {
+	Reconfigurer
+	// Replace asks a node to add and remove voters. Either list may be empty. It needs MembershipFeatures.Replaces.
+	Replace(ctx context.Context, node string, add, remove []Node) error
+}
+
 // MembershipFeatures describes a system's membership API.
 type MembershipFeatures struct {
 	// Learners is true if members can be added without a vote and promoted later.
@@ -28,6 +35,8 @@ type MembershipFeatures struct {
 	LinearizableList bool
 	// JoinsOnStart is true if there is no request to add a node, because a new node adds itself when it starts.
 	JoinsOnStart bool
+	// Replaces is true if one request can change several voters, as with joint consensus; see [Replacer].
+	Replaces bool
 }
 
 // A RequestError is a failed membership request.

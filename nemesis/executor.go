@@ -8,6 +8,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/process"
+	"coup/internal/run/discard"
 )
 
 // An Executor acts on the nodes of a cluster. With real nodes it acts in parallel and retries verification until a
@@ -82,7 +83,7 @@ func (m Executor) Healing(ctx context.Context) (context.Context, context.CancelF
 	if s, ok := m.Cluster.(cluster.Supervised); ok {
 		return context.WithTimeout(ctx, max(healTime, s.RestartTime()))
 	}
-	return context.WithTimeout(ctx, healTime)
+	return discard.WithTimeout(ctx, healTime)
 }
 
 // Pause sleeps for d. It returns false if ctx was done first.

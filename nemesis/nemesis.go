@@ -184,6 +184,8 @@ type Event struct {
 	Like int `json:"like,omitempty"`
 	// FirstStart marks a fault in the first phase of a run. Use InFirstStart, which also handles older records.
 	FirstStart bool `json:"first_start,omitempty"`
+	// Abandoned means that coup did not wait for the action to succeed, because it was about to discard the cluster.
+	Abandoned bool `json:"abandoned,omitempty"`
 	// Effect is what the fault declared. Use EffectOf, which also handles older records.
 	Effect Effect `json:"effect,omitzero"`
 	Outcome

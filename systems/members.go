@@ -32,6 +32,9 @@ type Membership struct {
 	Remove func(ctx context.Context, at, member cluster.Node) error
 	// AddLearner adds a member that does not vote, and Promote makes it a voter. Set both or neither.
 	AddLearner, Promote func(ctx context.Context, at, member cluster.Node) error
+	// Replace adds and removes several voters in one request, as joint consensus allows. Either list may be empty. Leave
+	// it nil if the system changes one member at a time.
+	Replace func(ctx context.Context, at cluster.Node, add, remove []cluster.Node) error
 
 	// LinearizableList declares that List is a linearizable read, so that coup checks every listing. Otherwise coup
 	// accepts stale listings, and checks only the listing on which all members agree once the cluster is healthy.
@@ -122,7 +125,7 @@ func (administrator) Close() {}
 // Features implements cluster.Reconfigurer.
 func (a administrator) Features() cluster.MembershipFeatures {
 	return cluster.MembershipFeatures{Learners: a.api.AddLearner != nil, LinearizableList: a.api.LinearizableList,
-		JoinsOnStart: a.api.Add == nil}
+		JoinsOnStart: a.api.Add == nil, Replaces: a.api.Replace != nil}
 }
 
 // send sends one request to a node. The error names both, and is a *cluster.RefusedError if the request had no effect.
@@ -274,4 +277,15 @@ func (a administrator) Promote(ctx context.Context, node, member string) error {
 // Remove implements cluster.Administrator.
 func (a administrator) Remove(ctx context.Context, node, member string) error {
 	return a.changeExisting(ctx, node, "remove", member, a.api.Remove)
+}
+
+// Replace implements cluster.Replacer.
+func (a administrator) Replace(ctx context.Context, node string, add, remove []cluster.Node) error {
+	_, err := send(ctx, a.nodes, node, "replace voters", func(at cluster.Node) (none struct{}, err error) {
+		if a.api.Replace == nil {
+			return none, Failed(errors.ErrUnsupported)
+		}
+		return none, a.api.Replace(ctx, at, add, remove)
+	})
+	return err
 }

@@ -52,7 +52,7 @@ func HasUnprovenAttempt(plan record.Plan, evidence record.Evidence, options Opti
 
 func unprovenAttempts(plan record.Plan, evidence record.Evidence, options Options) (texts []string) {
 	for _, f := range evidence.Faults {
-		if f.Name == plan.Fault && f.Attempt == record.Indeterminate && !IsExcused(plan, f) &&
+		if f.Name == plan.Fault && f.Attempt == record.Indeterminate && !IsExcused(plan, f) && !f.Abandoned &&
 			!options.excuses(evidence).Spoiled(f) {
 			texts = append(texts, describeUnproven(f))
 		}

@@ -139,6 +139,8 @@ type Fault struct {
 	Joint   *JointChanges // nil if it makes no joint changes
 	// Brief means that the schedule healed it without waiting for clients, so its window need not contain operations.
 	Brief bool
+	// Abandoned means that the run ended early, and did not wait for its injection or its healing.
+	Abandoned bool
 	// MayNotTakeEffect means that it is proven only if it wins a race, or if the program stops cleanly when asked to.
 	MayNotTakeEffect bool
 	// CrashHits are the crash points at which it stopped a node, including one during the recovery.

@@ -37,6 +37,11 @@ type Scope struct {
 	// Porcupine decided, alone or as a cross-check of coup's own algorithm.
 	Keys          int `json:"keys"`
 	PorcupineKeys int `json:"porcupine_keys"`
+	// LinearizableOps counts the operations on those registers that were found linearizable.
+	LinearizableOps int `json:"linearizable_operations,omitempty"`
+	// Leaders counts the leaderships that nodes reported, and MembershipChanges the changes that they acknowledged.
+	Leaders           int `json:"leaders,omitempty"`
+	MembershipChanges int `json:"membership_changes,omitempty"`
 	// Consistency is set if registers or sets were checked against less than linearizability.
 	Consistency *Consistency `json:"consistency,omitempty"`
 	// SkippedChecks lists the checkers that had nothing to compare.
@@ -124,19 +129,22 @@ func (s *Scope) Merge(other *Scope) *Scope {
 		return cmp.Or(s, other)
 	}
 	merged := &Scope{
-		Injected:        union(s.Injected, other.Injected),
-		Injections:      s.Injections + other.Injections,
-		Background:      union(s.Background, other.Background),
-		UntestedClasses: Intersection(s.UntestedClasses, other.UntestedClasses),
-		Operations:      union(s.Operations, other.Operations),
-		Forms:           union(s.Forms, other.Forms),
-		Refusals:        mergeRefusals(s.Refusals, other.Refusals),
-		Keys:            s.Keys + other.Keys,
-		PorcupineKeys:   s.PorcupineKeys + other.PorcupineKeys,
-		SkippedChecks:   Intersection(s.SkippedChecks, other.SkippedChecks),
-		Consistency:     mergeConsistency(s.Consistency, other.Consistency),
-		Combinations:    mergeCombinations(s.Combinations, other.Combinations),
-		CrashImages:     mergeCrashImages(s.CrashImages, other.CrashImages),
+		Injected:          union(s.Injected, other.Injected),
+		Injections:        s.Injections + other.Injections,
+		Background:        union(s.Background, other.Background),
+		UntestedClasses:   Intersection(s.UntestedClasses, other.UntestedClasses),
+		Operations:        union(s.Operations, other.Operations),
+		Forms:             union(s.Forms, other.Forms),
+		Refusals:          mergeRefusals(s.Refusals, other.Refusals),
+		Keys:              s.Keys + other.Keys,
+		PorcupineKeys:     s.PorcupineKeys + other.PorcupineKeys,
+		LinearizableOps:   s.LinearizableOps + other.LinearizableOps,
+		Leaders:           s.Leaders + other.Leaders,
+		MembershipChanges: s.MembershipChanges + other.MembershipChanges,
+		SkippedChecks:     Intersection(s.SkippedChecks, other.SkippedChecks),
+		Consistency:       mergeConsistency(s.Consistency, other.Consistency),
+		Combinations:      mergeCombinations(s.Combinations, other.Combinations),
+		CrashImages:       mergeCrashImages(s.CrashImages, other.CrashImages),
 	}
 	for _, part := range []*Scope{s, other} {
 		AddValueSize(merged, part.MinValueSize)

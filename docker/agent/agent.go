@@ -60,8 +60,8 @@ func Main(ctx context.Context, control string, role ...string) error {
 	return fmt.Errorf("there is no role %q for an agent", role[0])
 }
 
-// In a container, the role Disks sees the daemon's volume directory twice. Below shows the underlying files. Mounts made
-// under Over propagate to the daemon. Outside a container, the role takes the directory as an argument.
+// In a container, the role Disks sees the daemon's volume directory twice. Below shows the underlying files. Mounts
+// made under Over propagate to the daemon. Outside a container, the role takes the directory as an argument.
 const (
 	Below = "/below"
 	Over  = "/over"

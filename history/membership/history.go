@@ -87,6 +87,8 @@ type Request struct {
 	Return time.Duration `json:"return"` // when the response arrived or the client gave up
 	Result Result        `json:"result"`
 	Error  string        `json:"error,omitempty"`
+	// Continued marks a further member of the previous request, which changes several. Each is checked by itself.
+	Continued bool `json:"continued,omitempty"`
 
 	Listed      *Config     `json:"listed,omitempty"` // the response to a successful List
 	Consistency Consistency `json:"consistency,omitempty"`
@@ -99,6 +101,9 @@ func (r Request) Title() string {
 		return "list at " + r.Node
 	case Join:
 		return "join " + r.Member
+	}
+	if r.Continued {
+		return fmt.Sprintf("%s %s in the same request", r.Op, r.Member)
 	}
 	return fmt.Sprintf("%s %s at %s", r.Op, r.Member, r.Node)
 }
@@ -120,6 +125,8 @@ func (r Request) Outcome() string {
 type Failure struct {
 	Kind string `json:"kind"` // "killed", "paused" or "partitioned"
 	Node string `json:"node"`
+	// With lists the nodes that a partitioned Node could still reach.
+	With []string `json:"with,omitempty"`
 	// Random is true if the system does not report its leader, so that Node was chosen at random.
 	Random bool `json:"random,omitempty"`
 	// The failure took effect at some time between Start and End.
@@ -129,10 +136,14 @@ type Failure struct {
 
 // Title returns text such as "leader n1 killed".
 func (f Failure) Title() string {
+	title := "leader " + f.Node + " " + f.Kind
 	if f.Random {
-		return fmt.Sprintf("random node %s %s", f.Node, f.Kind)
+		title = "random node " + f.Node + " " + f.Kind
 	}
-	return fmt.Sprintf("leader %s %s", f.Node, f.Kind)
+	if len(f.With) > 0 {
+		title += " with " + strings.Join(f.With, " ")
+	}
+	return title
 }
 
 // A History records the membership requests and leader failures during one fault.
@@ -167,7 +178,7 @@ type Stats struct {
 func (h *History) Stats() (s Stats) {
 	var changes []Request
 	for _, r := range h.Requests {
-		if r.Op != List {
+		if r.Op != List && !r.Continued {
 			changes = append(changes, r)
 		} else if r.checked() {
 			s.Listings++

@@ -9,7 +9,6 @@ import (
 
 	"coup/internal/command/cli"
 	"coup/internal/present/terminal"
-	"coup/internal/process"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
 	"coup/internal/testing/bench"
@@ -42,14 +41,19 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	if err := f.fit(cmd, environment); err != nil {
 		return err
 	}
-	f.Options.EarlyFaults = f.isDefaultRun(cmd, environment) && !cmd.Flags().Changed("warm-up")
+	verifies := cmd.Name() == "verify" && environment.Name != testbed.Simulator && f.System.Traits().Attached == nil
+	f.Options.EarlyFaults = verifies || f.isDefaultRun(cmd, environment) && !cmd.Flags().Changed("warm-up")
+	if f.stopsByDefault(cmd, environment) {
+		f.Options.StopAtViolation = true
+	}
 	if err := f.checkSearch(environment); err != nil {
 		return err
 	}
 	f.Options.Repeat, f.grows = f.repeat(cmd, environment.Name), f.mayGrow(cmd, environment)
 	f.useRecord(cmd, environment)
-	// A batch or a sweep prints no entries, and has no time to spare for a control.
-	f.Controlled = environment.Name != testbed.Simulator && os.Getenv(process.ChildVariable) == ""
+	// A control serves only known-failure entries. A batch or a sweep prints none, and nor does a run that wants its
+	// verdict at once.
+	f.Controlled = environment.Name != testbed.Simulator && !isChild() && (f.KeepGoing || !f.Options.StopAtViolation)
 	if f.dryRun && f.json {
 		return cli.Usagef("--json cannot be combined with --dry-run")
 	}
@@ -75,6 +79,14 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	}
 	f.limits(t)
 	return f.play(cmd, environment, t)
+}
+
+// stopsByDefault reports whether the run ends at its first violation although --stop-at-violation was not given. A
+// simulation takes only seconds anyway, and a batch or a sweep decides for its own runs.
+func (f *runFlags) stopsByDefault(cmd *cobra.Command, e testbed.Environment) bool {
+	changed := cmd.Flags().Changed
+	chosen := changed("stop-at-violation") || changed("duration") || f.KeepGoing
+	return !chosen && e.Name != testbed.Simulator && !isChild()
 }
 
 // enter prepares the run, and enters the environment.

@@ -118,7 +118,8 @@ finds the fewest faults that cause it.`,
 		"size in bytes of every register value, if the client declares large-values (default: sizes vary)")
 	flags.StringVar(&o.Isolation, "isolation", "",
 		"isolation level to check, such as serializable (default: the level that the system declares)")
-	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", false, "stop the run as soon as any checker finds a violation")
+	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", false,
+		"stop the run as soon as any checker finds a violation (default: true without --duration or --keep-going)")
 	f.bindSearch(flags)
 	flags.BoolVar(&f.minimize, "minimize", false,
 		"after a failure, find the fewest faults that cause it, as coup bisect does")

@@ -77,8 +77,13 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 			return err
 		}
 	}
+	background := f.chosen.Background()
+	if cmd.Name() == "verify" {
+		background = nil // they would excuse an outage during its required faults
+		f.strengthenVerify(cmd, e)
+	}
 	if e.Name == testbed.Simulator {
-		err = f.simulated(cmd, f.chosen.Background())
+		err = f.simulated(cmd, background)
 	} else {
 		err = f.CheckRealNodes(e.Name)
 	}

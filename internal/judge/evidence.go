@@ -12,11 +12,15 @@ import (
 	"coup/nemesis"
 )
 
-// ActionLogs checks the action logs of a run's nodes, whose format is specific to the system under test. It returns nil
-// if there are no logs. members lists the nodes that must have written one. clock is the wall-clock time at which the
-// run's clock was zero, and may be unknown. The implementing package, if there is one, sets it in its init function.
-var ActionLogs func(dir string, clock time.Time, events []nemesis.Event, members []string,
+// An ActionLogCheck checks the action logs of a run's nodes, whose format is specific to the system under test. It
+// returns nil if there are no logs. members lists the nodes that must have written one. clock is the wall-clock time at
+// which the run's clock was zero, and may be unknown. A further call for the same run reads only the new actions.
+type ActionLogCheck func(dir string, clock time.Time, events []nemesis.Event, members []string,
 	observations []checker.Observation) (*checker.Finding, error)
+
+// ActionLogs returns the check for one run, or nil. The implementing package, if there is one, replaces it in its init
+// function.
+var ActionLogs = func() ActionLogCheck { return nil }
 
 // Load reads the run in dir, and returns the input of its checkers. Its errors are those of rundir.Read.
 func Load(dir string) (rundir.Info, checker.Evidence, error) {
@@ -25,11 +29,11 @@ func Load(dir string) (rundir.Info, checker.Evidence, error) {
 		return rundir.Info{}, checker.Evidence{}, err
 	}
 	judgeImages(context.Background(), &r)
-	return r.Info, evidenceOf(r), nil
+	return r.Info, evidenceOf(r, nil), nil
 }
 
-// evidenceOf judges the setup, the proofs of the faults and the incidents of a record.
-func evidenceOf(r rundir.Record) checker.Evidence {
+// evidenceOf judges the setup, the proofs of the faults and the incidents of a record. actions may be nil.
+func evidenceOf(r rundir.Record, actions ActionLogCheck) checker.Evidence {
 	info := r.Info
 	e := checker.Evidence{
 		Plan: info.Plan, Timeline: info.Timeline, Stalls: info.Stalls, Jumps: info.Jumps, Endpoints: info.Endpoints,
@@ -58,7 +62,7 @@ func evidenceOf(r rundir.Record) checker.Evidence {
 	e.Problems = append(e.Problems, derive(e.Faults, events, info)...)
 	e.Findings = append(e.Findings, refusedFaults(e, events, info.Check)...)
 	e.Findings = append(e.Findings, hungShutdowns(e, events, info.Check)...)
-	checkActionLogs(&e, r, events)
+	checkActionLogs(&e, r, events, actions)
 	info.Check.Processes.Apply(&e)
 	return e
 }
@@ -72,14 +76,17 @@ func addCorruption(e *checker.Evidence, errs ...error) {
 	}
 }
 
-func checkActionLogs(e *checker.Evidence, r rundir.Record, events []nemesis.Event) {
+func checkActionLogs(e *checker.Evidence, r rundir.Record, events []nemesis.Event, check ActionLogCheck) {
 	var logging []string
 	if r.Info.Check.ActionLogs {
 		logging = r.Info.Check.Members
 	}
-	if ActionLogs != nil {
+	if check == nil {
+		check = ActionLogs()
+	}
+	if check != nil {
 		var err error
-		e.Actions, err = ActionLogs(r.Dir, r.Info.Clock, events, logging, e.Observations)
+		e.Actions, err = check(r.Dir, r.Info.Clock, events, logging, e.Observations)
 		addCorruption(e, err)
 	}
 	if e.Actions == nil && r.Info.Check.ActionLogs {

@@ -35,6 +35,7 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 				f.Healing, f.Cleared, f.StepError = checker.Healed, e.End, e.StepError()
 			} else {
 				f.Healing, f.Reason = checker.NotHealed, e.Reason
+				f.Abandoned = f.Abandoned || e.Abandoned
 			}
 			f.HungShutdown = f.HungShutdown || e.ShutdownHung()
 			addMaintenance(f, e)
@@ -62,7 +63,7 @@ func Installed(e nemesis.Event) checker.Fault {
 		Cleared: checker.Never,
 		Clocks:  clocks(e.Clocks), Brief: e.Brief, Effect: nemesis.EffectOf(e), TriggerKills: e.TriggerKills,
 		Routine: fault.Class == nemesis.ClassOperator && len(e.Maintenance) > 0, IntactUntil: e.IntactUntil,
-		HungShutdown: e.ShutdownHung(),
+		HungShutdown: e.ShutdownHung(), Abandoned: e.Abandoned,
 	}
 	addMaintenance(&f, e)
 	for _, node := range e.Targets {

@@ -15,6 +15,8 @@ type Options struct {
 	// Quick uses one CPU, skips the self-test and the cross-check of keys that pass, and writes no visualizations of
 	// keys that fail.
 	Quick bool
+
+	actions ActionLogCheck // continues an earlier check of the same run; may be nil
 }
 
 // A Result is a judged record.
@@ -29,7 +31,7 @@ type Result struct {
 // never passes.
 func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 	judgeImages(ctx, &r)
-	evidence, options, check := evidenceOf(r), r.Info.CheckOptions(), checker.Check
+	evidence, options, check := evidenceOf(r, o.actions), r.Info.CheckOptions(), checker.Check
 	if recipe := r.Info.Recipe; recipe != nil {
 		options.Recipe = &checker.Recipe{Name: recipe.Name, ElectionTimeout: recipe.ElectionTimeout}
 	}
@@ -48,9 +50,18 @@ func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 
 // Diagnose returns the quick verdict of the run in dir, which may be in progress. It writes nothing.
 func Diagnose(ctx context.Context, dir string) (checker.Report, error) {
-	r, err := rundir.Read(dir)
-	if err != nil {
-		return checker.Report{}, err
+	return Follow(dir)(ctx)
+}
+
+// Follow returns a function that is like [Diagnose] for one run in progress, but reads each action of the nodes only
+// once. Its calls must not overlap.
+func Follow(dir string) func(context.Context) (checker.Report, error) {
+	options := Options{Quick: true, actions: ActionLogs()}
+	return func(ctx context.Context) (checker.Report, error) {
+		r, err := rundir.Read(dir)
+		if err != nil {
+			return checker.Report{}, err
+		}
+		return Verdict(ctx, r, options).Report, nil
 	}
-	return Verdict(ctx, r, Options{Quick: true}).Report, nil
 }

@@ -106,7 +106,8 @@ func (r *Replay) adopt() (err error) {
 	if o.System, r.run.System, err = recordedSystem(r.run.Testbed, r.Recording, r.GivenSystem); err != nil {
 		return err
 	}
-	o.Name, o.Results, o.Binary, o.ActionLog = given.Name, given.Results, r.GivenBinary, given.ActionLog
+	o.Name, o.Results, o.Binary = given.Name, given.Results, r.GivenBinary
+	o.ActionLog = o.ActionLog || given.ActionLog // a violation may show only there
 	if r.Seed != nil {
 		o.Seed = *r.Seed
 	}

@@ -27,7 +27,7 @@ type Run struct {
 	Options runner.Options
 	System  systems.System // the system that Options.System names
 
-	IfPossible []nemesis.Fault   // Plan adds these to the user's selection
+	IfPossible []nemesis.Fault   // see plan.Request
 	Possible   []nemesis.Fault   // the selected faults that are supported
 	Selected   []nemesis.Fault   // the supported faults that fit into the run
 	Skipped    []nemesis.LeftOut // the selected faults that are skipped

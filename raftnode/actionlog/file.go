@@ -35,11 +35,11 @@ func (a *Action) UnmarshalJSON(line []byte) error {
 	if err := decoder.Decode((*fields)(a)); err != nil {
 		return err
 	}
-	return a.check()
+	return a.Validate()
 }
 
-// check rejects an action that lacks a field that its kind requires.
-func (a *Action) check() error {
+// Validate rejects an action that lacks a field that its kind requires.
+func (a *Action) Validate() error {
 	carries := a.Kind == Send || a.Kind == Receive || a.Kind == Unanswered || a.Kind == Lose || a.Kind == Duplicate
 	switch {
 	case !slices.Contains(Kinds(), a.Kind):

@@ -30,7 +30,7 @@ func (System) Administer(nodes []cluster.Node) cluster.Administrator {
 	return (&systems.Membership{
 		List: a.list, LinearizableList: true,
 		Add: a.change(confchange.Add), AddLearner: a.change(confchange.AddLearner),
-		Promote: a.change(confchange.Promote), Remove: a.change(confchange.Remove),
+		Promote: a.change(confchange.Promote), Remove: a.change(confchange.Remove), Replace: a.replace,
 	}).Administer(nodes)
 }
 
@@ -72,18 +72,34 @@ func (a administrator) list(ctx context.Context, at cluster.Node) (voters, learn
 
 func (a administrator) change(op confchange.Op) func(ctx context.Context, at, member cluster.Node) error {
 	return func(ctx context.Context, at, member cluster.Node) error {
-		c, err := a.connect()
-		if err != nil {
-			return systems.Failed(err)
-		}
-		defer c.Close()
+		return a.send(ctx, at, changesOf(op, member))
+	}
+}
+
+func (a administrator) replace(ctx context.Context, at cluster.Node, add, remove []cluster.Node) error {
+	return a.send(ctx, at, slices.Concat(changesOf(confchange.Add, add...), changesOf(confchange.Remove, remove...)))
+}
+
+func changesOf(op confchange.Op, members ...cluster.Node) (changes []confchange.Change) {
+	for _, member := range members {
 		change := confchange.Change{Op: op, Node: raft.NodeID(member.ID)}
 		if op == confchange.Add || op == confchange.AddLearner {
 			change.Address = member.Address
 		}
-		_, err = c.Change(ctx, at.ID, change)
-		return classify(err)
+		changes = append(changes, change)
 	}
+	return changes
+}
+
+// send sends the changes in one request.
+func (a administrator) send(ctx context.Context, at cluster.Node, changes []confchange.Change) error {
+	c, err := a.connect()
+	if err != nil {
+		return systems.Failed(err)
+	}
+	defer c.Close()
+	_, err = c.Change(ctx, at.ID, changes...)
+	return classify(err)
 }
 
 var _ nemesis.JoinWaiter = System{}

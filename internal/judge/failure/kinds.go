@@ -39,6 +39,7 @@ var kinds = map[record.AnomalyKind]kind{
 	record.AnomalyNodeOutage: {partial, "node does not recover", "A node stopped serving"},
 	record.AnomalyNotSettled: {partial, "node does not recover",
 		"The nodes did not converge after all faults were healed"},
+	record.AnomalyUnfinishedChange: {partial, "membership change never finishes", "A membership change never finished"},
 	record.AnomalyOperationOutage:  {partial, "some operations never succeed", "Some operations never succeeded"},
 	record.AnomalyNodeRefuses:      {partial, "node refuses some operations", "A node stopped serving some operations"},
 	record.AnomalyMaintenance:      {primary, "", "A maintenance operation stopped working"},

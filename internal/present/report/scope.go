@@ -82,9 +82,7 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 		add("refused", fmt.Sprintf("%s without a fault; most often (%s): %s", format.Of(r.Count, "request"),
 			format.Of(r.Times, "time"), strings.Join(strings.Fields(r.MostFrequent), " ")))
 	}
-	if s.Keys > 0 {
-		add("checked", fmt.Sprintf("%s, %s with Porcupine", format.Of(s.Keys, "key"), format.Count(s.PorcupineKeys)))
-	}
+	add("checked", checkedOf(s)...)
 	lines = append(lines, consistencyLines(s.Consistency, brief)...)
 	lines = append(lines, imageLines(s.CrashImages, brief)...)
 	if !brief {

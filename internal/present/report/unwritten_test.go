@@ -45,7 +45,7 @@ func TestActionLogsAreFoundBelowAnyName(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, "nodes", "n1"), 0o755))
 		log := `{"number":1,"time":0,"began":1,"kind":"start","node":"n1","term":1}` + "\n"
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "nodes", "n1", "actions.ndjson"), []byte(log), 0o600))
-		finding, err := judge.ActionLogs(dir, time.Time{}, nil, nil, nil)
+		finding, err := judge.ActionLogs()(dir, time.Time{}, nil, nil, nil)
 		require.NoError(t, err)
 		require.NotNil(t, finding, name)
 		require.Contains(t, finding.Summary, "1 actions of 1 nodes")

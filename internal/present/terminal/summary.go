@@ -52,7 +52,7 @@ func (t *Terminal) scopePassages(r checker.Report) (all []passage) {
 			all = append(all, prose(text, 0, useful))
 		case line.Label == "skipped":
 			all = append(all, prose(text, 1, optional))
-		case line.Label != "checked" && line.Label != record.NoteSchedule: // the counts of faults say as much
+		case line.Label != record.NoteSchedule: // the counts of faults say as much
 			all = append(all, prose(text, 1, useful))
 		}
 	}

@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"coup/cluster"
@@ -38,8 +39,11 @@ func (p *Plan) adapt(r Request) error {
 		return nil
 	})
 	p.Possible = p.Faults
-	o.Adaptive, o.Bursts, o.Required = true, !r.Chosen.Rate, schedule.Required(p.Faults, r.Selection.Requires)
-	o.Bursts = o.Bursts && r.System.Traits().Endpoints() == nil // others may be using the same servers
+	o.Adaptive = true
+	o.Required = schedule.Required(p.Faults, func(f nemesis.Fault) bool {
+		return r.Selection.Requires(f) || slices.Contains(nemesis.Names(r.IfPossible), f.Name)
+	})
+	o.Bursts = !r.Chosen.Rate && r.System.Traits().Endpoints() == nil // others may be using the same servers
 	o.EssentialsFrom = max(cmp.Or(r.DefaultDuration, runner.Defaults().Duration), durationFailovers*failover)
 	o.MayBlock = nil
 	for _, f := range p.Faults {

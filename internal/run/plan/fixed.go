@@ -18,13 +18,6 @@ var ErrNoTime = errors.New("not enough time; use a longer --duration")
 
 // fix selects a fixed schedule.
 func (p *Plan) fix(r Request) {
-	for _, f := range r.IfPossible {
-		if err := f.Check(r.Cluster); err != nil {
-			p.Skipped = append(p.Skipped, nemesis.LeftOut{Fault: f, Reason: err})
-		} else {
-			p.Faults = append(p.Faults, f)
-		}
-	}
 	paced := r.Chosen.Interval || slowDown(&p.Options, r.System.Traits().Failover)
 	faults, late := stretch(&p.Options, p.Faults, r.Selection.Named, r.Chosen.Duration, paced)
 	p.Possible, p.Faults, p.Skipped = p.Faults, faults, append(p.Skipped, late...)

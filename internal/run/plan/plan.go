@@ -22,7 +22,7 @@ type Request struct {
 	System    systems.System
 	Cluster   cluster.Cluster   // a dry run of the environment
 	Selection nemesis.Selection // not used with a recipe
-	// IfPossible lists further faults for a fixed schedule. One that the cluster does not support is skipped.
+	// IfPossible lists selected faults that an adaptive schedule must test, unless the cluster does not support them.
 	IfPossible []nemesis.Fault
 	Chosen     Chosen
 	// DefaultDuration is the duration of a run for which the user chooses none. 0 means the duration in

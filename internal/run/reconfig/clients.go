@@ -29,7 +29,7 @@ const (
 	staleListings = 20
 )
 
-// A change is a request to change one member.
+// A change gives one member another role.
 type change struct {
 	op     membership.Op
 	member string
@@ -67,6 +67,9 @@ func newAdminClients(s *nemesis.Scene) *adminClients {
 	admin, _ := a.connect()
 	defer admin.Close()
 	a.features = admin.Features()
+	if _, can := admin.(cluster.Replacer); !can {
+		a.features.Replaces = false
+	}
 	return a
 }
 
@@ -136,47 +139,65 @@ func describe(err error) string {
 	return cluster.SummarizeOutput(nemesis.ErrorText(err))
 }
 
-// send sends one change to a node and records it.
-func (a *adminClients) send(ctx context.Context, client int, node string, c change) error {
+// send sends changes to a node in one request, and records them. Several changes need MembershipFeatures.Replaces.
+func (a *adminClients) send(ctx context.Context, client int, node string, changes ...change) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout+a.failover)
 	defer cancel()
 	admin, nodes := a.connect()
 	defer admin.Close()
-	member := cluster.Node{ID: c.member}
-	if i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == c.member }); i >= 0 {
-		member = nodes[i]
+	for _, c := range changes {
+		if e, ok := a.nodes.(cluster.ExitExplainer); ok && c.op == membership.Remove && nemesis.RejoinsEmpty(a.software) {
+			e.ExpectExit(c.member, a.software.Farewell())
+		}
 	}
-	if e, ok := a.nodes.(cluster.ExitExplainer); ok && c.op == membership.Remove && nemesis.RejoinsEmpty(a.software) {
-		e.ExpectExit(c.member, a.software.Farewell())
-	}
-	request := membership.Request{Client: client, Op: c.op, Member: c.member, Node: node, Invoke: a.now()}
-	var err error
-	switch c.op {
-	case membership.Add:
-		err = admin.Add(ctx, node, member)
-	case membership.AddLearner:
-		err = admin.AddLearner(ctx, node, member)
-	case membership.Promote:
-		err = admin.Promote(ctx, node, c.member)
-	default:
-		err = admin.Remove(ctx, node, c.member)
-	}
-	request.Return, request.Result, request.Error = a.now(), resultOf(err), describe(err)
-	a.record(request)
+	invoked := a.now()
+	err := call(ctx, admin, nodes, node, changes)
+	returned := a.now()
+	result := resultOf(err)
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if request.Result == membership.Unknown {
+	a.settled = false
+	for i, c := range changes {
+		a.history.Requests = append(a.history.Requests, membership.Request{Client: client, Op: c.op, Member: c.member,
+			Node: node, Invoke: invoked, Return: returned, Result: result, Error: describe(err), Continued: i > 0})
+		if result != membership.Refused && c.op == membership.Remove {
+			a.removeSent[c.member] = true
+		}
+	}
+	if result == membership.Unknown {
 		a.pendingUntil = time.Now().Add(nemesis.PendingTime)
 	}
-	if request.Result != membership.Refused && c.op == membership.Remove {
-		a.removeSent[c.member] = true
-	}
 	if err != nil {
-		err = cluster.NameRequest(fmt.Sprint(c.op, " ", c.member), node, err)
+		err = cluster.NameRequest(fmt.Sprint(changes[0].op, " ", changes[0].member), node, err)
 		a.lastError = err
 	}
 	return err
+}
+
+// call calls the method of admin that makes the changes.
+func call(ctx context.Context, admin cluster.Reconfigurer, nodes []cluster.Node, at string, changes []change) error {
+	members := map[membership.Op][]cluster.Node{}
+	for _, c := range changes {
+		member := cluster.Node{ID: c.member}
+		if i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == c.member }); i >= 0 {
+			member = nodes[i]
+		}
+		members[c.op] = append(members[c.op], member)
+	}
+	if len(changes) > 1 {
+		return admin.(cluster.Replacer).Replace(ctx, at, members[membership.Add], members[membership.Remove])
+	}
+	switch c := changes[0]; c.op {
+	case membership.Add:
+		return admin.Add(ctx, at, members[c.op][0])
+	case membership.AddLearner:
+		return admin.AddLearner(ctx, at, members[c.op][0])
+	case membership.Promote:
+		return admin.Promote(ctx, at, c.member)
+	default:
+		return admin.Remove(ctx, at, c.member)
+	}
 }
 
 func resultOf(err error) membership.Result {
@@ -274,7 +295,8 @@ func (a *adminClients) settle(ctx context.Context) error {
 	defer cancel()
 	var wrongSince time.Time
 	wrong := 0
-	return nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
+	begun := a.now()
+	err := nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
 		listing, err := a.currentMembers(ctx)
 		if err != nil {
 			return err
@@ -299,4 +321,10 @@ func (a *adminClients) settle(ctx context.Context) error {
 		a.config, a.settled = *listing.Listed, true
 		return nil
 	})
+	// The checker needs to know for how long the members were unsettled. A malformed listing may be the client's fault.
+	if err != nil && !errors.Is(err, witness.ErrNoMembership) {
+		a.record(membership.Request{Op: membership.List, Node: "every node", Invoke: begun, Return: a.now(),
+			Result: membership.Unknown, Error: describe(err)})
+	}
+	return err
 }

@@ -126,7 +126,7 @@ func TestOnlyMembersThatCanRejoinAreRemovedInACombination(t *testing.T) {
 		for _, nodes := range []int{3, 5} {
 			s := newMemberStore(t, nodes, style, "", 1)
 			conditions, _ := nemesis.ConditionsAmong(nemesis.CombiningOn(faults, s), cluster.TraitsOf(s))
-			require.Equal(t, nodes == 5 && (style == "linearizable" || style == "stale"),
+			require.Equal(t, nodes == 5 && (style == "linearizable" || style == "stale" || style == "joint"),
 				slices.Contains(conditions, nemesis.Reconfigured), "%s, %d nodes", style, nodes)
 		}
 	}

@@ -8,7 +8,7 @@
 //     removes a node, or promotes a learner (a member without a vote) to a voter. The changes may concern different
 //     nodes, or conflict over the same node. If a follower refuses a change, the client sends it to the leader.
 //  2. In most rounds, coup kills, pauses or partitions the leader. It often first partitions the leader from the
-//     majority, so that it can append a change to its log but cannot commit it.
+//     majority, so that it can append a change to its log but cannot commit it. scenario.go has the variants.
 //  3. In most rounds, the clients ask the new leader for the member list and send it more changes.
 //  4. coup restores the failed leader and asks the nodes for the member list. If it killed the leader and the system's
 //     member list is linearizable, it also queries that node after its restart. It then checks all requests so far.
@@ -33,6 +33,7 @@ import (
 
 	"coup/cluster"
 	"coup/history/membership"
+	"coup/internal/run/discard"
 	"coup/nemesis"
 )
 
@@ -74,6 +75,7 @@ type injection struct {
 }
 
 func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+	begun := time.Now()
 	r := &injection{Executor: nemesis.Executor{Cluster: s.Cluster}, adminClients: newAdminClients(s), scene: s,
 		grower: s.Cluster.(cluster.Grower), original: nemesis.IDs(s.Cluster), lead: map[string]time.Duration{}}
 	if err := r.ProveWithin(ctx, nemesis.ProofTime+r.failover, r.checkInitial); err != nil {
@@ -101,9 +103,7 @@ func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 			break
 		}
 		if err = r.unproven(); err == nil {
-			if r.roundError = r.changeVoters(ctx); r.roundError == nil {
-				r.roundError = r.restartLeader(ctx)
-			}
+			r.roundError = r.attack(ctx, begun)
 			break
 		}
 	}
@@ -113,6 +113,26 @@ func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 		return r, outcome
 	}
 	return r, outcome.Unless(cmp.Or(err, r.unproven()))
+}
+
+// attack plays the first scenarios, as far as the fault that began at the given time leaves room for them, and then
+// restarts the leader with changed members.
+func (r *injection) attack(ctx context.Context, begun time.Time) error {
+	for _, s := range firstScenarios {
+		if r.violation != nil || time.Since(begun)+2*r.failover > nemesis.ReconfigPatience/2 {
+			break
+		}
+		if s.aim == replaceVoter && !r.features.Replaces {
+			continue
+		}
+		if err := r.round(ctx, s); err != nil {
+			return err
+		}
+	}
+	if err := r.changeVoters(ctx); err != nil {
+		return err
+	}
+	return r.restartLeader(ctx)
 }
 
 // checkInitial returns an error unless exactly the running nodes are voters.
@@ -133,7 +153,7 @@ func (r *injection) checkInitial(ctx context.Context) error {
 // configuration, so that no sequence of requests can cost the cluster its quorum permanently.
 func (r *injection) chooseMovable(ctx context.Context) error {
 	n, rng := len(r.original), r.scene.Rand
-	members, spares := min(2, n-2), 1
+	members, spares := min(3, n-2), 1
 	if r.stopsWhenRemoved() {
 		members = min(1, n-3)
 	}
@@ -144,6 +164,7 @@ func (r *injection) chooseMovable(ctx context.Context) error {
 	if !r.stopsWhenRemoved() && rng.IntN(2) == 0 {
 		r.movable[0] = r.scene.Leader
 	}
+	var started []cluster.Node
 	for range spares {
 		var spare cluster.Node
 		var err error
@@ -158,12 +179,22 @@ func (r *injection) chooseMovable(ctx context.Context) error {
 			return fmt.Errorf("start a spare node: %w", err)
 		}
 		r.movable = append(r.movable, spare.ID)
-		if waiter, ok := r.software.(nemesis.JoinWaiter); ok {
-			ctx, cancel := context.WithTimeout(ctx, nemesis.StartTime)
-			defer cancel()
-			if err := waiter.AwaitJoinable(ctx, spare); err != nil {
-				return fmt.Errorf("wait for the spare node %s: %w", spare.ID, err)
-			}
+		started = append(started, spare)
+	}
+	return r.awaitJoinable(ctx, started)
+}
+
+// awaitJoinable waits until spare nodes, which start up side by side, can be added.
+func (r *injection) awaitJoinable(ctx context.Context, spares []cluster.Node) error {
+	waiter, waits := r.software.(nemesis.JoinWaiter)
+	if !waits {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, nemesis.StartTime)
+	defer cancel()
+	for _, spare := range spares {
+		if err := waiter.AwaitJoinable(ctx, spare); err != nil {
+			return fmt.Errorf("wait for the spare node %s: %w", spare.ID, err)
 		}
 	}
 	return nil
@@ -299,10 +330,10 @@ func (r *injection) Heal(ctx context.Context) nemesis.Outcome {
 	if !r.restoring {
 		r.restoring, bound = true, min(restoreTime+2*r.failover, nemesis.ReconfigPatience)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), bound)
+	ctx, cancel := discard.WithTimeout(context.WithoutCancel(ctx), bound)
 	defer cancel()
 	err := nemesis.Eventually(ctx, restorePause, func() error { return r.restoreStep(ctx) })
-	if err != nil {
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		r.listAtEveryVoter(context.WithoutCancel(ctx))
 	}
 	outcome := r.outcome(nemesis.ResultHealed)

@@ -21,6 +21,7 @@ import (
 	"coup/history/membership"
 	"coup/internal/judge"
 	"coup/internal/judge/proof"
+	"coup/internal/run/discard"
 	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
 	"coup/systems"
@@ -53,6 +54,7 @@ type memberStore struct {
 // The ways in which nodes join and leave.
 var memberStyles = map[string]func(*systems.Membership){
 	"linearizable": func(*systems.Membership) {},
+	"joint":        func(*systems.Membership) {},
 	"stale":        func(m *systems.Membership) { m.LinearizableList, m.AddLearner, m.Promote = false, nil, nil },
 	"added first":  func(m *systems.Membership) { m.AddBeforeStart, m.RemovedLog = true, "removed" },
 	"stops":        func(m *systems.Membership) { m.RemovedLog = "removed" },
@@ -77,6 +79,9 @@ func newMemberStore(t *testing.T, nodes int, style, bug string, seed uint64) *me
 				s.members[id] = false
 			}
 		}),
+	}
+	if style == "joint" {
+		api.Replace = s.replace
 	}
 	memberStyles[style](api)
 	s.server = &systems.Server{SystemName: "store", Leads: true, Membership: api}
@@ -276,6 +281,17 @@ func (s *memberStore) change(apply func(id string)) func(context.Context, cluste
 	}
 }
 
+func (s *memberStore) replace(ctx context.Context, at cluster.Node, add, remove []cluster.Node) error {
+	return s.change(func(string) {
+		for _, n := range add {
+			s.members[n.ID] = true
+		}
+		for _, n := range remove {
+			delete(s.members, n.ID)
+		}
+	})(ctx, at, cluster.Node{})
+}
+
 // run installs the fault, plays some rounds, and heals it.
 func (s *memberStore) run(seed uint64, rounds int) (installed, healed nemesis.Outcome, all *membership.History) {
 	fault, _ := nemesis.Find(nemesis.ConcurrentReconfig)
@@ -319,6 +335,59 @@ func TestConcurrentReconfigPassesACorrectSystem(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A default run heals the fault as soon as it is injected.
+func TestInjectionAloneKillsPausesAndPartitionsTheLeader(t *testing.T) {
+	for _, style := range []string{"joint", "stale", "added first"} {
+		synctest.Test(t, func(t *testing.T) {
+			installed, _, _ := newMemberStore(t, 5, style, "", 1).run(1, 0)
+			var kinds []string
+			for _, f := range installed.Membership.Failures {
+				kinds = append(kinds, f.Kind)
+			}
+			require.Subset(t, kinds, []string{"killed", "paused", "partitioned"}, style)
+		})
+	}
+}
+
+func TestInjectionSeparatesTheOldMajorityFromTheNewOne(t *testing.T) {
+	for seed := range uint64(10) {
+		synctest.Test(t, func(t *testing.T) {
+			installed, _, _ := newMemberStore(t, 5, "joint", "", seed).run(seed, 0)
+			h := installed.Membership
+			cut := h.Failures[slices.IndexFunc(h.Failures, func(f membership.Failure) bool { return f.Kind == "partitioned" })]
+			var before, removed []string
+			for _, r := range h.Requests {
+				if r.Listed != nil && r.Return <= cut.Start {
+					before = r.Listed.Voters
+				} else if r.Client == 1 && r.Invoke == cut.End && r.Op == membership.Remove {
+					removed = append(removed, r.Member)
+				}
+			}
+			hasMajority := func(voters []string) bool {
+				return 2*len(nemesis.Without(voters, append(cut.With, cut.Node)...)) < len(voters)
+			}
+			require.False(t, hasMajority(before), "seed %d", seed)
+			require.True(t, hasMajority(nemesis.Without(before, removed...)), "seed %d", seed)
+		})
+	}
+}
+
+func TestHealingDoesNotWaitForAClusterThatWillBeDiscarded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "linearizable", "", 1)
+		fault, _ := nemesis.Find(nemesis.ConcurrentReconfig)
+		active, _ := fault.Install(t.Context(), s, s, rand.New(rand.NewPCG(1, 1)))
+		s.leaderless.Store(true)
+		signal := discard.NewSignal()
+		time.AfterFunc(5*time.Second, signal.Raise)
+		begun := time.Now()
+		healed := active.Heal(signal.Attach(t.Context()))
+		require.Equal(t, nemesis.ResultNotHealed, healed.Result)
+		require.Equal(t, 5*time.Second+discard.Grace, time.Since(begun), "in virtual time")
+		require.Equal(t, membership.Unknown, healed.Membership.Requests[0].Result, "the failed listing is recorded")
+	})
 }
 
 func TestConcurrentReconfigFindsWrongResponses(t *testing.T) {

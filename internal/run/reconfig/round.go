@@ -7,34 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"coup/cluster"
 	"coup/history/membership"
 	"coup/nemesis"
 )
-
-// The kinds of leader failure.
-const (
-	leaderKilled      = "killed"
-	leaderPaused      = "paused"
-	leaderPartitioned = "partitioned"
-)
-
-// A scenario specifies the fault against the leader in one round.
-type scenario struct {
-	// cutFirst partitions the leader from the majority before the requests are sent. The leader can then append a change
-	// but not commit it, which holds the change open without any hook in the system.
-	cutFirst bool
-	// failure is injected while the requests are in flight. Without cutFirst it races with them. It may be empty.
-	failure string
-}
-
-// killMidChange reliably makes the leader fail while a change is in flight.
-var killMidChange = scenario{cutFirst: true, failure: leaderKilled}
-
-var scenarios = []scenario{
-	killMidChange, {cutFirst: true, failure: leaderPaused}, {cutFirst: true}, {cutFirst: true},
-	{failure: leaderKilled}, {failure: leaderPaused}, {failure: leaderPartitioned}, {},
-}
 
 // round sends conflicting changes while the leader fails, sends more to its successor, heals the failure, and checks
 // the resulting members.
@@ -47,6 +22,11 @@ func (r *injection) round(ctx context.Context, s scenario) error {
 	leader := r.awaitLeader(ctx, "")
 	if leader == "" {
 		return nemesis.ErrNoLeader
+	}
+	if s.aim != anyChange {
+		if err := r.prepareVoters(ctx, leader); err != nil || r.violation != nil {
+			return err
+		}
 	}
 	if r.stopsWhenRemoved() && r.removeSent[leader] {
 		s = scenario{} // it may exit at any moment, and could not be restarted
@@ -135,88 +115,119 @@ func (r *injection) listAtRestarted(ctx context.Context, node string) {
 	})
 }
 
-func (r *injection) nextScenario() scenario {
-	if len(r.deck) == 0 {
-		r.deck = slices.Clone(scenarios)
-		r.scene.Rand.Shuffle(len(r.deck), func(i, j int) { r.deck[i], r.deck[j] = r.deck[j], r.deck[i] })
-	}
-	s := r.deck[0]
-	r.deck = r.deck[1:]
-	return s
+// A wave is a set of concurrent requests.
+type wave struct {
+	requests []request
+	leader   string
+	others   []string      // the followers that get all requests but the first
+	delay    time.Duration // before the first request
+	spacing  time.Duration // between two requests
 }
+
+// appendTime is how long a leader that cannot commit gets to append one request before the next arrives.
+const appendTime = 40 * time.Millisecond
 
 // play starts the clients of one round and injects its failure, which it leaves active.
 func (r *injection) play(ctx context.Context, s scenario, leader string, clients *sync.WaitGroup) error {
-	rng := r.scene.Rand
-	changes := r.randomChanges(leader)
+	first := wave{requests: r.chooseRequests(s.aim, leader), leader: leader,
+		others: nemesis.Shuffled(nemesis.Without(r.runningVoters(), leader), r.scene.Rand)}
 	// Both waves are chosen now, because the clients update the state that the choice depends on.
-	later := r.randomChanges(leader)
+	later := r.chooseRequests(anyChange, leader)
 	if r.features.JoinsOnStart {
-		later = changes
+		later = first.requests
 	}
-	if len(changes) == 0 {
+	if len(first.requests) == 0 {
 		nemesis.Pause(ctx, time.Second)
 		return nil
 	}
-	side := []string{leader}
-	if s.cutFirst || s.failure == leaderPartitioned {
-		side = r.leaderSide(leader, changes)
-	}
-	followers := nemesis.Shuffled(nemesis.Without(r.runningVoters(), leader), rng)
-
-	// Injection takes time, so a race starts it up to that much before the requests, or slightly after them.
-	offset := nemesis.DrawTime(rng, -r.lead[s.failure], 15*time.Millisecond)
-	var cut *nemesis.Partition
-	begun := r.now()
-	if s.cutFirst {
-		var err error
-		if cut, err = r.cut(ctx, side); err != nil {
-			return err
-		}
-		offset = nemesis.DrawTime(rng, 30*time.Millisecond, 90*time.Millisecond)
-	}
-	ended := r.now()
-	r.startClients(ctx, clients, max(0, -offset), changes, leader, followers)
-	nemesis.Pause(ctx, max(0, offset))
-	var err error
-	switch {
-	case s.failure != "":
-		err = r.fail(ctx, s.failure, leader, side, cut)
-	case s.cutFirst:
-		err = r.provePartition(ctx, cut, leader, begun, ended)
-	default:
+	if !s.cutFirst && s.failure == "" {
+		r.startWave(ctx, clients, first)
 		return nil
 	}
-	if err != nil {
+	side := r.leaderSide(s, leader, first.requests)
+	inject := r.race
+	if s.cutFirst {
+		inject = r.holdOpen
+	}
+	begun := time.Now()
+	if err := inject(ctx, s, side, first, clients); err != nil {
 		return err
 	}
-
-	// Usually wait for a successor and send it changes of its own, while the old leader's are still undecided.
-	rest := r.runningVoters()
 	if s.failure == leaderKilled || s.failure == leaderPaused {
 		side = []string{leader}
 	}
-	rest = nemesis.Shuffled(nemesis.Without(rest, side...), rng)
-	if 2*len(rest) <= len(r.config.Voters) || rng.IntN(5) == 0 {
-		nemesis.Pause(ctx, nemesis.DrawTime(rng, 50*time.Millisecond, 300*time.Millisecond))
-		return nil
+	r.changeAtSuccessor(ctx, s, side, later, clients)
+	if s == splitMajorities && len(side) > 1 { // the leader steps down first, so its side needs twice as long to elect
+		nemesis.Pause(ctx, min(time.Since(begun), time.Second+r.failover))
 	}
-	if successor := r.awaitLeader(ctx, leader); successor != "" {
-		if r.stopsWhenRemoved() {
-			later = slices.DeleteFunc(slices.Clone(later), func(c change) bool { return c.member == successor })
-		}
-		// The listing shows a lost change before the second wave can repeat it.
-		r.startListing(ctx, clients, successor)
-		r.startClients(ctx, clients, 0, later, successor, nemesis.Without(rest, successor))
-		nemesis.Pause(ctx, nemesis.DrawTime(rng, 200*time.Millisecond, 600*time.Millisecond))
-		if s.failure == leaderKilled {
-			return nil
-		}
-		// The old leader must not serve a linearizable listing without the successor's changes.
+	return nil
+}
+
+// race injects the failure at about the time of the requests. Injection takes time, so it starts up to that much
+// before them, or slightly after them.
+func (r *injection) race(ctx context.Context, s scenario, side []string, w wave, clients *sync.WaitGroup) error {
+	offset := nemesis.DrawTime(r.scene.Rand, -r.lead[s.failure], 15*time.Millisecond)
+	w.delay = max(0, -offset)
+	r.startWave(ctx, clients, w)
+	nemesis.Pause(ctx, max(0, offset))
+	return r.fail(ctx, s.failure, w.leader, side, nil)
+}
+
+// holdOpen partitions the leader's side before it sends the requests. A further failure replaces that partition, so
+// that a follower that received the leader's last entries can win the election.
+func (r *injection) holdOpen(ctx context.Context, s scenario, side []string, w wave, clients *sync.WaitGroup) error {
+	begun := r.now()
+	cut, err := r.cut(ctx, side)
+	if err != nil {
+		return err
+	}
+	ended := r.now()
+	w.spacing = appendTime
+	if s.aim != anyChange {
+		w.others = nil // most followers could not forward a request
+	}
+	r.startWave(ctx, clients, w)
+	nemesis.Pause(ctx, time.Duration(len(w.requests))*appendTime)
+	if s.failure == "" {
+		return r.provePartition(ctx, cut, w.leader, begun, ended)
+	}
+	if err := r.fail(ctx, s.failure, w.leader, side, cut); err != nil {
+		return err
+	}
+	if s.inherits && len(side) > 1 && slices.Contains(r.config.Voters, side[1]) {
+		return r.favor(ctx, cut, side[1])
+	}
+	return cut.Restore(ctx, cut.Left)
+}
+
+// changeAtSuccessor usually waits for a new leader outside the failed side, and sends it requests while those of the
+// old leader are still undecided.
+func (r *injection) changeAtSuccessor(ctx context.Context, s scenario, side []string, requests []request,
+	clients *sync.WaitGroup) {
+	rng := r.scene.Rand
+	leader := side[0]
+	rest := nemesis.Shuffled(nemesis.Without(r.runningVoters(), side...), rng)
+	if 2*len(rest) <= len(r.config.Voters) || s.aim == anyChange && rng.IntN(5) == 0 {
+		nemesis.Pause(ctx, nemesis.DrawTime(rng, 50*time.Millisecond, 300*time.Millisecond))
+		return
+	}
+	successor := r.awaitLeader(ctx, leader)
+	if successor == "" {
+		return
+	}
+	if r.stopsWhenRemoved() {
+		requests = slices.DeleteFunc(slices.Clone(requests), func(q request) bool { return q[0].member == successor })
+	}
+	// The listing shows a lost change before the second wave can repeat it.
+	r.startListing(ctx, clients, successor)
+	if s != splitMajorities { // a new configuration would replace the one that the old leader must roll back
+		r.startWave(ctx, clients, wave{requests: requests, leader: successor, others: nemesis.Without(rest, successor)})
+	}
+	nemesis.Pause(ctx, nemesis.DrawTime(rng, 200*time.Millisecond, 400*time.Millisecond))
+	if s.failure != leaderKilled { // the old leader must not serve a linearizable listing without the new changes
 		r.startListing(ctx, clients, leader)
 		nemesis.Pause(ctx, 20*time.Millisecond)
 	}
-	return nil
 }
 
 // startListing records a listing of a node from a client of its own.
@@ -227,183 +238,22 @@ func (r *injection) startListing(ctx context.Context, clients *sync.WaitGroup, n
 	})
 }
 
-// startClients sends each change from a client of its own after a delay: the first to the leader, the others to
-// followers. A client that a follower refuses tries the leader next, as an operator would.
-func (r *injection) startClients(ctx context.Context, clients *sync.WaitGroup, delay time.Duration, changes []change,
-	leader string, followers []string) {
-	for i, c := range changes {
+// startWave sends each request from a client of its own. A client that a follower refuses tries the leader next, as an
+// operator would.
+func (r *injection) startWave(ctx context.Context, clients *sync.WaitGroup, w wave) {
+	for i, changes := range w.requests {
 		r.clients++
-		node, client := leader, r.clients
-		if i > 0 && len(followers) > 0 {
-			node = followers[(i-1)%len(followers)]
+		client := r.clients
+		node := w.leader
+		if i > 0 && len(w.others) > 0 {
+			node = w.others[(i-1)%len(w.others)]
 		}
 		clients.Go(func() {
-			nemesis.Pause(ctx, delay)
-			if err := r.send(ctx, client, node, c); node != leader && resultOf(err) == membership.Refused {
-				_ = r.send(ctx, client, leader, c) // the history has the outcome
+			nemesis.Pause(ctx, w.delay+time.Duration(i)*w.spacing)
+			err := r.send(ctx, client, node, changes...)
+			if node != w.leader && resultOf(err) == membership.Refused {
+				_ = r.send(ctx, client, w.leader, changes...) // the history has the outcome
 			}
 		})
 	}
-}
-
-// randomChanges returns two or three changes, or none if no node can be changed at the moment. Each change after the
-// first either targets the same node as the first or, more often, another one.
-func (r *injection) randomChanges(leader string) (changes []change) {
-	rng := r.scene.Rand
-	var candidates [][]change // by node
-	for _, id := range nemesis.Shuffled(r.movable, rng) {
-		if sensible := r.validChanges(id, leader); len(sensible) > 0 {
-			candidates = append(candidates, sensible)
-		}
-	}
-	if len(candidates) == 0 {
-		return nil
-	}
-	if r.features.JoinsOnStart {
-		// The system moves its data by itself, and may need each removal to finish before the next one begins.
-		candidates = candidates[:1]
-	}
-	pick := func(from []change) change { return from[rng.IntN(len(from))] }
-	changes = append(changes, pick(candidates[0]))
-	for i := range 1 + rng.IntN(2) {
-		first := changes[0]
-		_, offline := r.offline[first.member]
-		switch {
-		case i+1 < len(candidates) && rng.IntN(4) > 0:
-			changes = append(changes, pick(candidates[i+1]))
-		case r.stopsWhenRemoved() && !offline: // adding and removing it at once could leave a member that has exited
-			changes = append(changes, pick(candidates[0]))
-		case first.op == membership.Remove:
-			changes = append(changes, change{membership.Add, first.member})
-		default:
-			changes = append(changes, change{membership.Remove, first.member})
-		}
-	}
-	return changes
-}
-
-// validChanges returns the changes that fit a node's current role.
-func (r *injection) validChanges(id, leader string) (changes []change) {
-	_, offline := r.offline[id]
-	if !r.config.Contains(id) {
-		if r.features.JoinsOnStart {
-			return nil
-		}
-		if changes = []change{{membership.Add, id}, {membership.Add, id}}; r.features.Learners {
-			changes = append(changes, change{membership.AddLearner, id})
-		}
-		return changes
-	}
-	if slices.Contains(r.config.Learners, id) && r.features.Learners {
-		changes = append(changes, change{membership.Promote, id})
-	}
-	// A node that stops when it is removed must not be the leader, which would exit before the others learn of the
-	// change, and must not have a pending addition, which would bring it back as a dead member.
-	if !r.stopsWhenRemoved() || offline || id != leader && !r.additionPending(id) {
-		changes = append(changes, change{membership.Remove, id})
-	}
-	return changes
-}
-
-func (r *injection) additionPending(id string) bool {
-	return r.mayStillChange() && slices.ContainsFunc(r.history.Requests, func(q membership.Request) bool {
-		return q.Member == id && q.Op != membership.Remove && q.Op != membership.Join &&
-			q.Result == membership.Unknown && r.now() < q.Return+2*nemesis.PendingTime
-	})
-}
-
-// leaderSide returns the nodes that stay with a partitioned leader: usually a minority of the voters and all
-// non-voters. Voters that are about to be removed go to the other side, so that a leader that wrongly accepts all of
-// the changes has a majority of its new configuration.
-func (r *injection) leaderSide(leader string, changes []change) []string {
-	rng := r.scene.Rand
-	if rng.IntN(4) == 0 {
-		return []string{leader}
-	}
-	staying := slices.DeleteFunc(nemesis.Shuffled(nemesis.Without(r.runningVoters(), leader), rng), func(id string) bool {
-		return slices.Contains(changes, change{membership.Remove, id})
-	})
-	staying = staying[:min(len(staying), max(0, (len(r.config.Voters)-1)/2-1))]
-	nonVoters := nemesis.Without(nemesis.IDs(r.Cluster), r.config.Voters...)
-	return slices.Concat([]string{leader}, staying, nemesis.Without(nonVoters, leader))
-}
-
-// cut partitions the cluster without probing the links, which would give the leader time to step down.
-func (r *injection) cut(ctx context.Context, side []string) (*nemesis.Partition, error) {
-	nodes := nemesis.IDs(r.Cluster)
-	links := nemesis.Between(side, nemesis.Without(nodes, side...))
-	p := &nemesis.Partition{Executor: r.Executor, Network: r.Cluster.(cluster.Partitioner), Nodes: nodes, Targets: side,
-		Links: links, Left: links}
-	r.failure.Now = p
-	return p, p.Network.Cut(ctx, links)
-}
-
-// provePartition probes the links of a partition that was made between begun and ended, and records it.
-func (r *injection) provePartition(ctx context.Context, p *nemesis.Partition, leader string,
-	begun, ended time.Duration) error {
-	_, err := p.Become(ctx, p.Links)
-	if err == nil {
-		r.recordFailure(leaderPartitioned, leader, begun, ended)
-	}
-	return err
-}
-
-// fail injects a leader failure and records it. It then removes the earlier partition, if there is one, so that a
-// follower that received the leader's last entries can win the election.
-func (r *injection) fail(ctx context.Context, kind, leader string, side []string, earlier *nemesis.Partition) error {
-	begun := r.now()
-	if kind == leaderPartitioned {
-		p, err := r.cut(ctx, side)
-		if r.lead[kind] = r.now() - begun; err != nil {
-			return err
-		}
-		return r.provePartition(ctx, p, leader, begun, r.now())
-	}
-	action := nemesis.Killing
-	if kind == leaderPaused {
-		action = nemesis.Freezing
-	}
-	injected, outcome := action.Hit(ctx, r.Cluster, []string{leader})
-	r.lead[kind] = r.now() - begun
-	all := nemesis.Compose(r.Cluster)
-	if r.failure.Now = all; earlier != nil {
-		all.Parts = append(all.Parts, earlier)
-	}
-	if injected != nil {
-		all.Parts = append(all.Parts, injected)
-	}
-	if outcome.Result != nemesis.ResultInstalled {
-		return errors.New(outcome.Reason)
-	}
-	r.recordFailure(kind, leader, begun, r.now())
-	if earlier != nil {
-		return earlier.Restore(ctx, earlier.Left)
-	}
-	return nil
-}
-
-func (r *injection) recordFailure(kind, node string, begun, ended time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.history.Failures = append(r.history.Failures, membership.Failure{Kind: kind, Node: node, Start: begun, End: ended,
-		Random: !cluster.TraitsOf(r.Cluster).Leader})
-}
-
-// awaitLeader returns a leader other than former, or "" if there is none in time. If the system does not report its
-// leader, it returns a random voter, after allowing time for an election if there is a former leader.
-func (r *injection) awaitLeader(ctx context.Context, former string) string {
-	if !cluster.TraitsOf(r.Cluster).Leader {
-		if former != "" {
-			nemesis.Pause(ctx, nemesis.ElectionWait/2+r.failover)
-		}
-		if voters := nemesis.Shuffled(nemesis.Without(r.runningVoters(), former), r.scene.Rand); len(voters) > 0 {
-			return voters[0]
-		}
-		return ""
-	}
-	patience := nemesis.ElectionWait + r.failover
-	if former == "" {
-		patience += nemesis.StartTime
-	}
-	return r.scene.AwaitLeaderOtherThan(ctx, patience, former)
 }

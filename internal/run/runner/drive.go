@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"coup/history"
+	"coup/internal/run/discard"
 	"coup/workload"
 )
 
@@ -108,8 +109,12 @@ func (l *loop) record(e history.Event) {
 
 // drain waits for operations in flight. Those that do not complete in time stay open in the history.
 func (l *loop) drain() {
-	for limit := l.deadline(workload.Op{}.WithLongTimeout().Timeout(l.options.OpTimeout) + drainSlack); l.inFlight > 0 &&
-		!l.ended && !limit.over(); {
+	patience := workload.Op{}.WithLongTimeout().Timeout(l.options.OpTimeout) + drainSlack
+	if l.discards() {
+		patience = discard.Grace
+	}
+	limit := l.deadline(patience)
+	for l.inFlight > 0 && !l.ended && !limit.over() {
 		l.step(limit.end())
 	}
 }

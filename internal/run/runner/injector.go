@@ -13,6 +13,7 @@ import (
 	"coup/cluster"
 	"coup/internal/judge"
 	"coup/internal/random"
+	"coup/internal/run/discard"
 	"coup/internal/run/schedule"
 	"coup/internal/run/witness"
 	"coup/nemesis"
@@ -58,7 +59,8 @@ type injector struct {
 	lanes        []*lane // in the order in which they are healed at the end
 	claims       *claims
 	watch        watchLog
-	plannedExits bool // leaders exit by themselves
+	discarded    *discard.Signal // raised once the cluster will be removed without final checks
+	plannedExits bool            // leaders exit by themselves
 	// postpones, unless nil, reports whether a fault that is due on a cluster without faults must wait.
 	postpones func(now time.Duration, followUp bool) bool
 
@@ -66,7 +68,6 @@ type injector struct {
 	running    bool      // new faults may be installed
 	installing bool      // a fault that installsAlone is being installed
 	noRetries  bool      // the verdict is certain, so an attempt to heal is not repeated
-	discarding bool      // the cluster is removed without final checks, so it need not get a round's member back
 	violation  error     // the first that an active fault has found
 	repairing  bool      // nodes are being restarted, outside of all lanes
 	restarts   []restart // oldest first
@@ -121,7 +122,8 @@ func (c *cure) load() strategy.Load {
 
 func newInjector(world World, spec schedule.Spec, run schedule.Run, listener faultListener) *injector {
 	s := &injector{world: world, seed: spec.Seed, schedule: schedule.New(spec, run), listener: listener,
-		faults: spec.ByName(), claims: newClaims(run.Nodes), plannedExits: spec.MaxLeadership > 0}
+		faults: spec.ByName(), claims: newClaims(run.Nodes), plannedExits: spec.MaxLeadership > 0,
+		discarded: discard.NewSignal()}
 	for _, l := range s.schedule.Lanes() {
 		s.lanes = append(s.lanes, &lane{Lane: l})
 	}
@@ -260,8 +262,9 @@ func installsAlone(f nemesis.Fault) bool {
 	return f.Class == nemesis.ClassDisk || f.Class != nemesis.ClassMembership && f.Patience == 0
 }
 
-func within(ctx context.Context, f nemesis.Fault) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, max(actionTimeout, f.Patience))
+// within bounds one action of a fault.
+func (s *injector) within(ctx context.Context, f nemesis.Fault) (context.Context, context.CancelFunc) {
+	return discard.WithTimeout(s.discarded.Attach(ctx), max(actionTimeout, f.Patience))
 }
 
 // targetChoices returns the source of a fault's random choices. Each fault has its own, so that a retry does not change
@@ -280,7 +283,7 @@ func (s *injector) install(l *lane, fault nemesis.Fault, planned nemesis.Planned
 	s.installing = s.installing || installsAlone(fault)
 	s.world.Inject(l.Class, func(ctx context.Context, c cluster.Cluster, world nemesis.View) error {
 		prepare(ctx)
-		ctx, cancel := within(l.witness.Attach(ctx), fault)
+		ctx, cancel := s.within(l.witness.Attach(ctx), fault)
 		defer cancel()
 		if l.Class == nemesis.ClassOther {
 			if err := s.claims.acquire(l.Class, []nemesis.Resource{{Kind: nemesis.Everything}}); err != nil {
@@ -301,6 +304,7 @@ func (s *injector) install(l *lane, fault nemesis.Fault, planned nemesis.Planned
 			event.Outcome = nemesis.Outcome{Result: nemesis.ResultIndeterminate, Reason: i.Err.Error()}
 		}
 		event.Breach = cmp.Or(event.Breach, l.witness.Seen())
+		event.Abandoned = s.discarded.Raised() && event.Result == nemesis.ResultIndeterminate
 		l.since = cmp.Or(l.since, i.Start)
 		if event.Result == nemesis.ResultSkipped {
 			s.claims.release(l.Class)
@@ -333,7 +337,7 @@ func (s *injector) actAgain(l *lane) {
 	fault, cure := s.faults[l.fault], l.cure
 	l.Busy = true
 	s.world.Inject(l.Class, func(ctx context.Context, _ cluster.Cluster, _ nemesis.View) error {
-		ctx, cancel := within(l.witness.Attach(ctx), fault)
+		ctx, cancel := s.within(l.witness.Attach(ctx), fault)
 		defer cancel()
 		cure.installed.(nemesis.Periodic).Act(ctx)
 		return nil
@@ -363,7 +367,7 @@ func (s *injector) heal(l *lane) {
 	l.Busy, l.Active.Healing = true, true
 	s.schedule.Healing(l.Lane)
 	s.world.Inject(l.Class, func(ctx context.Context, _ cluster.Cluster, _ nemesis.View) error {
-		ctx, cancel := within(l.witness.Attach(ctx), fault)
+		ctx, cancel := s.within(l.witness.Attach(ctx), fault)
 		defer cancel()
 		outcome = cure.installed.Heal(ctx)
 		return nil
@@ -382,8 +386,7 @@ func (s *injector) heal(l *lane) {
 			} else {
 				cure.uncounted++
 			}
-			needless := s.discarding && outcome.Combination != nil && outcome.Combination.Unrestored
-			if cure.counted < healAttempts && !s.noRetries && !needless {
+			if cure.counted < healAttempts && !s.noRetries && !s.discarded.Raised() {
 				cure.retryAt = i.End + healPause
 				return
 			}
@@ -395,6 +398,7 @@ func (s *injector) heal(l *lane) {
 		s.claims.release(l.Class)
 		event := nemesis.Event{ID: install.ID, Fault: install.Fault, Kind: install.Kind, Seed: install.Seed,
 			Phase: nemesis.Heal, Start: cure.began, End: i.End, Outcome: outcome}
+		event.Abandoned = s.discarded.Raised() && event.Result != nemesis.ResultHealed
 		if real, ok := s.world.(*realtime); ok {
 			real.noteLapses(install, &event)
 		}

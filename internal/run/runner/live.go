@@ -12,6 +12,7 @@ import (
 	"coup/checker/record"
 	"coup/checker/txn"
 	"coup/history"
+	"coup/internal/faultspec"
 	"coup/internal/judge"
 	"coup/internal/run/rundir"
 	"coup/workload"
@@ -63,10 +64,11 @@ func (c *liveCheck) watch(run *rundir.Run, virtual bool) (stop func()) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ignored := c.ignored
+	diagnose := judge.Follow(run.Dir())
 	c.recheck = &recheck{virtual: virtual, urgent: c.stops, prepare: func() checkTask {
 		_ = run.Flush() // the loop and the final check report a record that cannot be written or read
 		return func() []checker.Reason {
-			result, _ := judge.Diagnose(ctx, run.Dir())
+			result, _ := diagnose(ctx)
 			return slices.DeleteFunc(result.Reasons, func(r checker.Reason) bool { return hasOnly(r, ignored) })
 		}
 	}}
@@ -139,7 +141,7 @@ const (
 	recheckPauseFactor = 9
 	// A run that stops at a violation wastes the pause after it. So a pause exceeds urgentPause there only as far as
 	// urgentPauseFactor demands.
-	urgentPause, urgentPauseFactor = 10 * time.Second, 2
+	urgentPause, urgentPauseFactor = 3 * time.Second, 2
 	// In virtual time, a run must not depend on the speed of the machine. A pause is then this fraction of the time so
 	// far, so that all rechecks together cost about as much as five final checks.
 	recheckPauseDivisor = 4
@@ -186,6 +188,10 @@ func (r *recheck) poll(now time.Duration, injecting func() []record.Injection) *
 
 // awaits reports whether the record of an injection may still explain a suspected violation.
 func (r *recheck) awaits(i record.Injection) bool {
+	inActionLog := func(reason checker.Reason) bool { return reason.Checker == checker.NameActions }
+	if slices.ContainsFunc(r.suspected, inActionLog) && i.Effect.Files != faultspec.FilesModified {
+		return false // only a disk that was rolled back excuses a node's actions
+	}
 	return len(r.suspected) > 0 && slices.ContainsFunc(r.awaited, func(a record.Injection) bool { return a.ID == i.ID })
 }
 

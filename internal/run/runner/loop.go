@@ -204,6 +204,14 @@ func (l *loop) broken() bool {
 		l.unhealed || l.setupError != nil
 }
 
+// discards reports whether the cluster will be removed without final checks, so that it need not recover. Nodes that
+// outlive the run must be restored in any case.
+func (l *loop) discards() bool {
+	_, simulated := l.world.(Simulation)
+	outlives := l.traits.Attached != nil || l.earlier != nil
+	return (l.interrupted || l.live.stopped()) && !outlives && !simulated
+}
+
 // problem records a harness error. It drops duplicates, since many clients can fail with the same error.
 func (l *loop) problem(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(l.problems, text) {
@@ -224,6 +232,9 @@ func (l *loop) step(until time.Duration) {
 	}
 	if l.stop.Err() != nil {
 		l.interrupt()
+	}
+	if l.discards() {
+		l.injector.discarded.Raise()
 	}
 	if l.kill.Err() != nil || !l.world.Wait(min(until, l.drawn+progressEvery)) {
 		l.ended = true
@@ -257,6 +268,9 @@ func (l *loop) fault(e nemesis.Event, class, excuse string) {
 	l.recordFault(e)
 	for _, t := range l.trackers {
 		t.faulted(e)
+	}
+	if e.Abandoned {
+		return
 	}
 	if e.Result == nemesis.ResultNotHealed &&
 		(class == nemesis.ClassMembership || e.Combination != nil && e.Combination.Unrestored) {

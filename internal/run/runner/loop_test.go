@@ -654,19 +654,21 @@ func TestHealing(t *testing.T) {
 		require.True(t, l.exits.dead)
 		require.Equal(t, 1, fault.heals)
 	})
-	t.Run("of a round's members is not repeated after an interrupt", func(t *testing.T) {
-		for unrestored, want := range map[bool]int{true: 1, false: healAttempts} {
+	t.Run("is repeated after an interrupt only if the nodes outlive the run", func(t *testing.T) {
+		for attached, want := range map[*cluster.Attachment]int{nil: 1, {}: healAttempts} {
 			var l *loop
 			w := newFakeWorld()
 			fault := &fakeFault{name: "stop", world: w, heal: func(int) nemesis.Outcome {
-				return nemesis.Outcome{Result: nemesis.ResultNotHealed, Combination: &nemesis.Combination{Unrestored: unrestored}}
+				return nemesis.Outcome{Result: nemesis.ResultNotHealed}
 			}, install: func(int) nemesis.Outcome {
 				l.interrupt()
 				return nemesis.Outcome{Result: nemesis.ResultInstalled}
 			}}
-			l = newLoop(w, testOptions(), subject{nodes: w.nodes}, []nemesis.Fault{fault.fault()}, &memoryRecorder{}, nil)
+			nodes := subject{nodes: w.nodes, traits: &cluster.Traits{Leader: true, Attached: attached}}
+			l = newLoop(w, testOptions(), nodes, []nemesis.Fault{fault.fault()}, &memoryRecorder{}, nil)
 			l.run()
 			require.Equal(t, want, fault.heals)
+			require.Equal(t, attached != nil, len(l.problems) > 0, l.problems)
 		}
 	})
 	t.Run("that fails voids the run", func(t *testing.T) {

@@ -211,11 +211,11 @@ func (l *loop) heal() bool {
 		}
 		// Nodes that outlive the run must be left without faults, so keep retrying for them.
 		l.injector.noRetries = (l.exits.dead || l.live.stopped()) && l.traits.Attached == nil
-		l.injector.discarding = l.interrupted && l.traits.Attached == nil
 		l.step(min(limit.end(), l.injector.act(l.world.Now())))
 	}
 	// A Simulation restarts dead nodes itself.
-	if _, settles := l.world.(Simulation); !settles && !l.ended && !l.exits.dead && !l.unhealed && len(l.problems) == 0 {
+	if _, settles := l.world.(Simulation); !settles && !l.ended && !l.exits.dead && !l.unhealed && len(l.problems) == 0 &&
+		!l.discards() {
 		l.injector.repair(nil)
 		for !l.ended && !l.injector.idle() && !limit.over() {
 			l.step(limit.end())

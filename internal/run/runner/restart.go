@@ -92,7 +92,7 @@ func (s *injector) repair(nodes []string) {
 		if supervised, ok := c.(cluster.Supervised); ok {
 			restart.Patience = supervised.RestartTime()
 		}
-		ctx, cancel := within(ctx, restart)
+		ctx, cancel := context.WithTimeout(ctx, max(actionTimeout, restart.Patience))
 		defer cancel()
 		killer, ok := c.(cluster.Killer)
 		if !ok {

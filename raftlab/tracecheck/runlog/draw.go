@@ -2,6 +2,10 @@ package runlog
 
 import (
 	"bytes"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"coup/internal/present/report"
@@ -11,10 +15,10 @@ import (
 // mostSaid is the maximum number of actions in a diagram.
 const mostSaid = 150
 
-// Draw returns an SVG diagram of the nodes' actions and messages around the time at. It narrows the time window until
+// draw returns an SVG diagram of the nodes' actions and messages around the time at. It narrows the time window until
 // at most mostSaid actions remain. It returns "" if there is nothing to draw.
-func (logs) Draw(dir string, clock time.Time, at time.Duration) string {
-	actions, _ := ownActions(dir, clock) // read errors are reported elsewhere
+func draw(dir string, clock time.Time, at time.Duration) string {
+	actions := actionsNear(dir, clock, at)
 	view := actionlog.View{Without: []string{"heartbeat"}}
 	view.Since, view.Until = report.Around(at)
 	for len(view.Of(actions)) > mostSaid {
@@ -28,4 +32,28 @@ func (logs) Draw(dir string, clock time.Time, at time.Duration) string {
 		return ""
 	}
 	return drawn.String()
+}
+
+// stateChanges are the actions that determine the band along a node's lane, however long ago they were.
+var stateChanges = []actionlog.Kind{actionlog.Start, actionlog.Stop, actionlog.Term, actionlog.Role}
+
+// actionsNear returns the actions that a diagram of the time at can need. The check of the logs reports read errors.
+func actionsNear(dir string, clock time.Time, at time.Duration) (near []actionlog.Action) {
+	paths, _ := fs.Glob(os.DirFS(dir), "nodes/*/actions.ndjson")
+	if len(paths) == 0 || clock.IsZero() {
+		near, _ = ownActions(dir, clock)
+		return near
+	}
+	const inTransit = 200 * time.Millisecond
+	since, until := report.Around(at)
+	for _, path := range paths {
+		log := cursor{path: filepath.Join(dir, path), clock: clock}
+		_ = log.advance(func(a actionlog.Action) {
+			if a.Time <= until+inTransit && (a.Time >= since-inTransit || slices.Contains(stateChanges, a.Kind)) {
+				a.Began = 0 // its time is already on the run's clock
+				near = append(near, a)
+			}
+		})
+	}
+	return actionlog.Merge(near)
 }

@@ -3,8 +3,6 @@
 package runlog
 
 import (
-	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,7 +13,6 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/present/report"
 	"coup/nemesis"
@@ -24,41 +21,73 @@ import (
 	"coup/raftnode/raft"
 )
 
-func init() { judge.ActionLogs, report.DrawActions = logs{}.Judge, logs{}.Draw }
+func init() {
+	judge.ActionLogs = func() judge.ActionLogCheck { return new(follower).Judge }
+	report.DrawActions = draw
+}
 
-// logs reads action logs.
-type logs struct{}
+// A follower checks the action logs of one run, which may still be growing.
+type follower struct {
+	checker  *tracecheck.Checker
+	logs     map[string]*nodeLog // by path
+	setBacks int                 // the disk rollbacks that checker knows of
+}
+
+// A nodeLog is the state of the check of one log.
+type nodeLog struct {
+	cursor
+	witness
+	number uint64 // of the latest action
+}
+
+// prepare starts the check from the beginning if a disk was rolled back, which may excuse actions that it has seen.
+func (f *follower) prepare(events []nemesis.Event) {
+	var setBack []string
+	for _, e := range events {
+		if e.Phase == nemesis.Install && e.Damage != nil && e.Damage.File == "" {
+			setBack = append(setBack, e.Targets...)
+		}
+	}
+	if f.checker != nil && len(setBack) == f.setBacks {
+		return
+	}
+	*f = follower{checker: tracecheck.New(), logs: map[string]*nodeLog{}, setBacks: len(setBack)}
+	for _, node := range setBack {
+		f.checker.SetBack(raft.NodeID(node))
+	}
+}
 
 // Judge checks the action logs of real nodes, given the run's fault events. It returns nil if there are no logs.
 //
 // Every node in members must have a log. Action times are converted to the run's clock, whose zero point is clock; if
 // clock is the zero time, they are left unchanged. The logs must also account for the node statuses in said.
-func (logs) Judge(dir string, clock time.Time, events []nemesis.Event, members []string,
+func (f *follower) Judge(dir string, clock time.Time, events []nemesis.Event, members []string,
 	said []checker.Observation) (*checker.Finding, error) {
 	paths, err := fs.Glob(os.DirFS(dir), "nodes/*/actions.ndjson") // dir itself must not be treated as a pattern
 	if err != nil || len(paths) == 0 {
 		return nil, err
 	}
 	slices.Sort(paths)
-	judge := tracecheck.New()
-	for _, e := range events {
-		if e.Phase == nemesis.Install && e.Damage != nil && e.Damage.File == "" { // the whole disk was rolled back
-			for _, node := range e.Targets {
-				judge.SetBack(raft.NodeID(node))
-			}
-		}
-	}
+	f.prepare(events)
+	judge := f.checker
 	var failures error
 	finding := &checker.Finding{}
 	for _, path := range paths {
 		node := filepath.Base(filepath.Dir(path))
-		w := &witness{node: node, member: slices.Contains(members, node) && len(members) > 1 && !clock.IsZero()}
+		w := f.logs[path]
+		if w == nil {
+			member := slices.Contains(members, node) && len(members) > 1 && !clock.IsZero()
+			w = &nodeLog{cursor: cursor{path: filepath.Join(dir, path), clock: clock},
+				witness: witness{node: node, member: member}}
+			f.logs[path] = w
+		}
+		w.said = nil
 		for _, o := range said {
 			if o.Node == node && o.Error == "" && !clock.IsZero() {
 				w.said = append(w.said, o)
 			}
 		}
-		if err := takeLog(judge, clock, filepath.Join(dir, path), w); err != nil {
+		if err := w.checkRest(judge); err != nil {
 			failures = errors.Join(failures, err)
 		} else {
 			finding.Unknown = append(finding.Unknown, w.missing()...)
@@ -82,44 +111,17 @@ func (logs) Judge(dir string, clock time.Time, events []nemesis.Event, members [
 	return finding, failures
 }
 
-// takeLog passes a node's log to the checker, ignoring an incomplete last line. A gap in the action numbers of a
-// process means that actions were dropped because the disk could not keep up.
-func takeLog(judge *tracecheck.Checker, clock time.Time, path string, w *witness) error {
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	lines := bufio.NewScanner(file)
-	lines.Buffer(make([]byte, 1<<20), history.MaxEventSize)
-	lines.Split(func(data []byte, _ bool) (int, []byte, error) {
-		return bufio.ScanLines(data, false) // the node may still be writing the last line
-	})
-	node := raft.NodeID(filepath.Base(filepath.Dir(path)))
-	last, ahead := uint64(0), time.Duration(0)
-	for line := 1; ; line++ {
-		if !lines.Scan() {
-			if errors.Is(lines.Err(), bufio.ErrTooLong) {
-				return fmt.Errorf("%s, line %d: it is longer than the limit of %d MiB", path, line, history.MaxEventSize>>20)
-			}
-			return lines.Err()
+// checkRest passes the new actions to the checker. A gap in the action numbers of a process means that actions were
+// dropped because the disk could not keep up.
+func (l *nodeLog) checkRest(judge *tracecheck.Checker) error {
+	return l.advance(func(a actionlog.Action) {
+		if a.Number != l.number+1 && a.Number != 1 {
+			judge.Missing(raft.NodeID(l.node))
 		}
-		text := lines.Bytes()
-		var a actionlog.Action
-		if err := json.Unmarshal(text, &a); err != nil {
-			return fmt.Errorf("%s, line %d: %w", path, line, err)
-		}
-		if a.Number != last+1 && a.Number != 1 {
-			judge.Missing(node)
-		}
-		last = a.Number
-		if a.Began != 0 && !clock.IsZero() {
-			ahead = time.Unix(0, a.Began).Sub(clock)
-		}
-		a.Time += ahead
-		w.addAction(a)
+		l.number = a.Number
+		l.addAction(a)
 		judge.Take(a)
-	}
+	})
 }
 
 func inSeconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }

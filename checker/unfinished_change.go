@@ -1,0 +1,68 @@
+package checker
+
+import (
+	"slices"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/history"
+	"coup/history/membership"
+	"coup/internal/judge/doubt"
+)
+
+// unfinishedChange returns the reason for a fault whose members could not be restored because the system never finished
+// a membership change, although it went on serving. It returns false if coup or the client may be to blame.
+func unfinishedChange(e Evidence, f Fault, options Options) (Reason, bool) {
+	if f.Healing != NotHealed || f.Abandoned || f.Membership == nil {
+		return Reason{}, false
+	}
+	failed := lastFailures(f.Membership.Requests)
+	if len(failed) == 0 {
+		return Reason{}, false
+	}
+	last := failed[len(failed)-1]
+	limit := max(MaxGap, options.MaxGap)
+	healthy := Span{From: last.Return - limit, To: last.Return}
+	if failed[0].Invoke > healthy.From || len(record.ActiveDuring(e.Faults, healthy)) > 1 {
+		return Reason{}, false
+	}
+	served := slices.ContainsFunc(e.Ops, func(op history.Op) bool {
+		return op.Outcome == history.OK && op.Invoke > failed[0].Invoke && hist.IsChange(&op)
+	})
+	if !served {
+		return Reason{}, false
+	}
+	anomaly := Anomaly{Kind: record.AnomalyUnfinishedChange, Since: failed[0].Invoke}
+	reason := anomaly.Reason(Unavailable, "No membership change finished from %s to %s, although the cluster "+
+		"acknowledged writes. The last request was %s (%s).", hist.Time(anomaly.Since), hist.Time(last.Return),
+		last.Title(), last.Outcome())
+	if excuse := record.StallExcuse(e, Span{From: anomaly.Since, To: last.Return}); excuse != "" {
+		return Reason{Verdict: Inconclusive, Doubt: doubt.Stalled, Text: reason.Text + " However, " + excuse}, true
+	}
+	return reason, true
+}
+
+// lastFailures returns the failed requests of coup itself since a change was last acknowledged or seen. It returns none
+// if one of them is of a kind that has never worked, since the client may be broken.
+func lastFailures(requests []membership.Request) (failed []membership.Request) {
+	worked := map[membership.Op]bool{membership.List: true} // a fault begins with a listing
+	var listed membership.Config
+	for _, r := range requests {
+		switch {
+		case r.Result != membership.OK:
+			if r.Client == 0 {
+				failed = append(failed, r)
+			}
+		case r.Listed == nil:
+			worked[r.Op] = true
+			failed = nil
+		case !r.Listed.Equal(listed):
+			listed = *r.Listed
+			failed = nil
+		}
+	}
+	if slices.ContainsFunc(failed, func(r membership.Request) bool { return !worked[r.Op] }) {
+		return nil
+	}
+	return failed
+}

@@ -1,0 +1,57 @@
+package reconfig
+
+import "slices"
+
+// A scenario specifies the changes of one round, and the fault against the leader.
+type scenario struct {
+	aim aim
+	// cutFirst partitions the leader from the majority before the requests are sent. The leader can then append a change
+	// but not commit it, which holds the change open without any hook in the system.
+	cutFirst bool
+	// failure is injected while the requests are in flight. Without cutFirst it races with them. It may be empty.
+	failure string
+	// inherits lets only a follower that has the uncommitted change succeed the leader.
+	inherits bool
+}
+
+// An aim selects the first request of a round. The other requests are random.
+type aim int
+
+const (
+	anyChange aim = iota
+	addOne
+	removeOne
+	removeTwo    // in one request if the system allows it, and otherwise in two
+	replaceVoter // likewise
+)
+
+var (
+	// killMidChange reliably makes the leader fail while a change is in flight. Until then it must refuse the others.
+	killMidChange = scenario{aim: addOne, cutFirst: true, failure: leaderKilled}
+	// splitMajorities leaves the leader with a majority of the new voters, and its successor with one of the old voters.
+	// The leader's side must neither commit nor elect, and must roll the change back afterward.
+	splitMajorities = scenario{aim: removeTwo, cutFirst: true}
+	// inheritChange makes a new leader finish the change of its predecessor, which then resumes.
+	inheritChange = scenario{aim: removeOne, cutFirst: true, failure: leaderPaused, inherits: true}
+	// interruptReplacement partitions the leader at a random step of a replacement.
+	interruptReplacement = scenario{aim: replaceVoter, failure: leaderPartitioned}
+)
+
+// firstScenarios are played by every injection, as soon as killMidChange has proven the fault.
+var firstScenarios = []scenario{splitMajorities, inheritChange, interruptReplacement}
+
+// scenarios are played in a random order while the fault is held.
+var scenarios = append([]scenario{
+	{cutFirst: true, failure: leaderKilled, inherits: true}, {cutFirst: true, failure: leaderPaused}, {cutFirst: true},
+	{failure: leaderKilled}, {failure: leaderPaused}, {aim: replaceVoter}, killMidChange,
+}, firstScenarios...)
+
+func (r *injection) nextScenario() scenario {
+	if len(r.deck) == 0 {
+		r.deck = slices.Clone(scenarios)
+		r.scene.Rand.Shuffle(len(r.deck), func(i, j int) { r.deck[i], r.deck[j] = r.deck[j], r.deck[i] })
+	}
+	s := r.deck[0]
+	r.deck = r.deck[1:]
+	return s
+}

@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,7 @@ func (r *run) startAssistant(ctx context.Context, role string, c dc.Config,
 	whole := context.WithoutCancel(ctx)
 	c.Image, c.Cmd = r.agentImage, []string{role}
 	c.OpenStdin, c.StdinOnce, c.AttachStdin, c.AttachStdout = true, true, true, true
-	host.NetworkMode = "none"
+	host.NetworkMode = cmp.Or(host.NetworkMode, "none")
 	host.CapDrop = []string{"ALL"}
 	host.ReadonlyRootfs = true
 	host.SecurityOpt = append(host.SecurityOpt, "no-new-privileges")

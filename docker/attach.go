@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,13 @@ type attached struct {
 	run
 	begun time.Time
 	loses string // why the nodes cannot be killed; see foundNode.loses
-	mixed error  // why the nodes cannot use the disk helper; see apart
+	mixed error  // why the nodes cannot use the disk helper; see checkSeparateVolumes
+
+	sharedPIDs bool                // see sharesProcesses
+	composed   composeFile         // the project that coup has started, if any
+	volumes    map[string]*volumes // by container name
+	addresses  *addressKeeper
+	caveats    caveats
 }
 
 // These types limit the capabilities that an attached cluster exposes. It is killable if its containers can be
@@ -46,6 +53,7 @@ type (
 		cluster.Interceptor
 		nodes.ExitLog
 		KeepsLogsRemotely()
+		Caveats() (warnings, gaps []string)
 		cluster.Commander
 		cluster.Running
 	}
@@ -53,6 +61,9 @@ type (
 		guests
 		cluster.MachineBreaker
 		cluster.Disks
+		cluster.DiskLimiter
+		DiskReport(ctx context.Context, node string) (cluster.DiskReport, error)
+		DisksByDefault() bool
 		crashpoint.Cluster
 	}
 	fleeting struct {
@@ -97,6 +108,7 @@ type part struct {
 // attach attaches to the containers that the software's Attachment names.
 func attach(ctx context.Context, r run, agent image, o cluster.Options) (cluster.Cluster, error) {
 	a := &attached{Cluster: nodes.New[*guest]("docker", o), Network: packet.NewNetwork(nil), run: r, begun: time.Now()}
+	a.addresses = newAddressKeeper(&a.run)
 	if err := a.start(ctx, agent); err != nil {
 		return nil, errors.Join(err, a.Close(ctx))
 	}
@@ -109,8 +121,8 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 	}
 	wanted := *a.Options.Software.Traits().Attached
 	if wanted.Compose != "" {
-		a.Progress("starting the services of %s", wanted.Compose)
-		if wanted.Project, err = a.composeUp(ctx, wanted.Compose); err != nil {
+		a.Progress("building and starting the services of %s", wanted.Compose)
+		if wanted, err = a.composeUp(ctx, wanted); err != nil {
 			return err
 		}
 	}
@@ -121,7 +133,8 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 	if len(found) != a.Options.Nodes {
 		return fmt.Errorf("docker: found %d nodes, but expected %d", len(found), a.Options.Nodes)
 	}
-	a.loses = killObstacle(found)
+	a.loses = cmp.Or(a.loses, killObstacle(found))
+	a.sharedPIDs = slices.ContainsFunc(found, sharesProcesses)
 	var hosts []*guest
 	for i, f := range found {
 		n := &guest{cluster: a, id: a.Names()[i]}
@@ -131,12 +144,17 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 				port: t.ServingPort(), parentRestartTime: t.ParentRestartTime(), runDir: a.Options.Dir,
 				server: &atomic.Pointer[string]{}}, strings.TrimPrefix(p.Name, "/")})
 		}
+		for _, p := range n.parts {
+			p.volumes = a.volumesOf(p.name)
+		}
+		a.addresses.remember(f.parts[0])
 		n.reached.Store(&cluster.Node{})
 		hosts = append(hosts, n)
 		a.Progress("%s is %s", n.id, n.parts[0].name)
 	}
 	a.Place(hosts)
-	if a.environment.DiskHelper {
+	a.noteUnlikeServices(found)
+	if a.environment.DiskHelper && a.disks == nil {
 		if err = checkSeparateVolumes(ctx, a.client, found); err == nil {
 			err = a.useDiskHelper(ctx, hosts)
 		}
@@ -156,11 +174,18 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 // it publish the node's address to clients.
 func (n *guest) enter(ctx context.Context) error {
 	before := n.helper
+	member := n.member
 	reached, err := n.join(ctx)
 	if err != nil {
 		return err
 	}
+	if n.cluster.Options.Nodes > 1 {
+		n.cluster.caveats.noteRestart(n.id, member, n.member)
+	}
 	if err := n.cluster.Return(ctx, n.id, n.member, nodes.SettleBound); err != nil {
+		return err
+	}
+	if err := n.cluster.guardCuts(ctx); err != nil {
 		return err
 	}
 	n.reached.Store(&reached)
@@ -183,6 +208,8 @@ func (n *guest) join(ctx context.Context) (reached cluster.Node, err error) {
 	if n.member.Address, n.member.Networks, err = addressesOf(owner); err != nil {
 		return reached, err
 	}
+	n.member.Published = publishedPorts(owner)
+	n.member.Gateways = gatewaysOf(owner)
 	n.joined++
 	var all []string
 	for _, p := range n.parts {
@@ -215,6 +242,10 @@ func (n *guest) died(p *part) func(cluster.Death) {
 		if p == n.parts[0] {
 			_ = n.withdraw(a.ended) // the network namespace is gone, too
 		}
+		service := a.Options.Software.Traits().Attached.Containers == nil
+		if service && death.Life == 0 && death.Exit == exitText(0) && !death.Stopped {
+			a.caveats.warn("jobs", fmt.Sprintf("%s (%s) exited with status 0, as a job does. %s", n.id, p.name, nodesAdvice))
+		}
 		if death.Again != "" {
 			go n.rejoin(p)
 		}
@@ -240,6 +271,9 @@ func (n *guest) explainFailedEntry(ctx context.Context, failed error) error {
 		return failed
 	case restartedBy(now) != "":
 		return nil
+	}
+	if to := a.Options.Software.Traits().Attached; to.Compose != "" {
+		return explainExit(ctx, a.client, *to, now)
 	}
 	when := "before the test began"
 	if a.disks != nil {
@@ -322,7 +356,8 @@ func (n *guest) Kill(ctx context.Context) error {
 func (n *guest) terminate(ctx context.Context, end func(*part) error) error {
 	over := n.parts[0].over()
 	err := nodes.Each(n.parts, func(p *part) error {
-		if err := end(p); !errors.Is(err, os.ErrProcessDone) {
+		err := n.cluster.addresses.whileEnding(ctx, p.id, func() error { return end(p) })
+		if !errors.Is(err, os.ErrProcessDone) {
 			return err
 		}
 		return nil
@@ -345,7 +380,8 @@ func (n *guest) Start(ctx context.Context, _ cluster.Launch) error {
 		if !p.over() {
 			continue
 		}
-		if err := p.start(ctx, n.cluster.ended, n.died(p)); err != nil {
+		start := func() error { return p.start(ctx, n.cluster.ended, n.died(p)) }
+		if err := n.cluster.addresses.during(ctx, p.id, start); err != nil {
 			return err
 		}
 	}

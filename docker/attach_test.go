@@ -148,6 +148,11 @@ func TestAttachedContainersInDocker(t *testing.T) {
 	cut()
 	require.Equal(t, http.StatusOK, fetch(c.Nodes()[0], fmt.Sprintf("http://%s:8080/", taker)),
 		"who has the old address is not cut off")
+	warnings, _ := c.Caveats()
+	require.Len(t, warnings, 1)
+	require.Contains(t, warnings[0], "changed the address of n2")
+	require.NoError(t, all.guardCuts(t.Context()))
+	require.True(t, all.caveats.blocked, "the cut has dropped packets of n1")
 
 	// The run is killed while a node is paused, another is dead, and a link is cut.
 	require.NoError(t, c.Pause(t.Context(), "n1"))
@@ -273,6 +278,7 @@ func TestComposeFilesWithDataInMemory(t *testing.T) {
 		"services: {a: {tmpfs: ['/tmp', '/data:size=64m']}}":                                   true,
 		"services: {a: {volumes: [{type: tmpfs, target: /data}]}}":                             true,
 		"services: {a: {volumes: ['x:/data:rw']}}\nvolumes: {x: {driver_opts: {type: tmpfs}}}": true,
+		"services: {a: {post_start: [{command: init}]}}":                                       true,
 		"services: {a: {tmpfs: [/tmp, /run/a]}}":                                               false,
 		"services: {a: {volumes: ['x:/data:rw']}}\nvolumes: {x: {}}":                           false,
 		"services: {a: {}, b: {tmpfs: /data}}":                                                 false,

@@ -163,10 +163,13 @@ func removeNetwork(ctx context.Context, c *client.Client, id string) error {
 
 // nameOf returns a container's name, or its ID if the daemon lists no name.
 func nameOf(c container.Summary) string {
-	if len(c.Names) == 0 {
-		return c.ID
+	for _, name := range c.Names {
+		name = strings.TrimPrefix(name, "/")
+		if !strings.Contains(name, "/") { // the others are aliases of links
+			return name
+		}
 	}
-	return strings.TrimPrefix(c.Names[0], "/")
+	return c.ID
 }
 
 // removeImages removes coup's images that satisfy which and that no container uses. A dry run also lists the

@@ -114,6 +114,9 @@ func (a *attached) ByMachine(part cluster.Part) error {
 	if part == cluster.Disk && a.mixed != nil {
 		return a.mixed
 	}
+	if part == cluster.Clock && a.sharedPIDs {
+		return errors.New("a container shares its PID namespace, so other programs would be affected: remove `pid`")
+	}
 	return a.checkBreakable(part, a.Options)
 }
 
@@ -133,7 +136,11 @@ func (a *attached) Close(ctx context.Context) error {
 		}
 		return nil
 	})
-	return errors.Join(err, a.restoreVolumes(context.WithoutCancel(ctx)), a.run.Close(ctx))
+	err = errors.Join(err, a.restoreVolumes(context.WithoutCancel(ctx)))
+	a.restoreAddresses(bound)
+	err = errors.Join(err, a.run.Close(ctx))
+	a.removeBuiltImages(bound)
+	return err
 }
 
 // BreakClock implements nodes.Host.

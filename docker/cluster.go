@@ -298,7 +298,25 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 	}
 	n.id, n.image, n.upgrade = id, p.Image, l.UpgradedTo
 	n.made++
+	if err := n.adoptStopSignal(ctx); err != nil {
+		return err
+	}
 	return n.writeFiles(ctx, p.Files)
+}
+
+// adoptStopSignal makes the STOPSIGNAL of the node's image its stop signal, unless the system names one.
+func (n *node) adoptStopSignal(ctx context.Context) error {
+	if !n.cluster.foreign() || n.stop.Signal != "" {
+		return nil
+	}
+	found, err := inspect(ctx, n.engine, n.id)
+	n.stop.Signal = strings.TrimPrefix(strings.ToUpper(found.Config.StopSignal), "SIG")
+	for name, number := range cluster.StopSignals {
+		if n.stop.Signal == strconv.Itoa(number) {
+			n.stop.Signal = name
+		}
+	}
+	return err
 }
 
 // dataDir is where a node keeps its data: an anonymous volume, removed with the container.

@@ -14,6 +14,7 @@ func TestLabelsReplaceNoSettings(t *testing.T) {
 		Volumes:  m{"data": m{"name": "shop-data", "labels": m{"mine": "yes"}}, "old": m{"external": true}}}
 	ours := map[string]string{"run": "r"}
 	require.Equal(t, composeFile{Version: "3.8", Services: m{"store": m{"labels": ours}},
-		Networks: m{"inner": m{"internal": true, "labels": m{"run": "r"}}, "outer": m{"labels": m{"run": "r"}}},
-		Volumes:  m{"data": m{"name": "shop-data", "labels": m{"mine": "yes", "run": "r"}}}}, f.labelOverride(ours))
+		Networks: m{"inner": m{"internal": true, "labels": m{"run": "r"}}, "outer": m{"labels": m{"run": "r"}},
+			"default": m{"labels": m{"run": "r"}}},
+		Volumes: m{"data": m{"name": "shop-data", "labels": m{"mine": "yes", "run": "r"}}}}, f.labelOverride(ours))
 }

@@ -2,6 +2,7 @@ package docker
 
 import (
 	"context"
+	"slices"
 
 	"coup/cluster"
 	"coup/cluster/nodes"
@@ -33,11 +34,19 @@ func (e Environment) dryRunAttached(ctx context.Context, count int, runs cluster
 	}
 	to := *runs.Traits().Attached
 	if to.Compose != "" {
-		f, _ := readCompose(ctx, to.Compose) // Start reports any error
-		a.loses = f.restartObstacle(to.Services)
+		f, _ := readCompose(ctx, to.Compose, unstartedProject) // Start reports any error
+		owners, _ := f.nodeServices(to.Services)
+		parts := f.partsOf(owners)
+		a.loses = f.restartObstacle(parts)
+		a.sharedPIDs = slices.ContainsFunc(parts, func(s string) bool { return setting(f.Services, s, "pid") != nil })
+		if f.ownsVolumes(owners) {
+			a.mixed = nil
+		}
 	} else if engine, err := dial(ctx); err == nil {
 		found, _ := find(ctx, engine, to)
-		if a.loses = killObstacle(found); e.DiskHelper {
+		a.loses = killObstacle(found)
+		a.sharedPIDs = slices.ContainsFunc(found, sharesProcesses)
+		if e.DiskHelper {
 			a.mixed = checkSeparateVolumes(ctx, engine, found)
 		}
 	}

@@ -38,12 +38,18 @@ func killObstacle(nodes []foundNode) string {
 	return ""
 }
 
+// sharesProcesses reports whether a node has a container without a PID namespace of its own.
+func sharesProcesses(n foundNode) bool {
+	return slices.ContainsFunc(n.parts, func(c container.InspectResponse) bool {
+		return c.HostConfig.PidMode.IsHost() || c.HostConfig.PidMode.IsContainer()
+	})
+}
+
 // Attachable returns the number of nodes in an attachment. It returns an error if faults cannot be injected into its
 // containers.
 func Attachable(ctx context.Context, a cluster.Attachment) (int, error) {
 	if a.Compose != "" {
-		services, err := composeServices(ctx, a)
-		return len(services), err
+		return countComposeNodes(ctx, a)
 	}
 	engine, err := dial(ctx)
 	if err != nil {
@@ -94,16 +100,32 @@ func find(ctx context.Context, c *client.Client, a cluster.Attachment) (nodes []
 			return cmp.Compare(strconv.FormatBool(y.ID == owner.ID), strconv.FormatBool(x.ID == owner.ID))
 		})
 		if err := checkFaultable(node.parts[0]); err != nil {
-			if state := node.parts[0].State; state.Status == container.StateExited {
-				output := strings.Join(lastLines(ctx, c, owner.ID, 0), "\n")
-				return nil, fmt.Errorf("%w. It exited with %s. Last log lines: %s", err, exitText(state.ExitCode),
-					cluster.SummarizeOutput(output))
+			if state := node.parts[0].State; state.Status == container.StateExited || state.Restarting {
+				return nil, explainExit(ctx, c, a, node.parts[0])
 			}
 			return nil, err
 		}
 		nodes = append(nodes, node)
 	}
 	return nodes, nil
+}
+
+// nodesAdvice is for a Compose project in which not every service may be a node.
+const nodesAdvice = "If it is not a node, name the nodes' services in the system file: `nodes = [\"a\", \"b\"]`."
+
+// explainExit returns the error for a node that has exited before the test.
+func explainExit(ctx context.Context, c *client.Client, a cluster.Attachment, node container.InspectResponse) error {
+	name := strings.TrimPrefix(node.Name, "/")
+	text := fmt.Sprintf("%s is not running: start it with `docker start %[1]s`.", name)
+	if a.Compose != "" { // the container is about to be removed
+		text = fmt.Sprintf("the service %s is not running.", node.Config.Labels[composeService])
+	}
+	if a.Project != "" || a.Compose != "" {
+		text += " " + nodesAdvice
+	}
+	output := strings.Join(lastLines(ctx, c, node.ID, 0), "\n")
+	return fmt.Errorf("docker: %s It exited with %s. Last log lines: %s", text, exitText(node.State.ExitCode),
+		cluster.SummarizeOutput(output))
 }
 
 // chosen returns the containers that an attachment names, in the attachment's order.

@@ -49,21 +49,12 @@ func (a *attached) useDiskHelper(ctx context.Context, all []*guest) error {
 			ids = append(ids, p.id)
 		}
 	}
-	labels := map[string]string{labelOwns: ownsDisks, labelGuest: strings.Join(ids, ",")}
-	if err := a.startDiskServer(ctx, labels); err != nil {
+	if err := a.serveDisks(ctx, ids); err != nil {
 		return err
 	}
-	go a.watchTornWrites(func(container string, seed *uint64) error {
-		return a.Every(func(n *nodes.Node[*guest]) error {
-			if !slices.ContainsFunc(n.Host.parts, func(p *part) bool { return p.name == container }) {
-				return nil
-			}
-			return n.Host.terminate(a.ended, func(p *part) error { return p.cutPower(a.ended, seed) })
-		})
-	})
 	for _, n := range all {
 		for _, p := range n.parts {
-			p.volumes = &volumes{diskServer: a.disks, Options: &a.Options, name: p.name}
+			p.volumes = a.volumesOf(p.name)
 		}
 		a.Progress("restarting %s on coup's file system", n.parts[0].name)
 		if err := n.restart(ctx); err != nil {
@@ -71,6 +62,34 @@ func (a *attached) useDiskHelper(ctx context.Context, all []*guest) error {
 		}
 	}
 	return nil
+}
+
+// serveDisks starts the disk server. guests are the containers that must be restored after the run.
+func (a *attached) serveDisks(ctx context.Context, guests []string) error {
+	labels := map[string]string{labelOwns: ownsDisks, labelGuest: strings.Join(guests, ",")}
+	if err := a.startDiskServer(ctx, labels); err != nil {
+		return err
+	}
+	a.volumes = map[string]*volumes{}
+	go a.watchTornWrites(func(name string, seed *uint64) error {
+		return a.Every(func(n *nodes.Node[*guest]) error {
+			if !slices.ContainsFunc(n.Host.parts, func(p *part) bool { return p.volumes != nil && p.volumes.name == name }) {
+				return nil
+			}
+			return n.Host.terminate(a.ended, func(p *part) error { return p.cutPower(a.ended, seed) })
+		})
+	})
+	return nil
+}
+
+// volumesOf returns the volumes of the container with a name, or nil if there is no disk server.
+func (a *attached) volumesOf(name string) *volumes {
+	if a.disks != nil && a.volumes[name] == nil {
+		// The name determines which data survives, and a replay has another project.
+		stable := strings.TrimPrefix(name, a.composed.project)
+		a.volumes[name] = &volumes{diskServer: a.disks, Options: &a.Options, name: stable}
+	}
+	return a.volumes[name]
 }
 
 // restart stops and restarts the containers of a node.
@@ -82,7 +101,10 @@ func (n *guest) restart(ctx context.Context) error {
 		}
 	}
 	for _, p := range n.parts {
-		if err := p.volumes.mountDuring(ctx, &p.instance, func() error { return p.pool.start(p.id) }); err != nil {
+		start := func() error {
+			return p.volumes.mountDuring(ctx, &p.instance, func() error { return p.pool.start(p.id) })
+		}
+		if err := n.cluster.addresses.during(ctx, p.id, start); err != nil {
 			return fmt.Errorf("docker: restart %s: %w", p.name, err)
 		}
 	}

@@ -50,14 +50,14 @@ func tmpfsObstacle(name, path string) string {
 		"container exits: use a volume there", name, path)
 }
 
-// restartObstacle is like restartObstacle for Compose services that have not been started. An empty list means all
-// services.
+// restartObstacle is like restartObstacle for Compose services that have not been started.
 func (f composeFile) restartObstacle(services []string) string {
-	if len(services) == 0 {
-		services = slices.Sorted(maps.Keys(f.Services))
-	}
 	for _, name := range services {
 		service, _ := f.Services[name].(map[string]any)
+		if service["post_start"] != nil {
+			return fmt.Sprintf("containers that Docker can restart, but only Compose runs the post_start hook of %s: move "+
+				"it into the entry point", name)
+		}
 		var inMemory []any
 		switch paths := service["tmpfs"].(type) {
 		case []any:
@@ -65,20 +65,9 @@ func (f composeFile) restartObstacle(services []string) string {
 		case string:
 			inMemory = []any{paths}
 		}
-		volumes, _ := service["volumes"].([]any)
-		for _, v := range volumes {
-			source, target, kind := "", "", ""
-			switch v := v.(type) {
-			case string: // NAME:PATH:rw, as docker-compose 1 prints it
-				source, target, _ = strings.Cut(v, ":")
-				target, _, _ = strings.Cut(target, ":")
-			case map[string]any:
-				source, target, kind = fmt.Sprint(v["source"]), fmt.Sprint(v["target"]), fmt.Sprint(v["type"])
-			}
-			volume, _ := f.Volumes[source].(map[string]any)
-			options, _ := volume["driver_opts"].(map[string]any)
-			if kind == "tmpfs" || options["type"] == "tmpfs" {
-				inMemory = append(inMemory, target)
+		for _, m := range f.mountsOf(name) {
+			if m.kind == "tmpfs" || setting(f.Volumes, m.source, "driver_opts", "type") == "tmpfs" {
+				inMemory = append(inMemory, m.target)
 			}
 		}
 		for _, path := range inMemory {

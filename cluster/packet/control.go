@@ -21,6 +21,9 @@ func Handler(e Endpoint) http.Handler {
 	if t, can := e.(Trapper); can {
 		rpc.Serve(mux, struct{ Trapper }{t})
 	}
+	if g, can := e.(guarder); can {
+		rpc.Serve(mux, struct{ guarder }{g})
+	}
 	return mux
 }
 

@@ -28,9 +28,11 @@ const (
 type Member struct {
 	Address netip.Addr
 	Endpoint
-	Networks map[string]netip.Addr // addresses by network, if it is in several; includes Address
-	Ports    []int                 // those on which it serves clients
-	Relayed  bool                  // clients reach it through a relay in its own network namespace
+	Networks  map[string]netip.Addr // addresses by network, if it is in several; includes Address
+	Ports     []int                 // those on which it serves clients
+	Relayed   bool                  // clients reach it through a relay in its own network namespace
+	Published []PublishedPort       // see GuardCuts
+	Gateways  []netip.Addr          // as in Guard
 
 	interfaces map[string][]netip.Prefix // as of the last change to its links
 }
@@ -53,8 +55,9 @@ type Network struct {
 // memberRecord is a current or former member.
 type memberRecord struct {
 	Member
-	left bool // it was removed, and may rejoin
-	gone bool // it is dead, and its network namespace no longer exists
+	left    bool // it was removed, and may rejoin
+	guarded bool // its agent may have a Guard
+	gone    bool // it is dead, and its network namespace no longer exists
 }
 
 // A rule identifies an active disturbance or cut on a link.

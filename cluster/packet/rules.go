@@ -34,6 +34,9 @@ type rules struct {
 	entering *nftables.Chain            // packets for this namespace itself
 	trapsIn  *nftables.Chain            // the same, for traps
 	trapsOut *nftables.Chain            // outgoing packets, for traps
+	guardIn  *nftables.Chain            // incoming packets, for a Guard
+	guardOut *nftables.Chain            // outgoing packets, for a Guard
+	guards   int                        // how many have been set
 	leaving  map[bool]*nftables.Chain   // outgoing packets; the key is true for IPv4
 	ingress  map[string]*nftables.Chain // by interface: packets before the kernel validates them
 	spared   [][]expr.Any               // matches for the packets that are exempt from incoming rules
@@ -81,6 +84,8 @@ func openRules() *rules {
 		entering: chain(nftables.TableFamilyINet, "entering", nftables.ChainHookInput),
 		trapsIn:  chain(nftables.TableFamilyINet, "traps-in", nftables.ChainHookInput),
 		trapsOut: chain(nftables.TableFamilyINet, "traps-out", nftables.ChainHookOutput),
+		guardIn:  guardChain("guard-in", nftables.ChainHookPrerouting),
+		guardOut: guardChain("guard-out", nftables.ChainHookOutput),
 		leaving: map[bool]*nftables.Chain{true: chain(nftables.TableFamilyIPv4, "leaving", nftables.ChainHookOutput),
 			false: chain(nftables.TableFamilyIPv6, "leaving", nftables.ChainHookOutput)},
 		ingress: map[string]*nftables.Chain{}, spared: [][]expr.Any{neighbours},
@@ -449,9 +454,7 @@ const (
 
 // isPort is "tcp sport <port>" or "tcp dport <port>".
 func isPort(offset uint32, port uint16) []expr.Any {
-	return append(isTCP[:2:2],
-		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: offset, Len: 2},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: binary.BigEndian.AppendUint16(nil, port)})
+	return slices.Concat(isTCP, comparePort(offset, expr.CmpOpEq, port))
 }
 
 // isFrom is "ip saddr <a>" and isTo is "ip daddr <a>", or their ip6 equivalents.

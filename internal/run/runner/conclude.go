@@ -19,6 +19,7 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 		r.problem("The run's files could not be written: %v.", err)
 	}
 	r.reportCrashPoints(killCtx)
+	r.noteCaveats()
 	r.noteDiskLimits(killCtx) // some depend on the calls that the program has made
 	r.awaitLastExits(killCtx)
 	r.collect(killCtx, false)

@@ -1,0 +1,47 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/docker"
+	"coup/internal/testing/dockerlock"
+)
+
+// Catches a default run in containers that leaves CPUs idle, or whose additional clusters cannot start.
+func TestAdditionalClustersInDocker(t *testing.T) {
+	if testing.Short() || docker.Ping(t.Context()) != nil {
+		t.Skip("no Docker daemon, or no time")
+	}
+	dockerlock.Hold(t)
+	work := t.TempDir()
+	program := filepath.Join(work, "mortal")
+	build := exec.Command("go", "build", "-o", program, "./testdata/mortal")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	out, err := build.CombinedOutput()
+	require.NoError(t, err, string(out))
+	put(t, filepath.Join(work, "coup.toml"), fmt.Sprintf(`
+start = [%[1]q, "lives", "{data}", ":{port}"]
+client = [%[1]q, "client"]`, program))
+	command := exec.Command("coup-with-idle-cpus", "run", "--json", "--env", "docker", "--nodes", "1", "--rate", "50",
+		"--concurrency", "3", "--duration", "18s", "--faults", "default,-disk,-clock", "--lose-unsynced=false", "--seed", "1")
+	var messages strings.Builder
+	command.Dir = work
+	command.Stderr = &messages
+	out, _ = command.Output()
+	if strings.Contains(strings.Join(strings.Fields(messages.String()), " "), "does not run on this machine") {
+		t.Skip(messages.String())
+	}
+	var result runResult
+	require.NoError(t, json.Unmarshal(out, &result), messages.String())
+	require.Equal(t, checker.Pass, result.Report.Verdict, messages.String())
+	require.Greater(t, len(result.Clusters), 1, messages.String())
+}

@@ -1,11 +1,11 @@
 package main
 
 import (
-	"hash/crc32"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"os/exec"

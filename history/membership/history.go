@@ -125,8 +125,8 @@ func (r Request) Outcome() string {
 type Failure struct {
 	Kind string `json:"kind"` // "killed", "paused" or "partitioned"
 	Node string `json:"node"`
-	// With lists the nodes that a partitioned Node could still reach.
-	With []string `json:"with,omitempty"`
+	// With lists the nodes that a partitioned Node could still reach, separated by spaces.
+	With string `json:"with,omitempty"`
 	// Random is true if the system does not report its leader, so that Node was chosen at random.
 	Random bool `json:"random,omitempty"`
 	// The failure took effect at some time between Start and End.
@@ -140,8 +140,8 @@ func (f Failure) Title() string {
 	if f.Random {
 		title = "random node " + f.Node + " " + f.Kind
 	}
-	if len(f.With) > 0 {
-		title += " with " + strings.Join(f.With, " ")
+	if f.With != "" {
+		title += " with " + f.With
 	}
 	return title
 }

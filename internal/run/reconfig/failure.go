@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/cluster"
@@ -66,7 +67,7 @@ func (r *injection) provePartition(ctx context.Context, p *nemesis.Partition, le
 	_, err := p.Become(ctx, p.Links)
 	if err == nil {
 		r.recordFailure(membership.Failure{Kind: leaderPartitioned, Node: leader, Start: begun, End: ended,
-			With: nemesis.Without(p.Targets, leader)})
+			With: strings.Join(nemesis.Without(p.Targets, leader), " ")})
 	}
 	return err
 }

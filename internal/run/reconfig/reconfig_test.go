@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -366,7 +367,7 @@ func TestInjectionSeparatesTheOldMajorityFromTheNewOne(t *testing.T) {
 				}
 			}
 			hasMajority := func(voters []string) bool {
-				return 2*len(nemesis.Without(voters, append(cut.With, cut.Node)...)) < len(voters)
+				return 2*len(nemesis.Without(voters, append(strings.Fields(cut.With), cut.Node)...)) < len(voters)
 			}
 			require.False(t, hasMajority(before), "seed %d", seed)
 			require.True(t, hasMajority(nemesis.Without(before, removed...)), "seed %d", seed)

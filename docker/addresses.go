@@ -10,7 +10,6 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
-	dc "github.com/ory/dockertest/v3/docker"
 
 	"coup/docker/agent"
 )
@@ -118,8 +117,8 @@ func (k *addressKeeper) occupyBelow(ctx context.Context, h home) {
 }
 
 func (k *addressKeeper) startPlaceholder(ctx context.Context, network string) (netip.Addr, error) {
-	placeholder, err := k.run.startAssistant(ctx, agent.Relay, dc.Config{Labels: k.run.labels},
-		dc.HostConfig{NetworkMode: network, AutoRemove: true})
+	placeholder, err := k.run.startAssistant(ctx, agent.Relay, container.Config{Labels: k.run.labels},
+		container.HostConfig{NetworkMode: container.NetworkMode(network), AutoRemove: true})
 	if err != nil {
 		return netip.Addr{}, err
 	}
@@ -140,7 +139,7 @@ func (k *addressKeeper) vacate(address netip.Addr) error {
 	}
 	defer placeholder.far.Close()
 	delete(k.placeholders, address)
-	if err := k.run.pool.purge(placeholder.container); !gone(err) {
+	if err := k.run.pool.Purge(placeholder.container); !gone(err) {
 		return err
 	}
 	return nil
@@ -155,7 +154,7 @@ func (a *attached) restoreAddresses(ctx context.Context) {
 	for _, n := range a.All() {
 		id := n.Host.parts[0].id
 		if now, err := state(ctx, a.client, id); err == nil && now.State == "dead" {
-			_ = a.addresses.during(ctx, id, func() error { return a.pool.start(id) })
+			_ = a.addresses.during(ctx, id, func() error { return a.pool.Start(id) })
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
-	dc "github.com/ory/dockertest/v3/docker"
 
 	"coup/cluster/relay"
 	"coup/cluster/rpc"
@@ -23,8 +23,8 @@ type assistant struct {
 }
 
 // startAssistant starts an assistant with only the capabilities that host adds.
-func (r *run) startAssistant(ctx context.Context, role string, c dc.Config,
-	host dc.HostConfig) (*assistant, error) {
+func (r *run) startAssistant(ctx context.Context, role string, c container.Config,
+	host container.HostConfig) (*assistant, error) {
 	whole := context.WithoutCancel(ctx)
 	c.Image, c.Cmd = r.agentImage, []string{role}
 	c.OpenStdin, c.StdinOnce, c.AttachStdin, c.AttachStdout = true, true, true, true
@@ -32,7 +32,7 @@ func (r *run) startAssistant(ctx context.Context, role string, c dc.Config,
 	host.CapDrop = []string{"ALL"}
 	host.ReadonlyRootfs = true
 	host.SecurityOpt = append(host.SecurityOpt, "no-new-privileges")
-	id, err := r.pool.create(dc.CreateContainerOptions{Config: &c, HostConfig: &host,
+	id, err := r.create(client.ContainerCreateOptions{Config: &c, HostConfig: &host,
 		Name: containerName(r.labels[labelRun], c.Labels[labelNode], role, fmt.Sprint(time.Now().UnixNano()))})
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func (r *run) startAssistant(ctx context.Context, role string, c dc.Config,
 	if err != nil {
 		return nil, err
 	}
-	if err := r.pool.start(id); err != nil {
+	if err := r.pool.Start(id); err != nil {
 		return nil, errors.Join(err, far.Close())
 	}
 	return newAssistant(role, id, far), nil

@@ -16,7 +16,6 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
-	dc "github.com/ory/dockertest/v3/docker"
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
@@ -192,7 +191,7 @@ func (n *guest) enter(ctx context.Context) error {
 	if before == "" {
 		return nil
 	}
-	return n.cluster.pool.purge(before)
+	return n.cluster.pool.Purge(before)
 }
 
 // join starts a helper in the node's current network namespace.
@@ -215,11 +214,11 @@ func (n *guest) join(ctx context.Context) (reached cluster.Node, err error) {
 	for _, p := range n.parts {
 		all = append(all, p.id)
 	}
-	h, err := a.startHelper(ctx, dc.CreateContainerOptions{
+	h, err := a.startHelper(ctx, client.ContainerCreateOptions{
 		Name: containerName(a.Options.Run, n.id, "net", fmt.Sprint(n.joined)),
-		Config: &dc.Config{Labels: a.with(map[string]string{labelNode: n.id, labelOwns: ownsNetwork,
+		Config: &container.Config{Labels: a.with(map[string]string{labelNode: n.id, labelOwns: ownsNetwork,
 			labelGuest: strings.Join(all, ",")})},
-		HostConfig: &dc.HostConfig{NetworkMode: "container:" + owner.ID},
+		HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode("container:" + owner.ID)},
 	}, n.member.Address, a.Options.Software.Traits())
 	if err != nil {
 		return reached, err

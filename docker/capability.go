@@ -15,6 +15,7 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/docker/agent"
+	"coup/internal/containerpool"
 	"coup/internal/process"
 )
 
@@ -175,7 +176,7 @@ func (t *trial) reach(ctx context.Context, _ string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if t.pool, err = newPool(c); err != nil {
+	if t.pool, err = containerpool.New(c); err != nil {
 		return "", err
 	}
 	v, err := c.ServerVersion(ctx, client.ServerVersionOptions{})

@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"coup/docker/agent"
+	"coup/internal/containerpool"
 )
 
 // CleanOptions control what Clean removes.
@@ -57,7 +58,7 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 	if err != nil {
 		return nil, fmt.Errorf("docker: list the containers: %w", err)
 	}
-	containers, err := newPool(c)
+	containers, err := containerpool.New(c)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +103,7 @@ func remove(ctx context.Context, c *client.Client, dryRun bool, which func(label
 		for _, container := range found.Items {
 			if container.Labels[labelOwns] == owns {
 				group.Go(func() {
-					sweep("container "+nameOf(container), container.Labels, func() error { return containers.purge(container.ID) })
+					sweep("container "+nameOf(container), container.Labels, func() error { return containers.Purge(container.ID) })
 				})
 			}
 		}

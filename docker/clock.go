@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	dc "github.com/ory/dockertest/v3/docker"
+	"github.com/moby/moby/api/types/container"
 
 	"coup/cluster"
 	"coup/cluster/nodes"
@@ -26,8 +26,8 @@ func (r *run) clockHelperOf(ctx context.Context, b *instance) (*clockHelper, err
 	if b.time != nil && !b.time.far.IsClosed() {
 		return b.time, nil
 	}
-	h, err := r.startAssistant(ctx, agent.Clock, dc.Config{Labels: r.with(map[string]string{labelNode: b.node})},
-		dc.HostConfig{PidMode: "container:" + b.id, AutoRemove: true,
+	h, err := r.startAssistant(ctx, agent.Clock, container.Config{Labels: r.with(map[string]string{labelNode: b.node})},
+		container.HostConfig{PidMode: container.PidMode("container:" + b.id), AutoRemove: true,
 			CapAdd: []string{"SYS_PTRACE", "DAC_OVERRIDE"}})
 	if err != nil {
 		return nil, fmt.Errorf("start the clock helper: %w", err)

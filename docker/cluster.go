@@ -17,7 +17,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	dc "github.com/ory/dockertest/v3/docker"
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/client"
 
 	"coup/cluster"
 	"coup/cluster/nodes"
@@ -159,23 +162,23 @@ func (c *containers) prepareNode(ctx context.Context, name string) (n *node, err
 		parentRestartTime: t.ParentRestartTime(), server: &atomic.Pointer[string]{}, runDir: c.Options.Dir},
 		cluster: c, address: addressOf(c.subnet, number)}
 	n.volumes = c.volumesOf(n)
-	exposed := map[dc.Port]struct{}{}
-	published := map[dc.Port][]dc.PortBinding{}
+	exposed := network.PortSet{}
+	published := network.PortMap{}
 	if !routed(c.client, n.address) { // each published port costs a proxy process and several calls of iptables
 		for _, port := range portsOf(t) {
-			exposed[dc.Port(port.String())] = struct{}{}
-			published[dc.Port(port.String())] = []dc.PortBinding{{HostIP: "127.0.0.1"}}
+			exposed[port] = struct{}{}
+			published[port] = []network.PortBinding{{HostIP: netip.MustParseAddr("127.0.0.1")}}
 		}
 	}
-	n.helper, err = c.startHelper(ctx, dc.CreateContainerOptions{
+	n.helper, err = c.startHelper(ctx, client.ContainerCreateOptions{
 		Name: containerName(c.Options.Run, name, "net"),
-		Config: &dc.Config{
+		Config: &container.Config{
 			Labels: c.with(map[string]string{labelNode: name, labelOwns: ownsNetwork}), ExposedPorts: exposed,
 			Hostname: name, // the run's name may be too long for a host name
 		},
-		HostConfig: &dc.HostConfig{NetworkMode: c.network, PortBindings: published},
-		NetworkingConfig: &dc.NetworkingConfig{EndpointsConfig: map[string]*dc.EndpointConfig{
-			c.network: {IPAMConfig: &dc.EndpointIPAMConfig{IPv4Address: n.address.String()}, Aliases: []string{name}},
+		HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode(c.network), PortBindings: published},
+		NetworkingConfig: &network.NetworkingConfig{EndpointsConfig: map[string]*network.EndpointSettings{
+			c.network: {IPAMConfig: &network.EndpointIPAMConfig{IPv4Address: n.address}, Aliases: []string{name}},
 		}},
 	}, n.address, t)
 	if err == nil {
@@ -192,7 +195,7 @@ func (c *containers) freeNode(ctx context.Context, name string, n *node) error {
 	n.helper.closeTunnel()
 	c.supervisors.Delete(name)
 	c.supervisors.Delete(name + " network")
-	return c.pool.purge(n.helper.container)
+	return c.pool.Purge(n.helper.container)
 }
 
 func (n *node) Reached() cluster.Node {
@@ -273,24 +276,24 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 	}
 	n.stop = p.Stop
 	data, _ := n.Folders()
-	config := &dc.Config{Image: p.Image, Cmd: p.Arguments, User: p.User,
+	config := &container.Config{Image: p.Image, Cmd: p.Arguments, User: p.User,
 		Env:    append([]string{nodelog.Unbuffered}, p.Environment...),
 		Labels: n.cluster.with(map[string]string{labelNode: n.node}), Volumes: map[string]struct{}{data: {}}}
 	if !n.cluster.foreign() {
 		config.Volumes[actionDir] = struct{}{} // a separate volume, which no fault touches
 	}
-	host := &dc.HostConfig{NetworkMode: "container:" + n.helper.container}
+	host := &container.HostConfig{NetworkMode: container.NetworkMode("container:" + n.helper.container)}
 	name := containerName(l.Run, n.node)
 	if before != "" {
 		name, host.VolumesFrom = containerName(l.Run, n.node, fmt.Sprint(n.made+1)), []string{before}
 	}
 	if n.cluster.foreign() {
-		config.Healthcheck = &dc.HealthConfig{Interval: healthInterval} // for the image's health check, if any
+		config.Healthcheck = &container.HealthConfig{Interval: healthInterval} // for the image's health check, if any
 	} else {
 		host.CapDrop, host.SecurityOpt, host.ReadonlyRootfs = []string{"ALL"}, []string{"no-new-privileges"}, true
 	}
-	id, err := n.pool.create(dc.CreateContainerOptions{Name: name, Config: config, HostConfig: host})
-	if errors.Is(err, dc.ErrNoSuchImage) && n.cluster.foreign() {
+	id, err := n.cluster.create(client.ContainerCreateOptions{Name: name, Config: config, HostConfig: host})
+	if errdefs.IsNotFound(err) && n.cluster.foreign() {
 		return fmt.Errorf("the Docker daemon has no image %s: run `docker pull %s` first", p.Image, p.Image)
 	}
 	if err != nil {
@@ -375,7 +378,7 @@ func (n *node) Leave(ctx context.Context, wipe bool) error {
 	if err := n.Collect(ctx, filepath.Join(n.cluster.Options.Dir, "nodes", n.node), false); err != nil {
 		return err
 	}
-	if err := n.pool.purge(n.id); err != nil {
+	if err := n.pool.Purge(n.id); err != nil {
 		return err
 	}
 	n.id = ""

@@ -10,8 +10,9 @@ import (
 	"path"
 	"strings"
 
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
-	dc "github.com/ory/dockertest/v3/docker"
 
 	"coup/cluster/relay"
 	"coup/docker/agent"
@@ -60,16 +61,17 @@ func (r *run) startDiskServer(ctx context.Context, labels map[string]string) err
 
 // startDiskHelper starts a container that has nearly full root privileges on the Docker host.
 func (r *run) startDiskHelper(ctx context.Context, root string, labels map[string]string) error {
-	bind := func(target, propagation string) dc.HostMount {
-		return dc.HostMount{Type: "bind", Source: root, Target: target,
-			BindOptions: &dc.BindOptions{Propagation: propagation}}
+	bind := func(target string, propagation mount.Propagation) mount.Mount {
+		return mount.Mount{Type: mount.TypeBind, Source: root, Target: target,
+			BindOptions: &mount.BindOptions{Propagation: propagation}}
 	}
-	h, err := r.startAssistant(ctx, agent.Disks, dc.Config{Labels: r.with(labels)}, dc.HostConfig{
+	h, err := r.startAssistant(ctx, agent.Disks, container.Config{Labels: r.with(labels)}, container.HostConfig{
 		UsernsMode:  "host",
-		Mounts:      []dc.HostMount{bind(agent.Below, "rslave"), bind(agent.Over, "rshared")},
+		Mounts:      []mount.Mount{bind(agent.Below, "rslave"), bind(agent.Over, "rshared")},
 		CapAdd:      []string{"SYS_ADMIN", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "MKNOD"},
 		SecurityOpt: []string{"apparmor=unconfined", "label=disable"}, // the default profiles forbid mounts
-		Devices:     []dc.Device{{PathOnHost: fuse, PathInContainer: fuse, CgroupPermissions: "rw"}},
+		Resources: container.Resources{Devices: []container.DeviceMapping{
+			{PathOnHost: fuse, PathInContainer: fuse, CgroupPermissions: "rw"}}},
 	})
 	if err != nil {
 		return fmt.Errorf("docker: start the disk helper: %w", err)

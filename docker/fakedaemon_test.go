@@ -27,6 +27,8 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/packet"
+	"coup/internal/containerpool"
+	"coup/internal/containerpool/dockertestpool"
 	"coup/internal/testing/fakenode"
 )
 
@@ -333,6 +335,13 @@ func emptyProgram(t *testing.T, mark byte) string {
 // Catches requests that current Docker daemons reject, such as those for old API versions or for the legacy builder,
 // and responses that are misinterpreted.
 func TestEveryRequestOnOldAndNewEngines(t *testing.T) {
+	containerpool.New = containerpool.NewMoby
+	t.Run("moby", testEveryRequest)
+	containerpool.New = dockertestpool.New // as for all other tests
+	t.Run("dockertest", testEveryRequest)
+}
+
+func testEveryRequest(t *testing.T) {
 	for _, versions := range [][2]int{{24, 41}, {24, 47}, {44, 52}, {40, 99}} {
 		t.Run(fmt.Sprintf("1.%d to 1.%d", versions[0], versions[1]), func(t *testing.T) {
 			e := newFakeDaemon(t, versions[0], versions[1])

@@ -102,7 +102,7 @@ func (n *guest) restart(ctx context.Context) error {
 	}
 	for _, p := range n.parts {
 		start := func() error {
-			return p.volumes.mountDuring(ctx, &p.instance, func() error { return p.pool.start(p.id) })
+			return p.volumes.mountDuring(ctx, &p.instance, func() error { return p.pool.Start(p.id) })
 		}
 		if err := n.cluster.addresses.during(ctx, p.id, start); err != nil {
 			return fmt.Errorf("docker: restart %s: %w", p.name, err)

@@ -14,11 +14,11 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
-	dc "github.com/ory/dockertest/v3/docker"
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
 	"coup/cluster/nodes"
+	"coup/internal/containerpool"
 )
 
 // Catches nodes that swap their addresses when they restart in another order, during a run or at its end.
@@ -62,17 +62,18 @@ func TestPartitionsBlockPublishedPortsInDocker(t *testing.T) {
 	caller := y.start("a", container.HostConfig{NetworkMode: container.NetworkMode(name)})
 	found, err := inspect(t.Context(), y.engine, caller)
 	require.NoError(t, err)
-	gateway := gatewaysOf(found)[0].String()
-	p, err := newPool(y.engine)
+	gateway := gatewaysOf(found)[0]
+	port := network.MustParsePort("8080/tcp")
+	p, err := containerpool.New(y.engine)
 	require.NoError(t, err)
-	server, err := p.create(dc.CreateContainerOptions{
-		Config: &dc.Config{Image: y.image, Volumes: map[string]struct{}{"/data": {}},
-			ExposedPorts: map[dc.Port]struct{}{"8080/tcp": {}}},
-		HostConfig: &dc.HostConfig{NetworkMode: name,
-			PortBindings: map[dc.Port][]dc.PortBinding{"8080/tcp": {{HostIP: gateway}}}}})
+	server, err := p.Create(client.ContainerCreateOptions{
+		Config: &container.Config{Image: y.image, Volumes: map[string]struct{}{"/data": {}},
+			ExposedPorts: network.PortSet{port: {}}},
+		HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode(name),
+			PortBindings: network.PortMap{port: {{HostIP: gateway}}}}})
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = p.purge(server) })
-	require.NoError(t, p.start(server))
+	t.Cleanup(func() { _ = p.Purge(server) })
+	require.NoError(t, p.Start(server))
 	c := y.attach(2, caller, server).(killable)
 	published := &c.lasting.(*attached).All()[1].Host.member.Published[0]
 	ask(t, c.Nodes()[0])

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/network"
-	dc "github.com/ory/dockertest/v3/docker"
+	"github.com/moby/moby/client"
 
 	"coup/cluster"
 	"coup/cluster/packet"
@@ -52,7 +52,7 @@ func portsOf(serves cluster.Traits) (all []network.Port) {
 }
 
 // startHelper starts a helper with minimal privileges and waits until its agent responds.
-func (r *run) startHelper(ctx context.Context, o dc.CreateContainerOptions, address netip.Addr,
+func (r *run) startHelper(ctx context.Context, o client.ContainerCreateOptions, address netip.Addr,
 	serves cluster.Traits) (*helper, error) {
 	c := r.client
 	o.Config.Image = r.agentImage
@@ -60,11 +60,11 @@ func (r *run) startHelper(ctx context.Context, o dc.CreateContainerOptions, addr
 	o.Config.Env = []string{packet.PathVariable + "=" + secret}
 	o.HostConfig.CapDrop, o.HostConfig.CapAdd = []string{"ALL"}, []string{"NET_ADMIN"}
 	o.HostConfig.SecurityOpt, o.HostConfig.ReadonlyRootfs = []string{"no-new-privileges"}, true
-	id, err := r.pool.create(o)
+	id, err := r.create(o)
 	if err != nil {
 		return nil, fmt.Errorf("docker: create %s: %w", o.Name, err)
 	}
-	if err := r.pool.start(id); err != nil {
+	if err := r.pool.Start(id); err != nil {
 		return nil, fmt.Errorf("docker: start %s: %w", o.Name, err)
 	}
 	running, err := inspect(ctx, c, id)

@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"coup/cluster"
+	"coup/internal/containerpool"
 	"coup/internal/faultspec"
 	"coup/internal/process"
 )
@@ -23,7 +24,7 @@ import (
 // An instance is a container and the state of its latest start.
 type instance struct {
 	engine  *client.Client
-	pool    *pool
+	pool    containerpool.Pool
 	created bool                    // coup has created it, so no restart policy undoes a kill that bypasses the daemon
 	node    string                  // ID of the node that it belongs to
 	id      string                  // container ID; empty if there is no container
@@ -64,7 +65,7 @@ type logRecorder interface {
 // daemon.
 func (b *instance) start(ctx, ended context.Context, died func(cluster.Death)) error {
 	begun := time.Now() // taken early, so that it precedes all log output
-	if err := b.volumes.mountDuring(ctx, b, func() error { return b.pool.start(b.id) }); err != nil {
+	if err := b.volumes.mountDuring(ctx, b, func() error { return b.pool.Start(b.id) }); err != nil {
 		return err
 	}
 	b.follow(ended, begun, died)

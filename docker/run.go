@@ -5,7 +5,10 @@ import (
 	"maps"
 	"time"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
+
+	"coup/internal/containerpool"
 )
 
 // A run holds the state that created and attached clusters share. Everything created for the run carries its labels, by
@@ -13,7 +16,7 @@ import (
 type run struct {
 	environment  Environment
 	client       *client.Client
-	pool         *pool
+	pool         containerpool.Pool
 	architecture string // the Docker host's architecture, as a GOARCH value
 	labels       map[string]string
 	agentImage   string
@@ -28,7 +31,7 @@ func (e Environment) begin(ctx context.Context, name string) (r run, err error) 
 	if r.client, err = dial(ctx); err != nil {
 		return r, err
 	}
-	if r.pool, err = newPool(r.client); err != nil {
+	if r.pool, err = containerpool.New(r.client); err != nil {
 		return r, err
 	}
 	if r.architecture, err = architectureOf(ctx, r.client); err != nil {
@@ -45,6 +48,17 @@ func (r *run) with(further map[string]string) map[string]string {
 	maps.Copy(all, further)
 	return all
 }
+
+// create creates a container with a bounded log and this process's CPU priority, and returns its ID.
+func (r *run) create(o client.ContainerCreateOptions) (string, error) {
+	o.HostConfig.LogConfig = boundedLog
+	o.HostConfig.CPUShares = cpuShares()
+	return r.pool.Create(o)
+}
+
+// boundedLog keeps the last 400 MB of a container's output, so that a soak test cannot fill the disk. That is more than
+// a normal run writes, and it always includes a node's last log lines.
+var boundedLog = container.LogConfig{Type: "json-file", Config: map[string]string{"max-size": "100m", "max-file": "4"}}
 
 // closeTimeout is the timeout for cleanup, which ignores cancellation of the caller's context.
 const closeTimeout = 5 * time.Minute

@@ -5,6 +5,7 @@ import (
 
 	"coup/cluster"
 	"coup/docker"
+	_ "coup/internal/containerpool/dockertestpool" // runs the containers
 	"coup/internal/process"
 )
 

@@ -58,6 +58,7 @@ type execution struct {
 // A logRecorder is a nodelog.Recorder, which exists only on Linux.
 type logRecorder interface {
 	Flush(discover bool)
+	Listening()
 	Close()
 }
 

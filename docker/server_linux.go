@@ -23,7 +23,7 @@ import (
 // this machine's kernel and its processes are visible in /proc.
 func (b *instance) watch(ctx context.Context, l *execution, begun time.Time) {
 	found, err := inspect(ctx, b.engine, b.id)
-	if err != nil || b.port == 0 || !isVisible(found) {
+	if err != nil || b.port == 0 || l.logs == nil {
 		return
 	}
 	first := found.State.Pid
@@ -38,6 +38,7 @@ func (b *instance) watch(ctx context.Context, l *execution, begun time.Time) {
 				return ctx.Err() != nil || l.killed.Load() || l.stopped.Load()
 			}
 		},
+		Listens: l.logs.Listening,
 		Stopped: func() bool { return l.killed.Load() || l.stopped.Load() },
 		Wrote: func() []string {
 			wrote := lastLines(ctx, b.engine, found.ID, begun.Unix())
@@ -76,6 +77,9 @@ func (b *instance) recordLogs(ctx context.Context, l *execution, begun time.Time
 	}
 	processes := func() []string { return tree.Dirs(tree.Below(found.State.Pid)) }
 	logs := nodelog.NewRecorder(filepath.Join(b.runDir, "nodes", b.node), begun, volumes...)
+	if b.port != 0 {
+		logs.Starting(b.starts == 0)
+	}
 	logs.Watch(procwatch.Attach(found.State.Pid, func() (pids []int) {
 		for _, dir := range processes() {
 			pid, _ := strconv.Atoi(filepath.Base(dir))

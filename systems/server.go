@@ -150,7 +150,7 @@ func (s *Server) Process(l cluster.Launch) (cluster.Process, error) {
 		return cluster.Process{}, fmt.Errorf("%s does not support this kind of joining node", s.Name())
 	}
 	return cluster.Process{Arguments: append(s.Arguments(l), l.NodeArguments...),
-		LineBuffered: len(s.Exits.Broken) > 0}, nil
+		FindLogs: len(s.Exits.Broken) > 0}, nil
 }
 
 // Program implements System.

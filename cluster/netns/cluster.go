@@ -196,7 +196,7 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	}
 	err = n.Node.Start(ctx, tree.Life{Process: p, Node: l.ID, Kept: n.kept, Before: n.lives, Server: &n.server,
 		In:  func(start func() error) error { return n.Do(func() error { return confined(start) }) },
-		Dir: n.work, Watch: n.writeWatch(),
+		Dir: n.work, Watch: n.writeWatch(p),
 		Processes: func(int) ([]tree.Process, error) { return tree.InNetwork(n.Link) }, Died: n.cluster.Died})
 	if err == nil {
 		n.lives++

@@ -135,7 +135,7 @@ func (s *sandbox) Start(ctx context.Context, l cluster.Launch, starts int, image
 	}
 	g.life = tree.Life{Process: p, Node: l.ID, Kept: l.Kept, Dir: work, Before: starts, Server: s.servers[l.ID],
 		In:        func(start func() error) error { return g.port.Do(func() error { return s.apart(start) }) },
-		Watch:     s.watch(l.Data, work, original.work),
+		Watch:     s.watch(p, l.Data, work, original.work),
 		Processes: func(int) ([]tree.Process, error) { return processes() },
 		Died:      func(d cluster.Death) { s.died(g, d) }}
 	s.mu.Lock()

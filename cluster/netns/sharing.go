@@ -13,8 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"coup/cluster"
 	"coup/cluster/netns/pid1"
 	"coup/internal/judge/outside"
+	"coup/internal/writewatch"
 )
 
 // maxWrites bounds the paths that a writeLog keeps, besides the first in each directory.
@@ -24,6 +26,8 @@ const maxWrites = 10_000
 type writeLog struct {
 	wanted  bool        // see outside.WithWatch
 	tracing atomic.Bool // see TraceUses
+	refused atomic.Bool // a node has run without the watch, because it might have noticed it
+	begun   time.Time   // before the first node started
 
 	mu      sync.Mutex
 	watched bool
@@ -48,10 +52,14 @@ func (l *writeLog) add(path string, shared bool) {
 	l.byPath[path] = w
 }
 
-// watch returns the watch for a node, or nil if the run has neither other clusters nor crash images. own is a directory
-// that is discarded with the node, or its data directory again.
-func (c *local) watch(data, own string) *pid1.Watch {
+// watch returns the watch for a node. It is nil if the run has neither other clusters nor crash images, or if the node
+// might notice it and its behavior counts. own is a directory that is discarded with the node, or data again.
+func (c *local) watch(p cluster.Process, data, own string) *pid1.Watch {
 	if !hasCompany && !c.writes.wanted && c.recording == nil {
+		return nil
+	}
+	if !c.writes.tracing.Load() && !writewatch.Allowed(p.Program, p.WatchWrites) {
+		c.writes.refused.Store(true)
 		return nil
 	}
 	data, own = resolve(data), resolve(own)
@@ -101,8 +109,12 @@ func isRuntimeCache(path string) bool {
 
 // OutsideWrites implements outside.Observer.
 func (c *local) OutsideWrites() (writes []outside.Write, watched bool) {
+	if c.writes.refused.Load() {
+		c.noteOpenFiles()
+	}
 	c.writes.mu.Lock()
-	writes, watched = slices.Collect(maps.Values(c.writes.byPath)), c.writes.watched
+	writes = slices.Collect(maps.Values(c.writes.byPath))
+	watched = c.writes.watched && !c.writes.refused.Load()
 	c.writes.mu.Unlock()
 	for i, w := range writes {
 		info, err := os.Lstat(w.Path)
@@ -122,9 +134,7 @@ func (c *local) CheckApart() error {
 	if !canConfine() {
 		return errors.New("coup cannot give each cluster its own /tmp here")
 	}
-	for _, path := range openForWriting("/proc") { // clients are not watched
-		c.noteWrite(path, resolve(c.temp))
-	}
+	c.noteOpenFiles() // clients are not watched
 	writes, watched := c.OutsideWrites()
 	if dirs := outside.Directories(writes, func(w outside.Write) bool { return w.Shared }); len(dirs) > 0 {
 		return errors.New(outside.Describe(dirs))
@@ -132,6 +142,21 @@ func (c *local) CheckApart() error {
 		return errors.New("coup cannot see where the nodes write here")
 	}
 	return nil
+}
+
+// Unseen returns notes on what the cluster did not observe.
+func (c *local) Unseen() []string {
+	if c.writes.refused.Load() {
+		return []string{writewatch.Unseen}
+	}
+	return nil
+}
+
+// noteOpenFiles logs the files that the run's processes have open for writing now.
+func (c *local) noteOpenFiles() {
+	for _, path := range openForWriting("/proc") {
+		c.noteWrite(path, resolve(c.temp))
+	}
 }
 
 // openForWriting returns the files that other processes have opened or mapped for writing, except for those that they

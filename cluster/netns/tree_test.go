@@ -391,6 +391,6 @@ func TestChildCrashesAndLogFilesAreRecordedInNamespaces(t *testing.T) {
 		t.Skip("the kernel does not report process events here")
 	}
 	require.ElementsMatch(t, []string{nodelog.Died + "SIGSEGV", nodelog.ParentSent + "SIGABRT",
-		nodelog.Died + "SIGABRT", "", nodelog.Watched},
+		nodelog.Died + "SIGABRT", "", nodelog.Watched, nodelog.Probed + "SIGSEGV", nodelog.Probed + "SIGABRT"},
 		strings.Split(read(nodelog.KernelFile), "\n"))
 }

@@ -3,10 +3,12 @@
 package netns
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"coup/cluster"
 	"coup/cluster/netns/pid1"
 	"coup/internal/judge/outside"
 )
@@ -15,18 +17,19 @@ import (
 func (c *local) TraceUses(on bool) { c.writes.tracing.Store(on) }
 
 // watch returns the watch for a node whose working directory stands for the one that it had in the run.
-func (s *sandbox) watch(data, work, original string) *pid1.Watch {
-	return s.cluster.writes.trace(s.cluster.watch(data, s.dir), work, original)
+func (s *sandbox) watch(p cluster.Process, data, work, original string) *pid1.Watch {
+	return s.cluster.trace(s.cluster.watch(p, data, s.dir), work, original)
 }
 
 // writeWatch returns the watch for a node of the run itself.
-func (n *node) writeWatch() *pid1.Watch {
-	return n.cluster.writes.trace(n.cluster.watch(string(n.Folder), string(n.Folder)), "", "")
+func (n *node) writeWatch(p cluster.Process) *pid1.Watch {
+	return n.cluster.trace(n.cluster.watch(p, string(n.Folder), string(n.Folder)), "", "")
 }
 
 // adopt applies the result of outside.WantsWatch, before any node starts.
 func (l *writeLog) adopt(earlier []outside.Write, wanted bool) {
 	l.wanted = wanted
+	l.begun = time.Now()
 	l.tracing.Store(len(earlier) > 0)
 	for _, w := range earlier {
 		l.add(w.Path, w.Shared)
@@ -34,7 +37,8 @@ func (l *writeLog) adopt(earlier []outside.Write, wanted bool) {
 }
 
 // trace makes a watch report uses, if they are being traced. Paths in work count as in original, unless that is empty.
-func (l *writeLog) trace(w *pid1.Watch, work, original string) *pid1.Watch {
+func (c *local) trace(w *pid1.Watch, work, original string) *pid1.Watch {
+	l := &c.writes
 	if w == nil || !l.tracing.Load() {
 		return w
 	}
@@ -44,11 +48,34 @@ func (l *writeLog) trace(w *pid1.Watch, work, original string) *pid1.Watch {
 		if original != "" && within(path, work) {
 			path = original + strings.TrimPrefix(path, work)
 		}
-		if !isVirtual(path) {
-			trace.add(resolve(path), use)
+		if isVirtual(path) {
+			return
 		}
+		path = resolve(path)
+		if l.refused.Load() && !within(path, w.Data) {
+			c.inferWrite(path, trace.begun, w.Writes)
+		}
+		trace.add(path, use)
 	}
 	return w
+}
+
+// inferWrite stands in for a watch that was refused. It passes a file that a traced node uses to write, if it was
+// modified between the start of the cluster and that of the trace. Its first change is then assumed to be early.
+func (c *local) inferWrite(path string, traced time.Time, write func(string)) {
+	l := &c.writes
+	info, err := os.Lstat(path)
+	if err != nil || info.IsDir() || info.ModTime().Before(l.begun) || info.ModTime().After(traced) {
+		return
+	}
+	write(path)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if w, known := l.byPath[path]; known {
+		w.First = l.begun
+		w.Last = info.ModTime()
+		l.byPath[path] = w
+	}
 }
 
 // A useTrace records how one start of a node uses the files that earlier ones have written.

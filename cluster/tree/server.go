@@ -49,6 +49,7 @@ type Served struct {
 	Wrote     func() []string       // returns the log lines since the start or the previous call
 	Died      func(d cluster.Death) // reports an exit; the callee fills in Node and Life
 	Saw       func(*Sighting)       // is called after each look at the node; may be nil
+	Listens   func()                // is called whenever a server is found; may be nil
 }
 
 // A Sighting is what Watch knows about a server that is not the node's main program.
@@ -102,6 +103,9 @@ func (n Served) Watch() {
 		}
 		if pid == 0 {
 			continue
+		}
+		if n.Listens != nil {
+			n.Listens()
 		}
 		if pid == n.Program {
 			return

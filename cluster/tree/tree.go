@@ -26,6 +26,7 @@ import (
 	"coup/internal/faultspec"
 	"coup/internal/nodelog"
 	"coup/internal/procwatch"
+	"coup/internal/writewatch"
 )
 
 // A Tree is the process tree of a node, from one start to its exit.
@@ -92,7 +93,7 @@ func (l Life) watchLogs(logs *nodelog.Recorder) *pid1.Watch {
 		return l.Watch
 	case l.Watch != nil:
 		w = *l.Watch
-	case !l.LineBuffered:
+	case !l.FindLogs || !writewatch.Allowed(l.Program, l.WatchWrites):
 		return nil
 	case l.Mount != nil:
 		w.Data = l.Mount.Over
@@ -131,6 +132,9 @@ func Start(l Life) (*Tree, error) {
 	p := &Tree{life: l, output: output, done: make(chan struct{})}
 	began, kills := time.Now(), memoryKills()
 	p.logs = nodelog.NewRecorder(l.Kept, began, l.ownDirs()...)
+	if l.Port != 0 {
+		p.logs.Starting(l.Before == 0)
+	}
 	err = l.In(func() (err error) {
 		start := func() { p.Node, err = pid1.StartWatched(command, l.Before, l.Mount, l.watchLogs(p.logs)) }
 		p.children = procwatch.Start(start, p.logs.Died)
@@ -181,6 +185,7 @@ func Start(l Life) (*Tree, error) {
 func (p *Tree) watch(log string, before disk.Mark) {
 	own, err := p.program()
 	if err != nil {
+		p.logs.Listening()
 		return // it has already exited
 	}
 	program, _ := strconv.Atoi(filepath.Base(own))
@@ -188,7 +193,7 @@ func (p *Tree) watch(log string, before disk.Mark) {
 	Served{
 		First: p.Pid, Program: program, Port: p.life.Port, Command: p.life.Server, Processes: p.Processes,
 		Over: over, Stopped: func() bool { return p.killed.Load() || p.stopped.Load() },
-		ParentRestartTime: p.life.ParentRestartTime, Saw: p.sighting.Store,
+		ParentRestartTime: p.life.ParentRestartTime, Saw: p.sighting.Store, Listens: p.logs.Listening,
 		Wrote: func() []string {
 			p.output.flush()
 			wrote := disk.Lines(log, before)

@@ -38,6 +38,7 @@ func TestAdditionalClustersInNamespaces(t *testing.T) {
 		work, outside := t.TempDir(), t.TempDir()
 		put(t, filepath.Join(work, "coup.toml"), fmt.Sprintf(`
 start = ["sh", "-ec", '''out=%[2]s; %[3]s; exec %[1]s lives {data} :{port}''']
+watch_writes = true
 client = ["%[1]s", "client"]`, program, outside, script))
 		command := exec.Command("coup-with-idle-cpus", "run", "--json", "--env", "netns", "--nodes", "1", "--rate", "50",
 			"--concurrency", "3", "--duration", "18s", "--faults", "default,-disk,-clock", "--lose-unsynced=false",

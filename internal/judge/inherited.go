@@ -2,8 +2,10 @@ package judge
 
 import (
 	"slices"
+	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outside"
@@ -12,22 +14,48 @@ import (
 // DoubtInherited makes the failures of a cluster inconclusive if it began with the state of another in some
 // directories. The checkers assume an empty system, and no replay could restore that: the files are the user's.
 func DoubtInherited(dirs []string, report *checker.Report) {
-	if len(dirs) == 0 || !slices.ContainsFunc(report.Reasons, failure.IsSymptom) {
+	if len(dirs) > 0 {
+		castDoubt(report, failure.IsSymptom, doubt.InheritedState, "This cluster began with the state of an earlier one, "+
+			"because "+outside.Describe(dirs)+". Move those files into {data}, or remove them and use --faults crash-point=live.")
+	}
+}
+
+// doubtCopiedProgram makes later exits and outages inconclusive if a node exited without ever having served from
+// coup's copy of its program, which was first used at the given time.
+func doubtCopiedProgram(since time.Duration, incidents []record.Incident, report *checker.Report) {
+	neverServed := func(i record.Incident) bool { return i.Exit != nil && i.At >= since && i.Exit.Responded < since }
+	if since == 0 || !slices.ContainsFunc(incidents, neverServed) {
+		return
+	}
+	follows := func(r checker.Reason) bool {
+		exited := r.Checker == checker.NameProcesses && r.Anomaly != nil && r.Anomaly.At >= since
+		return failure.IsSymptom(r) && (exited || r.Verdict == checker.Unavailable)
+	}
+	castDoubt(report, follows, doubt.CopiedProgram,
+		"The program was changed during the soak, and coup's copy of the earlier version did not start. Start a new soak.")
+}
+
+// castDoubt makes the selected reasons inconclusive by a rule of package doubt.
+func castDoubt(report *checker.Report, selected func(checker.Reason) bool, rule, why string) {
+	if !slices.ContainsFunc(report.Reasons, selected) {
 		return
 	}
 	report.Verdict = checker.Inconclusive
-	for i, r := range report.Reasons {
-		if failure.IsSymptom(r) {
-			r.Verdict, r.Doubt = checker.Inconclusive, doubt.InheritedState
-			r.Text = "This cluster began with the state of an earlier one, because " + outside.Describe(dirs) +
-				". Move those files into {data}, or remove them and use --faults crash-point=live. That may explain this: " +
-				r.Text
+	stillFails := map[string]bool{}
+	for i := range report.Reasons {
+		r := &report.Reasons[i]
+		if selected(*r) {
+			r.Verdict = checker.Inconclusive
+			r.Doubt = rule
+			r.Text = why + " That may explain this: " + r.Text
+		} else if failure.IsSymptom(*r) {
+			stillFails[r.Checker] = true
 		}
-		report.Reasons[i], report.Verdict = r, checker.Worst(report.Verdict, r.Verdict)
+		report.Verdict = checker.Worst(report.Verdict, r.Verdict)
 	}
 	slices.SortStableFunc(report.Reasons, func(a, b checker.Reason) int { return checker.Compare(a.Verdict, b.Verdict) })
 	for i, result := range report.Checkers {
-		if result.Verdict == checker.Violation || result.Verdict == checker.Unavailable {
+		if !stillFails[result.Name] && (result.Verdict == checker.Violation || result.Verdict == checker.Unavailable) {
 			report.Checkers[i].Verdict = checker.Inconclusive
 		}
 	}

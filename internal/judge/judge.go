@@ -42,6 +42,7 @@ func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 	}
 	report := check(ctx, evidence, options)
 	DoubtInherited(r.Info.Inherited, &report)
+	doubtCopiedProgram(r.Info.CopiedProgram, evidence.Incidents, &report)
 	report.DistinctFailures = Failures(r, report.Reasons)
 	noteStrictDisks(r, &report)
 	report.Scope = withAdded(report.Scope, r.Info.AddedScope)

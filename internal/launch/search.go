@@ -123,6 +123,9 @@ func (r *Run) RunAssignment(stopCtx, killCtx context.Context, a search.Assignmen
 
 // MayGrow reports whether the planned run could have additional clusters; see search.Search.Grows.
 func (r *Run) MayGrow(e testbed.Environment) bool {
+	if e.Name == testbed.Namespaces && !r.mayWatchWrites() {
+		return false // nothing would show that the clusters share files
+	}
 	return e.Disposable() && !netns.Inside() && !r.KeepGoing && search.MayGrow(r.setup(e, nil))
 }
 

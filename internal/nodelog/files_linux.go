@@ -235,9 +235,6 @@ func (s *source) quotesBinary(content []byte) bool {
 
 func (f *follower) close() {
 	for _, s := range f.open {
-		if s.offset == 0 || isText(s.anchor) { // see BufferGaps
-			appendTo(filepath.Join(f.kept, Dir), s.name, nil)
-		}
 		_ = s.file.Close()
 	}
 }

@@ -107,10 +107,17 @@ func TestALogThatIsReopenedForEachLineIsFound(t *testing.T) {
 	require.Equal(t, []string{"one\ntwo\n"}, slices.Collect(maps.Values(logsIn(t, kept))))
 }
 
-func TestALogFileThatWasNeverFlushedIsNoted(t *testing.T) {
-	run, data := t.TempDir(), t.TempDir()
-	appendTo(data, "server.log", nil)
-	require.Empty(t, BufferGaps(os.DirFS(run)))
-	NewRecorder(run+"/nodes/n1", time.Now(), data).Close()
-	require.Len(t, BufferGaps(os.DirFS(run)), 1)
+func TestOnlyADeathOfTheFirstStartMayBeAProbe(t *testing.T) {
+	kept := t.TempDir()
+	for start, signal := range []syscall.Signal{syscall.SIGILL, syscall.SIGILL, syscall.SIGSEGV} {
+		r := NewRecorder(kept, time.Now())
+		r.Starting(start == 0)
+		r.Died(signal)
+		r.Listening()
+		r.Died(signal)
+		r.Close()
+	}
+	events := logsIn(t, kept)[KernelFile]
+	require.Equal(t, 2, strings.Count(events, Probed+"SIGILL"))
+	require.NotContains(t, events, Probed+"SIGSEGV")
 }

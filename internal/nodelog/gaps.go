@@ -41,12 +41,6 @@ func Gaps(run fs.FS) (notes []string) {
 	return notes
 }
 
-// BufferGaps returns a note if a node has a log file, even an empty one. Nothing outside a process shows whether it has
-// flushed its last messages.
-func BufferGaps(run fs.FS) []string {
-	if copies, _ := fs.Glob(run, "nodes/*/"+Dir+"/file*.log"); len(copies) == 0 {
-		return nil
-	}
-	return []string{"coup searched only what the nodes had flushed to their log files. A `broken` message that was " +
-		"still in a buffer when its node was killed is missed."}
-}
+// Unflushed is the note for a system that declares `broken` messages. Nothing outside a process shows its buffers.
+const Unflushed = "A `broken` message is missed if its node had not flushed it before a kill, or wrote it to a log file " +
+	"that coup did not find."

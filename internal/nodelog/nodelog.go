@@ -19,9 +19,10 @@ const (
 
 // The lines of KernelFile. They are stored, so they never change.
 const (
-	Died       = "kernel: a child process died of " // followed by a Signal's Name
-	ParentSent = "kernel: a parent sent its child " // likewise
-	Raised     = "kernel: another process raised "  // likewise
+	Died       = "kernel: a child process died of "                            // followed by a Signal's Name
+	ParentSent = "kernel: a parent sent its child "                            // likewise
+	Raised     = "kernel: another process raised "                             // likewise
+	Probed     = "kernel: before the server listened, as in its first start: " // likewise; it precedes Died
 	Incomplete = "kernel: some events are missing"
 	Watched    = "kernel: all processes of this start are watched"
 	Failed     = "kernel: a child process exited with an error" // only the first of each start

@@ -3,9 +3,13 @@ package nodelog
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"coup/internal/procwatch"
 )
@@ -20,6 +24,8 @@ type Recorder struct {
 	stop      chan struct{}
 	processes func() []string
 	failed    sync.Once
+	starting  atomic.Bool // its server does not listen yet
+	first     bool        // it is the node's first start
 
 	mu       sync.Mutex
 	files    *follower // nil once it is closed
@@ -61,9 +67,32 @@ func (r *Recorder) Watch(children *procwatch.Tree, processes func() []string) {
 // Died records that a signal has killed a child process, if that signal means a crash. The signal 0 stands for an
 // exit with an error, with which a signal handler may end a crash.
 func (r *Recorder) Died(s syscall.Signal) {
-	if r.record(Died, s); s == 0 {
+	if s != 0 && r.starting.Load() && (r.first || r.hasRecorded(Probed+unix.SignalName(s))) {
+		r.record(Probed, s)
+	}
+	r.record(Died, s)
+	if s == 0 {
 		r.failed.Do(func() { appendTo(r.dir, KernelFile, []byte(Failed+"\n")) })
 	}
+}
+
+func (r *Recorder) hasRecorded(event string) bool {
+	events, _ := os.ReadFile(filepath.Join(r.dir, KernelFile)) // without it, the death counts as a crash
+	return strings.Contains(string(events), event)
+}
+
+// Starting notes that the node's server does not listen yet. Call it before any process is watched. A child that dies
+// then in the first start, and likewise in later ones, may be a probe of the start script. One that dies only in a
+// later start depends on the node's data.
+func (r *Recorder) Starting(first bool) {
+	r.first = first
+	r.starting.Store(true)
+}
+
+// Listening ends the period that Starting began.
+func (r *Recorder) Listening() {
+	r.Flush(false)
+	r.starting.Store(false)
 }
 
 // WatchedFromStart records that no process has run before the kernel began to report to Died.

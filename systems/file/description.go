@@ -63,6 +63,9 @@ type description struct {
 	Failover    string             `toml:"failover"`    // how long it may take until a new leader serves, such as 10s
 	Stop        stop               `toml:"stop"`        // how to stop a node gracefully
 
+	Terminal    bool  `toml:"terminal"`     // see cluster.Process.LineBuffered
+	WatchWrites *bool `toml:"watch_writes"` // see cluster.Process
+
 	// StartTimeout is like Ready, but does not keep coup waiting for a first start that shows a setup mistake.
 	StartTimeout string `toml:"start_timeout"`
 

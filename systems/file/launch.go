@@ -58,7 +58,8 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 		return cluster.Process{}, fmt.Errorf("%s does not support this kind of joining node", s.Name())
 	}
 	fill := s.expander(l)
-	p := cluster.Process{Stop: s.stop, LineBuffered: len(s.Broken) > 0}
+	p := cluster.Process{Stop: s.stop, LineBuffered: s.Terminal, WatchWrites: s.WatchWrites,
+		FindLogs: len(s.Broken) > 0}
 	if s.containers() {
 		p.Image, p.User = cmp.Or(s.built, s.Image), s.User
 	}

@@ -20,5 +20,10 @@ var (
 		"The node's clock was wrong, but it gave another reason, or no `max_clock_offset` is declared.")
 	FailedProbe = define("failed-probe", "a restart by the kubelet without a recent fault",
 		"A busy machine can fail a probe too.")
+	StartProbe = define("start-probe", "a crash of a child process before the server listens, also in its first start",
+		"A start script may try a program that this machine cannot run.")
+	CopiedProgram = define("copied-program", "a node of a soak that cannot start",
+		"Its program had changed, so coup ran a copy, which may not work at another path.")
+	LostLog    = define("lost-log", "a missing part of a log", "The system declares `broken` messages, and one may be in that part.")
 	FirstStart = define("first-start", "a cluster that did not form in a repeated first start", "No node had been crashed.")
 )

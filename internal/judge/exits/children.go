@@ -68,9 +68,35 @@ func coincide(a, b record.Incident) bool {
 	return a.Node == b.Node && a.Since-reportTime <= b.At && b.Since-reportTime <= a.At
 }
 
-// namesSender reports whether a line records who sent a signal, rather than a death.
-func namesSender(line string) bool {
-	return strings.HasPrefix(line, nodelog.ParentSent) || strings.HasPrefix(line, nodelog.Raised)
+// qualifiesDeath reports whether a line records who sent a signal or when, rather than a death.
+func qualifiesDeath(line string) bool {
+	return strings.HasPrefix(line, nodelog.ParentSent) || strings.HasPrefix(line, nodelog.Raised) ||
+		strings.HasPrefix(line, nodelog.Probed)
+}
+
+// probeSignal returns the name of the signal in a notice of a death, if all such deaths at that time may have been
+// probes of a start script. Otherwise it returns "".
+func (j judge) probeSignal(notice record.Incident) string {
+	for _, s := range nodelog.Signals {
+		if !mayShowSignal(notice.Log[0], s) {
+			continue
+		}
+		probes := countLines(j.run.Incidents, nodelog.Probed+s.Name, notice)
+		if probes > 0 && probes >= countLines(j.run.Incidents, nodelog.Died+s.Name, notice) {
+			return s.Name
+		}
+	}
+	return ""
+}
+
+// countLines returns how often a line was logged at about the time of an incident, by its node.
+func countLines(all []record.Incident, line string, around record.Incident) (n int) {
+	for _, i := range all {
+		if i.Kind == record.IncidentLogged && len(i.Log) > 0 && i.Log[0] == line && coincide(i, around) {
+			n += 1 + i.Repeats
+		}
+	}
+	return n
 }
 
 // withoutParentSignals removes the signals that parents sent to their children, and the notices of the resulting
@@ -78,14 +104,7 @@ func namesSender(line string) bool {
 // signal at that time: the child may have survived.
 func withoutParentSignals(lines []record.Incident) []record.Incident {
 	all := slices.Clone(lines)
-	count := func(line string, around record.Incident) (n int) {
-		for _, i := range all {
-			if i.Log[0] == line && coincide(i, around) {
-				n += 1 + i.Repeats
-			}
-		}
-		return n
-	}
+	count := func(line string, around record.Incident) int { return countLines(all, line, around) }
 	sent := map[string]int{} // by node and signal: signals minus deaths
 	for _, i := range all {
 		if name, is := strings.CutPrefix(i.Log[0], nodelog.ParentSent); is {
@@ -95,7 +114,7 @@ func withoutParentSignals(lines []record.Incident) []record.Incident {
 		}
 	}
 	return slices.DeleteFunc(lines, func(i record.Incident) bool {
-		return namesSender(i.Log[0]) ||
+		return qualifiesDeath(i.Log[0]) ||
 			slices.ContainsFunc(nodelog.Signals, func(s nodelog.Signal) bool {
 				if !mayShowSignal(i.Log[0], s) || count(nodelog.Raised+s.Name, i) > 0 {
 					return false

@@ -60,6 +60,10 @@ func TestCrashOfAChildProcess(t *testing.T) {
 		"and both survived":      {serving().logs(11, sent).logs(11, raised), ""},
 		"or did so long ago":     {serving().logs(3, sent).logs(11, abort), "logged-crash"},
 		"or sent another signal": {serving().logs(11, sent).logs(11, segv), "logged-crash"},
+		"a probe of the CPU": {serving().logs(11, nodelog.Probed+"SIGILL").logs(11, nodelog.Died+"SIGILL").
+			logs(11, "Illegal instruction (core dumped)"), ""},
+		"another probe":          {serving().logs(11, nodelog.Probed+"SIGSEGV").logs(11, segv), "inconclusive"},
+		"just after a probe":     {serving().logs(11, nodelog.Probed+"SIGSEGV").logs(11, segv).logs(12, segv), "logged-crash"},
 		"on a full disk":         {serving().files(10, faultspec.FilesRefused).logs(11, abort), "disk-error-log"},
 		"which is no segfault":   {serving().files(10, faultspec.FilesRefused).logs(11, segv), "inconclusive"},
 		"beyond the clock limit": {skewed(1).logs(11, abort), "inconclusive"},

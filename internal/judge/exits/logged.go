@@ -96,6 +96,14 @@ func (j judge) logLine(i record.Incident) ruling {
 			i.Log[0])
 		return found
 	}
+	var probe string
+	if served && !d.broken {
+		probe = j.probeSignal(i)
+	}
+	if probe == "SIGILL" {
+		found.reason = remark("A process of %s died of SIGILL before its server listened, as a probe of the CPU does.", i.Node)
+		return found
+	}
 	symptom.Unsound = d.unsound()
 	if excuse, ok := j.run.Excuse(symptom); ok {
 		found.excuse, found.reason = excuse, remark("The log of %s reports a failure that was not counted, because %s "+
@@ -114,6 +122,9 @@ func (j judge) logLine(i record.Incident) ruling {
 	switch damage := j.damage(i.Node, symptom.Span()); {
 	case j.afterRefusedWrites(symptom) != "":
 		assessed = doubted(doubt.RefusedWrites, j.afterRefusedWrites(symptom))
+	case probe != "":
+		assessed = doubted(doubt.StartProbe, " The server was not listening yet. If the start script provokes this on "+
+			"purpose, handle the signal there, or run that step before the test.")
 	case d.denied:
 		assessed = doubted(doubt.MachineResources, " It leaks that resource, or the machine lacks it.")
 	case isAbort(d.said.Status) && !j.NoClockGuard && j.beyondClockLimit(i):

@@ -169,7 +169,7 @@ func (l *Logs) search(name string, template record.Incident) error {
 		if offset == 0 && strings.HasPrefix(line, cluster.UnreadableLog) {
 			m.Kind = record.IncidentUnreadableLog
 		} else if !broken && !isUnmistakable(line) && !isSignalNotice(line) &&
-			!namesSender(line) || l.isCopy(name, line) {
+			!qualifiesDeath(line) || l.isCopy(name, line) {
 			if len(line) == len(lines.Bytes()) && len(line) < maxLogLine {
 				break // the rest of the line may still match
 			}

@@ -179,6 +179,9 @@ func (e *explorer) reviewOne(ctx context.Context, t *trial) (settled bool, err e
 			return false, err
 		}
 	}
+	if err := e.inferWrites(ctx, t); err != nil {
+		return false, err
+	}
 	if !e.controls.passedEarly {
 		if e.controls.passedEarly, err = e.controlEarly(ctx); !e.controls.passedEarly {
 			return false, err

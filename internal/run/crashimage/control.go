@@ -145,6 +145,16 @@ func (e *explorer) traceUses(ctx context.Context, of *trial) error {
 	return t.err
 }
 
+// inferWrites learns of the outside files of nodes that were not watched, from one traced start.
+func (e *explorer) inferWrites(ctx context.Context, t *trial) error {
+	if _, watched := e.Environment.OutsideWrites(); watched || e.controls.traced {
+		return nil
+	}
+	err := e.traceUses(ctx, t)
+	e.written = imagetrial.State(e.outsideWrites())
+	return err
+}
+
 // A selection returns the directories of those writes that an image may lack or contradict.
 type selection func([]outside.Write) []string
 
@@ -159,6 +169,9 @@ func (e *explorer) controlWhole(ctx context.Context, latest time.Time, lacking s
 	t, err := e.control(ctx, e.shared, "", latest, 0)
 	if err != nil || t.problem == nil {
 		return err == nil && t.passed(), err
+	}
+	if err := e.inferWrites(ctx, t); err != nil {
+		return false, err
 	}
 	state := func() []string { return lacking(imagetrial.State(e.outsideWrites())) }
 	if len(state()) == 0 && len(lacking(e.outsideWrites())) > 0 {

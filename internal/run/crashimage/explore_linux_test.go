@@ -40,11 +40,25 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// unwatched is software whose writes coup must not watch.
+type unwatched struct{ cluster.Software }
+
+func (u unwatched) Process(l cluster.Launch) (cluster.Process, error) {
+	p, err := u.Software.Process(l)
+	p.WatchWrites = new(false)
+	return p, err
+}
+
 // exploreStore records a store while a client writes to it, without any fault. It then explores the images until a
 // failure is confirmed, or the counts are enough.
 func exploreStore(t *testing.T, behavior string, nodes int, enough func(checker.CrashImages) bool,
 	changes ...func(*Setup)) (Result, string) {
+	behavior, isUnwatched := strings.CutPrefix(behavior, "unwatched-")
 	dir, store := t.TempDir(), newStore(behavior, t.TempDir())
+	var software cluster.Software = store
+	if isUnwatched {
+		software = unwatched{store}
+	}
 	binary, err := os.Executable()
 	require.NoError(t, err)
 	s := Setup{Recording: &disktrace.Recording{Limit: disktrace.MaxTrace}, Coverage: new(crashpoint.Coverage),
@@ -57,7 +71,7 @@ func exploreStore(t *testing.T, behavior string, nodes int, enough func(checker.
 			return connection, connection.Client, err
 		}}
 	c, err := netns.Start(disktrace.NewContext(t.Context(), s.Recording),
-		cluster.Options{Nodes: nodes, Software: store, Binary: binary, LoseUnsynced: true, Dir: dir})
+		cluster.Options{Nodes: nodes, Software: software, Binary: binary, LoseUnsynced: true, Dir: dir})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, c.Close(context.Background())) }()
 	connection, client, _ := s.Connect(c.Nodes)
@@ -249,6 +263,16 @@ func TestImagesInNamespaces(t *testing.T) {
 		require.Contains(t, strings.Join(r.Notes, " "), ", outside {data}")
 		require.Empty(t, imagetrial.Doubts(r.Suspects))
 		require.False(t, r.Worthwhile)
+	})
+	t.Run("outside data of an unwatched store", func(t *testing.T) {
+		r, _ := exploreStore(t, "unwatched-outside", 1, nil)
+		require.Empty(t, r.Failures)
+		require.Contains(t, strings.Join(r.Notes, " "), ", outside {data}")
+		require.Empty(t, imagetrial.Doubts(r.Suspects))
+	})
+	t.Run("an outside log of an unwatched store", func(t *testing.T) {
+		r, _ := exploreStore(t, "unwatched-forgets-and-logs", 1, nil)
+		require.Len(t, r.Failures, 1, r.Notes)
 	})
 	t.Run("an outside file that no recovery reads", func(t *testing.T) {
 		r, _ := exploreStore(t, "forgets-and-logs", 1, nil)

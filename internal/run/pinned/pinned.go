@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 )
 
 var scriptExtensions = strings.Fields(".cjs .class .exs .jar .js .lua .mjs .php .pl .py .rb .sh .ts")
@@ -33,6 +34,7 @@ type Files struct {
 
 	mu    sync.Mutex
 	files []*file
+	used  time.Time // see FirstUse
 }
 
 type file struct {
@@ -145,13 +147,17 @@ func (f *Files) substitute(word string) string {
 	}
 	if word == named.copied {
 		f.linkSurroundings(named.path)
+		if f.used.IsZero() {
+			f.used = time.Now()
+		}
 	}
 	return word
 }
 
 // linkSurroundings makes the paths that a program derives from its own, such as ../lib, valid for its copy.
 func (f *Files) linkSurroundings(path string) {
-	for _, dir := range []string{filepath.Dir(path), filepath.Dir(filepath.Dir(path))} {
+	for dir := path; dir != filepath.Dir(dir); {
+		dir = filepath.Dir(dir)
 		entries, _ := os.ReadDir(dir) // the program reports a file that it lacks
 		for _, entry := range entries {
 			original := filepath.Join(dir, entry.Name())
@@ -193,6 +199,16 @@ func (f *Files) Replaces(path string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.ContainsFunc(f.files, func(one *file) bool { return one.path == path && one.replaces })
+}
+
+// FirstUse returns when [Files.Command] first substituted a copy, or the zero time. f may be nil.
+func (f *Files) FirstUse() time.Time {
+	if f == nil {
+		return time.Time{}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.used
 }
 
 type contextKey struct{}

@@ -43,3 +43,18 @@ func TestAChangedProgramIsReplacedByItsCopy(t *testing.T) {
 		require.NoFileExists(t, filepath.Join(beside, "settings"))
 	}
 }
+
+func TestACopyFindsFilesFarAboveIt(t *testing.T) {
+	project := t.TempDir()
+	script := filepath.Join(project, "a/b/c/start.sh")
+	require.NoError(t, os.MkdirAll(filepath.Dir(script), 0o755))
+	require.NoError(t, os.WriteFile(script, nil, 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(project, "server"), nil, 0o644))
+	files, err := Keep(filepath.Join(project, "results"), []string{script})
+	require.NoError(t, err)
+	require.NoError(t, os.Remove(script))
+	require.Zero(t, files.FirstUse())
+	copied, _ := files.Command(script, nil)
+	require.NotZero(t, files.FirstUse())
+	require.FileExists(t, filepath.Join(copied, "../../../../server"))
+}

@@ -68,6 +68,8 @@ type Info struct {
 	ImageSuspects []imagetrial.Suspect `json:"image_suspects,omitempty"`
 	// Inherited lists the directories outside {data} that hold the state of the cluster whose search this run continues.
 	Inherited []string `json:"inherited,omitempty"`
+	// CopiedProgram is when a soak first started its copy of a changed program, if that was during this run.
+	CopiedProgram time.Duration `json:"copied_program_ns,omitempty"`
 	// LogSizes holds, by fault ID and path, the length of each node's log once the fault had been injected. It is empty
 	// if the logs are only collected at the end.
 	LogSizes map[int]map[string]int64 `json:"log_sizes,omitempty"`

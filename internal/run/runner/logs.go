@@ -154,8 +154,11 @@ func (r *running) finishLogs() (n int) {
 	if r.cluster != nil && r.cluster.Environment() != "memory" { // its nodes have neither processes nor log files
 		r.info.Scope.Note(nodelog.Gaps(os.DirFS(r.logs.dir))...)
 		if len(r.info.Check.Processes.Patterns.Broken) > len(systems.CommonExitPatterns().Broken) {
-			r.info.Scope.Note(nodelog.BufferGaps(os.DirFS(r.logs.dir))...)
+			r.info.Scope.Note(nodelog.Unflushed)
 		}
+	}
+	if c, ok := r.cluster.(interface{ Unseen() []string }); ok {
+		r.info.Scope.Note(c.Unseen()...)
 	}
 	var now time.Duration
 	if !r.clock.IsZero() {

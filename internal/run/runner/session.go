@@ -16,6 +16,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/judge/exits"
 	"coup/internal/nodelog"
+	"coup/internal/run/pinned"
 	"coup/internal/run/rundir"
 	"coup/nemesis"
 	"coup/systems"
@@ -33,13 +34,14 @@ type Session struct {
 	servers map[history.F][]string
 	// stoppedCleanly is true once a node has stopped cleanly on its signal.
 	stoppedCleanly bool
+	program        *pinned.Files // may be nil
 }
 
 // StartSession starts a cluster whose logs go to dir. info describes the session as a whole. If the cluster does not
 // start, Started returns false and Close reports why.
 func StartSession(ctx context.Context, s Setup, info rundir.Info, dir string) *Session {
 	base := &running{Setup: s, info: info, dir: dir}
-	return &Session{base: base, nodes: base.startNodes(ctx)}
+	return &Session{base: base, nodes: base.startNodes(ctx), program: pinned.FromContext(ctx)}
 }
 
 // Started reports whether the cluster is usable.
@@ -87,6 +89,7 @@ func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, ea
 	r.reportCrashPoints(killCtx)
 	r.collect(killCtx, false)
 	r.finishLogs()
+	r.info.CopiedProgram = max(0, s.program.FirstUse().Sub(r.clock))
 	s.base.crash.damaged, s.past = nil, info.Check.Processes.After(r.phases.evidence(), names(r.cluster))
 	if err := r.Run.Close(); err != nil {
 		r.problem("The window's files could not be written: %v.", err)

@@ -15,6 +15,8 @@ type Death struct {
 	At    time.Time `json:"at"`
 	Exit  string    `json:"exit"`          // "exit status 2", "signal: segmentation fault", ...
 	Log   []string  `json:"log,omitempty"` // its output since its last start, or the tail of that output
+	// LogFiles holds the same for each of its log files, the one that was written last first.
+	LogFiles [][]string `json:"log_files,omitempty"`
 	// Stopped is true if a third party stopped the node through the environment, as when a test limits the lifetime of
 	// its containers.
 	Stopped bool `json:"stopped,omitempty"`

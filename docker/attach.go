@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -141,6 +140,7 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 			t := a.Options.Software.Traits()
 			n.parts = append(n.parts, &part{instance{engine: a.client, pool: a.pool, node: n.id, id: p.ID, onExit: a.Died,
 				port: t.ServingPort(), parentRestartTime: t.ParentRestartTime(), runDir: a.Options.Dir,
+				logName: containerName(strings.TrimPrefix(p.Name, "/")) + ".log", logSince: a.begun,
 				server: &atomic.Pointer[string]{}}, strings.TrimPrefix(p.Name, "/")})
 		}
 		for _, p := range n.parts {
@@ -435,15 +435,15 @@ func (n *guest) Command(words, environment []string) func(context.Context) (stri
 }
 
 // Collect implements nodes.Host. It copies the containers' logs since the start of the run, but never their data.
-func (n *guest) Collect(ctx context.Context, dir string, _ bool) error {
+func (n *guest) Collect(ctx context.Context, _ string, _ bool) error {
 	var failures []error
 	for _, p := range n.parts {
-		if err := p.keepLog(ctx, filepath.Join(dir, containerName(p.name)+".log"), n.cluster.begun); err != nil {
+		if err := p.flushLogs(ctx); err != nil {
 			failures = append(failures, fmt.Errorf("%s: %w", p.name, err))
 		}
 	}
 	return errors.Join(failures...)
 }
 
-// KeepsLogsRemotely tells the runner that the logs reach the run's directory only through Collect.
+// KeepsLogsRemotely tells the runner that the logs are complete only after Collect.
 func (*attached) KeepsLogsRemotely() {}

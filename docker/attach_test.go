@@ -19,6 +19,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"coup/cluster"
+	"coup/internal/nodelog"
 	"coup/internal/testing/fakenode"
 )
 
@@ -263,8 +264,7 @@ func TestUnreadableLogInDocker(t *testing.T) {
 		ask(t, c.Nodes()[0])
 		require.NoError(t, c.Collect(t.Context(), false))
 		dir := c.(killable).lasting.(*attached).Options.Dir
-		log, err := os.ReadFile(filepath.Join(dir, "nodes/n1", containerName(name)+".log"))
-		require.NoError(t, err)
+		log, _ := os.ReadFile(filepath.Join(dir, "nodes/n1", nodelog.LostFile))
 		require.Equal(t, mute, strings.HasPrefix(string(log), cluster.UnreadableLog), string(log))
 		require.NoError(t, c.Close(t.Context()))
 	}

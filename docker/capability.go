@@ -249,7 +249,7 @@ func (t *trial) awaitNode(ctx context.Context) error {
 		}
 		if process.Sleep(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("a container was started, but does not respond: %w; its output: %s", err,
-				lastLines(t.ended, t.client, t.node.id, 0))
+				lastLines(t.ended, t.client, t.node.id))
 		}
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
@@ -304,6 +303,10 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 	if err := n.adoptStopSignal(ctx); err != nil {
 		return err
 	}
+	n.logName = "node.log"
+	if n.made > 1 {
+		n.logName = fmt.Sprintf("node-%d.log", n.made)
+	}
 	return n.writeFiles(ctx, p.Files)
 }
 
@@ -391,15 +394,11 @@ func (n *node) Collect(ctx context.Context, dir string, data bool) error {
 	if n.id == "" {
 		return nil // it was collected when its disk was emptied
 	}
-	name := "node.log"
-	if n.made > 1 {
-		name = fmt.Sprintf("node-%d.log", n.made)
-	}
-	if err := n.keepLog(ctx, filepath.Join(dir, name), time.Time{}); err != nil {
+	if err := n.flushLogs(ctx); err != nil {
 		return err
 	}
 	return n.collectFiles(ctx, dir, data)
 }
 
-// KeepsLogsRemotely tells the runner that the logs reach the run's directory only through Collect.
+// KeepsLogsRemotely tells the runner that the logs are complete only after Collect.
 func (*containers) KeepsLogsRemotely() {}

@@ -7,101 +7,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
-	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/client"
 
-	"coup/cluster"
 	"coup/cluster/disk"
-	"coup/internal/process"
 )
-
-// logs copies a container's standard output and standard error to w.
-func logs(ctx context.Context, c *client.Client, container string, o client.ContainerLogsOptions, w io.Writer) error {
-	o.ShowStdout, o.ShowStderr = true, true
-	written, err := c.ContainerLogs(ctx, container, o)
-	if err != nil {
-		return err
-	}
-	defer written.Close()
-	_, err = stdcopy.StdCopy(w, w, written)
-	return err
-}
-
-// keepLog saves a container's log to a file. If since is not zero, it omits earlier output.
-func (b *instance) keepLog(ctx context.Context, file string, since time.Time) error {
-	if b.life != nil && b.life.logs != nil {
-		b.life.logs.Flush(true)
-	}
-	o := client.ContainerLogsOptions{Tail: "all"}
-	since = b.copied.begin(file, since)
-	if !since.IsZero() {
-		o.Since = strconv.FormatInt(since.Unix(), 10)
-	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		return err
-	}
-	// A failed read must not destroy the log that was saved before.
-	log, err := os.Create(file + ".partial")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(log.Name())
-	err = logs(ctx, b.engine, b.id, o, log)
-	// Some log drivers forward or discard the log, and cannot read it back.
-	if err != nil && strings.Contains(err.Error(), "does not support reading") {
-		_, err = fmt.Fprintf(log, "%s%v\n", cluster.UnreadableLog, err)
-	}
-	if err = errors.Join(err, log.Close()); err != nil {
-		return err
-	}
-	b.copied.finish(log.Name(), file)
-	return os.Rename(log.Name(), file)
-}
-
-// A logCopy describes the latest copy of a container's log. A soak copies the log after each window, and shortens
-// a long copy. Later copies then omit the old lines too, so that they do not take longer and longer.
-type logCopy struct {
-	file      string
-	size      int64
-	at, since time.Time
-}
-
-// logOverlap is how much of a shortened copy the next one repeats.
-const logOverlap = 10 * time.Minute
-
-// begin returns the time from which to copy the log, which is since at the earliest.
-func (c *logCopy) begin(file string, since time.Time) time.Time {
-	if info, err := os.Stat(file); err == nil && file == c.file && info.Size() < c.size {
-		c.since = c.at.Add(-logOverlap)
-	}
-	if c.since.After(since) {
-		return c.since
-	}
-	return since
-}
-
-// finish notes that the file written is about to become the given file.
-func (c *logCopy) finish(written, file string) {
-	if info, err := os.Stat(written); err == nil {
-		c.file, c.size, c.at = file, info.Size(), time.Now()
-	}
-}
-
-// lastLines returns the last lines that a container logged since a Unix time in seconds. They are enough for the stack
-// traces of many threads. It ignores read errors.
-func lastLines(ctx context.Context, c *client.Client, container string, since int64) []string {
-	text := process.Tail{Size: process.MaxOutput}
-	_ = logs(ctx, c, container, client.ContainerLogsOptions{Tail: "20000", Since: strconv.FormatInt(since, 10)}, &text)
-	return strings.Split(strings.TrimSpace(text.String()), "\n")
-}
 
 // download copies a directory out of a container.
 func download(ctx context.Context, c *client.Client, container, source, target string) error {

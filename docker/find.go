@@ -123,7 +123,7 @@ func explainExit(ctx context.Context, c *client.Client, a cluster.Attachment, no
 	if a.Project != "" || a.Compose != "" {
 		text += " " + nodesAdvice
 	}
-	output := strings.Join(lastLines(ctx, c, node.ID, 0), "\n")
+	output := strings.Join(lastLines(ctx, c, node.ID), "\n")
 	return fmt.Errorf("docker: %s It exited with %s. Last log lines: %s", text, exitText(node.State.ExitCode),
 		cluster.SummarizeOutput(output))
 }

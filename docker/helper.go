@@ -92,7 +92,7 @@ func (r *run) startHelper(ctx context.Context, o client.ContainerCreateOptions, 
 		return nil, err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("docker: %s: %w; it printed: %s", o.Name, err, lastLines(ctx, c, id, 0))
+		return nil, fmt.Errorf("docker: %s: %w; it printed: %s", o.Name, err, lastLines(ctx, c, id))
 	}
 	return h, nil
 }

@@ -39,9 +39,11 @@ type instance struct {
 	life   *execution   // nil before the first start
 	time   *clockHelper // the latest clock helper; nil if none was needed
 	// volumes is nil unless the container uses the disk server.
-	volumes *volumes
-	copied  logCopy
-	runDir  string // the directory of the run
+	volumes  *volumes
+	log      *logFollower // nil before the first start
+	logName  string       // the source of its output; see nodelog.Entry
+	logSince time.Time    // from when the output matters; zero if coup has created the container
+	runDir   string       // the directory of the run
 }
 
 // An execution is one execution of a container, from its start to its exit.
@@ -82,6 +84,7 @@ func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluste
 	if found, err := inspect(ctx, b.engine, id); err == nil {
 		l.pid = localPID(found)
 	}
+	b.followLog(ctx)
 	l.logs = b.recordLogs(ctx, l, begun)
 	b.life = l
 	seen := *b
@@ -104,9 +107,10 @@ func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluste
 			if restartedBy(found) != "" {
 				code = exitOf(ctx, b.engine, id, begun, code)
 			}
+			log, files := seen.log.recent(ctx, begun)
 			died(cluster.Death{Node: b.node, Life: before, Began: begun, At: time.Now(), Exit: exitText(code),
 				Told: stopRequested, Killed: explainOOMKill(found), Again: restartedBy(found),
-				Log: lastLines(ctx, b.engine, id, begun.Unix())})
+				Log: log, LogFiles: files})
 		}
 		l.code = code
 		close(l.ended)

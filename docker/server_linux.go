@@ -27,6 +27,7 @@ func (b *instance) watch(ctx context.Context, l *execution, begun time.Time) {
 		return
 	}
 	first := found.State.Pid
+	var files [][]string // of the latest exit
 	tree.Served{
 		First: first, Program: first, Port: b.port, Command: b.server, ParentRestartTime: b.parentRestartTime,
 		Processes: func() ([]tree.Process, error) { return tree.Below(first) },
@@ -40,13 +41,15 @@ func (b *instance) watch(ctx context.Context, l *execution, begun time.Time) {
 		},
 		Listens: l.logs.Listening,
 		Stopped: func() bool { return l.killed.Load() || l.stopped.Load() },
-		Wrote: func() []string {
-			wrote := lastLines(ctx, b.engine, found.ID, begun.Unix())
+		Wrote: func() (wrote []string) {
+			l.logs.Flush(true)
+			wrote, files = b.log.recent(ctx, begun)
 			begun = time.Now()
 			return wrote
 		},
 		Died: func(d cluster.Death) {
 			d.Node, d.Life = b.node, b.starts
+			d.LogFiles = files
 			b.onExit(d)
 		},
 	}.Watch()
@@ -76,9 +79,9 @@ func (b *instance) recordLogs(ctx context.Context, l *execution, begun time.Time
 		}
 	}
 	processes := func() []string { return tree.Dirs(tree.Below(found.State.Pid)) }
-	logs := nodelog.NewRecorder(filepath.Join(b.runDir, "nodes", b.node), begun, volumes...)
+	logs := nodelog.NewRecorder(filepath.Join(b.runDir, "nodes", b.node), b.starts+1, begun, volumes...)
 	if b.port != 0 {
-		logs.Starting(b.starts == 0)
+		logs.Starting()
 	}
 	logs.Watch(procwatch.Attach(found.State.Pid, func() (pids []int) {
 		for _, dir := range processes() {

@@ -14,6 +14,7 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/internal/campaign/exactreplay/simproc"
+	"coup/internal/nodelog"
 )
 
 const (
@@ -71,7 +72,7 @@ func (m *machine) Start(_ context.Context, launch cluster.Launch) error {
 	if err := os.MkdirAll(launch.Data, 0o755); err != nil {
 		return err
 	}
-	log, err := os.OpenFile(filepath.Join(launch.Kept, "node.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	log, err := nodelog.Open(launch.Kept, "node.log", 0)
 	if err != nil {
 		return err
 	}

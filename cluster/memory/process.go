@@ -20,6 +20,7 @@ import (
 	disks "coup/cluster/disk"
 	"coup/host"
 	"coup/internal/campaign/exactreplay/simproc"
+	"coup/internal/nodelog"
 )
 
 // A process is one incarnation of a node, from its start to its death. It is the [host.Host] that the node sees.
@@ -32,7 +33,7 @@ type process struct {
 	disk       *Disk
 	clock      *clock
 	goroutines *simproc.Process // nil without the patched runtime
-	log        *os.File
+	log        *nodelog.Writer
 	logStart   disks.Mark // the end of the output of earlier processes
 
 	dead, paused atomic.Bool

@@ -20,7 +20,6 @@ import (
 	"coup/cluster/packet"
 	"coup/cluster/relay"
 	"coup/cluster/rpc"
-	"coup/cluster/tree"
 )
 
 // An agent manages the node on one machine on behalf of coup.
@@ -37,7 +36,8 @@ type agent struct {
 	ours atomic.Pointer[faultnode.Node] // the same node, or nil if it is a guest
 	work string                         // its working directory; empty for the agent's
 
-	server atomic.Pointer[string] // see tree.Life
+	server    atomic.Pointer[string] // see tree.Life
+	collected sync.Map               // by path, how many bytes of each log coup has fetched
 }
 
 // serve runs the agent process. It returns when coup disconnects, or on SIGTERM or SIGINT.
@@ -50,7 +50,7 @@ func serve(directory string) error {
 		return err
 	}
 	defer a.end()
-	go boundLog(ctx, filepath.Join(directory, keptDir, tree.LogFile))
+	go a.boundLogs(ctx)
 	handler := a.handler()
 	fmt.Println(lineReady)
 	return relay.ServeHTTP(ctx, handler, a.about.Address)

@@ -21,13 +21,37 @@ import (
 // from filling the disk.
 const maxLogSize = 100 << 20
 
-func boundLog(ctx context.Context, path string) {
+// boundLogs shortens the node's logs until ctx is done, and records if that drops lines that coup has not collected.
+func (a *agent) boundLogs(ctx context.Context) {
+	dir := filepath.Join(a.directory, keptDir)
 	for tick := time.Tick(time.Minute); ctx.Err() == nil; <-tick {
-		further, _ := filepath.Glob(filepath.Join(filepath.Dir(path), nodelog.Dir, "*.log"))
-		for _, log := range append(further, path) {
-			_ = disk.Shorten(log, maxLogSize) // the log may not exist yet
+		for log, size := range a.logSizes() {
+			if size <= maxLogSize || nodelog.Shorten(log, maxLogSize) != nil {
+				continue
+			}
+			stored, _ := a.collected.Load(log)
+			collected, _ := stored.(int64)
+			collected -= size - maxLogSize/2
+			a.collected.Store(log, max(0, collected))
+			if collected < 0 {
+				nodelog.Lost(dir, "%s exceeded %d MiB before it was collected", filepath.Base(log), maxLogSize>>20)
+			}
+		}
+		_ = nodelog.Shorten(filepath.Join(dir, nodelog.StreamFile), maxLogSize) // it may not exist yet
+	}
+}
+
+// logSizes returns the sizes of the node's plain logs by path.
+func (a *agent) logSizes() map[string]int64 {
+	dir := filepath.Join(a.directory, keptDir)
+	sizes := map[string]int64{}
+	further, _ := filepath.Glob(filepath.Join(dir, nodelog.Dir, "*.log"))
+	for _, log := range append(further, filepath.Join(dir, tree.LogFile)) {
+		if info, err := os.Stat(log); err == nil {
+			sizes[log] = info.Size()
 		}
 	}
+	return sizes
 }
 
 func (a *agent) Has(_ context.Context, path string) (bool, error) {
@@ -58,12 +82,17 @@ func keepFile(path string, content io.Reader) error {
 func (a *agent) collect(w io.Writer, data bool) error {
 	_ = a.with(func(o occupant) error {
 		if g, runs := o.(*guest); runs {
-			return g.keepLog(filepath.Join(a.directory, keptDir, tree.LogFile))
+			if err := g.keepLog(filepath.Join(a.directory, keptDir, tree.LogFile)); err != nil {
+				nodelog.Lost(filepath.Join(a.directory, keptDir), "%v", err)
+			}
 		}
 		return nil
 	})
 	if n := a.ours.Load(); n != nil {
 		n.FlushLogs(true)
+	}
+	for log, size := range a.logSizes() {
+		a.collected.Store(log, size)
 	}
 	small, err := gzip.NewWriterLevel(w, gzip.BestSpeed)
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"coup/internal/nodelog"
 )
 
 // pipeBytes is how much a node can log without waiting for coup.
@@ -16,7 +18,7 @@ const pipeBytes = 256 << 10
 // An output copies what a node prints to its log. The node gets a pipe and not the file, because a script that
 // redirects to /dev/stderr would truncate the file, and erase the crashes in it.
 type output struct {
-	log     *os.File
+	log     *nodelog.Writer
 	streams []stream
 	// stdout and stderr are the files for the node. The copying ends when all their holders have closed them.
 	stdout, stderr *os.File
@@ -33,8 +35,8 @@ type stream struct {
 
 // openOutput begins to copy. If lineBuffered is set, stdout is a terminal where the machine has one, because most
 // runtimes hold back what they print to anything else.
-func openOutput(path string, lineBuffered bool) (*output, error) {
-	log, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+func openOutput(dir string, start int, lineBuffered bool) (*output, error) {
+	log, err := nodelog.Open(dir, LogFile, start)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +103,7 @@ func (o *output) move(fd uintptr, terminal bool) (int, error) {
 		if terminal {
 			text = colors.ReplaceAll(text, nil)
 		}
-		_, _ = o.log.Write(text) // on a full disk, the run's own records fail too
+		_, _ = o.log.Write(text) // it records a failure
 	}
 	return n, err
 }

@@ -14,7 +14,7 @@ import (
 // logOf returns the log of a shell script.
 func logOf(t *testing.T, lineBuffered bool, text string) string {
 	path := filepath.Join(t.TempDir(), LogFile)
-	output, err := openOutput(path, lineBuffered)
+	output, err := openOutput(filepath.Dir(path), 1, lineBuffered)
 	require.NoError(t, err)
 	defer output.release()
 	script := exec.Command("sh", "-c", text)

@@ -112,8 +112,7 @@ func Start(l Life) (*Tree, error) {
 			return nil, err
 		}
 	}
-	path := filepath.Join(l.Kept, LogFile)
-	output, err := openOutput(path, l.LineBuffered)
+	output, err := openOutput(l.Kept, l.Before+1, l.LineBuffered)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +120,6 @@ func Start(l Life) (*Tree, error) {
 	if l.Logging != nil {
 		l.Logging(output.flush)
 	}
-	before := disk.End(path)
 	command := exec.Command(l.Program, l.Arguments...)
 	command.Dir = l.Dir
 	if command.Env = append(command.Environ(), nodelog.Unbuffered); l.LineBuffered {
@@ -131,9 +129,9 @@ func Start(l Life) (*Tree, error) {
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: l.AtItsEnd}
 	p := &Tree{life: l, output: output, done: make(chan struct{})}
 	began, kills := time.Now(), memoryKills()
-	p.logs = nodelog.NewRecorder(l.Kept, began, l.ownDirs()...)
+	p.logs = nodelog.NewRecorder(l.Kept, l.Before+1, began, l.ownDirs()...)
 	if l.Port != 0 {
-		p.logs.Starting(l.Before == 0)
+		p.logs.Starting()
 	}
 	err = l.In(func() (err error) {
 		start := func() { p.Node, err = pid1.StartWatched(command, l.Before, l.Mount, l.watchLogs(p.logs)) }
@@ -164,25 +162,27 @@ func Start(l Life) (*Tree, error) {
 			}
 		}
 		status, byItself := p.Wait()
-		output.flush()
 		p.logs.Close()
+		output.flush()
+		output.log.EndLine()
 		p.exit = exitText(status)
 		killed := p.killed.Load() && !byItself
 		stopRequested := p.stopped.Load()
 		p.cleanExit = stopRequested && l.Process.Stop.IsCleanExit(codeOf(status))
 		if !killed && !p.cleanExit {
+			log, files := nodelog.Recent(l.Kept, LogFile, began)
 			l.Died(cluster.Death{Node: l.Node, Life: l.Before, Began: began, At: time.Now(), Exit: p.exit,
-				Told: stopRequested, Killed: explainOOMKill(p.exit, kills), Log: disk.Lines(path, before)})
+				Told: stopRequested, Killed: explainOOMKill(p.exit, kills), Log: log, LogFiles: files})
 		}
 	}()
 	if l.Port != 0 {
-		p.watching.Go(func() { p.watch(path, before) })
+		p.watching.Go(func() { p.watch(began) })
 	}
 	return p, nil
 }
 
 // watch reports servers that exit while the node keeps running. If the server is not restarted, watch kills the node.
-func (p *Tree) watch(log string, before disk.Mark) {
+func (p *Tree) watch(since time.Time) {
 	own, err := p.program()
 	if err != nil {
 		p.logs.Listening()
@@ -190,14 +190,17 @@ func (p *Tree) watch(log string, before disk.Mark) {
 	}
 	program, _ := strconv.Atoi(filepath.Base(own))
 	over := func() bool { return p.Dead() || p.killed.Load() || p.stopped.Load() }
+	var files [][]string // of the latest exit
 	Served{
 		First: p.Pid, Program: program, Port: p.life.Port, Command: p.life.Server, Processes: p.Processes,
 		Over: over, Stopped: func() bool { return p.killed.Load() || p.stopped.Load() },
 		ParentRestartTime: p.life.ParentRestartTime, Saw: p.sighting.Store, Listens: p.logs.Listening,
-		Wrote: func() []string {
-			p.output.flush()
-			wrote := disk.Lines(log, before)
-			before = disk.End(log)
+		Wrote: func() (wrote []string) {
+			p.FlushLogs(true)
+			p.output.log.EndLine()
+			now := time.Now()
+			wrote, files = nodelog.Recent(p.life.Kept, LogFile, since)
+			since = now
 			return wrote
 		},
 		Died: func(d cluster.Death) {
@@ -207,6 +210,7 @@ func (p *Tree) watch(log string, before disk.Mark) {
 				_ = p.Kill(ctx) // it may have exited in the meantime
 			}
 			d.Node, d.Life = p.life.Node, p.life.Before
+			d.LogFiles = files
 			p.life.Died(d)
 		},
 	}.Watch()

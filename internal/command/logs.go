@@ -57,7 +57,8 @@ report. Lines from the named nodes are marked, and --only hides the other nodes.
 			}
 			from, to := middle-around, middle+around
 			if !cmd.Flags().Changed("at") {
-				from, to = 0, checker.Never
+				from = min(0, info.Started.Sub(info.LogClock()))
+				to = checker.Never
 			}
 			lines, untimed, err := rundir.Logs(dir, info, from, to)
 			if err != nil {
@@ -124,6 +125,9 @@ func printLogs(t *terminal.Terminal, logged, events []rundir.Line, marked []stri
 			mark = ">"
 		case only && len(marked) > 0:
 			continue
+		}
+		if l.File != "" {
+			l.Text = "[" + l.File + "] " + l.Text
 		}
 		text := fmt.Sprintf("%s %9.3fs  %-6s %s", mark, l.At.Seconds(), format.OneLine(l.Node), format.OneLine(l.Text))
 		if color != "" {

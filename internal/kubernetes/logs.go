@@ -3,11 +3,9 @@ package kubernetes
 import (
 	"bufio"
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"net/url"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,6 +15,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/kubernetes/kubeapi"
+	"coup/internal/nodelog"
 	"coup/internal/process"
 )
 
@@ -35,15 +34,7 @@ func newLogFiles(run, node string) *logFiles {
 func (f *logFiles) append(name, text string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	err := os.MkdirAll(f.dir, 0o755)
-	if err == nil {
-		var file *os.File
-		if file, err = os.OpenFile(filepath.Join(f.dir, name), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644); err == nil {
-			_, err = file.WriteString(text)
-			err = errors.Join(err, file.Close())
-		}
-	}
-	f.failure = cmp.Or(f.failure, err)
+	f.failure = cmp.Or(f.failure, nodelog.Append(f.dir, name, 0, text))
 }
 
 func (f *logFiles) err() error {

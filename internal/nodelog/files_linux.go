@@ -2,7 +2,10 @@ package nodelog
 
 import (
 	"bytes"
+	"errors"
 	"io/fs"
+	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,8 +18,10 @@ import (
 )
 
 const (
-	maxOpen     = 128    // files of a node that are followed at a time
-	maxEntries  = 20_000 // that one search visits below a root
+	maxOpen     = 1024   // files of a node that are followed at a time
+	maxSilent   = 128    // beyond this many, a file is followed only once it holds text
+	maxEntries  = 20_000 // that a periodic search visits below a root
+	allEntries  = math.MaxInt
 	chunkBytes  = 64 << 10
 	anchorBytes = 64
 	nameBytes   = 200
@@ -31,6 +36,9 @@ type follower struct {
 	open     map[fileID]*source
 	// announced holds the logs that the node has opened since the last search, and their sizes before that.
 	announced map[string]int64
+	waiting   map[fileID]int64 // the files that are not followed yet, and the offset at which they would be
+	start     int              // as in Entry
+	lossy     bool             // it has recorded a loss
 	buffer    []byte
 }
 
@@ -41,10 +49,14 @@ type fileID struct {
 
 // A source is a log file of the node.
 type source struct {
-	file   *os.File
-	name   string // of its copy
-	offset int64
-	anchor []byte // the bytes before the offset, which change if the file is written again
+	file     *os.File
+	id       fileID
+	path     string  // at which it was found; empty once it has been rotated
+	name     string  // within its root
+	copied   *Writer // nil until it has text
+	messages bool    // some of that text was meant for people
+	offset   int64
+	anchor   []byte // the bytes before the offset, which change if the file is written again
 }
 
 var (
@@ -70,13 +82,15 @@ func isLogName(path string) bool {
 
 // discover finds the log files below the roots, and those that the processes have open. processes are directories in
 // /proc.
-func (f *follower) discover(processes []string) {
+func (f *follower) discover(processes []string, entries int) {
 	f.addAnnounced()
 	for _, root := range f.roots {
-		left := maxEntries
+		left := entries
 		_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error { // files come and go
 			if name := strings.TrimPrefix(path, root); err == nil && entry.Type().IsRegular() && isLogName(name) {
-				f.add(path, name, f.searched)
+				if s := f.add(path, name, f.searched); s != nil && f.searched {
+					f.addRotated(s)
+				}
 			}
 			if left--; left == 0 {
 				return fs.SkipAll
@@ -154,24 +168,61 @@ func (f *follower) add(path, name string, isNew bool) *source {
 	var info unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &info)
 	id := fileID{info.Dev_major, info.Dev_minor, info.Ino}
-	if err != nil || info.Mode&unix.S_IFMT != unix.S_IFREG || f.open[id] != nil || len(f.open) == maxOpen {
+	if err != nil || info.Mode&unix.S_IFMT != unix.S_IFREG || f.open[id] != nil {
 		return nil
 	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil
-	}
-	name = strings.ReplaceAll(strings.TrimSuffix(name, ".log"), "/", "-")
-	s := &source{file: file, name: "file" + strings.ToValidUTF8(name[max(0, len(name)-nameBytes):], "") + ".log"}
 	if info.Mask&unix.STATX_BTIME != 0 {
 		const tick = 10 * time.Millisecond // by which the kernel's timestamps lag
 		age := f.since.Sub(time.Unix(info.Btime.Sec, int64(info.Btime.Nsec)))
 		isNew = age < 0 || f.searched && age < tick
 	}
-	if f.open[id] = s; !isNew {
-		s.seek(int64(info.Size))
+	offset, waited := f.waiting[id]
+	if !waited && !isNew {
+		offset = int64(info.Size)
 	}
+	f.waiting[id] = offset
+	if len(f.open) >= maxSilent && offset == int64(info.Size) {
+		return nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.ESRCH) && offset < int64(info.Size) {
+			f.lose("%v", err)
+		}
+		return nil
+	}
+	s := &source{file: file, id: id, path: path, name: name}
+	if !f.admits(s, int64(info.Size)) {
+		_ = file.Close()
+		return nil
+	}
+	delete(f.waiting, id)
+	f.open[id] = s
+	s.seek(offset)
 	return s
+}
+
+// admits reports whether there is room to follow a file. Binary segments must not crowd out a log.
+func (f *follower) admits(s *source, size int64) bool {
+	if len(f.open) < maxSilent {
+		return true
+	}
+	s.seek(size)
+	if !isText(s.anchor) {
+		return false
+	}
+	if len(f.open) == maxOpen {
+		f.lose("%s exceeds the limit of %d log files", s.name, maxOpen)
+	}
+	return len(f.open) < maxOpen
+}
+
+// lose records the first loss.
+func (f *follower) lose(format string, arguments ...any) {
+	if !f.lossy {
+		f.lossy = true
+		Lost(f.kept, format, arguments...)
+	}
 }
 
 func (s *source) seek(offset int64) {
@@ -188,27 +239,55 @@ func (s *source) before() []byte {
 // copy copies the new text of all files, and forgets those that have been removed.
 func (f *follower) copy() {
 	f.addAnnounced()
-	for id, s := range f.open {
+	for _, s := range slices.Collect(maps.Values(f.open)) {
 		var info unix.Stat_t
 		err := unix.Fstat(int(s.file.Fd()), &info)
 		if !bytes.Equal(s.before(), s.anchor) {
+			f.recoverTruncated(s)
 			s.seek(0)
 		}
-		for s.offset < info.Size {
-			f.buffer = slices.Grow(f.buffer, chunkBytes)
-			n, _ := s.file.ReadAt(f.buffer[:chunkBytes], s.offset)
-			if n == 0 || !isText(f.buffer[:n]) && !s.quotesBinary(f.buffer[:n]) {
-				s.seek(info.Size)
-				break
-			}
-			appendTo(filepath.Join(f.kept, Dir), s.name, f.buffer[:n])
-			s.seek(s.offset + int64(n))
-		}
-		if err != nil || info.Nlink == 0 {
-			_ = s.file.Close()
-			delete(f.open, id)
+		f.copyRest(s)
+		removed := err != nil || info.Nlink == 0
+		f.followRotation(s, removed)
+		if removed {
+			s.close()
+			delete(f.open, s.id)
 		}
 	}
+}
+
+// copyRest copies the text after a file's offset. It is dated by the file's last change.
+func (f *follower) copyRest(s *source) {
+	info, err := s.file.Stat()
+	for err == nil && s.offset < info.Size() {
+		f.buffer = slices.Grow(f.buffer, chunkBytes)
+		n, _ := s.file.ReadAt(f.buffer[:chunkBytes], s.offset)
+		text := f.buffer[:n]
+		if n == 0 {
+			return // it has just been truncated
+		}
+		if !isText(text) && !s.quotesBinary(text) && !s.messages {
+			s.seek(info.Size())
+			return
+		}
+		if s.copied == nil {
+			s.copied, err = Open(f.kept, copyName(s.name), f.start)
+		}
+		if err == nil {
+			err = s.copied.Add(slices.MaxFunc([]time.Time{info.ModTime(), f.since}, time.Time.Compare), text)
+		}
+		s.messages = s.messages || isText(text) && IsMessage(string(text[:min(n, 1<<10)]))
+		s.seek(s.offset + int64(n))
+	}
+	if err != nil {
+		f.lose("%v", err)
+	}
+}
+
+// copyName returns the source for the copy of a log file.
+func copyName(name string) string {
+	name = strings.NewReplacer("/", "-", "\t", "-", "\n", "-").Replace(strings.TrimSuffix(name, ".log"))
+	return copyPrefix + strings.ToValidUTF8(name[max(0, len(name)-nameBytes):], "") + ".log"
 }
 
 // isText tells messages from binary records. It allows for a message that quotes a few raw bytes.
@@ -235,6 +314,13 @@ func (s *source) quotesBinary(content []byte) bool {
 
 func (f *follower) close() {
 	for _, s := range f.open {
-		_ = s.file.Close()
+		s.close()
+	}
+}
+
+func (s *source) close() {
+	_ = s.file.Close()
+	if s.copied != nil {
+		_ = s.copied.Close() // it is not buffered
 	}
 }

@@ -3,6 +3,7 @@ package nodelog
 import (
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ func logsIn(t *testing.T, kept string) map[string]string {
 func TestEachNewLineOfALogFileIsCopiedOnce(t *testing.T) {
 	kept, data := t.TempDir(), t.TempDir()
 	appendTo(data, "server.log", []byte("of an earlier start\n"))
-	r := NewRecorder(kept, time.Now(), data)
+	r := NewRecorder(kept, 1, time.Now(), data)
 	appendTo(data, "server.log", []byte("before the rotation\n"))
 	require.NoError(t, os.Rename(data+"/server.log", data+"/server.log.1"))
 	appendTo(data+"/log", "monday", []byte("first\n"))
@@ -61,7 +62,7 @@ func TestLogsAreToldFromDataAndRotatedCopies(t *testing.T) {
 		{"raft.log", "WAL format 1" + raw, true, false},
 	} {
 		kept, data := t.TempDir(), t.TempDir()
-		r := NewRecorder(kept, time.Now(), data)
+		r := NewRecorder(kept, 1, time.Now(), data)
 		r.Watch(nil, func() []string { return []string{"/proc/self"} })
 		file, err := os.Create(filepath.Join(data, c.name))
 		require.NoError(t, err)
@@ -82,7 +83,7 @@ func TestAnOpenLogFileIsFoundAnywhere(t *testing.T) {
 	log, err := os.Create(filepath.Join(t.TempDir(), "server.err"))
 	require.NoError(t, err)
 	defer log.Close()
-	r := NewRecorder(kept, time.Now())
+	r := NewRecorder(kept, 1, time.Now())
 	r.Watch(nil, func() []string { return []string{"/proc/self"} })
 	r.Flush(true)
 	_, err = log.WriteString("broken\n")
@@ -98,7 +99,7 @@ func TestAnOpenLogFileIsFoundAnywhere(t *testing.T) {
 func TestALogThatIsReopenedForEachLineIsFound(t *testing.T) {
 	kept, dir := t.TempDir(), t.TempDir()
 	appendTo(dir, "server.log", []byte("old\n"))
-	r := NewRecorder(kept, time.Now())
+	r := NewRecorder(kept, 1, time.Now())
 	for i, line := range []string{"one\n", "two\n"} {
 		r.Opens(dir+"/server.log", int64(4+4*i))
 		appendTo(dir, "server.log", []byte(line))
@@ -110,8 +111,8 @@ func TestALogThatIsReopenedForEachLineIsFound(t *testing.T) {
 func TestOnlyADeathOfTheFirstStartMayBeAProbe(t *testing.T) {
 	kept := t.TempDir()
 	for start, signal := range []syscall.Signal{syscall.SIGILL, syscall.SIGILL, syscall.SIGSEGV} {
-		r := NewRecorder(kept, time.Now())
-		r.Starting(start == 0)
+		r := NewRecorder(kept, start+1, time.Now())
+		r.Starting()
 		r.Died(signal)
 		r.Listening()
 		r.Died(signal)
@@ -120,4 +121,44 @@ func TestOnlyADeathOfTheFirstStartMayBeAProbe(t *testing.T) {
 	events := logsIn(t, kept)[KernelFile]
 	require.Equal(t, 2, strings.Count(events, Probed+"SIGILL"))
 	require.NotContains(t, events, Probed+"SIGSEGV")
+}
+
+func appendTo(dir, name string, text []byte) {
+	_ = os.MkdirAll(dir, 0o755)
+	if log, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644); err == nil {
+		_, _ = log.Write(text)
+		_ = log.Close()
+	}
+}
+
+// Catches a line that goes missing without a record, and a loss that is recorded although the line was found.
+func TestALineIsCopiedOrItsLossIsRecorded(t *testing.T) {
+	const first, wanted = "the server has started\n", "the index is broken\n"
+	for name, c := range map[string]struct {
+		script string
+		lost   bool
+	}{
+		"rotated twice": {`mv server.log server.log.2; say >server.log.1; : >server.log`, false},
+		"rotated away":  {`rm server.log; echo >server.log.1; : >server.log`, true},
+		"copied first":  {`say >>server.log; cp server.log server.log.1; : >server.log`, false},
+		"truncated":     {`say >>server.log; : >server.log`, true},
+		"after zeros":   {`head -c 999 /dev/zero >>server.log; say >>server.log`, false},
+		"many segments": {`mkdir log; for i in $(seq 1100); do printf '\0\1' >log/s$i; done; say >z.log`, false},
+		"too many logs": {`mkdir log; for i in $(seq 1100); do echo a >log/s$i; done; say >z.log`, true},
+	} {
+		kept := t.TempDir()
+		data := t.TempDir()
+		r := NewRecorder(kept, 1, time.Now(), data)
+		appendTo(data, "server.log", []byte(first))
+		r.Flush(true)
+		script := exec.Command("sh", "-ec", "say() { printf '"+wanted+"'; }; "+c.script)
+		script.Dir = data
+		require.NoError(t, script.Run(), name)
+		r.Close()
+		stream, err := os.ReadFile(filepath.Join(kept, StreamFile))
+		require.NoError(t, err)
+		require.Equal(t, 1, strings.Count(string(stream), first), name)
+		require.Equal(t, !c.lost, strings.Contains(string(stream), wanted), name)
+		require.Equal(t, c.lost, strings.Contains(string(stream), LostFile), name)
+	}
 }

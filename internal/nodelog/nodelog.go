@@ -1,6 +1,6 @@
-// Package nodelog records what a node's standard output and standard error do not show: the lines of its own log files,
-// and the crashes of its child processes. Both become further logs in the run's directory, so that one search serves
-// runs, soaks, crash images and runs that were killed.
+// Package nodelog records what the nodes say. Every environment passes a node's output to a [Writer], and a [Recorder]
+// adds the node's own log files and the crashes of its child processes. Each source is kept as a plain log in the
+// node's directory, and all its lines enter the node's stream with their time and the start that wrote them.
 package nodelog
 
 import (
@@ -47,6 +47,13 @@ func All(run fs.FS) []string {
 	output, _ := fs.Glob(run, "nodes/*/*.log") // the patterns are well formed
 	further, _ := fs.Glob(run, "nodes/*/"+Dir+"/*.log")
 	return slices.Concat(output, further)
+}
+
+// Written returns the paths from [All] whose text the nodes have written themselves.
+func Written(run fs.FS) []string {
+	return slices.DeleteFunc(All(run), func(name string) bool {
+		return strings.HasSuffix(name, "/"+Dir+"/"+KernelFile) || path.Base(name) == LostFile
+	})
 }
 
 // Owner returns the node of a path from [All], and whether the log is in its [Dir].

@@ -14,8 +14,10 @@ import (
 	"coup/internal/procwatch"
 )
 
-// discoverEvery is the time between two searches for new log files.
-const discoverEvery = time.Second
+const (
+	copyEvery     = 100 * time.Millisecond // the time between two reads of the log files
+	discoverEvery = time.Second            // and between two searches for new ones
+)
 
 // A Recorder writes the further logs of a node, from one start to its exit. After Watch, it is safe for
 // concurrent use.
@@ -25,7 +27,7 @@ type Recorder struct {
 	processes func() []string
 	failed    sync.Once
 	starting  atomic.Bool // its server does not listen yet
-	first     bool        // it is the node's first start
+	start     int         // as in Entry
 
 	mu       sync.Mutex
 	files    *follower // nil once it is closed
@@ -34,12 +36,13 @@ type Recorder struct {
 }
 
 // NewRecorder returns a Recorder that writes below kept, the node's directory. It copies what is written from now on to
-// the log files below the roots, and the whole of those that were created after since.
-func NewRecorder(kept string, since time.Time, roots ...string) *Recorder {
-	r := &Recorder{dir: filepath.Join(kept, Dir), stop: make(chan struct{}), processes: func() []string { return nil }}
-	r.files = &follower{kept: kept, roots: roots, since: since, open: map[fileID]*source{},
-		announced: map[string]int64{}}
-	r.files.discover(nil)
+// the log files below the roots, and the whole of those that were created after since. start is as in [Entry].
+func NewRecorder(kept string, start int, since time.Time, roots ...string) *Recorder {
+	r := &Recorder{dir: filepath.Join(kept, Dir), start: start, stop: make(chan struct{}),
+		processes: func() []string { return nil }}
+	r.files = &follower{kept: kept, start: start, roots: roots, since: since, open: map[fileID]*source{},
+		announced: map[string]int64{}, waiting: map[fileID]int64{}}
+	r.files.discover(nil, allEntries)
 	return r
 }
 
@@ -50,13 +53,17 @@ func (r *Recorder) Watch(children *procwatch.Tree, processes func() []string) {
 	defer r.mu.Unlock()
 	_ = os.MkdirAll(r.dir, 0o755) // Gaps reports a failure
 	if r.children, r.processes = children, processes; children != nil {
-		appendTo(r.dir, KernelFile, nil)
+		r.note("")
 	}
 	go func() {
-		for tick := time.Tick(discoverEvery); ; {
+		copies := time.Tick(copyEvery)
+		searches := time.Tick(discoverEvery)
+		for {
 			select {
-			case <-tick:
-				r.Flush(true)
+			case <-copies:
+				r.flush(0)
+			case <-searches:
+				r.flush(maxEntries)
 			case <-r.stop:
 				return
 			}
@@ -67,12 +74,12 @@ func (r *Recorder) Watch(children *procwatch.Tree, processes func() []string) {
 // Died records that a signal has killed a child process, if that signal means a crash. The signal 0 stands for an
 // exit with an error, with which a signal handler may end a crash.
 func (r *Recorder) Died(s syscall.Signal) {
-	if s != 0 && r.starting.Load() && (r.first || r.hasRecorded(Probed+unix.SignalName(s))) {
+	if s != 0 && r.starting.Load() && (r.start == 1 || r.hasRecorded(Probed+unix.SignalName(s))) {
 		r.record(Probed, s)
 	}
 	r.record(Died, s)
 	if s == 0 {
-		r.failed.Do(func() { appendTo(r.dir, KernelFile, []byte(Failed+"\n")) })
+		r.failed.Do(func() { r.note(Failed + "\n") })
 	}
 }
 
@@ -84,8 +91,7 @@ func (r *Recorder) hasRecorded(event string) bool {
 // Starting notes that the node's server does not listen yet. Call it before any process is watched. A child that dies
 // then in the first start, and likewise in later ones, may be a probe of the start script. One that dies only in a
 // later start depends on the node's data.
-func (r *Recorder) Starting(first bool) {
-	r.first = first
+func (r *Recorder) Starting() {
 	r.starting.Store(true)
 }
 
@@ -96,7 +102,7 @@ func (r *Recorder) Listening() {
 }
 
 // WatchedFromStart records that no process has run before the kernel began to report to Died.
-func (r *Recorder) WatchedFromStart() { appendTo(r.dir, KernelFile, []byte(Watched+"\n")) }
+func (r *Recorder) WatchedFromStart() { r.note(Watched + "\n") }
 
 // Opens takes a file that the node is about to open for writing, and its size. If it is a log, the rest is copied.
 func (r *Recorder) Opens(path string, size int64) {
@@ -113,7 +119,7 @@ func (r *Recorder) Opens(path string, size int64) {
 // ParentSent records that a process has sent such a signal to its child.
 func (r *Recorder) ParentSent(s syscall.Signal) {
 	if r.record(ParentSent, s); r.children == nil { // the file would otherwise claim to list all deaths
-		appendTo(r.dir, KernelFile, []byte(Incomplete+"\n"))
+		r.note(Incomplete + "\n")
 	}
 }
 
@@ -123,15 +129,24 @@ func (r *Recorder) Raised(s syscall.Signal) { r.record(Raised, s) }
 func (r *Recorder) record(event string, s syscall.Signal) {
 	for _, crash := range Signals {
 		if crash.Number == int(s) {
-			appendTo(r.dir, KernelFile, []byte(event+crash.Name+"\n"))
+			r.note(event + crash.Name + "\n")
 		}
 	}
 }
 
 // Flush records everything up to now. It looks for new log files only if discover is set, because that is slow.
 func (r *Recorder) Flush(discover bool) {
-	var processes []string
 	if discover {
+		r.flush(allEntries)
+	} else {
+		r.flush(0)
+	}
+}
+
+// flush looks for new log files among the given number of entries below each root.
+func (r *Recorder) flush(entries int) {
+	var processes []string
+	if entries > 0 {
 		processes = r.processes()
 	}
 	r.mu.Lock()
@@ -141,10 +156,10 @@ func (r *Recorder) Flush(discover bool) {
 	}
 	if r.children != nil && !r.children.Flush() && !r.dropped {
 		r.dropped = true
-		appendTo(r.dir, KernelFile, []byte(Incomplete+"\n"))
+		r.note(Incomplete + "\n")
 	}
-	if discover {
-		r.files.discover(processes)
+	if entries > 0 {
+		r.files.discover(processes, entries)
 	}
 	r.files.copy()
 }
@@ -156,17 +171,13 @@ func (r *Recorder) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.children.Close()
-	r.files.discover(nil)
+	r.files.discover(nil, allEntries)
 	r.files.copy()
 	r.files.close()
 	r.files = nil
 }
 
-// appendTo appends to a log. It ignores errors, because the run's own records fail too on a full disk.
-func appendTo(dir, name string, text []byte) {
-	_ = os.MkdirAll(dir, 0o755)
-	if log, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644); err == nil {
-		_, _ = log.Write(text)
-		_ = log.Close()
-	}
+// note appends to KernelFile. It ignores errors, because the run's own records fail too on a full disk.
+func (r *Recorder) note(text string) {
+	_ = Append(filepath.Dir(r.dir), Dir+"/"+KernelFile, r.start, text)
 }

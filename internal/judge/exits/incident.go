@@ -1,17 +1,19 @@
 package exits
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
 
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/internal/nodelog"
 )
 
 // Incident returns the record of an exit. onClock converts a time to the run's clock.
 func (r Rules) Incident(d cluster.Death, onClock func(time.Time) time.Duration) record.Incident {
-	i := record.Incident{Kind: record.IncidentExit, Node: d.Node, Log: relevantLines(d.Log, r.Patterns),
+	i := record.Incident{Kind: record.IncidentExit, Node: d.Node, Log: relevantLines(exitLog(d, r.Patterns), r.Patterns),
 		Exit: &record.Exit{Status: d.Exit, Starts: d.Life, Permit: d.Permit, StopRequested: d.Told,
 			StoppedOutside: d.Stopped, RestartedBy: d.Again, KilledBy: d.Killed, ScriptWentOn: d.Setup,
 			Planned: r.Leadership > 0 && r.Patterns.ReignOver != "" && d.Exit == r.Patterns.ReignOver}}
@@ -28,6 +30,40 @@ const (
 	keptBytes      = 2 << 10  // of a line
 	keptTraceBytes = 32 << 10 // of a structured line that holds a stack trace
 )
+
+// exitLog returns the output of a process that exited. If it failed and its output does not say why, the end of the log
+// file that does follows.
+func exitLog(d cluster.Death, patterns Patterns) []string {
+	if d.Told || cluster.IsRequestedExit(d.Exit) {
+		return d.Log
+	}
+	var best []string
+	weight := explains(d.Log, patterns)
+	for _, file := range d.LogFiles {
+		file = file[max(0, len(file)-maxExcerptLines):]
+		if w := explains(file, patterns); w > weight {
+			best = file
+			weight = w
+		}
+	}
+	if best != nil && cmp.Or(d.Log...) == "" {
+		return best
+	}
+	return slices.Concat(d.Log, best)
+}
+
+// explains rates how well a log explains an exit: by a crash, an error, any last message, or not at all.
+func explains(log []string, patterns Patterns) int {
+	switch at := firstError(log); {
+	case find(log, patterns.Broken) != "", len(crashes(log, patterns, false)) > 0, at >= 0 && fatalLine.MatchString(log[at]):
+		return 3
+	case at >= 0:
+		return 2
+	case nodelog.IsMessage(complaint(log)):
+		return 1
+	}
+	return 0
+}
 
 // relevantLines returns the parts of a process's output that can explain its exit: the end, the last crashes, and the
 // report of corrupt state.

@@ -6,8 +6,10 @@
 package exits
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/checker"
@@ -17,6 +19,7 @@ import (
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
 	"coup/nemesis"
+	"coup/systems"
 )
 
 // Rules hold what the judge needs to know about a system. A run stores them.
@@ -55,14 +58,16 @@ func (r Rules) Judge(e record.Evidence) Judgment {
 	j := r.newJudge(e)
 	exits := j.exits(func(record.Incident) bool { return true })
 	var result Judgment
+	lossy := map[string]bool{}
 	for _, i := range e.Incidents {
 		switch i.Kind {
 		case record.IncidentNotFormed:
 			result.Reasons = append(result.Reasons, j.notFormed(i, exits))
 		case record.IncidentUnreadableLog:
-			result.Reasons = append(result.Reasons, checker.Reason{Verdict: checker.Pass, Checker: checker.NameProcesses,
-				Text: fmt.Sprintf("The log of %s cannot be read, so a crash from which it recovered by itself may have "+
-					"been missed.", i.Node)})
+			if !lossy[i.Node] {
+				lossy[i.Node] = true
+				result.Reasons = append(result.Reasons, r.lostLog(i))
+			}
 		}
 	}
 	var rulings []ruling
@@ -79,6 +84,18 @@ func (r Rules) Judge(e record.Evidence) Judgment {
 	}
 	result.Reasons = append(result.Reasons, distinct(rulings)...)
 	return result
+}
+
+// lostLog judges a missing part of a log. Only the log can show a `broken` message, so that prevents a pass.
+func (r Rules) lostLog(i record.Incident) checker.Reason {
+	why := strings.TrimPrefix(cmp.Or(i.Log...), cluster.UnreadableLog)
+	text := sentence(fmt.Sprintf("A part of the log of %s may be missing: %s", i.Node, why))
+	if len(nemesis.Without(r.Patterns.Broken, systems.CommonExitPatterns().Broken...)) == 0 {
+		return checker.Reason{Verdict: checker.Pass, Checker: checker.NameProcesses,
+			Text: text + " A crash from which the node recovered by itself may have been missed."}
+	}
+	return checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameProcesses, Doubt: doubt.LostLog,
+		Text: text + " A `broken` message may have been missed."}
 }
 
 // Apply adds the judgment of a record to its findings and its scope, from which the verdict takes them.

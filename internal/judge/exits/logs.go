@@ -166,7 +166,7 @@ func (l *Logs) search(name string, template record.Incident) error {
 	for ; lines.Scan(); offset += int64(len(lines.Bytes())) {
 		line, m := strings.TrimRight(lines.Text(), "\r\n"), match{template, name, offset}
 		broken := mentions(line, l.patterns.Broken) && !nodelog.IsStatus(line)
-		if offset == 0 && strings.HasPrefix(line, cluster.UnreadableLog) {
+		if (offset == 0 || filepath.Base(name) == nodelog.LostFile) && strings.HasPrefix(line, cluster.UnreadableLog) {
 			m.Kind = record.IncidentUnreadableLog
 		} else if !broken && !isUnmistakable(line) && !isSignalNotice(line) &&
 			!qualifiesDeath(line) || l.isCopy(name, line) {

@@ -104,12 +104,29 @@ func TestAMatchIsDatedAndWaitsForItsTrace(t *testing.T) {
 		Log: strings.Split(goPanic, "\n")}}, l.Take(seconds(3)))
 }
 
-// Catches a run that does not report what it could not check, or that fails because of it.
-func TestAnUnreadableLogGetsANote(t *testing.T) {
-	found := matchesIn(t, OpenLogs(t.TempDir(), common.Patterns), cluster.UnreadableLog+"no driver\n")
-	reasons := common.Judge(record.Evidence{Incidents: found}).Reasons
-	require.Len(t, reasons, 1)
-	require.Equal(t, checker.Pass, reasons[0].Verdict)
+// Catches a pass although a `broken` message may be lost, and a doubt although none is declared.
+func TestALostLogPreventsAPassOnlyWithBroken(t *testing.T) {
+	l := OpenLogs(t.TempDir(), common.Patterns)
+	for range 2 { // each window of a soak has its own losses
+		nodelog.Lost(filepath.Join(l.dir, "nodes", "n1"), "no driver")
+		found := matchesIn(t, l, "")
+		for want, broken := range map[checker.Verdict][]string{checker.Pass: nil, checker.Inconclusive: {"gap"}} {
+			reasons := Rules{Patterns: Patterns{Broken: broken}}.Judge(record.Evidence{Incidents: found}).Reasons
+			require.Len(t, reasons, 1)
+			require.Equal(t, want, reasons[0].Verdict)
+			require.Contains(t, reasons[0].Text, "no driver")
+		}
+	}
+}
+
+func TestALogFileExplainsAnExitUnlessTheOutputDoes(t *testing.T) {
+	const fatal, data = "FATAL: no manifest", `["k1", 7]`
+	for _, c := range []struct{ output, file, want string }{
+		{"", fatal, fatal}, {"starting", fatal, "starting\n" + fatal}, {"panic: gap", fatal, "panic: gap"}, {"", data, ""},
+	} {
+		d := cluster.Death{Exit: "exit status 1", Log: []string{c.output}, LogFiles: [][]string{{data}, {c.file}}}
+		require.Equal(t, c.want, strings.Join(exitLog(d, common.Patterns), "\n"))
+	}
 }
 
 // Catches a node that is blamed for the crash of another container in its pod.

@@ -5,14 +5,13 @@ import (
 	"bytes"
 	"hash/maphash"
 	"io"
-	"io/fs"
 	"math"
-	"path"
 	"slices"
 	"strings"
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/nodelog"
 )
 
 const (
@@ -50,9 +49,8 @@ func (l Logs) unusual(suspect *fault, s *symptom, faults []*fault) []string {
 	for _, line := range s.Details { // the proof already quotes these
 		healthy[shapeOf(seed, []byte(line))] = true
 	}
-	paths, _ := fs.Glob(l.Dir, "nodes/*/*.log")
-	for _, name := range paths {
-		node := path.Base(path.Dir(name))
+	for _, name := range nodelog.Written(l.Dir) {
+		node, _ := nodelog.Owner(name)
 		l.scan(name, suspect, next, func(line []byte, afterSuspect bool) {
 			switch shape := shapeOf(seed, line); {
 			case !afterSuspect || !slices.Contains(involved, node):
@@ -85,9 +83,9 @@ func (l Logs) eachLine(node string, faults []*fault, visit func(line []byte, las
 	if l.Dir == nil || len(l.Sizes) == 0 {
 		return
 	}
-	paths, _ := fs.Glob(l.Dir, "nodes/*/*.log")
-	for _, name := range paths {
-		if path.Base(path.Dir(name)) != node {
+	for _, name := range nodelog.Written(l.Dir) {
+		owner, isFile := nodelog.Owner(name)
+		if owner != node || isFile && !l.isMarked(name) {
 			continue
 		}
 		var last *fault
@@ -100,6 +98,16 @@ func (l Logs) eachLine(node string, faults []*fault, visit func(line []byte, las
 			return true
 		})
 	}
+}
+
+// isMarked reports whether Sizes covers a log. Earlier releases did not record the sizes of log files.
+func (l Logs) isMarked(name string) bool {
+	for _, sizes := range l.Sizes {
+		if _, marked := sizes[name]; marked {
+			return true
+		}
+	}
+	return false
 }
 
 // dateByPosition dates a logged crash that has no time by the sizes that the log had at each fault.

@@ -1,7 +1,6 @@
 package bugreport
 
 import (
-	"bufio"
 	"errors"
 	"io"
 	"io/fs"
@@ -10,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"coup/internal/nodelog"
 	"coup/internal/run/crashimage"
 	"coup/internal/run/rundir"
 )
@@ -21,9 +21,10 @@ func (r *Report) copyLogs(run fs.FS, dir string) (found bool, err error) {
 			found = true
 		}
 	}
-	logs, err := fs.Glob(run, "nodes/*/*.log")
+	logs := nodelog.Written(run)
 	for _, log := range logs {
-		err = errors.Join(err, copyFile(run, log, filepath.Join(dir, "logs", path.Base(path.Dir(log)), path.Base(log))))
+		node, _ := nodelog.Owner(log)
+		err = errors.Join(err, copyFile(run, log, filepath.Join(dir, "logs", node, path.Base(log))))
 	}
 	return found || len(logs) > 0, err
 }
@@ -70,6 +71,13 @@ func (r *Report) excerpt(run fs.FS, node string) (lines []string) {
 				add(line.Text)
 			}
 		}
+	} else if stream, err := run.Open(path.Join("nodes", node, nodelog.StreamFile)); err == nil {
+		defer stream.Close()
+		_ = nodelog.ReadStream(stream, func(e nodelog.Entry) { // without it, the output remains
+			if !nodelog.IsStatus(e.Text) {
+				add(e.Text)
+			}
+		})
 	}
 	if len(lines) > 0 {
 		return lines
@@ -79,14 +87,6 @@ func (r *Report) excerpt(run fs.FS, node string) (lines []string) {
 		return nil
 	}
 	defer log.Close()
-	for reader, inLine := bufio.NewReader(log), false; ; {
-		text, more, err := reader.ReadLine()
-		if err != nil {
-			return lines
-		}
-		if !inLine {
-			add(string(text))
-		}
-		inLine = more
-	}
+	_ = nodelog.ReadLines(log, 2*excerptWidth, add) // a part is better than nothing
+	return lines
 }

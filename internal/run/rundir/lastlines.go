@@ -1,14 +1,13 @@
 package rundir
 
 import (
-	"io/fs"
 	"os"
-	"path"
 	"slices"
 	"strings"
 	"unicode"
 
 	"coup/internal/format"
+	"coup/internal/nodelog"
 )
 
 // LastLogLines returns the last few distinct lines that a node of the run in dir has logged, if they can be read.
@@ -21,8 +20,13 @@ func LastLogLines(dir, node string) (lines []string) {
 	}
 	defer root.Close()
 	words := func(line string) string { return strings.Join(strings.FieldsFunc(line, unicode.IsDigit), "") }
-	paths, _ := fs.Glob(root.FS(), path.Join("nodes", node, "*.log"))
+	paths := nodelog.Written(root.FS())
+	slices.Sort(paths) // the output follows the log files
 	for _, name := range paths {
+		owner, isFile := nodelog.Owner(name)
+		if owner != node {
+			continue
+		}
 		stat, err := root.Stat(name)
 		if err != nil || !stat.Mode().IsRegular() {
 			continue
@@ -35,6 +39,9 @@ func LastLogLines(dir, node string) (lines []string) {
 		n, _ := file.ReadAt(tail, max(0, stat.Size()-mostBytes))
 		_ = file.Close()
 		for line := range strings.Lines(string(tail[:n])) {
+			if isFile && !nodelog.IsMessage(line) {
+				continue
+			}
 			if line = format.Shorten(strings.TrimSpace(line), longestLine); strings.Trim(line, "-=") != "" {
 				lines = append(slices.DeleteFunc(lines, func(l string) bool { return words(l) == words(line) }), line)
 			}

@@ -1,12 +1,11 @@
 package rundir
 
 import (
-	"bufio"
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,48 +13,87 @@ import (
 	"strings"
 	"time"
 
+	"coup/internal/nodelog"
 	"coup/nemesis"
 )
 
 // A Line is one line of a node's log.
 type Line struct {
-	At   time.Duration // on the run's clock
-	Node string
-	Text string
+	At    time.Duration // on the run's clock
+	Node  string
+	Text  string
+	Start int    // as in nodelog.Entry
+	File  string // the name of the log file; empty for the output
 }
 
-// Logs returns the lines that a run's nodes logged between two times, in time order. A line without a timestamp, such
-// as a line of a stack trace, gets the time of the previous line. untimed lists the nodes whose logs have no
-// recognizable timestamps.
+// Logs returns the lines that a run's nodes logged between two times, in time order. untimed is as in [EachLine].
 func Logs(dir string, info Info, from, to time.Duration) (lines []Line, untimed []string, err error) {
+	untimed, err = EachLine(dir, info, func(l Line) {
+		if l.At >= from && l.At <= to {
+			lines = append(lines, l)
+		}
+	})
+	slices.SortStableFunc(lines, func(a, b Line) int { return cmp.Compare(a.At, b.At) })
+	return lines, untimed, err
+}
+
+// EachLine calls visit for each line in the streams of a run's nodes. A log that is in no stream, as in the runs of
+// earlier releases, is dated by its own timestamps. untimed lists the nodes with such a log that has none.
+func EachLine(dir string, info Info, visit func(Line)) (untimed []string, err error) {
 	root, err := os.OpenRoot(LogsDir(dir))
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer root.Close()
-	paths, err := fs.Glob(root.FS(), "nodes/*/*.log")
-	if err != nil {
-		return nil, nil, err
-	}
 	clock := info.LogClock()
-	for _, name := range paths {
-		node := path.Base(path.Dir(name))
-		file, err := root.Open(name)
-		if err != nil {
-			return nil, nil, err
-		}
-		some, timed, err := ReadLog(file, clock, node, from, to)
-		_ = file.Close()
-		if err != nil {
-			return nil, nil, err
-		}
-		if !timed && !slices.Contains(untimed, node) {
-			untimed = append(untimed, node)
-		}
-		lines = append(lines, some...)
+	streamed := map[[2]string]bool{}
+	for _, name := range nodelog.Streams(root.FS()) {
+		node, _ := nodelog.Owner(name)
+		err = errors.Join(err, readRegular(root, name, func(stream io.Reader) error {
+			return nodelog.ReadStream(stream, func(e nodelog.Entry) {
+				streamed[[2]string{node, e.Source}] = true
+				if e.Text != nodelog.Watched {
+					visit(Line{e.At.Sub(clock), node, strings.ToValidUTF8(e.Text, "�"), e.Start, logFile(e.Source)})
+				}
+			})
+		}))
 	}
-	slices.SortStableFunc(lines, func(a, b Line) int { return int(a.At - b.At) })
-	return lines, untimed, nil
+	for _, name := range nodelog.Written(root.FS()) {
+		node, _ := nodelog.Owner(name)
+		source := strings.TrimPrefix(name, "nodes/"+node+"/")
+		if streamed[[2]string{node, source}] {
+			continue
+		}
+		err = errors.Join(err, readRegular(root, name, func(log io.Reader) error {
+			timed, err := readStamped(log, clock, Line{Node: node, File: logFile(source)}, visit)
+			if !timed && !slices.Contains(untimed, node) {
+				untimed = append(untimed, node)
+			}
+			return err
+		}))
+	}
+	return untimed, err
+}
+
+// logFile returns Line.File for a source.
+func logFile(source string) string {
+	if name, is := strings.CutPrefix(source, nodelog.Dir+"/file-"); is {
+		return name
+	}
+	return ""
+}
+
+// readRegular passes a file to read, unless it is of a type that may block.
+func readRegular(root *os.Root, name string, read func(io.Reader) error) error {
+	if info, err := root.Stat(name); err != nil || !info.Mode().IsRegular() {
+		return err
+	}
+	file, err := root.Open(name)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return read(file)
 }
 
 // LogsDir returns the directory that holds the logs of the run in dir. A soak's logs span all its windows.
@@ -84,33 +122,34 @@ func isFile(path string) bool {
 }
 
 // longestLine is the maximum number of bytes kept of a line.
-const longestLine = 64 << 10
+const longestLine = nodelog.MaxLine
 
 // ReadLog reads one log. timed is false if the log has lines but none with a timestamp.
 func ReadLog(log io.Reader, clock time.Time, node string, from, to time.Duration) (lines []Line, timed bool,
 	err error) {
-	reader := bufio.NewReaderSize(log, longestLine)
-	var at time.Duration
+	timed, err = readStamped(log, clock, Line{Node: node}, func(l Line) {
+		if l.At >= from && l.At <= to {
+			lines = append(lines, l)
+		}
+	})
+	return lines, timed, err
+}
+
+// readStamped dates the lines of a log by their timestamps. A line without one gets the time of the previous line.
+func readStamped(log io.Reader, clock time.Time, line Line, visit func(Line)) (timed bool, err error) {
 	empty := true
-	for {
-		text, long, err := reader.ReadLine()
-		if errors.Is(err, io.EOF) {
-			return lines, timed || empty, nil
-		}
-		if err != nil {
-			return nil, false, err
-		}
+	err = nodelog.ReadLines(log, longestLine, func(text string) {
 		empty = false
-		if stamp, ok := LogTime(string(text[:min(len(text), 256)]), clock); ok {
-			at, timed = stamp.Sub(clock), true
+		if stamp, ok := LogTime(text[:min(len(text), 256)], clock); ok {
+			line.At = stamp.Sub(clock)
+			timed = true
 		}
-		if timed && at >= from && at <= to {
-			lines = append(lines, Line{at, node, strings.ToValidUTF8(string(text), "�")})
+		if timed {
+			line.Text = strings.ToValidUTF8(text, "�")
+			visit(line)
 		}
-		for long && err == nil {
-			_, long, err = reader.ReadLine()
-		}
-	}
+	})
+	return timed || empty, err
 }
 
 // stamps lists common timestamp formats, with the layouts that parse each once LogTime has normalized it.
@@ -180,8 +219,7 @@ func (r *Run) markLogs(e nemesis.Event) {
 		return
 	}
 	logs := os.DirFS(LogsDir(r.dir))
-	paths, _ := fs.Glob(logs, "nodes/*/*.log")
-	for _, name := range paths {
+	for _, name := range nodelog.Written(logs) {
 		if stat, err := fs.Stat(logs, name); err == nil {
 			if r.logSizes[e.ID] == nil {
 				r.logSizes[e.ID] = map[string]int64{}

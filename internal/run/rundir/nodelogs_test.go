@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"coup/internal/nodelog"
 )
 
 func put(t *testing.T, path, text string) {
@@ -79,4 +81,26 @@ func TestLocalTimesAreReadInTheZoneOfTheRun(t *testing.T) {
 	lines, _, err := Logs(dir, info, time.Second, 4*time.Second)
 	require.NoError(t, err)
 	require.Len(t, lines, 2)
+}
+
+// Catches a panic that inherits the timestamp of the previous process, and a source that is omitted or shown twice.
+func TestLinesAreDatedByTheirArrival(t *testing.T) {
+	dir := t.TempDir()
+	info := Info{Clock: time.Date(2026, 12, 21, 3, 15, 0, 0, time.UTC)}
+	write := func(source string, start int, at time.Duration, parts ...string) {
+		w, err := nodelog.Open(filepath.Join(dir, "nodes/n1"), source, start)
+		require.NoError(t, err)
+		for _, part := range parts {
+			require.NoError(t, w.Add(info.Clock.Add(at), []byte(part)))
+		}
+		require.NoError(t, w.Close())
+	}
+	write("node.log", 1, time.Second, "2026-12-21T03:15:09Z skewed\n")
+	write("node.log", 2, 3*time.Second, "pan", "ic:\tgap")
+	write("logs/file-server.log", 1, 2*time.Second, "ready\n")
+	lines, untimed, err := Logs(dir, info, 0, time.Minute)
+	require.NoError(t, err)
+	require.Empty(t, untimed)
+	require.Equal(t, []Line{{time.Second, "n1", "2026-12-21T03:15:09Z skewed", 1, ""},
+		{2 * time.Second, "n1", "ready", 1, "server.log"}, {3 * time.Second, "n1", "panic:\tgap", 2, ""}}, lines)
 }

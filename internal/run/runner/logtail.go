@@ -7,12 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+
+	"coup/internal/nodelog"
 )
 
 // maxTail bounds the bytes that one call of newLines reads. Older lines are skipped.
 const maxTail = 1 << 20
 
-// logTails follows the output of the nodes, for faults that look for their effect in it. It is safe for concurrent use.
+// logTails follows the logs of the nodes, for faults that look for their effect in it. It is safe for concurrent use.
 type logTails struct {
 	dir     string // holds the directory nodes
 	watch   *logWatch
@@ -29,7 +31,7 @@ func (t *logTails) newLines(ctx context.Context, node string) []string {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	file, err := os.Open(filepath.Join(t.dir, "nodes", node, "node.log"))
+	file, err := os.Open(filepath.Join(t.dir, "nodes", node, nodelog.StreamFile))
 	if err != nil {
 		return nil
 	}
@@ -43,5 +45,12 @@ func (t *logTails) newLines(ctx context.Context, node string) []string {
 	n, _ := file.ReadAt(text, from)
 	n = bytes.LastIndexByte(text[:n], '\n') + 1
 	t.offsets[node] = from + int64(n)
-	return strings.Split(string(text[:n]), "\n")
+	var lines []string
+	_ = nodelog.ReadStream(bytes.NewReader(text[:n]), func(e nodelog.Entry) { // reading from memory cannot fail
+		isFile := strings.HasPrefix(e.Source, nodelog.Dir+"/")
+		if !nodelog.IsStatus(e.Text) && (!isFile || nodelog.IsMessage(e.Text)) {
+			lines = append(lines, e.Text)
+		}
+	})
+	return lines
 }

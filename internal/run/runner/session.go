@@ -11,7 +11,6 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/cluster/disk"
 	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/judge/exits"
@@ -106,8 +105,9 @@ func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, ea
 func (s *Session) ShortenLogs(most int64) error {
 	watch := s.base.logs
 	err := watch.logs.Search(record.Span{}, nil) // the next run takes the matches
-	for _, path := range nodelog.All(os.DirFS(s.base.dir)) {
-		err = errors.Join(err, disk.Shorten(filepath.Join(s.base.dir, path), most))
+	run := os.DirFS(s.base.dir)
+	for _, path := range slices.Concat(nodelog.All(run), nodelog.Streams(run)) {
+		err = errors.Join(err, nodelog.Shorten(filepath.Join(s.base.dir, path), most))
 	}
 	if watch.remote == nil { // otherwise the next collection restores the whole log
 		err = errors.Join(err, watch.logs.Search(record.Span{}, nil))

@@ -6,7 +6,7 @@ import "slices"
 type Report struct {
 	Verdict Verdict  `json:"verdict"`
 	Reasons []Reason `json:"reasons"` // most severe first; empty for a pass
-	// DistinctFailures groups the violations and outages among the reasons, the most severe and earliest first. It is
+	// DistinctFailures groups the violations and outages among the reasons, in the order of their onset. It is
 	// derived from the directory of a run, so [Check] and [Conclude] leave it empty.
 	DistinctFailures []Failure `json:"distinct_failures,omitempty"`
 	// Checkers holds the result of each checker, in display order.

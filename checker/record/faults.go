@@ -171,6 +171,8 @@ type Fault struct {
 	Restarted []string
 	Severs    bool // the links in Cut dropped every packet from From to To
 
+	// HealedVoters are the voters that were listed after its healing; nil if none were.
+	HealedVoters []string
 	// Isolation is when it isolated nodes in order to test a membership change. It is zero if it did not.
 	Isolation Span
 	// Blocked holds the periods in which it ran a maintenance operation that may block, each within its timeout.
@@ -184,6 +186,8 @@ type Fault struct {
 	QuorumProven bool
 	// Connections means that it disturbed single connections. Links that it also cut are in Cut.
 	Connections bool
+	// Caught holds the links of those connections. One end may be "clients".
+	Caught []Link
 
 	// StepError is the error of a step that the fault performed while it was active, or empty if no step failed.
 	StepError string
@@ -208,6 +212,8 @@ type Fault struct {
 	// Actions holds what the actors of a round did, each as a fault with the round's ID and name. It is nil for other
 	// faults, and for a round whose end was not recorded.
 	Actions []Fault
+	// Action names what such an action did: a fault, such as "split", or a maintenance operation.
+	Action string
 	// SparesLeader is set for such an action if it, and all that overlap it, left a known leader alone.
 	SparesLeader bool
 

@@ -2,10 +2,14 @@ package register
 
 import (
 	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -45,7 +49,7 @@ func Draw(model porcupine.Model, valid func() bool, key string, ops []history.Op
 	}
 	info.AddAnnotations(annotations(evidence, span))
 	name := url.PathEscape(key) + ".html"
-	if os.MkdirAll(options.Pages, 0o755) != nil || !writePage(model, info, filepath.Join(options.Pages, name)) {
+	if os.MkdirAll(options.Pages, 0o755) != nil || !writePage(model, info, ops, filepath.Join(options.Pages, name)) {
 		return ""
 	}
 	return name
@@ -53,11 +57,24 @@ func Draw(model porcupine.Model, valid func() bool, key string, ops []history.Op
 
 // writePage reports whether the page was written. Porcupine repeats the steps of the search, and panics if the model
 // now rejects one, as it does once its budget is used up.
-func writePage(model porcupine.Model, info porcupine.LinearizationInfo, path string) (written bool) {
+func writePage(model porcupine.Model, info porcupine.LinearizationInfo, ops []history.Op, path string) (written bool) {
 	defer func() {
 		if _ = recover(); !written {
 			_ = os.Remove(path)
 		}
 	}()
-	return porcupine.VisualizePath(model, info, path) == nil
+	var page strings.Builder
+	return porcupine.Visualize(model, info, &page) == nil &&
+		os.WriteFile(path, []byte(nameLanes(page.String(), ops)), 0o644) == nil
+}
+
+// nameLanes labels the lanes of a page with the history's processes. Porcupine can only number them from 0.
+func nameLanes(page string, ops []history.Op) string {
+	processes := map[int]bool{}
+	for _, op := range ops {
+		processes[op.Process] = true
+	}
+	numbers, _ := json.Marshal(slices.Sorted(maps.Keys(processes))) // numbers always encode
+	label := fmt.Sprintf("realClients ? 'process ' + %s[i] :", numbers)
+	return strings.NewReplacer("realClients ? i.toString() :", label, "realClients ? i :", label).Replace(page)
 }

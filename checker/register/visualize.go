@@ -65,12 +65,14 @@ func annotations(evidence record.Evidence, span record.Span) (marks []porcupine.
 			marks = append(marks, a)
 		}
 	}
-	for _, f := range evidence.Faults {
+	faults := record.ByAction(evidence.Faults)
+	for _, f := range faults {
+		f.Name = cmp.Or(f.Action, f.Name)
 		if f.Attempt == record.Skipped {
 			continue
 		}
 		row := "faults"
-		if record.Overlapping(evidence.Faults) && f.Class != "" { // each class gets its own row
+		if record.Overlapping(faults) && f.Class != "" { // each class gets its own row
 			row += ": " + f.Class
 		}
 		mark(record.Span{From: f.Begun, To: f.Cleared}, porcupine.Annotation{Tag: row, Description: faultname.Printed(f.Name),

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"coup/checker/record"
+	"coup/internal/faultspec"
 	"coup/nemesis"
 )
 
@@ -38,6 +39,7 @@ func addActions(f *record.Fault, actions []nemesis.RoundAction) {
 			return
 		}
 		action := joined[0]
+		action.Action = actionName(a)
 		action.Routine = a.Operation != ""
 		if action.Name = f.Name; i > 0 { // an excuse finds its fault by this time
 			action.Begun = max(action.Begun, f.Actions[i-1].Begun+1)
@@ -52,6 +54,21 @@ func addActions(f *record.Fault, actions []nemesis.RoundAction) {
 		f.Restarted = append(f.Restarted, nemesis.Without(action.Killed, f.Restarted...)...)
 		f.Lost = cmp.Or(f.Lost, action.Lost)
 	}
+}
+
+// actionName returns what an action did. Those that resemble no single fault are recorded under the round's name.
+func actionName(a nemesis.RoundAction) string {
+	switch e := a.Install; {
+	case a.Operation != "":
+		return a.Operation
+	case !nemesis.Recorded(e).Combines():
+		return e.Fault
+	case e.Connections != nil || e.Effect.Network != faultspec.NetworkIntact:
+		return "hold-messages"
+	case len(e.Targets) == 0:
+		return "stop-clients"
+	}
+	return "remove-member"
 }
 
 // mayHitLeader reports whether an action may cause a failover. Failovers that follow each other at once can keep a

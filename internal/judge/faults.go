@@ -38,6 +38,8 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 				f.Abandoned = f.Abandoned || e.Abandoned
 			}
 			f.HungShutdown = f.HungShutdown || e.ShutdownHung()
+			f.HealedVoters = votersOf(e)
+			addCatches(f, e)
 			addMaintenance(f, e)
 			addCombination(f, e)
 			for _, lapse := range e.Lapses { // from then on, the fault may have been active, but is not proven
@@ -65,6 +67,7 @@ func Installed(e nemesis.Event) checker.Fault {
 		Routine: fault.Class == nemesis.ClassOperator && len(e.Maintenance) > 0, IntactUntil: e.IntactUntil,
 		HungShutdown: e.ShutdownHung(), Abandoned: e.Abandoned,
 	}
+	addCatches(&f, e)
 	addMaintenance(&f, e)
 	for _, node := range e.Targets {
 		if state := e.Processes[node].State; fault.Halts && (state == "dead" || state == "paused") {
@@ -87,12 +90,7 @@ func Installed(e nemesis.Event) checker.Fault {
 	if f.Class != nemesis.ClassNetwork {
 		f.Down = e.Targets // for network faults, the links are more precise
 	}
-	if e.Members != nil {
-		f.Voters = []string{}
-		for _, id := range e.Members.Voters {
-			f.Voters = append(f.Voters, string(id))
-		}
-	}
+	f.Voters = votersOf(e)
 	f.Membership, f.Isolation = e.Membership, checker.Span(e.Isolation)
 	f.MayNotTakeEffect = fault.Races || fault.DiscardsUnsynced() || fault.Combines()
 	f.QuorumProven, f.Connections = e.Quorum != nil, e.Connections != nil
@@ -109,6 +107,27 @@ func Installed(e nemesis.Event) checker.Fault {
 		e.Connections != nil || // any node may be waiting for a held message
 		f.Class == nemesis.ClassMembership && (f.Voters == nil || len(e.Orders) > 0 || e.Membership != nil)
 	return f
+}
+
+// addCatches adds the links on which an event has caught connections.
+func addCatches(f *checker.Fault, e nemesis.Event) {
+	for _, c := range cmp.Or(e.Connections, new(nemesis.Connections)).Catches {
+		if link := checker.Link(c.Link); !slices.Contains(f.Caught, link) {
+			f.Caught = append(f.Caught, link)
+		}
+	}
+}
+
+// votersOf returns the voters that an event lists, or nil if it lists no members.
+func votersOf(e nemesis.Event) []string {
+	if e.Members == nil {
+		return nil
+	}
+	voters := []string{}
+	for _, id := range e.Members.Voters {
+		voters = append(voters, string(id))
+	}
+	return voters
 }
 
 // lost describes the unsynced data that the nodes lost in a power loss, or returns "" if that is unknown.

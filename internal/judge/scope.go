@@ -10,6 +10,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/faultname"
+	"coup/internal/judge/actions"
 	"coup/internal/run/rundir"
 	"coup/nemesis"
 )
@@ -38,6 +39,27 @@ func recordedScope(info rundir.Info, events []nemesis.Event) checker.Scope {
 			" reached only the connections of clients, and no link between nodes.")
 	}
 	return s
+}
+
+// noteParts keeps a scope from calling a fault skipped that was injected as a part of another. That does not count as
+// a test of it, because no client had to work under it alone.
+func noteParts(s *checker.Scope, all []actions.Action) {
+	if s == nil {
+		return
+	}
+	var parts []string
+	s.Skipped = slices.DeleteFunc(s.Skipped, func(f checker.SkippedFault) bool {
+		name := faultname.Printed(f.Fault)
+		isPart := func(a actions.Action) bool { return a.Within != "" && a.Proven && !a.Request && a.Name == name }
+		if f.Attempted || !slices.ContainsFunc(all, isPart) {
+			return false
+		}
+		parts = append(parts, name)
+		return true
+	})
+	if len(parts) > 0 {
+		s.Note("Injected as parts of other faults: " + strings.Join(parts, ", ") + ".")
+	}
 }
 
 // reachedOnlyClients returns the fault types that disturbed single connections, but none between two nodes.

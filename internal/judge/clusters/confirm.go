@@ -7,6 +7,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/format"
+	"coup/internal/judge/failure"
 	"coup/internal/judge/outside"
 )
 
@@ -118,7 +119,7 @@ func (r Run) passes(of Cluster) int {
 
 // recurs reports whether a confirmation has shown the failure of a cluster, which must have an adverse reason.
 func (r Run) recurs(of Cluster) bool {
-	if all := of.Report.DistinctFailures; len(all) > 0 {
+	if all := failure.BySeverity(of.Report.DistinctFailures); len(all) > 0 {
 		want := all[max(0, slices.IndexFunc(all, isNew))]
 		return slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.Role == Confirmation && c.shows(want) })
 	}
@@ -175,7 +176,7 @@ func (r Run) Explain(c Cluster) string {
 		return ""
 	}
 	symptom := c.adverse()[0].Text
-	if all := c.Report.DistinctFailures; len(all) > 0 {
+	if all := failure.BySeverity(c.Report.DistinctFailures); len(all) > 0 {
 		symptom = all[0].Title + "."
 	}
 	text := fmt.Sprintf("The failure of cluster %d is %s: %s. It was: %s", c.Number, state, ruling.Why, symptom)

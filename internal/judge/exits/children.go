@@ -77,12 +77,13 @@ func qualifiesDeath(line string) bool {
 // probeSignal returns the name of the signal in a notice of a death, if all such deaths at that time may have been
 // probes of a start script. Otherwise it returns "".
 func (j judge) probeSignal(notice record.Incident) string {
+	if !isSignalNotice(notice.Log[0]) && !mentions(notice.Log[0], crashSignalNames) {
+		return ""
+	}
 	for _, s := range nodelog.Signals {
-		if !mayShowSignal(notice.Log[0], s) {
-			continue
-		}
 		probes := countLines(j.run.Incidents, nodelog.Probed+s.Name, notice)
-		if probes > 0 && probes >= countLines(j.run.Incidents, nodelog.Died+s.Name, notice) {
+		if probes > 0 && mayShowSignal(notice.Log[0], s) &&
+			probes >= countLines(j.run.Incidents, nodelog.Died+s.Name, notice) {
 			return s.Name
 		}
 	}

@@ -55,7 +55,8 @@ func exitLog(d cluster.Death, patterns Patterns) []string {
 // explains rates how well a log explains an exit: by a crash, an error, any last message, or not at all.
 func explains(log []string, patterns Patterns) int {
 	switch at := firstError(log); {
-	case find(log, patterns.Broken) != "", len(crashes(log, patterns, false)) > 0, at >= 0 && fatalLine.MatchString(log[at]):
+	case find(log, patterns.Broken) != "", len(crashes(log, patterns, false)) > 0,
+		at >= 0 && fatalLine.MatchString(log[at]):
 		return 3
 	case at >= 0:
 		return 2

@@ -48,7 +48,7 @@ func IsSymptom(r checker.Reason) bool {
 	return r.Verdict == checker.Violation || r.Verdict == checker.Unavailable
 }
 
-// Group returns the distinct failures among the reasons of a verdict, the most severe and earliest first. It labels
+// Group returns the distinct failures among the reasons of a verdict, in the order of their onset. It labels
 // those that are known.
 func Group(reasons []checker.Reason, run Run) []checker.Failure {
 	if !slices.ContainsFunc(reasons, IsSymptom) {
@@ -91,7 +91,7 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 		}
 	}
 	slices.SortStableFunc(groups, func(a, b []*symptom) int {
-		return cmp.Or(checker.Compare(a[0].Verdict, b[0].Verdict), cmp.Compare(a[0].at, b[0].at))
+		return cmp.Or(cmp.Compare(a[0].onset(), b[0].onset()), checker.Compare(a[0].Verdict, b[0].Verdict))
 	})
 	var failures []checker.Failure
 	for _, group := range groups {

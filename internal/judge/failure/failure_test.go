@@ -259,8 +259,8 @@ func TestAnOutageBelongsOnlyToAnEarlierCrashOfItsNode(t *testing.T) {
 		outage("No operation succeeded from 2.000 s to 13.000 s although a quorum was healthy.", 13),
 		outage("n3 stopped serving after 21.000 s, although no fault was active.", 0),
 	}, Run{Members: members, Events: injected(1, "kill-node", 20, 21, "n2")})
-	require.Equal(t, []string{"crash: panic: boom", "outage", "node does not recover"}, signatures(found))
-	require.ElementsMatch(t, []int{0, 1, 2}, found[0].Reasons)
+	require.Equal(t, []string{"outage", "node does not recover", "crash: panic: boom"}, signatures(found))
+	require.ElementsMatch(t, []int{0, 1, 2}, found[2].Reasons)
 }
 
 // Catches an entry for an early outage that also excuses a node which falls behind minutes later.

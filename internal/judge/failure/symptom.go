@@ -122,7 +122,7 @@ func (s *symptom) followsFrom(other *symptom) bool {
 	if s.firstStart || other.firstStart { // each is about a cluster of its own
 		return false
 	}
-	if (s.role == outage || s.role == partial) && other.recoveredBefore(s) {
+	if (s.role == outage || s.role == partial) && (other.recoveredBefore(s) || s.precedes(other)) {
 		return false
 	}
 	if other.role == invariant && s.role > invariant && s.role != summary {
@@ -130,6 +130,8 @@ func (s *symptom) followsFrom(other *symptom) bool {
 	}
 	sameEvent := s.origin() != nil && s.origin() == other.origin()
 	switch s.role {
+	case crash:
+		return s.isSameCrash(other)
 	case summary:
 		return other.Checker == s.Checker && other.Verdict == s.Verdict
 	case primary:

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"coup/checker"
 	"coup/internal/format"
@@ -52,11 +51,7 @@ func Supplement(dir string, own checker.Report, added *checker.Scope, doubts []c
 
 // Render writes the reports of a single run.
 func Render(r judge.Result) error {
-	evidence := r.Evidence
-	seen := evidence // a copy with its strings made safe for display
-	seen.Faults, seen.Plan = format.Texts(slices.Concat(evidence.FirstStart, evidence.Faults), format.Readable),
-		format.Texts(evidence.Plan, format.Readable)
-	seen.Observations = format.Texts(evidence.Observations, format.Readable)
+	seen := forDisplay(r.Evidence)
 	draw := func(readable checker.Report) template.HTML { return drawTimeline(seen, readable) }
 	return write(r.Dir, r.Info, seen, r.Report, draw, nil)
 }

@@ -5,29 +5,47 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/faultname"
 	"coup/internal/format"
+	"coup/internal/judge/actions"
 	"coup/internal/run/rundir"
 )
 
-// EventLines returns log lines for the faults between two times, and also for the operations if operations is set.
+// EventLines returns log lines for the actions and exits between two times, and for the operations if that is set.
 func EventLines(evidence checker.Evidence, from, to time.Duration, operations bool) (lines []rundir.Line) {
 	add := func(at time.Duration, who, text string) {
 		if at >= from && at <= to && at != checker.Never && at != history.Never {
 			lines = append(lines, rundir.Line{At: at, Node: who, Text: text})
 		}
 	}
-	for _, f := range slices.Concat(evidence.FirstStart, evidence.Faults) {
-		if f.Attempt == checker.Skipped {
+	for _, a := range actions.Of(evidence) {
+		if a.Request {
+			add(a.Begun, "fault", a.Title()+" is requested")
+			add(a.Cleared, "fault", a.String())
 			continue
 		}
-		add(f.Begun, "fault", f.Title()+" begins")
-		add(f.From, "fault", f.Title()+" is active")
-		add(f.To, "fault", f.Title()+" is being healed")
-		add(f.Cleared, "fault", f.Title()+" is healed")
+		add(a.Begun, "fault", a.Title()+" begins")
+		if a.Proven {
+			add(a.From, "fault", a.String()+" is active")
+		} else {
+			add(a.From, "fault", a.String())
+		}
+		if a.EndUnknown {
+			add(a.Cleared, "fault", a.Title()+" was healed by now")
+			continue
+		}
+		add(a.To, "fault", a.Title()+" is being healed")
+		add(a.Cleared, "fault", a.Title()+" is healed")
+	}
+	for _, i := range evidence.Incidents {
+		if i.Exit != nil {
+			add(i.At, "exit", fmt.Sprintf("%s exited (%s)", i.Node, i.Exit.Status))
+		}
 	}
 	if !operations {
 		return lines // a whole run has too many operations to read
@@ -40,7 +58,7 @@ func EventLines(evidence checker.Evidence, from, to time.Duration, operations bo
 		if value := operationValue(op); value != "null" {
 			ended = value + ": " + ended
 		}
-		add(op.Invoke, "op", fmt.Sprintf("client %d at %s: %s %s %s", op.Process, cmp.Or(op.Node, "?"), op.F, op.Key, ended))
+		add(op.Invoke, "op", fmt.Sprintf("process %d at %s: %s %s %s", op.Process, cmp.Or(op.Node, "?"), op.F, op.Key, ended))
 	}
 	return lines
 }
@@ -56,4 +74,38 @@ func operationValue(op history.Op) string {
 		return "?"
 	}
 	return format.Shorten(string(text), 60)
+}
+
+// actionTable lists the actions of a run, and the faults that were skipped. It returns nil if there are none.
+func actionTable(evidence checker.Evidence) [][]string {
+	all := actions.Of(evidence)
+	for _, f := range evidence.Faults {
+		if f.Attempt == checker.Skipped {
+			all = append(all, actions.Action{Name: faultname.Printed(f.Name), Begun: f.Begun, Detail: "skipped: " + f.Reason})
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(all, func(a, b actions.Action) int { return cmp.Compare(a.Begun, b.Begun) })
+	rows := [][]string{{"at", "action", "nodes", "effect", "ended", "part of"}}
+	for _, a := range all {
+		rows = append(rows, []string{precise(a.Begun), a.Name, strings.Join(a.Nodes, " "), a.Detail, ending(a), a.Within})
+	}
+	return rows
+}
+
+// ending says when an action ended.
+func ending(a actions.Action) string {
+	switch {
+	case a.Cleared == 0:
+		return ""
+	case a.Cleared == checker.Never:
+		return "not healed"
+	case a.Request:
+		return "returned at " + precise(a.Cleared)
+	case a.EndUnknown:
+		return "healed by " + precise(a.Cleared)
+	}
+	return "healed at " + precise(a.Cleared)
 }

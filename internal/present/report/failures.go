@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/faultname"
 	"coup/internal/format"
+	"coup/internal/judge/actions"
 )
 
 // A FailureLine is one labeled fact about a failure, for people.
@@ -101,12 +103,15 @@ type failureView struct {
 }
 
 // failureViews returns the view of each failure. reasons has the views of all reasons.
-func failureViews(failures []checker.Failure, reasons []reasonView) (views []failureView) {
+func failureViews(failures []checker.Failure, reasons []reasonView, done []actions.Action) (views []failureView) {
 	for _, f := range failures {
 		view := failureView{Failure: f, Summary: FailureSummary(f), Lines: FailureLines(f)}
 		if len(f.Reasons) > 0 && f.Reasons[0] < len(reasons) {
 			view.Shown = &reasons[f.Reasons[0]]
-			view.Shown.Proof = intervalsOf(view.Shown.R.Proof, f.Suspects[:min(len(f.Suspects), 1)]...)
+			view.Shown.Proof = intervalsOf(view.Shown.R.Proof, suspectedActions(f, done)...)
+		}
+		if recent := leadUp(f, done); len(recent) > 0 {
+			view.Lines = append(view.Lines, FailureLine{"actions", "The last ones before the symptom:", recent})
 		}
 		from, to := f.At, f.At
 		if len(f.Suspects) > 0 {
@@ -120,4 +125,34 @@ func failureViews(failures []checker.Failure, reasons []reasonView) (views []fai
 		views = append(views, view)
 	}
 	return views
+}
+
+// maxLeadUp is the number of actions that a failure lists.
+const maxLeadUp = 6
+
+// leadUp describes the last actions that began before a failure.
+func leadUp(f checker.Failure, done []actions.Action) (lines []string) {
+	for _, a := range done {
+		if a.Begun <= f.At && f.In == "" {
+			lines = append(lines, fmt.Sprintf("%s  %s, %s", precise(a.Begun), format.Shorten(a.String(), 120), ending(a)))
+		}
+	}
+	return lines[max(0, len(lines)-maxLeadUp):]
+}
+
+// suspectedActions returns the first suspect of a failure or, if that has parts, the last of them before the symptom.
+func suspectedActions(f checker.Failure, done []actions.Action) (parts []checker.Suspect) {
+	if len(f.Suspects) == 0 {
+		return nil
+	}
+	first := f.Suspects[0]
+	for _, a := range done {
+		if a.FaultID == first.ID && a.Within == faultname.Printed(first.Fault) && a.Begun <= f.At && !a.Request {
+			parts = append(parts, checker.Suspect{Fault: a.Name, Nodes: a.Nodes, At: a.Begun})
+		}
+	}
+	if len(parts) == 0 {
+		return f.Suspects[:1]
+	}
+	return parts[max(0, len(parts)-maxLeadUp/2):]
 }

@@ -73,6 +73,11 @@ func packed(ops []history.Op, report checker.Report) string {
 		all.Value = append(all.Value, beginning(string(text)))
 		last = begun
 	}
+	return pack(all)
+}
+
+// pack encodes data for the report's script.
+func pack(all any) string {
 	var out bytes.Buffer
 	into := base64.NewEncoder(base64.RawURLEncoding, &out)
 	press := gzip.NewWriter(into)

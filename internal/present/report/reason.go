@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -21,12 +20,11 @@ type reasonView struct {
 	N        int // index from 0; the timeline's marker links to it
 	R        checker.Reason
 	Proof    []interval
-	Page     string        // relative path of the visualization of its key
-	Run      string        // in a series, the report of the run that it comes from
-	Timed    bool          // the reason has a position on this report's timeline
-	Moment   string        // command that draws the nodes' actions at that time; only for raftnode
-	Logged   []rundir.Line // node log lines around that time
-	Messages string        // SVG diagram of the messages between the nodes
+	Page     string // relative path of the visualization of its key
+	Run      string // in a series, the report of the run that it comes from
+	Timed    bool   // the reason has a position on this report's timeline
+	Moment   string // command that draws the nodes' actions at that time; only for raftnode
+	Messages string // SVG diagram of the messages between the nodes
 }
 
 // An interval is one operation of a proof, positioned for drawing. Positions preserve order but are not to scale,
@@ -89,18 +87,14 @@ func intervalsOf(proof []checker.Operation, suspects ...checker.Suspect) (all []
 	return all
 }
 
-const (
-	// mostLooked is for how many reasons the report shows the nodes' actions and logs.
-	mostLooked = 3
-	// mostLogged is the maximum number of log lines shown for each.
-	mostLogged = 80
-)
+// mostLooked is for how many reasons the report draws the messages between the nodes.
+const mostLooked = 3
 
 // DrawActions returns an SVG diagram of the nodes' action logs around at, or "" if they have nothing to show. The
 // package that sets judge.ActionLogs sets it too.
 var DrawActions func(dir string, clock time.Time, at time.Duration) string
 
-// reasonViews returns the view of each reason. For a series it omits logs and diagrams, which are in the reports of the
+// reasonViews returns the view of each reason. For a series it omits diagrams, which are in the reports of the
 // individual runs.
 func reasonViews(dir string, info rundir.Info, report checker.Report, series bool) (all []reasonView) {
 	var looked []time.Duration
@@ -122,7 +116,6 @@ func reasonViews(dir string, info rundir.Info, report checker.Report, series boo
 			near := slices.ContainsFunc(looked, func(at time.Duration) bool { return (at - reason.At).Abs() < after })
 			if reason.Verdict == checker.Violation && len(looked) < mostLooked && !near {
 				looked = append(looked, reason.At)
-				one.Logged = loggedNear(dir, info, reason.At)
 				if DrawActions != nil {
 					one.Messages = DrawActions(dir, info.Clock, reason.At)
 				}
@@ -131,21 +124,6 @@ func reasonViews(dir string, info rundir.Info, report checker.Report, series boo
 		all = append(all, one)
 	}
 	return all
-}
-
-// loggedNear returns up to mostLogged log lines, choosing those closest to a time.
-func loggedNear(dir string, info rundir.Info, at time.Duration) []rundir.Line {
-	lines, _, err := rundir.Logs(dir, info, at-before, at+after)
-	if err != nil {
-		return nil
-	}
-	lines = format.Texts(lines, format.Readable)
-	if len(lines) > mostLogged {
-		slices.SortStableFunc(lines, func(a, b rundir.Line) int { return cmp.Compare((a.At - at).Abs(), (b.At - at).Abs()) })
-		lines = lines[:mostLogged]
-		slices.SortStableFunc(lines, func(a, b rundir.Line) int { return cmp.Compare(a.At, b.At) })
-	}
-	return lines
 }
 
 // before and after are how much time a diagram shows on either side of a finding.

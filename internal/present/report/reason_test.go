@@ -28,13 +28,12 @@ func TestTheProofComesFirst(t *testing.T) {
 	require.NoError(t, err)
 	page := text(t, run.Dir(), fileReport)
 	last := 0
-	for _, part := range []string{`<ol class="proof"`, `<li class="last"`, `&lt;b&gt;at that moment`,
-		`id="timeline"`, `id="checked"`} {
+	for _, part := range []string{`<ol class="proof"`, `<li class="last"`, `id="timeline"`, `id="checked"`} {
 		at := strings.Index(page, part)
 		require.Greater(t, at, last, part)
 		last = at
 	}
-	require.NotContains(t, page, " late\n")
+	require.Regexp(t, "(?s)<b>at that moment</b>.* late$", loggedIn(t, page))
 }
 
 // Catches a page that does not show the actions that the nodes logged.
@@ -73,7 +72,7 @@ func TestOnlyRaftnodeReportsHaveTheDiagramHint(t *testing.T) {
 func TestTheProofMarksTheSuspectBetweenItsOperations(t *testing.T) {
 	proof := []checker.Operation{{Text: "write", From: 1, To: 2}, {Text: "read", From: 8, To: 9}}
 	lost := checker.Failure{Reasons: []int{0}, Suspects: []checker.Suspect{{Fault: "kill-all", At: 5}, {Fault: "split"}}}
-	rows := failureViews([]checker.Failure{lost}, []reasonView{{R: checker.Reason{Proof: proof}}})[0].Shown.Proof
+	rows := failureViews([]checker.Failure{lost}, []reasonView{{R: checker.Reason{Proof: proof}}}, nil)[0].Shown.Proof
 	require.Len(t, rows, 3)
 	require.True(t, rows[1].Suspect)
 	require.Contains(t, rows[1].Text, "kill-all")

@@ -18,6 +18,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/faultname"
 	"coup/internal/format"
+	"coup/internal/judge/actions"
 	"coup/internal/judge/rules"
 	"coup/internal/run/rundir"
 )
@@ -49,7 +50,7 @@ var reportText string
 var reportPage = template.Must(template.New("report").Funcs(template.FuncMap{
 	"count": format.Count, "seconds": format.Seconds, "time": format.Time, "upper": strings.ToUpper,
 	"of": format.Of, "printed": faultname.Printed, "join": strings.Join, "precise": precise, "prose": WithCode,
-	"warnings": record.Warnings,
+	"warnings": record.Warnings, "viewerAssets": ViewerAssets,
 	// An SVG embedded as an image cannot affect the page, whatever it contains.
 	"picture": func(svg string) template.URL {
 		return template.URL("data:image/svg+xml;base64," + base64.StdEncoding.EncodeToString([]byte(svg)))
@@ -58,15 +59,16 @@ var reportPage = template.Must(template.New("report").Funcs(template.FuncMap{
 		rule, _ := rules.Find(Explained(r))
 		return rule.Meaning
 	},
-}).Parse(reportText))
+}).Parse(reportText + viewerText))
 
 // reported is the data for the report.html template.
 type reported struct {
 	Info       rundir.Info
 	Report     checker.Report
-	Faults     []checker.Fault
+	Actions    [][]string
 	Nodes      int
-	Timeline   template.HTML
+	Viewer     viewer
+	Replay     string   // the command; empty if there is no failure to replay
 	Files      []string // the run's other files that exist
 	Repeat     string
 	Distinct   []failureView
@@ -77,7 +79,6 @@ type reported struct {
 	Failovers  [][]string
 	Endpoints  [][]string
 	Joint      []string // outcomes of concurrent membership changes
-	Ops        string   // see packed
 }
 
 // writeReport writes a self-contained HTML report with the given timeline drawing. parts is the table of runs in a
@@ -88,12 +89,12 @@ func writeReport(w io.Writer, dir string, info rundir.Info, evidence checker.Evi
 	where := info
 	info = format.Texts(info, format.Readable)
 	r := reported{
-		Info: info, Report: report, Faults: evidence.Faults,
-		Nodes:    cmp.Or(len(info.Check.Members), len(nodesOf(evidence.Observations))), // without the spare nodes of faults
-		Timeline: drawing, Repeat: again, Scope: ScopeLines(report.Scope, false),
+		Info: info, Report: report, Actions: actionTable(evidence),
+		Nodes:  cmp.Or(len(info.Check.Members), len(nodesOf(evidence.Observations))), // without the spare nodes of faults
+		Viewer: viewer{Drawing: drawing}, Repeat: again, Scope: ScopeLines(report.Scope, false),
 	}
 	reasons := reasonViews(dir, where, report, parts != nil)
-	r.Distinct = failureViews(report.DistinctFailures, reasons)
+	r.Distinct = failureViews(report.DistinctFailures, reasons, actions.Of(evidence))
 	for i, reason := range reasons {
 		switch {
 		case slices.ContainsFunc(r.Distinct, func(f failureView) bool { return f.Shown == &reasons[i] }):
@@ -111,7 +112,14 @@ func writeReport(w io.Writer, dir string, info rundir.Info, evidence checker.Evi
 	r.Tables.Membership = membershipTable(evidence.Faults)
 	r.Failovers, r.Endpoints = Failovers(report.Failovers), endpointsTable(info.Endpoints)
 	r.Tables.PodEvents = podEvents(dir, where)
-	r.Tables.Parts, r.Ops = parts, packed(evidence.Ops, report)
+	r.Tables.Parts = parts
+	if parts == nil && drawing != "" {
+		r.Viewer = newViewer(dir, where, evidence, report, drawing)
+	}
+	if len(report.DistinctFailures) > 0 {
+		failed := filepath.Join(dir, filepath.FromSlash(report.DistinctFailures[0].In))
+		r.Replay = format.Readable("coup replay " + format.Quote(failed) + EndpointFlags(failed))
+	}
 	if report.Recipe != nil {
 		r.Tables.Recipe = report.Recipe.Table()
 	}

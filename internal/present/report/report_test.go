@@ -53,7 +53,7 @@ func TestTheReportStandsAlone(t *testing.T) {
 		require.Contains(t, page, want)
 	}
 	for _, want := range []string{
-		"kill-leader n1: active from 8.1s to 12.0s, proven healed at 12.5s", "n1 leads term 1", ">final reads<",
+		"kill-leader n1: began at 8.000s, healed at 12.500s", "n1 leads term 1", ">final reads<",
 		"6 ok, 0 fail, 0 info",
 	} {
 		require.Contains(t, drawing, want)

@@ -112,7 +112,7 @@ func TestARunIsRecordedAndChecked(t *testing.T) {
 	summary := text(t, run.Dir(), fileSummary)
 	for _, want := range []string{
 		"# coup: pass", "nightly on netns, seed 42", "| linearizability | pass |", "| kill-leader | 1/1 | 3.9s |",
-		"| 8.0 s | kill-leader | n1 | installed | at 12.5 s |", "`coup verify --seed 42`",
+		"| 8.000s | kill-leader | n1 |  | healed at 12.500s |", "`coup verify --seed 42`",
 	} {
 		require.Contains(t, summary, want)
 	}

@@ -10,6 +10,7 @@ import (
 	"coup/checker"
 	"coup/internal/faultname"
 	"coup/internal/format"
+	"coup/internal/judge/actions"
 	"coup/internal/run/rundir"
 	"coup/internal/tools/docgen"
 )
@@ -43,12 +44,12 @@ func writeSummary(w io.Writer, info rundir.Info, evidence checker.Evidence, repo
 		Info               rundir.Info
 		Report             checker.Report
 		Faults             []checker.Fault
-		Parts              [][]string
+		Actions, Parts     [][]string
 		Scope              []ScopeLine
 		Supporting, Weaker []checker.Reason
 		Distinct           []failureView
-	}{info, report, evidence.Faults, parts, ScopeLines(report.Scope, false), supporting, weaker,
-		failureViews(report.DistinctFailures, nil)},
+	}{info, report, evidence.Faults, actionTable(evidence), parts, ScopeLines(report.Scope, false), supporting, weaker,
+		failureViews(report.DistinctFailures, nil, actions.Of(evidence))},
 		InMarkdown)); err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func TestTheSummaryOfALongRunIsShown(t *testing.T) {
 	require.NoError(t, writeSummary(&b, rundir.Info{Command: []string{"coup", "soak"}}, evidence, report, nil))
 	require.Less(t, b.Len(), 1<<20)
 	require.Greater(t, b.Len(), 900_000, "as much as there is room for")
-	require.Regexp(t, `\d+\.0 s \|\n\nThe rest is in report\.html\.\n\nTo reproduce: `+
+	require.Regexp(t, `\d+\.000s \|  \|\n\nThe rest is in report\.html\.\n\nTo reproduce: `+
 		"`coup soak --seed 0`.\n$", b.String()[b.Len()-200:])
 }
 

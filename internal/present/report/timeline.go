@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
-	"coup/internal/faultname"
 	"coup/internal/format"
 )
 
@@ -22,12 +22,11 @@ const (
 	plotWidth = 930.0
 	margin    = 44.0 // right of the plots, for the last label of the time axis
 	rowHeight = 17.0
-	plot      = 96.0 // height of a plot
+	plot      = 64.0 // height of a plot
 	gap       = 16.0 // between two sections
 )
 
-// A timeline draws a run on one time axis: the faults, the clients' outcomes and latencies, and the leaders. The
-// effects of a fault appear directly below it.
+// A timeline draws a run on one time axis: a lane for each node, and the clients' outcomes and latencies.
 type timeline struct {
 	evidence checker.Evidence
 	report   checker.Report
@@ -38,22 +37,15 @@ type timeline struct {
 
 // drawTimeline returns the timeline as SVG, which takes its colors from the page. It returns "" for an empty run.
 func drawTimeline(evidence checker.Evidence, report checker.Report) template.HTML {
-	d := timeline{evidence: evidence, report: report, end: evidence.Timeline.End, y: 6}
-	for _, op := range evidence.Ops { // a killed run has no end time
-		d.end = max(d.end, op.Invoke)
-		if op.Return != history.Never {
-			d.end = max(d.end, op.Return)
-		}
-	}
+	d := timeline{evidence: evidence, report: report, end: endOf(evidence), y: 6}
 	if d.end <= 0 {
 		return ""
 	}
 	d.phases()
-	d.faults()
+	d.lanes()
 	bins := binned(evidence.Ops, d.end)
 	d.rates(bins)
 	d.latencies(bins)
-	d.nodes()
 	return d.drawing()
 }
 
@@ -64,8 +56,7 @@ func (d *timeline) drawing() template.HTML {
 	// All text from the run is escaped where it is inserted, and the rest is generated here.
 	return template.HTML(fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" role="img" data-end="%d" data-left="%.0f" data-width="%.0f">
 <title>Timeline of the run</title>
-<defs><pattern id="hatch" width="5" height="5" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><path d="M0 0V5" stroke="var(--fault)" stroke-width="4"/></pattern></defs>
-%s<g id="hand" hidden><path d="M0 0V%.0f"/><text y="10"></text></g></svg>`,
+%s<path id="cursor"/><g id="hand" hidden><path d="M0 0V%.0f"/><text y="10"></text></g></svg>`,
 		gutter+plotWidth+margin, d.y, d.end.Milliseconds(), gutter, plotWidth, d.out.String(), d.y))
 }
 
@@ -123,69 +114,10 @@ func (d *timeline) phases() {
 	d.y += rowHeight + gap/2
 }
 
-// faults draws one row per fault type.
-func (d *timeline) faults() {
-	var kinds []string
-	for _, p := range d.evidence.Plan {
-		if !p.Optional {
-			kinds = append(kinds, p.Fault)
-		}
-	}
-	for _, f := range d.evidence.Faults {
-		if !slices.Contains(kinds, f.Name) {
-			kinds = append(kinds, f.Name)
-		}
-	}
-	for _, kind := range kinds {
-		d.put(`<path class="g" d="M%.1f %.1fh%.1f"/>`, gutter, d.y+rowHeight/2, plotWidth)
-		d.name(faultname.Printed(kind), d.y+12)
-		for _, f := range d.evidence.Faults {
-			if f.Name == kind {
-				d.fault(f)
-			}
-		}
-		d.y += rowHeight
-	}
-	if len(kinds) > 0 {
-		d.y += gap
-	}
-}
-
-func (d *timeline) fault(f checker.Fault) {
-	targets := strings.Join(f.Targets, " ")
-	title := f.Title()
-	y, height := d.y+2, rowHeight-4
-	switch f.Attempt {
-	case checker.Skipped:
-		d.bar("skipped", f.Begun, f.Begun, y, height, fmt.Sprintf("%s: skipped at %s: %s", title, format.Seconds(f.Begun),
-			f.Reason))
-		return
-	case checker.Indeterminate:
-		d.bar("unproven", f.Begun, min(f.Cleared, d.end), y, height,
-			fmt.Sprintf("%s: not proven active: %s", title, f.Reason))
-		return
-	}
-	if f.Lost != "" {
-		title += ", lost " + f.Lost
-	}
-	title += ": active from " + format.Seconds(f.From)
-	if f.To != checker.Never {
-		title += " to " + format.Seconds(f.To)
-	}
-	if f.Healing == checker.Healed {
-		title += ", proven healed at " + format.Seconds(f.Cleared)
-	} else {
-		title += ", " + string(f.Healing)
-	}
-	d.bar("edge", f.Begun, f.Cleared, y, height, title)
-	d.bar("fault", f.From, f.To, y, height, title)
-	d.within("on", targets, f.From, min(f.To, d.end), y+9.5)
-}
-
 // shade draws the background of a plot, and shades the periods in which faults were active.
 func (d *timeline) shade() {
 	d.put(`<rect class="paper" x="%.1f" y="%.1f" width="%.1f" height="%.1f"/>`, gutter, d.y, plotWidth, plot)
-	for _, f := range d.evidence.Faults {
+	for _, f := range record.ByAction(d.evidence.Faults) {
 		if f.Attempt == checker.Installed {
 			d.bar("shade", f.From, f.To, d.y, plot, "")
 		}
@@ -350,30 +282,6 @@ func (d *timeline) latencies(bins []bin) {
 	d.y += plot + gap
 }
 
-// nodes draws one row per node, which shows when it led and when it did not respond.
-func (d *timeline) nodes() {
-	standings := checker.LeaderSpans(d.evidence.Observations)
-	for _, node := range nodesOf(d.evidence.Observations) {
-		d.put(`<path class="alive" d="M%.1f %.1fh%.1f"/>`, gutter, d.y+rowHeight/2, plotWidth)
-		d.name(node, d.y+12)
-		for _, s := range standings {
-			if s.Node != node {
-				continue
-			}
-			from, to := format.Seconds(s.From), format.Seconds(min(s.To, d.end))
-			switch {
-			case s.Silent:
-				d.bar("silent", s.From, s.To, d.y+rowHeight/2-2, 4, fmt.Sprintf("%s did not respond from %s to %s", node, from, to))
-			case s.Leads > 0:
-				d.bar("leader", s.From, s.To, d.y+2, rowHeight-4, fmt.Sprintf("%s leads term %d, from %s to %s",
-					node, s.Leads, from, to))
-				d.within("on", fmt.Sprint(s.Leads), s.From, min(s.To, d.end), d.y+11.5)
-			}
-		}
-		d.y += rowHeight
-	}
-}
-
 // nodesOf returns the observed nodes, with n2 before n10.
 func nodesOf(observations []checker.Observation) []string {
 	nodes := map[string]bool{}
@@ -402,7 +310,7 @@ func (d *timeline) axis() {
 func (d *timeline) broken() {
 	for i, r := range d.report.Reasons {
 		if r.At > 0 {
-			d.put(`<g class="broken" data-reason="reason-%d" tabindex="0" role="link"><title>%s: %s</title><path d="M%.1f 4V%.1f"/><circle cx="%.1f" cy="4" r="3.5"/></g>`,
+			d.put(`<g class="broken" data-reason="reason-%d" tabindex="0" role="link"><title>%s: %s</title><path d="M%.3f 4V%.1f"/><circle cx="%.3f" cy="4" r="3.5"/></g>`,
 				i, format.Seconds(r.At), template.HTMLEscapeString(r.Text), d.x(r.At), d.y-22, d.x(r.At))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/present/report"
+	"coup/internal/run/rundir"
 )
 
 // Failure implements runner.FailureObserver.
@@ -68,7 +69,7 @@ func (t *Terminal) failures(r checker.Report) (passages []passage) {
 			passages = append(passages, newPassage(t.bullet(f.Proof[0]), 3, essential))
 		}
 		if len(f.Proof) > 1 {
-			passages = append(passages, newPassage(t.details(f.Proof[1:]), leastProof(r), essential))
+			passages = append(passages, newPassage(t.details(proofLines(f)), leastProof(r), essential))
 		}
 		for j, index := range f.Reasons[:min(len(f.Reasons), mostSymptoms)] {
 			if j > 0 && index >= 0 && index < len(r.Reasons) && !t.Brief {
@@ -96,6 +97,34 @@ func (t *Terminal) failures(r checker.Report) (passages []passage) {
 	return passages
 }
 
+// proofLines returns the details of a failure's proof, with shortened log lines.
+func proofLines(f checker.Failure) []string {
+	if f.Checker == checker.NameProcesses {
+		return format.Texts(f.Proof[1:], shortLogLine)
+	}
+	return f.Proof[1:]
+}
+
+// shortLogLine shortens a log line to about two rows. The report has more of it.
+func shortLogLine(line string) string { return format.Shorten(line, 160) }
+
+// entryHint says in one line where the advice on known failures is, if the run in dir has any.
+func (t *Terminal) entryHint(dir string, failures []checker.Failure) {
+	known := rundir.KnownFailures(dir)
+	var purpose string
+	switch {
+	case len(failure.NearMisses(failures, known)) > 0:
+		purpose = "why an entry does not match"
+	case len(failure.Warnings(known))+len(failure.LooseMatches(failures, known)) > 0:
+		purpose = "an entry may hide other bugs"
+	case len(failure.Entries(failures)) > 0:
+		purpose = "to list it as known"
+	default:
+		return
+	}
+	t.Printf("  %-7s %s: %s\n", "known", purpose, t.Program.Command("coup check "+format.Quote(RelativePath(dir))))
+}
+
 func (t *Terminal) failureLine(line report.FailureLine) string {
 	const indent = 16
 	text := format.OneLine(line.Text) // a signature or path must survive being copied
@@ -104,7 +133,11 @@ func (t *Terminal) failureLine(line report.FailureLine) string {
 	}
 	text = fmt.Sprintf("    %s %s", t.Paint(Dim, fmt.Sprintf("%-11s", line.Label)), text)
 	for _, quote := range line.Quotes {
-		text += fmt.Sprintf("\n%*s%s", indent+2, "", format.OneLine(quote))
+		quote = format.OneLine(quote)
+		if line.Label == "logged" {
+			quote = shortLogLine(quote)
+		}
+		text += fmt.Sprintf("\n%*s%s", indent+2, "", quote)
 	}
 	return text
 }

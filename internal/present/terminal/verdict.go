@@ -27,8 +27,8 @@ func (t *Terminal) Conclusion(c runner.Conclusion, o runner.Options, interrupted
 	}
 	if t.Brief {
 		t.Printf("\n")
-		t.Entries(c.Report.DistinctFailures, rundir.KnownFailures(c.Dir), !rundir.OneSetOfNodes(c.Dir))
 		t.briefReport(c.Report)
+		t.entryHint(c.Dir, c.Report.DistinctFailures)
 		t.closing(c.Dir, c.Report, o.Repeat)
 		return
 	}

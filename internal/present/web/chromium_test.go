@@ -25,6 +25,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/nodelog"
 	"coup/internal/present/report"
 	"coup/internal/run/rundir"
 	"coup/internal/tools/docgen"
@@ -361,6 +362,7 @@ func TestPagesInChromium(t *testing.T) {
 				slowest = max(slowest, painted)
 				if name == "key" { // Porcupine renders this page, with its own scrolling
 					require.Empty(t, p.wrong)
+					require.Regexp(t, `^process \d+$`, run[string](p, `document.querySelector("#canvas svg text").textContent`))
 					return
 				}
 				p.sound(map[bool]string{true: server, false: "file://" + results}[strings.HasPrefix(address, server)])
@@ -407,7 +409,7 @@ func TestTheTimelineInChromium(t *testing.T) {
 			return at.left < right && at.right > left;
 		}).map(e => e.textContent)).size;
 	})()`), 4, "times in view")
-	require.Regexp(t, `^\d+ operations of \d+ clients`,
+	require.Regexp(t, `^\d+ operations of \d+ client processes`,
 		run[string](p, `document.querySelector("#near output").textContent`))
 	p.picture("near", false)
 
@@ -438,11 +440,10 @@ func TestALiveRunInChromium(t *testing.T) {
 			Options: json.RawMessage(`{"nodes":3,"faults":["split"]}`)}
 		under, err := rundir.Create(filepath.Join(results, "runs"), info)
 		require.NoError(t, err)
-		var past []map[string]any
+		require.NoError(t, under.Observation(checker.Observation{Time: time.Second, Node: "n2", Role: "leader", Term: 4}))
+		require.NoError(t, under.Flush())
 		stands := func(second int) {
-			past = append(past, map[string]any{"now_ns": second * 1e9, "rate": 100 * second, "p99_ns": 3e6, "fault": "split"})
 			require.NoError(t, rundir.WriteJSON(filepath.Join(under.Dir(), rundir.FileLive), map[string]any{
-				"past":   past,
 				"now_ns": second * 1e9, "rate": 100 * second, "p99_ns": 3e6, "leader": "n2", "term": 4,
 				"judged_ns": (second - 1) * 1e9, "fault": "split",
 			}))
@@ -458,8 +459,11 @@ func TestALiveRunInChromium(t *testing.T) {
 				100*second))
 		}
 		require.Equal(t, "n2, term 4", run[string](p, `document.getElementById("leader").textContent`))
-		drawn := `(() => { const c = document.getElementById("rates"), of = x => c.getContext("2d").getImageData(x, c.height - 2, 1, 1).data[3]; return [of(2), of(c.width - 2)] })()`
-		require.Equal(t, []int{255, 0}, run[[]int](p, drawn), "what was not seen is not drawn")
+		p.await(`$("reach")?.textContent.includes("leads term 4")`)
+		if v == views[0] {
+			require.NoError(t, nodelog.Append(filepath.Join(under.Dir(), "nodes/n2"), "node.log", 1, "a new line\n"))
+			p.await(`$("logs").textContent.includes("a new line")`)
+		}
 		p.picture("live-"+v.String(), false)
 		p.sound(server)
 		require.NoError(t, os.WriteFile(report.Page(under.Dir()), []byte(`<!DOCTYPE html><p id="ended">the report`), 0o644))

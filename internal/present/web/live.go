@@ -1,15 +1,18 @@
 package web
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"net/http"
 	"path"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"coup/internal/plaintext"
 	"coup/internal/present/archive"
+	"coup/internal/present/report"
 	"coup/internal/run/rundir"
 )
 
@@ -28,6 +31,26 @@ func (s *server) live(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	show(w, "live", run)
+}
+
+// timeline serves the markup of a run's timeline so far. For a soak, it is that of the latest window.
+func (s *server) timeline(w http.ResponseWriter, r *http.Request) {
+	name := r.PathValue("series") + "/" + r.PathValue("run")
+	windows, _ := fs.ReadDir(s.runs, name+"/windows")
+	if len(windows) > 0 {
+		name += "/windows/" + windows[len(windows)-1].Name()
+	}
+	if _, err := fs.Stat(s.runs, name); err != nil {
+		http.NotFound(w, r)
+		return
+	}
+	var markup bytes.Buffer
+	if err := report.WriteViewer(&markup, filepath.Join(s.results, "runs", filepath.FromSlash(name))); err != nil {
+		http.Error(w, err.Error(), http.StatusNotFound)
+		return
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	_, _ = markup.WriteTo(w)
 }
 
 // events streams a run's progress as server-sent events, until the run ends or the client disconnects.

@@ -17,6 +17,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/present/archive"
 	"coup/internal/present/overview"
+	"coup/internal/present/report"
 	"coup/internal/run/rundir"
 )
 
@@ -25,7 +26,8 @@ var text string
 
 var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	"of": format.Of, "time": format.Time, "latency": format.Latency, "count": format.Count, "join": strings.Join,
-	"day": func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") },
+	"viewerAssets": report.ViewerAssets,
+	"day":          func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") },
 	"class": func(verdict string) string {
 		switch checker.Verdict(verdict) {
 		case checker.Pass:

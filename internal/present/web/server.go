@@ -37,6 +37,7 @@ func New(results, host string) (http.Handler, error) {
 	routes.HandleFunc("GET /compare", s.compare)
 	routes.HandleFunc("GET /live/{series}/{run}", s.live)
 	routes.HandleFunc("GET /live/{series}/{run}/events", s.events)
+	routes.HandleFunc("GET /live/{series}/{run}/timeline", s.timeline)
 	routes.HandleFunc("GET /runs/{path...}", s.file)
 	routes.HandleFunc("GET /"+ledger.DirEvidence+"/{path...}", s.evidence)
 	return guarded(host, routes), nil

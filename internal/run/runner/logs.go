@@ -153,7 +153,7 @@ func (r *running) finishLogs() (n int) {
 	}
 	if r.cluster != nil && r.cluster.Environment() != "memory" { // its nodes have neither processes nor log files
 		r.info.Scope.Note(nodelog.Gaps(os.DirFS(r.logs.dir))...)
-		if len(r.info.Check.Processes.Patterns.Broken) > len(systems.CommonExitPatterns().Broken) {
+		if r.userDeclaresBroken() {
 			r.info.Scope.Note(nodelog.Unflushed)
 		}
 	}
@@ -168,4 +168,13 @@ func (r *running) finishLogs() (n int) {
 		r.problem("The nodes' logs could not be searched: %v.", err)
 	}
 	return n
+}
+
+// userDeclaresBroken reports whether a system file or a Server has `broken` messages. Built-in systems flush theirs.
+func (r *running) userDeclaresBroken() bool {
+	switch r.System.(type) {
+	case systems.Scripted, *systems.Server:
+		return len(r.info.Check.Processes.Patterns.Broken) > len(systems.CommonExitPatterns().Broken)
+	}
+	return false
 }

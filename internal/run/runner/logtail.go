@@ -32,6 +32,10 @@ func (t *logTails) newLines(ctx context.Context, node string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	file, err := os.Open(filepath.Join(t.dir, "nodes", node, nodelog.StreamFile))
+	streamed := err == nil
+	if !streamed { // a service on an SSH host
+		file, err = os.Open(filepath.Join(t.dir, "nodes", node, "node.log"))
+	}
 	if err != nil {
 		return nil
 	}
@@ -45,6 +49,9 @@ func (t *logTails) newLines(ctx context.Context, node string) []string {
 	n, _ := file.ReadAt(text, from)
 	n = bytes.LastIndexByte(text[:n], '\n') + 1
 	t.offsets[node] = from + int64(n)
+	if !streamed {
+		return strings.Split(string(text[:n]), "\n")
+	}
 	var lines []string
 	_ = nodelog.ReadStream(bytes.NewReader(text[:n]), func(e nodelog.Entry) { // reading from memory cannot fail
 		isFile := strings.HasPrefix(e.Source, nodelog.Dir+"/")

@@ -1,0 +1,219 @@
+// Package actions flattens the faults of a run into one list of what coup did to which node. Its readers need not know
+// whether an action was a single fault, or a part of a round, a reconfiguration or maintenance.
+package actions
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/history/membership"
+	"coup/internal/faultname"
+	"coup/nemesis"
+)
+
+// An Action is one thing that coup did.
+type Action struct {
+	Name    string // such as "split" or "remove"
+	Within  string // the fault of which it is a part; empty if it is a fault by itself
+	FaultID int
+	Nodes   []string // those that it acted on; empty for the whole cluster
+	Detail  string   // its effect or its outcome; may be empty
+	// Begun and Cleared enclose it, and it was proven active from From to To. The ends are record.Never if it lasted.
+	Begun, From, To, Cleared time.Duration
+	Proven                   bool
+	// Request means that it is an admin request, which has a response instead of a healing.
+	Request bool
+	// EndUnknown means that its healing was not recorded, so that To and Cleared are upper bounds.
+	EndUnknown bool
+
+	Killed, Paused []string
+	Links          []record.Link // those that it disturbed
+	Severs         bool          // they dropped every packet
+	Caught         []record.Link // those on which it held or reset single connections
+}
+
+// Title returns text such as "split n1 n2".
+func (a Action) Title() string { return strings.TrimSpace(a.Name + " " + strings.Join(a.Nodes, " ")) }
+
+// String returns the title with the details.
+func (a Action) String() string {
+	if a.Detail == "" {
+		return a.Title()
+	}
+	return a.Title() + " (" + a.Detail + ")"
+}
+
+// Of returns the actions of a run in the order of their beginning. It refines the list from which excuses are derived.
+func Of(e record.Evidence) (all []Action) {
+	for _, f := range record.ByAction(slices.Concat(e.FirstStart, e.Faults)) {
+		if f.Attempt == record.Skipped {
+			continue
+		}
+		parts := slices.Concat(requests(f), leaderFailures(f, e.Observations), maintenance(f))
+		for _, part := range parts {
+			part.FaultID = f.ID
+			part.Within = faultname.Printed(f.Name)
+			all = append(all, part)
+		}
+		if len(parts) == 0 || f.Membership == nil && !f.Routine {
+			all = append(all, whole(f))
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Action) int { return cmp.Compare(a.Begun, b.Begun) })
+	return all
+}
+
+func whole(f record.Fault) Action {
+	a := Action{Name: faultname.Printed(cmp.Or(f.Action, f.Name)), FaultID: f.ID, Nodes: f.Targets, Begun: f.Begun,
+		From: f.From, To: f.To, Cleared: f.Cleared, Proven: f.Attempt == record.Installed, Killed: f.Killed,
+		Paused: nemesis.Without(f.Halted, f.Killed...), Links: f.Cut, Severs: f.Severs, Caught: f.Caught}
+	if f.Action != "" {
+		a.Within = faultname.Printed(f.Name)
+	}
+	if f.Action != "" && len(f.Caught) > 0 { // the round's target need not be among the receivers
+		a.Nodes = receivers(f.Caught)
+	}
+	var details []string
+	add := func(prefix, text string) {
+		if text != "" {
+			details = append(details, prefix+text)
+		}
+	}
+	if fault, _ := nemesis.Find(f.Name); fault.Combines() && !f.Custom && f.Action == "" && f.Healing == record.Unhealed {
+		a.Nodes = nil
+		add("", "a round, whose actions are recorded only when it ends")
+	}
+	if f.Did != "" {
+		add("", f.Title())
+	}
+	add("shard ", f.Of)
+	if f.Severs {
+		add("cuts ", describeLinks(f.Cut))
+	} else {
+		add("disturbs ", describeLinks(f.Cut))
+	}
+	add("some connections ", describeLinks(f.Caught))
+	for _, hit := range f.CrashHits {
+		add("at ", hit.Point)
+	}
+	add("lost ", f.Lost)
+	add("first restarts ", strings.Join(f.TriggerKills, " "))
+	add("restarts ", strings.Join(f.Restarted, " "))
+	add("voters ", strings.Join(f.Voters, " "))
+	add("", f.Missed)
+	if !a.Proven {
+		add("", "not proven active")
+	}
+	add("", f.Reason)
+	a.Detail = strings.Join(details, "; ")
+	return a
+}
+
+func receivers(links []record.Link) (nodes []string) {
+	for _, l := range links {
+		nodes = append(nodes, l.To)
+	}
+	slices.Sort(nodes)
+	return nemesis.Without(slices.Compact(nodes), cluster.Clients)
+}
+
+// describeLinks returns text such as "n1 ↔ n2 n3", or "" for no links.
+func describeLinks(links []record.Link) string {
+	var groups []string
+	for left := slices.Clone(links); len(left) > 0; {
+		first := left[0]
+		mutual := func(l record.Link) bool { return slices.Contains(links, record.Link{From: l.To, To: l.From}) }
+		group := first.From + " →"
+		if mutual(first) {
+			group = first.From + " ↔"
+		}
+		left = slices.DeleteFunc(left, func(l record.Link) bool {
+			if mutual(l) == mutual(first) && l.From == first.From {
+				group += " " + l.To
+				return true
+			}
+			return mutual(l) && mutual(first) && l.To == first.From
+		})
+		groups = append(groups, group)
+	}
+	return strings.Join(groups, ", ")
+}
+
+func request(name, node, outcome string, during record.Span) Action {
+	return Action{Name: name, Nodes: strings.Fields(node), Detail: outcome, Begun: during.From, From: during.From,
+		To: during.To, Cleared: during.To, Proven: true, Request: true}
+}
+
+func requests(f record.Fault) (all []Action) {
+	for _, r := range cmp.Or(f.Membership, new(membership.History)).Requests {
+		if r.Op != membership.List {
+			outcome := "sent to " + cmp.Or(r.Node, r.Member) + ": " + r.Outcome()
+			all = append(all, request(string(r.Op), r.Member, outcome, record.Span{From: r.Invoke, To: r.Return}))
+		}
+	}
+	return all
+}
+
+// maintenance returns the calls of a maintenance operation. Repeated calls with the same outcome are one action.
+func maintenance(f record.Fault) (all []Action) {
+	latest := map[string]int{}
+	for _, c := range f.Maintenance {
+		outcome := "ok"
+		if !c.Succeeded {
+			outcome = cmp.Or(c.Error, "failed")
+		}
+		if i, seen := latest[c.Node]; seen && all[i].Detail == outcome {
+			all[i].To = c.To
+			all[i].Cleared = c.To
+			continue
+		}
+		latest[c.Node] = len(all)
+		all = append(all, request(cmp.Or(c.Operation, f.Action), c.Node, outcome, c.Span))
+	}
+	return all
+}
+
+// leaderFailures returns the kills, pauses and partitions during a reconfiguration.
+func leaderFailures(f record.Fault, observations []record.Observation) (all []Action) {
+	for _, failure := range cmp.Or(f.Membership, new(membership.History)).Failures {
+		a := Action{Name: failure.Kind, Nodes: strings.Fields(failure.Node + " " + failure.With), Detail: failure.Title(),
+			Begun: failure.Start, From: failure.End, To: f.Cleared, Proven: true, EndUnknown: true}
+		switch failure.Kind {
+		case "killed":
+			a.Name = "kill"
+			a.Killed = a.Nodes
+		case "paused":
+			a.Name = "pause"
+			a.Paused = a.Nodes
+		case "partitioned":
+			a.Name = "partition"
+			a.Severs = true
+			for _, l := range nemesis.Between(a.Nodes, nemesis.Without(observedBy(observations, f.Cleared), a.Nodes...)) {
+				a.Links = append(a.Links, record.Link(l))
+			}
+		}
+		for _, o := range observations {
+			reconnected := o.Leader != "" && !slices.Contains(a.Nodes, o.Leader)
+			if o.Node == failure.Node && o.Asked > a.From && o.Error == "" && (!a.Severs || reconnected) {
+				a.To = min(a.To, o.Time)
+			}
+		}
+		a.Cleared = a.To
+		all = append(all, a)
+	}
+	return all
+}
+
+// observedBy returns the nodes that were asked for their status until a time.
+func observedBy(observations []record.Observation, until time.Duration) (nodes []string) {
+	for _, o := range observations {
+		if o.Asked <= until && !slices.Contains(nodes, o.Node) {
+			nodes = append(nodes, o.Node)
+		}
+	}
+	return nodes
+}

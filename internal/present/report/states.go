@@ -1,0 +1,163 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/history/membership"
+	"coup/internal/format"
+	"coup/internal/judge/actions"
+)
+
+// A state is a period in which one aspect of a node did not change.
+type state struct {
+	Node     string
+	Class    string // selects its style
+	Text     string
+	From, To time.Duration
+}
+
+// A stateLog builds the states of one aspect from changes in time order.
+type stateLog struct {
+	all    []state
+	latest map[string]int
+}
+
+func (l *stateLog) set(node string, at time.Duration, class, text string) {
+	if i, seen := l.latest[node]; seen {
+		if l.all[i].Text == text {
+			return
+		}
+		l.all[i].To = at
+	}
+	l.latest[node] = len(l.all)
+	l.all = append(l.all, state{node, class, text, at, checker.Never})
+}
+
+// roleStates returns the roles that the nodes reported.
+func roleStates(observations []checker.Observation) []state {
+	log := stateLog{latest: map[string]int{}}
+	for _, o := range observations {
+		switch {
+		case o.Error != "":
+			log.set(o.Node, o.Time, "silent", "no response")
+		case o.Role == "leader" && o.Term > 0:
+			log.set(o.Node, o.Time, "leader", fmt.Sprint("leads term ", o.Term))
+		case o.Role == "leader":
+			log.set(o.Node, o.Time, "leader", "leader")
+		case o.Role == "follower" && o.Leader != "":
+			log.set(o.Node, o.Time, "role", "follows "+o.Leader)
+		default:
+			log.set(o.Node, o.Time, "role", cmp.Or(o.Role, "responds"))
+		}
+	}
+	return log.all
+}
+
+// downtimes returns the periods in which nodes were killed or paused, or had exited and not yet responded again.
+func downtimes(evidence checker.Evidence, done []actions.Action) (all []state) {
+	for _, i := range evidence.Incidents {
+		if i.Exit == nil {
+			continue
+		}
+		back := checker.Never
+		for _, o := range evidence.Observations {
+			if o.Node == i.Node && o.Asked > i.At && o.Error == "" {
+				back = o.Time
+				break
+			}
+		}
+		if !slices.ContainsFunc(all, func(s state) bool { return s.Node == i.Node && s.To == back }) {
+			all = append(all, state{i.Node, "exited", "exited (" + format.Readable(i.Exit.Status) + ")", i.At, back})
+		}
+	}
+	for _, a := range done {
+		for _, node := range a.Killed {
+			all = append(all, state{node, "down", "down", a.From, a.To})
+		}
+		for _, node := range a.Paused {
+			all = append(all, state{node, "down", "paused", a.From, a.To})
+		}
+	}
+	return all
+}
+
+// memberStates returns the membership of the nodes, as it was last listed or acknowledged. It is empty if no fault
+// changed the membership.
+func memberStates(faults []checker.Fault, nodes []string) []state {
+	const voter, learner, absent = "voter", "learner", "not a member"
+	var changes []state
+	list := func(at time.Duration, c membership.Config) {
+		for _, node := range nodes {
+			change := state{Node: node, From: at, Text: absent}
+			if slices.Contains(c.Voters, node) {
+				change.Text = voter
+			} else if c.Contains(node) {
+				change.Text = learner
+			}
+			changes = append(changes, change)
+		}
+	}
+	results := map[membership.Op]string{membership.Add: voter, membership.Promote: voter, membership.AddLearner: learner,
+		membership.Remove: absent}
+	for _, f := range record.ByAction(faults) {
+		if f.Membership == nil {
+			if f.Voters != nil {
+				list(f.From, membership.Config{Voters: f.Voters})
+			}
+		} else {
+			list(f.Begun, f.Membership.Initial)
+			for _, r := range f.Membership.Requests {
+				if r.Listed != nil && r.Consistency != membership.Stale {
+					list(r.Return, *r.Listed)
+				} else if r.Result == membership.OK && results[r.Op] != "" {
+					changes = append(changes, state{Node: r.Member, From: r.Return, Text: results[r.Op]})
+				}
+			}
+		}
+		if f.HealedVoters != nil {
+			list(f.Cleared, membership.Config{Voters: f.HealedVoters})
+		} else if f.Membership == nil && f.Voters != nil && f.Healing == checker.Healed {
+			for _, node := range nodes { // no listing shows the result
+				changes = append(changes, state{Node: node, From: f.Cleared})
+			}
+		}
+	}
+	slices.SortStableFunc(changes, func(a, b state) int { return cmp.Compare(a.From, b.From) })
+	log := stateLog{latest: map[string]int{}}
+	for _, c := range changes {
+		class := "outsider"
+		if c.Text == voter {
+			class = "voter"
+		}
+		log.set(c.Node, c.From, class, c.Text)
+	}
+	return slices.DeleteFunc(log.all, func(s state) bool { return s.Text == "" })
+}
+
+// clusterStates is what the lanes and the selected moment show.
+type clusterStates struct {
+	Nodes                []string
+	Roles, Down, Members []state
+	Actions              []actions.Action
+}
+
+func statesOf(evidence checker.Evidence) clusterStates {
+	c := clusterStates{Nodes: nodesOf(evidence.Observations), Actions: actions.Of(evidence)}
+	c.Roles = roleStates(evidence.Observations)
+	c.Down = downtimes(evidence, c.Actions)
+	for _, a := range c.Actions {
+		c.Nodes = append(c.Nodes, a.Nodes...)
+	}
+	for _, s := range c.Down {
+		c.Nodes = append(c.Nodes, format.Readable(s.Node))
+	}
+	slices.SortFunc(c.Nodes, shortFirst)
+	c.Nodes = slices.Compact(c.Nodes)
+	c.Members = memberStates(evidence.Faults, c.Nodes)
+	return c
+}

@@ -111,7 +111,7 @@ func failureViews(failures []checker.Failure, reasons []reasonView, done []actio
 			view.Shown.Proof = intervalsOf(view.Shown.R.Proof, suspectedActions(f, done)...)
 		}
 		if recent := leadUp(f, done); len(recent) > 0 {
-			view.Lines = append(view.Lines, FailureLine{"actions", "The last ones before the symptom:", recent})
+			view.Lines = append(view.Lines, FailureLine{"actions", "The last ones before the symptom, and those still active:", recent})
 		}
 		from, to := f.At, f.At
 		if len(f.Suspects) > 0 {
@@ -130,14 +130,16 @@ func failureViews(failures []checker.Failure, reasons []reasonView, done []actio
 // maxLeadUp is the number of actions that a failure lists.
 const maxLeadUp = 6
 
-// leadUp describes the last actions that began before a failure.
+// leadUp describes the last actions that began before a failure, and the earlier faults that were still active.
 func leadUp(f checker.Failure, done []actions.Action) (lines []string) {
-	for _, a := range done {
-		if a.Begun <= f.At && f.In == "" {
-			lines = append(lines, fmt.Sprintf("%s  %s, %s", precise(a.Begun), format.Shorten(a.String(), 120), ending(a)))
+	for _, a := range slices.Backward(done) {
+		active := !a.Request && a.Cleared >= f.At && len(lines) < 2*maxLeadUp
+		if a.Begun <= f.At && f.In == "" && (len(lines) < maxLeadUp || active) {
+			lines = append(lines, fmt.Sprintf("%s  %s, %s", precise(a.Begun), format.Shorten(a.String(), 160), ending(a)))
 		}
 	}
-	return lines[max(0, len(lines)-maxLeadUp):]
+	slices.Reverse(lines)
+	return lines
 }
 
 // suspectedActions returns the first suspect of a failure or, if that has parts, the last of them before the symptom.

@@ -3,6 +3,7 @@ package report
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/judge/actions"
 	"coup/internal/run/rundir"
 	"coup/nemesis"
 )
@@ -76,4 +78,13 @@ func TestReportsShowAHintAndNoSuspectBeforeAnyFault(t *testing.T) {
 		require.Contains(t, string(text), stale.Hint)
 		require.False(t, strings.Contains(string(text), "from the suspect to"), name)
 	}
+}
+
+func TestRequestsDoNotCrowdOutAnActiveFault(t *testing.T) {
+	done := slices.Concat([]actions.Action{{Name: "kill", Cleared: 1}, {Name: "split", Begun: 1, Cleared: 9}},
+		slices.Repeat([]actions.Action{{Name: "add", Request: true, Begun: 2, Cleared: 3}}, 20),
+		[]actions.Action{{Name: "pause", Begun: 6, Cleared: 9}})
+	lines := strings.Join(leadUp(checker.Failure{At: 5}, done), "\n")
+	require.Contains(t, lines, "split")
+	require.NotRegexp(t, "kill|pause", lines)
 }

@@ -118,6 +118,9 @@ func writeReport(w io.Writer, dir string, info rundir.Info, evidence checker.Evi
 	}
 	if len(report.DistinctFailures) > 0 {
 		failed := filepath.Join(dir, filepath.FromSlash(report.DistinctFailures[0].In))
+		if here, err := os.Getwd(); err == nil { // a relative path still works in a downloaded CI artifact
+			failed = strings.TrimPrefix(failed, here+string(filepath.Separator))
+		}
 		r.Replay = format.Readable("coup replay " + format.Quote(failed) + EndpointFlags(failed))
 	}
 	if report.Recipe != nil {

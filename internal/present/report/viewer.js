@@ -224,7 +224,7 @@ async function mountViewer() {
     label();
     if (!ops) return;
     const from = time(0) * 1e3, to = time(shown()) * 1e3, key = $("key").value;
-    const some = ops.filter(o => o.from < to && (o.took < 0 ? o.from > from - 1e6 : o.from + o.took > from) && (!key || o.key == key));
+    const some = ops.filter(o => o.from < to && (o.took < 0 ? o.from > from - 1e6 && (key || o.from > from || to - from < 1e6) : o.from + o.took > from) && (!key || o.key == key));
     near.hidden = some.length > most || !key && zoom == 1 && ops.length > most / 4;
     if (near.hidden) return;
     const clients = [...new Set(some.map(o => o.client))].sort((a, b) => a - b), row = Math.min(14, 8000 / clients.length), dots = devicePixelRatio, gutter = left * scale;
@@ -233,7 +233,7 @@ async function mountViewer() {
     drawn = some.map(o => {
       const x = gutter + (o.from - from) / (to - from) * wide, w = o.took < 0 ? gutter + wide - x : Math.max(o.took / (to - from) * wide, 1.5), y = clients.indexOf(o.client) * row;
       c.fillStyle = style.getPropertyValue("--" + o.outcome); c.globalAlpha = o.took < 0 ? .35 : 1; c.fillRect(x, y + 1, w, row - 2); c.globalAlpha = 1;
-      if (w > 60 && row > 10) { c.fillStyle = style.getPropertyValue("--paper"); c.font = "10px system-ui"; c.fillText(`${o.f} ${o.key} ${o.value}`.slice(0, w / 6), x + 3, y + row - 4); }
+      if (w > 60 && row > 10) { c.fillStyle = style.getPropertyValue(o.outcome == "ok" ? "--paper" : "--ink"); c.font = "10px system-ui"; c.fillText(`${o.f} ${o.key} ${o.value}`.slice(0, Math.min(w, x + w - gutter) / 6), Math.max(x, gutter) + 3, y + row - 4); }
       return {o, x, w, y, row};
     });
     c.clearRect(0, 0, gutter, high);

@@ -93,7 +93,10 @@ func (l Life) watchLogs(logs *nodelog.Recorder) *pid1.Watch {
 		return l.Watch
 	case l.Watch != nil:
 		w = *l.Watch
-	case !l.FindLogs || !writewatch.Allowed(l.Program, l.WatchWrites):
+	case !l.FindLogs:
+		return nil
+	case !writewatch.Allowed(l.Program, l.WatchWrites):
+		announceLogs(l.Process, logs)
 		return nil
 	case l.Mount != nil:
 		w.Data = l.Mount.Over

@@ -92,8 +92,9 @@ func commands(text string) (lines []string) {
 // targetsOfCI returns the targets of make that the workflows, .ci/run and the nightly job call. The nightly job
 // includes the commands of the README, which .ci/bare runs.
 func targetsOfCI(t *testing.T) (targets []string) {
-	_, nightly, _ := strings.Cut(read(t, "Makefile"), "\nnightly:")
-	nightly, _, _ = strings.Cut(nightly, "\nelse\n")
+	_, nightly, _ := strings.Cut(read(t, "internal/tools/make/tests.mk"), "\nlong-tests:")
+	require.NotEmpty(t, nightly)
+	nightly, _, _ = strings.Cut(nightly, "\n\n")
 	text := nightly + read(t, "README.md") + read(t, ".ci/run") + read(t, ".github/workflows/ci.yml") +
 		read(t, ".github/workflows/nightly.yml")
 	call := regexp.MustCompile(`(?m)^\s*(?:- run: |\w+=\S+ )*(?:make|\$\(MAKE\)) ([a-z-]+)`)

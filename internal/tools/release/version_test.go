@@ -69,6 +69,8 @@ func TestMakeUsesOnlyTrackedFiles(t *testing.T) {
 	content, err := os.ReadFile(makefile)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile("Makefile", content, 0o644))
+	const included = "internal/tools/make"
+	require.NoError(t, os.CopyFS(included, os.DirFS(filepath.Join(filepath.Dir(makefile), included))))
 	here, err := os.Getwd()
 	require.NoError(t, err)
 	path := []string{"PATH=" + filepath.Join(here, "bin") + ":" + os.Getenv("PATH")}

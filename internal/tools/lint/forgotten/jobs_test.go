@@ -1,6 +1,7 @@
 package forgotten
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -59,7 +60,10 @@ func TestServicesRunEveryStep(t *testing.T) {
 // Catches a step that tests a package which has moved, and so always fails.
 func TestStepsNamePackagesThatExist(t *testing.T) {
 	packages := 0
-	for _, name := range []string{".ci/run", "Makefile"} {
+	included, err := fs.Glob(os.DirFS(root), "internal/tools/make/*.mk")
+	require.NoError(t, err)
+	require.NotEmpty(t, included)
+	for _, name := range append(included, ".ci/run", "Makefile") {
 		for _, line := range regexp.MustCompile(`(?m)go (?:test|run|build|vet) .*$`).FindAllString(read(t, name), -1) {
 			for _, path := range regexp.MustCompile(`(?:^| )(\./[a-z0-9/_-]+[a-z0-9])(?: |$)`).FindAllStringSubmatch(
 				strings.ReplaceAll(line, " ", "  "), -1) {

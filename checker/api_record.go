@@ -166,7 +166,7 @@ const (
 	Violation    Verdict = record.Violation    // the system provably violated its model or an invariant
 	Harness      Verdict = record.Harness      // coup itself failed
 	Unavailable  Verdict = record.Unavailable  // no safety violation, but a healthy quorum made no progress
-	Inconclusive Verdict = record.Inconclusive // a search exceeded its budget, or too little was tested
+	Inconclusive Verdict = record.Inconclusive // a failure is in doubt, or too little was tested or checked
 	Pass         Verdict = record.Pass
 )
 

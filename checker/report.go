@@ -1,6 +1,11 @@
 package checker
 
-import "slices"
+import (
+	"slices"
+
+	"coup/checker/record"
+	"coup/internal/judge/doubt"
+)
 
 // A Report is the verdict of a run and the results that support it. It is stored as verdict.json.
 type Report struct {
@@ -36,7 +41,39 @@ func (r Report) Meaning() string {
 	}) {
 		return "the nodes could not run here, so the system was not tested"
 	}
+	if r.Verdict == Inconclusive {
+		return whyInconclusive(r.Reasons)
+	}
 	return r.Verdict.Meaning()
+}
+
+// whyInconclusive summarizes the reasons of an inconclusive verdict. A failure in doubt comes before any lack of
+// testing, which readers tend to ignore. Its rule is named for `coup explain`.
+func whyInconclusive(reasons []Reason) string {
+	var undecided, unfinished bool
+	gaps := 0
+	for _, r := range reasons {
+		switch {
+		case r.Doubt == doubt.Undecided:
+			undecided = true
+		case r.Doubt != "":
+			return "something failed, and coup cannot tell if the system is to blame (" + r.Doubt + ")"
+		case r.Gap == record.GapUnfinished:
+			unfinished = true
+			gaps++
+		case r.Gap == record.GapCoverage:
+			gaps++
+		}
+	}
+	switch {
+	case undecided:
+		return "a checker could not decide whether the history is valid"
+	case gaps == 0 || gaps < len(reasons):
+		return Inconclusive.Meaning()
+	case unfinished:
+		return "no violation was found, but the run ended early"
+	}
+	return "no violation was found, but too little was tested"
 }
 
 // A Result is the outcome of one checker.

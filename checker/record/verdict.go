@@ -58,7 +58,7 @@ const (
 	Violation    Verdict = "violation"    // the system provably violated its model or an invariant
 	Harness      Verdict = "harness"      // coup itself failed
 	Unavailable  Verdict = "unavailable"  // no safety violation, but a healthy quorum made no progress
-	Inconclusive Verdict = "inconclusive" // a search exceeded its budget, or too little was tested
+	Inconclusive Verdict = "inconclusive" // a failure is in doubt, or too little was tested or checked
 	Pass         Verdict = "pass"
 )
 
@@ -71,7 +71,7 @@ var verdicts = []struct {
 	{Violation, 1, "the system violated a guarantee"},
 	{Harness, 255, "coup or the test's setup failed, so this run proves nothing"},
 	{Unavailable, 3, "no violation was found, but a healthy cluster stopped serving"},
-	{Inconclusive, 2, "no violation was found, but too little was tested"},
+	{Inconclusive, 2, "the test neither passed nor proved a failure"},
 	{Pass, 0, "no violation was found in what was tested"},
 }
 

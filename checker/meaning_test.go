@@ -1,0 +1,24 @@
+package checker
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/record"
+	"coup/internal/judge/doubt"
+)
+
+// Catches a headline that presents a failure as a mere lack of testing.
+func TestInconclusiveHeadlineGivesTheReason(t *testing.T) {
+	gap := Reason{Gap: record.GapCoverage}
+	for want, reasons := range map[string][]Reason{
+		"too little was tested":  {gap, gap},
+		"ended early":            {gap, {Gap: record.GapUnfinished}},
+		"could not decide":       {gap, {Doubt: doubt.Undecided}},
+		"to blame (wrong-clock)": {gap, {Doubt: doubt.Undecided}, {Doubt: doubt.WrongClock}},
+		"neither passed nor":     {gap, {Text: "A reason that is no gap."}},
+	} {
+		require.Contains(t, Report{Verdict: Inconclusive, Reasons: reasons}.Meaning(), want)
+	}
+}

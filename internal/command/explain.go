@@ -20,8 +20,8 @@ func (a *app) newExplain() *cobra.Command {
 		Use:   "explain [NAME...]",
 		Short: "Explain a rule, checker, verdict or error",
 		Long: `Explain a term from a report, and where to start investigating it. NAME is a Raft invariant such as
-I9, a checker, a transaction anomaly, a verdict, an excuse, an operation outcome or an error type.
-Without a name, all terms are listed.`,
+I9, a checker, a transaction anomaly, a verdict, an excuse, a doubt, an operation outcome, an error
+type or a general term such as suspect. Without a name, all terms are listed.`,
 		Example: `  coup explain I9
   coup explain not_leader inconclusive`,
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
@@ -89,7 +89,7 @@ func printRules(t *terminal.Terminal) {
 		t.Printf("%s\n", t.Paint(terminal.Bold, string(kind)))
 		for _, r := range rules.All() {
 			if r.Kind == kind {
-				t.Printf("  %-18s %s\n", r.Name, t.Hanging(r.Meaning, 21))
+				t.Printf("  %-24s %s\n", r.Name, t.Hanging(r.Meaning, 27))
 			}
 		}
 	}

@@ -1,6 +1,6 @@
 // Package rules explains the terms in coup's reports: Raft's invariants, the checkers, verdicts, operation outcomes,
-// error types, transaction anomalies, isolation levels and excuses. Reports, `coup explain` and docs/rules.md all take
-// their text from here, so that each term has one definition.
+// error types, transaction anomalies, isolation levels, excuses, doubts and the glossary. Reports, `coup explain` and
+// docs/rules.md all take their text from here, so that each term has one definition.
 package rules
 
 import (
@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/txn"
+	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
 )
 
@@ -29,26 +30,28 @@ type Kind string
 // The kinds, in the order in which they are listed.
 const (
 	Verdict  Kind = "Verdicts"
+	Term     Kind = "Glossary"
 	Checker  Kind = "Checkers"
 	Outcome  Kind = "Operation outcomes"
 	Error    Kind = "Error types"
 	Anomaly  Kind = "Transaction anomalies"
 	Level    Kind = "Isolation levels"
 	Excuse   Kind = "Excuses"
+	Doubt    Kind = "Doubts"
 	Safety   Kind = "Raft's safety"
 	Liveness Kind = "Raft's liveness"
 )
 
 // OfAnySystem lists the kinds that apply to every system, and OfRaftnode those that apply only to raftnode.
-// Neither includes Verdict or Excuse, which have pages of their own in the manual.
+// Neither includes Verdict, Excuse or Doubt, which have pages of their own in the manual.
 var (
-	OfAnySystem = []Kind{Checker, Outcome, Error, Anomaly, Level}
+	OfAnySystem = []Kind{Term, Checker, Outcome, Error, Anomaly, Level}
 	OfRaftnode  = []Kind{Safety, Liveness}
 )
 
 // Kinds returns all kinds, in display order.
 func Kinds() []Kind {
-	return slices.Concat([]Kind{Verdict}, OfAnySystem, []Kind{Excuse}, OfRaftnode)
+	return slices.Concat([]Kind{Verdict}, OfAnySystem, []Kind{Excuse, Doubt}, OfRaftnode)
 }
 
 // All returns all rules, grouped by kind.
@@ -59,6 +62,12 @@ func All() []Rule {
 	}
 	for _, r := range duty.Rules() {
 		rules = append(rules, Rule{Name: r.ID, Kind: Excuse, Meaning: describeExcuse(r)})
+	}
+	for _, r := range doubt.Rules() {
+		rules = append(rules, Rule{Name: r.ID, Kind: Doubt, Meaning: describeDoubt(r)})
+	}
+	for _, term := range glossary {
+		rules = append(rules, Rule{Name: term.name, Kind: Term, Meaning: term.meaning})
 	}
 	return rules
 }
@@ -75,6 +84,11 @@ func describeExcuse(r duty.Rule) string {
 	return markdownLink.ReplaceAllString(text, "$1")
 }
 
+func describeDoubt(r doubt.Rule) string {
+	text := fmt.Sprintf("Failure: %s. Why it is only inconclusive: %s", strings.TrimSuffix(r.Failure, "."), r.When)
+	return markdownLink.ReplaceAllString(text, "$1")
+}
+
 // Find returns the rule with the given name. It ignores case, and treats spaces, hyphens and underscores alike. The
 // -process and -realtime variants of an anomaly resolve to the anomaly itself. The name of a model, which a checked
 // history file reports as its checker, resolves to the checker of such objects.
@@ -84,6 +98,9 @@ func Find(name string) (Rule, bool) {
 			(plain(r.Name)+" process" == name || plain(r.Name)+" realtime" == name) {
 			return r, true
 		}
+	}
+	if term, found := otherForms[plain(name)]; found {
+		return Find(term)
 	}
 	for _, m := range checker.Models() {
 		if plain(m.Name) == plain(name) && m.Name == checker.Register {

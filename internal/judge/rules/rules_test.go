@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
 )
 
@@ -57,5 +58,30 @@ func TestExcusesAreExplained(t *testing.T) {
 		require.True(t, found, excuse.ID)
 		require.Equal(t, Excuse, r.Kind, "another term hides %s", excuse.ID)
 		require.NotContains(t, r.Meaning, "](")
+	}
+}
+
+func TestDoubtsAreExplained(t *testing.T) {
+	for _, d := range doubt.Rules() {
+		r, found := Find(d.ID)
+		require.True(t, found, d.ID)
+		require.Equal(t, Doubt, r.Kind, "another term hides %s", d.ID)
+		require.NotContains(t, r.Meaning, "](")
+	}
+}
+
+// Catches a new line in a verdict's scope that `coup explain` does not know.
+func TestGlossaryIsUpToDate(t *testing.T) {
+	source, err := os.ReadFile("../../present/report/scope.go")
+	require.NoError(t, err)
+	labels := regexp.MustCompile(`\badd\("([a-z ]+)"`).FindAllStringSubmatch(string(source), -1)
+	require.NotEmpty(t, labels)
+	for _, label := range labels {
+		_, found := Find(label[1])
+		require.True(t, found, "%q needs a row in glossary.go", label[1])
+	}
+	for form := range otherForms {
+		_, found := Find(form)
+		require.True(t, found, form)
 	}
 }

@@ -1,0 +1,72 @@
+package rules
+
+// glossary defines the general terms of verdicts, reports and the manual, in alphabetical order.
+var glossary = []struct{ name, meaning string }{
+	{"action log", "raftnode's record of each step that it takes."},
+	{"anomaly", "The kind and facts of one violation or outage."},
+	{"background fault", "A fault that a simulator causes at random throughout a run."},
+	{"batch", "A list of different tests, called cells, with one report."},
+	{"canary", "An invalid history that the checkers must reject before every verdict. In the benchmark, a check " +
+		"that reports when a bug would have struck."},
+	{"client program", "A small program that sends coup's operations to your system."},
+	{"combination", "Conditions that hold at once, such as a lagging node during an election."},
+	{"confirmation", "A repetition of a failure without the condition that made it doubtful. If enough of them " +
+		"pass, the failure is dismissed."},
+	{"control", "A run without the suspected cause of a failure, usually without any fault."},
+	{"coverage gap", "Something that a run should have tested but did not. It makes the run inconclusive."},
+	{"crash image", "The data directory that a crash at one call would have left."},
+	{"crash point", "A file operation or log line at which coup can cut a node's power."},
+	{"doubt", "A rule that makes a failure inconclusive, because the system may not be to blame."},
+	{"effect", "What a fault declares that it may do to files, processes, the network and the quorum."},
+	{"environment", "Where nodes run: in namespaces, containers, pods, remote machines or a simulator."},
+	{"essentials", "The faults that a default run injects first, and must test unless it is short."},
+	{"excuse", "A period in which a node may exit, log a crash or not serve, for example while there is no " +
+		"quorum."},
+	{"failpoint", "A hook in raftnode for suspending it or injecting a fault."},
+	{"failure", "One problem that a run found, with all its symptoms."},
+	{"final reads", "The reads of every key after all faults are healed."},
+	{"heal", "To undo a fault. A restart heals a kill."},
+	{"history", "The record of all client operations, with their times and results."},
+	{"incident", "A recorded exit, log line or missed deadline, before it is checked."},
+	{"injected", "The faults that were proven to be active."},
+	{"known failure", "A failure that matches an entry in `known_failures`."},
+	{"model-labelled", "Classified by a language model, and not confirmed by a person."},
+	{"mutant", "raftnode or a checker with one bug patched in."},
+	{"nemesis", "The component that injects faults."},
+	{"not checked", "The checkers that had no data."},
+	{"not tested", "The classes of faults that a run lacked."},
+	{"refused", "Requests that failed although no fault explains it."},
+	{"replay", "A run that repeats the recorded faults of another."},
+	{"round", "A script of overlapping faults, which are healed together."},
+	{"scope", "The part of a verdict that lists what was tested, and what was not."},
+	{"seed", "The number from which a run derives its random choices. It does not determine the timing of real " +
+		"nodes."},
+	{"signature", "The text that identifies a failure across runs."},
+	{"skipped", "The faults that were selected but not injected."},
+	{"soak", "One very long test of one cluster."},
+	{"statements", "The forms of SQL statements that succeeded."},
+	{"suspect", "The fault that probably caused a failure. `coup bisect` tests that guess."},
+	{"sweep", "Many short runs, one per seed."},
+	{"system file", "A TOML file that tells coup how to start the software under test."},
+	{"window", "The period in which a fault is active. In a soak, a period whose history is checked separately."},
+	{"worker", "One of the clusters that a run tests at the same time, and its successors."},
+	{"workload", "The operations that clients perform, and the model that they are checked against."},
+}
+
+// otherForms maps further words of verdicts and reports to the terms that explain them.
+var otherForms = map[string]string{
+	"background":    "background fault",
+	"cause":         "suspect",
+	"cell":          "batch",
+	"checked":       "scope",
+	"combined":      "combination",
+	"dismissed":     "confirmation",
+	"excused":       "excuse",
+	"gap":           "coverage gap",
+	"harness error": "harness failure",
+	"includes":      "failure",
+	"known":         "known failure",
+	"note":          "scope",
+	"symptom":       "failure",
+	"warning":       "scope",
+}

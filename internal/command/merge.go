@@ -29,7 +29,7 @@ results directory of one or more shards, and defaults to results. The report has
 and the same trace as if one machine had run every seed.
 
 A missing or killed shard makes the verdict inconclusive; --run-missing runs such shards here
-first. Only the latest round counts, so results from an earlier night are ignored.`,
+first. Only the latest job counts, so results from an earlier night are ignored.`,
 		Example: `  coup merge /mnt/results
   coup merge shard-* --run-missing`,
 		RunE: func(cmd *cobra.Command, dirs []string) error {

@@ -129,7 +129,7 @@ func Read(dirs []string) (all []Record, left []string, err error) {
 			r.Round != latest.Round || r.Profile != latest.Profile
 	})
 	if others := found - len(all); others > 0 {
-		left = append(left, fmt.Sprintf("%s from other sweeps, profiles, rounds or builds of coup; only the latest is used",
+		left = append(left, fmt.Sprintf("%s from other sweeps, profiles, jobs or builds of coup; only the latest is used",
 			format.Of(others, "shard")))
 	}
 	times := make(map[Shard]int)

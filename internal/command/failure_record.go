@@ -16,9 +16,11 @@ import (
 	"coup/internal/campaign/ledger"
 	"coup/internal/campaign/series"
 	"coup/internal/command/cli"
+	"coup/internal/present/archive"
 	"coup/internal/present/terminal"
 	"coup/internal/present/web"
 	"coup/internal/process"
+	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
 	"coup/internal/secret"
 	"coup/raftlab/commands"
@@ -63,7 +65,7 @@ func isChild() bool { return os.Getenv(process.ChildVariable) != "" }
 
 // remember adds a test to the record of failures. A problem with the record does not change the verdict.
 func remember(results string, test *ledger.Test) {
-	if err := ledger.Update(results, func(r *ledger.Record) { r.Observe(test) }); err != nil {
+	if err := ledger.Update(results, func(r *ledger.Record) { archive.Observe(results, r, test) }); err != nil {
 		cli.Warnf("warning: %v", err)
 	}
 	_ = web.WriteIndex(results) // the test's own report already covers write errors
@@ -74,7 +76,7 @@ func remember(results string, test *ledger.Test) {
 func (f *runFlags) useRecord(cmd *cobra.Command, e testbed.Environment) {
 	subject, results := subjectOf(cmd, f.System, f.Options.System, e.Name), f.Options.Results
 	if isChild() {
-		results = os.Getenv(ledger.Variable)
+		results = os.Getenv(runner.BatchResultsVariable)
 	} else {
 		f.subject = &subject
 	}

@@ -16,8 +16,10 @@ import (
 	"coup/internal/campaign"
 	"coup/internal/campaign/ledger"
 	"coup/internal/campaign/series"
+	"coup/internal/present/archive"
 	"coup/internal/present/overview"
 	"coup/internal/process"
+	"coup/internal/run/runner"
 )
 
 // A Result is the outcome of a cell.
@@ -141,7 +143,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 		if result.Test != nil {
 			b.update(&r, func(record *ledger.Record) {
 				record.Withdraw(watch.added)
-				record.Observe(result.Test)
+				archive.Observe(b.Results, record, result.Test)
 			})
 		}
 		if result.Verdict == checker.Pass && cell.Command[0] != "soak" { // a soak's own report is worth keeping
@@ -272,7 +274,7 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 	var t runSummary
 	command := r.child(limit, slices.Concat(arguments, known))
 	if r.Command[0] == "run" { // the seeds of a sweep must not depend on the record
-		command.Environment = []string{ledger.Variable + "=" + b.Results}
+		command.Environment = []string{runner.BatchResultsVariable + "=" + b.Results}
 	}
 	child := campaign.Run(stopCtx, killCtx, command, campaign.JSON(&t))
 	t.interrupted = child.TimedOut || stopCtx.Err() != nil

@@ -85,7 +85,11 @@ func (b Batch) minimize(stopCtx, killCtx context.Context, r *Report, record *led
 		defer os.RemoveAll(b.replayDir())
 		arguments := []string{"bisect", record.Evidence(e), fmt.Sprint("--failure=", p.Number), bounded, "--json",
 			"--" + CurrentBuildFlag, "--results=" + b.replayDir()}
-		child, err := c.child(budget, append(arguments, c.ReplayFlags...)).Run(stopCtx, killCtx)
+		command := c.child(budget, append(arguments, c.ReplayFlags...))
+		child, err := command.Run(stopCtx, killCtx)
+		if lacksCurrentBuild(child) { // it then uses the program that was saved with the run
+			child, err = forOlderProgram(command).Run(stopCtx, killCtx)
+		}
 		if err == nil && child.Decode(&found) == nil && found.Reproduced {
 			steps = strings.TrimSpace(found.Steps())
 		}

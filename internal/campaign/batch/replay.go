@@ -15,6 +15,7 @@ import (
 	"coup/internal/campaign"
 	"coup/internal/campaign/ledger"
 	"coup/internal/run/rundir"
+	"coup/internal/run/runner"
 )
 
 // CurrentBuildFlag makes `coup replay` and `coup bisect` test the program as it is now.
@@ -174,8 +175,14 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 		return r
 	}
 	var t runSummary
-	child := campaign.Run(stopCtx, killCtx,
-		c.child(limit, slices.Concat(arguments, []string{"--json", "--results=" + b.replayDir()}, known)), campaign.JSON(&t))
+	command := c.child(limit, slices.Concat(arguments, []string{"--json", "--results=" + b.replayDir()}, known))
+	if p.Command == nil {
+		command.Environment = []string{runner.BatchResultsVariable + "=" + b.Results}
+	}
+	child := campaign.Run(stopCtx, killCtx, command, campaign.JSON(&t))
+	if lacksCurrentBuild(child.Result) {
+		child = replayWithOlderProgram(stopCtx, killCtx, command, &t)
+	}
 	r.Took, r.Test = child.Took, b.newTest(c, round)
 	if child.Problem == nil {
 		t.addTo(r.Test, c, arguments, b.replayDir())
@@ -189,7 +196,8 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 		}
 	}
 	r.Test.Runs, r.Test.Injected, r.Test.Attempted, r.Test.Skipped = 0, nil, nil, nil
-	if r.Version, r.Build = c.Subject.Identify(t.Run); slices.Contains(c.Subject.Settings, ledger.Simulated) {
+	r.Build = c.Subject.Identify(t.Run)
+	if slices.Contains(c.Subject.Settings, ledger.Simulated) {
 		r.Build = c.Subject.SimulatorBuild()
 	}
 	switch {

@@ -159,16 +159,16 @@ func linkOrCopy(from, to string) error {
 	})
 }
 
-// removeUnusedEvidence removes replaced reproducers, and those that a killed process left.
-func (r *Record) removeUnusedEvidence() {
-	root := filepath.Join(r.results, DirEvidence)
-	dirs, _ := os.ReadDir(root) // the next update tries again
+// unusedEvidence returns the names in DirEvidence that no entry refers to.
+func (r *Record) unusedEvidence() (names []string) {
+	dirs, _ := os.ReadDir(filepath.Join(r.results, DirEvidence)) // there may be none
 	for _, dir := range dirs {
 		uses := func(e *Entry) bool { return e.Reproducer.Dir == dir.Name() }
 		if evidenceName.MatchString(dir.Name()) && !slices.ContainsFunc(r.Entries, uses) {
-			_ = os.RemoveAll(filepath.Join(root, dir.Name()))
+			names = append(names, dir.Name())
 		}
 	}
+	return names
 }
 
 // Adopt takes over the reproducers and fixes from the record of a shard. The tests of all shards must have been added.
@@ -188,7 +188,9 @@ func (r *Record) Adopt(shard *Record, round time.Time) {
 		}
 		if theirs.First.At.Before(e.First.At) {
 			e.First = theirs.First
+			e.LastGood = theirs.LastGood
 		}
+		e.LastGood = cmp.Or(e.LastGood, theirs.LastGood)
 		e.Runs, e.Of = max(e.Runs, theirs.Runs), max(e.Of, theirs.Of)
 		p, informed := theirs.Reproducer, !theirs.Last.At.Before(e.Last.At)
 		if e.Reproducer.Exists() && (!informed || p.Replayed.At.Before(e.Reproducer.Replayed.At)) {

@@ -23,6 +23,8 @@ type Record struct {
 	Trend   []Round    `json:"trend,omitempty"`   // oldest first
 	Dropped int        `json:"dropped,omitempty"` // entries that the size limit has removed
 	Counted []string   `json:"counted,omitempty"` // the IDs of the latest tests
+	// Since is when the record was started. It has not seen the runs that ended before. It is zero if that is unknown.
+	Since time.Time `json:"since,omitzero"`
 
 	results string
 }
@@ -48,6 +50,8 @@ type History struct {
 	// UntestedClasses lists the classes of faults, such as "disk", that have never had their effect, whether or not they
 	// were selected. It is nil until a test has reported its scope.
 	UntestedClasses []string `json:"untested_classes"`
+	// Passed lists the latest builds that passed a test, the oldest first.
+	Passed []PassedBuild `json:"passed,omitempty"`
 }
 
 // A Round holds the totals of the record after one command, such as a nightly batch.
@@ -86,21 +90,22 @@ type Entry struct {
 	Last     Moment  `json:"last"`
 	Fixed    *Moment `json:"fixed,omitempty"`
 	Returned *Moment `json:"returned,omitempty"`
+	// LastGood is the last other build that passed with its settings before it first showed, or before it returned.
+	LastGood *Moment `json:"last_good,omitempty"`
 
 	Runs   int      `json:"runs"`   // that showed it, without replays
 	Of     int      `json:"of"`     // runs of the system from the first to the last of those
 	Absent int      `json:"absent"` // runs of the system since the last of those
-	Builds []string `json:"builds"` // the latest that showed it
+	Builds []string `json:"builds"` // the latest that showed it; see Build.key
 
 	Reproducer Reproducer `json:"reproducer"`
 }
 
 // A Moment says when something was observed, and in which program.
 type Moment struct {
-	At      time.Time `json:"at"`
-	Run     string    `json:"run,omitempty"` // as in `coup runs`
-	Version string    `json:"version,omitempty"`
-	Build   string    `json:"build,omitempty"` // identifies the program, scripts and image; empty if unknown
+	At  time.Time `json:"at"`
+	Run string    `json:"run,omitempty"` // as in `coup runs`
+	Build
 }
 
 // Failure returns the failure that stands for the entry.

@@ -36,7 +36,7 @@ func result(n int, build string, known []checker.KnownFailure, failures ...check
 	t.At, t.Runs, t.Known = night(n).Add(time.Hour), 1, known
 	for _, f := range failures {
 		f.Known = t.link(f)
-		t.add(Sighting{Failure: f, Build: build})
+		t.add(Sighting{Failure: f, Build: buildOf(build)})
 	}
 	return t
 }
@@ -45,7 +45,7 @@ func replay(r *Record, n int, build string, outcome Outcome, times int) {
 	for range times {
 		e, t := r.Entries[0], result(n, build, nil)
 		t.Runs = 0
-		r.Replayed(Replay{Entry: e.ID, Of: e.Reproducer.Dir, Outcome: outcome, Build: build, Test: t})
+		r.Replayed(Replay{Entry: e.ID, Of: e.Reproducer.Dir, Outcome: outcome, Build: buildOf(build), Test: t})
 	}
 }
 
@@ -80,7 +80,7 @@ func TestLifeOfAFailure(t *testing.T) {
 	require.Equal(t, []State{Known}, finish(r, result(6, "newer", listed, crash)))
 	require.Equal(t, []State{Back}, finish(r, result(7, "newer", nil, crash)))
 	e := r.Entries[0]
-	require.Equal(t, []any{"old", "newer", 6, 8}, []any{e.First.Build, e.Last.Build, e.Runs, e.Of})
+	require.Equal(t, []any{"old", "newer", 6, 8}, []any{e.First.Digest, e.Last.Digest, e.Runs, e.Of})
 	require.Len(t, r.Trend, 7)
 }
 
@@ -181,8 +181,8 @@ func TestAShardCannotFixWhatAnotherHasSeen(t *testing.T) {
 
 func TestConcurrentWritersAfterAKill(t *testing.T) {
 	results := t.TempDir()
-	orphan, foreign := filepath.Join(results, DirEvidence, "01234567-89ab"), filepath.Join(results, DirEvidence, "mine")
-	require.NoError(t, errors.Join(os.MkdirAll(orphan, 0o755), os.Mkdir(foreign, 0o755),
+	foreign := filepath.Join(results, DirEvidence, "mine")
+	require.NoError(t, errors.Join(os.MkdirAll(foreign, 0o755),
 		os.WriteFile(filepath.Join(results, File+".new"), []byte(`{"form`), 0o644)))
 	var writers sync.WaitGroup
 	problems := make([]error, 8)
@@ -193,7 +193,6 @@ func TestConcurrentWritersAfterAKill(t *testing.T) {
 	r, err := Load(results)
 	require.NoError(t, errors.Join(append(problems, err)...))
 	require.Equal(t, len(problems), r.Entries[0].Runs)
-	require.NoDirExists(t, orphan)
 	require.DirExists(t, foreign)
 }
 
@@ -209,6 +208,8 @@ func TestOtherFormats(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, format, r.Format)
 	require.Equal(t, []string{"run", "--seed=5"}, r.Entries[0].Reproducer.Command)
+	replay(r, 1, "", Undecided, 9)
+	require.Len(t, r.Entries, 1, "only passes retire a command")
 	replay(r, 1, "", Passed, 1)
 	require.Empty(t, r.Entries)
 
@@ -219,7 +220,7 @@ func TestOtherFormats(t *testing.T) {
 	for _, text := range []string{``, `{"format":2,"failures":[null]}`,
 		`{"format":2,"failures":[{"id":"../x","samples":[{}]}]}`} {
 		results, err = update(text)
-		require.ErrorContains(t, err, "it was moved to")
+		require.ErrorContains(t, err, "were moved to")
 		_, err = Load(results)
 		require.NoError(t, err)
 	}

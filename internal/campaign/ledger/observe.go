@@ -39,6 +39,7 @@ func (r *Record) observe(t *Test, replayed *Entry) {
 	r.Counted = latest(append(r.Counted, t.ID), maxCounted)
 	h := r.History(t.System)
 	h.add(t)
+	h.addPass(t)
 	r.Systems = latest(append(slices.DeleteFunc(r.Systems, func(o *History) bool { return o == h }), h), maxSystems)
 	shown := map[*Entry]int{}
 	for _, s := range t.Sightings {
@@ -110,7 +111,7 @@ func (r *Record) configuredAs(s Subject) []*Entry {
 
 // sight adds one failure of a test, and returns its entry.
 func (r *Record) sight(t *Test, s Sighting, replayed *Entry) *Entry {
-	f, now := s.Failure, Moment{At: t.At, Run: t.Run, Version: s.Version, Build: s.Build}
+	f, now := s.Failure, Moment{At: t.At, Run: t.Run, Build: s.Build}
 	for _, e := range r.configuredAs(t.Subject) {
 		// The user may have changed the list. Within a round, or in another cell, another label means that only some
 		// cells list it.
@@ -125,7 +126,10 @@ func (r *Record) sight(t *Test, s Sighting, replayed *Entry) *Entry {
 		e = r.Find(t.Subject, f)
 	}
 	if e == nil {
-		e = r.add(&Entry{System: t.System, Samples: []checker.Failure{f}, First: now})
+		e = r.add(&Entry{System: t.System, Samples: []checker.Failure{f}, First: now, LastGood: r.lastGood(t, s.Build)})
+	}
+	if e.Fixed != nil {
+		e.LastGood = cmp.Or(r.lastGood(t, s.Build), e.Fixed)
 	}
 	if !slices.ContainsFunc(e.Samples, func(o checker.Failure) bool { return sameSample(o, f) }) {
 		e.Samples = append(e.Samples[:min(len(e.Samples), maxSamples-1)], f)
@@ -158,9 +162,7 @@ func (e *Entry) showed(now Moment) {
 	if now.At.Before(e.First.At) { // shards are merged in any order
 		e.First = now
 	}
-	if !slices.Contains(e.Builds, now.Build) {
-		e.Builds = latest(append(e.Builds, now.Build), maxBuilds)
-	}
+	e.addBuild(now.Build)
 	e.Reproducer.Misses += e.Reproducer.Passes
 	e.Reproducer.Passes = 0
 }

@@ -25,9 +25,10 @@ type Reproducer struct {
 	Hits   int `json:"hits"`
 	Misses int `json:"misses"`
 	// Passes counts the faithful replays that have passed on other builds since the failure last showed.
-	Passes   int    `json:"passes"`
-	Replayed Moment `json:"replayed,omitzero"` // the latest attempt
-	Problem  string `json:"problem,omitempty"` // why that attempt proved nothing
+	Passes    int    `json:"passes"`
+	FirstPass Moment `json:"first_pass,omitzero"` // the first of those
+	Replayed  Moment `json:"replayed,omitzero"`   // the latest attempt
+	Problem   string `json:"problem,omitempty"`   // why that attempt proved nothing
 	// Undecided counts the latest replays in a row that had that outcome.
 	Undecided int `json:"undecided,omitempty"`
 }
@@ -68,9 +69,8 @@ type Replay struct {
 	Of      string  `json:"-"`       // Reproducer.Dir, which another process may have replaced meanwhile
 	Outcome Outcome `json:"outcome"`
 	Problem string  `json:"problem,omitempty"` // why it is undecided
-	Version string  `json:"version,omitempty"`
-	Build   string  `json:"build,omitempty"`
-	Test    *Test   `json:"record"`
+	Build
+	Test *Test `json:"record"`
 }
 
 // Replayed adds a replay to the record, with all failures that it showed.
@@ -80,7 +80,7 @@ func (r *Record) Replayed(replay Replay) {
 		return
 	}
 	p := &e.Reproducer
-	p.Replayed, p.Problem = Moment{At: t.At, Run: t.Run, Version: replay.Version, Build: replay.Build}, replay.Problem
+	p.Replayed, p.Problem = Moment{At: t.At, Run: t.Run, Build: replay.Build}, replay.Problem
 	if p.Undecided++; replay.Outcome != Undecided {
 		p.Undecided = 0
 	}
@@ -89,18 +89,21 @@ func (r *Record) Replayed(replay Replay) {
 		if replay.Outcome == Passed {
 			p.Passes++
 		}
-		if len(t.Sightings) > 0 || max(p.Passes, p.Undecided) >= minPasses { // it has a proper entry now, or is obsolete
+		if len(t.Sightings) > 0 || p.Passes >= minPasses { // it has a proper entry now, or is obsolete
 			r.Remove(e.ID)
 		}
 	case replay.Outcome == Reproduced:
 		e.showed(p.Replayed)
 		p.Hits++
 	case replay.Outcome != Passed:
-	case replay.Build == "" || e.Last.Build == "":
+	case replay.Digest == "" || e.Last.Digest == "":
 		p.Problem = "it passed, but coup cannot tell whether the program has changed"
-	case slices.Contains(e.Builds, replay.Build), !e.Last.At.Before(t.Round):
+	case slices.ContainsFunc(e.Builds, replay.mayBe), !e.Last.At.Before(t.Round):
 		p.Misses, p.Passes = p.Misses+1, 0
 	default:
+		if p.Passes == 0 {
+			p.FirstPass = p.Replayed
+		}
 		p.Passes++
 	}
 }

@@ -2,11 +2,7 @@ package ledger
 
 import (
 	"cmp"
-	"context"
 	"crypto/rand"
-	"errors"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -49,6 +45,7 @@ type Test struct {
 	Known    []checker.KnownFailure `json:"known_failures,omitempty"`
 	Expected string                 `json:"expected,omitempty"`
 
+	Passed    Build                  `json:"passed,omitzero"` // the build, if a run passed on it
 	Sightings []Sighting             `json:"sightings,omitempty"`
 	Injected  []string               `json:"injected,omitempty"`
 	Attempted []string               `json:"attempted,omitempty"`
@@ -61,10 +58,9 @@ type Test struct {
 type Sighting struct {
 	Failure checker.Failure `json:"failure"`
 	Runs    int             `json:"runs"`
-	Version string          `json:"version,omitempty"`
-	Build   string          `json:"build,omitempty"`
-	Command []string        `json:"command,omitempty"` // see Reproducer
-	Dir     string          `json:"-"`                 // the run that showed it, if there is one
+	Build
+	Command []string `json:"command,omitempty"` // see Reproducer
+	Dir     string   `json:"-"`                 // the run that showed it, if there is one
 }
 
 // NewTest returns a test that has just ended. dir is the directory of the user's command, and may be empty.
@@ -81,6 +77,9 @@ func (t *Test) AddRun(dir string, verdict checker.Report) {
 	if verdict.Verdict == checker.Pass || len(verdict.DistinctFailures) > 0 {
 		t.Runs++
 	}
+	if verdict.Verdict == checker.Pass {
+		t.Passed = cmp.Or(t.Identify(dir), t.Passed)
+	}
 	for _, f := range verdict.DistinctFailures {
 		s := Sighting{Failure: f, Dir: filepath.Join(dir, filepath.FromSlash(f.In))}
 		if len(t.Sightings) == 0 { // only the run knows which entries apply to the version that it has tested
@@ -89,7 +88,7 @@ func (t *Test) AddRun(dir string, verdict checker.Report) {
 		if f.Known == "" { // the command may not have had the entries of its profile
 			s.Failure.Known = t.link(f)
 		}
-		s.Version, s.Build = t.Identify(s.Dir)
+		s.Build = t.Identify(s.Dir)
 		t.add(s)
 	}
 	for _, f := range verdict.Faults {
@@ -155,38 +154,4 @@ func linkOf(f checker.Failure, known []checker.KnownFailure) string {
 	one := []checker.Failure{f}
 	failure.Label(one, known)
 	return one[0].Known
-}
-
-// Identify returns the version and the build that the run in dir has just tested. Either is empty if it is unknown.
-func (s Subject) Identify(dir string) (version, build string) {
-	info, _, err := rundir.LoadFaults(dir)
-	if err != nil || dir == "" {
-		return "", ""
-	}
-	switch version = info.Versions[info.System()]; {
-	case info.Environment == "sim":
-		return version, s.SimulatorBuild()
-	case info.Environment != "docker" || s.Image == "" || info.Build == "":
-		return version, info.Build
-	}
-	// A tag can move. The run cannot resolve it when it starts, because the image may not have been pulled yet.
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	id, err := exec.CommandContext(ctx, "docker", "image", "inspect", "--format={{.Id}}", "--", s.Image).Output()
-	if err != nil && !errors.Is(err, exec.ErrNotFound) {
-		return s.Image, ""
-	}
-	return s.Image, digest(info.Build, id)
-}
-
-// SimulatorBuild identifies the simulated nodes, which are a part of coup.
-func (s Subject) SimulatorBuild() string {
-	path, err := os.Executable()
-	if s.Program != "" {
-		path, err = exec.LookPath(s.Program)
-	}
-	if p := rundir.ProgramAt(path); err == nil && p != nil {
-		return digest(p.SHA256)
-	}
-	return ""
 }

@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,20 +8,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
-	"coup/checker"
-	"coup/internal/plaintext"
 	"coup/internal/process"
 	"coup/internal/run/rundir"
 )
 
 // File is the name of the record in a results directory.
 const File = "failed-before.json"
-
-// Variable names the results directory of a batch in the environment of a cell, which has a directory of its own.
-const Variable = "COUP_BATCH_RESULTS"
 
 // format is the version of File. Format 1 was a list of the commands that had failed in batches.
 const format = 2
@@ -33,6 +26,7 @@ const (
 	maxEntryBytes    = 8 << 20 // of all entries together, as compact JSON
 	maxSamples       = 16
 	maxBuilds        = 100
+	maxPassedBuilds  = 40
 	maxSystems       = 200
 	maxRounds        = 120
 	maxCounted       = 10_000
@@ -40,94 +34,73 @@ const (
 	maxEvidenceBytes = 2 << 30
 )
 
-var errDamaged = errors.New("the record of failures is damaged")
+// processStart precedes every run that this process adds to a record.
+var processStart = time.Now().UTC()
 
-// Load reads the record of a results directory. It returns an empty record if there is none, and with an error.
-func Load(results string) (*Record, error) {
-	r, path := &Record{results: results}, filepath.Join(results, File)
-	text, err := plaintext.ReadFile(path)
-	if err == nil {
-		err = r.decode(text)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return &Record{results: results}, fmt.Errorf("%s: %w", path, err)
-	}
-	return r, nil
-}
-
-func (r *Record) decode(text []byte) error {
-	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) {
-		return r.decodeCommands(text)
-	}
-	err := plaintext.RewordJSON(json.Unmarshal(text, r))
-	switch {
-	case r.Format > format:
-		return fmt.Errorf("it has format %d, but this release reads up to %d: upgrade coup", r.Format, format)
-	case err != nil:
-		return fmt.Errorf("%w: %w", errDamaged, err)
-	case r.Format != format || slices.Contains(r.Systems, nil):
-		return errDamaged
-	}
-	for _, e := range r.Entries {
-		if e == nil || len(e.Samples) == 0 || !evidenceName.MatchString(e.ID+"-0000") ||
-			min(e.Runs, e.Of-e.Runs, e.Reproducer.Hits, e.Reproducer.Misses) < 0 {
-			return errDamaged
-		}
-		if _, err := os.Stat(r.Evidence(e)); err != nil || !evidenceName.MatchString(e.Reproducer.Dir) {
-			e.Reproducer.Dir, e.Reproducer.Bytes = "", 0
-		}
-	}
-	return nil
-}
-
-// decodeCommands reads format 1.
-func (r *Record) decodeCommands(text []byte) error {
-	var commands []struct {
-		Name, Program string
-		Command       []string
-		Passed        int
-	}
-	if err := plaintext.RewordJSON(json.Unmarshal(text, &commands)); err != nil {
-		return fmt.Errorf("%w: %w", errDamaged, err)
-	}
-	for _, c := range latest(commands, maxEntries) {
-		r.add(&Entry{Samples: []checker.Failure{{Title: c.Name}},
-			Reproducer: Reproducer{Command: c.Command, Cell: c.Command, Program: c.Program, Passes: c.Passed}})
-	}
-	return nil
-}
-
-// Update changes the record of a results directory atomically, and waits for other processes that do the same. It sets
-// a damaged record aside, applies the change to an empty one, and returns an error that says so.
+// Update changes the record of a results directory atomically, and waits for other processes that do the same. If the
+// record is damaged, it applies the change to the intact part, sets the rest aside, and returns an error that says so.
 func Update(results string, change func(*Record)) error {
 	held, err := lock(results)
 	if err != nil {
 		return fmt.Errorf("the record of failures cannot be updated: %w", err)
 	}
 	defer held.Close()
-	path := filepath.Join(results, File)
-	r, unread := Load(results)
-	if errors.Is(unread, errDamaged) {
-		aside, err := os.MkdirTemp(results, "damaged-")
-		if err == nil {
-			err = os.Rename(path, filepath.Join(aside, File))
-		}
+	r, damage := Load(results)
+	if damage != nil && !errors.Is(damage, errDamaged) {
+		return damage
+	}
+	unclaimed := r.unusedEvidence()
+	if damage == nil && len(unclaimed) > 0 {
+		damage = fmt.Errorf("%s has no entry for some runs in %s", File, filepath.Join(results, DirEvidence))
+	}
+	if damage != nil {
+		aside, err := setAside(results, unclaimed)
 		if err != nil {
-			return errors.Join(unread, err)
+			return errors.Join(damage, err)
 		}
-		_ = os.Rename(filepath.Join(results, DirEvidence), filepath.Join(aside, DirEvidence)) // there may be none
-		unread = fmt.Errorf("%w; it was moved to %s, and a new one was started", unread, aside)
-	} else if unread != nil {
-		return unread
+		damage = fmt.Errorf("%w; the unusable parts were moved to %s", damage, aside)
+	}
+	if r.Format == 0 {
+		r.Since = processStart
 	}
 	change(r)
 	r.Format = format
 	r.enforceLimits()
-	if err := r.write(path); err != nil {
-		return fmt.Errorf("the record of failures cannot be updated: %w", err)
+	if err := r.write(filepath.Join(results, File)); err != nil {
+		return errors.Join(damage, fmt.Errorf("the record of failures cannot be updated: %w", err))
 	}
-	r.removeUnusedEvidence()
-	return unread
+	for _, name := range r.unusedEvidence() { // this update has replaced or dropped them
+		_ = os.RemoveAll(filepath.Join(results, DirEvidence, name)) // the next one sets aside what remains
+	}
+	return damage
+}
+
+// setAside moves evidence to a new directory, along with a copy of the record, and returns that directory.
+func setAside(results string, evidence []string) (string, error) {
+	aside, err := os.MkdirTemp(results, "damaged-")
+	if err != nil {
+		return "", err
+	}
+	err = linkOrCopy(filepath.Join(results, File), filepath.Join(aside, File))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	err = os.Mkdir(filepath.Join(aside, DirEvidence), 0o755)
+	for _, name := range evidence {
+		err = errors.Join(err, move(filepath.Join(results, DirEvidence, name), filepath.Join(aside, DirEvidence, name)))
+	}
+	return aside, err
+}
+
+// move moves a directory, also from a cache that is mounted separately.
+func move(from, to string) error {
+	if os.Rename(from, to) == nil {
+		return nil
+	}
+	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
+		return err
+	}
+	return os.RemoveAll(from)
 }
 
 // write replaces the file at path. The caller holds the lock.

@@ -3,8 +3,10 @@ package archive
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"coup/checker"
@@ -74,17 +76,51 @@ func Failures(record *ledger.Record, runs []Run, since time.Time) []FailureGroup
 		}
 		f := e.Failure()
 		all = append(all, FailureGroup{System: cmp.Or(e.System.File, e.System.Name), SystemName: e.System.Name,
-			Signature: f.Signature, Title: f.Title, Known: f.Known, Runs: e.Runs, Of: record.History(e.System).Runs,
+			Signature: f.Signature, Title: f.Title, Known: f.Known, Runs: e.Runs,
+			Of:    max(record.History(e.System).Runs, e.Of+e.Absent),
 			First: e.First.At, Last: e.Last.At, FirstRun: e.First.Run, LastRun: e.Last.Run,
 			ID: e.ID, State: record.State(e, time.Time{}), Reproducer: record.Evidence(e)})
 		rest = slices.DeleteFunc(rest, func(g FailureGroup) bool {
-			name, _, _ := strings.Cut(g.SystemName, "@")
 			// A later run that the record has not seen, such as a replay, must not pass for known or fixed.
 			contradicts := g.Last.After(e.Last.At) && (e.Fixed != nil || g.Known != f.Known)
-			return name == e.System.Name && g.Signature == f.Signature && !contradicts
+			return g.isOf(e.System) && g.Signature == f.Signature && !contradicts
 		})
 	}
 	return append(all, rest...)
+}
+
+// isOf reports whether the group's runs tested a system. One without a name is named after its file.
+func (g FailureGroup) isOf(s ledger.System) bool {
+	name, _, _ := strings.Cut(g.SystemName, "@")
+	return name == s.Name || strings.EqualFold(filepath.Base(name), s.Name+".toml")
+}
+
+// Observe adds a test to the record of a results directory. A failure is not new if stored runs showed it before the
+// record was started, so those count as its first sightings.
+func Observe(results string, record *ledger.Record, test *ledger.Test) {
+	record.Observe(test)
+	earlier := sync.OnceValue(func() []FailureGroup {
+		runs, _ := List(results) // without them, the failure is new
+		return GroupFailures(slices.DeleteFunc(runs, func(r Run) bool {
+			return !r.Started.Add(r.Length).Before(record.Since)
+		}))
+	})
+	for _, e := range record.Entries {
+		if !e.First.At.Equal(test.At) {
+			continue
+		}
+		for _, g := range earlier() {
+			if !g.isOf(e.System) || g.Signature != e.Failure().Signature {
+				continue
+			}
+			e.Runs += g.Runs
+			e.Of += max(g.Of, g.Runs)
+			e.LastGood = nil
+			if g.First.Before(e.First.At) {
+				e.First = ledger.Moment{At: g.First, Run: g.FirstRun}
+			}
+		}
+	}
 }
 
 // setFailures records the distinct failures of a run's verdict.

@@ -1,12 +1,16 @@
 package archive
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/campaign/ledger"
+	"coup/internal/run/rundir"
 )
 
 func TestGroupFailuresCountsRunsOfTheSameSystem(t *testing.T) {
@@ -27,4 +31,24 @@ func TestGroupFailuresCountsRunsOfTheSameSystem(t *testing.T) {
 	}
 	require.Equal(t, [][]string{{"a", "outage", "2 of 4 (50%)", "a2", "a5"}, {"b", "outage", "1 of 1 (100%)", "b4", "b4"},
 		{"a", "stale value", "1 of 4 (25%)", "a2", "a2"}}, rows)
+}
+
+func TestARunFromBeforeTheRecordIsAFirstSighting(t *testing.T) {
+	results := t.TempDir()
+	dir := filepath.Join(results, "runs", "old", "20200102T030405Z")
+	verdict := checker.Report{Verdict: checker.Unavailable, DistinctFailures: []checker.Failure{{Signature: "outage"}}}
+	require.NoError(t, os.MkdirAll(dir, 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "run.json"), []byte(`{"options":{"system":"coup.toml"}}`), 0o644))
+	require.NoError(t, rundir.WriteJSON(filepath.Join(dir, "verdict.json"), verdict))
+	for range 2 {
+		test := ledger.NewTest(ledger.Subject{System: ledger.System{Name: "coup", File: "coup.toml"}}, time.Now(), "")
+		test.AddRun("", verdict)
+		require.NoError(t, ledger.Update(results, func(r *ledger.Record) { Observe(results, r, test) }))
+	}
+	record, err := ledger.Load(results)
+	require.NoError(t, err)
+	groups := Failures(record, []Run{At(dir)}, time.Time{})
+	require.Len(t, groups, 1, "a system without a name is still one system")
+	require.Equal(t, "old/20200102T030405Z", groups[0].FirstRun)
+	require.Equal(t, "3 of 3 (100%)", groups[0].Rate())
 }

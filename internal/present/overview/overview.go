@@ -38,10 +38,10 @@ type Failure struct {
 	Showed    bool         `json:"showed"` // in the round of the View
 	Command   string       `json:"reproduce,omitempty" text:"whole"`
 
-	Facts   [][2]string `json:"-"` // each has a label and a text
-	Steps   string      `json:"-" text:"whole"`
-	Listing string      `json:"-" text:"whole"` // the TOML that lists it as known
-	Page    string      `json:"-" text:"whole"`
+	Facts   [][]string `json:"-"` // each has a label and a text
+	Steps   string     `json:"-" text:"whole"`
+	Listing string     `json:"-" text:"whole"` // the TOML that lists it as known
+	Page    string     `json:"-" text:"whole"`
 }
 
 // Coverage lists the fault types that a system has had in any test, and those that it has never had.
@@ -97,15 +97,19 @@ func describe(r *ledger.Record, e *ledger.Entry, v View) Failure {
 		Showed: !e.Imported() && !e.Last.At.Before(cmp.Or(v.Round, r.History(e.System).Latest))}
 	fact := func(label, text string) {
 		if text != "" {
-			f.Facts = append(f.Facts, [2]string{label, text})
+			f.Facts = append(f.Facts, []string{label, text})
 		}
 	}
 	fact("signature", f.Signature)
 	fact("configuration", e.Subject().Configuration())
 	fact("known", f.Known)
+	fact("last good", when(e.LastGood))
 	fact("first seen", when(&e.First))
 	fact("returned", when(e.Returned))
 	fact("last seen", when(&e.Last))
+	if e.Fixed != nil {
+		fact("fixed by", when(&p.FirstPass))
+	}
 	fact("fixed", when(e.Fixed))
 	if e.Runs > 0 {
 		fact("rate", fmt.Sprintf("%d of %s since it first showed", e.Runs, format.Of(e.Of+e.Absent, "run")))
@@ -142,8 +146,15 @@ func when(m *ledger.Moment) string {
 	if m.Version != "" && m.Version != "unknown" {
 		text += ", version " + m.Version
 	}
-	if m.Build != "" {
-		text += ", build " + m.Build
+	if m.Digest != "" {
+		text += ", build " + m.Digest
+	}
+	commit, _, changed := strings.Cut(m.Commit, "+")
+	if commit != "" {
+		text += ", commit " + commit
+	}
+	if changed {
+		text += " with uncommitted changes"
 	}
 	return text
 }

@@ -34,8 +34,8 @@ func (o *Overview) Markdown() string {
 	fmt.Fprintf(&b, "## Failures: %s\n", o.Counts())
 	for _, f := range o.Failures {
 		fmt.Fprintf(&b, "\n### %s: %s\n\n", strings.ToUpper(string(f.State)), text(f.Title))
-		for _, fact := range append([][2]string{{"system", cmp.Or(f.System, "not recorded")}}, f.Facts...) {
-			if f.State != ledger.Fixed || fact[0] == "system" || fact[0] == "fixed" {
+		for _, fact := range append([][]string{{"system", cmp.Or(f.System, "not recorded")}}, f.Facts...) {
+			if f.State != ledger.Fixed || fact[0] == "system" || strings.HasPrefix(fact[0], "fixed") {
 				fmt.Fprintf(&b, "- %s: %s\n", fact[0], text(fact[1]))
 			}
 		}

@@ -40,6 +40,8 @@ type Info struct {
 	Started time.Time       `json:"started"`
 	// Build identifies the program, the scripts and the image of real nodes. It is empty in older runs.
 	Build string `json:"build,omitempty"`
+	// Commit is the git commit of the system's checkout when the run began, as from checkout.Commit. It may be empty.
+	Commit string `json:"commit,omitempty"`
 	// AddedScope is what the additional clusters of a default run have tested; see Supplement.
 	AddedScope *checker.Scope `json:"added_scope,omitempty"`
 	// RecordVersion is the version of the run's records. It is 0 in runs without incidents.

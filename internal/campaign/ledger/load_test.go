@@ -1,0 +1,51 @@
+package ledger
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestDamageCostsOnlyItsOwnEntry(t *testing.T) {
+	const start = `{"format":2,"failures":[`
+	const intact = `{"id":"0000000a","samples":[{"signature":"a"}],"reproducer":{"dir":"0000000a-0000"}}`
+	many := strings.Repeat("{},", maxTokens)
+	for name, text := range map[string]string{
+		"a missing file":   "",
+		"an outdated file": start + intact + `]}`,
+		"a wrong type":     start + `{"id":7},` + intact + `]}`,
+		"a truncated file": start + intact + `,{"id":"00`,
+		"a syntax error":   start + intact + `,{"id" 7}]}`,
+		"too many entries": start + intact + "," + many + `{}]}`,
+		"a huge entry":     start + `{"id":"0000000b","samples":[{"suspects":[` + many + `{}]}]},` + intact + `]}`,
+		"too many rounds":  start + intact + `],"trend":[` + many + `{}]}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			results := t.TempDir()
+			for _, dir := range []string{"0000000a-0000", "0000000b-0000"} {
+				require.NoError(t, os.MkdirAll(filepath.Join(results, DirEvidence, dir), 0o755))
+			}
+			if text != "" {
+				require.NoError(t, os.WriteFile(filepath.Join(results, File), []byte(text), 0o644))
+			}
+			require.ErrorContains(t, Update(results, func(*Record) {}), "were moved to")
+			r, err := Load(results)
+			require.NoError(t, err)
+			aside, err := fs.Glob(os.DirFS(results), "damaged-*/failures/*")
+			require.NoError(t, err)
+			require.Len(t, aside, 2-len(r.Entries))
+			if text == "" {
+				return
+			}
+			require.Len(t, r.Entries, 1)
+			evidence := r.Evidence(r.Entries[0])
+			require.DirExists(t, evidence)
+			require.NoError(t, Update(results, func(r *Record) { r.Remove("0000000a") }))
+			require.NoDirExists(t, evidence)
+		})
+	}
+}

@@ -50,8 +50,3 @@ func TestOnlyACompleteTallyPasses(t *testing.T) {
 	require.Equal(t, checker.Inconclusive, Tally{}.Verdict(true))
 	require.Equal(t, checker.Violation, Tally{checker.Pass: 2, checker.Violation: 1, checker.Harness: 1}.Verdict(false))
 }
-
-// Catches a seed that is minimized with other faults than it failed with.
-func TestSeedSettings(t *testing.T) {
-	require.Equal(t, []string{"--faults-file=f.toml"}, SeedSettings([]string{"sweep", "--seeds=1", "--faults-file=f.toml"}))
-}

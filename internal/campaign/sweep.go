@@ -5,7 +5,6 @@ import (
 	"context"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 )
@@ -52,13 +51,4 @@ func Sweep[R any](ctx context.Context, s Seeds, run func(seed uint64) R, record 
 		})
 	}
 	workers.Wait()
-}
-
-// SeedSettings returns the flags of a sweep in the simulator that decide which run a seed stands for. Commands that
-// repeat or minimize a seed need them. Each flag must have the form --name=value.
-func SeedSettings(command []string) []string {
-	return slices.DeleteFunc(slices.Clone(command), func(word string) bool {
-		name, _, _ := strings.Cut(word, "=")
-		return !slices.Contains([]string{"--nodes", "--faults", "--faults-file", "--workload", "--store", "--ops"}, name)
-	})
 }

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/search"
@@ -84,17 +83,6 @@ func (a *app) describeCell(c *batch.Cell, cmd *cobra.Command) (err error) {
 	if _, ownList := system.(systems.KnownToFail); !ownList && !flags.Changed("binary") {
 		c.SystemEntries = findings.OfRelease(system.Name())
 	}
-	// A replay keeps its own environment and seed, and gets the cell's program and nodes.
-	accepted := a.fresh().newBisect().Flags()
-	flags.Visit(func(f *pflag.Flag) {
-		value := f.Value.String()
-		if list, is := f.Value.(pflag.SliceValue); is {
-			value = strings.Join(list.GetSlice(), ",")
-		}
-		if accepted.Lookup(f.Name) != nil && f.Name != "env" && f.Name != "seed" {
-			c.ReplayFlags = append(c.ReplayFlags, "--"+f.Name+"="+value)
-		}
-	})
 	return nil
 }
 

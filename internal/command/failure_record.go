@@ -2,63 +2,24 @@ package command
 
 import (
 	"cmp"
-	"fmt"
 	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"coup/checker"
-	"coup/internal/campaign"
 	"coup/internal/campaign/ledger"
 	"coup/internal/campaign/series"
 	"coup/internal/command/cli"
 	"coup/internal/present/archive"
-	"coup/internal/present/terminal"
 	"coup/internal/present/web"
 	"coup/internal/process"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
-	"coup/internal/secret"
+	"coup/internal/spec"
 	"coup/raftlab/commands"
-	"coup/systems"
-	"coup/systems/file"
 	"coup/systems/raftnode"
 )
-
-// settingFlags are the flags of [ledger.Subject.Settings]. A soak that an earlier release began has not recorded
-// them, so it has settings of its own when it is resumed by name.
-var settingFlags = strings.Fields(`consistency containers context endpoints hosts isolation lose-unsynced namespace
-	node-flag pods readers reads resume`)
-
-// subjectOf returns what a parsed command tests. name is the system as the user gave it.
-func subjectOf(cmd *cobra.Command, system systems.System, name, environment string) (s ledger.Subject) {
-	s.System.Name, _, _ = strings.Cut(system.Name(), "@")
-	if at := strings.LastIndex(name, "@"); at >= 0 && !file.Is(name) {
-		name = name[:at]
-	}
-	if path, err := filepath.Abs(name); err == nil && file.Is(name) {
-		s.System.File = filepath.ToSlash(terminal.RelativePath(path))
-	}
-	if described, ok := system.(*file.System); ok && described.Build == "" {
-		s.Image = described.Image
-	}
-	for _, name := range settingFlags {
-		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && (name != "resume" || f.Value.String() != automatic) {
-			s.Settings = append(s.Settings, "--"+name+"="+secret.Scrub(f.Value.String()))
-		}
-	}
-	if cmd.Flags().Changed("binary") { // its path may change with its version
-		s.Settings = append(s.Settings, "--binary")
-	}
-	if environment == testbed.Simulator {
-		s.Settings = append(s.Settings, ledger.Simulated)
-	}
-	return s
-}
 
 // isChild reports whether another coup has started this command. That one then updates the record of failures.
 func isChild() bool { return os.Getenv(process.ChildVariable) != "" }
@@ -134,11 +95,11 @@ func (f *sweepFlags) rememberFailures(cmd *cobra.Command, dir string) func(serie
 
 // rememberSimulation is rememberSweep for a sweep in the simulator.
 func (f *sweepFlags) rememberSimulation(cmd *cobra.Command, result commands.SweepReport) {
+	one := specOf(cmd).Only(spec.Schedule).With("env", testbed.Simulator)
 	var seeds []ledger.Seed
 	for _, failed := range result.Failures {
 		seeds = append(seeds, ledger.Seed{Verdict: failed.Verdict, Check: failed.Check, Text: failed.Text,
-			Command: slices.Concat([]string{"sweep", ledger.Simulated}, campaign.SeedSettings(divided(cmd)),
-				[]string{fmt.Sprint("--first=", failed.Seed), "--seeds=1"})})
+			Command: one.With("first", failed.Seed).With("seeds", 1).Args()})
 	}
 	f.rememberSweep(cmd, "", func(t *ledger.Test) { t.AddSimulation(result.Verdict, seeds) })
 }

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"cmp"
+
 	"github.com/spf13/cobra"
 
 	"coup/checker"
@@ -11,13 +13,15 @@ import (
 	"coup/internal/launch"
 	"coup/internal/present/terminal"
 	"coup/internal/run/testbed"
+	"coup/internal/spec"
 )
 
 // replayFlags holds the flags and state of the commands that replay a recorded run.
 type replayFlags struct {
 	*runFlags
 	launch.Replay
-	failure replay.Choice
+	failure   replay.Choice
+	startedBy *cobra.Command // the run with --minimize whose nodes it uses, or nil
 }
 
 func (a *app) newReplayFlags() replayFlags {
@@ -52,11 +56,7 @@ const failureUsage = "`number` of the failure, if the verdict lists several"
 
 // again returns the command that replays the run in dir in the same way.
 func (f *replayFlags) again(dir, environment string) string {
-	line := string(f.app.program) + " replay"
-	for _, word := range append([]string{terminal.RelativePath(dir)}, f.PassedOn(environment)...) {
-		line += " " + format.Quote(word)
-	}
-	return line
+	return f.Given.With("env", environment).Line(string(f.app.program) + " replay " + format.Quote(terminal.RelativePath(dir)))
 }
 
 // find sets the directory of the run that the user named.
@@ -92,6 +92,10 @@ func (f *replayFlags) load(cmd *cobra.Command) (e testbed.Environment, notes []s
 	}
 	if e, notes, err = f.Load(cmd.Context()); err == nil && e.Name == testbed.Simulator {
 		err = f.simulated(cmd, f.Options.Trouble)
+	}
+	f.Given = specOf(cmp.Or(f.startedBy, cmd)).Only(spec.Replayed) // Load has removed any passwords
+	if f.startedBy != nil {
+		f.Given = f.Given.Without(spec.Program) // the run has recorded it
 	}
 	return e, notes, err
 }

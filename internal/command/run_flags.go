@@ -108,7 +108,6 @@ finds the fewest faults that cause it.`,
 	flags.Lookup("interval").DefValue = "0s"
 	flags.DurationVar(&o.Window, "window", o.Window, "average length of a fault (0: derived from --interval)")
 	flags.BoolVar(&o.Overlap, "overlap", false, overlapUsage)
-	flags.DurationVar(&o.OpTimeout, "op-timeout", o.OpTimeout, "how long a client waits for a response")
 	flags.StringVar(&o.API, "api", o.API, "API that clients use: http or grpc")
 	flags.StringVar(&o.Reads, "reads", o.Reads,
 		"read mode: linearizable, follower (served by the node that receives the request), lease (served under the leader's lease) or mixed")
@@ -116,21 +115,16 @@ finds the fewest faults that cause it.`,
 		"write in client sessions, and retry writes that get no response")
 	flags.IntVar(&o.ValueSize, "value-size", 0,
 		"size in bytes of every register value, if the client declares large-values (default: sizes vary)")
-	flags.StringVar(&o.Isolation, "isolation", "",
-		"isolation level to check, such as serializable (default: the level that the system declares)")
 	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", false,
 		"stop the run as soon as any checker finds a violation (default: true without --duration or --keep-going)")
 	f.bindSearch(flags)
+	f.bindConfiguration(flags)
 	flags.BoolVar(&f.minimize, "minimize", false,
 		"after a failure, find the fewest faults that cause it, as coup bisect does")
-	flags.Var((*unsynced)(o), "lose-unsynced",
-		"a killed node loses unsynced writes, as in a power loss: true, false, or the rules ext4, xfs or posix, in which a new file also needs an fsync of its directory")
-	flags.Lookup("lose-unsynced").NoOptDefVal = "true"
 	flags.StringVar(&o.Name, "name", o.Name, "name under which the run is stored in the results directory")
 	flags.Uint64Var(&o.Like, "like", 0,
 		"in sim: take background fault rates and node settings from this `seed` (default: --seed)")
 	flags.StringVar(&o.Store, "store", "", "in sim: storage for the nodes' logs, memory or pebble (default: memory)")
-	flags.StringArrayVar(&o.NodeFlags, "node-flag", nil, "extra argument for every node; may be repeated")
 	return cmd
 }
 
@@ -165,6 +159,18 @@ func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(testbed.Environm
 		"full adds targeted readers, many keys, varied values and deletes to the workload; basic does not")
 	flags.StringVar(&f.Options.Binary, "binary", "",
 		"`path` of the program that the nodes run, in place of the system's own (older name: --raftnode)")
+}
+
+// bindConfiguration adds the flags for nodes and clients that run and soak share.
+func (f *runFlags) bindConfiguration(flags *pflag.FlagSet) {
+	o := &f.Options
+	flags.DurationVar(&o.OpTimeout, "op-timeout", o.OpTimeout, "how long a client waits for a response")
+	flags.StringVar(&o.Isolation, "isolation", "",
+		"isolation level to check, such as serializable (default: the level that the system declares)")
+	flags.Var((*unsynced)(o), "lose-unsynced",
+		"a killed node loses unsynced writes, as in a power loss: true, false, or the rules ext4, xfs or posix, in which a new file also needs an fsync of its directory")
+	flags.Lookup("lose-unsynced").NoOptDefVal = "true"
+	flags.StringArrayVar(&o.NodeFlags, "node-flag", nil, "extra argument for every node; may be repeated")
 }
 
 func (f *runFlags) bindVerbose(flags *pflag.FlagSet) {

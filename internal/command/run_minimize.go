@@ -28,6 +28,7 @@ func (f *runFlags) runAndMinimize(cmd *cobra.Command) error {
 		minimize := b.command()
 		minimize.SetContext(cmd.Context())
 		b.app.Containers.DiskHelper, b.app.Machines.Names = f.app.Containers.DiskHelper, f.app.Machines.Names
+		b.startedBy = cmd
 		b.app.Endpoints = f.app.Endpoints
 		b.Options.Results, b.Options.ActionLog = f.Options.Results, f.Options.ActionLog
 		b.failure.Signature, b.toStderr = failure.Signature, f.json

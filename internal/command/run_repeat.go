@@ -1,16 +1,12 @@
 package command
 
 import (
-	"fmt"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"coup/internal/format"
 	"coup/internal/process"
+	"coup/internal/spec"
 )
 
 // repeat returns the command line that repeats the run. It spells out choices that could resolve differently on another
@@ -20,8 +16,7 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 		return given
 	}
 	if f.Options.Endpoints != nil { // the faults file defines the faults
-		line := lineOf(cmd, "env", "seed", "dry-run", "resume", "minimize")
-		return strings.Join(append(line, "--seed", fmt.Sprint(f.Options.Seed)), " ")
+		return specOf(cmd).Without(spec.Invocation|spec.Environment).With("seed", f.Options.Seed).Line(cmd.CommandPath())
 	}
 	faults := ""
 	// "coup verify" has no --faults, and skips the same faults again by itself.
@@ -35,7 +30,7 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 	}
 	line := repeat(cmd, environment, f.Options.Seed, faults)
 	if context := f.app.Pods.Pods.Context; context != "" && !cmd.Flags().Changed("context") {
-		line += " --context " + format.Quote(context) // the current one may change
+		line = spec.New().With("context", context).Line(line) // the current one may change
 	}
 	return line
 }
@@ -43,35 +38,11 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 // repeat returns cmd's command line with an explicit environment and seed. If faults is not empty, it replaces
 // --faults.
 func repeat(cmd *cobra.Command, environment string, seed uint64, faults string) string {
-	without := []string{"faults-file", "env", "seed", "dry-run", "resume", "minimize"}
+	s := specOf(cmd).Without(spec.Invocation).Unset("faults-file")
+	command := cmd.CommandPath()
 	if faults != "" {
-		without = append(without, "faults")
+		s = s.Unset("faults")
+		command = spec.New().With("faults", faults).Line(command)
 	}
-	line := lineOf(cmd, without...)
-	if faults != "" {
-		line = slices.Insert(line, 1, "--faults", format.Quote(faults))
-	}
-	return strings.Join(append(line, "--env", environment, "--seed", fmt.Sprint(seed)), " ")
-}
-
-// lineOf returns cmd's command line as shell-quoted words, omitting the named flags.
-func lineOf(cmd *cobra.Command, without ...string) []string {
-	line := []string{cmd.CommandPath()}
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		list, _ := f.Value.(pflag.SliceValue)
-		switch {
-		case slices.Contains(without, f.Name):
-		case f.Value.Type() == "stringArray":
-			for _, v := range list.GetSlice() {
-				line = append(line, "--"+f.Name+"="+format.Quote(v))
-			}
-		case list != nil:
-			line = append(line, "--"+f.Name, format.Quote(strings.Join(list.GetSlice(), ",")))
-		case f.Value.Type() == "bool":
-			line = append(line, "--"+f.Name+"="+f.Value.String())
-		default:
-			line = append(line, "--"+f.Name, format.Quote(f.Value.String()))
-		}
-	})
-	return line
+	return s.With("env", environment).With("seed", seed).Line(command)
 }

@@ -4,13 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
+	"coup/internal/spec"
 )
 
 // divide restricts the sweep to the seeds of --shard, if given, and records in the results directory that the shard has
@@ -45,13 +44,5 @@ func (f *sweepFlags) divide(cmd *cobra.Command, everything bool) error {
 
 // divided is the command line that all shards share.
 func divided(cmd *cobra.Command) []string {
-	line := strings.Fields(strings.TrimPrefix(cmd.CommandPath(), cmd.Root().CommandPath()))
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		switch f.Name {
-		case "first", "shard", "results", "json", "workers", "write", "keep-going", "resume":
-		default:
-			line = append(line, "--"+f.Name+"="+f.Value.String())
-		}
-	})
-	return line
+	return specOf(cmd).Without(spec.Seed | spec.Effort | spec.Output | spec.Invocation).Args()
 }

@@ -19,6 +19,7 @@ import (
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
+	"coup/internal/spec"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -86,6 +87,7 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 	flags.BoolVar(&f.json, "json", false, cli.JSONUsage)
 	flags.StringVar(&f.resume, "resume", "",
 		"resume an unfinished soak: a `RUN`, latest, or auto to resume this command's latest soak or start a new one")
+	f.bindConfiguration(flags)
 	return cmd
 }
 
@@ -137,6 +139,9 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	flush := t.Detach()
 	soaked, err := test.Run(stopCtx, killCtx)
 	if f.useRecord(cmd, e); f.subject != nil {
+		if f.resume != "" && f.resume != automatic { // a soak of an earlier release has not recorded its settings
+			f.subject.Settings = append(f.subject.Settings, spec.New().With("resume", f.resume).Key()...)
+		}
 		f.subject = cmp.Or(f.origin.Subject, f.subject)
 	}
 	f.rememberRun(soaked.Dir, soaked.Whole) // first, because the output may stay blocked

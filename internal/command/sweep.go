@@ -31,10 +31,11 @@ type sweepFlags struct {
 	system      string
 	systemNote  string // see chooseSystem
 	environment string
-	results     string // the results directory
-	write       string // page to update; real nodes only
-	failedFirst bool   // real nodes only
-	knownFile   string // real nodes only
+	results     string   // the results directory
+	write       string   // page to update; real nodes only
+	failedFirst bool     // real nodes only
+	knownFile   string   // real nodes only
+	ofRuns      []string // the flags that the sweep only passes on to its runs
 	begun       time.Time
 	shard       string        // the value of --shard
 	record      *shard.Record // nil unless the sweep is a shard
@@ -50,7 +51,8 @@ func (a *app) newSweep() *cobra.Command {
 reproduces it.
 
 With --system, or beside a coup.toml, each seed is a coup run of that system, by default with the
-default faults and ten seeds. Runs that do not pass are kept.
+default faults and ten seeds. Runs that do not pass are kept. They also take the flags of coup run for
+the program, guarantees, clients and faults, such as --binary, --consistency and --duration.
 
 With a PACKAGE, coup runs your Go test named by --run, which must call couptest.Simulate. Each seed
 runs in its own process and is exactly reproducible. The test's Plan provides all other settings.
@@ -84,6 +86,11 @@ coup merge to combine the shards into one report.`,
 			}
 			if err := f.chooseSystem(cmd); err != nil {
 				return err
+			}
+			for _, flag := range f.ofRuns {
+				if f.ofRaftnode() && cmd.Flags().Changed(flag) {
+					return cli.Usagef("--%s: in a sweep of raftnode, the seed chooses the settings: omit it, or use coup run", flag)
+				}
 			}
 			if f.environment != testbed.Simulator {
 				return f.onRealNodes(cmd)
@@ -124,6 +131,7 @@ coup merge to combine the shards into one report.`,
 		"on real nodes: start with the seeds that did not pass in the previous sweep")
 	flags.StringVar(&f.knownFile, "known", "", "on real nodes: "+knownUsage)
 	cli.WriteFlag(flags, &f.write, "on real nodes: update the generated results in this page")
+	f.ofRuns = a.adoptRunFlags(cmd, passedToRuns)
 	return cmd
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +13,7 @@ import (
 	"coup/internal/launch"
 	"coup/internal/present/terminal"
 	"coup/internal/run/runner"
+	"coup/internal/spec"
 	"coup/nemesis"
 	"coup/systems/raftnode"
 )
@@ -23,6 +23,9 @@ const realOps = 9000
 
 // systemSeeds is the default number of seeds for a system other than raftnode.
 const systemSeeds = 10
+
+// passedToRuns has the roles of the settings that a sweep of a system passes on to each run.
+const passedToRuns = spec.Program | spec.Configuration | spec.Conditions | spec.Access | spec.Schedule
 
 // A sweepPlan says which run each seed of a sweep on real nodes stands for.
 type sweepPlan struct {
@@ -74,30 +77,28 @@ func (f *sweepFlags) planSystem(cmd *cobra.Command) (p sweepPlan, err error) {
 	if err := f.ParseCountsFor(1); err != nil {
 		return p, err
 	}
-	common := []string{"run", "--system=" + f.system}
-	for _, name := range []string{"faults", "faults-file", "workload"} {
-		if flags.Changed(name) {
-			common = append(common, "--"+name+"="+flags.Lookup(name).Value.String())
-		}
+	common := specOf(cmd).For("run").Only(passedToRuns).Unset("ops").With("system", f.system)
+	if flags.Changed("ops") && (common.Has("duration") || common.Has("rate")) {
+		return p, cli.Usagef("--ops cannot be combined with --duration or --rate, which also set the number of operations")
 	}
 	if d := runner.Defaults(); flags.Changed("ops") {
 		duration := max(d.WarmUp+2*d.Interval, time.Duration(float64(o.Ops)/d.Rate)*time.Second)
-		common = append(common, "--duration="+duration.String())
+		common = common.With("duration", duration)
 	}
-	lines := [][]string{common}
+	lines := []spec.Spec{common}
 	if flags.Changed("nodes") {
 		lines = nil
 		for nodes := o.MinNodes; nodes <= o.MaxNodes; nodes++ {
-			lines = append(lines, append(slices.Clone(common), fmt.Sprint("--nodes=", nodes)))
+			lines = append(lines, common.With("nodes", nodes))
 		}
 	}
 	var runs []series.Choice
 	var run *runFlags
 	for _, line := range lines {
-		if run, err = f.planRun(cmd.Context(), line[1:]); err != nil {
+		if run, err = f.planRun(cmd.Context(), line.Flags()); err != nil {
 			return p, err
 		}
-		runs = append(runs, series.Choice{Options: run.Options, Arguments: append(line, "--env="+f.environment)})
+		runs = append(runs, series.Choice{Options: run.Options, Arguments: line.With("env", f.environment).Args()})
 	}
 	if !flags.Changed("nodes") {
 		f.Nodes, o.MaxNodes = fmt.Sprint(run.Options.Nodes), run.Options.Nodes

@@ -17,6 +17,7 @@ import (
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
 	"coup/internal/run/rundir"
+	"coup/internal/spec"
 )
 
 // simulatorOnly and realOnly list the sweep flags that apply only to the simulator and only to real nodes.
@@ -52,6 +53,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	s := launch.Sweep{Series: p.Series, Root: f.results, FailedFirst: f.failedFirst, Shard: f.record}
 	s.First, s.Seeds, s.Workers, s.Budget, s.KeepGoing = o.First, o.Seeds, o.Workers, o.Budget, o.KeepGoing
 	f.environment = s.Environment
+	s.Settings = specOf(cmd).Only(spec.Configuration | spec.Conditions).Key()
 	begun := time.Now()
 	if err := s.Begin(begun); err != nil {
 		return err
@@ -74,7 +76,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 		printSeries(t, all, s.Results)
 	}
 	if f.write != "" {
-		unwritten = errors.Join(unwritten, all.Write(f.write, strings.Join(lineOf(cmd), " ")))
+		unwritten = errors.Join(unwritten, all.Write(f.write, specOf(cmd).Line(cmd.CommandPath())))
 	}
 	return cli.Finish(all.Verdict, unwritten, f.json, all)
 }

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -13,13 +12,11 @@ import (
 
 	"coup/internal/command/cli"
 	"coup/internal/plaintext"
+	"coup/internal/spec"
 )
 
 // helpWidth is the maximum width of the flags' help text, in columns.
 const helpWidth = 100
-
-// flagAliases maps other names of flags to the names that help shows.
-var flagAliases = map[string]string{"out": "output", "raftnode": "binary"}
 
 // acceptVariants makes a command tree accept names in any case and flag names with underscores, and suggest corrections
 // in one line.
@@ -27,8 +24,7 @@ func acceptVariants(root *cobra.Command) {
 	cobra.EnableCaseInsensitive = true
 	root.DisableSuggestions = true // cobra's suggestions take several lines
 	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		name = strings.ReplaceAll(strings.ToLower(name), "_", "-")
-		return pflag.NormalizedName(cmp.Or(flagAliases[name], name))
+		return pflag.NormalizedName(spec.Name(name))
 	})
 	root.SetFlagErrorFunc(flagError)
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages",

@@ -105,20 +105,6 @@ func checkTogether(all []endpoint) error {
 	return nil
 }
 
-// Arguments returns the flags that pass the endpoints on to another command.
-func (e *Environment) Arguments() (words []string) {
-	for _, url := range e.Writers {
-		words = append(words, "--endpoints", url)
-	}
-	for _, url := range e.Readers {
-		words = append(words, "--readers", url)
-	}
-	for _, risk := range e.AcceptedRisks {
-		words = append(words, "--accept-risk", risk)
-	}
-	return words
-}
-
 // System returns the system behind the endpoints. path is its system file, or empty if it has none.
 func (e *Environment) System(path string) (_ *System, err error) {
 	if err := e.Parse(); err != nil {

@@ -19,8 +19,8 @@ func TestParse(t *testing.T) {
 	e := Environment{Writers: []string{"postgresql://app:s3,c%40ret@db.test/shop, postgres://[::1]:6000?user=u&password=p"},
 		Readers: []string{"postgresql://app@ro.test/shop?sslrootcert=/etc/ca.pem"}}
 	require.NoError(t, e.Parse())
-	require.Equal(t, []string{"--endpoints", "postgresql://app@db.test/shop", "--endpoints", "postgres://u@[::1]:6000",
-		"--readers", "postgresql://app@ro.test/shop?sslrootcert=/etc/ca.pem"}, e.Arguments())
+	require.Equal(t, []string{"postgresql://app@db.test/shop", "postgres://u@[::1]:6000"}, e.Writers)
+	require.Equal(t, []string{"postgresql://app@ro.test/shop?sslrootcert=/etc/ca.pem"}, e.Readers)
 	var got [][]any
 	for _, p := range e.parsed {
 		got = append(got, []any{p.Host, p.Port, p.Password, p.SSLMode, p.Reader})

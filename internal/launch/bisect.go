@@ -41,7 +41,7 @@ func (r *Replay) PrepareBisect(ctx context.Context, e testbed.Environment, searc
 	if err := r.Recording.Focus(target); err != nil {
 		return err
 	}
-	arguments := append([]string{"replay", r.Dir}, r.PassedOn(e.Name)...)
+	arguments := r.Given.For("replay", r.Dir).With("env", e.Name).Args()
 	if r.CurrentBuild {
 		arguments = append(arguments, "--"+batch.CurrentBuildFlag)
 	}

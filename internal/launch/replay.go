@@ -13,6 +13,7 @@ import (
 	"coup/internal/kubernetes"
 	"coup/internal/present/terminal"
 	"coup/internal/run/testbed"
+	"coup/internal/spec"
 	"coup/internal/usage"
 	"coup/nemesis"
 	"coup/systems"
@@ -21,12 +22,13 @@ import (
 
 // A Replay turns a Run into the repetition of a recorded run.
 type Replay struct {
-	Dir          string  // the recorded run's directory
-	Environment  string  // the value of --env; empty for that of the recorded run
-	Seed         *uint64 // nil for that of the recorded run
-	GivenBinary  string  // the value of --binary
-	GivenSystem  string  // the value of --system
-	CurrentBuild bool    // test the system's program as it is now, and not the one that the run tested
+	Dir          string    // the recorded run's directory
+	Environment  string    // the value of --env; empty for that of the recorded run
+	Seed         *uint64   // nil for that of the recorded run
+	GivenBinary  string    // the value of --binary
+	GivenSystem  string    // the value of --system
+	Given        spec.Spec // the settings with which another command replays in the same way
+	CurrentBuild bool      // test the system's program as it is now, and not the one that the run tested
 
 	Recording    *replay.Recording // set by Load
 	TemporaryDir string            // holds a copy of the run's program; empty if there is none
@@ -163,30 +165,4 @@ func (r *Replay) possible(ctx context.Context, e testbed.Environment) error {
 	}
 	r.run.Options.LoseUnsynced = r.run.Options.LoseUnsynced && cluster.PowerLossPossible(dryRun) == nil
 	return nil
-}
-
-// PassedOn returns the flags with which another command replays in the same way.
-func (r *Replay) PassedOn(environment string) []string {
-	flags := []string{"--env", environment}
-	if r.GivenBinary != "" {
-		flags = append(flags, "--binary", r.GivenBinary)
-	}
-	if r.GivenSystem != "" {
-		flags = append(flags, "--system", r.GivenSystem)
-	}
-	if hosts := r.run.Testbed.Machines.Names; len(hosts) > 0 {
-		flags = append(flags, "--hosts", strings.Join(hosts, ","))
-	}
-	flags = append(flags, r.run.Testbed.Endpoints.Arguments()...)
-	if r.run.Testbed.Containers.DiskHelper {
-		flags = append(flags, "--disk-helper")
-	}
-	if r.run.Testbed.NamesPods() && (r.Recording == nil || r.Recording.Options.Pods == nil ||
-		*r.Recording.Options.Pods != r.run.Testbed.Pods.Pods) {
-		flags = append(flags, r.run.Testbed.PodArguments()...)
-	}
-	if r.run.Options.ActionLog {
-		flags = append(flags, "--action-log")
-	}
-	return flags
 }

@@ -31,7 +31,7 @@ type Sweep struct {
 func (s *Sweep) Begin(now time.Time) (err error) {
 	runs := filepath.Join(s.Root, "runs")
 	if s.FailedFirst {
-		if s.Again, err = series.Failed(runs, s.Environment, s.System); err != nil {
+		if s.Again, err = s.Failed(runs); err != nil {
 			return err
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"coup/checker"
-	"coup/internal/campaign"
 	"coup/internal/campaign/series"
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
@@ -18,6 +17,7 @@ import (
 	"coup/internal/present/terminal"
 	"coup/internal/present/web"
 	"coup/internal/run/rundir"
+	"coup/internal/spec"
 	"coup/raftlab/sweep"
 )
 
@@ -95,7 +95,7 @@ func MergeSweeps(all []shard.Record, lost []string, results, suffix string) (Swe
 		}
 	}
 	settings, missing := "", shard.Missing(all)
-	for _, word := range campaign.SeedSettings(all[0].Command) {
+	for _, word := range spec.Parse(all[0].Command).Only(spec.Schedule).Flags() {
 		settings += " " + format.Quote(word)
 	}
 	r := SweepReport{Result: sweep.Merge(parts), Missing: &missing,

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"coup/checker"
@@ -316,25 +315,15 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 
 // arguments returns the coup arguments that run a cell within slot.
 func (c Cell) arguments(slot time.Duration) []string {
-	name, all := c.Command[0], slices.Clone(c.Command)
-	add := func(flag string, value any) {
-		if !hasFlag(all, flag) {
-			all = append(all, fmt.Sprintf("--%s=%v", flag, value))
-		}
-	}
-	all = append(all, fmt.Sprintf("--%s=%v", commands[name], c.duration(slot)))
+	name := c.Command[0]
+	s := c.spec().With(commands[name], c.duration(slot))
 	if name == "sweep" {
-		add("seeds", 0)
+		s = s.WithDefault("seeds", 0)
 	}
 	if name == "sweep" || c.KeepGoing {
-		add("keep-going", true)
+		s = s.WithDefault("keep-going", true)
 	}
-	return all
-}
-
-func hasFlag(arguments []string, name string) bool {
-	return slices.ContainsFunc(canonical(arguments),
-		func(a string) bool { return a == "--"+name || strings.HasPrefix(a, "--"+name+"=") })
+	return s.Args()
 }
 
 // textOf returns the text of a reason, which is a string or a checker.Reason. If the reason decided the verdict, it

@@ -13,6 +13,7 @@ import (
 	"coup/checker"
 	"coup/internal/campaign/ledger"
 	"coup/internal/run/rundir"
+	"coup/internal/spec"
 )
 
 // Catches a built-in profile that cannot be read, or whose cells get no time.
@@ -320,7 +321,7 @@ func TestBatch(t *testing.T) {
 	cell := func(name string, verdict checker.Verdict, code int) Cell {
 		program := standIn(t, verdict, code)
 		return Cell{Name: name, Command: []string{"sweep", "--workload=" + name}, Program: program,
-			Subject: ledger.Subject{Program: program, Settings: []string{ledger.Simulated}}}
+			Subject: ledger.Subject{Program: program, Settings: []string{spec.Simulated}}}
 	}
 	good, bad, lying := cell("good", checker.Pass, 0), cell("bad", checker.Violation, 1), cell("lying", checker.Pass, 1)
 	run := func(cells ...Cell) Report {

@@ -20,6 +20,7 @@ import (
 	"coup/internal/present/archive"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
+	"coup/internal/spec"
 )
 
 // readEntries converts the decoded known_failures tables of a cell.
@@ -39,7 +40,7 @@ func readEntries(tables any) (entries []checker.KnownFailure, err error) {
 
 // searches reports whether the cell is a run that continues after failures. Such a run accepts known failures itself.
 func (c Cell) searches() bool {
-	return c.KeepGoing || c.Command[0] == "run" && slices.Contains(canonical(c.Command), "--keep-going=true")
+	return c.KeepGoing || c.Command[0] == "run" && c.spec().Is("keep-going", "true")
 }
 
 // knownFlag returns the argument that passes the cell's entries to a command, after writing them into dir.
@@ -146,17 +147,13 @@ func plannedFor(dir string) time.Duration {
 
 // cutShort says how early a run or soak with these arguments ended. It returns "" if it lasted long enough.
 func (t runSummary) cutShort(arguments []string) string {
-	var planned time.Duration
-	for _, a := range arguments {
-		if value, is := strings.CutPrefix(a, "--duration="); is {
-			planned, _ = time.ParseDuration(value) // the command has accepted it
-		}
-	}
+	command := spec.Parse(arguments)
+	planned := command.Duration("duration")
 	lasted := t.Took
 	if t.Windows == nil {
 		lasted = archive.At(t.Run).Length
 	}
-	if lasted >= planned/clusters.EnoughShare || hasFlag(arguments, "recipe") { // a recipe's duration is only a limit
+	if lasted >= planned/clusters.EnoughShare || command.Has("recipe") { // a recipe's duration is only a limit
 		return ""
 	}
 	return fmt.Sprintf("it ended after %s of %s", format.Time(lasted), format.Time(planned))

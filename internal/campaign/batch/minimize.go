@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"coup/internal/campaign"
 	"coup/internal/campaign/bisect"
 	"coup/internal/campaign/ledger"
 	"coup/internal/plaintext"
+	"coup/internal/spec"
 )
 
 // maxMinimizedLines is the maximum number of lines of a minimized simulator failure in the report.
@@ -85,7 +85,7 @@ func (b Batch) minimize(stopCtx, killCtx context.Context, r *Report, record *led
 		defer os.RemoveAll(b.replayDir())
 		arguments := []string{"bisect", record.Evidence(e), fmt.Sprint("--failure=", p.Number), bounded, "--json",
 			"--" + CurrentBuildFlag, "--results=" + b.replayDir()}
-		command := c.child(budget, append(arguments, c.ReplayFlags...))
+		command := c.child(budget, append(arguments, c.replayFlags()...))
 		child, err := command.Run(stopCtx, killCtx)
 		if lacksCurrentBuild(child) { // it then uses the program that was saved with the run
 			child, err = forOlderProgram(command).Run(stopCtx, killCtx)
@@ -115,13 +115,9 @@ func (b Batch) shrink(stopCtx, killCtx context.Context, c Cell, command []string
 	budget time.Duration) string {
 	file := filepath.Join(b.Dir, "minimized.txt")
 	defer os.Remove(file)
-	arguments := append([]string{"shrink", bounded}, campaign.SeedSettings(command)...)
-	for _, word := range command {
-		if seed, is := strings.CutPrefix(word, "--first="); is {
-			arguments = append(arguments, "--seed="+seed)
-		}
-	}
-	if _, err := c.child(budget, append(arguments, "--output="+file)).Run(stopCtx, killCtx); err != nil {
+	sweep := spec.Parse(command)
+	arguments := sweep.For("shrink").Only(spec.Schedule).With("seed", sweep.Value("first")).Args()
+	if _, err := c.child(budget, append(arguments, bounded, "--output="+file)).Run(stopCtx, killCtx); err != nil {
 		return ""
 	}
 	text, _ := plaintext.ReadFile(file) // missing if the failure could not be minimized
@@ -135,6 +131,7 @@ func (b Batch) shrink(stopCtx, killCtx context.Context, c Cell, command []string
 
 // simulated reports whether a sweep runs in the simulator.
 func (c Cell) simulated() bool {
-	ofRaftnode := !hasFlag(c.Command, "system") || slices.Contains(canonical(c.Command), "--system=raftnode")
-	return slices.Contains(canonical(c.Command), "--env=sim") || ofRaftnode && !hasFlag(c.Command, "env")
+	s := c.spec()
+	ofRaftnode := !s.Has("system") || s.Is("system", "raftnode")
+	return s.Is("env", "sim") || ofRaftnode && !s.Has("env")
 }

@@ -50,11 +50,16 @@ type Cell struct {
 	Tested        string                 `json:"system,omitempty"` // the system's name, with any chosen version
 	Subject       ledger.Subject         `json:"subject,omitzero"`
 	SystemEntries []checker.KnownFailure `json:"-"` // the known failures that the system itself lists
-	ReplayFlags   []string               `json:"-"` // make `coup replay` test the same program and nodes
 	Warnings      []string               `json:"-"` // about its flags and its system file
 	KeepGoing     bool                   `json:"-"` // the batch adds --keep-going
 	CrashPoints   bool                   `json:"-"` // it is a run that searches them, which takes extra time
 }
+
+// spec returns the description of the cell's test.
+func (c Cell) spec() spec.Spec { return spec.Parse(c.Command) }
+
+// replayFlags returns the flags that make `coup replay` test the cell's program and nodes.
+func (c Cell) replayFlags() []string { return c.spec().Only(spec.Replayed).Flags() }
 
 // same reports whether another cell runs the same command.
 func (c Cell) same(other Cell) bool {
@@ -154,21 +159,6 @@ func ignoredKeys(keys map[string]any) (all []string) {
 		}
 	}
 	return all
-}
-
-// canonical returns arguments in the spelling that the batch looks for. A cell's command stays as it was typed, because
-// stored batches and reproducers identify the cell by it.
-func canonical(arguments []string) []string {
-	arguments = slices.Clone(arguments)
-	for i, word := range arguments {
-		if name, value, found := strings.Cut(word, "="); found {
-			if name = strings.ReplaceAll(strings.ToLower(name), "_", "-"); name == "--env" {
-				value = plaintext.Canonical(value, "sim")
-			}
-			arguments[i] = name + "=" + value
-		}
-	}
-	return arguments
 }
 
 // Warnings names the keys that have no effect, and the cells whose expectation could hide a new bug.

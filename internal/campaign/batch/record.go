@@ -2,7 +2,6 @@ package batch
 
 import (
 	"encoding/json"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -45,7 +44,7 @@ func (t runSummary) addTo(test *ledger.Test, c Cell, arguments []string, results
 		var seeds []ledger.Seed
 		for _, f := range t.Failures {
 			seeds = append(seeds, ledger.Seed{Verdict: f.Verdict, Check: f.Check, Text: f.Text,
-				Command: append(withoutSeed(arguments), fmt.Sprint("--first=", f.Seed), "--seeds=1")})
+				Command: oneSeed(arguments, f.Seed)})
 		}
 		test.AddSimulation(t.Verdict, seeds)
 	case arguments[0] == "sweep":
@@ -58,7 +57,7 @@ func (t runSummary) addTo(test *ledger.Test, c Cell, arguments []string, results
 		_ = json.Unmarshal(t.Faults, &checked.Faults) // another program may not report them
 		test.AddRun(t.Run, checked)
 	}
-	if again := failed(c, arguments, t); len(again) > 0 && hasFlag(arguments, "recipe") { // it cannot be replayed
+	if again := failed(c, arguments, t); len(again) > 0 && c.spec().Has("recipe") { // it cannot be replayed
 		for i := range test.Sightings {
 			test.Sightings[i].Command = again[0].Command
 		}

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"coup/checker"
@@ -43,24 +42,17 @@ func (r Replay) verdict() checker.Verdict {
 // cell that found it, among those with the same system and settings.
 func (b Batch) cellFor(e *ledger.Entry) (best Cell, ok bool) {
 	p := e.Reproducer
-	distance := func(c Cell) (n int) {
-		for _, word := range slices.Concat(c.Command, p.Cell) {
-			switch {
-			case slices.Contains(c.Command, word) && slices.Contains(p.Cell, word):
-			case strings.HasPrefix(word, "--system="), strings.HasPrefix(word, "--binary="): // another version
-				n += 2 * maxCellFlags
-			default:
-				n++
-			}
-		}
-		return n
+	found := spec.Parse(p.Cell).Key()
+	distance := func(c Cell) []int { // the same version matters most
+		own := c.spec().Key()
+		return []int{own.Only(spec.Program).Distance(found.Only(spec.Program), nil), own.Distance(found, c.Subject.Declared)}
 	}
 	for _, c := range b.whole() {
 		fits := c.Subject.System == e.System && p.Fits(c.Subject)
 		if p.Command != nil {
 			fits = (fits || e.Imported()) && c.Program == p.Program && sameButSeed(c.Command, p.Command)
 		}
-		if fits && (!ok || distance(c) < distance(best)) {
+		if fits && (!ok || slices.Compare(distance(c), distance(best)) < 0) {
 			best, ok = c, true
 		}
 	}
@@ -165,7 +157,7 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 	r := Replay{Title: e.Failure().Title,
 		Replay: ledger.Replay{Entry: e.ID, Of: p.Dir, Outcome: ledger.Undecided, Test: b.newTest(c, round)}}
 	arguments := append([]string{"replay", run, fmt.Sprint("--failure=", p.Number), fmt.Sprint("--budget=", p.Budget),
-		"--" + CurrentBuildFlag}, c.ReplayFlags...)
+		"--" + CurrentBuildFlag}, c.replayFlags()...)
 	if p.Command != nil {
 		arguments = p.Command
 	}
@@ -197,7 +189,7 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 	}
 	r.Test.Runs, r.Test.Injected, r.Test.Attempted, r.Test.Skipped = 0, nil, nil, nil
 	r.Build = c.Subject.Identify(t.Run)
-	if slices.Contains(c.Subject.Settings, ledger.Simulated) {
+	if slices.Contains(c.Subject.Settings, spec.Simulated) {
 		r.Build = c.Subject.SimulatorBuild()
 	}
 	switch {

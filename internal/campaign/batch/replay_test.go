@@ -91,9 +91,9 @@ func TestAFailureIsReplayedUntilItIsFixed(t *testing.T) {
 	calls := p.night(checker.Violation, ledger.Open)
 	require.Equal(t, 1, strings.Count(calls, "--current-build"), "one replay, and no minimization")
 
-	p.cell.Command = []string{"run", "--rate=9"}
+	p.cell.Command = []string{"run", "--rate=9", "--system=store@2"}
 	p.cell.Entries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
-	p.cell.Prepare, p.cell.ReplayFlags = []string{p.cell.Program, "run"}, []string{"--system=store@2"}
+	p.cell.Prepare = []string{p.cell.Program, "run"}
 	require.Regexp(t, "^run\nreplay .*--system=store@2 .*--known=", p.night(checker.Pass, ledger.Known))
 
 	p.respond("replay", "new", false)

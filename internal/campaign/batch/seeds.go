@@ -1,27 +1,25 @@
 package batch
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"coup/checker"
-	"coup/internal/plaintext"
 	"coup/internal/present/archive"
 	"coup/internal/run/rundir"
+	"coup/internal/spec"
 )
 
 // failed returns the commands that repeat only what failed in a cell, with the same seeds and durations.
 func failed(cell Cell, arguments []string, t runSummary) (cells []Cell) {
-	add := func(seed uint64, what string, more ...string) {
+	add := func(seed uint64, command []string) {
 		if len(cells) == 3 {
 			return // many seeds usually show the same failure
 		}
-		again := Cell{Name: fmt.Sprintf("%s, seed %d again", strings.TrimSuffix(what, ", "), seed),
-			Program: cell.Program, Again: true}
-		again.Command = append(withoutSeed(arguments), more...)
-		cells = append(cells, again)
+		name := fmt.Sprintf("%s, seed %d again", cell.Name, seed)
+		cells = append(cells, Cell{Name: name, Command: command, Program: cell.Program, Again: true})
 	}
 	bad := func(v checker.Verdict) bool { return v == checker.Violation || v == checker.Unavailable }
 	if t.Verdict == checker.Pass {
@@ -30,50 +28,40 @@ func failed(cell Cell, arguments []string, t runSummary) (cells []Cell) {
 	// The most severe failure goes first, because that one is minimized.
 	slices.SortStableFunc(t.Failures, func(a, b failedSeed) int { return checker.Compare(a.Verdict, b.Verdict) })
 	for _, f := range t.Failures {
-		add(f.Seed, cell.Name, fmt.Sprintf("--first=%d", f.Seed), "--seeds=1")
+		add(f.Seed, oneSeed(arguments, f.Seed))
 	}
 	for _, run := range t.runs() {
 		if bad(run.Verdict) {
-			add(run.Seed, cell.Name, fmt.Sprintf("--first=%d", run.Seed), "--seeds=1")
+			add(run.Seed, oneSeed(arguments, run.Seed))
 		}
 	}
 	if len(t.Windows) > 0 && bad(t.Verdict) { // the soak ended at the failure, so Took is enough to reach it
-		arguments = cell.Command // arguments may be those of a resumed soak
-		add(t.Seed, cell.Name, fmt.Sprintf("--seed=%d", t.Seed),
-			fmt.Sprintf("--duration=%v", (t.Took+window(cell)+time.Minute-1).Truncate(time.Minute)))
+		window := cmp.Or(cell.spec().Duration("window"), time.Minute)
+		duration := (t.Took + window + time.Minute - 1).Truncate(time.Minute)
+		// arguments may be those of a resumed soak.
+		add(t.Seed, unseeded(cell.Command).With("seed", t.Seed).With("duration", duration).Args())
 	}
 	if t.Run != "" && bad(t.Verdict) {
 		if info, _, err := rundir.LoadFaults(t.Run); err == nil {
-			add(info.Seed, cell.Name, fmt.Sprintf("--seed=%d", info.Seed))
+			add(info.Seed, unseeded(arguments).With("seed", info.Seed).Args())
 		} else if run := archive.At(t.Run); run.Environment != "" { // it had several clusters
-			add(run.Seed, cell.Name, fmt.Sprintf("--seed=%d", run.Seed))
+			add(run.Seed, unseeded(arguments).With("seed", run.Seed).Args())
 		}
 	}
 	return cells
 }
 
-// window returns the window length of a soak cell, or the default if the cell sets none.
-func window(soak Cell) time.Duration {
-	for _, a := range soak.Command {
-		if value, is := strings.CutPrefix(a, "--window="); is {
-			if w, err := plaintext.ParseDuration(value); err == nil {
-				return w
-			}
-		}
-	}
-	return time.Minute
+// unseeded returns a command without the settings that choose its seeds and its output.
+func unseeded(command []string) spec.Spec {
+	return spec.Parse(command).Without(spec.Seed | spec.Extent | spec.Output).Unset("keep-going")
 }
 
-// withoutSeed returns a command without the flags that choose its seeds and its output, and without further ones.
-func withoutSeed(command []string, further ...string) []string {
-	return slices.DeleteFunc(canonical(command), func(word string) bool {
-		name, _, _ := strings.Cut(word, "=")
-		return slices.Contains(further, name) ||
-			slices.Contains([]string{"--json", "--results", "--seed", "--seeds", "--first", "--budget", "--keep-going"}, name)
-	})
+// oneSeed returns the arguments of a sweep for only one of its seeds.
+func oneSeed(sweep []string, seed uint64) []string {
+	return unseeded(sweep).With("first", seed).With("seeds", 1).Args()
 }
 
 // sameButSeed reports whether two commands differ only in their seeds and durations.
 func sameButSeed(a, b []string) bool {
-	return slices.Equal(withoutSeed(a, "--duration"), withoutSeed(b, "--duration"))
+	return unseeded(a).Unset("duration").Equal(unseeded(b).Unset("duration"))
 }

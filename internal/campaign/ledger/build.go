@@ -12,6 +12,7 @@ import (
 
 	"coup/internal/present/report"
 	"coup/internal/run/rundir"
+	"coup/internal/spec"
 )
 
 // A Build identifies the code that a run tested. A field is empty if it is unknown.
@@ -42,7 +43,7 @@ func (e *Entry) addBuild(b Build) {
 // A PassedBuild is a build that passed a test with certain settings.
 type PassedBuild struct {
 	Moment
-	Settings []string `json:"settings,omitempty"`
+	Settings spec.Key `json:"settings,omitempty"`
 	Program  string   `json:"program,omitempty"`
 }
 

@@ -35,7 +35,7 @@ func (r *Record) Evidence(e *Entry) string {
 
 // replaceReproducer makes a sighting the reproducer of its entry, if it can be repeated.
 func (r *Record) replaceReproducer(e *Entry, t *Test, s Sighting) {
-	p := Reproducer{Command: s.Command, Settings: t.Settings, Program: t.Program, Cell: t.Cell}
+	p := Reproducer{Command: s.Command, Settings: t.Settings, Declared: t.Declared, Program: t.Program, Cell: t.Cell}
 	if s.Dir != "" {
 		if err := r.keep(&p, e.ID, s.Dir, s.Failure); err != nil {
 			p.Problem = "its run could not be kept: " + err.Error()

@@ -113,7 +113,8 @@ func (e *Entry) Failure() checker.Failure { return e.Samples[0] }
 
 // Subject returns what was tested when the reproducer of the entry was recorded.
 func (e *Entry) Subject() Subject {
-	return Subject{System: e.System, Settings: e.Reproducer.Settings, Program: e.Reproducer.Program}
+	p := e.Reproducer
+	return Subject{System: e.System, Settings: p.Settings, Declared: p.Declared, Program: p.Program}
 }
 
 // Imported reports whether the entry comes from format 1, which had only the command that failed.

@@ -14,6 +14,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/spec"
 )
 
 var (
@@ -276,4 +277,14 @@ func TestAFailureOfAKilledTestIsNotFixed(t *testing.T) {
 	require.Empty(t, r.Anticipate(result(2, "new", nil, crash)))
 	replay(r, 3, "new", Passed, 1)
 	require.Equal(t, []State{Open}, finish(r, result(3, "new", nil)))
+}
+
+func TestSpellingOutADefaultKeepsOneEntry(t *testing.T) {
+	test := result(2, "old", nil, crash)
+	test.Settings = spec.Key{"--consistency=linearizable"}
+	require.Equal(t, []State{Open}, finish(found(4, 0), test))
+	test.Declared = spec.Key{"--consistency=stale-reads=1m"}
+	require.Equal(t, []State{Open, New}, finish(found(4, 0), test), "it is not the default of this system")
+	test.Settings = spec.Key{"--consistency=stale-reads=60s"}
+	require.Equal(t, []State{Open}, finish(found(4, 0), test))
 }

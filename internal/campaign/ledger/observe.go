@@ -7,6 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge/failure"
+	"coup/internal/spec"
 )
 
 // Observe adds a test to the record, unless it has been added before.
@@ -59,7 +60,7 @@ func (h *History) add(t *Test) {
 	if h.Runs += t.Runs; t.Round.After(h.Latest) {
 		h.Latest = t.Round
 	}
-	if slices.Contains(t.Settings, Simulated) { // the simulator's faults say nothing about real nodes
+	if slices.Contains(t.Settings, spec.Simulated) { // the simulator's faults say nothing about real nodes
 		return
 	}
 	if h.Injected = count(h.Injected, t.Injected); t.Runs > 0 && len(t.Unlisted()) == 0 {
@@ -74,9 +75,6 @@ func (h *History) add(t *Test) {
 	}
 	maps.DeleteFunc(h.Untested, func(fault, _ string) bool { return h.Injected[fault] > 0 })
 }
-
-// Simulated is among the settings of a subject that runs in the simulator.
-const Simulated = "--env=sim"
 
 // count adds one for each distinct name.
 func count(counts map[string]int, names []string) map[string]int {
@@ -105,7 +103,7 @@ func (r *Record) of(s System) []*Entry {
 // configuredAs returns the entries that were found in the system and the configuration of a subject.
 func (r *Record) configuredAs(s Subject) []*Entry {
 	return slices.DeleteFunc(r.of(s.System), func(e *Entry) bool {
-		return e.Subject().Configuration() != s.Configuration()
+		return !e.Subject().Configuration().Equal(s.Configuration(), s.Declared)
 	})
 }
 
@@ -115,7 +113,8 @@ func (r *Record) sight(t *Test, s Sighting, replayed *Entry) *Entry {
 	for _, e := range r.configuredAs(t.Subject) {
 		// The user may have changed the list. Within a round, or in another cell, another label means that only some
 		// cells list it.
-		otherCell := t.Cell != nil && e.Reproducer.Cell != nil && e != replayed && !slices.Equal(t.Cell, e.Reproducer.Cell)
+		otherCell := t.Cell != nil && e.Reproducer.Cell != nil && e != replayed &&
+			!spec.Parse(t.Cell).Equal(spec.Parse(e.Reproducer.Cell))
 		if old := e.Failure(); old.Signature == f.Signature && old.Known != f.Known && e.Last.At.Before(t.Round) &&
 			!otherCell {
 			r.relabel(e, t.link)
@@ -220,7 +219,7 @@ func (r *Record) relabel(e *Entry, link func(checker.Failure) string) {
 	if len(unlisted) > 0 && e.Fixed == nil {
 		rest, p := *e, e.Reproducer
 		rest.Samples, rest.Builds, rest.Runs = unlisted, slices.Clone(e.Builds), min(e.Runs, len(unlisted))
-		rest.Reproducer = Reproducer{Settings: p.Settings, Program: p.Program, Cell: p.Cell}
+		rest.Reproducer = Reproducer{Settings: p.Settings, Declared: p.Declared, Program: p.Program, Cell: p.Cell}
 		r.add(&rest)
 	}
 }

@@ -3,6 +3,8 @@ package ledger
 import (
 	"slices"
 	"time"
+
+	"coup/internal/spec"
 )
 
 // A Reproducer is a way to make a failure happen again, and what its replays have shown.
@@ -14,7 +16,8 @@ type Reproducer struct {
 	// Command holds coup's arguments that repeat the seed, if no run can be replayed.
 	Command []string `json:"command,omitempty"`
 
-	Settings []string `json:"settings,omitempty"` // these three are those of the Test
+	Settings spec.Key `json:"settings,omitempty"` // these four are those of the Test
+	Declared spec.Key `json:"declared,omitempty"`
 	Program  string   `json:"program,omitempty"`
 	Cell     []string `json:"cell,omitempty"`
 
@@ -38,7 +41,7 @@ func (p Reproducer) Exists() bool { return p.Dir != "" || len(p.Command) > 0 }
 
 // Fits reports whether the failure was found under the settings of a subject.
 func (p Reproducer) Fits(s Subject) bool {
-	return p.Program == s.Program && slices.Equal(p.Settings, s.Settings)
+	return p.Program == s.Program && p.Settings.Equal(s.Settings, s.Declared)
 }
 
 // Uncalibrated reports whether a reproducer needs more replays on the build that failed. Without them, a pass on a

@@ -5,12 +5,12 @@ import (
 	"crypto/rand"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"coup/checker"
 	"coup/internal/judge/failure"
 	"coup/internal/run/rundir"
+	"coup/internal/spec"
 )
 
 // A Subject is a system, as one command tests it.
@@ -18,19 +18,15 @@ type Subject struct {
 	System System `json:"system"`
 	// Settings are the flags that decide what is tested, and what it must guarantee. A failure under some settings says
 	// nothing about others.
-	Settings []string `json:"settings,omitempty"`
-	Program  string   `json:"program,omitempty"` // another coup binary that runs the test
-	Image    string   `json:"image,omitempty"`   // the name of the nodes' image, unless coup builds it
+	Settings spec.Key `json:"settings,omitempty"`
+	Declared spec.Key `json:"declared,omitempty"` // the defaults that the system sets for them
+	Program  string   `json:"program,omitempty"`  // another coup binary that runs the test
+	Image    string   `json:"image,omitempty"`    // the name of the nodes' image, unless coup builds it
 }
 
 // Configuration returns the settings that decide how the system behaves and what it guarantees. The others, such as its
 // addresses, may change between two tests without making a failure another bug.
-func (s Subject) Configuration() string {
-	return strings.Join(slices.DeleteFunc(slices.Clone(s.Settings), func(setting string) bool {
-		flag, _, _ := strings.Cut(setting, "=")
-		return !slices.Contains([]string{"--consistency", "--isolation", "--node-flag", "--reads"}, flag)
-	}), " ")
-}
+func (s Subject) Configuration() spec.Key { return s.Settings.Only(spec.Configuration) }
 
 // A Test is the result of a run, soak or sweep, as far as the record needs it.
 type Test struct {

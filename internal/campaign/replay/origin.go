@@ -5,12 +5,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 
 	"coup/internal/plaintext"
 	"coup/internal/present/report"
 	"coup/internal/process"
 	"coup/internal/run/rundir"
+	"coup/internal/spec"
 )
 
 // originFile holds the origin in the directory of a replay.
@@ -74,16 +74,7 @@ func Original(results, dir string) (run, signature string) {
 // NamedBinary returns the program that the user chose for the run with --binary, or "" if it tested the system's own. A
 // relative path refers to the working directory if the program is there, so that another checkout tests its own build.
 func (r *Recording) NamedBinary() (path string) {
-	words := r.Info.Command
-	for i, word := range words {
-		name, value, joined := strings.Cut(word, "=")
-		if name = strings.ToLower(name); name != "--binary" && name != "--raftnode" {
-			continue
-		}
-		if path = value; !joined && i+1 < len(words) {
-			path = words[i+1]
-		}
-	}
+	path = spec.Parse(r.Info.Command).Value("binary")
 	if o, ok := readOrigin(r.Dir); ok {
 		path = o.Binary
 	}

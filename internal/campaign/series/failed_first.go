@@ -8,14 +8,15 @@ import (
 
 	"coup/checker"
 	"coup/internal/plaintext"
+	"coup/internal/spec"
 )
 
 // FileReport is the file that holds the Report, in the directory of its runs.
 const FileReport = "sweep.json"
 
-// Failed returns the seeds that did not pass in the latest series for an environment and a system under the runs
-// directory. It returns none if there is no such series.
-func Failed(runs, environment, system string) (seeds []uint64, err error) {
+// Failed returns the seeds that did not pass in the latest series with the same environment, system and settings
+// under the runs directory. It returns none if there is no such series.
+func (s Series) Failed(runs string) (seeds []uint64, err error) {
 	reports, err := filepath.Glob(filepath.Join(runs, "sweep", "*", FileReport)) // sorted by time
 	if err != nil {
 		return nil, err
@@ -29,7 +30,7 @@ func Failed(runs, environment, system string) (seeds []uint64, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the seeds that failed earlier: %s: %w", file, err)
 		}
-		if r.Environment != environment || r.System != system {
+		if !r.key().Equal(s.empty().key(), nil) {
 			continue
 		}
 		for _, run := range r.Runs {
@@ -40,4 +41,8 @@ func Failed(runs, environment, system string) (seeds []uint64, err error) {
 		break
 	}
 	return seeds, nil
+}
+
+func (r Report) key() spec.Key {
+	return append(spec.New().With("env", r.Environment).With("system", r.System).Key(), r.Settings...)
 }

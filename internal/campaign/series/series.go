@@ -18,6 +18,7 @@ import (
 	"coup/internal/process"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
+	"coup/internal/spec"
 	"coup/internal/tools/docgen"
 )
 
@@ -30,7 +31,8 @@ type Choice struct {
 // A Series configures a sweep on real nodes.
 type Series struct {
 	Environment string
-	System      string // the value of --system; empty for raftnode
+	System      string   // the value of --system; empty for raftnode
+	Settings    spec.Key // how that system is configured
 	Choose      func(seed uint64) Choice
 	First       uint64 // the first seed
 	Seeds       int    // 0 for as many as the budget allows
@@ -70,6 +72,7 @@ type Report struct {
 	Schema      int             `json:"schema"` // 1
 	Environment string          `json:"environment"`
 	System      string          `json:"system,omitempty"` // empty for raftnode
+	Settings    spec.Key        `json:"settings,omitempty"`
 	Verdict     checker.Verdict `json:"verdict"`
 	First       uint64          `json:"first"`
 	Took        time.Duration   `json:"took_ns"`
@@ -104,7 +107,7 @@ func (s Series) Run(stopCtx, killCtx context.Context, onRun func(done int, r Run
 
 func (s Series) empty() Report {
 	return Report{Schema: 1, Environment: s.Environment, System: s.System, Verdict: checker.Pass, First: s.First,
-		Faults: map[string]int{}, Runs: []Run{}}
+		Faults: map[string]int{}, Runs: []Run{}, Settings: s.Settings}
 }
 
 func (r *Report) add(one Run) {
@@ -175,6 +178,7 @@ func Merge(parts []Report) Report {
 	for i, p := range parts {
 		if i == 0 {
 			all.Environment, all.System, all.First = p.Environment, p.System, p.First
+			all.Settings = p.Settings
 		}
 		all.merge(p)
 	}

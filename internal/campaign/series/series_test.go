@@ -136,7 +136,7 @@ func TestFailedSeedsRunFirst(t *testing.T) {
 	}
 	s := fourRuns(t, stand(t, checker.Pass, 0))
 	var err error
-	s.Again, err = Failed(runs, "netns", "")
+	s.Again, err = Series{Environment: "netns"}.Failed(runs)
 	require.NoError(t, err)
 	s.Workers = 1
 	var seeds []uint64
@@ -175,7 +175,7 @@ func TestAFailedSeedIsStoredBeforeTheSweepEnds(t *testing.T) {
 	require.NoError(t, os.MkdirAll(s.Results, 0o755))
 	var seeds []uint64
 	_, err := s.RunAndWrite(t.Context(), t.Context(), func() rundir.Info { return rundir.Info{} },
-		func(int, Run) { seeds, _ = Failed(runs, s.Environment, "") })
+		func(int, Run) { seeds, _ = s.Failed(runs) })
 	require.NoError(t, err)
 	require.Equal(t, []uint64{7}, seeds)
 }

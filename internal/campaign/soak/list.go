@@ -1,9 +1,8 @@
 package soak
 
 import (
-	"slices"
-
 	"coup/internal/present/archive"
+	"coup/internal/spec"
 )
 
 // List returns the directories of all soaks in a results directory, newest first.
@@ -17,7 +16,7 @@ func List(results string) (dirs []string, err error) {
 	return dirs, err
 }
 
-// Latest returns the directory of the newest soak that was started with the given arguments, or "" if there is none.
+// Latest returns the directory of the newest soak that was started with equivalent arguments, or "" if there is none.
 func Latest(results string, arguments []string) (string, error) {
 	dirs, err := List(results)
 	if err != nil {
@@ -25,7 +24,7 @@ func Latest(results string, arguments []string) (string, error) {
 	}
 	for _, dir := range dirs {
 		info, _, err := Recorded(dir)
-		if err == nil && len(info.Command) > 0 && slices.Equal(info.Command[1:], arguments) {
+		if err == nil && len(info.Command) > 0 && spec.Parse(info.Command[1:]).Equal(spec.Parse(arguments)) {
 			return dir, nil
 		}
 	}

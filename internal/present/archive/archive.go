@@ -51,6 +51,7 @@ type Run struct {
 	Signatures  []string      `json:"signatures,omitempty"`          // of its distinct failures
 
 	failures []checker.Failure // only their signatures, titles and links
+	command  []string          // as it was typed
 	series   bool              // it sums up other runs
 	program  string            // prefix of the binary's SHA-256; empty if not recorded
 	options  json.RawMessage   // from run.json
@@ -145,6 +146,7 @@ func At(dir string) Run {
 	type about struct {
 		Environment string            `json:"environment"`
 		Seed        uint64            `json:"seed"`
+		Command     []string          `json:"command"`
 		Versions    map[string]string `json:"versions"`
 		Started     time.Time         `json:"started"`
 		Timeline    checker.Timeline  `json:"timeline"`
@@ -176,6 +178,7 @@ func At(dir string) Run {
 		if strings.EqualFold(filepath.Ext(r.System), ".toml") {
 			r.SystemName = rundir.Info{Versions: info.Versions}.System()
 		}
+		r.command = info.Command
 		r.Version = info.Versions[r.System]
 		if !info.Started.IsZero() {
 			r.Started = info.Started

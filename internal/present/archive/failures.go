@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/ledger"
+	"coup/internal/spec"
 )
 
 // A FailureGroup sums up the runs of one system that showed one signature.
@@ -102,7 +103,8 @@ func Observe(results string, record *ledger.Record, test *ledger.Test) {
 	earlier := sync.OnceValue(func() []FailureGroup {
 		runs, _ := List(results) // without them, the failure is new
 		return GroupFailures(slices.DeleteFunc(runs, func(r Run) bool {
-			return !r.Started.Add(r.Length).Before(record.Since)
+			configuration := spec.Parse(r.command).Only(spec.Configuration).Key()
+			return !r.Started.Add(r.Length).Before(record.Since) || !configuration.Equal(test.Configuration(), test.Declared)
 		}))
 	})
 	for _, e := range record.Entries {

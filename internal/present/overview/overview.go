@@ -101,7 +101,7 @@ func describe(r *ledger.Record, e *ledger.Entry, v View) Failure {
 		}
 	}
 	fact("signature", f.Signature)
-	fact("configuration", e.Subject().Configuration())
+	fact("configuration", strings.Join(e.Subject().Configuration(), " "))
 	fact("known", f.Known)
 	fact("last good", when(e.LastGood))
 	fact("first seen", when(&e.First))

@@ -54,21 +54,6 @@ func (b *Testbed) UsePods(recorded *cluster.Pods) {
 	p.HelperImage = cmp.Or(p.HelperImage, os.Getenv(kubernetes.ImageVariable))
 }
 
-// PodArguments returns the flags that pass the settings of the pods on to another command.
-func (b *Testbed) PodArguments() (words []string) {
-	p := b.Pods.Pods
-	for _, flag := range [][2]string{{"context", p.Context}, {"namespace", p.Namespace}, {"pods", p.Labels},
-		{"helper-image", p.HelperImage}, {"service", p.Service}, {"operator", p.Operator}} {
-		if flag[1] != "" {
-			words = append(words, "--"+flag[0], flag[1])
-		}
-	}
-	if p.Ptrace {
-		words = append(words, "--ptrace")
-	}
-	return words
-}
-
 // findSystemInPods returns the system that --system names, attached to the selected pods.
 func (b *Testbed) findSystemInPods(name string, containers []string) (systems.System, error) {
 	b.UsePods(nil)

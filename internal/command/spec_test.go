@@ -1,0 +1,95 @@
+package command
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+
+	"coup/internal/campaign/batch"
+	"coup/internal/spec"
+)
+
+func TestEveryFlagOfATestHasARole(t *testing.T) {
+	a := testApp()
+	replay := a.newBisect().Flags()
+	for _, cmd := range []*cobra.Command{a.newRun(), a.newVerify(), a.newSoak(), a.newSweep(), a.newBatch()} {
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			role := spec.RoleOf(f.Name)
+			require.NotZero(t, role, "add --%s to internal/spec/settings.go", f.Name)
+			takesNoValue := spec.Parse([]string{"--" + f.Name, "next"}).Value(f.Name) == "true"
+			require.Equal(t, f.NoOptDefVal != "", takesNoValue, f.Name)
+			if role&spec.Replayed != 0 {
+				require.NotNil(t, replay.Lookup(f.Name), f.Name)
+			}
+		})
+	}
+}
+
+// spellings has, for some settings, several meanings with several spellings each. Words are separated by |.
+var spellings = [][][]string{
+	{{"", "--consistency=linearizable", "--Consistency|Linearizable"},
+		{"--consistency=stale-reads=60s,failover-loss", "--consistency|failover-loss,stale-reads=1m"}},
+	{{"", "--lose-unsynced", "--lose_unsynced=1"}, {"--lose-unsynced=false"}, {"--lose-unsynced=XFS", "--lose-unsynced=xfs"}},
+	{{"", "--isolation=strict-serializable"}, {"--isolation=read-committed", "--isolation|READ_COMMITTED"}},
+	{{"--system=a.toml", "--system|./x/../a.toml"}, {"--system=my b.toml"}},
+	{{""}, {"--binary=bin/x", "--raftnode|./bin/x"}},
+	{{"--duration=90s", "--duration=1s|--duration|1m30s"}, {"--duration=1m"}},
+	{{"--rate=100", "--rate=1e2"}, {"--rate=100.5"}},
+	{{"--seed=16", "--seed|0x10"}, {"--seed=18446744073709551615"}, {"--seed=18446744073709551614"}},
+	{{"", "--hosts="}, {"--hosts=a,b", "--hosts|a|--hosts=b"}, {`--hosts="a,b"`}},
+	{{""}, {"--node-flag=--a,--b", "--node-flag|--a,--b"}, {"--node-flag=--a|--node-flag=--b"}},
+}
+
+func TestEquivalentSpellingsHaveOneKey(t *testing.T) {
+	dice := rand.New(rand.NewPCG(1, 2))
+	parse := func(words []string) spec.Spec {
+		cmd := testApp().newRun()
+		acceptVariants(cmd)
+		require.NoError(t, cmd.ParseFlags(words[1:]))
+		return specOf(cmd)
+	}
+	spell := func(meanings []int) []string {
+		words := []string{"run"}
+		for _, i := range dice.Perm(len(spellings)) {
+			all := spellings[i][meanings[i]]
+			words = append(words, strings.FieldsFunc(all[dice.IntN(len(all))], func(r rune) bool { return r == '|' })...)
+		}
+		return words
+	}
+	for range 200 {
+		var meanings []int
+		for _, setting := range spellings {
+			meanings = append(meanings, dice.IntN(len(setting)))
+		}
+		s := parse(spell(meanings))
+		stored := spell(meanings)
+		require.True(t, s.Equal(spec.Parse(stored)), "%q and %q", s.Args(), stored)
+		require.Equal(t, s.Key(), parse(s.Args()).Key())
+		require.Equal(t, s.Key(), spec.Parse(s.Args()).Key())
+
+		i := dice.IntN(len(spellings))
+		meanings[i] = (meanings[i] + 1) % len(spellings[i])
+		other := spell(meanings)
+		require.False(t, s.Equal(spec.Parse(other)), "%q and %q", s.Args(), other)
+	}
+}
+
+func TestTheKeyOfASubjectIsAsReleaseEightStoredIt(t *testing.T) {
+	s := spec.Parse(strings.Fields("run --binary x --node-flag=-a,b --node-flag=-c --reads lease --nodes 3 --env sim"))
+	require.Equal(t, spec.Key{`--node-flag=["-a,b",-c]`, "--reads=lease", "--binary", "--env=sim"}, s.SubjectKey())
+}
+
+func TestASweepPassesOnTheSettingsOfARunOrNamesThem(t *testing.T) {
+	for line, problem := range map[string]string{
+		"sweep --system=etcd --duration=-1s":     "--duration: ",
+		"sweep --system=etcd --ops=900 --rate=5": "--ops cannot",
+		"sweep --consistency=stale-reads":        "--consistency: in a sweep of raftnode",
+		"soak --op-timeout=-1s":                  "--op-timeout: ",
+	} {
+		require.ErrorContains(t, testApp().checkCells(t.Context(), []batch.Cell{{Command: strings.Fields(line)}}), problem)
+	}
+}

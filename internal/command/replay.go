@@ -13,6 +13,7 @@ import (
 	"coup/internal/campaign/replay"
 	"coup/internal/command/cli"
 	"coup/internal/format"
+	"coup/internal/judge/recurrence"
 	"coup/internal/launch"
 	"coup/internal/present/terminal"
 	"coup/internal/process"
@@ -156,7 +157,7 @@ func (f *replayCommand) replay(cmd *cobra.Command, target *checker.Failure) erro
 	switch {
 	case !f.gitBisect:
 		return err
-	case stopCtx.Err() != nil && result.Match != replay.Same:
+	case stopCtx.Err() != nil && result.Match != recurrence.Same:
 		return cli.ExitCode(cli.ExitHarness) // this ends the bisection
 	}
 	return exitWith(result.GitBisectCode())
@@ -195,6 +196,6 @@ func replayResultOf(r replay.Result) any {
 		Unmet      []string `json:"unmet,omitempty"` // the conditions of the failure that the replay lacked
 		Gone       bool     `json:"gone"`            // it recreated those conditions, and passed
 		Conclusion string   `json:"conclusion"`      // a sentence for people
-	}{resultOf(r.Dir, r.Report), r.Match == replay.Same, r.Match.String(), r.Unmet,
-		r.GitBisectCode() == replay.GitGood, r.String()}
+	}{resultOf(r.Dir, r.Report), r.Match == recurrence.Same, r.Match.String(), r.Unmet,
+		r.Answer() == recurrence.Absent, r.String()}
 }

@@ -12,6 +12,7 @@ import (
 	"coup/internal/campaign/exactreplay"
 	"coup/internal/campaign/replay"
 	"coup/internal/command/cli"
+	"coup/internal/judge/recurrence"
 	"coup/internal/present/terminal"
 )
 
@@ -85,9 +86,9 @@ func printTestReplay(ctx context.Context, done exactreplay.Outcome, reproduced b
 		return err
 	}
 	if reproduced {
-		result.Match = replay.Same
+		result.Match = recurrence.Same
 	} else if done.Failed() {
-		result.Match = replay.Different
+		result.Match = recurrence.Different
 	}
 	return cli.PrintJSON(replayResultOf(result))
 }
@@ -129,7 +130,7 @@ func (f *replayFlags) gitBisectTest(cmd *cobra.Command, test *exactreplay.Record
 	if result.Report, result.Dir, err = replay.VerdictOfTest(cmd.Context(), done); err != nil {
 		return err
 	}
-	result.Failure, result.Match = replay.Compare(target, result.Report)
+	result.Failure, result.Match = recurrence.Compare(target, result.Report)
 	f.app.terminal(cli.HumanOutput(f.json)).Wrapf("%s", result)
 	if f.json {
 		if err := cli.PrintJSON(replayResultOf(result)); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/replay"
+	"coup/internal/judge/recurrence"
 	"coup/internal/present/web"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
@@ -37,7 +38,7 @@ func (r *Replay) Reproduce(stopCtx, killCtx context.Context, e testbed.Environme
 	}
 	if limit.Once || simulated {
 		result.Conclusion, err = r.run.Conclude(stopCtx, killCtx, e, observer)
-		result.Failure, result.Match = replay.Compare(target, result.Report)
+		result.Failure, result.Match = recurrence.Compare(target, result.Report)
 	} else {
 		result, err = r.Recording.Reproduce(stopCtx, cmp.Or(limit.Budget, r.Recording.DefaultBudget()), play, retrying)
 	}

@@ -15,6 +15,7 @@ import (
 	"coup/internal/campaign/ledger"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
+	"coup/internal/spec"
 )
 
 // CurrentBuildFlag makes `coup replay` and `coup bisect` test the program as it is now.
@@ -192,18 +193,21 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 	if slices.Contains(c.Subject.Settings, spec.Simulated) {
 		r.Build = c.Subject.SimulatorBuild()
 	}
+	all := checker.Report{Verdict: t.Verdict}
+	for _, s := range r.Test.Sightings {
+		all.DistinctFailures = append(all.DistinctFailures, s.Failure)
+	}
+	answer := recurrence.AnotherBuild.Judge(e.Failure(), all, t.Gone || p.Command != nil)
 	switch {
-	case t.Reproduced || slices.ContainsFunc(r.Test.Sightings, func(s ledger.Sighting) bool {
-		return e.Imported() || s.Failure.Signature == e.Failure().Signature
-	}):
+	case t.Reproduced, answer == recurrence.Reproduced, answer == recurrence.Other && e.Imported():
 		r.Outcome = ledger.Reproduced
-	case len(r.Test.Sightings) > 0:
+	case answer == recurrence.Other:
 		r.Problem = "another failure appeared, which may hide it: " + r.Test.Sightings[0].Failure.Signature
 	case child.TimedOut || stopCtx.Err() != nil:
 		r.Problem, r.cutShort = fmt.Sprintf("it was interrupted after %v", child.Took.Round(time.Second)), true
 	case child.Problem != nil:
 		r.Problem = child.Problem.Text
-	case t.Gone || p.Command != nil && t.Verdict == checker.Pass:
+	case answer == recurrence.Absent:
 		if relaxed := relaxedSince(run, t.Run, e.Failure()); relaxed != "" {
 			r.Problem = "it passed, but the system file no longer has the same " + relaxed
 		} else {

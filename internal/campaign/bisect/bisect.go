@@ -16,6 +16,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/replay"
+	"coup/internal/judge/recurrence"
 	"coup/nemesis"
 )
 
@@ -234,8 +235,8 @@ func (s *Search) repeatTime(c Candidate, runs int) time.Duration {
 	switch {
 	case c.key() == s.best.Smallest.key():
 		factor = patienceFactor
-	case c.Size() == 0:
-		factor = 1
+	case c.Size() == 0: // its pass confirms that a fault is the cause
+		return max(minRepeat, recurrence.WithMargin(s.slowest))
 	case c.Size() == s.best.Smallest.Size():
 		factor = simplifyFactor
 	}

@@ -11,6 +11,7 @@ import (
 	"coup/checker"
 	"coup/internal/campaign"
 	"coup/internal/campaign/replay"
+	"coup/internal/judge/recurrence"
 	"coup/internal/process"
 	"coup/internal/run/rundir"
 	"coup/nemesis"
@@ -73,12 +74,13 @@ func (p Processes) Run(ctx context.Context, c Candidate, repeatFor time.Duration
 	return o, moveContents(result.Run, o.Dir)
 }
 
-// Classify returns the outcome of a run, and the failure in it that is closest to the recorded one. A similar failure
-// counts, because the symptom of one bug can change with the faults.
+// Classify returns the outcome of a run, and the failure in it that is closest to the recorded one.
 func Classify(recorded checker.Failure, run checker.Report) (o Outcome, closest checker.Failure) {
-	closest, match := replay.Compare(recorded, run)
-	o.Failed, o.Rounds = match >= replay.Similar, 1
-	if match == replay.Different {
+	closest, match := recurrence.Compare(recorded, run)
+	o.Rounds = 1
+	answer := recurrence.FewerFaults.Decide(match, run.Verdict, true) // Search.repeatTime gives it the time
+	o.Failed = answer == recurrence.Reproduced
+	if answer == recurrence.Other {
 		o.Other = closest.Title
 	}
 	if run.Verdict == checker.Harness {

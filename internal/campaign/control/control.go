@@ -3,7 +3,6 @@
 package control
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,23 +12,29 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/checker/record"
+	"coup/internal/campaign/replay"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/recurrence"
 	"coup/internal/present/report"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
-	"coup/nemesis"
 )
 
-// A control lasts twice as long as the failures took to appear, within these bounds.
-const shortest, longest = 3 * time.Second, 20 * time.Second
+const (
+	// A control lasts twice as long as the failures took to appear, from shortest to usual, and in any case until they
+	// are due.
+	shortest = 3 * time.Second
+	usual    = 20 * time.Second
+	// latestDue is the latest failure that a control waits for. The cause of a later one needs a minimization.
+	latestDue = 2 * time.Minute
+)
 
 // Run performs one control for the new failures of some runs of s, if they need one. It marks those failures in place,
 // and stores the result with each run. run executes a cluster, and ends early if ctx is done.
 func Run(ctx context.Context, s runner.Setup, run func(runner.Setup) (runner.Conclusion, error),
 	failed ...runner.Conclusion) error {
-	length := min(lengthFor(failed), s.Options.Duration)
+	length := lengthFor(failed, s.Options.Duration)
 	if length == 0 || ctx.Err() != nil || s.Options.Recipe != "" || s.System.Traits().Attached != nil {
 		return nil
 	}
@@ -49,34 +54,62 @@ func Run(ctx context.Context, s runner.Setup, run func(runner.Setup) (runner.Con
 		return nil
 	}
 	for _, other := range failed {
-		err = errors.Join(err, store(ctx, failure.ControlOf(c.Report), other))
+		err = errors.Join(err, store(ctx, resultFor(other, c), other))
 	}
 	return err
 }
 
-// lengthFor returns how long a control must last, or 0 if none is needed.
-func lengthFor(failed []runner.Conclusion) (length time.Duration) {
+// lengthFor returns how long a control must last, or 0 if none is needed. planned is the duration of the failed runs.
+func lengthFor(failed []runner.Conclusion, planned time.Duration) (length time.Duration) {
 	for _, c := range failed {
 		for _, f := range c.Report.DistinctFailures {
-			switch {
-			case f.Known != "" || !failure.NeedsControl(f):
-			case f.Kind == record.AnomalyCannotRestart: // only the start matters
-				length = max(length, shortest)
-			default:
-				length = max(length, shortest, 2*min(cmp.Or(f.At, longest), longest/2).Round(time.Second))
+			if f.Known != "" || !failure.NeedsControl(f) {
+				continue
+			}
+			due := recurrence.Due(f, timelineOf(c))
+			length = max(length, shortest, min(2*due, usual, planned))
+			if due <= latestDue {
+				length = max(length, recurrence.WithMargin(due))
 			}
 		}
 	}
-	return length
+	return length.Round(time.Second)
+}
+
+// timelineOf returns the timeline of a run, which is zero if it has no record.
+func timelineOf(c runner.Conclusion) checker.Timeline {
+	info, _ := rundir.LoadInfo(c.Dir)
+	return info.Timeline
 }
 
 func withoutFaults(s runner.Setup, length time.Duration, results string) runner.Setup {
-	o := &s.Options
-	s.Faults, s.Skipped, s.Observer, s.Render = nil, nil, runner.Silent{}, nil
-	o.Faults, o.Required, o.MayBlock, o.Schedule, o.Repeated = nil, nil, nil, []nemesis.Planned{}, nil
-	o.Adaptive, o.Overlap, o.StopAtViolation, o.MaxReign, o.EssentialsFrom = false, false, false, 0, 0
-	o.Results, o.Duration, o.WarmUp, o.Overtime = results, length, min(o.WarmUp, length/2), 0
+	s.Options.WarmUp = min(s.Options.WarmUp, length/2)
+	s = replay.Script{For: length - s.Options.WarmUp, PowerLoss: true}.Setup(s)
+	s.Skipped = nil
+	s.Observer = runner.Silent{}
+	s.Render = nil
+	s.Options.Results = results
+	s.Options.StopAtViolation = false // it may be the control of several failures
+	s.Options.MaxReign = 0
+	s.Options.Overtime = 0
 	return s
+}
+
+// resultFor returns what a control says about the failures of a run.
+func resultFor(failed, control runner.Conclusion) failure.Control {
+	result := failure.ControlOf(control.Report)
+	lasted := recurrence.Lasted(timelineOf(control))
+	for _, f := range failed.Report.DistinctFailures {
+		inTime := lasted >= recurrence.Due(f, timelineOf(failed))
+		if recurrence.NoFaults.Judge(f, control.Report, inTime) == recurrence.Reproduced {
+			result.Signatures = append(result.Signatures, f.Signature)
+		} else if !inTime {
+			result.Undecided = append(result.Undecided, f.Signature)
+		}
+	}
+	slices.Sort(result.Signatures)
+	result.Signatures = slices.Compact(result.Signatures)
+	return result
 }
 
 func store(ctx context.Context, control failure.Control, c runner.Conclusion) error {

@@ -9,6 +9,7 @@ import (
 	"coup/checker"
 	"coup/internal/faultspec"
 	"coup/internal/format"
+	"coup/internal/judge/recurrence"
 	"coup/internal/present/report"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
@@ -58,7 +59,8 @@ func (r *Recording) Qualify(ctx context.Context, result Result) (Result, error) 
 	return result, err
 }
 
-// conditions returns what a replay must recreate: the power loss, the suspect's crash points and the quiet time.
+// conditions returns what a replay must recreate: the power loss, the suspect's crash points, the quiet time, and
+// the age of the cluster.
 func (r *Recording) conditions() (all []condition) {
 	if r.Options.LoseUnsynced && slices.ContainsFunc(r.Faults, mayLosePower) {
 		all = append(all, condition{"killed nodes kept their unsynced data, which they lost in the recorded run",
@@ -76,7 +78,20 @@ func (r *Recording) conditions() (all []condition) {
 			"so raise --budget", format.Time(quiet)),
 			func(replay *Recording) bool { return replay.longestQuiet(last.Fault) >= quiet }})
 	}
+	if due := r.due(); due > r.quietTime() {
+		all = append(all, condition{fmt.Sprintf("no cluster ran for the %s after which the failure showed", format.Time(due)),
+			func(replay *Recording) bool { return recurrence.Lasted(replay.Info.Timeline) >= due }})
+	}
 	return all
+}
+
+// due returns how long a replay must last. The time of a failure that only the final reads or a crash image showed is
+// unknown, and further work could repair the damage.
+func (r *Recording) due() time.Duration {
+	if _, image := r.Info.ImageFailureOf(r.Failure); image || r.beforeWorkload() || r.AfterWorkload() {
+		return 0
+	}
+	return recurrence.Due(r.Failure, r.Info.Timeline)
 }
 
 func mayLosePower(p nemesis.Planned) bool {

@@ -32,10 +32,16 @@ func TestConditionsOfAFailure(t *testing.T) {
 		}
 		return all
 	}
-	require.Equal(t, []bool{true, true, true}, met(recorded))
-	require.Equal(t, []bool{false, true, true}, met(run(false, "rename log", time.Minute)))
-	require.Equal(t, []bool{true, false, true}, met(run(true, "write log", time.Minute)))
-	require.Equal(t, []bool{true, true, false}, met(run(true, "rename log", 7*time.Second)))
+	require.Equal(t, []bool{true, true, true, true}, met(recorded))
+	require.Equal(t, []bool{false, true, true, true}, met(run(false, "rename log", time.Minute)))
+	require.Equal(t, []bool{true, false, true, true}, met(run(true, "write log", time.Minute)))
+	require.Equal(t, []bool{true, true, false, false}, met(run(true, "rename log", 7*time.Second)))
+
+	late := run(true, "rename log", time.Hour)
+	late.Faults[0].HealAt = time.Hour
+	conditions := late.conditions()
+	require.False(t, conditions[len(conditions)-1].metBy(recorded), "the same fault, in a younger cluster")
+	require.GreaterOrEqual(t, late.whole(nil, 0).For, time.Hour)
 
 	recorded.addPatience()
 	require.Greater(t, recorded.Faults[0].State.Linger, 8*time.Second)

@@ -12,6 +12,7 @@ import (
 	"coup/checker"
 	"coup/cluster/crashpoint"
 	"coup/history"
+	"coup/internal/judge/recurrence"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 )
@@ -107,21 +108,21 @@ func TestReproduce(t *testing.T) {
 		faults  int
 		runs    string // the result of each attempt
 		lengths []int  // the number of faults in each script
-		match   Match
+		match   recurrence.Match
 		git     int
 	}{
-		"early failure":            {2, "s", []int{2}, Same, GitBad},
-		"fixed":                    {2, "p", []int{2}, NoFailure, GitGood},
-		"untested":                 {2, "i", []int{2}, NoFailure, GitSkip},
-		"does not start":           {20, "h", []int{2}, NoFailure, GitSkip},
-		"late, suspects suffice":   {20, "s", []int{2}, Same, GitBad},
-		"late, needs all faults":   {20, "pps", []int{2, 4, 20}, Same, GitBad},
-		"late, fixed":              {20, "ppp", []int{2, 4, 20}, NoFailure, GitGood},
-		"hidden by another":        {2, "dds", []int{2, 2, 2}, Same, GitBad},
-		"another, and then a pass": {2, "dp", []int{2, 2}, Different, GitSkip},
-		"only a similar one":       {2, "mmmmm", []int{2, 2, 2, 2, 2}, Similar, GitSkip},
-		"crash point not reached":  {2, "x", []int{2}, NoFailure, GitSkip},
-		"always another":           {2, "ddddd", []int{2, 2, 2, 2, 2}, Different, GitSkip},
+		"early failure":            {2, "s", []int{2}, recurrence.Same, GitBad},
+		"fixed":                    {2, "p", []int{2}, recurrence.NoFailure, GitGood},
+		"untested":                 {2, "i", []int{2}, recurrence.NoFailure, GitSkip},
+		"does not start":           {20, "h", []int{2}, recurrence.NoFailure, GitSkip},
+		"late, suspects suffice":   {20, "s", []int{2}, recurrence.Same, GitBad},
+		"late, needs all faults":   {20, "pps", []int{2, 4, 20}, recurrence.Same, GitBad},
+		"late, fixed":              {20, "ppp", []int{2, 4, 20}, recurrence.NoFailure, GitGood},
+		"hidden by another":        {2, "dds", []int{2, 2, 2}, recurrence.Same, GitBad},
+		"another, and then a pass": {2, "dp", []int{2, 2}, recurrence.Different, GitSkip},
+		"only a similar one":       {2, "mmmmm", []int{2, 2, 2, 2, 2}, recurrence.Similar, GitSkip},
+		"crash point not reached":  {2, "x", []int{2}, recurrence.NoFailure, GitSkip},
+		"always another":           {2, "ddddd", []int{2, 2, 2, 2, 2}, recurrence.Different, GitSkip},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

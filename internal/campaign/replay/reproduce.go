@@ -8,42 +8,15 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/judge/failure"
+	"coup/internal/judge/recurrence"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 )
 
-// A Match says how close a run came to a recorded failure. A higher value is closer.
-type Match int
-
-// The matches.
-const (
-	NoFailure Match = iota
-	Different       // it failed in another way
-	Similar         // it has a signature that one bug can have besides the recorded one
-	Same            // it has the recorded signature
-)
-
-// Compare returns the failure of a run that is closest to the recorded one.
-func Compare(recorded checker.Failure, run checker.Report) (closest checker.Failure, m Match) {
-	for _, f := range run.DistinctFailures {
-		match := Different
-		if failure.Same(f, recorded) {
-			match = Same
-		} else if failure.Similar(f, recorded) {
-			match = Similar
-		}
-		if match > m {
-			closest, m = f, match
-		}
-	}
-	return closest, m
-}
-
 // A Result is the outcome of one attempt to reproduce a failure, in a cluster of its own.
 type Result struct {
 	runner.Conclusion
-	Match   Match
+	Match   recurrence.Match
 	Failure checker.Failure // the closest one
 	// Unmet has a phrase for each condition of the recorded failure that no attempt has recreated; see Qualify.
 	Unmet    []string
@@ -101,19 +74,20 @@ func (r *Recording) Reproduce(ctx context.Context, budget time.Duration,
 		case !complete && r.AfterWorkload():
 			script, complete = r.Script(r.Faults, repeated, 0), true
 		case !complete:
-			script, complete = r.Script(r.Faults, repeated, max(left, Span(r.Faults)+minRounds*Span(first))), true
+			script = r.whole(repeated, max(left, Span(r.Faults)+minRounds*Span(first)))
+			complete = true
 		}
 		var result Result
 		if result.Conclusion, err = play(script); err != nil {
 			return best, err
 		}
-		if result.Failure, result.Match = Compare(r.Failure, result.Report); result.Match >= best.Match {
+		if result.Failure, result.Match = recurrence.Compare(r.Failure, result.Report); result.Match >= best.Match {
 			best = result
 		}
 		attempts = append(attempts, result.Dir)
-		endedEarly := (result.Match != NoFailure || script.For == 0 && r.AfterWorkload()) &&
+		endedEarly := (result.Match != recurrence.NoFailure || script.For == 0 && r.AfterWorkload()) &&
 			time.Until(deadline) > r.Options.WarmUp && attempt < maxAttempts
-		if result.Match == Same || result.Report.Verdict == checker.Harness || ctx.Err() != nil || complete && !endedEarly {
+		if result.Match == recurrence.Same || result.Report.Verdict == checker.Harness || ctx.Err() != nil || complete && !endedEarly {
 			if best.attempts = attempts; !complete && ctx.Err() != nil {
 				best.Unmet = []string{"it was interrupted"}
 			}
@@ -146,13 +120,18 @@ const (
 // passed. One that fails in another way cannot be tested, since that failure may hide the recorded one. That includes a
 // similar failure, which another bug can cause just as well.
 func (r Result) GitBisectCode() int {
-	switch {
-	case r.Match == Same:
+	switch r.Answer() {
+	case recurrence.Reproduced:
 		return GitBad
-	case r.Report.Verdict == checker.Pass && r.missed() == "":
+	case recurrence.Absent:
 		return GitGood
 	}
 	return GitSkip
+}
+
+// Answer returns what the replay says about the recorded failure.
+func (r Result) Answer() recurrence.Answer {
+	return recurrence.AnotherBuild.Decide(r.Match, r.Report.Verdict, len(r.Unmet) == 0 && r.missed() == "")
 }
 
 // missed returns a fault type that never hit its recorded crash point or role, or "". The replay then passes without
@@ -166,17 +145,14 @@ func (r Result) missed() string {
 	return ""
 }
 
-// String returns none, different, similar or same.
-func (m Match) String() string { return [...]string{"none", "different", "similar", "same"}[m] }
-
 // String says whether the failure was reproduced.
 func (r Result) String() string {
 	switch {
-	case r.Match == Same:
+	case r.Match == recurrence.Same:
 		return "Reproduced: " + r.Failure.Signature
-	case r.Match == Similar:
+	case r.Match == recurrence.Similar:
 		return "A failure with a different signature appeared, which the same bug may cause: " + r.Failure.Signature
-	case r.Match == Different:
+	case r.Match == recurrence.Different:
 		return "Not reproduced, but a different failure appeared: " + r.Failure.Signature
 	case len(r.Unmet) > maxNamedConditions:
 		return cannotTell(fmt.Sprintf("%s; and %d more", strings.Join(r.Unmet[:maxNamedConditions], "; "),

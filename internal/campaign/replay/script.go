@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"coup/internal/run/plan"
 	"coup/internal/run/runner"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
@@ -28,6 +29,33 @@ func (r *Recording) Script(faults, repeated []nemesis.Planned, repeatFor time.Du
 		repeatFor = max(repeatFor, r.linger())
 	}
 	return Script{Faults: faults, Repeated: repeated, For: repeatFor, PowerLoss: r.Options.LoseUnsynced}
+}
+
+// whole is like Script for all recorded faults. It lasts at least until the failure is due, unless that takes a longer
+// wait after the last fault than the budget allows.
+func (r *Recording) whole(repeated []nemesis.Planned, repeatFor time.Duration) Script {
+	beyondBudget := max(0, r.quietTime()-r.linger())
+	return r.Script(r.Faults, repeated, max(repeatFor, r.due()-beyondBudget))
+}
+
+// Setup returns the setup of a run, changed so that it follows the script by itself, with only the faults in it.
+func (s Script) Setup(run runner.Setup) runner.Setup {
+	run.Options = s.Apply(run.Options)
+	o := &run.Options
+	run.Faults = slices.DeleteFunc(slices.Clone(run.Faults), func(f nemesis.Fault) bool {
+		return !slices.ContainsFunc(o.Schedule, func(p nemesis.Planned) bool { return p.Fault == f.Name })
+	})
+	o.Faults = plan.Spell(run.Faults)
+	o.Required = nil
+	o.Share = schedule.Share{}
+	o.EssentialsFrom = 0
+	if len(run.Faults) == 0 {
+		o.Adaptive = false
+		o.Reproduce = false
+		o.Overlap = false
+		o.MayBlock = nil
+	}
+	return run
 }
 
 // firstStartRounds is how often a script that has only faults of the first start is played. Each round forms a new

@@ -1,19 +1,17 @@
 package search
 
 import (
-	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
+	"coup/checker"
+	"coup/internal/campaign/replay"
 	"coup/internal/format"
 	"coup/internal/judge/clusters"
-	"coup/internal/run/plan"
-	"coup/internal/run/rundir"
+	"coup/internal/judge/recurrence"
 	"coup/internal/run/runner"
-	"coup/internal/run/schedule"
-	"coup/nemesis"
 )
 
 const (
@@ -33,7 +31,7 @@ func (g *searching) confirm() {
 		}
 		facts := clusters.Facts{Role: role, Confirms: number,
 			Smaller: role == clusters.Confined && g.result.Clusters[number-1].record().MayNeedNodes()}
-		setup, err := g.repetition(facts)
+		setup, recording, err := g.repetition(facts)
 		if err != nil { // the failure stays unconfirmed
 			g.note(fmt.Sprintf("cluster %d cannot be replayed: %v", number, err))
 			return
@@ -41,47 +39,50 @@ func (g *searching) confirm() {
 		g.locked(func() {
 			g.note(fmt.Sprintf("repeating cluster %d alone, with %s (%s)", number,
 				format.Of(setup.Options.Nodes, "node"), role))
-			g.start(&attempt{Facts: facts, worker: g.newWorker(0), setup: setup})
+			g.start(&attempt{Facts: facts, worker: g.newWorker(0), setup: setup, replays: recording})
 		})
 		g.running.Wait()
 	}
 }
 
-// repetition returns the run that repeats a cluster: with its recorded faults, or with none for a control.
-func (g *searching) repetition(f clusters.Facts) (runner.Setup, error) {
+// repetition returns the run that repeats a cluster, and the recording that it replays. A control has none.
+func (g *searching) repetition(f clusters.Facts) (runner.Setup, *replay.Recording, error) {
 	s := g.attempts[f.Confirms-1].setup
-	o := &s.Options
-	if s.Observer = g.Setup.Observer; !f.Smaller {
-		o.Nodes, o.Rate = g.Setup.Options.Nodes, g.Setup.Options.Rate
+	s.Observer = g.Setup.Observer
+	if !f.Smaller {
+		s.Options.Nodes = g.Setup.Options.Nodes
+		s.Options.Rate = g.Setup.Options.Rate
 	}
-	o.Required, o.Share, o.EssentialsFrom, o.StopAtViolation = nil, schedule.Share{}, 0, true
-	o.Schedule, o.Duration = []nemesis.Planned{}, o.WarmUp+leastWorkload
-	if f.Role != clusters.Control {
-		dir := g.result.Clusters[f.Confirms-1].Dir
-		if dir == "" {
-			return s, errors.New("it has left no record")
-		}
-		info, events, err := rundir.LoadFaults(dir)
-		if err != nil {
-			return s, err
-		}
-		if t := info.Timeline; t.Load > 0 {
-			o.Duration = max(o.Duration, cmp.Or(t.Quiet, t.End)-t.Load+leastWorkload) // the failure may come a little later
-		}
-		recorded, err := nemesis.Schedule(events, info.Timeline.Load, o.Duration)
-		if err != nil {
-			return s, err
-		}
-		for _, p := range recorded {
-			o.Schedule, o.Duration = append(o.Schedule, p), max(o.Duration, p.HealAt)
-		}
+	if f.Role == clusters.Control {
+		return replay.Script{For: leastWorkload, PowerLoss: true}.Setup(s), nil, nil
 	}
-	s.Faults = slices.DeleteFunc(slices.Clone(s.Faults), func(f nemesis.Fault) bool {
-		return !slices.ContainsFunc(o.Schedule, func(p nemesis.Planned) bool { return p.Fault == f.Name })
-	})
-	o.Faults = plan.Spell(s.Faults)
-	if len(s.Faults) == 0 {
-		o.Adaptive, o.Overlap = false, false
+	failed := g.result.Clusters[f.Confirms-1]
+	if failed.Dir == "" {
+		return s, nil, errors.New("it has left no record")
 	}
-	return s, nil
+	recording, err := replay.Load(failed.Dir)
+	if err != nil {
+		return s, nil, err
+	}
+	var target checker.Failure // the zero value keeps all faults, and is due at the end
+	if all := failed.Report.DistinctFailures; len(all) == 1 {
+		target = all[0]
+	}
+	if err := recording.Focus(target); err != nil {
+		return s, nil, err
+	}
+	// An outage must last beyond its start to count, so the replay is as long as the whole workload.
+	workload := recurrence.Due(checker.Failure{}, recording.Info.Timeline)
+	script := recording.Script(recording.Faults, nil, 0)
+	script.For = max(0, workload-s.Options.WarmUp) + leastWorkload
+	return script.Setup(s), recording, nil
+}
+
+// qualify makes a replay inconclusive if it has passed without the conditions of its failure.
+func (a *attempt) qualify(ctx context.Context, c runner.Conclusion) (runner.Conclusion, error) {
+	if a.replays == nil {
+		return c, nil
+	}
+	result, err := a.replays.Qualify(ctx, replay.Result{Conclusion: c})
+	return result.Conclusion, err
 }

@@ -19,6 +19,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/control"
+	"coup/internal/campaign/replay"
 	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
 	"coup/internal/run/runner"
@@ -97,6 +98,7 @@ type attempt struct {
 	worker   *worker
 	member   Member
 	setup    runner.Setup
+	replays  *replay.Recording // nil unless it repeats another cluster
 	avoiding string
 	broad    bool
 	focused  bool // it concentrates on maintenance

@@ -17,13 +17,13 @@ import (
 // An operation can do damage long before it shows, so it need not be among a failure's suspects. But it is part of
 // every cluster that has the failure. The more often that holds for an operation, the fewer later clusters use it.
 type subsets struct {
-	failures map[string]recurrence // by signature
-	named    []string              // optional operations that a checker has named in a failure
-	blamed   []string              // those of them that no later cluster uses
+	failures map[string]repeatedFailure // by signature
+	named    []string                   // optional operations that a checker has named in a failure
+	blamed   []string                   // those of them that no later cluster uses
 }
 
-// A recurrence describes the clusters that had one failure.
-type recurrence struct {
+// A repeatedFailure describes the clusters that had one failure.
+type repeatedFailure struct {
 	clusters int
 	common   []string // the operations that all of them used
 }
@@ -47,7 +47,7 @@ func optionalChanges(s runner.Setup) []string {
 // ones. One that only got a wrong response has a second cluster in which to show another bug.
 func (u *subsets) learn(s runner.Setup, r checker.Report) (others []checker.Failure) {
 	if u.failures == nil {
-		u.failures = map[string]recurrence{}
+		u.failures = map[string]repeatedFailure{}
 	}
 	used, corrupted := operationsOf(s), false
 	var named []string
@@ -74,7 +74,7 @@ func (u *subsets) learn(s runner.Setup, r checker.Report) (others []checker.Fail
 			seen.common = used
 		}
 		common := nemesis.Without(seen.common, nemesis.Without(seen.common, used...)...)
-		u.failures[f.Signature], others = recurrence{seen.clusters + 1, common}, append(others, f)
+		u.failures[f.Signature], others = repeatedFailure{seen.clusters + 1, common}, append(others, f)
 	}
 	return others
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"coup/checker"
-	"coup/internal/judge/failure"
+	"coup/internal/judge/recurrence"
 )
 
 // Clusters that run one after another cannot disturb each other, except through the files that they leave outside
@@ -38,5 +38,5 @@ func (r Run) hasControl() bool {
 }
 
 func (c Cluster) shows(want checker.Failure) bool {
-	return slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool { return failure.Similar(f, want) })
+	return recurrence.AnotherSize.Judge(want, c.Report, false) == recurrence.Reproduced
 }

@@ -15,6 +15,8 @@ type Control struct {
 	Signatures []string `json:"signatures"` // of its failures and their variants
 	// ErrorCodes holds the error numbers of its crashes, by signature.
 	ErrorCodes map[string][]string `json:"error_codes,omitempty"`
+	// Undecided has the signatures of the failed run that it says nothing about, because it ended before they were due.
+	Undecided []string `json:"undecided,omitempty"`
 }
 
 const controlSchema = 1
@@ -36,7 +38,7 @@ func ControlOf(r checker.Report) Control {
 // Apply marks the failures that have a suspect. A control in which nothing worked says nothing about them.
 func (c Control) Apply(failures []checker.Failure) {
 	for i, f := range failures {
-		if c.Schema == controlSchema && c.Operations > 0 && len(f.Suspects) > 0 {
+		if c.Schema == controlSchema && c.Operations > 0 && len(f.Suspects) > 0 && !slices.Contains(c.Undecided, f.Signature) {
 			failures[i].Controlled, failures[i].NeedsNoFault = true, c.showed(f)
 			for j, v := range f.Variants {
 				f.Variants[j].NeedsNoFault = slices.Contains(c.Signatures, v.Signature)

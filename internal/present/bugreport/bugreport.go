@@ -15,6 +15,7 @@ import (
 	"coup/internal/campaign/bisect"
 	"coup/internal/campaign/replay"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/recurrence"
 	"coup/nemesis"
 )
 
@@ -53,7 +54,7 @@ func Load(ctx context.Context, run *replay.Recording, f checker.Failure, own []n
 	// The evidence of the minimized run fits the steps. If that run was deleted, the recorded one shows the same failure.
 	if small, err := replay.Load(summary.Run); err == nil {
 		failures, _ := replay.Failures(ctx, small.Dir)
-		if same, match := replay.Compare(f, checker.Report{DistinctFailures: failures}); match >= replay.Similar {
+		if same, match := recurrence.Compare(f, checker.Report{DistinctFailures: failures}); match >= recurrence.Similar {
 			r.run, r.failure = small, same
 		}
 	}

@@ -21,14 +21,13 @@ func Count[P any](parts []P, verdict func(P) checker.Verdict) Tally {
 	return t
 }
 
-// Verdict returns the verdict of the whole test, which is that of its worst part. A test cannot pass if it has no
-// parts, or is not complete.
+// Verdict is the verdict of [Combine], for a test with too many parts to keep.
 func (t Tally) Verdict(complete bool) checker.Verdict {
-	least := checker.Pass
-	if !complete || len(t) == 0 {
-		least = checker.Inconclusive
+	var parts []Outcome
+	for verdict := range t {
+		parts = append(parts, Outcome{Verdict: verdict})
 	}
-	return checker.Worst(least, slices.Collect(maps.Keys(t))...)
+	return Combine(complete, parts...).Verdict
 }
 
 // String returns text such as "3 runs, 2 pass, 1 violation".

@@ -36,7 +36,8 @@ func (a *app) newCheck() *cobra.Command {
 		Long: `Check a recorded run again and regenerate its reports, or check a history from another tool.
 
 RUN is a run directory or latest, which is the default. A run that was killed is checked as far as
-it was recorded.
+it was recorded. For a batch or a sweep, coup checks the runs that were kept, and combines them with
+the stored verdicts of the others by the same rules as before.
 
 FILE is a history from any system: a history.edn from Jepsen or Knossos, a Jepsen log or Porcupine
 test log (.txt, .log), or JSON events in coup's format (.jsonl). It may be compressed with gzip.
@@ -78,9 +79,12 @@ coup infers the model of each object from its operations, unless --model names o
 			if dir, err := cli.FindRun(directory, name); err == nil {
 				found = dir
 			}
-			if soak.Exists(found) {
+			if soak.Exists(found) || isBatchOrSweep(found) {
 				for _, text := range historyFlags(cmd) {
 					a.warnf("%s", text)
+				}
+				if isBatchOrSweep(found) {
+					return a.checkSeries(cmd.Context(), found, asJSON)
 				}
 				return a.checkSoak(cmd.Context(), found, asJSON)
 			}

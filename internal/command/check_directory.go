@@ -29,7 +29,7 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 	var verdicts []checker.Verdict
 	var scopes []*checker.Scope // of the history files
 	enter := func(path string, report checker.Report) {
-		if !cli.IsRun(path) && !soak.Exists(path) {
+		if !cli.IsRun(path) && !soak.Exists(path) && !isBatchOrSweep(path) {
 			scopes = append(scopes, report.Scope)
 		}
 		why := ""
@@ -43,7 +43,7 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 		rows = append(rows, []string{name, format.Count(report.Stats.Invoked), string(report.Verdict), why})
 		verdicts = append(verdicts, report.Verdict)
 	}
-	rest, err := historyfile.CheckAll(stopCtx, dir, options, checkIfSoak, enter)
+	rest, err := historyfile.CheckAll(stopCtx, dir, options, checkIfSeries, enter)
 	if err != nil {
 		return err
 	}
@@ -72,8 +72,12 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 	return cli.Finish(worst, nil, false, nil)
 }
 
-// checkIfSoak is a historyfile.CheckSoak.
-func checkIfSoak(ctx context.Context, dir string) (r checker.Report, found bool, err error) {
+// checkIfSeries is a historyfile.CheckSeries.
+func checkIfSeries(ctx context.Context, dir string) (r checker.Report, found bool, err error) {
+	if isBatchOrSweep(dir) {
+		checked, err := checkBatchOrSweep(ctx, dir)
+		return checker.Report{Verdict: checked.Verdict, Stats: checker.Stats{Invoked: checked.operations}}, true, err
+	}
 	if !soak.Exists(dir) {
 		return r, false, nil
 	}

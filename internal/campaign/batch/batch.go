@@ -5,8 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -40,6 +38,10 @@ type Result struct {
 	Failed    []Cell `json:"failed,omitempty"` // commands that repeat only what failed
 	// Test is what the cell adds to the record of failures. It is nil if the cell had no verdict.
 	Test *ledger.Test `json:"record,omitempty"`
+	// Checked has the summaries of the checkers that found the history consistent.
+	Checked []string `json:"checked,omitempty"`
+	// Execution is nil if the cell had no verdict, or an earlier release ran it.
+	Execution *Execution `json:"execution,omitempty"`
 }
 
 // A Report is the outcome of a batch.
@@ -145,12 +147,9 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 				archive.Observe(b.Results, record, result.Test)
 			})
 		}
-		if result.Verdict == checker.Pass && cell.Command[0] != "soak" { // a soak's own report is worth keeping
-			_ = os.RemoveAll(filepath.Join(b.Dir, filepath.FromSlash(result.Dir))) // best effort
-			result.Dir, result.Run = "", ""
-		}
 		ends = ends.Add(time.Since(began) - result.Took) // Took includes a soak's time before the interruption
 		r.Cells = append(r.Cells, result)
+		b.shrinkToLimit(r, Result.passed)
 		r.Took = b.Budget - time.Until(ends)
 		if stopCtx.Err() != nil && (result.Verdict == checker.Inconclusive || result.Verdict == checker.Harness) {
 			r.Begun = &result
@@ -167,6 +166,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	}
 	r.Summarize(b.Results, b.Dir)
 	b.bound(r)
+	b.removeEarlierPasses(r)
 	if b.Results != "" {
 		r.CrashPoints = ReadCrashPoints(b.Results)
 	}
@@ -191,17 +191,7 @@ func Merge(parts []Report) Report {
 	return all
 }
 
-func (r *Report) decideVerdict() {
-	r.Verdict = campaign.Count(r.Cells, func(c Result) checker.Verdict {
-		if c.AsExpected() {
-			return checker.Pass
-		}
-		return c.Verdict
-	}).Verdict(len(r.Undone) == 0)
-	for _, replay := range r.Replays {
-		r.Verdict = checker.Worst(r.Verdict, replay.verdict())
-	}
-}
+func (r *Report) decideVerdict() { r.Verdict = r.Outcome().Verdict }
 
 // runSummary is the part of the commands' --json output that a batch needs.
 type runSummary struct {
@@ -281,11 +271,24 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 		r.Verdict, r.Reasons = child.Problem.Verdict, []string{child.Problem.Text}
 		return
 	}
-	r.Verdict, r.Run, r.Ops = t.Verdict, t.run(), max(t.Ops, cmp.Or(t.Stats, new(checker.Stats)).Invoked)
-	if child.TimedOut && r.Verdict == checker.Inconclusive {
+	r.Run = t.run()
+	r.Ops = max(t.Ops, cmp.Or(t.Stats, new(checker.Stats)).Invoked)
+	if child.TimedOut && t.Verdict == checker.Inconclusive {
 		r.Reasons = []string{fmt.Sprintf("The batch interrupted it after %v. Use a larger --budget.",
 			limit.Round(time.Second))}
 	}
+	r.Execution = &Execution{Arguments: arguments, KeepGoing: r.KeepGoing, Interrupted: t.interrupted}
+	r.judge(t, arguments)
+	r.Checked = checkedIn(dir)
+	if r.Test = b.newTest(r.Cell, round); r.Listed == nil && r.AsExpected() {
+		r.Test.Expected = r.Link
+	}
+	t.addTo(r.Test, r.Cell, arguments, dir)
+}
+
+// judge applies the cell's known and expected failures to the result of its command.
+func (r *Result) judge(t runSummary, arguments []string) {
+	r.Verdict = t.Verdict
 	for _, reason := range t.Reasons {
 		text, by := textOf(reason, t.Verdict)
 		r.Reasons = append(r.Reasons, text)
@@ -307,10 +310,6 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 	if r.acceptListed(t, arguments) && !r.AsExpected() {
 		r.Failed = failed(r.Cell, arguments, t)
 	}
-	if r.Test = b.newTest(r.Cell, round); r.Listed == nil && r.AsExpected() {
-		r.Test.Expected = r.Link
-	}
-	t.addTo(r.Test, r.Cell, arguments, dir)
 }
 
 // arguments returns the coup arguments that run a cell within slot.
@@ -343,44 +342,4 @@ func textOf(raw json.RawMessage, verdict checker.Verdict) (text, by string) {
 // child returns a process of the cell's program. At the limit it is interrupted, and checks what it has recorded.
 func (c Cell) child(limit time.Duration, arguments []string) process.Child {
 	return process.Child{Program: c.Program, Arguments: arguments, Limit: max(limit, 1)}
-}
-
-// bound removes cells' records until the rest fit into Profile.Disk, the largest first. It keeps those of unexpected
-// failures for as long as it can. All results stay in the report.
-func (b Batch) bound(r Report) {
-	sizes, sum := make([]int64, len(r.Cells)), int64(0)
-	for i, c := range r.Cells {
-		if c.Dir != "" {
-			sizes[i] = sizeOf(filepath.Join(b.Dir, filepath.FromSlash(c.Dir)))
-			sum += sizes[i]
-		}
-	}
-	var expendable, evidence []int
-	for i, c := range r.Cells {
-		if c.Verdict == checker.Pass || c.AsExpected() {
-			expendable = append(expendable, i)
-		} else {
-			evidence = append(evidence, i)
-		}
-	}
-	for _, cells := range [][]int{expendable, evidence} {
-		slices.SortStableFunc(cells, func(i, j int) int { return cmp.Compare(sizes[j], sizes[i]) })
-		for _, i := range cells {
-			if sum > b.Disk && sizes[i] > 0 && os.RemoveAll(filepath.Join(b.Dir, filepath.FromSlash(r.Cells[i].Dir))) == nil {
-				sum, r.Cells[i].Dir = sum-sizes[i], ""
-			}
-		}
-	}
-}
-
-func sizeOf(dir string) (bytes int64) {
-	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error { // unreadable files count as 0
-		if err == nil && entry.Type().IsRegular() {
-			if info, err := entry.Info(); err == nil {
-				bytes += info.Size()
-			}
-		}
-		return nil
-	})
-	return bytes
 }

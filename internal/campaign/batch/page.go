@@ -91,7 +91,7 @@ func (r Report) Line() string {
 	if systems := Systems(r.all()); systems != "" {
 		line += ", testing " + systems
 	}
-	if len(r.Broken()) == 0 && slices.ContainsFunc(r.Replays, func(r Replay) bool { return r.verdict() != checker.Pass }) {
+	if len(r.Broken()) == 0 && slices.ContainsFunc(r.Replays, func(r Replay) bool { return r.Test.Unlisted() != nil }) {
 		line += ", but a replay showed an unlisted failure"
 	}
 	return line
@@ -127,7 +127,11 @@ func (r Report) Write(dir string) error {
 		Tables: append(r.news(), report.Table{Name: "All cells", Rows: r.Rows(), Pages: pages}),
 		Files:  []string{FileReport},
 	}
-	if page.Cases = r.cases(); r.Overview != nil && err == nil {
+	if checked, ok := r.checkedTable(dir); ok {
+		page.Tables = append(page.Tables, checked)
+	}
+	page.Cases = r.Outcome().Cases()
+	if r.Overview != nil && err == nil {
 		page.TopMarkdown = r.Overview.Markdown()
 		page.Top, err = r.Overview.HTML()
 	}
@@ -142,7 +146,7 @@ func (r Report) Write(dir string) error {
 	}
 	for _, c := range r.Cells {
 		page.Ops += c.Ops
-		if own := c.page(dir); own != "" && c.Verdict == checker.Pass {
+		if own := c.page(dir); own != "" && c.Verdict == checker.Pass && c.Checked == nil {
 			page.Files = append(page.Files, own)
 		}
 	}
@@ -214,37 +218,14 @@ func (r Report) replayRows() [][]string {
 	return rows
 }
 
-const classReplay = "replay"
-
-// cases returns a test case for each cell, and one for each unlisted failure that only a replay showed.
-func (r Report) cases() (all []report.Case) {
-	class := func(c Cell) string { return strings.TrimSuffix("cell."+c.Subject.System.Name, ".") }
+// checkedTable returns what each cell found consistent. ok is false if no cell says so.
+func (r Report) checkedTable(dir string) (t report.Table, ok bool) {
+	t = report.Table{Name: "What was checked", Rows: [][]string{{"cell", "result"}}, Pages: map[int]string{}}
 	for _, c := range r.Cells {
-		one := report.Case{Class: class(c.Cell), Name: c.Name, Verdict: c.Verdict, Took: c.Took, Output: c.known(),
-			Reasons: c.Reasons[:min(len(c.Reasons), mostReasons)]}
-		if c.AsExpected() {
-			one.Verdict = checker.Pass
-		}
-		all = append(all, one)
-	}
-	for _, c := range r.Undone {
-		all = append(all, report.Case{Class: class(c), Name: c.Name, Verdict: checker.Inconclusive,
-			Reasons: []string{cmp.Or(c.Missing, "It was not run.")}})
-	}
-	var reported []string
-	for _, c := range r.Cells {
-		for _, f := range c.Test.Unlisted() {
-			reported = append(reported, f.Signature)
+		if len(c.Checked) > 0 {
+			t.Pages[len(t.Rows)] = c.page(dir)
+			t.Rows = append(t.Rows, []string{c.Name, strings.Join(c.Checked, " ")})
 		}
 	}
-	for _, replay := range r.Replays {
-		for _, f := range replay.Test.Unlisted() {
-			if !slices.Contains(reported, f.Signature) {
-				reported = append(reported, f.Signature)
-				all = append(all, report.Case{Class: classReplay, Name: f.Signature, Verdict: f.Verdict, Took: replay.Took,
-					Reasons: []string{f.Title}})
-			}
-		}
-	}
-	return all
+	return t, len(t.Rows) > 1
 }

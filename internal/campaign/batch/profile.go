@@ -19,6 +19,7 @@ import (
 	"coup/internal/campaign/ledger"
 	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
+	"coup/internal/spec"
 )
 
 //go:embed profiles/*.toml
@@ -28,7 +29,7 @@ var profiles embed.FS
 type Profile struct {
 	Name   string
 	Budget time.Duration // for all cells together, checking included
-	Disk   int64         // maximum bytes for the records of failed cells
+	Disk   int64         // maximum bytes for the records of cells
 	Cells  []Cell
 
 	ignored []string // a warning for each key that has no effect

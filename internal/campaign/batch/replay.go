@@ -13,6 +13,7 @@ import (
 	"coup/checker"
 	"coup/internal/campaign"
 	"coup/internal/campaign/ledger"
+	"coup/internal/judge/recurrence"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
@@ -28,15 +29,6 @@ type Replay struct {
 	Took  time.Duration `json:"took_ns"`
 
 	cutShort bool
-}
-
-// verdict returns the replay's part in the verdict of the batch. Only an unlisted failure counts.
-func (r Replay) verdict() checker.Verdict {
-	verdict := checker.Pass
-	for _, f := range r.Test.Unlisted() {
-		verdict = checker.Worst(verdict, f.Verdict)
-	}
-	return verdict
 }
 
 // cellFor returns the cell of the whole profile in whose terms a failure is replayed: the one that is most like the

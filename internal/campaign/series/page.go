@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -37,7 +36,7 @@ func (s Series) RunAndWrite(stopCtx, killCtx context.Context, about func() rundi
 	onRun func(done int, r Run)) (Report, error) {
 	afterRun := s.SoFar
 	s.SoFar = func(r Report) {
-		r.Verdict = r.Tally().Verdict(false)
+		r.Verdict = r.Outcome().Verdict
 		if afterRun != nil && len(r.Runs) > 0 {
 			afterRun(r)
 		}
@@ -63,15 +62,13 @@ func (r Report) Page(about rundir.Info, dir string) report.Series {
 		Files:  []string{FileReport},
 		Tables: []report.Table{{Name: "Faults", Rows: r.Kinds()}},
 	}
-	for _, run := range r.Runs {
+	for i, part := range r.Outcome().Parts {
+		run := r.Runs[i]
 		if run.Verdict == checker.Pass {
 			continue
 		}
-		found := report.Finding{Name: fmt.Sprintf("seed %d", run.Seed), Verdict: run.Verdict,
+		found := report.Finding{Name: part.Name, Verdict: part.Verdict, Reasons: part.Reasons,
 			Ways: []report.Way{{To: "To reproduce", Command: run.Repeat}}}
-		for _, reason := range run.Reasons {
-			found.Reasons = append(found.Reasons, reason.Text)
-		}
 		if _, err := os.Stat(report.Page(run.Dir)); run.Dir != "" && err == nil {
 			found.Page = report.Within(dir, report.Page(run.Dir))
 		}

@@ -83,7 +83,8 @@ type Report struct {
 	Faults      map[string]int  `json:"faults"` // proven faults, by type
 	Skipped     int             `json:"skipped"`
 	Runs        []Run           `json:"runs"`
-	Scope       *checker.Scope  `json:"scope,omitempty"` // what the runs covered together
+	Scope       *checker.Scope  `json:"scope,omitempty"`    // what the runs covered together
+	Complete    bool            `json:"complete,omitempty"` // it was not interrupted, and lacks no shard
 }
 
 // Run executes the runs, Workers at a time, and calls onRun after each. If stopCtx is canceled, the runs in progress
@@ -101,7 +102,8 @@ func (s Series) Run(stopCtx, killCtx context.Context, onRun func(done int, r Run
 		return r.Verdict == checker.Pass || s.KeepGoing
 	})
 	slices.SortFunc(all.Runs, func(a, b Run) int { return cmp.Compare(a.Seed, b.Seed) })
-	all.Verdict = all.Tally().Verdict(stopCtx.Err() == nil)
+	all.Complete = stopCtx.Err() == nil
+	all.Verdict = all.Outcome().Verdict
 	return all
 }
 
@@ -183,6 +185,19 @@ func Merge(parts []Report) Report {
 		all.merge(p)
 	}
 	return all
+}
+
+// Outcome returns the outcome of the sweep, with a part for each seed.
+func (r Report) Outcome() campaign.Outcome {
+	var parts []campaign.Outcome
+	for _, run := range r.Runs {
+		part := campaign.Outcome{Name: fmt.Sprint("seed ", run.Seed), Verdict: run.Verdict, Took: run.Took}
+		for _, reason := range run.Reasons {
+			part.Reasons = append(part.Reasons, reason.Text)
+		}
+		parts = append(parts, part)
+	}
+	return campaign.Combine(r.Complete, parts...)
 }
 
 // Tally counts the runs by their verdicts.

@@ -19,7 +19,7 @@ import (
 // Verdict returns the verdict of a round, given the verdict of the results that its shards have recorded. A missing
 // shard prevents a pass.
 func Verdict(all []Record, recorded checker.Verdict) checker.Verdict {
-	return campaign.Tally{recorded: 1}.Verdict(len(Missing(all)) == 0)
+	return campaign.Combine(len(Missing(all)) == 0, campaign.Outcome{Verdict: recorded}).Verdict
 }
 
 // AllFaults reports whether a round must have covered all faults: they were all selected, and no shard is missing.
@@ -81,6 +81,7 @@ func MergeSeries(all []Record) (merged series.Report, ok bool) {
 	}
 	merged = series.Merge(parts)
 	merged.Verdict = Verdict(all, merged.Verdict)
+	merged.Complete = len(Missing(all)) == 0
 	return merged, len(parts) > 0
 }
 

@@ -23,11 +23,11 @@ type Rest struct {
 	Unchecked []string // why a history or a run could not be checked
 }
 
-// A CheckSoak checks the soak in a directory, if there is one.
-type CheckSoak func(ctx context.Context, dir string) (r checker.Report, found bool, err error)
+// A CheckSeries checks the soak, sweep or batch in a directory, if there is one.
+type CheckSeries func(ctx context.Context, dir string) (r checker.Report, found bool, err error)
 
-// CheckAll checks all history files, runs and soaks below a directory, and passes each verdict to each.
-func CheckAll(ctx context.Context, dir string, options checker.Options, checkSoak CheckSoak,
+// CheckAll checks all history files, runs and series below a directory, and passes each verdict to each.
+func CheckAll(ctx context.Context, dir string, options checker.Options, checkSeries CheckSeries,
 	each func(path string, r checker.Report)) (rest Rest, err error) {
 	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || ctx.Err() != nil {
@@ -40,7 +40,7 @@ func CheckAll(ctx context.Context, dir string, options checker.Options, checkSoa
 			return nil
 		}
 		if entry.IsDir() {
-			if checked, found, err := checkSoak(ctx, path); found {
+			if checked, found, err := checkSeries(ctx, path); found {
 				if _, unwritten := errors.AsType[*rundir.UnwrittenError](err); err == nil || unwritten {
 					each(path, checked)
 					return filepath.SkipDir
@@ -82,7 +82,7 @@ func CheckAll(ctx context.Context, dir string, options checker.Options, checkSoa
 	return rest, err
 }
 
-// addSeries adds a batch, sweep or search that did not pass. The runs that it has kept may not show why.
+// addSeries adds a search that did not pass. The runs that it has kept may not show why.
 func (r *Rest) addSeries(dir string) {
 	if !cli.Exists(filepath.Join(dir, report.FileSeries)) {
 		return

@@ -1,0 +1,91 @@
+package batch
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"coup/checker"
+	"coup/internal/run/rundir"
+)
+
+// An Execution holds the facts about a cell's command that its own records lack, and that its verdict depends on.
+type Execution struct {
+	Arguments   []string `json:"arguments"`
+	KeepGoing   bool     `json:"added_keep_going,omitempty"` // see Cell
+	Interrupted bool     `json:"interrupted,omitempty"`
+}
+
+// Check returns the report of the batch in dir, after it has judged the cells again whose records were kept. The others
+// keep their stored verdicts. check checks the test in a directory, and returns its output for --json.
+func Check(dir string, check func(dir string) (any, error)) (Report, error) {
+	r, err := Load(dir)
+	if err != nil {
+		return r, fmt.Errorf("%s: %w", FileReport, err)
+	}
+	if killed := r.Begun; killed != nil && killed.Verdict == "" {
+		killed.Verdict = checker.Inconclusive
+		r.Cells = append(r.Cells, *killed) // it may have found a failure
+	}
+	for i := range r.Cells {
+		c := &r.Cells[i]
+		kept, err := rundir.Latest(filepath.Join(c.resultsIn(dir), "runs"))
+		if err != nil || c.Dir == "" || len(c.Command) == 0 || !hasRecords(kept) || c.Command[0] == "sweep" && c.simulated() {
+			continue
+		}
+		if err := c.checkAgain(kept, check); err != nil {
+			return r, fmt.Errorf("cell %s: %w", c.Name, err)
+		}
+	}
+	r.decideVerdict()
+	return r, nil
+}
+
+// hasRecords reports whether the directory of a test has more than its pages; see keepOnlyPages.
+func hasRecords(dir string) bool {
+	files, _ := fs.Glob(os.DirFS(dir), "*.json*") // the pattern is well formed
+	return len(files) > 0
+}
+
+func (r *Result) checkAgain(dir string, check func(dir string) (any, error)) error {
+	output, err := check(dir)
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(output)
+	if err != nil {
+		return err
+	}
+	var t runSummary
+	if err := json.Unmarshal(text, &t); err != nil {
+		return err
+	}
+	e := r.Execution
+	if e == nil || slices.Index(e.Arguments, "check") == 0 { // the records do not explain its verdict; see takeUp
+		r.addUnlisted(t.Distinct)
+		for _, run := range t.runs() {
+			r.addUnlisted(run.DistinctFailures)
+		}
+		return nil
+	}
+	*r = Result{Cell: r.Cell, Took: r.Took, Ops: r.Ops, Dir: r.Dir, Run: t.run(), Minimized: r.Minimized, Test: r.Test,
+		Execution: e}
+	r.KeepGoing = e.KeepGoing
+	t.interrupted = e.Interrupted
+	r.judge(t, e.Arguments)
+	return nil
+}
+
+// addUnlisted makes the cell fail for those of some failures that it does not list.
+func (r *Result) addUnlisted(failures []checker.Failure) {
+	for _, f := range failures {
+		if r.Expect == "" && !r.lists(f) {
+			r.Verdict = checker.Worst(r.Verdict, f.Verdict)
+			r.Reasons = append(r.Reasons, f.Title)
+			r.Listed = nil
+		}
+	}
+}

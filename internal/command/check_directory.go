@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
+	"coup/internal/campaign/batch"
+	"coup/internal/campaign/series"
 	"coup/internal/campaign/soak"
 	"coup/internal/command/cli"
 	"coup/internal/format"
@@ -74,7 +76,8 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 
 // checkIfSeries is a historyfile.CheckSeries.
 func checkIfSeries(ctx context.Context, dir string) (r checker.Report, found bool, err error) {
-	if isBatchOrSweep(dir) {
+	hasParts := cli.Exists(filepath.Join(dir, batch.FileReport)) || cli.Exists(filepath.Join(dir, series.FileReport))
+	if hasParts && isBatchOrSweep(dir) {
 		checked, err := checkBatchOrSweep(ctx, dir)
 		return checker.Report{Verdict: checked.Verdict, Stats: checker.Stats{Invoked: checked.operations}}, true, err
 	}

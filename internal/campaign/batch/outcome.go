@@ -46,7 +46,8 @@ func (r Report) Outcome() campaign.Outcome {
 func checkedIn(results string) (summaries []string) {
 	_, verdict, _ := rundir.LatestVerdict(results) // without one, nothing is claimed
 	for _, c := range verdict.Checkers {
-		ofHistory := c.Name == checker.NameLinearizability || c.Name == checker.NameObjects || c.Name == checker.NameConsistency
+		ofHistory := c.Name == checker.NameLinearizability || c.Name == checker.NameObjects ||
+			c.Name == checker.NameConsistency
 		if ofHistory && c.Verdict == checker.Pass && !c.Skipped {
 			summaries = append(summaries, c.Summary)
 		}

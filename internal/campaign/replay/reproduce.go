@@ -87,7 +87,8 @@ func (r *Recording) Reproduce(ctx context.Context, budget time.Duration,
 		attempts = append(attempts, result.Dir)
 		endedEarly := (result.Match != recurrence.NoFailure || script.For == 0 && r.AfterWorkload()) &&
 			time.Until(deadline) > r.Options.WarmUp && attempt < maxAttempts
-		if result.Match == recurrence.Same || result.Report.Verdict == checker.Harness || ctx.Err() != nil || complete && !endedEarly {
+		if result.Match == recurrence.Same || result.Report.Verdict == checker.Harness || ctx.Err() != nil ||
+			complete && !endedEarly {
 			if best.attempts = attempts; !complete && ctx.Err() != nil {
 				best.Unmet = []string{"it was interrupted"}
 			}

@@ -38,7 +38,8 @@ func ControlOf(r checker.Report) Control {
 // Apply marks the failures that have a suspect. A control in which nothing worked says nothing about them.
 func (c Control) Apply(failures []checker.Failure) {
 	for i, f := range failures {
-		if c.Schema == controlSchema && c.Operations > 0 && len(f.Suspects) > 0 && !slices.Contains(c.Undecided, f.Signature) {
+		if c.Schema == controlSchema && c.Operations > 0 && len(f.Suspects) > 0 &&
+			!slices.Contains(c.Undecided, f.Signature) {
 			failures[i].Controlled, failures[i].NeedsNoFault = true, c.showed(f)
 			for j, v := range f.Variants {
 				f.Variants[j].NeedsNoFault = slices.Contains(c.Signatures, v.Signature)

@@ -82,7 +82,7 @@ func CheckAll(ctx context.Context, dir string, options checker.Options, checkSer
 	return rest, err
 }
 
-// addSeries adds a search that did not pass. The runs that it has kept may not show why.
+// addSeries adds any other series that did not pass. The runs that it has kept may not show why.
 func (r *Rest) addSeries(dir string) {
 	if !cli.Exists(filepath.Join(dir, report.FileSeries)) {
 		return

@@ -16,7 +16,7 @@ type Software interface {
 	// Name returns the display name, such as "raftnode" or "etcd@v3.6.12".
 	Name() string
 	// Process describes how to start a node for the first time. The same command must also restart the node from its
-	// existing data.
+	// existing data, unless the Software is [Forming].
 	Process(Launch) (Process, error)
 	// Traits describes the system's features, which determine the faults that apply to it.
 	Traits() Traits
@@ -60,6 +60,8 @@ type Traits struct {
 	FileSystem string
 	// ExpectedErrors holds parts of the internal errors that the system may return without a fault.
 	ExpectedErrors []string
+	// Formation is true if the first start of the cluster is up to the [Forming] software.
+	Formation bool
 }
 
 // An Attachment identifies existing nodes, which coup tests in place and leaves as it found them. They are endpoints,
@@ -116,6 +118,8 @@ type Launch struct {
 	Kept     string // directory for configuration and logs, which faults never touch
 	// UpgradedTo is the upgrade target to which the node has been switched. It is empty for the original program.
 	UpgradedTo string
+	// First is true for the first start of an initial node of [Forming] software.
+	First bool
 	Options
 }
 

@@ -57,6 +57,7 @@ type node struct {
 	helper  *helper
 	made    int               // number of containers created for it so far
 	image   string            // of its latest container
+	forming bool              // the container has the arguments of a first start
 	upgrade string            // the Launch.UpgradedTo of its latest container
 	copied  map[string][]byte // tar archives of its directories, saved by Copy; nil if there is no copy
 
@@ -213,13 +214,13 @@ func (n *node) Folders() (data, kept string) {
 	return dataDir, actionDir
 }
 
-// Start implements nodes.Host. A container cannot change its image, arguments or environment, so an upgrade or a
-// rollback replaces the container. A node without a container gets a new one.
+// Start implements nodes.Host. A container cannot change its image, arguments or environment, so an upgrade, a rollback
+// or the first restart after a formation replaces the container. A node without a container gets a new one.
 func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	l.LoseUnsynced = l.LoseUnsynced && n.volumes == nil // if coup's file system drops unsynced data, the program need not
 	first := n.life == nil && (l.Begins == cluster.Bootstrap || l.Begins == cluster.Auxiliary)
 	p, err := n.process(ctx, l)
-	if err == nil && n.id != "" && (p.Image != n.image || l.UpgradedTo != n.upgrade) {
+	if err == nil && n.id != "" && (p.Image != n.image || l.UpgradedTo != n.upgrade || l.First != n.forming) {
 		err = n.recreate(ctx, l, p)
 	}
 	if err != nil {
@@ -299,6 +300,7 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 		return fmt.Errorf("create %s: %w", name, err)
 	}
 	n.id, n.image, n.upgrade = id, p.Image, l.UpgradedTo
+	n.forming = l.First
 	n.made++
 	if err := n.adoptStopSignal(ctx); err != nil {
 		return err

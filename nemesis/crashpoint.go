@@ -350,6 +350,8 @@ func (c CrashFault) CanTrigger(t crashpoint.Trigger, on cluster.Cluster) error {
 			return errors.New("only kill acts during the first start")
 		case traits.Attached != nil || len(traits.Services) > 0:
 			return errors.New("coup cannot start this cluster from scratch, because it has state outside the nodes' disks")
+		case traits.Formation:
+			return errors.New("its first start differs from a restart, so no command is known to resume an interrupted one")
 		}
 		return ToWriteDisks(on)
 	}

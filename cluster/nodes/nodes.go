@@ -139,30 +139,6 @@ func peersOf(nodes []cluster.Node) (all []cluster.Member) {
 	return all
 }
 
-// Launch starts the services, one after another, and then all nodes at once.
-func (c *Cluster[H]) Launch(ctx context.Context) error {
-	var reported sync.Map
-	start := func(n *Node[H]) error {
-		n.busy.acquire()
-		defer n.busy.release()
-		err := n.Host.Start(ctx, c.launchOf(n))
-		if err == nil {
-			return nil
-		}
-		if _, before := reported.LoadOrStore(err.Error(), true); before { // report identical errors only once
-			return nil
-		}
-		return &cluster.StartError{Node: n.ID, Err: err}
-	}
-	for _, s := range c.services {
-		c.Progress("starting %s", s.ID)
-		if err := start(s); err != nil {
-			return err
-		}
-	}
-	return errors.Join(Each(c.All(), start), ctx.Err())
-}
-
 // Each calls do concurrently for all elements and joins the errors.
 func Each[T any](all []T, do func(T) error) error {
 	failures := make([]error, len(all))

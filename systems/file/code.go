@@ -23,10 +23,17 @@ const maxCodeFiles = 1000
 // them.
 func (s *System) Code() (description string, files []string) {
 	description = fmt.Sprintf("%q %q %q %q %q", s.Start, s.Environment, s.description.Files, s.Image, s.built)
+	if s.Formation != nil {
+		description += fmt.Sprintf(" %v", *s.Formation)
+	}
 	if s.containers() { // the paths are inside the image
 		return description, nil
 	}
-	for _, text := range slices.Concat(s.arguments(), slices.Collect(maps.Values(s.Environment))) {
+	texts := slices.Concat(s.arguments(), slices.Collect(maps.Values(s.Environment)))
+	if s.Server != "" && !s.attached() {
+		texts = append(texts, s.Start[0], s.Server)
+	}
+	for _, text := range texts {
 		for _, word := range append(strings.FieldsFunc(text, separatesPaths), text) {
 			if made := s.made[word]; made != "" {
 				word = made

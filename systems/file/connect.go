@@ -12,6 +12,9 @@ import (
 
 // Check implements systems.System.
 func (s *System) Check(o systems.Settings) error {
+	s.probe = o
+	s.probe.Clients = 1
+	s.probe.Readers = 0
 	plain := o
 	plain.ValueSize = 0 // checked below, against what the client declares
 	if err := cmp.Or(systems.CheckWorkload(s.Name(), o, s.description.Workloads...),

@@ -69,6 +69,10 @@ type description struct {
 	// StartTimeout is like Ready, but does not keep coup waiting for a first start that shows a setup mistake.
 	StartTimeout string `toml:"start_timeout"`
 
+	Server      string     `toml:"server"`       // the program under test, if Start runs it through a wrapper
+	Formation   *formation `toml:"formation"`    // nil if a first start is like a restart
+	FirstNumber *int       `toml:"first_number"` // the {number} of n1; default 1
+
 	MaxValueSize   int    `toml:"max_value_size"`   // see cluster.Traits
 	MaxClockOffset string `toml:"max_clock_offset"` // see cluster.Traits; such as 500ms
 

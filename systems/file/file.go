@@ -43,6 +43,7 @@ type System struct {
 	concurrent bool
 	faults     []nemesis.Fault
 	admins     *adminPrograms
+	probe      systems.Settings // of the connection that Form uses
 
 	database      *sqlclient.Database // nil without a table [sql]
 	builtInClient bool                // the run uses database instead of the client program
@@ -89,7 +90,7 @@ func (s *System) Traits() cluster.Traits {
 	t := cluster.Traits{Leader: s.leads, Scans: s.scans, Failover: s.failover, Containers: s.containers(), Port: s.Port,
 		Ports: s.Ports, Start: max(s.ready, s.start), MaxValueSize: s.MaxValueSize, MaxClockOffset: s.clockOffset,
 		SurvivesDiskStall: s.SurvivesDiskStall, FileSystem: s.FileSystem, ExpectedErrors: s.ExpectedErrors,
-		Services: slices.Sorted(maps.Keys(s.Service)), Nodes: s.nodes}
+		Services: slices.Sorted(maps.Keys(s.Service)), Nodes: s.nodes, Formation: s.Formation != nil && !s.attached()}
 	if s.attached() {
 		t.Containers, t.Attached = !s.to.OnMachines() && s.to.Endpoints == nil, &s.to
 	}

@@ -51,12 +51,16 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 		return cluster.Process{}, fmt.Errorf("%s is already running", s.Name())
 	}
 	if l.Begins == cluster.Join && s.Membership != nil {
-		l.Begins = cluster.Bootstrap
-		return s.joining().Process(l)
+		return s.joining().withFormation(l).process(l)
 	}
 	if l.Begins != cluster.Bootstrap && l.Begins != cluster.Auxiliary {
 		return cluster.Process{}, fmt.Errorf("%s does not support this kind of joining node", s.Name())
 	}
+	return s.withFormation(l).process(l)
+}
+
+// process expands the command, the environment and the files of a node or service.
+func (s *System) process(l cluster.Launch) (cluster.Process, error) {
 	fill := s.expander(l)
 	p := cluster.Process{Stop: s.stop, LineBuffered: s.Terminal, WatchWrites: s.WatchWrites,
 		FindLogs: len(s.Broken) > 0}
@@ -76,6 +80,11 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 				return p, err
 			}
 			arguments = arguments[1:]
+		}
+	} else if s.Server != "" && s.release == "" {
+		var err error
+		if p.Program, err = s.program(s.Start[0]); err != nil {
+			return p, err
 		}
 	}
 	for _, argument := range arguments {
@@ -134,15 +143,15 @@ func (s *System) Program(ctx context.Context, given string) (string, error) {
 		}
 		return "", s.build(ctx)
 	}
-	// A program that the user names takes the place of the first word of start, which then need not be installed.
+	// A program that the user names takes the place of the program under test, which then need not be installed.
 	if err := s.Missing(ctx, given == ""); err != nil {
 		return "", err
 	}
 	if given != "" && s.release == "" {
-		if err := s.buildPrograms(ctx, s.Start[0]); err != nil {
+		if err := s.buildPrograms(ctx, s.tested()); err != nil {
 			return "", err
 		}
-		return systems.ResolveProgram(given)
+		return s.testedProgram(given)
 	}
 	if err := s.install(ctx); err != nil {
 		return "", err
@@ -153,7 +162,7 @@ func (s *System) Program(ctx context.Context, given string) (string, error) {
 	if s.release != "" {
 		return shell, nil
 	}
-	return s.program(s.Start[0])
+	return s.testedProgram("")
 }
 
 // Upgrade implements cluster.Upgradable. to is another system file or the path of a program. The client program does

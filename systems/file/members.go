@@ -46,7 +46,7 @@ func (s *System) joining() *System {
 		return all
 	}
 	j := *s
-	if j.Membership = nil; len(s.Membership.Join) > 0 {
+	if len(s.Membership.Join) > 0 {
 		j.Start = s.Membership.Join
 	}
 	j.Environment = merge(s.Environment, s.Membership.Environment)
@@ -62,14 +62,16 @@ func (s *System) validateMembership() error {
 		return nil
 	case s.attached():
 		return errors.New("membership: coup cannot start new nodes of a system that is already running: remove the table")
-	case len(m.Join)+len(m.Environment)+len(m.Files) == 0:
-		return errors.New("membership: describe how a joining node starts, with join, environment or files")
+	case len(m.Join)+len(m.Environment)+len(m.Files) == 0 && !s.Formation.joins():
+		return errors.New("membership: describe how a joining node starts, with join, environment, files or [formation]")
 	case len(m.Join) > 0 && len(s.Start) > 0 && !s.containers() && m.Join[0] != s.Start[0]:
 		return fmt.Errorf("membership.join must run the same program as start, %q, and not %q", s.Start[0], m.Join[0])
 	case m.AddBeforeStart && m.RemovedLog == "":
 		return errors.New("membership.add_before_start needs removed_log: the text that a node logs once it is removed")
 	}
-	if err := s.joining().validate(); err != nil {
+	joining := s.joining()
+	joining.Membership = nil
+	if err := joining.validate(); err != nil {
 		return fmt.Errorf("membership: %w", err)
 	}
 	return nil
@@ -78,11 +80,13 @@ func (s *System) validateMembership() error {
 func (s *System) declares(op history.F) bool { return slices.Contains(s.declared, string(op)) }
 
 // checkMembershipRequests returns an error if the client program does not declare the requests that the [membership]
-// table needs.
+// and [formation] tables need.
 func (s *System) checkMembershipRequests() error {
 	m := s.Membership
 	var missing history.F
 	switch {
+	case s.Traits().Formation && s.Formation.AddMember && !s.declares(addMember):
+		return fmt.Errorf("%s sets formation.add_member, but its client program does not declare %s", s.Name(), addMember)
 	case m == nil:
 		return nil
 	case !s.declares(listMembers):
@@ -125,8 +129,7 @@ func (s *System) Administer(nodes []cluster.Node) cluster.Administrator {
 			return nil
 		}
 		return func(ctx context.Context, at, member cluster.Node) error {
-			_, err := s.adminRequest(ctx, nodes, at, request{Op: op, Member: &memberField{
-				ID: member.ID, Address: member.Address, URL: member.ClientURL, Wiped: member.Wiped}})
+			_, err := s.adminRequest(ctx, nodes, at, memberRequest(op, member))
 			return err
 		}
 	}
@@ -156,6 +159,10 @@ type memberField struct {
 	Address string `json:"address"` // at which its peers reach it
 	URL     string `json:"url"`     // for clients; empty if the node has not started
 	Wiped   int    `json:"wiped"`   // how often its disk has been emptied
+}
+
+func memberRequest(op history.F, n cluster.Node) request {
+	return request{Op: op, Member: &memberField{ID: n.ID, Address: n.Address, URL: n.ClientURL, Wiped: n.Wiped}}
 }
 
 // adminRequest sends a membership or maintenance request through a client program, and returns the response if its

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"coup/cluster"
@@ -24,6 +25,19 @@ func checkPlaceholders(text string, known []string) error {
 var placeholder = regexp.MustCompile(`\{([a-z]+)\}`)
 
 var placeholders = []string{"id", "number", "address", "port", "data", "files", "peers", "lbrace", "rbrace"}
+
+// placeholders returns the built-in placeholders of this file. Some exist only with their key, because other files may
+// use those names for services, or as literal text.
+func (s *System) placeholders() []string {
+	known := slices.Clone(placeholders)
+	if s.Formation != nil {
+		known = append(known, "formation", "seed")
+	}
+	if s.Server != "" {
+		known = append(known, "server")
+	}
+	return known
+}
 
 // braces replaces the two placeholders that stand for literal braces.
 var braces = []string{"{lbrace}", "{", "{rbrace}", "}"}
@@ -57,6 +71,16 @@ func (s *System) expander(l cluster.Launch) func(text string) string {
 	for _, resolve := range l.Services {
 		words = append(words, "{"+resolve.ID+"}", resolve.Address)
 	}
+	if s.Formation != nil {
+		words = append(words, "{seed}", seedOf(l).Address)
+	}
+	if s.Server != "" {
+		path := l.Binary
+		if path == "" || s.release != "" { // in a release, Binary is the shell that enters it
+			path = s.resolve(s.Server)
+		}
+		words = append(words, serverPlaceholder, path)
+	}
 	// One pass, so that the result of one replacement is never taken for another placeholder.
 	return strings.NewReplacer(append(words, s.member(l.Member)...)...).Replace
 }
@@ -67,6 +91,10 @@ func (s *System) member(m cluster.Member) []string {
 	if e := s.describe(m.ID); e != nil {
 		port = e.Port
 	}
-	return append([]string{"{id}", m.ID, "{number}", strings.TrimPrefix(m.ID, "n"), "{address}", m.Address,
+	number := strings.TrimPrefix(m.ID, "n")
+	if n, err := strconv.Atoi(number); err == nil && s.FirstNumber != nil {
+		number = strconv.Itoa(n - 1 + *s.FirstNumber)
+	}
+	return append([]string{"{id}", m.ID, "{number}", number, "{address}", m.Address,
 		"{port}", fmt.Sprint(port)}, braces...)
 }

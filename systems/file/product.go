@@ -14,6 +14,9 @@ func (s *System) Product(ctx context.Context) (version, program string) {
 	if s.attached() || s.containers() {
 		return "", ""
 	}
+	if s.Server != "" && s.release == "" { // Program has returned the server itself
+		return s.Version(ctx), ""
+	}
 	for _, word := range slices.Concat(s.Start, s.Needs) {
 		program = cmp.Or(program, s.made[word])
 	}
@@ -25,7 +28,7 @@ func (s *System) Product(ctx context.Context) (version, program string) {
 
 // installedServer returns the path of the server program on this machine or in the unpacked release, or "".
 func (s *System) installedServer() string {
-	name := s.Start[0]
+	name := s.tested()
 	if slices.Contains([]string{"sh", "bash"}, filepath.Base(name)) && len(s.Needs) > 0 {
 		name = s.Needs[0]
 	}

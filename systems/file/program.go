@@ -56,7 +56,8 @@ func (s *System) buildPrograms(ctx context.Context, given string) error {
 // startedInstead returns the path of another build of a program that start or its shell script runs, or "". Only the
 // bare name as a word of start refers to coup's build.
 func (s *System) startedInstead(name string) string {
-	if _, err := exec.LookPath(s.made[name]); err != nil || slices.Contains(s.Start, name) || s.release != "" {
+	if _, err := exec.LookPath(s.made[name]); err != nil || slices.Contains(s.Start, name) || s.Server == name ||
+		s.release != "" {
 		return ""
 	}
 	call := regexp.MustCompile(`(?m)(?:^|[;&]|\bexec )[ \t]*((?:\./)?` + regexp.QuoteMeta(name) + `)(?:\s|$)`)

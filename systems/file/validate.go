@@ -62,17 +62,18 @@ func (s *System) validate() error {
 	if len(s.Client) == 0 && s.to.Endpoints == nil && s.SQL == nil || len(s.Client) > 0 && s.Client[0] == "" {
 		return errors.New(`client is missing: the program that sends requests to nodes, such as client = ["python3", "client.py"]`)
 	}
-	for _, argument := range slices.Concat(s.Start, s.Client) {
+	for _, argument := range slices.Concat(s.Start, s.Client, s.Formation.words()) {
 		if cause := mistyped(argument); cause != "" {
 			return fmt.Errorf("%q: %s", argument, cause)
 		}
 	}
 	texts := slices.Concat(s.arguments(), []string{s.Peer}, slices.Collect(maps.Values(s.Environment)))
-	known := placeholders
+	texts = append(texts, s.Formation.words()...)
+	known := s.placeholders()
 	for name, resolve := range s.Service {
-		if !serviceName.MatchString(name) || slices.Contains(placeholders, name) {
+		if !serviceName.MatchString(name) || slices.Contains(s.placeholders(), name) {
 			return fmt.Errorf("service: %q is not a valid name: use lowercase letters, and none of %s", name,
-				strings.Join(placeholders, ", "))
+				strings.Join(s.placeholders(), ", "))
 		}
 		if !s.containers() && resolve.Image != "" || resolve.Image == "" && len(resolve.Start) == 0 {
 			return fmt.Errorf("service.%s: set start to its command; it may have an image only if the nodes have one", name)
@@ -136,7 +137,11 @@ func (s *System) validate() error {
 			return fmt.Errorf("files: %q must be a file name without a directory", name)
 		}
 	}
-	return cmp.Or(s.validateLimits(), s.validateSQL(), s.validateMaintenance(known), s.validateMembership())
+	if s.FirstNumber != nil && *s.FirstNumber < 0 {
+		return errors.New("first_number must not be negative")
+	}
+	return cmp.Or(s.validateLimits(), s.validateSQL(), s.validateMaintenance(known), s.validateServer(),
+		s.validateFormation(), s.validateMembership())
 }
 
 // duration parses the value of a key as a duration of at most most. An omitted value is 0.

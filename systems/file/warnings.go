@@ -19,7 +19,7 @@ import (
 // Warnings returns a sentence for each part of the system file, or of the client's declaration, that is valid but
 // probably a mistake. The declaration is known only after Check.
 func (s *System) Warnings() []string {
-	known := slices.Concat(placeholders, slices.Collect(maps.Keys(s.Service)))
+	known := slices.Concat(s.placeholders(), slices.Collect(maps.Keys(s.Service)))
 	warnings := tableWarnings(reflect.ValueOf(s.description), "", nil, known)
 	warnings = slices.Concat(warnings, s.ineffectiveKeys(), systems.DeclarationWarnings(s.declared))
 	if slices.ContainsFunc(s.Broken, func(text string) bool { return strings.TrimSpace(text) == "" }) {

@@ -234,7 +234,7 @@ func (j judge) assess(e *exit) assessment {
 		return doubted(doubt.ParentRestarts, " No fault explains so many restarts.")
 	case !e.Back && !e.served:
 		return assessment{verdict: checker.Harness,
-			why: " It never served a request: see its log in nodes/" + e.Node + " of the run directory."}
+			why: " It never served a request: see its log in nodes/" + e.Node + " of the run directory." + hintAtJoin(e)}
 	case (e.Killed || e.denied) && e.Back:
 		return doubted(doubt.MachineResources, " It served again later.")
 	case e.Killed || e.denied && e.Answered: // at a start, its own files may be in the way

@@ -27,6 +27,19 @@ func hintAtStart(reason *checker.Reason, e *exit) {
 	}
 }
 
+// failedJoin matches the errors of a node that needs a running cluster in order to start.
+var failedJoin = regexp.MustCompile(
+	`(?i)(fail|cannot|can't|could not|unable|error).*\bjoin|\bjoin.*(fail|error)|connection refused|no leader|not (the )?leader`)
+
+// hintAtJoin returns advice for a node that never served and seems to have started before its cluster, or "".
+func hintAtJoin(e *exit) string {
+	if e.Node == "n1" || !slices.ContainsFunc(e.Log[max(0, len(e.Log)-tailLines):], failedJoin.MatchString) {
+		return ""
+	}
+	return " It may have tried to join too early. All nodes start at once, unless the system file has `formation.join`, " +
+		"with the arguments for joining or as `[]`. Each node then waits until the cluster has a leader."
+}
+
 // restartedBefore reports whether a node had already come back from a kill before one of its exits.
 func (j judge) restartedBefore(e *exit) bool {
 	return slices.Contains(j.Past.Served, e.Node) || slices.ContainsFunc(j.run.Faults, func(f record.Fault) bool {

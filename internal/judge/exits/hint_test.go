@@ -25,3 +25,15 @@ func TestAStartCommandThatWorksOnlyOnce(t *testing.T) {
 		require.Equal(t, c.hinted, strings.Contains(reason.Text+reason.Hint, "works twice"), "%s: %+v", name, reason)
 	}
 }
+
+func TestAJoinerThatStartedTooEarly(t *testing.T) {
+	hint := func(node, line string) string {
+		var e exit
+		e.Node = node
+		e.Log = []string{line}
+		return hintAtJoin(&e)
+	}
+	require.Contains(t, hint("n2", "failed to join node at n1: EOF"), "formation.join")
+	require.Empty(t, hint("n2", "flag provided but not defined: -join"))
+	require.Empty(t, hint("n1", "connection refused"))
+}

@@ -14,6 +14,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/campaign/replay"
+	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
 )
 
@@ -96,6 +97,14 @@ func (r *Report) copyFiles(p *cluster.Process, dir string) (*fileSet, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(scratch)
+	tested := r.run.Info.Program
+	if tested != nil && tested.Path != p.Program { // the latter is a wrapper
+		saved, _ := tested.Again(r.run.Dir, func() (string, error) { return scratch, nil })
+		if info, err := os.Stat(saved); err == nil && info.Size() <= maxBytes {
+			files.addFile(tested.Path, saved, info.Size())
+		}
+		tested = rundir.ProgramAt(p.Program)
+	}
 	if moved, err := filepath.Abs(replay.Locate(p.Program, r.run.Dir)); err == nil {
 		p.Program = moved
 	}
@@ -103,7 +112,7 @@ func (r *Report) copyFiles(p *cluster.Process, dir string) (*fileSet, error) {
 	inPath, _ := exec.LookPath(filepath.Base(p.Program))
 	installed := files.installed(p.Program) || inPath == p.Program && !within(project, inPath) ||
 		strings.HasPrefix(filepath.Base(p.Program), "python") // it does not work without its library
-	if tested := r.run.Info.Program; tested != nil && !installed {
+	if tested != nil && !installed {
 		source, _ = tested.Again(r.run.Dir, func() (string, error) { return scratch, nil })
 	}
 	if info, err := os.Stat(source); err == nil && info.Size() <= maxBytes {
@@ -135,10 +144,11 @@ func (r *Report) process(node string) (p cluster.Process, ok bool) {
 	if i := slices.IndexFunc(l.Peers, func(m cluster.Member) bool { return m.ID == node }); i >= 0 {
 		l.Member = l.Peers[i]
 	}
-	p, err := r.Software.Process(l)
 	if program := r.run.Info.Program; program != nil {
-		p.Program = cmp.Or(p.Program, program.Path)
+		l.Binary = program.Path
 	}
+	p, err := r.Software.Process(l)
+	p.Program = cmp.Or(p.Program, l.Binary)
 	slices.Sort(p.Environment)
 	return p, err == nil && (p.Program != "" || p.Image != "")
 }

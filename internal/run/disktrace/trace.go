@@ -216,6 +216,10 @@ func (t *Trace) AppendBase(save func(dir string) (bytes int64, err error)) {
 func (t *Trace) Started(launch *cluster.Launch) {
 	t.recording.mu.Lock()
 	defer t.recording.mu.Unlock()
+	if launch != nil { // a start on an image is always a restart
+		launch = new(*launch)
+		launch.First = false
+	}
 	if t.recording.end.IsZero() {
 		t.lives = append(t.lives, life{time.Now(), launch})
 	}

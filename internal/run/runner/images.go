@@ -222,7 +222,7 @@ func (r *running) imageSetup(l *loop) (crashimage.Setup, error) {
 	for _, e := range r.images.events {
 		s.LastID = max(s.LastID, e.ID)
 	}
-	if !r.images.FirstStart {
+	if !r.images.FirstStart || traits.Formation {
 		s.Excluded = append(s.Excluded, checker.Span{From: math.MinInt64, To: l.timeline.Load})
 	} else if l.timeline.Formed > 0 { // those clusters had crashes of their own
 		s.Excluded = append(s.Excluded, checker.Span{From: r.images.formed, To: l.timeline.Formed})

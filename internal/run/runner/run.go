@@ -239,7 +239,8 @@ func (r *running) startNodes(ctx context.Context) systems.Connection {
 		if start, is := errors.AsType[*cluster.StartError](err); is &&
 			checker.Excuse(stalls.Stalled(), time.Since(stalls.begun)) == "" {
 			r.info.Findings = append(r.info.Findings, checker.Reason{Verdict: checker.Harness, Checker: NameProcesses,
-				Text: fmt.Sprintf("%s does not start: %v.", start.Node, start.Err)})
+				Text:    fmt.Sprintf("%s does not start: %v.", start.Node, start.Err),
+				Details: rundir.LastLogLines(r.dir, start.Node)})
 			return nil
 		}
 		r.failed(stalls, "The cluster could not be started: %v.", err)

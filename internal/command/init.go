@@ -18,13 +18,14 @@ func (a *app) newInit() *cobra.Command {
 		Use:   "init",
 		Short: "Write the files for testing your own system (start here)",
 		Long: `Write a working test into the current directory: the system file coup.toml, a client, and a small
-stand-in server. "coup run" then tests the stand-in. Replace it with your own system.
+stand-in server. "coup run" then tests the stand-in. Replace it with your own system. Beside a compose
+file or a Dockerfile, coup.toml tests those containers instead.
 
 If your system speaks a common protocol, --protocol writes a complete client, and you change only the
-start command in coup.toml. No file is ever overwritten.`,
+start command in coup.toml, and for http the routes. No file is ever overwritten.`,
 		Example: `  coup init
   coup init --language go
-  coup init --protocol redis
+  coup init --protocol http
   coup init --ci`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -45,8 +46,8 @@ start command in coup.toml. No file is ever overwritten.`,
 			for _, f := range files {
 				fmt.Fprintf(&text, "wrote %-*s  %s\n", width, f.Path, f.Purpose)
 			}
-			if options.Protocol != "" {
-				fmt.Fprintf(&text, "\nPut your server's command in the key start of %s.", scaffold.SystemFile)
+			for _, edit := range scaffold.Edits(files, options) {
+				text.WriteString("\n" + edit)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s\nTo run the test:\n  %s run\n", text.String(), a.program)
 			return err

@@ -1,5 +1,5 @@
-// Package scaffold creates the files of a new test, for `coup init`: a system file, a client, and either a stand-in
-// server or the start command of a real product.
+// Package scaffold creates the files of a new test, for `coup init`: a system file, a client, and a server. That is
+// the directory's own containers, a real product or a stand-in.
 package scaffold
 
 import (
@@ -46,7 +46,7 @@ type File struct {
 func Languages() []string { return []string{Python, Go} }
 
 // Protocols returns the valid values of Options.Protocol.
-func Protocols() []string { return []string{"etcd", "mariadb", "postgresql", "redis"} }
+func Protocols() []string { return []string{"etcd", "http", "mariadb", "postgresql", "redis"} }
 
 // Plan returns the files to create in dir. If dir already has a system file and o asks for workflows, it returns
 // only the missing files of those.
@@ -64,16 +64,45 @@ func Plan(dir string, o Options) (files []File, err error) {
 	default:
 		files = withStandIn(o.Language)
 	}
-	if err != nil || !o.CI {
-		return files, err
+	if err != nil {
+		return nil, err
 	}
-	if _, err := os.Lstat(filepath.Join(dir, SystemFile)); err == nil && o.Protocol == "" {
+	if _, err := os.Lstat(filepath.Join(dir, SystemFile)); err == nil && o.CI && o.Protocol == "" {
 		return missingIn(dir, ciFiles(existingTest(dir))), nil
 	}
-	return append(files, ciFiles(files)...), nil
+	existing, err := containersIn(dir)
+	if err != nil {
+		return nil, err
+	}
+	if existing != nil {
+		files = existing.replaceServer(files)
+	}
+	if o.CI {
+		files = append(files, ciFiles(files)...)
+	}
+	return files, nil
+}
+
+// Edits returns a sentence for each change that the user must make to the planned files before the first run.
+func Edits(files []File, o Options) (edits []string) {
+	if files[0].Path != SystemFile {
+		return nil
+	}
+	inContainers := nodesOf(files[0]).inContainers()
+	if o.Protocol != "" && !inContainers {
+		edits = append(edits, "Put your server's command in the key start of "+SystemFile+".")
+	}
+	if o.Protocol == "http" {
+		edits = append(edits, "Put your server's routes in "+files[1].Path+".")
+	} else if o.Protocol == "" && inContainers {
+		edits = append(edits, "Adapt "+files[1].Path+" to your server's protocol, or start over with --protocol.")
+	}
+	return edits
 }
 
 const (
+	startScript = "coup_start.sh"
+
 	systemPurpose = "tells coup how to start a node"
 	clientPurpose = "sends coup's operations to a node"
 	serverPurpose = "stands in for your system"
@@ -127,7 +156,7 @@ func forProtocol(protocol string) ([]File, error) {
 		{"coup_client.py", clientPurpose, client},
 	}
 	if script, err := catalogue.ReadFile(protocol, "start.sh"); err == nil {
-		files = append(files, File{"coup_start.sh", "starts " + protocol + ", as an example", script})
+		files = append(files, File{startScript, "starts " + protocol + ", as an example", script})
 	}
 	return files, nil
 }

@@ -4,8 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/pelletier/go-toml/v2"
+
+	"coup/internal/format"
 	"coup/internal/plaintext"
 	"coup/systems/file"
 )
@@ -23,14 +27,43 @@ var ubuntuPackages = []struct{ sign, packages string }{
 // nightlyProfile is the name of the profile that the scheduled workflow runs.
 const nightlyProfile = "coup-nightly.toml"
 
-// ciFiles returns the GitHub Actions workflows and their profile, for a test that consists of these files.
+// nodes holds the keys of a system file that select containers.
+type nodes struct{ Image, Build, Compose, Project string }
+
+func nodesOf(system File) (n nodes) {
+	_ = toml.Unmarshal([]byte(system.Text), &n) // `coup run` reports an invalid file
+	return n
+}
+
+func (n nodes) inContainers() bool { return n != nodes{} }
+
+// step returns the step of a workflow that provides what coup does not build or start itself, or "".
+func (n nodes) step() string {
+	var command string
+	switch {
+	case n.Image != "":
+		command = "docker image inspect " + format.Quote(n.Image) + " >/dev/null || docker pull " + format.Quote(n.Image)
+	case n.Compose != "":
+		command = "docker compose -f " + format.Quote(n.Compose) + " pull --ignore-buildable --ignore-pull-failures"
+	case n.Project != "":
+		command = "docker compose -p " + format.Quote(n.Project) + " up --detach --build"
+	default:
+		return ""
+	}
+	return "      - run: " + strconv.Quote(command) + "\n"
+}
+
+// ciFiles returns the GitHub Actions workflows and their profile, for a test that consists of these files. The
+// first is the system file. They leave the environment to coup, so that they still work after that file has changed.
 func ciFiles(test []File) []File {
+	nodes := nodesOf(test[0])
 	var all, install string
 	for _, f := range test {
 		all += f.Text
 	}
 	for _, p := range ubuntuPackages {
-		if strings.Contains(all, p.sign) {
+		forClient := strings.HasPrefix(p.sign, "import ")
+		if strings.Contains(all, p.sign) && (forClient || !nodes.inContainers()) {
 			install += " " + p.packages
 		}
 	}
@@ -42,17 +75,20 @@ func ciFiles(test []File) []File {
 		command = `sudo -E -H env "PATH=$PATH" coup`
 	}
 	workflow := func(name, when string, pairs ...string) File {
-		pairs = append(pairs, "      # INSTALL\n", install, "COUP", command, "WORKFLOW", name, "WHEN", when)
+		pairs = append(pairs, "      # INSTALL\n", install, "      # CONTAINERS\n", nodes.step(),
+			"COUP", command, "WORKFLOW", name, "WHEN", when)
 		return File{".github/workflows/" + name + ".yml", "runs the test " + when,
 			strings.NewReplacer(pairs...).Replace(template("workflow.yml"))}
 	}
 	return []File{
 		{nightlyProfile, "lists the tests of a night", template("nightly.toml")},
-		workflow("coup-nightly", "every night", "MINUTES", "180", "UPLOAD", "always()",
+		workflow("coup-nightly", "every night", "MINUTES", "50",
+			"      # RESTORE\n", template("restore.yml"), "      # SAVE\n", template("save.yml"),
 			"TRIGGER", "on:\n  schedule:\n    - cron: '23 2 * * *'\n  workflow_dispatch:\nconcurrency: coup-nightly",
 			"ARGUMENTS", "batch --profile "+nightlyProfile),
-		workflow("coup", "on every change", "MINUTES", "30", "UPLOAD", "failure()", "TRIGGER", "on: [push, pull_request]",
-			"ARGUMENTS", "run --env netns --duration 5m --keep-going"),
+		workflow("coup", "on every change", "MINUTES", "30", "      # RESTORE\n", "", "      # SAVE\n", "",
+			"TRIGGER", "on: [push, pull_request]",
+			"ARGUMENTS", "run --duration 2m --keep-going"),
 	}
 }
 

@@ -3,9 +3,12 @@
 name: WORKFLOW
 TRIGGER
 permissions:
+  actions: read
   contents: read
 jobs:
   coup:
+    # Other branches are tested through their pull requests.
+    if: github.event_name != 'push' || github.ref_name == github.event.repository.default_branch
     runs-on: ubuntu-24.04
     timeout-minutes: MINUTES
     steps:
@@ -14,7 +17,7 @@ jobs:
       - uses: actions/setup-go@v6
         with: { go-version-file: coup/go.mod, cache-dependency-path: coup/go.sum }
       - run: make -C coup install
-      # Lets an ordinary user create the namespaces in which the nodes run.
+      # Lets an ordinary user create the namespaces for nodes that are not containers.
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       # The cache has the record of failures, and of the faults that have been tested.
       - uses: actions/cache/restore@v5
@@ -25,8 +28,10 @@ jobs:
             results/crash-points
           key: WORKFLOW-results-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: WORKFLOW-results-
+      # RESTORE
       # INSTALL
       # Add the steps that build or install your system, and your client's libraries, here.
+      # CONTAINERS
       # If the client needs a password, pass it from a secret in the key env of the next step.
       - run: COUP ARGUMENTS
       # The upload must be able to read the copies of the nodes' data, whoever wrote them.
@@ -42,6 +47,17 @@ jobs:
             results/failures
             results/crash-points
           key: WORKFLOW-results-${{ github.run_id }}-${{ github.run_attempt }}
-      - if: UPLOAD
+      - if: always()
+        run: |
+          mkdir "$RUNNER_TEMP/coup-reports"
+          find results -name nodes -prune -o -type f \( -name '*.html' -o -name junit.xml \) -exec cp --parents -t "$RUNNER_TEMP/coup-reports" {} +
+      - if: always()
         uses: actions/upload-artifact@v6
-        with: { name: coup-results, path: results }
+        with: { name: coup-reports, path: "${{ runner.temp }}/coup-reports", retention-days: 14, overwrite: true }
+      # An archive preserves the links, modes and names of the nodes' files. Unpack it, and use `coup replay`.
+      - if: failure() || cancelled()
+        run: tar --sparse -czf "$RUNNER_TEMP/coup-evidence.tar.gz" results
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@v6
+        with: { name: coup-evidence, path: "${{ runner.temp }}/coup-evidence.tar.gz", retention-days: 14, overwrite: true }
+      # SAVE

@@ -34,6 +34,15 @@ class Clients(unittest.TestCase):
         for reply in response(502, b"<html>"), response(200, b"<html>"), response(503, b"{}"), b"":
             self.assertEqual(perform("etcd", "Etcd", "write", 1, reply)["result"], "info", reply)
 
+    def test_http_outcomes(self) -> None:
+        for status, body, want in [(204, b"", "ok"), (307, b"", "fail"), (303, b"", "info"), (202, b"", "info"),
+                                   (404, b"", "info"), (503, b"not leader", "info"), (200, b'{"error":"x"}', "info")]:
+            self.assertEqual(perform("http", "Store", "write", 1, response(status, body))["result"], want, status)
+        for status, body, value in [(200, b"7\n", "7"), (404, b"", None), (500, b"Key not found", None)]:
+            self.assertEqual(perform("http", "Store", "read", None, response(status, body)),
+                             {"result": "ok", "value": value})
+        self.assertEqual(perform("http", "Store", "read", None, response(500, b"leader not found"))["result"], "info")
+
     def test_a_corrupt_value_reaches_the_checker(self):
         self.assertEqual(perform("redis", "Basic", "read", None, b"$2\r\n1\xff\r\n")["value"], "1\\xff")
         self.assertTrue(perform("redis", "Basic", "read", None, b"-WRONGTYPE\r\n")["impossible"])

@@ -1,0 +1,52 @@
+package scaffold
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/systems/file"
+)
+
+func dirWith(t *testing.T, name, text string) string {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	return dir
+}
+
+func TestInitStartsFromExistingContainers(t *testing.T) {
+	const compose = `services:
+  admin: {image: ui, ports: ["80:80"]}
+  kv1: &node
+    build: .
+    ports: ["53:53/udp", "127.0.0.1:8001:8000", {target: 7000}]
+    depends_on: {setup: {condition: service_completed_successfully}}
+  kv2: {<<: *node, ports: ["8002:8000"]}
+  setup: {build: .}
+  shell: {build: ., profiles: [debug]}
+`
+	variants := []Options{{Language: Python}, {Language: Go}}
+	for _, protocol := range Protocols() {
+		variants = append(variants, Options{Language: Python, Protocol: protocol})
+	}
+	for _, c := range []struct{ name, text, want string }{
+		{"compose.yml", compose, `compose = "compose.yml"\nnodes = \["kv1", "kv2"\].*\nport = 8000 .*found: 7000\n`},
+		{"Dockerfile", "FROM scratch\nexpose 9000/tcp $OTHER\n", `(?s)\nbuild = "\.".*\nport = 9000 `},
+	} {
+		for _, o := range variants {
+			dir := dirWith(t, c.name, c.text)
+			files, err := Plan(dir, o)
+			require.NoError(t, err)
+			require.Regexp(t, c.want, files[0].Text)
+			require.NoError(t, Write(dir, files))
+			require.NoFileExists(t, filepath.Join(dir, "coup_server.py"))
+			system, err := file.Read(filepath.Join(dir, SystemFile))
+			require.NoError(t, err, o)
+			require.Empty(t, system.Warnings(), o)
+		}
+	}
+	_, err := Plan(dirWith(t, "compose.yaml", "services: ["), Options{Language: Python})
+	require.ErrorContains(t, err, "compose.yaml: ")
+}

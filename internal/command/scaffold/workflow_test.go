@@ -1,0 +1,63 @@
+package scaffold
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+)
+
+// commandsOf returns the shell commands of a workflow.
+func commandsOf(t *testing.T, f File) (commands []string) {
+	var workflow struct {
+		Jobs map[string]struct{ Steps []struct{ Run string } }
+	}
+	require.NoError(t, yaml.Unmarshal([]byte(f.Text), &workflow), f.Text)
+	for _, step := range workflow.Jobs["coup"].Steps {
+		commands = append(commands, step.Run)
+	}
+	return commands
+}
+
+func TestWorkflowsProvideTheContainers(t *testing.T) {
+	for system, want := range map[string]string{
+		`image = "kv:1"`:         "docker image inspect kv:1 >/dev/null || docker pull kv:1",
+		`compose = "a: #b.yaml"`: "docker compose -f 'a: #b.yaml' pull --ignore-buildable --ignore-pull-failures",
+		`project = "shop"`:       "docker compose -p shop up --detach --build",
+	} {
+		files, err := Plan(dirWith(t, SystemFile, system), Options{Language: Python, CI: true})
+		require.NoError(t, err)
+		require.NotContains(t, files[0].Text, "netns")
+		for _, workflow := range files[1:] {
+			require.NotContains(t, workflow.Text, "netns")
+			require.Contains(t, commandsOf(t, workflow), want)
+		}
+	}
+}
+
+func TestTheNightlyWorkflowPacksItsResults(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the workflow needs GNU tools")
+	}
+	dir := t.TempDir()
+	require.NoError(t, Write(dir, []File{{Path: "results/failed-before.json"}, {Path: "results/runs/1/report.html"},
+		{Path: "results/runs/1/nodes/n1/data/a:b.html"}}))
+	for _, command := range commandsOf(t, ciFiles([]File{{}})[1]) {
+		if strings.Contains(command, "RUNNER_TEMP/coup-") {
+			step := exec.Command("bash", "-ec", command)
+			step.Dir = dir
+			step.Env = append(os.Environ(), "RUNNER_TEMP="+dir)
+			output, err := step.CombinedOutput()
+			require.NoError(t, err, "%s", output)
+		}
+	}
+	for _, name := range []string{"coup-reports/results/runs/1/report.html", "coup-evidence.tar.gz", "coup-record.tar.gz"} {
+		require.FileExists(t, filepath.Join(dir, name))
+	}
+	require.NoDirExists(t, filepath.Join(dir, "coup-reports/results/runs/1/nodes"))
+}

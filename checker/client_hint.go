@@ -2,15 +2,18 @@ package checker
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"coup/checker/internal/consistency"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
+	"coup/internal/judge/guarantee"
 )
 
 // hintAtRefusals quotes the error of each failed write that took effect, which is the Message of its anomaly. Clients
@@ -67,8 +70,11 @@ func (r *Report) hintAtSetup(evidence Evidence, options Options) {
 	if len(evidence.FirstStart) > 0 {
 		when = "It appeared before any fault other than the crashes of the first start."
 	}
+	if advice != staleReadsAdvice {
+		advice += " If the setup is right, the system has a bug."
+	}
 	for _, reason := range early {
-		reason.Hint = cmp.Or(reason.Hint, when+" "+advice+" If the setup is right, the system has a bug.")
+		reason.Hint = cmp.Or(reason.Hint, when+" "+advice)
 	}
 }
 
@@ -88,11 +94,34 @@ func setupAdvice(ops []history.Op, violation time.Duration, options Options) str
 		}
 		return fmt.Sprintf("Check that %s %s.", options.Client, symptom)
 	}
+	if len(options.Members) != 1 && onlyReadsAreStale(ops, violation, options) {
+		return staleReadsAdvice
+	}
 	text := "Check that " + options.Client + " maps each operation and its result correctly"
 	if len(options.Members) != 1 {
 		text += ", and that the nodes replicate to each other"
 	}
 	return text + "."
+}
+
+const staleReadsAdvice = "Stale reads explain it, as when a node answers from its own copy. If your system allows " +
+	"that, add `consistency = \"stale-reads\"` to the system file to test the rest."
+
+// onlyReadsAreStale reports whether the history up to a violation satisfies stale-reads.
+func onlyReadsAreStale(ops []history.Op, violation time.Duration, options Options) bool {
+	in := consistency.Input{Search: options.forRegister()}
+	for _, op := range ops {
+		if op.Invoke > violation || op.Return > violation && op.F == history.Read {
+			continue
+		}
+		if op.Return > violation { // its result may depend on later operations
+			op.Outcome = history.Info
+			op.Return = history.Never
+		}
+		in.Registers = append(in.Registers, op)
+	}
+	result := consistency.Check(context.Background(), in, guarantee.For("stale-reads", Register))
+	return !result.Skipped && len(result.Told)+len(result.Unknown) == 0
 }
 
 // A keyValue is a value of one register.

@@ -28,7 +28,9 @@ func TestSetupHint(t *testing.T) {
 		hint    string
 	}{
 		"stale read": {stale(2000), Options{Client: "it"},
-			"before any fault was injected. Check that it maps .*, and that the nodes replicate.*has a bug"},
+			`before any fault was injected. Stale reads .*consistency = "stale-reads"`},
+		"read of a later write": {append(stale(2000)[:2], read(90, 2020, 2021, -6), read(90, 2030, 2031, -7),
+			write(90, 2040, 2041, -7)), Options{Client: "it"}, "Check that it maps .*nodes replicate.*has a bug"},
 		"value never written":   {unwritten(2000), Options{Client: "it"}, "Check that it uses the requested key"},
 		"failed write was read": {failed, Options{Client: "it"}, "Check that it reports fail only"},
 		"failed after a fault":  {refused, Options{Client: "it"}, `error "timed out". Check that it reports fail only`},
@@ -67,7 +69,7 @@ func TestSetupAdvice(t *testing.T) {
 	swapped.Error = history.ErrorMismatch
 	for want, ops := range map[string][]history.Op{
 		"written through it":       replies(func(i int) history.Value { return history.Int(i) }),
-		"maps each operation":      replies(func(int) history.Value { return history.Int(1) }),
+		"Stale reads explain":      replies(func(int) history.Value { return history.Int(1) }),
 		"with its type unchanged":  replies(func(i int) history.Value { return history.Text(fmt.Sprint(i)) }),
 		"no read returned a value": replies(func(int) history.Value { return nil }),
 		"no cas succeeded":         {write(1, 0, 1, 1), swapped, swapped, swapped, read(1, 4, 5, 1)},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -233,8 +234,8 @@ var lateAfterSnapshot = connectionFault{
 }.on(Fault{
 	Name: "late-after-snapshot", Strategy: "late message after a snapshot",
 	Summary: "hold messages of a follower, and partition it until the leader takes a snapshot; they then arrive",
-	Details: "The first large transfer to the follower after the partition is held, too. coup takes it for a snapshot " +
-		"if the leader creates, renames or deletes a file, and waits for that for 5 s.",
+	Details: "The first large transfer to the follower after the partition is held, too. coup waits for 5 s " +
+		"for the leader to write a snapshot file or to discard a part of its log.",
 	Role: Role{RoleFollower, "isolated"}, Minimum: 3, Uses: []Ability{ToCut, toWait}, Patience: 2 * time.Minute,
 	Proof: holdProof + "; " + cutProof, Evidence: []Evidence{OfLinks},
 })
@@ -257,7 +258,7 @@ func lagBehindSnapshot(ctx context.Context, s *Scene, follower string, f *lateMe
 	return s.Leader + " replaced files (`" + call + "`)", outcome.Unless(err)
 }
 
-// awaitSnapshots waits until a node has created, renamed or deleted files on count occasions, for at most snapshotWait.
+// awaitSnapshots waits until a node has taken a snapshot on count occasions, for at most snapshotWait.
 // It returns the latest such call, or "" if there was none or the calls cannot be seen.
 func awaitSnapshots(ctx context.Context, c cluster.Cluster, node string, count int) (call string) {
 	ctx, cancel := context.WithTimeout(ctx, snapshotWait)
@@ -267,20 +268,38 @@ func awaitSnapshots(ctx context.Context, c cluster.Cluster, node string, count i
 		<-ctx.Done()
 		return ""
 	}
-	watch := snapshotWatch{node: node, left: count, counts: func(point string) bool {
-		return crashpoint.OpOf(point) == crashpoint.Create || showsSnapshot(point)
-	}}
+	watch := snapshotWatch{node: node, left: count, counts: showsSnapshot}
 	for ; watch.left > 0 && ctx.Err() == nil; Pause(ctx, ProofPause) {
 		watch.poll(ctx, disks)
 	}
 	return watch.call
 }
 
-// showsSnapshot reports whether a file operation is likely to belong to a snapshot, or to the compaction after one. A
-// new file alone may be just another segment of the log.
+// These match the paths in crash points, where # stands for a number.
+var (
+	snapshotFile = regexp.MustCompile(`(?i)snap|checkpoint|ckpt|\.rdb\b`)
+	probeFile    = regexp.MustCompile(`(?i)(\b|_|perm)(test|touch|probe|lock)[^/]*$`)
+	wholeLog     = regexp.MustCompile(`(?i)^[^#]*(\b|_|raft)(wal|log|journal|aof)(\.(bin|dat|db|jsonl?))?$`)
+	logSegment   = regexp.MustCompile(`(?i)(wal|log|journal|seg).*#|#.*\.(wal|log|seg|aof)|(^|/)#$`)
+)
+
+// showsSnapshot reports whether a file operation stores a snapshot, or discards a part of the log. Files are also
+// created, renamed and deleted to check permissions, to save a vote or to begin a segment of the log.
 func showsSnapshot(point string) bool {
-	op := crashpoint.OpOf(point)
-	return op == crashpoint.Rename || op == crashpoint.Unlink || op == crashpoint.Create && strings.Contains(point, "snap")
+	name, qualifier, _ := strings.Cut(point, " (")
+	path := name[strings.LastIndex(name, " ")+1:] // for a rename, the new one
+	if probeFile.MatchString(path) {
+		return false
+	}
+	switch crashpoint.OpOf(point) {
+	case crashpoint.Write:
+		return qualifier == "new 1st)" && snapshotFile.MatchString(path)
+	case crashpoint.Rename:
+		return snapshotFile.MatchString(path) || wholeLog.MatchString(path)
+	case crashpoint.Unlink:
+		return logSegment.MatchString(path) && !strings.HasSuffix(path, ".tmp")
+	}
+	return false
 }
 
 // A snapshotWatch counts the occasions on which a node makes certain file operations.

@@ -25,8 +25,8 @@ const (
 	scans        history.F = "scan"  // transactions can read all keys with a prefix
 )
 
-// observeTimeout is the timeout for querying a node's readiness and role.
-const observeTimeout = time.Second
+// observeTimeout is the longest timeout for querying a node's readiness and role.
+const observeTimeout = 2 * time.Second
 
 // Observe implements systems.Connection.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
@@ -83,6 +83,8 @@ func (c *connection) askClient(ctx context.Context, node cluster.Node) checker.O
 		}
 		a, err := queryObserver(ctx, c.observer(node.ID), question)
 		switch {
+		case errors.Is(err, errLate):
+			o.Error = fmt.Sprintf("the client program %v (its request %s timed out)", err, about)
 		case err != nil:
 			o.Error = "the client program " + err.Error()
 		case a.Impossible:

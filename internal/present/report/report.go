@@ -91,7 +91,7 @@ func writeReport(w io.Writer, dir string, info rundir.Info, evidence checker.Evi
 	r := reported{
 		Info: info, Report: report, Actions: actionTable(evidence),
 		Nodes:  cmp.Or(len(info.Check.Members), len(nodesOf(evidence.Observations))), // without the spare nodes of faults
-		Viewer: viewer{Drawing: drawing}, Repeat: again, Scope: ScopeLines(report.Scope, false),
+		Viewer: viewer{Drawing: drawing}, Repeat: again, Scope: fullScope(report),
 	}
 	reasons := reasonViews(dir, where, report, parts != nil)
 	r.Distinct = failureViews(report.DistinctFailures, reasons, actions.Of(evidence))

@@ -48,7 +48,7 @@ func writeSummary(w io.Writer, info rundir.Info, evidence checker.Evidence, repo
 		Scope              []ScopeLine
 		Supporting, Weaker []checker.Reason
 		Distinct           []failureView
-	}{info, report, evidence.Faults, actionTable(evidence), parts, ScopeLines(report.Scope, false), supporting, weaker,
+	}{info, report, evidence.Faults, actionTable(evidence), parts, fullScope(report), supporting, weaker,
 		failureViews(report.DistinctFailures, nil, actions.Of(evidence))},
 		InMarkdown)); err != nil {
 		return err

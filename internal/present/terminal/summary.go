@@ -56,6 +56,9 @@ func (t *Terminal) scopePassages(r checker.Report) (all []passage) {
 			all = append(all, prose(text, 1, useful))
 		}
 	}
+	for _, line := range report.NextStep(r) {
+		all = append(all, prose(t.scopeLine(line), 1, useful))
+	}
 	return all
 }
 

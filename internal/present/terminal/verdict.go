@@ -123,7 +123,7 @@ func (t *Terminal) Report(r checker.Report) {
 	}
 	t.Scope(r.Scope)
 	if r.Scope != nil {
-		for _, line := range report.CombinationLines(r.Scope.Combinations) {
+		for _, line := range append(report.CombinationLines(r.Scope.Combinations), report.NextStep(r)...) {
 			t.Printf("%s\n", t.scopeLine(line))
 		}
 	}

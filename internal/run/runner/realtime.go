@@ -16,9 +16,6 @@ import (
 	"coup/workload"
 )
 
-// observeTimeout is the minimum timeout of a status request; see patience.
-const observeTimeout = 400 * time.Millisecond
-
 // realtime is the World for real nodes. In addition to the clients' goroutines, it runs one goroutine for each lane of
 // actions and one for each status request.
 type realtime struct {
@@ -28,6 +25,8 @@ type realtime struct {
 	lanes   map[string]chan task // used only by the loop's goroutine
 	stalls  *stallDetector
 	service serviceLog
+	status  statusTimeout
+	writer  soleWriter
 	control *workloadControl // nil if there is no workload
 	polling chan struct{}    // full during a round of status requests, and while they are paused
 }
@@ -100,18 +99,16 @@ func (w *realtime) act(act Action) (injected Injected) {
 		injected.End, injected.Stalled = w.Now(), w.Stalled()-stalled
 	}()
 	injected.Err = act(w.ended, w.cluster, w)
+	w.writer.disturb(time.Now())
 	return injected
-}
-
-// timeout returns the timeout of a status request. It is longer for systems with a slow failover, whose status comes
-// from a client program that has to connect first.
-func timeout(t cluster.Traits) time.Duration {
-	return max(observeTimeout, min(t.Failover/10, time.Second))
 }
 
 // queryStatuses requests the status of all current nodes concurrently, and returns the responses in node order.
 func (w *realtime) queryStatuses(ctx context.Context) []checker.Observation {
-	ctx, cancel := context.WithTimeout(ctx, timeout(cluster.TraitsOf(w.cluster)))
+	traits := cluster.TraitsOf(w.cluster)
+	timeout := w.status.get(traits)
+	begun := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	nodes := w.cluster.Nodes()
 	round := make([]checker.Observation, len(nodes))
@@ -121,6 +118,9 @@ func (w *realtime) queryStatuses(ctx context.Context) []checker.Observation {
 			before := w.Now()
 			round[i] = w.observe(ctx, node)
 			round[i].Asked, round[i].Time, round[i].Wiped = before, w.Now(), node.Wiped
+			if traits.Leader {
+				w.status.record(node.ID, begun, timeout, round[i].Error != "" && time.Since(begun) >= timeout)
+			}
 		})
 	}
 	asked.Wait()

@@ -303,6 +303,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *
 	}
 	starting, stop := r.watchStart(ctx, world, l)
 	defer stop()
+	defer r.watchClient(world, l)()
 	if r.crash.coverage != nil && r.earlier == nil { // the runs of a Session share one first start
 		l.firstStart = func() bool { return r.crashFirstStarts(starting, world, l) }
 	}

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -49,6 +50,12 @@ func (w *realtime) Submit(op workload.Op, done func(Completion)) {
 	invoked := time.Now()
 	w.Clients.Submit(op, func(c Completion) {
 		w.service.add(op, invoked, c.Type)
+		if needsQuorum(op) {
+			w.writer.add(op.Node, invoked, c.Event)
+			if c.Type == history.OK {
+				w.status.accepted(cmp.Or(c.Node, op.Node), invoked)
+			}
+		}
 		done(c)
 	})
 }

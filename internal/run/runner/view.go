@@ -34,6 +34,7 @@ type laneView struct {
 	// if the leader is a node that the simulation added. It is nil for a fault that must target the leader or a
 	// follower.
 	standIn *rand.Rand
+	writer  *soleWriter // takes precedence over standIn for choosing targets; may be nil
 }
 
 var _ nemesis.Claims = (*laneView)(nil)
@@ -44,6 +45,7 @@ func newLaneView(world nemesis.View, c cluster.Cluster, lane string, claims *cla
 	v := &laneView{View: world, cluster: c, lane: lane, claims: claims}
 	if real, ok := world.(*realtime); ok {
 		v.View, v.workloadControl = &shardView{realtime: real, turn: p.Choices()}, real.control
+		v.writer = &real.writer
 	}
 	v.Observer, _ = v.View.(nemesis.Observer)
 	if !cluster.TraitsOf(c).Leader {
@@ -91,6 +93,9 @@ func (c *laneView) Leaders(ctx context.Context) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.chosen {
+		if c.View == nil && c.writer != nil {
+			leaders = c.writer.leaders(time.Now(), len(nodes))
+		}
 		c.leaders = leaders
 	}
 	if len(leaders) == 0 && (c.View == nil || len(all) > 0) && c.standIn != nil {

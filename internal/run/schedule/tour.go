@@ -22,7 +22,7 @@ func StandIns(p nemesis.Planned) *rand.Rand {
 }
 
 // A tour takes leader faults to every node of a system that does not report its leader. Nothing less shows that the
-// system survives them at its leader. The zero tour has nowhere to go.
+// system survives them at its leader, unless the writes reveal that node. The zero tour has nowhere to go.
 type tour struct {
 	nodes     []string
 	unvisited map[string][]string // by fault
@@ -92,6 +92,9 @@ func (t *tour) unfinished(fault string) bool { return len(t.unvisited[fault]) > 
 func (t *tour) visit(e nemesis.Event) {
 	if t.unfinished(e.Fault) && e.Result == nemesis.ResultInstalled {
 		t.unvisited[e.Fault] = nemesis.Without(t.unvisited[e.Fault], e.Targets...)
+		if len(e.Leaders) == 1 && slices.Contains(e.Targets, e.Leaders[0]) { // it alone had accepted writes
+			t.unvisited[e.Fault] = nil
+		}
 	}
 }
 

@@ -25,7 +25,10 @@ func (r *Report) hintAtRefusals(options Options) {
 		}
 		hint := fmt.Sprintf("Check that %s reports fail only if an operation can never take effect. After a timeout, for "+
 			"example, its outcome is unknown.", cmp.Or(options.Client, "the client"))
-		if text := reason.Anomaly.Message; text != "" {
+		if text := reason.Anomaly.Message; strings.HasPrefix(text, history.ErrorMismatch) {
+			hint = "The cas reported a mismatch, but took effect. That happens if it runs twice: check whether the client, " +
+				"or a node that forwards it, sends it again after a lost response."
+		} else if text != "" {
 			hint = fmt.Sprintf("The write had failed with the error %q. %s", format.Shorten(text, 200), hint)
 		}
 		r.Reasons[i].Hint = hint

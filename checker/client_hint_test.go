@@ -22,6 +22,10 @@ func TestSetupHint(t *testing.T) {
 	refused[0].Outcome, refused[0].Error = history.Fail, "timed out"
 	confirmed := append(stale(2000)[:2],
 		checkertest.Operation(90, 2020, 2021, history.CAS, history.Pair{-5, -7}, nil, history.OK))
+	repeated := stale(20_000)
+	repeated[1] = checkertest.Operation(90, 20_010, 20_011, history.CAS, history.Pair{-5, -6}, nil, history.Fail)
+	repeated[1].Error = history.ErrorMismatch
+	repeated[2].Out = history.Int(-6)
 	for name, c := range map[string]struct {
 		ops     []history.Op
 		options Options
@@ -34,6 +38,7 @@ func TestSetupHint(t *testing.T) {
 		"value never written":   {unwritten(2000), Options{Client: "it"}, "Check that it uses the requested key"},
 		"failed write was read": {failed, Options{Client: "it"}, "Check that it reports fail only"},
 		"failed after a fault":  {refused, Options{Client: "it"}, `error "timed out". Check that it reports fail only`},
+		"cas ran twice":         {repeated, Options{Client: "it"}, "runs twice"},
 		"missing key":           {[]history.Op{read(90, 2000, 2001, 0)}, Options{Client: "it"}, "null for a missing key"},
 		"cas does not compare":  {confirmed, Options{Client: "it"}, "compares the value in a cas"},
 		"coup's own client":     {unwritten(2000), Options{}, "^$"},

@@ -21,8 +21,9 @@ func NextStep(r checker.Report) []ScopeLine {
 
 // strongestStep prefers the steps that let every fault find more to those that add faults.
 func strongestStep(s *checker.Scope) string {
+	registers := s.Keys > 0 || s.Consistency != nil
 	switch {
-	case s.Keys > 0 && slices.Contains(s.Operations, history.Write) && !slices.Contains(s.Operations, history.CAS):
+	case registers && slices.Contains(s.Operations, history.Write) && !slices.Contains(s.Operations, history.CAS):
 		return "Add `cas` to the client, to expose repeated writes."
 	case len(s.UnknownRoles) > 0:
 		return "Add `role` to the client, so that faults hit the leader."

@@ -91,6 +91,7 @@ func newAdaptive(spec Spec, run Run) *adaptive {
 // Begin implements Schedule.
 func (a *adaptive) Begin(b Baseline) {
 	a.pacer.Begin(b)
+	a.stressForwarding()
 	a.lastID, a.episodeBegan = b.LastID, b.Now
 	a.reachesShare = a.spec.Background || float64(a.ok) > minSuccessShare*float64(a.all)
 }

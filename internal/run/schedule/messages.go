@@ -28,7 +28,7 @@ var messageStrategies = []strategy.Strategy{
 	},
 	{
 		Name: "lost response", Share: 9, Length: time.Second,
-		First: []move{{Fault: "lose-response", Weight: 2}, {Fault: "reset-connection"}},
+		First: []move{{Fault: loseResponse, Weight: 2}, {Fault: "reset-connection"}},
 		Episode: func(d dice, first move) []move {
 			// Injection ends with the first loss. The other traps need a moment, and so do the retries.
 			first.Hold.AtLeast = 300*time.Millisecond + d.UpTo(400*time.Millisecond)

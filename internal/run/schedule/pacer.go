@@ -13,6 +13,8 @@ import (
 // A pacer times faults by how the cluster responds: it holds each one until clients have made progress, and knows when
 // the cluster has recovered. The adaptive schedule and its replay embed it, and differ in how they choose the faults.
 type pacer struct {
+	writers writers
+
 	spec   Spec
 	run    Run
 	faults map[string]nemesis.Fault
@@ -163,6 +165,7 @@ func (p *pacer) completed(op *history.Op, now time.Duration) {
 	}
 	writes := p.progress.writes
 	p.progress.completed(op)
+	p.writers.add(op)
 	p.load.endFocusAt(now)
 	active := p.lane.Active
 	if active == nil || active.Healing || op.Invoke < active.Install.End {

@@ -92,10 +92,10 @@ func (c *laneView) Leaders(ctx context.Context) []string {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if !c.chosen && c.View == nil && c.writer != nil {
+		leaders = c.writer.leaders(time.Now(), len(nodes))
+	}
 	if !c.chosen {
-		if c.View == nil && c.writer != nil {
-			leaders = c.writer.leaders(time.Now(), len(nodes))
-		}
 		c.leaders = leaders
 	}
 	if len(leaders) == 0 && (c.View == nil || len(all) > 0) && c.standIn != nil {

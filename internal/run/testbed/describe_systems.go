@@ -79,7 +79,7 @@ func runsInEmptyImage(ctx context.Context, s *file.System) bool {
 	canceled, cancel := context.WithCancel(ctx)
 	cancel() // so that nothing is built
 	program, err := s.Program(canceled, "")
-	return err == nil && docker.Runs(program) == nil
+	return err == nil && s.Server == "" && docker.Runs(program) == nil // the image would lack the wrapper
 }
 
 // Prerequisites returns a [*file.MissingError] if a system needs something that is not installed, to run in the named

@@ -52,6 +52,7 @@ var glossary = []struct{ name, meaning string }{
 	{"suspect", "The fault that probably caused a failure. `coup bisect` tests that guess."},
 	{"sweep", "Many short runs, one per seed."},
 	{"system file", "A TOML file that tells coup how to start the software under test."},
+	{"test more", "The one step that would strengthen a pass most."},
 	{"uncertain", "Several suspects are about as likely, or no fault is near the failure."},
 	{"window", "The period in which a fault is active. In a soak, a period whose history is checked separately."},
 	{"worker", "One of the clusters that a run tests at the same time, and its successors."},

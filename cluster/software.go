@@ -62,6 +62,10 @@ type Traits struct {
 	ExpectedErrors []string
 	// Formation is true if the first start of the cluster is up to the [Forming] software.
 	Formation bool
+	// Witnesses names the nodes that vote but serve no clients. They get only status requests.
+	Witnesses []string
+	// QuorumLossExit is a part of the message with which a node exits on purpose when it cannot reach a quorum.
+	QuorumLossExit string
 }
 
 // An Attachment identifies existing nodes, which coup tests in place and leaves as it found them. They are endpoints,

@@ -25,7 +25,8 @@ func (d DiskFault) On(f Fault) Fault {
 	if d.Ends != "" {
 		f.Proof = "the node has exited, and its log ends with the injected error; after healing, it runs as a new process " +
 			"on a healthy disk. raftnode must exit on its own. If the fault is injected from outside the program, the disk " +
-			"counts the failed operations, and a program that is still running is killed within 3 s"
+			"counts the failed operations, and a program that is still running is killed within 3 s. If it does not " +
+			"respond, its disk is repaired first, and it must respond again"
 		f.Evidence = nil // the class default, OfDeath, applies
 	}
 	if f.Do == nil {
@@ -69,7 +70,12 @@ func (d DiskFault) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 		grace := graceTimes[s.Rand.IntN(len(graceTimes))]
 		outcome.Failpoints, err = b.begin(ctx, faults)
 		if err == nil && d.Ends != "" && machine {
-			outcome.Failpoints, err = b.fail(ctx, grace)
+			outcome.Failpoints, err = b.fail(ctx, s.View, grace)
+			if err == nil { // the probe may have used up the time
+				var cancel context.CancelFunc
+				ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), StartTime)
+				defer cancel()
+			}
 			if clock, has := s.View.(RunClock); has && err == nil && !b.intact.IsZero() {
 				outcome.IntactUntil = clock.Elapsed() - time.Since(b.intact)
 			}
@@ -146,7 +152,8 @@ var errUnrelatedExit = errors.New("no call to its disk failed")
 
 // fail waits until the disk has failed a call, and then until the node exits. A node that does not exit at once
 // loses power, so that data it wrongly considers durable is really lost.
-func (b *BrokenDisk) fail(ctx context.Context, grace time.Duration) (map[string]cluster.Failpoints, error) {
+func (b *BrokenDisk) fail(ctx context.Context, view View,
+	grace time.Duration) (map[string]cluster.Failpoints, error) {
 	failed := func(c cluster.DiskCounts) uint64 {
 		return c.SyncsFailed + c.WritesFailed + c.BytesRefused + c.ReadsFailed
 	}
@@ -175,14 +182,43 @@ func (b *BrokenDisk) fail(ctx context.Context, grace time.Duration) (map[string]
 	if err != nil {
 		return output, err
 	}
+	failedAt := time.Now()
 	if _, err := b.statesWithin(ctx, graceTimes[0], []string{b.Node}, is("dead")); err == nil {
 		return output, nil
 	}
 	if grace > graceTimes[0] {
 		_, _ = b.statesWithin(ctx, grace-graceTimes[0], []string{b.Node}, is("dead"))
 	}
+	ctx = context.WithoutCancel(ctx)
+	if prober, can := view.(ResponseProber); can {
+		prober.ProbeResponse(b.Node, failedAt, func() error { return b.lift(ctx) })
+	}
+	ctx, cancel := context.WithTimeout(ctx, StartTime)
+	defer cancel()
 	// If it has exited by now, the page cache still holds what it has acknowledged since the error.
 	return output, ensureDead(ctx, b.Breaker, b.Node)
+}
+
+// A ResponseProber is a View that can tell whether a node hangs, which a kill would hide.
+type ResponseProber interface {
+	// ProbeResponse returns once a node has responded to a change since a given time. If that takes long, it calls lift
+	// to remove the cause. If that succeeds and the node still does not respond, the run records an outage.
+	ProbeResponse(node string, since time.Time, lift func() error)
+}
+
+// lift repairs the disk of a node that is still running.
+func (b *BrokenDisk) lift(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, ProofTime)
+	defer cancel()
+	state, err := b.Process(ctx, b.Node)
+	if err != nil {
+		return err
+	}
+	if state.State != "running" {
+		return fmt.Errorf("%s is %s", b.Node, state.State)
+	}
+	_, err = b.Breaker.BreakDisk(ctx, b.Node, cluster.DiskFaults{})
+	return err
 }
 
 // Heal implements Installed. It verifies that the node is running, its disk has no faults, and no fsync is blocked. A

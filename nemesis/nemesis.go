@@ -178,7 +178,7 @@ type Event struct {
 	Brief bool `json:"brief,omitempty"`
 	// Load is how clients worked during a Brief fault; see strategy.Load. It is empty in older records.
 	Load string `json:"load,omitempty"`
-	// Prefer is the role at which the schedule aimed a fault that may hit any node; see Scene.Prefer.
+	// Prefer is the role or the nodes at which the schedule aimed the fault; see Fault.AimedAt.
 	Prefer string `json:"prefer,omitempty"`
 	// Like is the ID of the fault whose random choices this one repeated; 0 if it made its own.
 	Like int `json:"like,omitempty"`

@@ -275,3 +275,11 @@ func atRandom(nodes []string, _ string, rng Rand) (targets []string, links []clu
 	slices.Sort(targets)
 	return targets, links
 }
+
+// MinorityPartitions names the built-in faults that may cut off a given number of followers.
+func MinorityPartitions(followers int) []string {
+	if followers == 1 {
+		return []string{"split", "isolate-follower"}
+	}
+	return []string{"split"}
+}

@@ -56,9 +56,17 @@ func Again(faults []Planned, firstID, round int) []Planned {
 // Choices returns the number that determines the entry's random choices, together with its Seed.
 func (p Planned) Choices() int { return cmp.Or(p.Like, p.ID) }
 
-// AimedAt returns the fault with a preference for RoleLeader or RoleFollower; see [Scene.Prefer]. Any other role leaves
-// the fault as it is.
+// AimedAt returns the fault with a preference for RoleLeader or RoleFollower; see [Scene.Prefer]. One of the
+// [MinorityPartitions] also takes the nodes to cut off, such as n1+n4. Anything else leaves the fault unchanged.
 func (f Fault) AimedAt(role string) Fault {
+	if side := parseNodeList(role); side != nil && slices.Contains(MinorityPartitions(len(side)), f.Name) {
+		f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
+			if f.Role.Is == RoleFollower && slices.Contains(side, s.Leader) {
+				side = aFollower(s)
+			}
+			return CutLinks(ctx, s.Cluster, side, Between(side, Without(IDs(s.Cluster), side...)))
+		}
+	}
 	if do := f.Do; role == RoleLeader || role == RoleFollower {
 		f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
 			s.Prefer = role

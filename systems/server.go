@@ -77,6 +77,8 @@ type Server struct {
 	SurvivesDiskStall bool
 	// ExpectedErrors holds parts of the internal errors that the system may return without a fault.
 	ExpectedErrors []string
+	Witnesses      []string // see [cluster.Traits]
+	QuorumLossExit string   // see [cluster.Traits]
 	// API is the name of the API that the client uses. It is the only value that --api accepts.
 	API string
 	// Grows is true if the type that embeds the Server implements cluster.Administered itself, so that nodes can join.
@@ -141,7 +143,8 @@ func (s *Server) Name() string { return cmp.Or(s.SystemName, s.Called) }
 func (s *Server) Traits() cluster.Traits {
 	return cluster.Traits{Port: s.Port, Leader: s.Leads || s.Status != nil, Failover: s.Failover, PeerWait: s.PeerWait,
 		Start: s.Start, MaxClockOffset: s.MaxClockOffset, MaxValueSize: s.MaxValueSize,
-		SurvivesDiskStall: s.SurvivesDiskStall, ExpectedErrors: s.ExpectedErrors}
+		SurvivesDiskStall: s.SurvivesDiskStall, ExpectedErrors: s.ExpectedErrors,
+		Witnesses: s.Witnesses, QuorumLossExit: s.QuorumLossExit}
 }
 
 // Process implements cluster.Software.

@@ -255,7 +255,8 @@ func (a *availability) lacking(before, since *Work, whole time.Duration) {
 				"Server.MaxValueSize.", lack.Kind))
 		case lack.Unseen && lack.Asked >= minSample:
 			record.AddDoubt(&a.found, doubt.NeverServed, fmt.Sprintf(
-				"%s never completed a %s, although other nodes did: %d were sent to it.", lack.Node, lack.Kind, lack.Asked))
+				"%s never completed a %s, although other nodes did: %d were sent to it.%s", lack.Node, lack.Kind, lack.Asked,
+				a.witnessHint(lack.Node)))
 		case lack.Unseen || lack.effective() > 0:
 		case lack.Asked-lack.Worked < minSample || !a.exceeds(lack.Span, a.options.maxWait()):
 			// A run that did not wait for a single type ended early, or is older than the rule that requires it.

@@ -21,6 +21,8 @@ const (
 	GoalSettled      = "settled"       // all nodes have caught up after the last fault
 	GoalRecovered    = "recovered"     // nothing [Lacks] any more
 	GoalRepeated     = "repeated"      // the refused requests succeed
+	GoalReliable     = "reliable"      // requests at a low rate succeed about as often as before the first fault
+	GoalResponsive   = "responsive"    // a node responds again after its disk error is lifted
 	GoalFinalReads   = "final-reads"   // every key is read
 	GoalEarlierReads = "earlier-reads" // the keys of a soak's earlier windows are read
 )
@@ -35,6 +37,10 @@ var goals = map[string]struct {
 	GoalResponses: {record.AnomalyNoCluster, "Not all nodes served at their addresses within %v of the start: %s."},
 	GoalWarmUp:    {record.AnomalyNoProgress, "Without a fault, only %[2]s."},
 	GoalSettled:   {record.AnomalyNotSettled, "The cluster did not settle within %v of healing: %s."},
+	GoalResponsive: {record.AnomalyNodeOutage,
+		"A node neither exited nor responded within %v after its disk error was lifted: %s."},
+	GoalReliable: {record.AnomalyUnreliable,
+		"Requests kept failing for %v without a fault, even at a low rate: %s."},
 	GoalFinalReads: {record.AnomalyOperationOutage,
 		"The final reads did not all succeed after %v without progress: %s."},
 	GoalEarlierReads: {record.AnomalyOperationOutage,

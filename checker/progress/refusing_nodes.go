@@ -57,7 +57,7 @@ func (a *availability) refusals(before, since *Work) {
 	}
 	for _, node := range a.options.Members {
 		for _, kind := range kinds(a.options) {
-			if changes(kind) && (reads[node] && !writes[node] || a.evidence.Reader(node)) ||
+			if Changes(kind) && (reads[node] && !writes[node] || a.evidence.Reader(node)) ||
 				onlyPrimaryServes(kind, before, since) || a.evidence.Replaceable(node) {
 				continue // a replica
 			}
@@ -76,7 +76,7 @@ func (a *availability) refusals(before, since *Work) {
 						"about %.0f of its %d would have succeeded.", node, kind, hist.Time(last), expected, asked)
 			default:
 				record.AddDoubt(&a.found, doubt.NeverServed, fmt.Sprintf("%s never served a %s: at the success rate of the other "+
-					"nodes, about %.0f of its %d would have succeeded.", node, kind, expected, asked))
+					"nodes, about %.0f of its %d would have succeeded.%s", node, kind, expected, asked, a.witnessHint(node)))
 			}
 		}
 	}
@@ -110,4 +110,13 @@ func (a *availability) missedSuccesses(seconds map[int]second, node string, last
 		return 0, 0
 	}
 	return own.Asked, float64(own.Asked) * float64(others.Worked) / float64(others.Asked)
+}
+
+// witnessHint returns the sentence that declares a node to be a witness, or "" if it has served any request.
+func (a *availability) witnessHint(node string) string {
+	served := func(op history.Op) bool { return op.Asked == node && op.Outcome == history.OK }
+	if slices.ContainsFunc(a.evidence.Ops, served) {
+		return ""
+	}
+	return fmt.Sprintf(" If it only votes, add this line to the system file: witnesses = [%q]", node)
 }

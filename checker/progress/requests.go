@@ -175,6 +175,9 @@ func (a *availability) failingKinds(ledger *requests.Ledger) {
 			undecided = append(undecided, s)
 		}
 	}
+	if len(a.found.Broken) == 0 {
+		outages = append(outages, a.keysLostWithNode()...)
+	}
 	switch {
 	case len(outages) > 0:
 		a.reportStreaks(outages)
@@ -204,7 +207,12 @@ func (a *availability) reportStreaks(outages []*requests.Streak) {
 }
 
 // failedFor returns how long a kind was tried in vain, without excuses, stalls and long pauses between two tries.
-func (a *availability) failedFor(s *requests.Streak) (sum time.Duration) {
+func (a *availability) failedFor(s *requests.Streak) time.Duration {
+	return a.failedDespite(s, duty.Serve, duty.RespondInTime)
+}
+
+// failedDespite is like failedFor, but allows only for the excuses from the given duties.
+func (a *availability) failedDespite(s *requests.Streak, duties ...duty.Duty) (sum time.Duration) {
 	tries := slices.Sorted(slices.Values(s.Tries))
 	from := tries[0]
 	for i, at := range tries {
@@ -212,7 +220,7 @@ func (a *availability) failedFor(s *requests.Streak) (sum time.Duration) {
 		if i+1 < len(tries) && next-at <= a.options.MaxGap/2 {
 			continue
 		}
-		for _, owed := range a.excuses.Owed(record.Span{From: from, To: at}, duty.Serve, duty.RespondInTime) {
+		for _, owed := range a.excuses.Owed(record.Span{From: from, To: at}, duties...) {
 			sum += owed.Length() - a.evidence.Stalled(owed)
 		}
 		from = next

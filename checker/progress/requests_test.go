@@ -204,3 +204,20 @@ func TestARepeatedValueMustBeAccepted(t *testing.T) {
 		require.Len(t, a.found.Unknown, unknown)
 	}
 }
+
+func TestEachKeyMustSurviveTheLossOfOneNode(t *testing.T) {
+	kill := record.Fault{Name: "kill", Attempt: record.Installed, Begun: at(5000), From: at(5000), To: at(50_000),
+		Cleared: at(50_000), Down: []string{"n2"}, Halted: []string{"n2"}}
+	for until, want := range map[int]int{25_000: 0, 50_000: 1} {
+		e := steadyWrites(func(op *history.Op) string {
+			if op.Key == "k1" && op.Invoke > kill.From && op.Invoke < at(until) {
+				return "no owner"
+			}
+			return ""
+		}, kill)
+		e.Plan = []record.Plan{{Fault: "kill", KeepsQuorum: true}}
+		a := newAvailability(e, Options{Members: []string{"n0", "n1", "n2"}})
+		a.failingKinds(a.countRefusals())
+		require.Len(t, a.found.Broken, want)
+	}
+}

@@ -88,7 +88,7 @@ func (w *Work) servedBeside(kind history.F, node string, t *duty.Timeline) (prov
 // wasPrimary reports whether a node was the only one to serve changes, or else reads, for a while.
 func (w *Work) wasPrimary(node string, ofChanges bool) bool {
 	for kind, s := range w.served {
-		if changes(kind) == ofChanges && s.beside.sole[node] {
+		if Changes(kind) == ofChanges && s.beside.sole[node] {
 			return true
 		}
 	}

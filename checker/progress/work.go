@@ -233,14 +233,14 @@ func (s *served) add(node string, success, refusal bool) {
 // shared reports whether several nodes served concurrently. If only the leader serves, the serving node rarely changes.
 func (s *served) shared() bool { return s != nil && s.turns > max(minSample, s.worked/20) }
 
-// changes reports whether operations of a type change an object.
-func changes(kind history.F) bool { return kind != hist.ReadOnly && kind.Changes() }
+// Changes reports whether operations of a type change an object.
+func Changes(kind history.F) bool { return kind != hist.ReadOnly && kind.Changes() }
 
 // servers counts the nodes that received changes, or else reads, and those of them that served one.
 func (w *Work) servers(ofChanges bool) (asked, serving int) {
 	serves := make(map[string]bool)
 	for j, of := range w.tried {
-		if j.node != "" && changes(j.kind) == ofChanges {
+		if j.node != "" && Changes(j.kind) == ofChanges {
 			serves[j.node] = serves[j.node] || of.Worked > 0 || j.kind == history.Acquire && w.held[j.node]
 		}
 	}
@@ -258,12 +258,12 @@ func (w *Work) servers(ofChanges bool) (asked, serving int) {
 // three never served concurrently, and no second node served after the last fault.
 func onlyPrimaryServes(kind history.F, before, since *Work) bool {
 	for other, s := range before.served {
-		if changes(other) == changes(kind) && max(s.threes, before.locks.threes) > minSample {
+		if Changes(other) == Changes(kind) && max(s.threes, before.locks.threes) > minSample {
 			return false
 		}
 	}
-	asked, first := before.servers(changes(kind))
-	_, last := since.servers(changes(kind))
+	asked, first := before.servers(Changes(kind))
+	_, last := since.servers(Changes(kind))
 	return asked > 1 && first == 1 && last <= 1
 }
 
@@ -349,7 +349,7 @@ func lacksOf(before, since *Work, nodes []string, options Options, t *duty.Timel
 	demotions []record.Excuse) {
 	// The stricter rules for locks would prolong simulated runs, whose seeds must keep their traces.
 	readable := options.Simulated ||
-		slices.ContainsFunc(kinds(options), func(f history.F) bool { return !changes(f) })
+		slices.ContainsFunc(kinds(options), func(f history.F) bool { return !Changes(f) })
 	for _, kind := range kinds(options) {
 		of := since.of(kind, "")
 		if owed := options.withDefaults().MinOps - of.effective(); owed > 0 {
@@ -363,7 +363,7 @@ func lacksOf(before, since *Work, nodes []string, options Options, t *duty.Timel
 		for _, node := range nodes {
 			of, first := since.of(kind, node), before.of(kind, node)
 			if of.effective() > 0 || options.Simulated && of.Worked > 0 && of.Worked == of.Asked ||
-				t.Replaceable(node) || t.Reader(node) && changes(kind) {
+				t.Replaceable(node) || t.Reader(node) && Changes(kind) {
 				continue
 			}
 			beside, excuses := before.mustServe(kind, node, t, options)
@@ -376,7 +376,7 @@ func lacksOf(before, since *Work, nodes []string, options Options, t *duty.Timel
 					continue
 				}
 			case shared && !replica:
-			case len(excuses) == 0 || before.wasPrimary(node, changes(kind)):
+			case len(excuses) == 0 || before.wasPrimary(node, Changes(kind)):
 				demotions = append(demotions, excuses...)
 				continue
 			default:

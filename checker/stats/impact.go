@@ -23,9 +23,17 @@ type Impact struct {
 	P99      time.Duration `json:"p99_ns,omitempty"` // latency of the successful operations invoked during the fault
 }
 
-// Impacts returns the impact of each fault that was verified to be active, in order of start time.
+// LeaderExit is the Fault of the impact of a leader's planned exit.
+const LeaderExit = "leader-exit"
+
+// Impacts returns the impact of each planned exit and each fault that was verified to be active, by start time.
 func Impacts(evidence record.Evidence) []Impact {
-	if !slices.ContainsFunc(evidence.Faults, func(f record.Fault) bool { return f.Attempt == record.Installed }) {
+	load := record.LoadPhase(evidence)
+	exits := slices.DeleteFunc(slices.Clone(evidence.Incidents), func(i record.Incident) bool {
+		return i.Exit == nil || !i.Exit.Planned || i.At < load.From || i.At >= load.To
+	})
+	installed := func(f record.Fault) bool { return f.Attempt == record.Installed }
+	if len(exits) == 0 && !slices.ContainsFunc(evidence.Faults, installed) {
 		return nil
 	}
 	kinds := []succeeded{successes(evidence.Ops, true), successes(evidence.Ops, false)}
@@ -44,6 +52,14 @@ func Impacts(evidence record.Evidence) []Impact {
 		impact.P99 = p99Latency(kinds, f.From, f.To)
 		all = append(all, impact)
 	}
+	for _, exit := range exits {
+		impact := Impact{Fault: LeaderExit, Targets: []string{exit.Node}, At: exit.At}
+		if wait := longestWait(kinds, exit.At, exit.At); exit.At+wait <= load.To {
+			impact.Recovery = wait
+		}
+		all = append(all, impact)
+	}
+	slices.SortStableFunc(all, func(a, b Impact) int { return cmp.Compare(a.At, b.At) })
 	return all
 }
 

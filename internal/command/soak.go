@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/checker/stats"
 	"coup/internal/campaign/soak"
 	"coup/internal/command/cli"
 	"coup/internal/format"
@@ -218,6 +219,12 @@ func printSoak(t *terminal.Terminal, r soak.Report, repeat string) {
 	t.Report(r.Whole)
 	t.Printf("  %s in %v; planned leader exits: %d\n", format.Of(r.Judged, "window"), r.Took.Round(time.Second),
 		r.SelfExits)
+	for _, took := range r.Recovery {
+		if took.Fault == stats.LeaderExit && took.Median > 0 {
+			t.Printf("  failover after an exit: median %s, longest %s\n", format.Latency(took.Median),
+				format.Latency(took.Longest))
+		}
+	}
 	if r.Resumed > 0 {
 		t.Wrapf("The soak was resumed %s. Interrupted windows are not counted.",
 			format.Of(r.Resumed, "time"))

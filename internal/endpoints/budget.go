@@ -69,7 +69,7 @@ func (b *budget) resize(size int) {
 	b.size = size
 }
 
-// dropAbandoned stops waiting for the server to close connections. Call it when another server has taken over.
+// dropAbandoned stops waiting for the server to close connections. Call it when they no longer lead to it.
 func (b *budget) dropAbandoned() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

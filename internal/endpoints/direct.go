@@ -55,6 +55,7 @@ type link struct {
 	session  session // nil if there is none
 	address  string  // of session
 	opened   time.Time
+	lost     bool // the latest status request got no response on an open session
 	verified bool // session has seen the namespace
 }
 
@@ -95,13 +96,22 @@ func (l *link) close() {
 func (l *link) status(ctx context.Context) (status, error) {
 	connecting, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
+	lost := l.lost
+	l.lost = false
+	begun := time.Now()
 	s, err := l.open(connecting)
 	if err != nil {
 		return status{}, err
 	}
 	asking, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
+	asked := time.Now()
 	st, err := s.status(asking)
+	l.lost = err != nil && time.Since(asked) > statusTimeout/2
+	// If a new session works at once, the server was not slow: something on the way has dropped the connections.
+	if lost && err == nil && time.Since(begun) < statusTimeout/2 {
+		l.target.budget.dropAbandoned()
+	}
 	if err == nil && l.rechecks {
 		l.verified, err = s.exists(asking)
 	}

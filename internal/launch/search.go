@@ -60,7 +60,8 @@ func (r *Run) Search(stopCtx, killCtx context.Context, e testbed.Environment, s 
 	s.Controlled = r.Controlled
 	atOnce := r.Workers
 	if s.Grows {
-		atOnce, s.Lighter = search.MaxWorkers, s.Lighter && r.System.Traits().Nodes == 0
+		atOnce, s.Lighter = search.MaxWorkers, s.Lighter && r.System.Traits().Nodes == 0 &&
+			len(r.System.Traits().Witnesses) == 0
 	}
 	if atOnce > 1 {
 		s.Observe, s.Run = observer.Clusters(r.Workers), r.processes(search.ThisMachine().CPUsOfWorker(atOnce)).Run

@@ -49,6 +49,7 @@ var _ systems.Connection = (*Connection)(nil)
 type nodeState struct {
 	hasSchema bool         // it has shown the schema, so it must never lose it
 	refusal   error        // of the latest login
+	limited   time.Time    // since when a limit of the user has refused every login; zero if it has not
 	admitted  time.Time    // when the latest login of a client began
 	observer  chan session // holds the session for status requests, or nil, while none is in flight
 }

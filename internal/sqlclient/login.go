@@ -3,10 +3,12 @@ package sqlclient
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
 	"coup/cluster"
+	"coup/internal/wire"
 )
 
 // A login can cost a server as much as many transactions: PostgreSQL forks even to refuse one. Clients that logged in
@@ -39,6 +41,9 @@ func (c *client) logIn(ctx context.Context, node cluster.Node) (session, error) 
 	select {
 	case <-l.done:
 		delete(c.logins, node.ID)
+		if l.err != nil && c.failure == nil {
+			c.failure = c.lockout(node.ID)
+		}
 		return l.session, l.err
 	case <-ctx.Done():
 		return nil, errLoggingIn
@@ -100,5 +105,26 @@ func (c *Connection) admit(id string) error {
 func (c *Connection) noteLogin(id string, refusal error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.node(id).refusal = refusal
+	node := c.node(id)
+	node.refusal = refusal
+	if refusal == nil || !wire.IsOwnLimit(refusal.Error()) {
+		node.limited = time.Time{}
+	} else if node.limited.IsZero() {
+		node.limited = time.Now()
+	}
+}
+
+// limitGrace is how long a limit of coup's user may refuse every login. Abandoned sessions may fill it for a while.
+const limitGrace = 10 * time.Second
+
+// lockout returns an error if such a limit keeps clients from a node. That is no outage of the system.
+func (c *Connection) lockout(id string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	node := c.node(id)
+	if node.limited.IsZero() || node.admitted.Sub(node.limited) < limitGrace {
+		return nil
+	}
+	return fmt.Errorf("%s refuses coup's login: %w. Raise that limit, or lower --concurrency", id,
+		node.refusal)
 }

@@ -66,8 +66,26 @@ var PostgreSQL = Table{
 // dataFile matches the messages about a file of a table, an index or the status of transactions.
 var dataFile = regexp.MustCompile(`\b(base|global|pg_tblspc)/\d|status of transaction`)
 
+// PgBouncer reports all of its own errors as protocol violations.
+var (
+	poolerLogin = regexp.MustCompile(`(?i)authentication failed|no such user|login rejected`)
+	poolerFull  = regexp.MustCompile(`no more connections allowed|client connections exceeded`)
+)
+
+var ownLimit = regexp.MustCompile(`too many connections for (role|database)|max_connections_per_hour|max_user_connections`)
+
+// IsOwnLimit reports whether PostgreSQL or MySQL has refused a login for a limit of the user or its database, which
+// leaves the server open to others.
+func IsOwnLimit(text string) bool { return ownLimit.MatchString(text) }
+
 // PostgreSQLClass returns the class of an error.
 func PostgreSQLClass(code, message string) Class {
+	switch {
+	case code == "08P01" && poolerLogin.MatchString(message):
+		return Login
+	case code == "08P01" && poolerFull.MatchString(message):
+		return Full
+	}
 	if code == "58P01" { // a file does not exist, which may also belong to an extension
 		if dataFile.MatchString(message) {
 			return Corrupt

@@ -78,7 +78,9 @@ type description struct {
 
 	SurvivesDiskStall bool `toml:"survives_disk_stall"` // see cluster.Traits
 
-	ExpectedErrors []string `toml:"expected_errors"` // see cluster.Traits
+	ExpectedErrors []string `toml:"expected_errors"`  // see cluster.Traits
+	Witnesses      []string `toml:"witnesses"`        // see cluster.Traits
+	QuorumLossExit string   `toml:"quorum_loss_exit"` // see cluster.Traits
 
 	FileSystem string `toml:"file_system"` // see cluster.Traits
 

@@ -24,6 +24,9 @@ func (s *System) validateLimits() (err error) {
 			return fmt.Errorf("expected_errors: %q would match every error: give a part of the error's text", text)
 		}
 	}
+	if text := s.QuorumLossExit; text != "" && strings.TrimSpace(text) == "" {
+		return fmt.Errorf("quorum_loss_exit: %q would match every exit: give a part of the node's last message", text)
+	}
 	s.clockOffset, err = duration("max_clock_offset", s.MaxClockOffset, time.Hour)
 	return err
 }

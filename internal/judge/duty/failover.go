@@ -2,6 +2,7 @@ package duty
 
 import (
 	"slices"
+	"time"
 
 	"coup/checker/record"
 	"coup/history"
@@ -58,4 +59,20 @@ func heldFault(t *Timeline, f record.Fault) record.Span {
 		}
 	}
 	return held
+}
+
+// Survivors returns the other members if a fault has halted or isolated exactly one, and nil otherwise. They must serve
+// every key from [FailedOverAt] on. The loss of two may leave a shard without its quorum.
+func Survivors(members []string, f record.Fault) []string {
+	serving := Serving(members, []record.Fault{f})
+	isolated := f.Severs && len(f.Cut) >= 2*len(serving)
+	if len(serving) != len(members)-1 || len(f.Halted) == 0 && !isolated {
+		return nil
+	}
+	return serving
+}
+
+// FailedOverAt returns when the cluster must have adapted to the loss of a node, given its declared failover time.
+func FailedOverAt(f record.Fault, failover time.Duration) time.Duration {
+	return later(f.From, ResumeTime+NoticeTime+failover)
 }

@@ -17,6 +17,7 @@ const (
 	DiskErrorExit  = "disk-error-exit"
 	AnnouncedExit  = "announced-exit"
 	DeclaredExit   = "declared-exit"
+	QuorumLossExit = "quorum-loss-exit"
 	OutsideStop    = "outside-stop"
 	ProbeRestart   = "probe-restart"
 	UncleanStop    = "unclean-stop"
@@ -37,6 +38,8 @@ type Symptom struct {
 	Announced bool // its log ends with the message that Exit.Permit names
 	Requested bool // the status is that of a server that was asked to stop
 	Killed    bool // something other than coup killed it
+	// BlamesQuorum means that its log ends with the message that the system declares for the loss of the quorum.
+	BlamesQuorum bool
 	// BlamesClock means that it gave its clock as the reason, and GuardsClock that it may have stopped on purpose.
 	BlamesClock, GuardsClock bool
 	Answered                 bool // the process had responded to a request
@@ -104,6 +107,12 @@ func processRules() []Rule {
 			return !s.Crashed && s.Exit.Permit == "" && (f.Effect.Process == faultspec.ProcessMayExit ||
 				f.Effect.Process == faultspec.ProcessKilled && (s.Killed || s.Requested))
 		},
+	}, {
+		ID: QuorumLossExit, Duties: exit, Until: "10 s after the fault is healed.",
+		When: "A fault may cut the node off from a quorum. It exits with the message in `quorum_loss_exit`, and " +
+			"does not crash.",
+		Grants: eachExit((*Timeline).MayLackQuorum),
+		Covers: func(s Symptom, _ record.Fault) bool { return s.BlamesQuorum && !s.Crashed && !s.Killed },
 	}, {
 		ID: OutsideStop, Duties: exit, Until: once,
 		When:   "Somebody else stops the node through its environment, and it logs no crash.",

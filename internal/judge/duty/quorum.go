@@ -128,3 +128,9 @@ func lostQuorums(t *Timeline) (all []record.Excuse) {
 	}
 	return all
 }
+
+// MayLackQuorum reports whether the faults shortly before an incident may have cut its node off from a quorum.
+func (t *Timeline) MayLackQuorum(i record.Incident) bool {
+	recent := record.ActiveDuring(t.Faults, record.Span{From: i.At - reactionTime, To: i.At + 1})
+	return len(recent) > 0 && len(t.Limits.Members) > 1 && !slices.Contains(Serving(t.Limits.Members, recent), i.Node)
+}

@@ -7,6 +7,7 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/faultspec"
 	"coup/internal/format"
 	"coup/internal/judge/requests"
 )
@@ -19,6 +20,7 @@ const (
 
 const (
 	ruleExpected = "expected-error"
+	ruleDamage   = "detected-damage"
 	ruleAudit    = "audit-beside-maintenance"
 )
 
@@ -44,6 +46,10 @@ func requestRules() []Rule {
 		When:  "An SQL audit overlaps a schema change, which may drop an index that the audit has just listed.",
 		Until: "The audit ends. A later one must succeed.",
 	}, {
+		ID: ruleDamage, Duties: []Duty{AvoidInternalErrors}, // see InternalError
+		When:  "An error reports damaged data after a fault has modified files.",
+		Until: "The request ends. It counts as a refusal.",
+	}, {
 		ID: ruleExpected, Duties: []Duty{AvoidInternalErrors}, // see InternalError
 		When:  "A request gets an error that the system declares in `expected_errors`.",
 		Until: "The request ends. It counts as a refusal.",
@@ -59,6 +65,13 @@ func (t *Timeline) InternalError(op *history.Op, during record.Span, expected []
 		x := because(active[0], op.Asked, during.From, during.To)
 		x.Rule = ruleAudit
 		return x, true
+	}
+	for _, f := range record.ActiveDuring(t.Faults, record.Span{To: during.To}) {
+		if f.Effect.Files == faultspec.FilesModified && requests.OnlyReportsDamage(op.Error) {
+			x := because(f, op.Asked, f.Begun, t.end)
+			x.Rule = ruleDamage
+			return x, true
+		}
 	}
 	return record.Excuse{Rule: ruleExpected, Node: op.Asked, Span: record.Span{To: t.end}},
 		requests.IsExpected(op.Error, expected)

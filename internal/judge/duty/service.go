@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"sort"
 	"time"
 
 	"coup/checker/record"
@@ -77,7 +78,7 @@ func serviceRules() []Rule {
 	}, {
 		ID: "active-fault", Duties: []Duty{RespondInTime, Notify, Expire, Accept, AvoidInternalErrors},
 		When:   "A fault other than maintenance under load is injected.",
-		Until:  "It is healed.",
+		Until:  "It is healed. If it takes out only one node, [each key must fail over](requests.md#during-a-fault).",
 		Grants: perFault(whileActive(false)),
 	}, {
 		ID: "maintenance-under-load", Duties: []Duty{RespondInTime, Expire}, Grants: perFault(whileActive(true)),
@@ -112,8 +113,9 @@ func serviceRules() []Rule {
 		Until: "The cluster has [recovered](#recovery).",
 	}, {
 		ID: "catching-up", Duties: []Duty{Serve}, Grants: catchUps,
-		When:  "Such a fault is healed, and the node had not yet served when the run's first fault began.",
-		Until: "Twice the time that it needed to serve at first has passed, or " + format.Short(maxCatchUp) + ".",
+		When: "Such a fault is healed.",
+		Until: "The node serves, or its `ready` time has passed. If it had not yet served when the first fault began, it " +
+			"gets twice the time that it needed at first, up to " + format.Short(maxCatchUp) + ".",
 	}, {
 		ID: "skewed-lease", Duties: []Duty{Expire}, Grants: perFault(skewedLeases),
 		When:  "A fault skews a clock, by which a lease may be measured.",
@@ -257,12 +259,26 @@ func catchUps(t *Timeline) (all []record.Excuse) {
 	faults, first := t.attempted(), t.firstSuccesses()
 	for _, f := range faults {
 		for _, node := range t.affected(f) {
+			if f.Cleared != record.Never && t.Limits.Start > 0 {
+				all = append(all, because(f, node, f.Cleared, t.servedWithin(node, f.Cleared, t.Limits.Start)))
+			}
 			if f.Cleared != record.Never && first[node] > faults[0].Begun {
 				all = append(all, because(f, node, f.Cleared, f.Cleared+min(2*(first[node]-t.Timeline.Formed), maxCatchUp)))
 			}
 		}
 	}
 	return all
+}
+
+// servedWithin returns when a node first completed a request after a given time, or else the end of a limit.
+func (t *Timeline) servedWithin(node string, since, limit time.Duration) time.Duration {
+	first := sort.Search(len(t.Ops), func(i int) bool { return t.Ops[i].Invoke >= since })
+	for i := first; i < len(t.Ops) && t.Ops[i].Invoke < since+limit; i++ {
+		if op := &t.Ops[i]; op.Asked == node && op.Outcome == history.OK {
+			return op.Return
+		}
+	}
+	return since + limit
 }
 
 func failover(t *Timeline, f record.Fault) record.Span {

@@ -19,6 +19,9 @@ import (
 // MaxStarts is the number of consecutive exits before serving after which a node is considered unable to start.
 const MaxStarts = 3
 
+// quorumLossLines is the number of last log lines among which a node must report the loss of its quorum.
+const quorumLossLines = 10
+
 // cleanExit is the status of a successful exit.
 const cleanExit = "exit status 0"
 
@@ -75,6 +78,8 @@ func (j judge) examine(i record.Incident, earlier []*exit) *exit {
 	e.BlamesClock, e.Unsound = e.blamesClock(), e.unsound()
 	e.Crashed = e.Crashed || e.Unsound // a segmentation fault is no orderly exit, even after a denied resource
 	e.GuardsClock = !j.NoClockGuard && !e.Killed && !i.Exit.StopRequested && !i.Exit.Planned && e.deliberate()
+	e.BlamesQuorum = j.QuorumLossExit != "" &&
+		find(i.Log[max(0, len(i.Log)-quorumLossLines):], []string{j.QuorumLossExit}) != ""
 	e.under = j.faultDuring(e, began)
 
 	disturbed := j.run.Timeline.Load
@@ -192,7 +197,8 @@ func (e *exit) describe() string {
 // excusedExit returns the remark about an excused exit that a user may not expect. An excuse for an orderly exit does
 // not cover a runtime error shortly before it, which may be its real cause.
 func (j judge) excusedExit(e *exit, excuse record.Excuse) checker.Reason {
-	if slices.Contains([]string{duty.UncleanStop, duty.ParentRestart, duty.DeclaredExit}, excuse.Rule) {
+	if slices.Contains([]string{duty.UncleanStop, duty.ParentRestart, duty.DeclaredExit, duty.QuorumLossExit},
+		excuse.Rule) {
 		log := e.Log[max(0, len(e.Log)-maxExcerptLines):]
 		if line := Brief(lastRuntimeError(log, j.Patterns)); line != "" {
 			anomaly := record.Anomaly{Kind: record.AnomalyExit, Nodes: []string{e.Node}, Since: e.At, At: e.At,
@@ -241,6 +247,10 @@ func (j judge) assess(e *exit) assessment {
 		return assessment{verdict: checker.Harness}
 	case e.Answered && e.under == "" && !requested: // the parent's new server may still be starting
 		return violation(" It had been serving, and no fault was active.")
+	case e.Back && e.Answered && e.under != "" && j.run.MayLackQuorum(e.Incident):
+		return doubted(doubt.ServedAgain, fmt.Sprintf(" This happened during %s, and it served requests again later. If "+
+			"nodes exit on purpose when they lose the quorum, add this line to the system file: quorum_loss_exit = %q",
+			e.under, e.summary()))
 	case e.Back && e.under != "":
 		return doubted(doubt.ServedAgain, fmt.Sprintf(" This happened during %s, and it served requests again later.", e.under))
 	case e.Back:

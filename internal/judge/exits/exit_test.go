@@ -460,3 +460,18 @@ func TestAFailedStartIsDatedByItsFirstOccurrence(t *testing.T) {
 		require.Equal(t, seconds(want), reasons[i].Anomaly.At, first)
 	}
 }
+
+func TestAnExitWithoutAQuorumNeedsItsDeclaration(t *testing.T) {
+	without := func(down, declared, log string) string {
+		s := serving().fault(10, record.Fault{Targets: strings.Fields(down), Down: strings.Fields(down),
+			Effect: record.Effect{Files: faultspec.FilesIntact}})
+		s.rules.Members = []string{"n1", "n2", "n3"}
+		s.rules.QuorumLossExit = declared
+		return s.fails(12, log).serves(20).outcome()
+	}
+	require.Equal(t, duty.QuorumLossExit, without("n2 n3", "no quorum", "no quorum, exiting"))
+	require.Equal(t, "inconclusive", without("n2 n3", "", "no quorum"))
+	require.Equal(t, "inconclusive", without("n2 n3", "no quorum", "bye"))
+	require.Equal(t, "inconclusive", without("n2", "no quorum", "no quorum"))
+	require.Equal(t, string(record.AnomalyExit), without("n2 n3", "no quorum", "no quorum\n"+goPanic))
+}

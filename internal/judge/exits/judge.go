@@ -33,6 +33,9 @@ type Rules struct {
 	NoClockGuard bool          `json:"no_clock_guard,omitempty"`
 	Start        time.Duration `json:"start_ns,omitempty"` // how long a node may take to start; 0 if undeclared
 	Past         Past          `json:"past,omitzero"`
+	// QuorumLossExit is cluster.Traits.QuorumLossExit. Members are the nodes that make up a quorum.
+	QuorumLossExit string   `json:"quorum_loss_exit,omitempty"`
+	Members        []string `json:"members,omitempty"`
 	// ParentRestartTime is how long the run waited for a parent to restart its server. It is 0 in older records, whose
 	// runs waited for cluster.ParentRestartTime whatever their Start.
 	ParentRestartTime time.Duration `json:"parent_restart_ns,omitempty"`
@@ -115,7 +118,7 @@ func (r Rules) newJudge(e record.Evidence) judge {
 		e.Faults = slices.Concat(e.Faults, unrecordedFaults(e))
 	}
 	return judge{r, duty.Build(e, duty.Limits{Start: r.Start, Leadership: r.Leadership, ClockOffset: r.MaxClockOffset,
-		Continued: len(r.Past.Served) > 0})}
+		Continued: len(r.Past.Served) > 0, Members: r.Members})}
 }
 
 // unrecordedFaults returns stand-ins for the faults whose injection outlasted the record. Each is assumed to have hit

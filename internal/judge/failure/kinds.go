@@ -42,6 +42,7 @@ var kinds = map[record.AnomalyKind]kind{
 	record.AnomalyUnfinishedChange: {partial, "membership change never finishes", "A membership change never finished"},
 	record.AnomalyOperationOutage:  {partial, "some operations never succeed", "Some operations never succeeded"},
 	record.AnomalyNodeRefuses:      {partial, "node refuses some operations", "A node stopped serving some operations"},
+	record.AnomalyUnreliable:       {partial, "many requests fail", "A large share of requests keeps failing"},
 	record.AnomalyMaintenance:      {primary, "", "A maintenance operation stopped working"},
 	record.AnomalySlowStep:         {primary, "step caused an outage", "A step of the recipe caused too long an outage"},
 	record.AnomalyLateNotification: {primary, "late notification", "Clients were notified of changes too late"},

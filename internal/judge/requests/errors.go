@@ -49,8 +49,26 @@ var internalError = regexp.MustCompile(strings.Join([]string{
 	`\b(INTERNAL|DATA_LOSS)\b|(?i:grpc[ _-]status)` + separator + `1[35]\b`,
 }, "|"))
 
-// IsInternal reports whether the text of an error shows that its protocol calls it internal.
-func IsInternal(text string) bool { return internalError.MatchString(text) }
+// damage matches the errors that report damaged data.
+var damage = regexp.MustCompile(`(?i)\bcorrupt(ed|ion)?\b|Corrupt\w*(Exception|Error)|disk image is malformed|` +
+	`(checksum|\bcrc(32c?)?)[ _-]?(mismatch|error|(check |verification )?fail|does not match)|` +
+	`\b(bad|invalid|wrong|incorrect)[ _-](\w+ )?(checksum|crc)`)
+
+// crashedHandler matches the runtime errors that a server has caught and passed on.
+var crashedHandler = regexp.MustCompile(`\bpanic(:|ked)|(?i:\b(recovered|caught) (from )?(a )?panic)|runtime error:|` +
+	`nil pointer dereference|(?i:index out of (range|bounds)|assertion .*failed)|AssertionError|` +
+	`(NullPointer|NullReference|IndexOutOfBounds|ClassCast|ConcurrentModification)Exception`)
+
+// IsInternal reports whether the text of an error shows that its protocol calls it internal, that data is damaged, or
+// that the handler of the request has crashed.
+func IsInternal(text string) bool {
+	return internalError.MatchString(text) || damage.MatchString(text) || crashedHandler.MatchString(text)
+}
+
+// OnlyReportsDamage reports whether an error is internal only because it says that data is damaged.
+func OnlyReportsDamage(text string) bool {
+	return damage.MatchString(text) && !internalError.MatchString(text) && !crashedHandler.MatchString(text)
+}
 
 // IsExpected reports whether an error contains one of the texts that a system declares.
 func IsExpected(text string, declared []string) bool {

@@ -42,3 +42,14 @@ func TestAResultMustFitItsOperation(t *testing.T) {
 		require.Equal(t, c.refused, Refused(&history.Op{F: c.f, Outcome: history.Fail, Error: c.text}), c)
 	}
 }
+
+func TestDamageAndCrashedHandlersAreInternalErrors(t *testing.T) {
+	for _, text := range []string{"Corruption: bad block", "crc32 mismatch", "invalid page checksum",
+		"CorruptRecordException", "panic: send on closed channel", "java.lang.NullPointerException",
+		"thread 'worker' panicked", "IndexError: list index out of range"} {
+		require.True(t, IsInternal(text), text)
+	}
+	for _, text := range []string{"cas_mismatch", "revision out of range", "NotLeaderException", "client_panic: x"} {
+		require.False(t, IsInternal(text), text)
+	}
+}

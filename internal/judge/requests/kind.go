@@ -1,5 +1,5 @@
-// Package requests follows the requests that did not succeed, by their finest kind. The runner uses it to decide which
-// requests to repeat, and the checker to find the kinds that only fail.
+// Package requests follows the requests that did not succeed, by their finest kind. The health probe uses it to decide
+// which requests to repeat, and the checker to find the kinds that only fail.
 package requests
 
 import (

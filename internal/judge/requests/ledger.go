@@ -75,11 +75,12 @@ func (l *Ledger) Add(op *history.Op, excused bool) (unexplained bool) {
 	if excused {
 		clear(l.serving)
 	}
+	l.kinds = l.kinds[:0]
 	if IsAudit(op) {
 		return false
 	}
 	of, refused := service{op.Asked, Changes(op)}, Refused(op)
-	if l.kinds = l.kinds[:0]; !slices.Contains(stateful, op.F) && !(l.sessions && of.changes) {
+	if !slices.Contains(stateful, op.F) && !(l.sessions && of.changes) {
 		l.kinds = appendKinds(l.kinds, op, of.changes)
 	} else if OpensSession(op.F, op.In) {
 		l.followOpening(op)
@@ -105,6 +106,16 @@ func (l *Ledger) Add(op *history.Op, excused bool) (unexplained bool) {
 	}
 	_, served := l.serving[of]
 	return refused && served
+}
+
+// LatestKey returns the first key of the request that was added last, or "" if that cannot be repeated at any time.
+func (l *Ledger) LatestKey() string {
+	for _, k := range l.kinds {
+		if k.Key != "" {
+			return k.Key
+		}
+	}
+	return ""
 }
 
 // Serves reports whether a node has recently acknowledged a change, or else a read.

@@ -60,11 +60,18 @@ func (c *Clients) Submit(op workload.Op, done func(Completion)) {
 		completion := c.call(client, op)
 		c.Wake(func() {
 			if completion.Type == history.Info || op.Last {
-				close(process)
-				delete(c.processes, op.Process)
+				c.retire(op.Process)
 			}
 			done(completion)
 		})
+	}
+}
+
+// retire closes the client of a process that has no operation in flight, if it has a client.
+func (c *Clients) retire(process int) {
+	if tasks, known := c.processes[process]; known {
+		close(tasks)
+		delete(c.processes, process)
 	}
 }
 

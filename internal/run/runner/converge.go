@@ -147,3 +147,13 @@ func (g renumbered) Completed(e history.Event) {
 	e.Process -= g.offset
 	g.Final.Completed(e)
 }
+
+// consistencyOfImages returns the guarantee that holds for the crash images of a cluster. One node cannot fail over.
+func consistencyOfImages(declared string, nodes int) string {
+	g, _ := guarantee.Parse(declared) // Validate has rejected an invalid one
+	if nodes > 1 || !g.FailoverLoss.Allowed {
+		return declared
+	}
+	g.FailoverLoss = guarantee.Allowance{}
+	return g.String()
+}

@@ -74,3 +74,9 @@ func TestTransactionsAtAReaderMustCatchUp(t *testing.T) {
 		require.Greater(t, l.timeline.Final, time.Minute)
 	}
 }
+
+func TestTheImagesOfOneNodeHaveNoFailover(t *testing.T) {
+	require.Equal(t, "linearizable", consistencyOfImages("failover-loss", 1))
+	require.Equal(t, "unsynced-loss=1s", consistencyOfImages("failover-loss,unsynced-loss=1s", 1))
+	require.Equal(t, "failover-loss", consistencyOfImages("failover-loss", 3))
+}

@@ -31,7 +31,11 @@ func (l *loop) drive(g workload.Generator, until time.Duration) {
 			l.step(wake)
 			continue
 		}
-		l.repeatBeside(now)
+		l.sendProbe(now)
+		if l.probe.throttles && now < l.probe.LoadAt() {
+			l.step(min(wake, l.probe.LoadAt(), now+idlePoll))
+			continue
+		}
 		next := g.Next(now)
 		switch next.Kind {
 		case workload.Done:
@@ -43,6 +47,9 @@ func (l *loop) drive(g workload.Generator, until time.Duration) {
 			l.step(min(wake, next.At))
 		case workload.Invoke:
 			l.submit(g, l.revise(next.Op))
+			if l.probe.throttles && l.probe.beside {
+				l.probe.Throttle(now)
+			}
 		}
 	}
 }

@@ -25,6 +25,8 @@ func (s Setup) exitRules() exits.Rules {
 	t := traits(s.System)
 	rules := exits.Rules{Leadership: s.Options.MaxReign, MaxClockOffset: t.MaxClockOffset, NoClockGuard: t.AdminAPI(),
 		Start: t.Start, ParentRestartTime: t.ParentRestartTime()}
+	rules.QuorumLossExit = t.QuorumLossExit
+	rules.Members = members(s.Options)
 	if s.System != nil {
 		rules.Patterns = exits.Patterns(systems.ExitPatternsOf(s.System))
 		added, _ := s.upgradeRules()
@@ -90,7 +92,7 @@ func (l *loop) handleExits(unexpected []cluster.Death) {
 		switch {
 		case reaction.Excuse == duty.PlannedExit:
 			l.exits.selfExits++
-			l.repeater.ledger.Excuse(l.onClock(death.At))
+			l.probe.Exited(death.Node, l.onClock(death.At))
 			l.observer.Note(now, fmt.Sprintf("%s reached its leadership limit and exited", death.Node))
 		case reaction.Excuse == duty.OutsideStop:
 			l.observer.Note(now, fmt.Sprintf("%s was stopped from outside coup (%s) and is being restarted", death.Node,

@@ -95,8 +95,9 @@ func TestRefusalsAfterAPlannedExitAreNotRepeated(t *testing.T) {
 				w.deaths = []cluster.Death{{Node: "n1", Exit: exitPatterns.ReignOver}}
 			}}
 		}
-		l, _ := play(t, w, o, nil)
-		require.Equal(t, planned, len(l.repeater.states) < 100, "%d were repeated", len(l.repeater.states))
+		l, recorded := play(t, w, o, nil)
+		repeated := len(probesBefore(l.timeline.Quiet, recorded))
+		require.Equal(t, planned, repeated == 0, "%d were repeated", repeated)
 	}
 }
 

@@ -61,8 +61,8 @@ type injector struct {
 	watch        watchLog
 	discarded    *discard.Signal // raised once the cluster will be removed without final checks
 	plannedExits bool            // leaders exit by themselves
-	// postpones, unless nil, reports whether a fault that is due on a cluster without faults must wait.
-	postpones func(now time.Duration, followUp bool) bool
+	run          schedule.Run
+	planned      schedule.Schedule // differs from schedule only after epilogue
 
 	begun      bool      // the schedule was started
 	running    bool      // new faults may be installed
@@ -123,7 +123,8 @@ func (c *cure) load() strategy.Load {
 func newInjector(world World, spec schedule.Spec, run schedule.Run, listener faultListener) *injector {
 	s := &injector{world: world, seed: spec.Seed, schedule: schedule.New(spec, run), listener: listener,
 		faults: spec.ByName(), claims: newClaims(run.Nodes), plannedExits: spec.MaxLeadership > 0,
-		discarded: discard.NewSignal()}
+		discarded: discard.NewSignal(), run: run}
+	s.planned = s.schedule
 	for _, l := range s.schedule.Lanes() {
 		s.lanes = append(s.lanes, &lane{Lane: l})
 	}
@@ -134,6 +135,13 @@ func newInjector(world World, spec schedule.Spec, run schedule.Run, listener fau
 func (s *injector) begin(b schedule.Baseline) {
 	s.begun, s.running = true, true
 	s.schedule.Begin(b)
+}
+
+// epilogue starts another schedule after the planned one. The injector must be idle.
+func (s *injector) epilogue(spec schedule.Spec) {
+	s.schedule = schedule.New(spec, s.run)
+	s.lanes = []*lane{{Lane: s.schedule.Lanes()[0]}}
+	s.begin(schedule.Baseline{Start: s.world.Now(), Now: s.world.Now(), OneServer: true})
 }
 
 // over reports whether the workload should end. expired means that its time has passed.
@@ -246,7 +254,7 @@ func (s *injector) startNext(l *lane, now time.Duration) time.Duration {
 	switch step, wake := s.schedule.Next(l.Lane, now); {
 	case step == nil:
 		return wake
-	case s.stuck(), s.postpones != nil && s.idle() && s.postpones(now, step.Planned.Follows != 0):
+	case s.stuck(), s.idle() && step.Planned.Follows == 0 && !s.run.Healthy(now, schedule.NotAwaited):
 		return now + blockedRetry
 	case !s.installing || !installsAlone(step.Fault):
 		s.install(l, step.Fault, step.Planned)

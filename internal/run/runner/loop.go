@@ -14,6 +14,7 @@ import (
 	"coup/internal/faultname"
 	"coup/internal/judge/exits"
 	"coup/internal/judge/startup"
+	"coup/internal/run/health"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
@@ -70,7 +71,8 @@ type loop struct {
 
 	capabilities workload.Capabilities // of the system's client
 	trackers     []tracker
-	repeater     *repeater
+	probe        prober
+	responsive   responsiveness
 	notifier     notifier
 	sizes        valueSizes
 
@@ -133,6 +135,8 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 		traits := cluster.TraitsOf(simulated.Cluster())
 		l.traits.Scans, l.traits.Leader = traits.Scans, traits.Leader
 	}
+	l.omitWitnesses()
+	l.responsive = newResponsiveness(o.OpTimeout)
 	l.writers = newWriters(l.traits)
 	if observer == nil {
 		l.observer = Silent{}
@@ -141,12 +145,12 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 		Nodes: s.nodes, Traits: l.traits, Strategies: s.strategies, Team: s.team,
 		Coverage:  checker.Options{Model: o.Model(), Operations: o.operations(s.capabilities)},
 		OpTimeout: o.OpTimeout, SettleTimeout: l.settleTimeout(),
-		Notify: func(kind workload.NoticeKind) { l.notify(kind) }, Fail: l.problem,
+		Notify: func(kind workload.NoticeKind) { l.notify(kind) }, Fail: l.problem, Healthy: l.healthy,
 	}, l)
 	l.live = newLiveCheck(o, l.observer != Silent{})
 	l.notifier.now, l.successes.background = world.Now, l.hasBackgroundFaults()
 	l.sizes.size = o.variedSizes(l.capabilities, l.traits)
-	l.repeater = newRepeater(o.Model(), l.traits.ExpectedErrors)
+	l.probe = prober{Probe: health.New(o.Model(), l.traits.ExpectedErrors), injector: l.injector}
 	l.trackers = []tracker{&l.exits, &l.recent, &l.sizes, &l.writers, &l.injector.watch, &l.successes, &l.notifier}
 	return l
 }
@@ -188,7 +192,7 @@ func (l *loop) summary() schedule.Summary {
 	if !l.injector.begun || l.broken() {
 		return schedule.Summary{}
 	}
-	return l.injector.schedule.Summary()
+	return l.injector.planned.Summary()
 }
 
 // hasBackgroundFaults reports whether the simulated world injects background faults of its own.

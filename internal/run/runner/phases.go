@@ -25,7 +25,7 @@ func (l *loop) run() {
 			l.monitor.forget()
 			if l.quiet(load) {
 				l.checkRecovery(load)
-				l.repeatRefused(load)
+				l.checkHealth(load)
 				l.takeFinalState(load)
 				l.awaitLosses()
 				l.awaitReplicas(load)
@@ -115,7 +115,7 @@ func (l *loop) load() workload.Load {
 	if sessions := o.guarantee(); sessions.MonotonicReads || sessions.ReadYourWrites {
 		defer l.track(&revisitor{visits: map[int]visit{}})()
 	}
-	l.trackRefusals(g)
+	l.startProbe(g)
 	warm, step := l.deadline(o.WarmUp), max(o.WarmUp, pollInterval)
 	var idle, saved time.Duration // the parts of the warm-up in which the nodes were still starting, and that it skipped
 	if o.EarlyFaults && l.warmUpEarly(g, warm) {
@@ -138,11 +138,16 @@ func (l *loop) load() workload.Load {
 		l.awaitBaseline(g)
 	}
 	if l.warm(warm) {
+		if !l.hasBackgroundFaults() {
+			l.probe.EndBaseline()
+		}
 		l.injector.begin(schedule.Baseline{Start: begun, Now: l.world.Now(), OneServer: l.successes.before.Alone(),
 			LastID: l.lastID})
 		l.driveFaults(g, begun)
 	}
 	l.injector.finish()
+	l.probeQuorum(g)
+	l.probe.endWait()
 	l.drain()
 	l.left = 0
 	return g

@@ -76,7 +76,7 @@ func (l *loop) checkRecovery(load workload.Load) {
 	l.successes.disturb(l.timeline.Again)
 	l.notify(workload.Recovered)
 	if l.hasBackgroundFaults() { // they have excused everything so far
-		l.trackRefusalsOfMembers()
+		l.startProbeAtMembers()
 	}
 	missing := l.missing()
 	begun := l.begin("check recovery")

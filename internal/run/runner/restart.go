@@ -122,3 +122,18 @@ func (s *injector) repair(nodes []string) {
 		}
 	})
 }
+
+// ExitedLeaders returns the blockedRestarts of a run's only lane. A fault that needs a quorum to heal restarts them
+// itself, because the injector waits for it.
+func (w *workloadControl) ExitedLeaders() []string {
+	var nodes []string
+	running := w.onLoop(func(l *loop) {
+		if lanes := l.injector.lanes; len(lanes) == 1 && lanes[0].Active != nil {
+			nodes = l.injector.blockedRestarts(lanes[0])
+		}
+	})
+	if !running {
+		return nil
+	}
+	return nodes
+}

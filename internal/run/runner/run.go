@@ -298,7 +298,8 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *
 	l.track(newMismatchProbe(o, l.capabilities))
 	if r.previous != nil {
 		l.recallPrimary(r.previous)
-		schedule.Continue(l.injector.schedule, r.previous.injector.schedule)
+		l.probe.Inherit(r.previous.probe.Probe)
+		schedule.Continue(l.injector.schedule, r.previous.injector.planned)
 		r.previous = nil // the runs must not keep each other alive
 	}
 	starting, stop := r.watchStart(ctx, world, l)

@@ -2,10 +2,12 @@ package runner
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"coup/checker"
 	"coup/internal/run/schedule"
+	"coup/nemesis"
 )
 
 // A poller paces the rounds of status requests, of which at most one is pending.
@@ -25,8 +27,9 @@ func (p poller) due() time.Duration {
 // observed handles a round of status responses from the nodes.
 func (l *loop) observed(round Round) {
 	l.poller.pending, l.round = false, round
-	if round.Present != nil && !slices.Equal(round.Present, l.nodes) {
-		l.nodes = round.Present
+	present := nemesis.Without(round.Present, l.traits.Witnesses...)
+	if len(present) > 0 && !slices.Equal(present, l.nodes) {
+		l.nodes = present
 		if l.generator != nil {
 			l.generator.Ask(l.nodes)
 		}
@@ -70,4 +73,17 @@ func (l *loop) lacks(why func([]checker.Observation) shortfall) shortfall {
 		why = unresponsive
 	}
 	return why(l.writers.required(l.round.Nodes))
+}
+
+// omitWitnesses keeps clients away from the nodes that only vote.
+func (l *loop) omitWitnesses() {
+	servers := nemesis.Without(l.nodes, l.traits.Witnesses...)
+	switch unknown := nemesis.Without(l.traits.Witnesses, l.nodes...); {
+	case len(unknown) > 0:
+		l.problem("The witness %q is not a node: choose among %s.", unknown[0], strings.Join(l.nodes, ", "))
+	case len(servers) == 0 && len(l.nodes) > 0:
+		l.problem("All nodes are declared to be witnesses: list only those that serve no clients.")
+	default:
+		l.nodes = servers
+	}
 }

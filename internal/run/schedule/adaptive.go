@@ -26,7 +26,6 @@ type adaptive struct {
 	backlog      backlog
 	roundTime    time.Duration // the total of all rounds
 	optionalFrom time.Duration // when the first episode began that was neither required nor essential
-	unspent      time.Duration // what was left of the duration at the latest call of Over
 
 	turn         *turn // the strategy of the current episode; nil for a required fault
 	duty         *duty // what the current episode is for, if it is for an essential
@@ -309,7 +308,6 @@ func (a *adaptive) Polled(s Status) {
 
 // Over implements Schedule. The workload outlasts its duration for an active fault, and for the required ones.
 func (a *adaptive) Over(now time.Duration, expired bool) bool {
-	a.unspent = max(0, a.end()-now)
 	expired = expired && (a.extension == 0 || now >= a.end()) ||
 		a.run.Team.dismissed() && len(a.moves) == 0 && a.lane.exhausted()
 	return expired && a.lane.Idle() && (!a.owes() || now >= a.end()+a.spec.Overtime)

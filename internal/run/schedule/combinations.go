@@ -46,7 +46,7 @@ func combinationStrategies(spec Spec) []strategy.Strategy {
 		Name: nemesis.CombinationFault, Share: 300, Length: 5 * time.Second, Opening: -1,
 		First: []move{{Fault: nemesis.CombinationFault, Load: strategy.Burst}},
 		Episode: func(d dice, first move) []move {
-			// The calm has shown the damage in memory. A restart shows that on the disks.
+			// The health probe has shown the damage in memory. A restart shows that on the disks.
 			all := []move{{Fault: "kill-all", After: strategy.WhenServing}}
 			return append([]move{first}, strategy.Pick(d, nil, killAgain(d), all)...)
 		},

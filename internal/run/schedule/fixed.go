@@ -50,7 +50,7 @@ func (f *fixed) Next(l *Lane, now time.Duration) (*Step, time.Duration) {
 		return nil, at
 	}
 	*entry = f.tour.aim(*entry)
-	return &Step{*entry, f.faults[entry.Fault].As(*entry)}, at
+	return &Step{*entry, f.faults[entry.Fault].As(*entry).AimedAt(entry.Prefer)}, at
 }
 
 // Retry implements Schedule. A fault is retried while enough of its window is left.

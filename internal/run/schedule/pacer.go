@@ -30,14 +30,12 @@ type pacer struct {
 	targets  map[int][]string // by fault ID
 	injected map[string]int   // faults with a proven effect, by name
 
-	calm     calm
 	status   Status
-	progress progress           // since the current hold began to count, or since the last healing
-	failover time.Duration      // from a fault of the leader to the next successful write, as measured
-	lastOK   time.Duration      // when an operation last succeeded
-	ok, all  int                // successful and completed operations
-	servers  map[string]service // the nodes that served clients concurrently before the first fault
-	expected map[string]service // in each calm
+	progress progress        // since the current hold began to count, or since the last healing
+	failover time.Duration   // from a fault of the leader to the next successful write, as measured
+	lastOK   time.Duration   // when an operation last succeeded
+	ok, all  int             // successful and completed operations
+	servers  map[string]bool // the nodes that served clients concurrently before the first fault
 
 	extension time.Duration // the part of the overtime that counts as duration; see reserveBacklogTime
 }
@@ -63,9 +61,8 @@ func (p *pacer) Begin(b Baseline) {
 	if !b.OneServer && !p.spec.Background {
 		p.servers = p.progress.served
 	}
-	p.expected = expectedServices(p.progress.served, b.OneServer)
 	p.start, p.failover = b.Start, max(p.run.Traits.Failover, initialFailover)
-	p.progress.since, p.progress.served = b.Now, map[string]service{}
+	p.progress.since, p.progress.served = b.Now, map[string]bool{}
 }
 
 // enqueue makes an entry the next fault.
@@ -103,15 +100,6 @@ func (p *pacer) Injected(l *Lane, e nemesis.Event, _ time.Duration) {
 		p.hold = strategy.Hold{}
 		p.load.endBurst()
 		p.load.endFocusAt(workload.Never)
-	}
-	p.calm = calm{}
-	if e.Combination != nil {
-		before := p.progress
-		if p.previous.ID == 0 { // Begin has cleared the nodes that served in the warm-up
-			before.served = p.servers
-		}
-		p.calm = newCalm(before, p.servers)
-		p.calm.expected, p.calm.patience = p.expected, p.outageAfterRound()
 	}
 	p.previous, p.targets[e.ID], p.progress = e, e.Targets, newProgress(e.End+p.hold.AtLeast)
 	p.window, p.tested = checker.CoverageRow{Fault: e.Fault, KeepsQuorum: p.plans[e.Fault].KeepsQuorum, Windows: 1,

@@ -1,28 +1,34 @@
 package schedule
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/judge/requests"
 )
 
-// A service is a set of kinds of operations.
-type service uint8
+// A Recovery is what a schedule knows about the cluster's recovery from the latest fault.
+type Recovery int
 
+// The states of a recovery.
 const (
-	reads service = 1 << iota
-	changes
+	NotAwaited Recovery = iota // the next fault has a fixed time, so only a sign of trouble delays it
+	CatchingUp                 // some node does not respond, follows no leader or lags
+	CaughtUp
 )
+
+// roundReadTime is how long clients get to read from the victims of a round, once all have recovered.
+const roundReadTime = 500 * time.Millisecond
 
 // progress records the activity of clients and nodes since a point in time.
 type progress struct {
-	since  time.Duration
-	ok     int
-	writes int
-	served map[string]service // what has succeeded at each node
+	since   time.Duration
+	ok      int
+	writes  int
+	served  map[string]bool // the nodes at which a request has succeeded
+	healthy time.Duration   // when the probe first passed; 0 until then
 	// applied is the highest applied index in the first round of observations, which all nodes must reach.
 	applied  uint64
 	observed bool // there was such a round
@@ -30,7 +36,7 @@ type progress struct {
 }
 
 func newProgress(since time.Duration) progress {
-	return progress{since: since, served: map[string]service{}}
+	return progress{since: since, served: map[string]bool{}}
 }
 
 func (p *progress) completed(op *history.Op) {
@@ -41,11 +47,7 @@ func (p *progress) completed(op *history.Op) {
 	if op.F.Changes() {
 		p.writes++
 	}
-	if requests.Changes(op) { // unlike a transaction that only reads
-		p.served[op.Asked] |= changes
-	} else {
-		p.served[op.Asked] |= reads
-	}
+	p.served[op.Asked] = true
 }
 
 // observe records a round of observations. agreed means that all nodes responded and follow one leader.
@@ -69,34 +71,50 @@ func (p *pacer) recovered(now time.Duration) bool {
 	switch {
 	case p.spec.Background: // background faults may keep some node down at all times
 		return working || waited > p.outage()
-	case !p.calm.over(p.progress, now):
+	case p.recoversFromRound(now):
 		return false
 	case !working:
 		return waited > p.outage()+max(p.run.Traits.Restart(p.spec.Nodes), p.run.Traits.Start)
 	case !p.progress.caughtUp:
-		return waited > p.run.SettleTimeout
+		return waited > p.run.SettleTimeout && p.healthy(now)
 	}
-	return p.serving(now, p.status.Nodes)
+	return p.serving(now, p.status.Nodes) && p.healthy(now)
+}
+
+func (p *pacer) healthy(now time.Duration) bool {
+	state := CatchingUp
+	if p.progress.caughtUp {
+		state = CaughtUp
+	}
+	return p.run.Healthy == nil || p.run.Healthy(now, state)
+}
+
+// recoversFromRound reports whether the latest fault was a round whose damage has yet to show. Even a follow-up waits
+// for that.
+func (p *pacer) recoversFromRound(now time.Duration) bool {
+	if p.previous.Combination == nil || p.spec.Background {
+		return false
+	}
+	if !p.progress.observed || !p.healthy(now) {
+		return true
+	}
+	p.progress.healthy = cmp.Or(p.progress.healthy, now)
+	return now < p.progress.healthy+roundReadTime
 }
 
 // serving reports whether the nodes serve clients again. It waits only for nodes that served before the first fault,
 // and only for a while.
 func (p *pacer) serving(now time.Duration, nodes []string) bool {
-	if !p.spec.Background && !p.calm.over(p.progress, now) {
+	if p.recoversFromRound(now) {
 		return false
 	}
 	if len(p.servers) == 0 || now-p.progress.since > servingPatience+p.failover {
 		return p.progress.writes > 0 && (p.progress.caughtUp || p.spec.Background)
 	}
-	return !slices.ContainsFunc(nodes, func(n string) bool { return p.servers[n] != 0 && p.progress.served[n] == 0 })
+	return !slices.ContainsFunc(nodes, func(n string) bool { return p.servers[n] && !p.progress.served[n] })
 }
 
 // outage is slightly longer than the time without progress that the availability checker allows.
 func (p *pacer) outage() time.Duration {
 	return checker.MaxGap + 2*p.run.Traits.Failover + 2*p.run.OpTimeout
-}
-
-// outageAfterRound is like outage, but includes the time that is excused for the recovery from a round.
-func (p *pacer) outageAfterRound() time.Duration {
-	return p.outage() + p.run.SettleTimeout + max(p.run.Traits.Restart(p.spec.Nodes), p.run.Traits.Start)
 }

@@ -18,7 +18,6 @@ type replay struct {
 	pacer
 	script []nemesis.Planned // the faults that are still to come
 	drift  time.Duration     // how far the replay is behind the recorded times
-	stuck  bool              // the rest of the script was given up; see givesUp
 }
 
 func newReplay(spec Spec, run Run) *replay {
@@ -37,7 +36,7 @@ func (r *replay) Next(l *Lane, now time.Duration) (*Step, time.Duration) {
 
 // nextEntry enqueues the next recorded fault if its time has come. Otherwise it returns when to try again.
 func (r *replay) nextEntry(now time.Duration) (wake time.Duration) {
-	if r.calming(now) {
+	if len(r.script) > 0 && r.recoversFromRound(now) {
 		r.load.endLull()
 		return now + pollInterval
 	}
@@ -80,20 +79,8 @@ func (r *replay) HealAt(l *Lane, now time.Duration) time.Duration {
 }
 
 // Over implements Schedule. The workload outlasts its duration until all recorded faults are done.
-func (r *replay) Over(now time.Duration, expired bool) bool {
-	return expired && r.lane.Idle() && r.lane.exhausted() && (len(r.script) == 0 || r.givesUp(now))
-}
-
-// calming reports whether the calm after a round keeps the next recorded fault away.
-func (r *replay) calming(now time.Duration) bool {
-	return len(r.script) > 0 && !r.spec.Background && r.lane.Idle() && r.lane.exhausted() &&
-		!r.calm.over(r.progress, now)
-}
-
-// givesUp reports whether the calm has lasted so long that the final checks must decide.
-func (r *replay) givesUp(now time.Duration) bool {
-	r.stuck = r.calming(now) && r.calm.healthy == 0 && now-r.progress.since > r.outageAfterRound()
-	return r.stuck
+func (r *replay) Over(_ time.Duration, expired bool) bool {
+	return expired && r.lane.Idle() && r.lane.exhausted() && len(r.script) == 0
 }
 
 // Summary implements Schedule. It reports the recorded fault types that could not be injected.
@@ -101,9 +88,6 @@ func (r *replay) Summary() (s Summary) {
 	missing := slices.DeleteFunc(slices.Sorted(maps.Keys(r.plans)), func(name string) bool { return r.injected[name] > 0 })
 	if len(missing) > 0 {
 		s.Gaps = []string{fmt.Sprintf("The replay could not inject %s.", strings.Join(missing, ", "))}
-	}
-	if r.stuck {
-		s.Gaps = append(s.Gaps, "The replay ended early, because the cluster had not fully recovered from a round.")
 	}
 	return s
 }

@@ -53,7 +53,7 @@ func stateOf(p nemesis.Planned) nemesis.State { return *cmp.Or(p.State, &nemesis
 
 // nextEntry enqueues the next fault if the cluster is in its state. Otherwise it returns when to try again.
 func (r *reproduction) nextEntry(now time.Duration) (wake time.Duration) {
-	if r.calming(now) {
+	if len(r.script) > 0 && r.recoversFromRound(now) {
 		r.load.endLull()
 		return now + pollInterval
 	}
@@ -142,7 +142,7 @@ func (r *reproduction) HealAt(l *Lane, now time.Duration) time.Duration {
 // Over implements Schedule. After the duration, only the recorded faults and the current episode are completed. The
 // damage gets its time to show at least once.
 func (r *reproduction) Over(now time.Duration, expired bool) bool {
-	done := len(r.script) == 0 || r.rounds > 0 && r.script[0].Follows == 0 || r.givesUp(now)
+	done := len(r.script) == 0 || r.rounds > 0 && r.script[0].Follows == 0
 	return (expired || r.stalled) && done && r.lane.Idle() && r.lane.exhausted() &&
 		(r.stalled || r.lingered || !r.lingering(now))
 }

@@ -130,6 +130,9 @@ type Run struct {
 	Team Team
 	// Notify changes the load that clients generate.
 	Notify func(workload.NoticeKind)
+	// Healthy probes the cluster, and reports whether the next fault may begin. It becomes true within a bounded time.
+	// Nil means always.
+	Healthy func(now time.Duration, state Recovery) bool
 	// Fail reports a harness error, which ends the run.
 	Fail func(format string, args ...any)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"coup/internal/format"
 	"coup/nemesis"
@@ -41,15 +40,6 @@ func (a *adaptive) Summary() (s Summary) {
 		text += fmt.Sprintf("Each got at least %d tries, so a longer run is likely to find only rare bugs.", enoughTries)
 	}
 	s.Notes = []string{text}
-	waited := a.end() - a.unspent - a.progress.since
-	if a.calm.active && a.calm.healthy == 0 && waited > a.outage() {
-		to := &s.Notes
-		if waited > a.run.SettleTimeout {
-			to = &s.Gaps
-		}
-		*to = append(*to, fmt.Sprintf("The last %v had no faults, because the cluster had not fully recovered "+
-			"from a round.", waited.Round(time.Second)))
-	}
 	if len(a.unavailable) > 0 {
 		s.Notes = append(s.Notes, fmt.Sprintf("Some episodes ended before a follow-up that this run does not have: %s.",
 			strings.Join(slices.Sorted(slices.Values(a.unavailable)), ", ")))

@@ -2,14 +2,19 @@ package runner
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/progress"
+	"coup/cluster"
 	"coup/history"
 	"coup/internal/judge/requests"
+	"coup/internal/run/health"
 	"coup/nemesis"
 	"coup/workload"
 )
@@ -63,12 +68,7 @@ func TestRepetitionsHideNoLostWrite(t *testing.T) {
 		w := newFakeWorld()
 		w.refuses = refuses
 		l, recorded := play(t, w, testOptions(), &fakeFault{name: "stop"})
-		for _, e := range recorded.events {
-			if e.Type == history.Invoke && e.Process >= requests.FirstRepeatProcess && e.Time < l.timeline.Quiet {
-				all = append(all, e.F)
-			}
-		}
-		return all
+		return probesBefore(l.timeline.Quiet, recorded)
 	}
 	require.Empty(t, repetitions(nil))
 	require.Empty(t, repetitions(func(op workload.Op) bool { return op.Node != "n1" }), "followers refuse everything")
@@ -105,16 +105,16 @@ func TestOnlyAnEphemeralKeyWithoutAnOwnerIsRepeated(t *testing.T) {
 	ephemeral, _ := workload.Find("ephemeral")
 	for _, outcome := range []history.Type{history.Fail, history.Info} {
 		for _, value := range []history.Int{1, 2} {
-			r := newRepeater("ephemeral", nil)
-			r.nodes = []string{"n1"}
-			r.load = ephemeral.Load(workload.Options{Nodes: r.nodes})
+			r := prober{Probe: health.New("ephemeral", nil)}
+			r.Ask([]string{"n1"})
+			r.Follow(ephemeral.Load(workload.Options{Nodes: []string{"n1"}}))
 			op := history.Op{F: history.Write, Key: "k1", In: value, Asked: "n1", Outcome: history.OK}
 			r.completed(workload.Op{}, &op)
 			op.Key, op.Outcome = "k2", outcome
 			r.completed(workload.Op{}, &op)
 			writers := map[int]bool{}
 			for now := time.Second; now < 5*time.Second; now += time.Second {
-				if again, due := r.due(now); due {
+				if again, due := r.Due(now); due {
 					if r.Completed(history.Event{Type: history.Fail}); again.F == history.Write {
 						writers[again.Process] = true
 					}
@@ -123,4 +123,113 @@ func TestOnlyAnEphemeralKeyWithoutAnOwnerIsRepeated(t *testing.T) {
 			require.Equal(t, outcome == history.Fail && value == 1, len(writers) > 1)
 		}
 	}
+}
+
+// probesBefore returns the operations that the probe has sent until a given time.
+func probesBefore(until time.Duration, recorded *memoryRecorder) (all []history.F) {
+	for _, e := range recorded.events {
+		if e.Type == history.Invoke && e.Process >= requests.FirstRepeatProcess && e.Time < until {
+			all = append(all, e.F)
+		}
+	}
+	return all
+}
+
+// Catches a success that cancels any number of failures, and false alarms about systems that protect themselves.
+func TestALastingShareOfFailuresIsNoPass(t *testing.T) {
+	type state struct {
+		now    time.Duration
+		random *rand.Rand
+		last   map[string]time.Duration
+	}
+	const onset = 8 * time.Second
+	limited := func(s state, bucket string, every time.Duration) bool {
+		if s.now-s.last[bucket] < every {
+			return true
+		}
+		s.last[bucket] = s.now
+		return false
+	}
+	for name, c := range map[string]struct {
+		refuses func(state, workload.Op) bool
+		fails   bool
+	}{
+		"half":        {func(s state, _ workload.Op) bool { return s.now > onset && s.random.IntN(2) == 0 }, true},
+		"nine tenths": {func(s state, _ workload.Op) bool { return s.now > onset && s.random.IntN(10) > 0 }, true},
+		"a third":     {func(s state, _ workload.Op) bool { return s.now > onset && s.random.IntN(3) == 0 }, true},
+		"in waves":    {func(s state, _ workload.Op) bool { return s.now > onset && s.now/time.Second%2 == 0 }, true},
+		"half of one node's writes": {func(s state, op workload.Op) bool {
+			return s.now > onset && op.Node == "n2" && op.F == history.Write && s.random.IntN(2) == 0
+		}, true},
+		"half at the only server": {func(s state, op workload.Op) bool {
+			return op.Node != "n1" || s.now > onset && s.random.IntN(2) == 0
+		}, true},
+		"a tenth":                {func(s state, _ workload.Op) bool { return s.now > onset && s.random.IntN(10) == 0 }, false},
+		"a third from the start": {func(s state, _ workload.Op) bool { return s.random.IntN(3) == 0 }, false},
+		"load shedding": {func(s state, _ workload.Op) bool {
+			return s.now > onset && limited(s, "", 20*time.Millisecond)
+		}, false},
+		"a rate limit for each key": {func(s state, op workload.Op) bool {
+			return op.F.Changes() && limited(s, op.Key, time.Second)
+		}, false},
+		"a new leader": {func(s state, op workload.Op) bool {
+			return op.Node != []string{"n1", "n2"}[min(s.now/(13*time.Second), 1)]
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newFakeWorld()
+			o := testOptions()
+			o.Seed = 0
+			o.Duration = 14 * time.Second
+			o.Rate = 100
+			s := state{random: rand.New(rand.NewPCG(o.Seed, 1)), last: map[string]time.Duration{}}
+			w.refuses = func(op workload.Op) bool {
+				s.now = w.now
+				return c.refuses(s, op)
+			}
+			l, _ := play(t, w, o, nil)
+			var want []string
+			if c.fails {
+				want = []string{progress.GoalReliable}
+			}
+			require.Equal(t, want, l.missed)
+		})
+	}
+}
+
+// Catches a later fault that cures a follower which had stopped replicating.
+func TestAFollowerThatLagsIsReportedBeforeTheNextFault(t *testing.T) {
+	for catchUp, want := range map[time.Duration][]string{20 * time.Second: nil, time.Hour: {progress.GoalSettled}} {
+		a := newAdaptiveTest("kill-leader")
+		a.options.Duration = time.Minute
+		w := a.world.fakeWorld
+		w.lagging = func() bool { return a.attempts["kill-leader"] == 1 && w.now < catchUp }
+		l := newLoop(w, a.options, subject{nodes: w.nodes}, a.faults, new(memoryRecorder), nil)
+		l.run()
+		require.Equal(t, want, l.missed)
+	}
+}
+
+func TestEachVictimIsNeededForAQuorumOnce(t *testing.T) {
+	for _, c := range []struct{ followers, victims, want string }{
+		{"n2 n3", "n1", "[]"},
+		{"n2 n3", "n3", "[[n2]]"},
+		{"n2 n3", "n2 n3 n2", "[[n3] [n2]]"},
+		{"n2 n3 n4", "n4", "[[n3]]"},
+		{"n2 n3 n4 n5", "n3 n5", "[[n2 n4]]"},
+		{"n2 n3 n4 n5", "n2 n3 n4 n5", "[[n4 n5] [n2 n3]]"},
+	} {
+		require.Equal(t, c.want, fmt.Sprint(spareSides(strings.Fields(c.followers), strings.Fields(c.victims))))
+	}
+}
+
+func TestAWitnessGetsNoRequests(t *testing.T) {
+	w := newFakeWorld()
+	w.present = w.nodes
+	traits := cluster.Traits{Leader: true, Witnesses: []string{"n3"}}
+	l := newLoop(w, testOptions(), subject{nodes: w.nodes, traits: &traits}, nil, new(memoryRecorder), nil)
+	l.run()
+	require.Empty(t, l.missed)
+	require.NotEmpty(t, w.asked["n2"])
+	require.Empty(t, w.asked["n3"])
 }

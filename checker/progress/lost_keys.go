@@ -1,0 +1,36 @@
+package progress
+
+import (
+	"slices"
+
+	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/internal/judge/duty"
+	"coup/internal/judge/requests"
+)
+
+// keysLostWithNode returns the keys that no node served for longer than an outage may last while one node was down.
+func (a *availability) keysLostWithNode() (outages []*requests.Streak) {
+	for _, f := range a.evidence.Faults {
+		stable := record.Span{From: duty.FailedOverAt(f, a.options.Failover), To: min(f.To, record.LoadPhase(a.evidence).To)}
+		if stable.Length() <= a.options.MaxGap || len(record.ActiveDuring(a.evidence.Faults, stable)) != 1 ||
+			!slices.Equal(a.excuses.Owed(stable, duty.Serve), []record.Span{stable}) {
+			continue
+		}
+		survivors := duty.Survivors(a.options.Members, f)
+		ledger := requests.NewLedger(a.options.Model, a.options.ExpectedErrors)
+		for _, op := range hist.Pointers(a.evidence.Ops) {
+			if stable.From <= op.Invoke && op.Invoke < stable.To && slices.Contains(survivors, op.Asked) {
+				ledger.Add(op, false)
+			}
+		}
+		for _, s := range ledger.Streaks() {
+			everywhere := s.Key != "" && s.Node == "" && !s.Custom() && len(s.Tries) >= requests.MinTries
+			if everywhere && !requests.IsExpected(s.Error, a.options.ExpectedErrors) &&
+				a.failedDespite(s, duty.Serve) > a.options.MaxGap {
+				outages = append(outages, s)
+			}
+		}
+	}
+	return outages
+}

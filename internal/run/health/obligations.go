@@ -1,0 +1,116 @@
+package health
+
+import (
+	"time"
+
+	"coup/history"
+	"coup/internal/judge/requests"
+)
+
+// A Duty is a type of [Obligation].
+type Duty int
+
+// The duties, in the order in which a probe attends to them.
+const (
+	None       Duty = iota
+	Serve           // the cluster, and each node that has served beside others, serves reads and changes
+	BeReliable      // a node serves an operation about as reliably as before the first fault
+	Accept          // a kind of request that was refused succeeds
+)
+
+// An Obligation is something that the cluster has yet to show. Obligations are comparable.
+type Obligation struct {
+	Duty Duty
+	Node string // empty for any
+	What string // names the requests
+}
+
+// A Scope says what a check requires besides an end to all signs of trouble.
+type Scope struct {
+	// Servers, unless nil, requires the cluster to have recovered from the latest fault. It lists the nodes that must
+	// serve each operation type.
+	Servers map[history.F][]string
+	// Final requires a success for every refused request, even if it was refused only once.
+	Final bool
+	// Successes is the number of successes in a row that each node owes for each operation that it serves.
+	Successes int
+}
+
+// A check is one wait for the obligations. Later refusals belong to the next, or a busy cluster would never pass.
+type check struct {
+	Scope
+	begun time.Duration
+	// slowed means that the rate has reached its minimum, and reliable that the failures have then stopped. They may
+	// return with the load.
+	slowed, reliable bool
+}
+
+// Begin starts a check, which lasts until End.
+func (p *Probe) Begin(now time.Duration, s Scope) {
+	p.check = &check{Scope: s, begun: now}
+	p.shares.begin(s.Successes)
+	if s.Final {
+		clear(p.waived)
+	}
+}
+
+// End ends the check.
+func (p *Probe) End() { p.check = nil }
+
+// Owed returns the first obligation of the current check, or the zero value if the cluster is healthy.
+func (p *Probe) Owed(now time.Duration) Obligation {
+	if !p.waived[Serve] && !p.check.Final {
+		if s, found := p.services.owed(p.check.Servers, p.nodes, now); found {
+			return Obligation{Serve, s.node, s.String()}
+		}
+	}
+	if s := p.unreliable(now); s != nil {
+		return Obligation{BeReliable, s.node, s.f.String()}
+	}
+	if s := p.refused(now); s != nil {
+		return Obligation{Accept, s.Node, s.String()}
+	}
+	return Obligation{}
+}
+
+// Waive gives up on a duty until the final check. The record already shows that it was overdue.
+func (p *Probe) Waive(d Duty) { p.waived[d] = true }
+
+// Failing describes an operation that has failed too often at the probe's lowest rate in this check, or returns "".
+func (p *Probe) Failing() (node, description string) { return p.shares.failing() }
+
+// unreliable returns the place that the check waits for, or nil.
+func (p *Probe) unreliable(now time.Duration) *share {
+	if p.check == nil || p.check.reliable || p.waived[BeReliable] {
+		return nil
+	}
+	s := p.shares.owed(p.nodes, now)
+	switch {
+	case s == nil:
+		p.check.reliable = p.check.slowed
+	case !p.check.slowed && p.pause() == maxPause:
+		p.check.slowed = true
+		p.shares.slowFrom = now
+	}
+	return s
+}
+
+// refused returns the oldest streak that the check waits for, or nil. Between faults, it takes two refusals since the
+// latest one.
+func (p *Probe) refused(now time.Duration) *requests.Streak {
+	if p.waived[Accept] {
+		return nil
+	}
+	return p.oldest(now, func(s *requests.Streak, _ *retry) bool {
+		if p.check.Final {
+			return s.Tries[0] <= p.check.begun
+		}
+		refusals := 0
+		for _, at := range s.Tries {
+			if p.excuses.until <= at && at <= p.check.begun {
+				refusals++
+			}
+		}
+		return refusals >= 2
+	})
+}

@@ -1,0 +1,295 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"coup/history"
+	"coup/internal/format"
+	"coup/internal/judge/requests"
+	"coup/workload"
+)
+
+const (
+	// minTolerated is the share of failures that is tolerated of an operation that never failed in the baseline.
+	minTolerated = 0.15
+	// margin is by how many standard deviations the failures must exceed the tolerated number to be reported.
+	margin = 2
+	// Debts are in successes. Without failures in the baseline, two failures in close succession make a node suspect.
+	suspectDebt = 8
+	maxDebt     = 24
+	// maxProbation bounds the time that a suspect must go without a relapse. Failures may come in waves.
+	maxProbation = 5 * time.Second
+	// maxSamples is the number of keys among which the probe alternates, in case the rate of each is limited.
+	maxSamples = 7
+	// maxQuoted is the length at which the text of an error is truncated.
+	maxQuoted = 300
+)
+
+// An operation is a type of request that has its own share of failures.
+type operation struct {
+	f                        history.F
+	changes, follower, lease bool
+}
+
+// A place is an operation at one node.
+type place struct {
+	operation
+	node string
+}
+
+type count struct{ failed, all int }
+
+func (c count) plus(o count) count { return count{c.failed + o.failed, c.all + o.all} }
+func (c count) share() float64     { return float64(c.failed) / float64(max(c.all, 1)) }
+
+// A share follows the failures at one place since the latest fault. It is a CUSUM test: each success pays one unit of
+// debt, and each failure adds so much that the debt grows exactly if more than the tolerated share fails.
+//
+// A failure counts only between two successes on its key. A follower, a former leader and a node that does not hold
+// the key therefore have none. A key that only fails is a matter of the duty Accept.
+type share struct {
+	place
+	keys    map[string]*failures // of the keys that have succeeded: those since the latest success
+	samples []sample
+	served  time.Duration // the latest success
+
+	debt        float64
+	suspect     bool          // the debt has reached suspectDebt, and is not paid yet
+	first, last time.Duration // of the failures that made it suspect
+	refused     bool          // any request has failed
+	probed      bool
+	slow        count  // at the lowest rate of the current check
+	err         string // the latest
+}
+
+type failures struct {
+	count, slow int
+	first, last time.Duration
+}
+
+// A sample is a request that has succeeded.
+type sample struct {
+	workload.Op
+	key  string
+	sent time.Duration // when the probe last used it
+}
+
+// shares holds the obligations of the duty BeReliable.
+type shares struct {
+	expected  []string
+	baseline  map[operation]count
+	tolerated map[operation]float64 // nil until the baseline has ended
+
+	byPlace     map[place]*share
+	all         []*share      // in the order of their first success
+	lastFailure time.Duration // of any suspect
+	slowFrom    time.Duration // when the current check reached its lowest rate
+}
+
+func newShares(expected []string) shares {
+	return shares{expected: expected, baseline: map[operation]count{}, byPlace: map[place]*share{}}
+}
+
+func (t *shares) endBaseline() {
+	if t.tolerated != nil {
+		return
+	}
+	for _, s := range t.all { // these failures have had no time for their second success
+		for _, pending := range s.keys {
+			t.baseline[s.operation] = t.baseline[s.operation].plus(count{pending.count, pending.count})
+			*pending = failures{}
+		}
+	}
+	var overall count
+	for _, c := range t.baseline {
+		overall = overall.plus(c)
+	}
+	t.baseline[operation{}] = overall
+	t.tolerated = map[operation]float64{}
+	for o, c := range t.baseline {
+		t.tolerated[o] = min(minTolerated+2*c.share(), (1+c.share())/2)
+	}
+}
+
+// tolerance is at least that of all operations together, since a short baseline has few requests of each.
+func (t *shares) tolerance(o operation) float64 { return max(t.tolerated[o], t.tolerated[operation{}]) }
+
+func (t *shares) reset() {
+	clear(t.byPlace)
+	t.all = nil
+}
+
+// begin starts a check, in which each place owes a number of successes.
+func (t *shares) begin(successes int) {
+	t.slowFrom = workload.Never
+	for _, s := range t.all {
+		s.debt = max(s.debt, float64(successes))
+		s.probed = successes > 0
+		s.slow = count{}
+		for _, pending := range s.keys {
+			pending.slow = 0
+		}
+	}
+}
+
+func (t *shares) add(request workload.Op, op *history.Op, key string) {
+	at := place{operation{op.F, requests.Changes(op), request.FollowerRead(), request.Lease}, op.Asked}
+	s := t.byPlace[at]
+	if s == nil && op.Outcome == history.OK {
+		s = &share{place: at, served: op.Return, keys: map[string]*failures{}}
+		t.byPlace[at] = s
+		t.all = append(t.all, s)
+	}
+	if s == nil {
+		return
+	}
+	if !requests.Refused(op) && s.first == 0 && !s.serves(op.Invoke) { // one outage has limits of its own
+		clear(s.keys)
+		s.first = op.Invoke
+		s.last = op.Invoke
+	}
+	s.refused = s.refused || requests.Refused(op)
+	switch pending := s.keys[key]; {
+	case pending == nil && op.Outcome == history.OK:
+		s.keys[key] = new(failures)
+		s.served = op.Return
+		s.remember(request, key, false)
+		if !s.refused { // then no failure is left out, so this success may count too
+			s.debt = max(s.debt-1, 0)
+		}
+	case pending == nil:
+	case !requests.Refused(op):
+		s.served = op.Return
+		s.remember(request, key, pending.count > 0)
+		t.charge(s, *pending, op.Invoke)
+		*pending = failures{}
+	case requests.IsExpected(op.Error, t.expected):
+		t.charge(s, failures{}, op.Invoke)
+	default:
+		pending.count++
+		if op.Invoke >= t.slowFrom {
+			pending.slow++
+		}
+		pending.first = cmp.Or(pending.first, op.Invoke)
+		pending.last = op.Return
+		s.err = op.Error
+	}
+}
+
+// charge counts a success, and the failures of its key that preceded it.
+func (t *shares) charge(s *share, f failures, invoked time.Duration) {
+	c := count{f.count, f.count + 1}
+	if t.tolerated == nil {
+		t.baseline[s.operation] = t.baseline[s.operation].plus(c)
+		return
+	}
+	if invoked >= t.slowFrom {
+		s.slow = s.slow.plus(count{f.slow, f.slow + 1})
+	}
+	tolerated := t.tolerance(s.operation)
+	s.debt += float64(f.count)*(1-tolerated)/tolerated - 1
+	s.debt = min(max(s.debt, 0), maxDebt)
+	s.suspect = s.suspect && s.debt > 0
+	if f.count == 0 || s.debt < suspectDebt {
+		return
+	}
+	if s.first == 0 || f.first > s.last+2*maxProbation {
+		s.first = f.first
+	}
+	s.suspect = true
+	s.last = max(s.last, f.last)
+	t.lastFailure = max(t.lastFailure, f.last)
+}
+
+// serves reports whether the place has succeeded lately. Otherwise the node's role may have changed. The longer it has
+// been suspect, the rarer its successes may be.
+func (s *share) serves(now time.Duration) bool {
+	return now-s.served <= requests.ServingTime+min(s.last-s.first, 2*maxProbation)
+}
+
+// remember keeps a request as a sample. Those of a suspect give way only to keys that have failed.
+func (s *share) remember(request workload.Op, key string, failed bool) {
+	full := len(s.samples) == maxSamples
+	if full && s.suspect && !failed || slices.ContainsFunc(s.samples, func(o sample) bool { return o.key == key }) {
+		return
+	}
+	if full {
+		s.samples = slices.Delete(s.samples, 0, 1)
+	}
+	s.samples = append(s.samples, sample{Op: request, key: key})
+}
+
+// owed returns the place to probe, or nil. It prefers a suspect.
+func (t *shares) owed(nodes []string, now time.Duration) (found *share) {
+	if t.tolerated == nil {
+		return nil
+	}
+	for _, s := range t.all {
+		switch {
+		case !s.serves(now) || !slices.Contains(nodes, s.node):
+		case s.suspect && (s.probed || now < s.last+maxProbation), now < s.last+min(s.last-s.first, maxProbation):
+			return s
+		case found == nil && s.probed && s.debt > 0:
+			found = s
+		}
+	}
+	return found
+}
+
+// next returns the sample that has rested longest, if that is long enough.
+func (s *share) next(now, pause time.Duration) (workload.Op, bool) {
+	s.probed = true
+	oldest := &s.samples[0]
+	for i := range s.samples {
+		if s.samples[i].sent < oldest.sent {
+			oldest = &s.samples[i]
+		}
+	}
+	if pause > minPause && now < oldest.sent+maxSamples*pause {
+		return workload.Op{}, false
+	}
+	oldest.sent = now
+	return oldest.Op, true
+}
+
+// An excess compares a number of failures with the tolerated one.
+type excess struct {
+	count
+	mean, variance float64
+}
+
+func (e excess) plus(c count, tolerated float64) excess {
+	mean := float64(c.all) * tolerated
+	return excess{e.count.plus(c), e.mean + mean, e.variance + mean*(1-tolerated)}
+}
+
+func (e excess) significant() bool {
+	return e.failed >= 2*requests.MinTries && float64(e.failed) > e.mean+margin*math.Sqrt(e.variance)
+}
+
+// failing describes the failures at the lowest rate, if they were clearly too many at the place with the most, or at
+// all places together.
+func (t *shares) failing() (node, description string) {
+	if len(t.all) == 0 {
+		return "", ""
+	}
+	worst := slices.MaxFunc(t.all, func(a, b *share) int { return a.slow.failed - b.slow.failed })
+	found := excess{}.plus(worst.slow, t.tolerance(worst.operation))
+	what := fmt.Sprintf("%s requests at %s", worst.f, worst.node)
+	if !found.significant() {
+		found = excess{}
+		what = "requests"
+		for _, s := range t.all {
+			found = found.plus(s.slow, t.tolerance(s.operation))
+		}
+	}
+	if !found.significant() {
+		return "", ""
+	}
+	return worst.node, fmt.Sprintf("%d of %d %s failed, and %.0f may. The last error: %s", found.failed, found.all, what,
+		found.mean, format.Readable(format.Truncate(cmp.Or(worst.err, "no response"), maxQuoted)))
+}

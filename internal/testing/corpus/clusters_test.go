@@ -41,7 +41,11 @@ func requireSameVerdictInAnyCluster(t *testing.T, want checker.Report) {
 			if m.Leads {
 				setup.Observer.(interface{ Measured(search.Measurement) }).Measured(search.Measurement{})
 			}
-			run, err := rundir.CreateAside(filepath.Join(o.Results, "runs"), rundir.Info{Name: o.Name, Started: time.Now()})
+			info, err := setup.Info(time.Now()) // a confirmation replays the recorded options
+			if err != nil {
+				return runner.Conclusion{}, err
+			}
+			run, err := rundir.CreateAside(filepath.Join(o.Results, "runs"), info)
 			if err != nil {
 				return runner.Conclusion{}, err
 			}

@@ -164,10 +164,7 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 	a.turn, a.duty, a.episodeBegan = nil, nil, now
 	// A required fault that keeps missing alternates with the other faults, so that it does not take all the time.
 	if len(a.required) > 0 && (a.previous.Fault != a.required[0] || now >= a.end()) {
-		fault := a.required[0]
-		a.required = append(a.required[1:], fault)
-		return []strategy.Move{{Fault: fault,
-			Hold: strategy.Hold{AtLeast: time.Duration(a.misses[fault]) * a.failover, Tested: true}}}
+		return []strategy.Move{a.nextRequired()}
 	}
 	overdue := ""
 	if duty == nil && a.owesRound(now) && !a.backlog.isUrgent(now) {
@@ -207,6 +204,20 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 		return moves[:i]
 	}
 	return moves
+}
+
+// nextRequired returns the move that tests the next required fault.
+func (a *adaptive) nextRequired() strategy.Move {
+	fault := a.required[0]
+	a.required = append(a.required[1:], fault)
+	if a.rotation.length(fault) > longEpisode { // a short run has no time to play it again in its turn
+		a.turn, _ = a.rotation.take(fault)
+	}
+	hold := strategy.Hold{AtLeast: time.Duration(a.misses[fault]) * a.failover, Tested: true}
+	if a.faults[fault].Class == nemesis.ClassNetwork {
+		hold.AtLeast = max(hold.AtLeast, shortestPartition)
+	}
+	return strategy.Move{Fault: fault, Hold: hold}
 }
 
 // isOwn reports whether a strategy comes from the system under test.

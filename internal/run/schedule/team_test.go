@@ -116,3 +116,15 @@ func TestRoundsLeaveMostOfTheTimeToTheOpening(t *testing.T) {
 	}
 	require.Equal(t, []int{52}, rounds)
 }
+
+func TestARequiredReconfigurationIsNotRepeatedAtTheEnd(t *testing.T) {
+	faults, err := nemesis.Parse(nemesis.Default)
+	require.NoError(t, err)
+	a := newAdaptive(Spec{Faults: faults, Nodes: 5, Duration: time.Minute, Adaptive: true,
+		Required: []string{"split", nemesis.ConcurrentReconfig}}, Run{})
+	require.Equal(t, shortestPartition, a.nextEpisode(time.Second)[0].Hold.AtLeast)
+	require.Equal(t, nemesis.ConcurrentReconfig, a.nextEpisode(5 * time.Second)[0].Fault)
+	a.required = nil
+	a.duties = nil
+	require.NotEqual(t, nemesis.ConcurrentReconfig, a.nextEpisode(58 * time.Second)[0].Fault)
+}

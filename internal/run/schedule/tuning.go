@@ -57,6 +57,9 @@ const (
 	followUpGap = 5 * time.Second
 	// diskPatience bounds the wait for an optional disk fault to take effect. It never does if nodes do not sync.
 	diskPatience = 6 * time.Second
+	// shortestPartition is how long a required network fault lasts at least. Clients of the majority can test it within
+	// milliseconds, before any timeout of the other nodes has expired.
+	shortestPartition = 1500 * time.Millisecond
 	// maxMisses is how often in a row an optional fault may have no effect before the run stops spending time on it.
 	maxMisses = 2
 	// maxEssentialTries is how many episodes an essential gets before it is left to its strategy.

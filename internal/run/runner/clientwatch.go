@@ -12,7 +12,6 @@ import (
 
 // A clientWatch names the mistakes of a user's client that slow a run down or weaken it, but do not stop it.
 type clientWatch struct {
-	nopTracker
 	note      func(text string)
 	missing   startup.MissingKeys
 	status    *statusTimeout

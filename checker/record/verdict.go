@@ -17,7 +17,7 @@ type Reason struct {
 	Rule    string        `json:"rule,omitempty"`
 	At      time.Duration `json:"at_ns,omitempty"`
 	Details []string      `json:"details,omitempty"` // additional lines of explanation
-	// Doubt is the ID of the rule that made a failure inconclusive, as listed in docs/reference/doubts.md.
+	// Doubt is the ID of the rule that made a failure inconclusive, as listed in docs/reference/rules.md.
 	Doubt string `json:"doubt,omitempty"`
 	// Gap is set if the reason says only that too little was tested: it is "coverage" or "unfinished".
 	Gap string `json:"gap,omitempty"`

@@ -1,6 +1,6 @@
 // Package rules explains the terms in coup's reports: Raft's invariants, the checkers, verdicts, operation outcomes,
 // error types, transaction anomalies, isolation levels, excuses, doubts and the glossary. Reports, `coup explain` and
-// docs/rules.md all take their text from here, so that each term has one definition.
+// the manual all take their text from here, so that each term has one definition.
 package rules
 
 import (
@@ -42,16 +42,16 @@ const (
 	Liveness Kind = "Raft's liveness"
 )
 
-// OfAnySystem lists the kinds that apply to every system, and OfRaftnode those that apply only to raftnode.
-// Neither includes Verdict, Excuse or Doubt, which have pages of their own in the manual.
+// The kinds that each page of the manual lists. Verdicts have a page of their own.
 var (
-	OfAnySystem = []Kind{Term, Checker, Outcome, Error, Anomaly, Level}
+	OfGlossary  = []Kind{Term, Outcome, Error}
+	OfAnySystem = []Kind{Checker, Excuse, Doubt, Anomaly, Level}
 	OfRaftnode  = []Kind{Safety, Liveness}
 )
 
 // Kinds returns all kinds, in display order.
 func Kinds() []Kind {
-	return slices.Concat([]Kind{Verdict}, OfAnySystem, []Kind{Excuse, Doubt}, OfRaftnode)
+	return slices.Concat([]Kind{Verdict}, OfGlossary, OfAnySystem, OfRaftnode)
 }
 
 // All returns all rules, grouped by kind.
@@ -74,13 +74,16 @@ func All() []Rule {
 
 var markdownLink = regexp.MustCompile(`\[([^]]*)\]\([^)]*\)`)
 
-func describeExcuse(r duty.Rule) string {
+func waivedDuties(r duty.Rule) string {
 	var waived []string
 	for _, d := range r.Duties {
 		waived = append(waived, string(d))
 	}
-	text := fmt.Sprintf("The node or cluster need not %s. Begins: %s Ends: %s", strings.Join(waived, ", "), r.When,
-		r.Until)
+	return strings.Join(waived, ", ")
+}
+
+func describeExcuse(r duty.Rule) string {
+	text := fmt.Sprintf("The node or cluster need not %s. Begins: %s Ends: %s", waivedDuties(r), r.When, r.Until)
 	return markdownLink.ReplaceAllString(text, "$1")
 }
 
@@ -117,45 +120,4 @@ func (r Rule) Example() []string { return examples[r.Name] }
 
 func plain(name string) string {
 	return strings.NewReplacer("_", " ", "-", " ").Replace(strings.ToLower(strings.TrimSpace(name)))
-}
-
-// Markdown returns a Markdown table for each kind. It omits Look, which only `coup explain` shows.
-func Markdown(kinds []Kind) string {
-	var b strings.Builder
-	rules := All()
-	for _, kind := range kinds {
-		fmt.Fprintf(&b, "## %s\n\n| name | meaning |\n|---|---|\n", kind)
-		for _, r := range rules {
-			if r.Kind != kind {
-				continue
-			}
-			message := r.Meaning
-			if r.From != "" {
-				message += " (" + r.From + ")"
-			}
-			fmt.Fprintf(&b, "| %s | %s |\n", r.Name, message)
-		}
-		b.WriteString("\n")
-	}
-	return b.String()
-}
-
-// Passes returns a Markdown table of whether a pass at each isolation level is a proof.
-func Passes() string {
-	meaning := map[bool]string{true: "the history is valid", false: "no anomaly was found"}
-	var order []string
-	levels := map[string][]string{} // by the rest of their row
-	for _, l := range txn.Levels() {
-		cells := meaning[l.Proves(true)] + " | " + meaning[l.Proves(false)]
-		if levels[cells] == nil {
-			order = append(order, cells)
-		}
-		levels[cells] = append(levels[cells], l.Name)
-	}
-	var b strings.Builder
-	b.WriteString("| isolation levels | a pass on lists means | a pass on registers means |\n|---|---|---|\n")
-	for _, cells := range order {
-		fmt.Fprintf(&b, "| %s | %s |\n", strings.Join(levels[cells], ", "), cells)
-	}
-	return b.String()
 }

@@ -56,6 +56,7 @@ func TestExcusesAreExplained(t *testing.T) {
 	for _, excuse := range duty.Rules() {
 		r, found := Find(excuse.ID)
 		require.True(t, found, excuse.ID)
+		require.NotEmpty(t, excuse.Until, "%s has no end", excuse.ID)
 		require.Equal(t, Excuse, r.Kind, "another term hides %s", excuse.ID)
 		require.NotContains(t, r.Meaning, "](")
 	}

@@ -14,6 +14,7 @@ import (
 	"coup/internal/command/cli"
 	"coup/internal/judge/recurrence"
 	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 )
 
 // loadTest loads a run that couptest.Simulate wrote. It returns nil for any other run.
@@ -82,7 +83,7 @@ func (f *replayFlags) replayTest(cmd *cobra.Command, recording *exactreplay.Reco
 // printTestReplay prints the output of --json.
 func printTestReplay(ctx context.Context, done exactreplay.Outcome, reproduced bool) (err error) {
 	var result replay.Result
-	if result.Report, result.Dir, err = replay.VerdictOfTest(ctx, done); err != nil {
+	if result.Conclusion, err = replay.ConclusionOfTest(ctx, done); err != nil {
 		return err
 	}
 	if reproduced {
@@ -122,15 +123,17 @@ func (f *replayFlags) exactly(ctx context.Context, r *exactreplay.Recording) (*e
 // gitBisectTest is --git-bisect for a run that couptest.Simulate wrote. Other code has another history, so only the
 // failure is compared.
 func (f *replayFlags) gitBisectTest(cmd *cobra.Command, test *exactreplay.Recording, target checker.Failure) error {
-	done, _, err := test.Replay(cmd.Context())
+	play := func(replay.Script) (runner.Conclusion, error) {
+		done, _, err := test.Replay(cmd.Context())
+		if err != nil {
+			return runner.Conclusion{}, err
+		}
+		return replay.ConclusionOfTest(cmd.Context(), done)
+	}
+	result, err := replay.Exact(target).Try(replay.Trial{Change: recurrence.AnotherBuild}, play)
 	if err != nil {
 		return err
 	}
-	var result replay.Result
-	if result.Report, result.Dir, err = replay.VerdictOfTest(cmd.Context(), done); err != nil {
-		return err
-	}
-	result.Failure, result.Match = recurrence.Compare(target, result.Report)
 	f.app.terminal(cli.HumanOutput(f.json)).Wrapf("%s", result)
 	if f.json {
 		if err := cli.PrintJSON(replayResultOf(result)); err != nil {

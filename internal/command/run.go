@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -51,9 +52,7 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	}
 	f.Options.Repeat, f.grows = f.repeat(cmd, environment.Name), f.mayGrow(cmd, environment)
 	f.useRecord(cmd, environment)
-	// A control serves only known-failure entries. A batch or a sweep prints none, and nor does a run that wants its
-	// verdict at once.
-	f.Controlled = environment.Name != testbed.Simulator && !isChild() && (f.KeepGoing || !f.Options.StopAtViolation)
+	f.Controlled = f.usesControl(environment)
 	if f.dryRun && f.json {
 		return cli.Usagef("--json cannot be combined with --dry-run")
 	}
@@ -89,6 +88,13 @@ func (f *runFlags) stopsByDefault(cmd *cobra.Command, e testbed.Environment) boo
 	return !chosen && e.Name != testbed.Simulator && !isChild()
 }
 
+// usesControl reports whether the run offers known-failure entries, for which it needs a control. A batch or a sweep
+// prints none, and nor does a run that stops at a violation. A minimization has its own run without faults.
+func (f *runFlags) usesControl(e testbed.Environment) bool {
+	offersEntries := f.KeepGoing || !f.Options.StopAtViolation && !f.minimize
+	return offersEntries && e.Name != testbed.Simulator && !isChild()
+}
+
 // enter prepares the run, and enters the environment.
 func (f *runFlags) enter(ctx context.Context, e testbed.Environment) error {
 	if err := f.Prepare(ctx, e); err != nil {
@@ -114,9 +120,12 @@ func (f *runFlags) play(cmd *cobra.Command, e testbed.Environment, t *terminal.T
 		}
 		return err
 	}
-	t.Conclusion(conclusion, f.Options, stopCtx.Err() != nil)
+	unwritten := f.Control(stopCtx, killCtx, e, conclusion, func(control time.Duration) {
+		t.BeforeControl(control, func() { t.Conclusion(conclusion, f.Options, stopCtx.Err() != nil) })
+	})
+	t.AfterControl(conclusion)
 	f.noteFailures(conclusion.Dir, conclusion.Report, stopCtx.Err() != nil)
-	unwritten := conclusion.Unwritten
+	unwritten = errors.Join(conclusion.Unwritten, unwritten)
 	if f.write != "" {
 		unwritten = errors.Join(unwritten, bench.WriteRecipe(f.write, f.Options, conclusion.Report))
 	}

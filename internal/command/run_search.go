@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -68,12 +69,15 @@ func (f *runFlags) inProcesses() bool { return f.Workers > 1 || f.grows }
 // playSearch is like play, for a run that may have several clusters.
 func (f *runFlags) playSearch(stopCtx, killCtx context.Context, cmd *cobra.Command, e testbed.Environment,
 	t *terminal.Terminal) error {
-	result, err := f.Search(stopCtx, killCtx, e, search.Search{Grows: f.grows, Room: f.app.room,
+	announce := func(r search.Result, control time.Duration) {
+		t.BeforeControl(control, func() { t.Search(r, f.Options, stopCtx.Err() != nil) })
+	}
+	result, err := f.Search(stopCtx, killCtx, e, search.Search{Grows: f.grows, Room: f.app.room, Announce: announce,
 		Lighter: !cmd.Flags().Changed("nodes") && !cmd.Flags().Changed("rate")}, t)
 	if err != nil {
 		return err
 	}
-	t.Search(result, f.Options, stopCtx.Err() != nil)
+	t.AfterControlOfSearch(result)
 	f.noteFailures(result.Dir, result.Report, stopCtx.Err() != nil)
 	return cli.Finish(result.Report.Verdict, result.Unwritten, f.json, resultOfSearch(result))
 }

@@ -8,6 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/recurrence"
 	"coup/internal/run/rundir"
 )
 
@@ -29,7 +30,7 @@ func Failures(r rundir.Record, reasons []checker.Reason) []checker.Failure {
 	}
 	failures := groupFailures(info, reasons, run)
 	confirm(dir, failures, info.Known)
-	var control failure.Control
+	var control recurrence.Control
 	if rundir.ReadBounded(filepath.Join(dir, rundir.FileControl), "signatures", rundir.MaxSteps, &control) == nil {
 		control.Apply(failures)
 	}

@@ -4,15 +4,16 @@ import (
 	"context"
 	"encoding/json"
 	"path/filepath"
-	"time"
 
 	"coup/checker"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/bisect"
 	"coup/internal/campaign/replay"
 	"coup/internal/plaintext"
+	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
 	"coup/internal/usage"
+	"coup/nemesis"
 )
 
 // PrepareBisect sets how a search runs its candidates for a failure of the loaded run.
@@ -24,29 +25,26 @@ func (r *Replay) PrepareBisect(ctx context.Context, e testbed.Environment, searc
 	r.run.Options.Environment = e.Name
 	results := filepath.Join(r.run.Options.Results, replay.MinimizedName) // apart from the user's own runs
 	if e.Name == testbed.Simulator {
-		search.Recorded, search.Exact = bisect.Candidate{Faults: r.run.Options.Schedule}, true
-		search.Run = func(stopCtx context.Context, c bisect.Candidate, _ time.Duration) (bisect.Outcome, error) {
-			attempt := r.fork()
-			attempt.run.Options.Results, attempt.run.OnlyFailures = results, true
-			if err := attempt.choose(c.Faults); err != nil {
-				return bisect.Outcome{}, err
-			}
-			conclusion, err := attempt.run.Conclude(stopCtx, ctx, e, nil)
-			o, _ := bisect.Classify(target, conclusion.Report)
-			o.Dir = conclusion.Dir
-			return o, err
-		}
+		search.UseSimulation(r.run.Options.Schedule, target,
+			func(stopCtx context.Context, faults []nemesis.Planned) (runner.Conclusion, error) {
+				attempt := r.fork()
+				attempt.run.Options.Results, attempt.run.OnlyFailures = results, true
+				if err := attempt.choose(faults); err != nil {
+					return runner.Conclusion{}, err
+				}
+				return attempt.run.Conclude(stopCtx, ctx, e, nil)
+			})
 		return nil
 	}
 	if err := r.Recording.Focus(target); err != nil {
 		return err
 	}
-	arguments := r.Given.For("replay", r.Dir).With("env", e.Name).Args()
+	command := r.Given.For("replay", r.Dir).With("env", e.Name)
 	if r.CurrentBuild {
-		arguments = append(arguments, "--"+batch.CurrentBuildFlag)
+		command = command.With(batch.CurrentBuildFlag, true)
 	}
 	if r.TemporaryDir != "" {
-		arguments = append(arguments, "--binary", r.run.Options.Binary) // unpack the saved program only once
+		command = command.With("binary", r.run.Options.Binary) // unpack the saved program only once
 	}
 	if err := r.run.Build(ctx); err != nil { // before several processes try to
 		return err
@@ -56,7 +54,7 @@ func (r *Replay) PrepareBisect(ctx context.Context, e testbed.Environment, searc
 	}
 	search.Recorded = bisect.Candidate{Faults: r.Recording.Faults, PowerLoss: r.run.Options.LoseUnsynced}
 	search.Nodes, search.AtEnd = r.run.Options.Nodes, r.Recording.AfterWorkload()
-	search.Run = bisect.Processes{Recording: r.Recording, Arguments: arguments, Results: results}.Run
+	search.Run = bisect.Processes{Recording: r.Recording, Command: command, Results: results}.Run
 	return nil
 }
 

@@ -22,12 +22,17 @@ type Attempts struct {
 // Reproduce looks for a failure of the loaded run. It calls retrying with each result after which it tries again.
 func (r *Replay) Reproduce(stopCtx, killCtx context.Context, e testbed.Environment, observer runner.Observer,
 	target checker.Failure, limit Attempts, retrying func(replay.Result)) (result replay.Result, err error) {
-	simulated := e.Name == testbed.Simulator
-	if r.Recording.Budget = limit.Budget; !simulated {
-		// With --once, a run whose history was deleted can still be replayed.
-		if err := r.Recording.Focus(target); err != nil && !limit.Once {
-			return result, err
-		}
+	trial := replay.Trial{Change: recurrence.AnotherBuild}
+	asRecorded := func(replay.Script) (runner.Conclusion, error) {
+		return r.run.Conclude(stopCtx, killCtx, e, observer)
+	}
+	if e.Name == testbed.Simulator {
+		return replay.Exact(target).Try(trial, asRecorded)
+	}
+	r.Recording.Budget = limit.Budget
+	// With --once, a run whose history was deleted can still be replayed.
+	if err := r.Recording.Focus(target); err != nil && !limit.Once {
+		return result, err
 	}
 	play := func(script replay.Script) (runner.Conclusion, error) {
 		attempt := r.fork()
@@ -36,14 +41,13 @@ func (r *Replay) Reproduce(stopCtx, killCtx context.Context, e testbed.Environme
 		}
 		return attempt.run.Conclude(stopCtx, killCtx, e, observer)
 	}
-	if limit.Once || simulated {
-		result.Conclusion, err = r.run.Conclude(stopCtx, killCtx, e, observer)
-		result.Failure, result.Match = recurrence.Compare(target, result.Report)
+	if limit.Once {
+		result, err = r.Recording.Try(trial, asRecorded)
 	} else {
 		result, err = r.Recording.Reproduce(stopCtx, cmp.Or(limit.Budget, r.Recording.DefaultBudget()), play, retrying)
 	}
-	if err == nil && !simulated {
-		result, err = r.Recording.Qualify(killCtx, result)
+	if err == nil {
+		err = result.Qualify(killCtx)
 		_ = web.WriteIndex(r.run.Options.Results) // the verdict may have changed
 	}
 	return result, err

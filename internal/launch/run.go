@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"coup/checker"
 	"coup/internal/campaign/control"
@@ -107,13 +108,22 @@ func (r *Run) Conclude(stopCtx, killCtx context.Context, e testbed.Environment,
 		setup.Simulate, logged = sweep.Simulator(r.Options)
 	}
 	conclusion, err := runner.Run(stopCtx, killCtx, setup)
-	if err == nil && r.Controlled {
-		conclusion.Unwritten = errors.Join(conclusion.Unwritten, control.Run(stopCtx, setup,
-			func(s runner.Setup) (runner.Conclusion, error) { return runner.Run(stopCtx, killCtx, s) }, conclusion))
-	}
 	_ = web.WriteIndex(r.Options.Results) // the run's own report already covers write errors
 	if kept := logged(); kept != nil {
 		conclusion.Unwritten = errors.Join(conclusion.Unwritten, fmt.Errorf("the action log could not be written: %w", kept))
 	}
 	return conclusion, err
+}
+
+// Control runs the control of a concluded run, if it needs one. It first calls announce with its length, or 0.
+func (r *Run) Control(stopCtx, killCtx context.Context, e testbed.Environment, c runner.Conclusion,
+	announce func(time.Duration)) error {
+	var planned control.Control
+	if r.Controlled {
+		planned = control.Plan(stopCtx, r.setup(e, nil), c)
+	}
+	announce(planned.Length)
+	return planned.Run(stopCtx, func(s runner.Setup) (runner.Conclusion, error) {
+		return runner.Run(stopCtx, killCtx, s)
+	})
 }

@@ -258,8 +258,10 @@ func (s *Search) count(t *trial, cutShort bool) error {
 	case t.err != nil:
 		return t.err
 	case o.Problem != "" && !o.Failed:
-		counts.finished++
-		counts.problems++
+		if t.Size() > 0 { // no cause is confirmed until a run without faults has a result
+			counts.finished++
+			counts.problems++
+		}
 		if s.problems++; s.problems >= maxProblems || s.Exact {
 			return fmt.Errorf("harness error: %s", o.Problem)
 		}

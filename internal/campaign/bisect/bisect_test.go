@@ -18,6 +18,7 @@ import (
 	"coup/checker"
 	"coup/cluster/crashpoint"
 	"coup/internal/campaign/replay"
+	"coup/internal/run/runner"
 	"coup/nemesis"
 )
 
@@ -249,11 +250,15 @@ func TestADifferentFailureDoesNotCount(t *testing.T) {
 	recorded := checker.Failure{Signature: "crash: a"}
 	run := checker.Report{Verdict: checker.Violation,
 		DistinctFailures: []checker.Failure{{Signature: "crash: b", Title: "B"}}}
-	o, _ := Classify(recorded, run)
+	var s Search
+	s.UseSimulation(nil, recorded, func(context.Context, []nemesis.Planned) (runner.Conclusion, error) {
+		return runner.Conclusion{Report: run}, nil
+	})
+	o, _ := s.Run(t.Context(), Candidate{}, 0)
 	require.False(t, o.Failed)
 	require.Equal(t, "B", o.Other)
 	run.DistinctFailures = append(run.DistinctFailures, recorded)
-	o, _ = Classify(recorded, run)
+	o, _ = s.Run(t.Context(), Candidate{}, 0)
 	require.True(t, o.Failed)
 }
 
@@ -299,4 +304,19 @@ func TestTheFirstRunOfAnotherFailureIsKept(t *testing.T) {
 	kept, err := filepath.Glob(filepath.Join(parent, "*"))
 	require.NoError(t, err)
 	require.Equal(t, []string{found.Deviations[0].Run}, kept)
+}
+
+func TestAnUndecidedRunWithoutFaultsConfirmsNothing(t *testing.T) {
+	s := Search{Recorded: Candidate{Faults: []nemesis.Planned{{ID: 1, Fault: "split"}}}, Suspects: []int{1},
+		Tries: 1, Jobs: 1, Tested: func(Candidate, Outcome, Result) {}}
+	s.Run = func(_ context.Context, c Candidate, _ time.Duration) (Outcome, error) {
+		if c.Size() == 0 {
+			return Outcome{Problem: "it ended early"}, nil
+		}
+		return Outcome{Failed: true, Rounds: 1}, nil
+	}
+	found, err := s.Find(t.Context())
+	require.ErrorContains(t, err, "it ended early")
+	require.True(t, found.Reproduced)
+	require.False(t, found.Finished)
 }

@@ -14,6 +14,8 @@ import (
 	"coup/internal/judge/recurrence"
 	"coup/internal/process"
 	"coup/internal/run/rundir"
+	"coup/internal/run/runner"
+	"coup/internal/spec"
 	"coup/nemesis"
 )
 
@@ -21,9 +23,9 @@ import (
 // any moment.
 type Processes struct {
 	Recording *replay.Recording
-	// Arguments is the command line that replays the recording. It must accept --script, --results and --json.
-	Arguments []string
-	Results   string // the directory for the runs
+	// Command is the command that replays the recording. It must accept --script, --results and --json.
+	Command spec.Spec
+	Results string // the directory for the runs
 }
 
 // Run implements [Search.Run].
@@ -37,59 +39,73 @@ func (p Processes) Run(ctx context.Context, c Candidate, repeatFor time.Duration
 		return Outcome{}, err
 	}
 	defer os.RemoveAll(scratch)
-	script, file := p.Recording.Script(c.Faults, c.Faults, repeatFor), filepath.Join(scratch, "script.json")
+	script := p.Recording.Script(c.Faults, c.Faults, repeatFor)
 	script.PowerLoss, script.Omit = c.PowerLoss, c.Omit
-	if err := rundir.WriteJSON(file, script); err != nil {
+	result, err := p.Recording.Try(replay.Trial{Change: recurrence.FewerFaults, Script: script}, p.player(ctx, scratch))
+	if err != nil {
 		return Outcome{}, err
 	}
-	// Nobody needs the verdict of a canceled run, so it gets a second interrupt, which skips the check.
-	hurry, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(2*process.SecondInterrupt, cancel) })()
-	child := process.Child{Grace: 2 * time.Minute,
-		Arguments: slices.Concat(p.Arguments, []string{"--script", file, "--results", scratch, "--json"})}
-	var result struct {
-		Run string `json:"run"`
-		checker.Report
-	}
-	if ended := campaign.Run(ctx, hurry, child, campaign.JSON(&result)); ended.Problem != nil {
-		return Outcome{Problem: ended.Problem.Text}, nil
-	}
-	o, failure := Classify(p.Recording.Failure, result.Report)
-	if !o.Failed && o.Other == "" && o.Problem == "" {
+	o := outcomeOf(result)
+	if result.Answer() == recurrence.Absent || result.Dir == "" {
 		return o, nil
 	}
-	info, events, err := rundir.LoadFaults(result.Run)
+	info, events, err := rundir.LoadFaults(result.Dir)
 	if err != nil && o.Failed {
 		return Outcome{}, err
 	} else if err != nil { // a harness error may leave no complete record
 		return o, nil
 	}
 	if o.Failed {
-		o.After, o.Rounds = timeToFailure(failure, info.Timeline, events, len(c.Faults))
+		o.After, o.Rounds = timeToFailure(result.Failure, info.Timeline, events, len(c.Faults))
 	}
 	if o.Dir, err = rundir.MakeDirectory(runs, info.Started); err != nil {
 		return Outcome{}, err
 	}
-	return o, moveContents(result.Run, o.Dir)
+	return o, moveContents(result.Dir, o.Dir)
 }
 
-// Classify returns the outcome of a run, and the failure in it that is closest to the recorded one.
-func Classify(recorded checker.Failure, run checker.Report) (o Outcome, closest checker.Failure) {
-	closest, match := recurrence.Compare(recorded, run)
-	o.Rounds = 1
-	answer := recurrence.FewerFaults.Decide(match, run.Verdict, true) // Search.repeatTime gives it the time
-	o.Failed = answer == recurrence.Reproduced
-	if answer == recurrence.Other {
-		o.Other = closest.Title
-	}
-	if run.Verdict == checker.Harness {
-		o.Problem = string(run.Verdict)
-		if i := slices.IndexFunc(run.Reasons, func(r checker.Reason) bool { return r.Verdict == run.Verdict }); i >= 0 {
-			o.Problem = run.Reasons[i].Text
+// player returns a replay.Player that starts a process, whose results directory is scratch.
+func (p Processes) player(ctx context.Context, scratch string) replay.Player {
+	return func(script replay.Script) (runner.Conclusion, error) {
+		file := filepath.Join(scratch, "script.json")
+		if err := rundir.WriteJSON(file, script); err != nil {
+			return runner.Conclusion{}, err
 		}
+		// Nobody needs the verdict of a canceled run, so it gets a second interrupt, which skips the check.
+		hurry, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		defer cancel()
+		defer context.AfterFunc(ctx, func() { time.AfterFunc(2*process.SecondInterrupt, cancel) })()
+		child := process.Child{Grace: 2 * time.Minute,
+			Arguments: p.Command.With("script", file).With("results", scratch).With("json", true).Args()}
+		var output struct {
+			Run string `json:"run"`
+			checker.Report
+		}
+		if ended := campaign.Run(ctx, hurry, child, campaign.JSON(&output)); ended.Problem != nil {
+			reasons := []checker.Reason{{Verdict: checker.Harness, Text: ended.Problem.Text}}
+			return runner.Conclusion{Report: checker.Report{Verdict: checker.Harness, Reasons: reasons}}, nil
+		}
+		return runner.Conclusion{Report: output.Report, Dir: output.Run}, nil
 	}
-	return o, closest
+}
+
+// outcomeOf returns the outcome of a trial, without its times and its directory.
+func outcomeOf(result replay.Result) Outcome {
+	o := Outcome{Rounds: 1}
+	switch result.Answer() {
+	case recurrence.Reproduced:
+		o.Failed = true
+	case recurrence.Other:
+		o.Other = result.Failure.Title
+	case recurrence.Undecided:
+		o.Problem = result.String()
+	}
+	run := result.Report
+	i := slices.IndexFunc(run.Reasons, func(r checker.Reason) bool { return r.Verdict == checker.Harness })
+	if run.Verdict == checker.Harness && i >= 0 {
+		o.Problem = run.Reasons[i].Text
+	}
+	return o
 }
 
 // timeToFailure returns the time from the first fault of a run to its failure, and how many rounds of the given number

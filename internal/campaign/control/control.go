@@ -1,5 +1,5 @@
 // Package control runs the workload of a failed run once more without faults, before coup names a fault as the cause
-// in a known-failure entry. It never changes a verdict.
+// in a known-failure entry. It comes after the verdict, and never changes it.
 package control
 
 import (
@@ -9,11 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"coup/checker"
 	"coup/internal/campaign/replay"
-	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/recurrence"
 	"coup/internal/present/report"
@@ -30,31 +30,43 @@ const (
 	latestDue = 2 * time.Minute
 )
 
-// Run performs one control for the new failures of some runs of s, if they need one. It marks those failures in place,
-// and stores the result with each run. run executes a cluster, and ends early if ctx is done.
-func Run(ctx context.Context, s runner.Setup, run func(runner.Setup) (runner.Conclusion, error),
-	failed ...runner.Conclusion) error {
-	length := lengthFor(failed, s.Options.Duration)
-	if length == 0 || ctx.Err() != nil || s.Options.Recipe != "" || s.System.Traits().Attached != nil {
+// A Control is one run without faults for the new failures of some runs.
+type Control struct {
+	Length time.Duration // 0 if its result would not be used
+
+	setup  runner.Setup
+	failed []runner.Conclusion
+}
+
+// Plan returns the control for some runs of s. There is none once ctx is done.
+func Plan(ctx context.Context, s runner.Setup, failed ...runner.Conclusion) Control {
+	if ctx.Err() != nil || s.Options.Recipe != "" || s.System.Traits().Attached != nil {
+		return Control{}
+	}
+	return Control{Length: lengthFor(failed, s.Options.Duration), setup: s, failed: failed}
+}
+
+// Run performs the control, marks the failures in place, and stores the result with each run. run executes a cluster,
+// and ends early if ctx is done.
+func (c Control) Run(ctx context.Context, run func(runner.Setup) (runner.Conclusion, error)) error {
+	if c.Length == 0 {
 		return nil
 	}
+	s := c.setup
 	results, err := os.MkdirTemp(s.Options.Results, ".control-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(results)
-	s.Observer.Step(runner.Step{Name: "control", Detail: format.Short(length) + " without faults", State: runner.StepBegan})
-	begun := time.Now()
-	c, err := run(withoutFaults(s, length, results))
-	step := runner.Step{Name: "control", State: runner.StepDone, Took: time.Since(begun)}
-	if err != nil || ctx.Err() != nil || c.Report.Verdict == checker.Harness {
-		step.State, step.Detail = runner.StepFailed, "the run without faults has no result"
-	}
-	if s.Observer.Step(step); step.State == runner.StepFailed {
-		return nil
-	}
-	for _, other := range failed {
-		err = errors.Join(err, store(ctx, resultFor(other, c), other))
+	s.Options.Results = results
+	s.Options.WarmUp = min(s.Options.WarmUp, c.Length/2)
+	script := replay.Script{For: c.Length - s.Options.WarmUp, PowerLoss: true}
+	shared := sync.OnceValues(func() (runner.Conclusion, error) { return run(unobserved(script.Setup(s))) })
+	play := func(replay.Script) (runner.Conclusion, error) { return shared() }
+	for _, failed := range c.failed {
+		if answers, ok := try(failed, script, play); ok && ctx.Err() == nil {
+			err = errors.Join(err, store(ctx, answers, failed))
+		}
 	}
 	return err
 }
@@ -63,7 +75,7 @@ func Run(ctx context.Context, s runner.Setup, run func(runner.Setup) (runner.Con
 func lengthFor(failed []runner.Conclusion, planned time.Duration) (length time.Duration) {
 	for _, c := range failed {
 		for _, f := range c.Report.DistinctFailures {
-			if f.Known != "" || !failure.NeedsControl(f) {
+			if !failure.AwaitsControl(f) {
 				continue
 			}
 			due := recurrence.Due(f, timelineOf(c))
@@ -82,39 +94,40 @@ func timelineOf(c runner.Conclusion) checker.Timeline {
 	return info.Timeline
 }
 
-func withoutFaults(s runner.Setup, length time.Duration, results string) runner.Setup {
-	s.Options.WarmUp = min(s.Options.WarmUp, length/2)
-	s = replay.Script{For: length - s.Options.WarmUp, PowerLoss: true}.Setup(s)
+// unobserved returns a setup that reports nothing, and runs for exactly its duration.
+func unobserved(s runner.Setup) runner.Setup {
 	s.Skipped = nil
 	s.Observer = runner.Silent{}
 	s.Render = nil
-	s.Options.Results = results
 	s.Options.StopAtViolation = false // it may be the control of several failures
 	s.Options.MaxReign = 0
 	s.Options.Overtime = 0
 	return s
 }
 
-// resultFor returns what a control says about the failures of a run.
-func resultFor(failed, control runner.Conclusion) failure.Control {
-	result := failure.ControlOf(control.Report)
-	lasted := recurrence.Lasted(timelineOf(control))
-	for _, f := range failed.Report.DistinctFailures {
-		inTime := lasted >= recurrence.Due(f, timelineOf(failed))
-		if recurrence.NoFaults.Judge(f, control.Report, inTime) == recurrence.Reproduced {
-			result.Signatures = append(result.Signatures, f.Signature)
-		} else if !inTime {
-			result.Undecided = append(result.Undecided, f.Signature)
+// try returns what a script without faults says about the failures of a run. ok is false if it has no result.
+func try(failed runner.Conclusion, script replay.Script, play replay.Player) (answers recurrence.Control, ok bool) {
+	for i, f := range failed.Report.DistinctFailures {
+		recording := replay.Recording{Info: rundir.Info{Timeline: timelineOf(failed)}, Failure: f}
+		result, err := recording.Try(replay.Trial{Change: recurrence.NoFaults, Script: script}, play)
+		if err != nil || result.Report.Verdict == checker.Harness {
+			return answers, false
 		}
+		if i == 0 {
+			answers = recurrence.ControlOf(result.Report)
+		}
+		answer := result.Answer()
+		if answer == recurrence.Other && len(result.Unmet) > 0 { // that one has ended the run too early
+			answer = recurrence.Undecided
+		}
+		answers.Add(f, answer)
 	}
-	slices.Sort(result.Signatures)
-	result.Signatures = slices.Compact(result.Signatures)
-	return result
+	return answers, len(answers.Answers) > 0
 }
 
-func store(ctx context.Context, control failure.Control, c runner.Conclusion) error {
+func store(ctx context.Context, control recurrence.Control, c runner.Conclusion) error {
 	failures := c.Report.DistinctFailures
-	if len(failures) == 0 || c.Dir == "" {
+	if c.Dir == "" {
 		return nil
 	}
 	control.Apply(failures)

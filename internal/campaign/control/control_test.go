@@ -29,14 +29,15 @@ func TestOnlyAControlWithAResultCounts(t *testing.T) {
 		failed := runner.Conclusion{Dir: runOf(t, time.Minute), Report: checker.Report{DistinctFailures: []checker.Failure{
 			{Signature: "lost write", At: 5 * time.Second, Known: c.known, Suspects: []checker.Suspect{{ID: 1}}}}}}
 		runs := 0
-		require.NoError(t, Run(t.Context(), s, func(s runner.Setup) (runner.Conclusion, error) {
+		planned := Plan(t.Context(), s, failed, failed)
+		require.NoError(t, planned.Run(t.Context(), func(s runner.Setup) (runner.Conclusion, error) {
 			runs++
 			require.NoError(t, s.Options.Validate(s.Faults))
 			require.Empty(t, s.Options.Faults)
 			require.Equal(t, 8*time.Second, s.Options.Duration)
 			return runner.Conclusion{Dir: runOf(t, s.Options.Duration),
 				Report: checker.Report{Verdict: c.verdict, Stats: checker.Stats{OK: 9}}}, nil
-		}, failed, failed))
+		}))
 		require.Equal(t, c.runs, runs, name)
 		require.Equal(t, c.counts, failed.Report.DistinctFailures[0].Controlled, name)
 		stored, _ := filepath.Glob(filepath.Join(failed.Dir, rundir.FileControl))
@@ -46,10 +47,11 @@ func TestOnlyAControlWithAResultCounts(t *testing.T) {
 
 // runOf returns the directory of a run whose workload began after a second.
 func runOf(t *testing.T, length time.Duration) string {
-	dir := t.TempDir()
-	info := rundir.Info{Schema: rundir.Schema, Timeline: checker.Timeline{Load: time.Second, End: time.Second + length}}
-	require.NoError(t, rundir.WriteJSON(filepath.Join(dir, rundir.FileInfo), info))
-	return dir
+	run, err := rundir.Create(t.TempDir(), rundir.Info{Name: "run", Options: []byte(`{}`),
+		Timeline: checker.Timeline{Load: time.Second, End: time.Second + length}})
+	require.NoError(t, err)
+	require.NoError(t, run.Close())
+	return run.Dir()
 }
 
 func TestAControlCountsOnlyIfItLastsUntilTheFailureIsDue(t *testing.T) {
@@ -64,10 +66,12 @@ func TestAControlCountsOnlyIfItLastsUntilTheFailureIsDue(t *testing.T) {
 		s := runner.Setup{Options: runner.Defaults(), System: &systems.Server{}, Observer: runner.Silent{}}
 		s.Options.Results = t.TempDir()
 		found := []checker.Failure{{Signature: "lost write", At: c.at, Suspects: []checker.Suspect{{ID: 1}}}}
-		require.NoError(t, Run(t.Context(), s, func(s runner.Setup) (runner.Conclusion, error) {
+		failed := runner.Conclusion{Dir: runOf(t, time.Hour), Report: checker.Report{DistinctFailures: found}}
+		planned := Plan(t.Context(), s, failed)
+		require.NoError(t, planned.Run(t.Context(), func(s runner.Setup) (runner.Conclusion, error) {
 			return runner.Conclusion{Dir: runOf(t, min(s.Options.Duration, c.endsBy)),
 				Report: checker.Report{Verdict: checker.Pass, Stats: checker.Stats{OK: 9}}}, nil
-		}, runner.Conclusion{Dir: runOf(t, time.Hour), Report: checker.Report{DistinctFailures: found}}))
+		}))
 		require.Equal(t, c.counts, found[0].Controlled, name)
 	}
 }

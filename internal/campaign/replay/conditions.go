@@ -1,18 +1,13 @@
 package replay
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"time"
 
-	"coup/checker"
 	"coup/internal/faultspec"
 	"coup/internal/format"
 	"coup/internal/judge/recurrence"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
-	"coup/internal/run/runner"
 	"coup/nemesis"
 )
 
@@ -29,34 +24,41 @@ func cannotTell(why string) string {
 	return "The replay cannot tell whether the failure is gone: " + why + "."
 }
 
-// Qualify makes a replay on real nodes inconclusive, also in its directory, if it passed without recreating the
-// conditions of the failure. Focus must have been called.
-func (r *Recording) Qualify(ctx context.Context, result Result) (Result, error) {
-	if result.Report.Verdict != checker.Pass {
-		return result, nil
-	}
-	unmet := r.conditions()
-	for _, dir := range slices.Compact(append(result.attempts, result.Dir)) {
-		replay, err := Load(dir)
-		if err != nil {
-			return result, err
+// unmet returns a phrase for each condition that none of the runs in some directories has recreated.
+func unmet(all []condition, dirs []string) (phrases []string) {
+	for _, dir := range dirs {
+		if len(all) == 0 {
+			break
 		}
-		unmet = slices.DeleteFunc(unmet, func(c condition) bool { return c.metBy(replay) })
-	}
-	for _, c := range unmet {
-		if !slices.Contains(result.Unmet, c.unmet) {
-			result.Unmet = append(result.Unmet, c.unmet)
+		if replay, err := Load(dir); err == nil { // a run without a record proves nothing
+			all = slices.DeleteFunc(all, func(c condition) bool { return c.metBy(replay) })
 		}
 	}
-	if len(result.Unmet) == 0 {
-		return result, nil
+	for _, c := range all {
+		if !slices.Contains(phrases, c.unmet) {
+			phrases = append(phrases, c.unmet)
+		}
 	}
-	err := rundir.AddFinding(result.Dir,
-		checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: result.String()})
-	if err == nil {
-		result.Report, err = report.Check(ctx, result.Dir)
+	return phrases
+}
+
+// conditionsOf returns the conditions of the failure, without those that a trial changes on purpose.
+func (r *Recording) conditionsOf(t Trial) []condition {
+	switch {
+	case t.Change == recurrence.NoFaults:
+		return []condition{lasting(recurrence.Due(r.Failure, r.Info.Timeline))}
+	case t.Change != recurrence.FewerFaults:
+		return r.conditions()
+	case len(t.Script.Faults) == 0 && t.Script.For > 0: // a minimization has measured when the failure is due
+		return []condition{lasting(t.Script.For)}
 	}
-	return result, err
+	return nil
+}
+
+// lasting returns the condition that a cluster runs until the failure is due.
+func lasting(due time.Duration) condition {
+	return condition{fmt.Sprintf("no cluster ran for the %s after which the failure showed", format.Time(due)),
+		func(replay *Recording) bool { return recurrence.Lasted(replay.Info.Timeline) >= due }}
 }
 
 // conditions returns what a replay must recreate: the power loss, the suspect's crash points, the quiet time, and
@@ -79,8 +81,7 @@ func (r *Recording) conditions() (all []condition) {
 			func(replay *Recording) bool { return replay.longestQuiet(last.Fault) >= quiet }})
 	}
 	if due := r.due(); due > r.quietTime() {
-		all = append(all, condition{fmt.Sprintf("no cluster ran for the %s after which the failure showed", format.Time(due)),
-			func(replay *Recording) bool { return recurrence.Lasted(replay.Info.Timeline) >= due }})
+		all = append(all, lasting(due))
 	}
 	return all
 }

@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster/crashpoint"
+	"coup/internal/judge/recurrence"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -75,11 +76,12 @@ func TestAnUnmetConditionIsPartOfTheVerdict(t *testing.T) {
 	run, err := rundir.Create(t.TempDir(), rundir.Info{Name: "replay", Options: []byte(`{"lose_unsynced":false}`)})
 	require.NoError(t, err)
 	require.NoError(t, run.Close())
-	passed := Result{Conclusion: runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: checker.Pass}}}
+	passed := runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: checker.Pass}}
 	for powerLoss, want := range []int{GitGood, GitSkip} {
 		recorded := Recording{Faults: everyTenSeconds(1), Options: runner.Options{LoseUnsynced: powerLoss > 0}}
-		result, err := recorded.Qualify(t.Context(), passed)
+		result, err := recorded.Try(Trial{}, func(Script) (runner.Conclusion, error) { return passed, nil })
 		require.NoError(t, err)
+		require.NoError(t, result.Qualify(t.Context()))
 		require.Equal(t, want, result.GitBisectCode())
 		stored, _ := rundir.LoadVerdict(run.Dir())
 		require.Equal(t, want == GitSkip,
@@ -89,4 +91,25 @@ func TestAnUnmetConditionIsPartOfTheVerdict(t *testing.T) {
 
 func TestAConclusionNamesOnlyTheFirstConditions(t *testing.T) {
 	require.Equal(t, cannotTell("a; b; c; and 2 more"), Result{Unmet: []string{"a", "b", "c", "d", "e"}}.String())
+}
+
+func TestNoChangeMakesAFailureAbsentBeforeItIsDue(t *testing.T) {
+	recorded := Recording{Failure: checker.Failure{Signature: "crash: timer", At: 28 * time.Second}}
+	recorded.Info.Timeline = checker.Timeline{Load: time.Second, End: time.Minute}
+	for end, want := range map[time.Duration]recurrence.Answer{
+		20 * time.Second: recurrence.Undecided, 30 * time.Second: recurrence.Absent,
+	} {
+		run, err := rundir.Create(t.TempDir(), rundir.Info{Name: "replay", Options: []byte(`{}`),
+			Timeline: checker.Timeline{Load: time.Second, End: end}})
+		require.NoError(t, err)
+		require.NoError(t, run.Close())
+		play := func(Script) (runner.Conclusion, error) {
+			return runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: checker.Pass}}, nil
+		}
+		for change := range recurrence.NoFaults + 1 {
+			result, err := recorded.Try(Trial{Change: change, Script: Script{For: 27 * time.Second}}, play)
+			require.NoError(t, err)
+			require.Equal(t, want, result.Answer(), "change %d", change)
+		}
+	}
 }

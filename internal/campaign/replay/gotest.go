@@ -7,16 +7,17 @@ import (
 	"coup/checker"
 	"coup/internal/campaign/exactreplay"
 	"coup/internal/run/rundir"
+	"coup/internal/run/runner"
 )
 
-// VerdictOfTest returns the verdict of a Go test's run, and its directory if it failed.
-func VerdictOfTest(ctx context.Context, done exactreplay.Outcome) (verdict checker.Report, dir string, err error) {
+// ConclusionOfTest returns the verdict of a Go test's run, and its directory if it failed.
+func ConclusionOfTest(ctx context.Context, done exactreplay.Outcome) (c runner.Conclusion, err error) {
 	if done.Report == "" || !done.Failed() {
-		return checker.Report{Verdict: done.Verdict, Reasons: done.Reasons}, "", nil
+		return runner.Conclusion{Report: checker.Report{Verdict: done.Verdict, Reasons: done.Reasons}}, nil
 	}
-	dir = filepath.Dir(done.Report)
-	if verdict, err = rundir.LoadVerdict(dir); err == nil { // a test binary of an earlier release lists no failures
-		verdict.DistinctFailures, err = Failures(ctx, dir)
+	c.Dir = filepath.Dir(done.Report)
+	if c.Report, err = rundir.LoadVerdict(c.Dir); err == nil { // a test binary of an earlier release lists no failures
+		c.Report.DistinctFailures, err = Failures(ctx, c.Dir)
 	}
-	return verdict, dir, err
+	return c, err
 }

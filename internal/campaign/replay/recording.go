@@ -1,8 +1,9 @@
 // Package replay makes a recorded run happen again.
 //
 // [Load] reads what a run did. For a run that failed, [Recording.Focus] picks the failure, drops the faults that cannot
-// have caused it, and notes the state of the cluster in which each of the others came. [Recording.Reproduce] then plays
-// a [Script] of those faults, which repeats the suspects, until the same failure appears.
+// have caused it, and notes the state of the cluster in which each of the others came. [Recording.Try] then plays a
+// [Script] with a change, and says whether the failure has recurred. Minimizations, controls and confirmations call it,
+// and [Recording.Reproduce] does so with scripts that repeat the suspects, until the same failure appears.
 package replay
 
 import (

@@ -64,10 +64,7 @@ func (g *searching) cluster(a *attempt) (Cluster, error) {
 	setup.Observer = relay{watch, g, a}
 	setup.Aside = setup.Aside || a.Role != clusters.Planned
 	left := watchLeftovers(&setup, g.tracedIn(a))
-	conclusion, err := g.Run(ctx, g.killCtx, setup, a.member)
-	if err == nil {
-		conclusion, err = a.qualify(g.killCtx, conclusion)
-	}
+	conclusion, err := g.play(ctx, a, setup)
 	c := Cluster{Conclusion: conclusion, Facts: a.Facts, Seed: setup.Options.Seed, Avoiding: a.avoiding}
 	c.leftovers = left()
 	c.Left = outside.Directories(c.leftovers, func(outside.Write) bool { return true })

@@ -31,22 +31,23 @@ func (g *searching) confirm() {
 		}
 		facts := clusters.Facts{Role: role, Confirms: number,
 			Smaller: role == clusters.Confined && g.result.Clusters[number-1].record().MayNeedNodes()}
-		setup, recording, err := g.repetition(facts)
+		a, err := g.repetition(facts)
 		if err != nil { // the failure stays unconfirmed
 			g.note(fmt.Sprintf("cluster %d cannot be replayed: %v", number, err))
 			return
 		}
 		g.locked(func() {
 			g.note(fmt.Sprintf("repeating cluster %d alone, with %s (%s)", number,
-				format.Of(setup.Options.Nodes, "node"), role))
-			g.start(&attempt{Facts: facts, worker: g.newWorker(0), setup: setup, replays: recording})
+				format.Of(a.setup.Options.Nodes, "node"), role))
+			a.worker = g.newWorker(0)
+			g.start(a)
 		})
 		g.running.Wait()
 	}
 }
 
-// repetition returns the run that repeats a cluster, and the recording that it replays. A control has none.
-func (g *searching) repetition(f clusters.Facts) (runner.Setup, *replay.Recording, error) {
+// repetition returns the attempt that repeats a cluster, without its worker.
+func (g *searching) repetition(f clusters.Facts) (*attempt, error) {
 	s := g.attempts[f.Confirms-1].setup
 	s.Observer = g.Setup.Observer
 	if !f.Smaller {
@@ -54,35 +55,41 @@ func (g *searching) repetition(f clusters.Facts) (runner.Setup, *replay.Recordin
 		s.Options.Rate = g.Setup.Options.Rate
 	}
 	if f.Role == clusters.Control {
-		return replay.Script{For: leastWorkload, PowerLoss: true}.Setup(s), nil, nil
+		return &attempt{Facts: f, setup: replay.Script{For: leastWorkload, PowerLoss: true}.Setup(s)}, nil
 	}
 	failed := g.result.Clusters[f.Confirms-1]
 	if failed.Dir == "" {
-		return s, nil, errors.New("it has left no record")
+		return nil, errors.New("it has left no record")
 	}
 	recording, err := replay.Load(failed.Dir)
 	if err != nil {
-		return s, nil, err
+		return nil, err
 	}
 	var target checker.Failure // the zero value keeps all faults, and is due at the end
 	if all := failed.Report.DistinctFailures; len(all) == 1 {
 		target = all[0]
 	}
 	if err := recording.Focus(target); err != nil {
-		return s, nil, err
+		return nil, err
 	}
 	// An outage must last beyond its start to count, so the replay is as long as the whole workload.
 	workload := recurrence.Due(checker.Failure{}, recording.Info.Timeline)
 	script := recording.Script(recording.Faults, nil, 0)
 	script.For = max(0, workload-s.Options.WarmUp) + leastWorkload
-	return script.Setup(s), recording, nil
+	return &attempt{Facts: f, setup: s, replays: recording, script: script}, nil
 }
 
-// qualify makes a replay inconclusive if it has passed without the conditions of its failure.
-func (a *attempt) qualify(ctx context.Context, c runner.Conclusion) (runner.Conclusion, error) {
+// play runs the cluster of an attempt. A replay passes only if the failure of its recording is absent.
+func (g *searching) play(ctx context.Context, a *attempt, s runner.Setup) (runner.Conclusion, error) {
 	if a.replays == nil {
-		return c, nil
+		return g.Run(ctx, g.killCtx, s, a.member)
 	}
-	result, err := a.replays.Qualify(ctx, replay.Result{Conclusion: c})
+	trial := replay.Trial{Change: recurrence.AnotherSize, Script: a.script}
+	result, err := a.replays.Try(trial, func(script replay.Script) (runner.Conclusion, error) {
+		return g.Run(ctx, g.killCtx, script.Setup(s), a.member)
+	})
+	if err == nil {
+		err = result.Qualify(g.killCtx)
+	}
 	return result.Conclusion, err
 }

@@ -32,8 +32,10 @@ type Search struct {
 	Setup runner.Setup
 	// KeepGoing continues after a failure. Otherwise the first failure ends all clusters.
 	KeepGoing bool
-	// Controlled compares the new failures with a run without faults in the end; see package control.
+	// Controlled compares the new failures with a run without faults after the verdict; see package control.
 	Controlled bool
+	// Announce, if not nil, gets the result once its verdict is stored, and the length of the control that follows, or 0.
+	Announce func(r Result, control time.Duration)
 	// Workers is the number of clusters at a time; 0 means 1.
 	Workers int
 	// Grows adds clusters while the machine has room. It needs one worker, and excludes KeepGoing. Lighter lets them have
@@ -99,6 +101,7 @@ type attempt struct {
 	member   Member
 	setup    runner.Setup
 	replays  *replay.Recording // nil unless it repeats another cluster
+	script   replay.Script     // with which it does so
 	avoiding string
 	broad    bool
 	focused  bool // it concentrates on maintenance
@@ -167,23 +170,32 @@ func (s Search) Do(ctx, killCtx context.Context) (Result, error) {
 	if s.Workers > 1 {
 		r.Warnings = g.load.warnings()
 	}
-	unwritten := g.controlCauses()
 	r.publish(s.Setup)
-	r.Unwritten = errors.Join(r.Unwritten, unwritten)
+	g.announceAndControl()
 	return *r, nil
 }
 
-// controlCauses runs one control for the failures that count. All clusters must have ended.
-func (g *searching) controlCauses() error {
+// announceAndControl announces the verdict, and then runs one control for the failures that count.
+func (g *searching) announceAndControl() {
+	r := &g.result
 	var failed []runner.Conclusion
-	for _, c := range g.result.Clusters {
-		if g.Controlled && g.result.Rule(c).Standing == clusters.Counts {
+	for _, c := range r.Clusters {
+		if g.Controlled && r.Rule(c).Standing == clusters.Counts {
 			failed = append(failed, c.Conclusion)
 		}
 	}
-	return control.Run(g.ctx, g.Setup, func(s runner.Setup) (runner.Conclusion, error) {
+	planned := control.Plan(g.ctx, g.Setup, failed...)
+	if g.Announce != nil {
+		g.Announce(*r, planned.Length)
+	}
+	if planned.Length == 0 {
+		return
+	}
+	unwritten := planned.Run(g.ctx, func(s runner.Setup) (runner.Conclusion, error) {
 		return g.Run(g.ctx, g.killCtx, s, Member{Number: len(g.attempts) + 1, Role: clusters.Control, Dir: g.dir})
-	}, failed...)
+	})
+	r.publish(g.Setup)
+	r.Unwritten = errors.Join(r.Unwritten, unwritten)
 }
 
 func (g *searching) newWorker(index int) *worker {

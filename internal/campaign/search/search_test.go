@@ -315,3 +315,23 @@ func TestTheCauseIsAvoidedAndNotTheClassOfItsFault(t *testing.T) {
 		}
 	}
 }
+
+func TestAControlFollowsTheVerdictIfItCanYieldAnEntry(t *testing.T) {
+	for specific, want := range map[bool][]string{true: {"run", "violation", "run"}, false: {"run", "violation"}} {
+		var order []string
+		s := Search{Controlled: true,
+			Setup: runner.Setup{Options: runner.Defaults(), System: inprocess.NewRegisters(), Observer: runner.Silent{}}}
+		s.Setup.Options.Results = t.TempDir()
+		s.Announce = func(r Result, _ time.Duration) { order = append(order, string(r.Report.Verdict)) }
+		s.Run = func(context.Context, context.Context, runner.Setup, Member) (runner.Conclusion, error) {
+			order = append(order, "run")
+			c := concludedBy(checker.Reason{Verdict: checker.Violation})
+			c.Report.DistinctFailures = []checker.Failure{{Signature: "crash: a", Kind: record.AnomalyCorruptState,
+				Specific: specific, Suspects: []checker.Suspect{{ID: 1}}}}
+			return c, nil
+		}
+		_, err := s.Do(t.Context(), t.Context())
+		require.NoError(t, err)
+		require.Equal(t, want, order)
+	}
+}

@@ -254,3 +254,14 @@ func canBeCause(cause string) bool {
 	}
 	return !strings.Contains(cause, " ") && !slices.Contains(effects, strings.ReplaceAll(strings.ToLower(cause), "-", " "))
 }
+
+// NeedsControl reports whether a failure has a suspect that no other run has tested. A minimization and the trial of a
+// first start or an image have controls of their own.
+func NeedsControl(f checker.Failure) bool {
+	return len(f.Suspects) > 0 && !f.Controlled && !f.Suspects[0].Confirmed && f.Checker != checker.NameCrashPoints
+}
+
+// AwaitsControl reports whether a control can give a new failure an entry; see [HasEntry].
+func AwaitsControl(f checker.Failure) bool {
+	return f.Known == "" && NeedsControl(f) && (f.Specific || !IsCrash(f))
+}

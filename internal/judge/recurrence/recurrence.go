@@ -22,6 +22,9 @@ const (
 	NoFaults
 )
 
+// OmitsFaults reports whether the run is short on purpose, and so may test too little for a pass.
+func (c Change) OmitsFaults() bool { return c == FewerFaults || c == NoFaults }
+
 // An Answer is what a run says about a recorded failure.
 type Answer string
 
@@ -75,14 +78,12 @@ func (c Change) Judge(recorded checker.Failure, run checker.Report, faithful boo
 func (c Change) Decide(match Match, verdict checker.Verdict, faithful bool) Answer {
 	// The symptom of one bug can change with the faults and the size. Otherwise, another symptom may be another bug.
 	symptomVaries := c == FewerFaults || c == AnotherSize
-	// A run that omits faults is short on purpose, and so may test too little for a pass.
-	short := c == FewerFaults || c == NoFaults
 	switch {
 	case match == Same, match == Similar && symptomVaries:
 		return Reproduced
 	case match != NoFailure:
 		return Other
-	case faithful && (verdict == checker.Pass || short && verdict != checker.Harness):
+	case faithful && (verdict == checker.Pass || c.OmitsFaults() && verdict != checker.Harness):
 		return Absent
 	}
 	return Undecided

@@ -110,6 +110,9 @@ func shortLogLine(line string) string { return format.Shorten(line, 160) }
 
 // entryHint says in one line where the advice on known failures is, if the run in dir has any.
 func (t *Terminal) entryHint(dir string, failures []checker.Failure) {
+	if t.controlPending {
+		return
+	}
 	known := rundir.KnownFailures(dir)
 	var purpose string
 	switch {
@@ -145,6 +148,9 @@ func (t *Terminal) failureLine(line report.FailureLine) string {
 // Entries prints how to list the unknown ones among failures as known. keepGoing is whether --keep-going is
 // possible.
 func (t *Terminal) Entries(failures []checker.Failure, known []checker.KnownFailure, keepGoing bool) {
+	if t.controlPending {
+		return
+	}
 	t.entryAdvice(failures, known)
 	lines := failure.Entries(failures)
 	if len(lines) == 0 {
@@ -168,6 +174,9 @@ func (t *Terminal) Entries(failures []checker.Failure, known []checker.KnownFail
 
 // entryAdvice prints the problems with the entries that are listed or offered for failures.
 func (t *Terminal) entryAdvice(failures []checker.Failure, known []checker.KnownFailure) {
+	if t.controlPending {
+		return
+	}
 	warnings := failure.Warnings(slices.Concat(known, failure.Offer(failures)))
 	for _, sentence := range slices.Concat(warnings, failure.LooseMatches(failures, known),
 		failure.NearMisses(failures, known)) {

@@ -52,10 +52,7 @@ func (t *Terminal) Search(r search.Result, o runner.Options, interrupted bool) {
 		t.Printf("%s", t.verdict(shown))
 		t.Scope(shown.Scope)
 	}
-	if len(failure.Entries(r.Occurrences())) > 0 {
-		t.Printf("  %-7s %s (for --known, once you have added the links)\n", "entries",
-			RelativePath(filepath.Join(r.Dir, search.FileEntries)))
-	}
+	t.entriesFile(r)
 	t.closing(r.Dir, r.Report, r.Repeat)
 }
 
@@ -105,5 +102,13 @@ func (t *Terminal) unseen(known []checker.KnownFailure, interrupted bool) {
 			t.Wrapf("The known failure %q did not occur. If %s is fixed, remove its entry.", format.Readable(k.Signature),
 				format.Readable(k.Link))
 		}
+	}
+}
+
+// entriesFile names the file with the entries of a search, if it has one.
+func (t *Terminal) entriesFile(r search.Result) {
+	if !t.controlPending && len(failure.Entries(r.Occurrences())) > 0 {
+		t.Printf("  %-7s %s (for --known, once you have added the links)\n", "entries",
+			RelativePath(filepath.Join(r.Dir, search.FileEntries)))
 	}
 }

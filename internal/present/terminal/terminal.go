@@ -42,6 +42,8 @@ type Terminal struct {
 	noted  time.Duration  // run time of the latest of them
 	lost   func()         // called when the reader has closed the pipe; may be nil
 	titles map[int]string // titles of the faults injected so far, by ID
+
+	controlPending bool // the advice on known failures waits for the result of a control
 }
 
 // New returns a Terminal that writes to f, with colors and a status line if f and the environment support them.

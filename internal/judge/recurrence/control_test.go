@@ -1,12 +1,14 @@
-package failure
+package recurrence
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/judge/failure"
 )
 
 func TestACauseIsOfferedOnlyAfterAControl(t *testing.T) {
@@ -14,15 +16,15 @@ func TestACauseIsOfferedOnlyAfterAControl(t *testing.T) {
 		Suspects: []checker.Suspect{{Fault: "sql-reindex+load"}}}
 	after := func(succeeded int, shown ...checker.Failure) []checker.KnownFailure {
 		found := []checker.Failure{skew, skew}
-		ControlOf(checker.Report{Stats: checker.Stats{OK: succeeded}, DistinctFailures: shown}).Apply(found)
-		return Offer(found)
+		applyControl(t, found, checker.Report{Stats: checker.Stats{OK: succeeded}, DistinctFailures: shown})
+		return failure.Offer(found)
 	}
-	require.Empty(t, Offer([]checker.Failure{skew}))
+	require.Empty(t, failure.Offer([]checker.Failure{skew}))
 	require.Empty(t, after(0))
-	entry := checker.KnownFailure{Signature: skew.Signature, Strict: true, Link: placeholderLink}
+	entry := checker.KnownFailure{Signature: skew.Signature, Strict: true, Link: after(9)[0].Link}
 	require.Equal(t, []checker.KnownFailure{entry}, after(9, skew))
 	entry.Causes = []string{skew.Cause}
-	require.Equal(t, []checker.KnownFailure{entry}, after(9, checker.Failure{Signature: staleValue}))
+	require.Equal(t, []checker.KnownFailure{entry}, after(9, checker.Failure{Signature: "stale value"}))
 }
 
 func TestAnEntryIsOfferedOnce(t *testing.T) {
@@ -31,12 +33,12 @@ func TestAnEntryIsOfferedOnce(t *testing.T) {
 		Suspects: []checker.Suspect{{ID: 1}}}
 	found := []checker.Failure{one, one}
 	found[1].Signature = "responses: b"
-	Control{Schema: controlSchema, Operations: 9}.Apply(found)
-	require.Len(t, Offer(found), 3)
-	Control{Schema: controlSchema, Operations: 9, Signatures: []string{"objects: G2-item"}}.Apply(found)
-	require.Len(t, Offer(found), 3)
-	require.NotEmpty(t, Offer(found)[0].Causes)
-	require.Empty(t, Offer(found)[1].Causes)
+	Control{Schema: 1, Operations: 9}.Apply(found)
+	require.Len(t, failure.Offer(found), 3)
+	Control{Schema: 1, Operations: 9, Signatures: []string{"objects: G2-item"}}.Apply(found)
+	require.Len(t, failure.Offer(found), 3)
+	require.NotEmpty(t, failure.Offer(found)[0].Causes)
+	require.Empty(t, failure.Offer(found)[1].Causes)
 }
 
 func TestAControlWithAnotherErrorNumberDoesNotClearTheSuspect(t *testing.T) {
@@ -44,7 +46,20 @@ func TestAControlWithAnotherErrorNumberDoesNotClearTheSuspect(t *testing.T) {
 		Suspects: []checker.Suspect{{ID: 1}}}
 	found := []checker.Failure{full, full}
 	found[1].Title = "page: errno 5"
-	ControlOf(checker.Report{Stats: checker.Stats{OK: 9}, DistinctFailures: found[1:]}).Apply(found)
+	applyControl(t, found, checker.Report{Stats: checker.Stats{OK: 9}, DistinctFailures: found[1:]})
 	require.False(t, found[0].NeedsNoFault)
 	require.True(t, found[1].NeedsNoFault)
+}
+
+// applyControl applies a control to some failures, and checks that a record of version 1 has the same effect.
+func applyControl(t *testing.T, found []checker.Failure, run checker.Report) {
+	earlier, migrated := ControlOf(run), slices.Clone(found)
+	earlier.Schema = 1
+	earlier.Apply(migrated)
+	c := ControlOf(run)
+	for _, f := range found {
+		c.Add(f, NoFaults.Judge(f, run, true))
+	}
+	c.Apply(found)
+	require.Equal(t, found, migrated)
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -41,12 +42,14 @@ func TestCommandLineReferenceIsUpToDate(t *testing.T) {
 	}
 }
 
-const flagTableHeader = "| flag | default | description |\n|---|---|---|\n"
+const flagTableHeader = "| flag | description |\n|---|---|\n"
 
 // guides names the page that covers the details of a command's help. The reference links to it instead of repeating
 // them.
 var guides = map[string]string{
 	"coup batch":   "../guides/nightly.md",
+	"coup explain": "rules.md",
+	"coup verify":  "../guides/verify.md",
 	"coup check":   "../checking.md",
 	"coup compare": "../guides/results.md#compare-runs",
 	"coup export":  "../checking.md#export-to-jepsen-and-knossos",
@@ -63,11 +66,12 @@ var guides = map[string]string{
 // reference returns a section for each command. A flag that is the same in several commands is described once.
 func reference(commands []*cobra.Command) string {
 	var b strings.Builder
-	b.WriteString("| command | purpose |\n|---|---|\n")
+	var links []string
 	for _, cmd := range commands {
 		name := cmd.CommandPath()
-		fmt.Fprintf(&b, "| [`%s`](#%s) | %s |\n", name, strings.ReplaceAll(name, " ", "-"), cmd.Short)
+		links = append(links, fmt.Sprintf("[%s](#%s)", strings.TrimPrefix(name, "coup "), strings.ReplaceAll(name, " ", "-")))
 	}
+	b.WriteString("Commands: " + strings.Join(links, ", ") + "\n")
 	shared := sharedFlags(commands)
 	for _, cmd := range commands {
 		b.WriteString(description(cmd))
@@ -95,16 +99,18 @@ func reference(commands []*cobra.Command) string {
 	return b.String()
 }
 
-// description returns the heading and the help text of a command. If it has a guide, that replaces all but the first
-// paragraph.
+// description returns the heading and the help text of a command. If it has a guide, a summary and a link replace the
+// help text.
 func description(cmd *cobra.Command) string {
-	long, example, link := strings.TrimSpace(cmd.Long), cmd.Example, ""
+	heading := "\n## " + cmd.CommandPath() + "\n\n"
 	if guide := guides[cmd.CommandPath()]; guide != "" {
-		long, _, _ = strings.Cut(long, "\n\n")
-		example, link = "", "\n[Details and examples]("+guide+")\n"
+		return fmt.Sprintf("%s`%s`: [%s](%s).\n", heading, cmd.UseLine(), cmd.Short, guide)
 	}
-	paragraphs := slices.DeleteFunc([]string{cmd.UseLine(), long, example}, func(s string) bool { return s == "" })
-	return fmt.Sprintf("\n## %s\n\n```text\n%s\n```\n%s", cmd.CommandPath(), strings.Join(paragraphs, "\n\n"), link)
+	paragraphs := []string{cmd.UseLine(), cmp.Or(strings.TrimSpace(cmd.Long), cmd.Short+".")}
+	if cmd.Example != "" {
+		paragraphs = append(paragraphs, cmd.Example)
+	}
+	return heading + "```text\n" + strings.Join(paragraphs, "\n\n") + "\n```\n"
 }
 
 // sharedFlags returns, for each flag name, the row that the most commands have, if there are at least two.
@@ -136,9 +142,8 @@ func flagRow(f *pflag.Flag) string {
 	if f.Shorthand != "" {
 		name = "-" + f.Shorthand + ", " + name
 	}
-	value := "`" + f.DefValue + "`"
-	if slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
-		value = ""
+	if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
+		usage += " (default: `" + f.DefValue + "`)"
 	}
-	return fmt.Sprintf("| `%s` | %s | %s |\n", name, value, strings.ReplaceAll(usage, "|", `\|`))
+	return fmt.Sprintf("| `%s` | %s |\n", name, strings.ReplaceAll(usage, "|", `\|`))
 }

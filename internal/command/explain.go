@@ -21,7 +21,8 @@ func (a *app) newExplain() *cobra.Command {
 		Short: "Explain a rule, checker, verdict or error",
 		Long: `Explain a term from a report, and where to start investigating it. NAME is a Raft invariant such as
 I9, a checker, a transaction anomaly, a verdict, an excuse, a doubt, an operation outcome, an error
-type or a general term such as suspect. Without a name, all terms are listed.`,
+type, a signature, a fault or a general term such as suspect. Without a name, all but the faults are
+listed.`,
 		Example: `  coup explain I9
   coup explain not_leader inconclusive`,
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
@@ -37,17 +38,11 @@ type or a general term such as suspect. Without a name, all terms are listed.`,
 			t.Out = cmd.OutOrStdout()
 			var matches []rules.Rule
 			for _, name := range names {
-				r, found := rules.Find(name)
-				if !found {
-					if meant := plaintext.DidYouMean(name, ruleNames()); meant != "" {
-						return cli.Usagef("unknown term %q%s", name, meant)
-					}
-					if _, err := nemesis.Parse(name); err == nil {
-						return cli.Usagef("%s is a fault: see `coup faults %s`", name, format.Quote(name))
-					}
-					return cli.Usagef("unknown term %q; run `coup explain` for a list", name)
+				meanings, err := meaningsOf(name)
+				if err != nil {
+					return err
 				}
-				matches = append(matches, r)
+				matches = append(matches, meanings...)
 			}
 			if len(names) == 0 {
 				printRules(t)
@@ -74,6 +69,26 @@ type or a general term such as suspect. Without a name, all terms are listed.`,
 	}
 	cli.WriteFlag(cmd.Flags(), &write, "update the generated reference in this page")
 	return cmd
+}
+
+// meaningsOf returns the rule and the fault with a name, or a usage error if there is neither.
+func meaningsOf(name string) (meanings []rules.Rule, err error) {
+	if rule, found := rules.Find(name); found {
+		meanings = append(meanings, rule)
+	}
+	if fault, found := rules.FindFault(name); found {
+		meanings = append(meanings, fault)
+	}
+	if len(meanings) > 0 {
+		return meanings, nil
+	}
+	if _, err := nemesis.Parse(name); err == nil {
+		return nil, cli.Usagef("%s selects faults: see `coup faults %s`", name, format.Quote(name))
+	}
+	if meant := plaintext.DidYouMean(name, ruleNames()); meant != "" {
+		return nil, cli.Usagef("unknown term %q%s", name, meant)
+	}
+	return nil, cli.Usagef("unknown term %q; run `coup explain` for a list", name)
 }
 
 func ruleNames() (names []string) {

@@ -5,14 +5,18 @@ package rules
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
 	"coup/checker"
 	"coup/checker/txn"
+	"coup/internal/faultname"
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
+	"coup/internal/judge/failure"
+	"coup/nemesis"
 )
 
 // Rule explains a name that a report uses.
@@ -29,17 +33,19 @@ type Kind string
 
 // The kinds, in the order in which they are listed.
 const (
-	Verdict  Kind = "Verdicts"
-	Term     Kind = "Glossary"
-	Checker  Kind = "Checkers"
-	Outcome  Kind = "Operation outcomes"
-	Error    Kind = "Error types"
-	Anomaly  Kind = "Transaction anomalies"
-	Level    Kind = "Isolation levels"
-	Excuse   Kind = "Excuses"
-	Doubt    Kind = "Doubts"
-	Safety   Kind = "Raft's safety"
-	Liveness Kind = "Raft's liveness"
+	Verdict   Kind = "Verdicts"
+	Term      Kind = "Glossary"
+	Checker   Kind = "Checkers"
+	Outcome   Kind = "Operation outcomes"
+	Error     Kind = "Error types"
+	Anomaly   Kind = "Transaction anomalies"
+	Level     Kind = "Isolation levels"
+	Excuse    Kind = "Excuses"
+	Doubt     Kind = "Doubts"
+	Signature Kind = "Signatures"
+	Fault     Kind = "Faults"
+	Safety    Kind = "Raft's safety"
+	Liveness  Kind = "Raft's liveness"
 )
 
 // The kinds that each page of the manual lists. Verdicts have a page of their own.
@@ -49,22 +55,26 @@ var (
 	OfRaftnode  = []Kind{Safety, Liveness}
 )
 
-// Kinds returns all kinds, in display order.
+// Kinds returns the kinds of All, in display order.
 func Kinds() []Kind {
-	return slices.Concat([]Kind{Verdict}, OfGlossary, OfAnySystem, OfRaftnode)
+	return slices.Concat([]Kind{Verdict}, OfGlossary, OfAnySystem, []Kind{Signature}, OfRaftnode)
 }
 
-// All returns all rules, grouped by kind.
+// All returns all rules, grouped by kind. It omits the faults, which `coup faults` lists.
 func All() []Rule {
 	rules := slices.Clone(all)
 	for _, l := range txn.Levels() {
-		rules = append(rules, Rule{Name: l.Name, Kind: Level, Meaning: strings.ToUpper(l.Means[:1]) + l.Means[1:] + "."})
+		rules = append(rules, Rule{Name: l.Name, Kind: Level, Meaning: sentence(l.Means)})
 	}
 	for _, r := range duty.Rules() {
 		rules = append(rules, Rule{Name: r.ID, Kind: Excuse, Meaning: describeExcuse(r)})
 	}
 	for _, r := range doubt.Rules() {
 		rules = append(rules, Rule{Name: r.ID, Kind: Doubt, Meaning: describeDoubt(r)})
+	}
+	titles := failure.Titles()
+	for _, signature := range slices.Sorted(maps.Keys(titles)) {
+		rules = append(rules, Rule{Name: signature, Kind: Signature, Meaning: strings.Join(titles[signature], ". ") + "."})
 	}
 	for _, term := range glossary {
 		rules = append(rules, Rule{Name: term.name, Kind: Term, Meaning: term.meaning})
@@ -114,6 +124,19 @@ func Find(name string) (Rule, bool) {
 	}
 	return Rule{}, false
 }
+
+// FindFault explains the built-in fault with the given name. That may also be the name of a rule, as "loss" is.
+func FindFault(name string) (Rule, bool) {
+	for _, f := range nemesis.Every() {
+		if f.Name == faultname.Stored(name) {
+			printed := faultname.Printed(f.Name)
+			return Rule{Name: printed, Kind: Fault, Meaning: sentence(f.Summary), Look: "`coup faults " + printed + "`."}, true
+		}
+	}
+	return Rule{}, false
+}
+
+func sentence(phrase string) string { return strings.ToUpper(phrase[:1]) + phrase[1:] + "." }
 
 // Example returns transactions that exhibit an anomaly, one per line, or nil if there is no example.
 func (r Rule) Example() []string { return examples[r.Name] }

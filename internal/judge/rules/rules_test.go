@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
@@ -71,15 +72,49 @@ func TestDoubtsAreExplained(t *testing.T) {
 	}
 }
 
-// Catches a new line in a verdict's scope that `coup explain` does not know.
+func TestSignaturesAndFaultsAreExplained(t *testing.T) {
+	signature, _ := Find("lost write")
+	require.Equal(t, "An acknowledged write was lost.", signature.Meaning)
+	fault, _ := FindFault("kill-all")
+	require.Contains(t, fault.Meaning, "Kill all nodes")
+	_, found := FindFault("kill-none")
+	require.False(t, found)
+}
+
+// printedLabels returns the labels of the lines in verdicts and reports, as far as their source spells them out.
+func printedLabels(t *testing.T) (labels []string) {
+	const labeledLine = `Label(?::| =) |(?:Scope|Failure)Line\{+|%-7s [^"]*", `
+	for pattern, before := range map[string]string{
+		"present/*/*.go":          labeledLine,
+		"command/*.go":            labeledLine,
+		"present/report/scope.go": `\badd\(`,
+		"present/overview/*.go":   `\bfact\(`,
+		"campaign/ledger/*.go":    `\bState = `,
+	} {
+		label := regexp.MustCompile(`(?:` + before + `)"([a-z ]+)"`)
+		files, err := filepath.Glob("../../" + pattern)
+		require.NoError(t, err)
+		for _, file := range files {
+			if strings.HasSuffix(file, "_test.go") {
+				continue
+			}
+			source, err := os.ReadFile(file)
+			require.NoError(t, err)
+			for _, found := range label.FindAllSubmatch(source, -1) {
+				labels = append(labels, string(found[1]))
+			}
+		}
+	}
+	return labels
+}
+
+// Catches a new line in a verdict or report that `coup explain` does not know.
 func TestGlossaryIsUpToDate(t *testing.T) {
-	source, err := os.ReadFile("../../present/report/scope.go")
-	require.NoError(t, err)
-	labels := regexp.MustCompile(`\badd\("([a-z ]+)"`).FindAllStringSubmatch(string(source), -1)
-	require.NotEmpty(t, labels)
+	labels := printedLabels(t)
+	require.Subset(t, labels, []string{"injected", "less likely", "repeat", "last good", "back"})
 	for _, label := range labels {
-		_, found := Find(label[1])
-		require.True(t, found, "%q needs a row in glossary.go", label[1])
+		_, found := Find(label)
+		assert.True(t, found, "%q needs a row in glossary.go", label)
 	}
 	for form := range otherForms {
 		_, found := Find(form)

@@ -102,6 +102,7 @@ func (c *containers) start(ctx context.Context, agent image) (err error) {
 		if err := c.startDiskServer(ctx, map[string]string{labelOwns: ownsDisks}); err != nil {
 			return err
 		}
+		c.watchSyncs(ctx, c.Options)
 		go c.watchTornWrites(func(id string, seed *uint64) error {
 			return c.On(id, "tear a write of", func(n *nodes.Node[*node]) error { return n.Host.cutPower(c.ended, seed) })
 		})

@@ -23,7 +23,8 @@ import (
 // killed. It is a child process with coup's own privileges or, with Environment.DiskHelper, a privileged container.
 type diskServer struct {
 	*assistant
-	child *exec.Cmd // nil for a container
+	child     *exec.Cmd // nil for a container
+	seesSyncs bool      // sync(2) and syncfs(2) work
 }
 
 // fuse is the path of the FUSE device.

@@ -70,6 +70,7 @@ func (a *attached) serveDisks(ctx context.Context, guests []string) error {
 	if err := a.startDiskServer(ctx, labels); err != nil {
 		return err
 	}
+	a.watchSyncs(ctx, a.Options)
 	a.volumes = map[string]*volumes{}
 	go a.watchTornWrites(func(name string, seed *uint64) error {
 		return a.Every(func(n *nodes.Node[*guest]) error {

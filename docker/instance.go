@@ -73,7 +73,7 @@ func (b *instance) start(ctx, ended context.Context, died func(cluster.Death)) e
 	}
 	b.follow(ended, begun, died)
 	b.starts++
-	return nil
+	return b.followSyncs(ctx)
 }
 
 // follow tracks the running container in the background until ctx is done. If the container exits for any reason other

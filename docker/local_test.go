@@ -2,6 +2,7 @@ package docker
 
 import (
 	"context"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -45,6 +46,34 @@ func TestAKillLosesDataWithoutTheHelperInDocker(t *testing.T) {
 	require.Contains(t, files, "synced")
 	require.NotContains(t, files, "unsynced")
 	require.Empty(t, c.Unexpected())
+}
+
+// A plainProgram has no file system of its own.
+type plainProgram struct{ fakenode.System }
+
+func (plainProgram) Traits() cluster.Traits { return cluster.Traits{} }
+
+// Catches the accusation of a program that relies on sync(2), and a single call that hides later missing ones.
+func TestSyncMakesDataDurableInDocker(t *testing.T) {
+	c := startSoftware(t, plainProgram{}, cluster.Options{Nodes: 1, LoseUnsynced: true})
+	if !c.DisksByDefault() || len(c.DiskLimits(t.Context())) > 0 {
+		t.Skip("coup cannot see the system calls of containers here")
+	}
+	powerLoss := func() map[string][]byte {
+		require.NoError(t, c.On("n1", "cut", func(n *nodes.Node[*node]) error { return n.Host.cutPower(t.Context(), nil) }))
+		files, err := c.Files(t.Context(), "n1")
+		require.NoError(t, err)
+		return files
+	}
+	require.Empty(t, write(t, c.Nodes()[0], "file=covered"))
+	response, err := http.Post(c.Nodes()[0].ClientURL+"/sync", "", nil)
+	require.NoError(t, err)
+	response.Body.Close()
+	require.Equal(t, "written", string(powerLoss()["covered"]))
+
+	require.NoError(t, c.Restart(t.Context(), "n1"))
+	require.Empty(t, write(t, c.Nodes()[0], "file=unsynced"))
+	require.NotContains(t, powerLoss(), "unsynced")
 }
 
 // Catches a kill that hangs because an unrelated program created a mount namespace while the node was starting.

@@ -185,6 +185,13 @@ func (d *Disk) sync(request context.Context, call Call, n *inode, h *handle) sys
 	return errno
 }
 
+// SyncAll makes everything durable, for a syncfs that has already returned. No fault or crash point applies to it.
+func (d *Disk) SyncAll() {
+	d.mu.Lock()
+	defer d.unlock()
+	d.finishSync(nil, false)
+}
+
 // finishSync makes a sync take effect. n is nil for syncfs.
 func (d *Disk) finishSync(n *inode, dataOnly bool) {
 	d.traceSync(n, bit(dataOnly))

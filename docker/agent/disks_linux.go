@@ -21,6 +21,7 @@ import (
 	"coup/cluster/powerfs"
 	"coup/cluster/relay"
 	"coup/cluster/rpc"
+	"coup/internal/synccalls"
 )
 
 // A diskServer mounts coup's file system over the volumes of containers. The daemon sees a mount only while the
@@ -31,6 +32,8 @@ type diskServer struct {
 	mu   sync.Mutex
 	all  map[string]*store
 	torn chan Torn
+
+	machineSyncs *synccalls.Counter // nil until WatchSyncs
 }
 
 // A store holds the volumes of one container, which share their faults as if they were one disk.
@@ -42,6 +45,9 @@ type store struct {
 	disks   map[string]*powerfs.Disk // by volume
 	aborts  []*os.File               // those of the latest mounts; see mount
 	over    bool                     // coup has disconnected
+
+	machineSyncs uint64 // the count just before the latest start
+	stopSyncs    func() // ends FollowSyncs; may be nil
 }
 
 // keepDisks serves a diskServer until coup disconnects. It then clears all faults, and keeps serving the volumes for
@@ -72,6 +78,10 @@ func keepDisks(ctx context.Context, root string) (err error) {
 // disconnect ends the file systems of a container that has exited. They usually end with it, but a mount namespace that
 // any program has created while the container was starting holds copies of the mounts. s.mu must be held.
 func (s *store) disconnect() {
+	if s.stopSyncs != nil {
+		s.stopSyncs()
+		s.stopSyncs = nil
+	}
 	for _, abort := range s.aborts {
 		_, _ = abort.WriteString("1") // if this fails, the disk waits for the last copy
 		_ = abort.Close()
@@ -147,6 +157,7 @@ func (k *diskServer) Start(ctx context.Context, container string, volumes []stri
 		return err
 	}
 	s.watcher.Starting("")
+	s.machineSyncs = k.machineSyncs.Count()
 	rules := powerfs.RulesOf(fileSystem, posix)
 	for _, volume := range volumes {
 		d := s.disks[volume]

@@ -55,9 +55,8 @@ func SweepVerdict(r sweep.Result, everything, interrupted bool) (checker.Verdict
 func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict checker.Verdict, reasons []string,
 	again, shrink func(uint64) string) {
 	t.Printf("  %s\n\n", SweepStatus(r))
-	if len(r.Failures) == 0 { // this long table would bury a failure; --json always has it
-		t.Printf("%s", t.Table(reached(r)))
-	}
+	t.Printf("  %s, %s and %s; --json has all counts\n", format.Of(r.Reached.Elections, "election"),
+		format.Of(r.Reached.Restarts, "restart"), format.Of(r.Reached.Changed, "membership change"))
 	t.Printf("  %s proven active; %s abstract node states; trace of all runs: %s\n\n",
 		format.Of(r.Faults, "fault"), format.Count(r.States), r.Hash)
 	if len(r.Checks) > 1 {

@@ -140,20 +140,29 @@ func (s *sharedStore) run(t *testing.T, faults string, duration time.Duration) e
 const quickDefault = "default,-torn-write,-fail-fsync,-fail-write,-full-disk,-slow-fsync,-kill-all-syncing," +
 	"-kill-all-stalled,-stall-leader,-stall-point"
 
-func TestTheDefaultRunFindsABugThatNeedsThreeConditions(t *testing.T) {
-	// Only some variants of that triple show the bug, and plain go test does not repeat a run exactly.
-	var done exactreplay.Outcome
+// findSeeding returns the first run that shows the bug seedsItself. Only some variants of its three conditions do.
+func findSeeding(t *testing.T, faults string) (done exactreplay.Outcome) {
 	for seed := uint64(0); seed < 16 && done.Verdict != checker.Violation; seed++ {
-		done = (&sharedStore{snapshotEvery: 60, seedsItself: true, seed: seed}).run(t, quickDefault, 100*time.Second)
+		done = (&sharedStore{snapshotEvery: 60, seedsItself: true, seed: seed}).run(t, faults, 100*time.Second)
 	}
 	require.Equal(t, checker.Violation, done.Verdict, "%v", done.Reasons)
-	// Either the steering or the other actors find it.
-	require.Regexp(t, `was partitioned .* had just restarted.* had made a snapshot .*\(combination=lagging\+restarted|`+
-		`was partitioned .*\(split\)|\(kill-node\)|\(crash-point, `, done.Failures[0].Suspects[0].Text)
+	return done
+}
+
+func TestTheDefaultRunFindsABugThatNeedsThreeConditions(t *testing.T) {
+	done := findSeeding(t, quickDefault)
+	require.Nil(t, done.Scope.Combinations, "it needs no steering")
+	require.Equal(t, new(true), done.Scope.Snapshots)
+}
+
+func TestASuspectNamesTheConditionsOfACombination(t *testing.T) {
+	done := findSeeding(t, "combination=lagging+restarted+snapshotted")
+	require.Regexp(t, `was partitioned .* had just restarted.* had made a snapshot .*\(combination=lagging\+restarted`,
+		done.Failures[0].Suspects[0].Text)
 }
 
 func TestCombinationsReachEveryTripleOfACorrectStore(t *testing.T) {
-	done := (&sharedStore{snapshotEvery: 60}).run(t, quickDefault, 100*time.Second)
+	done := (&sharedStore{snapshotEvery: 60}).run(t, quickDefault+",combination", 100*time.Second)
 	require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
 	require.Equal(t, []string{"lagging", "restarted", "snapshotted", "held-request"}, done.Scope.Combinations.Conditions)
 	require.Len(t, done.Scope.Combinations.Reached, 6+4)

@@ -268,7 +268,7 @@ func awaitSnapshots(ctx context.Context, c cluster.Cluster, node string, count i
 		<-ctx.Done()
 		return ""
 	}
-	watch := snapshotWatch{node: node, left: count, counts: showsSnapshot}
+	watch := snapshotWatch{node: node, left: count, counts: ShowsSnapshot}
 	for ; watch.left > 0 && ctx.Err() == nil; Pause(ctx, ProofPause) {
 		watch.poll(ctx, disks)
 	}
@@ -283,9 +283,9 @@ var (
 	logSegment   = regexp.MustCompile(`(?i)(wal|log|journal|seg).*#|#.*\.(wal|log|seg|aof)|(^|/)#$`)
 )
 
-// showsSnapshot reports whether a file operation stores a snapshot, or discards a part of the log. Files are also
+// ShowsSnapshot reports whether a file operation stores a snapshot, or discards a part of the log. Files are also
 // created, renamed and deleted to check permissions, to save a vote or to begin a segment of the log.
-func showsSnapshot(point string) bool {
+func ShowsSnapshot(point string) bool {
 	name, qualifier, _ := strings.Cut(point, " (")
 	path := name[strings.LastIndex(name, " ")+1:] // for a rename, the new one
 	if probeFile.MatchString(path) {
@@ -355,7 +355,7 @@ var lateAfterReconfig = connectionFault{
 		return follower + " was removed and added again", outcome
 	},
 }.on(Fault{
-	Name: "late-after-reconfig", Strategy: "late message after a reconfiguration",
+	Name: "late-after-reconfig", Strategy: "other",
 	Summary: "hold messages between the leader and a follower, and remove the follower; they then arrive",
 	Details: "They arrive before or after it is added again.",
 	Class:   ClassMembership, Role: Role{RoleFollower, "removed"}, Minimum: 3, Patience: 2 * time.Minute,

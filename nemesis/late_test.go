@@ -26,6 +26,6 @@ func TestOnlyASnapshotOrACompactionCountsAsOne(t *testing.T) {
 		"unlink wal/#.tmp":                          false,
 		"unlink db.sqlite-wal":                      false,
 	} {
-		require.Equal(t, want, showsSnapshot(point), point)
+		require.Equal(t, want, ShowsSnapshot(point), point)
 	}
 }

@@ -38,7 +38,9 @@ func (s Scenario) Of(operation string) string { return operation + "+" + string(
 // Strategy returns the name of the scenario's strategy. The slow ones have their own, which bounds their time.
 func (s Scenario) Strategy() string {
 	switch s {
-	case WithCrashPoint, DuringCatchUp, DuringReconfig:
+	case DuringReconfig:
+		return "other"
+	case WithCrashPoint, DuringCatchUp:
 		return s.Of(MaintenanceGroup)
 	case DuringRejoin:
 		return DuringCatchUp.Strategy()

@@ -180,6 +180,7 @@ func (d *draw) lag() Step {
 		s.Kind = StepPause
 	default:
 		s.OneWay = d.chance(15) && d.has("one-way")
+		s.Restart = d.chance(35) && d.kills
 	}
 	return s
 }

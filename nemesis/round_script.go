@@ -63,6 +63,7 @@ type Step struct {
 	Crashes []Crash `json:"crashes,omitempty"`
 
 	OneWay    bool          `json:"one_way,omitempty"`   // a partition blocks only what the node sends
+	Restart   bool          `json:"restart,omitempty"`   // a partitioned node is killed, and starts before it is reconnected
 	Minority  bool          `json:"minority,omitempty"`  // a deposed leader keeps a minority of its followers
 	Load      strategy.Load `json:"load,omitempty"`      // of the clients meanwhile; empty for no change
 	Operation string        `json:"operation,omitempty"` // of StepMaintain
@@ -113,7 +114,9 @@ func (r *Round) Crashes() (n int) {
 	return n
 }
 
-func (r *Round) kills() bool { return r.has(StepKill) || r.Crashes() > 0 }
+func (r *Round) kills() bool {
+	return r.has(StepKill) || r.Crashes() > 0 || slices.ContainsFunc(r.steps(), func(s Step) bool { return s.Restart })
+}
 
 // Actors returns the names of the actors, in the order of their first steps. r may be nil.
 func (r *Round) Actors() (names []string) {

@@ -156,7 +156,23 @@ func (t *turn) partition(ctx context.Context) bool {
 	cut := t.cutOff(ctx, t.node)
 	t.hold()
 	<-cut.proven
+	if t.step.Restart {
+		t.step.Restart = t.restartAlone(ctx)
+	}
 	t.cause(ctx, crashpoint.Reconnected, func() { t.restoreLinks(ctx, cut) })
+	return true
+}
+
+// restartAlone makes a partitioned node recover without its peers, and reports whether it did.
+func (t *turn) restartAlone(ctx context.Context) bool {
+	leave := t.processes[t.node].claim()
+	defer leave()
+	if t.healing.Err() != nil || Restarted.possible(t.scene.Cluster) != nil || !t.isRunning(ctx, t.node) {
+		return false
+	}
+	t.fail(t.killNode(ctx, t.begin(t.step.Actor, "kill-node", t.node)))
+	t.restartNode(ctx, t.node)
+	t.await(readTime, nil)
 	return true
 }
 

@@ -139,7 +139,7 @@ func (c *steering) rejoin() stage {
 
 // awaitCatchUp waits until the target has caught up. If early is set, the first sign that it does so is enough.
 func (c *steering) awaitCatchUp(early bool) stage {
-	watch := snapshotWatch{node: c.target, counts: showsSnapshot, left: 1}
+	watch := snapshotWatch{node: c.target, counts: ShowsSnapshot, left: 1}
 	return stage{limit: rejoinWait + c.failover(), until: func(ctx context.Context, w Watch) bool {
 		n := w.node(c.target)
 		if early && c.set.has(Snapshotted) {
@@ -167,7 +167,7 @@ func (c *steering) relay() stage {
 // awaitSnapshot waits until the target has made a snapshot. If the target lags, it waits for the node that will have
 // to bring it up to date.
 func (c *steering) awaitSnapshot() stage {
-	watch := snapshotWatch{counts: showsSnapshot, left: 1}
+	watch := snapshotWatch{counts: ShowsSnapshot, left: 1}
 	return stage{writes: true, limit: snapshotWait, until: func(ctx context.Context, w Watch) bool {
 		if watch.node == "" {
 			if watch.node = c.target; c.lags {

@@ -50,6 +50,8 @@ type Scope struct {
 	CrashImages *CrashImages `json:"crash_images,omitempty"`
 	// Combinations is the coverage of combined conditions. It is nil if the run combined none, and planned none.
 	Combinations *Combinations `json:"combinations,omitempty"`
+	// Snapshots reports whether a node was seen to store a snapshot. It is nil if coup saw no file operations.
+	Snapshots *bool `json:"snapshots,omitempty"`
 	// Notes are complete sentences about waived requirements and anything else that limits the verdict.
 	Notes []string `json:"notes,omitempty"`
 	// NoteKinds classifies some of the notes, as "schedule", "weakness" or "warning".
@@ -147,6 +149,9 @@ func (s *Scope) Merge(other *Scope) *Scope {
 		CrashImages:       mergeCrashImages(s.CrashImages, other.CrashImages),
 	}
 	for _, part := range []*Scope{s, other} {
+		if merged.Snapshots == nil || !*merged.Snapshots {
+			merged.Snapshots = cmp.Or(part.Snapshots, merged.Snapshots)
+		}
 		AddValueSize(merged, part.MinValueSize)
 		AddValueSize(merged, part.MaxValueSize)
 		CopyNotes(merged, part)

@@ -14,6 +14,9 @@ func roundSize(p nemesis.Planned) int {
 		if s.Kind != nemesis.StepCrash { // which consists of its crashes
 			size++
 		}
+		if s.Restart {
+			size++
+		}
 	}
 	return size
 }
@@ -66,6 +69,11 @@ func fewerCrashes(steps []nemesis.Step) [][]nemesis.Step {
 	all := [][]nemesis.Step{slices.Clone(steps)}
 	for i, s := range steps {
 		all[0][i].Crashes = nil
+		if s.Restart {
+			fewer := slices.Clone(steps)
+			fewer[i].Restart = false
+			all = append(all, fewer)
+		}
 		for j := range slices.Backward(s.Crashes) {
 			fewer := slices.Clone(steps)
 			fewer[i].Crashes = slices.Delete(slices.Clone(s.Crashes), j, j+1)

@@ -94,6 +94,9 @@ func details(s nemesis.Step, powerLoss bool) (text string) {
 	if s.Kind == nemesis.StepKill && powerLoss {
 		text += " Discard its unsynced data."
 	}
+	if s.Restart {
+		text += " Kill and restart it before it is reconnected."
+	}
 	if s.OneWay {
 		text += " Block only what it sends."
 	}

@@ -50,6 +50,8 @@ func (v *verifier) alive(installed nemesis.Event) {
 		case was.State == "paused" && p.State == "paused":
 			v.contradict("%s is recorded as resumed, but its process is paused with pid %d", node, p.PID)
 		case was.State == "paused": // it may have exited on its own since, and been restarted
+		case p.State == "dead" && installed.Result == nemesis.ResultIndeterminate &&
+			slices.Contains(v.fault().Wants(), nemesis.OfFreezing): // it exited before it could be paused
 		case p.State != "running" || p.PID <= 0:
 			v.contradict("%s is recorded as running, but its process is %s with pid %d", node, p.State, p.PID)
 		case was.State == "dead" && slices.Contains(v.pids[node], p.PID) && installed.Damage == nil:

@@ -2,7 +2,6 @@ package report
 
 import (
 	"slices"
-	"strings"
 
 	"coup/checker"
 	"coup/checker/record"
@@ -13,7 +12,7 @@ import (
 // NextStep returns the line with the one change that would strengthen a pass most. It returns nil for any other
 // verdict, and for a run without the default schedule, whose user has chosen what to test.
 func NextStep(r checker.Report) []ScopeLine {
-	if r.Verdict != checker.Pass || r.Scope == nil || r.Scope.Combinations == nil {
+	if r.Verdict != checker.Pass || r.Scope == nil || !isAdaptive(r.Scope) {
 		return nil
 	}
 	return []ScopeLine{{"test more", strongestStep(r.Scope)}}
@@ -22,27 +21,23 @@ func NextStep(r checker.Report) []ScopeLine {
 // strongestStep prefers the steps that let every fault find more to those that add faults.
 func strongestStep(s *checker.Scope) string {
 	registers := s.Keys > 0 || s.Consistency != nil
+	replicated := slices.Contains(s.Injected, nemesis.IsolateLeader.Name)
 	switch {
 	case registers && slices.Contains(s.Operations, history.Write) && !slices.Contains(s.Operations, history.CAS):
 		return "Add `cas` to the client, to expose repeated writes."
 	case len(s.UnknownRoles) > 0:
 		return "Add `role` to the client, so that faults hit the leader."
-	case lacksSnapshot(s.Combinations):
-		return "No fault met a snapshot: take them more often, or run longer."
-	case slices.Contains(s.UntestedClasses, nemesis.ClassMembership) && slices.Contains(s.Combinations.Conditions,
-		string(nemesis.Lagging)): // which needs a replicated system
+	case s.Snapshots != nil && !*s.Snapshots:
+		return "No snapshot was seen: take them more often, or run longer."
+	case slices.Contains(s.UntestedClasses, nemesis.ClassMembership) && replicated:
 		return "Test membership changes: see docs/guides/membership.md."
 	}
 	return "Use a longer --duration, or a nightly batch."
 }
 
-func lacksSnapshot(c *record.Combinations) bool {
-	for tuple, count := range c.Reached {
-		if count > 0 && strings.Contains(tuple, string(nemesis.Snapshotted)) {
-			return false
-		}
-	}
-	return slices.Contains(c.Conditions, string(nemesis.Snapshotted))
+// isAdaptive reports whether a scope has the summary of an adaptive schedule.
+func isAdaptive(s *checker.Scope) bool {
+	return slices.ContainsFunc(s.Notes, func(note string) bool { return s.NoteKinds[note] == record.NoteSchedule })
 }
 
 // fullScope returns the scope of a verdict for a report, followed by the next step.

@@ -13,14 +13,16 @@ import (
 func TestAPassNamesTheStepThatStrengthensItMost(t *testing.T) {
 	s := &checker.Scope{Keys: 1, Operations: []history.F{history.Write}, UntestedClasses: []string{"membership"},
 		UnknownRoles: map[string][]string{"kill-leader": {"n1"}},
-		Combinations: &record.Combinations{Conditions: []string{"lagging", "snapshotted"}}}
+		Injected:     []string{"isolate-leader"}, Snapshots: new(false)}
+	require.Empty(t, NextStep(checker.Report{Verdict: checker.Pass, Scope: s}), "the user has chosen the faults")
+	record.AddNotes(s, record.NoteSchedule, "The adaptive schedule injected 9 faults.")
 	step := func() string { return NextStep(checker.Report{Verdict: checker.Pass, Scope: s})[0].Text }
 	require.Contains(t, step(), "`cas`")
 	s.Operations = append(s.Operations, history.CAS)
 	require.Contains(t, step(), "`role`")
 	s.UnknownRoles = nil
 	require.Contains(t, step(), "snapshot")
-	s.Combinations.Reached = map[string]int{"lagging+snapshotted": 1}
+	s = s.Merge(&checker.Scope{Snapshots: new(true), UntestedClasses: s.UntestedClasses}).Merge(s)
 	require.Contains(t, step(), "membership")
 	s.UntestedClasses = nil
 	require.Contains(t, step(), "--duration")

@@ -82,6 +82,7 @@ func (r *running) reportCrashPoints(ctx context.Context) {
 		r.noteCrashPoints("The crash point coverage could not be saved, so the next run starts over: %v.", err)
 	}
 	s := coverage.Summary()
+	r.info.Scope.Snapshots = new(slices.ContainsFunc(s.SeenNow, nemesis.ShowsSnapshot))
 	text := describeCoverage(s, coverage.Path() != "")
 	unchecked := nemesis.Without(s.NeverHit, s.Imaged...)
 	if len(unchecked) > 0 && slices.ContainsFunc(r.Faults, nemesis.Fault.SearchesCrashPoints) {

@@ -23,7 +23,7 @@ func plannedCombinations(spec schedule.Spec, traits cluster.Traits) *record.Comb
 	for _, c := range spec.Conditions(traits) {
 		names = append(names, string(c))
 	}
-	if names == nil {
+	if names == nil || !spec.Steers() {
 		return nil
 	}
 	return &record.Combinations{Conditions: names}

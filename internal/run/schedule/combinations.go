@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// steeredEvery is how many rounds there are for each that steers the cluster into a set of conditions.
+	// steeredEvery is how many rounds there are for each steered one; see Spec.Steers.
 	steeredEvery = 3
 	// maxConditions is how many conditions an episode combines. Four cover four triples at once. More would hide bugs:
 	// a restart repairs what is wrong in memory, and a snapshot what is wrong in the log.
@@ -34,6 +34,12 @@ func (s Spec) Conditions(traits cluster.Traits) []nemesis.Condition {
 		return nil
 	}
 	return conditions
+}
+
+// Steers reports whether the run steers some of its rounds into sets of conditions. Independent actors find more bugs
+// in the same time, so it does that only if the user has named the fault, or if the cluster can have no actors.
+func (s Spec) Steers() bool {
+	return slices.Contains(s.Required, nemesis.CombinationFault) || !s.ByName()[nemesis.CombinationFault].HasActors()
 }
 
 // combinationStrategies returns the strategy for combinations, if the run has that fault. Other runs do not get it,
@@ -62,7 +68,8 @@ func (a *adaptive) nextRound(rng *rand.Rand) (conditions string, script *nemesis
 		seed := random.Stream(a.spec.Seed, fmt.Sprint("round ", a.lastID)).Uint64()
 		return nemesis.DrawRound(seed, a.spec.Faults, a.spec.Nodes, a.run.Traits, steered)
 	}
-	if a.combiner.rounds++; a.combiner.rounds%steeredEvery != 0 {
+	a.combiner.rounds++
+	if !a.spec.Steers() || a.combiner.rounds%steeredEvery != 0 {
 		if script = draw(false); script != nil {
 			return "", script
 		}

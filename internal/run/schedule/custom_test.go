@@ -30,7 +30,7 @@ func TestCheckStrategies(t *testing.T) {
 
 func TestASystemsStrategyReplacesABuiltInOne(t *testing.T) {
 	all := withBuiltIn([]strategy.Strategy{{Name: "failover", Share: 99}}, Spec{})
-	require.Len(t, all, len(builtIn))
+	require.Len(t, all, len(builtInFor(Spec{})))
 	require.Equal(t, 99.0, all[slices.IndexFunc(all, func(s strategy.Strategy) bool { return s.Name == "failover" })].Share)
 }
 

@@ -43,9 +43,6 @@ func maintenanceStrategies(spec Spec) []strategy.Strategy {
 	}, {
 		Name: nemesis.DuringCatchUp.Strategy(), Share: catchUpShare, Length: longEpisode, Opening: -1, Episode: episode,
 		First: slices.Concat(moves(nemesis.DuringRejoin, 2, strategy.Burst), moves(nemesis.DuringCatchUp, 1, strategy.Burst)),
-	}, {
-		Name: nemesis.DuringReconfig.Strategy(), Share: 5, Length: longEpisode, Opening: -1, Episode: episode,
-		First: moves(nemesis.DuringReconfig, 1, strategy.Steady),
 	}}
 }
 
@@ -73,7 +70,6 @@ func maintenanceEpisode(d dice, first move, faults map[string]nemesis.Fault, sol
 			first.Hold.AtLeast, first.Hold.Backlog = 25*time.Second, 5500
 		}
 		restart[0].Delay += auditTime
-	case nemesis.DuringReconfig:
 	case nemesis.WithIdleKill:
 		if d.Opening {
 			return []move{first}

@@ -23,10 +23,6 @@ var messageStrategies = []strategy.Strategy{
 		First: []move{{Fault: "late-after-snapshot", Load: strategy.Burst}}, Episode: deliverLate,
 	},
 	{
-		Name: "late message after a reconfiguration", Share: 3, Length: 5 * time.Second, Opening: -1,
-		First: []move{{Fault: "late-after-reconfig"}}, Episode: deliverLate,
-	},
-	{
 		Name: "lost response", Share: 9, Length: time.Second,
 		First: []move{{Fault: loseResponse, Weight: 2}, {Fault: "reset-connection"}},
 		Episode: func(d dice, first move) []move {

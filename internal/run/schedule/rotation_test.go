@@ -23,7 +23,7 @@ func TestStrategiesAndDefaultFaultsMatch(t *testing.T) {
 	spec := defaultSpec(t, 5)
 	spec.Duration = time.Hour
 	names := []string{""}
-	for _, s := range builtInFor(spec) {
+	for _, s := range append(builtInFor(spec), clockStrategies(Spec{})...) {
 		names = append(names, s.Name)
 		for _, m := range s.First {
 			require.Contains(t, nemesis.Names(spec.Faults), m.Fault)
@@ -106,5 +106,15 @@ func TestTheEssentialsAreThoseThatTheRunHas(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, Spec{Faults: faults}.Essentials(), list)
 		require.Empty(t, Spec{Faults: faults, Continues: true}.Essentials(), list)
+	}
+}
+
+func TestClockFaultsOpenOnlyRunsWithoutARewindOfTheLeader(t *testing.T) {
+	for list, want := range map[string]string{"default": fallback, "default,-rewind-leader": "clock"} {
+		faults, err := nemesis.Parse(list)
+		require.NoError(t, err)
+		spec := Spec{Faults: faults, Nodes: 5}
+		turn, _ := newRotation(random.Stream(1, "test"), builtInFor(spec), spec).find("jump-clock")
+		require.Equal(t, want, turn.Name, list)
 	}
 }

@@ -85,6 +85,7 @@ var builtIn = []strategy.Strategy{
 		Name: "deposed candidate", Share: 7, Length: 2 * time.Second,
 		First: []move{{Fault: "deposed-candidate", Load: strategy.Focus}}, Episode: awaitCandidate,
 	},
+	{Name: "split vote", Share: 7, Length: 2 * time.Second, First: []move{{Fault: "split-vote"}}},
 	{Name: "forgotten vote", Share: 7, Length: 2500 * time.Millisecond, First: []move{{Fault: "kill-voters"}}},
 	{
 		Name: "short leaderships", Share: 5, Length: 3 * time.Second, Opening: -1,
@@ -108,15 +109,6 @@ var builtIn = []strategy.Strategy{
 		Name: "disk error", Share: 6, Length: time.Second,
 		First:   []move{{Fault: "fail-fsync", Weight: 3, Load: strategy.Lull}, {Fault: "fail-write"}, {Fault: "full-disk"}},
 		Episode: func(d dice, first move) []move { return restartTwice(d, atFollower(d, first)) },
-	},
-	{
-		// It ends the opening, because it has the only clock faults for a cluster that is too small for rewind-leader.
-		Name: "clock", Share: 3, Length: 2500 * time.Millisecond,
-		First: []move{{Fault: "jump-clock"}, {Fault: "strobe-clock"}},
-		Episode: func(_ dice, first move) []move {
-			first.Hold.Writes = 12
-			return []move{first}
-		},
 	},
 	{
 		// Many crash points are reached only when the system compacts its log.
@@ -163,6 +155,21 @@ var builtIn = []strategy.Strategy{
 			return []move{first}
 		},
 	},
+}
+
+// clockStrategies returns the strategy for clock faults, if the run has no rewind-leader to test them in its opening.
+func clockStrategies(spec Spec) []strategy.Strategy {
+	if _, rewinds := spec.ByName()["rewind-leader"]; rewinds {
+		return nil
+	}
+	return []strategy.Strategy{{
+		Name: "clock", Share: 3, Length: 2500 * time.Millisecond,
+		First: []move{{Fault: "jump-clock"}, {Fault: "strobe-clock"}},
+		Episode: func(_ dice, first move) []move {
+			first.Hold.Writes = 12
+			return []move{first}
+		},
+	}}
 }
 
 // awaitCandidate gives an outdated node time to win an election. A correct system elects nobody, so the hold cannot

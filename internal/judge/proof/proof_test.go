@@ -283,6 +283,18 @@ func TestClaimsAreHeldToTheirEvidence(t *testing.T) {
 	}
 }
 
+func TestANodeThatExitedBeforeItsPauseNeedNotResume(t *testing.T) {
+	dead := nemesis.Outcome{Targets: []string{"n1"}, Processes: process("n1", "dead", 0)}
+	install := nemesis.Event{ID: 1, Fault: "pause-leader", Phase: nemesis.Install, Start: 1, End: 2, Outcome: dead}
+	heal := nemesis.Event{ID: 1, Fault: "pause-leader", Phase: nemesis.Heal, Start: 3, End: 4, Outcome: dead}
+	install.Result = nemesis.ResultIndeterminate
+	heal.Result = nemesis.ResultHealed
+	require.Empty(t, examine(install, heal))
+	install.Fault = "kill-leader"
+	heal.Fault = "kill-leader"
+	require.Contains(t, examine(install, heal), "n1 is recorded as running")
+}
+
 // Catches a fault on a new member's links that is doubted because the member has left, so that nothing could be
 // measured.
 func TestLinksOfANodeThatLeftProveNothing(t *testing.T) {

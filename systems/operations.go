@@ -48,7 +48,7 @@ func CheckDeclared(name string, s Settings, declared []string) error {
 
 // requests lists the words of a declaration that are not operations of a workload.
 var requests = []string{workload.LargeValues, "role", "ready", "scan", "list-members", "add-member", "remove-member",
-	"add-learner", "promote-member", "maintenance", "clean-up", workload.WatchProgress,
+	"replace-voters", "add-learner", "promote-member", "maintenance", "clean-up", workload.WatchProgress,
 	workload.ManyWatches, workload.AutoCompact}
 
 // DeclarationWarnings returns a sentence for each word in a client's declaration that coup does not know. Such a word

@@ -34,6 +34,9 @@ type request struct {
 	Alone bool `json:"alone,omitempty"`
 	// Member is the node that a membership request changes. Such a request also has Nodes.
 	Member *memberField `json:"member,omitempty"`
+	// Add and Remove are the voters that replace-voters changes.
+	Add    []memberField `json:"add,omitzero"`
+	Remove []memberField `json:"remove,omitzero"`
 	// Endpoint is set if the node is an endpoint.
 	Endpoint *Endpoint `json:"endpoint,omitempty"`
 	// Client is set if the process serves several clients. The response must repeat it.

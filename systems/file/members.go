@@ -22,6 +22,7 @@ const (
 	removeMember  history.F = "remove-member"
 	addLearner    history.F = "add-learner"
 	promoteMember history.F = "promote-member"
+	replaceVoters history.F = "replace-voters"
 )
 
 // membership is the [membership] table of a system file. Its first three keys describe a node that starts with an
@@ -133,7 +134,7 @@ func (s *System) Administer(nodes []cluster.Node) cluster.Administrator {
 			return err
 		}
 	}
-	return (&systems.Membership{
+	api := &systems.Membership{
 		List: func(ctx context.Context, at cluster.Node) (voters, learners []string, err error) {
 			a, err := s.adminRequest(ctx, nodes, at, request{Op: listMembers})
 			if err != nil {
@@ -150,7 +151,15 @@ func (s *System) Administer(nodes []cluster.Node) cluster.Administrator {
 		},
 		Add: change(addMember), Remove: change(removeMember), AddLearner: change(addLearner), Promote: change(promoteMember),
 		LinearizableList: s.Membership.LinearizableList,
-	}).Administer(nodes)
+	}
+	if s.declares(replaceVoters) {
+		api.Replace = func(ctx context.Context, at cluster.Node, add, remove []cluster.Node) error {
+			r := request{Op: replaceVoters, Add: memberFields(add), Remove: memberFields(remove)}
+			_, err := s.adminRequest(ctx, nodes, at, r)
+			return err
+		}
+	}
+	return api.Administer(nodes)
 }
 
 // memberField describes the node that a membership request changes.
@@ -161,8 +170,16 @@ type memberField struct {
 	Wiped   int    `json:"wiped"`   // how often its disk has been emptied
 }
 
+func memberFields(nodes []cluster.Node) []memberField {
+	fields := []memberField{}
+	for _, n := range nodes {
+		fields = append(fields, memberField{ID: n.ID, Address: n.Address, URL: n.ClientURL, Wiped: n.Wiped})
+	}
+	return fields
+}
+
 func memberRequest(op history.F, n cluster.Node) request {
-	return request{Op: op, Member: &memberField{ID: n.ID, Address: n.Address, URL: n.ClientURL, Wiped: n.Wiped}}
+	return request{Op: op, Member: &memberFields([]cluster.Node{n})[0]}
 }
 
 // adminRequest sends a membership or maintenance request through a client program, and returns the response if its

@@ -135,4 +135,12 @@ class Store:
 	listed, err = admin.List(ctx, "n1")
 	require.NoError(t, err)
 	require.Empty(t, listed.Learners)
+
+	s, err = check(client + `    def promote_member(self, member): pass
+    def replace_voters(self, add, remove): raise coup.Refused(f"{add[0]['id']} for {remove}")
+`)
+	require.NoError(t, err)
+	replacer := s.Administer(memberNodes).(cluster.Replacer)
+	require.True(t, replacer.Features().Replaces)
+	require.ErrorContains(t, replacer.Replace(ctx, "n1", memberNodes[1:], nil), "n2 for []")
 }

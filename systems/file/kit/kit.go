@@ -41,6 +41,9 @@ type Request struct {
 	// Member is the node that "add-member", "add-learner", "promote-member" or "remove-member" changes. These requests
 	// and "list-members" also have Nodes.
 	Member Member `json:"member"`
+	// Add and Remove are the voters that "replace-voters" changes.
+	Add    []Member `json:"add"`
+	Remove []Member `json:"remove"`
 	// Endpoint is nil unless the node was named with --endpoints or --readers.
 	Endpoint *Endpoint `json:"endpoint"`
 	// Client tells the clients of [ServeConcurrently] apart. Each has one request at a time, so a connection that is kept

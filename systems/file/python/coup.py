@@ -28,7 +28,8 @@ Whatever the method returns is the result that your model checks; True and False
 
 For membership faults, define list_members(), add_member(member) and remove_member(member), and optionally
 add_learner(member) and promote_member(member). A member is a dict with the keys id, address, url and wiped. list_members
-returns the IDs or addresses of the voters, or {"value": voters, "learners": learners}.
+returns the IDs or addresses of the voters, or {"value": voters, "learners": learners}. If one request can change
+several voters, also define replace_voters(add, remove), which gets two lists of members.
 
 A maintenance operation of the system file calls the method that its key request names, with its argument if it has one.
 Return when the work is done.
@@ -286,7 +287,7 @@ class HTTP:
 def declared() -> list:
     """Returns the operations and optional requests that the store supports."""
     words = [word for word in ("role", "ready", "scan") if hasattr(store, word)]
-    words += [word for word in (*MEMBERSHIP, "clean-up") if hasattr(store, word.replace("-", "_"))]
+    words += [word for word in (*MEMBERSHIP, "replace-voters", "clean-up") if hasattr(store, word.replace("-", "_"))]
     named = getattr(store, "operations", ())
     if isinstance(named, (list, tuple, set, frozenset)):
         words += sorted(word for word in named if isinstance(word, str))
@@ -316,9 +317,11 @@ def answer():
         words = [key, *value]
     if op in MEMBERSHIP:
         op, words = op.replace("-", "_"), [request["member"]] if "member" in request else []
+    if "add" in request:
+        op, words = "replace_voters", [request["add"], request["remove"]]
     if maintains:
         op, words = key.replace("-", "_"), [] if value is None else [value]
-    if maintains or request["op"] in MEMBERSHIP:
+    if maintains or request["op"] in MEMBERSHIP or "add" in request:
         while connections:  # these requests are rare, so a kept connection is likely to have broken since the last one
             with contextlib.suppress(*errors):
                 connections.popitem()[1].close()

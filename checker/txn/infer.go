@@ -20,7 +20,8 @@ type inference struct {
 	within scope
 	first  []uint32 // index in from of each node's first predecessor
 	from   []int32
-	ended  []int32 // transactions by completion time, if real time applies
+	ended  []int32    // transactions by completion time, if real time applies
+	done   indexRange // a part of ended that the current transaction has reached
 	met    []uint32
 	queue  []int32
 	steps  int // budget per transaction
@@ -117,6 +118,7 @@ func (i *inference) deriveOrders(id int32) {
 		}
 	}
 	i.queue = i.queue[:0]
+	i.done = indexRange{}
 	reach(i.start(id))
 	for at := 0; at < len(i.queue) && at < i.steps; at++ {
 		v := i.queue[at]
@@ -141,7 +143,8 @@ func (i *inference) deriveOrders(id int32) {
 	}
 }
 
-// before calls visit for each direct predecessor of a node.
+// before calls visit for each direct predecessor of a node. It may omit those that have been visited for the
+// current transaction.
 func (i *inference) before(v int32, visit func(int32)) {
 	for _, from := range i.from[i.first[v]:i.first[v+1]] {
 		visit(from)
@@ -157,10 +160,27 @@ func (i *inference) before(v int32, visit func(int32)) {
 	at, _ := slices.BinarySearchFunc(i.ended, h.txns[node].begin, func(a int32, begin time.Duration) int {
 		return cmp.Compare(h.txns[a].end, begin)
 	})
-	for n := 0; n < i.steps && at > 0; n++ {
-		at--
-		visit(i.commit(i.ended[at]))
+	// Neighbors share most of their predecessors in real time. Visiting those again would take quadratic time.
+	for _, part := range i.done.extend(indexRange{max(0, at-i.steps), at}) {
+		for _, id := range slices.Backward(i.ended[part.from:part.to]) {
+			visit(i.commit(id))
+		}
 	}
+}
+
+// An indexRange excludes its end.
+type indexRange struct{ from, to int }
+
+// extend adds next to s, or replaces s if there is a gap between them. It returns the parts of next that s lacked, the
+// higher one first.
+func (s *indexRange) extend(next indexRange) [2]indexRange {
+	old := *s
+	if next.to < old.from || old.to < next.from {
+		*s = next
+		return [2]indexRange{next}
+	}
+	*s = indexRange{min(old.from, next.from), max(old.to, next.to)}
+	return [2]indexRange{{old.to, s.to}, {s.from, old.from}}
 }
 
 // saw derives version orders from the fact that the transaction id saw other.

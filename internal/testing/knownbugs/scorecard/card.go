@@ -56,13 +56,19 @@ type sighting struct {
 	since   time.Duration // the earliest last good observation of its symptoms
 	nodeLog func() []byte
 	control string // the result of the replay on card.Control
+	// together holds the other symptoms of the same damage. They count for one bug at most.
+	together []sighting
 }
 
 // The results of a control.
 const (
-	controlPassed = "pass"
-	controlFailed = "same failure"
+	controlPassed    = "pass"
+	controlFailed    = "same failure"
+	controlUnrelated = "unrelated failure"
 )
+
+// decided reports whether the control has confirmed or refuted the sighting.
+func (s sighting) decided() bool { return s.control == controlPassed || s.control == controlFailed }
 
 // culprit returns the fault that caused the failure, or the one before it whose damage it revealed.
 func (s sighting) culprit() string {
@@ -104,7 +110,13 @@ func (c card) identify(s sighting) (id string, err error) {
 	case s.tainted && !matching[0].Unambiguous:
 		return "", fmt.Errorf("%q may be %s, or follow from earlier damage", s.Signature, matching[0].ID)
 	}
-	return matching[0].ID, nil
+	found := matching[0]
+	for _, b := range c.Bugs {
+		if b.ID != found.ID && !found.Unambiguous && slices.ContainsFunc(s.together, b.matches) {
+			return "", fmt.Errorf("%q may be %s, or another symptom of %s", s.Signature, found.ID, b.ID)
+		}
+	}
+	return found.ID, nil
 }
 
 // score returns a table of the bugs, and the number that were found and confirmed by their control.
@@ -124,4 +136,14 @@ func (c card) score(found map[string]sighting) (table string, count int) {
 			s.control, s.Signature, s.Cause))
 	}
 	return strings.Join(rows, "\n"), count
+}
+
+// undecided returns the bugs that were seen, and that only lack the result of a control.
+func (c card) undecided(found map[string]sighting) (ids []string) {
+	for _, b := range c.Bugs {
+		if s, seen := found[b.ID]; seen && !s.decided() && !b.Unfixed {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
 }

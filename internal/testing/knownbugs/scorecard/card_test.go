@@ -80,13 +80,14 @@ func TestALossCountsAsALateSyncOnlyIfItIsOfTheLastWrites(t *testing.T) {
 }
 
 func TestOnlyEarlierDamageTaintsAFailure(t *testing.T) {
-	var failures []checker.Failure
+	var failures []sighting
 	for i, kind := range []record.AnomalyKind{record.AnomalyProgressEarly, record.AnomalyLostWrite,
 		record.AnomalyRevisions} {
-		failures = append(failures, checker.Failure{Kind: kind, Verdict: checker.Violation, At: time.Duration(i)})
-		require.Equal(t, i == 2, followsDamage(failures, i))
+		failures = append(failures,
+			sighting{Failure: checker.Failure{Kind: kind, Verdict: checker.Violation, At: time.Duration(i)}})
+		require.Equal(t, i == 2, relate(failures)[i].tainted)
 	}
-	require.False(t, followsDamage(failures, 1))
+	require.False(t, relate(failures)[1].tainted)
 }
 
 // Catches a bug that counts although its control did not pass.
@@ -96,4 +97,38 @@ func TestScoring(t *testing.T) {
 	_, count := c.score(map[string]sighting{"15220": {control: controlPassed}, "18089": {control: controlFailed},
 		"17529": {control: "inconclusive"}, "18055": {control: controlFailed}})
 	require.Equal(t, 2, count)
+}
+
+func TestSymptomsThatBeginTogetherCountForOneBug(t *testing.T) {
+	c, err := readCard("etcd.toml")
+	require.NoError(t, err)
+	const revisions = "revisions contradict each other"
+	symptom := func(signature string, fault int, since time.Duration) sighting {
+		return sighting{search: "single", since: since, Failure: checker.Failure{Signature: signature, At: time.Hour,
+			Verdict: checker.Violation, Cause: "power loss",
+			Suspects: []checker.Suspect{{ID: fault, Fault: "kill-all", At: time.Minute}}}}
+	}
+	lossAfter := func(first sighting) string {
+		id, _ := c.identify(relate([]sighting{first, symptom("lost write", 2, time.Minute)})[1])
+		return id
+	}
+	require.Equal(t, "14370", lossAfter(symptom(revisions, 2, time.Minute)))
+	require.Empty(t, lossAfter(symptom(revisions, 2, 59*time.Second)), "it began earlier")
+	require.Empty(t, lossAfter(symptom(revisions, 1, time.Minute)), "it has another suspect")
+	require.Empty(t, lossAfter(symptom("failed write took effect", 2, time.Minute)), "it shows another bug")
+}
+
+func TestAnUnrelatedFailureOfAControlDecidesNothing(t *testing.T) {
+	c, err := readCard("etcd.toml")
+	require.NoError(t, err)
+	s := sighting{Failure: checker.Failure{Signature: "lost write"},
+		together: []sighting{{Failure: checker.Failure{Signature: "stale value"}}}}
+	for signature, want := range map[string]int{"lost write": 0, "stale value": 0, "outage": 1} {
+		result, unrelated := s.compare(checker.Report{DistinctFailures: []checker.Failure{{Signature: signature}}})
+		require.Len(t, unrelated, want)
+		found := map[string]sighting{"14370": {control: result}}
+		require.Len(t, c.undecided(found), want)
+		_, count := c.score(found)
+		require.Zero(t, count)
+	}
 }

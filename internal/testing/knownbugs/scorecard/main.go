@@ -17,7 +17,6 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
 	"coup/internal/process"
 	"coup/workload"
@@ -54,6 +53,7 @@ func main() {
 		log.Fatalf("%s has no search %q", flag.Arg(0), *only)
 	}
 	found, tries := map[string]sighting{}, map[string]int{}
+	var unrelated []string
 	for _, one := range c.Searches {
 		sightings, err := one.run(c.Corrupting)
 		if err != nil {
@@ -64,15 +64,25 @@ func main() {
 			switch earlier, seen := found[id]; {
 			case err != nil:
 				log.Printf("  not counted: failure %d of %s: %v", s.number, s.dir, err)
-			case !seen || earlier.control != controlPassed && earlier.control != controlFailed && tries[id] < *controls:
+			case !seen || !earlier.decided() && tries[id] < *controls:
 				log.Printf("  %s: failure %d of %s", id, s.number, s.dir)
-				s.control = c.replay(s)
+				var others []checker.Failure
+				s.control, others = c.replay(s)
+				for _, f := range others {
+					unrelated = append(unrelated, fmt.Sprintf("* %s; %s (%s)", f.Signature, f.Cause, s.controlDir()))
+				}
 				found[id], tries[id] = s, tries[id]+1
 			}
 		}
 	}
 	table, count := c.score(found)
 	fmt.Printf("%s\n\nFound %d of %d bugs.\n", table, count, len(c.Bugs))
+	if ids := c.undecided(found); len(ids) > 0 {
+		fmt.Printf("Also seen, but neither confirmed nor refuted by a control: %s.\n", strings.Join(ids, ", "))
+	}
+	if len(unrelated) > 0 {
+		fmt.Printf("\nUnrelated failures of %s:\n\n%s\n", c.Control, strings.Join(unrelated, "\n"))
+	}
 	if count < *required {
 		log.Fatalf("at least %d are required", *required)
 	}
@@ -128,11 +138,13 @@ func (s search) run(corrupting string) (all []sighting, err error) {
 		}
 		corrupted := len(workload.Optional(info.Options.Workload, []string{corrupting})) > 0 &&
 			!slices.Contains(info.Options.Omit, corrupting)
+		var ofCluster []sighting
 		for i, f := range report.DistinctFailures {
-			all = append(all, sighting{Failure: f, search: s.ID, dir: run, number: i + 1,
-				after: info.Started.Sub(began) + f.At, tainted: corrupted || followsDamage(report.DistinctFailures, i),
+			ofCluster = append(ofCluster, sighting{Failure: f, search: s.ID, dir: run, number: i + 1,
+				after: info.Started.Sub(began) + f.At, tainted: corrupted,
 				since: earliestSince(f, report), nodeLog: func() []byte { return readLogs(run, f.Nodes) }})
 		}
+		all = append(all, relate(ofCluster)...)
 	}
 	return all, err
 }
@@ -145,22 +157,6 @@ func earliestSince(f checker.Failure, r checker.Report) time.Duration {
 		}
 	}
 	return since
-}
-
-// followsDamage reports whether a cluster had an earlier failure than the one at index i which may have damaged data.
-func followsDamage(failures []checker.Failure, i int) bool {
-	for j, f := range failures {
-		earlier := f.At < failures[i].At || f.At == failures[i].At && j < i
-		if earlier && f.Verdict == checker.Violation && !failure.IsHarmless(f.Kind) && !watchesOnly(f.Kind) {
-			return true
-		}
-	}
-	return false
-}
-
-// watchesOnly reports whether an anomaly concerns only the events that a watch omitted or repeated.
-func watchesOnly(kind record.AnomalyKind) bool {
-	return kind == record.AnomalyWatchMissed || kind == record.AnomalyWatchOrder
 }
 
 // readLogs returns what the first of the nodes logged in a run. A log that cannot be read matches nothing.
@@ -185,14 +181,18 @@ func readJSON(dir, name string, into any) error {
 	return json.Unmarshal(text, into)
 }
 
-// replay repeats the faults of a sighting on the control, unless that has been done, and returns the result. Without
-// --git-bisect, it would use the binary that the search saved.
-func (c card) replay(s sighting) string {
-	dir := filepath.Join(*results, "controls", fmt.Sprintf("%s-%s-%d", s.search, filepath.Base(s.dir), s.number))
+func (s sighting) controlDir() string {
+	return filepath.Join(*results, "controls", fmt.Sprintf("%s-%s-%d", s.search, filepath.Base(s.dir), s.number))
+}
+
+// replay repeats the faults of a sighting on the control, unless that has been done. Without --git-bisect, it would use
+// the binary that the search saved.
+func (c card) replay(s sighting) (result string, unrelated []checker.Failure) {
+	dir := s.controlDir()
 	var report checker.Report
 	err := readJSON(dir, controlFile, &report)
 	if err != nil && *controls == 0 {
-		return "not run"
+		return "not run", nil
 	} else if err != nil {
 		report, err = runCoup("replay", s.dir, "--failure", fmt.Sprint(s.number), "--system", c.Control, "--git-bisect",
 			"--budget", controlBudget.String(), "--results", dir)
@@ -202,10 +202,7 @@ func (c card) replay(s sighting) string {
 	}
 	if err != nil {
 		log.Printf("  %v", err)
-		return "no verdict"
+		return "no verdict", nil
 	}
-	if _, same := report.FindFailure(s.Signature); same {
-		return controlFailed
-	}
-	return string(report.Verdict)
+	return s.compare(report)
 }

@@ -2,6 +2,7 @@ package report
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/judge"
 	"coup/internal/run/rundir"
 	"coup/internal/testing/compat"
 )
@@ -372,6 +374,14 @@ var harmless = []change{
 	{name: "run.json is laid out anew", do: inInfo(func(object) bool { return true })},
 }
 
+func checkWithoutPages(ctx context.Context, dir string) (checker.Report, error) {
+	stored, err := rundir.Read(dir)
+	if err != nil {
+		return checker.Report{}, err
+	}
+	return judge.Verdict(ctx, stored, judge.Options{}).Report, stored.Info.CanCheck()
+}
+
 // Catches a pass that rests on missing or contradictory evidence, and a run that fails because of a harmless change.
 func TestNoChangeOfEvidenceLeavesAPass(t *testing.T) {
 	environments := []string{"netns", "sim", "docker"}
@@ -386,8 +396,12 @@ func TestNoChangeOfEvidenceLeavesAPass(t *testing.T) {
 			require.NoError(t, os.CopyFS(dir, os.DirFS(original)))
 			return directory{dir}
 		}
+		verdictOf := checkWithoutPages
+		if environment == "netns" { // the pages must survive each change too, and do not depend on the environment
+			verdictOf = Check
+		}
 		check := func(t *testing.T, f directory) checker.Report {
-			report, err := Check(t.Context(), f.dir)
+			report, err := verdictOf(t.Context(), f.dir)
 			if err != nil {
 				return checker.Report{Verdict: checker.Harness, Reasons: []checker.Reason{{Text: fmt.Sprint(err)}}}
 			}

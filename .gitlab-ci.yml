@@ -111,6 +111,7 @@ verdicts:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   parallel:
     matrix:
+      - STEPS: reseeded
       - STEPS: checkers
       - STEPS: benchmark
       - STEPS: calibrate

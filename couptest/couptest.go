@@ -24,7 +24,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -40,6 +39,7 @@ import (
 	"coup/internal/present/report"
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
+	"coup/internal/seeds"
 	"coup/internal/version"
 	"coup/nemesis"
 	"coup/systems"
@@ -74,8 +74,8 @@ type Plan struct {
 	Rate float64
 	// Clients is the number of concurrent clients. The default is 10.
 	Clients int
-	// Seed determines every random choice of coup. For [Simulate] it is the first seed. If it is 0, a seed is chosen at
-	// random, and printed if the test fails.
+	// Seed determines every random choice of coup. For [Simulate] it is the first seed. If it is 0, the seed is
+	// $COUP_SEED or else random, and is printed if the test fails.
 	Seed uint64
 	// Unsynced says what happens to unsynced data when a node is killed: it is "lost" (the default) or "kept". It is
 	// lost as on ext4, unless the system declares another file system. "ext4" and "xfs" name the file system, and under
@@ -178,7 +178,11 @@ func describeScope(s *checker.Scope) (text string) {
 
 // run performs one run of the plan.
 func (p Plan) run(ctx context.Context) outcome {
-	p.Seed = cmp.Or(p.Seed, rand.Uint64N(1e9)+1)
+	seed, err := seeds.OrDefault(p.Seed)
+	if err != nil {
+		return outcome{Outcome: exactreplay.Outcome{Error: err.Error()}}
+	}
+	p.Seed = seed
 	at, err := p.place(ctx)
 	if err != nil {
 		return outcome{Outcome: exactreplay.Outcome{Seed: p.Seed, Error: err.Error()}}

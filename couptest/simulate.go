@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -27,6 +26,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/present/report"
 	"coup/internal/process"
+	"coup/internal/seeds"
 )
 
 const (
@@ -54,7 +54,11 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 		return
 	}
 	emptyPools() // of timers that were created outside of any bubble
-	p.Seed = cmp.Or(p.Seed, rand.Uint64N(1e9)+1)
+	seed, err := seeds.OrDefault(p.Seed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Seed = seed
 	deadline, cpu := time.Now().Add(cmp.Or(p.Budget, defaultBudget)), process.Time()
 	var runs, operations, inconclusive, leaking int
 	var example string // of an inconclusive run

@@ -92,6 +92,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
+          - steps: reseeded
           - steps: checkers
           - steps: benchmark
           - steps: calibrate

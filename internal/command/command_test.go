@@ -35,6 +35,7 @@ func TestScripts(t *testing.T) {
 		ContinueOnError: true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("NO_COLOR", "1")
+			env.Setenv("COUP_SEED", os.Getenv("COUP_SEED"))
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){

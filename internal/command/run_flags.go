@@ -145,7 +145,7 @@ func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(testbed.Environm
 	f.app.bindPods(flags)
 	f.app.bindDiskHelper(flags)
 	f.bindVerbose(flags)
-	flags.StringVar(&f.seed, "seed", "", "`number` from which coup derives its random choices (default: random)")
+	flags.StringVar(&f.seed, "seed", "", "`number` from which coup derives its random choices (default: $COUP_SEED, or random)")
 	flags.StringVar(&f.Options.Results, "results", f.Options.Results, "directory that holds runs")
 	flags.BoolVar(&f.Options.ActionLog, "action-log", false,
 		"record every node's actions in the run directory, for coup diagram")

@@ -50,6 +50,9 @@ func (f *SweepFlags) ParseCountsFor(minNodes int) (err error) {
 		f.First = time.Now().UTC().Format("20060102") + "000000000"
 	}
 	if o.First, err = cli.ParseSeed(f.First); err != nil {
+		if f.First == "" {
+			return err
+		}
 		return cli.Usagef("--first: %q is not a number from 0 to 2^64-1", f.First)
 	}
 	low, high, isRange := strings.Cut(f.Nodes, "-")

@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"coup/internal/seeds"
 )
 
 const header = `rule: nothing is acknowledged in vain
@@ -121,7 +123,7 @@ func TestAPatchFollowsItsLines(t *testing.T) {
 }
 
 // A bug that no run can expose must be caught by a test, which passes on the unmodified code and fails on the mutant.
-// With COUP_MUTANTS=3, a third of the mutants is tried, selected by the hash of the commit.
+// With COUP_MUTANTS=3, a third of the mutants is tried, selected by COUP_SEED.
 func TestTestsCatchWhatNoRunShows(t *testing.T) {
 	if os.Getenv("COUP_MUTANTS") == "" {
 		t.Skip("each of these mutants takes a compilation: make seeded-tests")
@@ -132,20 +134,11 @@ func TestTestsCatchWhatNoRunShows(t *testing.T) {
 	require.NoError(t, err)
 	all = slices.DeleteFunc(all, func(m Mutant) bool { return !m.Tested() })
 	require.Greater(t, len(all), every)
-	for i := commitNumber(t) % every; i < len(all); i += every {
+	seed, err := seeds.Default()
+	require.NoError(t, err)
+	for i := int(seed % uint64(every)); i < len(all); i += every {
 		requireCaught(t, all[i])
 	}
-}
-
-// commitNumber returns the start of the current commit's hash as a number, or 0 outside a git checkout.
-func commitNumber(t *testing.T) int {
-	hash, err := exec.Command("git", "rev-parse", "HEAD").Output()
-	if err != nil {
-		return 0
-	}
-	n, err := strconv.ParseInt(string(hash[:7]), 16, 32)
-	require.NoError(t, err)
-	return int(n)
 }
 
 // requireCaught runs the test that should detect a mutant and requires it to fail.

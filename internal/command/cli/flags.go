@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"fmt"
 	"strconv"
 	"strings"
@@ -11,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"coup/internal/format"
+	"coup/internal/seeds"
 	"coup/nemesis"
 	"coup/workload"
 )
@@ -54,15 +53,14 @@ func WorkloadUsage() string {
 	return "workload to run: " + strings.Join(WorkloadNames(), ", ") + " (see coup run --help)"
 }
 
-// ParseSeed parses an unsigned 64-bit seed. For an empty string it returns a random one.
+// ParseSeed parses an unsigned 64-bit seed. For an empty string it returns the default seed.
 func ParseSeed(text string) (uint64, error) {
 	if text == "" {
-		var b [8]byte
-		if _, err := rand.Read(b[:]); err != nil {
-			return 0, fmt.Errorf("choose a random seed: %w", err)
+		seed, err := seeds.Default()
+		if err != nil {
+			return 0, Usage(err)
 		}
-		// Short enough to be read out and typed again.
-		return binary.LittleEndian.Uint64(b[:]) % 1e9, nil
+		return seed, nil
 	}
 	seed, err := strconv.ParseUint(text, 0, 64)
 	if err != nil {

@@ -92,7 +92,7 @@ const silent = "batch bench bisect check clean compare completion diagram doctor
 
 var (
 	playing = flag.Bool("play", false, "play the cells on real nodes")
-	drawn   = flag.String("draw", "", "play cells in an order that this text decides, such as a commit's hash")
+	drawn   = flag.String("draw", "", "play cells in an order that this text decides, such as a seed")
 	share   = flag.String("shard", "1/1", "play only this share of the cells, as in coup sweep --shard")
 	within  = flag.Duration("within", 0, "begin no cell after so long; 0 for no limit")
 )

@@ -4,6 +4,11 @@
 RACE = ./raftnode/actionlog ./raftnode/bus ./raftnode/client ./raftnode/faultfs ./raftnode/gossip ./raftnode/membership ./raftnode/failpoint ./raftnode/server \
   ./systems ./systems/etcd ./systems/file ./systems/hashicorp ./systems/nats ./systems/raftnode/... ./systems/conformance ./workload/... ./internal/run/runner/... ./internal/campaign/soak ./internal/campaign/search ./internal/run/crashimage ./internal/kubernetes/... ./nemesis/... ./cluster/... ./raftlab/sweep/whole ./raftlab/explore
 
+# The seed of every run and property test that names none. `.ci/run reseeded` uses another one every night.
+TEST_SEED ?= 1
+test cluster-tests browser-tests race seeded-tests: export COUP_SEED = $(TEST_SEED)
+test race seeded-tests: export RAPID_SEED = $(TEST_SEED)
+
 .PHONY: cluster-tests browser-tests race fuzz endpoint-tests setup-tests nights-test manual-tests kubernetes-tests \
   disk-tests agreement seeded-tests checker-mutants liars throttled long-tests
 
@@ -59,7 +64,7 @@ agreement: ## compare each fast checker with a brute-force search on over a mill
 	COUP_HISTORIES=100000 go test ./checker/internal/consistency -count=1 -v -timeout 1h -run TestAgreesWithDefinitions
 	COUP_HISTORIES=100000 COUP_PAGE=$(CURDIR)/docs/evidence.md go test ./checker/txn -count=1 -v -timeout 1h -run TestAgreesWithAllOrders
 
-# EVERY=3 runs a third of them, which the commit selects.
+# EVERY=3 runs a third of them, which TEST_SEED selects.
 seeded-tests: ## run the tests that build raftnode or coup with an injected bug, which are too slow for make test
 	COUP_MUTANTS=$(or $(EVERY),1) go test -vet=off ./raftlab/mutants ./internal/command -count=1 -timeout 1h -run 'TestTestsCatchWhatNoRunShows|SeededBug$$'
 

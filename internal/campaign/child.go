@@ -1,6 +1,6 @@
 // Package campaign holds what the tests of many runs share: sweeps, batches, searches, shards and minimizations, which
 // are in its subdirectories. [Run] executes one part in a child process, [Sweep] distributes seeds among workers,
-// [Combine] merges the outcomes of the parts, and a [Total] merges their reports.
+// and a [Total] merges the reports of the parts. Package outcome combines their verdicts.
 package campaign
 
 import (

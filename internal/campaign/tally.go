@@ -7,6 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/internal/judge/outcome"
 )
 
 // A Tally counts the parts of a test, such as runs, cells or shards, by their verdicts.
@@ -21,13 +22,13 @@ func Count[P any](parts []P, verdict func(P) checker.Verdict) Tally {
 	return t
 }
 
-// Verdict is the verdict of [Combine], for a test with too many parts to keep.
+// Verdict is the verdict of [outcome.Combine], for a test with too many parts to keep.
 func (t Tally) Verdict(complete bool) checker.Verdict {
-	var parts []Outcome
+	var parts []outcome.Outcome
 	for verdict := range t {
-		parts = append(parts, Outcome{Verdict: verdict})
+		parts = append(parts, outcome.Of("", verdict))
 	}
-	return Combine(complete, parts...).Verdict
+	return outcome.Combine(complete, parts...).Verdict
 }
 
 // String returns text such as "3 runs, 2 pass, 1 violation".

@@ -15,6 +15,7 @@ import (
 	"coup/internal/command/cli"
 	"coup/internal/format"
 	"coup/internal/judge/historyfile"
+	"coup/internal/judge/outcome"
 	"coup/internal/present/terminal"
 )
 
@@ -28,7 +29,7 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 	stopCtx, _, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
 	rows := [][]string{{"history", "operations", "verdict", ""}}
-	var verdicts []checker.Verdict
+	var parts []outcome.Outcome
 	var scopes []*checker.Scope // of the history files
 	enter := func(path string, report checker.Report) {
 		if !cli.IsRun(path) && !soak.Exists(path) && !isBatchOrSweep(path) {
@@ -43,20 +44,20 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 			name = path
 		}
 		rows = append(rows, []string{name, format.Count(report.Stats.Invoked), string(report.Verdict), why})
-		verdicts = append(verdicts, report.Verdict)
+		parts = append(parts, outcome.Of(name, report.Verdict))
 	}
 	rest, err := historyfile.CheckAll(stopCtx, dir, options, checkIfSeries, enter)
 	if err != nil {
 		return err
 	}
-	if len(verdicts)+len(rest.Unchecked) == 0 {
+	if len(parts)+len(rest.Unchecked) == 0 {
 		return cli.Usagef("%s is not a run directory and contains no history (.edn, .jsonl, .json, .txt or .log)",
 			terminal.RelativePath(dir))
 	}
 	if len(scopes) > 0 {
 		warnInapplicable(options, scopes...)
 	}
-	if len(scopes) < len(verdicts) {
+	if len(scopes) < len(parts) {
 		for _, text := range historyFlags(cmd) {
 			a.warnf("%s", text)
 		}
@@ -67,9 +68,8 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 	}
 	for _, damage := range rest.Unchecked {
 		t.Printf("\n%s", t.Paragraph("Not checked: "+damage))
-		verdicts = append(verdicts, checker.Inconclusive)
 	}
-	worst := checker.Worst(checker.Pass, verdicts...)
+	worst := outcome.Combine(len(rest.Unchecked) == 0, parts...).Verdict
 	t.Printf("\n%s", t.Headline(worst, worst.Meaning()))
 	return cli.Finish(worst, nil, false, nil)
 }
@@ -79,7 +79,7 @@ func checkIfSeries(ctx context.Context, dir string) (r checker.Report, found boo
 	hasParts := cli.Exists(filepath.Join(dir, batch.FileReport)) || cli.Exists(filepath.Join(dir, series.FileReport))
 	if hasParts && isBatchOrSweep(dir) {
 		checked, err := checkBatchOrSweep(ctx, dir)
-		return checker.Report{Verdict: checked.Verdict, Stats: checker.Stats{Invoked: checked.operations}}, true, err
+		return checked.Report, true, err
 	}
 	if !soak.Exists(dir) {
 		return r, false, nil

@@ -7,13 +7,13 @@ import (
 	"path/filepath"
 
 	"coup/checker"
-	"coup/internal/campaign"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/search"
 	"coup/internal/campaign/series"
 	"coup/internal/campaign/soak"
 	"coup/internal/command/cli"
 	"coup/internal/format"
+	"coup/internal/judge/outcome"
 	"coup/internal/present/archive"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
@@ -23,9 +23,8 @@ import (
 
 // A checkedTest is a stored test that has been judged again.
 type checkedTest struct {
-	campaign.Outcome
-	operations int
-	output     any // for --json, in the format of the command that ran the test
+	outcome.Outcome
+	output any // for --json, in the format of the command that ran the test
 }
 
 // isBatchOrSweep reports whether dir is the directory of a batch or a sweep.
@@ -49,48 +48,46 @@ func (a *app) checkSeries(parent context.Context, dir string, asJSON bool) error
 }
 
 func checkBatchOrSweep(ctx context.Context, dir string) (checkedTest, error) {
+	dir, err := filepath.EvalSymlinks(dir) // the parts of merged shards are outside it
+	if err != nil {
+		return checkedTest{}, err
+	}
 	if !cli.Exists(filepath.Join(dir, batch.FileReport)) {
 		return checkSweep(ctx, dir)
 	}
-	r, err := batch.Check(dir, func(cell string) (any, error) { return checkCell(ctx, cell) })
-	checked := checkedTest{Outcome: r.Outcome(), output: r}
-	for _, c := range r.Cells {
-		checked.operations += c.Ops
-	}
-	return checked, err
+	r, err := batch.Check(dir, func(cell string) (outcome.Outcome, error) { return checkCell(ctx, cell) })
+	return checkedTest{r.Outcome(), r}, err
 }
 
 func checkSweep(ctx context.Context, dir string) (checkedTest, error) {
 	if cli.Exists(filepath.Join(dir, series.FileReport)) && archive.At(dir).Environment != testbed.Simulator {
 		r, err := series.Check(dir, func(run string) (checker.Report, error) { return checkRun(ctx, run) })
-		return checkedTest{r.Outcome(), r.Ops, r}, err
+		return checkedTest{r.Outcome(), r}, err
 	}
 	stored, err := rundir.LoadVerdict(dir) // it has kept no runs
-	part := campaign.Outcome{Name: "stored verdict", Verdict: stored.Verdict}
-	for _, reason := range stored.Reasons {
-		part.Reasons = append(part.Reasons, reason.Text)
-	}
-	return checkedTest{campaign.Combine(true, part), stored.Stats.Invoked, resultOf(dir, stored)}, err
+	whole := outcome.Combine(true, outcome.Outcome{Name: "stored verdict", Report: stored})
+	whole.Stats = stored.Stats
+	return checkedTest{whole, resultOf(dir, stored)}, err
 }
 
-// checkCell checks the test of a cell, and returns its output for --json.
-func checkCell(ctx context.Context, dir string) (any, error) {
+// checkCell checks the test of a cell.
+func checkCell(ctx context.Context, dir string) (outcome.Outcome, error) {
 	dir, err := filepath.Abs(dir)
 	switch {
 	case err != nil:
-		return nil, err
+		return outcome.Outcome{}, err
 	case soak.Exists(dir):
 		soaked, err := soak.Check(ctx, dir)
-		return soaked, unlessUnwritten(err)
+		return soaked.Outcome(), unlessUnwritten(err)
 	case search.Exists(dir):
 		result, err := search.Check(ctx, dir)
-		return resultOf(result.Dir, result.Report), err
+		return result.Outcome(), err
 	case isBatchOrSweep(dir):
 		checked, err := checkSweep(ctx, dir)
-		return checked.output, err
+		return checked.Outcome, err
 	}
 	checked, err := checkRun(ctx, dir)
-	return resultOf(dir, checked), err
+	return outcome.OfRun(dir, checked), err
 }
 
 func checkRun(ctx context.Context, dir string) (checker.Report, error) {

@@ -58,6 +58,7 @@ func (r *Run) Search(stopCtx, killCtx context.Context, e testbed.Environment, s 
 		return runner.Run(ctx, killCtx, s)
 	}
 	s.Controlled = r.Controlled
+	s.Implied = os.Getenv(search.ImpliedVariable) != ""
 	atOnce := r.Workers
 	if s.Grows {
 		atOnce, s.Lighter = search.MaxWorkers, s.Lighter && r.System.Traits().Nodes == 0 &&

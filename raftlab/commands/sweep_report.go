@@ -10,6 +10,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/internal/judge/outcome"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
 	"coup/internal/run/rundir"
@@ -26,13 +27,15 @@ func SweepStatus(r sweep.Result) string {
 
 // SweepVerdict returns the verdict of a whole sweep, and the reasons if it is not a pass.
 func SweepVerdict(r sweep.Result, everything, interrupted bool) (checker.Verdict, []string) {
-	verdict, reasons := checker.Pass, []string{}
+	seeds := []outcome.Outcome{outcome.Of("other seeds", checker.Pass)}
+	reasons := []string{}
+	complete := true
 	for _, f := range r.Failures {
-		verdict = checker.Worst(verdict, f.Verdict)
+		seeds = append(seeds, outcome.Of(fmt.Sprint("seed ", f.Seed), f.Verdict))
 		reasons = append(reasons, fmt.Sprintf("seed %d, %s: %s", f.Seed, f.Check, f.Text))
 	}
 	inconclusive := func(format string, args ...any) {
-		verdict = checker.Worst(verdict, checker.Inconclusive)
+		complete = false
 		reasons = append(reasons, fmt.Sprintf(format, args...))
 	}
 	if interrupted {
@@ -48,7 +51,7 @@ func SweepVerdict(r sweep.Result, everything, interrupted bool) (checker.Verdict
 	if missing := r.Missing(everything); len(missing) > 0 && r.Failed == 0 {
 		inconclusive("%s runs never reached: %s.", format.Count(r.Runs), strings.Join(missing, ", "))
 	}
-	return verdict, reasons
+	return outcome.Combine(complete, seeds...).Verdict, reasons
 }
 
 // PrintSweep prints the result of a sweep. again and shrink return the commands that reproduce and minimize a seed.

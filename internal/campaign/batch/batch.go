@@ -3,7 +3,6 @@ package batch
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -12,7 +11,8 @@ import (
 	"coup/checker"
 	"coup/internal/campaign"
 	"coup/internal/campaign/ledger"
-	"coup/internal/campaign/series"
+	"coup/internal/campaign/search"
+	"coup/internal/judge/outcome"
 	"coup/internal/present/archive"
 	"coup/internal/present/overview"
 	"coup/internal/process"
@@ -42,6 +42,8 @@ type Result struct {
 	Checked []string `json:"checked,omitempty"`
 	// Execution is nil if the cell had no verdict, or an earlier release ran it.
 	Execution *Execution `json:"execution,omitempty"`
+
+	parts []outcome.Outcome // of its command, if [Check] has judged that again
 }
 
 // A Report is the outcome of a batch.
@@ -193,59 +195,6 @@ func Merge(parts []Report) Report {
 
 func (r *Report) decideVerdict() { r.Verdict = r.Outcome().Verdict }
 
-// runSummary is the part of the commands' --json output that a batch needs.
-type runSummary struct {
-	Verdict  checker.Verdict   `json:"verdict"`
-	Reasons  []json.RawMessage `json:"reasons"` // strings or checker.Reason objects
-	Run      string            `json:"run"`
-	Stats    *checker.Stats    `json:"stats"` // run only
-	OK       int               `json:"ok"`    // soak only
-	Coverage json.RawMessage   `json:"coverage"`
-	Failures []failedSeed      `json:"failures"`
-	Distinct []checker.Failure `json:"distinct_failures"`
-	Runs     json.RawMessage   `json:"runs"`
-	Took     time.Duration     `json:"took_ns"` // for a soak, includes the time before an interruption
-	Seed     uint64            `json:"seed"`    // soak only, like Windows
-	Windows  []struct {
-		Verdict checker.Verdict `json:"verdict"`
-		Dir     string          `json:"dir"`
-	} `json:"windows"`
-	Scope  *checker.Scope  `json:"scope"`
-	Faults json.RawMessage `json:"faults"`
-	Ops    int             `json:"operations"` // soak and sweep only
-
-	Reproduced bool   `json:"reproduced"` // replay only, like the next two
-	Gone       bool   `json:"gone"`
-	Conclusion string `json:"conclusion"`
-
-	interrupted bool
-}
-
-// A failedSeed is a seed of a simulator sweep that did not pass.
-type failedSeed struct {
-	Seed    uint64          `json:"seed"`
-	Verdict checker.Verdict `json:"verdict"`
-	Check   string          `json:"check"`
-	Text    string          `json:"text"`
-}
-
-// run returns the directory of the run that shows why a command failed. For a soak, that is the window that ended it.
-func (t runSummary) run() string {
-	for _, w := range t.Windows {
-		if w.Dir != "" && w.Verdict == t.Verdict {
-			return w.Dir
-		}
-	}
-	return t.Run
-}
-
-// runs returns the runs of a sweep on real nodes. In a simulator sweep the same field holds a count, and the result is
-// empty.
-func (t runSummary) runs() (all []series.Run) {
-	_ = json.Unmarshal(t.Runs, &all)
-	return all
-}
-
 // do runs a cell in a child process, and stores the outcome in r.
 func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, slot, limit time.Duration) {
 	dir := filepath.Join(b.Dir, filepath.FromSlash(r.Dir))
@@ -253,62 +202,62 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 	if again := takeUp(stopCtx, r.Cell, dir); again != nil {
 		arguments = again
 	}
-	arguments = append(arguments, "--json", "--results="+dir)
+	arguments = withOutput(arguments, dir)
 	b.shareCrashPoints(dir)
 	known, err := r.knownFlag(arguments[0], dir)
 	if err != nil {
 		r.Verdict, r.Reasons = checker.Harness, []string{"The known failures could not be passed on: " + err.Error()}
 		return
 	}
-	var t runSummary
+	var t outcome.Outcome
 	command := r.child(limit, slices.Concat(arguments, known))
 	if r.Command[0] == "run" { // the seeds of a sweep must not depend on the record
 		command.Environment = []string{runner.BatchResultsVariable + "=" + b.Results}
 	}
-	child := campaign.Run(stopCtx, killCtx, command, campaign.JSON(&t))
-	t.interrupted = child.TimedOut || stopCtx.Err() != nil
+	if r.KeepGoing {
+		command.Environment = append(command.Environment, search.ImpliedVariable+"=1")
+	}
+	child := campaign.Run(stopCtx, killCtx, command, readOutcome(r.Command[0], &t))
 	if r.Took = max(child.Took, t.Took); child.Problem != nil {
 		r.Verdict, r.Reasons = child.Problem.Verdict, []string{child.Problem.Text}
 		return
 	}
-	r.Run = t.run()
-	r.Ops = max(t.Ops, cmp.Or(t.Stats, new(checker.Stats)).Invoked)
+	t = r.implyForOlderProgram(t)
+	r.Run = failedRunOf(t)
+	r.Ops = t.Stats.Invoked
 	if child.TimedOut && t.Verdict == checker.Inconclusive {
 		r.Reasons = []string{fmt.Sprintf("The batch interrupted it after %v. Use a larger --budget.",
 			limit.Round(time.Second))}
 	}
-	r.Execution = &Execution{Arguments: arguments, KeepGoing: r.KeepGoing, Interrupted: t.interrupted}
-	r.judge(t, arguments)
+	r.Execution = &Execution{Arguments: arguments, KeepGoing: r.KeepGoing,
+		Interrupted: child.TimedOut || stopCtx.Err() != nil}
+	r.judge(t, *r.Execution)
 	r.Checked = checkedIn(dir)
 	if r.Test = b.newTest(r.Cell, round); r.Listed == nil && r.AsExpected() {
 		r.Test.Expected = r.Link
 	}
-	t.addTo(r.Test, r.Cell, arguments, dir)
+	r.addOutcome(r.Test, t, arguments, dir)
 }
 
 // judge applies the cell's known and expected failures to the result of its command.
-func (r *Result) judge(t runSummary, arguments []string) {
+func (r *Result) judge(t outcome.Outcome, e Execution) {
 	r.Verdict = t.Verdict
-	for _, reason := range t.Reasons {
-		text, by := textOf(reason, t.Verdict)
-		r.Reasons = append(r.Reasons, text)
-		if by != "" && !slices.Contains(r.SeenBy, by) {
-			r.SeenBy = append(r.SeenBy, by)
+	r.Reasons = append(r.Reasons, t.Texts()...)
+	for _, run := range t.Runs() {
+		for _, text := range run.Texts() {
+			r.Reasons = append(r.Reasons, run.Name+": "+text)
 		}
 	}
-	for _, run := range t.runs() {
-		for _, reason := range run.Reasons {
-			r.Reasons = append(r.Reasons, fmt.Sprintf("seed %d: %s", run.Seed, reason.Text))
-			if reason.Verdict == t.Verdict && !slices.Contains(r.SeenBy, reason.Checker) {
-				r.SeenBy = append(r.SeenBy, reason.Checker)
-			}
+	for _, reason := range t.AllReasons() {
+		if reason.Verdict == t.Verdict && reason.Checker != "" && !slices.Contains(r.SeenBy, reason.Checker) {
+			r.SeenBy = append(r.SeenBy, reason.Checker)
 		}
 	}
 	if r.Expect != "" && r.Verdict == r.Expect {
-		r.Untested = cmp.Or(t.untested(), r.unexpected(t))
+		r.Untested = cmp.Or(t.Untested(), r.unexpected(t))
 	}
-	if r.acceptListed(t, arguments) && !r.AsExpected() {
-		r.Failed = failed(r.Cell, arguments, t)
+	if r.acceptListed(t, e) && !r.AsExpected() {
+		r.Failed = failed(r.Cell, e.Arguments, t)
 	}
 }
 
@@ -323,20 +272,6 @@ func (c Cell) arguments(slot time.Duration) []string {
 		s = s.WithDefault("keep-going", true)
 	}
 	return s.Args()
-}
-
-// textOf returns the text of a reason, which is a string or a checker.Reason. If the reason decided the verdict, it
-// also returns its checker.
-func textOf(raw json.RawMessage, verdict checker.Verdict) (text, by string) {
-	if json.Unmarshal(raw, &text) == nil {
-		return text, ""
-	}
-	var reason checker.Reason
-	_ = json.Unmarshal(raw, &reason) // an unknown format yields no text
-	if reason.Verdict == verdict {
-		by = reason.Checker
-	}
-	return reason.Text, by
 }
 
 // child returns a process of the cell's program. At the limit it is interrupted, and checks what it has recorded.

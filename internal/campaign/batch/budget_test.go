@@ -22,7 +22,7 @@ func TestCellMayOverrunWhileTheBatchHasTime(t *testing.T) {
 func TestCellThatOverrunsNamesTheBudget(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "coup")
 	script := fmt.Sprintf(`#!/bin/sh
-finish() { echo '{"verdict":"inconclusive","reasons":["Interrupted."]}'; exit %d; }
+finish() { echo '{"verdict":"inconclusive","reasons":[{"text":"Interrupted."}]}'; exit %d; }
 trap finish INT TERM
 for _ in $(seq 100); do sleep 0.2; done
 `, checker.Inconclusive.ExitCode())

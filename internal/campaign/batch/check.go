@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
@@ -9,6 +8,7 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/internal/judge/outcome"
 	"coup/internal/run/rundir"
 )
 
@@ -20,8 +20,8 @@ type Execution struct {
 }
 
 // Check returns the report of the batch in dir, after it has judged the cells again whose records were kept. The others
-// keep their stored verdicts. check checks the test in a directory, and returns its output for --json.
-func Check(dir string, check func(dir string) (any, error)) (Report, error) {
+// keep their stored verdicts. check checks the test in a directory.
+func Check(dir string, check func(dir string) (outcome.Outcome, error)) (Report, error) {
 	r, err := Load(dir)
 	if err != nil {
 		return r, fmt.Errorf("%s: %w", FileReport, err)
@@ -50,32 +50,20 @@ func hasRecords(dir string) bool {
 	return len(files) > 0
 }
 
-func (r *Result) checkAgain(dir string, check func(dir string) (any, error)) error {
-	output, err := check(dir)
+func (r *Result) checkAgain(dir string, check func(dir string) (outcome.Outcome, error)) error {
+	t, err := check(dir)
 	if err != nil {
-		return err
-	}
-	text, err := json.Marshal(output)
-	if err != nil {
-		return err
-	}
-	var t runSummary
-	if err := json.Unmarshal(text, &t); err != nil {
 		return err
 	}
 	e := r.Execution
 	if e == nil || slices.Index(e.Arguments, "check") == 0 { // the records do not explain its verdict; see takeUp
-		r.addUnlisted(t.Distinct)
-		for _, run := range t.runs() {
-			r.addUnlisted(run.DistinctFailures)
-		}
+		r.addUnlisted(t.AllFailures())
 		return nil
 	}
-	*r = Result{Cell: r.Cell, Took: r.Took, Ops: r.Ops, Dir: r.Dir, Run: t.run(), Minimized: r.Minimized, Test: r.Test,
-		Execution: e}
+	*r = Result{Cell: r.Cell, Took: r.Took, Ops: r.Ops, Dir: r.Dir, Run: failedRunOf(t), Minimized: r.Minimized,
+		Test: r.Test, Checked: r.Checked, parts: t.Parts, Execution: e}
 	r.KeepGoing = e.KeepGoing
-	t.interrupted = e.Interrupted
-	r.judge(t, e.Arguments)
+	r.judge(t, *e)
 	return nil
 }
 

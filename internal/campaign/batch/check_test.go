@@ -2,7 +2,6 @@ package batch
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/judge/outcome"
 )
 
 // keepingCell returns a cell whose command prints a result, and leaves a run of 100 KB with that verdict.
@@ -22,7 +22,7 @@ for word; do case $word in --results=*) runs=${word#*=}/runs; esac; done
 mkdir -p "$runs/run/1" && ln -s run/1 "$runs/latest" && cd "$runs/run/1" || exit 255
 echo timeline > report.html; head -c 100000 /dev/zero > history.jsonl
 echo '{"timeline":{"end":3600000000000}}' > run.json
-echo '{"schema":1,"run":"'"$PWD"'",%s}' | tee verdict.json; exit %d`, result, code), 0o755))
+echo '{"schema":1,"stats":{"ok":9},"run":"'"$PWD"'",%s}' | tee verdict.json; exit %d`, result, code), 0o755))
 	return Cell{Name: "run", Command: []string{"run"}, Program: program}
 }
 
@@ -42,9 +42,10 @@ func TestACheckAppliesTheRulesOfTheBatch(t *testing.T) {
 	require.Equal(t, checker.Pass, r.Verdict)
 	for _, release := range []string{"current", "earlier"} {
 		for signature, want := range map[string]checker.Verdict{"listed": checker.Pass, "other": checker.Violation} {
-			checked, err := Check(dir, func(run string) (any, error) {
+			checked, err := Check(dir, func(run string) (outcome.Outcome, error) {
 				text, err := os.ReadFile(filepath.Join(run, "verdict.json"))
-				return json.RawMessage(bytes.ReplaceAll(text, []byte("listed"), []byte(signature))), err
+				require.NoError(t, err)
+				return decodeOutcome("run", bytes.ReplaceAll(text, []byte("listed"), []byte(signature)))
 			})
 			require.NoError(t, err)
 			require.Equal(t, want, checked.Verdict, release)

@@ -14,8 +14,8 @@ import (
 	"coup/checker"
 	"coup/internal/format"
 	"coup/internal/judge"
-	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/outcome"
 	"coup/internal/plaintext"
 	"coup/internal/present/archive"
 	"coup/internal/run/rundir"
@@ -56,25 +56,25 @@ func (c Cell) knownFlag(command, dir string) ([]string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	return []string{"--known=" + path}, os.WriteFile(path, []byte(strings.Join(failure.Format(c.Entries), "\n")), 0o644)
+	text := strings.Join(failure.Format(c.Entries), "\n")
+	return spec.New().With("known", path).Flags(), os.WriteFile(path, []byte(text), 0o644)
 }
 
 // acceptListed sets Listed if the cell's entries explain its failures. If too little was tested besides them, or
 // something else is unexplained, it makes the cell inconclusive instead, and returns false.
-func (r *Result) acceptListed(t runSummary, arguments []string) (verdictStands bool) {
+func (r *Result) acceptListed(t outcome.Outcome, e Execution) (verdictStands bool) {
 	if r.searches() {
-		r.acceptSearch(t, arguments)
+		if t.Verdict == checker.Pass {
+			r.Listed = links(t.DistinctFailures)
+		}
 		return true
 	}
 	links := r.listed(t)
-	if doubts := judge.BesideKnown(t.allReasons()); links != nil && len(doubts) > 0 && !r.AsExpected() {
+	if doubts := judge.BesideKnown(t.AllReasons()); links != nil && len(doubts) > 0 && !r.AsExpected() {
 		r.Verdict, r.Reasons = checker.Inconclusive, slices.Insert(r.Reasons, 0, doubts[0].Text)
 		return false
 	}
-	why := cmp.Or(t.untested(), t.cutShort(arguments), t.seedsCutShort())
-	if t.interrupted { // without the failure, it would not have passed either
-		why = "it was interrupted"
-	}
+	why := shortfall(t, e)
 	if links == nil || why == "" {
 		r.Listed = links
 		return true
@@ -84,95 +84,74 @@ func (r *Result) acceptListed(t runSummary, arguments []string) (verdictStands b
 	}
 	text := fmt.Sprintf("All failures are known (%s), but too little was tested besides them: %s.",
 		strings.Join(links, ", "), why)
-	if r.Command[0] == "run" && !t.interrupted {
+	if r.Command[0] == "run" && !e.Interrupted {
 		text += " Set keep-going = true to continue after them."
 	}
 	r.Verdict, r.Reasons = checker.Inconclusive, slices.Insert(r.Reasons, 0, text)
 	return false
 }
 
-// acceptSearch sets Listed if a run with --keep-going found only known failures. A search cannot pass if they ended all
-// of its clusters. If the batch has added the flag, it then demands only what it would demand without the flag.
-func (r *Result) acceptSearch(t runSummary, arguments []string) {
-	if t.Verdict == checker.Pass {
-		r.Listed = links(t.Distinct)
-	}
-	if !r.KeepGoing || t.Verdict != checker.Inconclusive || t.interrupted || links(t.Distinct) == nil {
-		return
-	}
-	for _, reason := range t.allReasons() {
-		if reason.Checker != checker.NameCoverage || reason.In != "" {
-			return
-		}
-	}
-	if testedEnough(filepath.Join(t.Run, filepath.FromSlash(t.Distinct[0].In)), arguments) {
-		r.Verdict, r.Listed, r.Reasons = t.Distinct[0].Verdict, links(t.Distinct), []string{t.Distinct[0].Title}
-	}
-}
-
-// testedEnough reports whether the failed run in dir, which had these arguments, may be accepted with a listed failure.
-func testedEnough(dir string, arguments []string) bool {
+// testedEnough reports whether the failed run in dir may be accepted with a listed failure.
+func testedEnough(dir string) bool {
 	checked, err := rundir.LoadVerdict(dir)
-	one := runSummary{Run: dir, Stats: &checked.Stats}
-	one.Coverage, _ = json.Marshal(checked.Coverage) // it was read from JSON
-	return err == nil && one.untested() == "" && one.cutShort(arguments) == ""
+	if err != nil {
+		return false
+	}
+	var options runner.Options
+	info, err := rundir.LoadInfo(dir)
+	if err != nil || json.Unmarshal(info.Options, &options) != nil {
+		return false
+	}
+	return outcome.OfRun(dir, checked).Shortfall(info.Timeline.End, options.Duration) == ""
 }
 
 // seedsCutShort says how many seeds of a sweep tested too little. It returns "" if the others had enough of its time.
-func (t runSummary) seedsCutShort() string {
+func seedsCutShort(runs []outcome.Outcome) string {
 	var total, tested time.Duration
-	runs, short := t.runs(), 0
+	short := 0
 	for _, run := range runs {
 		total += run.Took
-		if run.Verdict == checker.Pass || testedEnough(run.Dir, []string{"--duration=" + plannedFor(run.Dir).String()}) {
+		if run.Verdict == checker.Pass || testedEnough(run.Dir) {
 			tested += run.Took
 		} else {
 			short++
 		}
 	}
-	if tested >= total/clusters.EnoughShare {
+	if tested >= total/outcome.EnoughShare {
 		return ""
 	}
 	return fmt.Sprintf("%d of %s ended early or had no fault", short, format.Of(len(runs), "seed"))
 }
 
-// plannedFor returns the planned duration of the run in dir, or 0 if it is unknown.
-func plannedFor(dir string) time.Duration {
-	var options runner.Options
-	if info, err := rundir.LoadInfo(dir); err != nil || json.Unmarshal(info.Options, &options) != nil {
-		return 0
+// shortfall says why a command has tested too little besides its known failures, or returns "".
+func shortfall(t outcome.Outcome, e Execution) string {
+	command := spec.Parse(e.Arguments)
+	switch {
+	case e.Interrupted: // without the failure, it would not have passed either
+		return "it was interrupted"
+	case t.Kind == outcome.Sweep:
+		return cmp.Or(t.Untested(), seedsCutShort(t.Runs()))
+	case command.Has("recipe"): // its duration is only a limit
+		return t.Untested()
+	case t.Kind == outcome.Soak:
+		return t.Shortfall(t.Took, command.Duration("duration"))
 	}
-	return options.Duration
-}
-
-// cutShort says how early a run or soak with these arguments ended. It returns "" if it lasted long enough.
-func (t runSummary) cutShort(arguments []string) string {
-	command := spec.Parse(arguments)
-	planned := command.Duration("duration")
-	lasted := t.Took
-	if t.Windows == nil {
-		lasted = archive.At(t.Run).Length
-	}
-	if lasted >= planned/clusters.EnoughShare || command.Has("recipe") { // a recipe's duration is only a limit
-		return ""
-	}
-	return fmt.Sprintf("it ended after %s of %s", format.Time(lasted), format.Time(planned))
+	return t.Shortfall(archive.At(t.Dir).Length, command.Duration("duration"))
 }
 
 // listed returns the links of the command's failures, or nil unless the cell's entries explain everything that went
 // wrong.
-func (c Cell) listed(t runSummary) []string {
+func (c Cell) listed(t outcome.Outcome) []string {
 	if c.searches() || t.Verdict != checker.Violation && t.Verdict != checker.Unavailable {
 		return nil
 	}
-	failures := slices.Clone(t.Distinct)
-	for _, run := range t.runs() {
-		failures = append(failures, run.DistinctFailures...)
+	failures := t.AllFailures()
+	for _, run := range t.Runs() {
 		if slices.ContainsFunc(run.Reasons, failure.IsSymptom) && len(run.DistinctFailures) == 0 {
 			return nil
 		}
 	}
-	if slices.ContainsFunc(t.allReasons(), func(r checker.Reason) bool { return r.Verdict == checker.Harness }) {
+	if slices.ContainsFunc(t.AllReasons(), func(r checker.Reason) bool { return r.Verdict == checker.Harness }) {
 		return nil
 	}
 	for i, f := range failures {
@@ -194,19 +173,6 @@ func links(failures []checker.Failure) (links []string) {
 		}
 	}
 	return links
-}
-
-// allReasons returns the reasons of the command, and those of the runs of a sweep.
-func (t runSummary) allReasons() (reasons []checker.Reason) {
-	for _, raw := range t.Reasons {
-		var reason checker.Reason
-		_ = json.Unmarshal(raw, &reason) // a plain string has no verdict
-		reasons = append(reasons, reason)
-	}
-	for _, run := range t.runs() {
-		reasons = append(reasons, run.Reasons...)
-	}
-	return reasons
 }
 
 // looseMatches returns a warning for each entry that has covered a failure only by an older signature. Nobody sees the

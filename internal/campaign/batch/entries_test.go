@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"coup/checker"
 	"coup/internal/campaign/series"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/outcome"
 	"coup/internal/run/rundir"
 )
 
@@ -41,13 +41,14 @@ func TestACellIsExpectedOnlyIfEntriesExplainAllFailures(t *testing.T) {
 	lost := checker.Failure{Signature: "lost write after a crash", Cause: "power loss"}
 	outage := checker.Failure{Signature: "outage", Proof: []string{`waiting for "1"`}}
 	listed := func(c Cell, failures ...checker.Failure) []string {
-		return c.listed(runSummary{Verdict: checker.Violation, Distinct: failures})
+		return c.listed(violation("", failures...))
 	}
 	require.Equal(t, []string{"https://example.org/1", "https://example.org/2"}, listed(p.Cells[0], lost, outage))
 	require.Nil(t, listed(p.Cells[0], lost, checker.Failure{Signature: lost.Signature, Cause: "kill"}))
 	require.Nil(t, listed(p.Cells[0]))
-	require.Nil(t, p.Cells[0].listed(runSummary{Verdict: checker.Violation, Distinct: []checker.Failure{lost},
-		Reasons: []json.RawMessage{json.RawMessage(`{"verdict":"harness"}`)}}))
+	broken := violation("", lost)
+	broken.Reasons = []checker.Reason{{Verdict: checker.Harness}}
+	require.Nil(t, p.Cells[0].listed(broken))
 
 	// A search merges some causes of a signature, so it has to do the matching itself.
 	require.Nil(t, listed(p.Cells[1], outage))
@@ -76,9 +77,9 @@ func TestAListedFailureDoesNotExcuseACellThatTestedLittle(t *testing.T) {
 		dir := t.TempDir()
 		require.NoError(t, rundir.WriteJSON(filepath.Join(dir, "run.json"), rundir.Info{Timeline: checker.Timeline{End: c.lasted}}))
 		r := Result{Cell: p.Cells[0], Verdict: checker.Violation}
-		r.acceptListed(runSummary{Verdict: r.Verdict, Run: dir, Stats: &checker.Stats{OK: c.ok},
-			Distinct: []checker.Failure{{Signature: "lost write after a crash", Cause: "power loss"}}},
-			[]string{"run", "--duration=10m"})
+		run := violation(dir, checker.Failure{Signature: "lost write after a crash", Cause: "power loss"})
+		run.Stats.OK = c.ok
+		r.acceptListed(run, Execution{Arguments: []string{"run", "--duration=10m"}})
 		batch := Report{Cells: []Result{r}}
 		batch.decideVerdict()
 		require.Equal(t, c.want, batch.Verdict, name)
@@ -96,31 +97,30 @@ func TestInvalidEntriesOfAProfileAreRefused(t *testing.T) {
 	}
 }
 
+// violation returns the outcome of a run that has served, and then failed.
+func violation(dir string, failures ...checker.Failure) outcome.Outcome {
+	return outcome.OfRun(dir,
+		checker.Report{Verdict: checker.Violation, DistinctFailures: failures, Stats: checker.Stats{OK: 9}})
+}
+
 func TestAKnownFailureExcusesNothingElse(t *testing.T) {
-	dir := t.TempDir()
-	require.NoError(t, errors.Join(
-		rundir.WriteJSON(filepath.Join(dir, "run.json"), rundir.Info{Timeline: checker.Timeline{End: time.Minute}}),
-		os.WriteFile(filepath.Join(dir, "verdict.json"), []byte(`{"schema":1,"verdict":"violation","stats":{"ok":9}}`),
-			0o644)))
-	const tooLittle = `{"verdict":"inconclusive","checker":"coverage"}`
-	const unexplained = `{"verdict":"inconclusive","checker":"processes"}`
 	for name, c := range map[string]struct {
-		search           bool
-		reason, duration string
-		accepted         bool
+		search   bool
+		checker  string
+		accepted bool
 	}{
-		"the system file lists it":        {false, `{"verdict":"inconclusive","checker":"run"}`, "2m", true},
-		"an unexplained exit":             {false, unexplained, "2m", false},
-		"it ended every cluster late":     {true, tooLittle, "2m", true},
-		"it ended every cluster early":    {true, tooLittle, "9m", false},
-		"an unexplained exit in a search": {true, unexplained, "2m", false},
+		"the system file lists it":        {false, checker.NameRun, true},
+		"an unexplained exit":             {false, checker.NameProcesses, false},
+		"a search that tested too little": {true, checker.NameCoverage, false},
+		"an unexplained exit in a search": {true, checker.NameProcesses, false},
 	} {
-		r := Result{Cell: Cell{Command: []string{"run"}, KeepGoing: c.search}, Verdict: checker.Violation}
+		run := violation(t.TempDir(), checker.Failure{Verdict: checker.Violation, Known: "1"})
+		run.Reasons = []checker.Reason{{Verdict: checker.Inconclusive, Checker: c.checker}}
 		if c.search {
-			r.Verdict = checker.Inconclusive
+			run.Verdict = checker.Inconclusive
 		}
-		r.acceptListed(runSummary{Verdict: r.Verdict, Run: dir, Reasons: []json.RawMessage{json.RawMessage(c.reason)},
-			Distinct: []checker.Failure{{Verdict: checker.Violation, Known: "1"}}}, []string{"--duration=" + c.duration})
+		r := Result{Cell: Cell{Command: []string{"run"}, KeepGoing: c.search}}
+		r.judge(run, Execution{})
 		require.Equal(t, c.accepted, r.AsExpected(), name)
 	}
 }
@@ -138,16 +138,17 @@ func TestAListedFailureDoesNotExcuseASweepThatTestedLittle(t *testing.T) {
 		"interrupted":        {lasted: time.Minute, injected: 1, interrupted: true},
 	} {
 		dir := t.TempDir()
-		runs, err := json.Marshal([]series.Run{{Verdict: checker.Pass, Took: c.passed},
-			{Verdict: checker.Violation, Dir: dir, OK: 9, Took: c.lasted, DistinctFailures: []checker.Failure{{Known: "1"}}}})
-		require.NoError(t, errors.Join(err,
+		runs := []series.Run{{Verdict: checker.Pass, Took: c.passed},
+			{Verdict: checker.Violation, Dir: dir, OK: 9, Took: c.lasted, DistinctFailures: []checker.Failure{{Known: "1"}}}}
+		require.NoError(t, errors.Join(
 			rundir.WriteJSON(filepath.Join(dir, "run.json"),
 				rundir.Info{Schema: rundir.Schema, Timeline: checker.Timeline{End: c.lasted},
 					Options: []byte(`{"duration_ns":60000000000}`)}),
 			os.WriteFile(filepath.Join(dir, "verdict.json"), fmt.Appendf(nil,
 				`{"schema":1,"verdict":"violation","stats":{"ok":9},"coverage":{"rows":[{"windows":%d}]}}`, c.injected), 0o644)))
 		r := Result{Cell: Cell{Command: []string{"sweep"}}, Verdict: checker.Violation}
-		r.acceptListed(runSummary{Verdict: r.Verdict, Runs: runs, interrupted: c.interrupted}, r.Command)
+		r.acceptListed(series.Report{Runs: runs}.Outcome(),
+			Execution{Arguments: []string{"sweep", "--duration=1m"}, Interrupted: c.interrupted})
 		require.Equal(t, c.accepted, r.AsExpected(), name)
 	}
 }

@@ -3,7 +3,6 @@ package batch
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -16,6 +15,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/outcome"
 	"coup/internal/plaintext"
 	"coup/internal/process"
 	"coup/internal/testing/knownbugs"
@@ -142,29 +142,8 @@ func (r Result) known() string {
 	return "a different failure is known: " + r.Link
 }
 
-// untested returns why a command that failed cannot have reached a known failure, or "" if it can have.
-func (t runSummary) untested() string {
-	const unserved, unfaulted = "no operation succeeded", "no fault was injected"
-	var planned, injected int
-	for _, row := range t.coverage() {
-		planned, injected = planned+1, injected+row.Windows
-	}
-	switch {
-	case t.Stats != nil && t.Stats.OK == 0, t.Windows != nil && t.OK == 0:
-		return unserved
-	case planned > 0 && injected == 0:
-		return unfaulted
-	}
-	for _, run := range t.runs() {
-		if run.Verdict == t.Verdict && run.OK == 0 {
-			return fmt.Sprintf("%s with seed %d", unserved, run.Seed)
-		}
-	}
-	return ""
-}
-
 // unexpected names a failure of a command that is neither listed nor described by ReasonPattern, or returns "".
-func (k Known) unexpected(t runSummary) string {
+func (k Known) unexpected(t outcome.Outcome) string {
 	pattern, err := regexp.Compile(k.ReasonPattern)
 	if err != nil || k.ReasonPattern == "" {
 		return ""
@@ -180,8 +159,8 @@ func (k Known) unexpected(t runSummary) string {
 			}
 		}
 	}
-	add(t.Distinct, t.allReasons())
-	for _, run := range t.runs() {
+	add(t.DistinctFailures, t.AllReasons())
+	for _, run := range t.Runs() {
 		add(run.DistinctFailures, run.Reasons)
 	}
 	for _, f := range others {
@@ -199,15 +178,6 @@ func (k Known) lists(f checker.Failure) bool {
 	labeled := []checker.Failure{f}
 	failure.Label(labeled, k.Entries)
 	return f.Known != "" || labeled[0].Known != ""
-}
-
-// coverage returns the coverage of a run or a soak; other commands have none.
-func (t runSummary) coverage() []checker.CoverageRow {
-	var ofRun checker.Coverage
-	if json.Unmarshal(t.Coverage, &ofRun) != nil {
-		_ = json.Unmarshal(t.Coverage, &ofRun.Rows)
-	}
-	return ofRun.Rows
 }
 
 // prepare runs a cell's Prepare command, unless it has already run for an earlier cell.

@@ -1,7 +1,7 @@
 package batch
 
 import (
-	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,10 +21,16 @@ func TestAnExpectationMatchesOnlyTheSpecificFailure(t *testing.T) {
 		`{"ok":9,"windows":[{}],"coverage":[{"windows":0}]}`:                    "no fault was injected",
 		`{"verdict":"unavailable","runs":[{"seed":3,"verdict":"unavailable"}]}`: "no operation succeeded with seed 3",
 	} {
-		var summary runSummary
-		require.NoError(t, json.Unmarshal([]byte(output), &summary))
+		command := "run"
+		if strings.HasPrefix(output, `{"ok"`) {
+			command = "soak"
+		} else if strings.Contains(output, `"runs"`) {
+			command = "sweep"
+		}
+		summary, err := decodeOutcome(command, []byte(output))
+		require.NoError(t, err)
 		r := Result{Cell: Cell{Known: Known{Expect: checker.Unavailable}}, Verdict: checker.Unavailable,
-			Untested: summary.untested()}
+			Untested: summary.Untested()}
 		require.Equal(t, want, r.Untested, output)
 		require.Equal(t, want == "", r.AsExpected(), output)
 	}
@@ -58,7 +64,7 @@ func TestAnExpectationThatMatchesAnyFailureGetsAWarning(t *testing.T) {
 
 func TestAnExpectedFailureHidesNoOther(t *testing.T) {
 	known, expected := Known{ReasonPattern: "has a gap"}, checker.Failure{Proof: []string{"the index has a gap"}}
-	both := runSummary{Distinct: []checker.Failure{expected, {Signature: "lost write"}}}
+	both := violation("", expected, checker.Failure{Signature: "lost write"})
 	require.Contains(t, known.unexpected(both), "lost write")
 	known.Entries = []checker.KnownFailure{{Signature: "lost write", Link: "1"}}
 	require.Empty(t, known.unexpected(both))

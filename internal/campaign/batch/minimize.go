@@ -78,14 +78,12 @@ func shows(record *ledger.Record, t *ledger.Test, e *ledger.Entry) bool {
 func (b Batch) minimize(stopCtx, killCtx context.Context, r *Report, record *ledger.Record, e *ledger.Entry,
 	budget time.Duration) (steps string) {
 	// Leave the command some time to finish after its own budget ends.
-	bounded := fmt.Sprintf("--budget=%v", (budget * 8 / 10).Truncate(time.Second))
+	bounded := (budget * 8 / 10).Truncate(time.Second)
 	c, _ := b.cellFor(e)
 	var found bisect.Summary
 	if p := e.Reproducer; p.Command == nil {
 		defer os.RemoveAll(b.replayDir())
-		arguments := []string{"bisect", record.Evidence(e), fmt.Sprint("--failure=", p.Number), bounded, "--json",
-			"--" + CurrentBuildFlag, "--results=" + b.replayDir()}
-		command := c.child(budget, append(arguments, c.replayFlags()...))
+		command := c.child(budget, withOutput(c.again("bisect", record.Evidence(e), p.Number, bounded), b.replayDir()))
 		child, err := command.Run(stopCtx, killCtx)
 		if lacksCurrentBuild(child) { // it then uses the program that was saved with the run
 			child, err = forOlderProgram(command).Run(stopCtx, killCtx)
@@ -111,13 +109,14 @@ func (b Batch) minimize(stopCtx, killCtx context.Context, r *Report, record *led
 }
 
 // shrink returns the minimized scenario for a command that runs one seed in the simulator.
-func (b Batch) shrink(stopCtx, killCtx context.Context, c Cell, command []string, bounded string,
-	budget time.Duration) string {
+func (b Batch) shrink(stopCtx, killCtx context.Context, c Cell, command []string,
+	bounded, budget time.Duration) string {
 	file := filepath.Join(b.Dir, "minimized.txt")
 	defer os.Remove(file)
 	sweep := spec.Parse(command)
-	arguments := sweep.For("shrink").Only(spec.Schedule).With("seed", sweep.Value("first")).Args()
-	if _, err := c.child(budget, append(arguments, bounded, "--output="+file)).Run(stopCtx, killCtx); err != nil {
+	seed := sweep.For("shrink").Only(spec.Schedule).With("seed", sweep.Value("first"))
+	arguments := seed.With("budget", bounded).With("output", file).Args()
+	if _, err := c.child(budget, arguments).Run(stopCtx, killCtx); err != nil {
 		return ""
 	}
 	text, _ := plaintext.ReadFile(file) // missing if the failure could not be minimized

@@ -9,6 +9,8 @@ import (
 	"coup/checker"
 	"coup/internal/campaign"
 	"coup/internal/campaign/replay"
+	"coup/internal/campaign/search"
+	"coup/internal/judge/outcome"
 	"coup/internal/process"
 )
 
@@ -22,18 +24,31 @@ func lacksCurrentBuild(child process.Result) bool {
 // forOlderProgram returns a replay or a minimization without the flags that such a program lacks.
 func forOlderProgram(child process.Child) process.Child {
 	child.Arguments = slices.DeleteFunc(slices.Clone(child.Arguments), func(word string) bool {
-		return word == "--"+CurrentBuildFlag || strings.HasPrefix(word, "--known=")
+		return strings.HasPrefix(word, "--"+CurrentBuildFlag) || strings.HasPrefix(word, "--known=")
 	})
 	return child
 }
 
 // replayWithOlderProgram tests the current build with --git-bisect, whose exit code says whether the failure is gone.
-func replayWithOlderProgram(stopCtx, killCtx context.Context, child process.Child, t *runSummary) campaign.Ending {
+func replayWithOlderProgram(stopCtx, killCtx context.Context, child process.Child, t *replayOutput) campaign.Ending {
 	child = forOlderProgram(child)
 	child.Arguments = append(child.Arguments, "--git-bisect")
 	return campaign.Run(stopCtx, killCtx, child, func(r process.Result) (checker.Verdict, error) {
-		_, err := campaign.JSON(t)(r)
+		_, err := t.reader("replay")(r)
 		t.Gone = r.ExitCode == replay.GitGood && t.Verdict == checker.Pass
 		return "", err
 	})
+}
+
+// implyForOlderProgram returns the outcome that a search would have if its program knew search.ImpliedVariable.
+func (c Cell) implyForOlderProgram(t outcome.Outcome) outcome.Outcome {
+	inCluster := func(r checker.Reason) bool { return r.Checker != checker.NameCoverage || r.In != "" }
+	if c.Program == "" || !c.KeepGoing || t.Verdict != checker.Inconclusive || slices.ContainsFunc(t.Reasons, inCluster) {
+		return t
+	}
+	result, err := search.Imply(t.Dir)
+	if err != nil { // it had only one cluster, or stays inconclusive for lack of a record
+		return t
+	}
+	return result.Outcome()
 }

@@ -5,7 +5,8 @@ import (
 	"strings"
 
 	"coup/checker"
-	"coup/internal/campaign"
+	"coup/internal/judge/outcome"
+	"coup/internal/present/report"
 	"coup/internal/run/rundir"
 )
 
@@ -13,13 +14,18 @@ const classReplay = "replay"
 
 // Outcome returns the outcome of the batch. It has a part for each cell, and one for each unlisted failure that only a
 // replay showed.
-func (r Report) Outcome() campaign.Outcome {
+func (r Report) Outcome() outcome.Outcome {
 	class := func(c Cell) string { return strings.TrimSuffix("cell."+c.Subject.System.Name, ".") }
-	var parts []campaign.Outcome
+	var parts []outcome.Outcome
 	reported := map[[2]string]bool{} // by signature and verdict
 	for _, c := range r.Cells {
-		parts = append(parts, campaign.Outcome{Class: class(c.Cell), Name: c.Name, Verdict: c.Verdict,
-			Accepted: c.AsExpected(), Took: c.Took, Note: c.known(), Reasons: c.Reasons[:min(len(c.Reasons), mostReasons)]})
+		part := outcome.Of(c.Name, c.Verdict, c.Reasons[:min(len(c.Reasons), mostReasons)]...)
+		part.Class = class(c.Cell)
+		part.Accepted = c.AsExpected()
+		part.Note = c.known()
+		part.Took = c.Took
+		part.Parts = c.parts
+		parts = append(parts, part)
 		for _, f := range c.Test.Unlisted() {
 			if !c.AsExpected() && checker.Worst(c.Verdict, f.Verdict) == c.Verdict {
 				reported[[2]string{f.Signature, string(f.Verdict)}] = true
@@ -27,19 +33,35 @@ func (r Report) Outcome() campaign.Outcome {
 		}
 	}
 	for _, c := range r.Undone {
-		parts = append(parts, campaign.Outcome{Class: class(c), Name: c.Name, Verdict: checker.Inconclusive,
-			Reasons: []string{cmp.Or(c.Missing, "It was not run.")}})
+		part := outcome.Of(c.Name, checker.Inconclusive, cmp.Or(c.Missing, "It was not run."))
+		part.Class = class(c)
+		parts = append(parts, part)
 	}
 	for _, replay := range r.Replays {
 		for _, f := range replay.Test.Unlisted() {
 			if key := [2]string{f.Signature, string(f.Verdict)}; !reported[key] {
 				reported[key] = true
-				parts = append(parts, campaign.Outcome{Class: classReplay, Name: f.Signature, Verdict: f.Verdict,
-					Took: replay.Took, Reasons: []string{f.Title}})
+				part := outcome.Of(f.Signature, f.Verdict, f.Title)
+				part.Class = classReplay
+				part.Took = replay.Took
+				parts = append(parts, part)
 			}
 		}
 	}
-	return campaign.Combine(len(r.Undone) == 0, parts...)
+	whole := outcome.Combine(len(r.Undone) == 0, parts...)
+	for _, c := range r.Cells {
+		whole.Stats.Invoked += c.Ops
+	}
+	return whole
+}
+
+// casesOf returns a JUnit test case for each part of an outcome.
+func casesOf(whole outcome.Outcome) (cases []report.Case) {
+	for _, part := range whole.Parts {
+		cases = append(cases, report.Case{Class: part.Class, Name: part.Name, Verdict: part.Counted(), Took: part.Took,
+			Reasons: part.Texts(), Output: part.Note})
+	}
+	return cases
 }
 
 // checkedIn returns Result.Checked for the results directory of a cell.

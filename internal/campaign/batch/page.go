@@ -130,7 +130,7 @@ func (r Report) Write(dir string) error {
 	if checked, ok := r.checkedTable(dir); ok {
 		page.Tables = append(page.Tables, checked)
 	}
-	page.Cases = r.Outcome().Cases()
+	page.Cases = casesOf(r.Outcome())
 	if r.Overview != nil && err == nil {
 		page.TopMarkdown = r.Overview.Markdown()
 		page.Top, err = r.Overview.HTML()

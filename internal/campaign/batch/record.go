@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"encoding/json"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -9,8 +8,8 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/ledger"
-	"coup/internal/campaign/series"
 	"coup/internal/format"
+	"coup/internal/judge/outcome"
 	"coup/internal/present/overview"
 	"coup/internal/present/report"
 	"coup/internal/run/rundir"
@@ -36,26 +35,24 @@ func (b Batch) newTest(c Cell, round time.Time) *ledger.Test {
 	return t
 }
 
-// addTo adds the result of a command with these arguments and this results directory to a test.
-func (t runSummary) addTo(test *ledger.Test, c Cell, arguments []string, results string) {
-	checked := checker.Report{Verdict: t.Verdict, DistinctFailures: t.Distinct, Scope: t.Scope}
-	switch {
-	case arguments[0] == "sweep" && c.simulated():
+// addOutcome adds the outcome of a command with these arguments and this results directory to a test.
+func (c Cell) addOutcome(test *ledger.Test, t outcome.Outcome, arguments []string, results string) {
+	switch t.Kind {
+	case outcome.Simulation:
 		var seeds []ledger.Seed
-		for _, f := range t.Failures {
-			seeds = append(seeds, ledger.Seed{Verdict: f.Verdict, Check: f.Check, Text: f.Text,
+		for _, f := range t.Parts {
+			seeds = append(seeds, ledger.Seed{Verdict: f.Verdict, Check: f.Reasons[0].Checker, Text: f.Reasons[0].Text,
 				Command: oneSeed(arguments, f.Seed)})
 		}
 		test.AddSimulation(t.Verdict, seeds)
-	case arguments[0] == "sweep":
-		series.Report{Runs: t.runs(), Scope: t.Scope}.AddTo(test)
-	case t.Windows != nil:
+	case outcome.Sweep:
+		test.AddSweep(t)
+	case outcome.Soak:
 		dir, whole, _ := rundir.LatestVerdict(results) // without it, only the scope and the evidence are missing
-		checked.Scope = whole.Scope
-		test.AddRun(dir, checked)
+		t.Scope = whole.Scope
+		test.AddRun(dir, t.Report)
 	default:
-		_ = json.Unmarshal(t.Faults, &checked.Faults) // another program may not report them
-		test.AddRun(t.Run, checked)
+		test.AddRun(t.Dir, t.Report)
 	}
 	if again := failed(c, arguments, t); len(again) > 0 && c.spec().Has("recipe") { // it cannot be replayed
 		for i := range test.Sightings {

@@ -143,14 +143,19 @@ const dirReplay = "replay"
 
 func (b Batch) replayDir() string { return filepath.Join(b.Dir, dirReplay) }
 
+// again returns the arguments of a command that runs a recorded failure again, on the cell's system as it is now.
+func (c Cell) again(command, run string, number int, budget time.Duration) []string {
+	s := spec.New(command, run).With("failure", number).With("budget", budget).With(CurrentBuildFlag, true)
+	return append(s.Args(), c.replayFlags()...)
+}
+
 // replay runs the reproducer of an entry on the system of a cell, as it is now.
 func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell, e *ledger.Entry, run string,
 	limit time.Duration) Replay {
 	p := e.Reproducer
 	r := Replay{Title: e.Failure().Title,
 		Replay: ledger.Replay{Entry: e.ID, Of: p.Dir, Outcome: ledger.Undecided, Test: b.newTest(c, round)}}
-	arguments := append([]string{"replay", run, fmt.Sprint("--failure=", p.Number), fmt.Sprint("--budget=", p.Budget),
-		"--" + CurrentBuildFlag}, c.replayFlags()...)
+	arguments := c.again("replay", run, p.Number, p.Budget)
 	if p.Command != nil {
 		arguments = p.Command
 	}
@@ -159,18 +164,18 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 		r.Problem = err.Error()
 		return r
 	}
-	var t runSummary
-	command := c.child(limit, slices.Concat(arguments, []string{"--json", "--results=" + b.replayDir()}, known))
+	var t replayOutput
+	command := c.child(limit, append(withOutput(arguments, b.replayDir()), known...))
 	if p.Command == nil {
 		command.Environment = []string{runner.BatchResultsVariable + "=" + b.Results}
 	}
-	child := campaign.Run(stopCtx, killCtx, command, campaign.JSON(&t))
+	child := campaign.Run(stopCtx, killCtx, command, t.reader(arguments[0]))
 	if lacksCurrentBuild(child.Result) {
 		child = replayWithOlderProgram(stopCtx, killCtx, command, &t)
 	}
 	r.Took, r.Test = child.Took, b.newTest(c, round)
 	if child.Problem == nil {
-		t.addTo(r.Test, c, arguments, b.replayDir())
+		c.addOutcome(r.Test, t.Outcome, arguments, b.replayDir())
 	}
 	// A replay may use several clusters, and reports only the one that came closest.
 	attempts, _ := fs.Glob(os.DirFS(b.replayDir()), "runs/replay/*") // the pattern is well formed
@@ -181,7 +186,7 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 		}
 	}
 	r.Test.Runs, r.Test.Injected, r.Test.Attempted, r.Test.Skipped = 0, nil, nil, nil
-	r.Build = c.Subject.Identify(t.Run)
+	r.Build = c.Subject.Identify(t.Dir)
 	if slices.Contains(c.Subject.Settings, spec.Simulated) {
 		r.Build = c.Subject.SimulatorBuild()
 	}
@@ -200,7 +205,7 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 	case child.Problem != nil:
 		r.Problem = child.Problem.Text
 	case answer == recurrence.Absent:
-		if relaxed := relaxedSince(run, t.Run, e.Failure()); relaxed != "" {
+		if relaxed := relaxedSince(run, t.Dir, e.Failure()); relaxed != "" {
 			r.Problem = "it passed, but the system file no longer has the same " + relaxed
 		} else {
 			r.Outcome = ledger.Passed

@@ -16,6 +16,7 @@ import (
 	"coup/internal/present/archive"
 	"coup/internal/process"
 	"coup/internal/run/rundir"
+	"coup/internal/spec"
 )
 
 // Load returns the report of the batch in dir.
@@ -90,7 +91,7 @@ func takeUp(ctx context.Context, c Cell, directory string) []string {
 	case soak.Resumable(dir) != nil: // it finished, but its result was not collected
 		return []string{"check", dir}
 	}
-	return []string{"soak", "--resume=" + dir}
+	return spec.New("soak").With("resume", dir).Args()
 }
 
 // failedRun returns a run in the cell's results directory that has an unlisted failure, or "".

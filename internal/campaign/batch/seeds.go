@@ -3,17 +3,17 @@ package batch
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"coup/checker"
+	"coup/internal/judge/outcome"
 	"coup/internal/present/archive"
 	"coup/internal/run/rundir"
 	"coup/internal/spec"
 )
 
 // failed returns the commands that repeat only what failed in a cell, with the same seeds and durations.
-func failed(cell Cell, arguments []string, t runSummary) (cells []Cell) {
+func failed(cell Cell, arguments []string, t outcome.Outcome) (cells []Cell) {
 	add := func(seed uint64, command []string) {
 		if len(cells) == 3 {
 			return // many seeds usually show the same failure
@@ -25,26 +25,21 @@ func failed(cell Cell, arguments []string, t runSummary) (cells []Cell) {
 	if t.Verdict == checker.Pass {
 		return nil
 	}
-	// The most severe failure goes first, because that one is minimized.
-	slices.SortStableFunc(t.Failures, func(a, b failedSeed) int { return checker.Compare(a.Verdict, b.Verdict) })
-	for _, f := range t.Failures {
-		add(f.Seed, oneSeed(arguments, f.Seed))
-	}
-	for _, run := range t.runs() {
-		if bad(run.Verdict) {
-			add(run.Seed, oneSeed(arguments, run.Seed))
+	for _, seed := range t.Parts {
+		if t.Kind == outcome.Simulation || t.Kind == outcome.Sweep && bad(seed.Verdict) {
+			add(seed.Seed, oneSeed(arguments, seed.Seed))
 		}
 	}
-	if len(t.Windows) > 0 && bad(t.Verdict) { // the soak ended at the failure, so Took is enough to reach it
+	if t.Kind == outcome.Soak && bad(t.Verdict) { // the soak ended at the failure, so Took is enough to reach it
 		window := cmp.Or(cell.spec().Duration("window"), time.Minute)
 		duration := (t.Took + window + time.Minute - 1).Truncate(time.Minute)
 		// arguments may be those of a resumed soak.
 		add(t.Seed, unseeded(cell.Command).With("seed", t.Seed).With("duration", duration).Args())
 	}
-	if t.Run != "" && bad(t.Verdict) {
-		if info, _, err := rundir.LoadFaults(t.Run); err == nil {
+	if t.Dir != "" && bad(t.Verdict) {
+		if info, _, err := rundir.LoadFaults(t.Dir); err == nil {
 			add(info.Seed, unseeded(arguments).With("seed", info.Seed).Args())
-		} else if run := archive.At(t.Run); run.Environment != "" { // it had several clusters
+		} else if run := archive.At(t.Dir); run.Environment != "" { // it had several clusters
 			add(run.Seed, unseeded(arguments).With("seed", run.Seed).Args())
 		}
 	}

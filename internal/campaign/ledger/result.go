@@ -9,6 +9,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/outcome"
 	"coup/internal/run/rundir"
 	"coup/internal/spec"
 )
@@ -96,6 +97,14 @@ func (t *Test) AddRun(dir string, verdict checker.Report) {
 		t.Injected, t.Skipped = append(t.Injected, scope.Injected...), append(t.Skipped, scope.Skipped...)
 		t.UntestedClasses = inBoth(t.UntestedClasses, append([]string{}, scope.UntestedClasses...))
 	}
+}
+
+// AddSweep adds the runs of a sweep on real nodes.
+func (t *Test) AddSweep(sweep outcome.Outcome) {
+	for _, run := range sweep.Runs() {
+		t.AddRun(run.Dir, run.Report)
+	}
+	t.AddRun("", checker.Report{Scope: sweep.Scope})
 }
 
 // A Seed is a run of a sweep in the simulator that did not pass. It has no directory.

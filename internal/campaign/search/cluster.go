@@ -66,6 +66,7 @@ func (g *searching) cluster(a *attempt) (Cluster, error) {
 	left := watchLeftovers(&setup, g.tracedIn(a))
 	conclusion, err := g.play(ctx, a, setup)
 	c := Cluster{Conclusion: conclusion, Facts: a.Facts, Seed: setup.Options.Seed, Avoiding: a.avoiding}
+	c.Lasted = lengthOf(c.Dir)
 	c.leftovers = left()
 	c.Left = outside.Directories(c.leftovers, func(outside.Write) bool { return true })
 	c.Recovered = outside.Directories(c.leftovers, outside.Write.IsState)
@@ -77,6 +78,12 @@ func (g *searching) cluster(a *attempt) (Cluster, error) {
 		c.noteLastSuccesses()
 	}
 	return c, err
+}
+
+// lengthOf returns the length of the run in dir, or 0 if it has no record.
+func lengthOf(dir string) time.Duration {
+	info, _ := rundir.LoadInfo(dir)
+	return info.Timeline.End
 }
 
 // tracedIn returns the files of earlier clusters whose uses a cluster traces. Only a control can afford that.

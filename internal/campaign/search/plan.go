@@ -7,6 +7,7 @@ import (
 	"coup/checker"
 	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/outcome"
 	"coup/internal/run/imageplan"
 	"coup/internal/run/runner"
 	"coup/internal/run/schedule"
@@ -53,7 +54,7 @@ func (g *searching) plan(w *worker) *attempt {
 	}
 	// These may run to their end, and must leave time for others. A first cluster has no successor if it passes.
 	if w.clusters > 0 && (broad || toTheEnd || len(omitted) > 0 || g.avoid.canFocus()) {
-		length = min(length, max(time.Minute, 15*failover, o.Duration/clusters.EnoughShare))
+		length = min(length, max(time.Minute, 15*failover, o.Duration/outcome.EnoughShare))
 	}
 	setup, avoiding := g.avoid.setup(broad, slices.Concat(g.subsets.blamed, omitted)...)
 	setup.Options.StopAtViolation = !toTheEnd

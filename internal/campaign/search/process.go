@@ -57,8 +57,8 @@ type Assignment struct {
 	dir string
 }
 
-// An outcome is a runner.Conclusion, or the error that takes its place.
-type outcome struct {
+// A childResult is a runner.Conclusion, or the error that takes its place.
+type childResult struct {
 	Report checker.Report
 	// Omitted holds the length of Reason.Omitted, which has no JSON form, by the index of the reason. A search needs only
 	// to know how many anomalies were classified.
@@ -100,7 +100,7 @@ func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup, m Member) (
 	if m.Leads {
 		child.Stderr = p.Stderr
 	}
-	var o outcome
+	var o childResult
 	ended := campaign.Run(stopCtx, killCtx, child, func(process.Result) (checker.Verdict, error) {
 		return "", readJSON(filepath.Join(dir, fileOutcome), &o)
 	})
@@ -177,7 +177,7 @@ func (a Assignment) Run(ctx, killCtx context.Context, s runner.Setup, stdout io.
 	c, err := run(ctx, killCtx, s)
 	leave()
 	events.close()
-	o := outcome{Report: c.Report.Bounded(), Omitted: map[int]int{}, Dir: c.Dir}
+	o := childResult{Report: c.Report.Bounded(), Omitted: map[int]int{}, Dir: c.Dir}
 	for i, reason := range o.Report.Reasons {
 		o.Omitted[i] = len(reason.Omitted)
 	}

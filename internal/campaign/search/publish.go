@@ -174,3 +174,25 @@ func Check(ctx context.Context, dir string) (Result, error) {
 	r.Unwritten = r.write()
 	return r, nil
 }
+
+// Imply adds [Search.Implied] to the search in dir, which an earlier release has run without it. It rewrites the reports
+// of the search from the stored verdicts of its clusters.
+func Imply(dir string) (Result, error) {
+	r, err := Load(dir)
+	if err != nil {
+		return r, err
+	}
+	r.Implied = true
+	for i := range r.Clusters {
+		c := &r.Clusters[i]
+		if c.Dir == "" {
+			continue
+		}
+		c.Lasted = lengthOf(c.Dir)
+		if c.Report, err = rundir.LoadVerdict(c.Dir); err != nil {
+			return r, err
+		}
+	}
+	r.Report = r.combine()
+	return r, errors.Join(rundir.WriteJSON(filepath.Join(dir, FileClusters), r), r.write())
+}

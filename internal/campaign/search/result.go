@@ -15,6 +15,7 @@ import (
 	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/findings"
+	"coup/internal/judge/outcome"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -29,6 +30,7 @@ type Result struct {
 	Schema    int           `json:"schema"`
 	Grows     bool          `json:"grows,omitempty"`
 	KeepGoing bool          `json:"keep_going"`
+	Implied   bool          `json:"implied,omitempty"`
 	Workers   int           `json:"workers"`
 	Duration  time.Duration `json:"duration_ns"` // as planned
 	Repeat    string        `json:"repeat"`
@@ -46,12 +48,14 @@ type Result struct {
 
 func newResult(s Search) Result {
 	return Result{Schema: schema, KeepGoing: s.KeepGoing, Workers: s.Workers, Duration: s.Setup.Options.Duration,
-		Repeat: s.Setup.Options.Repeat, Known: s.Setup.KnownFailures(), started: s.Now(), Grows: s.Grows}
+		Repeat: s.Setup.Options.Repeat, Known: s.Setup.KnownFailures(), started: s.Now(), Grows: s.Grows,
+		Implied: s.Implied}
 }
 
 // record returns the input of the judge.
 func (r Result) record() clusters.Run {
-	run := clusters.Run{KeepGoing: r.KeepGoing, Workers: r.Workers, Duration: r.Duration, Unfinished: r.Unfinished}
+	run := clusters.Run{KeepGoing: r.KeepGoing, Workers: r.Workers, Duration: r.Duration, Unfinished: r.Unfinished,
+		Implied: r.Implied}
 	for _, c := range r.Clusters {
 		run.Clusters = append(run.Clusters, c.record())
 	}
@@ -64,6 +68,13 @@ func (c Cluster) record() clusters.Cluster {
 		judged.In = "../" + filepath.Base(c.Dir)
 	}
 	return judged
+}
+
+// Outcome returns the outcome of the search, with a part for each cluster.
+func (r Result) Outcome() outcome.Outcome {
+	whole := outcome.OfRun(r.Dir, r.Report)
+	whole.Parts = r.record().Outcome().Parts
+	return whole
 }
 
 // Rule returns whether one of the clusters counts.

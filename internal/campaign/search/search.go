@@ -32,6 +32,8 @@ type Search struct {
 	Setup runner.Setup
 	// KeepGoing continues after a failure. Otherwise the first failure ends all clusters.
 	KeepGoing bool
+	// Implied means that a batch has added KeepGoing; see clusters.Run.
+	Implied bool
 	// Controlled compares the new failures with a run without faults after the verdict; see package control.
 	Controlled bool
 	// Announce, if not nil, gets the result once its verdict is stored, and the length of the control that follows, or 0.
@@ -54,6 +56,9 @@ type Search struct {
 	// Now returns the time; nil means time.Now.
 	Now func() time.Time
 }
+
+// ImpliedVariable is the environment variable with which a batch sets [Search.Implied].
+const ImpliedVariable = "COUP_IMPLIED_KEEP_GOING"
 
 // ReadKnown reads a file of known failures for runner.Setup.Known.
 func ReadKnown(path string) ([]checker.KnownFailure, error) { return failure.ReadFile(path) }

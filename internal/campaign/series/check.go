@@ -20,7 +20,7 @@ func Check(dir string, check func(dir string) (checker.Report, error)) (r Report
 	r.Complete = r.Complete || r.Verdict == checker.Pass // earlier releases did not store it
 	for i := range r.Runs {
 		run := &r.Runs[i]
-		kept, err := rundir.Latest(filepath.Join(dir, fmt.Sprint(run.Seed), "runs"))
+		kept, err := rundir.Latest(filepath.Join(dir, filepath.FromSlash(run.In), fmt.Sprint(run.Seed), "runs"))
 		if err != nil || run.Output != "" || run.Verdict == checker.Harness { // no check explains how its process ended
 			continue
 		}

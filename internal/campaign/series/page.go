@@ -67,7 +67,7 @@ func (r Report) Page(about rundir.Info, dir string) report.Series {
 		if run.Verdict == checker.Pass {
 			continue
 		}
-		found := report.Finding{Name: part.Name, Verdict: part.Verdict, Reasons: part.Reasons,
+		found := report.Finding{Name: part.Name, Verdict: part.Verdict, Reasons: part.Texts(),
 			Ways: []report.Way{{To: "To reproduce", Command: run.Repeat}}}
 		if _, err := os.Stat(report.Page(run.Dir)); run.Dir != "" && err == nil {
 			found.Page = report.Within(dir, report.Page(run.Dir))
@@ -78,9 +78,4 @@ func (r Report) Page(about rundir.Info, dir string) report.Series {
 }
 
 // AddTo adds the runs to a test for the record of failures.
-func (r Report) AddTo(t *ledger.Test) {
-	for _, run := range r.Runs {
-		t.AddRun(run.Dir, checker.Report{Verdict: run.Verdict, DistinctFailures: run.DistinctFailures})
-	}
-	t.AddRun("", checker.Report{Scope: r.Scope})
-}
+func (r Report) AddTo(t *ledger.Test) { t.AddSweep(r.Outcome()) }

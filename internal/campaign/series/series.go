@@ -15,6 +15,7 @@ import (
 	"coup/checker"
 	"coup/internal/campaign"
 	"coup/internal/format"
+	"coup/internal/judge/outcome"
 	"coup/internal/process"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
@@ -59,6 +60,7 @@ type Run struct {
 	Faults           int               `json:"faults"`  // faults proven to be installed
 	Skipped          int               `json:"skipped"` // faults that were skipped
 	Dir              string            `json:"dir,omitempty"`
+	In               string            `json:"in,omitempty"` // after a merge: its shard's sweep, relative to the report
 	Repeat           string            `json:"repeat"`
 	Output           string            `json:"output,omitempty"` // the output of a run that reached no verdict
 	Nodes            int               `json:"-"`
@@ -188,16 +190,20 @@ func Merge(parts []Report) Report {
 }
 
 // Outcome returns the outcome of the sweep, with a part for each seed.
-func (r Report) Outcome() campaign.Outcome {
-	var parts []campaign.Outcome
+func (r Report) Outcome() outcome.Outcome {
+	var parts []outcome.Outcome
 	for _, run := range r.Runs {
-		part := campaign.Outcome{Name: fmt.Sprint("seed ", run.Seed), Verdict: run.Verdict, Took: run.Took}
-		for _, reason := range run.Reasons {
-			part.Reasons = append(part.Reasons, reason.Text)
-		}
-		parts = append(parts, part)
+		checked := checker.Report{Verdict: run.Verdict, Reasons: run.Reasons, DistinctFailures: run.DistinctFailures,
+			Stats: checker.Stats{Invoked: run.Ops, OK: run.OK}}
+		parts = append(parts, outcome.Outcome{Report: checked, Kind: outcome.Run, Name: fmt.Sprint("seed ", run.Seed),
+			Dir: run.Dir, Seed: run.Seed, Took: run.Took})
 	}
-	return campaign.Combine(r.Complete, parts...)
+	whole := outcome.Combine(r.Complete, parts...)
+	whole.Kind = outcome.Sweep
+	whole.Took = r.Took
+	whole.Scope = r.Scope
+	whole.Stats = checker.Stats{Invoked: r.Ops, OK: r.OK}
+	return whole
 }
 
 // Tally counts the runs by their verdicts.

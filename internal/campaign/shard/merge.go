@@ -4,14 +4,15 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"time"
 
 	"coup/checker"
-	"coup/internal/campaign"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/ledger"
 	"coup/internal/campaign/series"
+	"coup/internal/judge/outcome"
 	"coup/internal/present/report"
 	"coup/internal/run/rundir"
 )
@@ -19,7 +20,7 @@ import (
 // Verdict returns the verdict of a round, given the verdict of the results that its shards have recorded. A missing
 // shard prevents a pass.
 func Verdict(all []Record, recorded checker.Verdict) checker.Verdict {
-	return campaign.Combine(len(Missing(all)) == 0, campaign.Outcome{Verdict: recorded}).Verdict
+	return outcome.Combine(len(Missing(all)) == 0, outcome.Of("", recorded)).Verdict
 }
 
 // AllFaults reports whether a round must have covered all faults: they were all selected, and no shard is missing.
@@ -43,7 +44,7 @@ func MergeCells(all []Record, dir string) batch.Report {
 	for _, s := range Missing(all) {
 		merged.Undone = append(merged.Undone, batch.Cell{Name: "shard " + s.String(), Command: all[0].Command})
 	}
-	merged.Verdict = Verdict(all, merged.Verdict)
+	merged.Verdict = merged.Outcome().Verdict
 	return merged
 }
 
@@ -76,13 +77,35 @@ func MergeSeries(all []Record) (merged series.Report, ok bool) {
 	var parts []series.Report
 	for _, r := range all {
 		if r.Series != nil {
-			parts = append(parts, *r.Series)
+			parts = append(parts, r.locatedSeries())
 		}
 	}
 	merged = series.Merge(parts)
-	merged.Verdict = Verdict(all, merged.Verdict)
 	merged.Complete = len(Missing(all)) == 0
+	merged.Verdict = merged.Outcome().Verdict
 	return merged, len(parts) > 0
+}
+
+// keptRun matches the directory of a run that a sweep has kept. The first group is relative to the results directory,
+// and the second is the part of it that names the sweep.
+var keptRun = regexp.MustCompile(`((runs/sweep/[^/]+)/\d+/runs/[^/]+/[^/]+)$`)
+
+// locatedSeries returns the shard's report with the directories that its runs have here. They may come from another
+// machine.
+func (r Record) locatedSeries() series.Report {
+	located := *r.Series
+	results, err := filepath.Abs(r.results)
+	if err != nil || r.results == "" {
+		return located
+	}
+	located.Runs = slices.Clone(located.Runs)
+	for i, run := range located.Runs {
+		if match := keptRun.FindStringSubmatch(filepath.ToSlash(run.Dir)); match != nil {
+			located.Runs[i].Dir = filepath.Join(results, match[1])
+			located.Runs[i].In = filepath.Join(results, match[2])
+		}
+	}
+	return located
 }
 
 // WriteSeries writes the report of a merged sweep on real nodes to a new directory in results.
@@ -90,6 +113,11 @@ func WriteSeries(all []Record, merged series.Report, results string) error {
 	dir, err := rundir.CreateSeries(filepath.Join(results, "runs"), "sweep", time.Now())
 	if err != nil {
 		return err
+	}
+	for i, run := range merged.Runs {
+		if run.In != "" {
+			merged.Runs[i].In = report.Within(dir, run.In)
+		}
 	}
 	options := map[string]any{}
 	if merged.System != "" {

@@ -13,6 +13,7 @@ import (
 	facts "coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/outcome"
 	"coup/internal/present/report"
 	"coup/internal/run/runner"
 )
@@ -68,13 +69,7 @@ func (k *soaking) keeps(dir string, v checker.Verdict) bool {
 	return k.again && dir != "" || v != checker.Pass && (v != checker.Inconclusive || k.kept < maxKeptWindows)
 }
 
-func worst(reasons []checker.Reason) checker.Verdict {
-	verdict := checker.Pass
-	for _, r := range reasons {
-		verdict = checker.Worst(verdict, r.Verdict)
-	}
-	return verdict
-}
+func worst(reasons []checker.Reason) checker.Verdict { return outcome.OfReasons("", reasons).Verdict }
 
 // addInterrupted adds a window that ended early in a soak that was later resumed. What went wrong in it counts, but
 // neither its time nor its coverage does, so that a pass never includes time that was not fully checked.
@@ -173,7 +168,6 @@ func (k *soaking) addReason(verdict checker.Verdict, by, text string) {
 }
 
 func (k *soaking) add(reason checker.Reason) {
-	k.report.Verdict = checker.Worst(k.report.Verdict, reason.Verdict)
 	listed := 0
 	for _, r := range k.report.Reasons {
 		if r.Verdict == reason.Verdict {
@@ -182,5 +176,6 @@ func (k *soaking) add(reason checker.Reason) {
 	}
 	if listed < maxReasons {
 		k.report.Reasons = append(k.report.Reasons, reason)
+		k.report.Verdict = k.report.Outcome().Verdict
 	}
 }

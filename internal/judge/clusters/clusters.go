@@ -35,8 +35,9 @@ type Facts struct {
 	Confirms int           `json:"confirms,omitempty"` // the cluster that a replay or a control is for
 	Nodes    int           `json:"nodes,omitempty"`
 	Took     time.Duration `json:"took_ns"`
-	Stalled  bool          `json:"stalled,omitempty"` // coup ended it because it had stopped serving
-	Stopped  bool          `json:"stopped,omitempty"` // coup ended it because another cluster had failed
+	Lasted   time.Duration `json:"lasted_ns,omitempty"` // the part of Took that its timeline covers
+	Stalled  bool          `json:"stalled,omitempty"`   // coup ended it because it had stopped serving
+	Stopped  bool          `json:"stopped,omitempty"`   // coup ended it because another cluster had failed
 	// Partial means that it left out faults or operations against which nothing spoke, so that it counts for no pass.
 	Partial bool `json:"partial,omitempty"`
 
@@ -63,6 +64,7 @@ type Cluster struct {
 // A Run is the record of a run of several clusters.
 type Run struct {
 	KeepGoing  bool
+	Implied    bool // a batch has added KeepGoing, which must not make the run harder to pass
 	Workers    int
 	Duration   time.Duration // as planned
 	Unfinished string        // why it did not finish; empty if it did

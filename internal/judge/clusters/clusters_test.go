@@ -132,3 +132,24 @@ func TestInheritedFilesPutInDoubtOnlyWhatAControlShowsToo(t *testing.T) {
 		require.Equal(t, c.want, r.Rule(r.Clusters[1]).Standing, name)
 	}
 }
+
+func TestAKnownFailureThatEndsEveryCluster(t *testing.T) {
+	exit := []checker.Reason{{Verdict: checker.Inconclusive, Checker: checker.NameProcesses}}
+	for name, c := range map[string]struct {
+		implied bool
+		lasted  time.Duration
+		beside  []checker.Reason
+		want    checker.Verdict
+	}{
+		"late":                         {true, time.Minute, nil, checker.Pass},
+		"early":                        {true, 29 * time.Second, nil, checker.Inconclusive},
+		"beside an unexplained exit":   {true, time.Minute, exit, checker.Inconclusive},
+		"the user asked to keep going": {false, time.Minute, nil, checker.Inconclusive},
+	} {
+		crash := checker.Reason{Verdict: checker.Violation, Checker: checker.NameProcesses}
+		known := ending(Facts{Number: 1, Took: time.Minute, Lasted: c.lasted}, append(c.beside, crash)...)
+		known.Report.DistinctFailures = []checker.Failure{{Known: "link"}}
+		r := Run{KeepGoing: true, Implied: c.implied, Workers: 1, Duration: 2 * time.Minute, Clusters: []Cluster{known}}
+		require.Equal(t, c.want, r.Verdict().Verdict, name)
+	}
+}

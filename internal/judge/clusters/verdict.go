@@ -9,6 +9,7 @@ import (
 	"coup/checker"
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/outcome"
 	"coup/internal/judge/outside"
 )
 
@@ -52,10 +53,6 @@ func (r Run) Searched() bool {
 // AllKnown reports whether no failure that counts is new.
 func (r Run) AllKnown() bool { return !slices.ContainsFunc(r.Occurrences(), isNew) }
 
-// EnoughShare is the part of the duration that each worker's clusters must have tested properly for a search to pass.
-// Without it, one short cluster that happened to miss the known failure would suffice.
-const EnoughShare = 4
-
 // TestedEnough reports whether the clusters of a worker suffice for a pass in spite of known failures.
 func (r Run) TestedEnough(worker int) bool {
 	var tested time.Duration
@@ -64,7 +61,7 @@ func (r Run) TestedEnough(worker int) bool {
 			tested += c.Took
 		}
 	}
-	return tested > 0 && tested >= r.Duration/EnoughShare
+	return tested > 0 && tested >= r.Duration/outcome.EnoughShare
 }
 
 // testedEnough reports whether the cluster met all requirements of a run, apart from having failures, and whether all
@@ -131,19 +128,22 @@ func (r Run) gapsOf(c Cluster, enough bool) (gaps []checker.Reason) {
 	return gaps
 }
 
-// gaps returns the reasons other than failures for which the run cannot pass.
-func (r Run) gaps() (gaps []checker.Reason) {
-	enough := r.Searched() && r.everyWorker(r.TestedEnough)
-	for _, c := range r.Clusters {
-		gaps = append(gaps, r.gapsOf(c, enough)...)
-	}
+// sufficesAsOneRun reports whether a run that was not asked to keep going had tested enough at its first failure.
+func (r Run) sufficesAsOneRun() bool {
+	counted := r.counted()
+	i := slices.IndexFunc(counted, func(c Cluster) bool { return len(c.Report.DistinctFailures) > 0 })
+	return r.Implied && i >= 0 && outcome.OfRun("", counted[i].Report).Shortfall(counted[i].Lasted, r.Duration) == ""
+}
+
+// gaps returns the reasons for which the run cannot pass that belong to no cluster.
+func (r Run) gaps(enough bool) (gaps []checker.Reason) {
 	inconclusive := func(text string) {
 		gaps = append(gaps, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: text})
 	}
 	switch {
 	case r.Unfinished != "":
 		inconclusive(r.Unfinished)
-	case r.Searched() && !enough && r.AllKnown() && len(r.Occurrences()) > 0:
+	case r.Searched() && !enough && r.AllKnown() && len(r.Occurrences()) > 0 && !r.sufficesAsOneRun():
 		inconclusive("All failures are known, but too little was tested besides them. Use a longer --duration, or " +
 			"leave the faults that cause them out of --faults.")
 	case !r.everyWorker(func(worker int) bool {
@@ -154,32 +154,48 @@ func (r Run) gaps() (gaps []checker.Reason) {
 	return gaps
 }
 
+// fails reports whether a failure fails the run.
+func (r Run) fails(f checker.Failure) bool { return isNew(f) || !r.KeepGoing }
+
+// Outcome returns the outcome of the run. Each part has the reasons that count, and a bug counts in only one cluster.
+func (r Run) Outcome() outcome.Outcome {
+	all, proofs := r.occurrences()
+	proven := map[string][]checker.Reason{} // by Cluster.In
+	for _, group := range failure.Distinguish(all) {
+		if first := all[group[0]]; r.fails(first) {
+			proven[first.In] = append(proven[first.In], proofs[group[0]])
+		}
+	}
+	enough := r.Searched() && r.everyWorker(r.TestedEnough)
+	var parts []outcome.Outcome
+	for _, c := range r.Clusters {
+		reasons := append(proven[c.In], r.gapsOf(c, enough)...)
+		delete(proven, c.In) // clusters without a directory share it
+		parts = append(parts, outcome.OfReasons(fmt.Sprint("cluster ", c.Number), reasons))
+	}
+	parts = append(parts, outcome.OfReasons("all clusters", r.gaps(enough)))
+	return outcome.Combine(r.Unfinished == "", parts...)
+}
+
 // Verdict returns a report that has only the verdict of the run, its reasons, and one failure for each bug that the
 // clusters probably showed.
 func (r Run) Verdict() checker.Report {
-	report := checker.Report{Verdict: checker.Pass, Reasons: []checker.Reason{}}
-	all, proofs := r.occurrences()
-	groups := failure.Distinguish(all)
-	fails := func(f checker.Failure) bool { return isNew(f) || !r.KeepGoing }
-	for _, group := range groups {
-		if fails(all[group[0]]) {
-			report.Reasons = append(report.Reasons, proofs[group[0]])
-		}
+	whole := r.Outcome()
+	report := checker.Report{Verdict: whole.Verdict, Reasons: []checker.Reason{}}
+	for _, part := range whole.Parts {
+		report.Reasons = append(report.Reasons, part.Reasons...)
 	}
-	report.Reasons = append(report.Reasons, r.gaps()...)
 	slices.SortStableFunc(report.Reasons, func(a, b checker.Reason) int { return checker.Compare(a.Verdict, b.Verdict) })
-	for _, group := range groups {
+	all, proofs := r.occurrences()
+	for _, group := range failure.Distinguish(all) {
 		f := all[group[0]]
 		for _, i := range group[1:] {
 			f.Symptoms += all[i].Symptoms
 		}
-		if isProof := func(r checker.Reason) bool { return r.In == f.In && r.Text == proofs[group[0]].Text }; fails(f) {
+		if isProof := func(r checker.Reason) bool { return r.In == f.In && r.Text == proofs[group[0]].Text }; r.fails(f) {
 			f.Reasons = []int{slices.IndexFunc(report.Reasons, isProof)}
 		}
 		report.DistinctFailures = append(report.DistinctFailures, f)
-	}
-	if len(report.Reasons) > 0 {
-		report.Verdict = report.Reasons[0].Verdict
 	}
 	return report
 }

@@ -1,0 +1,36 @@
+package shard
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/internal/campaign/series"
+	"coup/internal/run/rundir"
+)
+
+// Catches a check of merged shards that only repeats their stored verdicts, or forgets a missing shard.
+func TestACheckOfMergedShardsReadsTheirRuns(t *testing.T) {
+	downloaded, results := t.TempDir(), t.TempDir()
+	run, err := rundir.Create(filepath.Join(downloaded, "runs", "sweep", "night", "7", "runs"), rundir.Info{Name: "run"})
+	require.NoError(t, err)
+	require.NoError(t, run.Close())
+	elsewhere := "/ci/results/runs/sweep/night/7/runs/run/" + filepath.Base(run.Dir())
+	for shards, want := range map[int]checker.Verdict{1: checker.Pass, 2: checker.Inconclusive} {
+		all := []Record{{Shard: Shard{1, shards}, Ended: true, results: downloaded,
+			Series: &series.Report{Runs: []series.Run{{Seed: 7, Verdict: checker.Violation, Dir: elsewhere}}}}}
+		merged, _ := MergeSeries(all)
+		require.Equal(t, checker.Violation, merged.Verdict)
+		require.NoError(t, WriteSeries(all, merged, results))
+		dir, err := rundir.Latest(filepath.Join(results, "runs"))
+		require.NoError(t, err)
+		checked, err := series.Check(dir, func(kept string) (checker.Report, error) {
+			require.FileExists(t, filepath.Join(kept, rundir.FileInfo))
+			return checker.Report{Verdict: checker.Pass}, nil
+		})
+		require.NoError(t, err)
+		require.Equal(t, want, checked.Verdict)
+	}
+}

@@ -1,0 +1,138 @@
+// Package outcome holds the result of a test as a tree, whose parts are clusters, windows, seeds, cells or shards.
+// [Combine] gives each level its verdict.
+package outcome
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/internal/format"
+)
+
+// A Kind is the type of a test that has operations of its own.
+type Kind int
+
+// The kinds. A batch, or a part that only has a verdict, has none.
+const (
+	Run        Kind = iota + 1 // its parts are its clusters, if it has several
+	Soak                       // its parts are its windows
+	Sweep                      // its parts are runs, one for each seed
+	Simulation                 // a sweep in the simulator, whose parts are the seeds that did not pass
+)
+
+// An Outcome is the result of a test, or of one of its parts.
+type Outcome struct {
+	// Report has its verdict. The reasons and failures of a sweep are in its parts.
+	checker.Report
+	Kind  Kind
+	Name  string
+	Class string // groups the test cases of JUnit
+	// Accepted means that it counts as a pass, for example because the user has listed its failures.
+	Accepted bool
+	Note     string
+	Dir      string // the directory of a run, if it was kept
+	Seed     uint64
+	Took     time.Duration
+	Parts    []Outcome
+}
+
+// Of returns an outcome that has only a verdict, and the texts of its reasons.
+func Of(name string, verdict checker.Verdict, reasons ...string) Outcome {
+	o := Outcome{Name: name, Report: checker.Report{Verdict: verdict}}
+	for _, text := range reasons {
+		o.Reasons = append(o.Reasons, checker.Reason{Text: text})
+	}
+	return o
+}
+
+// OfReasons returns an outcome whose verdict is that of its worst reason. It passes if it has none.
+func OfReasons(name string, reasons []checker.Reason) Outcome {
+	o := Of(name, checker.Pass)
+	o.Reasons = reasons
+	for _, reason := range reasons {
+		o.Verdict = checker.Worst(o.Verdict, reason.Verdict)
+	}
+	return o
+}
+
+// OfRun returns the outcome of the run in dir.
+func OfRun(dir string, r checker.Report) Outcome { return Outcome{Kind: Run, Dir: dir, Report: r} }
+
+// Combine returns the outcome of a test with some parts. Its verdict is that of the worst one. It cannot pass if it has
+// no parts, or is not complete.
+func Combine(complete bool, parts ...Outcome) Outcome {
+	whole := Outcome{Report: checker.Report{Verdict: checker.Pass}, Parts: parts}
+	if !complete || len(parts) == 0 {
+		whole.Verdict = checker.Inconclusive
+	}
+	for _, part := range parts {
+		whole.Verdict = checker.Worst(whole.Verdict, part.Counted())
+	}
+	return whole
+}
+
+// Counted returns the verdict with which a part counts for the whole.
+func (o Outcome) Counted() checker.Verdict {
+	if o.Accepted {
+		return checker.Pass
+	}
+	return o.Verdict
+}
+
+// Runs returns the parts of a sweep on real nodes, and nil for any other test.
+func (o Outcome) Runs() []Outcome {
+	if o.Kind != Sweep {
+		return nil
+	}
+	return o.Parts
+}
+
+// AllReasons returns the reasons of a test, including those of its runs.
+func (o Outcome) AllReasons() []checker.Reason {
+	all := slices.Clone(o.Reasons)
+	for _, run := range o.Runs() {
+		all = append(all, run.Reasons...)
+	}
+	return all
+}
+
+// AllFailures returns the failures of a test, including those of its runs.
+func (o Outcome) AllFailures() []checker.Failure {
+	all := slices.Clone(o.DistinctFailures)
+	for _, run := range o.Runs() {
+		all = append(all, run.DistinctFailures...)
+	}
+	return all
+}
+
+// Texts returns the texts of the reasons.
+func (o Outcome) Texts() (texts []string) {
+	for _, reason := range o.Reasons {
+		texts = append(texts, reason.Text)
+	}
+	return texts
+}
+
+// Rows returns a header row, and one row for each part. Those of its own parts that did not pass follow it.
+func (o Outcome) Rows() [][]string {
+	rows := [][]string{{"part", "verdict", "why"}}
+	for _, part := range o.Parts {
+		rows = append(rows, part.row(""))
+		for _, inner := range part.Parts {
+			if inner.Counted() != checker.Pass {
+				rows = append(rows, inner.row("- "))
+			}
+		}
+	}
+	return rows
+}
+
+func (o Outcome) row(prefix string) []string {
+	why := o.Note
+	if len(o.Reasons) > 0 {
+		why += " " + format.FirstSentence(o.Reasons[0].Text)
+	}
+	return []string{prefix + o.Name, string(o.Verdict), strings.TrimSpace(why)}
+}

@@ -1,0 +1,43 @@
+package outcome
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/checker"
+	"coup/internal/format"
+)
+
+// EnoughShare is the part of its duration that a test must have lasted to be accepted with known failures. Without it,
+// one short cluster that happened to miss the known failure would suffice.
+const EnoughShare = 4
+
+// Untested returns why a test that failed cannot have reached a known failure, or "" if it can have.
+func (o Outcome) Untested() string {
+	const unserved = "no operation succeeded"
+	injected := func(row checker.CoverageRow) bool { return row.Windows > 0 }
+	switch {
+	case (o.Kind == Run || o.Kind == Soak) && o.Stats.OK == 0:
+		return unserved
+	case len(o.Coverage.Rows) > 0 && !slices.ContainsFunc(o.Coverage.Rows, injected):
+		return "no fault was injected"
+	}
+	for _, run := range o.Runs() {
+		if run.Verdict == o.Verdict && run.Stats.OK == 0 {
+			return fmt.Sprintf("%s with seed %d", unserved, run.Seed)
+		}
+	}
+	return ""
+}
+
+// Shortfall returns why a test has tested too little besides its known failures, or "" if it has tested enough.
+func (o Outcome) Shortfall(lasted, planned time.Duration) string {
+	if why := o.Untested(); why != "" {
+		return why
+	}
+	if lasted < planned/EnoughShare {
+		return fmt.Sprintf("it ended after %s of %s", format.Time(lasted), format.Time(planned))
+	}
+	return ""
+}

@@ -40,6 +40,7 @@ import (
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
 	"coup/internal/seeds"
+	"coup/internal/spec"
 	"coup/internal/version"
 	"coup/nemesis"
 	"coup/systems"
@@ -275,8 +276,8 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 		}
 	}
 	if at.order != nil && ordered != nil {
-		o.Repeat = fmt.Sprintf("coup sweep %s --run %s --first %d --seeds 1", tested(),
-			format.Quote(at.order.Test.Run), o.Seed)
+		seed := spec.New().With("run", at.order.Test.Run).With("first", o.Seed).With("seeds", 1)
+		o.Repeat = seed.Line("coup sweep " + tested())
 		if o.Schedule = at.order.Schedule; o.Schedule == nil {
 			o.Schedule = o.Spec(faults).Plan() // recorded in run.json, for coup bisect
 		} else {

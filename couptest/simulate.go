@@ -27,6 +27,7 @@ import (
 	"coup/internal/present/report"
 	"coup/internal/process"
 	"coup/internal/seeds"
+	"coup/internal/spec"
 )
 
 const (
@@ -132,8 +133,8 @@ func describeFailure(t *testing.T, done exactreplay.Outcome) string {
 	if done.Hint != "" {
 		text += "  " + done.Hint + "\n"
 	}
-	return text + fmt.Sprintf("  report: %s\n  replay: coup replay %s\n  search: coup sweep %s --run %s", done.Report,
-		format.Quote(filepath.Dir(done.Report)), tested(), format.Quote(runPattern(t)))
+	return text + fmt.Sprintf("  report: %s\n  replay: coup replay %s\n  search: %s", done.Report,
+		format.Quote(filepath.Dir(done.Report)), spec.New().With("run", runPattern(t)).Line("coup sweep "+tested()))
 }
 
 // ordered is the run for which "coup sweep" or "coup replay" started this process; nil under plain "go test".

@@ -9,13 +9,24 @@ import (
 
 	"coup/internal/campaign/ledger"
 	"coup/internal/present/terminal"
+	"coup/internal/run/runner"
 	"coup/internal/spec"
 	"coup/systems"
 	"coup/systems/file"
 )
 
-// specOf returns the description of a parsed command.
-func specOf(cmd *cobra.Command) spec.Spec { return spec.FromFlags(cmd.Name(), cmd.Flags()) }
+// specOf returns the description of a parsed command, with the flags that have been set.
+func specOf(cmd *cobra.Command) spec.Spec {
+	s := spec.New(cmd.Name())
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if several, ok := f.Value.(pflag.SliceValue); ok {
+			s = s.WithAll(f.Name, several.GetSlice())
+		} else {
+			s = s.With(f.Name, f.Value.String())
+		}
+	})
+	return s
+}
 
 // subjectOf returns what a parsed command tests. name is the system as the user gave it.
 func subjectOf(cmd *cobra.Command, system systems.System, name, environment string) (s ledger.Subject) {
@@ -30,20 +41,8 @@ func subjectOf(cmd *cobra.Command, system systems.System, name, environment stri
 		s.Image = described.Image
 	}
 	s.Settings = specOf(cmd).With("env", environment).SubjectKey()
-	s.Declared = declaredBy(system)
+	s.Declared = runner.DeclaredBy(system)
 	return s
-}
-
-// declaredBy returns the defaults that a system sets.
-func declaredBy(system systems.System) spec.Key {
-	var declared spec.Spec
-	if consistency := systems.Consistency(system); consistency != "" {
-		declared = declared.With("consistency", consistency)
-	}
-	if isolating, ok := system.(systems.Isolating); ok && isolating.Isolation() != "" {
-		declared = declared.With("isolation", isolating.Isolation())
-	}
-	return declared.Key()
 }
 
 // adoptRunFlags gives cmd the flags of `coup run` that it lacks and that have one of some roles, and returns their

@@ -61,6 +61,15 @@ func (k Key) Only(roles Role) Key {
 // Equal reports whether two keys mean the same. declared has the defaults that the system under test sets.
 func (k Key) Equal(other, declared Key) bool { return k.Distance(other, declared) == 0 }
 
+// Canonical returns the text that all equal keys share, which is empty for the defaults. declared is as for Equal.
+func (k Key) Canonical(declared Key) (text string) {
+	values := k.resolve(declared)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		text += " --" + name + "=" + values[name]
+	}
+	return text
+}
+
 // Distance counts the values that only one of two keys has. declared is as for Equal.
 func (k Key) Distance(other, declared Key) int {
 	return k.lacks(other, declared) + other.lacks(k, declared)

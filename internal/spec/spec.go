@@ -1,8 +1,8 @@
 // Package spec describes a test by its command and its settings.
 //
-// Parsed flags, the cells of a profile and stored command lines all become a [Spec]. Each setting has a [Role], so code
-// selects settings by what they decide, and keeps no list of flags. [Spec.Args] writes a command line, and a [Key]
-// identifies a test however it was spelled.
+// Parsed flags, the cells of a profile, stored command lines and the options of a run all become a [Spec]. Each
+// setting has a [Role], so code selects settings by what they decide, and keeps no list of flags. [Spec.Args]
+// writes a command line, and a [Key] identifies a test however it was spelled.
 package spec
 
 import (
@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/spf13/pflag"
 
 	"coup/internal/format"
 	"coup/internal/plaintext"
@@ -31,19 +29,6 @@ type assignment struct {
 
 // New returns a command without settings.
 func New(command ...string) Spec { return Spec{command: command} }
-
-// FromFlags returns a command with the flags that have been set.
-func FromFlags(command string, flags *pflag.FlagSet) Spec {
-	s := New(command)
-	flags.Visit(func(f *pflag.Flag) {
-		values := []string{f.Value.String()}
-		if several, ok := f.Value.(pflag.SliceValue); ok {
-			values = slices.Clone(several.GetSlice())
-		}
-		s = s.set(f.Name, values)
-	})
-	return s
-}
 
 // Parse reads coup's arguments. It validates nothing, which is the job of the command.
 func Parse(words []string) (s Spec) {
@@ -107,6 +92,15 @@ func (s Spec) For(command ...string) Spec { return Spec{command, s.given} }
 
 // With sets a setting, which becomes the last one.
 func (s Spec) With(name string, value any) Spec { return s.set(name, []string{fmt.Sprint(value)}) }
+
+// WithAll sets a list or a repeated setting.
+func (s Spec) WithAll(name string, values []string) Spec { return s.set(name, slices.Clone(values)) }
+
+// WithoutDefaults removes the settings that mean the same as their absence. declared is as for [Key.Equal].
+func (s Spec) WithoutDefaults(declared Key) Spec {
+	differing := s.Key().resolve(declared)
+	return s.remove(func(a assignment) bool { return differing[a.name] == "" })
+}
 
 // WithDefault sets a setting unless it was given.
 func (s Spec) WithDefault(name string, value any) Spec {

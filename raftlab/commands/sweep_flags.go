@@ -12,6 +12,7 @@ import (
 
 	"coup/internal/command/cli"
 	"coup/internal/format"
+	"coup/internal/spec"
 	"coup/nemesis"
 	"coup/raftlab/sim"
 	"coup/raftlab/sweep"
@@ -129,18 +130,17 @@ func (f *SweepFlags) Describe() string {
 
 // RepeatCommand returns the command that reproduces the run of a seed.
 func (f *SweepFlags) RepeatCommand(seed uint64) string {
-	line := fmt.Sprintf("coup sweep --first %d --seeds 1 --nodes %s --faults %s --ops %d", seed, f.Nodes,
-		format.Quote(f.FaultList), f.Options.Ops)
-	if f.Options.Workload != "" {
-		line += " --workload " + f.Options.Workload
-	}
-	if f.Options.Store != "" {
-		line += " --store " + f.Options.Store
-	}
-	if f.Only != "" {
-		line += " --only " + f.Only
-	}
-	return line
+	return repeatCommand(f.schedule().With("only", f.Only).WithoutDefaults(nil), seed)
+}
+
+// schedule returns the settings that decide which run a seed stands for.
+func (f *SweepFlags) schedule() spec.Spec {
+	s := spec.New().With("nodes", f.Nodes).With("faults", f.FaultList).With("ops", f.Options.Ops)
+	return s.With("workload", f.Options.Workload).With("store", f.Options.Store)
+}
+
+func repeatCommand(settings spec.Spec, seed uint64) string {
+	return settings.Line(spec.New().With("first", seed).With("seeds", 1).Line("coup sweep"))
 }
 
 // TuneGC makes garbage collection less frequent, unless GOGC is set. Simulations are small and short-lived.
@@ -161,16 +161,10 @@ func CheckStore(name string) error {
 
 // ShrinkCommand returns the command that minimizes the run of a seed.
 func (f *SweepFlags) ShrinkCommand(seed uint64) string {
-	line := fmt.Sprintf("coup shrink --seed %d", seed)
-	for _, x := range []struct{ flag, is, standard string }{
-		{"nodes", f.Nodes, "3-7"}, {"faults", f.FaultList, "all"},
-		{"ops", fmt.Sprint(f.Options.Ops), fmt.Sprint(sweep.DefaultOps)},
-		{"store", f.Options.Store, ""},
-		{"workload", f.Options.Workload, ""},
-	} {
-		if x.is != x.standard {
-			line += fmt.Sprintf(" --%s %s", x.flag, format.Quote(x.is))
-		}
-	}
-	return line
+	defaults := spec.New().With("nodes", "3-7").With("faults", "all").With("ops", sweep.DefaultOps)
+	return shrinkCommand(f.schedule().WithoutDefaults(defaults.Key()), seed)
+}
+
+func shrinkCommand(settings spec.Spec, seed uint64) string {
+	return settings.Line(spec.New().With("seed", seed).Line("coup shrink"))
 }

@@ -12,7 +12,6 @@ import (
 	"coup/internal/campaign/series"
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
-	"coup/internal/format"
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
 	"coup/internal/present/web"
@@ -94,13 +93,11 @@ func MergeSweeps(all []shard.Record, lost []string, results, suffix string) (Swe
 			parts = append(parts, part)
 		}
 	}
-	settings, missing := "", shard.Missing(all)
-	for _, word := range spec.Parse(all[0].Command).Only(spec.Schedule).Flags() {
-		settings += " " + format.Quote(word)
-	}
+	settings := spec.Parse(all[0].Command).Only(spec.Schedule)
+	missing := shard.Missing(all)
 	r := SweepReport{Result: sweep.Merge(parts), Missing: &missing,
-		again:  func(seed uint64) string { return fmt.Sprintf("coup sweep --first %d --seeds 1%s", seed, settings) },
-		shrink: func(seed uint64) string { return fmt.Sprintf("coup shrink --seed %d%s", seed, settings) }}
+		again:  func(seed uint64) string { return repeatCommand(settings, seed) },
+		shrink: func(seed uint64) string { return shrinkCommand(settings, seed) }}
 	r.addSuffix(suffix)
 	verdict, reasons := SweepVerdict(r.Result, shard.AllFaults(all), false)
 	r.Verdict, r.Reasons = shard.Verdict(all, verdict), append(reasons, lost...)

@@ -1,10 +1,8 @@
 package sweep
 
 import (
-	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"coup/internal/run/runner"
@@ -122,26 +120,5 @@ func inOrder(faults []nemesis.Fault) []nemesis.Fault {
 
 // Command returns the command line that reproduces this run by itself and saves its results in a run directory.
 func (r Run) Command() string {
-	o := r.Options
-	faults := append(append([]string{}, o.Faults...), o.Trouble...)
-	if len(faults) == 0 {
-		faults = []string{"none"}
-	}
-	line := fmt.Sprintf(
-		"coup run --env sim --seed %d --nodes %d --duration %v --warm-up %v --rate %v --concurrency %d --keys %d --interval %v --op-timeout %v --overtime 0s --faults %s",
-		o.Seed, o.Nodes, o.Duration, o.WarmUp, o.Rate, o.Concurrency, o.Keys, o.Interval, o.OpTimeout,
-		strings.Join(faults, ","))
-	if o.Overlap {
-		line += " --overlap"
-	}
-	if o.Workload != "" {
-		line += " --workload " + o.Workload
-	}
-	if o.Store != "" {
-		line += " --store " + o.Store
-	}
-	if o.Like != 0 {
-		line += fmt.Sprintf(" --like %d", o.Like)
-	}
-	return line
+	return r.Options.Description(nil).With("warm-up", r.Options.WarmUp).With("overtime", "0s").Line("coup run")
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"coup/cluster"
@@ -81,7 +80,7 @@ func (s Real) Draw(seed uint64) Run {
 		r.Faults = append(r.Faults, nemesis.Spell(f))
 	}
 	run := Run{Options: r, Faults: faults}
-	run.Options.Repeat = "coup " + strings.Join(run.Arguments(), " ")
+	run.Options.Repeat = run.Options.Description(nil).Line("coup run")
 	return run
 }
 
@@ -98,35 +97,4 @@ func (s Real) draw(random *rand.Rand, nodes int) (faults []nemesis.Fault) {
 }
 
 // Arguments returns the coup command-line arguments that perform the run on real nodes.
-func (r Run) Arguments() []string {
-	o := r.Options
-	faults := "none"
-	if len(o.Faults) > 0 {
-		faults = strings.Join(o.Faults, ",")
-	}
-	arguments := []string{
-		"run", "--env", o.Environment, "--seed", fmt.Sprint(o.Seed), "--nodes", fmt.Sprint(o.Nodes),
-		"--duration", o.Duration.String(),
-		"--rate", fmt.Sprint(o.Rate), "--concurrency", fmt.Sprint(o.Concurrency), "--keys", fmt.Sprint(o.Keys),
-		"--interval", o.Interval.String(), "--op-timeout", o.OpTimeout.String(), "--api", o.API,
-		"--reads", o.Reads, "--faults", faults,
-	}
-	if o.Workload != "" {
-		arguments = append(arguments, "--workload", o.Workload)
-	}
-	if o.ValueSize > 0 {
-		arguments = append(arguments, "--value-size", fmt.Sprint(o.ValueSize))
-	}
-	for _, flag := range []struct {
-		name string
-		on   bool
-	}{{"--sessions", o.Sessions}, {"--action-log", o.ActionLog}, {"--overlap", o.Overlap}} {
-		if flag.on {
-			arguments = append(arguments, flag.name)
-		}
-	}
-	for _, flag := range o.NodeFlags {
-		arguments = append(arguments, "--node-flag="+flag)
-	}
-	return arguments
-}
+func (r Run) Arguments() []string { return r.Options.Description(nil).Args() }

@@ -166,7 +166,7 @@ func TestAnInterruptEndsTheRunsOfASweep(t *testing.T) {
 func TestSeedsOfASystemTakeTurnsWithClusterSizes(t *testing.T) {
 	choose := OfSystem([]Choice{{Arguments: []string{"run", "--nodes=1"}}, {Arguments: []string{"run", "--system=a b"}}})
 	require.Equal(t, []string{"run", "--nodes=1", "--seed=4"}, choose(4).Arguments)
-	require.Equal(t, "coup run '--system=a b' --seed=5", choose(5).Options.Repeat)
+	require.Equal(t, "coup run --system 'a b' --seed 5", choose(5).Options.Repeat)
 }
 
 func TestAFailedSeedIsStoredBeforeTheSweepEnds(t *testing.T) {

@@ -1,10 +1,7 @@
 package series
 
 import (
-	"fmt"
-	"slices"
-
-	"coup/internal/format"
+	"coup/internal/spec"
 )
 
 // OfSystem returns the Series.Choose for a system whose settings coup does not vary. The seeds take turns with the
@@ -12,10 +9,9 @@ import (
 func OfSystem(runs []Choice) func(seed uint64) Choice {
 	return func(seed uint64) Choice {
 		run := runs[seed%uint64(len(runs))]
-		run.Arguments, run.Options.Repeat = append(slices.Clone(run.Arguments), fmt.Sprint("--seed=", seed)), "coup"
-		for _, word := range run.Arguments {
-			run.Options.Repeat += " " + format.Quote(word)
-		}
+		seeded := spec.Parse(run.Arguments).With("seed", seed)
+		run.Arguments = seeded.Args()
+		run.Options.Repeat = seeded.Line("coup run")
 		return run
 	}
 }

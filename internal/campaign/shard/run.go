@@ -4,17 +4,17 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"slices"
 
 	"coup/internal/command/cli"
 	"coup/internal/process"
+	"coup/internal/spec"
 )
 
 // RunOther runs another shard of the same round in a child process, and stores its record in results. The contexts are
 // used as in process.Child.Run.
 func (r Record) RunOther(stopCtx, killCtx context.Context, s Shard, results string) error {
 	child, err := process.Child{Environment: []string{Round + "=" + r.Round},
-		Arguments: slices.Concat(r.Command, []string{"--shard=" + s.String(), "--results=" + results})}.Run(stopCtx, killCtx)
+		Arguments: spec.Parse(r.Command).With("shard", s).With("results", results).Args()}.Run(stopCtx, killCtx)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"coup/cluster/crashpoint"
 	"coup/internal/run/rundir"
+	"coup/internal/spec"
 	"coup/systems"
 )
 
@@ -49,6 +50,16 @@ func identifyBuild(system systems.System, info rundir.Info) systemBuild {
 		}
 	}
 	b.id = shortHash(identity)
+	return b
+}
+
+// configured returns the build under the configuration of a run, since a crash point that was hit under another one has
+// not been tested. The default configuration changes nothing.
+func (b systemBuild) configured(s Setup) systemBuild {
+	declared := DeclaredBy(s.System)
+	if key := s.Options.Description(declared).Only(spec.Configuration).Key().Canonical(declared); key != "" {
+		b.id = shortHash(b.id + key)
+	}
 	return b
 }
 

@@ -48,7 +48,8 @@ func (r *running) watchCrashPoints(ctx context.Context) bool {
 	}
 	r.crash.coverage = new(crashpoint.Coverage)
 	if r.Options.Schedule == nil && r.cluster.Environment() != simulatedEnvironment {
-		r.crash.coverage, r.crash.damaged = identifyBuild(r.System, r.info).openCoverage(r.Options.Results)
+		build := identifyBuild(r.System, r.info).configured(r.Setup)
+		r.crash.coverage, r.crash.damaged = build.openCoverage(r.Options.Results)
 		r.crash.coverage.Avoid(r.Options.AvoidedPoints)
 	}
 	for _, f := range r.crash.firstStart {

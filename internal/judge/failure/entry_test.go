@@ -14,7 +14,9 @@ import (
 
 // offered returns the entries that are printed for failures after a control has passed.
 func offered(t *testing.T, failures []checker.Failure) []checker.KnownFailure {
-	Control{Schema: controlSchema, Operations: 1}.Apply(failures)
+	for i, f := range failures {
+		failures[i].Controlled = len(f.Suspects) > 0
+	}
 	file := t.TempDir() + "/known.toml"
 	require.NoError(t, os.WriteFile(file, []byte(strings.Join(Entries(failures), "\n")), 0o644))
 	known, err := ReadFile(file)

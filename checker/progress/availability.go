@@ -16,6 +16,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
+	"coup/internal/judge/requests"
 )
 
 // Availability checks that the cluster made progress whenever it had a healthy quorum. It reports:
@@ -33,8 +34,7 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 	evidence.Timeline = atHistoryResolution(evidence.Timeline, evidence.Ops)
 	a := newAvailability(evidence, options)
 	a.found.Notes, a.found.Weaknesses = a.describeStarts(), describeStalledDisks(evidence, a.options)
-	healthy := healthySpans(a.excuses)
-	a.outages(healthy)
+	a.enforce(a.outageLimits()...)
 	if evidence.Timeline.Final > 0 {
 		written, missing := finalReads(evidence)
 		a.summary("%d of %d final reads succeeded.", written-len(missing), written)
@@ -49,18 +49,15 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 		}
 	}
 	before, since, whole := workBeforeAndAfter(evidence, a.options)
-	ledger, earlier := a.countRefusals(), len(a.found.Broken)+len(a.found.Unknown)
+	earlier := a.findings()
 	a.afterHealing(&before, &since, whole)
-	if len(a.found.Broken)+len(a.found.Unknown) == 0 {
-		a.refusals(&before, &since)
-	}
-	if len(a.found.Broken)+len(a.found.Unknown) == earlier { // else a whole type or node fails, with all of its kinds
-		a.failingKinds(ledger)
+	if a.findings() == earlier { // else a whole type or node fails, with all of its kinds
+		a.failingKinds()
 	}
 	a.blockedHealing()
 	if record.Overlapping(evidence.Faults) {
 		var left time.Duration
-		for _, span := range healthy {
+		for _, span := range healthySpans(a.excuses) {
 			left += span.Length()
 		}
 		a.summary("Faults overlapped. They left a healthy quorum, which had to make progress, for %.1f of %.1f s.",
@@ -74,7 +71,7 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 	if len(a.found.Broken) > 0 || a.found.Summary == "" {
 		a.summarizeOutages()
 	}
-	if len(a.found.Broken)+len(a.found.Unknown) == 0 && oftenStalled(evidence) {
+	if a.findings() == 0 && oftenStalled(evidence) {
 		if delay := excusedDelay(evidence, options); delay != "" {
 			record.AddDoubt(&a.found, doubt.OftenStalled, undecided(evidence, delay))
 		}
@@ -90,14 +87,18 @@ func (a *availability) episodes(before *Work) {
 	a.internalErrors()
 	a.lateNotifications()
 	a.unexpiredLease()
-	a.unexplainedOutages()
-	a.writeOutages()
-	if len(a.found.Broken) == 0 { // a wider outage includes those of its nodes and objects
-		a.nodeOutages(before)
+	a.summarizeBlocked()
+	if a.options.Failover > 0 {
+		a.enforce(a.blockedLimit())
+	}
+	stuck := a.stuckObjects()
+	for _, l := range a.partialLimits(before, stuck) {
+		if len(a.found.Broken) == 0 {
+			a.enforce(l)
+		}
 	}
 	if len(a.found.Broken) == 0 {
-		a.silentNodes()
-		a.stuckObjects()
+		a.doubtStreaks(doubt.StuckObject, those(stuck, func(s *requests.Streak) bool { return !s.Ended }))
 	}
 }
 
@@ -106,14 +107,21 @@ type availability struct {
 	evidence record.Evidence
 	excuses  *duty.Timeline
 	options  Options
+	ledger   *requests.Ledger
 	found    record.Finding
+	down     []record.Span // the reported outages of the whole cluster
 	// failing holds the operation types that had an outage while others succeeded.
 	failing []history.F
 }
 
 func newAvailability(e record.Evidence, options Options) *availability {
-	return &availability{evidence: e, excuses: options.excuses(e), options: options.withDefaults()}
+	a := &availability{evidence: e, excuses: options.excuses(e), options: options.withDefaults()}
+	a.fillLedger()
+	return a
 }
+
+// findings counts the failures and the doubts so far.
+func (a *availability) findings() int { return len(a.found.Broken) + len(a.found.Unknown) }
 
 // apply lists excuses without which the run would have missed a limit.
 func (a *availability) apply(excuses ...record.Excuse) {
@@ -223,7 +231,11 @@ func (a *availability) afterHealing(before, since *Work, whole time.Duration) {
 		observations := slices.DeleteFunc(slices.Clone(a.evidence.Observations),
 			func(o record.Observation) bool { return o.Asked < healed.From || o.Error != "" })
 		led := slices.ContainsFunc(observations, func(o record.Observation) bool { return o.Role == "leader" })
-		switch _, count := invokedWithin(a.evidence.Ops, hist.AnyKind, record.Span{From: t.Quiet, To: record.Never}); {
+		count := 0
+		for _, s := range during(a.ledger.Outages(requests.AllTypes), record.Span{From: t.Quiet, To: record.Never}) {
+			count += len(s.Tries)
+		}
+		switch {
 		case count > 0:
 			a.report(outage, healed, "After all faults were healed at %s, none of %d operations succeeded.",
 				hist.Time(healed.From), count)
@@ -284,9 +296,12 @@ func (a *availability) lacking(before, since *Work, whole time.Duration) {
 				"while other nodes kept serving.",
 			node, hist.Time(whole), strings.Join(all, " and "))
 	}
-	if len(undecided) > 0 && len(a.found.Broken)+len(a.found.Unknown) == 0 {
+	if len(undecided) > 0 && a.findings() == 0 {
 		record.AddDoubt(&a.found, doubt.FewAttempts, fmt.Sprintf("The run does not show that these operations work after "+
 			"the last fault: %s.", hist.List(undecided, 5)))
+	}
+	if a.findings() == 0 {
+		a.enforce(a.lackingLimit(lacks))
 	}
 	a.excuseSlowNodes(since, whole)
 }

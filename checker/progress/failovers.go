@@ -3,137 +3,82 @@ package progress
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"coup/checker/internal/hist"
 	"coup/checker/record"
-	"coup/checker/stats"
-	"coup/history"
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
 	"coup/internal/judge/requests"
 )
 
-// writeOutages holds the outages that clients measured to a declared failover time. It looks at writes, because readers
-// and a demoted primary go on serving reads.
-func (a *availability) writeOutages() {
-	e := a.evidence
-	if a.options.Failover == 0 || a.options.Troubled || len(a.found.Broken) > 0 {
-		return
+// writeOutages returns the gaps between writes that a declared failover time limits. Reads do not end one, because
+// readers and a demoted primary go on serving them.
+func (a *availability) writeOutages() (all []*requests.Streak) {
+	if a.options.Failover == 0 || a.options.Troubled {
+		return nil
 	}
-	writes := slices.DeleteFunc(slices.Clone(e.Ops), func(op history.Op) bool {
-		return !hist.IsChange(&op) || e.Reader(op.Asked) || hist.IsMismatch(op) || findsHeld(&op)
-	})
-	limit, load := max(a.options.Failover, minStall), record.LoadPhase(e)
-	for _, whole := range stats.Outages(writes, hist.AnyKind, load)[1:] { // the first is the warm-up
-		if whole.To == load.To {
-			whole = untilLastRefusal(writes, whole)
-		}
-		if whole.Length() <= limit {
+	load := record.LoadPhase(a.evidence)
+	for _, s := range a.ledger.Outages(requests.OneAccess) {
+		if !s.Changes || s.Node != "" || s.From <= load.From || s.From >= load.To {
 			continue
 		}
-		causes := slices.DeleteFunc(
-			record.ActiveDuring(e.Faults, record.Span{From: whole.From - duty.ResumeTime, To: whole.To}),
-			func(f record.Fault) bool { return !a.excuses.NeedsOnlyFailover(f) })
-		strict := len(e.Endpoints) > 0 || slices.ContainsFunc(causes, func(f record.Fault) bool { return f.Scripted })
-		if !strict && len(causes) == 0 {
-			a.unexplainedWriteOutage(whole, limit)
-			continue
-		}
-		a.apply(a.excuses.Covering(whole, duty.FailOver)...)
-		for _, owed := range a.excuses.Owed(whole, duty.FailOver) {
-			switch gap, count := invokedWithin(writes, hist.AnyKind, owed); {
-			case !strict:
-				a.slowFailover(writes, gap, causes[len(causes)-1])
-			case a.exceeds(gap, limit) && triedEnough(writes, gap, count):
-				a.report(outageOf(hist.AnyKind, gap.From), gap,
-					"No write succeeded from %s to %s. The failover limit is %v.",
-					hist.Time(gap.From), hist.Time(gap.To), a.options.Failover)
+		outage := *s
+		outage.To = min(s.To, load.To)
+		for _, try := range s.Tries { // after the workload, it lasts until the last write that was sent in vain
+			if try.Refused {
+				outage.To = max(outage.To, try.At)
 			}
 		}
+		all = append(all, &outage)
 	}
-}
-
-// unexplainedWriteOutage reports the parts of a gap between writes in which they kept failing without an excuse.
-func (a *availability) unexplainedWriteOutage(whole record.Span, limit time.Duration) {
-	for _, failing := range a.failingWrites(whole, limit) {
-		a.apply(a.excuses.Covering(failing, duty.Serve, duty.RespondInTime)...)
-	}
-	for _, owed := range a.excuses.Owed(whole, duty.Serve, duty.RespondInTime) {
-		for _, gap := range a.failingWrites(owed, limit) {
-			if a.exceeds(gap, limit) {
-				a.report(outageOf(hist.AnyKind, gap.From), gap,
-					"No write succeeded from %s to %s, although no fault was active. The failover limit is %v.",
-					hist.Time(gap.From), hist.Time(gap.To), a.options.Failover)
-			}
-		}
-	}
-}
-
-// failingWrites returns the series of at least minSample refused writes in a gap that last for longer than limit. A
-// series ends if clients pause for that long, or if the state of an object leaves nothing to write.
-func (a *availability) failingWrites(gap record.Span, limit time.Duration) (all []record.Span) {
-	var series record.Span
-	count := 0
-	end := func() {
-		if count >= minSample && series.Length() > limit {
-			all = append(all, series)
-		}
-		count = 0
-	}
-	for i := range a.evidence.Ops {
-		switch op := &a.evidence.Ops[i]; {
-		case op.Invoke < gap.From || op.Invoke >= gap.To || !hist.IsChange(op):
-		case findsHeld(op), op.F == history.Dequeue && history.ReportsEmpty(op.Error),
-			op.F.Workload() != "" && op.Outcome == history.Fail:
-			end()
-		case requests.Refused(op):
-			if op.Invoke-series.To > limit {
-				end()
-			}
-			if count++; count == 1 {
-				series.From = op.Invoke
-			}
-			series.To = op.Invoke
-		}
-	}
-	end()
 	return all
 }
 
-// untilLastRefusal extends an outage that outlasts the workload to the last write that was sent in vain.
-func untilLastRefusal(writes []history.Op, outage record.Span) record.Span {
-	for _, op := range writes {
-		if op.Outcome == history.OK && op.Return > outage.From {
-			break
+// failovers returns the write outages that may have needed only a failover, without the tries that found a lock held.
+func (a *availability) failovers(outages []*requests.Streak) (all []*requests.Streak) {
+	for _, s := range outages {
+		if len(a.evidence.Endpoints) == 0 && len(a.causesOf(s)) == 0 {
+			continue
 		}
-		outage.To = max(outage.To, op.Invoke)
+		outage := *s
+		outage.Tries = slices.DeleteFunc(slices.Clone(s.Tries), func(t requests.Try) bool { return t.Declined && !t.Refused })
+		all = append(all, &outage)
 	}
-	return outage
+	return all
 }
 
-// slowFailover reports a gap in which the nodes that a fault had spared still failed writes after the failover time.
-// Clients that wait for a halted node lengthen a gap, so only the requests that were sent after that time count.
-func (a *availability) slowFailover(writes []history.Op, gap record.Span, f record.Fault) {
-	due := max(gap.From, f.From) + a.options.Failover + duty.ResumeTime + a.evidence.Stalled(gap)
-	failed := 0
-	for _, op := range writes {
-		if op.Invoke > due && op.Invoke < gap.To && op.Outcome != history.OK && !slices.Contains(f.Down, op.Asked) {
-			failed++
+// causesOf returns the faults since the last success before an outage that need only a failover.
+func (a *availability) causesOf(s *requests.Streak) []record.Fault {
+	active := record.ActiveDuring(a.evidence.Faults, record.Span{From: s.Succeeded - duty.ResumeTime, To: s.To})
+	return slices.DeleteFunc(active, func(f record.Fault) bool { return !a.excuses.NeedsOnlyFailover(f) })
+}
+
+func (a *availability) reportFailovers(overdue []*requests.Streak) {
+	for _, s := range overdue {
+		causes := a.causesOf(s)
+		strict := len(a.evidence.Endpoints) > 0 || slices.ContainsFunc(causes, func(f record.Fault) bool { return f.Scripted })
+		// At a low rate, a few writes may just have gone to replicas, unless one of them had to wait.
+		waited := slices.ContainsFunc(s.Tries, func(t requests.Try) bool { return t.Took >= minStall/2 })
+		switch {
+		case strict && (waited || len(s.Tries) >= minSample):
+			a.report(outageOf(hist.AnyKind, s.From), s.Span, "No write succeeded from %s to %s. The failover limit is %v.",
+				hist.Time(s.From), hist.Time(s.To), a.options.Failover)
+		case !strict && len(causes) > 0 && a.lateRefusals(s, causes[len(causes)-1]) >= minSample:
+			record.AddDoubt(&a.found, doubt.SlowFailover, fmt.Sprintf("No write succeeded from %s to %s, although %s "+
+				"left a quorum. The failover limit is %v. If the system may need longer, raise it.", hist.Time(s.From),
+				hist.Time(s.To), causes[len(causes)-1].Title(), a.options.Failover))
 		}
-	}
-	if failed >= minSample {
-		record.AddDoubt(&a.found, doubt.SlowFailover, fmt.Sprintf("No write succeeded from %s to %s, although %s "+
-			"left a quorum. The failover limit is %v. If the system may need longer, raise it.", hist.Time(gap.From),
-			hist.Time(gap.To), f.Title(), a.options.Failover))
 	}
 }
 
-// triedEnough reports whether the operations that were invoked in a gap show an outage. At a low rate, a few may just
-// have gone to replicas, unless one of them had to wait.
-func triedEnough(ops []history.Op, gap record.Span, count int) bool {
-	return count >= minSample || slices.ContainsFunc(ops, func(op history.Op) bool {
-		return op.Invoke >= gap.From && op.Invoke < gap.To && op.Return != history.Never &&
-			op.Return-op.Invoke >= minStall/2
-	})
+// lateRefusals counts the writes that the nodes that a fault had spared still refused after the failover time. Clients
+// that wait for a halted node lengthen an outage, so its length alone proves nothing.
+func (a *availability) lateRefusals(s *requests.Streak, f record.Fault) (count int) {
+	due := max(s.From, f.From) + a.options.Failover + duty.ResumeTime + a.evidence.Stalled(s.Span)
+	for _, try := range s.Tries {
+		if try.At > due && try.Refused && !slices.Contains(f.Down, try.Node) {
+			count++
+		}
+	}
+	return count
 }

@@ -13,6 +13,7 @@ import (
 	"coup/internal/faultspec"
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
+	"coup/internal/judge/requests"
 )
 
 // interruptedOutages finds the outages during which coup restarted nodes before the limit was reached. The restart may
@@ -21,25 +22,24 @@ import (
 func (a *availability) interruptedOutages() {
 	least := duty.ResumeTime + a.options.Failover
 	locks := slices.Contains(kinds(a.options), history.Acquire) // clients may be waiting for a lease to expire
-	for _, kind := range append([]history.F{hist.AnyKind}, kinds(a.options)...) {
-		for _, gap := range a.gaps(record.LoadPhase(a.evidence), kind, least) {
-			for _, f := range record.ActiveDuring(a.evidence.Faults, gap.Span) {
-				if f.Effect.Process != faultspec.ProcessKilled {
-					continue
-				}
-				name, untilHealed := faultname.Printed(f.Name), a.unexcusedUntil(gap.Span, f.To)
-				rollback := f.Effect.Files == faultspec.FilesIntact && len(f.Down)+len(f.Killed) == 0
-				if rollback && untilHealed >= max(least, a.options.MaxGap/2) && !locks {
-					record.AddDoubt(&a.found, doubt.RolledBack, fmt.Sprintf("No %s succeeded from %s until %s was undone at %s, "+
-						"although a quorum was healthy. Use a longer --window to see whether the cluster recovers by itself.",
-						cmp.Or(string(kind), "operation"), hist.Time(gap.From), name, hist.Time(f.To)))
-					return
-				}
-				note := fmt.Sprintf("%s restarted nodes during an outage, so whether the cluster would have recovered by "+
-					"itself was not tested.", name)
-				if max(untilHealed, a.unexcusedUntil(gap.Span, f.Begun)) >= least && !slices.Contains(a.found.Notes, note) {
-					a.found.Notes = append(a.found.Notes, note)
-				}
+	ofTypes := those(a.typeOutages(), func(s *requests.Streak) bool { return len(s.Tries) >= minSample })
+	for _, gap := range append(a.clusterOutages(), ofTypes...) {
+		for _, f := range record.ActiveDuring(a.evidence.Faults, gap.Span) {
+			if f.Effect.Process != faultspec.ProcessKilled {
+				continue
+			}
+			name, untilHealed := faultname.Printed(f.Name), a.unexcusedUntil(gap.Span, f.To)
+			rollback := f.Effect.Files == faultspec.FilesIntact && len(f.Down)+len(f.Killed) == 0
+			if rollback && untilHealed >= max(least, a.options.MaxGap/2) && !locks {
+				record.AddDoubt(&a.found, doubt.RolledBack, fmt.Sprintf("No %s succeeded from %s until %s was undone at %s, "+
+					"although a quorum was healthy. Use a longer --window to see whether the cluster recovers by itself.",
+					cmp.Or(string(typeOf(gap)), "operation"), hist.Time(gap.From), name, hist.Time(f.To)))
+				return
+			}
+			note := fmt.Sprintf("%s restarted nodes during an outage, so whether the cluster would have recovered by "+
+				"itself was not tested.", name)
+			if max(untilHealed, a.unexcusedUntil(gap.Span, f.Begun)) >= least && !slices.Contains(a.found.Notes, note) {
+				a.found.Notes = append(a.found.Notes, note)
 			}
 		}
 	}

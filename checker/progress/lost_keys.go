@@ -9,7 +9,7 @@ import (
 	"coup/internal/judge/requests"
 )
 
-// keysLostWithNode returns the keys that no node served for longer than an outage may last while one node was down.
+// keysLostWithNode returns the keys that no node served while one node was down for longer than an outage may last.
 func (a *availability) keysLostWithNode() (outages []*requests.Streak) {
 	for _, f := range a.evidence.Faults {
 		stable := record.Span{From: duty.FailedOverAt(f, a.options.Failover), To: min(f.To, record.LoadPhase(a.evidence).To)}
@@ -25,9 +25,8 @@ func (a *availability) keysLostWithNode() (outages []*requests.Streak) {
 			}
 		}
 		for _, s := range ledger.Streaks() {
-			everywhere := s.Key != "" && s.Node == "" && !s.Custom() && len(s.Tries) >= requests.MinTries
-			if everywhere && !requests.IsExpected(s.Error, a.options.ExpectedErrors) &&
-				a.failedDespite(s, duty.Serve) > a.options.MaxGap {
+			everywhere := s.Key != "" && s.Node == "" && !s.Custom()
+			if everywhere && !requests.IsExpected(s.Error, a.options.ExpectedErrors) {
 				outages = append(outages, s)
 			}
 		}

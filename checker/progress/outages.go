@@ -8,11 +8,10 @@ import (
 
 	"coup/checker/internal/hist"
 	"coup/checker/record"
-	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/format"
 	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
+	"coup/internal/judge/requests"
 	"coup/internal/judge/startup"
 )
 
@@ -24,23 +23,39 @@ func outageOf(kind history.F, since time.Duration) record.Anomaly {
 	return record.Anomaly{Kind: record.AnomalyOperationOutage, Operation: string(kind), Since: since}
 }
 
-// outages reports long periods with a healthy quorum in which no operation succeeded, or none of one type. It applies
-// the excuses for such periods at other times.
-func (a *availability) outages(healthy []record.Span) {
-	for _, span := range healthy {
-		if a.outage(span, hist.AnyKind) {
-			continue
-		}
-		for _, kind := range kinds(a.options) {
-			if a.outage(span, kind) && !slices.Contains(a.failing, kind) {
-				a.failing = append(a.failing, kind)
-			}
-		}
+// clusterOutages returns the periods of the workload in which no operation succeeded. A run that was killed has no
+// final checks, so its last phase counts too.
+func (a *availability) clusterOutages() []*requests.Streak {
+	phases := []record.Span{record.LoadPhase(a.evidence)}
+	if t := a.evidence.Timeline; t.End == 0 && t.Quiet > 0 {
+		phases = append(phases, record.Span{From: t.Quiet, To: hist.LastEvent(a.evidence.Ops)})
 	}
-	for _, kind := range append(kinds(a.options), hist.AnyKind) {
-		for _, gap := range a.gaps(record.LoadPhase(a.evidence), kind, a.options.MaxGap) {
-			a.apply(a.excuses.Covering(gap.Span, duty.Serve)...)
+	return during(a.ledger.Outages(requests.AllTypes), phases...)
+}
+
+// typeOutages returns the periods of the workload in which no operation of a required type succeeded.
+func (a *availability) typeOutages() (all []*requests.Streak) {
+	outages := during(a.ledger.Outages(requests.OneType), record.LoadPhase(a.evidence))
+	for _, kind := range kinds(a.options) {
+		all = append(all, those(outages, func(s *requests.Streak) bool { return s.Node == "" && typeOf(s) == kind })...)
+	}
+	return all
+}
+
+// reportOutages omits the outages of single types that are part of one of the whole cluster.
+func (a *availability) reportOutages(overdue []*requests.Streak) {
+	for _, s := range overdue {
+		switch {
+		case s.Width == requests.AllTypes:
+			a.down = append(a.down, s.Span)
+		case slices.ContainsFunc(a.down, func(down record.Span) bool { return down.From < s.To && s.From < down.To }):
+			continue
+		case !slices.Contains(a.failing, typeOf(s)):
+			a.failing = append(a.failing, typeOf(s))
 		}
+		a.report(outageOf(typeOf(s), s.From), s.Span,
+			"No %s succeeded from %s to %s although a quorum was healthy; %d were attempted.",
+			cmp.Or(string(typeOf(s)), "operation"), hist.Time(s.From), hist.Time(s.To), len(s.Tries))
 	}
 }
 
@@ -48,17 +63,11 @@ func (a *availability) outages(healthy []record.Span) {
 // machine's stalls, so they are inconclusive.
 func OutagesSoFar(evidence record.Evidence, options Options) []record.Reason {
 	a := newAvailability(evidence, options)
-	a.outages(healthySpans(a.excuses))
+	a.enforce(a.outageLimits()...)
 	before, _, _ := workBeforeAndAfter(evidence, a.options)
-	a.failingKinds(a.countRefusals())
+	a.failingKinds()
 	a.episodes(&before)
 	a.failedMaintenance()
-	if t := evidence.Timeline; t.Quiet > 0 {
-		rest := record.Span{From: t.Quiet, To: max(t.Quiet, hist.LastEvent(evidence.Ops))}
-		for _, owed := range a.excuses.Owed(rest, duty.Serve) {
-			a.outage(owed, hist.AnyKind)
-		}
-	}
 	for _, text := range a.found.Broken {
 		record.AddDoubt(&a.found, doubt.IncompleteRecord,
 			text+" However, the run was killed, so its record may lack the cause.")
@@ -66,64 +75,12 @@ func OutagesSoFar(evidence record.Evidence, options Options) []record.Reason {
 	return record.UnknownReasons(a.found)
 }
 
-func (a *availability) outage(healthy record.Span, kind history.F) bool {
-	gaps := a.gaps(healthy, kind, a.options.MaxGap)
-	for _, gap := range gaps {
-		a.report(outageOf(kind, gap.From), gap.Span,
-			"No %s succeeded from %s to %s although a quorum was healthy; %d were attempted.",
-			cmp.Or(string(kind), "operation"), hist.Time(gap.From), hist.Time(gap.To), gap.Asked)
-	}
-	return len(gaps) > 0
-}
-
-// gaps returns the periods of at least a given length in which clients tried an operation type in vain.
-func (a *availability) gaps(within record.Span, kind history.F, least time.Duration) (found []trials) {
-	if within.Length() < least {
-		return nil
-	}
-	for _, gap := range stats.Outages(a.evidence.Ops, kind, within) {
-		if gap.Length() < least { // there is a gap after every success, so most must not cost a scan of the history
-			continue
-		}
-		gap, count := invokedWithin(a.evidence.Ops, kind, gap)
-		if gap.Length() >= least && (kind == hist.AnyKind || count >= minSample) {
-			found = append(found, trials{Tried{Asked: count}, gap})
-		}
-	}
-	return found
-}
-
-// unexplainedOutages counts the periods in which no operation succeeded although no fault was active. Such a period is
-// a failure only if it exceeds a failover time that the system has declared.
-func (a *availability) unexplainedOutages() {
-	load, limit := record.LoadPhase(a.evidence), max(a.options.Failover, minStall)
-	load.From = stats.Outages(a.evidence.Ops, hist.AnyKind, load)[0].To
-	count, longest := 0, time.Duration(0)
-	for _, whole := range append(a.gaps(load, hist.AnyKind, minStall), a.gapAfterWorkload()...) {
-		if a.options.Failover > 0 && whole.Length() > limit {
-			a.apply(a.excuses.Covering(whole.Span, duty.Serve, duty.RespondInTime)...)
-		}
-		for _, owed := range a.excuses.Owed(whole.Span, duty.Serve, duty.RespondInTime) {
-			gap, _ := invokedWithin(a.evidence.Ops, hist.AnyKind, owed)
-			if waited := gap.Length() - a.evidence.Stalled(gap); waited >= minStall {
-				count, longest = count+1, max(longest, waited)
-			}
-			if a.options.Failover > 0 && a.exceeds(gap, limit) {
-				a.report(outageOf(hist.AnyKind, gap.From), gap,
-					"No operation succeeded from %s to %s, although no fault was active. The failover limit is %v.",
-					hist.Time(gap.From), hist.Time(gap.To), a.options.Failover)
-			}
-		}
-	}
-	if count > 0 {
-		a.summary("While no fault was active, all clients were blocked %s for more than %v; the longest outage was %.1f s.",
-			format.Of(count, "time"), minStall, longest.Seconds())
-	}
-}
-
-// gapAfterWorkload returns the wait for the first valid response in the recovery check, if it was long and came to an
-// end. Later gaps mean nothing, because clients then ask only the nodes that have yet to serve.
-func (a *availability) gapAfterWorkload() []trials {
+// blockedClients returns the periods after the warm-up in which no operation succeeded. Of the recovery check, only the
+// wait for the first valid response counts, because clients then ask only the nodes that have yet to serve.
+func (a *availability) blockedClients() []*requests.Streak {
+	load := record.LoadPhase(a.evidence)
+	outages := a.ledger.Outages(requests.AllTypes)
+	all := during(those(outages, func(s *requests.Streak) bool { return s.From > load.From }), load)
 	wait := record.Span{From: a.evidence.Timeline.Again, To: record.Never}
 	for i := range a.evidence.Ops {
 		if op := &a.evidence.Ops[i]; op.Return >= wait.From && (hist.Worked(op) || findsHeld(op)) {
@@ -131,24 +88,37 @@ func (a *availability) gapAfterWorkload() []trials {
 		}
 	}
 	if wait.From == 0 || wait.To == record.Never || a.options.Troubled {
-		return nil
+		return all
 	}
-	return a.gaps(wait, hist.AnyKind, minStall)
+	return append(all, during(outages, wait)...)
 }
 
-// invokedWithin counts the operations of one type that were invoked within a span. A cas that found another value was
-// no attempt to swap. It also returns the part of the span from the first of them on.
-func invokedWithin(ops []history.Op, kind history.F, within record.Span) (record.Span, int) {
-	left, count := record.Span{From: within.To, To: within.To}, 0
-	for i := range ops {
-		op := &ops[i]
-		if op.Invoke >= within.From && op.Invoke < within.To &&
-			(kind == hist.AnyKind || hist.KindOf(op) == kind && !hist.IsMismatch(*op)) {
-			left.From = min(left.From, op.Invoke)
-			count++
+func (a *availability) reportWithoutFault(overdue []*requests.Streak) {
+	for _, s := range overdue {
+		what := "operation"
+		if s.Changes {
+			what = "write"
+		}
+		a.report(outageOf(hist.AnyKind, s.From), s.Span,
+			"No %s succeeded from %s to %s, although no fault was active. The failover limit is %v.",
+			what, hist.Time(s.From), hist.Time(s.To), a.options.Failover)
+	}
+}
+
+// summarizeBlocked counts the periods in which all clients waited without a fault, whatever their limit is.
+func (a *availability) summarizeBlocked() {
+	var waits []time.Duration
+	for _, s := range a.blockedClients() {
+		for _, part := range a.unexcused(s, withoutFault) {
+			if waited := part.Length() - a.evidence.Stalled(part.Span); waited >= minStall {
+				waits = append(waits, waited)
+			}
 		}
 	}
-	return left, count
+	if len(waits) > 0 {
+		a.summary("While no fault was active, all clients were blocked %s for more than %v; the longest outage was %.1f s.",
+			format.Of(len(waits), "time"), minStall, slices.Max(waits).Seconds())
+	}
 }
 
 // neverSucceeded explains the outage of an operation type that failed even before the first fault, and never worked.

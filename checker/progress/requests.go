@@ -92,9 +92,11 @@ func (a *availability) internalErrors() {
 	}
 }
 
-// countRefusals counts the refusals that have no excuse, and returns the ledger of all requests.
-func (a *availability) countRefusals() *requests.Ledger {
+// fillLedger enters all requests into the ledger, and counts the refusals that have no excuse.
+func (a *availability) fillLedger() {
 	e, ledger := &a.evidence, requests.NewLedger(a.options.Model, a.options.ExpectedErrors)
+	a.ledger = ledger
+	ledger.MinOutage = min(minStall, a.options.MaxGap)
 	if a.options.Troubled {
 		ledger.Members = finalMembers(e)
 	}
@@ -104,11 +106,13 @@ func (a *availability) countRefusals() *requests.Ledger {
 		i := sort.Search(len(owed), func(i int) bool { return owed[i].To > span.To })
 		return i == len(owed) || span.From < owed[i].From
 	}
-	ops := hist.Pointers(e.Ops)
+	ops := byCompletion(e)
 	if !slices.ContainsFunc(ops, func(op *history.Op) bool { return requests.Refused(op) && !excused(op) }) {
-		ops = nil // saves the time for the ledger
+		for _, op := range ops { // no key can have a streak, which saves time
+			ledger.AddToServices(op)
+		}
+		ops = nil
 	}
-	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(a.Completion, b.Completion) })
 	var errors startup.Tally
 	count := 0
 	refused := func(text string, at time.Duration) {
@@ -147,7 +151,21 @@ func (a *availability) countRefusals() *requests.Ledger {
 		a.found.Refusals = &record.Refusals{Count: count, Times: most.Count,
 			MostFrequent: format.Readable(format.Truncate(most.Text, maxQuoted))}
 	}
-	return ledger
+}
+
+// byCompletion returns the requests in the order in which a run has entered them into its own ledger.
+func byCompletion(e *record.Evidence) []*history.Op {
+	completed := func(op *history.Op) time.Duration {
+		if at := inProgress(e, op).To; at != record.Never {
+			return at
+		}
+		return op.Invoke
+	}
+	ops := hist.Pointers(e.Ops)
+	slices.SortStableFunc(ops, func(a, b *history.Op) int {
+		return cmp.Or(cmp.Compare(completed(a), completed(b)), cmp.Compare(a.Completion, b.Completion))
+	})
+	return ops
 }
 
 // finalMembers returns the members after background faults. It is empty, but not nil, if the record does not list them.
@@ -161,43 +179,46 @@ func finalMembers(e *record.Evidence) []string {
 }
 
 // failingKinds reports the kinds of requests that only failed, while their nodes served others.
-func (a *availability) failingKinds(ledger *requests.Ledger) {
-	var outages, undecided []*requests.Streak
-	for _, s := range ledger.Streaks() {
-		if len(s.Tries) < requests.MinTries || slices.Contains(a.failing, hist.KindOf(&s.Request)) {
-			continue
-		}
-		switch long := a.failedFor(s) > a.options.MaxGap; {
-		case long && !s.Custom() && (s.Worked || s.Key != "" && s.Node == ""): // keys are interchangeable
-			outages = append(outages, s)
-		case long, ledger.Owed(s, a.evidence.Timeline.Final) && s.Tries[0] < a.evidence.Timeline.Quiet &&
-			a.evidence.Timeline.Final > 0:
-			undecided = append(undecided, s)
+func (a *availability) failingKinds() {
+	earlier := a.findings()
+	all := those(a.ledger.Streaks(), func(s *requests.Streak) bool {
+		return len(s.Tries) >= requests.MinTries && !slices.Contains(a.failing, hist.KindOf(&s.Request))
+	})
+	a.enforce(a.narrowLimit(all, a.reportKinds))
+	if t := a.evidence.Timeline; a.findings() == earlier && t.Final > 0 {
+		a.doubtStreaks(doubt.RefusedKind,
+			those(all, func(s *requests.Streak) bool { return a.ledger.Owed(s, t.Final) && s.From < t.Quiet }))
+	}
+	for _, missed := range a.evidence.Incidents {
+		if missed.Kind == record.IncidentDeadline && missed.Goal == GoalRepeated && a.findings() == earlier {
+			record.AddDoubt(&a.found, doubt.RefusedKind,
+				fmt.Sprintf("A request did not succeed when coup repeated it: %s.", missed.Detail))
 		}
 	}
-	if len(a.found.Broken) == 0 {
-		outages = append(outages, a.keysLostWithNode()...)
+}
+
+// reportKinds reports the kinds that are known to be valid, and otherwise doubts all. Keys are interchangeable.
+func (a *availability) reportKinds(overdue []*requests.Streak) {
+	valid := those(overdue, func(s *requests.Streak) bool { return !s.Custom() && (s.Worked || s.Key != "" && s.Node == "") })
+	if len(valid) > 0 {
+		a.reportStreaks(valid)
+	} else {
+		a.doubtStreaks(doubt.RefusedKind, overdue)
 	}
-	switch {
-	case len(outages) > 0:
-		a.reportStreaks(outages)
-	case len(undecided) > 0:
-		record.AddDoubt(&a.found, doubt.RefusedKind, fmt.Sprintf("%s The run does not show that such a request works.\n"+
-			"The last error: %s", describeStreaks(undecided), format.Truncate(undecided[0].Error, maxQuoted)))
-	default:
-		for _, missed := range a.evidence.Incidents {
-			if missed.Kind == record.IncidentDeadline && missed.Goal == GoalRepeated {
-				record.AddDoubt(&a.found, doubt.RefusedKind,
-					fmt.Sprintf("A request did not succeed when coup repeated it: %s.", missed.Detail))
-			}
-		}
+}
+
+// doubtStreaks records a doubt about obligations that the run has neither seen met nor shown to be broken, if any.
+func (a *availability) doubtStreaks(id string, open []*requests.Streak) {
+	if len(open) > 0 {
+		record.AddDoubt(&a.found, id, fmt.Sprintf("%s The run does not show that such a request works.\n"+
+			"The last error: %s", describeStreaks(open), format.Truncate(open[0].Error, maxQuoted)))
 	}
 }
 
 // reportStreaks reports kinds that failed for longer than an outage may last.
 func (a *availability) reportStreaks(outages []*requests.Streak) {
 	s := outages[0]
-	span := record.Span{From: slices.Min(s.Tries), To: slices.Max(s.Tries)}
+	span := s.Tried()
 	anomaly := record.Anomaly{Kind: record.AnomalyOperationOutage, Operation: string(s.Operation), Key: s.Key,
 		Since: span.From, Count: len(s.Tries)}
 	if s.Node != "" {
@@ -206,33 +227,11 @@ func (a *availability) reportStreaks(outages []*requests.Streak) {
 	a.report(anomaly, span, "%s", describeStreaks(outages))
 }
 
-// failedFor returns how long a kind was tried in vain, without excuses, stalls and long pauses between two tries.
-func (a *availability) failedFor(s *requests.Streak) time.Duration {
-	return a.failedDespite(s, duty.Serve, duty.RespondInTime)
-}
-
-// failedDespite is like failedFor, but allows only for the excuses from the given duties.
-func (a *availability) failedDespite(s *requests.Streak, duties ...duty.Duty) (sum time.Duration) {
-	tries := slices.Sorted(slices.Values(s.Tries))
-	from := tries[0]
-	for i, at := range tries {
-		next := tries[min(i+1, len(tries)-1)]
-		if i+1 < len(tries) && next-at <= a.options.MaxGap/2 {
-			continue
-		}
-		for _, owed := range a.excuses.Owed(record.Span{From: from, To: at}, duties...) {
-			sum += owed.Length() - a.evidence.Stalled(owed)
-		}
-		from = next
-	}
-	return sum
-}
-
 // describeStreaks describes the first streak, and names the kinds of the others.
 func describeStreaks(all []*requests.Streak) string {
 	s := all[0]
 	text := fmt.Sprintf("No %s succeeded from %s to %s, although other requests did; %d were attempted.", s.Kind,
-		hist.Time(slices.Min(s.Tries)), hist.Time(slices.Max(s.Tries)), len(s.Tries))
+		hist.Time(s.Tried().From), hist.Time(s.Tried().To), len(s.Tries))
 	var others []string
 	for _, other := range all[1:] {
 		if other.Node == "" || s.Node != "" {

@@ -55,7 +55,7 @@ func TestAKindMustNotOnlyFail(t *testing.T) {
 		a := newAvailability(steadyWrites(func(op *history.Op) string {
 			return map[bool]string{true: "no"}[c.fails(op) && op.Invoke >= at(c.from) && op.Invoke < at(c.to)]
 		}, c.faults...), Options{})
-		a.failingKinds(a.countRefusals())
+		a.failingKinds()
 		require.Len(t, a.found.Broken, c.broken, name)
 		require.Len(t, a.found.Unknown, c.unknown, name)
 		require.Equal(t, "no", a.found.Refusals.MostFrequent, name)
@@ -127,7 +127,7 @@ func TestTheFailoverLimitHoldsForWritesWithoutAFault(t *testing.T) {
 			}
 			return op.Error
 		}, c.faults...), Options{Failover: 2 * time.Second})
-		a.writeOutages()
+		a.enforce(a.partialLimits(new(Work), nil)...)
 		require.Len(t, a.found.Broken, c.outages, name)
 	}
 }
@@ -160,7 +160,7 @@ func TestOnlyFinalMembersMustServeEachKind(t *testing.T) {
 		e.Timeline.Again = at(1000)
 		e.Incidents = []record.Incident{{Kind: record.IncidentMembers, Nodes: []string{"n0", member}}}
 		a := newAvailability(e, Options{Troubled: true})
-		a.failingKinds(a.countRefusals())
+		a.failingKinds()
 		require.Len(t, a.found.Broken, broken, member)
 	}
 }
@@ -171,7 +171,6 @@ func TestEarlyRefusalsAndThoseOfMaintenanceAreCounted(t *testing.T) {
 	}, activeFault(9000, 11_000, true)...)
 	e.Faults[0].Maintenance = []record.MaintenanceCall{{Span: record.Span{From: at(9100), To: at(9200)}, Error: "busy"}}
 	a := newAvailability(e, Options{})
-	a.countRefusals()
 	require.Equal(t, &record.Refusals{Count: 4, Times: 3, MostFrequent: "no"}, a.found.Refusals)
 }
 
@@ -200,7 +199,7 @@ func TestARepeatedValueMustBeAccepted(t *testing.T) {
 			op.Process, op.In = process, history.Int(op.Index%7)
 			return map[bool]string{true: "no"}[op.In == history.Int(3)]
 		}), Options{})
-		a.failingKinds(a.countRefusals())
+		a.failingKinds()
 		require.Len(t, a.found.Unknown, unknown)
 	}
 }
@@ -217,7 +216,7 @@ func TestEachKeyMustSurviveTheLossOfOneNode(t *testing.T) {
 		}, kill)
 		e.Plan = []record.Plan{{Fault: "kill", KeepsQuorum: true}}
 		a := newAvailability(e, Options{Members: []string{"n0", "n1", "n2"}})
-		a.failingKinds(a.countRefusals())
+		a.episodes(new(Work))
 		require.Len(t, a.found.Broken, want)
 	}
 }

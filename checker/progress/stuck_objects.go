@@ -2,16 +2,12 @@ package progress
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"strings"
 	"time"
 
 	"coup/checker/internal/hist"
-	"coup/checker/record"
 	"coup/history"
-	"coup/internal/format"
-	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
 	"coup/internal/judge/requests"
 )
@@ -21,19 +17,18 @@ const maxChance = 1e-6
 
 // A stuckKind is a series of refusals of one operation on one key, without a success in between.
 type stuckKind struct {
-	requests.Streak     // its tries are the refusals that the state of the object cannot explain
-	refusals        int // all of them
+	*requests.Streak     // its tries are the refusals that the state of the object cannot explain
+	refusals         int // all of them
 }
 
-// stuckObjects reports a lock, a log or a watched key that only refuses one operation. The validity of such a request
+// stuckObjects returns the locks, logs and watched keys that only refused one operation. The validity of such a request
 // depends on a passing state, so it cannot simply be repeated. Instead, a refusal counts only if, since the previous
 // one, the object has changed, the node has served, and the operation has worked elsewhere or stopped for good.
-func (a *availability) stuckObjects() {
-	var outages, undecided []*requests.Streak
+func (a *availability) stuckObjects() (stuck []*requests.Streak) {
 	shared := sharesLocks(a.evidence.Ops)
 	all, rates := a.stuckKinds()
 	for _, s := range all {
-		if len(s.Tries) < requests.MinTries || s.Ended && a.failedFor(&s.Streak) <= a.options.MaxGap {
+		if len(s.Tries) < requests.MinTries {
 			continue
 		}
 		usual := rates[job{s.Operation, s.Node}]
@@ -45,20 +40,13 @@ func (a *availability) stuckObjects() {
 		switch rate := float64(usual.Asked-usual.Worked+1) / float64(usual.Asked+1); {
 		case math.Pow(rate, float64(len(s.Tries))) >= maxChance:
 		case s.Node != "" && !shared:
-		case s.Operation == history.Acquire && s.Node == "" && !a.overdue(duty.Expire,
-			record.Span{From: s.Tries[0], To: s.Tries[len(s.Tries)-1]}, a.options.MaxGap): // it may have been held
-		case a.failedFor(&s.Streak) > a.options.MaxGap:
-			outages = append(outages, &s.Streak)
+		case s.Operation == history.Acquire && s.Node == "" &&
+			!a.overdue(duty.Expire, s.Tried(), a.options.MaxGap): // it may have been held
 		default:
-			undecided = append(undecided, &s.Streak)
+			stuck = append(stuck, s.Streak)
 		}
 	}
-	if len(outages) > 0 {
-		a.reportStreaks(outages)
-	} else if len(undecided) > 0 {
-		record.AddDoubt(&a.found, doubt.StuckObject, fmt.Sprintf("%s\nThe last error: %s", describeStreaks(undecided),
-			format.Truncate(undecided[0].Error, maxQuoted)))
-	}
+	return stuck
 }
 
 // sharesLocks reports whether several nodes grant each lock. Otherwise a node may rightly refuse those of another.
@@ -88,7 +76,7 @@ func (a *availability) stuckKinds() (all []*stuckKind, rates map[job]Tried) {
 		// A lock that is held, or that a request may have taken, has a reason to refuse.
 		if kind := (requests.Kind{Operation: op.F, Key: op.Key}); op.F == history.Acquire && open[kind] != nil &&
 			(findsHeld(op) || op.Outcome == history.Info) {
-			open[kind].Ended = true
+			open[kind].End(op.Invoke)
 			delete(open, kind)
 		}
 		var nodes []string
@@ -104,11 +92,12 @@ func (a *availability) stuckKinds() (all []*stuckKind, rates map[job]Tried) {
 			rates[job{op.F, node}] = rate
 			switch s := open[kind]; {
 			case success && s != nil:
-				s.Ended = true
+				s.End(op.Invoke)
 				delete(open, kind)
 			case success:
 			case s == nil:
-				open[kind] = &stuckKind{requests.Streak{Kind: kind, Tries: []time.Duration{op.Invoke}}, 1}
+				open[kind] = &stuckKind{requests.Open(kind, op.Invoke), 1}
+				open[kind].Note(requests.Try{At: op.Invoke, Refused: true}, op.Error)
 				all = append(all, open[kind])
 			default:
 				since := served[op.Asked]
@@ -118,8 +107,8 @@ func (a *availability) stuckKinds() (all []*stuckKind, rates map[job]Tried) {
 				if op.F != history.Acquire || node != "" { // a lock that no node grants cannot change
 					since = min(since, changed[op.Key])
 				}
-				if s.refusals++; since > s.Tries[len(s.Tries)-1] {
-					s.Tries, s.Error = append(s.Tries, op.Invoke), cmp.Or(op.Error, "nothing arrived")
+				if s.refusals++; since > s.Tried().To {
+					s.Note(requests.Try{At: op.Invoke, Refused: true}, cmp.Or(op.Error, "nothing arrived"))
 				}
 			}
 		}

@@ -91,6 +91,9 @@ func (e Evidence) served(node string, within Span) bool {
 // IsChange reports whether an operation changes data if it succeeds.
 func IsChange(op *history.Op) bool { return hist.IsChange(op) }
 
+// Worked reports whether an operation shows that its node serves. A cas that found another value does.
+func Worked(op *history.Op) bool { return hist.Worked(op) }
+
 // A Plan describes the planned injections of one fault type.
 type Plan struct {
 	Fault       string `json:"fault"`

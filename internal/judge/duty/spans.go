@@ -12,9 +12,9 @@ func (t *Timeline) Owed(within record.Span, duties ...Duty) []record.Span {
 	return owed
 }
 
-// OwedBy returns the parts of a span in which no fault or recovery is under way, and the node has no excuse of its own.
-func (t *Timeline) OwedBy(node string, within record.Span) []record.Span {
-	owed := t.Owed(within, Serve, RespondInTime)
+// OwedBy is like Owed, but also leaves out the parts in which the node has an excuse of its own.
+func (t *Timeline) OwedBy(node string, within record.Span, duties ...Duty) []record.Span {
+	owed := t.Owed(within, duties...)
 	for _, x := range t.OwnExcuses(node, within) {
 		owed = without(owed, x.Span)
 	}

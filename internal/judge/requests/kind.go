@@ -1,5 +1,5 @@
-// Package requests follows the requests that did not succeed, by their finest kind. The health probe uses it to decide
-// which requests to repeat, and the checker to find the kinds that only fail.
+// Package requests holds the table of obligations: the kinds of requests, by node, operation and key, that have not
+// succeeded for a while. The health probe asks it whether the next fault may begin, and the checker what is overdue.
 package requests
 
 import (
@@ -13,9 +13,10 @@ import (
 	"coup/internal/sqlspec"
 )
 
-// A Kind is a set of requests that a system may refuse while it serves all others. One of Key, Class, Form and
-// Value is set.
+// A Kind is a set of requests that a system may refuse while it serves all others. If it is Narrow, one of Key,
+// Class, Form and Value is set.
 type Kind struct {
+	Width     Width
 	Operation history.F
 	Changes   bool // the requests modify data
 	// Key is a key, or the prefix of keys that are each written only once.
@@ -36,6 +37,12 @@ func (k Kind) Custom() bool { return k.Operation == anyChange }
 func (k Kind) String() string {
 	text := cmp.Or(k.Class, k.Operation.String()+" of "+k.Key)
 	switch {
+	case k.Width == OneType:
+		text = k.Operation.String()
+	case k.Width == OneAccess && k.Changes:
+		text = "change"
+	case k.Width == OneAccess:
+		text = "read"
 	case k.Value != 0:
 		text = fmt.Sprintf("%s with the value %d", k.Operation, k.Value)
 	case k.Form != "":
@@ -103,7 +110,7 @@ func appendKinds(all []Kind, op *history.Op, changes bool) []Kind {
 		}
 	} else if list, is := op.In.(history.List); is {
 		for _, part := range list.Elements() {
-			if f, key := access(part); key != "" && changes != (f == "r" || f == "read" || f == "scan") {
+			if f, key := microOperation(part); key != "" && changes != (f == "r" || f == "read" || f == "scan") {
 				add(Kind{Key: key})
 			}
 			if value := appended(part); value != 0 {
@@ -137,8 +144,8 @@ func appended(part history.Value) (value history.Int) {
 	return value
 }
 
-// access returns the function of a micro-operation, and the Key of its kind.
-func access(part history.Value) (f history.Text, key string) {
+// microOperation returns the function of a micro-operation, and the Key of its kind.
+func microOperation(part history.Value) (f history.Text, key string) {
 	list, _ := part.(history.List)
 	parts := append(list.Elements(), nil, nil)
 	f, _ = parts[0].(history.Text)
@@ -154,7 +161,7 @@ func narrowed(op history.Op, k Kind) history.Op {
 	op.Class, op.Forms, op.SQL = k.Class, k.Form, ""
 	if list, is := op.In.(history.List); is && op.F == history.Txn {
 		for _, part := range list.Elements() {
-			if f, key := access(part); f == "append" && key == k.Key || k.Value != 0 && appended(part) == k.Value {
+			if f, key := microOperation(part); f == "append" && key == k.Key || k.Value != 0 && appended(part) == k.Value {
 				op.In = history.ListOf(part)
 				break
 			}

@@ -19,17 +19,7 @@ const (
 	minTurns, turnShare = 10, 20
 )
 
-// A Streak is a series of refusals of one kind, without a success in between, by nodes that served other requests.
-type Streak struct {
-	Kind
-	Request history.Op      // the first one, reduced to what belongs to the kind
-	Tries   []time.Duration // when each was invoked
-	Error   string          // of the latest one
-	Worked  bool            // the kind had succeeded before
-	Ended   bool            // it has succeeded since
-}
-
-// A Ledger derives streaks from completions.
+// A Ledger is the table of obligations. It derives the streaks of each kind from completions.
 type Ledger struct {
 	// Members, unless nil, lists the only nodes at which each kind must work. Requests to a node that has been removed
 	// can still succeed, if the client retries them elsewhere.
@@ -37,21 +27,27 @@ type Ledger struct {
 	// MaxValues is the number of refused values that a run follows at a time, in order to repeat them. If it is 0, the
 	// ledger follows those that the run has repeated.
 	MaxValues int
+	// MinOutage is the length from which [Ledger.Outages] keeps a streak that has ended. If it is 0, none is kept.
+	MinOutage time.Duration
+
+	services map[Kind]*service
+	order    []*service // by first request
+	routes   map[route][]*service
 
 	sessions bool     // every change belongs to a session
 	expected []string // see IsExpected
 
-	serving map[service]time.Duration // the latest success since the last excuse
-	worked  map[Kind]success          // the latest one
-	sharing map[bool]sharing          // by Kind.Changes
+	serving map[access]time.Duration // the latest success since the last excuse
+	worked  map[Kind]success         // the latest one
+	sharing map[bool]sharing         // by Kind.Changes
 	open    map[Kind]*Streak
 	values  int       // the open streaks whose kind is a value
 	streaks []*Streak // oldest first
 	kinds   []Kind    // scratch space
 }
 
-// A service is the reads or the changes of one node.
-type service struct {
+// An access is the reads or the changes of one node.
+type access struct {
 	node    string
 	changes bool
 }
@@ -65,13 +61,15 @@ type sharing struct{ successes, turns int }
 
 // NewLedger returns a ledger for the objects of a model. expected holds the errors that the system declares.
 func NewLedger(model string, expected []string) *Ledger {
-	return &Ledger{sessions: model == "ephemeral", expected: expected, serving: map[service]time.Duration{},
-		worked: map[Kind]success{}, sharing: map[bool]sharing{}, open: map[Kind]*Streak{}}
+	return &Ledger{sessions: model == "ephemeral", expected: expected, serving: map[access]time.Duration{},
+		worked: map[Kind]success{}, sharing: map[bool]sharing{}, open: map[Kind]*Streak{},
+		services: map[Kind]*service{}, routes: map[route][]*service{}}
 }
 
 // Add takes the next completion. excused means that it overlaps an excuse from serving. Add reports whether it is a
 // refusal that nothing explains. A node that has not served since the last excuse may be starting, or be a follower.
 func (l *Ledger) Add(op *history.Op, excused bool) (unexplained bool) {
+	l.AddToServices(op)
 	if excused {
 		clear(l.serving)
 	}
@@ -79,7 +77,7 @@ func (l *Ledger) Add(op *history.Op, excused bool) (unexplained bool) {
 	if IsAudit(op) {
 		return false
 	}
-	of, refused := service{op.Asked, Changes(op)}, Refused(op)
+	of, refused := access{op.Asked, Changes(op)}, Refused(op)
 	if !slices.Contains(stateful, op.F) && !(l.sessions && of.changes) {
 		l.kinds = appendKinds(l.kinds, op, of.changes)
 	} else if OpensSession(op.F, op.In) {
@@ -120,7 +118,7 @@ func (l *Ledger) LatestKey() string {
 
 // Serves reports whether a node has recently acknowledged a change, or else a read.
 func (l *Ledger) Serves(node string, changes bool, at time.Duration) bool {
-	last, served := l.serving[service{node, changes}]
+	last, served := l.serving[access{node, changes}]
 	return served && at-last <= ServingTime
 }
 
@@ -142,7 +140,7 @@ func (l *Ledger) succeed(k Kind, op *history.Op) {
 	for _, k := range []Kind{k, k.at(op.Asked)} {
 		l.worked[k] = success{op.Asked, op.Return}
 		if s := l.open[k]; s != nil && !mismatch {
-			s.Ended = true
+			s.End(op.Return)
 			l.close(k)
 		}
 	}
@@ -155,13 +153,15 @@ func (l *Ledger) fail(k Kind, op *history.Op) {
 	}
 	s := l.open[k]
 	if s == nil {
-		s = &Streak{Kind: k, Request: narrowed(*op, k), Worked: worked}
+		s = Open(k, op.Invoke)
+		s.Request = narrowed(*op, k)
+		s.Worked = worked
 		l.open[k], l.streaks = s, append(l.streaks, s)
 		if k.Value != 0 {
 			l.values++
 		}
 	}
-	s.Tries, s.Error = append(s.Tries, op.Invoke), op.Error
+	s.Note(Try{At: op.Invoke, Node: op.Asked, Refused: true}, op.Error)
 }
 
 // followValue takes a request that writes a value. The load writes each value too rarely to show that it always fails,
@@ -173,7 +173,7 @@ func (l *Ledger) followValue(k Kind, op *history.Op) {
 	}
 	switch {
 	case s != nil && op.Outcome == history.OK:
-		s.Ended = true
+		s.End(op.Return)
 		l.close(k)
 	case counts && Refused(op) && l.Serves(op.Asked, true, op.Invoke):
 		l.fail(k, op)
@@ -196,8 +196,8 @@ func (l *Ledger) followOpening(op *history.Op) {
 	}
 }
 
-// Streaks returns the streaks that are open, or that ended after MinTries, oldest first. The slice is valid until the
-// next call of a method.
+// Streaks returns the Narrow streaks that are open, or that ended after MinTries, oldest first. The slice is valid
+// until the next call of a method.
 func (l *Ledger) Streaks() []*Streak {
 	l.streaks = slices.DeleteFunc(l.streaks, func(s *Streak) bool { return s.Ended && len(s.Tries) < MinTries })
 	return l.streaks

@@ -10,6 +10,7 @@ import (
 type excuses struct {
 	faults map[int]time.Duration    // when each active one began, by ID
 	exits  map[string]time.Duration // when each node that is down has exited as planned
+	healed time.Duration            // the end of the latest fault
 	until  time.Duration            // requests that were invoked earlier have an excuse
 	// survivors, unless nil, are the nodes that must serve every key despite the active fault.
 	survivors []string
@@ -29,7 +30,6 @@ func (p *Probe) withdraw(since time.Duration) {
 	p.excuses.survivors = nil
 	p.ledger.Excuse(since)
 	p.shares.reset()
-	clear(p.services.refused)
 }
 
 // Injected reports a fault whose injection began at a given time.
@@ -50,7 +50,8 @@ func (p *Probe) Healed(id int, at time.Duration) {
 	delete(p.excuses.faults, id)
 	p.excuses.until = at
 	p.withdraw(begun)
-	p.services.reset(at)
+	p.excuses.healed = at
+	clear(p.samples)
 }
 
 // Exited reports a planned exit, which is a fault that lasts until the node responds again.

@@ -27,8 +27,9 @@ type Obligation struct {
 
 // A Scope says what a check requires besides an end to all signs of trouble.
 type Scope struct {
-	// Servers, unless nil, requires the cluster to have recovered from the latest fault. It lists the nodes that must
-	// serve each operation type.
+	// Recovered requires the cluster to have recovered from the latest fault. Otherwise a schedule may aim at that.
+	Recovered bool
+	// Servers lists the nodes that must serve each operation type.
 	Servers map[history.F][]string
 	// Final requires a success for every refused request, even if it was refused only once.
 	Final bool
@@ -59,10 +60,8 @@ func (p *Probe) End() { p.check = nil }
 
 // Owed returns the first obligation of the current check, or the zero value if the cluster is healthy.
 func (p *Probe) Owed(now time.Duration) Obligation {
-	if !p.waived[Serve] && !p.check.Final {
-		if s, found := p.services.owed(p.check.Servers, p.nodes, now); found {
-			return Obligation{Serve, s.node, s.String()}
-		}
+	if k, found := p.unserved(now); found {
+		return Obligation{Serve, k.Node, k.String()}
 	}
 	if s := p.unreliable(now); s != nil {
 		return Obligation{BeReliable, s.node, s.f.String()}
@@ -103,11 +102,11 @@ func (p *Probe) refused(now time.Duration) *requests.Streak {
 	}
 	return p.oldest(now, func(s *requests.Streak, _ *retry) bool {
 		if p.check.Final {
-			return s.Tries[0] <= p.check.begun
+			return s.From <= p.check.begun
 		}
 		refusals := 0
-		for _, at := range s.Tries {
-			if p.excuses.until <= at && at <= p.check.begun {
+		for _, try := range s.Tries {
+			if p.excuses.until <= try.At && try.At <= p.check.begun {
 				refusals++
 			}
 		}

@@ -29,12 +29,13 @@ type Probe struct {
 	load  workload.Load
 	nodes []string
 
-	excuses  excuses
-	ledger   *requests.Ledger
-	retries  map[*requests.Streak]*retry
-	services services
-	shares   shares
-	waived   map[Duty]bool
+	excuses excuses
+	ledger  *requests.Ledger
+	retries map[*requests.Streak]*retry
+	samples map[bool]workload.Op            // the latest read (false) and change (true) that have succeeded since a fault
+	asked   map[requests.Kind]time.Duration // when the probe last tried a node that has yet to serve
+	shares  shares
+	waived  map[Duty]bool
 
 	check   *check // nil unless the run is waiting for the cluster
 	busy    bool
@@ -50,8 +51,8 @@ func New(model string, expected []string) *Probe {
 	ledger := requests.NewLedger(model, expected)
 	ledger.MaxValues = maxRefusedValues
 	return &Probe{excuses: newExcuses(), ledger: ledger, retries: map[*requests.Streak]*retry{},
-		services: newServices(), shares: newShares(expected), waived: map[Duty]bool{},
-		process: requests.FirstRepeatProcess}
+		samples: map[bool]workload.Op{}, asked: map[requests.Kind]time.Duration{}, shares: newShares(expected),
+		waived: map[Duty]bool{}, process: requests.FirstRepeatProcess}
 }
 
 // Follow sets the workload, which supplies the keys and values of the probe's requests.
@@ -82,7 +83,9 @@ func (p *Probe) Observe(request workload.Op, done history.Op) {
 	if !isProbeable(done.F) {
 		key = ""
 	}
-	p.services.add(request, &done, key != "", excused)
+	if key != "" && done.Outcome == history.OK && done.Invoke >= p.excuses.healed {
+		p.samples[requests.Changes(&done)] = request
+	}
 	retried := p.retry != nil && request.Process >= requests.FirstRepeatProcess // it is more likely to fail than others
 	if key != "" && !excused && !retried {
 		p.shares.add(request, &done, key)
@@ -122,7 +125,7 @@ func (p *Probe) choose(now time.Duration) (workload.Op, bool) {
 	if p.check == nil {
 		return p.nextRetry(now)
 	}
-	if like, due := p.services.next(p.check.Servers, p.nodes, now); due && !p.waived[Serve] {
+	if like, due := p.nextService(now); due {
 		return p.like(like)
 	}
 	s := p.unreliable(now)
@@ -150,7 +153,7 @@ func (p *Probe) like(earlier workload.Op) (workload.Op, bool) {
 // Change returns a change for a node, whatever the obligations are. ok is false while a request is in flight, or if the
 // workload has no change that can be sent at any time.
 func (p *Probe) Change(node string) (op workload.Op, ok bool) {
-	earlier, known := p.services.samples[true]
+	earlier, known := p.samples[true]
 	if p.busy || !known {
 		return op, false
 	}

@@ -185,11 +185,7 @@ func (l *loop) beginWait(state schedule.Recovery) {
 	if !l.probe.lagWaived {
 		l.probe.wait.catchUp = &rollCall{roles: l.traits.Leader, catchUp: true, present: map[string]bool{}}
 	}
-	var scope health.Scope
-	if state != schedule.NotAwaited {
-		scope.Servers = l.servers()
-	}
-	l.beginCheck(scope)
+	l.beginCheck(health.Scope{Recovered: state != schedule.NotAwaited, Servers: l.servers()})
 }
 
 // giveUpOn stops waiting for an overdue obligation. The checkers find an outage in the history, but only the probe

@@ -337,7 +337,7 @@ func (r *membershipFault) back(ctx context.Context) error {
 	if err := r.partition.End(ctx); err != nil {
 		return err
 	}
-	if view, knows := r.scene.View.(interface{ ExitedLeaders() []string }); knows { // the quorum may need them
+	if view, knows := r.scene.View.(exitTracker); knows { // the quorum may need them
 		for _, id := range Without(view.ExitedLeaders(), slices.Concat(r.added, r.Remove)...) {
 			if !slices.Contains(IDs(r.Cluster), id) {
 				continue

@@ -84,6 +84,7 @@ func (r *round) advance(ctx context.Context) error {
 			r.actors.Go(func() { r.play(context.WithoutCancel(ctx), name) })
 		}
 	}
+	r.restartExited(ctx)
 	if r.steering != nil {
 		r.fail(r.steering.advance(ctx))
 	}

@@ -89,6 +89,35 @@ func (r *round) restartNode(ctx context.Context, node string) bool {
 	return true
 }
 
+// An exitTracker is a View that knows the leaders that have exited as planned, and that wait for the active fault.
+type exitTracker interface {
+	ExitedLeaders() []string
+	LeaderRestarted(node string)
+}
+
+// restartExited restarts the leaders that have exited as planned, unless an actor is using their processes. The run
+// cannot tell that, so it leaves them to the round.
+func (r *round) restartExited(ctx context.Context) {
+	view, tracks := r.scene.View.(exitTracker)
+	if !tracks {
+		return
+	}
+	for _, node := range view.ExitedLeaders() {
+		p := r.processes[node]
+		if p == nil {
+			continue
+		}
+		select {
+		case p.gate <- struct{}{}:
+			if len(p.kills)+len(p.pending) == 0 && r.By.Revive(ctx, node) == nil {
+				view.LeaderRestarted(node)
+			}
+			<-p.gate
+		default:
+		}
+	}
+}
+
 // undoOrDefer undoes an action on a node. If that fails, it ends the round, whose healing tries again.
 func (r *round) undoOrDefer(ctx context.Context, a *RoundAction, fault Installed) {
 	if o := r.undo(a, func() Outcome { return fault.Heal(ctx) }); o.Result != ResultHealed {

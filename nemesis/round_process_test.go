@@ -50,3 +50,26 @@ func TestARoundSearchesTheLogsBeforeItFailsACall(t *testing.T) {
 		require.Equal(t, d.failed, r.actions[0].Install.IntactUntil)
 	})
 }
+
+// exitingLeaders is a view of a cluster in which leaders have exited as planned.
+type exitingLeaders struct {
+	failingDisk
+	exited []string
+}
+
+func (v *exitingLeaders) ExitedLeaders() []string     { return v.exited }
+func (v *exitingLeaders) LeaderRestarted(node string) { v.exited = Without(v.exited, node) }
+
+// Catches former leaders that stay down until a round ends, and a restart of a node that an actor holds.
+func TestARoundRestartsExitedLeaders(t *testing.T) {
+	v := &exitingLeaders{failingDisk{Cluster: fakecluster.New(3)}, []string{"n1", "n2"}}
+	for _, node := range v.exited {
+		require.NoError(t, v.Kill(t.Context(), node))
+	}
+	r := newRound(combinationOptions{script: new(Round)}, &Scene{Cluster: v, View: v}, v)
+	defer r.processes["n2"].claim()()
+	require.NoError(t, r.advance(t.Context()))
+	require.True(t, r.isRunning(t.Context(), "n1"))
+	require.False(t, r.isRunning(t.Context(), "n2"))
+	require.Equal(t, []string{"n2"}, v.exited)
+}

@@ -72,7 +72,9 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "number of nodes")
 	flags.DurationVar(&o.Duration, "duration", o.Duration, "total length of the soak")
 	flags.DurationVar(&f.window, "window", f.window,
-		"length of the workload in each window; the last window takes the remaining time")
+		"length of the workload in each window; the last ones share the remaining time")
+	flags.DurationVar(&o.Overtime, "overtime", o.Overtime,
+		"extra time that a window may take for untested faults (default: at least --window)")
 	flags.DurationVar(&o.MaxReign, "max-leadership", o.MaxReign,
 		"time after which a leader exits; 0 for no limit")
 	flags.DurationVar(&o.MaxReign, "max-reign", o.MaxReign, "old name of --max-leadership")

@@ -82,9 +82,12 @@ func (r *Run) rulesOf(name string, faults []string) string {
 	selected, _ := nemesis.Parse(strings.Join(faults, ","), described.Faults()...) // LoadSoak reports an invalid list
 	added, _ := described.UpgradeRules(runner.UpgradeTarget(selected))
 	broken := slices.Concat(described.Broken, added)
-	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %v %v %v %v", broken,
-		t.ExpectedErrors, systems.Consistency(system), described.Isolation(), systems.QueueGuarantee(system), t.Failover,
-		t.Start, t.MaxClockOffset)))
+	rules := fmt.Appendf(nil, "%q %q %q %q %v %v %v %v", broken, t.ExpectedErrors, systems.Consistency(system),
+		described.Isolation(), systems.QueueGuarantee(system), t.Failover, t.Start, t.MaxClockOffset)
+	if len(t.Witnesses) > 0 || t.QuorumLossExit != "" { // other files keep the digests of earlier releases
+		rules = fmt.Appendf(rules, " %q %q", t.Witnesses, t.QuorumLossExit)
+	}
+	return fmt.Sprintf("%.6x", sha256.Sum256(rules))
 }
 
 // Resumable is like [soak.Resumable], but also requires that the nodes would be started and checked as before.
@@ -100,8 +103,8 @@ func (r *Run) Resumable(dir string) error {
 	}
 	now, before := r.rulesOf(o.System, o.Faults), recorded.Origin.Rules
 	if now != "" && before != "" && now != before && r.rulesOf(o.System, nil) != before { // older digests omit upgrades
-		return fmt.Errorf("broken, expected_errors, a guarantee or a time limit has changed in %s, or in the file of an "+
-			"upgrade: restore it, or start a new soak", o.System)
+		return fmt.Errorf("broken, expected_errors, witnesses, quorum_loss_exit, a guarantee or a time limit has "+
+			"changed in %s, or in the file of an upgrade: restore it, or start a new soak", o.System)
 	}
 	return nil
 }

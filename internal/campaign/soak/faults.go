@@ -3,7 +3,9 @@ package soak
 import (
 	"fmt"
 	"slices"
+	"time"
 
+	"coup/internal/faultspec"
 	"coup/internal/random"
 	"coup/internal/run/plan"
 	"coup/nemesis"
@@ -48,6 +50,32 @@ func (t *rotation) of(window int) (faults []nemesis.Fault) {
 		faults = t.next()
 	}
 	return faults
+}
+
+// minAgingWindows is the length, in windows, from which a soak lets its processes age.
+const minAgingWindows = 30
+
+// faultsWhileAging returns the faults that end no process, if the soak is in its third quarter, and otherwise nil. A
+// leak shows only in a process that lives for long. It returns nil if the user has asked for restarts in every window.
+func (s Soak) faultsWhileAging(tested time.Duration) (gentle []nemesis.Fault) {
+	o := s.Options
+	if !o.Adaptive || o.MaxReign > 0 || o.Duration < minAgingWindows*s.Window || 4*tested/o.Duration != 2 {
+		return nil
+	}
+	for _, f := range s.Faults {
+		if keepsProcesses(f) {
+			gentle = append(gentle, f)
+		} else if slices.Contains(s.Always, f.Name) {
+			return nil
+		}
+	}
+	return gentle
+}
+
+func keepsProcesses(f nemesis.Fault) bool {
+	process := f.Declared().Process
+	return (process == faultspec.ProcessUntouched || process == faultspec.ProcessPaused) &&
+		f.Class != nemesis.ClassMembership && !f.Combines()
 }
 
 // seed returns a window's seed.

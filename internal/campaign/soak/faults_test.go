@@ -46,3 +46,17 @@ func TestFaultTypesRotate(t *testing.T) {
 	soak.Options.Duration = 2 * time.Minute
 	require.NotEmpty(t, soak.LeftOut())
 }
+
+func TestALongSoakLetsItsProcessesAge(t *testing.T) {
+	s := Soak{Window: time.Minute}
+	s.Options.Adaptive = true
+	s.Options.Duration = 8 * time.Hour
+	var err error
+	s.Faults, err = nemesis.Parse("kill-leader,split,pause-leader,rolling-restart,combination,torn-write")
+	require.NoError(t, err)
+	require.Nil(t, s.faultsWhileAging(3*time.Hour))
+	require.ElementsMatch(t, []string{"split", "pause-leader"}, nemesis.Names(s.faultsWhileAging(5*time.Hour)))
+	require.Nil(t, s.faultsWhileAging(6*time.Hour))
+	s.Always = []string{"kill-leader"}
+	require.Nil(t, s.faultsWhileAging(5*time.Hour))
+}

@@ -31,7 +31,7 @@ import (
 // that neither memory nor disk usage grows.
 type Soak struct {
 	runner.Setup                 // Options.Duration is the length of the whole soak
-	Window       time.Duration   // length of a window; the last one is up to twice as long
+	Window       time.Duration   // length of a window; see nextWindow and boundedWindow for the last ones
 	Always       []string        // fault types in every window; the others rotate if they do not all fit
 	Resume       string          // directory of an unfinished soak to resume; empty for a new soak
 	Begun        func(time.Time) // called with the soak's effective start time; may be nil
@@ -147,6 +147,9 @@ func (s Soak) Run(ctx, killCtx context.Context) (Report, error) {
 func (k *soaking) runWindows(ctx, killCtx context.Context) error {
 	for k.session.Started() && ctx.Err() == nil && !k.over && len(k.problems) == 0 && k.left() > 0 {
 		length, last := nextWindow(k.Window, k.left())
+		if k.Options.Adaptive && k.Window/2 >= k.Options.WarmUp+minFaultTime {
+			length = boundedWindow(k.Window, k.left())
+		}
 		n := k.recorded + 1
 		err := k.window(ctx, killCtx, n, length, last)
 		if _, refused := errors.AsType[*runner.NodeFlagError](err); refused {
@@ -256,6 +259,18 @@ func nextWindow(window, left time.Duration) (length time.Duration, last bool) {
 	return window, false
 }
 
+// minFaultTime is the least time for faults in a window that is shorter than asked for.
+const minFaultTime = 20 * time.Second
+
+// boundedWindow replaces the length from nextWindow if the schedule can adapt to a shorter one. Two windows then share
+// the remaining time. Both count as the last, since the first may use it up.
+func boundedWindow(window, left time.Duration) time.Duration {
+	if left <= window {
+		return max(left, window/2)
+	}
+	return min(window, left-window/2)
+}
+
 // soaking is the state of a soak in progress.
 type soaking struct {
 	Soak
@@ -305,6 +320,11 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 		o.KeyPrefix += fmt.Sprintf("w%d-", n)
 	}
 	setup.Faults, o.Faults = k.rotation.of(n), []string{}
+	if gentle := k.faultsWhileAging(k.report.Tested); gentle != nil {
+		setup.Faults = gentle
+		omitted := nemesis.Without(o.Required, nemesis.Names(gentle)...)
+		o.Required = nemesis.Without(o.Required, omitted...)
+	}
 	for _, f := range setup.Faults {
 		o.Faults = append(o.Faults, nemesis.Spell(f))
 	}

@@ -56,3 +56,9 @@ func TestMergedReport(t *testing.T) {
 		{Name: "leaders", Verdict: checker.Pass, Summary: "passed in 2 of 2 windows"},
 	}, whole.Checkers)
 }
+
+func TestTheLastWindowsShareTheRemainingTime(t *testing.T) {
+	for left, want := range map[time.Duration]time.Duration{600: 60, 119: 60, 70: 40, 60: 60, 45: 45, 5: 30} {
+		require.Equal(t, want*time.Second, boundedWindow(time.Minute, left*time.Second))
+	}
+}

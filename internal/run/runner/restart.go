@@ -126,6 +126,9 @@ func (s *injector) repair(nodes []string) {
 // ExitedLeaders returns the blockedRestarts of a run's only lane. A fault that needs a quorum to heal restarts them
 // itself, because the injector waits for it.
 func (w *workloadControl) ExitedLeaders() []string {
+	if w == nil || w.loop.options.MaxReign == 0 {
+		return nil
+	}
 	var nodes []string
 	running := w.onLoop(func(l *loop) {
 		if lanes := l.injector.lanes; len(lanes) == 1 && lanes[0].Active != nil {
@@ -136,4 +139,11 @@ func (w *workloadControl) ExitedLeaders() []string {
 		return nil
 	}
 	return nodes
+}
+
+// LeaderRestarted cancels the restart of one of the ExitedLeaders.
+func (w *workloadControl) LeaderRestarted(node string) {
+	w.onLoop(func(l *loop) {
+		l.injector.restarts = slices.DeleteFunc(l.injector.restarts, func(r restart) bool { return r.node == node })
+	})
 }

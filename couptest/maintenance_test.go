@@ -211,3 +211,23 @@ func TestCrashesAreAimedAtBackgroundWork(t *testing.T) {
 		require.Equal(t, want, done.Verdict, "%v", done.Reasons)
 	}
 }
+
+// Catches a last fault that breaks an operation which no later fault calls.
+func TestMaintenanceIsCalledAfterTheLastRestart(t *testing.T) {
+	for seed := uint64(1); seed <= 3; seed++ {
+		var compacted atomic.Bool // since the latest start
+		compact := Maintenance{Name: "compact", Do: func(ctx context.Context, at cluster.Node, nodes []cluster.Node) error {
+			compacted.Store(true)
+			return compactStore(ctx, at, nodes)
+		}}
+		plan := Plan{Nodes: 1, Faults: "compact+load,kill-all", Seed: seed, Rate: 30, Duration: 20 * time.Second,
+			Results: t.TempDir(), System: &Server{SystemName: "store", Ask: queryStore,
+				Operations: []string{"read", "write"}, Maintenance: []Maintenance{compact}}}
+		done, _ := simulateOnce(t, plan, func(h host.Host) (func(), error) {
+			compacted.Store(false)
+			return rewritingStore{}.start(h)
+		})
+		require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+		require.True(t, compacted.Load())
+	}
+}

@@ -27,6 +27,22 @@ func (r *maintainer) callUndisturbed(node string) error {
 	return err
 }
 
+// CallingOnce returns a fault of the scenario UnderLoad that makes a single call, at one of the preferred nodes if it
+// can. Healing repeats the call if it fails.
+func (f Fault) CallingOnce(preferred []string) Fault {
+	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
+		r := f.maintenance.begin(ctx, s)
+		others := Without(r.order, preferred...)
+		r.order = append(Without(r.order, others...), others...)
+		nodes, _, ok := r.complete(ctx, 1)
+		if !ok {
+			return r.giveUp(nodes, "")
+		}
+		return r.active(nil, Outcome{Result: ResultInstalled, Targets: nodes})
+	}
+	return f
+}
+
 // follows reports whether a node's latest status shows it as the follower of a leader.
 func (r *maintainer) follows(node string) bool {
 	w, watches := r.scene.View.(Watcher)

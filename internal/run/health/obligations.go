@@ -14,6 +14,7 @@ type Duty int
 const (
 	None       Duty = iota
 	Serve           // the cluster, and each node that has served beside others, serves reads and changes
+	ReadBack        // each node that serves reads returns a new write
 	BeReliable      // a node serves an operation about as reliably as before the first fault
 	Accept          // a kind of request that was refused succeeds
 )
@@ -40,7 +41,9 @@ type Scope struct {
 // A check is one wait for the obligations. Later refusals belong to the next, or a busy cluster would never pass.
 type check struct {
 	Scope
-	begun time.Duration
+	begun  time.Duration
+	covers time.Duration // the refusals until then belong to it
+	back   readBack
 	// slowed means that the rate has reached its minimum, and reliable that the failures have then stopped. They may
 	// return with the load.
 	slowed, reliable bool
@@ -48,7 +51,7 @@ type check struct {
 
 // Begin starts a check, which lasts until End.
 func (p *Probe) Begin(now time.Duration, s Scope) {
-	p.check = &check{Scope: s, begun: now}
+	p.check = &check{Scope: s, begun: now, covers: now}
 	p.shares.begin(s.Successes)
 	if s.Final {
 		clear(p.waived)
@@ -62,6 +65,9 @@ func (p *Probe) End() { p.check = nil }
 func (p *Probe) Owed(now time.Duration) Obligation {
 	if k, found := p.unserved(now); found {
 		return Obligation{Serve, k.Node, k.String()}
+	}
+	if p.check.readsBack() {
+		return Obligation{ReadBack, "", "read of " + p.check.back.key}
 	}
 	if s := p.unreliable(now); s != nil {
 		return Obligation{BeReliable, s.node, s.f.String()}
@@ -77,6 +83,9 @@ func (p *Probe) Waive(d Duty) { p.waived[d] = true }
 
 // Failing describes an operation that has failed too often at the probe's lowest rate in this check, or returns "".
 func (p *Probe) Failing() (node, description string) { return p.shares.failing() }
+
+// Undecided reports whether more requests than tolerated have failed at the lowest rate, but too few to rule out chance.
+func (p *Probe) Undecided() bool { return p.shares.undecided() }
 
 // unreliable returns the place that the check waits for, or nil.
 func (p *Probe) unreliable(now time.Duration) *share {
@@ -102,11 +111,11 @@ func (p *Probe) refused(now time.Duration) *requests.Streak {
 	}
 	return p.oldest(now, func(s *requests.Streak, _ *retry) bool {
 		if p.check.Final {
-			return s.From <= p.check.begun
+			return s.From <= p.check.covers
 		}
 		refusals := 0
 		for _, try := range s.Tries {
-			if p.excuses.until <= try.At && try.At <= p.check.begun {
+			if p.excuses.until <= try.At && try.At <= p.check.covers {
 				refusals++
 			}
 		}

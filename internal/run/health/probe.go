@@ -85,6 +85,7 @@ func (p *Probe) Observe(request workload.Op, done history.Op) {
 	}
 	if key != "" && done.Outcome == history.OK && done.Invoke >= p.excuses.healed {
 		p.samples[requests.Changes(&done)] = request
+		p.noteWrite(&done)
 	}
 	retried := p.retry != nil && request.Process >= requests.FirstRepeatProcess // it is more likely to fail than others
 	if key != "" && !excused && !retried {
@@ -127,6 +128,9 @@ func (p *Probe) choose(now time.Duration) (workload.Op, bool) {
 	}
 	if like, due := p.nextService(now); due {
 		return p.like(like)
+	}
+	if len(p.check.back.nodes) > 0 {
+		return p.check.nextReadBack(), true
 	}
 	s := p.unreliable(now)
 	if s == nil {
@@ -209,6 +213,7 @@ func (p *Probe) Next(now time.Duration) workload.Next {
 		return workload.Next{Kind: workload.Invoke, Op: op}
 	case p.busy:
 		return workload.Next{Kind: workload.Wait, At: workload.Never}
+	case p.check.readsBack():
 	case p.unreliable(now) == nil && p.oldest(now, func(*requests.Streak, *retry) bool { return true }) == nil:
 		return workload.Next{Kind: workload.Done}
 	}
@@ -230,6 +235,10 @@ func (p *Probe) Completed(e history.Event) {
 		} else {
 			p.backoff = min(max(2*p.backoff, minPause), maxPause/2)
 		}
+	}
+	if c := p.check; c != nil && c.back.inFlight {
+		c.back.inFlight = false
+		c.covers = e.Time
 	}
 	p.retry = nil
 	p.busy = false

@@ -16,8 +16,8 @@ import (
 const (
 	// minTolerated is the share of failures that is tolerated of an operation that never failed in the baseline.
 	minTolerated = 0.15
-	// margin is by how many standard deviations the failures must exceed the tolerated number to be reported.
-	margin = 2
+	// maxChance bounds the probability that one test reports a system whose share is tolerated.
+	maxChance = 1e-5
 	// Debts are in successes. Without failures in the baseline, two failures in close succession make a node suspect.
 	suspectDebt = 8
 	maxDebt     = 24
@@ -45,6 +45,13 @@ type count struct{ failed, all int }
 
 func (c count) plus(o count) count { return count{c.failed + o.failed, c.all + o.all} }
 func (c count) share() float64     { return float64(c.failed) / float64(max(c.all, 1)) }
+
+// highestShare returns the upper end of Wilson's interval for the true share, at three standard deviations.
+func (c count) highestShare() float64 {
+	const z = 3.0
+	failed := float64(c.failed)
+	return (failed + z*z/2 + z*math.Sqrt(failed*(1-c.share())+z*z/4)) / (float64(c.all) + z*z)
+}
 
 // A share follows the failures at one place since the latest fault. It is a CUSUM test: each success pays one unit of
 // debt, and each failure adds so much that the debt grows exactly if more than the tolerated share fails.
@@ -112,6 +119,9 @@ func (t *shares) endBaseline() {
 	t.tolerated = map[operation]float64{}
 	for o, c := range t.baseline {
 		t.tolerated[o] = min(minTolerated+2*c.share(), (1+c.share())/2)
+	}
+	if overall.failed > 0 { // a short baseline may have been lucky
+		t.tolerated[operation{}] = max(t.tolerated[operation{}], overall.highestShare())
 	}
 }
 
@@ -237,6 +247,11 @@ func (t *shares) owed(nodes []string, now time.Duration) (found *share) {
 			found = s
 		}
 	}
+	if t.slowFrom != workload.Never { // a lucky series does not make up for the failures at the lowest rate
+		if s, e := t.worst(); e.chance() < 1 && now < t.lastFailure+2*maxProbation && slices.Contains(nodes, s.node) {
+			return s
+		}
+	}
 	return found
 }
 
@@ -259,37 +274,53 @@ func (s *share) next(now, pause time.Duration) (workload.Op, bool) {
 // An excess compares a number of failures with the tolerated one.
 type excess struct {
 	count
-	mean, variance float64
+	tolerated float64
+	what      string // names the requests
 }
 
-func (e excess) plus(c count, tolerated float64) excess {
-	mean := float64(c.all) * tolerated
-	return excess{e.count.plus(c), e.mean + mean, e.variance + mean*(1-tolerated)}
+func (e excess) plus(c count, share float64) excess {
+	return excess{e.count.plus(c), e.tolerated + float64(c.all)*share, e.what}
 }
 
-func (e excess) significant() bool {
-	return e.failed >= 2*requests.MinTries && float64(e.failed) > e.mean+margin*math.Sqrt(e.variance)
+// chance returns Chernoff's bound on the probability of so many failures, if their true share is the tolerated one.
+func (e excess) chance() float64 {
+	failed, all := float64(e.failed), float64(e.all)
+	if e.failed < requests.MinTries || failed <= e.tolerated {
+		return 1
+	}
+	return math.Exp(failed*math.Log(e.tolerated/failed) + (all-failed)*math.Log((all-e.tolerated)/(all-failed)))
 }
 
-// failing describes the failures at the lowest rate, if they were clearly too many at the place with the most, or at
-// all places together.
-func (t *shares) failing() (node, description string) {
+// worst returns the place with the most failures at the lowest rate, or nil. The excess is its own or that of all places
+// together, whichever is less likely.
+func (t *shares) worst() (*share, excess) {
 	if len(t.all) == 0 {
-		return "", ""
+		return nil, excess{}
 	}
 	worst := slices.MaxFunc(t.all, func(a, b *share) int { return a.slow.failed - b.slow.failed })
-	found := excess{}.plus(worst.slow, t.tolerance(worst.operation))
-	what := fmt.Sprintf("%s requests at %s", worst.f, worst.node)
-	if !found.significant() {
-		found = excess{}
-		what = "requests"
-		for _, s := range t.all {
-			found = found.plus(s.slow, t.tolerance(s.operation))
-		}
+	own := excess{what: fmt.Sprintf("%s requests at %s", worst.f, worst.node)}
+	own = own.plus(worst.slow, t.tolerance(worst.operation))
+	overall := excess{what: "requests"}
+	for _, s := range t.all {
+		overall = overall.plus(s.slow, t.tolerance(s.operation))
 	}
-	if !found.significant() {
+	if overall.chance() < own.chance() {
+		return worst, overall
+	}
+	return worst, own
+}
+
+func (t *shares) undecided() bool {
+	_, found := t.worst()
+	return maxChance <= found.chance() && found.chance() < 1
+}
+
+// failing describes the failures at the lowest rate, if chance cannot explain them.
+func (t *shares) failing() (node, description string) {
+	worst, found := t.worst()
+	if found.chance() >= maxChance {
 		return "", ""
 	}
-	return worst.node, fmt.Sprintf("%d of %d %s failed, and %.0f may. The last error: %s", found.failed, found.all, what,
-		found.mean, format.Readable(format.Truncate(cmp.Or(worst.err, "no response"), maxQuoted)))
+	return worst.node, fmt.Sprintf("%d of %d %s failed, and %.0f may. The last error: %s", found.failed, found.all,
+		found.what, found.tolerated, format.Readable(format.Truncate(cmp.Or(worst.err, "no response"), maxQuoted)))
 }

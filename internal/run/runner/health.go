@@ -22,6 +22,8 @@ const (
 	finalSuccesses = 5
 	// aloneTime is how long the final probe runs without the workload, and thus without conflicts.
 	aloneTime = time.Second
+	// undecidedLimits is how many times its limit a share of failures may be measured.
+	undecidedLimits = 4
 	// healthyFor is how long the result of a check between two faults stays valid.
 	healthyFor = 2 * pollInterval
 )
@@ -166,7 +168,7 @@ func (l *loop) healthy(now time.Duration, state schedule.Recovery) bool {
 		if p.wait.limit == nil {
 			p.wait.limit = new(l.deadline(l.healthBound()))
 		}
-		if !p.wait.limit.over() {
+		if !l.overdue(owed, *p.wait.limit) {
 			return false
 		}
 		l.giveUpOn(owed, *p.wait.limit)
@@ -186,6 +188,14 @@ func (l *loop) beginWait(state schedule.Recovery) {
 		l.probe.wait.catchUp = &rollCall{roles: l.traits.Leader, catchUp: true, present: map[string]bool{}}
 	}
 	l.beginCheck(health.Scope{Recovered: state != schedule.NotAwaited, Servers: l.servers()})
+}
+
+// overdue reports whether to stop waiting for an obligation. A share of failures that may be chance gets more requests.
+func (l *loop) overdue(owed health.Obligation, limit deadline) bool {
+	if owed.Duty == health.BeReliable && l.probe.Undecided() {
+		limit.lasts *= undecidedLimits
+	}
+	return limit.over()
 }
 
 // giveUpOn stops waiting for an overdue obligation. The checkers find an outage in the history, but only the probe
@@ -251,7 +261,7 @@ func (l *loop) awaitObligations(load workload.Load) health.Obligation {
 		}
 		if owed.Duty == health.Accept && limit.over() {
 			limit.miss(progress.GoalRepeated, shortfall{text: owed.What})
-		} else if limit.over() {
+		} else if l.overdue(owed, limit) {
 			l.giveUpOn(owed, limit)
 		}
 		if len(l.missed) > 0 {

@@ -81,6 +81,7 @@ func TestFaultsWaitForAnOutage(t *testing.T) {
 	for name, fails := range map[string]func(workload.Op) bool{
 		"all requests": func(workload.Op) bool { return true },
 		"changes":      func(op workload.Op) bool { return op.F.Changes() },
+		"one node":     func(op workload.Op) bool { return op.Node == "n2" },
 		"one key":      func(op workload.Op) bool { return op.F == history.Write && op.Key == "k2" },
 	} {
 		for _, until := range []time.Duration{16 * time.Second, time.Hour} {
@@ -232,4 +233,18 @@ func TestAWitnessGetsNoRequests(t *testing.T) {
 	require.Empty(t, l.missed)
 	require.NotEmpty(t, w.asked["n2"])
 	require.Empty(t, w.asked["n3"])
+}
+
+// Catches a replica that serves old keys, but not the latest write.
+func TestEveryServingNodeMustReturnANewWrite(t *testing.T) {
+	w := newFakeWorld()
+	written := ""
+	w.refuses = func(op workload.Op) bool {
+		if written == "" && op.F == history.Write && op.Process >= requests.FirstRepeatProcess {
+			written = op.Key
+		}
+		return op.F == history.Read && op.Key == written && op.Node == "n3"
+	}
+	l, _ := play(t, w, testOptions(), nil)
+	require.Equal(t, []string{progress.GoalRepeated}, l.missed)
 }

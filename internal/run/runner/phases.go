@@ -147,6 +147,7 @@ func (l *loop) load() workload.Load {
 	}
 	l.injector.finish()
 	l.probeQuorum(g)
+	l.probeMaintenance(g)
 	l.probe.endWait()
 	l.drain()
 	l.left = 0

@@ -16,31 +16,44 @@ import (
 // faults of the record, which a replay therefore has already.
 func (l *loop) probeQuorum(load workload.Load) {
 	fault := l.sparingFault()
-	if fault.Name == "" {
-		return
-	}
-	limit := l.deadline(l.settleTimeout())
-	for !l.injector.idle() || !l.lacks(disagreement).none() || !l.healthy(l.world.Now(), schedule.CaughtUp) {
-		if l.broken() || limit.over() && (!l.injector.idle() || !l.lacks(disagreement).none()) {
-			return // the final checks find out why
-		}
-		l.drive(load, l.world.Now()+pollInterval)
-	}
-	if len(l.missed) > 0 || len(ledShards(l.round.Nodes)) > 0 {
+	if fault.Name == "" || !l.awaitHealth(load) || len(ledShards(l.round.Nodes)) > 0 {
 		return
 	}
 	var victims []string
-	id := l.lastID
 	for _, e := range l.exits.faultEvents {
-		id = max(id, e.ID)
 		victims = append(victims, e.Targets...)
 	}
 	members := l.injector.claims.members
 	spec := schedule.Spec{Faults: []nemesis.Fault{fault}, Nodes: len(members), Adaptive: true}
 	for i, side := range spareSides(nemesis.Without(members, leaders(l.round.Nodes)...), victims) {
 		spec.Recorded = append(spec.Recorded,
-			nemesis.Planned{ID: id + 1 + i, Seed: l.options.Seed, Fault: fault.Name, Prefer: strings.Join(side, "+")})
+			nemesis.Planned{ID: l.nextFaultID() + i, Seed: l.options.Seed, Fault: fault.Name, Prefer: strings.Join(side, "+")})
 	}
+	l.playEpilogue(load, spec)
+}
+
+// awaitHealth heals the last faults, and reports whether the cluster has become ready for another.
+func (l *loop) awaitHealth(load workload.Load) bool {
+	limit := l.deadline(l.settleTimeout())
+	for !l.injector.idle() || !l.lacks(disagreement).none() || !l.healthy(l.world.Now(), schedule.CaughtUp) {
+		if l.broken() || limit.over() && (!l.injector.idle() || !l.lacks(disagreement).none()) {
+			return false // the final checks find out why
+		}
+		l.drive(load, l.world.Now()+pollInterval)
+	}
+	return len(l.missed) == 0 && !l.broken()
+}
+
+func (l *loop) nextFaultID() int {
+	id := l.lastID
+	for _, e := range l.exits.faultEvents {
+		id = max(id, e.ID)
+	}
+	return id + 1
+}
+
+// playEpilogue injects the recorded faults of spec, after those of the run's own schedule.
+func (l *loop) playEpilogue(load workload.Load, spec schedule.Spec) {
 	if spec.Recorded != nil {
 		l.injector.epilogue(spec)
 		l.drive(load, l.world.Now())

@@ -150,3 +150,23 @@ func TestTheFailoverLimitAppliesToTheMeasuredOutage(t *testing.T) {
 		require.Len(t, found.Unknown, c.doubts, name)
 	}
 }
+
+// Catches a slow state transfer that is reported although the node kept its process, and served within ready.
+func TestTheReadyTimeCoversCatchingUpAfterAnyFault(t *testing.T) {
+	partition := activeFault(9000, 12_000, false)
+	partition[0].Targets = []string{"n1"}
+	e := steadyWrites(failing("loading", 10_000, 55_000, func(op *history.Op) bool { return op.Asked == "n1" }),
+		partition...)
+	for ready, outages := range map[time.Duration]int{0: 1, 10 * time.Second: 1, time.Minute: 0} {
+		require.Len(t, Availability(e, Options{Members: []string{"n0", "n1"}, Start: ready}).Broken, outages, ready)
+	}
+}
+
+// Catches a node that has stopped for good in a record whose last phase is too short to show that.
+func TestANodeMustNotRefuseUntilTheEndOfAnOldRecord(t *testing.T) {
+	for since, outages := range map[int]int{40_000: 1, 55_000: 0} {
+		e := steadyWrites(failing("no", since, 60_000, func(op *history.Op) bool { return op.Asked == "n1" }),
+			activeFault(58_000, 59_000, false)...)
+		require.Len(t, Availability(e, Options{Members: []string{"n0", "n1"}}).Broken, outages, since)
+	}
+}

@@ -56,7 +56,8 @@ func (a *availability) causesOf(s *requests.Streak) []record.Fault {
 func (a *availability) reportFailovers(overdue []*requests.Streak) {
 	for _, s := range overdue {
 		causes := a.causesOf(s)
-		strict := len(a.evidence.Endpoints) > 0 || slices.ContainsFunc(causes, func(f record.Fault) bool { return f.Scripted })
+		strict := len(a.evidence.Endpoints) > 0 ||
+			slices.ContainsFunc(causes, func(f record.Fault) bool { return f.Scripted })
 		// At a low rate, a few writes may just have gone to replicas, unless one of them had to wait.
 		waited := slices.ContainsFunc(s.Tries, func(t requests.Try) bool { return t.Took >= minStall/2 })
 		switch {

@@ -199,7 +199,9 @@ func (a *availability) failingKinds() {
 
 // reportKinds reports the kinds that are known to be valid, and otherwise doubts all. Keys are interchangeable.
 func (a *availability) reportKinds(overdue []*requests.Streak) {
-	valid := those(overdue, func(s *requests.Streak) bool { return !s.Custom() && (s.Worked || s.Key != "" && s.Node == "") })
+	valid := those(overdue, func(s *requests.Streak) bool {
+		return !s.Custom() && (s.Worked || s.Key != "" && s.Node == "")
+	})
 	if len(valid) > 0 {
 		a.reportStreaks(valid)
 	} else {

@@ -84,7 +84,7 @@ func (p *Probe) Waive(d Duty) { p.waived[d] = true }
 // Failing describes an operation that has failed too often at the probe's lowest rate in this check, or returns "".
 func (p *Probe) Failing() (node, description string) { return p.shares.failing() }
 
-// Undecided reports whether more requests than tolerated have failed at the lowest rate, but too few to rule out chance.
+// Undecided reports whether more requests than tolerated have failed at the lowest rate, but perhaps by chance.
 func (p *Probe) Undecided() bool { return p.shares.undecided() }
 
 // unreliable returns the place that the check waits for, or nil.

@@ -291,8 +291,8 @@ func (e excess) chance() float64 {
 	return math.Exp(failed*math.Log(e.tolerated/failed) + (all-failed)*math.Log((all-e.tolerated)/(all-failed)))
 }
 
-// worst returns the place with the most failures at the lowest rate, or nil. The excess is its own or that of all places
-// together, whichever is less likely.
+// worst returns the place with the most failures at the lowest rate, or nil. The excess is its own or that of all
+// places together, whichever is less likely.
 func (t *shares) worst() (*share, excess) {
 	if len(t.all) == 0 {
 		return nil, excess{}

@@ -36,6 +36,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asNode) != "" {
 		main()
 	}
+	_ = os.Unsetenv("GOGC") // make sets it, but the nodes must use as little memory as they do by default
 	os.Exit(m.Run())
 }
 

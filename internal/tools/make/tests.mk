@@ -9,6 +9,10 @@ TEST_SEED ?= 1
 test cluster-tests browser-tests race seeded-tests: export COUP_SEED = $(TEST_SEED)
 test race seeded-tests: export RAPID_SEED = $(TEST_SEED)
 
+# The compiler, the linker and the tests are short-lived, so they trade memory for fewer garbage collections.
+build check test: export GOGC ?= 400
+build check test: export GOMEMLIMIT ?= 1GiB
+
 .PHONY: cluster-tests browser-tests race fuzz endpoint-tests setup-tests nights-test manual-tests kubernetes-tests \
   disk-tests agreement seeded-tests checker-mutants liars throttled long-tests
 

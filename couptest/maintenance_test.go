@@ -20,6 +20,7 @@ import (
 	"coup/history"
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
+	"coup/nemesis/strategy"
 	"coup/workload"
 )
 
@@ -178,10 +179,11 @@ func TestMaintenanceThatStopsWorkingIsReported(t *testing.T) {
 
 func TestMaintenanceWithoutAnEffectIsNotTested(t *testing.T) {
 	ignored := Maintenance{Name: "compact", Do: func(context.Context, cluster.Node, []cluster.Node) error { return nil }}
+	const few = "default,-combination,-crash-point,-disk,-clock" // these could use up the time before maintenance
 	for faults, want := range map[string]checker.Verdict{
-		"default,compact": checker.Inconclusive, "default": checker.Pass,
+		few + ",compact": checker.Inconclusive, few: checker.Pass,
 	} {
-		done := rewritingStore{}.runFor(t, time.Minute, faults, ignored) // maintenance follows the first rounds
+		done := rewritingStore{}.runFor(t, time.Minute, faults, ignored)
 		require.Equal(t, want, done.Verdict, "%v", done.Reasons)
 		require.NotContains(t, fmt.Sprint(done.Scope.Injected), "compact")
 		require.Contains(t, strings.Join(done.Scope.Notes, " "), "no visible effect")
@@ -230,4 +232,21 @@ func TestMaintenanceIsCalledAfterTheLastRestart(t *testing.T) {
 		require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
 		require.True(t, compacted.Load())
 	}
+}
+
+// The run has only one fault, so that the schedule has time for the strategy in any order.
+func TestACustomStrategyIsPlayed(t *testing.T) {
+	var played atomic.Bool
+	p := singleNode(t, "compact+load")
+	p.Duration = 30 * time.Second
+	p.System = &Server{SystemName: "store", Ask: queryStore, Operations: []string{"read", "write"},
+		Maintenance: []Maintenance{{Name: "compact", Do: compactStore}},
+		CustomStrategies: []strategy.Strategy{{Name: "mine", Share: 1000, First: []strategy.Move{{Fault: p.Faults}},
+			Episode: func(_ strategy.Dice, first strategy.Move) []strategy.Move {
+				played.Store(true)
+				return []strategy.Move{first}
+			}}}}
+	done, _ := simulateOnce(t, p, rewritingStore{}.start)
+	require.Equal(t, checker.Pass, done.Verdict, "%s %v", done.Error, done.Reasons)
+	require.True(t, played.Load())
 }

@@ -25,5 +25,6 @@ func TestProcessesInNamespaces(t *testing.T) {
 	if err := AddBackups(system); err != nil {
 		t.Fatal(err)
 	}
-	couptest.Test(t, couptest.Plan{System: system, Nodes: 1, Duration: 8 * time.Second, Seed: 1})
+	// A fault that is named gets its turn, however short the run is.
+	couptest.Test(t, couptest.Plan{System: system, Nodes: 1, Faults: "default,backup", Duration: 8 * time.Second})
 }

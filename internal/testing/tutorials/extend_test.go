@@ -78,7 +78,7 @@ func TestExampleWorkloadInAnotherModuleInNamespaces(t *testing.T) {
 		t.Parallel()
 		passed := module{t, m.dir}.run(0, "./tests -test.v -test.run InNamespaces")
 		require.Contains(t, passed, "PASS: TestProcessesInNamespaces")
-		require.Regexp(t, `injected: [^:]*backup`, passed, "the user's strategy has played")
+		require.Regexp(t, `injected: [^:]*backup`, passed, "the user's fault was injected")
 	})
 	t.Run("faulty", func(t *testing.T) {
 		t.Parallel()

@@ -14,10 +14,13 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"coup/internal/testing/incidental"
 )
 
 // A subject is a correct system. An empty system stands for the store of `coup init`.
@@ -53,6 +56,7 @@ func main() {
 	flag.IntVar(&c.jobs, "jobs", 1, "the number of concurrent runs")
 	idle := flag.Int("idle", 40, "the number of runs on idle CPUs")
 	busy := flag.Int("busy", 20, "the number of runs beside a busy CPU")
+	flag.Func("only", "the `name` of the only system to run, such as etcd", keepSubject)
 	flag.Parse()
 	if flag.NArg() > 0 || min(c.seed, c.jobs, *idle+*busy) < 1 || min(*idle, *busy) < 0 {
 		log.Fatal("calibrate: it takes only flags, and needs at least one run, one job and a positive seed")
@@ -67,6 +71,14 @@ func main() {
 	if err = errors.Join(err, c.measure(ctx, "beside a busy CPU", *idle, *busy, busyTarget)); err != nil {
 		log.Fatal(err)
 	}
+}
+
+func keepSubject(name string) error {
+	subjects = slices.DeleteFunc(subjects, func(s subject) bool { return s.name != name })
+	if len(subjects) == 0 {
+		return errors.New("there is no such system")
+	}
+	return nil
 }
 
 func occupyCPU(ctx context.Context) {
@@ -129,6 +141,11 @@ func (c *calibration) run(ctx context.Context, s subject, seed int) (result, err
 	output, err := command.CombinedOutput()
 	verdict, _ := os.ReadFile(filepath.Join(dir, "runs", "latest", "verdict.json")) // a missing one is a harness error
 	r := parseResult(s.name, verdict, err)
-	log.Printf("%s.log: %s %v", dir, r.verdict, r.rules)
+	if r.accuses() {
+		if r.known, err = incidental.Explain(filepath.Join(dir, "runs"), time.Time{}); err != nil {
+			log.Print(err)
+		}
+	}
+	log.Printf("%s.log: %s %v", dir, r.label(), r.rules)
 	return r, os.WriteFile(dir+".log", output, 0o644)
 }

@@ -16,6 +16,19 @@ type result struct {
 	subject string
 	verdict record.Verdict
 	rules   []string
+	known   []string // the links of real bugs that explain all of its failures
+}
+
+// accuses reports whether the run has a failure that may be a false alarm.
+func (r result) accuses() bool {
+	return len(r.known) == 0 && (r.verdict == record.Violation || r.verdict == record.Unavailable)
+}
+
+func (r result) label() string {
+	if len(r.known) > 0 {
+		return fmt.Sprintf("known bug (%s)", strings.Join(r.known, ", "))
+	}
+	return string(r.verdict)
 }
 
 // parseResult reads a verdict.json. exit is the error of coup's process.
@@ -25,7 +38,7 @@ func parseResult(subject string, verdict []byte, exit error) result {
 		Reasons []record.Reason
 	}
 	if err := json.Unmarshal(verdict, &stored); err != nil || (stored.Verdict == record.Pass) != (exit == nil) {
-		return result{subject, record.Harness, []string{"no verdict that matches the exit code"}}
+		return result{subject: subject, verdict: record.Harness, rules: []string{"no verdict that matches the exit code"}}
 	}
 	r := result{subject: subject, verdict: stored.Verdict}
 	for _, reason := range stored.Reasons {
@@ -49,7 +62,7 @@ func table(title string, results []result) string {
 			if r.subject != s.name {
 				continue
 			}
-			verdicts[string(r.verdict)]++
+			verdicts[r.label()]++
 			for _, rule := range r.rules {
 				rules[rule]++
 			}
@@ -69,11 +82,14 @@ func counted(counts map[string]int) string {
 
 // check returns an error if a run accused its system, or fewer than target percent passed.
 func check(title string, results []result, target int) error {
-	counts := map[record.Verdict]int{}
+	var passed, accused int
 	for _, r := range results {
-		counts[r.verdict]++
+		if r.verdict == record.Pass {
+			passed++
+		} else if r.accuses() {
+			accused++
+		}
 	}
-	passed, accused := counts[record.Pass], counts[record.Violation]+counts[record.Unavailable]
 	if accused > 0 || 100*passed < target*len(results) {
 		return fmt.Errorf("%s: %d of %d runs passed, and %d accused their system; the targets are %d%% and none",
 			title, passed, len(results), accused, target)

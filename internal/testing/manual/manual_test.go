@@ -16,6 +16,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/internal/testing/incidental"
 )
 
 const root = "../../.."
@@ -174,8 +177,17 @@ func follow(t *testing.T, page string, lines []string) {
 			if hasFallback {
 				script += " || " + fallback
 			}
+			begun := time.Now()
 			code, out := shell(t, "cd "+in+"\n"+script)
 			t.Logf("%s\nexit code %d", script, code)
+			accused := code == checker.Violation.ExitCode() || code == checker.Unavailable.ExitCode()
+			mayMeetBug := slices.ContainsFunc(matched, func(r rule) bool { return r.mayMeetBug })
+			if accused && mayMeetBug && !slices.Contains(exits, code) {
+				links, err := incidental.Explain(filepath.Join(dir, in, "results", "runs"), begun)
+				require.NoError(t, err, out)
+				t.Logf("known bug: %s", strings.Join(links, ", "))
+				return
+			}
 			require.True(t, slices.Contains(exits, code), "want an exit code in %v:\n%s", exits, out)
 			for _, pattern := range []string{verdicts[code], prints} {
 				require.True(t, regexp.MustCompile(pattern).MatchString(out), "the output lacks %s:\n%s", pattern, out)

@@ -16,6 +16,8 @@ type rule struct {
 	exits   []int    // the acceptable exit codes
 	prints  string   // a regular expression that the output must match
 
+	mayMeetBug bool // it may also fail, if package incidental knows the bugs behind all of its failures
+
 	needs  string // a script that fails on a machine that cannot run the command, which is then skipped
 	partly string // why only a part of the command runs
 	skip   string // why the command never runs
@@ -153,9 +155,7 @@ var rules = []rule{
 	{match: `action-log.md: .*FILE`, replace: []string{"FILE...", "results/runs/latest/nodes/*/actions.ndjson"}},
 
 	// Pages with special systems.
-	// These crash points can expose etcd's snapshot bug, whose sign is a database that has reverted.
-	{match: `crash-points.md: coup run .*--system etcd .*snap/`, exits: mayViolate,
-		prints: `(?ms)^(PASS|INCONCLUSIVE) |findings/etcd-snapshot\.md.*member/snap/db.\s+has\s+its\s+earlier`},
+	{match: `coup run .*--system (etcd|hashicorp)`, mayMeetBug: true},
 	{match: `your-system.md: .*((single|careless).toml|go mod init)`, skip: "TestTheStoresOfPagesInNamespaces runs it"},
 	{match: `reproduce.md: coup (report|logs|replay|bisect)`, fixture: "failed_run"},
 	{match: `reproduce.md: coup replay`, exits: violation},

@@ -1,0 +1,99 @@
+package incidental
+
+import (
+	"encoding/json"
+	"regexp"
+	"strings"
+	"time"
+
+	"coup/checker"
+)
+
+type bug struct {
+	link       string
+	signatures []string
+	// active returns the periods in which the logs show the bug.
+	active func(logs []line) []checker.Span
+}
+
+var bugs = []bug{
+	{
+		link: "docs/findings/etcd-snapshot.md",
+		signatures: []string{"lost write", "stale value", "not linearizable", "revisions contradict each other",
+			"lock held twice", "free lock reported as held", "fencing token did not increase"},
+		active: lostSnapshots,
+	},
+	{
+		link:       "https://github.com/hashicorp/raft/issues/612",
+		signatures: []string{"node does not recover", "outage"},
+		active:     stuckPipelines,
+	},
+}
+
+// lostSnapshots finds the starts at which a member of etcd had the index of a snapshot that it had installed, but an
+// older revision.
+func lostSnapshots(logs []line) (found []checker.Span) {
+	type state struct{ index, revision uint64 }
+	current := map[string]state{}
+	installed := map[string]state{}
+	for _, l := range logs {
+		var entry struct {
+			Message  string `json:"msg"`
+			Index    uint64 `json:"consistent-index"`
+			Revision uint64 `json:"current-rev"`
+		}
+		if json.Unmarshal([]byte(l.text), &entry) != nil {
+			continue
+		}
+		switch entry.Message {
+		case "Skipping snapshot backend":
+			current[l.node] = state{index: entry.Index}
+		case "kvstore restored": // at a start, and during an installation
+			if current[l.node].index >= installed[l.node].index && entry.Revision < installed[l.node].revision {
+				found = append(found, checker.Span{From: l.at, To: checker.Never})
+			}
+			current[l.node] = state{revision: entry.Revision}
+		case "restored mvcc store":
+			installed[l.node] = state{entry.Index, current[l.node].revision}
+		}
+	}
+	return found
+}
+
+var pipelineEvent = regexp.MustCompile(`raft: (pipelining|aborting pipeline) replication: peer="\{\w+ (\S+) `)
+
+// stuckAfter is far longer than a working leader of hashicorp/raft keeps a pipeline after a rejection.
+const stuckAfter = 5 * time.Second
+
+// stuckPipelines finds the periods in which a leader of hashicorp/raft kept its pipeline to a follower that had
+// failed to append.
+func stuckPipelines(logs []line) (found []checker.Span) {
+	leaders := map[string]string{}         // of the open pipelines, by follower
+	rejected := map[string]time.Duration{} // when the follower first failed on that pipeline
+	end := func(follower string, at time.Duration) {
+		if from, ok := rejected[follower]; ok && at-from >= stuckAfter {
+			found = append(found, checker.Span{From: from, To: at})
+		}
+		delete(leaders, follower)
+		delete(rejected, follower)
+	}
+	endAll := func(at time.Duration) {
+		for follower := range leaders {
+			end(follower, at)
+		}
+	}
+	for _, l := range logs {
+		switch event := pipelineEvent.FindStringSubmatch(l.text); {
+		case event != nil && event[1] == "pipelining":
+			leaders[event[2]] = l.node
+		case event != nil && leaders[event[2]] == l.node:
+			end(event[2], l.at)
+		case strings.Contains(l.text, "raft: entering leader state"):
+			endAll(l.at)
+		case strings.Contains(l.text, "raft: failed to append to logs") && leaders[l.node] != "" && rejected[l.node] == 0:
+			rejected[l.node] = l.at
+		}
+	}
+	endAll(checker.Never)
+	return found
+}

@@ -1,0 +1,83 @@
+package incidental
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/internal/nodelog"
+	"coup/internal/run/rundir"
+)
+
+const (
+	lostSnapshot = `n2 {"msg":"kvstore restored","current-rev":227}
+n2 {"msg":"restored mvcc store","consistent-index":245}
+n2 {"msg":"Skipping snapshot backend","consistent-index":245,"snapshot-index":245}
+n2 {"msg":"kvstore restored","current-rev":59}
+`
+	stuckPipeline = `n1 [INFO]  raft: pipelining replication: peer="{Voter n3 10.77.0.13:7000}"
+n3 [ERROR] raft: failed to append to logs: error="input/output error"
+`
+	abort = ` [INFO]  raft: aborting pipeline replication: peer="{Voter n3 10.77.0.13:7000}"` + "\n"
+)
+
+// store writes a run whose nodes log one line per second, beginning after a minute.
+func store(t *testing.T, results, logs string, failures ...checker.Failure) {
+	started := time.Unix(1e9, 0)
+	run, err := rundir.Create(results, rundir.Info{Started: started, Clock: started})
+	require.NoError(t, err)
+	require.NoError(t, run.Close())
+	at := started.Add(time.Minute)
+	for l := range strings.Lines(logs) {
+		node, text, _ := strings.Cut(l, " ")
+		log, err := nodelog.Open(filepath.Join(run.Dir(), "nodes", node), "node.log", 1)
+		require.NoError(t, err)
+		require.NoError(t, log.Add(at, []byte(text)))
+		require.NoError(t, log.Close())
+		at = at.Add(time.Second)
+	}
+	require.NoError(t, rundir.WriteVerdict(run.Dir(), checker.Report{Verdict: checker.Violation, DistinctFailures: failures}))
+}
+
+func TestAFailureNeedsTheSignatureAndTheMechanism(t *testing.T) {
+	lost := checker.Failure{Signature: "lost write", At: 64 * time.Second}
+	outage := checker.Failure{Signature: "outage", At: lost.At}
+	mixed := checker.Failure{Signature: lost.Signature, Variants: []checker.Variant{{Signature: "vote changed"}}}
+	for name, c := range map[string]struct {
+		logs    string
+		failure checker.Failure
+		known   bool
+	}{
+		"lost snapshot":      {lostSnapshot, lost, true},
+		"kept snapshot":      {strings.Replace(lostSnapshot, ":59", ":227", 1), lost, false},
+		"older index":        {strings.Replace(lostSnapshot, ":245,", ":68,", 1), lost, false},
+		"other signature":    {lostSnapshot, outage, false},
+		"other variant":      {lostSnapshot, mixed, false},
+		"earlier failure":    {lostSnapshot, checker.Failure{Signature: lost.Signature, At: time.Second}, false},
+		"stuck pipeline":     {stuckPipeline, outage, true},
+		"aborted pipeline":   {stuckPipeline + "n1" + abort, outage, false},
+		"another's pipeline": {stuckPipeline + "n2" + abort, outage, true},
+		"new leader":         {stuckPipeline + "n2 raft: entering leader state\n", outage, false},
+		"built-in entry":     {"", checker.Failure{Known: "link"}, true},
+	} {
+		results := t.TempDir()
+		store(t, results, c.logs, c.failure)
+		_, err := Explain(results, time.Time{})
+		require.Equal(t, c.known, err == nil, "%s: %v", name, err)
+	}
+}
+
+func TestAKnownBugExcusesNoOtherRun(t *testing.T) {
+	results := t.TempDir()
+	lost := checker.Failure{Signature: "lost write"}
+	store(t, filepath.Join(results, "a"), lostSnapshot, lost)
+	_, err := Explain(results, time.Now().Add(time.Hour))
+	require.ErrorContains(t, err, "no run")
+	store(t, filepath.Join(results, "b"), "", lost)
+	_, err = Explain(results, time.Time{})
+	require.ErrorContains(t, err, "no known bug")
+}

@@ -25,6 +25,8 @@ type Failure struct {
 	FormerCause     string `json:"former_cause,omitempty"`
 	// Alias is the signature that release 0.7.0 gave it, if that differs. Even strict known failures may list it.
 	Alias string `json:"alias,omitempty"`
+	// CauseAlias is likewise the cause that release 0.8.0 gave it, which suspected some rounds as a whole.
+	CauseAlias string `json:"cause_alias,omitempty"`
 	// Transient is true if its first symptom missed a write that was seen again later.
 	Transient bool `json:"transient,omitempty"`
 	// Uncertain is true if the evidence does not single out a fault.
@@ -69,6 +71,7 @@ type Variant struct {
 	FormerSignature string `json:"former_signature,omitempty"`
 	FormerCause     string `json:"former_cause,omitempty"`
 	Alias           string `json:"alias,omitempty"`
+	CauseAlias      string `json:"cause_alias,omitempty"`
 	NeedsNoFault    bool   `json:"needs_no_fault,omitempty"`
 }
 
@@ -80,6 +83,8 @@ type Suspect struct {
 	At    time.Duration `json:"at_ns"` // when its injection began
 	Nodes []string      `json:"nodes,omitempty"`
 	Text  string        `json:"text"` // what it did, in one sentence
+	// Within is the fault of which it is one action; empty if it is a fault by itself.
+	Within string `json:"within,omitempty"`
 	// Effect is what the fault declared that it may do. Earlier releases did not store it.
 	Effect record.Effect `json:"effect,omitzero"`
 	// FirstStart is true if it hit the first start of the cluster.

@@ -157,7 +157,7 @@ func TestTheDefaultRunFindsABugThatNeedsThreeConditions(t *testing.T) {
 
 func TestASuspectNamesTheConditionsOfACombination(t *testing.T) {
 	done := findSeeding(t, "combination=lagging+restarted+snapshotted")
-	require.Regexp(t, `was partitioned .* had just restarted.* had made a snapshot .*\(combination=lagging\+restarted`,
+	require.Regexp(t, `in combination\).* was partitioned .* had just restarted.* had made a snapshot`,
 		done.Failures[0].Suspects[0].Text)
 }
 

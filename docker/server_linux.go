@@ -89,9 +89,9 @@ func (b *instance) recordLogs(ctx context.Context, l *execution, begun time.Time
 			pids = append(pids, pid)
 		}
 		return pids
-	}, func(s syscall.Signal) {
+	}, func(s syscall.Signal, name string) {
 		if !l.killed.Load() { // a process may abort because another one is killed before it
-			logs.Died(s)
+			logs.Died(s, name)
 		}
 	}), processes)
 	return logs

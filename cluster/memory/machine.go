@@ -85,6 +85,7 @@ func (m *machine) Start(_ context.Context, launch cluster.Launch) error {
 	c.pids++
 	p.disk, p.pid, p.restarts = m.disk, c.pids, m.starts
 	m.process, m.lost, m.starts = p, nil, m.starts+1
+	log.SetStart(m.starts)
 	p.disk.maxSyncTime, p.disk.random = c.maxSyncTime, rand.New(rand.NewPCG(c.all.Options.Seed, 2+uint64(p.pid)))
 	p.disk.outage, p.disk.flushTime = atAnyTime, disks.FlushTime
 	p.disk.tear = func(seed uint64) {

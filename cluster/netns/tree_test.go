@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -392,5 +393,7 @@ func TestChildCrashesAndLogFilesAreRecordedInNamespaces(t *testing.T) {
 	}
 	require.ElementsMatch(t, []string{nodelog.Died + "SIGSEGV", nodelog.ParentSent + "SIGABRT",
 		nodelog.Died + "SIGABRT", "", nodelog.Watched, nodelog.Probed + "SIGSEGV", nodelog.Probed + "SIGABRT"},
-		strings.Split(read(nodelog.KernelFile), "\n"))
+		slices.DeleteFunc(strings.Split(read(nodelog.KernelFile), "\n"), func(line string) bool {
+			return strings.HasPrefix(line, nodelog.Named) // only if the process lived long enough
+		}))
 }

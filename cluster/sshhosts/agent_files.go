@@ -37,16 +37,15 @@ func (a *agent) boundLogs(ctx context.Context) {
 				nodelog.Lost(dir, "%s exceeded %d MiB before it was collected", filepath.Base(log), maxLogSize>>20)
 			}
 		}
-		_ = nodelog.Shorten(filepath.Join(dir, nodelog.StreamFile), maxLogSize) // it may not exist yet
 	}
 }
 
-// logSizes returns the sizes of the node's plain logs by path.
+// logSizes returns the sizes of the node's plain logs and of its stream by path.
 func (a *agent) logSizes() map[string]int64 {
 	dir := filepath.Join(a.directory, keptDir)
 	sizes := map[string]int64{}
 	further, _ := filepath.Glob(filepath.Join(dir, nodelog.Dir, "*.log"))
-	for _, log := range append(further, filepath.Join(dir, tree.LogFile)) {
+	for _, log := range append(further, filepath.Join(dir, tree.LogFile), filepath.Join(dir, nodelog.StreamFile)) {
 		if info, err := os.Stat(log); err == nil {
 			sizes[log] = info.Size()
 		}

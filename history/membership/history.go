@@ -132,6 +132,19 @@ type Failure struct {
 	// The failure took effect at some time between Start and End.
 	Start time.Duration `json:"start"`
 	End   time.Duration `json:"end"`
+	// It ended between Healing and Healed. Both are 0 if that was not recorded.
+	Healing time.Duration `json:"healing,omitempty"`
+	Healed  time.Duration `json:"healed,omitempty"`
+	Cut     Cut           `json:"cut,omitzero"` // zero if there was none
+}
+
+// A Cut is a partition that kept changes from committing until a leader failed. Its links were not probed.
+type Cut struct {
+	Side  string        `json:"side"` // the leader and the nodes that it could reach, separated by spaces
+	Start time.Duration `json:"start"`
+	End   time.Duration `json:"end"`
+	// Favored, unless empty, is the only node that the others could reach from End until the failure was healed.
+	Favored string `json:"favored,omitempty"`
 }
 
 // Title returns text such as "leader n1 killed".

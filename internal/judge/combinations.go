@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"coup/checker/record"
-	"coup/internal/faultspec"
+	"coup/internal/judge/actions"
 	"coup/nemesis"
 )
 
@@ -28,18 +28,18 @@ func addCombination(f *record.Fault, heal nemesis.Event) {
 }
 
 // addActions adds the actions of a round.
-func addActions(f *record.Fault, actions []nemesis.RoundAction) {
-	slices.SortStableFunc(actions, func(a, b nemesis.RoundAction) int {
+func addActions(f *record.Fault, all []nemesis.RoundAction) {
+	slices.SortStableFunc(all, func(a, b nemesis.RoundAction) int {
 		return cmp.Compare(a.Install.Start, b.Install.Start)
 	})
-	for i, a := range actions {
+	for i, a := range all {
 		joined, _ := JoinFaults([]nemesis.Event{a.Install, a.Heal}) // without its healing, an action never ends
 		if len(joined) == 0 {
 			f.Actions = nil
 			return
 		}
 		action := joined[0]
-		action.Action = actionName(a)
+		action.Action = actions.InRound(a).Name
 		action.Routine = a.Operation != ""
 		if action.Name = f.Name; i > 0 { // an excuse finds its fault by this time
 			action.Begun = max(action.Begun, f.Actions[i-1].Begun+1)
@@ -47,28 +47,13 @@ func addActions(f *record.Fault, actions []nemesis.RoundAction) {
 		if action.Attempt == record.Installed && len(action.Killed) > 0 { // unlike the search, it has no triggers
 			action.Unclear = false
 		}
-		action.SparesLeader = !slices.ContainsFunc(actions, func(other nemesis.RoundAction) bool {
+		action.SparesLeader = !slices.ContainsFunc(all, func(other nemesis.RoundAction) bool {
 			return other.Install.Start <= a.Heal.End && other.Heal.End >= a.Install.Start && mayHitLeader(other.Install)
 		})
 		f.Actions, f.CrashHits = append(f.Actions, action), append(f.CrashHits, action.CrashHits...)
 		f.Restarted = append(f.Restarted, nemesis.Without(action.Killed, f.Restarted...)...)
 		f.Lost = cmp.Or(f.Lost, action.Lost)
 	}
-}
-
-// actionName returns what an action did. Those that resemble no single fault are recorded under the round's name.
-func actionName(a nemesis.RoundAction) string {
-	switch e := a.Install; {
-	case a.Operation != "":
-		return a.Operation
-	case !nemesis.Recorded(e).Combines():
-		return e.Fault
-	case e.Connections != nil || e.Effect.Network != faultspec.NetworkIntact:
-		return "hold-messages"
-	case len(e.Targets) == 0:
-		return "stop-clients"
-	}
-	return "remove-member"
 }
 
 // mayHitLeader reports whether an action may cause a failover. Failovers that follow each other at once can keep a

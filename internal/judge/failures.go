@@ -23,10 +23,11 @@ func Failures(r rundir.Record, reasons []checker.Reason) []checker.Failure {
 	if root, err := os.OpenRoot(rundir.LogsDir(dir)); err == nil {
 		defer root.Close()
 		clock := info.LogClock()
-		run.Logs = failure.Logs{Dir: root.FS(), Sizes: info.LogSizes, Time: func(line string) (time.Duration, bool) {
+		run.Logs = failure.Logs{Dir: root.FS(), Sizes: info.LogSizes, Clock: clock}
+		run.Logs.Time = func(line string) (time.Duration, bool) {
 			at, ok := rundir.LogTime(line, clock)
 			return at.Sub(clock), ok
-		}}
+		}
 	}
 	failures := groupFailures(info, reasons, run)
 	confirm(dir, failures, info.Known)

@@ -30,3 +30,9 @@ func TestHeldMessagesAreAnActionOnTheirReceiver(t *testing.T) {
 	require.Equal(t, "[hold-messages n1 (some connections n3 → n1)]",
 		fmt.Sprint(actions.Of(checker.Evidence{Faults: []checker.Fault{round}})))
 }
+
+func TestAScopeMentionsAKillAlthoughItsClassIsUntested(t *testing.T) {
+	s := &checker.Scope{UntestedClasses: []string{nemesis.ClassProcess}}
+	noteParts(s, []actions.Action{{Name: "kill-node", Within: "combination", Proven: true, Killed: []string{"n1"}}})
+	require.Equal(t, []string{"Injected as parts of other faults: kill-node."}, s.Notes)
+}

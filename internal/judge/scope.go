@@ -57,6 +57,13 @@ func noteParts(s *checker.Scope, all []actions.Action) {
 		parts = append(parts, name)
 		return true
 	})
+	for _, a := range all {
+		untested := len(a.Killed)+len(a.Paused) > 0 && slices.Contains(s.UntestedClasses, nemesis.ClassProcess) ||
+			a.Severs && slices.Contains(s.UntestedClasses, nemesis.ClassNetwork)
+		if a.Within != "" && a.Proven && untested && !slices.Contains(parts, a.Name) {
+			parts = append(parts, a.Name)
+		}
+	}
 	if len(parts) > 0 {
 		s.Note("Injected as parts of other faults: " + strings.Join(parts, ", ") + ".")
 	}

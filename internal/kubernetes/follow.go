@@ -375,6 +375,6 @@ func (n *node) adopt(p kubeapi.Pod, first bool) {
 		if c.Name == n.mainContainer(p) {
 			file = c.Name + ".log"
 		}
-		a.logs.Go(func() { a.copyLog(func(text string) { n.logs.append(file, text) }, p, c.Name, first) })
+		a.logs.Go(func() { a.copyLog(func(id, text string) { n.logs.append(file, id, text) }, p, c.Name, first) })
 	}
 }

@@ -23,18 +23,24 @@ import (
 type logFiles struct {
 	dir string
 
-	mu      sync.Mutex
-	failure error // the first
+	mu        sync.Mutex
+	failure   error               // the first
+	instances map[string][]string // by file, the IDs of the containers that have written to it
 }
 
 func newLogFiles(run, node string) *logFiles {
-	return &logFiles{dir: filepath.Join(run, "nodes", node)}
+	return &logFiles{dir: filepath.Join(run, "nodes", node), instances: map[string][]string{}}
 }
 
-func (f *logFiles) append(name, text string) {
+// append adds whole lines. instance is the ID of the container that wrote them, or empty.
+func (f *logFiles) append(name, instance, text string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.failure = cmp.Or(f.failure, nodelog.Append(f.dir, name, 0, text))
+	if instance != "" && !slices.Contains(f.instances[name], instance) {
+		f.instances[name] = append(f.instances[name], instance)
+	}
+	start := 1 + slices.Index(f.instances[name], instance)
+	f.failure = cmp.Or(f.failure, nodelog.Append(f.dir, name, start, text))
 }
 
 func (f *logFiles) err() error {
@@ -45,7 +51,7 @@ func (f *logFiles) err() error {
 
 // copyLog copies the log of all instances of a pod's container, until the pod is gone. fromNow skips what it has logged
 // so far.
-func (a *attached) copyLog(write func(string), p kubeapi.Pod, container string, fromNow bool) {
+func (a *attached) copyLog(write func(instance, text string), p kubeapi.Pod, container string, fromNow bool) {
 	var last time.Time // of the latest line that was copied, on the kubelet's clock
 	finished := ""     // the instance whose whole log was copied
 	for begun := time.Now(); ; {
@@ -62,7 +68,7 @@ func (a *attached) copyLog(write func(string), p kubeapi.Pod, container string, 
 			}
 			stream, err := a.api.Stream(a.life, p.Path("log")+"?"+query.Encode())
 			if err == nil {
-				last, err = copyLines(stream, last, write)
+				last, err = copyLines(stream, last, func(text string) { write(status.ContainerID, text) })
 				_ = stream.Close()
 			}
 			// The status of a held pod is not updated, so its dead container still seems to run.
@@ -190,7 +196,7 @@ func (l *eventLog) write(node string, at time.Time, text string) {
 	if l.files[node] == nil {
 		l.files[node] = newLogFiles(l.dir, node)
 	}
-	l.files[node].append(cluster.PodEventsLog,
+	l.files[node].append(cluster.PodEventsLog, "",
 		at.UTC().Format("2006-01-02T15:04:05.000Z ")+strings.Join(strings.Fields(text), " ")+"\n")
 }
 

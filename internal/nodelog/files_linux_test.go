@@ -38,8 +38,8 @@ func TestEachNewLineOfALogFileIsCopiedOnce(t *testing.T) {
 	r.Flush(true)
 	appendTo(data, "server.log", []byte("after it\n"))
 	require.NoError(t, os.WriteFile(data+"/log/monday", []byte("written again\n"), 0o644))
-	r.Died(syscall.SIGTERM)
-	r.Died(syscall.SIGBUS)
+	r.Died(syscall.SIGTERM, "")
+	r.Died(syscall.SIGBUS, "")
 	r.Close()
 	require.Equal(t, map[string]string{"file-server.log": "before the rotation\nafter it\n",
 		"file-log-monday.log": "first\nwritten again\n", KernelFile: Died + "SIGBUS\n"}, logsIn(t, kept))
@@ -113,9 +113,9 @@ func TestOnlyADeathOfTheFirstStartMayBeAProbe(t *testing.T) {
 	for start, signal := range []syscall.Signal{syscall.SIGILL, syscall.SIGILL, syscall.SIGSEGV} {
 		r := NewRecorder(kept, start+1, time.Now())
 		r.Starting()
-		r.Died(signal)
+		r.Died(signal, "")
 		r.Listening()
-		r.Died(signal)
+		r.Died(signal, "")
 		r.Close()
 	}
 	events := logsIn(t, kept)[KernelFile]

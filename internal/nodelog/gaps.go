@@ -43,4 +43,4 @@ func Gaps(run fs.FS) (notes []string) {
 
 // Unflushed is the note for a system that declares `broken` messages. Nothing outside a process shows its buffers.
 const Unflushed = "A `broken` message is missed if its node had not flushed it before a kill, or wrote it to a log file " +
-	"that coup did not find."
+	"that coup did not find. C programs buffer standard output: start them with `stdbuf -oL`, or set `terminal`."

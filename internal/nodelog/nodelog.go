@@ -23,13 +23,16 @@ const (
 	ParentSent = "kernel: a parent sent its child "                            // likewise
 	Raised     = "kernel: another process raised "                             // likewise
 	Probed     = "kernel: before the server listened, as in its first start: " // likewise; it precedes Died
+	Named      = "kernel: that process was "                                   // followed by its description; it follows Died
 	Incomplete = "kernel: some events are missing"
 	Watched    = "kernel: all processes of this start are watched"
 	Failed     = "kernel: a child process exited with an error" // only the first of each start
 )
 
 // IsStatus reports whether a line is one of KernelFile that names no signal. The node did not write it.
-func IsStatus(line string) bool { return line == Incomplete || line == Watched || line == Failed }
+func IsStatus(line string) bool {
+	return line == Incomplete || line == Watched || line == Failed || strings.HasPrefix(line, Named)
+}
 
 // A Signal is a signal that means a crash.
 type Signal struct {

@@ -73,11 +73,15 @@ func (r *Recorder) Watch(children *procwatch.Tree, processes func() []string) {
 
 // Died records that a signal has killed a child process, if that signal means a crash. The signal 0 stands for an
 // exit with an error, with which a signal handler may end a crash.
-func (r *Recorder) Died(s syscall.Signal) {
+func (r *Recorder) Died(s syscall.Signal, process string) {
 	if s != 0 && r.starting.Load() && (r.start == 1 || r.hasRecorded(Probed+unix.SignalName(s))) {
 		r.record(Probed, s)
 	}
-	r.record(Died, s)
+	if process == "" {
+		r.record(Died, s)
+	} else {
+		r.record(Died, s, Named+process+"\n")
+	}
 	if s == 0 {
 		r.failed.Do(func() { r.note(Failed + "\n") })
 	}
@@ -126,10 +130,10 @@ func (r *Recorder) ParentSent(s syscall.Signal) {
 // Raised records that a process has sent itself a signal that ParentSent has recorded only for other processes.
 func (r *Recorder) Raised(s syscall.Signal) { r.record(Raised, s) }
 
-func (r *Recorder) record(event string, s syscall.Signal) {
+func (r *Recorder) record(event string, s syscall.Signal, following ...string) {
 	for _, crash := range Signals {
 		if crash.Number == int(s) {
-			r.note(event + crash.Name + "\n")
+			r.note(event + crash.Name + "\n" + strings.Join(following, ""))
 		}
 	}
 }

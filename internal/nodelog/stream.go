@@ -14,42 +14,48 @@ import (
 	"time"
 )
 
-// StreamFile holds all lines of a node in the order in which coup read them. A line has the fields of an [Entry],
-// separated by tabs, with the time in Unix microseconds. The number in the name is that of this format.
+// StreamFile holds all text of a node in the order in which coup read it. A record has the fields of an [Entry],
+// separated by tabs, with the time in Unix microseconds. A "+" after the start means that the next record of the same
+// source continues the line. The number in the name is that of this format.
 const StreamFile = "stream.1.tsv"
 
-// MaxLine is the number of bytes of a line that the stream keeps. The plain log has the rest.
+// MaxLine is the most text in one record, and the number of bytes of a line that are shown.
 const MaxLine = 64 << 10
 
-// An Entry is a line of a stream.
+// An Entry is a line of a node.
 type Entry struct {
-	At     time.Time // when it arrived
-	Start  int       // which start of the node wrote it, from 1; 0 if that is unknown
-	Source string    // the path of its plain log in the node's directory
-	Text   string
+	At         time.Time // when it arrived; zero if it is in no stream
+	Start      int       // which start of the node wrote it, from 1; 0 if that is unknown
+	Source     string    // the path of its plain log in the node's directory
+	Text       string
+	Unfinished bool  // its line break has not arrived
+	Offset     int64 // where it begins in the file from which it was read
 }
+
+// Written reports whether the node has written the line itself.
+func (e Entry) Written() bool { return e.Source != Dir+"/"+KernelFile && e.Source != LostFile }
+
+// Further reports whether the line's source is in [Dir].
+func (e Entry) Further() bool { return strings.HasPrefix(e.Source, Dir+"/") }
 
 func (e Entry) appendTo(stream []byte) []byte {
-	return fmt.Appendf(stream, "%d\t%d\t%s\t%s\n", e.At.UnixMicro(), e.Start, e.Source, e.Text)
+	start := strconv.Itoa(e.Start)
+	if e.Unfinished {
+		start += "+"
+	}
+	return fmt.Appendf(stream, "%d\t%s\t%s\t%s\n", e.At.UnixMicro(), start, e.Source, e.Text)
 }
 
-func parseEntry(line string) (Entry, bool) {
-	fields := strings.SplitN(line, "\t", 4)
+func parseEntry(record string) (e Entry, ok bool) {
+	fields := strings.SplitN(record, "\t", 4)
 	if len(fields) < 4 {
 		return Entry{}, false
 	}
 	micros, badTime := strconv.ParseInt(fields[0], 10, 64)
-	start, badStart := strconv.Atoi(fields[1])
-	return Entry{time.UnixMicro(micros), start, fields[2], fields[3]}, badTime == nil && badStart == nil
-}
-
-// ReadStream calls visit for each entry of a stream. It skips malformed lines, which a killed run may leave.
-func ReadStream(stream io.Reader, visit func(Entry)) error {
-	return ReadLines(stream, 2*MaxLine, func(line string) {
-		if e, ok := parseEntry(line); ok {
-			visit(e)
-		}
-	})
+	number, unfinished := strings.CutSuffix(fields[1], "+")
+	start, badStart := strconv.Atoi(number)
+	e = Entry{At: time.UnixMicro(micros), Start: start, Source: fields[2], Text: fields[3], Unfinished: unfinished}
+	return e, badTime == nil && badStart == nil
 }
 
 // ReadLines calls visit with at most the first limit bytes of each line.
@@ -84,7 +90,7 @@ func Recent(dir, source string, since time.Time) (output []string, files [][]str
 	since = since.Truncate(time.Microsecond)
 	lines := map[string][]string{}
 	latest := map[string]time.Time{}
-	_ = ReadStream(stream, func(e Entry) {
+	for e := range NewReader(stream, StreamFile, 0).Lines() {
 		switch {
 		case e.At.Before(since):
 		case e.Source == source:
@@ -93,7 +99,7 @@ func Recent(dir, source string, since time.Time) (output []string, files [][]str
 			lines[e.Source] = append(lines[e.Source], e.Text)
 			latest[e.Source] = e.At
 		}
-	})
+	}
 	names := slices.Sorted(maps.Keys(lines))
 	slices.SortStableFunc(names, func(a, b string) int { return latest[b].Compare(latest[a]) })
 	for _, name := range names {

@@ -22,7 +22,7 @@ var shortening sync.RWMutex
 type Writer struct {
 	mu          sync.Mutex
 	log, stream *os.File
-	line        Entry // the incomplete last line
+	line        Entry // the latest record
 	dir         string
 	failed      bool
 }
@@ -57,41 +57,48 @@ func (w *Writer) Add(at time.Time, text []byte) error {
 	defer w.mu.Unlock()
 	var entries []byte
 	for line := range bytes.Lines(text) {
-		part, complete := bytes.CutSuffix(line, []byte("\n"))
-		w.line.At = at
-		w.line.Text += string(part[:min(len(part), MaxLine-len(w.line.Text))])
-		if complete {
+		rest, complete := bytes.CutSuffix(line, []byte("\n"))
+		for more := true; more; {
+			n := min(len(rest), MaxLine)
+			more = n < len(rest)
+			w.line.At = at
+			w.line.Text = string(rest[:n])
+			w.line.Unfinished = more || !complete
 			entries = w.line.appendTo(entries)
-			w.line.Text = ""
+			rest = rest[n:]
 		}
 	}
 	return w.write(text, entries)
 }
 
+// write writes the stream first; see [NotEmpty].
 func (w *Writer) write(text, entries []byte) error {
 	shortening.RLock()
-	_, logError := w.log.Write(text)
 	_, streamError := w.stream.Write(entries)
+	_, logError := w.log.Write(text)
 	shortening.RUnlock()
-	if logError != nil && !errors.Is(logError, os.ErrClosed) && !w.failed && w.line.Source != LostFile {
+	err := errors.Join(streamError, logError)
+	if err != nil && !errors.Is(err, os.ErrClosed) && !w.failed && w.line.Source != LostFile {
 		w.failed = true
-		Lost(w.dir, "%v", logError)
+		Lost(w.dir, "%v", err)
 	}
-	return errors.Join(logError, streamError)
+	return err
 }
 
-// EndLine adds an incomplete last line to the stream. Call it when the process has exited.
+// EndLine ends an unfinished line in the stream, so that the next process does not continue it.
 func (w *Writer) EndLine() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.line.Text != "" {
-		_ = w.write(nil, w.line.appendTo(nil)) // the plain log has it
+	if w.line.Unfinished {
 		w.line.Text = ""
+		w.line.Unfinished = false
+		_ = w.write(nil, w.line.appendTo(nil)) // it records a failure
 	}
 }
 
 // SetStart sets the start to which the following lines belong.
 func (w *Writer) SetStart(start int) {
+	w.EndLine()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.line.Start = start

@@ -62,10 +62,12 @@ func Pass(c *exec.Cmd) (release func()) {
 
 var inherited *os.File
 
-// Inherit takes the subscription of [Pass], if there is one. Call it before this process starts any other.
+// Inherit takes the subscription of [Pass], if there is one. Call it before this process starts any other, or
+// mounts /proc.
 func Inherit() {
 	if fd, err := strconv.Atoi(os.Getenv(variable)); err == nil && unix.SetNonblock(fd, true) == nil {
 		unix.CloseOnExec(fd)
+		_, _ = machineProc() // without it, processes have no names
 		inherited = os.NewFile(uintptr(fd), "process events")
 	}
 	os.Unsetenv(variable)

@@ -1,6 +1,7 @@
 package procwatch
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"maps"
@@ -23,9 +24,10 @@ type event struct {
 
 // The values of event.Kind.
 const (
-	forked  = 0x1
-	renamed = 0x200
-	exited  = 0x80000000
+	forked   = 0x1
+	executed = 0x2
+	renamed  = 0x200
+	exited   = 0x80000000
 )
 
 // A name is the name of a thread, padded with zeros.
@@ -53,12 +55,17 @@ type member struct {
 	// init marks an init process that has yet to start the main program, and main that program.
 	init, main bool
 	threads    map[uint32]bool
+	// name is that of its program, and ancestor the nearest known one above it. Either may be empty.
+	name, ancestor string
 }
+
+// Died receives a death. process describes the program and its parent, as far as they lived long enough to be read.
+type Died func(signal syscall.Signal, process string)
 
 // A Tree is the descendants of a main program. The methods of a nil Tree do nothing.
 type Tree struct {
 	feed *feed
-	died func(syscall.Signal)
+	died Died
 	// The feed's mutex guards the following fields.
 	identified bool // the kernel has reported the thread that starts it
 	incomplete bool
@@ -67,7 +74,7 @@ type Tree struct {
 // Start watches the init process that start creates on the calling thread. died is called for each descendant that a
 // signal kills, and with 0 for one that exits with an error, except for the first one, which is the main program. It
 // must not block. Start always calls start, and returns nil if the kernel reports no events.
-func Start(start func(), died func(syscall.Signal)) *Tree {
+func Start(start func(), died Died) *Tree {
 	t := &Tree{feed: shared(), died: died}
 	if t.feed == nil {
 		start()
@@ -102,14 +109,14 @@ func prctl(option uintptr, n *name) {
 }
 
 // Attach is like [Start] for a main program that is running. list returns the PIDs of its tree.
-func Attach(main int, list func() []int, died func(syscall.Signal)) *Tree {
+func Attach(main int, list func() []int, died Died) *Tree {
 	t := &Tree{feed: shared(), died: died}
 	if t.feed == nil || inherited != nil {
 		return nil
 	}
 	t.feed.update(func() {
 		for _, pid := range list() {
-			t.feed.add(uint32(pid), member{tree: t, main: pid == main})
+			t.feed.add(uint32(pid), member{tree: t, main: pid == main, name: nameOf(uint32(pid))})
 		}
 	})
 	return t
@@ -156,6 +163,8 @@ func (f *feed) handle(e event) {
 		f.starters[e.Thread], f.names[e.Data].identified = f.names[e.Data], true
 	case e.Kind == forked:
 		f.fork(e, m)
+	case e.Kind == executed && m != nil:
+		m.name = nameOf(e.Process)
 	case e.Kind == exited && m != nil:
 		// Each thread exits with the status of its process, and the first thread need not be the last to exit.
 		status := syscall.WaitStatus(e.number(0))
@@ -163,9 +172,9 @@ func (f *feed) handle(e event) {
 			delete(f.members, e.Process)
 		}
 		if status.Signaled() && !m.main {
-			m.tree.died(status.Signal())
+			m.tree.died(status.Signal(), m.describe())
 		} else if status != 0 && !m.main {
-			m.tree.died(0)
+			m.tree.died(0, m.describe())
 		}
 	}
 }
@@ -180,7 +189,12 @@ func (f *feed) fork(e event, parent *member) {
 	case f.starters[e.Thread] != nil:
 		f.add(pid, member{tree: f.starters[e.Thread], init: true, main: true})
 	case parent != nil:
-		f.add(pid, member{tree: parent.tree, main: parent.init})
+		child := member{tree: parent.tree, main: parent.init}
+		if !parent.init {
+			child.name = parent.name
+			child.ancestor = cmp.Or(parent.name, parent.ancestor)
+		}
+		f.add(pid, child)
 		parent.init = false
 	default: // the PID may belong to a member whose exit was dropped
 		delete(f.members, pid)

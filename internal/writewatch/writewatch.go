@@ -17,5 +17,8 @@ func Allowed(program string, setting *bool) bool {
 	return err == nil
 }
 
+// Alone is the note for a default run in namespaces whose nodes are not watched.
+const Alone = "coup adds no clusters by itself, because it does not watch this program's writes. See watch_writes."
+
 // Unseen is the note for a run that would have used the watch.
 const Unseen = "coup did not watch the nodes' writes outside {data}, so it may have missed state there. See watch_writes."

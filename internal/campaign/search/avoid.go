@@ -243,6 +243,7 @@ func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) 
 	}
 	for _, f := range seen {
 		c := culprit(f)
+		c.Fault = cmp.Or(c.Within, c.Fault)
 		points = append(points, pointsOf(f)...)
 		i := slices.IndexFunc(s.Faults, func(f nemesis.Fault) bool { return f.Name == c.Fault })
 		switch {

@@ -181,7 +181,7 @@ func maintenance(f record.Fault) (all []Action) {
 func leaderFailures(f record.Fault, observations []record.Observation) (all []Action) {
 	for _, failure := range cmp.Or(f.Membership, new(membership.History)).Failures {
 		a := Action{Name: failure.Kind, Nodes: strings.Fields(failure.Node + " " + failure.With), Detail: failure.Title(),
-			Begun: failure.Start, From: failure.End, To: f.Cleared, Proven: true, EndUnknown: true}
+			Begun: failure.Start, From: failure.End, To: failure.Healing, Cleared: failure.Healed, Proven: true}
 		switch failure.Kind {
 		case "killed":
 			a.Name = "kill"
@@ -192,20 +192,57 @@ func leaderFailures(f record.Fault, observations []record.Observation) (all []Ac
 		case "partitioned":
 			a.Name = "partition"
 			a.Severs = true
-			for _, l := range nemesis.Between(a.Nodes, nemesis.Without(observedBy(observations, f.Cleared), a.Nodes...)) {
-				a.Links = append(a.Links, record.Link(l))
-			}
+			a.Links = between(a.Nodes, observedBy(observations, f.Cleared))
 		}
-		for _, o := range observations {
-			reconnected := o.Leader != "" && !slices.Contains(a.Nodes, o.Leader)
-			if o.Node == failure.Node && o.Asked > a.From && o.Error == "" && (!a.Severs || reconnected) {
-				a.To = min(a.To, o.Time)
-			}
+		if failure.Healed == 0 {
+			a.EndUnknown = true
+			a.To = min(f.Cleared, firstRecovery(a, failure.Node, observations))
+			a.Cleared = a.To
 		}
-		a.Cleared = a.To
 		all = append(all, a)
+		if failure.Cut.Side != "" {
+			all = append(all, partitionsAround(a, failure.Cut, observedBy(observations, f.Cleared))...)
+		}
 	}
 	return all
+}
+
+// partitionsAround returns the partition before a leader's failure, and the one that then lets only one node win.
+func partitionsAround(failure Action, c membership.Cut, nodes []string) []Action {
+	side := strings.Fields(c.Side)
+	before := Action{Name: "partition", Nodes: side, Detail: "from all others, until the leader fails; not probed",
+		Begun: c.Start, From: c.Start, To: c.End, Cleared: c.End, Severs: true, Links: between(side, nodes)}
+	if c.Favored == "" {
+		return []Action{before}
+	}
+	after := Action{Name: "favor", Nodes: []string{c.Favored}, Detail: "cuts all links between other nodes",
+		Begun: c.End, From: c.End, To: failure.To, Cleared: failure.Cleared, EndUnknown: failure.EndUnknown,
+		Proven: true, Severs: true}
+	others := nemesis.Without(nodes, c.Favored)
+	for i := range others {
+		after.Links = append(after.Links, between(others[i:i+1], others[i+1:])...)
+	}
+	return []Action{before, after}
+}
+
+// between returns the links in both directions between one side and the other nodes.
+func between(side, nodes []string) (links []record.Link) {
+	for _, l := range nemesis.Between(side, nemesis.Without(nodes, side...)) {
+		links = append(links, record.Link(l))
+	}
+	return links
+}
+
+// firstRecovery returns when a node first showed that an action on it was over, or record.Never.
+func firstRecovery(a Action, node string, observations []record.Observation) time.Duration {
+	first := record.Never
+	for _, o := range observations {
+		reconnected := o.Leader != "" && !slices.Contains(a.Nodes, o.Leader)
+		if o.Node == node && o.Asked > a.From && o.Error == "" && (!a.Severs || reconnected) {
+			first = min(first, o.Time)
+		}
+	}
+	return first
 }
 
 // observedBy returns the nodes that were asked for their status until a time.

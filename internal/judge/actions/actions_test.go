@@ -31,3 +31,21 @@ func TestEveryKindOfFaultBecomesActionsOnNodes(t *testing.T) {
 		"pause n1 (leader n1 paused)]", fmt.Sprint(all))
 	require.EqualValues(t, 9, all[4].To)
 }
+
+func TestALeaderFailureEndsWhenItWasHealed(t *testing.T) {
+	h := &membership.History{Failures: []membership.Failure{{Kind: "killed", Node: "n1", End: 6, Healing: 7, Healed: 8}}}
+	a := Of(record.Evidence{Faults: []record.Fault{{Cleared: 20, Membership: h}}})[0]
+	require.Equal(t, record.Span{From: 7, To: 8}, record.Span{From: a.To, To: a.Cleared})
+	require.False(t, a.EndUnknown)
+}
+
+func TestThePartitionsAroundALeaderFailureAreActions(t *testing.T) {
+	h := &membership.History{Failures: []membership.Failure{{Kind: "killed", Node: "n1", Start: 2, Healing: 7, Healed: 8,
+		Cut: membership.Cut{Side: "n1 n2", Start: 1, End: 4, Favored: "n2"}}}}
+	var got []string
+	for _, a := range Of(record.Evidence{Faults: []record.Fault{{Membership: h}},
+		Observations: []record.Observation{{Node: "n1"}, {Node: "n2"}, {Node: "n3"}}}) {
+		got = append(got, fmt.Sprintf("%s %d-%d %s", a.Title(), a.Begun, a.To, describeLinks(a.Links)))
+	}
+	require.Equal(t, []string{"partition n1 n2 1-4 n1 ↔ n3, n2 ↔ n3", "kill n1 2-7 ", "favor n2 4-7 n1 ↔ n3"}, got)
+}

@@ -90,6 +90,20 @@ func (j judge) probeSignal(notice record.Incident) string {
 	return ""
 }
 
+// nameProcess returns a sentence with the kernel's name for the process in a notice of a death, or "".
+func (j judge) nameProcess(notice record.Incident) string {
+	for _, i := range slices.Concat([]record.Incident{notice}, j.run.Incidents) {
+		if len(i.Log) < 2 || !strings.HasPrefix(i.Log[0], nodelog.Died) || !coincide(i, notice) {
+			continue
+		}
+		process, named := strings.CutPrefix(i.Log[1], nodelog.Named)
+		if named && mayShowSignal(notice.Log[0], noticedSignal(i.Log[0])) {
+			return " The process was " + process + "."
+		}
+	}
+	return ""
+}
+
 // countLines returns how often a line was logged at about the time of an incident, by its node.
 func countLines(all []record.Incident, line string, around record.Incident) (n int) {
 	for _, i := range all {

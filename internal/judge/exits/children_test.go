@@ -118,3 +118,14 @@ func TestADiskFaultExcusesNothingBeforeItsFirstFailedCall(t *testing.T) {
 		require.Equal(t, excused, s.outcome() == "disk-error-log", at)
 	}
 }
+
+func TestTheVerdictNamesAProcessThatDied(t *testing.T) {
+	for _, before := range []string{nodelog.Probed + "SIGILL\n", ""} {
+		l, s := OpenLogs(t.TempDir(), common.Patterns), serving()
+		appendLog(t, l, "logs/kernel.log", before+nodelog.Died+"SIGILL\n"+nodelog.Named+"`probe`\n")
+		s.Incidents = append(s.Incidents, matchesIn(t, l, "")...)
+		reasons := s.rules.Judge(s.Evidence).Reasons
+		require.Len(t, reasons, 1)
+		require.Contains(t, reasons[0].Text, ". The process was `probe`.")
+	}
+}

@@ -101,7 +101,8 @@ func (j judge) logLine(i record.Incident) ruling {
 		probe = j.probeSignal(i)
 	}
 	if probe == "SIGILL" {
-		found.reason = remark("A process of %s died of SIGILL before its server listened, as a probe of the CPU does.", i.Node)
+		found.reason = remark("A process of %s died of SIGILL before its server listened, as a probe of the CPU does.%s",
+			i.Node, j.nameProcess(i))
 		return found
 	}
 	symptom.Unsound = d.unsound()
@@ -138,6 +139,7 @@ func (j judge) logLine(i record.Incident) ruling {
 		assessed.verdict, text = checker.Harness, fmt.Sprintf("%s failed before it served a request: %s", i.Node, d.summary())
 	}
 	found.reason, found.gist = accuse(assessed, anomaly, text, i.Log), found.key
+	found.reason.Text += j.nameProcess(i)
 	return found
 }
 

@@ -1,14 +1,15 @@
 package exits
 
 import (
-	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
 	"maps"
 	"math"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -38,13 +39,23 @@ type Logs struct {
 type cursor struct {
 	Offset int64  `json:"offset"`
 	Before []byte `json:"before"` // the bytes that precede it, to find it again in a log that was shortened
+	// Open holds the lines before Offset that are unfinished, and may yet match.
+	Open []nodelog.Entry `json:"open,omitempty"`
+	// Further is the cursor of a stream for the sources in nodelog.Dir, which are searched at other times.
+	Further *cursor `json:"further,omitempty"`
+	// Streamed means that this plain log is searched in its node's stream.
+	Streamed bool `json:"streamed,omitempty"`
 }
 
 type match struct {
 	record.Incident
 	file   string
+	source string
 	offset int64
 }
+
+// plainLog returns the path of the plain log that has the line.
+func (m match) plainLog() string { return path.Join("nodes", m.Node, m.source) }
 
 // absorb makes m stand for another match too.
 func (m *match) absorb(other match) {
@@ -55,8 +66,8 @@ const (
 	// fileCursors stores the cursors, so that the search can be completed after coup was killed.
 	fileCursors = "nodes/searched.json"
 	anchorBytes = 1 << 10
-	// maxLogLine is the length in bytes at which a line is split.
-	maxLogLine = 16 << 20
+	// reportBytes is how far the rest of a crash report is looked for.
+	reportBytes = 8 << 20
 	// traceTime is how long a process may take to write the rest of a crash report.
 	traceTime = 200 * time.Millisecond
 	// A node may report the same problem with every request. One search of a log yields maxMatches incidents, and then
@@ -102,25 +113,36 @@ func (l *Logs) Save() error {
 
 // Search searches what the nodes have logged since the last search, except for sidecars. The files must hold
 // everything that was logged before now.From, and nothing from after now.To. injecting annotates the matches.
-func (l *Logs) Search(now record.Span, injecting []record.Injection) (err error) {
-	for _, name := range nodelog.All(os.DirFS(l.dir)) {
-		if node, _ := nodelog.Owner(name); !strings.HasSuffix(name, cluster.SidecarLogSuffix) {
-			err = errors.Join(err, l.search(name, record.Incident{Kind: record.IncidentLogged,
-				Node: node, Since: min(l.searched, now.To), At: now.To, Injecting: injecting}))
-		}
-	}
+func (l *Logs) Search(now record.Span, injecting []record.Injection) error {
+	template := record.Incident{Since: min(l.searched, now.To), At: now.To, Injecting: injecting}
 	l.searched = now.From
-	return err
+	return errors.Join(l.searchAll(false, template), l.searchAll(true, template))
 }
 
-// SearchFurther searches only the logs of package nodelog, which may grow while the others wait to be collected. Their
+// SearchFurther searches only the sources in nodelog.Dir, which may grow while the others wait to be collected. Their
 // new lines must have been written within recent.
-func (l *Logs) SearchFurther(recent record.Span, injecting []record.Injection) (err error) {
-	for _, name := range nodelog.All(os.DirFS(l.dir)) {
-		if node, further := nodelog.Owner(name); further {
-			err = errors.Join(err, l.search(name, record.Incident{Kind: record.IncidentLogged, Node: node,
-				Since: min(max(l.searched, recent.From), recent.To), At: recent.To, Injecting: injecting}))
+func (l *Logs) SearchFurther(recent record.Span, injecting []record.Injection) error {
+	since := min(max(l.searched, recent.From), recent.To)
+	return l.searchAll(true, record.Incident{Since: since, At: recent.To, Injecting: injecting})
+}
+
+// searchAll searches either the further sources or the others: in the streams, and then those that are in none.
+func (l *Logs) searchAll(further bool, template record.Incident) (err error) {
+	run := os.DirFS(l.dir)
+	plain := nodelog.NotEmpty(run, nodelog.All(run))
+	template.Kind = record.IncidentLogged
+	for _, name := range slices.Concat(nodelog.Streams(run), plain) {
+		node, inDir := nodelog.Owner(name)
+		template.Node = node
+		c := l.cursors[name]
+		switch {
+		case nodelog.IsStream(name) && further:
+			c.Further = cmp.Or(c.Further, new(cursor))
+			err = errors.Join(err, l.search(name, c.Further, further, template))
+		case inDir == further && !c.Streamed:
+			err = errors.Join(err, l.search(name, &c, further, template))
 		}
+		l.cursors[name] = c
 	}
 	return err
 }
@@ -130,12 +152,10 @@ func (l *Logs) Take(now time.Duration) (found []record.Incident) {
 	for ; len(l.held) > 0 && l.held[0].At <= now-traceTime; l.held = l.held[1:] {
 		m := l.held[0]
 		if file, err := os.Open(filepath.Join(l.dir, m.file)); err == nil {
-			if report := l.report(file, m.offset); len(report) >= len(m.Log) && strings.HasPrefix(report[0], m.Log[0]) {
-				m.Log = report
-			}
+			l.addReport(&m, file)
 			_ = file.Close()
 		}
-		if l.reports[m.file]++; l.reports[m.file] > maxReports {
+		if l.reports[m.plainLog()]++; l.reports[m.plainLog()] > maxReports {
 			m.Log = slices.Clone(m.Log[:min(len(m.Log), shortReport)])
 		}
 		m.NoDeath = m.NoDeath && nodelog.NoChildFailed(os.DirFS(l.dir), m.Node)
@@ -151,8 +171,8 @@ func (l *Logs) Rest(at time.Duration) ([]record.Incident, error) {
 	return l.Take(record.Never), err
 }
 
-// search searches one log, and holds a copy of the template for each distinct match.
-func (l *Logs) search(name string, template record.Incident) error {
+// search searches one log from a cursor on, and holds a copy of the template for each distinct match.
+func (l *Logs) search(name string, c *cursor, further bool, template record.Incident) error {
 	if info, err := os.Stat(filepath.Join(l.dir, name)); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
@@ -161,40 +181,63 @@ func (l *Logs) search(name string, template record.Incident) error {
 		return err
 	}
 	defer file.Close()
-	offset, seen := l.cursors[name].locate(file), map[string]int{}
-	lines := linesAt(file, offset)
-	for ; lines.Scan(); offset += int64(len(lines.Bytes())) {
-		line, m := strings.TrimRight(lines.Text(), "\r\n"), match{template, name, offset}
-		broken := mentions(line, l.patterns.Broken) && !nodelog.IsStatus(line)
-		if (offset == 0 || filepath.Base(name) == nodelog.LostFile) && strings.HasPrefix(line, cluster.UnreadableLog) {
-			m.Kind = record.IncidentUnreadableLog
-		} else if !broken && !isUnmistakable(line) && !isSignalNotice(line) &&
-			!qualifiesDeath(line) || l.isCopy(name, line) {
-			if len(line) == len(lines.Bytes()) && len(line) < maxLogLine {
-				break // the rest of the line may still match
-			}
-			continue
-		}
-		if m.Log = []string{clip(line, l.patterns)}; !broken && len(seen) < maxMatches {
-			if report := l.report(file, offset); len(report) > 0 {
-				m.Log = report
-			}
-		}
-		m.NoDeath = onlyClaimsDeath(line, l.patterns) // Take asks the kernel
-		key := diagnoseReport(m.Log, l.patterns).identity()
-		if _, repeated := seen[key]; !repeated && len(seen) >= maxMatches {
-			key = crashlog.Identify(crashlog.Crash{Message: m.Log[0]}).Signature
-		}
-		if i, repeated := seen[key]; repeated {
-			l.held[i].absorb(m)
-		} else if len(seen) == maxSignatures {
-			l.held[len(l.held)-1].absorb(m)
-		} else {
-			seen[key], l.held = len(l.held), append(l.held, m)
+	lines := linesAt(file, name, c.locate(file), math.MaxInt64)
+	for _, open := range c.Open {
+		if lines.Offset > 0 { // otherwise the log was replaced
+			lines.Continue(open)
 		}
 	}
-	l.cursors[name] = cursor{offset, bytesBefore(file, offset, anchorBytes)}
-	return lines.Err()
+	c.Open = nil
+	seen := map[string]map[string]int{} // by source
+	for line := range lines.WholeLines() {
+		m := match{template, name, line.Source, line.Offset}
+		if seen[line.Source] == nil {
+			seen[line.Source] = map[string]int{}
+			if nodelog.IsStream(name) {
+				l.cursors[m.plainLog()] = cursor{Streamed: true}
+			}
+		}
+		if line.Further() != further || strings.HasSuffix(line.Source, cluster.SidecarLogSuffix) {
+			continue
+		}
+		if !l.examine(m, line.Text, file, seen[line.Source]) && line.Unfinished {
+			line.Text = strings.Clone(line.Text[max(0, len(line.Text)-nodelog.MaxLine):])
+			c.Open = append(c.Open, line)
+		}
+	}
+	c.Offset = lines.Offset
+	c.Before = bytesBefore(file, c.Offset, anchorBytes)
+	return lines.Err
+}
+
+// examine reports whether a line matches, and then holds m for it. seen has the indexes of the matches that this search
+// has held for the same source.
+func (l *Logs) examine(m match, line string, file *os.File, seen map[string]int) bool {
+	broken := mentions(line, l.patterns.Broken) && !nodelog.IsStatus(line)
+	if (m.offset == 0 || m.source == nodelog.LostFile) && strings.HasPrefix(line, cluster.UnreadableLog) {
+		m.Kind = record.IncidentUnreadableLog
+	} else if !broken && !isUnmistakable(line) && !isSignalNotice(line) && !qualifiesDeath(line) ||
+		l.isCopy(m.plainLog(), line) {
+		return false
+	}
+	m.Log = []string{clip(line, l.patterns)}
+	if !broken && len(seen) < maxMatches {
+		l.addReport(&m, file)
+	}
+	m.NoDeath = onlyClaimsDeath(line, l.patterns) // Take asks the kernel
+	key := diagnoseReport(m.Log, l.patterns).identity()
+	if _, repeated := seen[key]; !repeated && len(seen) >= maxMatches {
+		key = crashlog.Identify(crashlog.Crash{Message: m.Log[0]}).Signature
+	}
+	if i, repeated := seen[key]; repeated {
+		l.held[i].absorb(m)
+	} else if len(seen) == maxSignatures {
+		l.held[slices.Max(slices.Collect(maps.Values(seen)))].absorb(m)
+	} else {
+		seen[key] = len(l.held)
+		l.held = append(l.held, m)
+	}
+	return true
 }
 
 var timeOfDay = regexp.MustCompile(`\d\d:\d\d:\d\d`)
@@ -211,26 +254,25 @@ func (l *Logs) isCopy(name, line string) bool {
 	return seen && further && first != name
 }
 
-// report returns the lines from an offset that may belong to one crash report.
-func (l *Logs) report(file *os.File, offset int64) (report []string) {
-	for lines := linesAt(file, offset); len(report) < maxExcerptLines && lines.Scan(); {
-		report = append(report, clip(strings.TrimRight(lines.Text(), "\r\n"), l.patterns))
+// addReport adds the following lines of its source to a match, unless the log has been shortened since.
+func (l *Logs) addReport(m *match, file *os.File) {
+	var report []string
+	for line := range linesAt(file, m.file, m.offset, reportBytes).WholeLines() {
+		if line.Source == m.source {
+			report = append(report, clip(line.Text, l.patterns))
+		}
+		if len(report) == maxExcerptLines {
+			break
+		}
 	}
-	return report
+	if len(report) >= len(m.Log) && strings.HasPrefix(report[0], m.Log[0]) {
+		m.Log = report
+	}
 }
 
-// linesAt returns the lines of a file from an offset, with their line breaks.
-func linesAt(file *os.File, offset int64) *bufio.Scanner {
-	lines := bufio.NewScanner(io.NewSectionReader(file, offset, math.MaxInt64))
-	lines.Buffer(nil, maxLogLine)
-	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) { // a longer line must not end the search
-		n, _, err := bufio.ScanLines(data, atEOF || len(data) >= maxLogLine)
-		if n == 0 {
-			return 0, nil, err
-		}
-		return n, data[:n], err
-	})
-	return lines
+// linesAt returns a reader for up to most bytes of a log from an offset.
+func linesAt(file *os.File, name string, offset, most int64) *nodelog.Reader {
+	return nodelog.NewReader(io.NewSectionReader(file, offset, most), name, offset)
 }
 
 // locate returns the cursor's offset in a log that may have lost its beginning, or 0 if the log was replaced.

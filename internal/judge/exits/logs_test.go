@@ -3,6 +3,7 @@ package exits
 import (
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,13 +17,17 @@ import (
 	"coup/internal/nodelog"
 )
 
-// appendLog appends to a log of n1, and returns its path.
-func appendLog(t *testing.T, l *Logs, name, text string) string {
-	path := filepath.Join(l.dir, "nodes", "n1", name)
-	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
-	before, _ := os.ReadFile(path)
-	require.NoError(t, os.WriteFile(path, append(before, text...), 0o644))
-	return path
+// appendLog appends to a source of n1 as an environment does, and returns the path of the stream.
+func appendLog(t *testing.T, l *Logs, source, text string) string {
+	name := path.Join("nodes", "n1", source)
+	node, _ := nodelog.Owner(name)
+	dir := filepath.Join(l.dir, "nodes", node)
+	opened, err := nodelog.Open(dir, nodelog.Source(name), 1)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = opened.Close() })
+	_, err = opened.Write([]byte(text))
+	require.NoError(t, err)
+	return filepath.Join(dir, nodelog.StreamFile)
 }
 
 func matchesIn(t *testing.T, l *Logs, text string) []record.Incident {
@@ -41,8 +46,9 @@ func TestCrashOfANodeThatRestartsItself(t *testing.T) {
 		{"thread 'main' (12) panicked at src/main.rs:5:9:\ngap", "logged-crash"},
 		{"Segmentation fault (core dumped)", "logged-crash"},
 		{"./start.sh: line 3:    19 Aborted                 ./server", "logged-crash"},
-		{strings.Repeat("x", maxLogLine+1) + "\n" + corrupt, "corrupt-state"},
+		{strings.Repeat("x", nodelog.SplitLine+1) + "\n" + corrupt, "corrupt-state"},
 		{strings.Repeat("x", keptBytes) + corrupt + strings.Repeat("x", keptBytes), "corrupt-state"},
+		{strings.Repeat("x", 3*nodelog.MaxLine-5) + corrupt + "\n", "corrupt-state"},
 		{"worker: log.c:12: compact: Assertion `n > 0' failed.", "logged-crash"},
 		{"terminate called after throwing an instance of 'std::out_of_range'", "logged-crash"},
 		{"SIGABRT: abort\nPC=0x7f m=0", "logged-crash"},
@@ -134,4 +140,33 @@ func TestTheCrashOfASidecarIsNotTheNodes(t *testing.T) {
 	l := OpenLogs(t.TempDir(), common.Patterns)
 	appendLog(t, l, "exporter"+cluster.SidecarLogSuffix, goPanic)
 	require.Empty(t, matchesIn(t, l, "serving\n"))
+}
+
+// Catches a panic that is taken for the end of the line at which the previous process was killed.
+func TestAStartDoesNotContinueTheLineOfAnother(t *testing.T) {
+	l := OpenLogs(t.TempDir(), common.Patterns)
+	require.NoError(t, nodelog.Append(filepath.Join(l.dir, "nodes", "n1"), "node.log", 1, "compacting"))
+	found := matchesIn(t, l, goPanic)
+	require.Len(t, found, 1)
+	require.Equal(t, goPanic, strings.Join(found[0].Log, "\n"))
+}
+
+func TestOtherSourcesInterruptNeitherALineNorAReport(t *testing.T) {
+	l := OpenLogs(t.TempDir(), common.Patterns)
+	require.Empty(t, matchesIn(t, l, goPanic[:3]))
+	appendLog(t, l, "logs/file-server.log", "serving\n")
+	require.NoError(t, l.Save())
+	found := matchesIn(t, OpenLogs(l.dir, common.Patterns), goPanic[3:])
+	require.Len(t, found, 1)
+	require.Equal(t, goPanic, strings.Join(found[0].Log, "\n"))
+}
+
+// Catches a pass for a stored run of an earlier release, or for an environment that only copies a log.
+func TestALogThatIsInNoStreamIsSearched(t *testing.T) {
+	l := OpenLogs(t.TempDir(), common.Patterns)
+	plain := filepath.Join(filepath.Dir(appendLog(t, l, "node.log", "serving\n")), "service.log")
+	for i, text := range []string{corrupt[:5], corrupt + "\n", corrupt + "\nserving\n"} {
+		require.NoError(t, os.WriteFile(plain, []byte(text), 0o644))
+		require.Len(t, matchesIn(t, l, ""), i%2)
+	}
 }

@@ -23,6 +23,7 @@ func Confirm(f *checker.Failure, kept []int) {
 	if s.Confirmed, f.Uncertain = true, false; i > 0 {
 		if f.LogPattern = ""; !s.Latent {
 			f.Cause = s.Cause
+			f.CauseAlias = ""
 		}
 	}
 	f.Suspects = slices.Insert(slices.Delete(f.Suspects, i, i+1), 0, s)

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"coup/cluster"
-	"coup/internal/faultname"
 	"coup/internal/format"
 )
 
@@ -29,7 +28,7 @@ func (f *fault) connectionCause() string {
 
 // connectionAction describes a fault that has caught connections, without the final period.
 func (f *fault) connectionAction() string {
-	name, when := faultname.Printed(f.Fault), format.Time(f.begun)
+	name, when := f.source.Label(), format.Time(f.begun)
 	if f.cause == lateMessage {
 		arrived := f.links(func(c cluster.Catch) bool { return c.Late > 0 })
 		after := ""

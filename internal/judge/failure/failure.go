@@ -33,10 +33,12 @@ type Run struct {
 
 // Logs gives access to the logs of a run's nodes.
 type Logs struct {
-	Dir fs.FS // holds nodes/NODE/*.log; nil if there are no logs
+	Dir fs.FS // holds the directory nodes; nil if there are no logs
 	// Sizes holds, by fault ID and path in Dir, the length of each log once the fault had been injected.
 	Sizes map[int]map[string]int64
-	// Time returns the time of a line on the run's clock. It locates the faults that have no Sizes, and may be nil.
+	// Clock is the time at which the run's clock was zero. It locates the actions that have no Sizes in a stream.
+	Clock time.Time
+	// Time does that in a plain log: it returns the timestamp of a line on the run's clock. It may be nil.
 	Time func(line string) (at time.Duration, ok bool)
 }
 
@@ -122,13 +124,13 @@ func (s *symptom) findGroup(groups [][]*symptom, known knownSymptoms) int {
 func (s *symptom) identity(first *symptom, faults []*fault) checker.Variant {
 	old := s.formerIn(first)
 	return checker.Variant{Signature: s.signature(), Cause: s.cause(faults), FormerSignature: old.signature,
-		FormerCause: old.cause, Alias: s.alias}
+		FormerCause: old.cause, Alias: s.alias, CauseAlias: s.causeAlias(faults)}
 }
 
 // identityOf returns the names of a failure's first symptom.
 func identityOf(f checker.Failure) checker.Variant {
 	return checker.Variant{Signature: f.Signature, Cause: f.Cause, FormerSignature: f.FormerSignature,
-		FormerCause: f.FormerCause, Alias: f.Alias}
+		FormerCause: f.FormerCause, Alias: f.Alias, CauseAlias: f.CauseAlias}
 }
 
 // variant returns what a known failure must list to cover s in the group that begins with first. ok is false if the
@@ -255,6 +257,7 @@ func describe(group []*symptom, faults []*fault, run Run) checker.Failure {
 		Cause: first.cause(faults), Verdict: first.Verdict, Checker: first.Checker, At: first.At, Nodes: first.nodes}
 	own := first.identity(first, faults)
 	f.FormerSignature, f.FormerCause, f.Alias = own.FormerSignature, own.FormerCause, own.Alias
+	f.CauseAlias = own.CauseAlias
 	f.Specific, f.LogPattern = first.distinction()
 	f.Uncertain, f.Transient = first.uncertain && first.damage.origin == nil || isStray(group), first.transient
 	for _, s := range group {
@@ -294,6 +297,7 @@ func (s *symptom) describeSuspects(faults []*fault, logs Logs) (all []checker.Su
 			listed, all = append(listed, f), append(all, suspect)
 		}
 	}
+	all[0].Text += listed[0].observed(s)
 	all[0].Log = logs.unusual(listed[0], s, faults)
 	return all
 }

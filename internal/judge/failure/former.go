@@ -9,6 +9,8 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/judge/actions"
+	"coup/nemesis"
 )
 
 // Users have stored the signatures and causes of release 14945703, in known-failure entries and with their runs. This
@@ -37,7 +39,7 @@ func (s *symptom) formerAnomaly(nodes []string) string {
 
 // addFormer sets the former identity of symptoms that have only been classified.
 func addFormer(symptoms []*symptom, run Run, nodes []string) {
-	faults := joinFaults(run.Events)
+	faults := faultsOf(formerInjections(run.Events))
 	for _, f := range faults {
 		f.unproven, f.killedLater, f.onlyDelays = false, false, false
 		f.TriggerKills = nil
@@ -61,6 +63,33 @@ func addFormer(symptoms []*symptom, run Run, nodes []string) {
 			symptoms[i].former.suspect = c.suspect().ID
 		}
 	}
+}
+
+// formerInjections returns the actions of a run as earlier releases divided them.
+func formerInjections(events []nemesis.Event) (all []actions.Injection) {
+	seen := map[*actions.Injection]bool{}
+	for _, in := range actions.Injections(events) {
+		if in.Former == nil {
+			all = append(all, in)
+		} else if !seen[in.Former] {
+			seen[in.Former] = true
+			all = append(all, *in.Former)
+		}
+	}
+	return all
+}
+
+// causeAlias returns the cause that release 0.8.0 gave a symptom, or "" if that has not changed.
+func (s *symptom) causeAlias(faults []*fault) string {
+	if s.suspect() == nil || s.suspect().source.Former == nil {
+		return ""
+	}
+	earlier := *s
+	earlier.suspects = []*fault{newFault(*s.suspect().source.Former)}
+	if cause := earlier.cause(nil); cause != s.cause(faults) {
+		return cause
+	}
+	return ""
 }
 
 // formerIn returns the identity by which an old entry covered s, in the group that begins with first.

@@ -15,7 +15,7 @@ func InjectedCauses(events []nemesis.Event) (causes []string) {
 			continue
 		}
 		if causes = append(causes, f.cause); len(f.maintained()) > 0 {
-			causes = append(causes, f.operation(), "maintenance")
+			causes = append(causes, f.source.Operation, "maintenance")
 		}
 	}
 	return causes

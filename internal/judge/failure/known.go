@@ -99,6 +99,9 @@ func hasVariant(k checker.KnownFailure, v checker.Variant) bool {
 	if !k.Strict && v.Cause == partitionAndKill && hasCause(Partition) { // its former name
 		v.Cause = Partition
 	}
+	if v.CauseAlias != "" && hasCause(v.CauseAlias) {
+		v.Cause = v.CauseAlias
+	}
 	return coversSignature(k, v) && hasCause(v.Cause) ||
 		coversFormer(k, v) && !wasTooBroad(k, v) && (hasCause(v.FormerCause) || hasCause(v.Cause))
 }

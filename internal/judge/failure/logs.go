@@ -1,11 +1,8 @@
 package failure
 
 import (
-	"bufio"
 	"bytes"
 	"hash/maphash"
-	"io"
-	"math"
 	"slices"
 	"strings"
 
@@ -49,7 +46,7 @@ func (l Logs) unusual(suspect *fault, s *symptom, faults []*fault) []string {
 	for _, line := range s.Details { // the proof already quotes these
 		healthy[shapeOf(seed, []byte(line))] = true
 	}
-	for _, name := range nodelog.Written(l.Dir) {
+	for _, name := range nodelog.Logs(l.Dir) {
 		node, _ := nodelog.Owner(name)
 		l.scan(name, suspect, next, func(line []byte, afterSuspect bool) {
 			switch shape := shapeOf(seed, line); {
@@ -80,21 +77,23 @@ func (l Logs) unusual(suspect *fault, s *symptom, faults []*fault) []string {
 
 // eachLine calls visit for each line of a node's logs, with the last fault that had been injected, or nil.
 func (l Logs) eachLine(node string, faults []*fault, visit func(line []byte, last *fault)) {
-	if l.Dir == nil || len(l.Sizes) == 0 {
+	if l.Dir == nil {
 		return
 	}
-	for _, name := range nodelog.Written(l.Dir) {
+	for _, name := range nodelog.Logs(l.Dir) {
 		owner, isFile := nodelog.Owner(name)
-		if owner != node || isFile && !l.isMarked(name) {
+		if owner != node || !nodelog.IsStream(name) && (len(l.Sizes) == 0 || isFile && !l.isMarked(name)) {
 			continue
 		}
 		var last *fault
-		later := slices.DeleteFunc(slices.Clone(faults), func(f *fault) bool { return l.Sizes[f.ID] == nil })
-		l.read(name, 0, func(line []byte, offset int64) bool {
-			for len(later) > 0 && l.Sizes[later[0].ID][name] <= offset {
+		later := slices.DeleteFunc(slices.Clone(faults), func(f *fault) bool {
+			return l.Sizes[f.ID] == nil && !nodelog.IsStream(name)
+		})
+		l.read(name, 0, func(e nodelog.Entry) bool {
+			for len(later) > 0 && l.follows(name, e, later[0]) {
 				last, later = later[0], later[1:]
 			}
-			visit(line, last)
+			visit([]byte(e.Text), last)
 			return true
 		})
 	}
@@ -157,57 +156,47 @@ func (f *fault) namesLostFile(line logLine) bool {
 	})
 }
 
+// follows reports whether a line came after an injection. Its position is preferred to its time, which may be that of
+// another machine. But only whole faults have a position.
+func (l Logs) follows(name string, line nodelog.Entry, f *fault) bool {
+	size, marked := l.Sizes[f.ID][name]
+	if nodelog.IsStream(name) && (!marked || f.source.Within != "") {
+		return line.Offset >= size && line.At.Sub(l.Clock) >= f.begun
+	}
+	return line.Offset >= size
+}
+
 // scan calls visit for each line of a log until the fault next, which may be nil. If it cannot tell where the suspect
 // was injected, no line counts as after it.
 func (l Logs) scan(name string, suspect, next *fault, visit func(line []byte, afterSuspect bool)) {
-	from, marked := l.Sizes[suspect.ID][name]
-	to, until := int64(math.MaxInt64), checker.Never
-	if next != nil {
-		until = next.begun
-		if size, ok := l.Sizes[next.ID][name]; ok {
-			to = size
+	reached := func(line nodelog.Entry, f *fault) bool {
+		if _, marked := l.Sizes[f.ID][name]; marked || nodelog.IsStream(name) {
+			return l.follows(name, line, f)
 		}
+		if l.Time == nil {
+			return false
+		}
+		at, stamped := l.Time(line.Text[:min(len(line.Text), 256)])
+		return stamped && at >= f.begun
 	}
 	after := false
 	// In a long log, compare with its recent past.
-	l.read(name, from-mostLogBytes/2, func(line []byte, offset int64) bool {
-		if marked {
-			after = offset >= from
-		} else if l.Time != nil {
-			if at, ok := l.Time(string(line[:min(len(line), 256)])); ok && at >= until {
-				return false
-			} else if ok {
-				after = after || at >= suspect.begun
-			}
+	l.read(name, max(0, l.Sizes[suspect.ID][name]-mostLogBytes/2), func(line nodelog.Entry) bool {
+		if next != nil && reached(line, next) {
+			return false
 		}
-		if offset < to {
-			visit(line, after)
-		}
-		return offset < to
+		after = after || reached(line, suspect)
+		visit([]byte(line.Text), after)
+		return true
 	})
 }
 
-// read calls visit for the start of each line of a log from an offset on, until it returns false.
-func (l Logs) read(name string, from int64, visit func(line []byte, offset int64) bool) {
-	file, err := l.Dir.Open(name)
-	if err != nil {
-		return
-	}
-	defer file.Close()
-	var offset int64
-	if seeker, ok := file.(io.Seeker); ok && from > 0 {
-		if offset, err = seeker.Seek(from, io.SeekStart); err != nil {
-			return
-		}
-	}
-	reader := bufio.NewReaderSize(io.LimitReader(file, mostLogBytes), longestLine)
-	for continued := false; ; {
-		line, err := reader.ReadSlice('\n')
-		if len(line) == 0 || !continued && !visit(bytes.TrimRight(line, "\r\n"), offset) {
-			return
-		}
-		offset, continued = offset+int64(len(line)), err == bufio.ErrBufferFull
-	}
+// read calls visit for the start of each line that a node wrote from an offset on, until it returns false.
+func (l Logs) read(name string, from int64, visit func(nodelog.Entry) bool) {
+	_ = nodelog.Read(l.Dir, name, from, func(e nodelog.Entry) bool { // an unreadable log has no quotes
+		e.Text = e.Text[:min(len(e.Text), longestLine)]
+		return e.Offset-from < mostLogBytes && (!e.Written() || visit(e))
+	})
 }
 
 // shapeOf hashes the words of a line that have no digits. It is much faster than mask, which matters for long logs.

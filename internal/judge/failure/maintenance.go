@@ -38,17 +38,17 @@ func (f *fault) onlyMaintains() bool {
 
 // withMaintenance adds the fault's maintenance, if any, to the description of its action.
 func (f *fault) withMaintenance(action string) string {
-	if len(f.maintained()) == 0 || f.Combination != nil {
+	if len(f.maintained()) == 0 || f.source.Opaque {
 		return action
 	}
 	fault, last := nemesis.Recorded(f.Event), f.Maintenance[len(f.Maintenance)-1]
-	ran := f.names(f.maintained()) + " ran " + fault.Maintenance()
+	ran := f.names(f.maintained()) + " ran " + f.source.Operation
 	if last.Idle {
 		ran += " with the clients stopped"
 	}
 	switch s := fault.Scenario(); {
 	case f.onlyMaintains():
-		return fmt.Sprintf("%s from %s to %s (%s)", ran, format.Time(f.begun), format.Time(last.End), f.Fault)
+		return fmt.Sprintf("%s from %s to %s (%s)", ran, format.Time(f.begun), format.Time(last.End), f.source.Label())
 	case s == nemesis.DuringCatchUp:
 		return action + ". Around its restart, " + ran
 	case s == nemesis.DuringRejoin:

@@ -76,9 +76,8 @@ func (s *symptom) cause(faults []*fault) string {
 	if n := len(s.incomplete); n > 0 {
 		return crashPoint + " " + s.incomplete[n-1].hit.Hit.Point
 	}
-	// The maintenance of a combination begins after its first kill.
-	if len(f.maintained()) > 0 && (f.cause == PowerLoss || f.cause == Kill) && (f.Combination == nil || f.Crashes > 1) {
-		return afterMaintenance(f.operation(), f.cause)
+	if len(f.maintained()) > 0 && (f.cause == PowerLoss || f.cause == Kill) {
+		return afterMaintenance(f.source.Operation, f.cause)
 	}
 	return f.cause
 }
@@ -107,11 +106,11 @@ func (f *fault) touch(nodes []string) float64 {
 	hit := func(c *nemesis.CrashPoint) bool { return c.Node == nodes[0] }
 	switch {
 	case len(nodes) == 0 || slices.Contains(f.Targets, nodes[0]) || slices.ContainsFunc(f.hits, hit),
-		slices.Contains(f.TriggerKills, nodes[0]), f.Combination != nil && slices.Contains(f.killed, nodes[0]):
+		slices.Contains(f.TriggerKills, nodes[0]):
 		return firstNode
 	case len(f.Targets) == 0 || slices.ContainsFunc(f.Targets, involved) || f.class == nemesis.ClassMembership:
 		return secondNode
-	case f.class == nemesis.ClassNetwork && !f.isolatesOnlyTargets(), len(f.catches) > 0, f.removed() != "":
+	case f.class == nemesis.ClassNetwork && !f.isolatesOnlyTargets(), len(f.catches) > 0:
 		return secondNode
 	case f.hitLeader():
 		return leaderOnly

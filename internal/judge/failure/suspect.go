@@ -13,9 +13,9 @@ import (
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/history/membership"
-	"coup/internal/faultname"
 	"coup/internal/faultspec"
 	"coup/internal/format"
+	"coup/internal/judge/actions"
 	"coup/nemesis"
 )
 
@@ -35,9 +35,10 @@ const (
 	partitionAndKill = Partition + ", then " + Kill
 )
 
-// A fault is one injection, from its install event to its heal event.
+// A fault is one action, from its install event to its heal event.
 type fault struct {
 	nemesis.Event // the install event
+	source        actions.Injection
 	class, cause  string
 	// begun is when the injection began, injected when it had been proven, and cleared when the fault was gone.
 	begun, injected, cleared time.Duration
@@ -52,58 +53,56 @@ type fault struct {
 	catches                  []cluster.Catch // as of the latest event
 }
 
-// joinFaults returns the faults that may have had an effect, in the order of their injection.
-func joinFaults(events []nemesis.Event) (faults []*fault) {
-	byID := map[int]*fault{}
-	var actions []*fault
-	for _, e := range events {
-		f := byID[e.ID]
-		switch {
-		case e.Result == nemesis.ResultSkipped:
-			continue
-		case e.Phase == nemesis.Install:
-			f = &fault{Event: e, class: nemesis.Recorded(e).Class, begun: e.Start, injected: e.End, cleared: checker.Never,
-				lost: map[string]*cluster.LostData{}}
-			byID[e.ID], faults = f, append(faults, f)
-		case f == nil:
-			continue
-		default:
-			f.cleared, f.Untested = e.End, cmp.Or(f.Untested, e.Untested)
-			f.Maintenance = slices.Concat(f.Maintenance, e.Maintenance)
-			if f.killedLater = e.Crashes > 0; e.Combination != nil {
-				actions = append(actions, scriptedActions(e)...)
-				if f.addCombination(&e); e.Combination.Requested == "" { // it consists of those actions
-					faults = slices.DeleteFunc(faults, func(other *fault) bool { return other == f })
-				}
-			}
-		}
-		if f.Connections != nil && e.Connections != nil {
-			f.catches = e.Connections.Catches
-		}
-		f.hits = append(f.hits, e.CrashPoint.Hits()...)
-		f.hitAgain = f.hitAgain || e.Phase == nemesis.Heal && len(e.CrashPoint.Hits()) > 0
-		for _, node := range slices.Sorted(maps.Keys(e.Processes)) {
-			switch p := e.Processes[node]; {
-			case p.State == "dead" && !slices.Contains(f.killed, node):
-				f.killed = append(f.killed, node)
-			case p.State == "paused" && !slices.Contains(f.paused, node):
-				f.paused = append(f.paused, node)
-			}
-			if lost := e.Processes[node].Lost; lost != nil { // a crash during the recovery adds to the first
-				f.lost[node] = cmp.Or(f.lost[node], new(cluster.LostData))
-				f.lost[node].Add(*lost)
-			}
+// joinFaults returns the actions that may have had an effect on a node, in the order of their injection.
+func joinFaults(events []nemesis.Event) []*fault { return faultsOf(actions.Injections(events)) }
+
+func faultsOf(injections []actions.Injection) (faults []*fault) {
+	for _, in := range injections {
+		if in.Within == "" || in.Name != actions.StopClients {
+			faults = append(faults, newFault(in))
 		}
 	}
-	for _, f := range faults {
-		noEffect := f.Untested != "" && len(f.Links)+len(f.killed)+len(f.paused) == 0 && f.Members == nil
-		acted := len(f.hits) > 0 || f.changedMembers() || f.removed() != "" || len(f.TriggerKills)+len(f.maintained()) > 0
-		f.cause, f.unproven = f.findCause(), !acted && (f.Result != nemesis.ResultInstalled || noEffect)
-		f.onlyDelays = len(f.killed) == 0 && nemesis.Recorded(f.Event).Declared().Files == faultspec.FilesDelayed
-	}
-	faults = append(faults, actions...)
-	slices.SortStableFunc(faults, func(a, b *fault) int { return cmp.Compare(a.begun, b.begun) })
 	return faults
+}
+
+func newFault(in actions.Injection) *fault {
+	f := &fault{Event: in.Install, source: in, class: in.Class, begun: in.Install.Start, injected: in.Install.End,
+		cleared: checker.Never, lost: map[string]*cluster.LostData{}}
+	f.addEffects(in.Install)
+	if heal := in.Heal; heal.Phase == nemesis.Heal {
+		f.addEffects(heal)
+		f.cleared = heal.End
+		f.Untested = cmp.Or(f.Untested, heal.Untested)
+		f.Maintenance = slices.Concat(f.Maintenance, heal.Maintenance)
+		f.killedLater = heal.Crashes > 0
+		f.hitAgain = len(heal.CrashPoint.Hits()) > 0
+	}
+	noEffect := f.Untested != "" && len(f.Links)+len(f.killed)+len(f.paused) == 0 && f.Members == nil
+	acted := len(f.hits) > 0 || f.changedMembers() || len(f.TriggerKills)+len(f.maintained()) > 0
+	f.cause = f.findCause()
+	f.unproven = !acted && (f.Result != nemesis.ResultInstalled || noEffect)
+	f.onlyDelays = len(f.killed) == 0 && nemesis.Recorded(f.Event).Declared().Files == faultspec.FilesDelayed
+	return f
+}
+
+// addEffects adds what one of the fault's events records about connections, crash points and processes.
+func (f *fault) addEffects(e nemesis.Event) {
+	if f.Connections != nil && e.Connections != nil {
+		f.catches = e.Connections.Catches
+	}
+	f.hits = append(f.hits, e.CrashPoint.Hits()...)
+	for _, node := range slices.Sorted(maps.Keys(e.Processes)) {
+		switch p := e.Processes[node]; {
+		case p.State == "dead" && !slices.Contains(f.killed, node):
+			f.killed = append(f.killed, node)
+		case p.State == "paused" && !slices.Contains(f.paused, node):
+			f.paused = append(f.paused, node)
+		}
+		if lost := e.Processes[node].Lost; lost != nil { // a crash during the recovery adds to the first
+			f.lost[node] = cmp.Or(f.lost[node], new(cluster.LostData))
+			f.lost[node].Add(*lost)
+		}
+	}
 }
 
 // changedMembers reports whether the cluster acknowledged one of the fault's membership changes. The failure itself may
@@ -117,16 +116,16 @@ func (f *fault) changedMembers() bool {
 func (f *fault) findCause() string {
 	switch {
 	case f.onlyMaintains():
-		return f.operation()
+		return f.source.Operation
 	case nemesis.Recorded(f.Event).Stalls() || f.hitsIn(crashpoint.Stall):
 		return stalledDisk
 	case len(f.hits) > 0:
 		return crashPoint + " " + f.hits[len(f.hits)-1].Hit.Point
 	case len(f.TriggerKills) > 0:
 		return PowerLoss
-	case len(f.catches) > 0 && (f.Combination == nil || len(f.killed) == 0):
+	case len(f.catches) > 0:
 		return f.connectionCause()
-	case f.class == nemesis.ClassMembership, f.removed() != "" && len(f.killed) == 0:
+	case f.class == nemesis.ClassMembership:
 		return membershipChange
 	case f.class == nemesis.ClassClock:
 		return wrongClock
@@ -142,7 +141,7 @@ func (f *fault) findCause() string {
 		return Pause
 	case f.Degradation != nil:
 		return DegradedNetwork
-	case f.class == nemesis.ClassNetwork, f.Combination != nil && len(f.Links) > 0:
+	case f.class == nemesis.ClassNetwork:
 		return Partition
 	}
 	return f.Fault
@@ -211,8 +210,8 @@ func (f *fault) damagedFile(s *symptom) string {
 // describe returns the fault as a suspect for a symptom.
 func (f *fault) describe(s *symptom) checker.Suspect {
 	suspect := checker.Suspect{ID: f.ID, Fault: f.Fault, Cause: f.cause, At: f.begun, Nodes: f.Targets,
-		Effect: nemesis.EffectOf(f.Event), FirstStart: f.InFirstStart(),
-		Text: f.withMaintenance(f.action(s)) + f.losses(s) + "."}
+		Effect: nemesis.EffectOf(f.Event), FirstStart: f.InFirstStart(), Within: f.source.Within,
+		Text: f.withMaintenance(f.action(s)) + f.losses(s) + "." + f.lastSteps(s)}
 	if len(f.hits) > 0 && len(s.nodes) > 0 && slices.Contains(f.TriggerKills, s.nodes[0]) {
 		suspect.Text += fmt.Sprintf(" Before that, %s lost power so that it would reach a crash point.", s.nodes[0])
 	}
@@ -234,8 +233,9 @@ func (f *fault) describe(s *symptom) checker.Suspect {
 
 // action describes what the fault did, without the final period.
 func (f *fault) action(s *symptom) string {
-	if f.Combination != nil {
-		return f.combinationAction(s)
+	if f.source.Opaque {
+		return fmt.Sprintf("Several faults began at %s, whose details were not recorded (%s)", format.Time(f.begun),
+			f.source.Label())
 	}
 	if len(f.catches) > 0 {
 		return f.connectionAction()
@@ -255,13 +255,13 @@ func (f *fault) action(s *symptom) string {
 		if more := len(f.hits) - len(hits); more > 0 {
 			when += ", besides " + format.Of(more, "other hit")
 		}
-		return fmt.Sprintf("%s (%s, %s)", text, faultname.Printed(f.Fault), when)
+		return fmt.Sprintf("%s (%s, %s)", text, f.source.Label(), when)
 	}
 	was := map[bool]string{false: "was", true: "were"}[len(f.Targets) != 1]
 	who, did := f.names(f.Targets), was+" hit by a fault"
 	switch {
 	case f.Damage != nil:
-		return fmt.Sprintf("The files of %s were damaged %s (%s): %s", who, when, faultname.Printed(f.Fault), f.Damage.What)
+		return fmt.Sprintf("The files of %s were damaged %s (%s): %s", who, when, f.source.Label(), f.Damage.What)
 	case len(f.TriggerKills) > 0:
 		who, did = f.names(f.TriggerKills), "lost power in a search for crash points"
 	case f.tears():
@@ -297,7 +297,30 @@ func (f *fault) action(s *symptom) string {
 	case f.class == nemesis.ClassMembership:
 		who, did = "The membership", "was changed"
 	}
-	return fmt.Sprintf("%s %s %s (%s)", who, did, when, faultname.Printed(f.Fault))
+	return fmt.Sprintf("%s %s %s (%s)", who, did, when, f.source.Label())
+}
+
+// observed returns a sentence on the state to which the fault had led before a symptom, or "".
+func (f *fault) observed(s *symptom) string {
+	if len(f.source.Observed) == 0 || f.source.ObservedAt > s.at {
+		return ""
+	}
+	return fmt.Sprintf(" At %s, %s.", format.Time(f.source.ObservedAt), strings.Join(f.source.Observed, "; "))
+}
+
+// lastSteps returns a sentence on the last steps that the fault took before a symptom, or "" if it has none.
+func (f *fault) lastSteps(s *symptom) string {
+	const mostSteps = 4
+	var steps []string
+	for _, step := range f.source.Steps() {
+		if step.Begun <= s.at {
+			steps = append(steps, step.Title()+" at "+format.Time(step.Begun))
+		}
+	}
+	if len(steps) == 0 {
+		return ""
+	}
+	return " Its last steps until then: " + strings.Join(steps[max(0, len(steps)-mostSteps):], ", ") + "."
 }
 
 // names lists nodes, and says which one was the leader.

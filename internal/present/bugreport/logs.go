@@ -71,12 +71,13 @@ func (r *Report) excerpt(run fs.FS, node string) (lines []string) {
 				add(line.Text)
 			}
 		}
-	} else if stream, err := run.Open(path.Join("nodes", node, nodelog.StreamFile)); err == nil {
-		defer stream.Close()
-		_ = nodelog.ReadStream(stream, func(e nodelog.Entry) { // without it, the output remains
+	} else {
+		stream := path.Join("nodes", node, nodelog.StreamFile)
+		_ = nodelog.Read(run, stream, 0, func(e nodelog.Entry) bool { // without it, the output remains
 			if !nodelog.IsStatus(e.Text) {
 				add(e.Text)
 			}
+			return true
 		})
 	}
 	if len(lines) > 0 {

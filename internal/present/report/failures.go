@@ -35,7 +35,7 @@ func FailureLines(f checker.Failure) (lines []FailureLine) {
 			line.Label = "cause"
 		} else if i == 1 && f.Suspects[0].Latent {
 			line.Label = "revealed by"
-		} else if i > 0 && !f.Uncertain {
+		} else if i > 0 && !f.Uncertain && (s.Within == "" || s.ID != f.Suspects[0].ID) { // parts act together
 			line.Label = "less likely"
 		}
 		lines = append(lines, line)
@@ -142,19 +142,25 @@ func leadUp(f checker.Failure, done []actions.Action) (lines []string) {
 	return lines
 }
 
-// suspectedActions returns the first suspect of a failure or, if that has parts, the last of them before the symptom.
-func suspectedActions(f checker.Failure, done []actions.Action) (parts []checker.Suspect) {
+// suspectedActions returns the actions of a failure's first suspect: itself, or its last steps before the symptom.
+func suspectedActions(f checker.Failure, done []actions.Action) (parts []actions.Action) {
 	if len(f.Suspects) == 0 {
 		return nil
 	}
 	first := f.Suspects[0]
 	for _, a := range done {
-		if a.FaultID == first.ID && a.Within == faultname.Printed(first.Fault) && a.Begun <= f.At && !a.Request {
-			parts = append(parts, checker.Suspect{Fault: a.Name, Nodes: a.Nodes, At: a.Begun})
+		if a.FaultID != first.ID || a.Begun < first.At {
+			continue
+		}
+		if first.Within != "" { // the later ones are suspects of their own
+			return []actions.Action{a}
+		}
+		if len(parts) == 0 || a.Begun <= f.At && !a.Request {
+			parts = append(parts, a)
 		}
 	}
-	if len(parts) == 0 {
-		return f.Suspects[:1]
+	if len(parts) == 0 { // it is in another run
+		return []actions.Action{{Name: faultname.Printed(first.Fault), Nodes: first.Nodes, Begun: first.At}}
 	}
 	return parts[max(0, len(parts)-maxLeadUp/2):]
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/faultname"
 	"coup/internal/format"
+	"coup/internal/judge/actions"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/rules"
 	"coup/internal/run/rundir"
@@ -40,13 +40,13 @@ type interval struct {
 func precise(at time.Duration) string { return fmt.Sprintf("%.3fs", at.Seconds()) }
 
 // intervalsOf positions the operations of a proof, and the suspected faults among them.
-func intervalsOf(proof []checker.Operation, suspects ...checker.Suspect) (all []interval) {
+func intervalsOf(proof []checker.Operation, suspects ...actions.Action) (all []interval) {
 	if len(proof) == 0 {
 		return nil
 	}
 	var times []time.Duration
 	for _, s := range suspects {
-		times = append(times, s.At)
+		times = append(times, s.Begun, max(s.Begun, s.Cleared))
 	}
 	for _, op := range proof {
 		times = append(times, op.From)
@@ -76,8 +76,8 @@ func intervalsOf(proof []checker.Operation, suspects ...checker.Suspect) (all []
 		all[last].Last = true
 	}
 	for _, s := range suspects {
-		mark := interval{Text: "Suspected fault: " + faultname.Printed(s.Fault) + " " + strings.Join(s.Nodes, " "),
-			Time: precise(s.At), Left: min(place(s.At), 98), Width: 2, Suspect: true}
+		mark := interval{Text: "Suspected fault: " + s.Title(), Time: strings.TrimSuffix(precise(s.Begun)+", "+ending(s), ", "),
+			Left: min(place(s.Begun), 98), Width: max(place(s.Cleared)-place(s.Begun), 2), Suspect: true}
 		row := slices.IndexFunc(all, func(op interval) bool { return op.Left > mark.Left })
 		if row < 0 {
 			row = len(all)

@@ -49,8 +49,8 @@ func roleStates(observations []checker.Observation) []state {
 			log.set(o.Node, o.Time, "leader", fmt.Sprint("leads term ", o.Term))
 		case o.Role == "leader":
 			log.set(o.Node, o.Time, "leader", "leader")
-		case o.Role == "follower" && o.Leader != "":
-			log.set(o.Node, o.Time, "role", "follows "+o.Leader)
+		case o.Role != "" && o.Term > 0: // for most systems, o.Leader is only coup's guess
+			log.set(o.Node, o.Time, "role", fmt.Sprint(o.Role, " in term ", o.Term))
 		default:
 			log.set(o.Node, o.Time, "role", cmp.Or(o.Role, "responds"))
 		}
@@ -64,26 +64,30 @@ func downtimes(evidence checker.Evidence, done []actions.Action) (all []state) {
 		if i.Exit == nil {
 			continue
 		}
-		back := checker.Never
-		for _, o := range evidence.Observations {
-			if o.Node == i.Node && o.Asked > i.At && o.Error == "" {
-				back = o.Time
-				break
-			}
-		}
+		back := respondsAgain(evidence, i.Node, i.At)
 		if !slices.ContainsFunc(all, func(s state) bool { return s.Node == i.Node && s.To == back }) {
 			all = append(all, state{i.Node, "exited", "exited (" + format.Readable(i.Exit.Status) + ")", i.At, back})
 		}
 	}
 	for _, a := range done {
 		for _, node := range a.Killed {
-			all = append(all, state{node, "down", "down", a.From, a.To})
+			all = append(all, state{node, "down", "down", a.From, min(a.Cleared, respondsAgain(evidence, node, a.To))})
 		}
 		for _, node := range a.Paused {
 			all = append(all, state{node, "down", "paused", a.From, a.To})
 		}
 	}
 	return all
+}
+
+// respondsAgain returns when a node first responded to a status request that was sent after a time, or checker.Never.
+func respondsAgain(evidence checker.Evidence, node string, after time.Duration) time.Duration {
+	for _, o := range evidence.Observations {
+		if o.Node == node && o.Asked > after && o.Error == "" {
+			return o.Time
+		}
+	}
+	return checker.Never
 }
 
 // memberStates returns the membership of the nodes, as it was last listed or acknowledged. It is empty if no fault

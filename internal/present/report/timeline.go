@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
+	"coup/internal/judge/actions"
 )
 
 // The layout of a timeline, in pixels.
@@ -117,9 +117,9 @@ func (d *timeline) phases() {
 // shade draws the background of a plot, and shades the periods in which faults were active.
 func (d *timeline) shade() {
 	d.put(`<rect class="paper" x="%.1f" y="%.1f" width="%.1f" height="%.1f"/>`, gutter, d.y, plotWidth, plot)
-	for _, f := range record.ByAction(d.evidence.Faults) {
-		if f.Attempt == checker.Installed {
-			d.bar("shade", f.From, f.To, d.y, plot, "")
+	for _, a := range actions.Of(d.evidence) {
+		if a.Proven && !a.Request {
+			d.bar("shade", a.Begun, a.Cleared, d.y, plot, "")
 		}
 	}
 }

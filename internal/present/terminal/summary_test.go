@@ -133,3 +133,26 @@ func TestAPassCountsItsFaultsByClass(t *testing.T) {
 	require.Contains(t, text, "5 fault types: 2 process, 1 maintenance, 1 network, 1 other (7 injections)")
 	require.NotRegexp(t, `\.\.\.|more`, text)
 }
+
+func TestLongLogLinesAreShortened(t *testing.T) {
+	line := "error:" + strings.Repeat("x", 300)
+	r := checker.Report{Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Checker: checker.NameProcesses,
+		Proof: []string{"n1 crashed.", line}, Suspects: []checker.Suspect{{Text: "A kill.", Log: []string{line}}}}}}
+	text := (&Terminal{Brief: true, Width: func() int { return 80 }}).summary(r)
+	require.Equal(t, 2, strings.Count(text, "error:x"), text)
+	require.LessOrEqual(t, strings.Count(text, "x"), 2*160, text)
+}
+
+func TestAdviceOnKnownFailuresIsOneLineAfterTheVerdict(t *testing.T) {
+	for link, lines := range map[string]int{"": 1, "https://example.com/1": 0} {
+		var out strings.Builder
+		screen := &Terminal{Out: &out, Program: "coup", Brief: true, Width: func() int { return 80 }}
+		r := checker.Report{Verdict: checker.Violation, DistinctFailures: []checker.Failure{{
+			Signature: "crash: the log has a gap", Cause: "kill", Specific: true, Controlled: true, Known: link}}}
+		screen.Conclusion(runner.Conclusion{Dir: "dir", Report: r}, runner.Options{}, false)
+		before, after, _ := strings.Cut(out.String(), "VIOLATION")
+		require.Empty(t, strings.TrimSpace(before))
+		require.Equal(t, lines, strings.Count(after, "\n  known   to list it as known: coup check dir\n"), after)
+		require.NotContains(t, after, "known_failures")
+	}
+}

@@ -2,8 +2,11 @@ package web
 
 import (
 	"bufio"
+	"compress/gzip"
 	"context"
+	"encoding/base64"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -16,7 +19,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker"
 	"coup/internal/campaign/ledger"
+	"coup/internal/nodelog"
 	"coup/internal/run/rundir"
 )
 
@@ -169,4 +174,32 @@ func TestTheIndexShowsTheRecordOfFailures(t *testing.T) {
 		handler.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "http://localhost/"+path, nil))
 		require.Contains(t, response.Body.String(), want)
 	}
+}
+
+// Catches a soak's live page that stays on its first window, or lacks the logs, which are outside the windows.
+func TestTheLivePageOfASoakShowsItsLatestWindow(t *testing.T) {
+	results := t.TempDir()
+	soak := filepath.Join(results, "runs", "soak", "20261220T010203Z")
+	for i, node := range []string{"n7", "n8"} {
+		started := time.Now().Add(time.Duration(i-2) * time.Minute)
+		window, err := rundir.Create(soak, rundir.Info{Name: "windows", Started: started})
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = window.Close() })
+		require.NoError(t, window.Observation(checker.Observation{Time: time.Second, Node: node, Role: "leader"}))
+		require.NoError(t, window.Flush())
+	}
+	require.NoError(t, os.WriteFile(filepath.Join(soak, rundir.FileWindows), nil, 0o644))
+	require.NoError(t, nodelog.Append(filepath.Join(soak, "nodes", "n8"), "node.log", 1, "a new line\n"))
+	server, err := New(results, "")
+	require.NoError(t, err)
+	page := get(t, server, "/live/soak/20261220T010203Z/timeline").Body.String()
+	require.Contains(t, page, ">n8<")
+	require.NotContains(t, page, ">n7<")
+
+	packed := regexp.MustCompile(`id="trace">([^<=]*)`).FindStringSubmatch(page)[1]
+	unpacked, err := gzip.NewReader(base64.NewDecoder(base64.RawURLEncoding, strings.NewReader(packed)))
+	require.NoError(t, err)
+	trace, err := io.ReadAll(unpacked)
+	require.NoError(t, err)
+	require.Contains(t, string(trace), "a new line")
 }

@@ -109,6 +109,30 @@ func (r *injection) recordFailure(f membership.Failure) {
 	r.history.Failures = append(r.history.Failures, f)
 }
 
+// recordCut adds the partition that preceded the latest failure.
+func (r *injection) recordCut(c membership.Cut) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.history.Failures[len(r.history.Failures)-1].Cut = c
+}
+
+// endFailure heals the leader failure that is active, and records when.
+func (r *injection) endFailure(ctx context.Context) error {
+	begun := r.now()
+	if err := r.failure.End(ctx); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.history.Failures {
+		if f := &r.history.Failures[i]; f.Healed == 0 {
+			f.Healing = begun
+			f.Healed = r.now()
+		}
+	}
+	return nil
+}
+
 // awaitLeader returns a leader other than former, or "" if there is none in time. If the system does not report its
 // leader, it returns a random voter, after allowing time for an election if there is a former leader.
 func (r *injection) awaitLeader(ctx context.Context, former string) string {

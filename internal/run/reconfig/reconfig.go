@@ -249,7 +249,7 @@ func (r *injection) Act(ctx context.Context) {
 
 // recoverCluster heals the leader failure, waits until the members are known, and starts and stops nodes to match.
 func (r *injection) recoverCluster(ctx context.Context) error {
-	if err := r.failure.End(ctx); err != nil {
+	if err := r.endFailure(ctx); err != nil {
 		return err
 	}
 	// The runner restarts no node while this fault acts. It still reports the exit, and a node that cannot start.

@@ -345,6 +345,7 @@ func TestInjectionAloneKillsPausesAndPartitionsTheLeader(t *testing.T) {
 			installed, _, _ := newMemberStore(t, 5, style, "", 1).run(1, 0)
 			var kinds []string
 			for _, f := range installed.Membership.Failures {
+				require.True(t, f.End <= f.Healing && f.Healing <= f.Healed && f.Healed > 0, "%+v", f)
 				kinds = append(kinds, f.Kind)
 			}
 			require.Subset(t, kinds, []string{"killed", "paused", "partitioned"}, style)

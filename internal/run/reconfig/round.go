@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -42,7 +43,7 @@ func (r *injection) round(ctx context.Context, s scenario) error {
 	var clients sync.WaitGroup
 	r.clients = 0
 	err := r.play(ctx, s, leader, &clients)
-	unhealed := r.failure.End(ctx)
+	unhealed := r.endFailure(ctx)
 	healed := time.Now()
 	clients.Wait()
 	if r.mayStillChange() && r.pendingUntil.Before(healed.Add(nemesis.PendingTime)) {
@@ -194,10 +195,16 @@ func (r *injection) holdOpen(ctx context.Context, s scenario, side []string, w w
 	if err := r.fail(ctx, s.failure, w.leader, side, cut); err != nil {
 		return err
 	}
+	before := membership.Cut{Side: strings.Join(side, " "), Start: begun}
 	if s.inherits && len(side) > 1 && slices.Contains(r.config.Voters, side[1]) {
-		return r.favor(ctx, cut, side[1])
+		before.Favored = side[1]
+		err = r.favor(ctx, cut, side[1])
+	} else {
+		err = cut.Restore(ctx, cut.Left)
 	}
-	return cut.Restore(ctx, cut.Left)
+	before.End = r.now()
+	r.recordCut(before)
+	return err
 }
 
 // changeAtSuccessor usually waits for a new leader outside the failed side, and sends it requests while those of the

@@ -46,26 +46,19 @@ func EachLine(dir string, info Info, visit func(Line)) (untimed []string, err er
 	}
 	defer root.Close()
 	clock := info.LogClock()
-	streamed := map[[2]string]bool{}
-	for _, name := range nodelog.Streams(root.FS()) {
+	for _, name := range nodelog.Logs(root.FS()) {
 		node, _ := nodelog.Owner(name)
-		err = errors.Join(err, readRegular(root, name, func(stream io.Reader) error {
-			return nodelog.ReadStream(stream, func(e nodelog.Entry) {
-				streamed[[2]string{node, e.Source}] = true
+		if nodelog.IsStream(name) {
+			err = errors.Join(err, nodelog.Read(root.FS(), name, 0, func(e nodelog.Entry) bool {
 				if e.Text != nodelog.Watched {
 					visit(Line{e.At.Sub(clock), node, strings.ToValidUTF8(e.Text, "�"), e.Start, logFile(e.Source)})
 				}
-			})
-		}))
-	}
-	for _, name := range nodelog.Written(root.FS()) {
-		node, _ := nodelog.Owner(name)
-		source := strings.TrimPrefix(name, "nodes/"+node+"/")
-		if streamed[[2]string{node, source}] {
+				return true
+			}))
 			continue
 		}
 		err = errors.Join(err, readRegular(root, name, func(log io.Reader) error {
-			timed, err := readStamped(log, clock, Line{Node: node, File: logFile(source)}, visit)
+			timed, err := readStamped(log, clock, Line{Node: node, File: logFile(nodelog.Source(name))}, visit)
 			if !timed && !slices.Contains(untimed, node) {
 				untimed = append(untimed, node)
 			}
@@ -219,7 +212,7 @@ func (r *Run) markLogs(e nemesis.Event) {
 		return
 	}
 	logs := os.DirFS(LogsDir(r.dir))
-	for _, name := range nodelog.Written(logs) {
+	for _, name := range slices.Concat(nodelog.Streams(logs), nodelog.Written(logs)) {
 		if stat, err := fs.Stat(logs, name); err == nil {
 			if r.logSizes[e.ID] == nil {
 				r.logSizes[e.ID] = map[string]int64{}

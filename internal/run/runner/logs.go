@@ -13,6 +13,7 @@ import (
 	"coup/internal/judge/duty"
 	"coup/internal/judge/exits"
 	"coup/internal/nodelog"
+	"coup/internal/writewatch"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -160,6 +161,9 @@ func (r *running) finishLogs() (n int) {
 	if c, ok := r.cluster.(interface{ Unseen() []string }); ok {
 		r.info.Scope.Note(c.Unseen()...)
 	}
+	if r.unwatchedAlone() {
+		r.info.Scope.Note(writewatch.Alone)
+	}
 	var now time.Duration
 	if !r.clock.IsZero() {
 		now = time.Since(r.clock)
@@ -168,6 +172,13 @@ func (r *running) finishLogs() (n int) {
 		r.problem("The nodes' logs could not be searched: %v.", err)
 	}
 	return n
+}
+
+// unwatchedAlone reports whether the run follows the default schedule in a single cluster, whose writes are not watched.
+func (r *running) unwatchedAlone() bool {
+	s, ok := r.System.(interface{ MayWatchWrites(binary string) bool })
+	return ok && r.Options.Adaptive && r.Team.Claim == nil && r.cluster != nil && r.cluster.Environment() == "netns" &&
+		!s.MayWatchWrites(r.Options.Binary)
 }
 
 // userDeclaresBroken reports whether a system file or a Server has `broken` messages. Built-in systems flush theirs.

@@ -22,7 +22,7 @@ type logTails struct {
 	offsets map[string]int64
 }
 
-// newLines returns the complete lines that a node has printed since the previous call. An unreadable log has none.
+// newLines returns the lines that a node has printed since the previous call. An unreadable log has none.
 func (t *logTails) newLines(ctx context.Context, node string) []string {
 	if t.watch.remote != nil {
 		t.watch.mu.Lock()
@@ -53,11 +53,10 @@ func (t *logTails) newLines(ctx context.Context, node string) []string {
 		return strings.Split(string(text[:n]), "\n")
 	}
 	var lines []string
-	_ = nodelog.ReadStream(bytes.NewReader(text[:n]), func(e nodelog.Entry) { // reading from memory cannot fail
-		isFile := strings.HasPrefix(e.Source, nodelog.Dir+"/")
-		if !nodelog.IsStatus(e.Text) && (!isFile || nodelog.IsMessage(e.Text)) {
+	for e := range nodelog.NewReader(bytes.NewReader(text[:n]), nodelog.StreamFile, from).Lines() {
+		if !nodelog.IsStatus(e.Text) && (!e.Further() || nodelog.IsMessage(e.Text)) {
 			lines = append(lines, e.Text)
 		}
-	})
+	}
 	return lines
 }

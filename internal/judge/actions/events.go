@@ -1,0 +1,143 @@
+package actions
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"coup/checker/record"
+	"coup/internal/faultname"
+	"coup/internal/faultspec"
+	"coup/nemesis"
+)
+
+// An Injection holds the recorded events of an action, for readers that need more evidence than an [Action] has.
+type Injection struct {
+	Name, Within string // as in Action
+	Class        string // see nemesis.Fault
+	Operation    string // the maintenance that it ran; may be empty
+	// Heal is zero if it was not recorded.
+	Install, Heal nemesis.Event
+	// Opaque means that it stands for several actions, of which only the sum is known.
+	Opaque bool
+	// Observed holds clauses on the state of the cluster that it helped to cause, which was seen at ObservedAt.
+	Observed   []string
+	ObservedAt time.Duration
+	// Former is the sum that stood for this action and others until release 0.8.0, or nil. Users have stored its cause.
+	Former *Injection
+}
+
+// Injections returns the actions in a run's events, in the order of their beginning. The steps of a reconfiguration
+// have no events of their own; see [Injection.Steps].
+func Injections(events []nemesis.Event) (all []Injection) {
+	for _, whole := range pair(events) {
+		round := whole.Heal.Combination
+		if round == nil {
+			all = append(all, whole)
+			continue
+		}
+		sum := sumOf(whole)
+		if round.Requested != "" && len(round.Actions) == 0 { // the first releases with rounds recorded no actions
+			all = append(all, sum)
+		}
+		for _, part := range whole.Heal.Actions() {
+			in := InRound(part)
+			if part.Actor == nemesis.SteeringActor {
+				in.Former = &sum
+				in.Observed = sum.Observed
+				in.ObservedAt = sum.ObservedAt
+			}
+			all = append(all, in)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Injection) int { return cmp.Compare(a.Install.Start, b.Install.Start) })
+	return all
+}
+
+// pair joins the events of each fault that was not skipped.
+func pair(events []nemesis.Event) (all []Injection) {
+	index := map[int]int{} // by ID
+	for _, e := range events {
+		switch i, known := index[e.ID]; {
+		case e.Result == nemesis.ResultSkipped:
+		case e.Phase == nemesis.Install:
+			fault := nemesis.Recorded(e)
+			index[e.ID] = len(all)
+			all = append(all, Injection{Name: faultname.Printed(e.Fault), Class: fault.Class,
+				Operation: fault.Maintenance(), Install: e, Opaque: e.Combination != nil})
+		case known:
+			all[i].Heal = e
+		}
+	}
+	return all
+}
+
+// InRound returns an action of a round. Those that resemble no single fault are recorded under the round's name.
+func InRound(a nemesis.RoundAction) Injection {
+	in := Injection{Within: nemesis.CombinationFault, Operation: a.Operation, Install: a.Install, Heal: a.Heal}
+	switch e := a.Install; {
+	case a.Operation != "":
+		in.Name = a.Operation
+		in.Install.Fault = nemesis.UnderLoad.Of(a.Operation)
+	case !nemesis.Recorded(e).Combines():
+		in.Name = faultname.Printed(e.Fault)
+	case e.Connections != nil || e.Effect.Network != faultspec.NetworkIntact:
+		in.Name = "hold-messages"
+	case len(e.Targets) == 0:
+		in.Name = StopClients
+	default:
+		in.Name = "remove-member"
+		in.Class = nemesis.ClassMembership
+	}
+	in.Class = cmp.Or(in.Class, nemesis.Recorded(in.Install).Class)
+	return in
+}
+
+// StopClients is the name of the only action that leaves the nodes alone.
+const StopClients = "stop-clients"
+
+// sumOf gives a round the events of a single fault with its gravest effect.
+func sumOf(in Injection) Injection {
+	round := in.Heal.Combination
+	killed := slices.Sorted(maps.Keys(round.Killed))
+	in.Opaque = true
+	in.ObservedAt = round.Peak
+	for _, o := range round.Observed {
+		in.Observed = append(in.Observed, o.Evidence)
+	}
+	in.Operation = round.Set().Operation
+	in.Install.Links = in.Heal.Links
+	in.Install.Targets = slices.Concat(in.Install.Targets, nemesis.Without(killed, in.Install.Targets...))
+	in.Heal.Processes = round.Killed
+	switch {
+	case len(killed) > 0 && in.Heal.Crashes <= 1: // maintenance begins after the first kill
+		in.Heal.Maintenance = nil
+	case len(killed) > 0:
+	case in.Heal.Connections != nil && len(in.Heal.Connections.Catches) > 0:
+		in.Install.Connections = in.Heal.Connections
+	case round.Removed != "":
+		in.Class = nemesis.ClassMembership
+		in.Heal.Untested = ""
+	case len(in.Heal.Links) > 0:
+		in.Class = nemesis.ClassNetwork
+	}
+	in.Heal.Crashes = 0
+	return in
+}
+
+// Label returns text such as "split, in combination".
+func (in Injection) Label() string {
+	if in.Within == "" {
+		return in.Name
+	}
+	return in.Name + ", in " + in.Within
+}
+
+// Steps returns the requests and leader failures of a reconfiguration, in the order of their beginning.
+func (in Injection) Steps() []Action {
+	f := record.Fault{Membership: in.Install.Membership.Append(in.Heal.Membership), Cleared: record.Never}
+	steps := slices.Concat(requests(f), leaderFailures(f, nil))
+	slices.SortStableFunc(steps, func(a, b Action) int { return cmp.Compare(a.Begun, b.Begun) })
+	return steps
+}

@@ -1,0 +1,77 @@
+package failure
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/history"
+	"coup/internal/judge/actions"
+	"coup/internal/nodelog"
+	"coup/nemesis"
+)
+
+// steeredRound aims at n2, partitions n3 from 2 s to 4 s, and kills n1 from 8 s to 9 s.
+func steeredRound() []nemesis.Event {
+	action := func(fault string, from, to time.Duration, o nemesis.Outcome) nemesis.RoundAction {
+		o.Result = nemesis.ResultInstalled
+		return nemesis.RoundAction{Actor: nemesis.SteeringActor,
+			Install: nemesis.Event{Fault: fault, Phase: nemesis.Install, Start: from, End: from, Outcome: o},
+			Heal: nemesis.Event{Fault: fault, Phase: nemesis.Heal, Start: to, End: to,
+				Outcome: nemesis.Outcome{Result: nemesis.ResultHealed}}}
+	}
+	killed := map[string]cluster.ProcessState{"n1": {State: "dead"}}
+	round := &nemesis.Combination{Requested: "lagging+restarted", Killed: killed, Actions: []nemesis.RoundAction{
+		action("split", 2*time.Second, 4*time.Second, nemesis.Outcome{Targets: []string{"n3"}}),
+		action("kill-node", 8*time.Second, 9*time.Second, nemesis.Outcome{Targets: []string{"n1"}, Processes: killed})}}
+	whole := action(nemesis.CombinationFault, time.Second, 10*time.Second, nemesis.Outcome{Targets: []string{"n2"}})
+	whole.Heal.Combination = round
+	return []nemesis.Event{whole.Install, whole.Heal}
+}
+
+func TestTheSuspectInARoundIsTheActionOnTheNode(t *testing.T) {
+	faults := joinFaults(steeredRound())
+	for node, want := range map[string]string{
+		"n1": "n1 was killed at 8.0s (kill-node, in combination).",
+		"n3": "n3 was partitioned from other nodes from 2.0s to 4.0s (split, in combination).",
+	} {
+		s := &symptom{nodes: []string{node}, since: 3 * time.Second, at: 9 * time.Second}
+		s.Anomaly = new(record.Anomaly)
+		s.rank(faults)
+		require.Equal(t, want, s.suspect().describe(s).Text)
+		v := checker.Variant{Signature: staleValue, Cause: s.cause(faults), CauseAlias: s.causeAlias(faults)}
+		require.True(t, hasVariant(checker.KnownFailure{Signature: staleValue, Causes: []string{Kill}}, v),
+			"an entry of an earlier release")
+		require.False(t, hasVariant(checker.KnownFailure{Signature: staleValue, Causes: []string{Pause}}, v))
+	}
+}
+
+// Catches quotes that are located by the beginning of the round, which all its actions share.
+func TestASuspectInARoundQuotesTheLinesThatFollowedIt(t *testing.T) {
+	dir := t.TempDir()
+	logs := Logs{Dir: os.DirFS(dir), Clock: time.Unix(1e9, 0),
+		Sizes: map[int]map[string]int64{0: {"nodes/n3/" + nodelog.StreamFile: 0}}}
+	w, err := nodelog.Open(filepath.Join(dir, "nodes/n3"), "logs/file-server.log", 1)
+	require.NoError(t, err)
+	for i, line := range []string{"error: early\n", "error: no quorum\n", "error: late\n"} {
+		require.NoError(t, w.Add(logs.Clock.Add(time.Duration(1+4*i)*time.Second), []byte(line)))
+	}
+	require.NoError(t, w.Close())
+	faults := joinFaults(steeredRound())
+	require.Equal(t, []string{"n3: error: no quorum"}, logs.unusual(faults[0], &symptom{at: 6 * time.Second}, faults))
+}
+
+func TestMaintenanceWithoutAResponseCanBeASuspect(t *testing.T) {
+	for outcome, unproven := range map[history.Type]bool{history.Info: false, history.Fail: true} {
+		install := nemesis.Event{Phase: nemesis.Install, Outcome: nemesis.Outcome{Result: nemesis.ResultIndeterminate,
+			Targets: []string{"n1"}, Maintenance: []nemesis.MaintenanceCall{{Node: "n1", Outcome: outcome}}}}
+		action := actions.InRound(nemesis.RoundAction{Operation: "compact", Install: install})
+		require.Equal(t, unproven, newFault(action).unproven)
+	}
+}

@@ -301,7 +301,7 @@ func (a *availability) lacking(before, since *Work, whole time.Duration) {
 			"the last fault: %s.", hist.List(undecided, 5)))
 	}
 	if a.findings() == 0 {
-		a.enforce(a.lackingLimit(lacks))
+		a.enforce(a.lackingLimit(before, lacks))
 	}
 	a.excuseSlowNodes(since, whole)
 }

@@ -168,5 +168,7 @@ func TestANodeMustNotRefuseUntilTheEndOfAnOldRecord(t *testing.T) {
 		e := steadyWrites(failing("no", since, 60_000, func(op *history.Op) bool { return op.Asked == "n1" }),
 			activeFault(58_000, 59_000, false)...)
 		require.Len(t, Availability(e, Options{Members: []string{"n0", "n1"}}).Broken, outages, since)
+		e.Faults = nil // the node has then served in the last phase
+		require.Len(t, Availability(e, Options{Members: []string{"n0", "n1"}}).Broken, outages, since)
 	}
 }

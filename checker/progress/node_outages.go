@@ -51,13 +51,18 @@ func refusalAt(s *requests.Streak) record.Anomaly {
 		Since: s.From}
 }
 
-// lackingLimit returns the limit for the lacks of nodes in a record whose last phase is too short to decide them. Even
-// the response that a lock is held counts against a node, so it must have missed many successes.
-func (a *availability) lackingLimit(lacks []Lack) limit {
+// lackingLimit returns the limit for a node that refuses a type until the end of a run, if the last phase has not shown
+// that. Even the response that a lock is held counts against a node, so it must have missed many successes.
+func (a *availability) lackingLimit(before *Work, lacks []Lack) limit {
 	l := limit{nil, max(minRefusal, a.options.maxWait()), total, []duty.Duty{duty.Serve}, minExpected, a.reportLacking}
 	for _, s := range a.ledger.Outages(requests.OneType) {
 		isOwed := func(lack Lack) bool { return lack.Node == s.Node && lack.Kind == typeOf(s) && !lack.doubtful }
-		if s.Ended || !a.isAccountable(s.Node) || !slices.ContainsFunc(lacks, isOwed) {
+		if s.Ended || len(s.Tries) < minExpected || !a.isAccountable(s.Node) ||
+			!slices.Contains(kinds(a.options), typeOf(s)) {
+			continue
+		}
+		serves, _ := before.mustServe(typeOf(s), s.Node, a.excuses, a.options)
+		if !serves && !slices.ContainsFunc(lacks, isOwed) {
 			continue
 		}
 		missed := *s
@@ -74,8 +79,19 @@ func (a *availability) lackingLimit(lacks []Lack) limit {
 	return l
 }
 
+// missedSuccesses returns how many tries would have succeeded at the rate that the other nodes had in the same seconds.
 func (a *availability) missedSuccesses(s *requests.Streak) float64 {
-	return float64(len(s.Tries)) * a.ledger.RateElsewhere(s.Kind)
+	seconds := map[time.Duration]bool{}
+	for _, try := range s.Tries {
+		seconds[try.At/time.Second] = true
+	}
+	var others Tried
+	for _, op := range hist.Pointers(a.evidence.Ops) {
+		if seconds[op.Invoke/time.Second] && op.Asked != s.Node && hist.KindOf(op) == typeOf(s) {
+			others.count(op, hist.Worked(op))
+		}
+	}
+	return float64(len(s.Tries)) * float64(others.Worked) / float64(max(others.Asked, 1))
 }
 
 func (a *availability) reportLacking(overdue []*requests.Streak) {

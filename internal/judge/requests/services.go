@@ -26,8 +26,6 @@ type service struct {
 	open    Streak
 	ended   []*Streak     // see Ledger.MinOutage
 	invoked time.Duration // the latest success
-
-	requests, successes int
 }
 
 // AddToServices is the part of [Ledger.Add] that follows the kinds that are wider than a key.
@@ -86,7 +84,6 @@ func (l *Ledger) servicesOf(op *history.Op) []*service {
 }
 
 func (s *service) add(op *history.Op, try Try, success bool, minOutage time.Duration) {
-	s.requests++
 	if streak := s.streakAt(try.At); streak != nil {
 		streak.Note(try, op.Error)
 	}
@@ -99,7 +96,6 @@ func (s *service) add(op *history.Op, try Try, success bool, minOutage time.Dura
 		ended.End(op.Return)
 		s.ended = append(s.ended, &ended)
 	}
-	s.successes++
 	s.invoked = max(s.invoked, op.Invoke)
 	s.open.From = max(s.open.From, op.Return)
 	s.open.Succeeded = s.open.From
@@ -138,16 +134,4 @@ func (l *Ledger) LastSuccess(k Kind) (invoked time.Duration, since *Streak) {
 		return s.invoked, &s.open
 	}
 	return 0, nil
-}
-
-// RateElsewhere returns the share of successes that the operation type of a kind has at the other nodes.
-func (l *Ledger) RateElsewhere(k Kind) float64 {
-	requests, successes := 0, 0
-	for _, s := range l.order {
-		if other := s.open.Kind; other.Node != "" && other != k && other.at(k.Node) == k {
-			requests += s.requests
-			successes += s.successes
-		}
-	}
-	return float64(successes) / float64(max(requests, 1))
 }

@@ -168,3 +168,32 @@ func TestTheExpectedBehaviorIsTheDeclaredGuarantee(t *testing.T) {
 	require.NotContains(t, r.expected(), "first in, first out")
 	require.Contains(t, r.expected(), checker.ExactlyOnce)
 }
+
+// wrappedStore runs its program through a shell, from an argument, a variable and a file.
+type wrappedStore struct{ store }
+
+func (wrappedStore) Process(l cluster.Launch) (cluster.Process, error) {
+	return cluster.Process{
+		Program:     "/bin/sh",
+		Arguments:   []string{l.Kept + "/start", l.Binary, l.Binary + ".conf", l.Data},
+		Environment: []string{"SERVER=" + l.Binary},
+		Files:       map[string][]byte{"start": []byte(`sh "$1"; sh "$SERVER"; sh ` + l.Binary + `; cat "$2"`)},
+	}, nil
+}
+
+func TestAnotherBuildReplacesTheProgramAndNotItsWrapper(t *testing.T) {
+	dir, out, r := t.TempDir(), t.TempDir(), crashed(t)
+	for name, text := range map[string]string{"old": "echo old", "new": "echo new", "old.conf": "settings"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755))
+	}
+	r.Software = wrappedStore{}
+	r.run.Info.Program = rundir.ProgramAt(filepath.Join(dir, "old"))
+	require.NoError(t, r.Write(out))
+	for program, want := range map[string]string{"": "old\nold\nold\n", filepath.Join(dir, "new"): "new\nnew\nnew\n"} {
+		start := exec.Command("sh", filepath.Join(out, scriptFile))
+		start.Env = append(os.Environ(), "PROGRAM="+program)
+		printed, err := start.CombinedOutput()
+		require.NoError(t, err, "%s", printed)
+		require.Equal(t, want+"settings", string(printed))
+	}
+}

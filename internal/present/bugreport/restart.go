@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -61,6 +62,7 @@ func (r *Report) writeRestart(run fs.FS, dir string) (*restart, error) {
 	if !ok || p.Image != "" && !namesData(p) {
 		return &restart{node: node}, nil
 	}
+	server := r.wrapped(p)
 	files, err := r.copyFiles(&p, dir)
 	if err != nil {
 		return nil, fmt.Errorf("copy the files that %s needs: %w", node, err)
@@ -68,7 +70,15 @@ func (r *Report) writeRestart(run fs.FS, dir string) (*restart, error) {
 	for _, target := range outside {
 		files.missing[target] = true
 	}
-	return &restart{node, files}, os.WriteFile(filepath.Join(dir, scriptFile), []byte(script(p, files)), 0o755)
+	return &restart{node, files}, os.WriteFile(filepath.Join(dir, scriptFile), []byte(script(p, server, files)), 0o755)
+}
+
+// wrapped returns the path of the program under test if p.Program is only its wrapper, and "" otherwise.
+func (r *Report) wrapped(p cluster.Process) string {
+	if tested := r.run.Info.Program; tested != nil && p.Image == "" && tested.Path != p.Program {
+		return tested.Path
+	}
+	return ""
 }
 
 // namesData reports whether a node's settings contain the path of its data directory. If not, the node keeps its data
@@ -98,7 +108,7 @@ func (r *Report) copyFiles(p *cluster.Process, dir string) (*fileSet, error) {
 	}
 	defer os.RemoveAll(scratch)
 	tested := r.run.Info.Program
-	if tested != nil && tested.Path != p.Program { // the latter is a wrapper
+	if r.wrapped(*p) != "" {
 		saved, _ := tested.Again(r.run.Dir, func() (string, error) { return scratch, nil })
 		if info, err := os.Stat(saved); err == nil && info.Size() <= maxBytes {
 			files.addFile(tested.Path, saved, info.Size())
@@ -154,14 +164,28 @@ func (r *Report) process(node string) (p cluster.Process, ok bool) {
 }
 
 // script returns the text of scriptFile. It refers to the files that were not copied by their original paths.
-func script(p cluster.Process, files *fileSet) string {
-	word := func(text string) string {
+// server is the program under test if p.Program is a wrapper.
+func script(p cluster.Process, server string, files *fileSet) string {
+	located := func(text string) string {
 		if p.Image == "" {
 			text = files.relocate(text, workDir+"/files")
 		}
 		return shellWord(text)
 	}
+	word := func(text string) string {
+		var parts []string
+		for _, part := range splitAtPath(text, server) {
+			parts = append(parts, located(part))
+		}
+		return strings.Join(parts, `"$program"`)
+	}
 	var b strings.Builder
+	assign := func(variable, program string) {
+		fmt.Fprintf(&b, "%s=%s\n", variable, located(program))
+		if p.Image == "" && !files.has(program) {
+			fmt.Fprintf(&b, `[ -e "$%[1]s" ] || %[1]s=$(basename "$%[1]s")`+"\n", variable)
+		}
+	}
 	b.WriteString(`#!/bin/sh
 # Starts the node on a copy of the directory "data". Set PROGRAM to try another build.
 set -eu
@@ -183,6 +207,8 @@ chmod 700 "$work/data"
 mkdir -p %[1]s
 cd %[1]s
 `, dir)
+	assign("program", cmp.Or(p.Image, server, p.Program))
+	b.WriteString("program=${PROGRAM:-$program}\n")
 	for _, name := range slices.Sorted(maps.Keys(p.Files)) {
 		fmt.Fprintf(&b, "printf %%s %s >%s\n", word(string(p.Files[name])), shellWord(workDir+"/config/"+name))
 	}
@@ -196,15 +222,31 @@ cd %[1]s
 		}
 		command = append(command, word(variable))
 	}
-	fmt.Fprintf(&b, "program=%s\n", word(cmp.Or(p.Image, p.Program)))
-	if p.Image == "" && !files.has(p.Program) {
-		b.WriteString(`[ -x "$program" ] || program=$(basename "$program")` + "\n")
+	if server == "" {
+		command = append(command, `"$program"`)
+	} else {
+		assign("wrapper", p.Program)
+		command = append(command, `"$wrapper"`)
 	}
-	command = append(command, `"${PROGRAM:-$program}"`)
 	for _, argument := range p.Arguments {
 		command = append(command, word(argument))
 	}
 	return b.String() + strings.Join(command, " ") + "\n"
+}
+
+// splitAtPath splits text around each occurrence of file that is not the beginning of a longer path. file may be empty.
+func splitAtPath(text, file string) (parts []string) {
+	if file == "" {
+		return []string{text}
+	}
+	from := 0
+	for _, at := range regexp.MustCompile(regexp.QuoteMeta(file)+`[\w./-]*`).FindAllStringIndex(text, -1) {
+		if at[1]-at[0] == len(file) {
+			parts = append(parts, text[from:at[0]])
+			from = at[1]
+		}
+	}
+	return append(parts, text[from:])
 }
 
 // shellWord quotes text for the script, in which workDir is a variable.

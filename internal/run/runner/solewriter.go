@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"strings"
 	"sync"
 	"time"
@@ -28,8 +29,8 @@ type soleWriter struct {
 	latest time.Time // when that write was invoked
 }
 
-// add records the completion of a write that was sent to a node.
-func (w *soleWriter) add(node string, invoked time.Time, done history.Event) {
+// add records the completion of a write that was sent to the node asked. A redirect counts as a refusal.
+func (w *soleWriter) add(asked string, invoked time.Time, done history.Event) {
 	if strings.HasPrefix(done.Error, history.ErrorMismatch) || strings.HasPrefix(done.Error, history.ErrorHeld) {
 		return
 	}
@@ -38,7 +39,11 @@ func (w *soleWriter) add(node string, invoked time.Time, done history.Event) {
 	if w.accepts == nil {
 		w.accepts = map[string]bool{}
 	}
+	node := cmp.Or(done.Node, asked)
 	if w.acted.IsZero() {
+		if _, known := w.accepts[asked]; !known {
+			w.accepts[asked] = false
+		}
 		w.accepts[node] = w.accepts[node] || done.Type == history.OK
 	}
 	if done.Type != history.OK || invoked.Before(w.acted) {

@@ -34,6 +34,12 @@ func TestTheOnlyNodeThatAcceptsWritesLeads(t *testing.T) {
 	send("n2", history.OK)
 	send("n3", history.Fail)
 	require.Empty(t, w.leaders(now, 3), "a follower forwards writes")
+
+	w = &soleWriter{}
+	for _, asked := range []string{"n1", "n2", "n3"} {
+		w.add(asked, now, history.Event{Type: history.OK, Node: "n2"})
+	}
+	require.Equal(t, []string{"n2"}, w.leaders(now, 3), "the followers redirect")
 }
 
 func TestTheStatusTimeoutGrowsOnlyForAWorkingNode(t *testing.T) {

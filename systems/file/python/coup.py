@@ -90,7 +90,7 @@ with standard_library:
     import threading
     import time
     from typing import TYPE_CHECKING, Any, Optional
-    from urllib.parse import urlsplit
+    from urllib.parse import urljoin, urlsplit
     "host".encode("idna")  # loads the codec that sockets would import later
 
 if TYPE_CHECKING:
@@ -99,6 +99,7 @@ if TYPE_CHECKING:
 MEMBERSHIP = ("list-members", "add-member", "remove-member", "add-learner", "promote-member")
 store, errors = None, (OSError,)  # what makes a connection, and what it raises
 allowed: list = []  # the addresses of the endpoints, as of the latest request
+node_names: dict = {}  # by URL, for the nodes that requests have been sent to
 
 
 class Client:
@@ -110,6 +111,7 @@ class Client:
         self.used: set = set()  # addresses that the present request has asked
         self.request: dict = {}  # the present one, as coup has sent it
         self.ends = 0.0  # when it must be answered
+        self.redirected_to = ""  # the node to which follow has taken it, if any
 
 
 class ClientOfThread(Client, threading.local):
@@ -155,6 +157,18 @@ def connect(host, port):
         raise Refused(f"unreachable: {error}".strip()) from error
     last_use[at] = time.monotonic()
     return connections[at]
+
+
+def follow(url: str) -> "Optional[tuple[Any, str]]":
+    """Returns the connection and the path for the target of a redirect, or None if the request must not go there. Only
+    an operation of the workload may go to another node, and nothing may leave the cluster."""
+    request, target = client.request, urlsplit(url)
+    origin = f"{target.scheme}://{target.netloc}"
+    about_node = request["op"] in ("role", "ready", "maintenance", *MEMBERSHIP) or "endpoint" in request
+    if origin != request["url"] and (about_node or origin not in node_names):
+        return None
+    client.redirected_to = "" if origin == request["url"] else node_names[origin]
+    return connect(target.hostname, target.port), (target.path or "/") + (target.query and "?" + target.query)
 
 
 def tls_context() -> "ssl.SSLContext":
@@ -217,6 +231,8 @@ class HTTP:
     """An HTTP/1.1 connection that sends each request once, and follows no redirect. It takes a fraction of the CPU time
     of http.client."""
 
+    redirect_url = ""  # the absolute URL to which the latest response redirects, if it does; see follow
+
     def __init__(self, host: str, port: int) -> None:
         self.address = host, port
         self.connection: Optional[Connection] = Connection(host, port)
@@ -242,7 +258,10 @@ class HTTP:
         head = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
         self.connection.send(f"{method} {path} HTTP/1.1\r\n{head}\r\n".encode() + body)
         try:
-            return self.response(self.connection, method)
+            response = self.response(self.connection, method)
+            if self.redirect_url:
+                self.redirect_url = urljoin(f"http://{fields['Host']}{path}", self.redirect_url)
+            return response
         except ValueError as error:
             raise ConnectionError(f"wrong protocol: {error}") from error
 
@@ -259,13 +278,17 @@ class HTTP:
                 if not self.unread.startswith(b"HTTP/"[:len(self.unread)]) and end == b"\r\n\r\n":
                     raise ValueError(bytes(self.unread[:80]))
                 self.unread += connection.receive()
-            return take(self.unread.index(end) + len(end))[:-len(end)].decode("latin-1").lower()
+            return take(self.unread.index(end) + len(end))[:-len(end)].decode("latin-1")
 
         status = 100
         while status < 200:
             first, *lines = until(b"\r\n\r\n").split("\r\n")
-            version, code = first.split()[:2]
-            status, fields = int(code), dict(line.replace(" ", "").partition(":")[::2] for line in lines)
+            version, code = first.lower().split()[:2]
+            status, fields = int(code), dict(line.lower().replace(" ", "").partition(":")[::2] for line in lines)
+        self.redirect_url = ""
+        if 300 <= status < 400:
+            locations = (line.partition(":")[2].strip() for line in lines if line.lower().startswith("location:"))
+            self.redirect_url = next(locations, "")
         body, closes = b"", fields.get("connection", "close" if version == "http/1.0" else "") == "close"
         if method == "HEAD" or status in (204, 304):
             pass
@@ -374,7 +397,12 @@ output = threading.Lock()
 
 def respond(request: dict) -> None:
     client.request = request
+    client.redirected_to = ""
+    if request.get("url") and request.get("node"):
+        node_names[request["url"]] = request["node"]
     response = answer()
+    if client.redirected_to:
+        response["node"] = client.redirected_to
     if "client" in request:
         response["client"] = request["client"]
     line = json.dumps(response, default=plain) + "\n"

@@ -10,6 +10,8 @@ MISSING_TEXTS: tuple[str, ...] = ("key not found", "no such key")
 # Texts in error responses which prove that a request had no effect and never will, such as "node is not the leader".
 # Omit any that a leader also returns when it is deposed during a request. After other errors, the outcome is unknown.
 REFUSAL_TEXTS: tuple[str, ...] = ()
+# The redirects which prove that a write was not executed. Add 302 if your followers use it to name the leader.
+REDIRECT_STATUSES = (301, 307, 308)
 
 
 class Store(coup.HTTP):
@@ -47,19 +49,23 @@ class Store(coup.HTTP):
                 return None
             raise
 
-    def call(self, method: str, path: str, body: Any = "") -> str:
-        """Sends a request exactly once, and returns the body of a successful response."""
-        headers = {}
-        if not isinstance(body, str):
-            body = json.dumps(body)
-            headers["Content-Type"] = "application/json"
-        status, data = self.request(method, path, body.encode(), headers)
+    def call(self, method: str, path: str, body: Any = "", redirects: int = 3) -> str:
+        """Returns the body of a successful response. It follows redirects within the cluster, but never retries."""
+        if isinstance(body, str):
+            status, data = self.request(method, path, body.encode())
+        else:
+            status, data = self.request(method, path, json.dumps(body).encode(), {"Content-Type": "application/json"})
+        if status in REDIRECT_STATUSES or self.redirect_url and coup.request["op"] in ("read", "role"):
+            target = coup.follow(self.redirect_url) if redirects else None
+            if not target:  # coup turns to another node by itself
+                raise coup.Refused(f"HTTP {status}: redirect to {self.redirect_url or 'another node'}")
+            node, path = target
+            return str(node.call(method, path, body, redirects - 1))
         text = data.decode(errors="backslashreplace").strip()
         if status < 300 and status != 202 and not reports_error(text):  # 202 only promises to try
             return text
         error = ErrorResponse(status, text)
-        # coup turns to another node by itself. 302 and 303 may follow a request that was executed.
-        if status in (301, 307, 308) or mentions(text, REFUSAL_TEXTS):
+        if mentions(text, REFUSAL_TEXTS):
             raise coup.Refused(str(error))
         raise error
 

@@ -1,5 +1,6 @@
 """Tests which outcome the ready-made clients report for unusual responses."""
 import io
+import json
 import os
 import runpy
 import sys
@@ -42,6 +43,46 @@ class Clients(unittest.TestCase):
             self.assertEqual(perform("http", "Store", "read", None, response(status, body)),
                              {"result": "ok", "value": value})
         self.assertEqual(perform("http", "Store", "read", None, response(500, b"leader not found"))["result"], "info")
+
+    def test_http_redirects(self) -> None:
+        coup.store = runpy.run_path(f"{os.environ['CLIENTS']}/http_client.py")["Store"]
+        coup.store.role = lambda self: self.call("GET", "/status")
+        leader = "http://127.0.0.2:1"
+
+        def send(op: str, node: int, redirect: bytes) -> tuple:
+            """Returns the result, the node that it names, and the requests. Only the path /Moved does not redirect."""
+            sent = []
+
+            def connect(address: tuple, _: float) -> mock.Mock:
+                def serve(data: bytes) -> None:
+                    sent.append((address[0], data))
+                    stream.write(response(200, b"7") if b" /Moved?A " in data or not redirect else redirect)
+                    stream.seek(0)
+                stream = io.BytesIO()
+                return mock.Mock(sendall=serve, makefile=lambda _: stream)
+
+            coup.client = coup.Client()
+            with mock.patch("socket.create_connection", connect), mock.patch("select.select", return_value=[[]]), \
+                    mock.patch("sys.stdout", io.StringIO()) as out:
+                coup.respond({"op": op, "key": "k", "value": 5, "node": f"n{node}", "url": f"http://127.0.0.{node}:1",
+                              "timeout": 9})
+            reply = json.loads(out.getvalue())
+            return reply["result"], reply.get("node"), sent
+
+        send("read", 2, b"")
+        for op, status, location, want in [
+            ("write", 307, leader + "/Moved?A", ("ok", "n2", 2)),
+            ("write", 301, "/Moved?A", ("ok", None, 2)),
+            ("read", 302, leader + "/Moved?A", ("ok", "n2", 2)),
+            ("write", 303, leader + "/Moved?A", ("info", None, 1)),
+            ("write", 307, "http://127.0.0.2:2/Moved?A", ("fail", None, 1)),
+            ("write", 307, "/loop", ("fail", None, 4)),
+            ("role", 307, leader + "/Moved?A", ("fail", None, 1)),
+        ]:
+            result, node, sent = send(op, 1, f"HTTP/1.0 {status} X\r\nLocation: {location}\r\n\r\n".encode())
+            self.assertEqual((result, node, len(sent)), want, (op, status, location))
+            self.assertEqual(sent[-1][0], "127.0.0.2" if node else "127.0.0.1")
+            self.assertRegex(sent[-1][1], b"(?s)^PUT .*\n5$" if op == "write" else b"^GET ")
 
     def test_a_corrupt_value_reaches_the_checker(self):
         self.assertEqual(perform("redis", "Basic", "read", None, b"$2\r\n1\xff\r\n")["value"], "1\\xff")

@@ -80,6 +80,8 @@ type Attachment struct {
 	Project    string   // a running Compose project
 	Compose    string   // a Compose file, whose services are started for the run and removed afterward
 	Services   []string // the services of Project or Compose that are nodes; empty means all
+	// ServicePorts holds the client ports of those Services that do not use Traits.Port.
+	ServicePorts map[string]int
 
 	Pods      *Pods      // pods of a Kubernetes cluster; nil for other nodes
 	Endpoints *Endpoints // addresses that coup reaches only as a client; nil for other nodes

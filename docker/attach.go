@@ -90,9 +90,10 @@ type guest struct {
 	nodes.Host // nil; the remaining methods are never called on attached containers
 	cluster    *attached
 	id         string
-	parts      []*part // the owner of the network namespace first
-	joined     int     // number of helpers started for it so far
-	helper     string  // container ID of the latest helper
+	traits     cluster.Traits // with this node's own client port
+	parts      []*part        // the owner of the network namespace first
+	joined     int            // number of helpers started for it so far
+	helper     string         // container ID of the latest helper
 	member     packet.Member
 	reached    atomic.Pointer[cluster.Node]
 }
@@ -135,9 +136,9 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 	a.sharedPIDs = slices.ContainsFunc(found, sharesProcesses)
 	var hosts []*guest
 	for i, f := range found {
-		n := &guest{cluster: a, id: a.Names()[i]}
+		t := f.traits(a.Options.Software.Traits())
+		n := &guest{cluster: a, id: a.Names()[i], traits: t}
 		for _, p := range f.parts {
-			t := a.Options.Software.Traits()
 			n.parts = append(n.parts, &part{instance{engine: a.client, pool: a.pool, node: n.id, id: p.ID, onExit: a.Died,
 				port: t.ServingPort(), parentRestartTime: t.ParentRestartTime(), runDir: a.Options.Dir,
 				logName: containerName(strings.TrimPrefix(p.Name, "/")) + ".log", logSince: a.begun,
@@ -219,7 +220,7 @@ func (n *guest) join(ctx context.Context) (reached cluster.Node, err error) {
 		Config: &container.Config{Labels: a.with(map[string]string{labelNode: n.id, labelOwns: ownsNetwork,
 			labelGuest: strings.Join(all, ",")})},
 		HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode("container:" + owner.ID)},
-	}, n.member.Address, a.Options.Software.Traits())
+	}, n.member.Address, n.traits)
 	if err != nil {
 		return reached, err
 	}

@@ -6,8 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"coup/cluster"
 )
 
 func parseCompose(t *testing.T, text string) composeFile {
@@ -80,4 +83,16 @@ func TestOnlyADefaultComposeFileHasAnOverride(t *testing.T) {
 	require.NoError(t, os.WriteFile("compose.override.yaml", nil, 0o644))
 	require.Equal(t, []string{"compose.yaml", "compose.override.yaml"}, composeFiles("compose.yaml"))
 	require.Len(t, composeFiles(filepath.Join(".", "cluster.yaml")), 1)
+}
+
+func TestAServiceMayHaveItsOwnPort(t *testing.T) {
+	system := cluster.Traits{Port: 8001, Attached: &cluster.Attachment{ServicePorts: map[string]int{"b": 8002}}}
+	for services, want := range map[string]int{"a": 8001, "b": 8002, "sidecar b": 8002, "b sidecar": 8002} {
+		var n foundNode
+		for service := range strings.FieldsSeq(services) {
+			config := &container.Config{Labels: map[string]string{composeService: service}}
+			n.parts = append(n.parts, container.InspectResponse{Config: config})
+		}
+		require.Equal(t, want, n.traits(system).ServingPort(), services)
+	}
 }

@@ -28,6 +28,14 @@ type foundNode struct {
 	loses string // why it cannot be killed; see restartObstacle
 }
 
+// traits returns the system's traits with the client port of this node.
+func (n foundNode) traits(t cluster.Traits) cluster.Traits {
+	for _, p := range n.parts {
+		t.Port = cmp.Or(t.Attached.ServicePorts[p.Config.Labels[composeService]], t.Port)
+	}
+	return t
+}
+
 // killObstacle returns why any of the nodes cannot be killed, or "" if all can.
 func killObstacle(nodes []foundNode) string {
 	for _, n := range nodes {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -41,7 +42,7 @@ type description struct {
 	// PIDFile is the PID file of a process that is already running on each machine, and that Start restarts.
 	PIDFile string `toml:"pidfile"`
 	// Nodes is the required number of nodes; by default any number works. With Project or Compose, it lists the
-	// services that are nodes; by default all are.
+	// services that are nodes, as NAME or NAME:PORT; by default all are.
 	Nodes       any                `toml:"nodes"`
 	Port        int                `toml:"port"`        // the port on which a node serves clients
 	Ports       []int              `toml:"ports"`       // additional ports, whose URLs the client program receives
@@ -196,8 +197,13 @@ func (s *System) complete(path string) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
+	services, ports, err := splitPorts(services)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
 	if !s.nodesGiven() {
 		s.to = cluster.Attachment{Project: s.Project, Services: services, Unit: s.Unit, PIDFile: s.PIDFile, Data: s.Data}
+		s.to.ServicePorts = ports
 		if s.PIDFile != "" {
 			for _, word := range s.Start {
 				s.to.Start = append(s.to.Start, strings.NewReplacer(braces...).Replace(word))
@@ -279,6 +285,26 @@ func (s *System) readNodes() (services []string, err error) {
 		return services, nil
 	}
 	return nil, errors.New("nodes is neither a number nor a list of services: write, for example, nodes = 3")
+}
+
+// splitPorts separates entries of the form NAME or NAME:PORT. ports is nil if no entry has one.
+func splitPorts(entries []string) (services []string, ports map[string]int, err error) {
+	for _, entry := range entries {
+		service, number, hasPort := strings.Cut(entry, ":")
+		services = append(services, service)
+		if !hasPort {
+			continue
+		}
+		port, err := strconv.ParseUint(number, 10, 16)
+		if err != nil || port == 0 {
+			return nil, nil, fmt.Errorf("nodes: %q does not end in a valid port: use 1 to 65535", entry)
+		}
+		if ports == nil {
+			ports = map[string]int{}
+		}
+		ports[service] = int(port)
+	}
+	return services, ports, nil
 }
 
 // maxNodes is the maximum number of nodes in a run.

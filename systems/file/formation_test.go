@@ -26,6 +26,7 @@ func TestFormationAndServerAreValidated(t *testing.T) {
 		"unit = 'u'\nformation.join = ['a']":              "remove the table",
 		start + "server = 'kv'":                           "write {server}",
 		"image = 'i'\nserver = 'kv'":                      "remove it",
+		"project = 'p'\nnodes = ['a:http']":               "valid port",
 		start + "first_number = -1":                       "first_number",
 	} {
 		_, err := Read(write(t, "client = ['y']\n"+text))

@@ -20,9 +20,11 @@ var composeNames = []string{"compose.yaml", "compose.yml", "docker-compose.yml",
 
 // containers describes the nodes that a repository already defines. It is a guess, which the user is asked to check.
 type containers struct {
-	source string // the name of the file that defines them
-	keys   string // the part of a system file that selects them
-	ports  []string
+	source  string              // the name of the file that defines them
+	keys    string              // the part of a system file that selects them
+	nodes   []string            // the services of a compose file
+	ports   map[string][]string // by service: those that it publishes or exposes
+	exposed []string            // by the Dockerfile
 }
 
 var exposeLine = regexp.MustCompile(`(?im)^\s*EXPOSE\s+(.*)`)
@@ -44,21 +46,18 @@ func containersIn(dir string) (*containers, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		c := &containers{source: name, keys: fmt.Sprintf("compose = %q\n", name)}
-		var quoted []string
-		for _, node := range likelyNodes(project.Services) {
-			quoted = append(quoted, strconv.Quote(node))
-			c.ports = append(c.ports, project.Services[node].ports()...)
+		c.nodes = likelyNodes(project.Services)
+		c.exposed = tcpPorts(exposed)
+		c.ports = map[string][]string{}
+		for _, node := range c.nodes {
+			c.ports[node] = tcpPorts(project.Services[node].ports())
 		}
-		if len(quoted) > 0 {
-			c.keys += "nodes = [" + strings.Join(quoted, ", ") + "] # the services that get requests and faults\n"
-		}
-		c.ports = tcpPorts(append(c.ports, exposed...))
 		return c, nil
 	}
 	if noDockerfile != nil {
 		return nil, nil
 	}
-	return &containers{source: "Dockerfile", keys: template("dockerfile.toml"), ports: tcpPorts(exposed)}, nil
+	return &containers{source: "Dockerfile", keys: template("dockerfile.toml"), exposed: tcpPorts(exposed)}, nil
 }
 
 type composeService struct {
@@ -79,6 +78,27 @@ func (s composeService) ports() (all []string) {
 	return all
 }
 
+// source identifies the program of a service: where its image is built from, or else the image's name.
+func (s composeService) source(services map[string]composeService) string {
+	for _, name := range slices.Sorted(maps.Keys(services)) {
+		if s.Build == nil && s.Image != "" && services[name].Image == s.Image {
+			s.Build = services[name].Build
+		}
+	}
+	if s.Build == nil {
+		return s.Image
+	}
+	build, isLong := s.Build.(map[string]any)
+	if !isLong {
+		build = map[string]any{"context": s.Build}
+	}
+	context := filepath.Clean(fmt.Sprint(cmp.Or(build["context"], ".")))
+	return fmt.Sprintln(context, cmp.Or(build["dockerfile"], "Dockerfile"), build["target"])
+}
+
+// toolName matches the usual names of services that share the nodes' image, but are not nodes.
+var toolName = regexp.MustCompile(`(^|[-_])(client|cli|tests?|bench|init|setup|gateway|proxy)[-_]?\d*$`)
+
 // likelyNodes returns the largest group of services that run the same image, and prefers one that is built here.
 func likelyNodes(services map[string]composeService) (nodes []string) {
 	oneShot := map[string]bool{}
@@ -93,10 +113,10 @@ func likelyNodes(services map[string]composeService) (nodes []string) {
 	groups := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(services)) {
 		s := services[name]
-		if oneShot[name] || len(s.Profiles) > 0 {
+		if oneShot[name] || len(s.Profiles) > 0 || toolName.MatchString(name) {
 			continue
 		}
-		image := cmp.Or(s.Image, fmt.Sprint(s.Build))
+		image := s.source(services)
 		groups[image] = append(groups[image], name)
 		if group := groups[image]; len(group) > len(nodes) || len(group) == len(nodes) && s.Build != nil {
 			nodes = group
@@ -123,22 +143,53 @@ var (
 	portKey   = regexp.MustCompile(`(?m)^port += (\d+)`)
 )
 
+// likeliestFirst orders ports by how likely they are to serve clients. usual is the protocol's own port, if it has one.
+func (c *containers) likeliestFirst(ports []string, usual string) []string {
+	rank := func(port string) int {
+		lacks := func(node string) bool { return !slices.Contains(c.ports[node], port) }
+		isHTTP := usual == "" && strings.HasPrefix(port, "80")
+		return slices.Index([]bool{port == usual, isHTTP, !slices.ContainsFunc(c.nodes, lacks), true}, true)
+	}
+	return slices.SortedStableFunc(slices.Values(ports), func(a, b string) int { return rank(a) - rank(b) })
+}
+
+// nodeKeys returns the keys nodes, for a compose file, and port.
+func (c *containers) nodeKeys(usual string) (text string) {
+	var ports, entries []string
+	for _, node := range c.nodes {
+		own := c.likeliestFirst(c.ports[node], usual)
+		ports = append(ports, own...)
+		if len(own) > 0 && own[0] != ports[0] {
+			node += ":" + own[0]
+		}
+		entries = append(entries, strconv.Quote(node))
+	}
+	if len(entries) > 0 {
+		text = "nodes = [" + strings.Join(entries, ", ") + "] # the services that get requests and faults, as NAME[:PORT]\n"
+	}
+	ports = tcpPorts(append(ports, c.likeliestFirst(c.exposed, usual)...))
+	if usual != "" && ports == nil {
+		ports = []string{usual}
+	}
+	const comment = " # on which a node serves clients, inside its container"
+	if len(ports) == 0 {
+		return text + "# port = 4100" + comment
+	}
+	text += "port = " + ports[0] + comment
+	if len(ports) > 1 {
+		text += "; also found: " + strings.Join(ports[1:], ", ")
+	}
+	return text
+}
+
 // replaceServer returns a test with the same client, and the containers in the place of its example server.
 func (c *containers) replaceServer(test []File) []File {
 	example := test[0].Text
-	ports := c.ports
-	if usual := portKey.FindStringSubmatch(example); usual != nil && (ports == nil || slices.Contains(ports, usual[1])) {
-		ports = usual[1:]
+	var usual string
+	if key := portKey.FindStringSubmatch(example); key != nil {
+		usual = key[1]
 	}
-	port := "# port = 4100"
-	if len(ports) > 0 {
-		port = "port = " + ports[0]
-	}
-	port += " # on which every node serves clients, inside its container"
-	if len(ports) > 1 {
-		port += "; also found: " + strings.Join(ports[1:], ", ")
-	}
-	text := fmt.Sprintf(template("containers.toml"), c.source, c.keys, port,
+	text := fmt.Sprintf(template("containers.toml"), c.source, c.keys, c.nodeKeys(usual),
 		strings.Join(clientKey.FindAllString(example, -1), ""))
 	files := []File{{SystemFile, "tests the nodes of " + c.source + "; check its keys nodes and port", text}}
 	for _, f := range test[1:] {

@@ -50,3 +50,22 @@ func TestInitStartsFromExistingContainers(t *testing.T) {
 	_, err := Plan(dirWith(t, "compose.yaml", "services: ["), Options{Language: Python})
 	require.ErrorContains(t, err, "compose.yaml: ")
 }
+
+func TestInitGuessesNodesWithImagesAndPortsOfTheirOwn(t *testing.T) {
+	dir := dirWith(t, "compose.yaml", `services:
+  a: {build: ., image: kv-a, ports: ["7001:7000", "8001:8001"]}
+  b: {build: {context: ./, args: {ID: b}}, ports: ["7002:7000", "8002:8002"]}
+  c: {image: kv-a, expose: [7000, 8003]}
+  kv-client: {build: .}
+  ui: {build: {context: ., dockerfile: Dockerfile.ui}}
+`)
+	files, err := Plan(dir, Options{Language: Python, Protocol: "http"})
+	require.NoError(t, err)
+	require.NoError(t, Write(dir, files))
+	system, err := file.Read(filepath.Join(dir, SystemFile))
+	require.NoError(t, err)
+	traits := system.Traits()
+	require.Equal(t, []string{"a", "b", "c"}, traits.Attached.Services)
+	require.Equal(t, 8001, traits.Port)
+	require.Equal(t, map[string]int{"b": 8002, "c": 8003}, traits.Attached.ServicePorts)
+}

@@ -86,18 +86,19 @@ func Judge(f Facts, log func(node string) []string) record.Reason {
 func (f Facts) diagnose() diagnosis {
 	var all []diagnosis
 	first := ""
+	port := fmt.Sprintf(" If %d is not its port for clients, set `port`.", f.Port)
 	for _, n := range f.Nodes {
 		first = cmp.Or(first, n.ID)
 		if d, wrong := f.wrongAddress(n); wrong && mistakeIn(f.Error.Text) == nil {
 			all = append(all, d)
 		} else if n.Error.Count > 0 && f.Operations == 0 {
 			all = append(all, n.Error.diagnose(n.ID, n.ID+" does not serve",
-				"Check that the server stays in the foreground, listens on {address} and {port}, and reaches its peers."))
+				"Check that the server stays in the foreground, listens on {address} and {port}, and reaches its peers."+port))
 		}
 	}
 	if f.Operations > 0 {
 		all = append(all, f.Error.diagnose(first, "none of "+format.Of(f.Operations, "operation")+" has succeeded",
-			"Check that the client speaks the server's protocol, and that the nodes form a cluster."))
+			"Check that the nodes form a cluster, and that the client speaks the server's protocol."+port))
 	}
 	all = append(all, diagnosis{node: first,
 		symptom: "the cluster has not formed: " + cmp.Or(f.Lack, "the nodes do not agree on a leader"),

@@ -28,7 +28,7 @@ const (
 
 // Add counts a message that arrived at the given time.
 func (t *Tally) Add(text string, at time.Duration) {
-	key := strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "0")
+	key := withoutNumbers(text)
 	i, known := t.index[key]
 	if !known {
 		if i = len(t.errors); i == maxErrors {
@@ -40,6 +40,10 @@ func (t *Tally) Add(text string, at time.Duration) {
 	}
 	t.errors[i].Count++
 	t.errors[i].Last, t.latest = at, at
+}
+
+func withoutNumbers(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "0")
 }
 
 // MostFrequent returns the most frequent error, or the zero Error if there is none.

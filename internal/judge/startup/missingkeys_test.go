@@ -22,6 +22,10 @@ func TestAnErrorForMissingKeysIsNamed(t *testing.T) {
 		return m.Diagnosis()
 	}
 	require.Contains(t, diagnose(failed("n1", "b"), failed("n1", "c")), `"not found"`)
+	reset := failed("n1", "d")
+	reset.Error = "connection reset"
+	reset.Return = 1
+	require.Contains(t, diagnose(failed("n1", "b"), failed("n1", "c"), reset), `"not found"`)
 	require.Empty(t, diagnose(failed("n2", "b"), failed("n2", "c")), "a follower may refuse all reads")
 	require.Empty(t, diagnose(failed("n1", "a"), failed("n1", "c")), "one key had been written")
 	require.Empty(t, diagnose(failed("n1", "b"), failed("n1", "c"), history.Op{F: history.Read, Outcome: history.OK}))

@@ -32,6 +32,7 @@ type liveCheck struct {
 	// wantsRecheck is true if the algorithms for single events do not find everything that is needed.
 	wantsRecheck bool
 	found        string // the first violation, as a clause; empty if there is none
+	owed         int    // how many more events the history needs before a violation stops the run
 }
 
 // newLiveCheck returns the check for a run. It does nothing unless the run is observed or stops at a violation.
@@ -86,6 +87,7 @@ func hasOnly(r checker.Reason, kinds []record.AnomalyKind) bool {
 
 // take checks the next event of the history. An error means that the history is malformed, and ends all checking.
 func (c *liveCheck) take(e *history.Event) error {
+	c.owed = max(0, c.owed-1)
 	if c.store != nil && c.store.Take(e) != nil {
 		c.report("the" + strings.TrimPrefix(c.store.Violation().String(), "The"))
 	}
@@ -115,7 +117,7 @@ func (c *liveCheck) poll(now time.Duration, injecting func() []record.Injection)
 func (c *liveCheck) report(clause string) { c.found = cmp.Or(c.found, strings.TrimSuffix(clause, ".")) }
 
 // stopped reports whether the run must end because of a violation.
-func (c *liveCheck) stopped() bool { return c.stops && c.found != "" }
+func (c *liveCheck) stopped() bool { return c.stops && c.found != "" && c.owed == 0 }
 
 // describe adds the state of the check to a progress report.
 func (c *liveCheck) describe(p *Progress) {

@@ -36,7 +36,9 @@ func (l *loop) run() {
 		}
 	}
 	l.drain()
-	l.timeline.End, l.timeline.Interrupted = l.world.Now(), l.interrupted || l.live.stopped()
+	l.timeline.End = l.world.Now()
+	// The system does not owe the final reads that a harness error has prevented.
+	l.timeline.Interrupted = l.interrupted || l.live.stopped() || l.timeline.Final > 0 && len(l.problems) > 0
 	l.phase()
 }
 
@@ -137,6 +139,7 @@ func (l *loop) load() workload.Load {
 	if o.Overtime > 0 {
 		l.awaitBaseline(g)
 	}
+	l.live.owed = 0 // only the warm-up goes on after a violation
 	if l.warm(warm) {
 		if !l.hasBackgroundFaults() {
 			l.probe.EndBaseline()

@@ -138,3 +138,23 @@ func TestAnotherBuildReplacesTheServerAndNotItsWrapper(t *testing.T) {
 	_, err = s.Program(t.Context(), "sh")
 	require.NoError(t, err, "a replay passes the stored program")
 }
+
+// Catches a node that adds itself while coup takes it for waiting, which makes a correct membership look wrong.
+func TestAJoinIsEitherAnArgumentOrARequest(t *testing.T) {
+	for _, c := range []struct{ keys, request, want string }{
+		{"[membership]", "add-member", "set membership.join"},
+		{"[membership]", "", "set membership.removed_log"},
+		{"membership.removed_log = 'removed'", "", ""},
+		{"membership.join = ['x', '-wait']", "add-member", ""},
+		{"formation.add_member = true\n[membership]", "add-member", ""},
+	} {
+		s, err := Read(write(t, "start = ['x']\nclient = ['y']\nformation.join = ['{seed}']\n"+c.keys))
+		require.NoError(t, err)
+		s.declared = []string{"list-members", "remove-member", c.request}
+		if c.want == "" {
+			require.NoError(t, s.checkMembershipRequests(), c.keys)
+		} else {
+			require.ErrorContains(t, s.checkMembershipRequests(), c.want)
+		}
+	}
+}

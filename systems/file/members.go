@@ -78,6 +78,12 @@ func (s *System) validateMembership() error {
 	return nil
 }
 
+// joinsByItself reports whether a node that a fault adds starts like the initial nodes that joined without a request.
+func (s *System) joinsByItself() bool {
+	f, m := s.Formation, s.Membership
+	return f != nil && len(f.Join) > 0 && !f.AddMember && len(m.Join)+len(m.Environment)+len(m.Files) == 0
+}
+
 func (s *System) declares(op history.F) bool { return slices.Contains(s.declared, string(op)) }
 
 // checkMembershipRequests returns an error if the client program does not declare the requests that the [membership]
@@ -90,6 +96,13 @@ func (s *System) checkMembershipRequests() error {
 		return fmt.Errorf("%s sets formation.add_member, but its client program does not declare %s", s.Name(), addMember)
 	case m == nil:
 		return nil
+	case s.joinsByItself() && s.declares(addMember):
+		return fmt.Errorf("%s: with formation.join, a new node adds itself, which would contradict the client's request "+
+			"%[2]s: set membership.join to a command that waits to be added, or omit %[2]s and set removed_log",
+			s.Name(), addMember)
+	case s.joinsByItself() && m.RemovedLog == "":
+		return fmt.Errorf("%s: with formation.join, a new node adds itself: set membership.removed_log to the text that "+
+			"a node logs once it is removed", s.Name())
 	case !s.declares(listMembers):
 		missing = listMembers
 	case !s.declares(removeMember):

@@ -1,6 +1,7 @@
 package nights
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -19,15 +20,16 @@ func TestCheckAgreesWithEveryCommand(t *testing.T) {
 	if coup == "" {
 		t.Skip("run it with make nights-test")
 	}
-	const store = " --system coup.toml --env netns --faults none --value-size 200 --concurrency 2 --rate 60"
+	const store = " --system coup.toml --env netns --faults none --concurrency 2 --rate 60"
 	const run = store + " --warm-up 1s --duration 2s --overtime 0s"
+	const sweep = "sweep --first 1 --seeds 2" + run
 	const night = "batch --profile nightly.toml"
 	for name, commands := range map[string][]string{
 		"run":     {"run" + run, "replay"},
 		"search":  {"run --keep-going" + run},
 		"workers": {"run --workers 2" + run},
 		"soak":    {"soak --duration 10s --window 10s" + store},
-		"sweep":   {"sweep --seeds 2 --shard 1/2" + run, "merge", "sweep --seeds 2 --shard 2/2" + run, "merge"},
+		"sweep":   {sweep + " --shard 1/2", "merge", sweep + " --shard 2/2", "merge"},
 		"batch":   {night + " --shard 1/2", "merge", night + " --shard 2/2", "merge"},
 	} {
 		for state, number := range map[string]int{"new": 1, "known": listedOn} {
@@ -36,7 +38,7 @@ func TestCheckAgreesWithEveryCommand(t *testing.T) {
 				require.NoError(t, os.Mkdir(filepath.Join(root, fmt.Sprint(number-1)), 0o755))
 				overflow := &bug{name: "overflow", present: func(int) bool { return true }}
 				t.Chdir(checkOut(t, root, number, []*bug{overflow}))
-				require.NoError(t, exec.Command("install", "-D", "store.py", "build/store.py").Run())
+				buildForAnyValue(t)
 				for _, line := range commands {
 					want := verdictOf(t, coup, strings.Fields(line)...)
 					require.Equal(t, want, verdictOf(t, coup, "check"), line)
@@ -51,6 +53,14 @@ func TestCheckAgreesWithEveryCommand(t *testing.T) {
 			})
 		}
 	}
+}
+
+// buildForAnyValue builds a store that overflows with values of any size, since a soak cannot choose that.
+func buildForAnyValue(t *testing.T) {
+	source, err := os.ReadFile("store.py")
+	require.NoError(t, err)
+	require.NoError(t, os.Mkdir("build", 0o755))
+	require.NoError(t, os.WriteFile("build/store.py", bytes.Replace(source, []byte("> 100"), []byte("> 0"), 1), 0o644))
 }
 
 // verdictOf returns the verdict that a command prints, after it has compared it with the exit code.

@@ -40,7 +40,8 @@ func store(t *testing.T, results, logs string, failures ...checker.Failure) {
 		require.NoError(t, log.Close())
 		at = at.Add(time.Second)
 	}
-	require.NoError(t, rundir.WriteVerdict(run.Dir(), checker.Report{Verdict: checker.Violation, DistinctFailures: failures}))
+	report := checker.Report{Verdict: checker.Violation, DistinctFailures: failures}
+	require.NoError(t, rundir.WriteVerdict(run.Dir(), report))
 }
 
 func TestAFailureNeedsTheSignatureAndTheMechanism(t *testing.T) {

@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/history"
+	"coup/history/membership"
 	"coup/internal/format"
 	"coup/internal/judge/guarantee"
 )
@@ -192,12 +194,33 @@ func countLeaders(observations []Observation) (elected int) {
 func countMembershipChanges(faults []Fault) (changes int) {
 	for _, f := range faults {
 		if f.Membership != nil {
-			changes += f.Membership.Stats().OK
+			changes += countEffectiveRequests(f.Membership)
 		} else if f.Class == "membership" && f.Attempt == Installed && f.Voters != nil {
 			changes++
 		}
 	}
 	return changes
+}
+
+// countEffectiveRequests counts the acknowledged requests, except those that ask for what a member already is.
+func countEffectiveRequests(h *membership.History) (count int) {
+	latest := map[string]membership.Op{}
+	for _, voter := range h.Initial.Voters {
+		latest[voter] = membership.Add
+	}
+	for _, r := range h.Requests {
+		if r.Op == membership.List || r.Result != membership.OK {
+			continue
+		}
+		if r.Op == membership.Promote {
+			r.Op = membership.Add
+		}
+		if r.Op != cmp.Or(latest[r.Member], membership.Remove) && !r.Continued {
+			count++
+		}
+		latest[r.Member] = r.Op
+	}
+	return count
 }
 
 // successfulForms returns the sorted forms of statements that were part of a successful operation.

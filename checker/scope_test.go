@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/history"
+	"coup/history/membership"
 )
 
 func TestScopeOfAPass(t *testing.T) {
@@ -119,4 +120,12 @@ func TestLeadersAreCountedWithAndWithoutTerms(t *testing.T) {
 	require.Equal(t, 3, countLeaders([]Observation{leader("n1", 1), leader("n1", 1), missed, leader("n1", 4)}))
 	silent := Observation{Node: "n1", Error: "timeout"}
 	require.Equal(t, 2, countLeaders([]Observation{leader("n1", 0), silent, leader("n1", 0), leader("n2", 0)}))
+}
+
+func TestARequestWithoutEffectIsNoMembershipChange(t *testing.T) {
+	h := &membership.History{Initial: membership.Config{Voters: []string{"n1"}}}
+	for _, op := range []membership.Op{membership.Add, membership.Remove, membership.Remove, membership.Add} {
+		h.Requests = append(h.Requests, membership.Request{Op: op, Member: "n1", Result: membership.OK})
+	}
+	require.Equal(t, 2, countMembershipChanges([]Fault{{Membership: h}}))
 }

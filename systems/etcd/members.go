@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -110,6 +111,20 @@ func (a administrator) joining(all map[string]member, besides string) error {
 	return nil
 }
 
+// listBeforeChange returns the members by which to decide whether a change is sent. A linearizable listing would keep
+// every change from a partitioned leader. The node's own view therefore suffices if it calls for the change, and has
+// every node that runs.
+func (a administrator) listBeforeChange(ctx context.Context, node, changed string, removes bool) (map[string]member,
+	error) {
+	all, err := a.list(ctx, node, false)
+	_, listed := all[changed]
+	lacks := func(n cluster.Node) bool { return n.ClientURL != "" && all[n.ID].Name == "" }
+	if err != nil || listed == removes && !slices.ContainsFunc(a.nodes(), lacks) {
+		return all, err
+	}
+	return a.list(ctx, node, true)
+}
+
 // Add implements cluster.Administrator.
 func (a administrator) Add(ctx context.Context, node string, newcomer cluster.Node) error {
 	return a.add(ctx, node, newcomer, false)
@@ -137,7 +152,7 @@ func (a administrator) Promote(ctx context.Context, node, name string) error {
 }
 
 func (a administrator) add(ctx context.Context, node string, newcomer cluster.Node, learner bool) error {
-	all, err := a.list(ctx, node, true)
+	all, err := a.listBeforeChange(ctx, node, newcomer.ID, false)
 	if err != nil {
 		return &cluster.RefusedError{Err: err}
 	}
@@ -157,7 +172,7 @@ var removalSent sync.Map
 
 // Remove implements cluster.Administrator.
 func (a administrator) Remove(ctx context.Context, node, name string) error {
-	all, err := a.list(ctx, node, true)
+	all, err := a.listBeforeChange(ctx, node, name, true)
 	if err != nil {
 		return &cluster.RefusedError{Err: err}
 	}

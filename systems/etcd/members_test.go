@@ -2,8 +2,10 @@ package etcd
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -61,4 +63,20 @@ func TestARejectedPromotionHasAnUnknownOutcome(t *testing.T) {
 	require.NotErrorAs(t, err, new(*cluster.RefusedError))
 	require.ErrorAs(t, admin.Promote(t.Context(), "n1", "n2"), new(*cluster.RefusedError), "it was never sent")
 	require.ErrorAs(t, admin.Add(t.Context(), "n1", cluster.Node{ID: "n2"}), new(*cluster.RefusedError))
+}
+
+func TestAChangeReachesALeaderWithoutAQuorum(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if strings.Contains(string(body), `"linearizable":false`) {
+			fmt.Fprint(w, `{"members":[{"ID":"7","name":"n1"}]}`)
+			return
+		}
+		http.Error(w, `{"code":14,"message":"timeout of `+r.URL.Path+`"}`, http.StatusServiceUnavailable)
+	}))
+	defer server.Close()
+	admin := System{}.Administer([]cluster.Node{{ID: "n1", ClientURL: server.URL}})
+	defer admin.Close()
+	require.ErrorContains(t, admin.Add(t.Context(), "n1", cluster.Node{ID: "n2"}), "member/add")
+	require.ErrorContains(t, admin.Remove(t.Context(), "n1", "n2"), "member/list", "a stale view acknowledges nothing")
 }

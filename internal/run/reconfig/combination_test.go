@@ -25,7 +25,10 @@ type watchedStore struct {
 
 func (s *watchedStore) Watch() nemesis.Watch {
 	w, leaders := nemesis.Watch{Now: time.Since(s.began)}, s.Leaders(s.t.Context())
-	for _, id := range nemesis.IDs(s) {
+	nodes := nemesis.IDs(s)
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	for _, id := range nodes {
 		n := nemesis.WatchedNode{ID: id, Asked: w.Now, Responded: true, Role: "candidate"}
 		if leaders != nil && !s.Cuts[cluster.Link{From: leaders[0], To: id}] && s.Processes[id].State == "running" {
 			s.writes++

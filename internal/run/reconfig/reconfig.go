@@ -97,7 +97,7 @@ func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 		// checked exactly. They also change the members before a node has to recover them from its disk.
 		next := scenario{}
 		if round >= faultFreeRounds && r.history.Stats().Interrupted == 0 {
-			next = killMidChange
+			next = provingScenarios[(round-faultFreeRounds)%len(provingScenarios)]
 		}
 		if err = r.round(ctx, next); err != nil {
 			break

@@ -35,7 +35,8 @@ type memberStore struct {
 	server *systems.Server
 	bug    string
 
-	listingLag time.Duration // how long a listing that is not linearizable misses a change
+	listingLag           time.Duration // how long a listing that is not linearizable misses a change
+	refusesWithoutQuorum bool
 
 	restarted  sync.Map    // by node
 	leaderless atomic.Bool // no node leads
@@ -244,7 +245,7 @@ func (s *memberStore) list(ctx context.Context, at cluster.Node) (voters, learne
 }
 
 func (s *memberStore) change(apply func(id string)) func(context.Context, cluster.Node, cluster.Node) error {
-	return func(ctx context.Context, _, member cluster.Node) error {
+	return func(ctx context.Context, at, member cluster.Node) error {
 		if s.diverged.Load() {
 			return systems.Failed(errors.New("unknown leader"))
 		}
@@ -260,7 +261,11 @@ func (s *memberStore) change(apply func(id string)) func(context.Context, cluste
 		time.Sleep(5 * time.Millisecond)
 		s.mu.Lock()
 		commits, survives := s.hasQuorum(s.leader), s.rng.IntN(2) == 0
+		cutOff := !s.hasQuorum(at.ID)
 		s.mu.Unlock()
+		if cutOff && s.refusesWithoutQuorum {
+			return systems.Failed(errors.New("no quorum"))
+		}
 		if !commits {
 			time.Sleep(time.Second)
 		}
@@ -336,6 +341,15 @@ func TestConcurrentReconfigPassesACorrectSystem(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestInjectionSucceedsIfAPartitionedLeaderRefusesChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "linearizable", "", 1)
+		s.refusesWithoutQuorum = true
+		installed, _, _ := s.run(1, 0)
+		require.Equal(t, nemesis.ResultInstalled, installed.Result, installed.Reason)
+	})
 }
 
 // A default run heals the fault as soon as it is injected.

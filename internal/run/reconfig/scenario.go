@@ -37,7 +37,11 @@ var (
 	interruptReplacement = scenario{aim: replaceVoter, failure: leaderPartitioned}
 )
 
-// firstScenarios are played by every injection, as soon as killMidChange has proven the fault.
+// provingScenarios take turns until the leader has failed during a change. The later ones are for systems and clients
+// that refuse every change at a partitioned leader.
+var provingScenarios = []scenario{killMidChange, {cutFirst: true, failure: leaderKilled}, {failure: leaderKilled}}
+
+// firstScenarios are played by every injection, as soon as one of those has proven the fault.
 var firstScenarios = []scenario{splitMajorities, inheritChange, interruptReplacement}
 
 // scenarios are played in a random order while the fault is held.

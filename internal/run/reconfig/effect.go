@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"coup/cluster"
 	"coup/history/membership"
 	"coup/nemesis"
 )
@@ -44,7 +45,9 @@ func (r *injection) proveEffect(ctx context.Context) (test nemesis.QuorumTest, e
 
 // moveTo changes one member at a time until the given nodes are the voters, and all of them run.
 func (r *injection) moveTo(ctx context.Context, voters []string) error {
-	ctx, cancel := context.WithTimeout(ctx, nemesis.StartTime+2*r.failover)
+	traits := cluster.TraitsOf(r.Cluster)
+	start := max(nemesis.StartTime, traits.Start) + traits.Restart(len(voters))
+	ctx, cancel := context.WithTimeout(ctx, min(start, nemesis.ReconfigPatience/2)+2*r.failover)
 	defer cancel()
 	err := nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
 		for {

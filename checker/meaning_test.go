@@ -17,7 +17,7 @@ func TestInconclusiveHeadlineGivesTheReason(t *testing.T) {
 		"ended early":            {gap, {Gap: record.GapUnfinished}},
 		"could not decide":       {gap, {Doubt: doubt.Undecided}},
 		"to blame (wrong-clock)": {gap, {Doubt: doubt.Undecided}, {Doubt: doubt.WrongClock}},
-		"neither passed nor":     {gap, {Text: "A reason that is no gap."}},
+		"No operation succeeded": {gap, {Text: "No operation succeeded. Check the client."}},
 	} {
 		require.Contains(t, Report{Verdict: Inconclusive, Reasons: reasons}.Meaning(), want)
 	}

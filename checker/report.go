@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"coup/checker/record"
+	"coup/internal/format"
 	"coup/internal/judge/doubt"
 )
 
@@ -47,11 +48,14 @@ func (r Report) Meaning() string {
 	return r.Verdict.Meaning()
 }
 
+// headlineWidth is the room beside the word INCONCLUSIVE in a line of 80 columns.
+const headlineWidth = 66
+
 // whyInconclusive summarizes the reasons of an inconclusive verdict. A failure in doubt comes before any lack of
 // testing, which readers tend to ignore. Its rule is named for `coup explain`.
 func whyInconclusive(reasons []Reason) string {
 	var undecided, unfinished bool
-	gaps := 0
+	var others []string // the texts of reasons that are neither doubts nor gaps
 	for _, r := range reasons {
 		switch {
 		case r.Doubt == doubt.Undecided:
@@ -60,15 +64,16 @@ func whyInconclusive(reasons []Reason) string {
 			return "something failed, and coup cannot tell if the system is to blame (" + r.Doubt + ")"
 		case r.Gap == record.GapUnfinished:
 			unfinished = true
-			gaps++
-		case r.Gap == record.GapCoverage:
-			gaps++
+		case r.Gap == "" && r.Verdict != Violation && r.Verdict != Unavailable: // those are known failures
+			others = append(others, r.Text)
 		}
 	}
 	switch {
 	case undecided:
 		return "a checker could not decide whether the history is valid"
-	case gaps == 0 || gaps < len(reasons):
+	case len(others) > 0:
+		return format.Visible(format.Shorten(format.FirstSentence(others[0]), headlineWidth))
+	case len(reasons) == 0:
 		return Inconclusive.Meaning()
 	case unfinished:
 		return "no violation was found, but the run ended early"

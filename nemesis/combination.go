@@ -34,8 +34,8 @@ type combinationOptions struct {
 func (o combinationOptions) fault() Fault {
 	f := Fault{
 		Name: CombinationFault, Strategy: CombinationFault,
-		Summary: "let several actors cause lag, restarts, crashes, elections and other conditions at once",
-		Details: "The [adaptive schedule](design/schedule.md#rounds) chooses the actors of each round. Other schedules " +
+		Summary: "cause lag, restarts, crashes, elections and other conditions at once",
+		Details: "The [adaptive schedule](design/schedule.md#rounds) chooses the faults of each round. Other schedules " +
 			"hold three conditions at once.",
 		Proof: "each action is verified like the fault that does the same alone; a condition counts only if it is observed",
 		Class: ClassOther, OnRequest: true, Minimum: 1, Takes: ClaimEverything, Patience: 2 * time.Minute,
@@ -147,7 +147,7 @@ func (o combinationOptions) install(_ context.Context, s *Scene) (Installed, Out
 	case !watches:
 		return nil, Skipped(errors.New("the nodes cannot be observed"))
 	case o.script != nil && cluster.IsSequential(s.Cluster):
-		return nil, Skipped(errors.New("the simulator cannot run concurrent actors"))
+		return nil, Skipped(errors.New("the simulator cannot inject concurrent faults"))
 	case o.set.has(InMaintenance) && o.operation(o.set.Operation) == nil:
 		return nil, Skipped(fmt.Errorf("the system has no maintenance operation %s", o.set.Operation))
 	}

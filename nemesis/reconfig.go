@@ -13,7 +13,7 @@ const ConcurrentReconfig = "concurrent-reconfig"
 var concurrentReconfig = Fault{
 	Name:    ConcurrentReconfig,
 	Summary: "send conflicting membership changes to several nodes at once, and kill, pause or partition the leader",
-	Details: "Two or three admin clients add, promote and remove members, in rounds. coup checks the requests and " +
+	Details: "Two or three admin clients add, promote and remove members at once. coup checks the requests and " +
 		"the member listings as one linearizable object: an acknowledged change is never lost, and a refused change " +
 		"never takes effect.",
 	Proof: "the cluster served with only a majority of changed voters; changes overlapped, one was acknowledged, and " +

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/checker"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
@@ -197,7 +198,11 @@ func (f *batchFlags) divide(cmd *cobra.Command, p *batch.Profile) (*shard.Record
 
 // printBatch prints the verdict of a batch, and the cells that failed or did not run.
 func printBatch(t *terminal.Terminal, r batch.Report, dir string) {
-	t.Printf("\n%s", t.Headline(r.Verdict, r.Line()))
+	if r.Verdict == checker.Inconclusive {
+		t.Printf("\n%s  %s\n", t.Headline(r.Verdict, r.Outcome().Meaning()), r.Line())
+	} else {
+		t.Printf("\n%s", t.Headline(r.Verdict, r.Line()))
+	}
 	for _, c := range r.Broken() {
 		t.Printf("  - %s\n",
 			t.Hanging(fmt.Sprintf("%s: %s", c.Name, firstSentence(strings.Join(c.Reasons[:min(1, len(c.Reasons))], ""))), 4))

@@ -44,7 +44,9 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 			name = path
 		}
 		rows = append(rows, []string{name, format.Count(report.Stats.Invoked), string(report.Verdict), why})
-		parts = append(parts, outcome.Of(name, report.Verdict))
+		part := outcome.Of(name, report.Verdict)
+		part.Reasons = report.Reasons
+		parts = append(parts, part)
 	}
 	rest, err := historyfile.CheckAll(stopCtx, dir, options, checkIfSeries, enter)
 	if err != nil {
@@ -69,9 +71,9 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 	for _, damage := range rest.Unchecked {
 		t.Printf("\n%s", t.Paragraph("Not checked: "+damage))
 	}
-	worst := outcome.Combine(len(rest.Unchecked) == 0, parts...).Verdict
-	t.Printf("\n%s", t.Headline(worst, worst.Meaning()))
-	return cli.Finish(worst, nil, false, nil)
+	whole := outcome.Combine(len(rest.Unchecked) == 0, parts...)
+	t.Printf("\n%s", t.Headline(whole.Verdict, whole.Meaning()))
+	return cli.Finish(whole.Verdict, nil, false, nil)
 }
 
 // checkIfSeries is a historyfile.CheckSeries.
@@ -79,6 +81,7 @@ func checkIfSeries(ctx context.Context, dir string) (r checker.Report, found boo
 	hasParts := cli.Exists(filepath.Join(dir, batch.FileReport)) || cli.Exists(filepath.Join(dir, series.FileReport))
 	if hasParts && isBatchOrSweep(dir) {
 		checked, err := checkBatchOrSweep(ctx, dir)
+		checked.Reasons = checked.DecisiveReasons()
 		return checked.Report, true, err
 	}
 	if !soak.Exists(dir) {

@@ -42,7 +42,7 @@ func (a *app) checkSeries(parent context.Context, dir string, asJSON bool) error
 		return fmt.Errorf("check %s: %w", terminal.RelativePath(dir), err)
 	}
 	t.List(format.Texts(checked.Rows(), format.Readable))
-	t.Printf("\n%s", t.Headline(checked.Verdict, checked.Verdict.Meaning()))
+	t.Printf("\n%s", t.Headline(checked.Verdict, checked.Meaning()))
 	t.Wrapf("Parts whose records were not kept have their stored verdicts.")
 	return cli.Finish(checked.Verdict, nil, asJSON, checked.output)
 }

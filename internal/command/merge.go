@@ -143,7 +143,7 @@ func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results stri
 				t.Printf("%s", a.seriesLine(run, run.Took, 0))
 			}
 		}
-		t.Printf("%s\n", t.Paint(terminal.VerdictColor(string(merged.Verdict)), strings.ToUpper(string(merged.Verdict))))
+		t.Printf("%s", t.Headline(merged.Verdict, merged.Outcome().Meaning()))
 		for _, line := range lost {
 			t.Printf("  - %s\n", t.Hanging(line, 4))
 		}

@@ -85,14 +85,14 @@ func (f *runFlags) playSearch(stopCtx, killCtx context.Context, cmd *cobra.Comma
 // printWorkers prints how the clusters share the work, and warns if the machine is too small for them.
 func (f *runFlags) printWorkers(t *terminal.Terminal) {
 	if f.grows && f.dryRun {
-		t.Wrapf("more clusters share the opening if CPUs are idle; --workers 1 prevents that")
+		t.Wrapf("more clusters share the faults if CPUs are idle; --workers 1 prevents that")
 	}
 	if f.Workers < 2 {
 		return
 	}
 	how := "each with its own seed"
 	if f.Options.Adaptive {
-		how = "which divide the opening and the required faults"
+		how = "which divide the faults among them"
 	} else if f.dryRun && len(f.Selected) > 0 {
 		how += "; the times below are those of the first"
 	}

@@ -84,7 +84,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 // printSeries prints the result of a sweep on real nodes.
 func printSeries(t *terminal.Terminal, r series.Report, dir string) {
 	t.Printf("\n%s\n  %s\n\n", t.Table(r.Kinds()), r.Summary())
-	t.Printf("%s\n", t.Paint(terminal.VerdictColor(string(r.Verdict)), strings.ToUpper(string(r.Verdict))))
+	t.Printf("%s", t.Headline(r.Verdict, r.Outcome().Meaning()))
 	if r.Verdict == checker.Pass {
 		t.Scope(r.Scope)
 	}

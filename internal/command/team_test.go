@@ -101,7 +101,7 @@ client = ["%[1]s", "client"]`, program, outside, script))
 	t.Run("a refused write is seen, whatever the node says", func(t *testing.T) {
 		result, _, output := run(t, `[ -w $out ] || touch $out/state 2>/dev/null`)
 		require.Equal(t, checker.Pass, result.Report.Verdict)
-		require.Regexp(t, `cluster 2 is dismissed: the system writes to /\S+, outside`, output)
+		require.Regexp(t, `cluster 2 is ruled out: the system writes to /\S+, outside`, output)
 	})
 	t.Run("a violation in an additional cluster fails the run", func(t *testing.T) {
 		result, latest, _ := run(t, `[ -w $out ] || rm -f {data}/log`) // only the first cluster may write there

@@ -24,7 +24,7 @@ const (
 
 // Label returns the word for a failure that does not count, and "" for any other standing.
 func (s Standing) Label() string {
-	return map[Standing]string{Open: "unconfirmed", Dismissed: "dismissed"}[s]
+	return map[Standing]string{Open: "unconfirmed", Dismissed: "ruled out"}[s]
 }
 
 // A Ruling is the standing of a cluster, with its grounds.

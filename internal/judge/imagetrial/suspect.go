@@ -86,7 +86,7 @@ func (s Suspect) Rule() (dismissed bool, why string) {
 func (s Suspect) String() string {
 	dismissed, why := s.Rule()
 	if dismissed {
-		return s.Text + ". It is dismissed: " + why + "."
+		return s.Text + ". It is ruled out: " + why + "."
 	}
 	return s.Text + ". It is unconfirmed: " + why + "."
 }

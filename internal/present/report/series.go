@@ -90,13 +90,15 @@ var seriesText string
 
 var seriesPage = template.Must(template.New("series").Funcs(template.FuncMap{
 	"prose": WithCode,
-	"upper": strings.ToUpper, "time": format.Time, "visible": format.Visible, "meaning": Meaning,
+	"upper": strings.ToUpper, "time": format.Time, "visible": format.Visible,
 	"figure": func(cell string) bool { return strings.Trim(cell, "0123456789,.") == "" },
 }).Parse(seriesText))
 
-// Write writes the series' reports to dir: report.html and summary.md for people, and verdict.json, junit.xml and
-// series.json for programs.
-func (s Series) Write(dir string) error {
+// verdict returns the content of verdict.json.
+func (s Series) verdict() checker.Report {
+	if s.Checked != nil {
+		return *s.Checked
+	}
 	checked := checker.Report{Verdict: s.Verdict, Reasons: []checker.Reason{}, Scope: s.Scope,
 		Stats: checker.Stats{Invoked: s.Ops, OK: s.OK}}
 	for _, f := range s.Findings {
@@ -110,9 +112,21 @@ func (s Series) Write(dir string) error {
 		checked.Reasons = append(checked.Reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: "runs", Text: note})
 	}
 	checked.Checkers = []checker.Result{{Name: "runs", Verdict: s.Verdict, Summary: s.Line}}
-	if s.Checked != nil {
-		checked = *s.Checked
+	return checked
+}
+
+// Meaning returns the phrase for the headline.
+func (s Series) Meaning() string {
+	if s.Checked == nil && s.Verdict != checker.Inconclusive {
+		return s.Verdict.Meaning()
 	}
+	return Meaning(s.verdict())
+}
+
+// Write writes the series' reports to dir: report.html and summary.md for people, and verdict.json, junit.xml and
+// series.json for programs.
+func (s Series) Write(dir string) error {
+	checked := s.verdict()
 	if s.Scope != nil {
 		s.Tables = append(slices.Clip(s.Tables), ScopeTable(s.Scope, "runs"))
 	}

@@ -294,7 +294,7 @@ func TestImagesInNamespaces(t *testing.T) {
 			func(s *Setup) { s.Only = []string{"create joined", "fsync log"} })
 		require.Empty(t, r.Failures)
 		require.Zero(t, r.Counts.Unconfirmed, r.Counts.Suspects)
-		require.Contains(t, fmt.Sprint(r.Counts.Suspects), "dismissed: without its peers")
+		require.Contains(t, fmt.Sprint(r.Counts.Suspects), "ruled out: without its peers")
 		require.Empty(t, imagetrial.Doubts(r.Suspects))
 	})
 }

@@ -338,7 +338,7 @@ func (r *injection) Heal(ctx context.Context) nemesis.Outcome {
 	}
 	outcome := r.outcome(nemesis.ResultHealed)
 	if r.roundError != nil {
-		outcome.Notes = []string{fmt.Sprintf("A round of %s did not complete: %s.", nemesis.ConcurrentReconfig,
+		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", nemesis.ConcurrentReconfig,
 			describe(r.roundError))}
 	}
 	if err == nil {

@@ -489,7 +489,7 @@ func TestConcurrentReconfigNotesARoundThatFailed(t *testing.T) {
 		healed := active.Heal(t.Context())
 		require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 		require.Len(t, healed.Notes, 1)
-		require.Contains(t, healed.Notes[0], "A round of concurrent-reconfig did not complete")
+		require.Contains(t, healed.Notes[0], "A race of concurrent-reconfig did not complete")
 	})
 }
 

@@ -27,7 +27,7 @@ var administrators = nemesis.Fault{
 	Summary: "change the membership from several admin clients at once, and fail leaders during joint consensus",
 	Details: "Two or three admin clients send commands concurrently: one to the leader, and one, often the inverse, to " +
 		"another node. Two of the voters and one extra node are added and removed. At least three voters are never " +
-		"changed, so a majority of every configuration survives the loss of one node. In most rounds, the leader is " +
+		"changed, so a majority of every configuration survives the loss of one node. Usually, the leader is " +
 		"killed, partitioned or paused while it is suspended in joint consensus, or is partitioned before it receives its " +
 		"command. A membership that the commands cannot explain, for example because an acknowledged change was lost, is a " +
 		"violation. A run in which no leader was killed or partitioned during joint consensus is inconclusive.",

@@ -86,7 +86,8 @@ func (r *Report) hintAtSetup(evidence Evidence, options Options) {
 func setupAdvice(ops []history.Op, violation time.Duration, options Options) string {
 	if readsOnlyOwnWrites(ops) {
 		return "Each node returned only the values that were written through it. Check that the nodes replicate: " +
-			"each must listen for its peers on {address}, not on localhost, and learn of them from {peers} or [formation]."
+			"each must listen for its peers on {address}, not on localhost, " +
+			"and learn of them from {peers} or [formation]."
 	}
 	if options.Client == "" {
 		return ""

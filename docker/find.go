@@ -126,7 +126,8 @@ func explainExit(ctx context.Context, c *client.Client, a cluster.Attachment, no
 	name := strings.TrimPrefix(node.Name, "/")
 	text := fmt.Sprintf("%s is not running: start it with `docker start %[1]s`.", name)
 	if a.Compose != "" { // the container is about to be removed
-		text = fmt.Sprintf("the service %s is not running.", node.Config.Labels[composeService])
+		text = fmt.Sprintf("the service %s is not running. If it tried to join too early, give it depends_on with the "+
+			"condition service_healthy.", node.Config.Labels[composeService])
 	}
 	if a.Project != "" || a.Compose != "" {
 		text += " " + nodesAdvice

@@ -62,7 +62,7 @@ type node struct {
 func (f *Fleet) Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 	c := &hosts{Cluster: nodes.New[*node]("hosts", o), fleet: f, program: pinned.FromContext(ctx)}
 	if to := cluster.TraitsOf(c).Attached; to != nil && len(to.ServicePorts) > 0 {
-		return nil, errors.New("hosts: all machines must serve on the same port: remove the ports from nodes, and set port")
+		return nil, errors.New("hosts: all machines must use one port: remove the ports from nodes, and set port")
 	}
 	machines, err := f.connect(ctx, func(text string) { c.Progress("%s", text) })
 	if err != nil {

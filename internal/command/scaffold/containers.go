@@ -165,7 +165,7 @@ func (c *containers) nodeKeys(usual string) (text string) {
 		entries = append(entries, strconv.Quote(node))
 	}
 	if len(entries) > 0 {
-		text = "nodes = [" + strings.Join(entries, ", ") + "] # the services that get requests and faults, as NAME[:PORT]\n"
+		text = "nodes = [" + strings.Join(entries, ", ") + "] # the services to test, as NAME[:PORT]\n"
 	}
 	ports = tcpPorts(append(ports, c.likeliestFirst(c.exposed, usual)...))
 	if usual != "" && ports == nil {

@@ -37,7 +37,8 @@ func hintAtJoin(e *exit) string {
 		return ""
 	}
 	return " It may have tried to join too early. All nodes start at once, unless the system file has `formation.join`, " +
-		"with the arguments for joining or as `[]`. Each node then waits until the cluster has a leader."
+		"with the arguments for joining or as `[]`. Each node then waits until the cluster has a leader. " +
+		"In a compose file, use depends_on with the condition service_healthy instead."
 }
 
 // restartedBefore reports whether a node had already come back from a kill before one of its exits.

@@ -93,7 +93,8 @@ func (f Facts) diagnose() diagnosis {
 			all = append(all, d)
 		} else if n.Error.Count > 0 && f.Operations == 0 {
 			all = append(all, n.Error.diagnose(n.ID, n.ID+" does not serve",
-				"Check that the server stays in the foreground, listens on {address} and {port}, and reaches its peers."+port))
+				"Check that the server stays in the foreground, listens on {address} and {port}, "+
+					"and reaches its peers."+port))
 		}
 	}
 	if f.Operations > 0 {

@@ -27,14 +27,14 @@ func TestNodeStatusIsConsistent(t *testing.T) {
 					e.Observations[i].Vote = "n3"
 				}
 			}
-		}, "I1: n1 was the leader of term 1, although 2 of 3 nodes had not voted for it."},
+		}, "I1: n1 was the leader of term 1, although 2 of 3 nodes reported another vote or none."},
 		"a majority voted for another in the round that saw the leader": {func(e *Evidence) {
 			e.Observations[1].Vote, e.Observations[2].Vote = "n3", "n3"
 			for i := 3; i < 6; i++ {
 				e.Observations[i].Term = 2
 			}
 			e.Ops[0].Term = 2
-		}, "I1: n1 was the leader of term 1, although 2 of 3 nodes had not voted for it."},
+		}, "I1: n1 was the leader of term 1, although 2 of 3 nodes reported another vote or none."},
 		"a majority had not voted yet in the round that saw the leader": {func(e *Evidence) {
 			e.Observations[1].Vote, e.Observations[2].Vote = "", ""
 		}, ""},

@@ -125,6 +125,8 @@ type Outcome struct {
 	CrashPoint *CrashPoint `json:"crash_point,omitempty"`
 	// TriggerKills lists the nodes whose power was cut in order to reach a crash point, also in attempts that missed it.
 	TriggerKills []string `json:"trigger_kills,omitempty"`
+	// RestartedFirst lists the nodes that were killed and restarted once, so that the fault would hit their start.
+	RestartedFirst []string `json:"restarted_first,omitempty"`
 	// Pods holds the pods that were shut down; on healing, those that replaced them.
 	Pods         []cluster.PodState `json:"pods,omitempty"`
 	ControlPlane *ControlPlaneProof `json:"control_plane,omitempty"`

@@ -54,9 +54,19 @@ func (a *availability) reportOutages(overdue []*requests.Streak) {
 			a.failing = append(a.failing, typeOf(s))
 		}
 		a.report(outageOf(typeOf(s), s.From), s.Span,
-			"No %s succeeded from %s to %s although a quorum was healthy; %d were attempted.",
-			cmp.Or(string(typeOf(s)), "operation"), hist.Time(s.From), hist.Time(s.To), len(s.Tries))
+			"No %s succeeded from %s to %s although %s; %d were attempted.",
+			cmp.Or(string(typeOf(s)), "operation"), hist.Time(s.From), hist.Time(s.To), a.quorumIn(s.Span), len(s.Tries))
 	}
+}
+
+// quorumIn returns a clause on why the faults do not excuse an outage. A node that exited by itself is not healthy.
+func (a *availability) quorumIn(outage record.Span) string {
+	for _, i := range a.evidence.Incidents {
+		if i.Exit != nil && i.At >= outage.From && i.At < outage.To {
+			return "the faults left a quorum (" + i.Node + " exited meanwhile)"
+		}
+	}
+	return "a quorum was healthy"
 }
 
 // OutagesSoFar returns the outages and other failures of service in a run that was killed. It has not recorded the

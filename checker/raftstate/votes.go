@@ -95,7 +95,7 @@ func CheckElections(finding *record.Finding, evidence record.Evidence, options O
 		if n := len(against[o.Term]); 2*(len(options.Members)-n) <= len(options.Members) {
 			reported[o.Term] = true
 			finding.Add(invariant("I1", 0, o.Time, leader.node),
-				"I1: %s was the leader of term %d, although %d of %d nodes had not voted for it.", leader.node, o.Term,
+				"I1: %s was the leader of term %d, although %d of %d nodes reported another vote or none.", leader.node, o.Term,
 				n, len(options.Members))
 		}
 	}

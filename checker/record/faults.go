@@ -150,6 +150,8 @@ type Fault struct {
 	CrashHits []CrashHit
 	// TriggerKills are the nodes whose power it cut before From, perhaps several times, in order to reach a crash point.
 	TriggerKills []string
+	// RestartedFirst are those that it killed and restarted once before From, in order to hit their start.
+	RestartedFirst []string
 
 	// IntactUntil is a time by which a disk fault had not yet failed a call, or 0.
 	IntactUntil time.Duration

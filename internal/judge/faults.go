@@ -65,7 +65,7 @@ func Installed(e nemesis.Event) checker.Fault {
 		Cleared: checker.Never,
 		Clocks:  clocks(e.Clocks), Brief: e.Brief, Effect: nemesis.EffectOf(e), TriggerKills: e.TriggerKills,
 		Routine: fault.Class == nemesis.ClassOperator && len(e.Maintenance) > 0, IntactUntil: e.IntactUntil,
-		HungShutdown: e.ShutdownHung(), Abandoned: e.Abandoned,
+		HungShutdown: e.ShutdownHung(), Abandoned: e.Abandoned, RestartedFirst: e.RestartedFirst,
 	}
 	addCatches(&f, e)
 	addMaintenance(&f, e)

@@ -39,6 +39,12 @@ type Action struct {
 // Title returns text such as "split n1 n2".
 func (a Action) Title() string { return strings.TrimSpace(a.Name + " " + strings.Join(a.Nodes, " ")) }
 
+// Isolates reports whether it disturbed the links from a node to all others.
+func (a Action) Isolates(node string, nodes []string) bool {
+	intact := func(to string) bool { return to != node && !slices.Contains(a.Links, record.Link{From: node, To: to}) }
+	return len(a.Links) > 0 && !slices.ContainsFunc(nodes, intact)
+}
+
 // String returns the title with the details.
 func (a Action) String() string {
 	if a.Detail == "" {
@@ -101,7 +107,7 @@ func whole(f record.Fault) Action {
 		add("at ", hit.Point)
 	}
 	add("lost ", f.Lost)
-	add("first restarts ", strings.Join(f.TriggerKills, " "))
+	add("first restarts ", strings.Join(slices.Concat(f.TriggerKills, f.RestartedFirst), " "))
 	add("restarts ", strings.Join(f.Restarted, " "))
 	add("voters ", strings.Join(f.Voters, " "))
 	add("", f.Missed)

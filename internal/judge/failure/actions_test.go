@@ -12,6 +12,7 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/faultspec"
 	"coup/internal/judge/actions"
 	"coup/internal/nodelog"
 	"coup/nemesis"
@@ -74,4 +75,21 @@ func TestMaintenanceWithoutAResponseCanBeASuspect(t *testing.T) {
 		action := actions.InRound(nemesis.RoundAction{Operation: "compact", Install: install})
 		require.Equal(t, unproven, newFault(action).unproven)
 	}
+}
+
+func TestASuspectSaysOnlyWhatCoupDid(t *testing.T) {
+	dead := map[string]cluster.ProcessState{"n2": {State: "dead"}}
+	pause := nemesis.Event{Fault: "split-vote", Phase: nemesis.Install, Start: time.Second, End: 2 * time.Second}
+	torn := pause
+	pause.Outcome = nemesis.Outcome{Targets: []string{"n2"}, Links: []cluster.Link{{From: "n4", To: "n1"}},
+		Processes: map[string]cluster.ProcessState{"n2": {State: "paused"}}}
+	pause.Effect.Process = faultspec.ProcessPaused
+	exited := nemesis.Event{Phase: nemesis.Heal, End: 3 * time.Second, Outcome: nemesis.Outcome{Processes: dead}}
+	require.Equal(t, "n2 was paused during a partition from 1.0s to 3.0s (split-vote)",
+		joinFaults([]nemesis.Event{pause, exited})[0].action(new(symptom)))
+
+	torn.Fault = "torn-write"
+	torn.Outcome = nemesis.Outcome{Targets: []string{"n2"}, RestartedFirst: []string{"n2"}, Processes: dead}
+	require.Equal(t, "n2 was restarted at 1.0s, and then lost power in the middle of a write by 2.0s (torn-write)",
+		joinFaults([]nemesis.Event{torn})[0].action(new(symptom)))
 }

@@ -93,6 +93,7 @@ func (f *fault) addEffects(e nemesis.Event) {
 	f.hits = append(f.hits, e.CrashPoint.Hits()...)
 	for _, node := range slices.Sorted(maps.Keys(e.Processes)) {
 		switch p := e.Processes[node]; {
+		case p.State == "dead" && f.Effect.Process == faultspec.ProcessPaused: // it has exited by itself
 		case p.State == "dead" && !slices.Contains(f.killed, node):
 			f.killed = append(f.killed, node)
 		case p.State == "paused" && !slices.Contains(f.paused, node):
@@ -264,6 +265,9 @@ func (f *fault) action(s *symptom) string {
 		return fmt.Sprintf("The files of %s were damaged %s (%s): %s", who, when, f.source.Label(), f.Damage.What)
 	case len(f.TriggerKills) > 0:
 		who, did = f.names(f.TriggerKills), "lost power in a search for crash points"
+	case f.tears() && len(f.RestartedFirst) > 0:
+		did = "was restarted " + when + ", and then lost power in the middle of a write"
+		when = "by " + format.Time(f.injected)
 	case f.tears():
 		did = "lost power in the middle of a write"
 	case nemesis.Recorded(f.Event).DiscardsUnsynced() && f.cause == PowerLoss:
@@ -274,6 +278,8 @@ func (f *fault) action(s *symptom) string {
 		did = was + " killed"
 	case f.cause == Shutdown:
 		did = was + " shut down"
+	case f.cause == Pause && len(f.Links) > 0 && !f.isolatesOnlyTargets():
+		did = was + " paused during a partition"
 	case f.cause == Pause && len(f.Links) > 0:
 		did = was + " paused and partitioned from the others"
 	case f.cause == Pause:
@@ -310,17 +316,19 @@ func (f *fault) observed(s *symptom) string {
 
 // lastSteps returns a sentence on the last steps that the fault took before a symptom, or "" if it has none.
 func (f *fault) lastSteps(s *symptom) string {
-	const mostSteps = 4
+	const mostSteps = 3
 	var steps []string
-	for _, step := range f.source.Steps() {
-		if step.Begun <= s.at {
-			steps = append(steps, step.Title()+" at "+format.Time(step.Begun))
+	for _, step := range slices.Backward(f.source.Steps()) {
+		active := !step.Request && !step.EndUnknown && step.Cleared >= s.at // requests must not crowd it out
+		if step.Begun <= s.at && (len(steps) < mostSteps || active) {
+			steps = append(steps, format.Shorten(step.String(), 50)+" at "+format.Time(step.Begun))
 		}
 	}
 	if len(steps) == 0 {
 		return ""
 	}
-	return " Its last steps until then: " + strings.Join(steps[max(0, len(steps)-mostSteps):], ", ") + "."
+	slices.Reverse(steps)
+	return " Its last steps until then: " + strings.Join(steps, ", ") + "."
 }
 
 // names lists nodes, and says which one was the leader.

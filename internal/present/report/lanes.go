@@ -24,7 +24,9 @@ func (d *timeline) lanes() {
 		if slices.ContainsFunc(c.Members, func(s state) bool { return s.Node == node && s.Class != "voter" }) {
 			d.stateRow("membership", node, c.Members)
 		}
-		d.actionRows("actions", c.Actions, func(a actions.Action) bool { return slices.Contains(a.Nodes, node) })
+		d.actionRows("actions", c.Actions, func(a actions.Action) bool {
+			return slices.Contains(a.Nodes, node) || len(a.Nodes) > 0 && a.Isolates(node, c.Nodes)
+		})
 	}
 	d.y += gap
 }

@@ -27,6 +27,16 @@ type reasonView struct {
 	Messages string // SVG diagram of the messages between the nodes
 }
 
+// Range returns the part of the timeline that shows the reason's proof, as in a URL fragment.
+func (v reasonView) Range() string {
+	from := v.R.At
+	for _, op := range v.R.Proof {
+		from = min(from, op.From)
+	}
+	margin := time.Second/4 + (v.R.At-from)/10
+	return fmt.Sprintf("%.3f-%.3f", max(0, from-margin).Seconds(), (v.R.At + margin).Seconds())
+}
+
 // An interval is one operation of a proof, positioned for drawing. Positions preserve order but are not to scale,
 // because only the order matters and the gaps range from milliseconds to seconds.
 type interval struct {

@@ -94,10 +94,15 @@ func respondsAgain(evidence checker.Evidence, node string, after time.Duration) 
 // changed the membership.
 func memberStates(faults []checker.Fault, nodes []string) []state {
 	const voter, learner, absent = "voter", "learner", "not a member"
-	var changes []state
-	list := func(at time.Duration, c membership.Config) {
+	type change struct {
+		Node, Text string
+		From       time.Duration
+		By         string // the node that listed or acknowledged it; may be empty
+	}
+	var changes []change
+	list := func(at time.Duration, c membership.Config, by string) {
 		for _, node := range nodes {
-			change := state{Node: node, From: at, Text: absent}
+			change := change{Node: node, From: at, Text: absent, By: by}
 			if slices.Contains(c.Voters, node) {
 				change.Text = voter
 			} else if c.Contains(node) {
@@ -111,32 +116,40 @@ func memberStates(faults []checker.Fault, nodes []string) []state {
 	for _, f := range record.ByAction(faults) {
 		if f.Membership == nil {
 			if f.Voters != nil {
-				list(f.From, membership.Config{Voters: f.Voters})
+				list(f.From, membership.Config{Voters: f.Voters}, "")
 			}
 		} else {
-			list(f.Begun, f.Membership.Initial)
+			list(f.Begun, f.Membership.Initial, "")
 			for _, r := range f.Membership.Requests {
 				if r.Listed != nil && r.Consistency != membership.Stale {
-					list(r.Return, *r.Listed)
+					list(r.Return, *r.Listed, r.Node)
 				} else if r.Result == membership.OK && results[r.Op] != "" {
-					changes = append(changes, state{Node: r.Member, From: r.Return, Text: results[r.Op]})
+					changes = append(changes, change{Node: r.Member, From: r.Return, Text: results[r.Op], By: r.Node})
 				}
 			}
 		}
 		if f.HealedVoters != nil {
-			list(f.Cleared, membership.Config{Voters: f.HealedVoters})
+			list(f.Cleared, membership.Config{Voters: f.HealedVoters}, "")
 		} else if f.Membership == nil && f.Voters != nil && f.Healing == checker.Healed {
 			for _, node := range nodes { // no listing shows the result
-				changes = append(changes, state{Node: node, From: f.Cleared})
+				changes = append(changes, change{Node: node, From: f.Cleared})
 			}
 		}
 	}
-	slices.SortStableFunc(changes, func(a, b state) int { return cmp.Compare(a.From, b.From) })
+	slices.SortStableFunc(changes, func(a, b change) int { return cmp.Compare(a.From, b.From) })
 	log := stateLog{latest: map[string]int{}}
+	current := map[string]string{}
 	for _, c := range changes {
+		if current[c.Node] == c.Text {
+			continue
+		}
+		current[c.Node] = c.Text
 		class := "outsider"
 		if c.Text == voter {
 			class = "voter"
+		}
+		if c.By != "" {
+			c.Text += ", says " + c.By
 		}
 		log.set(c.Node, c.From, class, c.Text)
 	}

@@ -16,7 +16,7 @@ function element(tag, className, ...children) {
 
 function describeOperation(o) {
   const end = o.took < 0 ? ", no response" : ` to ${seconds(o.from + o.took)}`;
-  return `process ${o.client}${o.node && " at " + o.node}: ${o.f} ${o.key} ${o.value}: ${o.outcome}, from ${seconds(o.from)}${end}`;
+  return `process ${o.client}${o.node && " at " + o.node}: ${o.f} ${o.key} ${o.value || (o.f == "read" && o.outcome == "ok" ? "nothing" : "")}: ${o.outcome}, from ${seconds(o.from)}${end}`;
 }
 
 // showCluster shows the nodes, their links and the actions at a time in nanoseconds.
@@ -103,7 +103,11 @@ async function mountViewer() {
   svg.setAttribute("viewBox", `${left} 0 ${all - left} ${height}`); svg.setAttribute("preserveAspectRatio", "none");
   figure.prepend(names); figure.classList.add("near"); $("tools").hidden = false;
   document.querySelectorAll(".look").forEach(a => a.hidden = false);
-  document.querySelectorAll("[data-at]").forEach(a => a.onclick = () => select(+a.dataset.at));
+  document.querySelectorAll("[data-at]").forEach(a => a.onclick = () => {
+    $("key").value = ops?.some(o => o.key == a.dataset.key) ? a.dataset.key : "";
+    select(+a.dataset.at);
+    draw();
+  });
   let zoom = 1, scale = 1, ops, trace, showLogs, selected;
   const time = x => (x + figure.scrollLeft) / scale / zoom / width * end; // the time at a pixel offset from the labels, in ms
   const shown = () => figure.clientWidth - left * scale;

@@ -32,6 +32,8 @@ func renderRound(t *testing.T) string {
 	const s = time.Second
 	r := judge.Result{Dir: t.TempDir(), Info: rundir.Info{Started: time.Unix(1e9, 0)}}
 	r.Report.DistinctFailures = []checker.Failure{{Title: "n1 crashed", At: 7 * s}}
+	r.Report.Reasons = []checker.Reason{{Verdict: checker.Violation, At: 4 * s, Anomaly: &checker.Anomaly{Key: "k"},
+		Proof: []checker.Operation{{From: 2 * s, To: 4 * s}}}}
 	r.Evidence.Timeline.End = 10 * s
 	r.Evidence.Observations = []checker.Observation{{Node: "n2", Role: "leader", Term: 3}}
 	r.Evidence.Ops = []history.Op{{Process: 17, F: history.Read, Key: "k", Invoke: 2 * s, Return: 4 * s, Outcome: history.OK}}
@@ -78,5 +80,9 @@ func TestSelectionAndSearchInChromium(t *testing.T) {
 	require.Equal(t, "n1–– n2–✓ n3–✗", links())
 	require.Equal(t, "none", text("flight"))
 	p.picture("moment", true)
+
+	run[int](p, `(document.querySelector("#reason-0 .look").click(), 0)`)
+	require.Equal(t, "k 4.000", run[string](p, `$("key").value + " " + $("at").value`))
+	require.Contains(t, text("flight"), "read k nothing")
 	p.sound(page)
 }

@@ -1,0 +1,36 @@
+package report
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/history/membership"
+	"coup/internal/judge/actions"
+)
+
+// Catches an isolated node that seems to know the leader, which coup has learned from another.
+func TestARoleIsOnlyWhatItsNodeReported(t *testing.T) {
+	roles := roleStates([]checker.Observation{{Node: "n1", Role: "follower", Term: 4, Leader: "n3"}})
+	require.Equal(t, "follower in term 4", roles[0].Text)
+}
+
+func TestAKilledNodeIsDownUntilItHasRestarted(t *testing.T) {
+	kill := actions.Action{Killed: []string{"n1"}, From: 1, To: 2, Cleared: 9}
+	require.EqualValues(t, 9, downtimes(checker.Evidence{}, []actions.Action{kill})[0].To)
+}
+
+// Catches a disagreement between two nodes that looks like a member that was added again.
+func TestAChangeOfMembershipNamesItsSource(t *testing.T) {
+	voter := membership.Config{Voters: []string{"n4"}}
+	h := &membership.History{Initial: voter, Requests: []membership.Request{
+		{Op: membership.Remove, Member: "n4", Node: "n2", Result: membership.OK, Return: 1},
+		{Op: membership.List, Node: "n1", Listed: &voter, Return: 2},
+		{Op: membership.List, Node: "n3", Listed: &voter, Return: 3}}}
+	var texts []string
+	for _, s := range memberStates([]checker.Fault{{Membership: h}}, voter.Voters) {
+		texts = append(texts, s.Text)
+	}
+	require.Equal(t, []string{"voter", "not a member, says n2", "voter, says n1"}, texts)
+}

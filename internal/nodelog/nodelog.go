@@ -23,7 +23,7 @@ const (
 	ParentSent = "kernel: a parent sent its child "                            // likewise
 	Raised     = "kernel: another process raised "                             // likewise
 	Probed     = "kernel: before the server listened, as in its first start: " // likewise; it precedes Died
-	Named      = "kernel: that process was "                                   // followed by its description; it follows Died
+	Named      = "kernel: that process was "                                   // and its description; it follows Died
 	Incomplete = "kernel: some events are missing"
 	Watched    = "kernel: all processes of this start are watched"
 	Failed     = "kernel: a child process exited with an error" // only the first of each start

@@ -173,7 +173,8 @@ func (l *Logs) Rest(at time.Duration) ([]record.Incident, error) {
 
 // search searches one log from a cursor on, and holds a copy of the template for each distinct match.
 func (l *Logs) search(name string, c *cursor, further bool, template record.Incident) error {
-	if info, err := os.Stat(filepath.Join(l.dir, name)); err != nil || !info.Mode().IsRegular() {
+	info, err := os.Stat(filepath.Join(l.dir, name))
+	if err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
 	file, err := os.Open(filepath.Join(l.dir, name))
@@ -181,9 +182,13 @@ func (l *Logs) search(name string, c *cursor, further bool, template record.Inci
 		return err
 	}
 	defer file.Close()
-	lines := linesAt(file, name, c.locate(file), math.MaxInt64)
+	offset := c.locate(file)
+	if offset == c.Offset && offset == info.Size() {
+		return nil
+	}
+	lines := linesAt(file, name, offset, math.MaxInt64)
 	for _, open := range c.Open {
-		if lines.Offset > 0 { // otherwise the log was replaced
+		if offset > 0 { // otherwise the log was replaced
 			lines.Continue(open)
 		}
 	}

@@ -86,7 +86,8 @@ func intervalsOf(proof []checker.Operation, suspects ...actions.Action) (all []i
 		all[last].Last = true
 	}
 	for _, s := range suspects {
-		mark := interval{Text: "Suspected fault: " + s.Title(), Time: strings.TrimSuffix(precise(s.Begun)+", "+ending(s), ", "),
+		during := strings.TrimSuffix(precise(s.Begun)+", "+ending(s), ", ")
+		mark := interval{Text: "Suspected fault: " + s.Title(), Time: during,
 			Left: min(place(s.Begun), 98), Width: max(place(s.Cleared)-place(s.Begun), 2), Suspect: true}
 		row := slices.IndexFunc(all, func(op interval) bool { return op.Left > mark.Left })
 		if row < 0 {

@@ -174,7 +174,7 @@ func (r *running) finishLogs() (n int) {
 	return n
 }
 
-// unwatchedAlone reports whether the run follows the default schedule in a single cluster, whose writes are not watched.
+// unwatchedAlone reports whether the run follows the default schedule in one cluster, whose writes are not watched.
 func (r *running) unwatchedAlone() bool {
 	s, ok := r.System.(interface{ MayWatchWrites(binary string) bool })
 	return ok && r.Options.Adaptive && r.Team.Claim == nil && r.cluster != nil && r.cluster.Environment() == "netns" &&

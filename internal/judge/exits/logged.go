@@ -139,7 +139,9 @@ func (j judge) logLine(i record.Incident) ruling {
 		assessed.verdict, text = checker.Harness, fmt.Sprintf("%s failed before it served a request: %s", i.Node, d.summary())
 	}
 	found.reason, found.gist = accuse(assessed, anomaly, text, i.Log), found.key
-	found.reason.Text += j.nameProcess(i)
+	if name := j.nameProcess(i); name != "" {
+		found.reason.Text = sentence(found.reason.Text) + name
+	}
 	return found
 }
 

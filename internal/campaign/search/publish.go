@@ -175,8 +175,8 @@ func Check(ctx context.Context, dir string) (Result, error) {
 	return r, nil
 }
 
-// Imply adds [Search.Implied] to the search in dir, which an earlier release has run without it. It rewrites the reports
-// of the search from the stored verdicts of its clusters.
+// Imply adds [Search.Implied] to the search in dir, which an earlier release has run without it. It rewrites the
+// reports of the search from the stored verdicts of its clusters.
 func Imply(dir string) (Result, error) {
 	r, err := Load(dir)
 	if err != nil {

@@ -98,15 +98,12 @@ func readLogs(dir string) (logs []line, err error) {
 		return nil, err
 	}
 	for _, name := range streams {
-		stream, err := os.Open(filepath.Join(dir, name))
-		if err != nil {
-			return nil, err
-		}
 		node := filepath.Base(filepath.Dir(name))
-		err = nodelog.ReadStream(stream, func(e nodelog.Entry) {
+		err := nodelog.Read(os.DirFS(dir), name, 0, func(e nodelog.Entry) bool {
 			logs = append(logs, line{e.At.Sub(info.LogClock()), node, e.Text})
+			return true
 		})
-		if err := errors.Join(err, stream.Close()); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}

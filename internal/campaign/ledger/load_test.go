@@ -1,11 +1,13 @@
 package ledger
 
 import (
+	"encoding/json"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -48,4 +50,29 @@ func TestDamageCostsOnlyItsOwnEntry(t *testing.T) {
 			require.NoDirExists(t, evidence)
 		})
 	}
+}
+
+// The fixture was written by that commit, in nightly batches on the store of package nights.
+func TestARecordOfAnEarlierReleaseLosesNothing(t *testing.T) {
+	before, err := os.ReadFile("testdata/record-e68afe1c.json")
+	require.NoError(t, err)
+	results := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(results, File), before, 0o644))
+	var stored Record
+	require.NoError(t, json.Unmarshal(before, &stored))
+	for _, e := range stored.Entries {
+		require.NoError(t, os.MkdirAll(filepath.Join(results, DirEvidence, e.Reproducer.Dir), 0o755))
+	}
+	require.NoError(t, Update(results, func(*Record) {}))
+	r, err := Load(results)
+	require.NoError(t, err)
+	var states []State
+	for _, e := range r.Entries {
+		states = append(states, r.State(e, time.Time{}))
+		require.DirExists(t, r.Evidence(e))
+	}
+	require.ElementsMatch(t, []State{Known, Fixed}, states)
+	after, err := os.ReadFile(filepath.Join(results, File))
+	require.NoError(t, err)
+	require.JSONEq(t, string(before), string(after))
 }

@@ -73,7 +73,7 @@ func (r *Report) hintAtSetup(evidence Evidence, options Options) {
 	if len(evidence.FirstStart) > 0 {
 		when = "It appeared before any fault other than the crashes of the first start."
 	}
-	if advice != staleReadsAdvice {
+	if !strings.HasSuffix(advice, staleReadsAdvice) {
 		advice += " If the setup is right, the system has a bug."
 	}
 	for _, reason := range early {
@@ -84,10 +84,9 @@ func (r *Report) hintAtSetup(evidence Evidence, options Options) {
 // setupAdvice returns what the user should check, or "" if nothing points to the setup. ops are the register operations
 // before the first fault, and violation is the time of their first violation.
 func setupAdvice(ops []history.Op, violation time.Duration, options Options) string {
-	if readsOnlyOwnWrites(ops) {
-		return "Each node returned only the values that were written through it. Check that the nodes replicate: " +
-			"each must listen for its peers on {address}, not on localhost, " +
-			"and learn of them from {peers} or [formation]."
+	reads, nodes := readsOfOwnWrites(ops)
+	if reads >= leastOwnReads && nodes > 1 {
+		return replicationAdvice
 	}
 	if options.Client == "" {
 		return ""
@@ -99,6 +98,9 @@ func setupAdvice(ops []history.Op, violation time.Duration, options Options) str
 		return fmt.Sprintf("Check that %s %s.", options.Client, symptom)
 	}
 	if len(options.Members) != 1 && onlyReadsAreStale(ops, violation, options) {
+		if reads > 0 { // the other nodes may be cut off, or only far behind
+			return replicationAdvice + " They may also just lag. " + staleReadsAdvice
+		}
 		return staleReadsAdvice
 	}
 	text := "Check that " + options.Client + " maps each operation and its result correctly"
@@ -107,6 +109,10 @@ func setupAdvice(ops []history.Op, violation time.Duration, options Options) str
 	}
 	return text + "."
 }
+
+const replicationAdvice = "Each node returned only the values that were written through it. Check that the nodes " +
+	"replicate: each must listen for its peers on {address}, not on localhost, and learn of them from {peers} or " +
+	"[formation]."
 
 const staleReadsAdvice = "Stale reads explain it, as when a node answers from its own copy. If your system allows " +
 	"that, add `consistency = \"stale-reads\"` to the system file to test the rest."
@@ -149,25 +155,27 @@ func storedBy(op history.Op) (w keyValue, ok bool) {
 // leastOwnReads is the number of reads from which it is no coincidence that each returned a write of its own node.
 const leastOwnReads = 6
 
-// readsOnlyOwnWrites reports whether several nodes returned values, and none a value that another node had received.
-func readsOnlyOwnWrites(ops []history.Op) bool {
+// readsOfOwnWrites counts the reads that returned a value, and their nodes. Both are 0 if any of them returned a value
+// that another node had received.
+func readsOfOwnWrites(ops []history.Op) (reads, nodes int) {
 	through := map[keyValue]string{}
 	for _, op := range ops {
 		if w, ok := storedBy(op); ok {
 			through[w] = op.Node
 		}
 	}
-	reads, nodes := 0, map[string]bool{}
+	seen := map[string]bool{}
 	for _, op := range ops {
 		if op.F != history.Read || op.Outcome != history.OK || op.Out == nil {
 			continue
 		}
 		if node, written := through[keyValue{op.Key, op.Out}]; !written || node != op.Node {
-			return false
+			return 0, 0
 		}
-		reads, nodes[op.Node] = reads+1, true
+		reads++
+		seen[op.Node] = true
 	}
-	return reads >= leastOwnReads && len(nodes) > 1
+	return reads, len(seen)
 }
 
 const noValueRead = "no read returned a value"

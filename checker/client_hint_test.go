@@ -32,7 +32,7 @@ func TestSetupHint(t *testing.T) {
 		hint    string
 	}{
 		"stale read": {stale(2000), Options{Client: "it"},
-			`before any fault was injected. Stale reads .*consistency = "stale-reads"`},
+			`before any fault was injected.* Stale reads .*consistency = "stale-reads"`},
 		"read of a later write": {append(stale(2000)[:2], read(90, 2020, 2021, -6), read(90, 2030, 2031, -7),
 			write(90, 2040, 2041, -7)), Options{Client: "it"}, "Check that it maps .*nodes replicate.*has a bug"},
 		"value never written":   {unwritten(2000), Options{Client: "it"}, "Check that it uses the requested key"},
@@ -82,6 +82,10 @@ func TestSetupAdvice(t *testing.T) {
 	} {
 		require.Contains(t, setupAdvice(ops, ops[len(ops)-1].Return, Options{Client: "it"}), want)
 	}
+	advise := func(ops []history.Op) string { return setupAdvice(ops, ops[len(ops)-1].Return, Options{Client: "it"}) }
+	require.Equal(t, staleReadsAdvice, advise(replies(func(int) history.Value { return history.Int(1) })))
+	onlyFirst := replies(func(i int) history.Value { return map[int]history.Value{1: history.Int(1)}[i] })
+	require.Regexp(t, "not on localhost.*stale-reads", advise(onlyFirst))
 	require.NotContains(t, setupAdvice(nil, 0, Options{Client: "it", Members: []string{"n1"}}), "replicate")
 }
 

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,6 +79,9 @@ coup infers the model of each object from its operations, unless --model names o
 			found := name
 			if dir, err := cli.FindRun(directory, name); err == nil {
 				found = dir
+			}
+			if name == "latest" {
+				found = cmp.Or(rundir.LaterSimulatedSweep(filepath.Join(directory, "runs")), found)
 			}
 			if soak.Exists(found) || isBatchOrSweep(found) {
 				for _, text := range historyFlags(cmd) {

@@ -17,6 +17,7 @@ import (
 	"coup/internal/judge/historyfile"
 	"coup/internal/judge/outcome"
 	"coup/internal/present/terminal"
+	"coup/internal/run/rundir"
 )
 
 // checkDirectory checks all history files and runs below a directory, and prints one row for each.
@@ -79,7 +80,7 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 // checkIfSeries is a historyfile.CheckSeries.
 func checkIfSeries(ctx context.Context, dir string) (r checker.Report, found bool, err error) {
 	hasParts := cli.Exists(filepath.Join(dir, batch.FileReport)) || cli.Exists(filepath.Join(dir, series.FileReport))
-	if hasParts && isBatchOrSweep(dir) {
+	if hasParts && isBatchOrSweep(dir) || rundir.IsSimulatedSweep(dir) {
 		checked, err := checkBatchOrSweep(ctx, dir)
 		checked.Reasons = checked.DecisiveReasons()
 		return checked.Report, true, err

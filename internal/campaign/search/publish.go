@@ -19,7 +19,7 @@ import (
 )
 
 // FileClusters is the file in the directory of a search from which its verdict can be derived again.
-const FileClusters = "clusters.json"
+const FileClusters = rundir.FileClusters
 
 // schema is the version of FileClusters. Version 1 had only planned clusters, and lacks their conditions. Version
 // 2 had no confined replays.

@@ -17,7 +17,7 @@ import (
 )
 
 // FileSeries describes a series of runs, such as a sweep, in the format of run.json.
-const FileSeries = "series.json"
+const FileSeries = rundir.FileSeries
 
 // A Series is the combined result of many runs, as shown in their report.
 type Series struct {

@@ -75,7 +75,7 @@ func hasOriginal(root, dir string) bool {
 	return false
 }
 
-// Latest returns the directory of the most recently started run in root, or fs.ErrNotExist if there is none.
+// Latest returns the directory of the latest run or series in root, or fs.ErrNotExist if there is none.
 func Latest(root string) (string, error) {
 	link := filepath.Join(root, latestName)
 	if info, err := os.Lstat(link); err == nil && info.Mode()&fs.ModeSymlink != 0 {
@@ -83,21 +83,7 @@ func Latest(root string) (string, error) {
 			return dir, nil
 		}
 	}
-	files, err := fs.Glob(os.DirFS(root), "*/*/"+FileInfo)
-	if err != nil {
-		return "", err
-	}
-	latest, began := "", time.Time{}
-	for _, file := range files {
-		path := filepath.Join(root, file)
-		if info, err := LoadInfo(filepath.Dir(path)); err == nil && (latest == "" || info.Started.After(began)) {
-			latest, began = filepath.Dir(path), info.Started
-		}
-	}
-	if latest == "" {
-		return "", fs.ErrNotExist
-	}
-	return latest, nil
+	return newest(root)
 }
 
 // LatestVerdict returns the directory and report of the latest run in a results directory.

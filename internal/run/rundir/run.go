@@ -39,6 +39,15 @@ const FileLive = "live.json"
 // FileSoak is the machine-readable result of a soak.
 const FileSoak = "soak.json"
 
+// FileSeries describes a series of runs, such as a sweep, in the format of run.json.
+const FileSeries = "series.json"
+
+// FileClusters lists the clusters of a search, whose directories are next to its own.
+const FileClusters = "clusters.json"
+
+// nameLayout is the format of the time in the name of a run's directory.
+const nameLayout = "20060102T150405Z"
+
 // A Run writes the records of a run in progress to its directory. It is not safe for concurrent use.
 type Run struct {
 	dir          string
@@ -111,7 +120,7 @@ func MakeDirectory(parent string, at time.Time) (string, error) {
 	if err := os.MkdirAll(parent, 0o755); err != nil {
 		return "", err
 	}
-	name := filepath.Join(parent, at.UTC().Format("20060102T150405Z"))
+	name := filepath.Join(parent, at.UTC().Format(nameLayout))
 	for n := 1; ; n++ {
 		dir := name
 		if n > 1 {

@@ -18,6 +18,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/plaintext"
 	"coup/internal/run/rundir"
+	"coup/internal/spec"
 )
 
 // Dir is the subdirectory of the results directory that holds the shards' records.
@@ -125,8 +126,7 @@ func Read(dirs []string) (all []Record, left []string, err error) {
 	latest := slices.MaxFunc(all, func(a, b Record) int { return a.Began.Compare(b.Began) })
 	found := len(all)
 	all = slices.DeleteFunc(all, func(r Record) bool {
-		return r.Shard.Of != latest.Shard.Of || !slices.Equal(r.Command, latest.Command) || r.Program != latest.Program ||
-			r.Round != latest.Round || r.Profile != latest.Profile
+		return r.Shard.Of != latest.Shard.Of || !r.sameTest(latest) || r.Round != latest.Round || r.Profile != latest.Profile
 	})
 	if others := found - len(all); others > 0 {
 		left = append(left, fmt.Sprintf("%s from other sweeps, profiles, jobs or builds of coup; only the latest is used",
@@ -144,6 +144,11 @@ func Read(dirs []string) (all []Record, left []string, err error) {
 		all[i].Times = times[all[i].Shard]
 	}
 	return all, left, nil
+}
+
+// sameTest reports whether one build of coup ran both shards, with any spelling of the same command.
+func (r Record) sameTest(other Record) bool {
+	return r.Program == other.Program && spec.Parse(r.Command).Equal(spec.Parse(other.Command))
 }
 
 func read(path string) (r Record, err error) {

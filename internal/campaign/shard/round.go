@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"time"
 )
@@ -45,7 +44,7 @@ func (r *Record) begin(results string, getenv func(string) string, resume bool) 
 	path := r.path(results)
 	before, err := read(path)
 	retried := err == nil && before.Round == r.Round
-	if retried && resume && before.Batch != "" && before.Program == r.Program && slices.Equal(before.Command, r.Command) {
+	if retried && resume && before.Batch != "" && r.sameTest(before) {
 		r.Batch, r.Cells, r.Resumed = before.Batch, before.Cells, before.Resumed+1
 	}
 	if retried && before.failed() {

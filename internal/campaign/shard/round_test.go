@@ -79,3 +79,21 @@ func TestFailureSurvivesARerunOfItsShard(t *testing.T) {
 	require.Len(t, left, 1)
 	require.Contains(t, left[0], "batch-2-of-2.json")
 }
+
+// Catches a shard that is ignored, along with its failures, because its command has another spelling.
+func TestShardsMaySpellTheirCommandDifferently(t *testing.T) {
+	for budget, want := range map[string]int{"60m": 2, "2h": 1} {
+		dirs := []string{t.TempDir(), t.TempDir()}
+		for i, command := range [][]string{
+			{"batch", "--profile=p.toml", "--budget=1h"},
+			{"batch", "--budget=" + budget, "--profile=./p.toml"},
+		} {
+			r := Record{Shard: Shard{i + 1, 2}, Command: command, Began: time.Now()}
+			require.NoError(t, r.Begin(dirs[i], func(string) string { return "8" }))
+			require.NoError(t, r.Write(dirs[i]))
+		}
+		all, _, err := Read(dirs)
+		require.NoError(t, err)
+		require.Len(t, all, want)
+	}
+}

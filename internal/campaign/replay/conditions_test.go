@@ -42,7 +42,7 @@ func TestConditionsOfAFailure(t *testing.T) {
 	late.Faults[0].HealAt = time.Hour
 	conditions := late.conditions()
 	require.False(t, conditions[len(conditions)-1].metBy(recorded), "the same fault, in a younger cluster")
-	require.GreaterOrEqual(t, late.whole(nil, 0).For, time.Hour)
+	require.GreaterOrEqual(t, late.whole(nil, 0).For, 66*time.Minute, "the failure may come a little later")
 
 	recorded.addPatience()
 	require.Greater(t, recorded.Faults[0].State.Linger, 8*time.Second)

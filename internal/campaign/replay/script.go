@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"coup/internal/judge/recurrence"
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
 	"coup/internal/run/schedule"
@@ -34,8 +35,11 @@ func (r *Recording) Script(faults, repeated []nemesis.Planned, repeatFor time.Du
 // whole is like Script for all recorded faults. It lasts at least until the failure is due, unless that takes a longer
 // wait after the last fault than the budget allows.
 func (r *Recording) whole(repeated []nemesis.Planned, repeatFor time.Duration) Script {
-	beyondBudget := max(0, r.quietTime()-r.linger())
-	return r.Script(r.Faults, repeated, max(repeatFor, r.due()-beyondBudget))
+	if due := r.due(); due > 0 {
+		beyondBudget := max(0, r.quietTime()-r.linger())
+		repeatFor = max(repeatFor, recurrence.WithMargin(due-beyondBudget))
+	}
+	return r.Script(r.Faults, repeated, repeatFor)
 }
 
 // Setup returns the setup of a run, changed so that it follows the script by itself, with only the faults in it.

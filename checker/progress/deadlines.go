@@ -10,6 +10,7 @@ import (
 	"coup/history"
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
+	"coup/internal/judge/requests"
 )
 
 // The goals for which a run waits with a deadline; see [record.IncidentDeadline]. They are stored, so their values
@@ -79,7 +80,7 @@ func doubtAbout(missed record.Incident, e record.Evidence, options Options) (id,
 	if why := outsideFault(e, options); why != "" {
 		return doubt.WatchOnly, why
 	}
-	if id, why := setupMistake(missed.Goal, e, options); why != "" {
+	if id, why := setupMistake(missed, e, options); why != "" {
 		return id, why
 	}
 	// The runner's limits already allow for every excuse but planned exits.
@@ -95,8 +96,13 @@ func doubtAbout(missed record.Incident, e record.Evidence, options Options) (id,
 }
 
 // setupMistake returns why the test's own settings or client may have made a goal unreachable, or "".
-func setupMistake(goal string, e record.Evidence, options Options) (id, why string) {
-	switch goal {
+func setupMistake(missed record.Incident, e record.Evidence, options Options) (id, why string) {
+	switch missed.Goal {
+	case GoalReliable:
+		if text := requests.RateLimit(missed.Detail); text != "" {
+			return doubt.RateLimit, fmt.Sprintf("the system may allow even fewer requests. If it should, add "+
+				"expected_errors = [%q] to its system file.", text)
+		}
 	case GoalFinalReads:
 		if neverSucceeded(record.Anomaly{Kind: record.AnomalyOperationOutage}, e, options) != "" {
 			return doubt.NeverWorked, "that type of operation had never succeeded, even without a fault."

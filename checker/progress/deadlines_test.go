@@ -24,3 +24,17 @@ func TestAWarmUpThatIsOnlySlowIsNoOutage(t *testing.T) {
 		require.Equal(t, want, reasons[0].Verdict, reasons[0].Text)
 	}
 }
+
+// Catches an accusation of a system whose rate limit is below the probe's rate, and a pass of one that only says so.
+func TestARateLimitPutsAShareOfFailuresInDoubt(t *testing.T) {
+	judge := func(text string) record.Reason {
+		missed := record.Incident{Kind: record.IncidentDeadline, Goal: GoalReliable, At: time.Minute,
+			Detail: "429 of 800 requests failed, and 120 may. The last error: " + text}
+		e := record.Evidence{Incidents: []record.Incident{missed}, Timeline: record.Timeline{End: time.Minute}}
+		return MissedDeadlines(e, Options{})[0]
+	}
+	require.Equal(t, record.Unavailable, judge("no leader").Verdict)
+	limited := judge("429 Too Many Requests")
+	require.Equal(t, record.Inconclusive, limited.Verdict)
+	require.Contains(t, limited.Text, `expected_errors = ["Too Many Requests"]`)
+}

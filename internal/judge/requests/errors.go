@@ -54,10 +54,21 @@ var damage = regexp.MustCompile(`(?i)\bcorrupt(ed|ion)?\b|Corrupt\w*(Exception|E
 	`(checksum|\bcrc(32c?)?)[ _-]?(mismatch|error|(check |verification )?fail|does not match)|` +
 	`\b(bad|invalid|wrong|incorrect)[ _-](\w+ )?(checksum|crc)`)
 
-// crashedHandler matches the runtime errors that a server has caught and passed on.
+// crashedHandler matches the runtime errors that a server has caught and passed on. It omits those that libraries raise
+// on purpose, such as Node's "TypeError: fetch failed".
 var crashedHandler = regexp.MustCompile(`\bpanic(:|ked)|(?i:\b(recovered|caught) (from )?(a )?panic)|runtime error:|` +
 	`nil pointer dereference|(?i:index out of (range|bounds)|assertion .*failed)|AssertionError|` +
-	`(NullPointer|NullReference|IndexOutOfBounds|ClassCast|ConcurrentModification)Exception`)
+	`entry in nil map|interface conversion:|Option::unwrap|attempt to \w+ (with overflow|by zero)|` + // Go, Rust
+	`\b(Attribute|Name|UnboundLocal|ZeroDivision|Recursion|Reference|NoMethod|StackOverflow)Error\b|` +
+	`\bKeyError(: |\()b?['"\d]|'NoneType' object |unsupported operand type|` + // Python
+	`Cannot (read|set) propert(y|ies) |TypeError: .* is not (a function|iterable)|` + // JavaScript
+	`(NullPointer|NullReference|IndexOutOfBounds|ClassCast|ConcurrentModification|Arithmetic)Exception`)
+
+var rateLimit = regexp.MustCompile(`(?i)too[ _-]?many[ _-]?requests|\brate[ _-]?limit|throttl(ed|ing)|\bslow ?down|` +
+	`(\bHTTP|` + statusLabel + `)` + separator + `429\b`)
+
+// RateLimit returns the part of an error that reports a rate limit, or "".
+func RateLimit(text string) string { return rateLimit.FindString(text) }
 
 // IsInternal reports whether the text of an error shows that its protocol calls it internal, that data is damaged, or
 // that the handler of the request has crashed.

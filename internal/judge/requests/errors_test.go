@@ -46,10 +46,13 @@ func TestAResultMustFitItsOperation(t *testing.T) {
 func TestDamageAndCrashedHandlersAreInternalErrors(t *testing.T) {
 	for _, text := range []string{"Corruption: bad block", "crc32 mismatch", "invalid page checksum",
 		"CorruptRecordException", "panic: send on closed channel", "java.lang.NullPointerException",
-		"thread 'worker' panicked", "IndexError: list index out of range"} {
+		"thread 'worker' panicked", "IndexError: list index out of range", "KeyError: 'k1'",
+		"TypeError: Cannot read properties of undefined (reading 'value')", "'NoneType' object is not subscriptable",
+		"NoMethodError: undefined method", "assignment to entry in nil map"} {
 		require.True(t, IsInternal(text), text)
 	}
-	for _, text := range []string{"cas_mismatch", "revision out of range", "NotLeaderException", "client_panic: x"} {
+	for _, text := range []string{"cas_mismatch", "revision out of range", "NotLeaderException", "client_panic: x",
+		"TypeError: fetch failed", "KeyError { locked: true }", "DuplicateKeyError: 11000"} {
 		require.False(t, IsInternal(text), text)
 	}
 }

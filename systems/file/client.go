@@ -39,6 +39,8 @@ type request struct {
 	Remove []memberField `json:"remove,omitzero"`
 	// Endpoint is set if the node is an endpoint.
 	Endpoint *Endpoint `json:"endpoint,omitempty"`
+	// Reconnect asks the program to close the connections that it has kept, before it sends the request.
+	Reconnect bool `json:"reconnect,omitempty"`
 	// Client is set if the process serves several clients. The response must repeat it.
 	Client int `json:"client,omitempty"`
 }
@@ -141,10 +143,12 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 	if change, ok := op.Value.(history.Change); ok {
 		value = []history.Value{change.Old, change.New}
 	}
+	former := p.generation
+	p.generation = c.connection.generation.Load()
 	a, err := p.roundTrip(ctx, request{
 		Op: history.F(op.F.String()), Workload: op.F.Workload(), Key: op.Key, Value: value, Node: op.Node,
 		URL: node.ClientURL, URLs: node.Further.ByPort(), Timeout: timeout.Seconds(),
-		Endpoint: c.connection.endpoint(op.Node),
+		Endpoint: c.connection.endpoint(op.Node), Reconnect: p.generation != former,
 	})
 	if err == nil {
 		err = a.fill(&done)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"coup/cluster"
@@ -118,6 +119,8 @@ type connection struct {
 	values    history.Unquoter
 	transport *transport
 	endpoint  func(node string) *Endpoint
+
+	generation atomic.Int64 // counts the calls of Reconnect
 }
 
 // newConnection returns once all programs are ready, so that no operation waits for one to start.
@@ -135,6 +138,10 @@ func newConnection(from *launcher, count int, nodes func() []cluster.Node) (*con
 
 // Client implements systems.Connection.
 func (c *connection) Client() workload.Client { return &client{connection: c} }
+
+// Reconnect asks each program to replace its connections before its next operation. A new client does not get new ones,
+// since all clients share the programs.
+func (c *connection) Reconnect() { c.generation.Add(1) }
 
 // Close implements systems.Connection. No operation may be in progress.
 func (c *connection) Close() {

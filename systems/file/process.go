@@ -29,6 +29,8 @@ type program struct {
 	number    int // 0 if it has the process to itself
 	responses chan response
 	pending   bool // it awaits a response; guarded by the mutex of the process
+
+	generation int64 // of its connections to the nodes; see connection.Reconnect
 }
 
 // A clientProcess is the process of one or more programs.

@@ -18,7 +18,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"coup/cluster"
 	"coup/history"
+	"coup/workload"
 )
 
 func pythonLauncher(t *testing.T, source string) *launcher {
@@ -181,4 +183,26 @@ coup.serve(Store)
 	mu.Lock()
 	defer mu.Unlock()
 	require.Equal(t, sent, paths, "each request is sent once")
+}
+
+// Catches a program that keeps its connection when asked for a new one, or that then reconnects for every request.
+func TestEachProgramReconnectsOnce(t *testing.T) {
+	from := pythonLauncher(t, `import coup, itertools
+numbers = itertools.count(1)
+class Store:
+    def __init__(self, host, port): self.number = next(numbers)
+    def read(self, key): return self.number
+    def close(self): pass
+coup.serve(Store, concurrent=True)`)
+	nodes := []cluster.Node{{ID: "n1", ClientURL: "http://127.0.0.1:1"}}
+	c, err := newConnection(from, 2, func() []cluster.Node { return nodes })
+	require.NoError(t, err)
+	defer c.Close()
+	for _, want := range [][]history.Int{{1, 2, 1, 2}, {3, 4, 3, 4}} {
+		for _, number := range want {
+			done := c.Client().Do(t.Context(), workload.Op{F: history.Read, Key: "k1", Node: "n1"})
+			require.Equal(t, number, done.Value, done.Error)
+		}
+		c.Reconnect()
+	}
 }

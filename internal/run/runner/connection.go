@@ -35,3 +35,10 @@ func (c *renewable) Close()                  { c.current.Close() }
 func (c *renewable) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	return c.current.Observe(ctx, node)
 }
+
+// reconnectClients replaces the connections that the clients share, if the system has any.
+func (c *renewable) reconnectClients() {
+	if pool, shared := c.current.(interface{ Reconnect() }); shared {
+		pool.Reconnect()
+	}
+}

@@ -36,6 +36,8 @@ type prober struct {
 	// end, so that its seed keeps its faults and operations.
 	beside    bool
 	throttles bool // the workload may be slowed down, since it has no leases to renew
+	// reconnectClients replaces the connections that the probe shares with the workload. It is nil if they must stay.
+	reconnectClients func()
 
 	wait       *healthWait   // nil unless a fault is waiting
 	validUntil time.Duration // of the latest check since a fault

@@ -248,3 +248,12 @@ func TestEveryServingNodeMustReturnANewWrite(t *testing.T) {
 	l, _ := play(t, w, testOptions(), nil)
 	require.Equal(t, []string{progress.GoalRepeated}, l.missed)
 }
+
+// Catches a pass of a cluster that serves only the connections that it already has.
+func TestTheRecoveryCheckNeedsNewConnections(t *testing.T) {
+	w := newFakeWorld()
+	l := newLoop(w, testOptions(), subject{nodes: w.nodes}, nil, new(memoryRecorder), nil)
+	l.probe.reconnectClients = func() { w.refuses = func(workload.Op) bool { return true } }
+	l.run()
+	require.Contains(t, l.missed, progress.GoalRecovered)
+}

@@ -75,6 +75,9 @@ func (l *loop) checkRecovery(load workload.Load) {
 	l.phase()
 	l.successes.disturb(l.timeline.Again)
 	l.notify(workload.Recovered)
+	if l.probe.reconnectClients != nil { // old connections would hide a node that accepts no new ones
+		l.probe.reconnectClients()
+	}
 	if l.hasBackgroundFaults() { // they have excused everything so far
 		l.startProbeAtMembers()
 	}

@@ -295,6 +295,10 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *
 	l.maintenance = r.maintenanceState()
 	world.control = &workloadControl{loop: l, clients: world.Clients}
 	l.successes.earlier, l.usesDisks = r.info.Check.Servers, r.usesDisks
+	// A lease may end with its connection.
+	if c, ok := nodes.(*renewable); ok && !checker.PropertiesOf(o.Model()).Leases {
+		l.probe.reconnectClients = c.reconnectClients
+	}
 	l.track(newMismatchProbe(o, l.capabilities))
 	if r.previous != nil {
 		l.recallPrimary(r.previous)

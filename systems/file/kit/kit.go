@@ -49,6 +49,8 @@ type Request struct {
 	// Client tells the clients of [ServeConcurrently] apart. Each has one request at a time, so a connection that is kept
 	// under this number needs no lock of its own.
 	Client int `json:"client"`
+	// Reconnect asks this client to close the connections that it has kept, before it sends the request.
+	Reconnect bool `json:"reconnect"`
 }
 
 // An Endpoint has the login and the TLS settings of a server that coup did not start. Request.URL has the address that

@@ -344,8 +344,9 @@ def answer():
         op, words = "replace_voters", [request["add"], request["remove"]]
     if maintains:
         op, words = key.replace("-", "_"), [] if value is None else [value]
-    if maintains or request["op"] in MEMBERSHIP or "add" in request:
-        while connections:  # these requests are rare, so a kept connection is likely to have broken since the last one
+    rare = maintains or request["op"] in MEMBERSHIP or "add" in request  # a kept connection has probably broken by now
+    if rare or request.get("reconnect") and all(hasattr(kept, "close") for kept in connections.values()):
+        while connections:
             with contextlib.suppress(*errors):
                 connections.popitem()[1].close()
     used.clear()

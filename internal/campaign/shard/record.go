@@ -126,7 +126,8 @@ func Read(dirs []string) (all []Record, left []string, err error) {
 	latest := slices.MaxFunc(all, func(a, b Record) int { return a.Began.Compare(b.Began) })
 	found := len(all)
 	all = slices.DeleteFunc(all, func(r Record) bool {
-		return r.Shard.Of != latest.Shard.Of || !r.sameTest(latest) || r.Round != latest.Round || r.Profile != latest.Profile
+		return r.Shard.Of != latest.Shard.Of || !r.sameTest(latest) ||
+			r.Round != latest.Round || r.Profile != latest.Profile
 	})
 	if others := found - len(all); others > 0 {
 		left = append(left, fmt.Sprintf("%s from other sweeps, profiles, jobs or builds of coup; only the latest is used",

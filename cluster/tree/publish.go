@@ -119,6 +119,11 @@ func (p *Publisher) follow() {
 
 // update makes the link with a relative path lead to the first node that has that path, or removes it if none has.
 func (p *Publisher) update(name string) {
+	for _, mirrored := range p.watched {
+		if mirrored == name { // no node has created it, even if the original is gone
+			return
+		}
+	}
 	link, target := filepath.Join(p.own, name), ""
 	for _, dir := range p.dirs {
 		// A link to this very path is one of PrepareWorkDir, for a file that the user has removed since.

@@ -98,3 +98,26 @@ func TestOnlyAbandonedLinksAreRemoved(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"of-the-user", "token"}, left)
 }
+
+// A soak removes its old windows, which the nodes that joined meanwhile have mirrored. Catches a link in the place of
+// such a directory, through which later files would land in a node's directory while that is being removed.
+func TestAMirroredDirectoryIsNeverPublished(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.Mkdir("window", 0o755))
+	var p Publisher
+	defer p.Close()
+	dirs := []string{t.TempDir(), t.TempDir()}
+	for _, dir := range dirs {
+		require.NoError(t, PrepareWorkDir(dir, true))
+		p.Watch(dir)
+	}
+	require.NoError(t, os.Remove("window"))
+	require.NoError(t, os.RemoveAll(dirs[0]))
+	require.NoError(t, os.WriteFile(filepath.Join(dirs[1], "last"), nil, 0o644))
+	require.Eventually(t, func() bool {
+		_, err := os.Stat("last")
+		return err == nil
+	}, time.Minute, time.Millisecond)
+	_, err := os.Lstat("window")
+	require.ErrorIs(t, err, os.ErrNotExist)
+}

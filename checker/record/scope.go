@@ -39,6 +39,8 @@ type Scope struct {
 	PorcupineKeys int `json:"porcupine_keys"`
 	// LinearizableOps counts the operations on those registers that were found linearizable.
 	LinearizableOps int `json:"linearizable_operations,omitempty"`
+	// SuspectKeys counts the registers that were not, or whose check did not finish.
+	SuspectKeys int `json:"suspect_keys,omitempty"`
 	// Leaders counts the leaderships that nodes reported, and MembershipChanges the changes that they acknowledged.
 	Leaders           int `json:"leaders,omitempty"`
 	MembershipChanges int `json:"membership_changes,omitempty"`
@@ -141,6 +143,7 @@ func (s *Scope) Merge(other *Scope) *Scope {
 		Keys:              s.Keys + other.Keys,
 		PorcupineKeys:     s.PorcupineKeys + other.PorcupineKeys,
 		LinearizableOps:   s.LinearizableOps + other.LinearizableOps,
+		SuspectKeys:       s.SuspectKeys + other.SuspectKeys,
 		Leaders:           s.Leaders + other.Leaders,
 		MembershipChanges: s.MembershipChanges + other.MembershipChanges,
 		SkippedChecks:     Intersection(s.SkippedChecks, other.SkippedChecks),

@@ -14,6 +14,9 @@ func checkedOf(s *checker.Scope) []string {
 	if s.Keys > 0 {
 		keys := fmt.Sprintf("%s, %s with Porcupine", format.Of(s.Keys, "key"), format.Count(s.PorcupineKeys))
 		if s.LinearizableOps > 0 {
+			if s.SuspectKeys > 0 {
+				keys = format.Count(s.Keys-s.SuspectKeys) + " of " + keys
+			}
 			keys = format.Of(s.LinearizableOps, "operation") + " linearizable on " + keys
 		}
 		parts = append(parts, keys)

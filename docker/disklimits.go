@@ -4,20 +4,30 @@ import (
 	"context"
 
 	"coup/cluster"
+	"coup/cluster/rpc"
 )
 
 // DiskLimits implements cluster.DiskLimiter.
-func (c *containers) DiskLimits(context.Context) []string { return c.diskLimits(c.Options) }
+func (c *containers) DiskLimits(ctx context.Context) []string { return c.diskLimits(ctx, c.Options) }
 
 // DiskLimits implements cluster.DiskLimiter.
-func (a *attached) DiskLimits(context.Context) []string { return a.diskLimits(a.Options) }
+func (a *attached) DiskLimits(ctx context.Context) []string { return a.diskLimits(ctx, a.Options) }
 
-// diskLimits reports that coup does not see the calls of sync and syncfs, where that is so.
-func (r *run) diskLimits(o cluster.Options) []string {
-	if r.disks == nil || r.disks.seesSyncs || !mayNeedSyncs(o) {
+const lateSyncLimit = "The program calls sync(2) or syncfs(2). In containers, these also cover the writes of the next " +
+	"100 ms, so a missing fsync in that time would pass. To test that, use --env netns."
+
+// diskLimits reports how sync and syncfs differ from the real calls, if that can matter.
+func (r *run) diskLimits(ctx context.Context, o cluster.Options) []string {
+	if r.disks == nil || !mayNeedSyncs(o) {
 		return nil
 	}
-	return []string{cluster.SyncfsLimit}
+	if !r.disks.seesSyncs {
+		return []string{cluster.SyncfsLimit}
+	}
+	if saw, _ := rpc.Call[bool](ctx, r.disks.agent, "SawSyncs"); saw { // a server that is gone fails the run anyway
+		return []string{lateSyncLimit}
+	}
+	return nil
 }
 
 func mayNeedSyncs(o cluster.Options) bool {

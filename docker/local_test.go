@@ -70,6 +70,7 @@ func TestSyncMakesDataDurableInDocker(t *testing.T) {
 	require.NoError(t, err)
 	response.Body.Close()
 	require.Equal(t, "written", string(powerLoss()["covered"]))
+	require.Equal(t, []string{lateSyncLimit}, c.DiskLimits(t.Context()))
 
 	require.NoError(t, c.Restart(t.Context(), "n1"))
 	require.Empty(t, write(t, c.Nodes()[0], "file=unsynced"))

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"coup/cluster"
@@ -34,6 +35,7 @@ type diskServer struct {
 	torn chan Torn
 
 	machineSyncs *synccalls.Counter // nil until WatchSyncs
+	sawSyncs     atomic.Bool
 }
 
 // A store holds the volumes of one container, which share their faults as if they were one disk.

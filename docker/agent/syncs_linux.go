@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"coup/cluster/powerfs"
@@ -37,7 +38,7 @@ func (k *diskServer) FollowSyncs(_ context.Context, container string, pid int) e
 	if err != nil {
 		return err
 	}
-	f := &syncFollower{calls: calls, disks: slices.Collect(maps.Values(s.disks))}
+	f := &syncFollower{calls: calls, found: &k.sawSyncs, disks: slices.Collect(maps.Values(s.disks))}
 	if k.machineSyncs.Count() != s.machineSyncs { // the container ran for a moment without its counter
 		f.syncDisks()
 	}
@@ -45,10 +46,14 @@ func (k *diskServer) FollowSyncs(_ context.Context, container string, pid int) e
 	return nil
 }
 
+// SawSyncs reports whether a container has made such a call.
+func (k *diskServer) SawSyncs(context.Context) (bool, error) { return k.sawSyncs.Load(), nil }
+
 // A syncFollower syncs the disks of a container after each of its calls.
 type syncFollower struct {
 	calls  *synccalls.Counter
 	disks  []*powerfs.Disk
+	found  *atomic.Bool // set at the first call
 	seen   uint64
 	recent bool // the previous poll saw a call, whose mapped pages may reach the disks only after it has returned
 }
@@ -77,6 +82,7 @@ func (f *syncFollower) poll() {
 	count := f.calls.Count()
 	called := count != f.seen
 	if called || f.recent {
+		f.found.Store(true)
 		f.syncDisks()
 	}
 	f.seen = count

@@ -122,6 +122,9 @@ func (d diskUse) report(info *rundir.Info, nodes int, services bool) {
 		}
 	}
 	untested := "Power loss was not tested: " + why
+	if d.unrequested {
+		untested += " A missing fsync would pass. Keep the data in {data} or in a volume."
+	}
 	if 2*d.mostOff <= nodes || services || d.unrequested {
 		record.Warn(&info.Scope, untested)
 		return

@@ -32,7 +32,7 @@ func maintenanceStrategies(spec Spec) []strategy.Strategy {
 		catchUpShare *= 3
 	}
 	return []strategy.Strategy{{
-		Name: nemesis.MaintenanceGroup, Share: 50, Length: 2 * time.Second, Opening: min(2*len(operations), 4),
+		Name: nemesis.MaintenanceGroup, Share: 50, Length: 4 * time.Second, Opening: min(2*len(operations), 4),
 		// The other scenarios join by their field Strategy.
 		First: slices.Concat(moves(nemesis.WithIdleKill, 3, strategy.Steady), moves(nemesis.UnderLoad, 2, strategy.Burst),
 			moves(nemesis.WithKill, 2, strategy.Burst)),

@@ -31,6 +31,7 @@ func (r *injection) proveEffect(ctx context.Context) (test nemesis.QuorumTest, e
 			return slices.Contains(borrowed, id) && slices.Contains(r.runningVoters(), id)
 		})
 	}()
+	r.replaceAtOnce(ctx, removed, spares[0])
 	if err := r.moveTo(ctx, voters); err != nil {
 		return test, err
 	}
@@ -41,6 +42,19 @@ func (r *injection) proveEffect(ctx context.Context) (test nemesis.QuorumTest, e
 		}
 	}
 	return test, err
+}
+
+// replaceAtOnce replaces voters with a spare node in one request, if the system allows that. Later replacements compete
+// with other requests, which often split or cancel them.
+func (r *injection) replaceAtOnce(ctx context.Context, removed []string, spare string) {
+	if !r.features.Replaces || r.stopsWhenRemoved() {
+		return
+	}
+	changes := request{{membership.Add, spare}}
+	for _, id := range removed {
+		changes = append(changes, change{membership.Remove, id})
+	}
+	_ = r.send(ctx, 0, r.scene.Leader, changes...) // moveTo does whatever is left
 }
 
 // moveTo changes one member at a time until the given nodes are the voters, and all of them run.

@@ -352,6 +352,16 @@ func TestInjectionSucceedsIfAPartitionedLeaderRefusesChanges(t *testing.T) {
 	})
 }
 
+func TestInjectionBeginsWithAnUndisturbedReplacement(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "joint", "", 1)
+		s.run(1, 0)
+		afterFirstChange := s.lagging[1]
+		require.Len(t, afterFirstChange, 5)
+		require.Contains(t, afterFirstChange, "n6")
+	})
+}
+
 // A default run heals the fault as soon as it is injected.
 func TestInjectionAloneKillsPausesAndPartitionsTheLeader(t *testing.T) {
 	for _, style := range []string{"joint", "stale", "added first"} {

@@ -53,7 +53,9 @@ func (a actionCopy) follow(ctx context.Context, exited <-chan struct{}) {
 		}
 		begun := time.Now()
 		_ = a.update(ctx)
-		pause = max(actionInterval, actionBackoff*time.Since(begun))
+		if a.volume == "" {
+			pause = max(actionInterval, actionBackoff*time.Since(begun))
+		}
 	}
 }
 

@@ -98,10 +98,7 @@ func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options, f
 		t.Printf("  %7.1fs to %6.1fs  %s\n", p.At.Seconds(), p.HealAt.Seconds(), faultname.Printed(p.Fault))
 	}
 	if o.Adaptive && len(o.Required) > 0 {
-		required := o.Required
-		if spec := o.Spec(faults); spec.RequiresEssentials() {
-			required = slices.Concat(required, nemesis.Without(spec.Essentials(), required...))
-		}
+		required := o.Spec(faults).MustTest()
 		t.Wrapf("The schedule adapts to the cluster, so its times are not known in advance. It starts with %s, which "+
 			"must be tested, and injects the other faults as time allows.", strings.Join(faultname.AllPrinted(required), ", "))
 	}

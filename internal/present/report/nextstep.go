@@ -32,7 +32,7 @@ func strongestStep(s *checker.Scope) string {
 	case slices.Contains(s.UntestedClasses, nemesis.ClassMembership) && replicated:
 		return "Test membership changes: see docs/guides/membership.md."
 	}
-	return "Use a longer --duration, or a nightly batch."
+	return "Use `coup run` with a longer --duration, or a nightly batch."
 }
 
 // isAdaptive reports whether a scope has the summary of an adaptive schedule.

@@ -48,6 +48,22 @@ func (s Spec) RequiresEssentials() bool {
 	return s.EssentialsFrom > 0 && s.Duration >= s.EssentialsFrom
 }
 
+// MustTest returns the required faults, followed by one for each required essential that none of them tests.
+func (s Spec) MustTest() []string {
+	if !s.RequiresEssentials() {
+		return s.Required
+	}
+	names := slices.Clone(s.Required)
+	open := newDuties(s)
+	for _, name := range names {
+		open.tested(name, true)
+	}
+	for _, d := range open {
+		names = append(names, d.fault)
+	}
+	return names
+}
+
 // A duty is an essential that a run has not tested yet.
 type duty struct {
 	essential

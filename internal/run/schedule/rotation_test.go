@@ -118,3 +118,12 @@ func TestClockFaultsOpenOnlyRunsWithoutARewindOfTheLeader(t *testing.T) {
 		require.Equal(t, want, turn.Name, list)
 	}
 }
+
+func TestARequiredFaultStandsInForItsEssential(t *testing.T) {
+	spec := defaultSpec(t, 5)
+	spec.Duration = time.Minute
+	spec.EssentialsFrom = time.Minute
+	require.Contains(t, spec.MustTest(), "kill-all-syncing")
+	spec.Required = []string{"kill-all"}
+	require.NotContains(t, spec.MustTest(), "kill-all-syncing")
+}

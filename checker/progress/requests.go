@@ -198,9 +198,10 @@ func (a *availability) failingKinds() {
 }
 
 // reportKinds reports the kinds that are known to be valid, and otherwise doubts all. Keys are interchangeable.
+// A rate limit can hit one key many times by chance.
 func (a *availability) reportKinds(overdue []*requests.Streak) {
 	valid := those(overdue, func(s *requests.Streak) bool {
-		return !s.Custom() && (s.Worked || s.Key != "" && s.Node == "")
+		return !s.Custom() && (s.Worked || s.Key != "" && s.Node == "") && requests.RateLimit(s.Error) == ""
 	})
 	if len(valid) > 0 {
 		a.reportStreaks(valid)

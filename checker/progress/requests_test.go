@@ -220,3 +220,12 @@ func TestEachKeyMustSurviveTheLossOfOneNode(t *testing.T) {
 		require.Len(t, a.found.Broken, want)
 	}
 }
+
+func TestAKeyThatHitsARateLimitIsInDoubt(t *testing.T) {
+	a := newAvailability(steadyWrites(func(op *history.Op) string {
+		return map[bool]string{true: "rate limit exceeded"}[op.Key == "k1" && op.Invoke >= at(10_000)]
+	}), Options{})
+	a.failingKinds()
+	require.Empty(t, a.found.Broken)
+	require.Len(t, a.found.Unknown, 1)
+}

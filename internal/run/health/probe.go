@@ -20,6 +20,8 @@ const (
 	slowdown = 16
 	// throttleFrom is the pause from which the workload slows down to the rate of the probe.
 	throttleFrom = 100 * time.Millisecond
+	// maxBacklog is how long a check repeats refused requests beside the full workload, which may use up a rate limit.
+	maxBacklog = 2 * time.Second
 	// maxRefusedValues bounds the values that wait for their repetition, since each costs a new key.
 	maxRefusedValues = 16
 )
@@ -180,7 +182,12 @@ func (p *Probe) loadPause(now time.Duration) time.Duration {
 	if p.unreliable(now) != nil && p.pause() >= throttleFrom {
 		return p.pause()
 	}
-	if s := p.refused(now); s != nil && (p.check.reliable || p.retries[s].sent > requests.MinTries) {
+	s := p.refused(now)
+	if s == nil {
+		return 0
+	}
+	limited := now >= p.check.begun+maxBacklog && requests.RateLimit(s.Error) != ""
+	if limited || p.check.reliable || p.retries[s].sent > requests.MinTries {
 		return throttleFrom
 	}
 	return 0

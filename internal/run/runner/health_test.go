@@ -257,3 +257,17 @@ func TestTheRecoveryCheckNeedsNewConnections(t *testing.T) {
 	l.run()
 	require.Contains(t, l.missed, progress.GoalRecovered)
 }
+
+// Catches a workload that uses up a rate limit, so that refused requests are overdue before the probe gets to them.
+func TestTheWorkloadYieldsToABacklogOfRefusals(t *testing.T) {
+	p := health.New("registers", nil)
+	p.Ask([]string{"n1"})
+	for _, outcome := range []history.Type{history.OK, history.Fail} {
+		p.Observe(workload.Op{}, history.Op{F: history.Read, Key: "k1", Asked: "n1", Outcome: outcome, Error: "HTTP 429"})
+	}
+	p.Begin(0, health.Scope{Final: true})
+	p.Throttle(time.Second)
+	require.Equal(t, time.Second, p.LoadAt())
+	p.Throttle(3 * time.Second)
+	require.Greater(t, p.LoadAt(), 3*time.Second)
+}

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"coup/checker"
 	"coup/internal/plaintext"
@@ -42,8 +43,8 @@ func Load(results string) (*Record, error) {
 	}
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) {
 		err = r.decodeCommands(text)
-	} else {
-		err = r.decode(text)
+	} else if err = r.decode(text); err != nil && !json.Valid(text) {
+		_ = r.decode(withoutMalformedEntries(text)) // err already has the first problem
 	}
 	if r.Format > format {
 		return &Record{results: results}, fmt.Errorf("%s has format %d, but this release reads up to %d: upgrade coup",
@@ -94,6 +95,26 @@ func (r *Record) decode(text []byte) (problem error) {
 		return errors.New("it is incomplete")
 	}
 	return problem
+}
+
+// withoutMalformedEntries removes the entries that have syntax errors, which a decoder cannot skip. It finds the
+// entries by the indentation that [Record.write] gives them, and leaves text with another layout as it is.
+func withoutMalformedEntries(text []byte) []byte {
+	listStart, entryStart, listEnd := []byte("\n  \"failures\": ["), []byte("\n    {"), []byte("\n  ]")
+	before, rest, _ := bytes.Cut(text, listStart)
+	list, after, _ := bytes.Cut(rest, listEnd)
+	if bytes.HasPrefix(list, []byte("]")) || !bytes.Contains(list, entryStart) {
+		return text
+	}
+	var entries [][]byte
+	for _, body := range bytes.SplitN(list, entryStart, 2*maxEntries)[1:] {
+		var entry json.RawMessage
+		d := json.NewDecoder(bytes.NewReader(slices.Concat(entryStart, body)))
+		if d.Decode(&entry) == nil {
+			entries = append(entries, entry)
+		}
+	}
+	return slices.Concat(before, listStart, bytes.Join(entries, []byte(",")), listEnd, after)
 }
 
 // decodeList returns the valid elements of the array at the start of text, and why the first other one was skipped.

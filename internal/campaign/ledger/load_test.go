@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"coup/checker"
 )
 
 func TestDamageCostsOnlyItsOwnEntry(t *testing.T) {
@@ -49,6 +51,26 @@ func TestDamageCostsOnlyItsOwnEntry(t *testing.T) {
 			require.NoError(t, Update(results, func(r *Record) { r.Remove("0000000a") }))
 			require.NoDirExists(t, evidence)
 		})
+	}
+}
+
+func TestASyntaxErrorCostsOnlyItsOwnEntry(t *testing.T) {
+	results := t.TempDir()
+	path := filepath.Join(results, File)
+	whole := Record{Format: format, Counted: []string{"a test"}}
+	for _, id := range []string{"0000000a", "0000000b", "0000000c"} {
+		whole.Entries = append(whole.Entries, &Entry{ID: id, Samples: []checker.Failure{{Signature: "a"}}})
+	}
+	require.NoError(t, whole.write(path))
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	for _, damage := range []string{`"0000000b`, `{"0000000b"`, `"0000000b"}]`, "\x00"} {
+		require.NoError(t, os.WriteFile(path, []byte(strings.Replace(string(text), `"0000000b"`, damage, 1)), 0o644))
+		r, err := Load(results)
+		require.ErrorIs(t, err, errDamaged)
+		require.Len(t, r.Entries, 2, damage)
+		require.Equal(t, "0000000c", r.Entries[1].ID)
+		require.Equal(t, whole.Counted, r.Counted)
 	}
 }
 

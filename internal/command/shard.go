@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
 	"coup/internal/spec"
+	"coup/systems/raftnode"
 )
 
 // divide restricts the sweep to the seeds of --shard, if given, and records in the results directory that the shard has
@@ -33,6 +35,7 @@ func (f *sweepFlags) divide(cmd *cobra.Command, everything bool) error {
 	}
 	f.record = record
 	f.record.Command = append(f.record.Command, fmt.Sprintf("--first=%d", o.First))
+	f.record.Resolved = f.withDefaults(spec.Parse(f.record.Command)).Key()
 	f.record.First, f.record.Everything = o.First+uint64(from), everything
 	// A failure must not hide failures of the shard's later seeds.
 	o.First, o.Seeds, o.KeepGoing, o.Traces = f.record.First, f.record.Seeds, true, true
@@ -40,6 +43,13 @@ func (f *sweepFlags) divide(cmd *cobra.Command, everything bool) error {
 		return cli.Usagef("--results: %w", err)
 	}
 	return nil
+}
+
+// withDefaults adds the values that a planned sweep has chosen for omitted settings.
+func (f *sweepFlags) withDefaults(s spec.Spec) spec.Spec {
+	s = s.WithDefault("system", cmp.Or(f.system, raftnode.Name)).With("env", f.environment)
+	s = s.WithDefault("nodes", f.Nodes).WithDefault("faults", f.FaultList).WithDefault("ops", f.Options.Ops)
+	return s.WithDefault("seeds", f.Options.Seeds).WithDefault("budget", f.Options.Budget)
 }
 
 // divided is the command line that all shards share.

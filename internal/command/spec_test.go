@@ -2,6 +2,7 @@ package command
 
 import (
 	"math/rand/v2"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/internal/campaign/batch"
+	"coup/internal/campaign/shard"
 	"coup/internal/spec"
 )
 
@@ -91,5 +93,25 @@ func TestASweepPassesOnTheSettingsOfARunOrNamesThem(t *testing.T) {
 		"soak --op-timeout=-1s":                  "--op-timeout: ",
 	} {
 		require.ErrorContains(t, testApp().checkCells(t.Context(), []batch.Cell{{Command: strings.Fields(line)}}), problem)
+	}
+}
+
+func TestAShardMaySpellOutDefaults(t *testing.T) {
+	t.Setenv("GOGC", "100") // otherwise the sweep tunes the garbage collector for later tests too
+	run := func(flags string) string {
+		results := t.TempDir()
+		words := strings.Fields("sweep --first 1 --seeds 2 --ops 100 " + flags)
+		_, text := runCommandLine(t, append(words, "--results", results)...)
+		require.DirExists(t, filepath.Join(results, shard.Dir), text)
+		return results
+	}
+	first := run("--shard 1/2")
+	for flags, want := range map[string]int{
+		"--env sim --faults all --nodes 3-7 --budget 0s --system raftnode": 2,
+		"--env sim --faults none": 1,
+	} {
+		all, _, err := shard.Read([]string{first, run("--shard 2/2 " + flags)})
+		require.NoError(t, err)
+		require.Len(t, all, want, flags)
 	}
 }

@@ -46,8 +46,11 @@ func (s Spec) SubjectKey() Key {
 }
 
 // Equal reports whether two descriptions mean the same.
-func (s Spec) Equal(other Spec) bool {
-	return slices.Equal(s.command, other.command) && s.Key().Equal(other.Key(), nil)
+func (s Spec) Equal(other Spec) bool { return s.EqualFor(other, nil) }
+
+// EqualFor is Equal for a system that declares its own defaults.
+func (s Spec) EqualFor(other Spec, declared Key) bool {
+	return slices.Equal(s.command, other.command) && s.Key().Equal(other.Key(), declared)
 }
 
 // Only keeps the settings that have one of some roles.

@@ -94,3 +94,12 @@ func TestADiskLimitMayHaveABinaryUnit(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, int64(2<<30), p.Disk)
 }
+
+func TestCellsAreComparedByMeaning(t *testing.T) {
+	plain := Cell{Command: []string{"run", "--warm-up=60s"}}
+	spelled := Cell{Command: []string{"run", "--consistency=linearizable", "--warm_up=1m"}}
+	require.True(t, plain.same(spelled))
+	require.False(t, plain.same(Cell{Command: []string{"soak", "--warm-up=60s"}}))
+	spelled.Subject.Declared = []string{"--consistency=stale-reads"}
+	require.False(t, plain.same(spelled), "it is not the default of this system")
+}

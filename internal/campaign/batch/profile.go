@@ -62,9 +62,10 @@ func (c Cell) spec() spec.Spec { return spec.Parse(c.Command) }
 // replayFlags returns the flags that make `coup replay` test the cell's program and nodes.
 func (c Cell) replayFlags() []string { return c.spec().Only(spec.Replayed).Flags() }
 
-// same reports whether another cell runs the same command.
+// same reports whether another cell runs any spelling of the same command.
 func (c Cell) same(other Cell) bool {
-	return c.Program == other.Program && slices.Equal(c.Command, other.Command)
+	declared := slices.Concat(c.Subject.Declared, other.Subject.Declared) // a stored cell may lack them
+	return c.Program == other.Program && c.spec().EqualFor(other.spec(), declared)
 }
 
 // commands maps each command that a cell may run to the flag that sets its duration.

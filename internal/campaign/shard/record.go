@@ -50,6 +50,8 @@ type Record struct {
 
 	// Profile is a digest of the cells of all shards. The shares of different profiles do not add up to either.
 	Profile string `json:"profile,omitempty"`
+	// Resolved has the settings of a sweep with their defaults, which depend on the system and the environment.
+	Resolved spec.Key `json:"resolved,omitempty"`
 	// Test is what a sweep adds to the record of failures.
 	Test *ledger.Test `json:"record,omitempty"`
 
@@ -149,7 +151,9 @@ func Read(dirs []string) (all []Record, left []string, err error) {
 
 // sameTest reports whether one build of coup ran both shards, with any spelling of the same command.
 func (r Record) sameTest(other Record) bool {
-	return r.Program == other.Program && spec.Parse(r.Command).Equal(spec.Parse(other.Command))
+	sameCommand := spec.Parse(r.Command).Equal(spec.Parse(other.Command))
+	sameSettings := len(r.Resolved) > 0 && r.Resolved.Equal(other.Resolved, nil)
+	return r.Program == other.Program && (sameCommand || sameSettings)
 }
 
 func read(path string) (r Record, err error) {

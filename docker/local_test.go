@@ -56,9 +56,11 @@ func (plainProgram) Traits() cluster.Traits { return cluster.Traits{} }
 // Catches the accusation of a program that relies on sync(2), and a single call that hides later missing ones.
 func TestSyncMakesDataDurableInDocker(t *testing.T) {
 	c := startSoftware(t, plainProgram{}, cluster.Options{Nodes: 1, LoseUnsynced: true})
-	if !c.DisksByDefault() || len(c.DiskLimits(t.Context())) > 0 {
-		t.Skip("coup cannot see the system calls of containers here")
+	symbols, _ := os.ReadFile("/proc/kallsyms")
+	if !c.DisksByDefault() || !strings.Contains(string(symbols), "perf_syscall_exit") {
+		t.Skip("this needs root on the Docker host, and a kernel with tracepoints for system calls")
 	}
+	require.Empty(t, c.DiskLimits(t.Context()))
 	powerLoss := func() map[string][]byte {
 		require.NoError(t, c.On("n1", "cut", func(n *nodes.Node[*node]) error { return n.Host.cutPower(t.Context(), nil) }))
 		files, err := c.Files(t.Context(), "n1")

@@ -60,8 +60,8 @@ func OfReasons(name string, reasons []checker.Reason) Outcome {
 // OfRun returns the outcome of the run in dir.
 func OfRun(dir string, r checker.Report) Outcome { return Outcome{Kind: Run, Dir: dir, Report: r} }
 
-// Combine returns the outcome of a test with some parts. Its verdict is that of the worst one. It cannot pass if it has
-// no parts, or is not complete.
+// Combine returns the outcome of a test, which has the worst verdict among its parts. It cannot pass if it has no
+// parts, or is not complete.
 func Combine(complete bool, parts ...Outcome) Outcome {
 	whole := Outcome{Report: checker.Report{Verdict: checker.Pass}, Parts: parts}
 	if !complete || len(parts) == 0 {

@@ -288,7 +288,11 @@ func (e excess) chance() float64 {
 	if e.failed < requests.MinTries || failed <= e.tolerated {
 		return 1
 	}
-	return math.Exp(failed*math.Log(e.tolerated/failed) + (all-failed)*math.Log((all-e.tolerated)/(all-failed)))
+	exponent := failed * math.Log(e.tolerated/failed)
+	if succeeded := all - failed; succeeded > 0 {
+		exponent += succeeded * math.Log((all-e.tolerated)/succeeded)
+	}
+	return math.Exp(exponent)
 }
 
 // worst returns the place with the most failures at the lowest rate, or nil. The excess is its own or that of all

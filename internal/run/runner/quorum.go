@@ -52,7 +52,7 @@ func (l *loop) nextFaultID() int {
 	return id + 1
 }
 
-// playEpilogue injects the recorded faults of spec, after those of the run's own schedule.
+// playEpilogue injects the recorded faults of spec once the run's own schedule has ended.
 func (l *loop) playEpilogue(load workload.Load, spec schedule.Spec) {
 	if spec.Recorded != nil {
 		l.injector.epilogue(spec)

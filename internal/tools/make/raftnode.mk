@@ -30,8 +30,8 @@ explore: build ## explore all schedules of small clusters on the real Raft core;
 scenarios: build ## run all scenarios
 	bin/coup scenario -q raftlab/scenario/testdata
 
-# Make crash-tests SEEDS=20000.
-crash-tests: ## test SEEDS crashes of the store, and as many with failing file operations, e.g
+# For example: make crash-tests SEEDS=20000
+crash-tests: ## test SEEDS crashes of the store, and as many with failing file operations
 	COUP_CRASH_SEEDS=$(SEEDS) go test -vet=off ./raftnode/store -run 'TestCrash$$|TestCrashOfTheState|TestErrorsAtEveryFileOperation' -v -timeout 2h
 
 # MUTANTS=NAME selects bugs.

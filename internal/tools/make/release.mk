@@ -5,8 +5,8 @@
 dist: ## build archives for Linux, macOS and Windows, Debian packages, images and checksums into dist/
 	go run ./internal/tools/release
 
-# Make module MODULE=example.org/you/coup DIR=../coup-module.
-module: ## copy the repository to DIR under a fetchable module path, e.g
+# For example: make module MODULE=example.org/you/coup DIR=../coup-module
+module: ## copy the repository to DIR under a fetchable module path
 	go run ./internal/tools/release/module -module "$(MODULE)" -out "$(DIR)"
 
 image: build ## build raftnode's image, coup/raftnode

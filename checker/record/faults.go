@@ -180,6 +180,11 @@ type Fault struct {
 	HealedVoters []string
 	// Isolation is when it isolated nodes in order to test a membership change. It is zero if it did not.
 	Isolation Span
+	// QuorumVoters were the voters in that period, and QuorumConnected the nodes that it did not isolate. Both are nil
+	// unless QuorumProven is set.
+	QuorumVoters, QuorumConnected []string
+	// CutAtTimes holds the links besides Cut that it may have cut in one of its stages.
+	CutAtTimes []Link
 	// Blocked holds the periods in which it ran a maintenance operation that may block, each within its timeout.
 	Blocked []Span
 	// BlockedNodes holds the node of each of those periods.

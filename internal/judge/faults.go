@@ -42,6 +42,7 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 			addCatches(f, e)
 			addMaintenance(f, e)
 			addCombination(f, e)
+			addStages(f, e)
 			for _, lapse := range e.Lapses { // from then on, the fault may have been active, but is not proven
 				f.To = min(f.To, max(f.From, lapse.From))
 			}
@@ -94,6 +95,10 @@ func Installed(e nemesis.Event) checker.Fault {
 	f.Membership, f.Isolation = e.Membership, checker.Span(e.Isolation)
 	f.MayNotTakeEffect = fault.Races || fault.DiscardsUnsynced() || fault.Combines()
 	f.QuorumProven, f.Connections = e.Quorum != nil, e.Connections != nil
+	if f.QuorumProven {
+		f.QuorumVoters = e.Quorum.Voters
+		f.QuorumConnected = e.Quorum.Connected
+	}
 	// message faults affect no node or link as a whole
 	nothing := len(f.Down)+len(f.Cut) == 0 && f.Class != nemesis.ClassMessages
 	role := nemesis.RoleOf(e)
@@ -107,6 +112,15 @@ func Installed(e nemesis.Event) checker.Fault {
 		e.Connections != nil || // any node may be waiting for a held message
 		f.Class == nemesis.ClassMembership && (f.Voters == nil || len(e.Orders) > 0 || e.Membership != nil)
 	return f
+}
+
+// addStages adds the links that a fault has restored, but that were not cut when it was proven.
+func addStages(f *checker.Fault, heal nemesis.Event) {
+	for _, l := range heal.Links {
+		if link := checker.Link(l); !slices.Contains(f.Cut, link) {
+			f.CutAtTimes = append(f.CutAtTimes, link)
+		}
+	}
 }
 
 // addCatches adds the links on which an event has caught connections.

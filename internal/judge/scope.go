@@ -60,7 +60,7 @@ func noteParts(s *checker.Scope, all []actions.Action) {
 	for _, a := range all {
 		untested := len(a.Killed)+len(a.Paused) > 0 && slices.Contains(s.UntestedClasses, nemesis.ClassProcess) ||
 			a.Severs && slices.Contains(s.UntestedClasses, nemesis.ClassNetwork)
-		if a.Within != "" && a.Proven && untested && !slices.Contains(parts, a.Name) {
+		if a.Within != "" && a.Name != actions.QuorumTest && a.Proven && untested && !slices.Contains(parts, a.Name) {
 			parts = append(parts, a.Name)
 		}
 	}

@@ -33,16 +33,18 @@ type Action struct {
 	Killed, Paused []string
 	Links          []record.Link // those that it disturbed
 	Severs         bool          // they dropped every packet
+	LinksAtTimes   []record.Link // others that it may have cut in one of its stages
 	Caught         []record.Link // those on which it held or reset single connections
 }
 
 // Title returns text such as "split n1 n2".
 func (a Action) Title() string { return strings.TrimSpace(a.Name + " " + strings.Join(a.Nodes, " ")) }
 
-// Isolates reports whether it disturbed the links from a node to all others.
-func (a Action) Isolates(node string, nodes []string) bool {
+// Isolates reports whether it disturbed the links from a node to all others whose links it disturbed. Nodes that had
+// left the cluster or had yet to join it are not among those.
+func (a Action) Isolates(node string) bool {
 	intact := func(to string) bool { return to != node && !slices.Contains(a.Links, record.Link{From: node, To: to}) }
-	return len(a.Links) > 0 && !slices.ContainsFunc(nodes, intact)
+	return len(a.Links) > 0 && !slices.ContainsFunc(ends(a.Links), intact)
 }
 
 // String returns the title with the details.
@@ -60,7 +62,7 @@ func Of(e record.Evidence) (all []Action) {
 			continue
 		}
 		parts := slices.Concat(requests(f), leaderFailures(f, e.Observations), maintenance(f))
-		for _, part := range parts {
+		for _, part := range slices.Concat(parts, quorumTest(f, e.Observations)) {
 			part.FaultID = f.ID
 			part.Within = faultname.Printed(f.Name)
 			all = append(all, part)
@@ -76,7 +78,11 @@ func Of(e record.Evidence) (all []Action) {
 func whole(f record.Fault) Action {
 	a := Action{Name: faultname.Printed(cmp.Or(f.Action, f.Name)), FaultID: f.ID, Nodes: f.Targets, Begun: f.Begun,
 		From: f.From, To: f.To, Cleared: f.Cleared, Proven: f.Attempt == record.Installed, Killed: f.Killed,
-		Paused: nemesis.Without(f.Halted, f.Killed...), Links: f.Cut, Severs: f.Severs, Caught: f.Caught}
+		Paused: nemesis.Without(f.Halted, f.Killed...), Links: f.Cut, Severs: f.Severs, Caught: f.Caught,
+		LinksAtTimes: f.CutAtTimes}
+	if len(a.Nodes) == 0 && f.Action != "" { // a round chooses links, and not always a side
+		a.Nodes = hubs(f.Cut)
+	}
 	if f.Action != "" {
 		a.Within = faultname.Printed(f.Name)
 	}
@@ -102,6 +108,7 @@ func whole(f record.Fault) Action {
 	} else {
 		add("disturbs ", describeLinks(f.Cut))
 	}
+	add("at times also ", describeLinks(f.CutAtTimes))
 	add("some connections ", describeLinks(f.Caught))
 	for _, hit := range f.CrashHits {
 		add("at ", hit.Point)
@@ -125,28 +132,6 @@ func receivers(links []record.Link) (nodes []string) {
 	}
 	slices.Sort(nodes)
 	return nemesis.Without(slices.Compact(nodes), cluster.Clients)
-}
-
-// describeLinks returns text such as "n1 ↔ n2 n3", or "" for no links.
-func describeLinks(links []record.Link) string {
-	var groups []string
-	for left := slices.Clone(links); len(left) > 0; {
-		first := left[0]
-		mutual := func(l record.Link) bool { return slices.Contains(links, record.Link{From: l.To, To: l.From}) }
-		group := first.From + " →"
-		if mutual(first) {
-			group = first.From + " ↔"
-		}
-		left = slices.DeleteFunc(left, func(l record.Link) bool {
-			if mutual(l) == mutual(first) && l.From == first.From {
-				group += " " + l.To
-				return true
-			}
-			return mutual(l) && mutual(first) && l.To == first.From
-		})
-		groups = append(groups, group)
-	}
-	return strings.Join(groups, ", ")
 }
 
 func request(name, node, outcome string, during record.Span) Action {
@@ -181,6 +166,31 @@ func maintenance(f record.Fault) (all []Action) {
 		all = append(all, request(cmp.Or(c.Operation, f.Action), c.Node, outcome, c.Span))
 	}
 	return all
+}
+
+// QuorumTest is the name of the partition that tests whether a membership change had an effect.
+const QuorumTest = "quorum-test"
+
+// quorumTest returns the partition with which a fault has tested its membership change, if there was one.
+func quorumTest(f record.Fault, observations []record.Observation) []Action {
+	during := f.Isolation
+	if during.Length() <= 0 {
+		return nil
+	}
+	a := Action{Name: QuorumTest, Begun: during.From, From: during.From, To: during.To, Cleared: during.To,
+		Proven: true, Detail: "isolates some nodes; which ones was not recorded"}
+	if f.QuorumConnected != nil {
+		a.Nodes = nemesis.Without(f.QuorumVoters, f.QuorumConnected...)
+		a.Severs = true
+		a.Detail = "isolates all but " + strings.Join(f.QuorumConnected, " ") + ", with the voters " +
+			strings.Join(f.QuorumVoters, " ")
+	}
+	rest := observedBy(observations, during.To)
+	for _, node := range nemesis.Without(rest, f.QuorumConnected...) {
+		rest = nemesis.Without(rest, node)
+		a.Links = append(a.Links, between([]string{node}, rest)...)
+	}
+	return []Action{a}
 }
 
 // leaderFailures returns the kills, pauses and partitions during a reconfiguration.
@@ -229,14 +239,6 @@ func partitionsAround(failure Action, c membership.Cut, nodes []string) []Action
 		after.Links = append(after.Links, between(others[i:i+1], others[i+1:])...)
 	}
 	return []Action{before, after}
-}
-
-// between returns the links in both directions between one side and the other nodes.
-func between(side, nodes []string) (links []record.Link) {
-	for _, l := range nemesis.Between(side, nemesis.Without(nodes, side...)) {
-		links = append(links, record.Link(l))
-	}
-	return links
 }
 
 // firstRecovery returns when a node first showed that an action on it was over, or record.Never.

@@ -47,5 +47,40 @@ func TestThePartitionsAroundALeaderFailureAreActions(t *testing.T) {
 		Observations: []record.Observation{{Node: "n1"}, {Node: "n2"}, {Node: "n3"}}}) {
 		got = append(got, fmt.Sprintf("%s %d-%d %s", a.Title(), a.Begun, a.To, describeLinks(a.Links)))
 	}
-	require.Equal(t, []string{"partition n1 n2 1-4 n1 ↔ n3, n2 ↔ n3", "kill n1 2-7 ", "favor n2 4-7 n1 ↔ n3"}, got)
+	require.Equal(t, []string{"partition n1 n2 1-4 n3 ↔ n1 n2", "kill n1 2-7 ", "favor n2 4-7 n1 ↔ n3"}, got)
+}
+
+func TestAPartitionWithoutTargetsActsOnItsSmallerSide(t *testing.T) {
+	nodes := []string{"n1", "n2", "n3", "n4", "n5"}
+	split := record.Fault{Action: "split", Attempt: record.Installed, Severs: true, Cut: between(nodes[3:], nodes)}
+	all := Of(record.Evidence{Faults: []record.Fault{{Actions: []record.Fault{split}}}})
+	require.Equal(t, "[split n4 n5 (cuts n4 ↔ n1 n2 n3, n5 ↔ n1 n2 n3)]", fmt.Sprint(all))
+}
+
+// Catches a partition that is shown only by its last stage, in which the target may be connected.
+func TestAPartitionInStagesNamesAllItsLinks(t *testing.T) {
+	nodes := []string{"n1", "n2", "n3"}
+	a := Of(record.Evidence{Faults: []record.Fault{{Name: "deposed-candidate", Attempt: record.Installed,
+		Targets: nodes[1:2], Severs: true, Cut: between(nodes[2:], nodes), CutAtTimes: between(nodes[:1], nodes[:2])}}})[0]
+	require.Equal(t, "deposed-candidate n2 (cuts n3 ↔ n1 n2; at times also n1 ↔ n2)", a.String())
+	require.Len(t, a.LinksAtTimes, 2)
+	require.True(t, a.Isolates("n3"))
+	require.False(t, a.Isolates("n1"))
+}
+
+func TestThePartitionThatTestsAMembershipChangeIsAnAction(t *testing.T) {
+	e := record.Evidence{Observations: []record.Observation{{Node: "n1"}, {Node: "n2"}, {Node: "n3"}, {Node: "n4"}},
+		Faults: []record.Fault{{Name: "replace", Attempt: record.Installed, Targets: []string{"n2"},
+			Isolation: record.Span{From: 2, To: 3}}}}
+	all := Of(e)
+	require.Equal(t, "[replace n2 quorum-test (isolates some nodes; which ones was not recorded)]", fmt.Sprint(all))
+	require.Len(t, all[1].Links, 12)
+	require.False(t, all[1].Severs)
+
+	e.Faults[0].QuorumVoters = []string{"n1", "n3", "n4"}
+	e.Faults[0].QuorumConnected = []string{"n3", "n4"}
+	test := Of(e)[1]
+	require.Equal(t, "quorum-test n1 (isolates all but n3 n4, with the voters n1 n3 n4)", test.String())
+	require.Equal(t, "n1 ↔ n2 n3 n4, n2 ↔ n3 n4", describeLinks(test.Links))
+	require.True(t, test.Severs)
 }

@@ -132,6 +132,9 @@ const maxLeadUp = 6
 
 // leadUp describes the last actions that began before a failure, and the earlier faults that were still active.
 func leadUp(f checker.Failure, done []actions.Action) (lines []string) {
+	if f.At == 0 && f.Verdict == checker.Unavailable && len(f.Suspects) > 0 && !f.Suspects[0].FirstStart {
+		f.At = checker.Never // it was seen after the last fault
+	}
 	for _, a := range slices.Backward(done) {
 		active := !a.Request && a.Cleared >= f.At && len(lines) < 2*maxLeadUp
 		if a.Begun <= f.At && f.In == "" && (len(lines) < maxLeadUp || active) {

@@ -88,3 +88,8 @@ func TestRequestsDoNotCrowdOutAnActiveFault(t *testing.T) {
 	require.Contains(t, lines, "split")
 	require.NotRegexp(t, "kill|pause", lines)
 }
+
+func TestAnOutageThatOutlastedTheFaultsListsTheLastActions(t *testing.T) {
+	outage := checker.Failure{Verdict: checker.Unavailable, Suspects: []checker.Suspect{{Fault: "split"}}}
+	require.Len(t, leadUp(outage, []actions.Action{{Name: "split", Begun: 1, Cleared: 2}}), 1)
+}

@@ -25,7 +25,7 @@ func (d *timeline) lanes() {
 			d.stateRow("membership", node, c.Members)
 		}
 		d.actionRows("actions", c.Actions, func(a actions.Action) bool {
-			return slices.Contains(a.Nodes, node) || len(a.Nodes) > 0 && a.Isolates(node, c.Nodes)
+			return slices.Contains(a.Nodes, node) || len(a.Nodes) > 0 && a.Isolates(node)
 		})
 	}
 	d.y += gap

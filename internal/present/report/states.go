@@ -128,6 +128,9 @@ func memberStates(faults []checker.Fault, nodes []string) []state {
 				}
 			}
 		}
+		if f.QuorumVoters != nil && f.Membership == nil && f.Isolation.Length() > 0 { // the test may add a member
+			list(f.Isolation.From, membership.Config{Voters: f.QuorumVoters}, "")
+		}
 		if f.HealedVoters != nil {
 			list(f.Cleared, membership.Config{Voters: f.HealedVoters}, "")
 		} else if f.Membership == nil && f.Voters != nil && f.Healing == checker.Healed {

@@ -34,3 +34,10 @@ func TestAChangeOfMembershipNamesItsSource(t *testing.T) {
 	}
 	require.Equal(t, []string{"voter", "not a member, says n2", "voter, says n1"}, texts)
 }
+
+func TestAMemberThatWasAddedForAQuorumTestIsAVoter(t *testing.T) {
+	grow := checker.Fault{From: 3, Voters: []string{"n4"}, QuorumVoters: []string{"n4", "n5"},
+		Isolation: checker.Span{From: 1, To: 2}}
+	require.Equal(t, []state{{"n5", "voter", "voter", 1, 3}, {"n5", "outsider", "not a member", 3, checker.Never}},
+		memberStates([]checker.Fault{grow}, []string{"n5"}))
+}

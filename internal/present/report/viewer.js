@@ -27,10 +27,11 @@ function showCluster(trace, at) {
   function link(from, to) {
     if (from == to) return element("td", "");
     if (stateOf(trace.Down, from) || stateOf(trace.Down, to)) return element("td", "q", "–");
-    const acting = active.filter(a => a.Links?.some(l => l.From == from && l.To == to));
+    const isIn = links => links?.some(l => l.From == from && l.To == to);
+    const acting = active.filter(a => isIn(a.Links));
     if (acting.some(a => a.Severs && a.Proven && a.From <= at && at <= a.To)) return element("td", "cut", "✗");
-    const caught = active.some(a => a.Caught?.some(l => l.From == from && l.To == to));
-    return acting.length || caught ? element("td", "cut", "~") : element("td", "", "✓");
+    const unsteady = active.some(a => isIn(a.Caught) || isIn(a.LinksAtTimes));
+    return acting.length || unsteady ? element("td", "cut", "~") : element("td", "", "✓");
   }
   function row(node) {
     const state = [stateOf(trace.Down, node) ?? stateOf(trace.Roles, node) ?? "not seen yet", stateOf(trace.Members, node)];

@@ -1,0 +1,24 @@
+package judge
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/nemesis"
+)
+
+func TestAFaultKeepsTheLinksOfItsStagesAndItsQuorumTest(t *testing.T) {
+	first, last := cluster.Link{From: "n1", To: "n2"}, cluster.Link{From: "n1", To: "n3"}
+	quorum := &nemesis.QuorumProof{Voters: []string{"n1", "n2", "n3"}, Connected: []string{"n2", "n3"}}
+	faults, err := JoinFaults([]nemesis.Event{
+		{Phase: nemesis.Install, Outcome: nemesis.Outcome{Links: []cluster.Link{last}, Quorum: quorum}},
+		{Phase: nemesis.Heal, Outcome: nemesis.Outcome{Links: []cluster.Link{first, last}}},
+	})
+	require.NoError(t, err)
+	require.Equal(t, []checker.Link{checker.Link(first)}, faults[0].CutAtTimes)
+	require.Equal(t, quorum.Voters, faults[0].QuorumVoters)
+	require.Equal(t, quorum.Connected, faults[0].QuorumConnected)
+}

@@ -93,3 +93,37 @@ func TestASuspectSaysOnlyWhatCoupDid(t *testing.T) {
 	require.Equal(t, "n2 was restarted at 1.0s, and then lost power in the middle of a write by 2.0s (torn-write)",
 		joinFaults([]nemesis.Event{torn})[0].action(new(symptom)))
 }
+
+// Catches a line of a restarted node that reads like the cause of its earlier crash.
+func TestAQuoteSaysThatItFollowedTheSymptom(t *testing.T) {
+	dir := t.TempDir()
+	logs := Logs{Dir: os.DirFS(dir), Clock: time.Unix(1e9, 0)}
+	w, err := nodelog.Open(filepath.Join(dir, "nodes/n3"), "node.log", 1)
+	require.NoError(t, err)
+	require.NoError(t, w.Add(logs.Clock.Add(3*time.Second), []byte("error: no quorum\n")))
+	require.NoError(t, w.Add(logs.Clock.Add(7*time.Second), []byte("error: found a conflict\n")))
+	require.NoError(t, w.Close())
+	faults := joinFaults(steeredRound())
+	require.Equal(t, []string{"n3: error: no quorum", "n3, 4.0s after the symptom: error: found a conflict"},
+		logs.unusual(faults[0], &symptom{at: 3 * time.Second}, faults))
+}
+
+func TestASuspectNamesItsNodesAndLinks(t *testing.T) {
+	text := func(fault string, install, heal nemesis.Outcome) string {
+		install.Result = nemesis.ResultInstalled
+		return joinFaults([]nemesis.Event{
+			{Fault: fault, Phase: nemesis.Install, Start: time.Second, End: 3 * time.Second, Leaders: []string{"n2"},
+				Outcome: install},
+			{Fault: fault, Phase: nemesis.Heal, End: 4 * time.Second, Outcome: heal},
+		})[0].describe(&symptom{Reason: checker.Reason{Anomaly: new(record.Anomaly)}}).Text
+	}
+	leader := []string{"n2"}
+	last := nemesis.Between([]string{"n1", "n2"}, []string{"n3"})
+	require.Equal(t, "The network was partitioned from 1.0s to 4.0s (deposed-candidate). The fault cut n3 ↔ n1 n2, "+
+		"and at times n1 ↔ n2.", text("deposed-candidate", nemesis.Outcome{Targets: leader, Links: last},
+		nemesis.Outcome{Links: append(nemesis.Between([]string{"n1"}, leader), last...)}))
+	require.Equal(t, "The membership was changed from 1.0s to 4.0s (remove-leader). The change concerned n2, the "+
+		"leader.", text("remove-leader", nemesis.Outcome{Targets: leader}, nemesis.Outcome{}))
+	voter := nemesis.Outcome{Targets: []string{"n3"}, Processes: map[string]cluster.ProcessState{"n3": {State: "dead"}}}
+	require.Equal(t, "n3 was killed between 1.0s and 3.0s (kill-voters).", text("kill-voters", voter, nemesis.Outcome{}))
+}

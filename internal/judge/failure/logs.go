@@ -5,9 +5,11 @@ import (
 	"hash/maphash"
 	"slices"
 	"strings"
+	"time"
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/format"
 	"coup/internal/nodelog"
 )
 
@@ -22,11 +24,12 @@ const (
 type logLine struct {
 	node, text string
 	shape      uint64
+	late       time.Duration // how long after the symptom it arrived; 0 if it came before or with it, or has no time
 }
 
-// unusual returns the most telling lines that the nodes of a symptom logged between a suspect and the symptom, and
-// whose like no node logged while it was healthy. A node counts as healthy before the suspect, and throughout if it is
-// not involved.
+// unusual returns the most telling lines that the nodes of a symptom logged between a suspect and the first fault after
+// the symptom, and whose like no node logged while it was healthy. A node counts as healthy before the suspect, and
+// throughout if it is not involved. A line that followed the symptom says so, lest it be taken for its cause.
 func (l Logs) unusual(suspect *fault, s *symptom, faults []*fault) []string {
 	if l.Dir == nil {
 		return nil
@@ -48,12 +51,13 @@ func (l Logs) unusual(suspect *fault, s *symptom, faults []*fault) []string {
 	}
 	for _, name := range nodelog.Logs(l.Dir) {
 		node, _ := nodelog.Owner(name)
-		l.scan(name, suspect, next, func(line []byte, afterSuspect bool) {
-			switch shape := shapeOf(seed, line); {
+		l.scan(name, suspect, next, func(line nodelog.Entry, afterSuspect bool) {
+			switch shape := shapeOf(seed, []byte(line.Text)); {
 			case !afterSuspect || !slices.Contains(involved, node):
 				healthy[shape] = true
 			case !seen[shape] && len(candidates) < mostCandidates:
-				seen[shape], candidates = true, append(candidates, logLine{node, string(line), shape})
+				seen[shape] = true
+				candidates = append(candidates, logLine{node, line.Text, shape, l.delay(line, s)})
 			}
 		})
 	}
@@ -70,9 +74,25 @@ func (l Logs) unusual(suspect *fault, s *symptom, faults []*fault) []string {
 	}
 	var quotes []string
 	for _, c := range candidates[:min(len(candidates), mostQuoted)] {
-		quotes = append(quotes, c.node+": "+strings.ToValidUTF8(c.text[:min(len(c.text), 400)], "�"))
+		source := c.node
+		if c.late > 0 {
+			source += ", " + format.Time(c.late) + " after the symptom"
+		}
+		quotes = append(quotes, source+": "+strings.ToValidUTF8(c.text[:min(len(c.text), 400)], "�"))
 	}
 	return quotes
+}
+
+// delay returns how long after a symptom a line arrived, or 0 if it cannot be told apart from it.
+func (l Logs) delay(line nodelog.Entry, s *symptom) time.Duration {
+	const margin = 500 * time.Millisecond // a log file is read a little later than it is written
+	if line.At.IsZero() || l.Clock.IsZero() || s.at == checker.Never || s.firstStart || s.role >= outage {
+		return 0
+	}
+	if late := line.At.Sub(l.Clock) - s.at; late > margin {
+		return late
+	}
+	return 0
 }
 
 // eachLine calls visit for each line of a node's logs, with the last fault that had been injected, or nil.
@@ -168,7 +188,7 @@ func (l Logs) follows(name string, line nodelog.Entry, f *fault) bool {
 
 // scan calls visit for each line of a log until the fault next, which may be nil. If it cannot tell where the suspect
 // was injected, no line counts as after it.
-func (l Logs) scan(name string, suspect, next *fault, visit func(line []byte, afterSuspect bool)) {
+func (l Logs) scan(name string, suspect, next *fault, visit func(line nodelog.Entry, afterSuspect bool)) {
 	reached := func(line nodelog.Entry, f *fault) bool {
 		if _, marked := l.Sizes[f.ID][name]; marked || nodelog.IsStream(name) {
 			return l.follows(name, line, f)
@@ -186,7 +206,7 @@ func (l Logs) scan(name string, suspect, next *fault, visit func(line []byte, af
 			return false
 		}
 		after = after || reached(line, suspect)
-		visit([]byte(line.Text), after)
+		visit(line, after)
 		return true
 	})
 }

@@ -212,7 +212,7 @@ func (f *fault) damagedFile(s *symptom) string {
 func (f *fault) describe(s *symptom) checker.Suspect {
 	suspect := checker.Suspect{ID: f.ID, Fault: f.Fault, Cause: f.cause, At: f.begun, Nodes: f.Targets,
 		Effect: nemesis.EffectOf(f.Event), FirstStart: f.InFirstStart(), Within: f.source.Within,
-		Text: f.withMaintenance(f.action(s)) + f.losses(s) + "." + f.lastSteps(s)}
+		Text: f.withMaintenance(f.action(s)) + f.losses(s) + "." + f.whereText() + f.lastSteps(s)}
 	if len(f.hits) > 0 && len(s.nodes) > 0 && slices.Contains(f.TriggerKills, s.nodes[0]) {
 		suspect.Text += fmt.Sprintf(" Before that, %s lost power so that it would reach a crash point.", s.nodes[0])
 	}
@@ -246,6 +246,8 @@ func (f *fault) action(s *symptom) string {
 		when = "in the first start"
 	} else if f.cleared != checker.Never && len(f.killed) == 0 {
 		when = fmt.Sprintf("from %s to %s", format.Time(f.begun), format.Time(f.cleared))
+	} else if f.killsAfterWaiting() {
+		when = fmt.Sprintf("between %s and %s", format.Time(f.begun), format.Time(f.injected))
 	}
 	if len(f.hits) > 0 {
 		var hits []string
@@ -304,6 +306,25 @@ func (f *fault) action(s *symptom) string {
 		who, did = "The membership", "was changed"
 	}
 	return fmt.Sprintf("%s %s %s (%s)", who, did, when, f.source.Label())
+}
+
+// killsAfterWaiting reports whether the fault may have killed its nodes well after it began, as one does that first
+// forces an election.
+func (f *fault) killsAfterWaiting() bool {
+	return len(f.killed) > 0 && len(f.hits) == 0 && !f.tears() && f.injected-f.begun > time.Second
+}
+
+// whereText returns a sentence with the nodes or links that the text of action does not name, or "".
+func (f *fault) whereText() string {
+	const longest = 120
+	switch cuts := f.source.Cuts(); {
+	case f.source.Opaque:
+	case f.cause == membershipChange && f.Membership == nil && len(f.Targets) > 0:
+		return " The change concerned " + strings.TrimSuffix(f.names(f.Targets), ",") + "."
+	case cuts != "" && f.Degradation == nil && (!f.isolatesOnlyTargets() || len(f.killed) > 0):
+		return " The fault cut " + format.Shorten(cuts, longest) + "."
+	}
+	return ""
 }
 
 // observed returns a sentence on the state to which the fault had led before a symptom, or "".

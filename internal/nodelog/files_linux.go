@@ -266,6 +266,10 @@ func (f *follower) copyRest(s *source) {
 		if n == 0 {
 			return // it has just been truncated
 		}
+		if hole := n - len(bytes.TrimLeft(text, "\x00")); hole > 0 && s.copied != nil {
+			s.seek(s.offset + int64(hole)) // its writer has kept its offset through a truncation
+			continue
+		}
 		if !isText(text) && !s.quotesBinary(text) && !s.messages {
 			s.seek(info.Size())
 			return

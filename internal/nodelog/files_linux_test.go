@@ -162,3 +162,21 @@ func TestALineIsCopiedOrItsLossIsRecorded(t *testing.T) {
 		require.Equal(t, c.lost, strings.Contains(string(stream), LostFile), name)
 	}
 }
+
+// A process that did not open its log for appending keeps its offset when the log is truncated, and so leaves a hole.
+func TestALineAfterTheHoleOfATruncatedLogIsCopied(t *testing.T) {
+	kept, data := t.TempDir(), t.TempDir()
+	r := NewRecorder(kept, 1, time.Now(), data)
+	log, err := os.Create(data + "/server.log")
+	require.NoError(t, err)
+	defer log.Close()
+	before := strings.Repeat("msg=tick\n", chunkBytes/4)
+	_, err = log.WriteString(before)
+	require.NoError(t, err)
+	r.Flush(true)
+	require.NoError(t, log.Truncate(0))
+	_, err = log.WriteString("msg=broken\n")
+	require.NoError(t, err)
+	r.Close()
+	require.Equal(t, "msg=broken\n", strings.TrimPrefix(logsIn(t, kept)["file-server.log"], before))
+}

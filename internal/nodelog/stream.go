@@ -111,6 +111,16 @@ func Recent(dir, source string, since time.Time) (output []string, files [][]str
 // copyPrefix begins the source of each copy of a log file.
 const copyPrefix = Dir + "/file"
 
+var colors = regexp.MustCompile("\x1b\\[[0-9;:]*m")
+
+// WithoutColors removes the escape sequences that color a line. Some loggers write them to files and pipes too.
+func WithoutColors(line string) string {
+	if !strings.Contains(line, "\x1b") {
+		return line
+	}
+	return colors.ReplaceAllString(line, "")
+}
+
 var words = regexp.MustCompile(`[A-Za-z]{2,}[:,]? [A-Za-z]{2,}[:,]? [A-Za-z]{2,}`)
 
 // IsMessage reports whether text seems to be meant for people. Some stores keep their data in a text file that is named

@@ -238,7 +238,7 @@ func complaint(log []string) string {
 func find(log, words []string) string {
 	for _, word := range words {
 		for _, line := range log {
-			if strings.Contains(line, word) {
+			if mentions(line, []string{word}) {
 				return line
 			}
 		}

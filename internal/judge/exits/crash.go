@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"coup/internal/nodelog"
 	"coup/systems"
 )
 
@@ -114,8 +115,12 @@ func refusal(log, words []string) string {
 	return ""
 }
 
+// mentions reports whether a line contains one of the words, as it was written or as a terminal shows it.
 func mentions(line string, words []string) bool {
-	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(line, word) })
+	shown := nodelog.WithoutColors(line)
+	return slices.ContainsFunc(words, func(word string) bool {
+		return strings.Contains(line, word) || len(shown) < len(line) && strings.Contains(shown, word)
+	})
 }
 
 var (

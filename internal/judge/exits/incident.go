@@ -100,7 +100,7 @@ func clip(line string, patterns Patterns) string {
 	}
 	kept := strings.ToValidUTF8(line[:keptBytes/2]+" ... "+line[len(line)-keptBytes/2:], "")
 	for _, word := range slices.Concat(patterns.Broken, patterns.Crashed) {
-		if strings.Contains(line, word) && !strings.Contains(kept, word) {
+		if words := []string{word}; mentions(line, words) && !mentions(kept, words) {
 			kept += " ... " + word
 		}
 	}

@@ -49,6 +49,8 @@ func TestCrashOfANodeThatRestartsItself(t *testing.T) {
 		{strings.Repeat("x", nodelog.SplitLine+1) + "\n" + corrupt, "corrupt-state"},
 		{strings.Repeat("x", keptBytes) + corrupt + strings.Repeat("x", keptBytes), "corrupt-state"},
 		{strings.Repeat("x", 3*nodelog.MaxLine-5) + corrupt + "\n", "corrupt-state"},
+		{"\x1b[33mWARNING\x1b[0m: DATA RACE", "corrupt-state"},
+		{strings.Repeat("x", keptBytes) + "WARNING\x1b[0m: DATA RACE" + strings.Repeat("x", keptBytes), "corrupt-state"},
 		{"worker: log.c:12: compact: Assertion `n > 0' failed.", "logged-crash"},
 		{"terminate called after throwing an instance of 'std::out_of_range'", "logged-crash"},
 		{"SIGABRT: abort\nPC=0x7f m=0", "logged-crash"},

@@ -51,7 +51,7 @@ func EachLine(dir string, info Info, visit func(Line)) (untimed []string, err er
 		if nodelog.IsStream(name) {
 			err = errors.Join(err, nodelog.Read(root.FS(), name, 0, func(e nodelog.Entry) bool {
 				if e.Text != nodelog.Watched {
-					visit(Line{e.At.Sub(clock), node, strings.ToValidUTF8(e.Text, "�"), e.Start, logFile(e.Source)})
+					visit(Line{e.At.Sub(clock), node, shown(e.Text), e.Start, logFile(e.Source)})
 				}
 				return true
 			}))
@@ -67,6 +67,9 @@ func EachLine(dir string, info Info, visit func(Line)) (untimed []string, err er
 	}
 	return untimed, err
 }
+
+// shown returns the text of a line as people read and search it.
+func shown(text string) string { return strings.ToValidUTF8(nodelog.WithoutColors(text), "�") }
 
 // logFile returns Line.File for a source.
 func logFile(source string) string {
@@ -138,7 +141,7 @@ func readStamped(log io.Reader, clock time.Time, line Line, visit func(Line)) (t
 			timed = true
 		}
 		if timed {
-			line.Text = strings.ToValidUTF8(text, "�")
+			line.Text = shown(text)
 			visit(line)
 		}
 	})

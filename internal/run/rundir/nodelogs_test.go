@@ -97,7 +97,7 @@ func TestLinesAreDatedByTheirArrival(t *testing.T) {
 	}
 	write("node.log", 1, time.Second, "2026-12-21T03:15:09Z skewed\n")
 	write("node.log", 2, 3*time.Second, "pan", "ic:\tgap")
-	write("logs/file-server.log", 1, 2*time.Second, "ready\n")
+	write("logs/file-server.log", 1, 2*time.Second, "\x1b[1;32mready\x1b[0m\n")
 	lines, untimed, err := Logs(dir, info, 0, time.Minute)
 	require.NoError(t, err)
 	require.Empty(t, untimed)

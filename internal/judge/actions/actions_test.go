@@ -60,8 +60,9 @@ func TestAPartitionWithoutTargetsActsOnItsSmallerSide(t *testing.T) {
 // Catches a partition that is shown only by its last stage, in which the target may be connected.
 func TestAPartitionInStagesNamesAllItsLinks(t *testing.T) {
 	nodes := []string{"n1", "n2", "n3"}
-	a := Of(record.Evidence{Faults: []record.Fault{{Name: "deposed-candidate", Attempt: record.Installed,
-		Targets: nodes[1:2], Severs: true, Cut: between(nodes[2:], nodes), CutAtTimes: between(nodes[:1], nodes[:2])}}})[0]
+	staged := record.Fault{Name: "deposed-candidate", Attempt: record.Installed, Targets: nodes[1:2], Severs: true,
+		Cut: between(nodes[2:], nodes), CutAtTimes: between(nodes[:1], nodes[:2])}
+	a := Of(record.Evidence{Faults: []record.Fault{staged}})[0]
 	require.Equal(t, "deposed-candidate n2 (cuts n3 ↔ n1 n2; at times also n1 ↔ n2)", a.String())
 	require.Len(t, a.LinksAtTimes, 2)
 	require.True(t, a.Isolates("n3"))

@@ -39,7 +39,8 @@ func renderRound(t *testing.T) string {
 	r.Evidence.Ops = []history.Op{{Process: 17, F: history.Read, Key: "k", Invoke: 2 * s, Return: 4 * s, Outcome: history.OK}}
 	r.Evidence.Faults = []checker.Fault{{Name: "combination", Targets: []string{"n2"}, Actions: []checker.Fault{
 		{Action: "split", Attempt: checker.Installed, Targets: []string{"n3"}, Severs: true,
-			Cut: []checker.Link{{From: "n3", To: "n2"}}, Begun: 2 * s, From: 2 * s, To: 6 * s, Cleared: 6 * s},
+			CutAtTimes: []checker.Link{{From: "n2", To: "n3"}},
+			Cut:        []checker.Link{{From: "n3", To: "n2"}}, Begun: 2 * s, From: 2 * s, To: 6 * s, Cleared: 6 * s},
 		{Action: "kill-node", Attempt: checker.Installed, Targets: []string{"n1"}, Killed: []string{"n1"},
 			Begun: 4 * s, From: 4 * s, To: 6 * s, Cleared: 6 * s},
 	}}}
@@ -69,7 +70,7 @@ func TestSelectionAndSearchInChromium(t *testing.T) {
 		[...document.querySelectorAll(".period.fault rect")].at(-1).getBoundingClientRect())`)
 	p.do(chromedp.MouseClickXY(at[0], at[1]))
 	require.InDelta(t, 3, run[float64](p, `+$("at").value`), 0.05)
-	require.Equal(t, "n1✓✓ n2✓✓ n3✓✗", links())
+	require.Equal(t, "n1✓✓ n2✓~ n3✓✗", links())
 	require.Contains(t, text("active"), "split n3")
 	require.Contains(t, text("flight"), "process 17")
 
@@ -77,7 +78,7 @@ func TestSelectionAndSearchInChromium(t *testing.T) {
 	require.Equal(t, "5.000sn1#2"+markupLine, text("logs"))
 	require.False(t, run[bool](p, `"injected" in window || !!document.querySelector("img")`))
 	p.do(chromedp.Click(chromedp.CSS("#logs div")))
-	require.Equal(t, "n1–– n2–✓ n3–✗", links())
+	require.Equal(t, "n1–– n2–~ n3–✗", links())
 	require.Equal(t, "none", text("flight"))
 	p.picture("moment", true)
 

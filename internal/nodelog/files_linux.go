@@ -87,10 +87,8 @@ func (f *follower) discover(processes []string, entries int) {
 	for _, root := range f.roots {
 		left := entries
 		_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error { // files come and go
-			if name := strings.TrimPrefix(path, root); err == nil && entry.Type().IsRegular() && isLogName(name) {
-				if s := f.add(path, name, f.searched); s != nil && f.searched {
-					f.addRotated(s)
-				}
+			if name := strings.TrimPrefix(path, root); err == nil && isLogName(name) {
+				f.addEntry(path, name, entry.Type())
 			}
 			if left--; left == 0 {
 				return fs.SkipAll
@@ -118,6 +116,26 @@ func (f *follower) discover(processes []string, entries int) {
 				f.add(link, path, false)
 			}
 		}
+	}
+}
+
+// addEntry follows a directory entry that is named like a log. A symbolic link counts if it names a file beside it, as
+// after a rotation by date. It is not resolved, because its path holds only in the node's view of the file system.
+func (f *follower) addEntry(path, name string, mode fs.FileMode) {
+	if mode&fs.ModeSymlink != 0 {
+		target, _ := os.Readlink(path)
+		path = filepath.Join(filepath.Dir(path), filepath.Base(target))
+		info, err := os.Lstat(path)
+		if err != nil {
+			return
+		}
+		mode = info.Mode()
+	}
+	if !mode.IsRegular() {
+		return
+	}
+	if s := f.add(path, name, f.searched); s != nil && f.searched {
+		f.addRotated(s)
 	}
 }
 

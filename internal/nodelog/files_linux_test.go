@@ -78,6 +78,24 @@ func TestLogsAreToldFromDataAndRotatedCopies(t *testing.T) {
 	}
 }
 
+func TestALinkMakesAFileBesideItALog(t *testing.T) {
+	kept := t.TempDir()
+	data := t.TempDir()
+	elsewhere := t.TempDir()
+	r := NewRecorder(kept, 1, time.Now(), data)
+	r.Flush(true)
+	appendTo(elsewhere, "foreign", []byte("not the node's\n"))
+	require.NoError(t, os.Symlink(elsewhere+"/foreign", data+"/foreign.log"))
+	appendTo(data, "monday", []byte("first\n"))
+	require.NoError(t, os.Symlink("monday", data+"/current.log"))
+	r.Flush(true)
+	require.NoError(t, os.Remove(data+"/current.log"))
+	appendTo(data, "tuesday", []byte("second\n"))
+	require.NoError(t, os.Symlink("/mounted/data/tuesday", data+"/current.log"))
+	r.Close()
+	require.Equal(t, map[string]string{"file-current.log": "first\nsecond\n"}, logsIn(t, kept))
+}
+
 func TestAnOpenLogFileIsFoundAnywhere(t *testing.T) {
 	kept := t.TempDir()
 	log, err := os.Create(filepath.Join(t.TempDir(), "server.err"))

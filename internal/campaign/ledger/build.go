@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker"
+	"coup/history"
 	"coup/internal/present/report"
 	"coup/internal/run/rundir"
 	"coup/internal/spec"
@@ -45,25 +48,49 @@ type PassedBuild struct {
 	Moment
 	Settings spec.Key `json:"settings,omitempty"`
 	Program  string   `json:"program,omitempty"`
+	// Injected and Operations are those of all its passes.
+	Injected   []string    `json:"injected,omitempty"`
+	Operations []history.F `json:"operations,omitempty"`
 }
 
 func (p PassedBuild) fits(s Subject) bool {
 	return Reproducer{Settings: p.Settings, Program: p.Program}.Fits(s)
 }
 
+// couldShow reports whether the passes had the workload of a test, and the fault that its failure seems to need.
+func (p PassedBuild) couldShow(t *Test, f checker.Failure) bool {
+	if slices.ContainsFunc(t.Operations, func(op history.F) bool { return !slices.Contains(p.Operations, op) }) {
+		return false
+	}
+	if len(f.Suspects) == 0 || f.NeedsNoFault {
+		return true
+	}
+	suspect := f.Suspects[0]
+	return slices.Contains(p.Injected, suspect.Fault) || slices.Contains(p.Injected, suspect.Within)
+}
+
 func (h *History) addPass(t *Test) {
 	if t.Passed.Digest == "" || t.Runs == 0 {
 		return
 	}
-	others := slices.DeleteFunc(h.Passed, func(p PassedBuild) bool { return p.Build == t.Passed && p.fits(t.Subject) })
-	pass := PassedBuild{Moment{At: t.At, Run: t.Run, Build: t.Passed}, t.Settings, t.Program}
-	h.Passed = latest(append(others, pass), maxPassedBuilds)
+	var earlier PassedBuild
+	same := func(p PassedBuild) bool { return p.Build == t.Passed && p.fits(t.Subject) }
+	if i := slices.IndexFunc(h.Passed, same); i >= 0 {
+		earlier = h.Passed[i]
+	}
+	pass := PassedBuild{Moment: Moment{At: t.At, Run: t.Run, Build: t.Passed}, Settings: t.Settings, Program: t.Program,
+		Injected: union(earlier.Injected, t.Injected), Operations: union(earlier.Operations, t.Operations)}
+	h.Passed = latest(append(slices.DeleteFunc(h.Passed, same), pass), maxPassedBuilds)
 }
 
-// lastGood returns the last build other than bad that passed before a test with the same settings, or nil.
-func (r *Record) lastGood(t *Test, bad Build) *Moment {
+func union[T cmp.Ordered](a, b []T) []T {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+// lastGood returns the last other build that passed an earlier test which could have shown a failure, or nil.
+func (r *Record) lastGood(t *Test, s Sighting) *Moment {
 	for _, p := range slices.Backward(r.History(t.System).Passed) {
-		if p.fits(t.Subject) && p.At.Before(t.At) && !p.mayBe(bad.key()) {
+		if p.fits(t.Subject) && p.At.Before(t.At) && !p.mayBe(s.key()) && p.couldShow(t, s.Failure) {
 			return &p.Moment
 		}
 	}

@@ -1,10 +1,14 @@
 package ledger
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/history"
 )
 
 func buildOf(key string) Build {
@@ -47,4 +51,40 @@ func TestAnUnknownCommitIsNoChange(t *testing.T) {
 	require.Zero(t, r.Entries[0].Reproducer.Passes)
 	replay(r, 3, "old second", Passed, 1)
 	require.Equal(t, 1, r.Entries[0].Reproducer.Passes)
+}
+
+func TestTheLastGoodBuildCouldHaveShownTheFailure(t *testing.T) {
+	registers := []history.F{"read", "write"}
+	kill := checker.Suspect{Fault: "kill"}
+	for _, c := range []struct {
+		name         string
+		suspect      checker.Suspect
+		needsNoFault bool
+		operations   []history.F
+		want         string
+	}{
+		{"a later pass lacked the suspect", kill, false, registers, "first"},
+		{"the suspect is innocent", kill, true, registers, "second"},
+		{"the suspect is part of a round", checker.Suspect{Fault: "pause", Within: "combination"}, false, nil, "first"},
+		{"no pass had the suspect", checker.Suspect{Fault: "split"}, false, registers, ""},
+		{"no pass had the workload", kill, true, []history.F{"read", "add"}, ""},
+	} {
+		r := new(Record)
+		pass := func(n int, build string, faults ...string) {
+			test := result(n, build, nil)
+			test.AddRun("", checker.Report{Scope: &checker.Scope{Injected: faults, Operations: registers}})
+			test.Passed = buildOf(build)
+			r.Observe(test)
+		}
+		pass(1, "script first", "kill", "combination")
+		pass(2, "script first")
+		pass(3, "script second")
+		f := crash
+		f.Suspects = []checker.Suspect{c.suspect}
+		f.NeedsNoFault = c.needsNoFault
+		failed := result(4, "script third", nil, f)
+		failed.AddRun("", checker.Report{Scope: &checker.Scope{Operations: c.operations}})
+		r.Observe(failed)
+		require.Equal(t, c.want, cmp.Or(r.Entries[0].LastGood, new(Moment)).Commit, c.name)
+	}
 }

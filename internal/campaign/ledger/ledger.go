@@ -90,7 +90,7 @@ type Entry struct {
 	Last     Moment  `json:"last"`
 	Fixed    *Moment `json:"fixed,omitempty"`
 	Returned *Moment `json:"returned,omitempty"`
-	// LastGood is the last other build that passed with its settings before it first showed, or before it returned.
+	// LastGood is the last other build that passed a comparable test before it first showed, or before it returned.
 	LastGood *Moment `json:"last_good,omitempty"`
 
 	Runs   int      `json:"runs"`   // that showed it, without replays

@@ -125,10 +125,10 @@ func (r *Record) sight(t *Test, s Sighting, replayed *Entry) *Entry {
 		e = r.Find(t.Subject, f)
 	}
 	if e == nil {
-		e = r.add(&Entry{System: t.System, Samples: []checker.Failure{f}, First: now, LastGood: r.lastGood(t, s.Build)})
+		e = r.add(&Entry{System: t.System, Samples: []checker.Failure{f}, First: now, LastGood: r.lastGood(t, s)})
 	}
 	if e.Fixed != nil {
-		e.LastGood = cmp.Or(r.lastGood(t, s.Build), e.Fixed)
+		e.LastGood = cmp.Or(r.lastGood(t, s), e.Fixed)
 	}
 	if !slices.ContainsFunc(e.Samples, func(o checker.Failure) bool { return sameSample(o, f) }) {
 		e.Samples = append(e.Samples[:min(len(e.Samples), maxSamples-1)], f)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/history"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
 	"coup/internal/run/rundir"
@@ -47,6 +48,8 @@ type Test struct {
 	Injected  []string               `json:"injected,omitempty"`
 	Attempted []string               `json:"attempted,omitempty"`
 	Skipped   []checker.SkippedFault `json:"skipped,omitempty"`
+	// Operations lists the operation types that had their effect.
+	Operations []history.F `json:"operations,omitempty"`
 	// UntestedClasses is nil if the test has no scope.
 	UntestedClasses []string `json:"untested_classes"`
 }
@@ -95,6 +98,7 @@ func (t *Test) AddRun(dir string, verdict checker.Report) {
 	}
 	if scope := verdict.Scope; scope != nil {
 		t.Injected, t.Skipped = append(t.Injected, scope.Injected...), append(t.Skipped, scope.Skipped...)
+		t.Operations = union(t.Operations, scope.Operations)
 		t.UntestedClasses = inBoth(t.UntestedClasses, append([]string{}, scope.UntestedClasses...))
 	}
 }

@@ -40,6 +40,8 @@ var spellings = [][][]string{
 	{{"--system=a.toml", "--system|./x/../a.toml"}, {"--system=my b.toml"}},
 	{{""}, {"--binary=bin/x", "--raftnode|./bin/x"}},
 	{{"--duration=90s", "--duration=1s|--duration|1m30s"}, {"--duration=1m"}},
+	{{"", "--concurrency=10"}, {"--concurrency=3"}},
+	{{"", "--op-timeout=1500ms"}, {"--op-timeout=1s"}},
 	{{"--rate=100", "--rate=1e2"}, {"--rate=100.5"}},
 	{{"--seed=16", "--seed|0x10"}, {"--seed=18446744073709551615"}, {"--seed=18446744073709551614"}},
 	{{"", "--hosts="}, {"--hosts=a,b", "--hosts|a|--hosts=b"}, {`--hosts="a,b"`}},
@@ -77,6 +79,18 @@ func TestEquivalentSpellingsHaveOneKey(t *testing.T) {
 		meanings[i] = (meanings[i] + 1) % len(spellings[i])
 		other := spell(meanings)
 		require.False(t, s.Equal(spec.Parse(other)), "%q and %q", s.Args(), other)
+	}
+}
+
+func TestTheDefaultsOfTheClientsAreThoseOfTheFlags(t *testing.T) {
+	a := testApp()
+	for _, cmd := range []*cobra.Command{a.newRun(), a.newVerify(), a.newSoak(), a.newSweep()} {
+		for _, name := range []string{"concurrency", "keys", "op-timeout"} {
+			if f := cmd.Flags().Lookup(name); f != nil {
+				plain := spec.New(cmd.Name())
+				require.True(t, plain.Equal(plain.With(name, f.DefValue)), "%s --%s", cmd.Name(), name)
+			}
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,8 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/batch"
+	"coup/internal/campaign/ledger"
+	"coup/internal/campaign/search"
 	"coup/internal/campaign/series"
 	"coup/internal/campaign/soak"
 	"coup/internal/command/cli"
@@ -33,7 +36,7 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 	var parts []outcome.Outcome
 	var scopes []*checker.Scope // of the history files
 	enter := func(path string, report checker.Report) {
-		if !cli.IsRun(path) && !soak.Exists(path) && !isBatchOrSweep(path) {
+		if !cli.IsRun(path) && !soak.Exists(path) && !isBatchOrSweep(path) && !search.Exists(path) {
 			scopes = append(scopes, report.Scope)
 		}
 		why := ""
@@ -49,7 +52,8 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 		part.Reasons = report.Reasons
 		parts = append(parts, part)
 	}
-	rest, err := historyfile.CheckAll(stopCtx, dir, options, checkIfSeries, enter)
+	walk := seriesWalk{searches: map[string]checker.Report{}, omitted: map[string]bool{}}
+	rest, err := historyfile.CheckAll(stopCtx, dir, options, walk.check, enter)
 	if err != nil {
 		return err
 	}
@@ -77,7 +81,51 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 	return cli.Finish(whole.Verdict, nil, false, nil)
 }
 
-// checkIfSeries is a historyfile.CheckSeries.
+// A seriesWalk finds the tests with several runs in a tree of directories, which it must visit from the top down.
+type seriesWalk struct {
+	searches map[string]checker.Report // by directory
+	omitted  map[string]bool           // directories of runs that are not tests by themselves
+}
+
+// check is a historyfile.CheckSeries.
+func (w seriesWalk) check(ctx context.Context, dir string) (r checker.Report, found bool, err error) {
+	if r, found = w.searches[dir]; found {
+		return r, true, nil
+	}
+	if w.omitted[dir] {
+		return r, false, fs.SkipDir
+	}
+	if r, found, err = checkIfSeries(ctx, dir); found {
+		return r, true, err
+	}
+	if cli.Exists(filepath.Join(dir, ledger.File)) { // its reproducers are copies, and may have been listed or fixed
+		w.omitted[filepath.Join(dir, ledger.DirEvidence)] = true
+	}
+	w.checkSearchesIn(ctx, dir)
+	return r, false, nil
+}
+
+// checkSearchesIn checks the searches in dir before the walk reaches their clusters, which are stored next to them. If
+// a search cannot be checked, its clusters count by themselves.
+func (w seriesWalk) checkSearchesIn(ctx context.Context, dir string) {
+	entries, _ := os.ReadDir(dir) // the walk reports errors
+	for _, entry := range entries {
+		path := filepath.Join(dir, entry.Name())
+		if !entry.IsDir() || !search.Exists(path) {
+			continue
+		}
+		result, err := search.Check(ctx, path)
+		if err != nil {
+			continue
+		}
+		w.searches[path] = result.Report
+		for _, c := range result.Clusters {
+			w.omitted[c.Dir] = true
+		}
+	}
+}
+
+// checkIfSeries checks the soak, sweep or batch in a directory, if there is one.
 func checkIfSeries(ctx context.Context, dir string) (r checker.Report, found bool, err error) {
 	hasParts := cli.Exists(filepath.Join(dir, batch.FileReport)) || cli.Exists(filepath.Join(dir, series.FileReport))
 	if hasParts && isBatchOrSweep(dir) || rundir.IsSimulatedSweep(dir) {

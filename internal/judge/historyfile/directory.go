@@ -23,7 +23,8 @@ type Rest struct {
 	Unchecked []string // why a history or a run could not be checked
 }
 
-// A CheckSeries checks the soak, sweep or batch in a directory, if there is one.
+// A CheckSeries checks the series of runs in a directory, if there is one. It returns [fs.SkipDir] to omit the
+// directory.
 type CheckSeries func(ctx context.Context, dir string) (r checker.Report, found bool, err error)
 
 // CheckAll checks all history files, runs and series below a directory, and passes each verdict to each.
@@ -40,7 +41,9 @@ func CheckAll(ctx context.Context, dir string, options checker.Options, checkSer
 			return nil
 		}
 		if entry.IsDir() {
-			if checked, found, err := checkSeries(ctx, path); found {
+			if checked, found, err := checkSeries(ctx, path); errors.Is(err, fs.SkipDir) {
+				return fs.SkipDir
+			} else if found {
 				if _, unwritten := errors.AsType[*rundir.UnwrittenError](err); err == nil || unwritten {
 					each(path, checked)
 					return filepath.SkipDir

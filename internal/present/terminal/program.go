@@ -55,7 +55,8 @@ func typed(path string) string {
 	return path
 }
 
-// RelativePath returns path relative to the working directory if it is below it, and otherwise unchanged.
+// RelativePath returns path relative to the working directory if it is below it, and otherwise unchanged. Either
+// may be reached through a symbolic link.
 func RelativePath(path string) string {
 	here, err := os.Getwd()
 	if err != nil {
@@ -63,6 +64,16 @@ func RelativePath(path string) string {
 	}
 	if short, err := filepath.Rel(here, path); err == nil && !strings.HasPrefix(short, "..") {
 		return short
+	}
+	working, err := os.Stat(here)
+	if err != nil || !filepath.IsAbs(path) {
+		return path
+	}
+	for dir := filepath.Dir(path); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err == nil && os.SameFile(info, working) {
+			short, _ := filepath.Rel(dir, path) // both are absolute
+			return short
+		}
 	}
 	return path
 }

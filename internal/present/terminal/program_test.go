@@ -35,3 +35,18 @@ func TestAProgramIsCalledByItsShortestName(t *testing.T) {
 	t.Setenv("PATH", home)
 	require.Equal(t, "coup", typed(program))
 }
+
+// The record of failures identifies a system file by this path, so two spellings would split one bug.
+func TestALinkToTheWorkingDirectoryGivesTheSameRelativePath(t *testing.T) {
+	target := t.TempDir()
+	link := filepath.Join(t.TempDir(), "link")
+	require.NoError(t, os.Symlink(target, link))
+	name := filepath.Join("test", "coup.toml")
+	for _, here := range []string{target, link} {
+		t.Chdir(here)
+		require.Equal(t, name, RelativePath(filepath.Join(target, name)))
+		require.Equal(t, name, RelativePath(filepath.Join(link, name)))
+		outside := filepath.Join(filepath.Dir(link), name)
+		require.Equal(t, outside, RelativePath(outside))
+	}
+}

@@ -73,6 +73,7 @@ type description struct {
 	Server      string     `toml:"server"`       // the program under test, if Start runs it through a wrapper
 	Formation   *formation `toml:"formation"`    // nil if a first start is like a restart
 	FirstNumber *int       `toml:"first_number"` // the {number} of n1; default 1
+	OmitSelf    bool       `toml:"omit_self"`    // {peers} lists only the other nodes
 
 	MaxValueSize   int    `toml:"max_value_size"`   // see cluster.Traits
 	MaxClockOffset string `toml:"max_clock_offset"` // see cluster.Traits; such as 500ms

@@ -65,6 +65,23 @@ membership.linearizable_list = true
 	}
 }
 
+func TestPeersCanOmitTheNodeItself(t *testing.T) {
+	const common = "client = ['y']\nstart = ['x', '{peers}']\nformation.join = ['{seed}']\n"
+	peers := []cluster.Member{{ID: "n1", Address: "a"}, {ID: "n2", Address: "b"}, {ID: "n3", Address: "c"}}
+	for text, want := range map[string][]string{
+		"":                 {"n1=a,n2=b,n3=c", "n1=a,n2=b,n3=c a"},
+		"omit_self = true": {"n2=b,n3=c", "n1=a,n3=c a"},
+	} {
+		s, err := Read(write(t, common+text))
+		require.NoError(t, err)
+		for i := range want {
+			p, err := s.Process(cluster.Launch{Member: peers[i], Peers: peers, First: true})
+			require.NoError(t, err)
+			require.Equal(t, want[i], strings.Join(p.Arguments, " "), text)
+		}
+	}
+}
+
 // slowElection is a cluster, and a connection to it, whose first write fails.
 type slowElection struct {
 	events []string

@@ -65,6 +65,9 @@ func (s *System) checkExpansion(texts []string) error {
 func (s *System) expander(l cluster.Launch) func(text string) string {
 	var peers []string
 	for _, p := range l.Peers {
+		if s.OmitSelf && p.ID == l.ID {
+			continue
+		}
 		peers = append(peers, strings.NewReplacer(s.member(p)...).Replace(s.Peer))
 	}
 	words := []string{"{data}", l.Data, "{files}", l.Kept, "{peers}", strings.Join(peers, s.Separator)}

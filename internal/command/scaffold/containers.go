@@ -25,6 +25,7 @@ type containers struct {
 	nodes   []string            // the services of a compose file
 	ports   map[string][]string // by service: those that it publishes or exposes
 	exposed []string            // by the Dockerfile
+	inner   []string            // the ports that the nodes' settings name for their peers
 }
 
 var exposeLine = regexp.MustCompile(`(?im)^\s*EXPOSE\s+(.*)`)
@@ -47,10 +48,14 @@ func containersIn(dir string) (*containers, error) {
 		}
 		c := &containers{source: name, keys: fmt.Sprintf("compose = %q\n", name)}
 		c.nodes = likelyNodes(project.Services)
+		if noDockerfile == nil && len(c.nodes) == 1 && project.Services[c.nodes[0]].isDependency(project.Services) {
+			break
+		}
 		c.exposed = tcpPorts(exposed)
 		c.ports = map[string][]string{}
 		for _, node := range c.nodes {
 			c.ports[node] = tcpPorts(project.Services[node].ports())
+			c.inner = append(c.inner, project.Services[node].peerPorts()...)
 		}
 		return c, nil
 	}
@@ -66,6 +71,38 @@ type composeService struct {
 	Ports, Expose []any
 	Profiles      []string
 	DependsOn     any `yaml:"depends_on"`
+	Environment   any
+	Command       any
+	Scale         any
+	Deploy        struct{ Replicas any }
+}
+
+// isDependency reports whether a service is one container of an image that the project does not build. Beside a
+// Dockerfile, that is usually a database or a monitor, and not the repository's own program.
+func (s composeService) isDependency(services map[string]composeService) bool {
+	return s.Image != "" && s.source(services) == s.Image && s.Scale == nil && s.Deploy.Replicas == nil
+}
+
+var (
+	// namedValue matches a variable or a flag with its value, as fmt prints a string, a list or a map of them.
+	namedValue = regexp.MustCompile(`(?:([A-Z][A-Z_]*)[=:]|-([a-z][a-z_-]*)[= ])([^\s-]\S*)`)
+	peerName   = regexp.MustCompile(`(?i)raft|peer|gossip|cluster`)
+	clientName = regexp.MustCompile(`(?i)http|api|client|server`)
+	portNumber = regexp.MustCompile(`(?:^|:)(\d+)\b`)
+)
+
+// peerPorts returns the ports in settings such as RAFT_PORT=7000 and --peers a:7000.
+func (s composeService) peerPorts() (ports []string) {
+	for _, setting := range namedValue.FindAllStringSubmatch(fmt.Sprintln(s.Environment, s.Command), -1) {
+		name := setting[1] + setting[2]
+		if !peerName.MatchString(name) || clientName.MatchString(name) {
+			continue
+		}
+		for _, port := range portNumber.FindAllStringSubmatch(setting[3], -1) {
+			ports = append(ports, port[1])
+		}
+	}
+	return ports
 }
 
 func (s composeService) ports() (all []string) {
@@ -148,7 +185,9 @@ func (c *containers) likeliestFirst(ports []string, usual string) []string {
 	rank := func(port string) int {
 		lacks := func(node string) bool { return !slices.Contains(c.ports[node], port) }
 		isHTTP := usual == "" && strings.HasPrefix(port, "80")
-		return slices.Index([]bool{port == usual, isHTTP, !slices.ContainsFunc(c.nodes, lacks), true}, true)
+		isCommon := !slices.ContainsFunc(c.nodes, lacks)
+		isOuter := !slices.Contains(c.inner, port)
+		return slices.Index([]bool{port == usual, isHTTP, isOuter && isCommon, isOuter, isCommon, true}, true)
 	}
 	return slices.SortedStableFunc(slices.Values(ports), func(a, b string) int { return rank(a) - rank(b) })
 }

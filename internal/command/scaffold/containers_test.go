@@ -69,3 +69,33 @@ func TestInitGuessesNodesWithImagesAndPortsOfTheirOwn(t *testing.T) {
 	require.Equal(t, 8001, traits.Port)
 	require.Equal(t, map[string]int{"b": 8002, "c": 8003}, traits.Attached.ServicePorts)
 }
+
+func TestInitDoesNotTakeThePortOfThePeersForThatOfClients(t *testing.T) {
+	for _, settings := range []string{
+		`environment: [SERVER_PORT=2221, RAFT_PORT=1111]`,
+		`environment: {RAFT_HTTP_PORT: 2221, RAFT_PORT: 1111}`,
+		`command: kv --raft-addr a:1111 --listen :2221`,
+		`command: ["-peers=a:1111,b:1111", "-port", "2221"]`,
+	} {
+		dir := dirWith(t, "compose.yaml", "services:\n  a:\n    image: kv\n    expose: [1111, 2221]\n    "+settings)
+		files, err := Plan(dir, Options{Language: Python, Protocol: "http"})
+		require.NoError(t, err)
+		require.Regexp(t, `\nport = 2221 .*found: 1111\n`, files[0].Text, settings)
+	}
+}
+
+func TestInitPrefersTheDockerfileToAComposeFileOfDependencies(t *testing.T) {
+	for services, want := range map[string]string{
+		`{db: {image: neo4j}, metrics: {image: prometheus}}`: `build = "."`,
+		`{db: {image: neo4j}, kv: {build: .}}`:               `nodes = ["kv"]`,
+		`{a: {image: kv}, b: {image: kv}}`:                   `nodes = ["a", "b"]`,
+		`{kv: {image: kv, deploy: {replicas: 3}}}`:           `nodes = ["kv"]`,
+		`{kv: {image: kv, scale: 3}}`:                        `nodes = ["kv"]`,
+	} {
+		dir := dirWith(t, "compose.yaml", "services: "+services)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "Dockerfile"), []byte("FROM scratch\n"), 0o644))
+		files, err := Plan(dir, Options{Language: Python, Protocol: "http"})
+		require.NoError(t, err)
+		require.Contains(t, files[0].Text, want, services)
+	}
+}

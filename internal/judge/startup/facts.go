@@ -4,7 +4,7 @@ package startup
 
 import "time"
 
-// Facts describe a cluster on which no operation has succeeded yet. Durations exclude stalls of the machine.
+// Facts describe a cluster that has not worked yet. Durations exclude stalls of the machine.
 type Facts struct {
 	Waited time.Duration `json:"waited_ns"`
 	Ready  time.Duration `json:"ready_ns,omitempty"` // the time that the user has granted for a start; 0 if none
@@ -25,6 +25,10 @@ type Facts struct {
 	Formed    bool          `json:"formed,omitempty"`
 	// ReadyRequest is true if the client answers the request ready, so that the nodes need no TCP port.
 	ReadyRequest bool `json:"ready_request,omitempty"`
+	// Attached is true if the system file does not choose the nodes' arguments, as with a compose file.
+	Attached bool `json:"attached,omitempty"`
+	// ServesReads is true if only reads have succeeded. Operations and Error then describe the writes.
+	ServesReads bool `json:"serves_reads,omitempty"`
 }
 
 // A Node holds the facts about one node.

@@ -97,15 +97,26 @@ func (f Facts) diagnose() diagnosis {
 					"and reaches its peers."+port))
 		}
 	}
-	if f.Operations > 0 {
+	if f.ServesReads {
+		all = append(all, f.Error.diagnose(first, "reads succeed, but none of "+format.Of(f.Operations, "write")+" has",
+			"Check that the client sends writes correctly. "+f.peersRemedy()))
+	} else if f.Operations > 0 {
 		all = append(all, f.Error.diagnose(first, "none of "+format.Of(f.Operations, "operation")+" has succeeded",
 			"Check that the nodes form a cluster, and that the client speaks the server's protocol."+port))
 	}
 	all = append(all, diagnosis{node: first,
 		symptom: "the cluster has not formed: " + cmp.Or(f.Lack, "the nodes do not agree on a leader"),
-		remedy: "Check that `start` passes {peers} in the server's format, and that the client reports the role " +
-			`"leader", in that word, for exactly one node.`})
+		remedy:  `Check that the client reports the role "leader", in that word, for exactly one node. ` + f.peersRemedy()})
 	return all[max(0, slices.IndexFunc(all, func(d diagnosis) bool { return d.lasting }))]
+}
+
+// peersRemedy returns the advice for nodes that may not have formed a cluster.
+func (f Facts) peersRemedy() string {
+	if f.Attached {
+		return "Check that each node is given its peers, or joins them."
+	}
+	return "Check that `start` passes {peers} in the server's format, and set `omit_self = true` if the server expects " +
+		"only the other nodes."
 }
 
 // diagnose explains a symptom by the error. remedy applies unless the error shows a known mistake.

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -93,4 +94,35 @@ func TestAnErrorForMissingKeysIsNotAnOutage(t *testing.T) {
 	}
 	require.Contains(t, report.Reasons[0].Text, "must return null")
 	require.Less(t, took, 45*time.Second, "in virtual time")
+}
+
+// refusingWrites returns a store that serves reads at once, and changes only after a delay.
+func refusingWrites(delay time.Duration) func(workload.Op) history.Event {
+	registers := inprocess.NewRegisters()
+	begun := sync.OnceValue(time.Now)
+	return func(op workload.Op) history.Event {
+		if time.Since(begun()) >= delay || op.F == history.Read {
+			return registers.Do(context.Background(), op)
+		}
+		done := op.Invocation(0)
+		done.Type = history.Info
+		done.Error = "HTTP 409: not leader"
+		return done
+	}
+}
+
+// Catches a whole run of faults, and minutes of final reads, on nodes that answer reads but never formed a cluster.
+func TestAClusterThatServesOnlyReadsIsASetupError(t *testing.T) {
+	report, took := firstRun(t, refusingWrites(time.Hour))
+	require.Equal(t, checker.Harness, report.Verdict, report.Reasons)
+	require.Contains(t, report.Reasons[0].Text, "reads succeed, but none of")
+	require.Contains(t, report.Reasons[0].Text, "HTTP 409: not leader")
+	require.Contains(t, report.Reasons[0].Text, "omit_self")
+	require.Less(t, took, 35*time.Second, "in virtual time")
+}
+
+// Catches an outage, or a setup error, for nodes that answer reads before their first election is over.
+func TestTheWarmUpWaitsForTheFirstWrite(t *testing.T) {
+	report, _ := firstRun(t, refusingWrites(20*time.Second))
+	require.Equal(t, checker.Pass, report.Verdict, report.Reasons)
 }

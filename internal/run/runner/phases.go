@@ -183,13 +183,13 @@ func (l *loop) driveFaults(g workload.Load, begun time.Duration) {
 // serves reports whether at least a tenth of the warm-up's operations succeeded. Clients of some systems take seconds
 // to start.
 func (l *loop) serves() bool {
-	return float64(l.counts.ok) >= max(1, floorShare*l.options.Rate*l.options.WarmUp.Seconds())
+	return l.worked() && float64(l.counts.ok) >= max(1, floorShare*l.options.Rate*l.options.WarmUp.Seconds())
 }
 
 // warm reports whether the cluster serves after the warm-up.
 func (l *loop) warm(limit deadline) bool {
 	begun := limit.begun
-	if l.broken() || l.counts.ok == 0 && l.neverWorked(limit) {
+	if l.broken() || !l.worked() && l.neverWorked(limit) {
 		return false
 	}
 	text := fmt.Sprintf("%d operations took effect in %v, out of %.0f requested",

@@ -22,7 +22,8 @@ const (
 	hintAfter    = 10 * time.Second // when the user learns what the run is waiting for
 )
 
-// A startWatch records the facts about a cluster until its first operation succeeds. It is safe for concurrent use.
+// A startWatch records the facts about a cluster until it works, which is usually when its first operation succeeds. It
+// is safe for concurrent use.
 type startWatch struct {
 	nopTracker
 	clock   func() time.Duration // the run's time without stalls
@@ -36,11 +37,14 @@ type startWatch struct {
 	errors   startup.Tally             // of operations
 	advanced time.Duration             // when a node last began to respond, or the cluster formed
 	worked   bool
+	// needsWrite means that a read does not count as work. Many nodes answer reads without having formed a cluster.
+	needsWrite bool
 }
 
 func newStartWatch(traits cluster.Traits, clock func() time.Duration) *startWatch {
 	return &startWatch{clock: clock, statuses: map[string]*startup.Tally{}, facts: startup.Facts{Ready: traits.Start,
-		Limit: cmp.Or(traits.Start, leaderBound), Failover: traits.Failover, Port: traits.ServingPort()}}
+		Limit: cmp.Or(traits.Start, leaderBound), Failover: traits.Failover, Port: traits.ServingPort(),
+		Attached: traits.Attached != nil}}
 }
 
 // watchStart makes the loop end with a setup error if the cluster never works. The context is canceled if it does so
@@ -50,6 +54,7 @@ func (r *running) watchStart(ctx context.Context, world *realtime, l *loop) (_ c
 		return ctx, func() {}
 	}
 	w := newStartWatch(l.traits, func() time.Duration { return world.Now() - world.Stalled() })
+	w.needsWrite = r.needsFirstWrite() && !l.hasBackgroundFaults()
 	if s, ok := r.System.(interface{ ReadyTime() time.Duration }); ok {
 		w.facts.Ready = s.ReadyTime()
 	}
@@ -89,6 +94,14 @@ func (r *running) watchStart(ctx context.Context, world *realtime, l *loop) (_ c
 	return watching, cancel
 }
 
+// needsFirstWrite reports whether only the setup explains a cluster that accepts no write from the start. Endpoints
+// have been set up by somebody else, and a system may refuse all values of a fixed size.
+func (r *running) needsFirstWrite() bool {
+	own, is := r.System.(systems.OwnClient)
+	return is && own.OwnClient() != "" && workload.TraitsOf(r.Options.Workload).PlainRegisters &&
+		r.Options.ValueSize == 0 && traits(r.System).Endpoints() == nil
+}
+
 func (w *startWatch) status(node, failure string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -119,11 +132,34 @@ func (w *startWatch) formed() {
 func (w *startWatch) completed(_ workload.Op, done *history.Op) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.worked = w.worked || done.Outcome == history.OK; !w.worked {
+	isRead := w.needsWrite && !done.F.Changes()
+	switch {
+	case w.worked:
+	case done.Outcome == history.OK && !isRead:
+		w.worked = true
+	case done.Outcome == history.OK && !w.facts.ServesReads:
+		w.facts.ServesReads = true
+		w.facts.Operations = 0
+		w.errors = startup.Tally{}
+	case w.facts.ServesReads && done.F != history.Write: // a cas may merely mismatch
+	default:
 		w.facts.Operations++
 		w.errors.Add(done.Error, w.clock())
 	}
 }
+
+// servesOnlyReads reports whether the cluster does not work yet, although reads have succeeded. w may be nil.
+func (w *startWatch) servesOnlyReads() bool {
+	if w == nil {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.facts.ServesReads && !w.worked
+}
+
+// worked reports whether the cluster has begun to work.
+func (l *loop) worked() bool { return l.counts.ok > 0 && !l.start.servesOnlyReads() }
 
 // crashing records that faults are about to hit the first start. w may be nil.
 func (w *startWatch) crashing() {
@@ -131,10 +167,11 @@ func (w *startWatch) crashing() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.facts.Crashed = true
+		w.needsWrite = false // refused writes may then be the system's failure
 	}
 }
 
-// snapshot returns the current facts. waiting is false once an operation has succeeded.
+// snapshot returns the current facts. waiting is false once the cluster works.
 func (w *startWatch) snapshot() (f startup.Facts, waiting bool) {
 	w.mu.Lock()
 	f, waiting = w.facts, !w.worked
@@ -173,9 +210,9 @@ func (l *loop) showingHint(wait func() error) error {
 	}
 }
 
-// starting reports whether no operation has succeeded yet, and the nodes still have time to start.
+// starting reports whether the cluster does not work yet, and the nodes still have time to start.
 func (l *loop) starting() bool {
-	return l.start != nil && l.counts.ok == 0 && l.start.clock() < l.timeline.Formed+max(leaderBound, l.traits.Start)
+	return l.start != nil && !l.worked() && l.start.clock() < l.timeline.Formed+max(leaderBound, l.traits.Start)
 }
 
 // neverWorked is called when a deadline for the start has passed. If that is a setup error, it ends the run and
@@ -189,14 +226,14 @@ func (l *loop) neverWorked(limit deadline) bool {
 	return l.setupError != nil
 }
 
-// giveUp ends the run with a setup error, unless an operation has succeeded or the run is ending anyway. It first lets
+// giveUp ends the run with a setup error, unless the cluster has worked or the run is ending anyway. It first lets
 // the loop poll the nodes once, to say what they lack.
 func (l *loop) giveUp(f startup.Facts) {
 	if len(l.round.Nodes) == 0 && l.start.pending == nil { // the loop does not poll during the first start
 		l.start.pending = &f
 		return
 	}
-	if l.counts.ok == 0 && !l.broken() {
+	if !l.worked() && !l.broken() {
 		f.Lack, l.setupError = l.lacks(disagreement).text, &f
 	}
 }

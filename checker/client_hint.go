@@ -35,6 +35,53 @@ func (r *Report) hintAtRefusals(options Options) {
 	}
 }
 
+// hintAtRepetitions gives a hint to each stale read of a user's system that a repeated write explains as well.
+func (r *Report) hintAtRepetitions(ops []history.Op, options Options) {
+	if options.Client == "" {
+		return
+	}
+	for i, reason := range r.Reasons {
+		if reason.Hint != "" || reason.Checker != NameLinearizability || reason.Anomaly == nil {
+			continue
+		}
+		var ofKey []history.Op
+		for _, op := range ops {
+			if op.Key == reason.Anomaly.Key && op.Outcome == history.OK {
+				ofKey = append(ofKey, op)
+			}
+		}
+		offends := func(op history.Op) bool { return op.F == history.Read && op.Return == reason.At }
+		if at := slices.IndexFunc(ofKey, offends); at >= 0 && mayShowRepetition(ofKey[at], ofKey) {
+			r.Reasons[i].Hint = "The write of this value was still under way when it was overwritten, so it may have " +
+				"taken effect twice: check whether the client, or a node that forwards it, sends it again after a " +
+				"lost response."
+		}
+	}
+}
+
+// mayShowRepetition reports whether the value of a read had been overwritten, but only before its own write returned.
+// ops are the successful operations on that key.
+func mayShowRepetition(read history.Op, ops []history.Op) bool {
+	at := slices.IndexFunc(ops, func(op history.Op) bool {
+		return op.F == history.Write && op.In == read.Out
+	})
+	if at < 0 {
+		return false
+	}
+	changedAfter := func(t time.Duration) bool {
+		return slices.ContainsFunc(ops, func(op history.Op) bool {
+			return op.F.Changes() && op.Invoke > t && op.Return < read.Invoke
+		})
+	}
+	seen := Never
+	for _, op := range ops {
+		if op.F == history.Read && op.Out == read.Out {
+			seen = min(seen, op.Return)
+		}
+	}
+	return changedAfter(seen) && !changedAfter(ops[at].Return)
+}
+
 // hintAtSetup gives a hint to the violations that appeared before the first fault, because their usual cause is a bug
 // in a user's own client, or nodes that do not know each other. They remain violations: real systems also serve stale
 // reads and lose updates without any fault.

@@ -26,6 +26,11 @@ func TestSetupHint(t *testing.T) {
 	repeated[1] = checkertest.Operation(90, 20_010, 20_011, history.CAS, history.Pair{-5, -6}, nil, history.Fail)
 	repeated[1].Error = history.ErrorMismatch
 	repeated[2].Out = history.Int(-6)
+	// A slow write is read, overwritten, and read again.
+	returned := func(ms, acknowledged int) []history.Op {
+		return []history.Op{write(91, ms, ms+acknowledged, -5), read(90, ms+2, ms+3, -5), write(90, ms+10, ms+11, -6),
+			read(90, ms+20, ms+21, -5), write(90, ms+30, ms+31, -6)}
+	}
 	for name, c := range map[string]struct {
 		ops     []history.Op
 		options Options
@@ -39,6 +44,9 @@ func TestSetupHint(t *testing.T) {
 		"failed write was read": {failed, Options{Client: "it"}, "Check that it reports fail only"},
 		"failed after a fault":  {refused, Options{Client: "it"}, `error "timed out". Check that it reports fail only`},
 		"cas ran twice":         {repeated, Options{Client: "it"}, "runs twice"},
+		"write ran twice":       {returned(20_000, 15), Options{Client: "it"}, "taken effect twice"},
+		"write had returned":    {returned(20_000, 5), Options{Client: "it"}, "^$"},
+		"no fault to repeat it": {returned(2000, 15), Options{Client: "it"}, "Stale reads"},
 		"missing key":           {[]history.Op{read(90, 2000, 2001, 0)}, Options{Client: "it"}, "null for a missing key"},
 		"cas does not compare":  {confirmed, Options{Client: "it"}, "compares the value in a cas"},
 		"coup's own client":     {unwritten(2000), Options{}, "^$"},

@@ -95,6 +95,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 	report.addLostWrites(evidence)
 	report.quoteErrors(evidence)
 	report.hintAtSetup(evidence, options)
+	report.hintAtRepetitions(evidence.Ops, options)
 	report.decide()
 	return report.Bounded()
 }

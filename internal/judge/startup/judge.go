@@ -106,7 +106,8 @@ func (f Facts) diagnose() diagnosis {
 	}
 	all = append(all, diagnosis{node: first,
 		symptom: "the cluster has not formed: " + cmp.Or(f.Lack, "the nodes do not agree on a leader"),
-		remedy:  `Check that the client reports the role "leader", in that word, for exactly one node. ` + f.peersRemedy()})
+		remedy: `Check that the client reports the role "leader", in that word, for exactly one node. ` +
+			f.peersRemedy()})
 	return all[max(0, slices.IndexFunc(all, func(d diagnosis) bool { return d.lasting }))]
 }
 
@@ -115,8 +116,8 @@ func (f Facts) peersRemedy() string {
 	if f.Attached {
 		return "Check that each node is given its peers, or joins them."
 	}
-	return "Check that `start` passes {peers} in the server's format, and set `omit_self = true` if the server expects " +
-		"only the other nodes."
+	return "Check that `start` passes {peers} in the server's format, and set `omit_self = true` if the server " +
+		"expects only the other nodes."
 }
 
 // diagnose explains a symptom by the error. remedy applies unless the error shows a known mistake.

@@ -1,6 +1,7 @@
 package startup
 
 import (
+	"regexp"
 	"strings"
 	"time"
 	"unicode"
@@ -49,10 +50,17 @@ func withoutNumbers(text string) string {
 // MostFrequent returns the most frequent error, or the zero Error if there is none.
 func (t *Tally) MostFrequent() Error { return t.most(func(Error) bool { return true }) }
 
-// Main returns the most frequent of the errors that still occur. It prefers those that show a known mistake.
+// fromFollower matches the refusals of a follower. They outnumber the leader's errors, and explain less.
+var fromFollower = regexp.MustCompile(`(?i)not[ _]?(the |a )?leader|\bredirect to\b`)
+
+// Main returns the most frequent of the errors that still occur. It prefers those that show a known mistake, and then
+// those that are not a follower's refusal.
 func (t *Tally) Main() Error {
 	current := func(e Error) bool { return e.Last >= t.latest-recently }
 	if e := t.most(func(e Error) bool { return current(e) && mistakeIn(e.Text) != nil }); e.Count > 0 {
+		return e
+	}
+	if e := t.most(func(e Error) bool { return current(e) && !fromFollower.MatchString(e.Text) }); e.Count > 0 {
 		return e
 	}
 	return t.most(current)

@@ -99,7 +99,8 @@ func (f Facts) diagnose() diagnosis {
 	}
 	if f.ServesReads {
 		all = append(all, f.Error.diagnose(first, "reads succeed, but none of "+format.Of(f.Operations, "write")+" has",
-			"Check that the client sends writes correctly. "+f.peersRemedy()))
+			"Check that the client sends writes correctly. "+f.peersRemedy()+
+				" If the setup is right, the system has a bug."))
 	} else if f.Operations > 0 {
 		all = append(all, f.Error.diagnose(first, "none of "+format.Of(f.Operations, "operation")+" has succeeded",
 			"Check that the nodes form a cluster, and that the client speaks the server's protocol."+port))

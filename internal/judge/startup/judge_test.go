@@ -88,3 +88,14 @@ func TestInitializationGetsTheTimeForAStart(t *testing.T) {
 		require.True(t, f.Hopeless(), text)
 	}
 }
+
+func TestTheLeadersErrorIsPreferredToTheRefusalsOfFollowers(t *testing.T) {
+	for _, refusal := range []string{"HTTP 503: not the leader", `{"error":"not_leader"}`, "HTTP 307: redirect to n1"} {
+		var errors Tally
+		errors.Add(refusal, 0)
+		errors.Add(refusal, 0)
+		require.Equal(t, refusal, errors.Main().Text)
+		errors.Add("timed out", 0)
+		require.Equal(t, "timed out", errors.Main().Text)
+	}
+}

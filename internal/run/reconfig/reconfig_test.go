@@ -37,8 +37,10 @@ type memberStore struct {
 
 	listingLag           time.Duration // how long a listing that is not linearizable misses a change
 	refusesWithoutQuorum bool
+	catchUp              time.Duration // how long the followers lag after a partition
 
-	restarted  sync.Map    // by node
+	restarted  sync.Map // by node
+	healedAt   atomic.Pointer[time.Time]
 	leaderless atomic.Bool // no node leads
 	diverged   atomic.Bool // each follower slowly lists only itself, and every change is refused
 
@@ -135,6 +137,11 @@ func (s *memberStore) Restart(ctx context.Context, id string) error {
 	return s.Cluster.Restart(ctx, id)
 }
 
+func (s *memberStore) Restore(ctx context.Context, links []cluster.Link) error {
+	s.healedAt.Store(new(time.Now()))
+	return s.Cluster.Restore(ctx, links)
+}
+
 func (s *memberStore) Remove(_ context.Context, id string, _ bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -203,8 +210,14 @@ func (s *memberStore) Service(time.Time) (nemesis.Service, bool) {
 }
 
 // Ask implements nemesis.Observer.
-func (*memberStore) Ask(context.Context, string) (nemesis.Standing, error) {
-	return nemesis.Standing{}, nil
+func (s *memberStore) Ask(context.Context, string) (nemesis.Standing, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	standing := nemesis.Standing{Leader: s.leader, Commit: 1, Applied: 1}
+	if healed := s.healedAt.Load(); healed != nil && time.Since(*healed) < s.catchUp {
+		standing.Applied = 0
+	}
+	return standing, nil
 }
 
 func (s *memberStore) list(ctx context.Context, at cluster.Node) (voters, learners []string, err error) {
@@ -398,6 +411,32 @@ func TestInjectionSeparatesTheOldMajorityFromTheNewOne(t *testing.T) {
 			require.True(t, hasMajority(nemesis.Without(before, removed...)), "seed %d", seed)
 		})
 	}
+}
+
+// Catches a race in which nobody can win the election, because the favored follower still lags from the previous race.
+func TestOnlyAFollowerThatHasCaughtUpInheritsAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "joint", "", 1)
+		s.catchUp = 2 * time.Second
+		installed, _, _ := s.run(1, 0)
+		failures := installed.Membership.Failures
+		i := slices.IndexFunc(failures, func(f membership.Failure) bool { return f.Cut.Favored != "" })
+		require.Positive(t, i)
+		require.GreaterOrEqual(t, failures[i].Cut.Start-failures[i-1].Healing, s.catchUp, "in virtual time")
+	})
+}
+
+// Catches a schedule in which no node has to recover an uncommitted change of the voters from its log.
+func TestInjectionRestartsALeaderThatCouldNotCommitARemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		installed, _, _ := newMemberStore(t, 5, "joint", "", 1).run(1, 0)
+		failures := installed.Membership.Failures
+		i := slices.IndexFunc(failures, func(f membership.Failure) bool { return f.Kind == "partitioned" })
+		split, kill := failures[i], failures[i+1]
+		require.Equal(t, "killed", kill.Kind)
+		require.Equal(t, split.Node, kill.Node)
+		require.LessOrEqual(t, kill.End, split.Healing)
+	})
 }
 
 func TestHealingDoesNotWaitForAClusterThatWillBeDiscarded(t *testing.T) {

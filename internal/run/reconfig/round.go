@@ -55,7 +55,7 @@ func (r *injection) round(ctx context.Context, s scenario) error {
 	if unrecovered := r.recoverCluster(ctx); unrecovered != nil {
 		return errors.Join(unrecovered, err)
 	}
-	if s.failure == leaderKilled {
+	if s.failure == leaderKilled || s == splitMajorities {
 		r.listAtRestarted(ctx, leader)
 	}
 	return err
@@ -146,6 +146,9 @@ func (r *injection) play(ctx context.Context, s scenario, leader string, clients
 		return nil
 	}
 	side := r.leaderSide(s, leader, first.requests)
+	if s.inherits || s == splitMajorities {
+		r.awaitFollower(ctx, side)
+	}
 	inject := r.race
 	if s.cutFirst {
 		inject = r.holdOpen
@@ -158,10 +161,32 @@ func (r *injection) play(ctx context.Context, s scenario, leader string, clients
 		side = []string{leader}
 	}
 	r.changeAtSuccessor(ctx, s, side, later, clients)
-	if s == splitMajorities && len(side) > 1 { // the leader steps down first, so its side needs twice as long to elect
-		nemesis.Pause(ctx, min(time.Since(begun), time.Second+r.failover))
+	if s != splitMajorities || len(side) == 1 {
+		return nil
 	}
-	return nil
+	// The leader steps down first, so its side needs twice as long to elect.
+	nemesis.Pause(ctx, min(time.Since(begun), time.Second+r.failover))
+	if !r.hasFollower(side) {
+		return nil // only the leader can show how a running node rolls the change back
+	}
+	cut, _ := r.failure.Now.(*nemesis.Partition)
+	return r.fail(ctx, leaderKilled, leader, side, cut)
+}
+
+// hasFollower reports whether the second node of a leader's side is a voter.
+func (r *injection) hasFollower(side []string) bool {
+	return len(side) > 1 && slices.Contains(r.config.Voters, side[1])
+}
+
+// awaitFollower lets the follower on a leader's side recover from the previous race. While it lags, it neither receives
+// the change nor can win an election.
+func (r *injection) awaitFollower(ctx context.Context, side []string) {
+	if !r.hasFollower(side) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, nemesis.ElectionWait+r.failover)
+	defer cancel()
+	_ = r.scene.AwaitCaughtUp(ctx, side[1]) // the race still fails the leader
 }
 
 // race injects the failure at about the time of the requests. Injection takes time, so it starts up to that much
@@ -196,7 +221,7 @@ func (r *injection) holdOpen(ctx context.Context, s scenario, side []string, w w
 		return err
 	}
 	before := membership.Cut{Side: strings.Join(side, " "), Start: begun}
-	if s.inherits && len(side) > 1 && slices.Contains(r.config.Voters, side[1]) {
+	if s.inherits && r.hasFollower(side) {
 		before.Favored = side[1]
 		err = r.favor(ctx, cut, side[1])
 	} else {

@@ -29,7 +29,8 @@ var (
 	// killMidChange reliably makes the leader fail while a change is in flight. Until then it must refuse the others.
 	killMidChange = scenario{aim: addOne, cutFirst: true, failure: leaderKilled}
 	// splitMajorities leaves the leader with a majority of the new voters, and its successor with one of the old voters.
-	// The leader's side must neither commit nor elect, and must roll the change back afterward.
+	// The leader's side must neither commit nor elect, and must roll the change back afterward. If that side has a
+	// follower, the leader is restarted first, and must recover the uncommitted change from its log.
 	splitMajorities = scenario{aim: removeTwo, cutFirst: true}
 	// inheritChange makes a new leader finish the change of its predecessor, which then resumes.
 	inheritChange = scenario{aim: removeOne, cutFirst: true, failure: leaderPaused, inherits: true}

@@ -97,12 +97,17 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 	if s, is := f.System.(*endpoints.System); is {
 		f.FaultsFile = s.FaultsText()
 	}
-	return f.Plan(cmd.Context(), e, f.chosen.Selection, plan.Chosen{
+	err = f.Plan(cmd.Context(), e, f.chosen.Selection, plan.Chosen{
 		Duration: cmd.Name() != "run" || changed("duration"), Interval: changed("interval"),
 		Overtime: changed("overtime"), Rate: changed("rate"), FixedTiming: fixedScheduleFlag(cmd),
 		PowerLoss: f.app.Containers.DiskHelper || o.LoseUnsynced && changed("lose-unsynced"),
 		Soak:      cmd.Name() == "soak",
 	})
+	if option, is := errors.AsType[*runner.OptionError](err); is && option.Option == "faults" && cmd.Name() == "verify" {
+		return cli.Usagef("verify cannot inject its required faults: %s. `coup run` skips the faults that are impossible",
+			option.Problem)
+	}
+	return err
 }
 
 // fixedScheduleFlag returns the name of a given flag that only a fixed schedule can honor, or "" if there is none.

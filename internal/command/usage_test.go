@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/internal/command/cli"
+	"coup/internal/run/testbed"
 )
 
 // mostHelp is the maximum number of lines in the help of a flag.
@@ -56,3 +57,15 @@ func TestASoakNamesTheWindow(t *testing.T) {
 }
 
 func hasFlag(cmd *cobra.Command, name string) bool { return cmd.Flags().Lookup(name) != nil }
+
+// Catches an error that blames --faults, which verify does not have.
+func TestVerifyExplainsAnImpossibleFault(t *testing.T) {
+	f := testApp().newRunFlags()
+	cmd := f.command()
+	cmd.Use = "verify"
+	require.NoError(t, cmd.ParseFlags([]string{"--nodes", "1", "--faults", verifyFaults}))
+	require.NoError(t, f.parse(cmd))
+	simulator, err := f.app.FindEnvironment(testbed.Simulator)
+	require.NoError(t, err)
+	require.ErrorContains(t, f.fit(cmd, simulator), "verify cannot inject its required faults: kill-leader needs")
+}

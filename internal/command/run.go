@@ -113,6 +113,10 @@ func (f *runFlags) play(cmd *cobra.Command, e testbed.Environment, t *terminal.T
 	if f.KeepGoing || f.inProcesses() {
 		return f.playSearch(stopCtx, killCtx, cmd, e, t)
 	}
+	// Removing a cluster can take longer than finding its bug. The user's own nodes are restored before the verdict.
+	if f.Options.StopAtViolation && e.Disposable() && f.System.Traits().Attached == nil {
+		f.Proven = func(c runner.Conclusion) { t.Proven(c, f.Options, stopCtx.Err() != nil) }
+	}
 	conclusion, err := f.Conclude(stopCtx, killCtx, e, t)
 	if err != nil {
 		if _, ok := errors.AsType[*runner.OptionError](err); ok {

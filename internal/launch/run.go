@@ -43,6 +43,8 @@ type Run struct {
 
 	Files        map[string][]byte // for the directory of a replay
 	OnlyFailures bool              // write reports only if the run fails
+
+	Proven func(runner.Conclusion) // for Conclude; see runner.Setup
 }
 
 // New returns a run with the default settings, which lacks only its system.
@@ -103,6 +105,7 @@ func (r *Run) setup(e testbed.Environment, observer runner.Observer) runner.Setu
 func (r *Run) Conclude(stopCtx, killCtx context.Context, e testbed.Environment,
 	observer runner.Observer) (runner.Conclusion, error) {
 	setup := r.setup(e, observer)
+	setup.Proven = r.Proven
 	logged := func() error { return nil }
 	if e.Name == testbed.Simulator {
 		setup.Simulate, logged = sweep.Simulator(r.Options)

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/term"
 
+	"coup/checker"
 	"coup/internal/format"
 )
 
@@ -43,7 +44,8 @@ type Terminal struct {
 	lost   func()         // called when the reader has closed the pipe; may be nil
 	titles map[int]string // titles of the faults injected so far, by ID
 
-	controlPending bool // the advice on known failures waits for the result of a control
+	controlPending bool            // the advice on known failures waits for the result of a control
+	proven         *checker.Report // the verdict that Proven has printed; nil if there is none
 }
 
 // New returns a Terminal that writes to f, with colors and a status line if f and the environment support them.

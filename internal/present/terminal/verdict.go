@@ -18,9 +18,38 @@ import (
 	"coup/internal/run/runner"
 )
 
+// Proven prints the verdict of a run whose cluster has yet to be removed.
+func (t *Terminal) Proven(c runner.Conclusion, o runner.Options, interrupted bool) {
+	t.Conclusion(c, o, interrupted)
+	t.proven = &c.Report
+}
+
+// sameFailures reports whether two reports have the same verdict, failures and reasons.
+func sameFailures(a, b checker.Report) bool {
+	summary := func(r checker.Report) (all []string) {
+		for _, f := range r.DistinctFailures {
+			all = append(all, f.Signature)
+		}
+		for _, reason := range r.Reasons {
+			all = append(all, reason.Text)
+			all = append(all, reason.Details...)
+		}
+		return all
+	}
+	return a.Verdict == b.Verdict && slices.Equal(summary(a), summary(b))
+}
+
 // Conclusion prints the verdict of a run, the paths of its files and the command that reproduces it. If the run was
-// interrupted or never started, it omits the statistics.
+// interrupted or never started, it omits the statistics. After Proven, it prints only a verdict that has changed.
 func (t *Terminal) Conclusion(c runner.Conclusion, o runner.Options, interrupted bool) {
+	if earlier := t.proven; earlier != nil {
+		t.proven = nil
+		if sameFailures(*earlier, c.Report) {
+			t.Printf("") // erases the status line
+			return
+		}
+		t.Printf("\nMore was found while the cluster was being removed. This is the complete verdict:\n")
+	}
 	unfinished := interrupted || c.Report.Stats.Invoked == 0
 	if unfinished {
 		c.Report = withoutGaps(c.Report)

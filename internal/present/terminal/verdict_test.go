@@ -10,6 +10,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/run/rundir"
+	"coup/internal/run/runner"
 )
 
 // Catches a hint to draw the actions of a system that records none, and the loss of the other hint along with it.
@@ -24,5 +25,27 @@ func TestOnlyRaftnodeGetsTheDiagramHint(t *testing.T) {
 		(&Terminal{Program: "coup", Out: &out}).NextSteps(dir, violation)
 		require.Equal(t, want, strings.Contains(out.String(), "coup diagram"), system)
 		require.Contains(t, out.String(), "coup explain linearizability", system)
+	}
+}
+
+// Catches a verdict that is printed twice, and a late failure that an early verdict hides.
+func TestAProvenVerdictIsRepeatedOnlyIfItChanges(t *testing.T) {
+	lost := checker.Failure{Signature: "lost write"}
+	early := checker.Report{Verdict: checker.Violation, DistinctFailures: []checker.Failure{lost}}
+	crashed := early
+	crashed.DistinctFailures = []checker.Failure{lost, {Signature: "crash: exit status 2"}}
+	leftOver := early
+	leftOver.Reasons = []checker.Reason{{Verdict: checker.Harness, Text: "The cluster could not be removed."}}
+	for name, c := range map[string]struct {
+		final checker.Report
+		times int
+	}{"unchanged": {early, 1}, "a node crashed": {crashed, 2}, "the removal failed": {leftOver, 2}} {
+		var out strings.Builder
+		terminal := &Terminal{Program: "coup", Out: &out, Width: func() int { return 80 }}
+		dir := t.TempDir()
+		terminal.Proven(runner.Conclusion{Report: early, Dir: dir}, runner.Options{}, false)
+		require.Equal(t, 1, strings.Count(out.String(), "VIOLATION"), name)
+		terminal.Conclusion(runner.Conclusion{Report: c.final, Dir: dir}, runner.Options{}, false)
+		require.Equal(t, c.times, strings.Count(out.String(), "VIOLATION"), name)
 	}
 }

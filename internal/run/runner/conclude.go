@@ -29,6 +29,9 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 		return Conclusion{}, err
 	}
 	report := r.check(killCtx)
+	if report.Verdict == checker.Violation && r.Proven != nil {
+		r.Proven(Conclusion{Report: report, Dir: r.Run.Dir(), Unwritten: r.unwritten})
+	}
 	found := len(r.info.Problems) + len(r.info.Findings)
 	if report.Verdict != checker.Pass {
 		r.collect(killCtx, true)

@@ -187,3 +187,42 @@ func TestASlowRecheckDoesNotDelayTheStopForMinutes(t *testing.T) {
 	r.finish(8*time.Second, nil)
 	require.Equal(t, 24*time.Second, r.next)
 }
+
+// A removable is a cluster that notes when its data is saved, and when it is removed.
+type removable struct {
+	inprocess.Cluster
+	steps *[]string
+}
+
+func (c removable) Collect(_ context.Context, data bool) error {
+	if data {
+		*c.steps = append(*c.steps, "save the data")
+	}
+	return nil
+}
+
+func (c removable) Close(context.Context) error {
+	*c.steps = append(*c.steps, "remove")
+	return nil
+}
+
+// Catches a violation that waits for the removal of the cluster, and a pass that does not.
+func TestAViolationIsReportedBeforeTheClusterIsRemoved(t *testing.T) {
+	for bug, want := range map[string][]string{"loses writes": {"violation", "save the data", "remove"}, "": {"remove"}} {
+		o := Defaults()
+		o.Nodes, o.Results, o.Rate, o.Duration, o.Keys = 1, t.TempDir(), 20, 20*time.Second, 2
+		o.Workload, o.StopAtViolation = "queue", true
+		synctest.Test(t, func(t *testing.T) {
+			var steps []string
+			system := &failingLater{Registers: inprocess.NewRegisters(), bug: bug, from: time.Now().Add(10 * time.Second),
+				lists: map[string][]history.Value{}}
+			_, err := Run(t.Context(), t.Context(), Setup{Options: o, System: system,
+				Proven: func(c Conclusion) { steps = append(steps, string(c.Report.Verdict)) },
+				Start: func(context.Context, cluster.Options) (cluster.Cluster, error) {
+					return removable{steps: &steps}, nil
+				}})
+			require.NoError(t, err)
+			require.Equal(t, want, steps)
+		})
+	}
+}

@@ -90,6 +90,9 @@ func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 	// The rounds are played even if the changes have no effect, because they may show why.
 	quorum, ineffective := r.proveEffect(ctx)
 	r.permanent = nemesis.Without(r.original, r.movable...)
+	if ineffective == nil {
+		r.removeLeader(ctx)
+	}
 	r.acknowledged = r.history.Stats().OK
 	var err error
 	for round := 0; round < maxFirstRounds && r.violation == nil && ctx.Err() == nil; round++ {
@@ -113,6 +116,21 @@ func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 		return r, outcome
 	}
 	return r, outcome.Unless(cmp.Or(err, r.unproven()))
+}
+
+// removeLeader asks the leader to remove itself, if it is movable, and gives it time to step down. Random changes
+// seldom hit the leader, and the next change or failure would hide one that stays in office.
+func (r *injection) removeLeader(ctx context.Context) {
+	if r.violation != nil || r.stopsWhenRemoved() || !cluster.TraitsOf(r.Cluster).Leader {
+		return
+	}
+	leader := r.awaitLeader(ctx, "")
+	if !slices.Contains(r.movable, leader) {
+		return
+	}
+	if err := r.send(ctx, 0, leader, change{membership.Remove, leader}); resultOf(err) != membership.Refused {
+		r.awaitLeader(ctx, leader)
+	}
 }
 
 // attack plays the first scenarios, as far as the fault that began at the given time leaves room for them, and then
@@ -161,7 +179,7 @@ func (r *injection) chooseMovable(ctx context.Context) error {
 		spares = 2
 	}
 	r.movable = nemesis.Shuffled(nemesis.Without(r.original, r.scene.Leader), rng)[:members]
-	if !r.stopsWhenRemoved() && rng.IntN(2) == 0 {
+	if !r.stopsWhenRemoved() && (rng.IntN(2) == 0 || members > 1) {
 		r.movable[0] = r.scene.Leader
 	}
 	var started []cluster.Node

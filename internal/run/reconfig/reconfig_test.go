@@ -413,6 +413,18 @@ func TestInjectionSeparatesTheOldMajorityFromTheNewOne(t *testing.T) {
 	}
 }
 
+// Catches a schedule that leaves the removal of a leader to chance.
+func TestInjectionRemovesTheLeader(t *testing.T) {
+	for seed := range uint64(10) {
+		synctest.Test(t, func(t *testing.T) {
+			installed, _, _ := newMemberStore(t, 5, "joint", "", seed).run(seed, 0)
+			require.True(t, slices.ContainsFunc(installed.Membership.Requests, func(r membership.Request) bool {
+				return r.Client == 0 && r.Op == membership.Remove && r.Member == r.Node && r.Result == membership.OK
+			}), "seed %d", seed)
+		})
+	}
+}
+
 // Catches a race in which nobody can win the election, because the favored follower still lags from the previous race.
 func TestOnlyAFollowerThatHasCaughtUpInheritsAChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

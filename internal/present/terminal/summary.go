@@ -48,6 +48,8 @@ func (t *Terminal) scopePassages(r checker.Report) (all []passage) {
 			if line.Label == "injected" {
 				all = append(all, prose(text, 1, optional))
 			}
+		case line.Label == "checked":
+			all = append(all, prose(text, 1, essential))
 		case line.Label == "note":
 			all = append(all, prose(text, 0, useful))
 		case line.Label == "skipped":

@@ -156,3 +156,13 @@ func TestAdviceOnKnownFailuresIsOneLineAfterTheVerdict(t *testing.T) {
 		require.NotContains(t, after, "known_failures")
 	}
 }
+
+// Catches a pass whose counts are cut off in favor of a remark.
+func TestABriefPassSaysWhatWasChecked(t *testing.T) {
+	scope := &checker.Scope{Injected: []string{"kill-all"}, Keys: 652, PorcupineKeys: 652, LinearizableOps: 10271,
+		Leaders: 21, MembershipChanges: 10,
+		Refusals: &record.Refusals{Count: 4, Times: 2, MostFrequent: strings.Repeat("many words ", 100)}}
+	terminal := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
+	text := terminal.summary(checker.Report{Verdict: checker.Pass, Scope: scope})
+	require.Contains(t, strings.Join(strings.Fields(text), " "), "through 21 leaders and 10 membership changes")
+}

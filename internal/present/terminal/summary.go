@@ -50,6 +50,8 @@ func (t *Terminal) scopePassages(r checker.Report) (all []passage) {
 			}
 		case line.Label == "checked":
 			all = append(all, prose(text, 1, essential))
+		case slices.Contains(record.Warnings(r.Scope), line.Text):
+			all = append(all, prose(text, 1, essential))
 		case line.Label == "note":
 			all = append(all, prose(text, 0, useful))
 		case line.Label == "skipped":

@@ -166,3 +166,16 @@ func TestABriefPassSaysWhatWasChecked(t *testing.T) {
 	text := terminal.summary(checker.Report{Verdict: checker.Pass, Scope: scope})
 	require.Contains(t, strings.Join(strings.Fields(text), " "), "through 21 leaders and 10 membership changes")
 }
+
+// Catches a pass that omits what it could not have detected, because the warning is longer than the spare lines.
+func TestABriefPassKeepsItsWarnings(t *testing.T) {
+	const warning = "Killed containers kept their unsynced writes, so a missing fsync would pass. To test power loss, " +
+		"use --disk-helper, and leave --lose-unsynced on."
+	scope := &checker.Scope{Injected: []string{"kill-all"},
+		Refusals: &record.Refusals{Count: 4, Times: 2, MostFrequent: strings.Repeat("many words ", 100)}}
+	record.Warn(scope, warning)
+	terminal := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
+	text := terminal.summary(checker.Report{Verdict: checker.Pass, Scope: scope})
+	require.Contains(t, strings.Join(strings.Fields(text), " "), warning)
+	require.LessOrEqual(t, strings.Count(text, "\n"), passLines)
+}

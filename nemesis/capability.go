@@ -15,16 +15,21 @@ type Ability func(c cluster.Cluster) error
 // requires returns an Ability that requires the cluster to implement T.
 func requires[T any](to, instead string) Ability {
 	return func(c cluster.Cluster) error {
-		if _, ok := c.(T); !ok {
-			return fmt.Errorf("%s, which the %s environment cannot do: use %s", to, c.Environment(), instead)
+		if _, ok := c.(T); ok {
+			return nil
 		}
-		return nil
+		remedy := instead
+		if instead == realEnvironment && cluster.TraitsOf(c).Attached != nil {
+			remedy = ownNodes
+		}
+		return fmt.Errorf("%s, which the %s environment cannot do: use %s", to, c.Environment(), remedy)
 	}
 }
 
 const (
 	otherEnvironment = "another environment"
 	realEnvironment  = "an environment with real nodes"
+	ownNodes         = "nodes that coup starts itself, with `start` or `image` in the system file"
 )
 
 // The abilities that faults commonly require.

@@ -52,7 +52,7 @@ type check struct {
 // Begin starts a check, which lasts until End.
 func (p *Probe) Begin(now time.Duration, s Scope) {
 	p.check = &check{Scope: s, begun: now, covers: now}
-	p.shares.begin(s.Successes)
+	p.shares.begin(s)
 	if s.Final {
 		clear(p.waived)
 	}
@@ -104,7 +104,7 @@ func (p *Probe) unreliable(now time.Duration) *share {
 }
 
 // refused returns the oldest streak that the check waits for, or nil. Between faults, it takes two refusals since the
-// latest one.
+// latest one, or one that is a sign of trouble.
 func (p *Probe) refused(now time.Duration) *requests.Streak {
 	if p.waived[Accept] {
 		return nil
@@ -119,6 +119,12 @@ func (p *Probe) refused(now time.Duration) *requests.Streak {
 				refusals++
 			}
 		}
-		return refusals >= 2
+		return refusals >= 2 || refusals == 1 && s.Value == 0 && p.isSign(s.Error)
 	})
+}
+
+// isSign reports whether a single refusal with this error is a reason to test the cluster before the next fault.
+func (p *Probe) isSign(err string) bool {
+	final := p.check != nil && p.check.Final
+	return !final && p.shares.failsRarely() && !requests.IsExpected(err, p.shares.expected)
 }

@@ -92,6 +92,9 @@ func (p *Probe) Observe(request workload.Op, done history.Op) {
 	retried := p.retry != nil && request.Process >= requests.FirstRepeatProcess // it is more likely to fail than others
 	if key != "" && !excused && !retried {
 		p.shares.add(request, &done, key)
+		if requests.Refused(&done) && p.isSign(done.Error) {
+			p.shares.doubt(access{done.Asked, requests.Changes(&done)})
+		}
 	}
 }
 
@@ -145,6 +148,7 @@ func (p *Probe) choose(now time.Duration) (workload.Op, bool) {
 	op, ok := p.like(like)
 	if !ok && !s.suspect {
 		s.debt = 0
+		s.trials = 0
 	}
 	return op, ok
 }

@@ -23,6 +23,11 @@ const (
 	maxDebt     = 24
 	// maxProbation bounds the time that a suspect must go without a relapse. Failures may come in waves.
 	maxProbation = 5 * time.Second
+	// trialsAfterRefusal is the number of requests with which a place is tested once its node has refused one. The next
+	// fault may otherwise come before any key has succeeded twice.
+	trialsAfterRefusal = 16
+	// rareShare is the highest share of failures in the baseline at which a single refusal is a sign of trouble.
+	rareShare = 0.05
 	// maxSamples is the number of keys among which the probe alternates, in case the rate of each is limited.
 	maxSamples = 7
 	// maxQuoted is the length at which the text of an error is truncated.
@@ -40,6 +45,14 @@ type place struct {
 	operation
 	node string
 }
+
+// An access is the reads or the changes of one node.
+type access struct {
+	node    string
+	changes bool
+}
+
+func (p place) access() access { return access{p.node, p.changes} }
 
 type count struct{ failed, all int }
 
@@ -69,6 +82,7 @@ type share struct {
 	first, last time.Duration // of the failures that made it suspect
 	refused     bool          // any request has failed
 	probed      bool
+	trials      int    // the requests that it has yet to get, because its access is doubted
 	slow        count  // at the lowest rate of the current check
 	err         string // the latest
 }
@@ -92,13 +106,15 @@ type shares struct {
 	tolerated map[operation]float64 // nil until the baseline has ended
 
 	byPlace     map[place]*share
+	doubted     map[access]bool
 	all         []*share      // in the order of their first success
 	lastFailure time.Duration // of any suspect
 	slowFrom    time.Duration // when the current check reached its lowest rate
 }
 
 func newShares(expected []string) shares {
-	return shares{expected: expected, baseline: map[operation]count{}, byPlace: map[place]*share{}}
+	return shares{expected: expected, baseline: map[operation]count{}, byPlace: map[place]*share{},
+		doubted: map[access]bool{}}
 }
 
 func (t *shares) endBaseline() {
@@ -128,17 +144,42 @@ func (t *shares) endBaseline() {
 // tolerance is at least that of all operations together, since a short baseline has few requests of each.
 func (t *shares) tolerance(o operation) float64 { return max(t.tolerated[o], t.tolerated[operation{}]) }
 
+// failsRarely reports whether the baseline has ended, and had next to no failures.
+func (t *shares) failsRarely() bool {
+	return t.tolerated != nil && t.tolerated[operation{}] <= minTolerated+2*rareShare
+}
+
+// doubt reports a refusal. It counts once after each fault, and only if the node has served any request since then.
+func (t *shares) doubt(of access) {
+	if t.doubted[of] || !slices.ContainsFunc(t.all, func(s *share) bool { return s.node == of.node }) {
+		return
+	}
+	t.doubted[of] = true
+	for _, s := range t.all {
+		if s.access() == of {
+			s.trials = trialsAfterRefusal
+		}
+	}
+}
+
 func (t *shares) reset() {
 	clear(t.byPlace)
+	clear(t.doubted)
 	t.all = nil
 }
 
-// begin starts a check, in which each place owes a number of successes.
-func (t *shares) begin(successes int) {
+// begin starts a check, in which each place owes the successes of its scope. The final one needs no trials.
+func (t *shares) begin(scope Scope) {
 	t.slowFrom = workload.Never
+	if scope.Final {
+		clear(t.doubted)
+	}
 	for _, s := range t.all {
-		s.debt = max(s.debt, float64(successes))
-		s.probed = successes > 0
+		s.debt = max(s.debt, float64(scope.Successes))
+		s.probed = scope.Successes > 0
+		if scope.Final {
+			s.trials = 0
+		}
 		s.slow = count{}
 		for _, pending := range s.keys {
 			pending.slow = 0
@@ -151,11 +192,17 @@ func (t *shares) add(request workload.Op, op *history.Op, key string) {
 	s := t.byPlace[at]
 	if s == nil && op.Outcome == history.OK {
 		s = &share{place: at, served: op.Return, keys: map[string]*failures{}}
+		if t.doubted[at.access()] {
+			s.trials = trialsAfterRefusal
+		}
 		t.byPlace[at] = s
 		t.all = append(t.all, s)
 	}
 	if s == nil {
 		return
+	}
+	if request.Process < requests.FirstRepeatProcess { // those of the probe count when they are sent
+		s.trials = max(s.trials-1, 0)
 	}
 	if !requests.Refused(op) && s.first == 0 && !s.serves(op.Invoke) { // one outage has limits of its own
 		clear(s.keys)
@@ -243,7 +290,7 @@ func (t *shares) owed(nodes []string, now time.Duration) (found *share) {
 		case !s.serves(now) || !slices.Contains(nodes, s.node):
 		case s.suspect && (s.probed || now < s.last+maxProbation), now < s.last+min(s.last-s.first, maxProbation):
 			return s
-		case found == nil && s.probed && s.debt > 0:
+		case found == nil && (s.probed && s.debt > 0 || s.trials > 0):
 			found = s
 		}
 	}
@@ -268,6 +315,7 @@ func (s *share) next(now, pause time.Duration) (workload.Op, bool) {
 		return workload.Op{}, false
 	}
 	oldest.sent = now
+	s.trials = max(s.trials-1, 0)
 	return oldest.Op, true
 }
 

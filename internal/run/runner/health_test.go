@@ -271,3 +271,27 @@ func TestTheWorkloadYieldsToABacklogOfRefusals(t *testing.T) {
 	p.Throttle(3 * time.Second)
 	require.Greater(t, p.LoadAt(), 3*time.Second)
 }
+
+// Catches a default run whose next fault cures a partial outage before any key has failed twice.
+func TestOneRefusalAfterARecoveryDelaysTheNextFault(t *testing.T) {
+	for name, fails := range map[string]func(*rand.Rand, workload.Op) bool{
+		"half of all requests": func(r *rand.Rand, _ workload.Op) bool { return r.IntN(2) == 0 },
+		"half of the changes":  func(r *rand.Rand, op workload.Op) bool { return op.F.Changes() && r.IntN(2) == 0 },
+		"a third of the keys": func(_ *rand.Rand, op workload.Op) bool {
+			return op.F.Changes() && op.Key[len(op.Key)-1]%3 == 0
+		},
+	} {
+		for seed := range uint64(3) {
+			a := newAdaptiveTest("kill-leader")
+			a.options.Seed = seed
+			a.options.Rate = 200
+			w := a.world.fakeWorld
+			random := rand.New(rand.NewPCG(seed, 1))
+			w.refuses = func(op workload.Op) bool { return a.attempts["kill-leader"] == 1 && fails(random, op) }
+			l := newLoop(w, a.options, subject{nodes: w.nodes}, a.faults, new(memoryRecorder), nil)
+			w.at(15*time.Second, l.interrupt)
+			l.run()
+			require.Equal(t, 1, a.attempts["kill-leader"], "%s, seed %d", name, seed)
+		}
+	}
+}

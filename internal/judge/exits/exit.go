@@ -3,7 +3,9 @@ package exits
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/checker"
@@ -248,9 +250,8 @@ func (j judge) assess(e *exit) assessment {
 	case e.Answered && e.under == "" && !requested: // the parent's new server may still be starting
 		return violation(" It had been serving, and no fault was active.")
 	case e.Back && e.Answered && e.under != "" && j.run.MayLackQuorum(e.Incident):
-		return doubted(doubt.ServedAgain, fmt.Sprintf(" This happened during %s, and it served requests again later. If "+
-			"nodes exit on purpose when they lose the quorum, add this line to the system file: quorum_loss_exit = %q",
-			e.under, e.summary()))
+		return doubted(doubt.ServedAgain, fmt.Sprintf(" This happened during %s, and it served requests again later.%s",
+			e.under, hintAtQuorumLoss(e.Log)))
 	case e.Back && e.under != "":
 		return doubted(doubt.ServedAgain, fmt.Sprintf(" This happened during %s, and it served requests again later.", e.under))
 	case e.Back:
@@ -283,4 +284,22 @@ func (j judge) lacksArgument(i record.Incident) bool {
 	return j.beforeLoad(i.At) && len(j.run.Faults)+len(j.run.FirstStart) == 0 &&
 		find(i.Log, []string{"index out of range", "index out of bounds"}) != "" &&
 		find(i.Log, []string{"goroutine 1 [running]", "thread 'main'"}) != ""
+}
+
+// varying matches the parts of a log line that differ between exits or nodes, and those that TOML would need escaped.
+var varying = regexp.MustCompile(`\x1b\[[\d;]*m|\w*\d\w*|["\\]|[^ -~]`)
+
+// hintAtQuorumLoss returns the sentence that declares an exit, from the longest constant part of the last log line.
+func hintAtQuorumLoss(log []string) string {
+	const hint = " If nodes exit on purpose when they lose the quorum, "
+	message := ""
+	for _, part := range varying.Split(complaint(log), -1) {
+		if part = strings.Trim(part, " .,:;=[](){}"); len(part) > len(message) {
+			message = part
+		}
+	}
+	if message == "" {
+		return hint + "make them log the reason, and declare it as quorum_loss_exit in the system file."
+	}
+	return hint + fmt.Sprintf("add this line to the system file: quorum_loss_exit = %q", message)
 }

@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -474,4 +475,27 @@ func TestAnExitWithoutAQuorumNeedsItsDeclaration(t *testing.T) {
 	require.Equal(t, "inconclusive", without("n2 n3", "no quorum", "bye"))
 	require.Equal(t, "inconclusive", without("n2", "no quorum", "no quorum"))
 	require.Equal(t, string(record.AnomalyExit), without("n2 n3", "no quorum", "no quorum\n"+goPanic))
+}
+
+// Catches a suggested declaration that matches no log line, or only that of one exit.
+func TestTheSuggestedDeclarationCoversTheNextExitWithoutAQuorum(t *testing.T) {
+	exits := func(log string) *story {
+		down := []string{"n2", "n3"}
+		s := serving().fault(10, record.Fault{Targets: down, Down: down, Effect: record.Effect{Files: faultspec.FilesIntact}})
+		s.rules.Members = []string{"n1", "n2", "n3"}
+		return s.fails(12, log).serves(20)
+	}
+	for _, line := range []string{
+		"2027/01/03 09:41:0%[1]d n%[1]d: lost the quorum in term %[1]d",
+		`{"time":"09:41:0%d","level":"warn","msg":"lost the quorum"}`,
+		"\x1b[33mWARN\x1b[0m lost the quorum (%d s)",
+	} {
+		first := exits(fmt.Sprintf(line, 1))
+		_, declared, found := strings.Cut(first.rules.Judge(first.Evidence).Reasons[0].Text, `quorum_loss_exit = "`)
+		require.True(t, found, line)
+		next := exits(fmt.Sprintf(line, 2))
+		next.rules.QuorumLossExit, _, _ = strings.Cut(declared, `"`)
+		require.Contains(t, next.rules.QuorumLossExit, "lost the quorum")
+		require.Equal(t, duty.QuorumLossExit, next.outcome(), declared)
+	}
 }

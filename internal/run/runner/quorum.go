@@ -1,8 +1,10 @@
 package runner
 
 import (
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"coup/checker"
 	"coup/internal/run/schedule"
@@ -13,23 +15,69 @@ import (
 // probeQuorum shows that the followers that faults have hit can still be part of a quorum. Their status does not show
 // that unless it has an index, and neither do requests that they pass on to the leader. So one of the run's own
 // partitions cuts off as many other followers as the cluster can spare, until clients succeed. These are ordinary
-// faults of the record, which a replay therefore has already.
+// faults of the record, which a replay therefore has already. A run without such a partition takes out the leader.
 func (l *loop) probeQuorum(load workload.Load) {
 	fault := l.sparingFault()
 	if fault.Name == "" || !l.awaitHealth(load) || len(ledShards(l.round.Nodes)) > 0 {
+		return
+	}
+	members := l.injector.claims.members
+	spec := schedule.Spec{Faults: []nemesis.Fault{fault}, Nodes: len(members), Adaptive: true}
+	if slices.Contains(leaderFaults, fault.Name) {
+		spec.Recorded = []nemesis.Planned{{ID: l.nextFaultID(), Seed: l.options.Seed, Fault: fault.Name,
+			Prefer: nemesis.RoleLeader, At: l.untilNextInterval()}}
+		l.playEpilogue(load, spec)
 		return
 	}
 	var victims []string
 	for _, e := range l.exits.faultEvents {
 		victims = append(victims, e.Targets...)
 	}
-	members := l.injector.claims.members
-	spec := schedule.Spec{Faults: []nemesis.Fault{fault}, Nodes: len(members), Adaptive: true}
 	for i, side := range spareSides(nemesis.Without(members, leaders(l.round.Nodes)...), victims) {
 		spec.Recorded = append(spec.Recorded,
 			nemesis.Planned{ID: l.nextFaultID() + i, Seed: l.options.Seed, Fault: fault.Name, Prefer: strings.Join(side, "+")})
 	}
 	l.playEpilogue(load, spec)
+}
+
+// leaderFaults can take out the leader alone. A cluster that can spare one node then needs all of its followers.
+var leaderFaults = []string{"isolate-leader", "pause-leader", "kill-leader", "kill-node"}
+
+// maxIntervalWait bounds the wait for the next interval of a fixed schedule.
+const maxIntervalWait = time.Minute
+
+// untilNextInterval returns how long a fixed schedule would wait with its next fault. Some systems limit how often they
+// fail over.
+func (l *loop) untilNextInterval() time.Duration {
+	installs := l.installs()
+	if l.options.Adaptive || len(installs) == 0 {
+		return 0
+	}
+	next := installs[len(installs)-1].Start + nemesis.Timing{Interval: l.options.Interval}.WithDefaults().Interval
+	return min(max(next-l.world.Now(), 0), maxIntervalWait)
+}
+
+// installs returns the events of the faults that have taken effect.
+func (l *loop) installs() []nemesis.Event {
+	return slices.DeleteFunc(slices.Clone(l.exits.faultEvents),
+		func(e nemesis.Event) bool { return e.Phase != nemesis.Install || e.Result != nemesis.ResultInstalled })
+}
+
+// failedOverAfterEachType reports whether the cluster has had to replace its leader after each type of fault.
+func (l *loop) failedOverAfterEachType() bool {
+	followed := map[string]bool{}
+	for _, e := range l.installs() {
+		hitLeader := len(e.Targets) == 1 && slices.Contains(e.Led(), e.Targets[0])
+		if hitLeader && slices.Contains(leaderFaults, e.Fault) {
+			for name := range followed {
+				followed[name] = true
+			}
+		}
+		if _, known := followed[e.Fault]; !known {
+			followed[e.Fault] = false
+		}
+	}
+	return !slices.Contains(slices.Collect(maps.Values(followed)), false)
 }
 
 // awaitHealth heals the last faults, and reports whether the cluster has become ready for another.
@@ -69,7 +117,12 @@ func (l *loop) sparingFault() nemesis.Fault {
 		len(l.exits.faultEvents) == 0 || spec.Recorded != nil || spec.Recipe != "" || spec.MaxLeadership > 0 {
 		return nemesis.Fault{}
 	}
-	for _, name := range nemesis.MinorityPartitions((len(l.injector.claims.members) - 1) / 2) {
+	spare := (len(l.injector.claims.members) - 1) / 2
+	names := nemesis.MinorityPartitions(spare)
+	if spare == 1 && l.earlier == nil && !l.failedOverAfterEachType() { // a soak has its next window for that
+		names = append(names, leaderFaults...)
+	}
+	for _, name := range names {
 		if f := l.injector.faults[name]; spec.KeepsQuorum(f) && !f.Custom() {
 			return f
 		}

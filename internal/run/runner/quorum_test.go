@@ -58,3 +58,23 @@ func TestAHealedFollowerIsNeededForTheQuorum(t *testing.T) {
 		require.Equal(t, rejoins, recorded.faults[3].Start-recorded.faults[2].End < checker.MaxGap)
 	}
 }
+
+// Catches a run without a partition of followers that never needs the former leader, and a failover that proves nothing
+// new or comes sooner than the schedule allows.
+func TestAFormerLeaderIsNeededForTheQuorum(t *testing.T) {
+	for _, duration := range []time.Duration{14 * time.Second, 25 * time.Second} {
+		w := linkedWorld{newFakeWorld(), fakecluster.New(3)}
+		o := testOptions()
+		o.Duration = duration
+		o.Interval = 11 * time.Second
+		o.Window = 3 * time.Second
+		fault, _ := nemesis.Find("isolate-leader")
+		recorded := new(memoryRecorder)
+		newLoop(w, o, subject{nodes: w.nodes}, []nemesis.Fault{fault}, recorded, nil).run()
+		require.Len(t, recorded.faults, 4, duration)
+		require.Equal(t, []string{"n1"}, recorded.faults[2].Targets)
+		if duration < 2*o.Interval {
+			require.GreaterOrEqual(t, recorded.faults[2].Start-recorded.faults[0].Start, o.Interval)
+		}
+	}
+}

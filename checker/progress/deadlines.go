@@ -103,6 +103,10 @@ func setupMistake(missed record.Incident, e record.Evidence, options Options) (i
 			return doubt.RateLimit, fmt.Sprintf("the system may allow even fewer requests. If it should, add "+
 				"expected_errors = [%q] to its system file.", text)
 		}
+		if requests.IsExpected(missed.Detail, options.ExpectedErrors) {
+			return doubt.RateLimit, "the system declares that error. If it stands for a limit on load, make the " +
+				`client add "rate limit" to its text.`
+		}
 	case GoalFinalReads:
 		if neverSucceeded(record.Anomaly{Kind: record.AnomalyOperationOutage}, e, options) != "" {
 			return doubt.NeverWorked, "that type of operation had never succeeded, even without a fault."

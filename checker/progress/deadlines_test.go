@@ -31,8 +31,9 @@ func TestARateLimitPutsAShareOfFailuresInDoubt(t *testing.T) {
 		missed := record.Incident{Kind: record.IncidentDeadline, Goal: GoalReliable, At: time.Minute,
 			Detail: "429 of 800 requests failed, and 120 may. The last error: " + text}
 		e := record.Evidence{Incidents: []record.Incident{missed}, Timeline: record.Timeline{End: time.Minute}}
-		return MissedDeadlines(e, Options{})[0]
+		return MissedDeadlines(e, Options{ExpectedErrors: []string{"E17"}})[0]
 	}
+	require.Equal(t, record.Inconclusive, judge("E17").Verdict)
 	require.Equal(t, record.Unavailable, judge("no leader").Verdict)
 	limited := judge("429 Too Many Requests")
 	require.Equal(t, record.Inconclusive, limited.Verdict)

@@ -59,7 +59,7 @@ var damage = regexp.MustCompile(`(?i)\bcorrupt(ed|ion)?\b|Corrupt\w*(Exception|E
 var crashedHandler = regexp.MustCompile(`\bpanic(:|ked)|(?i:\b(recovered|caught) (from )?(a )?panic)|runtime error:|` +
 	`nil pointer dereference|(?i:index out of (range|bounds)|assertion .*failed)|AssertionError|` +
 	`entry in nil map|interface conversion:|Option::unwrap|attempt to \w+ (with overflow|by zero)|` + // Go, Rust
-	`\b(Attribute|Name|UnboundLocal|ZeroDivision|Recursion|Reference|NoMethod|StackOverflow)Error\b|` +
+	`\b(Attribute|Index|Name|UnboundLocal|ZeroDivision|Recursion|Reference|NoMethod|StackOverflow)Error\b|` +
 	`\bKeyError(: |\()b?['"\d]|'NoneType' object |unsupported operand type|` + // Python
 	`Cannot (read|set) propert(y|ies) |TypeError: .* is not (a function|iterable)|` + // JavaScript
 	`(NullPointer|NullReference|IndexOutOfBounds|ClassCast|ConcurrentModification|Arithmetic)Exception`)
@@ -69,6 +69,13 @@ var rateLimit = regexp.MustCompile(`(?i)too[ _-]?many[ _-]?requests|\brate[ _-]?
 
 // RateLimit returns the part of an error that reports a rate limit, or "".
 func RateLimit(text string) string { return rateLimit.FindString(text) }
+
+var overload = regexp.MustCompile(`(?i)\b429\b|busy|overload|quota|limit|capacity|throughput|exhausted|too[ _-]?many|` +
+	`\bshed|back[ _-]?(off|pressure)`)
+
+// ReportsLoad reports whether an error may mean that a system protects itself from load. It matches more than
+// [RateLimit], and is meant for errors that the system declares.
+func ReportsLoad(text string) bool { return rateLimit.MatchString(text) || overload.MatchString(text) }
 
 // IsInternal reports whether the text of an error shows that its protocol calls it internal, that data is damaged, or
 // that the handler of the request has crashed.

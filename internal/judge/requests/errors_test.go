@@ -46,7 +46,7 @@ func TestAResultMustFitItsOperation(t *testing.T) {
 func TestDamageAndCrashedHandlersAreInternalErrors(t *testing.T) {
 	for _, text := range []string{"Corruption: bad block", "crc32 mismatch", "invalid page checksum",
 		"CorruptRecordException", "panic: send on closed channel", "java.lang.NullPointerException",
-		"thread 'worker' panicked", "IndexError: list index out of range", "KeyError: 'k1'",
+		"thread 'worker' panicked", "IndexError: pop from empty list", "index out of range", "KeyError: 'k1'",
 		"TypeError: Cannot read properties of undefined (reading 'value')", "'NoneType' object is not subscriptable",
 		"NoMethodError: undefined method", "assignment to entry in nil map"} {
 		require.True(t, IsInternal(text), text)

@@ -224,7 +224,7 @@ func (t *shares) add(request workload.Op, op *history.Op, key string) {
 		s.remember(request, key, pending.count > 0)
 		t.charge(s, *pending, op.Invoke)
 		*pending = failures{}
-	case requests.IsExpected(op.Error, t.expected):
+	case requests.IsExpected(op.Error, t.expected) && requests.ReportsLoad(op.Error):
 		t.charge(s, failures{}, op.Invoke)
 	default:
 		pending.count++

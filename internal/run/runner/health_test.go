@@ -295,3 +295,20 @@ func TestOneRefusalAfterARecoveryDelaysTheNextFault(t *testing.T) {
 		}
 	}
 }
+
+// Catches a declared error that hides any number of failures, and an alarm about a declared limit on load.
+func TestADeclaredErrorCountsUnlessItReportsLoad(t *testing.T) {
+	for text, want := range map[string][]string{"leadership lost": {progress.GoalReliable}, "server is busy": nil} {
+		w := newFakeWorld()
+		w.refusal = text
+		random := rand.New(rand.NewPCG(1, 1))
+		w.refuses = func(workload.Op) bool { return w.now > 8*time.Second && random.IntN(2) == 0 }
+		o := testOptions()
+		o.Duration = 14 * time.Second
+		o.Rate = 100
+		traits := cluster.Traits{Leader: true, ExpectedErrors: []string{text}}
+		l := newLoop(w, o, subject{nodes: w.nodes, traits: &traits}, nil, new(memoryRecorder), nil)
+		l.run()
+		require.Equal(t, want, l.missed, text)
+	}
+}

@@ -43,8 +43,9 @@ type fakeWorld struct {
 	mute       func(n int) bool // the n-th operation never completes
 	refuse     func(n int) bool // the n-th operation fails
 	refuses    func(workload.Op) bool
-	forget     bool  // existing keys are read as absent
-	client     error // every client fails with this error
+	refusal    string // the error of a refused operation; empty for a timeout
+	forget     bool   // existing keys are read as absent
+	client     error  // every client fails with this error
 	events     map[time.Duration]func()
 	// lagging, if set, reports whether the last node reports a lower applied index than the others.
 	lagging   func() bool
@@ -127,7 +128,7 @@ func (w *fakeWorld) Submit(op workload.Op, done func(Completion)) {
 		switch held := w.keys[op.Key]; {
 		case w.broken && op.F == history.Read, w.refuse != nil && w.refuse(n),
 			w.refuses != nil && w.refuses(op):
-			e.Type, e.Error = history.Fail, "timeout: no leader"
+			e.Type, e.Error = history.Fail, cmp.Or(w.refusal, "timeout: no leader")
 		case w.broken:
 			e.Type, e.Error = history.Info, "timeout: no answer"
 		case op.F == history.Read && w.forget:

@@ -481,7 +481,8 @@ func TestAnExitWithoutAQuorumNeedsItsDeclaration(t *testing.T) {
 func TestTheSuggestedDeclarationCoversTheNextExitWithoutAQuorum(t *testing.T) {
 	exits := func(log string) *story {
 		down := []string{"n2", "n3"}
-		s := serving().fault(10, record.Fault{Targets: down, Down: down, Effect: record.Effect{Files: faultspec.FilesIntact}})
+		intact := record.Effect{Files: faultspec.FilesIntact}
+		s := serving().fault(10, record.Fault{Targets: down, Down: down, Effect: intact})
 		s.rules.Members = []string{"n1", "n2", "n3"}
 		return s.fails(12, log).serves(20)
 	}

@@ -312,3 +312,24 @@ func TestADeclaredErrorCountsUnlessItReportsLoad(t *testing.T) {
 		require.Equal(t, want, l.missed, text)
 	}
 }
+
+// Catches a soak that spends its windows on repeating the requests that failed because a leader had exited as planned.
+func TestRequestsThatAPlannedExitExplainsAreNotRepeated(t *testing.T) {
+	for _, planned := range []bool{true, false} {
+		p := health.New("registers", nil)
+		p.Ask([]string{"n1", "n2"})
+		read := func(at time.Duration, outcome history.Type) {
+			p.Observe(workload.Op{}, history.Op{F: history.Read, Key: "k1", Asked: "n2", Outcome: outcome,
+				Invoke: at, Return: at + time.Millisecond})
+		}
+		read(time.Second, history.OK)
+		read(2*time.Second, history.Fail) // the run has yet to learn of the exit
+		if planned {
+			p.Exited("n1", 2*time.Second)
+		}
+		read(3*time.Second, history.Fail)
+		p.Responded("n1", 4*time.Second)
+		_, repeated := p.Due(5 * time.Second)
+		require.Equal(t, !planned, repeated)
+	}
+}

@@ -25,6 +25,8 @@ const (
 const (
 	// DemotionTime is how long after a recovery a former primary may take to learn that it was replaced.
 	DemotionTime = 30 * time.Second
+	// ShutdownTime is how long before coup sees a planned exit the leader may have stopped serving.
+	ShutdownTime = time.Second
 	// returnTime is how long a node may be gone after a planned exit, in addition to Limits.Start.
 	returnTime = 15 * time.Second
 	// maxCatchUp bounds the time that a replica gets to catch up without declaring it.
@@ -88,6 +90,10 @@ func serviceRules() []Rule {
 		ID: ruleStarting, Duties: all, Grants: startingNodes,
 		When:  "A fault is healed that killed the node, or during which it exited.",
 		Until: "The node has [started](#recovery).",
+	}, {
+		ID: "planned-shutdown", Duties: []Duty{Accept}, Grants: plannedShutdowns,
+		When:  "The node shuts down as planned, for up to " + format.Short(ShutdownTime) + ".",
+		Until: "coup sees it exit.",
 	}, {
 		ID: rulePlanned, Duties: append(all, Accept, AvoidInternalErrors), Grants: plannedDowntimes,
 		When: "The node exits as planned, at its `--max-leadership`.",
@@ -195,6 +201,13 @@ func quorumTest(_ *Timeline, f record.Fault) record.Span {
 		test.To = max(test.To, f.Cleared) // the real voters are unknown
 	}
 	return test
+}
+
+func plannedShutdowns(t *Timeline) (all []record.Excuse) {
+	for _, down := range plannedDowntimes(t) {
+		all = append(all, record.Excuse{Node: down.Node, Span: record.Span{From: down.From - ShutdownTime, To: down.From}})
+	}
+	return all
 }
 
 func plannedDowntimes(t *Timeline) (all []record.Excuse) {

@@ -51,6 +51,23 @@ func TestPlannedExitsExcuseTheClusterOnlyWithoutAQuorum(t *testing.T) {
 	require.Equal(t, []record.Span{between(0, 60)}, owed())
 }
 
+// Catches a checker that demands the repetition of a request which the health probe has put down to a planned exit.
+func TestALeaderMayRefuseRequestsWhileItShutsDown(t *testing.T) {
+	down := between(10, 14)
+	e := record.Evidence{
+		Incidents: []record.Incident{
+			{Kind: record.IncidentExit, Node: "n1", At: down.From, Exit: &record.Exit{Planned: true}}},
+		Observations: []record.Observation{{Node: "n1", Asked: down.To, Time: down.To}},
+	}
+	owed := func(d Duty) []record.Span {
+		return Build(e, Limits{Members: []string{"n1", "n2", "n3"}}).Owed(between(0, 60), d)
+	}
+	require.Equal(t, []record.Span{between(0, 9), between(14, 60)}, owed(Accept))
+	require.Equal(t, []record.Span{between(0, 10), between(14, 60)}, owed(AvoidInternalErrors))
+	e.Incidents[0].Exit.Planned = false
+	require.Equal(t, []record.Span{between(0, 60)}, owed(Accept))
+}
+
 func TestRecoveryAllowsForTCPBackoff(t *testing.T) {
 	cut := record.Fault{Attempt: record.Installed, Cleared: 30 * time.Second, Cut: []record.Link{{From: "n1", To: "n2"}}}
 	timeline := Build(record.Evidence{Faults: []record.Fault{cut}}, Limits{MaxOutage: 20 * time.Second})

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"coup/history"
+	"coup/internal/judge/duty"
 )
 
 // excuses tracks when failed requests create no obligation.
@@ -57,11 +58,8 @@ func (p *Probe) Healed(id int, at time.Duration) {
 // Exited reports a planned exit, which is a fault that lasts until the node responds again.
 func (p *Probe) Exited(node string, at time.Duration) {
 	p.excuses.exits[node] = at
-	p.withdraw(at - shutdownTime)
+	p.withdraw(at - duty.ShutdownTime)
 }
-
-// shutdownTime is how long before its exit a leader may have stopped serving.
-const shutdownTime = time.Second
 
 // Responded reports a node's response to a status request that was sent at a given time.
 func (p *Probe) Responded(node string, sent time.Duration) {

@@ -14,6 +14,7 @@ import (
 	"coup/internal/faultspec"
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
+	"coup/internal/nodelog"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -287,13 +288,13 @@ func (j judge) lacksArgument(i record.Incident) bool {
 }
 
 // varying matches the parts of a log line that differ between exits or nodes, and those that TOML would need escaped.
-var varying = regexp.MustCompile(`\x1b\[[\d;]*m|\w*\d\w*|["\\]|[^ -~]`)
+var varying = regexp.MustCompile(`\w*\d\w*|["\\]|[^ -~]`)
 
 // hintAtQuorumLoss returns the sentence that declares an exit, from the longest constant part of the last log line.
 func hintAtQuorumLoss(log []string) string {
 	const hint = " If nodes exit on purpose when they lose the quorum, "
 	message := ""
-	for _, part := range varying.Split(complaint(log), -1) {
+	for _, part := range varying.Split(nodelog.WithoutColors(complaint(log)), -1) {
 		if part = strings.Trim(part, " .,:;=[](){}"); len(part) > len(message) {
 			message = part
 		}

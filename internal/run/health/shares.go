@@ -201,7 +201,7 @@ func (t *shares) add(request workload.Op, op *history.Op, key string) {
 	if s == nil {
 		return
 	}
-	if request.Process < requests.FirstRepeatProcess { // those of the probe count when they are sent
+	if request.Process < requests.FirstRepeatProcess { // the probe's own requests are counted in next
 		s.trials = max(s.trials-1, 0)
 	}
 	if !requests.Refused(op) && s.first == 0 && !s.serves(op.Invoke) { // one outage has limits of its own

@@ -12,7 +12,9 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"coup/cluster"
@@ -39,7 +41,14 @@ func Capabilities(ctx context.Context) []cluster.Capability {
 	return append([]cluster.Capability{made}, found...)
 }
 
+// probed holds the result of the first probe that has succeeded. A run needs it twice, and it takes about half a second.
+var probed atomic.Pointer[[]cluster.Capability]
+
+// tryInside runs check in new namespaces, unless this process has already done so.
 func tryInside(ctx context.Context) ([]cluster.Capability, error) {
+	if found := probed.Load(); found != nil {
+		return slices.Clone(*found), nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	runtime.LockOSThread()
@@ -58,6 +67,7 @@ func tryInside(ctx context.Context) ([]cluster.Capability, error) {
 	if err := json.Unmarshal(out.Bytes(), &found); err != nil {
 		return nil, fmt.Errorf("the probe inside the namespaces returned no valid result; does main call netns.Init? %w", err)
 	}
+	probed.Store(new(slices.Clone(found)))
 	return found, nil
 }
 

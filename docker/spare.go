@@ -16,7 +16,12 @@ type spare struct {
 }
 
 // PrepareSpares makes the cluster keep a host ready for its next new node. Call it before any node is added.
-func (c *containers) PrepareSpares() { c.prepareSpare(c.Options.Nodes + 1) }
+// Later calls do nothing.
+func (c *containers) PrepareSpares() {
+	if c.spare.Load() == nil {
+		c.prepareSpare(c.Options.Nodes + 1)
+	}
+}
 
 func (c *containers) prepareSpare(number int) {
 	name := fmt.Sprint("n", number)

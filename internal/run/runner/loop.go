@@ -51,6 +51,7 @@ type recorder interface {
 type hooks struct {
 	announce   func(checker.Reason) // reports a finding at once
 	firstStart func() bool          // crashes the first start, and reports whether a cluster is left
+	warmedUp   func()               // if not nil, is called between the warm-up and the first fault
 	usesDisks  func() bool          // reports whether the warm-up has written to a data directory
 	duration   func() time.Duration // of the workload, if that can be less than in the options; it may grow
 }

@@ -141,6 +141,9 @@ func (l *loop) load() workload.Load {
 	}
 	l.live.owed = 0 // only the warm-up goes on after a violation
 	if l.warm(warm) {
+		if l.warmedUp != nil {
+			l.warmedUp()
+		}
 		if !l.hasBackgroundFaults() {
 			l.probe.EndBaseline()
 		}

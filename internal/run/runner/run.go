@@ -254,7 +254,6 @@ func (r *running) startNodes(ctx context.Context) systems.Connection {
 		r.info.Fsync = disks.Fsync()
 	}
 	r.noteDiskLimits(ctx)
-	r.prepareSpares()
 	if !r.fit() || !r.watchCrashPoints(ctx) {
 		return nil
 	}
@@ -296,6 +295,7 @@ func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *
 	r.phases, l.exits.feed, l.logs, l.exits.rules, l.earlier = l, r.exits, r.logs, r.info.Check.Processes, r.earlier
 	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
 	l.maintenance = r.maintenanceState()
+	l.warmedUp = r.prepareSpares
 	world.control = &workloadControl{loop: l, clients: world.Clients}
 	l.successes.earlier, l.usesDisks = r.info.Check.Servers, r.usesDisks
 	// A lease may end with its connection.

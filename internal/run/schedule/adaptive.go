@@ -25,7 +25,7 @@ type adaptive struct {
 	combiner     combiner
 	backlog      backlog
 	roundTime    time.Duration // the total of all rounds
-	optionalFrom time.Duration // when the first episode began that was neither required nor essential
+	optionalFrom time.Duration // when the first optional episode began, plus the time of later essentials
 
 	turn         *turn // the strategy of the current episode; nil for a required fault
 	duty         *duty // what the current episode is for, if it is for an essential
@@ -160,6 +160,9 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 	if a.turn != nil {
 		a.turn.spent += (now - a.episodeBegan).Seconds() / a.turn.Share
 	}
+	if a.duty != nil && a.optionalFrom > 0 {
+		a.optionalFrom += now - a.episodeBegan
+	}
 	duty := a.nextDuty(now)
 	a.turn, a.duty, a.episodeBegan = nil, nil, now
 	// A required fault that keeps missing alternates with the other faults, so that it does not take all the time.
@@ -239,8 +242,18 @@ func (a *adaptive) nextDuty(now time.Duration) *duty {
 		return nil
 	case !a.spec.RequiresEssentials() && now+a.rotation.length(d.fault) > a.end():
 		return nil
+	case a.yieldsToOpening(d, now):
+		return nil
 	}
 	return d
+}
+
+// yieldsToOpening reports whether an essential must wait, because several moves of the opening fit into its episode.
+// It waits for at most a third of the run, and only if it then has twice the time that it usually needs.
+func (a *adaptive) yieldsToOpening(d *duty, now time.Duration) bool {
+	length := a.rotation.length(d.fault)
+	latest := a.start + a.spec.Duration/3
+	return length > longEpisode && a.rotation.opens() && now < latest && latest+2*length <= a.end()
 }
 
 // starved reports whether clients need more time without a fault. That time is at most as long as the last episode was.

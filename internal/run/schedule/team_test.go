@@ -128,3 +128,36 @@ func TestARequiredReconfigurationIsNotRepeatedAtTheEnd(t *testing.T) {
 	a.duties = nil
 	require.NotEqual(t, nemesis.ConcurrentReconfig, a.nextEpisode(58 * time.Second)[0].Fault)
 }
+
+// Catches a reconfiguration that keeps a single cluster from the opening, and an opening that crowds it out.
+func TestTheReconfigurationYieldsToTheOpeningForAThirdOfTheRun(t *testing.T) {
+	faults, err := nemesis.Parse(nemesis.Default)
+	require.NoError(t, err)
+	beginsAt := func(duration time.Duration) time.Duration {
+		a := newAdaptive(Spec{Faults: faults, Nodes: 5, Duration: duration, Adaptive: true}, Run{})
+		for now := time.Second; now < duration; now += 2 * time.Second {
+			fault := a.nextEpisode(now)[0].Fault
+			if fault == nemesis.ConcurrentReconfig {
+				return now
+			}
+			a.duties.tested(fault, true)
+		}
+		return duration
+	}
+	const afterOtherEssentials = 7 * time.Second
+	require.Equal(t, 21*time.Second, beginsAt(time.Minute))
+	require.Equal(t, afterOtherEssentials, beginsAt(20*time.Second), "a short run has no time to wait")
+	require.Less(t, beginsAt(time.Hour), 2*time.Minute, "it follows the opening")
+}
+
+func TestALateEssentialEarnsRoundsNoTime(t *testing.T) {
+	faults, err := nemesis.Parse(nemesis.Default)
+	require.NoError(t, err)
+	spec := Spec{Faults: nemesis.CombiningOn(faults, fakecluster.New(5)), Nodes: 5, Duration: time.Minute, Adaptive: true}
+	a := newAdaptive(spec, Run{})
+	a.duties = a.duties[len(a.duties)-1:]
+	require.NotEqual(t, nemesis.ConcurrentReconfig, a.nextEpisode(18 * time.Second)[0].Fault)
+	require.Equal(t, nemesis.ConcurrentReconfig, a.nextEpisode(20 * time.Second)[0].Fault)
+	a.duties = nil
+	require.NotEqual(t, nemesis.CombinationFault, a.nextEpisode(45 * time.Second)[0].Fault)
+}

@@ -141,6 +141,11 @@ type relay struct {
 // Measured implements measurer.
 func (r relay) Measured(m Measurement) { r.search.locked(func() { r.search.measured(m) }) }
 
+// Proven implements proofObserver.
+func (r relay) Proven(report checker.Report) {
+	r.search.locked(func() { r.search.stopOthersIfDecided(r.attempt, report) })
+}
+
 // Step implements runner.Observer.
 func (r relay) Step(s runner.Step) {
 	r.watchdog.Step(s)

@@ -20,6 +20,7 @@ type event struct {
 	Progress *runner.Progress   `json:",omitempty"`
 	Failure  *checker.Failure   `json:",omitempty"`
 	Measured *Measurement       `json:",omitempty"`
+	Proven   *checker.Report    `json:",omitempty"` // see runner.Setup.Proven
 	Note     string             `json:",omitempty"`
 	At       time.Duration      `json:",omitempty"` // of the note
 }
@@ -113,6 +114,10 @@ func (r *receiver) pass(e event) {
 	case e.Measured != nil:
 		if m, wanted := r.to.(measurer); wanted {
 			m.Measured(*e.Measured)
+		}
+	case e.Proven != nil:
+		if p, wanted := r.to.(proofObserver); wanted {
+			p.Proven(*e.Proven)
 		}
 	case e.Note != "":
 		r.to.Note(e.At, e.Note)

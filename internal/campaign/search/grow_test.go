@@ -54,6 +54,7 @@ type fakeTeam struct {
 	outside  int                            // the cluster that writes outside {data}; 0 for none
 	room     func(since time.Duration) Room // nil for room for two more
 	duration time.Duration                  // of a run that is longer than the default
+	removal  time.Duration                  // how long a cluster lasts after it has reported a violation
 	// ends changes the report of a cluster, and returns after how long it ends by itself, or 0 for its duration.
 	ends func(number int, r *checker.Report, dir string) time.Duration
 
@@ -103,6 +104,10 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 	}
 	for _, reason := range r.Reasons {
 		r.Verdict = checker.Worst(r.Verdict, reason.Verdict)
+	}
+	if r.Verdict == checker.Violation {
+		s.Observer.(proofObserver).Proven(r)
+		time.Sleep(f.removal)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -219,6 +224,24 @@ func TestTheVerdictOfATeam(t *testing.T) {
 			require.Less(t, f.ranFor[3], 11*time.Second, name)
 		}
 	}
+}
+
+// Catches a verdict that waits for the removal of one cluster after another, and a doubtful failure that ends the search.
+func TestAProvenViolationStopsTheOthersBeforeItsClusterIsRemoved(t *testing.T) {
+	firstRanFor := func(outside int) time.Duration {
+		f := &fakeTeam{removal: 20 * time.Second, outside: outside}
+		f.ends = func(number int, r *checker.Report, _ string) time.Duration {
+			if number != 2 {
+				return 0
+			}
+			r.Reasons = []checker.Reason{{Verdict: checker.Violation}}
+			return 10 * time.Second
+		}
+		f.do(t)
+		return f.ranFor[1]
+	}
+	require.Less(t, firstRanFor(0), 11*time.Second, "in virtual time")
+	require.Equal(t, time.Minute, firstRanFor(2), "its writes outside {data} put the violation in doubt")
 }
 
 func TestAKnownFailureOfOneClusterHidesNoNewOneOfAnother(t *testing.T) {

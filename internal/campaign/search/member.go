@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"coup/checker"
 	"coup/cluster"
 	"coup/internal/judge/clusters"
 	"coup/internal/judge/outside"
@@ -95,6 +96,9 @@ type Measurement struct {
 // A measurer is an Observer that is told of the Measurement.
 type measurer interface{ Measured(Measurement) }
 
+// A proofObserver is an Observer that is told of a violation before its cluster is removed.
+type proofObserver interface{ Proven(checker.Report) }
+
 // join makes a run the member's. It must be called in the cluster's own process.
 // The caller must call leave after the run.
 func (m Member) join(s *runner.Setup, events sender) (leave func()) {
@@ -111,10 +115,15 @@ func (m Member) join(s *runner.Setup, events sender) (leave func()) {
 		}
 		return o.cluster, err
 	}
-	return func() {
+	leave = func() {
 		cancel()
 		reporting.Wait()
 	}
+	s.Proven = func(c runner.Conclusion) {
+		leave() // whether the violation counts depends on the writes outside {data}
+		events.send(event{Proven: new(c.Report.Bounded())})
+	}
+	return leave
 }
 
 // A memberObserver measures the first cluster, and tells an additional one when to end.

@@ -321,6 +321,19 @@ func (a *attempt) latest() (p runner.Progress) {
 // errStopped is the cause with which a worker is stopped because the cluster of another has failed.
 var errStopped = errors.New("another cluster failed")
 
+// stopOthersIfDecided ends the other clusters if the report of one that is still being removed decides the search.
+// They are then all removed at the same time.
+func (g *searching) stopOthersIfDecided(a *attempt, report checker.Report) {
+	c := Cluster{Conclusion: runner.Conclusion{Report: report}, Facts: a.Facts}
+	g.noteCompany(a, &c)
+	run := g.result.record()
+	run.Clusters = append(run.Clusters, c.record())
+	if run.Decided() {
+		g.growth.until = time.Time{}
+		g.stopOthers(a.worker)
+	}
+}
+
 // stopOthers ends the clusters of the other workers, unless the search keeps going. Only the first call has an effect,
 // so that the cluster that failed first completes its evidence.
 func (g *searching) stopOthers(failed *worker) {

@@ -35,6 +35,12 @@ func (s *Signal) Attach(ctx context.Context) context.Context {
 	return context.WithValue(ctx, signalKey{}, s)
 }
 
+// Raised reports whether ctx carries a signal that has been raised.
+func Raised(ctx context.Context) bool {
+	signal, attached := ctx.Value(signalKey{}).(*Signal)
+	return attached && signal.Raised()
+}
+
 // WithTimeout is like context.WithTimeout, but the result lasts at most Grace while the signal of ctx is raised.
 func WithTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)

@@ -3,6 +3,7 @@ package reconfig
 import (
 	"context"
 	"slices"
+	"time"
 
 	"coup/history/membership"
 	"coup/nemesis"
@@ -74,12 +75,30 @@ func (r *injection) prepareVoters(ctx context.Context, leader string) error {
 		if c == (change{}) || r.violation != nil {
 			break
 		}
-		failure := r.send(ctx, 0, leader, c)
-		if err := r.settle(ctx); err != nil || failure != nil {
+		if err := r.finishChange(ctx, c, voters); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// finishChange repeats a change toward the given voters until it has taken effect. Nothing competes with it, so a
+// healthy cluster has no reason to refuse it for long. An error ends the races, since their next leader failure could
+// cure the cluster before Heal gives it the full time.
+func (r *injection) finishChange(ctx context.Context, c change, voters []string) error {
+	giveUpAt := time.Now().Add(nemesis.PendingTime + changeTimeout + r.failover)
+	for {
+		failure := r.sendToVoters(ctx, c)
+		if err := r.settle(ctx); err != nil {
+			return err
+		}
+		if failure == nil || r.violation != nil || r.nextChangeToward(voters) != c {
+			return nil
+		}
+		if time.Now().After(giveUpAt) || !nemesis.Pause(ctx, restorePause) {
+			return failure
+		}
+	}
 }
 
 // randomChanges returns two or three changes, or none if no node can be changed at the moment. Each change after the

@@ -344,6 +344,9 @@ func (r *injection) join(ctx context.Context, id string) error {
 
 // Heal implements nemesis.Installed. It restores the original members and stops the spare nodes.
 func (r *injection) Heal(ctx context.Context) nemesis.Outcome {
+	if discard.Raised(ctx) {
+		return r.outcome(nemesis.ResultHealed).Unless(errors.New("the cluster is about to be removed"))
+	}
 	bound := restoreRetryTime
 	if !r.restoring {
 		r.restoring, bound = true, min(restoreTime+2*r.failover, nemesis.ReconfigPatience)

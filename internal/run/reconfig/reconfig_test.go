@@ -53,6 +53,8 @@ type memberStore struct {
 	leader  string
 	made    int
 	failing time.Time // since when the leader has been unable to commit
+
+	failovers int // how many leaders were replaced while they were voters
 }
 
 // The ways in which nodes join and leave.
@@ -182,6 +184,9 @@ func (s *memberStore) Leaders(context.Context) []string {
 		if i < 0 {
 			return nil
 		}
+		if s.members[s.leader] {
+			s.failovers++
+		}
 		s.leader = s.Present[i].ID
 	}
 	s.failing = time.Time{}
@@ -275,7 +280,11 @@ func (s *memberStore) change(apply func(id string)) func(context.Context, cluste
 		s.mu.Lock()
 		commits, survives := s.hasQuorum(s.leader), s.rng.IntN(2) == 0
 		cutOff := !s.hasQuorum(at.ID)
+		stuck := s.bug == "the first successor refuses changes" && s.failovers == 1
 		s.mu.Unlock()
+		if stuck {
+			return systems.Failed(errors.New("a change is pending"))
+		}
 		if cutOff && s.refusesWithoutQuorum {
 			return systems.Failed(errors.New("no quorum"))
 		}
@@ -464,6 +473,32 @@ func TestHealingDoesNotWaitForAClusterThatWillBeDiscarded(t *testing.T) {
 		require.Equal(t, nemesis.ResultNotHealed, healed.Result)
 		require.Equal(t, 5*time.Second+discard.Grace, time.Since(begun), "in virtual time")
 		require.Equal(t, membership.Unknown, healed.Membership.Requests[0].Result, "the failed listing is recorded")
+	})
+}
+
+func TestTheMembersOfADiscardedClusterAreNotRestored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "linearizable", "", 1)
+		fault, _ := nemesis.Find(nemesis.ConcurrentReconfig)
+		active, _ := fault.Install(t.Context(), s, s, rand.New(rand.NewPCG(1, 1)))
+		active.(nemesis.Periodic).Act(t.Context())
+		signal := discard.NewSignal()
+		signal.Raise()
+		begun := time.Now()
+		healed := active.Heal(signal.Attach(t.Context()))
+		require.Equal(t, nemesis.ResultNotHealed, healed.Result)
+		require.Zero(t, time.Since(begun), "in virtual time")
+		require.NotEmpty(t, healed.Membership.Requests, "the requests of the last race are recorded")
+	})
+}
+
+// Catches a leader that refuses all changes, and that the next race replaces before anything has judged it.
+func TestNoRaceCuresALeaderThatRefusesEveryChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "linearizable", "the first successor refuses changes", 1)
+		_, healed, _ := s.run(1, 0)
+		require.Equal(t, nemesis.ResultNotHealed, healed.Result)
+		require.Contains(t, healed.Reason, "a change is pending")
 	})
 }
 

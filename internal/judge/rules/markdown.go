@@ -27,6 +27,16 @@ func Markdown(kinds []Kind) string {
 	return b.String()
 }
 
+// Guarantees returns a Markdown table of the terms that a system can declare.
+func Guarantees() string {
+	var b strings.Builder
+	b.WriteString("| term | meaning |\n|---|---|\n")
+	for _, t := range guarantees {
+		fmt.Fprintf(&b, "| `%s` | %s |\n", t.name, t.meaning)
+	}
+	return b.String()
+}
+
 func writeMeanings(b *strings.Builder, kind Kind) {
 	b.WriteString("| name | meaning |\n|---|---|\n")
 	for _, r := range All() {

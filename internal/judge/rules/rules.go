@@ -35,6 +35,8 @@ type Kind string
 const (
 	Verdict   Kind = "Verdicts"
 	Term      Kind = "Glossary"
+	Condition Kind = "Conditions of a combination"
+	Guarantee Kind = "Guarantees"
 	Checker   Kind = "Checkers"
 	Outcome   Kind = "Operation outcomes"
 	Error     Kind = "Error types"
@@ -48,16 +50,16 @@ const (
 	Liveness  Kind = "Raft's liveness"
 )
 
-// The kinds that each page of the manual lists. Verdicts have a page of their own.
+// The kinds that each page of the manual lists. Verdicts and guarantees have pages of their own.
 var (
-	OfGlossary  = []Kind{Term, Outcome, Error}
+	OfGlossary  = []Kind{Term, Condition, Outcome, Error}
 	OfAnySystem = []Kind{Checker, Excuse, Doubt, Anomaly, Level}
 	OfRaftnode  = []Kind{Safety, Liveness}
 )
 
 // Kinds returns the kinds of All, in display order.
 func Kinds() []Kind {
-	return slices.Concat([]Kind{Verdict}, OfGlossary, OfAnySystem, []Kind{Signature}, OfRaftnode)
+	return slices.Concat([]Kind{Verdict}, OfGlossary, []Kind{Guarantee}, OfAnySystem, []Kind{Signature}, OfRaftnode)
 }
 
 // All returns all rules, grouped by kind. It omits the faults, which `coup faults` lists.
@@ -76,8 +78,12 @@ func All() []Rule {
 	for _, signature := range slices.Sorted(maps.Keys(titles)) {
 		rules = append(rules, Rule{Name: signature, Kind: Signature, Meaning: strings.Join(titles[signature], ". ") + "."})
 	}
-	for _, term := range glossary {
-		rules = append(rules, Rule{Name: term.name, Kind: Term, Meaning: term.meaning})
+	return slices.Concat(rules, rulesOf(Term, glossary), rulesOf(Condition, conditions), rulesOf(Guarantee, guarantees))
+}
+
+func rulesOf(kind Kind, terms []term) (rules []Rule) {
+	for _, t := range terms {
+		rules = append(rules, Rule{Name: t.name, Kind: kind, Meaning: t.meaning})
 	}
 	return rules
 }
@@ -104,8 +110,19 @@ func describeDoubt(r doubt.Rule) string {
 
 // Find returns the rule with the given name. It ignores case, and treats spaces, hyphens and underscores alike. The
 // -process and -realtime variants of an anomaly resolve to the anomaly itself. The name of a model, which a checked
-// history file reports as its checker, resolves to the checker of such objects.
+// history file reports as its checker, resolves to the checker of such objects. The glossary also has plurals.
 func Find(name string) (Rule, bool) {
+	if r, found := findExactly(name); found {
+		return r, true
+	}
+	r, found := findExactly(strings.TrimSuffix(plain(name), "s"))
+	if !found || r.Kind != Term {
+		return Rule{}, false
+	}
+	return r, true
+}
+
+func findExactly(name string) (Rule, bool) {
 	for _, r := range All() {
 		if name := plain(name); plain(r.Name) == name || r.Kind == Anomaly &&
 			(plain(r.Name)+" process" == name || plain(r.Name)+" realtime" == name) {

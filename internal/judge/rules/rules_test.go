@@ -24,6 +24,15 @@ func TestFindIgnoresCaseAndSeparators(t *testing.T) {
 	require.False(t, found)
 }
 
+func TestFindKnowsThePluralsOfTheGlossary(t *testing.T) {
+	r, _ := Find("Cells")
+	require.Equal(t, "cell", r.Name)
+	r, _ = Find("processes")
+	require.Equal(t, Checker, r.Kind)
+	_, found := Find("I9s")
+	require.False(t, found)
+}
+
 // Checkers are named in several packages, and a new one must not go without an explanation.
 func TestEveryCheckerIsExplained(t *testing.T) {
 	declaration := regexp.MustCompile(`(?m)(?:^\s*(?:const )?Name[A-Z]\w* += |\bChecker: +)"([^"]+)"`)
@@ -81,7 +90,8 @@ func TestSignaturesAndFaultsAreExplained(t *testing.T) {
 	require.False(t, found)
 }
 
-// printedLabels returns the labels of the lines in verdicts and reports, as far as their source spells them out.
+// printedLabels returns the labels of the lines in verdicts and reports, and the guarantees and conditions in them, as
+// far as their source spells them out.
 func printedLabels(t *testing.T) (labels []string) {
 	const labeledLine = `Label(?::| =) |(?:Scope|Failure)Line\{+|%-7s [^"]*", `
 	for pattern, before := range map[string]string{
@@ -90,8 +100,11 @@ func printedLabels(t *testing.T) (labels []string) {
 		"present/report/scope.go": `\badd\(`,
 		"present/overview/*.go":   `\bfact\(`,
 		"campaign/ledger/*.go":    `\bState = `,
+		"judge/guarantee/*.go":    `\t\t\{`,
+		"../nemesis/condition.go": `\bCondition = `,
+		"../checker/*/*.go":       `\b(?:NoteSchedule|LeaderExit) += `,
 	} {
-		label := regexp.MustCompile(`(?:` + before + `)"([a-z ]+)"`)
+		label := regexp.MustCompile(`(?:` + before + `)"([a-z -]+)"`)
 		files, err := filepath.Glob("../../" + pattern)
 		require.NoError(t, err)
 		for _, file := range files {
@@ -111,7 +124,8 @@ func printedLabels(t *testing.T) (labels []string) {
 // Catches a new line in a verdict or report that `coup explain` does not know.
 func TestGlossaryIsUpToDate(t *testing.T) {
 	labels := printedLabels(t)
-	require.Subset(t, labels, []string{"injected", "less likely", "repeat", "last good", "back"})
+	require.Subset(t, labels, []string{"injected", "less likely", "repeat", "last good", "back", "sticky",
+		"mid-election", "schedule"})
 	for _, label := range labels {
 		_, found := Find(label)
 		assert.True(t, found, "%q needs a row in glossary.go", label)

@@ -101,6 +101,7 @@ func TestRules(t *testing.T) {
 	require.Greater(t, named, 20)
 	generated(t, "docs/glossary.md", "terms", rules.Markdown(rules.OfGlossary))
 	generated(t, "docs/reference/rules.md", "rules", rules.Markdown(rules.OfAnySystem))
+	generated(t, "docs/guides/guarantees.md", "guarantees", rules.Guarantees())
 	generated(t, "docs/checking.md", "passes", rules.Passes())
 	generated(t, "docs/node/testing.md", "laws", rules.Markdown(rules.OfRaftnode))
 }

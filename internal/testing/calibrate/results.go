@@ -80,19 +80,24 @@ func counted(counts map[string]int) string {
 	return strings.Join(all, ", ")
 }
 
-// check returns an error if a run accused its system, or fewer than target percent passed.
+// check returns an error if a run accused its system, or fewer than target percent passed. Runs that met a known bug
+// do not count, since their system was not correct.
 func check(title string, results []result, target int) error {
-	var passed, accused int
+	var runs, passed, accused int
 	for _, r := range results {
+		if len(r.known) > 0 {
+			continue
+		}
+		runs++
 		if r.verdict == record.Pass {
 			passed++
 		} else if r.accuses() {
 			accused++
 		}
 	}
-	if accused > 0 || 100*passed < target*len(results) {
+	if accused > 0 || passed == 0 || 100*passed < target*runs {
 		return fmt.Errorf("%s: %d of %d runs passed, and %d accused their system; the targets are %d%% and none",
-			title, passed, len(results), accused, target)
+			title, passed, runs, accused, target)
 	}
 	return nil
 }

@@ -41,21 +41,36 @@ func TestCommandsOfTheManual(t *testing.T) {
 	if os.Getenv("COUP_MANUAL") == "" {
 		t.Skip("make manual-tests runs this test")
 	}
-	used := map[string]bool{}
 	tested := targetsOfCI(t)
 	for _, page := range pages(t) {
-		lines := commands(read(t, page))
-		for _, line := range lines {
-			for _, r := range matching(page, line) {
-				used[r.match] = true
-			}
-		}
-		lines = slices.DeleteFunc(lines, func(line string) bool { return runByCI(line, tested) })
+		lines := slices.DeleteFunc(commands(read(t, page)), func(line string) bool { return runByCI(line, tested) })
 		if len(lines) > 0 {
 			t.Run(strings.ReplaceAll(strings.TrimPrefix(page, "docs/"), "/", "-"), func(t *testing.T) {
 				t.Parallel()
 				follow(t, page, lines)
 			})
+		}
+	}
+}
+
+// Catches an edit of the manual that would make the test above fail, which takes too long for every change.
+func TestRulesAreUpToDate(t *testing.T) {
+	placeholder := regexp.MustCompile(` [A-Z]+(\.\.\.)?( |$)`)
+	used := map[string]bool{}
+	for _, page := range pages(t) {
+		for _, line := range commands(read(t, page)) {
+			shown, _, _ := strings.Cut(line, " # ")
+			script := shown
+			for _, r := range matching(page, line) {
+				used[r.match] = true
+				script = strings.NewReplacer(r.replace...).Replace(script)
+				if r.skip != "" {
+					script = ""
+				}
+			}
+			if placeholder.MatchString(shown) && placeholder.MatchString(script) {
+				t.Errorf("%s: no rule replaces the placeholder in %q", page, line)
+			}
 		}
 	}
 	for _, r := range rules {

@@ -69,7 +69,7 @@ func (r *runner) measure(b knownbugs.Bug, count int) (measured rates, err error)
 	return measured, err
 }
 
-// tryDefault runs the default command until it shows the bug, and returns the text for its column.
+// tryDefault runs the default command until it shows the bug, and describes the result.
 func (r *runner) tryDefault(b knownbugs.Bug) (string, error) {
 	arguments := "run " + b.DefaultRun() + " --seed 1"
 	if t := r.done[arguments]; t.Stopped && !slices.ContainsFunc(t.Failures, b.Is) { // the bug's signature has changed

@@ -17,6 +17,10 @@ const (
 	ReadBack        // each node that serves reads returns a new write
 	BeReliable      // a node serves an operation about as reliably as before the first fault
 	Accept          // a kind of request that was refused succeeds
+
+	// The run finds these itself, in the status of the nodes and in the progress that the checkers require.
+	CatchUp // the nodes follow one leader, and have applied what it has committed
+	Resume  // each operation type succeeds again after the last fault, at each node that must serve it
 )
 
 // An Obligation is something that the cluster has yet to show. Obligations are comparable.

@@ -17,11 +17,6 @@ import (
 )
 
 const (
-	stepHealth = "probe health"
-	// finalSuccesses is how often in a row each node must serve each of its operations at the end of a run.
-	finalSuccesses = 5
-	// aloneTime is how long the final probe runs without the workload, and thus without conflicts.
-	aloneTime = time.Second
 	// undecidedLimits is how many times its limit a share of failures may be measured.
 	undecidedLimits = 4
 	// healthyFor is how long the result of a check between two faults stays valid.
@@ -43,6 +38,12 @@ type prober struct {
 	validUntil time.Duration // of the latest check since a fault
 	afterRound bool          // the latest fault was a round
 	lagWaived  bool          // nodes have failed to catch up, and the record shows it
+}
+
+// An obligation is something that the cluster has yet to show. Each health.Obligation has a time limit of its own.
+type obligation struct {
+	health.Obligation
+	shortfall
 }
 
 // A healthWait is a check that delays a fault.
@@ -72,6 +73,16 @@ func (p *prober) faulted(e nemesis.Event) {
 	if !slices.ContainsFunc(p.injector.lanes, func(l *lane) bool { return l.Active != nil && l.id == e.ID }) {
 		p.Healed(e.ID, e.End)
 	}
+}
+
+// owed returns the first obligation that the probe has found.
+func (p *prober) owed(now time.Duration) obligation {
+	owed := obligation{Obligation: p.Owed(now)}
+	owed.text = owed.What
+	if owed.Duty == health.BeReliable { // suspects come and go, so they share one limit
+		owed.Obligation = health.Obligation{Duty: owed.Duty}
+	}
+	return owed
 }
 
 func (p *prober) endWait() {
@@ -166,7 +177,7 @@ func (l *loop) healthy(now time.Duration, state schedule.Recovery) bool {
 	if lag.none() {
 		p.wait.catchUp = nil
 	}
-	if owed := p.Owed(now); owed.Duty != health.None || !lag.none() {
+	if owed := p.owed(now); owed.Duty != health.None || !lag.none() {
 		if p.wait.limit == nil {
 			p.wait.limit = new(l.deadline(l.healthBound()))
 		}
@@ -192,93 +203,48 @@ func (l *loop) beginWait(state schedule.Recovery) {
 	l.beginCheck(health.Scope{Recovered: state != schedule.NotAwaited, Servers: l.servers()})
 }
 
+// bound returns the time limit of a duty.
+func (l *loop) bound(d health.Duty) time.Duration {
+	switch d {
+	case health.CatchUp:
+		return max(l.settleTimeout(), l.excusedFor(l.nodes, nil))
+	case health.Resume: // a node may accept connections while it recovers
+		return max(finalBound+2*l.traits.Failover, l.traits.Start)
+	}
+	return l.healthBound()
+}
+
 // overdue reports whether to stop waiting for an obligation. A share of failures that may be chance gets more requests.
-func (l *loop) overdue(owed health.Obligation, limit deadline) bool {
+func (l *loop) overdue(owed obligation, limit deadline) bool {
 	if owed.Duty == health.BeReliable && l.probe.Undecided() {
 		limit.lasts *= undecidedLimits
 	}
-	return limit.over()
+	return limit.over() && (owed.Duty != health.Resume || l.excusedFor(owed.nodes, l.successes.first) <= 0)
 }
 
-// giveUpOn stops waiting for an overdue obligation. The checkers find an outage in the history, but only the probe
-// knows which requests it sent at a low rate.
-func (l *loop) giveUpOn(owed health.Obligation, limit deadline) {
+// giveUpOn stops waiting for an overdue obligation, and records the missed goal unless the checkers find it in the
+// history.
+func (l *loop) giveUpOn(owed obligation, limit deadline) {
 	l.probe.Waive(owed.Duty)
-	if node, failing := l.probe.Failing(); owed.Duty == health.BeReliable && failing != "" {
-		limit.miss(progress.GoalReliable, shortfall{failing, []string{node}})
+	switch owed.Duty {
+	case health.CatchUp:
+		limit.miss(progress.GoalSettled, owed.shortfall)
+	case health.Resume:
+		limit.miss(progress.GoalRecovered, owed.shortfall)
+	case health.Accept:
+		if l.timeline.Again > 0 {
+			limit.miss(progress.GoalRepeated, owed.shortfall)
+		}
+	case health.BeReliable: // only the probe knows which requests it sent at a low rate
+		if node, failing := l.probe.Failing(); failing != "" {
+			limit.miss(progress.GoalReliable, shortfall{failing, []string{node}})
+		}
 	}
 }
 
-// checkHealth ends the recovery check. It probes until the cluster has met all obligations, or one is overdue.
-func (l *loop) checkHealth(load workload.Load) {
-	if len(l.missed) > 0 || l.broken() {
-		return
-	}
-	p := &l.probe
-	scope := health.Scope{Final: true}
-	if p.beside {
-		scope.Successes = finalSuccesses
-	}
-	l.beginCheck(scope)
-	defer p.End()
-	p.beside = false
-	if p.Owed(l.world.Now()).Duty == health.None && !confirming(load) {
-		return
-	}
-	begun := l.begin(stepHealth)
-	l.drive(p, begun+aloneTime)
-	if overdue := l.awaitObligations(load); overdue.Duty != health.None {
-		l.failed(stepHealth, overdue.What+" keeps failing", begun)
-		return
-	}
-	l.drive(p, l.world.Now()+aloneTime) // for the refusals of this step
-	l.drain()
-	l.done(stepHealth, "", begun)
-}
-
-// awaitObligations probes beside the workload, which shows which nodes serve. It returns the obligation that was
-// missed, if any.
-func (l *loop) awaitObligations(load workload.Load) health.Obligation {
-	p := &l.probe
-	p.beside = true
-	defer func() {
-		p.beside = false
-		load.Ask(l.nodes)
-		l.drain()
-	}()
-	limits := map[health.Obligation]deadline{}
-	for !l.broken() {
-		owed := p.Owed(l.world.Now())
-		if owed.Duty == health.None && !confirming(load) {
-			break
-		}
-		key := owed
-		if owed.Duty == health.BeReliable { // suspects come and go, so they share one limit
-			key = health.Obligation{Duty: owed.Duty}
-		}
-		limit, known := limits[key]
-		if !known {
-			limit = l.deadline(l.healthBound())
-			limits[key] = limit
-		}
-		if owed.Duty == health.Accept && limit.over() {
-			limit.miss(progress.GoalRepeated, shortfall{text: owed.What})
-		} else if l.overdue(owed, limit) {
-			l.giveUpOn(owed, limit)
-		}
-		if len(l.missed) > 0 {
-			return owed
-		}
-		load.Ask(p.LoadNodes(l.world.Now()))
-		l.drive(load, l.world.Now()+pollInterval)
-	}
-	return health.Obligation{}
-}
-
-// confirming reports whether a load needs more time to confirm a suspicion of its own.
-func confirming(load workload.Load) bool {
-	c, can := load.(workload.Confirmer)
-	return can && c.Confirming()
+// settleTimeout is how long the nodes may take to catch up after a fault.
+func (l *loop) settleTimeout() time.Duration {
+	return max(settleBound+2*l.traits.Failover+l.traits.Restart(l.options.Nodes), l.traits.Start)
 }
 
 // healthBound returns how long a request must fail from now on until that is an outage.

@@ -23,10 +23,7 @@ func (l *loop) run() {
 			l.timeline.Quiet = over
 			l.phase()
 			l.monitor.forget()
-			if l.quiet(load) {
-				l.checkRecovery(load)
-				l.checkHealth(load)
-				l.takeFinalState(load)
+			if l.finalCheck(load) {
 				l.awaitLosses()
 				l.awaitReplicas(load)
 				l.timeline.Final = l.world.Now()

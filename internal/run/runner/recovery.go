@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -67,46 +66,6 @@ func (w *successes) completed(_ workload.Op, done *history.Op) {
 	}
 }
 
-// checkRecovery runs the recovery check. With all faults healed, it keeps the clients running until every operation
-// type has succeeded again and every node that served before serves again. This also detects a node that stopped
-// serving without a fault. If something never succeeds, the checker decides what that means.
-func (l *loop) checkRecovery(load workload.Load) {
-	l.timeline.Again = l.world.Now()
-	l.phase()
-	l.successes.disturb(l.timeline.Again)
-	l.notify(workload.Recovered)
-	if l.probe.reconnectClients != nil { // old connections would hide a node that accepts no new ones
-		l.probe.reconnectClients()
-	}
-	if l.hasBackgroundFaults() { // they have excused everything so far
-		l.startProbeAtMembers()
-	}
-	missing := l.missing()
-	begun := l.begin("check recovery")
-	bound := max(finalBound+2*l.traits.Failover, l.traits.Start) // a node may accept connections while it recovers
-	limit := l.deadline(bound)
-	for len(missing) > 0 && !l.broken() {
-		if limit.over() && l.excusedFor(idleNodes(missing), l.successes.first) <= 0 {
-			limit.miss(progress.GoalRecovered, shortfall{fmt.Sprint(missing), idleNodes(missing)})
-			break
-		}
-		load.Ask(l.wanted(missing))
-		l.drive(load, l.world.Now()+pollInterval)
-		left := l.missing()
-		if remaining(left) < remaining(missing) { // slow progress extends the deadline
-			limit = l.deadline(bound)
-		}
-		missing = left
-	}
-	load.Ask(l.nodes)
-	l.drain()
-	if len(missing) > 0 {
-		l.failed("check recovery", fmt.Sprintf("%s did not succeed", missing[0]), begun)
-		return
-	}
-	l.done("check recovery", "every operation type succeeded", begun)
-}
-
 // missing returns the operation types and nodes that have not yet succeeded in the recovery check.
 func (l *loop) missing() []checker.Lack {
 	return progress.LacksAfter(l.pastFaults(), &l.successes.before, &l.successes.since, l.nodes, l.requirements())
@@ -138,22 +97,6 @@ func (l *loop) excusedFor(nodes []string, first []history.Op) time.Duration {
 	past := l.pastFaults()
 	past.Ops = first
 	return progress.ExcusedUntil(past, nodes, l.requirements()) - l.world.Now()
-}
-
-func remaining(missing []checker.Lack) (sum int) {
-	for _, lack := range missing {
-		sum += lack.Owed
-	}
-	return sum
-}
-
-// wanted returns the nodes to send requests to: the nodes that have not served again, or all nodes if an operation type
-// is missing too.
-func (l *loop) wanted(missing []checker.Lack) []string {
-	if slices.ContainsFunc(missing, func(lack checker.Lack) bool { return lack.Node == "" }) {
-		return l.nodes
-	}
-	return idleNodes(missing)
 }
 
 // idleNodes returns the nodes that have not served again.

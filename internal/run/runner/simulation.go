@@ -42,8 +42,8 @@ const (
 
 func (f Failure) reason() checker.Reason { return judge.SimulatorCheck(f.Check, f.Text, f.At) }
 
-// settle replaces quiet in a Simulation, because the background faults must be stopped, and because a Simulation can
-// check more than its nodes report.
+// settle replaces the wait for health.CatchUp in a Simulation, because the background faults must be stopped, and
+// because a Simulation can check more than its nodes report.
 func (l *loop) settle(s Simulation) bool {
 	begun := l.begin("settle")
 	err := s.Settle()

@@ -31,7 +31,7 @@ func TestEveryOperationTypeMustSucceed(t *testing.T) {
 			refuse(e, history.CAS, 40_000, "refused")
 			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
 			e.Timeline.Quiet, e.Timeline.Again = at(50_000), at(50_000)
-		}, Unavailable, "No cas succeeded after 50.000 s, although no fault was active; 100 were attempted."},
+		}, Unavailable, "No cas succeeded from 50.040 s to 59.940 s, although all faults were healed; 100 were attempted."},
 		"no cas at all": {func(e *Evidence) {
 			refuse(e, history.CAS, -1, "unknown command")
 			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
@@ -128,7 +128,7 @@ func TestProgressUnderFaultsThatOverlap(t *testing.T) {
 	}{
 		{"all goes on", always, []Fault{kill("n1"), cut(minority...)}, Pass, ""},
 		{"it stands still, and three are left", stalls, []Fault{kill("n1"), cut(minority...)}, Unavailable,
-			"No operation succeeded from 20.000 s to 48.010 s although a quorum was healthy; 172 were attempted."},
+			"No operation succeeded from 20.000 s to 48.010 s, although a quorum was healthy; 172 were attempted."},
 		{"it stands still, and two are left", stalls, []Fault{kill("n1", "n3"), cut(minority...)}, Pass, ""},
 		{"it stands still, and a fault says too little", stalls,
 			[]Fault{kill("n1"), {Name: "cut", Attempt: Installed, Healing: Healed, Begun: at(19_000), From: at(19_100),

@@ -105,7 +105,7 @@ func TestVerdicts(t *testing.T) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(10_200) && op.Invoke < at(14_000) })
 			e.Ops = append(e.Ops, failed(read(90, 11_000, 12_000, 0)))
 		}, Options{MaxGap: 3 * time.Second}, Unavailable,
-			"No operation succeeded from 11.000 s to 14.010 s although a quorum was healthy; 2 were attempted."},
+			"No operation succeeded from 11.000 s to 14.010 s, although a quorum was healthy; 2 were attempted."},
 		"a long gap after a fault that left no quorum": {func(e *Evidence) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(40_000) && op.Invoke < at(46_000) })
 			e.Ops = append(e.Ops, failed(read(90, 40_100, 45_900, 0)))
@@ -126,7 +126,7 @@ func TestVerdicts(t *testing.T) {
 			e.Ops = append(e.Ops, failed(read(90, 20_100, 26_000, 0)))
 			e.Stalls = []Span{{From: at(20_200), To: at(25_900)}}
 		}, Options{MaxGap: 5 * time.Second}, Inconclusive,
-			"No operation succeeded from 20.100 s to 26.010 s although a quorum was " +
+			"No operation succeeded from 20.100 s to 26.010 s, although a quorum was " +
 				"healthy; 2 were attempted. However, coup was stalled for 5.7 of these 5.9 s: its process or the whole machine stood still. Repeat the run on a less busy machine."},
 		"a short standstill excuses no long gap": {func(e *Evidence) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
@@ -167,7 +167,8 @@ func TestVerdicts(t *testing.T) {
 			e.Ops = append(e.Ops, failed(read(90, 22_100, 28_000, 0)))
 			throttle(e)
 		}, Options{Failover: 2 * time.Second}, Inconclusive,
-			"No operation succeeded from 22.100 s to 28.010 s, although no fault was active. The failover limit is 2s. " +
+			"No operation succeeded from 22.100 s to 28.010 s, although no fault was active and the failover limit is 2s; " +
+				"2 were attempted. " +
 				"However, coup was stalled for 55.8 of the run's 62.0 s: its process or the whole machine stood still. " +
 				"Repeat the run on a less busy machine."},
 		"not healed while the machine stood still": {func(e *Evidence) {
@@ -178,7 +179,7 @@ func TestVerdicts(t *testing.T) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(60_000) })
 			e.Observations[2].Role = "candidate"
 			e.Timeline.Final, e.Timeline.End = 0, at(75_000)
-		}, Options{}, Unavailable, "No node was the leader from 60.500 s, when all faults were healed, to 75.000 s."},
+		}, Options{}, Unavailable, "No election succeeded from 60.500 s to 75.000 s, although all faults were healed."},
 
 		"never installed": {func(e *Evidence) {
 			e.Faults[0].Attempt, e.Faults[0].Healing, e.Faults[0].Reason = Skipped, Unhealed, "no leader"

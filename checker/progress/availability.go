@@ -1,7 +1,6 @@
 package progress
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -34,7 +33,6 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 	evidence.Timeline = atHistoryResolution(evidence.Timeline, evidence.Ops)
 	a := newAvailability(evidence, options)
 	a.found.Notes, a.found.Weaknesses = a.describeStarts(), describeStalledDisks(evidence, a.options)
-	a.enforce(a.outageLimits()...)
 	if evidence.Timeline.Final > 0 {
 		written, missing := finalReads(evidence)
 		a.summary("%d of %d final reads succeeded.", written-len(missing), written)
@@ -49,11 +47,9 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 		}
 	}
 	before, since, whole := workBeforeAndAfter(evidence, a.options)
-	earlier := a.findings()
-	a.afterHealing(&before, &since, whole)
-	if a.findings() == earlier { // else a whole type or node fails, with all of its kinds
-		a.failingKinds()
-	}
+	last := a.lastPhase(&before, &since, whole)
+	a.enforce(a.limits(&before, last))
+	a.doubtUntested(last)
 	a.blockedHealing()
 	if record.Overlapping(evidence.Faults) {
 		var left time.Duration
@@ -63,7 +59,8 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 		a.summary("Faults overlapped. They left a healthy quorum, which had to make progress, for %.1f of %.1f s.",
 			left.Seconds(), record.LoadPhase(evidence).Length().Seconds())
 	}
-	a.episodes(&before)
+	a.episodes()
+	a.summarizeBlocked()
 	if len(a.found.Broken) == 0 {
 		a.found.Unknown = append(a.found.Unknown, withoutOldVersions(evidence)...)
 		a.interruptedOutages()
@@ -76,30 +73,18 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 			record.AddDoubt(&a.found, doubt.OftenStalled, undecided(evidence, delay))
 		}
 	}
-	a.failedMaintenance()
 	a.lostEffects()
 	a.found.Summary += describeStalls(evidence)
 	return a.found
 }
 
-// episodes reports the failures that nothing later in a run can make up for, and that a killed run therefore keeps.
-func (a *availability) episodes(before *Work) {
+// episodes reports the failures outside the table that nothing later in a run can make up for, and that a killed run
+// therefore keeps.
+func (a *availability) episodes() {
 	a.internalErrors()
 	a.lateNotifications()
 	a.unexpiredLease()
-	a.summarizeBlocked()
-	if a.options.Failover > 0 {
-		a.enforce(a.blockedLimit())
-	}
-	stuck := a.stuckObjects()
-	for _, l := range a.partialLimits(before, stuck) {
-		if len(a.found.Broken) == 0 {
-			a.enforce(l)
-		}
-	}
-	if len(a.found.Broken) == 0 {
-		a.doubtStreaks(doubt.StuckObject, those(stuck, func(s *requests.Streak) bool { return !s.Ended }))
-	}
+	a.failedMaintenance()
 }
 
 // availability accumulates the result of the availability check.
@@ -109,9 +94,7 @@ type availability struct {
 	options  Options
 	ledger   *requests.Ledger
 	found    record.Finding
-	down     []record.Span // the reported outages of the whole cluster
-	// failing holds the operation types that had an outage while others succeeded.
-	failing []history.F
+	reported []reportedSpan
 }
 
 func newAvailability(e record.Evidence, options Options) *availability {
@@ -176,10 +159,17 @@ func (a *availability) summarizeOutages() {
 		return
 	}
 	a.summary("The longest time in which no operation of any type succeeded was %.1f s.", all)
-	for _, kind := range a.failing {
-		longest := slices.MaxFunc(stats.Outages(a.evidence.Ops, kind, load),
-			func(a, b record.Span) int { return cmp.Compare(a.Length(), b.Length()) })
-		a.summary("The longest time without a successful %s was %.1f s.", kind, longest.Length().Seconds())
+	for _, kind := range kinds(a.options) {
+		if !slices.ContainsFunc(a.found.Anomalies, func(x record.Anomaly) bool {
+			return x.Kind == record.AnomalyOperationOutage && x.Operation == string(kind) && x.Count == 0
+		}) {
+			continue
+		}
+		var longest time.Duration
+		for _, outage := range stats.Outages(a.evidence.Ops, kind, load) {
+			longest = max(longest, outage.Length())
+		}
+		a.summary("The longest time without a successful %s was %.1f s.", kind, longest.Seconds())
 	}
 }
 
@@ -218,117 +208,6 @@ func (a *availability) report(anomaly record.Anomaly, within record.Span, format
 
 func (a *availability) summary(format string, arguments ...any) {
 	a.found.Summary = strings.TrimSpace(a.found.Summary + " " + fmt.Sprintf(format, arguments...))
-}
-
-// afterHealing reports a cluster, an operation type or a node that did not work after all faults were healed. Its
-// arguments are the results of workBeforeAndAfter.
-func (a *availability) afterHealing(before, since *Work, whole time.Duration) {
-	t := a.evidence.Timeline
-	served := func(op history.Op) bool { return op.Outcome == history.OK && op.Invoke >= t.Quiet }
-	if t.Quiet > 0 && !slices.ContainsFunc(a.evidence.Ops, served) {
-		healed := record.Span{From: a.evidence.HealedAt(), To: t.End}
-		outage := record.Anomaly{Kind: record.AnomalyOutage, Since: healed.From}
-		observations := slices.DeleteFunc(slices.Clone(a.evidence.Observations),
-			func(o record.Observation) bool { return o.Asked < healed.From || o.Error != "" })
-		led := slices.ContainsFunc(observations, func(o record.Observation) bool { return o.Role == "leader" })
-		count := 0
-		for _, s := range during(a.ledger.Outages(requests.AllTypes), record.Span{From: t.Quiet, To: record.Never}) {
-			count += len(s.Tries)
-		}
-		switch {
-		case count > 0:
-			a.report(outage, healed, "After all faults were healed at %s, none of %d operations succeeded.",
-				hist.Time(healed.From), count)
-			return
-		case len(observations) > 0 && !led && healed.Length() >= a.options.MaxGap/2:
-			a.report(outage, healed, "No node was the leader from %s, when all faults were healed, to %s.",
-				hist.Time(healed.From), hist.Time(t.End))
-			return
-		}
-	}
-	a.lacking(before, since, whole)
-}
-
-// lacking reports the operation types and the nodes that did not work in the last phase, which began at whole.
-func (a *availability) lacking(before, since *Work, whole time.Duration) {
-	t := a.evidence.Timeline
-	idle := make(map[string][]Lack) // by node
-	var undecided []string
-	lacks, demotions := lacksOf(before, since, since.nodes(), a.options, a.excuses)
-	a.apply(demotions...)
-	for _, lack := range lacks {
-		switch {
-		case lack.class && lack.Asked < minSample && t.Final > 0:
-			record.AddDoubt(&a.found, doubt.FewAttempts, fmt.Sprintf(
-				"No %s succeeded after the last fault, and only %d were tried.", lack.Kind, lack.Asked))
-		case lack.Kind == largeValues && !a.everSucceeded(largeValues):
-			record.AddDoubt(&a.found, doubt.ValueSize, fmt.Sprintf("No %s ever succeeded, with or without a fault. If the "+
-				"system limits the size of values, declare the limit: set max_value_size in the system file, or "+
-				"Server.MaxValueSize.", lack.Kind))
-		case lack.Unseen && lack.Asked >= minSample:
-			record.AddDoubt(&a.found, doubt.NeverServed, fmt.Sprintf(
-				"%s never completed a %s, although other nodes did: %d were sent to it.%s", lack.Node, lack.Kind, lack.Asked,
-				a.witnessHint(lack.Node)))
-		case lack.Unseen || lack.effective() > 0:
-		case lack.Asked-lack.Worked < minSample || !a.exceeds(lack.Span, a.options.maxWait()):
-			// A run that did not wait for a single type ended early, or is older than the rule that requires it.
-			if gaveUp(a.evidence, GoalRecovered) || t.Again > 0 && t.Final > 0 && fellSilent(lack.Node, before, since) {
-				undecided = append(undecided, lack.String())
-			}
-		case lack.doubtful:
-			record.AddDoubt(&a.found, doubt.SecondPrimary, fmt.Sprintf("%s served %s operations beside another node around a "+
-				"fault, but none at the end. Either it stopped serving, or it was a second primary.", lack.Node, lack.Kind))
-		case lack.Node != "":
-			idle[lack.Node] = append(idle[lack.Node], lack)
-		default:
-			a.report(outageOf(lack.Kind, whole), lack.Span,
-				"No %s succeeded after %s, although no fault was active; %d were attempted.", lack.Kind,
-				hist.Time(whole), lack.Asked)
-		}
-	}
-	for _, node := range slices.Sorted(maps.Keys(idle)) {
-		var all []string
-		for _, lack := range idle[node] {
-			all = append(all, fmt.Sprintf("%d %s", lack.Asked, lack.Kind))
-		}
-		a.report(record.Anomaly{Kind: record.AnomalyNodeOutage, Nodes: []string{node}, Since: whole}, idle[node][0].Span,
-			"%s stopped serving after %s, although no fault was active: none of its %s operations succeeded, "+
-				"while other nodes kept serving.",
-			node, hist.Time(whole), strings.Join(all, " and "))
-	}
-	if len(undecided) > 0 && a.findings() == 0 {
-		record.AddDoubt(&a.found, doubt.FewAttempts, fmt.Sprintf("The run does not show that these operations work after "+
-			"the last fault: %s.", hist.List(undecided, 5)))
-	}
-	if a.findings() == 0 {
-		a.enforce(a.lackingLimit(before, lacks))
-	}
-	a.excuseSlowNodes(since, whole)
-}
-
-// fellSilent reports whether a node was one of several that served before the first fault, and served nothing at the
-// end.
-func fellSilent(node string, before, since *Work) bool {
-	_, atFirst := before.first[node]
-	_, atLast := since.first[node]
-	return atFirst && len(before.first) > 1 && !atLast && !since.held[node]
-}
-
-// excuseSlowNodes applies the excuses of the nodes that served in the last phase only after a long wait.
-func (a *availability) excuseSlowNodes(since *Work, whole time.Duration) {
-	for _, node := range since.nodes() {
-		if at, served := since.first[node]; served && at-whole > a.options.maxWait() {
-			a.apply(a.excuses.OwnExcuses(node, record.Span{From: at, To: at})...)
-		}
-	}
-}
-
-// largeValues is the class of the writes whose values may exceed a limit of the system; see history.Op.Class.
-const largeValues = "large-value write"
-
-func (a *availability) everSucceeded(class string) bool {
-	return slices.ContainsFunc(a.evidence.Ops,
-		func(op history.Op) bool { return op.Class == class && op.Outcome == history.OK })
 }
 
 // onlyReadsSucceeded reports whether the cluster served, but never accepted a value.

@@ -81,7 +81,7 @@ func TestAnObjectMustNotKeepRefusing(t *testing.T) {
 			op.F, op.Revision = c.f, 1
 			return c.errors(op)
 		}, c.faults...), Options{})
-		a.episodes(new(Work))
+		enforceTable(a)
 		require.Len(t, a.found.Unknown, max(0, c.doubts), name)
 		require.Equal(t, c.doubts == outage, len(a.found.Broken) > 0, name)
 	}
@@ -98,7 +98,7 @@ func TestPollsMustNotStopAfterTheRecoveryCheck(t *testing.T) {
 		})
 		e.Timeline.Again = at(recovery)
 		a := newAvailability(e, Options{})
-		a.episodes(new(Work))
+		enforceTable(a)
 		require.Len(t, a.found.Unknown, doubts)
 	}
 }

@@ -1,10 +1,8 @@
 package progress
 
 import (
-	"fmt"
 	"slices"
 
-	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
@@ -14,7 +12,7 @@ import (
 // writeOutages returns the gaps between writes that a declared failover time limits. Reads do not end one, because
 // readers and a demoted primary go on serving them.
 func (a *availability) writeOutages() (all []*requests.Streak) {
-	if a.options.Failover == 0 || a.options.Troubled {
+	if a.options.Troubled {
 		return nil
 	}
 	load := record.LoadPhase(a.evidence)
@@ -53,23 +51,28 @@ func (a *availability) causesOf(s *requests.Streak) []record.Fault {
 	return slices.DeleteFunc(active, func(f record.Fault) bool { return !a.excuses.NeedsOnlyFailover(f) })
 }
 
-func (a *availability) reportFailovers(overdue []*requests.Streak) {
-	for _, s := range overdue {
-		causes := a.causesOf(s)
-		strict := len(a.evidence.Endpoints) > 0 ||
-			slices.ContainsFunc(causes, func(f record.Fault) bool { return f.Scripted })
-		// At a low rate, a few writes may just have gone to replicas, unless one of them had to wait.
-		waited := slices.ContainsFunc(s.Tries, func(t requests.Try) bool { return t.Took >= minStall/2 })
-		switch {
-		case strict && (waited || len(s.Tries) >= minSample):
-			a.report(outageOf(hist.AnyKind, s.From), s.Span, "No write succeeded from %s to %s. The failover limit is %v.",
-				hist.Time(s.From), hist.Time(s.To), a.options.Failover)
-		case !strict && len(causes) > 0 && a.lateRefusals(s, causes[len(causes)-1]) >= minSample:
-			record.AddDoubt(&a.found, doubt.SlowFailover, fmt.Sprintf("No write succeeded from %s to %s, although %s "+
-				"left a quorum. The failover limit is %v. If the system may need longer, raise it.", hist.Time(s.From),
-				hist.Time(s.To), causes[len(causes)-1].Title(), a.options.Failover))
-		}
+// missedFailover reports whether the tries show that a failover was late. At a low rate, a few writes may just have
+// gone to replicas, unless one of them had to wait.
+func (a *availability) missedFailover(s *requests.Streak) bool {
+	if a.doubtFailover(s).id == "" {
+		return len(s.Tries) >= minSample ||
+			slices.ContainsFunc(s.Tries, func(t requests.Try) bool { return t.Took >= minStall/2 })
 	}
+	causes := a.causesOf(s)
+	return len(causes) > 0 && a.lateRefusals(s, causes[len(causes)-1]) >= minSample
+}
+
+// doubtFailover doubts an outage after one of coup's own faults, since the nodes that it spared may have been behind.
+func (a *availability) doubtFailover(s *requests.Streak) misgiving {
+	causes := a.causesOf(s)
+	if len(a.evidence.Endpoints) > 0 || slices.ContainsFunc(causes, func(f record.Fault) bool { return f.Scripted }) {
+		return misgiving{}
+	}
+	m := misgiving{id: doubt.SlowFailover}
+	if len(causes) > 0 {
+		m.why = causes[len(causes)-1].Title() + " left a quorum. If the system may need longer, raise the limit."
+	}
+	return m
 }
 
 // lateRefusals counts the writes that the nodes that a fault had spared still refused after the failover time. Clients

@@ -19,3 +19,6 @@ var (
 	without    = checkertest.Without
 	write      = checkertest.Write
 )
+
+// enforceTable applies the table of obligations to a run without a last phase.
+func enforceTable(a *availability) { a.enforce(a.limits(new(Work), lastPhase{})) }

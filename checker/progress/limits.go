@@ -7,18 +7,26 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
 	"coup/internal/judge/requests"
 )
 
-// A limit says how long some obligations of the ledger may stay open.
+// A limit is a row of the table of obligations. It says how long some of them may stay open.
 type limit struct {
 	of      []*requests.Streak
 	time    time.Duration
 	clock   clock
-	excuses []duty.Duty // an excuse from one of these duties stops the clock
-	tries   int         // fewer prove nothing
-	report  func(overdue []*requests.Streak)
+	excuses []duty.Duty                      // an excuse from one of these duties stops the clock
+	enough  func(*requests.Streak) bool      // whether the tries prove anything; nil if they always do
+	because string                           // a clause on why the work was due
+	doubt   func(*requests.Streak) misgiving // nil if the system is to blame for any that is overdue
+}
+
+// A misgiving makes an overdue obligation inconclusive. The zero value does not.
+type misgiving struct {
+	id  string // of a rule in package doubt
+	why string // a sentence
 }
 
 // A clock measures for how long an obligation has been open.
@@ -31,84 +39,101 @@ const (
 	wall
 	// total adds up all time between refusals, without stalls and long pauses.
 	total
+	// expired is for obligations whose time is up.
+	expired
 )
 
-// outageLimits returns the limits that hold whenever a quorum is healthy.
-func (a *availability) outageLimits() []limit {
-	serve := []duty.Duty{duty.Serve}
-	return []limit{
-		{a.clusterOutages(), a.options.MaxGap, wall, serve, 1, a.reportOutages},
-		{a.typeOutages(), a.options.MaxGap, wall, serve, minSample, a.reportOutages},
-	}
-}
+const (
+	healthyQuorum = "a quorum was healthy"
+	noFault       = "no fault was active"
+	otherRequests = "other requests did"
+	otherNodes    = "other nodes served"
+)
 
-// withoutFault holds the duties whose excuses together cover all faults and recoveries.
-var withoutFault = []duty.Duty{duty.Serve, duty.RespondInTime}
+var (
+	withQuorum = []duty.Duty{duty.Serve}
+	// withoutFault holds the duties whose excuses together cover all faults and recoveries.
+	withoutFault = []duty.Duty{duty.Serve, duty.RespondInTime}
+	inFailover   = []duty.Duty{duty.FailOver}
+)
 
-// narrowLimit returns the limit for single keys, classes of work, forms of statements and values.
-func (a *availability) narrowLimit(of []*requests.Streak, report func([]*requests.Streak)) limit {
-	return limit{of, a.options.MaxGap, total, withoutFault, requests.MinTries, report}
-}
-
-// blockedLimit returns the limit for the time that all clients may wait without a fault.
-func (a *availability) blockedLimit() limit {
-	return limit{a.blockedClients(), max(a.options.Failover, minStall), awake, withoutFault, 1, a.reportWithoutFault}
-}
-
-// partialLimits returns the limits that any wider failure would exceed too, widest first.
-func (a *availability) partialLimits(before *Work, stuck []*requests.Streak) []limit {
+// limits returns the table, with the widest obligations first. before is the work before the first fault.
+func (a *availability) limits(before *Work, last lastPhase) []limit {
 	gap := a.options.MaxGap
 	failover := max(a.options.Failover, minStall)
-	writes := a.writeOutages()
+	declared := "the failover limit is " + a.options.Failover.String()
+	var blocked, writes []*requests.Streak
+	if a.options.Failover > 0 {
+		blocked = a.blockedClients()
+		writes = a.writeOutages()
+	}
+	kinds := a.refusedKinds()
+	stuck := a.stuckObjects()
+	interrupted, stopped := a.nodeOutages(before, last.lacks)
 	return []limit{
-		{a.failovers(writes), failover, awake, []duty.Duty{duty.FailOver}, 1, a.reportFailovers},
-		{refusals(writes, failover), failover, awake, withoutFault, minSample, a.reportWithoutFault},
-		{a.nodeOutages(before), gap, total, withoutFault, minSample, a.reportNodeOutages},
-		{a.silences(), gap, total, withoutFault, 0, a.reportSilences},
-		{a.keysLostWithNode(), gap, total, []duty.Duty{duty.Serve}, requests.MinTries, a.reportStreaks},
-		a.narrowLimit(stuck, a.reportStreaks),
+		{a.clusterOutages(), gap, wall, withQuorum, nil, healthyQuorum, nil},
+		{a.typeOutages(), gap, wall, withQuorum, tried(minSample), healthyQuorum, nil},
+		{last.failed, 0, expired, nil, nil, "all faults were healed", last.doubt},
+		{stopped, max(minRefusal, a.options.maxWait()), total, withQuorum, a.missedMany, otherNodes, a.doubtNode},
+		{kinds, gap, total, withoutFault, nil, otherRequests, doubtKind},
+		{blocked, failover, awake, withoutFault, nil, noFault + " and " + declared, nil},
+		{a.failovers(writes), failover, awake, inFailover, a.missedFailover, declared, a.doubtFailover},
+		{refusals(writes, failover), failover, awake, withoutFault, tried(minSample), noFault + " and " + declared, nil},
+		{interrupted, gap, total, withoutFault, tried(minSample), otherNodes, nil},
+		{a.silences(), gap, total, withoutFault, nil, noFault, unproven(doubt.SilentNode)},
+		{a.keysLostWithNode(), gap, total, withQuorum, tried(requests.MinTries), otherRequests, nil},
+		{stuck, gap, total, withoutFault, nil, otherRequests, nil},
+		{kinds, 0, expired, nil, a.owedAtTheEnd, otherRequests, unproven(doubt.RefusedKind)},
+		{stuck, 0, expired, nil, isOpen, otherRequests, unproven(doubt.StuckObject)},
 	}
 }
+
+func tried(times int) func(*requests.Streak) bool {
+	return func(s *requests.Streak) bool { return len(s.Tries) >= times }
+}
+
+func isOpen(s *requests.Streak) bool { return !s.Ended }
 
 // enforce reports the obligations that are overdue, and applies the excuses without which others would be.
-func (a *availability) enforce(limits ...limit) {
+func (a *availability) enforce(limits []limit) {
 	for _, l := range limits {
-		var overdue []*requests.Streak
+		var found []overdue
 		for _, s := range l.of {
-			if s.Length() < l.time || len(s.Tries) < l.tries {
-				continue
+			for _, part := range a.overdueParts(s, l) {
+				if l.enough != nil && !l.enough(part) {
+					continue
+				}
+				o := overdue{Streak: part, open: s.Span}
+				if l.doubt != nil {
+					o.misgiving = l.doubt(part)
+				}
+				found = append(found, o)
 			}
-			if l.clock != total {
-				a.apply(a.excuses.Covering(s.Span, l.excuses...)...)
-			}
-			overdue = append(overdue, a.overdueParts(s, l)...)
 		}
-		if len(overdue) > 0 {
-			l.report(overdue)
-		}
+		a.reportOverdue(found, l)
 	}
 }
 
-// overdueParts returns the parts of a streak that exceed a limit.
+// overdueParts returns the parts of a streak that exceed the time of a limit.
 func (a *availability) overdueParts(s *requests.Streak, l limit) []*requests.Streak {
-	if l.clock == total {
-		if a.totalTime(s, l.excuses) > l.time {
-			return []*requests.Streak{s}
-		}
+	switch {
+	case l.clock == expired:
+	case s.Length() < l.time:
+		return nil
+	case l.clock != total:
+		a.apply(a.excuses.Covering(s.Span, l.excuses...)...)
+		parts := during([]*requests.Streak{s}, a.unexplained(s, l, a.excuses.Owed(s.Span, l.excuses...))...)
+		return those(parts, func(part *requests.Streak) bool {
+			return part.Length() >= l.time && (l.clock == wall || a.exceeds(part.Span, l.time))
+		})
+	case a.totalTime(s, l) <= l.time:
 		return nil
 	}
-	return those(a.unexcused(s, l.excuses), func(part *requests.Streak) bool {
-		return len(part.Tries) >= l.tries && part.Length() >= l.time && (l.clock == wall || a.exceeds(part.Span, l.time))
-	})
-}
-
-// unexcused returns the parts of a streak between the excuses from some duties.
-func (a *availability) unexcused(s *requests.Streak, duties []duty.Duty) []*requests.Streak {
-	return during([]*requests.Streak{s}, a.excuses.Owed(s.Span, duties...)...)
+	return []*requests.Streak{s}
 }
 
 // totalTime reads the clock total. A streak without tries counts in full.
-func (a *availability) totalTime(s *requests.Streak, duties []duty.Duty) (sum time.Duration) {
+func (a *availability) totalTime(s *requests.Streak, l limit) (sum time.Duration) {
 	series := []*requests.Streak{s}
 	if len(s.Tries) > 0 {
 		series = s.Refusals(a.options.MaxGap / 2)
@@ -118,12 +143,25 @@ func (a *availability) totalTime(s *requests.Streak, duties []duty.Duty) (sum ti
 		node = ""
 	}
 	for _, part := range series {
-		for _, owed := range a.excuses.OwedBy(node, part.Span, duties...) {
+		for _, owed := range a.unexplained(s, l, a.excuses.OwedBy(node, part.Span, l.excuses...)) {
 			sum += owed.Length() - a.evidence.Stalled(owed)
 		}
 	}
 	return sum
 }
+
+// unexplained removes the failures of earlier rows from the time in which an obligation was owed. Nothing explains an
+// outage of the whole cluster, and a doubt explains only what a stall would otherwise make overdue too.
+func (a *availability) unexplained(s *requests.Streak, l limit, owed []record.Span) []record.Span {
+	for _, r := range a.reported {
+		if s.Kind != wholeCluster && (!r.doubted || l.clock == wall) {
+			owed = duty.Without(owed, r.Span)
+		}
+	}
+	return owed
+}
+
+var wholeCluster = requests.Kind{Width: requests.AllTypes}
 
 // those returns the streaks that satisfy a condition.
 func those(all []*requests.Streak, fits func(*requests.Streak) bool) []*requests.Streak {

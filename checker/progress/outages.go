@@ -15,14 +15,6 @@ import (
 	"coup/internal/judge/startup"
 )
 
-// outageOf returns the anomaly of an outage of one operation type, or of all.
-func outageOf(kind history.F, since time.Duration) record.Anomaly {
-	if kind == hist.AnyKind {
-		return record.Anomaly{Kind: record.AnomalyOutage, Since: since}
-	}
-	return record.Anomaly{Kind: record.AnomalyOperationOutage, Operation: string(kind), Since: since}
-}
-
 // clusterOutages returns the periods of the workload in which no operation succeeded. A run that was killed has no
 // final checks, so its last phase counts too.
 func (a *availability) clusterOutages() []*requests.Streak {
@@ -42,42 +34,13 @@ func (a *availability) typeOutages() (all []*requests.Streak) {
 	return all
 }
 
-// reportOutages omits the outages of single types that are part of one of the whole cluster.
-func (a *availability) reportOutages(overdue []*requests.Streak) {
-	for _, s := range overdue {
-		switch {
-		case s.Width == requests.AllTypes:
-			a.down = append(a.down, s.Span)
-		case slices.ContainsFunc(a.down, func(down record.Span) bool { return down.From < s.To && s.From < down.To }):
-			continue
-		case !slices.Contains(a.failing, typeOf(s)):
-			a.failing = append(a.failing, typeOf(s))
-		}
-		a.report(outageOf(typeOf(s), s.From), s.Span,
-			"No %s succeeded from %s to %s although %s; %d were attempted.",
-			cmp.Or(string(typeOf(s)), "operation"), hist.Time(s.From), hist.Time(s.To), a.quorumIn(s.Span), len(s.Tries))
-	}
-}
-
-// quorumIn returns a clause on why the faults do not excuse an outage. A node that exited by itself is not healthy.
-func (a *availability) quorumIn(outage record.Span) string {
-	for _, i := range a.evidence.Incidents {
-		if i.Exit != nil && i.At >= outage.From && i.At < outage.To {
-			return "the faults left a quorum (" + i.Node + " exited meanwhile)"
-		}
-	}
-	return "a quorum was healthy"
-}
-
 // OutagesSoFar returns the outages and other failures of service in a run that was killed. It has not recorded the
 // machine's stalls, so they are inconclusive.
 func OutagesSoFar(evidence record.Evidence, options Options) []record.Reason {
 	a := newAvailability(evidence, options)
-	a.enforce(a.outageLimits()...)
 	before, _, _ := workBeforeAndAfter(evidence, a.options)
-	a.failingKinds()
-	a.episodes(&before)
-	a.failedMaintenance()
+	a.enforce(a.limits(&before, lastPhase{}))
+	a.episodes()
 	for _, text := range a.found.Broken {
 		record.AddDoubt(&a.found, doubt.IncompleteRecord,
 			text+" However, the run was killed, so its record may lack the cause.")
@@ -103,23 +66,11 @@ func (a *availability) blockedClients() []*requests.Streak {
 	return append(all, during(outages, wait)...)
 }
 
-func (a *availability) reportWithoutFault(overdue []*requests.Streak) {
-	for _, s := range overdue {
-		what := "operation"
-		if s.Changes {
-			what = "write"
-		}
-		a.report(outageOf(hist.AnyKind, s.From), s.Span,
-			"No %s succeeded from %s to %s, although no fault was active. The failover limit is %v.",
-			what, hist.Time(s.From), hist.Time(s.To), a.options.Failover)
-	}
-}
-
 // summarizeBlocked counts the periods in which all clients waited without a fault, whatever their limit is.
 func (a *availability) summarizeBlocked() {
 	var waits []time.Duration
 	for _, s := range a.blockedClients() {
-		for _, part := range a.unexcused(s, withoutFault) {
+		for _, part := range during([]*requests.Streak{s}, a.excuses.Owed(s.Span, withoutFault...)...) {
 			if waited := part.Length() - a.evidence.Stalled(part.Span); waited >= minStall {
 				waits = append(waits, waited)
 			}

@@ -178,71 +178,13 @@ func finalMembers(e *record.Evidence) []string {
 	return []string{}
 }
 
-// failingKinds reports the kinds of requests that only failed, while their nodes served others.
-func (a *availability) failingKinds() {
-	earlier := a.findings()
-	all := those(a.ledger.Streaks(), func(s *requests.Streak) bool {
-		return len(s.Tries) >= requests.MinTries && !slices.Contains(a.failing, hist.KindOf(&s.Request))
-	})
-	a.enforce(a.narrowLimit(all, a.reportKinds))
-	if t := a.evidence.Timeline; a.findings() == earlier && t.Final > 0 {
-		a.doubtStreaks(doubt.RefusedKind,
-			those(all, func(s *requests.Streak) bool { return a.ledger.Owed(s, t.Final) && s.From < t.Quiet }))
-	}
-	for _, missed := range a.evidence.Incidents {
-		if missed.Kind == record.IncidentDeadline && missed.Goal == GoalRepeated && a.findings() == earlier {
-			record.AddDoubt(&a.found, doubt.RefusedKind,
-				fmt.Sprintf("A request did not succeed when coup repeated it: %s.", missed.Detail))
-		}
-	}
+// refusedKinds returns the kinds of requests that only failed for a while, although their nodes served others.
+func (a *availability) refusedKinds() []*requests.Streak {
+	return those(a.ledger.Streaks(), tried(requests.MinTries))
 }
 
-// reportKinds reports the kinds that are known to be valid, and otherwise doubts all. Keys are interchangeable.
-// A rate limit can hit one key many times by chance.
-func (a *availability) reportKinds(overdue []*requests.Streak) {
-	valid := those(overdue, func(s *requests.Streak) bool {
-		return !s.Custom() && (s.Worked || s.Key != "" && s.Node == "") && requests.RateLimit(s.Error) == ""
-	})
-	if len(valid) > 0 {
-		a.reportStreaks(valid)
-	} else {
-		a.doubtStreaks(doubt.RefusedKind, overdue)
-	}
-}
-
-// doubtStreaks records a doubt about obligations that the run has neither seen met nor shown to be broken, if any.
-func (a *availability) doubtStreaks(id string, open []*requests.Streak) {
-	if len(open) > 0 {
-		record.AddDoubt(&a.found, id, fmt.Sprintf("%s The run does not show that such a request works.\n"+
-			"The last error: %s", describeStreaks(open), format.Truncate(open[0].Error, maxQuoted)))
-	}
-}
-
-// reportStreaks reports kinds that failed for longer than an outage may last.
-func (a *availability) reportStreaks(outages []*requests.Streak) {
-	s := outages[0]
-	span := s.Tried()
-	anomaly := record.Anomaly{Kind: record.AnomalyOperationOutage, Operation: string(s.Operation), Key: s.Key,
-		Since: span.From, Count: len(s.Tries)}
-	if s.Node != "" {
-		anomaly.Kind, anomaly.Nodes = record.AnomalyNodeRefuses, []string{s.Node}
-	}
-	a.report(anomaly, span, "%s", describeStreaks(outages))
-}
-
-// describeStreaks describes the first streak, and names the kinds of the others.
-func describeStreaks(all []*requests.Streak) string {
-	s := all[0]
-	text := fmt.Sprintf("No %s succeeded from %s to %s, although other requests did; %d were attempted.", s.Kind,
-		hist.Time(s.Tried().From), hist.Time(s.Tried().To), len(s.Tries))
-	var others []string
-	for _, other := range all[1:] {
-		if other.Node == "" || s.Node != "" {
-			others = append(others, other.String())
-		}
-	}
-	if len(others) > 0 {
-		text += fmt.Sprintf(" These kept failing too: %s.", hist.List(others, 3))
-	}
-	return text
+// owedAtTheEnd reports whether a kind that was refused during the workload had yet to succeed at the final reads.
+func (a *availability) owedAtTheEnd(s *requests.Streak) bool {
+	t := a.evidence.Timeline
+	return t.Final > 0 && a.ledger.Owed(s, t.Final) && s.From < t.Quiet
 }

@@ -55,7 +55,7 @@ func TestAKindMustNotOnlyFail(t *testing.T) {
 		a := newAvailability(steadyWrites(func(op *history.Op) string {
 			return map[bool]string{true: "no"}[c.fails(op) && op.Invoke >= at(c.from) && op.Invoke < at(c.to)]
 		}, c.faults...), Options{})
-		a.failingKinds()
+		enforceTable(a)
 		require.Len(t, a.found.Broken, c.broken, name)
 		require.Len(t, a.found.Unknown, c.unknown, name)
 		require.Equal(t, "no", a.found.Refusals.MostFrequent, name)
@@ -120,14 +120,16 @@ func TestTheFailoverLimitHoldsForWritesWithoutAFault(t *testing.T) {
 		}},
 	} {
 		a := newAvailability(steadyWrites(func(op *history.Op) string {
-			if op.Invoke >= at(10_000) && op.Invoke < at(c.to) {
+			if op.Index%10 == 0 { // reads keep working
+				op.F = history.Read
+			} else if op.Invoke >= at(10_000) && op.Invoke < at(c.to) {
 				if op.Error = "no leader"; c.change != nil {
 					c.change(op)
 				}
 			}
 			return op.Error
 		}, c.faults...), Options{Failover: 2 * time.Second})
-		a.enforce(a.partialLimits(new(Work), nil)...)
+		enforceTable(a)
 		require.Len(t, a.found.Broken, c.outages, name)
 	}
 }
@@ -160,7 +162,7 @@ func TestOnlyFinalMembersMustServeEachKind(t *testing.T) {
 		e.Timeline.Again = at(1000)
 		e.Incidents = []record.Incident{{Kind: record.IncidentMembers, Nodes: []string{"n0", member}}}
 		a := newAvailability(e, Options{Troubled: true})
-		a.failingKinds()
+		enforceTable(a)
 		require.Len(t, a.found.Broken, broken, member)
 	}
 }
@@ -199,7 +201,7 @@ func TestARepeatedValueMustBeAccepted(t *testing.T) {
 			op.Process, op.In = process, history.Int(op.Index%7)
 			return map[bool]string{true: "no"}[op.In == history.Int(3)]
 		}), Options{})
-		a.failingKinds()
+		enforceTable(a)
 		require.Len(t, a.found.Unknown, unknown)
 	}
 }
@@ -216,7 +218,7 @@ func TestEachKeyMustSurviveTheLossOfOneNode(t *testing.T) {
 		}, kill)
 		e.Plan = []record.Plan{{Fault: "kill", KeepsQuorum: true}}
 		a := newAvailability(e, Options{Members: []string{"n0", "n1", "n2"}})
-		a.episodes(new(Work))
+		enforceTable(a)
 		require.Len(t, a.found.Broken, want)
 	}
 }
@@ -225,7 +227,7 @@ func TestAKeyThatHitsARateLimitIsInDoubt(t *testing.T) {
 	a := newAvailability(steadyWrites(func(op *history.Op) string {
 		return map[bool]string{true: "rate limit exceeded"}[op.Key == "k1" && op.Invoke >= at(10_000)]
 	}), Options{})
-	a.failingKinds()
+	enforceTable(a)
 	require.Empty(t, a.found.Broken)
 	require.Len(t, a.found.Unknown, 1)
 }

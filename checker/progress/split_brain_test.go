@@ -51,7 +51,7 @@ func TestASplitBrainDoesNotRequireEveryNodeToServe(t *testing.T) {
 			require.Empty(t, found.Broken, name)
 			require.Empty(t, found.Unknown, name)
 		} else {
-			require.Contains(t, fmt.Sprint(found.Broken), c.stopped+" stopped serving", name)
+			require.Contains(t, fmt.Sprint(found.Broken), " at "+c.stopped+" succeeded from", name)
 		}
 	}
 }

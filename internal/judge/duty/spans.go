@@ -16,7 +16,7 @@ func (t *Timeline) Owed(within record.Span, duties ...Duty) []record.Span {
 func (t *Timeline) OwedBy(node string, within record.Span, duties ...Duty) []record.Span {
 	owed := t.Owed(within, duties...)
 	for _, x := range t.OwnExcuses(node, within) {
-		owed = without(owed, x.Span)
+		owed = Without(owed, x.Span)
 	}
 	return owed
 }
@@ -41,7 +41,7 @@ func (t *Timeline) subtract(within record.Span, duties []Duty) (left []record.Sp
 			for _, x := range t.grants(rule) {
 				overlaps := func(s record.Span) bool { return max(s.From, x.From) < min(s.To, x.To) }
 				if (x.Node == "" || d != Serve) && slices.ContainsFunc(left, overlaps) {
-					left = without(left, x.Span)
+					left = Without(left, x.Span)
 					x.To = min(x.To, max(t.end, within.To))
 					used = append(used, x)
 				}
@@ -51,7 +51,8 @@ func (t *Timeline) subtract(within record.Span, duties []Duty) (left []record.Sp
 	return left, used
 }
 
-func without(spans []record.Span, cut record.Span) (left []record.Span) {
+// Without returns the parts of some spans that lie outside another.
+func Without(spans []record.Span, cut record.Span) (left []record.Span) {
 	for _, s := range spans {
 		for _, part := range []record.Span{{From: s.From, To: min(s.To, cut.From)}, {From: max(s.From, cut.To), To: s.To}} {
 			if part.To > part.From {

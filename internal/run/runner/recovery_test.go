@@ -32,16 +32,16 @@ func TestAPassRequiresRecovery(t *testing.T) {
 		"no cas any more": {late(func(op workload.Op) bool { return op.F == history.CAS }), false, checker.Unavailable,
 			"No cas succeeded"},
 		"a node that refuses all": {late(func(op workload.Op) bool { return op.Node == "n3" }), false, checker.Unavailable,
-			"n3 stopped serving after"},
+			" at n3 succeeded from"},
 		"a node that refuses all for no reason": {late(func(op workload.Op) bool { return op.Node == "n3" }), true,
-			checker.Unavailable, "n3 stopped serving after"},
+			checker.Unavailable, " at n3 succeeded from"},
 		"a node that only reads now": {late(func(op workload.Op) bool { return op.Node == "n3" && op.F != history.Read }),
-			false, checker.Unavailable, "n3 stopped serving after"},
+			false, checker.Unavailable, " at n3 succeeded from"},
 		"a node that never served": {func(_ time.Duration, op workload.Op) bool { return op.Node == "n3" },
-			false, checker.Inconclusive, "n3 never completed a read"},
+			false, checker.Inconclusive, "n3 never completed one"},
 		"a node that writes, but never served a cas": {func(_ time.Duration, op workload.Op) bool {
 			return op.Node == "n3" && op.F == history.CAS
-		}, false, checker.Inconclusive, "n3 never completed a cas"},
+		}, false, checker.Inconclusive, "No cas at n3 succeeded"},
 		"a node to be read from": {func(_ time.Duration, op workload.Op) bool { return op.Node == "n3" && op.F != history.Read },
 			false, checker.Pass, ""},
 		"only the leader serves": {func(now time.Duration, op workload.Op) bool {

@@ -93,6 +93,7 @@ type availability struct {
 	excuses  *duty.Timeline
 	options  Options
 	ledger   *requests.Ledger
+	shares   shareWatch
 	found    record.Finding
 	reported []reportedSpan
 }

@@ -69,6 +69,7 @@ func (a *availability) limits(before *Work, last lastPhase) []limit {
 	}
 	kinds := a.refusedKinds()
 	stuck := a.stuckObjects()
+	shares, lastShares := a.unprobedShares()
 	interrupted, stopped := a.nodeOutages(before, last.lacks)
 	return []limit{
 		{a.clusterOutages(), gap, wall, withQuorum, nil, healthyQuorum, nil},
@@ -83,6 +84,8 @@ func (a *availability) limits(before *Work, last lastPhase) []limit {
 		{a.silences(), gap, total, withoutFault, nil, noFault, unproven(doubt.SilentNode)},
 		{a.keysLostWithNode(), gap, total, withQuorum, tried(requests.MinTries), otherRequests, nil},
 		{stuck, gap, total, withoutFault, nil, otherRequests, nil},
+		{shares, gap, total, withoutFault, nil, noFault, doubtShare},
+		{lastShares, minRefusal, total, withoutFault, nil, noFault, doubtShare},
 		{kinds, 0, expired, nil, a.owedAtTheEnd, otherRequests, unproven(doubt.RefusedKind)},
 		{stuck, 0, expired, nil, isOpen, otherRequests, unproven(doubt.StuckObject)},
 	}

@@ -76,7 +76,7 @@ func (a *availability) reportGroup(group []overdue, l limit) {
 }
 
 func (o overdue) sharesReasonWith(other overdue) bool {
-	return o.Width == requests.Narrow || o.Node != "" && o.Node == other.Node
+	return o.Width == requests.Narrow || o.Width == requests.Part || o.Node != "" && o.Node == other.Node
 }
 
 // hasReported reports whether the result has a failure or a doubt within a span.
@@ -124,8 +124,11 @@ func (a *availability) describe(s *requests.Streak, l limit) string {
 	if because == healthyQuorum && exited >= 0 {
 		because = "the faults left a quorum (" + a.evidence.Incidents[exited].Node + " exited meanwhile)"
 	}
-	text := fmt.Sprintf("No %s succeeded from %s to %s, although %s", nameOf(s), hist.Time(span.From),
-		hist.Time(span.To), because)
+	what := "No " + nameOf(s) + " succeeded"
+	if s.Width == requests.Part {
+		what = "Many requests failed"
+	}
+	text := fmt.Sprintf("%s from %s to %s, although %s", what, hist.Time(span.From), hist.Time(span.To), because)
 	if len(s.Tries) == 0 {
 		return text + "."
 	}
@@ -149,7 +152,7 @@ func nameOf(s *requests.Streak) string {
 func unproven(id string) func(*requests.Streak) misgiving {
 	return func(s *requests.Streak) misgiving {
 		return misgiving{id, "The run does not show that the system is to blame.\nThe last error: " +
-			format.Truncate(s.Error, maxQuoted)}
+			format.Truncate(s.Error, requests.MaxQuoted)}
 	}
 }
 

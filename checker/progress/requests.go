@@ -17,9 +17,6 @@ import (
 	"coup/internal/judge/startup"
 )
 
-// maxQuoted is the length at which the text of an error is truncated.
-const maxQuoted = 300
-
 // RecoveredAt returns when the cluster must have recovered from the healed faults of e.
 func RecoveredAt(e record.Evidence, options Options) (at time.Duration) {
 	excuses := options.excuses(e)
@@ -88,7 +85,7 @@ func (a *availability) internalErrors() {
 		record.AddDoubt(&a.found, doubt.InternalError, fmt.Sprintf("%s got an internal error that no fault explains.\n"+
 			"The most frequent one, first at %s: %s\nIf a correct system returns it, add a part of its text to "+
 			"expected_errors in the system file, or to Server.ExpectedErrors.", format.Of(count, "request"),
-			hist.Time(e.First), format.Truncate(e.Text, maxQuoted)))
+			hist.Time(e.First), format.Truncate(e.Text, requests.MaxQuoted)))
 	}
 }
 
@@ -96,6 +93,7 @@ func (a *availability) internalErrors() {
 func (a *availability) fillLedger() {
 	e, ledger := &a.evidence, requests.NewLedger(a.options.Model, a.options.ExpectedErrors)
 	a.ledger = ledger
+	a.shares = newShareWatch(e, &ledger.Shares)
 	ledger.MinOutage = min(minStall, a.options.MaxGap)
 	if a.options.Troubled {
 		ledger.Members = finalMembers(e)
@@ -125,7 +123,9 @@ func (a *availability) fillLedger() {
 	for _, op := range ops {
 		calm = calm && !excused(op)
 		served := ledger.Serves(op.Asked, requests.Changes(op), op.Invoke)
-		switch unexplained := ledger.Add(op, excused(op)); {
+		unexplained := ledger.Add(op, excused(op))
+		a.shares.add(op, ledger.LatestKey(op.F), excused(op))
+		switch {
 		case unexplained:
 			refused(op.Error, op.Invoke)
 		case calm && requests.Refused(op) && !requests.IsAudit(op):
@@ -149,7 +149,7 @@ func (a *availability) fillLedger() {
 	}
 	if most := errors.MostFrequent(); count > 0 {
 		a.found.Refusals = &record.Refusals{Count: count, Times: most.Count,
-			MostFrequent: format.Readable(format.Truncate(most.Text, maxQuoted))}
+			MostFrequent: format.Readable(format.Truncate(most.Text, requests.MaxQuoted))}
 	}
 }
 

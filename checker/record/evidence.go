@@ -118,6 +118,9 @@ type Timeline struct {
 	Again time.Duration `json:"again,omitempty"`
 	Final time.Duration `json:"final"` // the final reads start
 	End   time.Duration `json:"end"`
+	// Baseline is when the health probe had measured how reliable the cluster is. It is 0 in simulated runs, and in
+	// older records.
+	Baseline time.Duration `json:"baseline,omitempty"`
 	// Interrupted is true if an interrupt or a violation ended the run, so its last phase may not have had enough time.
 	Interrupted bool `json:"interrupted,omitempty"`
 }

@@ -17,8 +17,8 @@ var (
 	SlowWarmUp = define("slow-warm-up", "too few successes before the first fault",
 		"Most operations succeeded, so the system may only be slower than `--rate`.")
 	RateLimit = define("rate-limit", "a lasting share of failures",
-		"The last error names a rate limit, or is in `expected_errors`. A limit may be below the rate of the "+
-			"health probe.")
+		"The health probe did not test it at a low rate, or its last error names a rate limit or is in "+
+			"`expected_errors`. A limit may be below the rate of the probe.")
 	ValueSize = define("value-size", "failed writes",
 		"No write of a large value ever succeeded, so the system may limit their size.")
 	NeverWorked = define("never-worked", "an outage of one operation type",

@@ -29,6 +29,8 @@ type Ledger struct {
 	MaxValues int
 	// MinOutage is the length from which [Ledger.Outages] keeps a streak that has ended. If it is 0, none is kept.
 	MinOutage time.Duration
+	// Shares takes its requests separately, because a run leaves out its repetitions.
+	Shares Shares
 
 	services map[Kind]*service
 	order    []*service // by first request
@@ -43,7 +45,7 @@ type Ledger struct {
 	open    map[Kind]*Streak
 	values  int       // the open streaks whose kind is a value
 	streaks []*Streak // oldest first
-	kinds   []Kind    // scratch space
+	kinds   []Kind    // of the latest request
 }
 
 // An access is the reads or the changes of one node.
@@ -63,7 +65,7 @@ type sharing struct{ successes, turns int }
 func NewLedger(model string, expected []string) *Ledger {
 	return &Ledger{sessions: model == "ephemeral", expected: expected, serving: map[access]time.Duration{},
 		worked: map[Kind]success{}, sharing: map[bool]sharing{}, open: map[Kind]*Streak{},
-		services: map[Kind]*service{}, routes: map[route][]*service{}}
+		services: map[Kind]*service{}, routes: map[route][]*service{}, Shares: newShares(expected)}
 }
 
 // Add takes the next completion. excused means that it overlaps an excuse from serving. Add reports whether it is a
@@ -106,8 +108,12 @@ func (l *Ledger) Add(op *history.Op, excused bool) (unexplained bool) {
 	return refused && served
 }
 
-// LatestKey returns the first key of the request that was added last, or "" if that cannot be repeated at any time.
-func (l *Ledger) LatestKey() string {
+// LatestKey takes the operation of the request that was added last, and returns its first key. That is "" unless the
+// request is quick, and valid at any time, whatever the state of its object.
+func (l *Ledger) LatestKey(f history.F) string {
+	if f.Workload() != "" || f == history.Enqueue || f == history.Delete || f == history.WatchStream {
+		return ""
+	}
 	for _, k := range l.kinds {
 		if k.Key != "" {
 			return k.Key
@@ -208,10 +214,11 @@ func (l *Ledger) Owed(s *Streak, now time.Duration) bool {
 	return !s.Ended && (s.Node == "" || l.Serves(s.Node, s.Changes, now))
 }
 
-// Excuse withdraws the streaks whose first request completed after a time. A run learns of a fault only once it has
-// been injected.
+// Excuse withdraws the shares, and the streaks whose first request completed after a time. A run learns of a fault only
+// once it has been injected.
 func (l *Ledger) Excuse(since time.Duration) {
 	clear(l.serving)
+	l.Shares.Reset()
 	l.streaks = slices.DeleteFunc(l.streaks, func(s *Streak) bool {
 		withdrawn := !s.Ended && s.Request.Return >= since
 		if withdrawn {

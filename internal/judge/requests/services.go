@@ -18,6 +18,7 @@ const (
 	OneType                // all requests of an operation type
 	OneAccess              // all reads, or all changes
 	AllTypes
+	Part // a share of the requests of an operation type; see Share
 )
 
 // A service is a row of the ledger that is wider than a key. It always has an open streak, which begins at its latest

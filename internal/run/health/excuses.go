@@ -30,7 +30,7 @@ func (x *excuses) cover(op *history.Op) bool {
 func (p *Probe) withdraw(since time.Duration) {
 	p.excuses.survivors = nil
 	p.ledger.Excuse(since)
-	p.shares.reset()
+	p.targets.reset()
 }
 
 // Injected reports a fault whose injection began at a given time.

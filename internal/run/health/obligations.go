@@ -56,7 +56,7 @@ type check struct {
 // Begin starts a check, which lasts until End.
 func (p *Probe) Begin(now time.Duration, s Scope) {
 	p.check = &check{Scope: s, begun: now, covers: now}
-	p.shares.begin(s)
+	p.targets.begin(s)
 	if s.Final {
 		clear(p.waived)
 	}
@@ -74,7 +74,7 @@ func (p *Probe) Owed(now time.Duration) Obligation {
 		return Obligation{ReadBack, "", "read of " + p.check.back.key}
 	}
 	if s := p.unreliable(now); s != nil {
-		return Obligation{BeReliable, s.node, s.f.String()}
+		return Obligation{BeReliable, s.Node, s.F.String()}
 	}
 	if s := p.refused(now); s != nil {
 		return Obligation{Accept, s.Node, s.String()}
@@ -86,23 +86,32 @@ func (p *Probe) Owed(now time.Duration) Obligation {
 func (p *Probe) Waive(d Duty) { p.waived[d] = true }
 
 // Failing describes an operation that has failed too often at the probe's lowest rate in this check, or returns "".
-func (p *Probe) Failing() (node, description string) { return p.shares.failing() }
+func (p *Probe) Failing() (node, description string) {
+	worst, description := p.ledger.Shares.Excessive()
+	if description == "" {
+		return "", ""
+	}
+	return worst.Node, description
+}
 
 // Undecided reports whether more requests than tolerated have failed at the lowest rate, but perhaps by chance.
-func (p *Probe) Undecided() bool { return p.shares.undecided() }
+func (p *Probe) Undecided() bool {
+	worst, description := p.ledger.Shares.Excessive()
+	return worst != nil && description == ""
+}
 
-// unreliable returns the place that the check waits for, or nil.
-func (p *Probe) unreliable(now time.Duration) *share {
+// unreliable returns the share that the check waits for, or nil.
+func (p *Probe) unreliable(now time.Duration) *target {
 	if p.check == nil || p.check.reliable || p.waived[BeReliable] {
 		return nil
 	}
-	s := p.shares.owed(p.nodes, now)
+	s := p.targets.owed(p.nodes, now)
 	switch {
 	case s == nil:
 		p.check.reliable = p.check.slowed
 	case !p.check.slowed && p.pause() == maxPause:
 		p.check.slowed = true
-		p.shares.slowFrom = now
+		p.ledger.Shares.Measure(now)
 	}
 	return s
 }
@@ -130,5 +139,5 @@ func (p *Probe) refused(now time.Duration) *requests.Streak {
 // isSign reports whether a single refusal with this error is a reason to test the cluster before the next fault.
 func (p *Probe) isSign(err string) bool {
 	final := p.check != nil && p.check.Final
-	return !final && p.shares.failsRarely() && !requests.IsExpected(err, p.shares.expected)
+	return !final && p.ledger.Shares.FailsRarely() && !requests.IsExpected(err, p.expected)
 }

@@ -31,12 +31,14 @@ type Probe struct {
 	load  workload.Load
 	nodes []string
 
+	expected []string
+
 	excuses excuses
 	ledger  *requests.Ledger
 	retries map[*requests.Streak]*retry
 	samples map[bool]workload.Op            // the latest read (false) and change (true) that have succeeded since a fault
 	asked   map[requests.Kind]time.Duration // when the probe last tried a node that has yet to serve
-	shares  shares
+	targets targets
 	waived  map[Duty]bool
 
 	check   *check // nil unless the run is waiting for the cluster
@@ -53,8 +55,9 @@ func New(model string, expected []string) *Probe {
 	ledger := requests.NewLedger(model, expected)
 	ledger.MaxValues = maxRefusedValues
 	return &Probe{excuses: newExcuses(), ledger: ledger, retries: map[*requests.Streak]*retry{},
-		samples: map[bool]workload.Op{}, asked: map[requests.Kind]time.Duration{}, shares: newShares(expected),
-		waived: map[Duty]bool{}, process: requests.FirstRepeatProcess}
+		samples: map[bool]workload.Op{}, asked: map[requests.Kind]time.Duration{},
+		targets: newTargets(&ledger.Shares), expected: expected, waived: map[Duty]bool{},
+		process: requests.FirstRepeatProcess}
 }
 
 // Follow sets the workload, which supplies the keys and values of the probe's requests.
@@ -64,10 +67,10 @@ func (p *Probe) Follow(load workload.Load) { p.load = load }
 func (p *Probe) SetMembers(nodes []string) { p.ledger.Members = nodes }
 
 // EndBaseline makes the requests so far the measure of how reliable the cluster is, unless it has one already.
-func (p *Probe) EndBaseline() { p.shares.endBaseline() }
+func (p *Probe) EndBaseline() { p.ledger.Shares.EndBaseline() }
 
 // Inherit takes the baseline from the previous run on the same cluster, so that a decline does not become the norm.
-func (p *Probe) Inherit(previous *Probe) { p.shares.tolerated = previous.shares.tolerated }
+func (p *Probe) Inherit(previous *Probe) { p.ledger.Shares.Inherit(&previous.ledger.Shares) }
 
 // Observe takes the result of any request, including the probe's own.
 func (p *Probe) Observe(request workload.Op, done history.Op) {
@@ -81,26 +84,18 @@ func (p *Probe) Observe(request workload.Op, done history.Op) {
 	}
 	excused := p.excuses.cover(&done)
 	p.ledger.Add(&done, excused)
-	key := p.ledger.LatestKey()
-	if !isProbeable(done.F) {
-		key = ""
-	}
+	key := p.ledger.LatestKey(done.F)
 	if key != "" && done.Outcome == history.OK && done.Invoke >= p.excuses.healed {
 		p.samples[requests.Changes(&done)] = request
 		p.noteWrite(&done)
 	}
 	retried := p.retry != nil && request.Process >= requests.FirstRepeatProcess // it is more likely to fail than others
 	if key != "" && !excused && !retried {
-		p.shares.add(request, &done, key)
+		p.targets.add(request, &done, key)
 		if requests.Refused(&done) && p.isSign(done.Error) {
-			p.shares.doubt(access{done.Asked, requests.Changes(&done)})
+			p.targets.doubt(access{done.Asked, requests.Changes(&done)})
 		}
 	}
-}
-
-// isProbeable reports whether an operation is quick, and valid whatever the state of its object.
-func isProbeable(f history.F) bool {
-	return f.Workload() == "" && f != history.Enqueue && f != history.Delete && f != history.WatchStream
 }
 
 // Due returns the request to send now, if there is one.
@@ -146,8 +141,8 @@ func (p *Probe) choose(now time.Duration) (workload.Op, bool) {
 		return workload.Op{}, false
 	}
 	op, ok := p.like(like)
-	if !ok && !s.suspect {
-		s.debt = 0
+	if !ok && !s.Suspect {
+		s.Debt = 0
 		s.trials = 0
 	}
 	return op, ok
@@ -175,7 +170,7 @@ func (p *Probe) Change(node string) (op workload.Op, ok bool) {
 
 // pause returns the time between two requests to an unreliable node.
 func (p *Probe) pause() time.Duration {
-	return min(max((p.shares.lastFailure-p.check.begun)/slowdown, minPause), maxPause)
+	return min(max((p.ledger.Shares.LastFailure-p.check.begun)/slowdown, minPause), maxPause)
 }
 
 // loadPause returns how long the workload must pause after a request. A system that sheds load gets too little to shed.

@@ -144,6 +144,10 @@ func (l *loop) load() workload.Load {
 		if !l.hasBackgroundFaults() {
 			l.probe.EndBaseline()
 		}
+		if l.probe.beside {
+			l.timeline.Baseline = l.world.Now()
+			l.phase()
+		}
 		l.injector.begin(schedule.Baseline{Start: begun, Now: l.world.Now(), OneServer: l.successes.before.Alone(),
 			LastID: l.lastID})
 		l.driveFaults(g, begun)

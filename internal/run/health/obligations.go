@@ -105,7 +105,7 @@ func (p *Probe) unreliable(now time.Duration) *target {
 	if p.check == nil || p.check.reliable || p.waived[BeReliable] {
 		return nil
 	}
-	s := p.targets.owed(p.nodes, now)
+	s := p.targets.owed(p.check.Scope, p.nodes, now)
 	switch {
 	case s == nil:
 		p.check.reliable = p.check.slowed

@@ -13,6 +13,9 @@ const (
 	// trialsAfterRefusal is the number of requests with which a share is tested once its node has refused one. The next
 	// fault may otherwise come before any key has succeeded twice.
 	trialsAfterRefusal = 16
+	// trialsAfterFault is the number that it gets in any case, if the check awaits a recovery. A node that fails half of
+	// its requests may otherwise refuse none before the next fault.
+	trialsAfterFault = 3
 	// maxSamples is the number of keys among which the probe alternates, in case the rate of each is limited.
 	maxSamples = 7
 )
@@ -28,7 +31,7 @@ type target struct {
 	*requests.Share
 	samples []sample
 	probed  bool
-	trials  int // the requests that it has yet to get, because its access is doubted
+	trials  int // the requests that it has yet to get
 }
 
 func (s *target) access() access { return access{s.Node, s.Changes} }
@@ -91,7 +94,7 @@ func (t *targets) add(request workload.Op, op *history.Op, key string) {
 	}
 	s := t.byShare[share]
 	if s == nil {
-		s = &target{Share: share}
+		s = &target{Share: share, trials: trialsAfterFault}
 		if t.doubted[s.access()] {
 			s.trials = trialsAfterRefusal
 		}
@@ -118,7 +121,7 @@ func (s *target) remember(request workload.Op, key string, failed bool) {
 }
 
 // owed returns the target to probe, or nil. It prefers a suspect.
-func (t *targets) owed(nodes []string, now time.Duration) (found *target) {
+func (t *targets) owed(scope Scope, nodes []string, now time.Duration) (found *target) {
 	if !t.shares.HasBaseline() {
 		return nil
 	}
@@ -130,7 +133,8 @@ func (t *targets) owed(nodes []string, now time.Duration) (found *target) {
 		case s.Suspect && (s.probed || now < failing.To+requests.MaxProbation),
 			now < failing.To+min(failing.To-failing.From, requests.MaxProbation):
 			return s
-		case found == nil && (s.probed && s.Debt > 0 || s.trials > 0):
+		case found != nil:
+		case s.probed && s.Debt > 0, s.trials > 0 && (scope.Recovered || t.doubted[s.access()]):
 			found = s
 		}
 	}

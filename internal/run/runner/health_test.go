@@ -277,6 +277,7 @@ func TestOneRefusalAfterARecoveryDelaysTheNextFault(t *testing.T) {
 	for name, fails := range map[string]func(*rand.Rand, workload.Op) bool{
 		"half of all requests": func(r *rand.Rand, _ workload.Op) bool { return r.IntN(2) == 0 },
 		"half of the changes":  func(r *rand.Rand, op workload.Op) bool { return op.F.Changes() && r.IntN(2) == 0 },
+		"half at one node":     func(r *rand.Rand, op workload.Op) bool { return op.Node == "n2" && r.IntN(2) == 0 },
 		"a third of the keys": func(_ *rand.Rand, op workload.Op) bool {
 			return op.F.Changes() && op.Key[len(op.Key)-1]%3 == 0
 		},

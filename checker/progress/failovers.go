@@ -2,6 +2,7 @@ package progress
 
 import (
 	"slices"
+	"time"
 
 	"coup/checker/record"
 	"coup/internal/judge/doubt"
@@ -32,6 +33,14 @@ func (a *availability) writeOutages() (all []*requests.Streak) {
 	return all
 }
 
+// refusedWrites returns the long series of refusals in some write outages.
+func refusedWrites(outages []*requests.Streak, maxPause time.Duration) (series []*requests.Streak) {
+	for _, s := range outages {
+		series = append(series, s.Refusals(maxPause)...)
+	}
+	return those(series, tried(minSample))
+}
+
 // failovers returns the write outages that may have needed only a failover, without the tries that found a lock held.
 func (a *availability) failovers(outages []*requests.Streak) (all []*requests.Streak) {
 	for _, s := range outages {
@@ -42,7 +51,7 @@ func (a *availability) failovers(outages []*requests.Streak) (all []*requests.St
 		outage.Tries = slices.DeleteFunc(slices.Clone(s.Tries), func(t requests.Try) bool { return t.Declined && !t.Refused })
 		all = append(all, &outage)
 	}
-	return all
+	return those(all, tried(1))
 }
 
 // causesOf returns the faults since the last success before an outage that need only a failover.

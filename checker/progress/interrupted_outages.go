@@ -13,7 +13,6 @@ import (
 	"coup/internal/faultspec"
 	"coup/internal/judge/doubt"
 	"coup/internal/judge/duty"
-	"coup/internal/judge/requests"
 )
 
 // interruptedOutages finds the outages during which coup restarted nodes before the limit was reached. The restart may
@@ -22,8 +21,7 @@ import (
 func (a *availability) interruptedOutages() {
 	least := duty.ResumeTime + a.options.Failover
 	locks := slices.Contains(kinds(a.options), history.Acquire) // clients may be waiting for a lease to expire
-	ofTypes := those(a.typeOutages(), func(s *requests.Streak) bool { return len(s.Tries) >= minSample })
-	for _, gap := range append(a.clusterOutages(), ofTypes...) {
+	for _, gap := range append(a.clusterOutages(), a.typeOutages()...) {
 		for _, f := range record.ActiveDuring(a.evidence.Faults, gap.Span) {
 			if f.Effect.Process != faultspec.ProcessKilled {
 				continue

@@ -43,7 +43,7 @@ func (a *availability) lastPhase(before, since *Work, whole time.Duration) lastP
 		case lack.Kind == largeValues && !a.everSucceeded(largeValues):
 			m = misgiving{doubt.ValueSize, "None ever succeeded. If the system limits the size of values, declare the " +
 				"limit: set max_value_size in the system file, or Server.MaxValueSize."}
-		case lack.Unseen && lack.Asked >= minSample:
+		case lack.neverServed():
 			m = a.neverServed(lack.Node)
 		case lack.Unseen || lack.effective() > 0:
 			continue

@@ -79,7 +79,7 @@ func (a *availability) limits(before *Work, last lastPhase) []limit {
 		{kinds, gap, total, withoutFault, nil, otherRequests, doubtKind},
 		{blocked, failover, awake, withoutFault, nil, noFault + " and " + declared, nil},
 		{a.failovers(writes), failover, awake, inFailover, a.missedFailover, declared, a.doubtFailover},
-		{refusals(writes, failover), failover, awake, withoutFault, tried(minSample), noFault + " and " + declared, nil},
+		{refusedWrites(writes, failover), failover, awake, withoutFault, tried(minSample), noFault + " and " + declared, nil},
 		{interrupted, gap, total, withoutFault, tried(minSample), otherNodes, nil},
 		{a.silences(), gap, total, withoutFault, nil, noFault, unproven(doubt.SilentNode)},
 		{a.keysLostWithNode(), gap, total, withQuorum, tried(requests.MinTries), otherRequests, nil},
@@ -181,14 +181,6 @@ func during(all []*requests.Streak, spans ...record.Span) (parts []*requests.Str
 		}
 	}
 	return parts
-}
-
-// refusals returns the series of refusals in some streaks.
-func refusals(all []*requests.Streak, maxPause time.Duration) (series []*requests.Streak) {
-	for _, s := range all {
-		series = append(series, s.Refusals(maxPause)...)
-	}
-	return series
 }
 
 // typeOf returns the operation type of a streak, or hist.AnyKind if it has several.

@@ -34,11 +34,14 @@ func (a *availability) nodeOutages(before *Work, lacks []Lack) (interrupted, sto
 			continue
 		}
 		serves, _ := before.mustServe(typeOf(s), s.Node, a.excuses, a.options)
-		isOwed := func(lack Lack) bool { return lack.Node == s.Node && lack.Kind == typeOf(s) && !lack.doubtful }
+		isOwed := func(lack Lack) bool {
+			return lack.Node == s.Node && lack.Kind == typeOf(s) && !lack.doubtful && !lack.neverServed()
+		}
 		switch {
 		case s.Ended && s.Worked && serves:
 			interrupted = append(interrupted, s.Refusals(record.Never)...)
-		case !s.Ended && slices.Contains(kinds(a.options), typeOf(s)) && (serves || slices.ContainsFunc(lacks, isOwed)):
+		case s.Ended || a.evidence.Timeline.End == 0: // a killed run has no end
+		case slices.Contains(kinds(a.options), typeOf(s)) && (serves || slices.ContainsFunc(lacks, isOwed)):
 			stopped = append(stopped, a.missedTries(s))
 		}
 	}

@@ -28,6 +28,7 @@ func (a *availability) clusterOutages() []*requests.Streak {
 // typeOutages returns the periods of the workload in which no operation of a required type succeeded.
 func (a *availability) typeOutages() (all []*requests.Streak) {
 	outages := during(a.ledger.Outages(requests.OneType), record.LoadPhase(a.evidence))
+	outages = those(outages, tried(minSample))
 	for _, kind := range kinds(a.options) {
 		all = append(all, those(outages, func(s *requests.Streak) bool { return s.Node == "" && typeOf(s) == kind })...)
 	}

@@ -396,6 +396,9 @@ func lacksOf(before, since *Work, nodes []string, options Options, t *duty.Timel
 	return all, demotions
 }
 
+// neverServed reports whether the node has refused the type too often for that to be chance.
+func (l Lack) neverServed() bool { return l.Unseen && l.Asked >= minSample }
+
 // String returns the operation type and the node.
 func (l Lack) String() string { return strings.TrimSpace(string(l.Kind) + " " + l.Node) }
 

@@ -31,7 +31,8 @@ func TestEveryOperationTypeMustSucceed(t *testing.T) {
 			refuse(e, history.CAS, 40_000, "refused")
 			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)
 			e.Timeline.Quiet, e.Timeline.Again = at(50_000), at(50_000)
-		}, Unavailable, "No cas succeeded from 50.040 s to 59.940 s, although all faults were healed; 100 were attempted."},
+		}, Unavailable,
+			"No cas succeeded from 50.040 s to 59.940 s, although all faults were healed; 100 were attempted."},
 		"no cas at all": {func(e *Evidence) {
 			refuse(e, history.CAS, -1, "unknown command")
 			e.Ops[len(e.Ops)-1].Out = lastWritten(e.Ops)

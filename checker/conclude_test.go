@@ -167,8 +167,8 @@ func TestVerdicts(t *testing.T) {
 			e.Ops = append(e.Ops, failed(read(90, 22_100, 28_000, 0)))
 			throttle(e)
 		}, Options{Failover: 2 * time.Second}, Inconclusive,
-			"No operation succeeded from 22.100 s to 28.010 s, although no fault was active and the failover limit is 2s; " +
-				"2 were attempted. " +
+			"No operation succeeded from 22.100 s to 28.010 s, although no fault was active and the failover limit is " +
+				"2s; 2 were attempted. " +
 				"However, coup was stalled for 55.8 of the run's 62.0 s: its process or the whole machine stood still. " +
 				"Repeat the run on a less busy machine."},
 		"not healed while the machine stood still": {func(e *Evidence) {

@@ -134,3 +134,20 @@ func TestWatchingEndpointsExcusesNoInternalError(t *testing.T) {
 	require.True(t, e.Watched())
 	require.Len(t, Availability(e, Options{}).Unknown, 1)
 }
+
+// Catches a known outage that hides a different failure at another time, and one failure that is reported twice.
+func TestAFailureHidesOnlyWhatItOverlaps(t *testing.T) {
+	cluster := failing("no", 5000, 27_000, func(*history.Op) bool { return true })
+	for until, want := range map[int][]record.AnomalyKind{
+		40_000: {record.AnomalyOutage},
+		55_000: {record.AnomalyOutage, record.AnomalyNodeRefuses},
+	} {
+		node := failing("no", 5000, until, func(op *history.Op) bool { return op.Asked == "n1" })
+		e := steadyWrites(func(op *history.Op) string { return cluster(op) + node(op) })
+		var found []record.AnomalyKind
+		for _, anomaly := range Availability(e, Options{Members: []string{"n0", "n1"}}).Anomalies {
+			found = append(found, anomaly.Kind)
+		}
+		require.Equal(t, want, found, until)
+	}
+}

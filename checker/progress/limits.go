@@ -62,6 +62,7 @@ func (a *availability) limits(before *Work, last lastPhase) []limit {
 	gap := a.options.MaxGap
 	failover := max(a.options.Failover, minStall)
 	declared := "the failover limit is " + a.options.Failover.String()
+	undisturbed := noFault + " and " + declared
 	var blocked, writes []*requests.Streak
 	if a.options.Failover > 0 {
 		blocked = a.blockedClients()
@@ -77,9 +78,9 @@ func (a *availability) limits(before *Work, last lastPhase) []limit {
 		{last.failed, 0, expired, nil, nil, "all faults were healed", last.doubt},
 		{stopped, max(minRefusal, a.options.maxWait()), total, withQuorum, a.missedMany, otherNodes, a.doubtNode},
 		{kinds, gap, total, withoutFault, nil, otherRequests, doubtKind},
-		{blocked, failover, awake, withoutFault, nil, noFault + " and " + declared, nil},
+		{blocked, failover, awake, withoutFault, nil, undisturbed, nil},
 		{a.failovers(writes), failover, awake, inFailover, a.missedFailover, declared, a.doubtFailover},
-		{refusedWrites(writes, failover), failover, awake, withoutFault, tried(minSample), noFault + " and " + declared, nil},
+		{refusedWrites(writes, failover), failover, awake, withoutFault, tried(minSample), undisturbed, nil},
 		{interrupted, gap, total, withoutFault, tried(minSample), otherNodes, nil},
 		{a.silences(), gap, total, withoutFault, nil, noFault, unproven(doubt.SilentNode)},
 		{a.keysLostWithNode(), gap, total, withQuorum, tried(requests.MinTries), otherRequests, nil},

@@ -25,7 +25,6 @@ type stuckKind struct {
 // depends on a passing state, so it cannot simply be repeated. Instead, a refusal counts only if, since the previous
 // one, the object has changed, the node has served, and the operation has worked elsewhere or stopped for good.
 func (a *availability) stuckObjects() (stuck []*requests.Streak) {
-	shared := sharesLocks(a.evidence.Ops)
 	all, rates := a.stuckKinds()
 	for _, s := range all {
 		if len(s.Tries) < requests.MinTries {
@@ -39,7 +38,7 @@ func (a *availability) stuckObjects() (stuck []*requests.Streak) {
 		}
 		switch rate := float64(usual.Asked-usual.Worked+1) / float64(usual.Asked+1); {
 		case math.Pow(rate, float64(len(s.Tries))) >= maxChance:
-		case s.Node != "" && !shared:
+		case s.Node != "" && !a.ledger.Shared(true):
 		case s.Operation == history.Acquire && s.Node == "" &&
 			!a.overdue(duty.Expire, s.Tried(), a.options.MaxGap): // it may have been held
 		default:
@@ -47,21 +46,6 @@ func (a *availability) stuckObjects() (stuck []*requests.Streak) {
 		}
 	}
 	return stuck
-}
-
-// sharesLocks reports whether several nodes grant each lock. Otherwise a node may rightly refuse those of another.
-func sharesLocks(ops []history.Op) bool {
-	var grants served
-	last := map[string]string{} // node, by key
-	for i := range ops {
-		if op := &ops[i]; op.F == history.Acquire && op.Outcome == history.OK {
-			if grants.worked++; cmp.Or(last[op.Key], op.Asked) != op.Asked {
-				grants.turns++
-			}
-			last[op.Key] = op.Asked
-		}
-	}
-	return grants.shared()
 }
 
 // stuckKinds returns the series of refusals without an excuse, and how often each operation works.

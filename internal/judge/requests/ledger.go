@@ -84,6 +84,8 @@ func (l *Ledger) Add(op *history.Op, excused bool) (unexplained bool) {
 		l.kinds = appendKinds(l.kinds, op, of.changes)
 	} else if OpensSession(op.F, op.In) {
 		l.followOpening(op)
+	} else if op.F == history.Acquire && op.Outcome == history.OK { // it shows which nodes share a lock
+		l.succeed(Kind{Operation: op.F, Changes: true, Key: op.Key}, op)
 	}
 	expected := refused && IsExpected(op.Error, l.expected)
 	for _, k := range l.kinds {
@@ -96,7 +98,7 @@ func (l *Ledger) Add(op *history.Op, excused bool) (unexplained bool) {
 			if l.open[k] != nil || l.open[k.at(op.Asked)] == nil { // else it is known to work at other nodes
 				l.fail(k, op)
 			}
-			if l.shared(of.changes) && !expected && (l.Members == nil || slices.Contains(l.Members, op.Asked)) {
+			if l.Shared(of.changes) && !expected && (l.Members == nil || slices.Contains(l.Members, op.Asked)) {
 				l.fail(k.at(op.Asked), op)
 			}
 		}
@@ -128,8 +130,9 @@ func (l *Ledger) Serves(node string, changes bool, at time.Duration) bool {
 	return served && at-last <= ServingTime
 }
 
-// shared reports whether several nodes serve each key. Otherwise a node may rightly refuse the keys of another.
-func (l *Ledger) shared(changes bool) bool {
+// Shared reports whether several nodes serve the changes, or else the reads, of each key. Otherwise a node may rightly
+// refuse the keys of another.
+func (l *Ledger) Shared(changes bool) bool {
 	s := l.sharing[changes]
 	return s.turns >= max(minTurns, s.successes/turnShare)
 }

@@ -52,10 +52,7 @@ func (s Sweep) Run(ctx context.Context, progress func(sweep.Result)) (SweepRepor
 		return r, fmt.Errorf("the checkers failed their self-test: %w", err)
 	}
 	TuneGC()
-	var failure error
-	if s.Shard == nil { // for shards, coup merge writes the report
-		failure = r.write(s.About(), s.Results)
-	}
+	failure := r.write(s.About(), s.Results)
 	r.Result = sweep.Sweep(ctx, s.Options, progress)
 	// A single shard need not reach every required event, since other shards may.
 	r.Verdict, r.Reasons = SweepVerdict(r.Result, s.Everything && s.Shard == nil, ctx.Err() != nil)

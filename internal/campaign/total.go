@@ -1,10 +1,10 @@
 package campaign
 
 import (
-	"cmp"
 	"slices"
 
 	"coup/checker"
+	"coup/internal/judge/outcome"
 )
 
 // A Total merges the reports of the parts of a test, such as the clusters of a search or the windows of a soak. Which
@@ -29,14 +29,14 @@ func (t *Total) AddFault(f checker.FaultCount) {
 	sum.Planned, sum.Installed, sum.Skipped = sum.Planned+f.Planned, sum.Installed+f.Installed, sum.Skipped+f.Skipped
 	sum.Indeterminate, sum.Missed = sum.Indeterminate+f.Indeterminate, sum.Missed+f.Missed
 	sum.Healed, sum.NotHealed = sum.Healed+f.Healed, sum.NotHealed+f.NotHealed
-	sum.Reasons, sum.Verdict = slices.Concat(sum.Reasons, f.Reasons), checker.Worst(sum.Verdict, f.Verdict)
+	sum.Reasons = slices.Concat(sum.Reasons, f.Reasons)
+	sum.Verdict = outcome.Combine(true, outcome.Of("", sum.Verdict), outcome.Of("", f.Verdict)).Verdict
 }
 
-// AddDetails adds the verdict, checkers, faults and coverage of a named part. Each checker is represented by the part
+// AddDetails adds the checkers, faults and coverage of a named part. Each checker is represented by the part
 // in which it did worst.
 func (t *Total) AddDetails(name string, part checker.Report) {
 	all := &t.sum
-	all.Verdict = checker.Worst(cmp.Or(all.Verdict, checker.Pass), part.Verdict)
 	for _, result := range part.Checkers {
 		result.Summary = name + ": " + result.Summary
 		i := slices.IndexFunc(all.Checkers, func(r checker.Result) bool { return r.Name == result.Name })
@@ -62,10 +62,9 @@ func (t *Total) AddDetails(name string, part checker.Report) {
 	coverage.Holes = append(coverage.Holes, part.Coverage.Holes...)
 }
 
-// Report returns the merged report, which has no reasons. Its verdict is the worst one that AddDetails has seen.
+// Report returns the merged report, which has neither a verdict nor reasons.
 func (t *Total) Report() checker.Report {
 	r := t.sum
-	r.Verdict, r.Reasons = cmp.Or(r.Verdict, checker.Pass), []checker.Reason{}
 	r.Faults, r.Checkers = append([]checker.FaultCount{}, r.Faults...), slices.Clone(r.Checkers)
 	return r
 }

@@ -138,9 +138,9 @@ func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results stri
 	}
 	if merged, ok := shard.MergeSeries(all); ok {
 		t.Printf("%s\n  %s\n\n", t.Table(merged.Kinds()), merged.Summary())
-		for _, run := range merged.Runs {
+		for i, run := range merged.Runs {
 			if run.Verdict != checker.Pass {
-				t.Printf("%s", a.seriesLine(run, run.Took, 0))
+				t.Printf("%s", a.seriesLine(run, run.Took, i+1))
 			}
 		}
 		t.Printf("%s", t.Headline(merged.Verdict, merged.Outcome().Meaning()))

@@ -93,8 +93,12 @@ func printSeries(t *terminal.Terminal, r series.Report, dir string) {
 
 // seriesLine formats the result of one finished run.
 func (a *app) seriesLine(r series.Run, since time.Duration, done int) string {
-	text := fmt.Sprintf("  %8s  run %-4d seed %-10d %-13s nodes %d  %7s ok  faults %d\n",
-		since.Round(time.Second), done, r.Seed, r.Verdict, r.Nodes, format.Count(r.OK), r.Faults)
+	nodes := ""
+	if r.Nodes > 0 { // the shards of earlier releases have not stored it
+		nodes = fmt.Sprint("nodes ", r.Nodes)
+	}
+	text := fmt.Sprintf("  %8s  run %-4d seed %-10d %-13s %s  %7s ok  faults %d\n",
+		since.Round(time.Second), done, r.Seed, r.Verdict, nodes, format.Count(r.OK), r.Faults)
 	for _, reason := range r.Reasons {
 		text += fmt.Sprintf("            %s, %s: %s\n", reason.Verdict, reason.Checker, reason.Text)
 	}

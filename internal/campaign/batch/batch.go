@@ -231,7 +231,7 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 	}
 	r.Execution = &Execution{Arguments: arguments, KeepGoing: r.KeepGoing,
 		Interrupted: child.TimedOut || stopCtx.Err() != nil}
-	r.judge(t, *r.Execution)
+	r.setOutcome(t)
 	r.Checked = checkedIn(dir)
 	if r.Test = b.newTest(r.Cell, round); r.Listed == nil && r.AsExpected() {
 		r.Test.Expected = r.Link
@@ -239,8 +239,25 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 	r.addOutcome(r.Test, t, arguments, dir)
 }
 
-// judge applies the cell's known and expected failures to the result of its command.
-func (r *Result) judge(t outcome.Outcome, e Execution) {
+// setOutcome stores the outcome of the cell's command, with the cell's known and expected failures applied.
+func (r *Result) setOutcome(t outcome.Outcome) {
+	r.describe(t)
+	if r.Expect != "" && r.Verdict == r.Expect {
+		r.Untested = cmp.Or(t.Untested(), r.unexpected(t))
+	}
+	t.Accepted = r.AsExpected()
+	judged := r.withFacts(t, *r.Execution).WithKnown(r.Entries)
+	r.Verdict = judged.Verdict
+	r.Listed = judged.Listed
+	if judged.Verdict != t.Verdict {
+		r.Reasons = slices.Insert(r.Reasons, 0, judged.Reasons[0].Text)
+	} else if !judged.Accepted {
+		r.Failed = failed(r.Cell, r.Execution.Arguments, t)
+	}
+}
+
+// describe copies the verdict and the reasons of the cell's command.
+func (r *Result) describe(t outcome.Outcome) {
 	r.Verdict = t.Verdict
 	r.Reasons = append(r.Reasons, t.Texts()...)
 	for _, run := range t.Runs() {
@@ -252,12 +269,6 @@ func (r *Result) judge(t outcome.Outcome, e Execution) {
 		if reason.Verdict == t.Verdict && reason.Checker != "" && !slices.Contains(r.SeenBy, reason.Checker) {
 			r.SeenBy = append(r.SeenBy, reason.Checker)
 		}
-	}
-	if r.Expect != "" && r.Verdict == r.Expect {
-		r.Untested = cmp.Or(t.Untested(), r.unexpected(t))
-	}
-	if r.acceptListed(t, e) && !r.AsExpected() {
-		r.Failed = failed(r.Cell, e.Arguments, t)
 	}
 }
 

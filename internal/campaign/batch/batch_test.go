@@ -127,7 +127,7 @@ func TestAnExpectedFailureDoesNotFailTheBatch(t *testing.T) {
 	require.Empty(t, r.Broken())
 	require.Empty(t, r.Cells[0].Failed, "the next night does not begin with it")
 	require.Contains(t, r.Rows()[1][3], "known: https://example.org/7")
-	require.Contains(t, r.Line(), "0 of 2 cells passed, and 2 reproduced a known failure")
+	require.Contains(t, r.Line(), "2 of 2 cells passed, counting 2 with only known failures")
 	prepared, err := os.ReadFile(mark)
 	require.NoError(t, err)
 	require.Equal(t, "x\n", string(prepared), "once for both")

@@ -57,23 +57,25 @@ func (r *Result) checkAgain(dir string, check func(dir string) (outcome.Outcome,
 	}
 	e := r.Execution
 	if e == nil || slices.Index(e.Arguments, "check") == 0 { // the records do not explain its verdict; see takeUp
-		r.addUnlisted(t.AllFailures())
+		r.combineWithStored(t.AllFailures())
 		return nil
 	}
 	*r = Result{Cell: r.Cell, Took: r.Took, Ops: r.Ops, Dir: r.Dir, Run: failedRunOf(t), Minimized: r.Minimized,
 		Test: r.Test, Checked: r.Checked, parts: t.Parts, Execution: e}
 	r.KeepGoing = e.KeepGoing
-	r.judge(t, *e)
+	r.setOutcome(t)
 	return nil
 }
 
-// addUnlisted makes the cell fail for those of some failures that it does not list.
-func (r *Result) addUnlisted(failures []checker.Failure) {
+// combineWithStored combines the cell's stored verdict with those of some failures that it does not list.
+func (r *Result) combineWithStored(failures []checker.Failure) {
+	parts := []outcome.Outcome{outcome.Of("stored verdict", r.Verdict)}
 	for _, f := range failures {
 		if r.Expect == "" && !r.lists(f) {
-			r.Verdict = checker.Worst(r.Verdict, f.Verdict)
+			parts = append(parts, outcome.OfFailure(f))
 			r.Reasons = append(r.Reasons, f.Title)
 			r.Listed = nil
 		}
 	}
+	r.Verdict = outcome.Combine(true, parts...).Verdict
 }

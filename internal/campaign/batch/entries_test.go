@@ -41,14 +41,14 @@ func TestACellIsExpectedOnlyIfEntriesExplainAllFailures(t *testing.T) {
 	lost := checker.Failure{Signature: "lost write after a crash", Cause: "power loss"}
 	outage := checker.Failure{Signature: "outage", Proof: []string{`waiting for "1"`}}
 	listed := func(c Cell, failures ...checker.Failure) []string {
-		return c.listed(violation("", failures...))
+		return c.withFacts(violation("", failures...), Execution{}).WithKnown(c.Entries).Listed
 	}
 	require.Equal(t, []string{"https://example.org/1", "https://example.org/2"}, listed(p.Cells[0], lost, outage))
 	require.Nil(t, listed(p.Cells[0], lost, checker.Failure{Signature: lost.Signature, Cause: "kill"}))
 	require.Nil(t, listed(p.Cells[0]))
 	broken := violation("", lost)
 	broken.Reasons = []checker.Reason{{Verdict: checker.Harness}}
-	require.Nil(t, p.Cells[0].listed(broken))
+	require.Nil(t, broken.WithKnown(p.Cells[0].Entries).Listed)
 
 	// A search merges some causes of a signature, so it has to do the matching itself.
 	require.Nil(t, listed(p.Cells[1], outage))
@@ -76,10 +76,10 @@ func TestAListedFailureDoesNotExcuseACellThatTestedLittle(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		require.NoError(t, rundir.WriteJSON(filepath.Join(dir, "run.json"), rundir.Info{Timeline: checker.Timeline{End: c.lasted}}))
-		r := Result{Cell: p.Cells[0], Verdict: checker.Violation}
+		r := Result{Cell: p.Cells[0], Execution: &Execution{Arguments: []string{"run", "--duration=10m"}}}
 		run := violation(dir, checker.Failure{Signature: "lost write after a crash", Cause: "power loss"})
 		run.Stats.OK = c.ok
-		r.acceptListed(run, Execution{Arguments: []string{"run", "--duration=10m"}})
+		r.setOutcome(run)
 		batch := Report{Cells: []Result{r}}
 		batch.decideVerdict()
 		require.Equal(t, c.want, batch.Verdict, name)
@@ -119,8 +119,8 @@ func TestAKnownFailureExcusesNothingElse(t *testing.T) {
 		if c.search {
 			run.Verdict = checker.Inconclusive
 		}
-		r := Result{Cell: Cell{Command: []string{"run"}, KeepGoing: c.search}}
-		r.judge(run, Execution{})
+		r := Result{Cell: Cell{Command: []string{"run"}, KeepGoing: c.search}, Execution: &Execution{}}
+		r.setOutcome(run)
 		require.Equal(t, c.accepted, r.AsExpected(), name)
 	}
 }
@@ -146,9 +146,9 @@ func TestAListedFailureDoesNotExcuseASweepThatTestedLittle(t *testing.T) {
 					Options: []byte(`{"duration_ns":60000000000}`)}),
 			os.WriteFile(filepath.Join(dir, "verdict.json"), fmt.Appendf(nil,
 				`{"schema":1,"verdict":"violation","stats":{"ok":9},"coverage":{"rows":[{"windows":%d}]}}`, c.injected), 0o644)))
-		r := Result{Cell: Cell{Command: []string{"sweep"}}, Verdict: checker.Violation}
-		r.acceptListed(series.Report{Runs: runs}.Outcome(),
-			Execution{Arguments: []string{"sweep", "--duration=1m"}, Interrupted: c.interrupted})
+		r := Result{Cell: Cell{Command: []string{"sweep"}},
+			Execution: &Execution{Arguments: []string{"sweep", "--duration=1m"}, Interrupted: c.interrupted}}
+		r.setOutcome(series.Report{Runs: runs}.Outcome())
 		require.Equal(t, c.accepted, r.AsExpected(), name)
 	}
 }

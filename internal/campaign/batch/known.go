@@ -174,11 +174,7 @@ func (k Known) unexpected(t outcome.Outcome) string {
 }
 
 // lists reports whether a failure is known, by an entry of its run or of the cell.
-func (k Known) lists(f checker.Failure) bool {
-	labeled := []checker.Failure{f}
-	failure.Label(labeled, k.Entries)
-	return f.Known != "" || labeled[0].Known != ""
-}
+func (k Known) lists(f checker.Failure) bool { return outcome.LinkOf(f, k.Entries) != "" }
 
 // prepare runs a cell's Prepare command, unless it has already run for an earlier cell.
 func (b Batch) prepare(ctx context.Context, c Cell) error {

@@ -27,7 +27,7 @@ func (r Report) Outcome() outcome.Outcome {
 		part.Parts = c.parts
 		parts = append(parts, part)
 		for _, f := range c.Test.Unlisted() {
-			if !c.AsExpected() && checker.Worst(c.Verdict, f.Verdict) == c.Verdict {
+			if !c.AsExpected() && checker.Compare(c.Verdict, f.Verdict) <= 0 {
 				reported[[2]string{f.Signature, string(f.Verdict)}] = true
 			}
 		}
@@ -41,7 +41,7 @@ func (r Report) Outcome() outcome.Outcome {
 		for _, f := range replay.Test.Unlisted() {
 			if key := [2]string{f.Signature, string(f.Verdict)}; !reported[key] {
 				reported[key] = true
-				part := outcome.Of(f.Signature, f.Verdict, f.Title)
+				part := outcome.OfFailure(f)
 				part.Class = classReplay
 				part.Took = replay.Took
 				parts = append(parts, part)

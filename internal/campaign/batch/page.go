@@ -77,17 +77,20 @@ func (r Report) news() (tables []report.Table) {
 
 // Line returns a one-sentence summary.
 func (r Report) Line() string {
-	passed, known := 0, ""
-	for _, c := range r.Cells {
-		if c.Verdict == checker.Pass && c.Listed == nil {
+	passed, known := 0, 0
+	for _, cell := range r.Outcome().Parts[:len(r.Cells)] {
+		if cell.Counted() == checker.Pass {
 			passed++
 		}
+		if cell.Accepted {
+			known++
+		}
 	}
-	if n := len(slices.DeleteFunc(slices.Clone(r.Cells), func(c Result) bool { return !c.AsExpected() })); n > 0 {
-		known = fmt.Sprintf(" and %d reproduced a known failure,", n)
+	line := fmt.Sprintf("%d of %d cells passed,", passed, len(r.Cells)+len(r.Undone))
+	if known > 0 {
+		line += fmt.Sprintf(" counting %d with only known failures,", known)
 	}
-	line := fmt.Sprintf("%d of %d cells passed,%s in %v", passed, len(r.Cells)+len(r.Undone), known,
-		r.Took.Round(time.Second))
+	line += fmt.Sprintf(" in %v", r.Took.Round(time.Second))
 	if systems := Systems(r.all()); systems != "" {
 		line += ", testing " + systems
 	}

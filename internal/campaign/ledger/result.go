@@ -160,7 +160,6 @@ func (t *Test) Unlisted() (all []checker.Failure) {
 func (t *Test) link(f checker.Failure) string { return cmp.Or(linkOf(f, t.Known), t.Expected) }
 
 func linkOf(f checker.Failure, known []checker.KnownFailure) string {
-	one := []checker.Failure{f}
-	failure.Label(one, known)
-	return one[0].Known
+	f.Known = "" // the list may have changed
+	return outcome.LinkOf(f, known)
 }

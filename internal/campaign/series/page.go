@@ -36,7 +36,6 @@ func (s Series) RunAndWrite(stopCtx, killCtx context.Context, about func() rundi
 	onRun func(done int, r Run)) (Report, error) {
 	afterRun := s.SoFar
 	s.SoFar = func(r Report) {
-		r.Verdict = r.Outcome().Verdict
 		if afterRun != nil && len(r.Runs) > 0 {
 			afterRun(r)
 		}

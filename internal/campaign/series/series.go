@@ -63,7 +63,7 @@ type Run struct {
 	In               string            `json:"in,omitempty"` // after a merge: its shard's sweep, relative to the report
 	Repeat           string            `json:"repeat"`
 	Output           string            `json:"output,omitempty"` // the output of a run that reached no verdict
-	Nodes            int               `json:"-"`
+	Nodes            int               `json:"nodes,omitempty"`
 	workload         time.Duration
 	scope            *checker.Scope
 	kinds            map[string]int // proven faults, by type
@@ -97,7 +97,9 @@ func (s Series) Run(stopCtx, killCtx context.Context, onRun func(done int, r Run
 	seeds := campaign.Seeds{First: s.First, Count: s.Seeds, Again: s.Again, Budget: s.Budget, Workers: max(1, s.Workers)}
 	campaign.Sweep(stopCtx, seeds, func(seed uint64) Run { return s.once(stopCtx, killCtx, seed) }, func(r Run) bool {
 		all.add(r)
-		if all.Took = time.Since(begun); s.SoFar != nil {
+		all.Took = time.Since(begun)
+		all.Verdict = all.Outcome().Verdict
+		if s.SoFar != nil {
 			s.SoFar(all)
 		}
 		onRun(len(all.Runs), r)
@@ -110,17 +112,17 @@ func (s Series) Run(stopCtx, killCtx context.Context, onRun func(done int, r Run
 }
 
 func (s Series) empty() Report {
-	return Report{Schema: 1, Environment: s.Environment, System: s.System, Verdict: checker.Pass, First: s.First,
-		Faults: map[string]int{}, Runs: []Run{}, Settings: s.Settings}
+	return Report{Schema: 1, Environment: s.Environment, System: s.System, Verdict: checker.Inconclusive,
+		First: s.First, Faults: map[string]int{}, Runs: []Run{}, Settings: s.Settings}
 }
 
 func (r *Report) add(one Run) {
-	r.merge(Report{Verdict: one.Verdict, Running: one.Took, Workload: one.workload, Ops: one.Ops, OK: one.OK,
+	r.merge(Report{Running: one.Took, Workload: one.workload, Ops: one.Ops, OK: one.OK,
 		Skipped: one.Skipped, Faults: one.kinds, Runs: []Run{one}, Scope: one.scope})
 }
 
 func (r *Report) merge(p Report) {
-	r.Verdict, r.Scope = checker.Worst(r.Verdict, p.Verdict), r.Scope.Merge(p.Scope)
+	r.Scope = r.Scope.Merge(p.Scope)
 	r.Took, r.Running, r.Workload = r.Took+p.Took, r.Running+p.Running, r.Workload+p.Workload
 	r.Ops, r.OK, r.Skipped = r.Ops+p.Ops, r.OK+p.OK, r.Skipped+p.Skipped
 	for kind, n := range p.Faults {
@@ -146,7 +148,8 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 			Text: fmt.Sprintf("The run did not finish within %v.", one.Took.Round(time.Second))}
 	}
 	if p := ended.Problem; p != nil {
-		one.Verdict, one.Reasons = checker.Worst(one.Verdict, p.Verdict), slices.Insert(one.Reasons, 0, *p)
+		one.Verdict = outcome.Combine(true, outcome.Of("run", one.Verdict), outcome.Of("process", p.Verdict)).Verdict
+		one.Reasons = slices.Insert(one.Reasons, 0, *p)
 		one.Output = string(ended.Stdout) + string(ended.Stderr)
 	}
 	if one.Verdict == checker.Pass && os.RemoveAll(directory) == nil {
@@ -176,8 +179,8 @@ func (r *Run) read(child process.Result) (checker.Verdict, error) {
 	return r.Verdict, err
 }
 
-// Merge combines the reports of adjacent seed ranges, which must be in order.
-func Merge(parts []Report) Report {
+// Merge combines the reports of adjacent seed ranges, which must be in order. complete means that none is missing.
+func Merge(parts []Report, complete bool) Report {
 	all := Series{}.empty()
 	for i, p := range parts {
 		if i == 0 {
@@ -186,6 +189,8 @@ func Merge(parts []Report) Report {
 		}
 		all.merge(p)
 	}
+	all.Complete = complete
+	all.Verdict = all.Outcome().Verdict
 	return all
 }
 

@@ -80,10 +80,7 @@ func MergeSeries(all []Record) (merged series.Report, ok bool) {
 			parts = append(parts, r.locatedSeries())
 		}
 	}
-	merged = series.Merge(parts)
-	merged.Complete = len(Missing(all)) == 0
-	merged.Verdict = merged.Outcome().Verdict
-	return merged, len(parts) > 0
+	return series.Merge(parts, len(Missing(all)) == 0), len(parts) > 0
 }
 
 // keptRun matches the directory of a run that a sweep has kept. The first group is relative to the results directory,

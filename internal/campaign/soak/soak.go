@@ -18,6 +18,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/internal/judge/failure"
+	"coup/internal/judge/outcome"
 	"coup/internal/present/report"
 	"coup/internal/run/pinned"
 	"coup/internal/run/rundir"
@@ -360,7 +361,8 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 		Memory: k.memory(killCtx), Before: before, After: after, since: since,
 		Again: len(again),
 	}
-	w.Tested, w.Verdict = testedTime(w.Took, evidence), worst(judge.Window{Report: checked, Plan: info.Plan}.Reasons())
+	w.Tested = testedTime(w.Took, evidence)
+	w.Verdict = outcome.OfReasons("", judge.Window{Report: checked, Plan: info.Plan}.Reasons()).Verdict
 	k.unwritten = errors.Join(k.unwritten,
 		k.appendRecord(record{Window: &windowRecord{w, checked, info.Plan, since, ctx.Err() != nil}}))
 	kept := k.kept

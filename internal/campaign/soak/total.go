@@ -10,6 +10,7 @@ import (
 	"coup/history"
 	"coup/internal/campaign"
 	"coup/internal/format"
+	"coup/internal/judge/outcome"
 	"coup/internal/present/report"
 )
 
@@ -101,12 +102,8 @@ func (t *total) whole(s Report) checker.Report {
 	r.Checkers = slices.Clone(r.Checkers)
 	for i := range r.Checkers {
 		c := &r.Checkers[i]
-		c.Verdict = checker.Pass
-		for _, reason := range s.Reasons {
-			if reason.Checker == c.Name {
-				c.Verdict = checker.Worst(c.Verdict, reason.Verdict)
-			}
-		}
+		ofOthers := func(reason checker.Reason) bool { return reason.Checker != c.Name }
+		c.Verdict = outcome.OfReasons(c.Name, slices.DeleteFunc(slices.Clone(s.Reasons), ofOthers)).Verdict
 		c.Summary = fmt.Sprintf("passed in %d of %s", t.passed[c.Name], format.Of(t.windows, "window"))
 		c.Skipped = c.Verdict == checker.Pass && r.Scope != nil && slices.Contains(r.Scope.SkippedChecks, c.Name)
 		if c.Skipped {

@@ -37,7 +37,7 @@ func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
 	reasons := append(judged.Reasons(), across...)
 	w.Report.Reasons = append(slices.Clip(w.Report.Reasons), across...)
 	w.Report.DistinctFailures = slices.Concat(w.Report.DistinctFailures, judge.HistoryFailures(across))
-	w.Verdict = worst(reasons)
+	w.Verdict = outcome.OfReasons("", reasons).Verdict
 	stays := k.keeps(w.Dir, w.Verdict)
 	for _, reason := range reasons {
 		k.addFinding(w, reason, stays)
@@ -69,15 +69,16 @@ func (k *soaking) keeps(dir string, v checker.Verdict) bool {
 	return k.again && dir != "" || v != checker.Pass && (v != checker.Inconclusive || k.kept < maxKeptWindows)
 }
 
-func worst(reasons []checker.Reason) checker.Verdict { return outcome.OfReasons("", reasons).Verdict }
-
 // addInterrupted adds a window that ended early in a soak that was later resumed. What went wrong in it counts, but
 // neither its time nor its coverage does, so that a pass never includes time that was not fully checked.
 func (k *soaking) addInterrupted(w Window) (err error) {
 	reasons := judge.Lasting(w.Report.Reasons)
-	k.recorded, w.Cut, w.Verdict = w.Number, true, checker.Worst(checker.Inconclusive, worst(reasons))
+	found := outcome.OfReasons("", reasons)
+	k.recorded = w.Number
+	w.Cut = true
+	w.Verdict = outcome.Combine(false, found).Verdict
 	k.over = k.over || w.Verdict != checker.Inconclusive
-	stays := k.keeps(w.Dir, worst(reasons))
+	stays := k.keeps(w.Dir, found.Verdict)
 	for _, reason := range reasons {
 		k.addFinding(w, reason, stays)
 	}

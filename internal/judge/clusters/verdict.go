@@ -132,7 +132,11 @@ func (r Run) gapsOf(c Cluster, enough bool) (gaps []checker.Reason) {
 func (r Run) sufficesAsOneRun() bool {
 	counted := r.counted()
 	i := slices.IndexFunc(counted, func(c Cluster) bool { return len(c.Report.DistinctFailures) > 0 })
-	return r.Implied && i >= 0 && outcome.OfRun("", counted[i].Report).Shortfall(counted[i].Lasted, r.Duration) == ""
+	if !r.Implied || i < 0 {
+		return false
+	}
+	first := outcome.Outcome{Kind: outcome.Run, Report: counted[i].Report, Lasted: counted[i].Lasted, Planned: r.Duration}
+	return first.Shortfall() == ""
 }
 
 // gaps returns the reasons for which the run cannot pass that belong to no cluster.

@@ -31,11 +31,18 @@ type Outcome struct {
 	Class string // groups the test cases of JUnit
 	// Accepted means that it counts as a pass, for example because the user has listed its failures.
 	Accepted bool
+	Listed   []string // the links of its failures, if they are all known; see [Outcome.WithKnown]
 	Note     string
 	Dir      string // the directory of a run, if it was kept
 	Seed     uint64
 	Took     time.Duration
 	Parts    []Outcome
+
+	// These facts decide whether it has tested enough besides its known failures.
+	Lasted      time.Duration
+	Planned     time.Duration // 0 if it may end at any time
+	Interrupted bool
+	Searched    bool // it went on after failures, so its verdict allows for the known ones
 }
 
 // Of returns an outcome that has only a verdict, and the texts of its reasons.
@@ -56,6 +63,9 @@ func OfReasons(name string, reasons []checker.Reason) Outcome {
 	}
 	return o
 }
+
+// OfFailure returns the outcome of a single failure.
+func OfFailure(f checker.Failure) Outcome { return Of(f.Signature, f.Verdict, f.Title) }
 
 // OfRun returns the outcome of the run in dir.
 func OfRun(dir string, r checker.Report) Outcome { return Outcome{Kind: Run, Dir: dir, Report: r} }

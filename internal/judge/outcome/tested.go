@@ -32,12 +32,35 @@ func (o Outcome) Untested() string {
 }
 
 // Shortfall returns why a test has tested too little besides its known failures, or "" if it has tested enough.
-func (o Outcome) Shortfall(lasted, planned time.Duration) string {
-	if why := o.Untested(); why != "" {
-		return why
-	}
-	if lasted < planned/EnoughShare {
-		return fmt.Sprintf("it ended after %s of %s", format.Time(lasted), format.Time(planned))
+func (o Outcome) Shortfall() string {
+	untested := o.Untested()
+	switch {
+	case o.Interrupted: // without the failure, it would not have passed either
+		return "it was interrupted"
+	case untested != "":
+		return untested
+	case o.Kind == Sweep:
+		return o.seedsCutShort()
+	case o.Lasted < o.Planned/EnoughShare:
+		return fmt.Sprintf("it ended after %s of %s", format.Time(o.Lasted), format.Time(o.Planned))
 	}
 	return ""
+}
+
+// seedsCutShort says how many seeds of a sweep tested too little. It returns "" if the others had enough of its time.
+func (o Outcome) seedsCutShort() string {
+	var total, tested time.Duration
+	short := 0
+	for _, run := range o.Parts {
+		total += run.Took
+		if run.Verdict == checker.Pass || run.Shortfall() == "" {
+			tested += run.Took
+		} else {
+			short++
+		}
+	}
+	if tested >= total/EnoughShare {
+		return ""
+	}
+	return fmt.Sprintf("%d of %s ended early or had no fault", short, format.Of(len(o.Parts), "seed"))
 }

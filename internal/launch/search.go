@@ -3,7 +3,6 @@ package launch
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 
 	"coup/cluster/netns"
@@ -12,6 +11,7 @@ import (
 	"coup/internal/present/web"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
+	"coup/internal/spec"
 	"coup/internal/usage"
 	"coup/systems"
 )
@@ -83,7 +83,7 @@ func (r *Run) Search(stopCtx, killCtx context.Context, e testbed.Environment, s 
 // processes returns the means to run clusters in processes of their own, each with a number of CPUs.
 func (r *Run) processes(cpus int) search.Processes {
 	return search.Processes{Binary: r.NamedBinary, Stderr: os.Stderr, CPUs: cpus,
-		Arguments: []string{"run", fmt.Sprint("--disk-helper=", r.Testbed.Containers.DiskHelper), "--" + AssignmentFlag}}
+		Command: spec.New("run").With("disk-helper", r.Testbed.Containers.DiskHelper)}
 }
 
 // Accept adopts the assignment of one cluster of a search. The caller has entered the environment.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 
 	"coup/checker"
@@ -19,6 +18,7 @@ import (
 	"coup/internal/run/imageplan"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
+	"coup/internal/spec"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -35,11 +35,11 @@ const (
 // Processes runs each cluster in a coup process of its own, which gives it its own network.
 type Processes struct {
 	Program string // empty for this program
-	// Arguments, followed by a directory, is the command line that calls ReadAssignment and Assignment.Run.
-	Arguments []string
-	Binary    string    // the program for the nodes that the user named; may be empty
-	CPUs      int       // the GOMAXPROCS of each process; 0 for the default
-	Stderr    io.Writer // gets the messages of a process that produced no verdict
+	// Command, with a directory as its --assignment, calls ReadAssignment and Assignment.Run.
+	Command spec.Spec
+	Binary  string    // the program for the nodes that the user named; may be empty
+	CPUs    int       // the GOMAXPROCS of each process; 0 for the default
+	Stderr  io.Writer // gets the messages of a process that produced no verdict
 }
 
 // An Assignment is the part of a runner.Setup that the process of a cluster cannot derive from its options.
@@ -95,7 +95,7 @@ func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup, m Member) (
 		stop()
 	})()
 	events := &receiver{to: s.Observer}
-	child := process.Child{Program: p.Program, Arguments: slices.Concat(p.Arguments, []string{dir}), Stdout: events,
+	child := process.Child{Program: p.Program, Arguments: p.Command.With("assignment", dir).Args(), Stdout: events,
 		Background: m.Additional()}
 	if m.Leads {
 		child.Stderr = p.Stderr

@@ -19,6 +19,7 @@ import (
 	"coup/internal/present/report"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
+	"coup/internal/spec"
 	"coup/internal/testing/inprocess"
 	"coup/nemesis"
 )
@@ -184,7 +185,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) != 4 || os.Args[1] != asCluster {
 		os.Exit(m.Run())
 	}
-	a, err := ReadAssignment(os.Args[3])
+	a, err := ReadAssignment(spec.Parse(os.Args).Value("assignment"))
 	if err == nil {
 		ctx := context.Background()
 		err = a.Run(ctx, ctx, runner.Setup{Options: a.Options}, os.Stdout,
@@ -225,7 +226,7 @@ func TestAClusterInAProcessOfItsOwn(t *testing.T) {
 	require.NoError(t, err)
 	defer stderr.Close()
 	run := func(how string) (runner.Conclusion, error) {
-		return Processes{Program: self, Arguments: []string{asCluster, how}, Stderr: stderr}.Run(t.Context(), t.Context(), s,
+		return Processes{Program: self, Command: spec.New(asCluster, how), Stderr: stderr}.Run(t.Context(), t.Context(), s,
 			Member{})
 	}
 	c, err := run("crash")
@@ -235,7 +236,7 @@ func TestAClusterInAProcessOfItsOwn(t *testing.T) {
 	require.False(t, failure.HidesSymptoms(c.Report.Reasons[1]), "the process had classified them")
 	require.Equal(t, []string{"is impossible"}, taker.notes)
 
-	refuse := Processes{Program: self, Arguments: []string{asCluster, "refuse"}, Stderr: stderr}
+	refuse := Processes{Program: self, Command: spec.New(asCluster, "refuse"), Stderr: stderr}
 	search := withWorkers(t, refuse.Run)
 	search.Setup.Skipped = s.Skipped
 	_, err = search.Do(t.Context(), t.Context())

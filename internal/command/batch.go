@@ -185,7 +185,7 @@ func (f *batchFlags) interrupted(cmd *cobra.Command) (r batch.Report, dir string
 
 // divide reduces the profile to this shard's cells, and records in the results directory that the shard has started.
 func (f *batchFlags) divide(cmd *cobra.Command, p *batch.Profile) (*shard.Record, error) {
-	record, from, err := shard.NewRecord(divided(cmd), f.shard, len(p.Cells), "cells")
+	record, from, err := shard.NewRecord(divided(cmd).Args(), f.shard, len(p.Cells), "cells")
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 	"coup/internal/judge/findings"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
+	"coup/internal/spec"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/raftnode"
@@ -49,7 +50,7 @@ func (a *app) useLocalSystem(cells []batch.Cell) {
 		if flag := cell.raftnodeFlag(cmd); flag != "" {
 			cells[i].Warnings = []string{raftnodeInstead("./"+scaffold.SystemFile, flag)}
 		} else {
-			cells[i].Command = append(slices.Clip(c.Command), "--system="+scaffold.SystemFile)
+			cells[i].Command = spec.Parse(c.Command).With("system", scaffold.SystemFile).Args()
 		}
 	}
 }

@@ -123,10 +123,10 @@ func printShards(t *terminal.Terminal, all []shard.Record) {
 
 // printMerged prints the merged result of all shards and returns its exit code.
 func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results string, asJSON bool) error {
-	command, lost := string(t.Program)+" "+strings.Join(all[0].Command, " "), []string{}
+	lost := []string{}
 	for _, s := range shard.Missing(all) {
-		lost = append(lost, fmt.Sprintf("Shard %s is missing: %s --shard %s --results %s", s, command, s,
-			format.Quote(results)))
+		command := all[0].CommandOf(s, results).Line(string(t.Program) + " " + all[0].Command[0])
+		lost = append(lost, fmt.Sprintf("Shard %s is missing: %s", s, command))
 	}
 	if all[0].Command[0] == "batch" {
 		merged, dir, unwritten := shard.WriteCells(all, results)

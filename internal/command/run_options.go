@@ -13,6 +13,7 @@ import (
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
+	"coup/internal/spec"
 	"coup/nemesis"
 	"coup/raftlab/commands"
 	"coup/systems"
@@ -112,13 +113,11 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 
 // fixedScheduleFlag returns the name of a given flag that only a fixed schedule can honor, or "" if there is none.
 func fixedScheduleFlag(cmd *cobra.Command) string {
-	for _, name := range []string{"interval", "overlap", "window"} {
-		// For a soak, --window is the length of a checked window, not of a fault.
-		if cmd.Flags().Changed(name) && (name != "window" || cmd.Name() != "soak") {
-			return name
-		}
+	given := specOf(cmd)
+	if cmd.Name() == "soak" {
+		given = given.Unset("window") // it is the length of a checked window, not of a fault
 	}
-	return ""
+	return given.First(spec.FixedTiming)
 }
 
 // simulated adapts the options to the simulator, and rejects flags that do not apply there.
@@ -127,10 +126,9 @@ func (f *runFlags) simulated(cmd *cobra.Command, troubles []string) error {
 		return fmt.Errorf("--recipe: %s stops, adds and removes real nodes: use --env %s",
 			f.Options.Recipe, testbed.Names(testbed.Real))
 	}
-	for _, flag := range []string{"binary", "node-flag", "lose-unsynced", "api", "reads", "sessions", "value-size"} {
-		if cmd.Flags().Changed(flag) {
-			return fmt.Errorf("--%s: sim has no raftnode process: omit the flag, or use --env %s", flag, testbed.Names(testbed.Real))
-		}
+	if flag := specOf(cmd).First(spec.NeedsProcess); flag != "" {
+		return fmt.Errorf("--%s: sim has no raftnode process: omit the flag, or use --env %s", flag,
+			testbed.Names(testbed.Real))
 	}
 	if f.System.Name() != "raftnode" {
 		return fmt.Errorf("--system: the simulator runs raftnode only: use --env %s for %s", testbed.Names(testbed.Real), f.System.Name())

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/internal/spec"
 	"coup/nemesis"
 )
 
@@ -31,10 +32,8 @@ func (f *runFlags) readFaults(cmd *cobra.Command) error {
 	if err != nil {
 		return fmt.Errorf("--recipe: %w", err)
 	}
-	for _, flag := range []string{"faults", "faults-file", "upgrade-to", "nodes", "interval", "window", "overtime"} {
-		if cmd.Flags().Changed(flag) {
-			return fmt.Errorf("--%s cannot be combined with --recipe, which sets it", flag)
-		}
+	if flag := specOf(cmd).First(spec.SetByRecipe); flag != "" {
+		return fmt.Errorf("--%s cannot be combined with --recipe, which sets it", flag)
 	}
 	o.Nodes, f.Selected = recipe.Nodes, recipe.Kinds()
 	if !cmd.Flags().Changed("duration") {

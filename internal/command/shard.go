@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -22,7 +21,8 @@ func (f *sweepFlags) divide(cmd *cobra.Command, everything bool) error {
 	}
 	refuse := func(err error) error { return cli.Usagef("--shard: %w", err) }
 	o := &f.Options
-	record, from, err := shard.NewRecord(divided(cmd), f.shard, o.Seeds, "seeds")
+	whole := divided(cmd).With("first", o.First)
+	record, from, err := shard.NewRecord(whole.Args(), f.shard, o.Seeds, "seeds")
 	switch {
 	case f.First == "":
 		return refuse(errors.New("all shards must start from the same seed: set it, as in --first 1"))
@@ -34,8 +34,7 @@ func (f *sweepFlags) divide(cmd *cobra.Command, everything bool) error {
 		return refuse(err)
 	}
 	f.record = record
-	f.record.Command = append(f.record.Command, fmt.Sprintf("--first=%d", o.First))
-	f.record.Resolved = f.withDefaults(spec.Parse(f.record.Command)).Key()
+	f.record.Resolved = f.withDefaults(whole).Key()
 	f.record.First, f.record.Everything = o.First+uint64(from), everything
 	// A failure must not hide failures of the shard's later seeds.
 	o.First, o.Seeds, o.KeepGoing, o.Traces = f.record.First, f.record.Seeds, true, true
@@ -53,6 +52,6 @@ func (f *sweepFlags) withDefaults(s spec.Spec) spec.Spec {
 }
 
 // divided is the command line that all shards share.
-func divided(cmd *cobra.Command) []string {
-	return specOf(cmd).Without(spec.Seed | spec.Effort | spec.Output | spec.Invocation).Args()
+func divided(cmd *cobra.Command) spec.Spec {
+	return specOf(cmd).Without(spec.Seed | spec.Effort | spec.Output | spec.Invocation)
 }

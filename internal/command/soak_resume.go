@@ -5,17 +5,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"coup/internal/campaign/soak"
 	"coup/internal/format"
 	"coup/internal/present/archive"
 	"coup/internal/present/terminal"
 	"coup/internal/run/testbed"
+	"coup/internal/spec"
 )
 
 // automatic is the value of --resume that selects the latest soak with the same command line.
@@ -29,14 +28,8 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	case automatic:
 		return f.resumeLatest()
 	}
-	var more []string
-	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if !slices.Contains(strings.Fields("resume results json verbose endpoints readers accept-risk known"), flag.Name) {
-			more = append(more, "--"+flag.Name)
-		}
-	})
-	if len(more) > 0 {
-		return "", fmt.Errorf("a resumed soak keeps its original settings: omit %s", strings.Join(more, ", "))
+	if more := specOf(cmd).Lacking(spec.Renewable).Names(); len(more) > 0 {
+		return "", fmt.Errorf("a resumed soak keeps its original settings: omit --%s", strings.Join(more, ", --"))
 	}
 	dir := f.resume
 	if dir == "latest" {

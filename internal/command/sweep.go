@@ -2,8 +2,6 @@ package command
 
 import (
 	"fmt"
-	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,11 +10,11 @@ import (
 	"coup/internal/campaign/series"
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
-	"coup/internal/format"
 	"coup/internal/present/terminal"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
+	"coup/internal/spec"
 	"coup/raftlab/commands"
 	"coup/raftlab/sweep"
 )
@@ -95,10 +93,8 @@ coup merge to combine the shards into one report.`,
 			if f.environment != testbed.Simulator {
 				return f.onRealNodes(cmd)
 			}
-			for _, flag := range realOnly {
-				if cmd.Flags().Changed(flag) {
-					return cli.Usagef("--%s applies only to real nodes: use --env netns or docker", flag)
-				}
+			if flag := specOf(cmd).First(spec.NeedsKeptRuns); flag != "" {
+				return cli.Usagef("--%s applies only to real nodes: use --env netns or docker", flag)
 			}
 			return f.run(cmd)
 		},
@@ -158,7 +154,7 @@ func (f *sweepFlags) run(cmd *cobra.Command) error {
 		cli.Warnf("%s", f.systemNote)
 	}
 	result, err := commands.Sweep{SweepFlags: &f.SweepFlags, Everything: everything, Results: f.results, Shard: f.record,
-		About: func() rundir.Info { return f.about(begun) }, Suffix: f.app.raftnodeSuffix()}.Run(stopCtx, progress)
+		About: func() rundir.Info { return f.about(cmd, begun) }, Suffix: f.app.raftnodeSuffix()}.Run(stopCtx, progress)
 	if err != nil {
 		return err
 	}
@@ -175,20 +171,10 @@ func (f *sweepFlags) printTitle(t *terminal.Terminal, cmd *cobra.Command) {
 }
 
 // about returns a sweep's metadata, for its report and the list of runs.
-func (f *sweepFlags) about(begun time.Time) rundir.Info {
-	words := []string{}
-	for _, word := range os.Args {
-		words = append(words, format.Quote(word))
-	}
-	if !slices.ContainsFunc(words,
-		func(word string) bool {
-			return strings.HasPrefix(word, "--first") && !strings.Contains(word, commands.Today)
-		}) {
-		words = append(words, fmt.Sprintf("--first=%d", f.Options.First)) // the last --first wins
-	}
+func (f *sweepFlags) about(cmd *cobra.Command, begun time.Time) rundir.Info {
 	options := map[string]any{
 		"workload": f.Options.Workload, "nodes": f.Options.MaxNodes, "faults": strings.Split(f.FaultList, ","),
-		"repeat": strings.Join(words, " "),
+		"repeat": specOf(cmd).With("first", f.Options.First).Line(cmd.CommandPath()),
 	}
 	if !f.ofRaftnode() {
 		options["system"] = f.system

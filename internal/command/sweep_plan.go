@@ -98,7 +98,7 @@ func (f *sweepFlags) planSystem(cmd *cobra.Command) (p sweepPlan, err error) {
 		if run, err = f.planRun(cmd.Context(), line.Flags()); err != nil {
 			return p, err
 		}
-		runs = append(runs, series.Choice{Options: run.Options, Arguments: line.With("env", f.environment).Args()})
+		runs = append(runs, series.Choice{Options: run.Options, Command: line.With("env", f.environment)})
 	}
 	if !flags.Changed("nodes") {
 		f.Nodes, o.MaxNodes = fmt.Sprint(run.Options.Nodes), run.Options.Nodes

@@ -20,18 +20,10 @@ import (
 	"coup/internal/spec"
 )
 
-// simulatorOnly and realOnly list the sweep flags that apply only to the simulator and only to real nodes.
-var (
-	simulatorOnly = []string{"store", "only"}
-	realOnly      = []string{"write", "failed-first", "known"}
-)
-
 // onRealNodes runs the sweep on real nodes.
 func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
-	for _, flag := range simulatorOnly {
-		if cmd.Flags().Changed(flag) {
-			return cli.Usagef("--%s applies only to --env sim", flag)
-		}
+	if flag := specOf(cmd).First(spec.NeedsSimulator); flag != "" {
+		return cli.Usagef("--%s applies only to --env sim", flag)
 	}
 	if f.knownFile != "" {
 		if _, err := search.ReadKnown(f.knownFile); err != nil {
@@ -67,7 +59,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	}
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
-	about := func() rundir.Info { return f.about(begun) }
+	about := func() rundir.Info { return f.about(cmd, begun) }
 	all, unwritten := s.Conclude(stopCtx, killCtx, about, func(done int, r series.Run) {
 		t.Printf("%s", f.app.seriesLine(r, time.Since(begun), done))
 	})

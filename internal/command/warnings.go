@@ -12,6 +12,7 @@ import (
 	"coup/internal/process"
 	"coup/internal/run/testbed"
 	"coup/internal/secret"
+	"coup/internal/spec"
 )
 
 // warnf warns once about a part of the command line. A command that is only validated leaves the printing to its
@@ -33,8 +34,10 @@ func (a *app) warnOfIgnoredFlags(cmd *cobra.Command) {
 		a.warnf("%s", warning)
 	}
 	flags := cmd.Flags()
-	for _, name := range subjectFlags {
-		if values := a.typed[flags.Lookup(name)]; len(values) > 0 && strings.TrimSpace(values[len(values)-1]) == "" {
+	for _, name := range specOf(cmd).Names() {
+		values := a.typed[flags.Lookup(name)]
+		isEmpty := len(values) > 0 && strings.TrimSpace(values[len(values)-1]) == ""
+		if isEmpty && spec.RoleOf(name)&(spec.Subject|spec.Schedule) != 0 { // usually a variable that is not set
 			a.warnf("--%s is empty, so coup may not test what you mean", name)
 		}
 	}
@@ -43,7 +46,3 @@ func (a *app) warnOfIgnoredFlags(cmd *cobra.Command) {
 		a.warnf("--hosts has no effect with --env %s", environment)
 	}
 }
-
-// subjectFlags choose what is tested. An empty value usually comes from a variable that is not set.
-var subjectFlags = []string{"system", "binary", "upgrade-to", "endpoints", "containers", "pods", "hosts", "workload",
-	"faults-file", "consistency", "isolation", "delivery", "ordering"}

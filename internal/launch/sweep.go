@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"coup/cluster"
@@ -54,7 +53,7 @@ func (s *Sweep) Conclude(stopCtx, killCtx context.Context, about func() rundir.I
 }
 
 // RaftnodeSeries returns a series of raftnode whose seeds also choose the settings of the nodes, and the faults that it
-// skips. suffix is appended to the command of each run.
+// skips. suffix is appended to the command that repeats a run.
 func RaftnodeSeries(ctx context.Context, e testbed.Environment, o sweep.Options, selection nemesis.Selection,
 	suffix string) (series.Series, []nemesis.LeftOut, error) {
 	dryRuns := map[int]cluster.Cluster{}
@@ -72,6 +71,6 @@ func RaftnodeSeries(ctx context.Context, e testbed.Environment, o sweep.Options,
 	return series.Series{Environment: e.Name, Choose: func(seed uint64) series.Choice {
 		run := runs.Draw(seed)
 		run.Options.Repeat += suffix
-		return series.Choice{Options: run.Options, Arguments: append(run.Arguments(), strings.Fields(suffix)...)}
+		return series.Choice{Options: run.Options, Command: run.Options.Description(nil).With("system", raftnode.Name)}
 	}}, skipped, nil
 }

@@ -32,6 +32,20 @@ const (
 	Replayed = Program | Location | Access
 )
 
+// A Trait is a further property of a setting, which may have any number of them.
+type Trait uint
+
+// The traits.
+const (
+	Shape          Trait = 1 << iota // it is a part of the schedule, but depends on the system and not on a bug
+	SetByRecipe                      // a recipe chooses it
+	FixedTiming                      // only a fixed schedule can honor it
+	NeedsProcess                     // it means nothing to a simulated node
+	NeedsKeptRuns                    // it means nothing to a sweep in the simulator, which keeps no runs
+	NeedsSimulator                   // it means nothing to real nodes
+	Renewable                        // a resumed soak takes it from its new command line
+)
+
 // A kind is the type of a setting's value.
 type kind int
 
@@ -52,92 +66,95 @@ type setting struct {
 	kind kind
 	// standard is the value that means the same as omitting the setting, in its canonical form.
 	standard string
+	traits   Trait
 }
 
-// settings describes every flag of run, verify, soak, sweep and batch.
+// settings describes every flag of run, verify, soak, sweep and batch, and the guarantees that check takes.
 var settings = map[string]setting{
-	"system": {Program, path, ""},
-	"binary": {Program, path, ""},
+	"system": {Program, path, "", 0},
+	"binary": {Program, path, "", NeedsProcess},
 
-	"consistency": {Configuration, consistency, "linearizable"},
-	"isolation":   {Configuration, word, "strictserializable"},
-	"node-flag":   {Configuration, repeated, ""},
-	"reads":       {Configuration, word, "linearizable"},
+	"consistency": {Configuration, consistency, "linearizable", 0},
+	"isolation":   {Configuration, word, "strictserializable", 0},
+	"node-flag":   {Configuration, repeated, "", NeedsProcess},
+	"reads":       {Configuration, word, "linearizable", NeedsProcess},
+	"delivery":    {Configuration, word, "exactlyonce", 0},
+	"ordering":    {Configuration, word, "fifo", 0},
 
-	"containers":    {Conditions, list, ""},
-	"lose-unsynced": {Conditions, toggle, "true"},
+	"containers":    {Conditions, list, "", 0},
+	"lose-unsynced": {Conditions, toggle, "true", NeedsProcess},
 
-	"context":   {Location, text, ""},
-	"endpoints": {Location, repeated, ""},
-	"hosts":     {Location, list, ""},
-	"namespace": {Location, text, ""},
-	"pods":      {Location, text, ""},
-	"readers":   {Location, repeated, ""},
+	"context":   {Location, text, "", 0},
+	"endpoints": {Location, repeated, "", Renewable},
+	"hosts":     {Location, list, "", 0},
+	"namespace": {Location, text, "", 0},
+	"pods":      {Location, text, "", 0},
+	"readers":   {Location, repeated, "", Renewable},
 
-	"accept-risk":  {Access, list, ""},
-	"action-log":   {Access, toggle, "false"},
-	"disk-helper":  {Access, toggle, "false"},
-	"helper-image": {Access, text, ""},
-	"operator":     {Access, text, ""},
-	"ptrace":       {Access, toggle, "false"},
-	"service":      {Access, text, ""},
+	"accept-risk":  {Access, list, "", Renewable},
+	"action-log":   {Access, toggle, "false", 0},
+	"disk-helper":  {Access, toggle, "false", 0},
+	"helper-image": {Access, text, "", 0},
+	"operator":     {Access, text, "", 0},
+	"ptrace":       {Access, toggle, "false", 0},
+	"service":      {Access, text, "", 0},
 
-	"env": {Environment, word, ""},
+	"env": {Environment, word, "", 0},
 
-	"api":               {Schedule, word, ""},
-	"concurrency":       {Schedule, number, "10"},
-	"duration":          {Schedule, duration, ""},
-	"faults":            {Schedule, text, ""},
-	"faults-file":       {Schedule, path, ""},
-	"interval":          {Schedule, duration, ""},
-	"keys":              {Schedule, number, "10"},
-	"like":              {Schedule, number, "0"},
-	"max-leadership":    {Schedule, duration, ""},
-	"max-reign":         {Schedule, duration, ""},
-	"mix":               {Schedule, word, "full"},
-	"nodes":             {Schedule, number, ""},
-	"op-timeout":        {Schedule, duration, "1.5s"},
-	"ops":               {Schedule, number, ""},
-	"overlap":           {Schedule, toggle, "false"},
-	"overtime":          {Schedule, duration, ""},
-	"rate":              {Schedule, number, ""},
-	"recipe":            {Schedule, word, ""},
-	"sessions":          {Schedule, toggle, "false"},
-	"stop-at-violation": {Schedule, toggle, ""},
-	"store":             {Schedule, word, "memory"},
-	"upgrade-to":        {Schedule, path, ""},
-	"value-size":        {Schedule, number, "0"},
-	"warm-up":           {Schedule, duration, ""},
-	"window":            {Schedule, duration, ""},
-	"workload":          {Schedule, word, ""},
+	"api":               {Schedule, word, "", NeedsProcess},
+	"concurrency":       {Schedule, number, "10", 0},
+	"duration":          {Schedule, duration, "", 0},
+	"faults":            {Schedule, text, "", SetByRecipe},
+	"faults-file":       {Schedule, path, "", SetByRecipe},
+	"interval":          {Schedule, duration, "", SetByRecipe | FixedTiming},
+	"keys":              {Schedule, number, "10", 0},
+	"like":              {Schedule, number, "0", NeedsSimulator},
+	"max-leadership":    {Schedule, duration, "", 0},
+	"max-reign":         {Schedule, duration, "", 0},
+	"mix":               {Schedule, word, "full", 0},
+	"nodes":             {Schedule, number, "", Shape | SetByRecipe},
+	"op-timeout":        {Schedule, duration, "1.5s", 0},
+	"ops":               {Schedule, number, "", 0},
+	"overlap":           {Schedule, toggle, "false", FixedTiming},
+	"overtime":          {Schedule, duration, "", SetByRecipe},
+	"rate":              {Schedule, number, "", 0},
+	"recipe":            {Schedule, word, "", 0},
+	"sessions":          {Schedule, toggle, "false", NeedsProcess},
+	"stop-at-violation": {Schedule, toggle, "", 0},
+	"store":             {Schedule, word, "memory", NeedsSimulator},
+	"upgrade-to":        {Schedule, path, "", SetByRecipe},
+	"value-size":        {Schedule, number, "0", NeedsProcess},
+	"warm-up":           {Schedule, duration, "", 0},
+	"window":            {Schedule, duration, "", SetByRecipe | FixedTiming},
+	"workload":          {Schedule, word, "", Shape},
 
-	"first": {Seed, number, ""},
-	"seed":  {Seed, number, ""},
+	"first": {Seed, number, "", 0},
+	"seed":  {Seed, number, "", 0},
 
-	"budget":       {Extent, duration, ""},
-	"failed-first": {Extent, toggle, "false"},
-	"profile":      {Extent, path, ""},
-	"run":          {Extent, text, ""},
-	"seeds":        {Extent, number, ""},
+	"budget":       {Extent, duration, "", 0},
+	"failed-first": {Extent, toggle, "false", NeedsKeptRuns},
+	"profile":      {Extent, path, "", 0},
+	"run":          {Extent, text, "", 0},
+	"seeds":        {Extent, number, "", 0},
 
-	"keep-going": {Effort, toggle, ""},
-	"workers":    {Effort, number, ""},
+	"keep-going": {Effort, toggle, "", 0},
+	"workers":    {Effort, number, "", 0},
 
-	"known": {Checks, path, ""},
-	"only":  {Checks, word, ""},
+	"known": {Checks, path, "", NeedsKeptRuns | Renewable},
+	"only":  {Checks, word, "", NeedsSimulator},
 
-	"json":    {Output, toggle, "false"},
-	"name":    {Output, text, ""},
-	"results": {Output, path, ""},
-	"verbose": {Output, toggle, "false"},
-	"write":   {Output, path, ""},
+	"json":    {Output, toggle, "false", Renewable},
+	"name":    {Output, text, "", 0},
+	"results": {Output, path, "", Renewable},
+	"verbose": {Output, toggle, "false", Renewable},
+	"write":   {Output, path, "", NeedsKeptRuns},
 
-	"assignment": {Invocation, path, ""},
-	"dry-run":    {Invocation, toggle, "false"},
-	"minimize":   {Invocation, toggle, "false"},
-	"print":      {Invocation, toggle, "false"},
-	"resume":     {Invocation, text, ""},
-	"shard":      {Invocation, text, ""},
+	"assignment": {Invocation, path, "", 0},
+	"dry-run":    {Invocation, toggle, "false", 0},
+	"minimize":   {Invocation, toggle, "false", 0},
+	"print":      {Invocation, toggle, "false", 0},
+	"resume":     {Invocation, text, "", Renewable},
+	"shard":      {Invocation, text, "", 0},
 }
 
 // RoleOf returns the role of a setting, or 0 if there is no such setting.

@@ -1,11 +1,12 @@
 // Package spec describes a test by its command and its settings.
 //
 // Parsed flags, the cells of a profile, stored command lines and the options of a run all become a [Spec]. Each
-// setting has a [Role], so code selects settings by what they decide, and keeps no list of flags. [Spec.Args]
-// writes a command line, and a [Key] identifies a test however it was spelled.
+// setting has a [Role] and any [Trait], so code selects settings by what they decide, and keeps no list of flags.
+// [Spec.Args] writes a command line, and a [Key] identifies a test however it was spelled.
 package spec
 
 import (
+	"cmp"
 	"encoding/csv"
 	"fmt"
 	"slices"
@@ -128,6 +129,27 @@ func (s Spec) Without(roles Role) Spec {
 
 // Only keeps the settings that have one of some roles.
 func (s Spec) Only(roles Role) Spec { return s.Without(^roles) }
+
+// Having keeps the settings that have one of some traits or roles.
+func (s Spec) Having(traits Trait, roles Role) Spec {
+	return s.remove(func(a assignment) bool { return settings[a.name].traits&traits == 0 && !is(a.name, roles) })
+}
+
+// First returns the name of the first setting that was given and has a trait, or "".
+func (s Spec) First(trait Trait) string { return cmp.Or(s.Having(trait, 0).Names()...) }
+
+// Lacking removes the settings that have a trait.
+func (s Spec) Lacking(trait Trait) Spec {
+	return s.remove(func(a assignment) bool { return settings[a.name].traits&trait != 0 })
+}
+
+// Names returns the names of the settings.
+func (s Spec) Names() (names []string) {
+	for _, a := range s.given {
+		names = append(names, a.name)
+	}
+	return names
+}
 
 func (s Spec) remove(matches func(assignment) bool) Spec {
 	s.given = slices.DeleteFunc(slices.Clone(s.given), matches)

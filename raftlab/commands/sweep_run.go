@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 
 	"coup/checker"
 	"coup/internal/campaign/series"
@@ -99,7 +98,7 @@ func MergeSweeps(all []shard.Record, lost []string, results, suffix string) (Swe
 	verdict, reasons := SweepVerdict(r.Result, shard.AllFaults(all), false)
 	r.Verdict, r.Reasons = shard.Verdict(all, verdict), append(reasons, lost...)
 	about := series.Info("sim", r.First, all[0].Began, map[string]any{"faults": []string{"as in the shards"},
-		"repeat": "coup " + strings.Join(all[0].Command, " ") + suffix})
+		"repeat": spec.Parse(all[0].Command).Line("coup sweep") + suffix})
 	about.Timeline.End = r.Took
 	r.unwritten = r.write(about, results)
 	return r, nil

@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"strings"
 	"time"
 
 	"coup/internal/testing/knownbugs"
@@ -20,14 +19,10 @@ func knownBugCells() (cells []Cell, err error) {
 		if b.Campaign == "" {
 			continue
 		}
-		c := Cell{Name: "run " + b.ID, Command: []string{"run", "--env=netns"}, Known: expectation(b)}
+		command := b.Spec().Unset("duration").With("env", "netns")
+		c := Cell{Name: "run " + b.ID, Command: command.Args(), Known: expectation(b)}
 		if c.Lasts, err = time.ParseDuration(b.Campaign); err != nil {
 			return nil, err
-		}
-		for _, flag := range strings.Split(" "+b.Run, " --")[1:] {
-			if !strings.HasPrefix(flag, "env ") && !strings.HasPrefix(flag, "duration ") {
-				c.Command = append(c.Command, "--"+strings.Replace(flag, " ", "=", 1))
-			}
 		}
 		cells = append(cells, c)
 	}

@@ -23,7 +23,7 @@ func TestCellsTakeTheirExpectationFromKnownBugs(t *testing.T) {
 	for _, c := range p.Cells {
 		commands[c.Name] = c.Command
 	}
-	require.Equal(t, []string{"run", "--env=netns", "--system=redis/everysec", "--nodes=1", "--faults=kill-all"},
+	require.Equal(t, []string{"run", "--system=redis/everysec", "--nodes=1", "--faults=kill-all", "--env=netns"},
 		commands["run redis-everysec"])
 
 	_, err = Read("mine", []byte(cell+"known = 'no-such-bug'"))

@@ -25,8 +25,8 @@ import (
 
 // Choice is the run that a seed selects.
 type Choice struct {
-	Options   runner.Options
-	Arguments []string // the coup arguments that execute it
+	Options runner.Options
+	Command spec.Spec // executes it
 }
 
 // A Series configures a sweep on real nodes.
@@ -135,12 +135,12 @@ func (r *Report) merge(p Report) {
 func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 	run := s.Choose(seed)
 	if s.KnownFile != "" {
-		run.Arguments = append(slices.Clip(run.Arguments), "--known="+s.KnownFile)
+		run.Command = run.Command.With("known", s.KnownFile)
 	}
 	directory := filepath.Join(s.Results, fmt.Sprint(seed))
 	one := Run{Seed: seed, Verdict: checker.Pass, Reasons: []checker.Reason{}, Repeat: run.Options.Repeat,
 		Nodes: run.Options.Nodes, Dir: directory, kinds: map[string]int{}}
-	child := process.Child{Program: s.Program, Arguments: append(run.Arguments, "--results", directory),
+	child := process.Child{Program: s.Program, Arguments: run.Command.With("results", directory).Args(),
 		Limit: cmp.Or(s.Patience, 10*run.Options.Duration+30*time.Minute)}
 	ended := campaign.Run(stopCtx, killCtx, child, one.read)
 	if one.Took = ended.Took; ended.TimedOut { // its findings still count

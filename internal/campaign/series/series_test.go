@@ -13,6 +13,7 @@ import (
 	"coup/checker"
 	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
+	"coup/internal/spec"
 	"coup/internal/version"
 )
 
@@ -33,9 +34,9 @@ func stand(t *testing.T, verdict checker.Verdict, code int) string {
 		run = filepath.Join(dir, "runs")
 	}
 	program := filepath.Join(dir, "coup")
-	// The last two arguments are --results and its directory.
+	// The last argument is --results with its directory.
 	text := fmt.Sprintf(
-		"#!/bin/sh\nfor folder in \"$@\"; do :; done\nif [ -n '%s' ]; then mkdir -p $folder && cp -a '%s' $folder/; fi\nexit %d\n",
+		"#!/bin/sh\nfor folder in \"$@\"; do folder=${folder#*=}; done\nif [ -n '%s' ]; then mkdir -p $folder && cp -a '%s' $folder/; fi\nexit %d\n",
 		run, run, code)
 	require.NoError(t, os.WriteFile(program, []byte(text), 0o755))
 	return program
@@ -44,7 +45,7 @@ func stand(t *testing.T, verdict checker.Verdict, code int) string {
 func fourRuns(t *testing.T, program string) Series {
 	return Series{
 		Environment: "netns", Choose: func(uint64) Choice {
-			return Choice{Options: runner.Options{Nodes: 3, Repeat: "coup run"}, Arguments: []string{"run"}}
+			return Choice{Options: runner.Options{Nodes: 3, Repeat: "coup run"}, Command: spec.New("run")}
 		},
 		First: 7, Seeds: 4, Workers: 2, KeepGoing: true, Results: t.TempDir(), Program: program,
 	}
@@ -164,8 +165,9 @@ func TestAnInterruptEndsTheRunsOfASweep(t *testing.T) {
 }
 
 func TestSeedsOfASystemTakeTurnsWithClusterSizes(t *testing.T) {
-	choose := OfSystem([]Choice{{Arguments: []string{"run", "--nodes=1"}}, {Arguments: []string{"run", "--system=a b"}}})
-	require.Equal(t, []string{"run", "--nodes=1", "--seed=4"}, choose(4).Arguments)
+	choose := OfSystem([]Choice{{Command: spec.New("run").With("nodes", 1)},
+		{Command: spec.New("run").With("system", "a b")}})
+	require.Equal(t, []string{"run", "--nodes=1", "--seed=4"}, choose(4).Command.Args())
 	require.Equal(t, "coup run --system 'a b' --seed 5", choose(5).Options.Repeat)
 }
 

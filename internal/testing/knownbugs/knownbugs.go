@@ -14,6 +14,7 @@ import (
 	"coup/checker"
 	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
+	"coup/internal/spec"
 )
 
 //go:embed bugs.toml
@@ -70,32 +71,28 @@ func Find(id string) (Bug, error) {
 }
 
 // System returns the value of --system in the run that shows the bug.
-func (b Bug) System() string {
-	words := strings.Fields(b.Run)
-	return words[slices.Index(words, "--system")+1]
+func (b Bug) System() string { return b.Spec().Value("system") }
+
+// shellWord matches a word of Run, which may have parts in single quotes.
+var shellWord = regexp.MustCompile(`(?:'[^']*'|\S)+`)
+
+// Spec returns the description of the run that shows the bug.
+func (b Bug) Spec() spec.Spec {
+	words := shellWord.FindAllString(b.Run, -1)
+	for i, word := range words {
+		words[i] = strings.ReplaceAll(word, "'", "")
+	}
+	return spec.Parse(words).For("run")
 }
 
 // InKubernetes reports whether the bug's runs need pods that already exist, as internal/testing/kubetest creates them.
-func (b Bug) InKubernetes() bool { return strings.Contains(b.Run, "--env kubernetes") }
-
-// subjectFlags are the flags of "coup run" that describe the system under test and its guarantees, and not how to
-// provoke a bug.
-var subjectFlags = []string{"--system", "--nodes", "--workload", "--isolation", "--node-flag"}
+func (b Bug) InKubernetes() bool { return b.Spec().Is("env", "kubernetes") }
 
 // DefaultRun returns the arguments of "coup run" that test the same system as Run for ten minutes, with the default
 // faults and load, and past any failure. The nodes run in namespaces, where all faults are available.
 func (b Bug) DefaultRun() string {
-	var kept []string
-	keep := false
-	for _, word := range strings.Fields(b.Run) {
-		if name, _, _ := strings.Cut(word, "="); strings.HasPrefix(word, "--") {
-			keep = slices.Contains(subjectFlags, name)
-		}
-		if keep {
-			kept = append(kept, word)
-		}
-	}
-	return strings.Join(kept, " ") + " --env netns --duration 10m --keep-going"
+	subject := b.Spec().Having(spec.Shape, spec.Program|spec.Configuration)
+	return strings.TrimSpace(subject.Line("")) + " --env netns --duration 10m --keep-going"
 }
 
 // Matches reports whether a verdict and its first reason indicate this bug.

@@ -36,7 +36,8 @@ func stand(t *testing.T, verdict checker.Verdict, code int) string {
 	program := filepath.Join(dir, "coup")
 	// The last argument is --results with its directory.
 	text := fmt.Sprintf(
-		"#!/bin/sh\nfor folder in \"$@\"; do folder=${folder#*=}; done\nif [ -n '%s' ]; then mkdir -p $folder && cp -a '%s' $folder/; fi\nexit %d\n",
+		"#!/bin/sh\nfor folder in \"$@\"; do folder=${folder#*=}; done\n"+
+			"if [ -n '%s' ]; then mkdir -p $folder && cp -a '%s' $folder/; fi\nexit %d\n",
 		run, run, code)
 	require.NoError(t, os.WriteFile(program, []byte(text), 0o755))
 	return program
@@ -113,11 +114,11 @@ func TestSweepOfRealNodes(t *testing.T) {
 
 // Catches a series whose verdict is simply that of its last run.
 func TestAWeakerVerdictHidesNoStrongerOne(t *testing.T) {
-	r := Report{Verdict: checker.Pass}
+	var shards []Report
 	for _, v := range []checker.Verdict{checker.Inconclusive, checker.Violation, checker.Unavailable, checker.Pass} {
-		r.add(Run{Verdict: v})
+		shards = append(shards, Report{Runs: []Run{{Verdict: v}}})
 	}
-	require.Equal(t, checker.Violation, r.Verdict)
+	require.Equal(t, checker.Violation, Merge(shards, true).Verdict)
 }
 
 // Catches a series that forgets the seeds that failed last time, takes them from another environment, or runs a seed

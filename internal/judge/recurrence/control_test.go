@@ -1,6 +1,8 @@
 package recurrence
 
 import (
+	"encoding/json"
+	"os"
 	"slices"
 	"testing"
 
@@ -49,6 +51,24 @@ func TestAControlWithAnotherErrorNumberDoesNotClearTheSuspect(t *testing.T) {
 	applyControl(t, found, checker.Report{Stats: checker.Stats{OK: 9}, DistinctFailures: found[1:]})
 	require.False(t, found[0].NeedsNoFault)
 	require.True(t, found[1].NeedsNoFault)
+}
+
+func TestAStoredControlOfVersionOneStillApplies(t *testing.T) {
+	text, err := os.ReadFile("testdata/control-1.json")
+	require.NoError(t, err)
+	var stored Control
+	require.NoError(t, json.Unmarshal(text, &stored))
+	suspects := []checker.Suspect{{ID: 1}}
+	found := []checker.Failure{
+		{Title: "page: errno 5", Signature: "crash: page: errno *", Suspects: suspects},
+		{Title: "page: errno 28", Signature: "crash: page: errno *", Suspects: suspects},
+		{Signature: "stale value", Suspects: suspects},
+	}
+	stored.Apply(found)
+	for i, f := range found {
+		require.True(t, f.Controlled, i)
+		require.Equal(t, i == 0, f.NeedsNoFault, i)
+	}
 }
 
 // applyControl applies a control to some failures, and checks that a record of version 1 has the same effect.

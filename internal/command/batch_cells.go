@@ -75,7 +75,7 @@ func (a *app) describeCell(c *batch.Cell, cmd *cobra.Command) (err error) {
 	} else if system, err = a.FindSystem(cmp.Or(name, raftnode.Name)); err != nil {
 		return err
 	}
-	c.Subject, c.Tested = subjectOf(cmd, system, name, environment), system.Name()
+	c.Subject, c.Tested = a.subjectOf(cmd, system, name, environment), system.Name()
 	planned.System = system
 	c.Warnings = slices.Concat(c.Warnings, a.warnings, planned.Warnings())
 	setup := runner.Setup{System: system}

@@ -35,7 +35,7 @@ func remember(results string, test *ledger.Test) {
 // useRecord makes a planned run or soak feed the record of failures. A run that chooses its faults as it goes also
 // learns which of them the system has had.
 func (f *runFlags) useRecord(cmd *cobra.Command, e testbed.Environment) {
-	subject, results := subjectOf(cmd, f.System, f.Options.System, e.Name), f.Options.Results
+	subject, results := f.app.subjectOf(cmd, f.System, f.Options.System, e.Name), f.Options.Results
 	if isChild() {
 		results = os.Getenv(runner.BatchResultsVariable)
 	} else {
@@ -43,7 +43,7 @@ func (f *runFlags) useRecord(cmd *cobra.Command, e testbed.Environment) {
 	}
 	if results != "" && cmd.Name() == "run" && f.Options.Adaptive && e.Name != testbed.Simulator {
 		record, _ := ledger.Load(results) // the update after the run reports errors
-		f.Options.Turns = record.History(subject.System).Turns
+		f.Options.Turns = record.History(record.Recognize(subject)).Turns
 	}
 }
 
@@ -62,7 +62,7 @@ func (f *sweepFlags) rememberSweep(cmd *cobra.Command, dir string, fill func(*le
 	if err != nil || isChild() && f.record == nil {
 		return
 	}
-	test := ledger.NewTest(subjectOf(cmd, system, f.system, f.environment), f.begun, dir)
+	test := ledger.NewTest(f.app.subjectOf(cmd, system, f.system, f.environment), f.begun, dir)
 	fill(test)
 	if remember(f.results, test); f.record != nil {
 		f.record.Test = test

@@ -56,7 +56,7 @@ func TestASoakResumesWithItsOwnSystemAndResults(t *testing.T) {
 	f.System, f.Options.System = system, "store.toml"
 	cmd := f.app.newSoak()
 	require.NoError(t, cmd.ParseFlags([]string{"--resume=auto"}))
-	origin := f.Origin(subjectOf(cmd, system, "store.toml", "netns"))
+	origin := f.Origin(f.app.subjectOf(cmd, system, "store.toml", "netns"))
 	require.Empty(t, origin.Subject.Settings, "no cell would replay its failures")
 	line, err := json.Marshal(map[string]any{"schema": 2,
 		"begun": map[string]any{"window_ns": 1, "origin": origin, "info": map[string]any{"options": f.Options}}})

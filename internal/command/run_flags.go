@@ -101,20 +101,14 @@ finds the fewest faults that cause it.`,
 	flags.Lookup("warm-up").DefValue = "0s"
 	flags.Float64Var(&o.Rate, "rate", o.Rate,
 		"total operations per second across all clients; if set, the adaptive schedule does not vary the rate")
-	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "number of concurrent clients")
-	flags.IntVar(&o.Keys, "keys", o.Keys, "number of keys in use at a time")
+	f.bindClients(flags)
 	flags.DurationVar(&o.Interval, "interval", o.Interval, "average time from one fault to the next (default: "+
 		format.Short(o.Interval)+", or less if there are many faults)")
 	flags.Lookup("interval").DefValue = "0s"
 	flags.DurationVar(&o.Window, "window", o.Window, "average length of a fault (0: derived from --interval)")
 	flags.BoolVar(&o.Overlap, "overlap", false, overlapUsage)
-	flags.StringVar(&o.API, "api", o.API, "API that clients use: http or grpc")
-	flags.StringVar(&o.Reads, "reads", o.Reads,
-		"read mode: linearizable, follower (served by the node that receives the request), lease (served under the leader's lease) or mixed")
 	flags.BoolVar(&o.Sessions, "sessions", false,
 		"write in client sessions, and retry writes that get no response")
-	flags.IntVar(&o.ValueSize, "value-size", 0,
-		"size in bytes of every register value, if the client declares large-values (default: sizes vary)")
 	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", false,
 		"stop the run as soon as any checker finds a violation (default: true without --duration or --keep-going)")
 	f.bindSearch(flags)
@@ -159,6 +153,19 @@ func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(testbed.Environm
 		"full adds targeted readers, many keys, varied values and deletes to the workload; basic does not")
 	flags.StringVar(&f.Options.Binary, "binary", "",
 		"`path` of the program that the nodes run, in place of the system's own (older name: --raftnode)")
+}
+
+// bindClients adds the flags for the load that run and soak share.
+func (f *runFlags) bindClients(flags *pflag.FlagSet) {
+	o := &f.Options
+	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "number of concurrent clients")
+	flags.IntVar(&o.Keys, "keys", o.Keys, "number of keys in use at a time")
+	flags.IntVar(&o.ValueSize, "value-size", 0,
+		"size in bytes of every register value, if the client declares large-values (default: sizes vary)")
+	flags.StringVar(&o.API, "api", o.API, "API that clients use: http or grpc")
+	flags.StringVar(&o.Reads, "reads", o.Reads,
+		"read mode: linearizable, follower (served by the node that receives the request), "+
+			"lease (served under the leader's lease) or mixed")
 }
 
 // bindConfiguration adds the flags for nodes and clients that run and soak share.

@@ -49,12 +49,8 @@ func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	if err := f.app.CountNodes(cmd.Context(), o, f.System, cmd.Flags().Changed("nodes")); err != nil {
 		return cli.Usage(err)
 	}
-	if f.faults.List == nemesis.Default && !cmd.Flags().Changed("faults") &&
-		(fixedScheduleFlag(cmd) != "" || f.faults.UpgradeTo != "") {
-		f.faults.List = cli.AllFaults
-		if f.faults.UpgradeTo != "" && f.faults.File == "" {
-			f.faults.List += "," + nemesis.RollingUpgrade
-		}
+	if f.faults.List == nemesis.Default && !cmd.Flags().Changed("faults") && f.faults.File == "" {
+		f.faults.List = defaultFaults(cmd)
 	}
 	if err := f.readFaults(cmd); err != nil {
 		return cli.Usage(err)
@@ -109,6 +105,19 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 			option.Problem)
 	}
 	return err
+}
+
+// defaultFaults returns the faults of a run or a soak that names none.
+func defaultFaults(cmd *cobra.Command) string {
+	switch {
+	case specOf(cmd).Value("upgrade-to") != "":
+		return cli.AllFaults + "," + nemesis.RollingUpgrade
+	case fixedScheduleFlag(cmd) == "":
+		return nemesis.Default
+	case cmd.Name() == "soak":
+		return soakFaults
+	}
+	return cli.AllFaults
 }
 
 // fixedScheduleFlag returns the name of a given flag that only a fixed schedule can honor, or "" if there is none.

@@ -83,7 +83,8 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 		"total operations per second across all clients; if set, the adaptive schedule does not vary the rate")
 	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", true,
 		"stop at the first violation instead of at the end of the window")
-	flags.IntVar(&o.Concurrency, "concurrency", o.Concurrency, "number of concurrent clients")
+	f.bindClients(flags)
+	flags.DurationVar(&o.WarmUp, "warm-up", o.WarmUp, "time before the first fault of each window")
 	flags.BoolVar(&o.Overlap, "overlap", false, overlapUsage)
 	flags.DurationVar(&o.Interval, "interval", o.Interval, "average time from one fault to the next")
 	flags.StringVar(&f.knownFile, "known", "", knownUsage)
@@ -112,7 +113,7 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 		return err
 	}
 	if f.directory == "" {
-		f.origin = f.Origin(subjectOf(cmd, f.System, f.Options.System, e.Name))
+		f.origin = f.Origin(f.app.subjectOf(cmd, f.System, f.Options.System, e.Name))
 	}
 	if err := os.Setenv("TMPDIR", process.LastingTempDir()); err != nil {
 		return err
@@ -171,9 +172,6 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e testbed.Environment, err error) 
 			whole, f.window)
 	}
 	f.Options.Duration = f.window // all named faults must fit into one window
-	if f.faults.File == "" && !cmd.Flags().Changed("faults") && fixedScheduleFlag(cmd) != "" {
-		f.faults.List = soakFaults
-	}
 	if err := f.parse(cmd); err != nil {
 		return e, ofWindow(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -36,7 +37,8 @@ var spellings = [][][]string{
 	{{"", "--consistency=linearizable", "--Consistency|Linearizable"},
 		{"--consistency=stale-reads=60s,failover-loss", "--consistency|failover-loss,stale-reads=1m"}},
 	{{"", "--lose-unsynced", "--lose_unsynced=1"}, {"--lose-unsynced=false"}, {"--lose-unsynced=XFS", "--lose-unsynced=xfs"}},
-	{{"", "--isolation=strict-serializable"}, {"--isolation=read-committed", "--isolation|READ_COMMITTED"}},
+	{{"", "--isolation=strict-serializable", "--isolation=external-consistency"},
+		{"--isolation=read-committed", "--isolation|READ_COMMITTED"}},
 	{{"--system=a.toml", "--system|./x/../a.toml"}, {"--system=my b.toml"}},
 	{{""}, {"--binary=bin/x", "--raftnode|./bin/x"}},
 	{{"--duration=90s", "--duration=1s|--duration|1m30s"}, {"--duration=1m"}},
@@ -127,5 +129,54 @@ func TestAShardMaySpellOutDefaults(t *testing.T) {
 		all, _, err := shard.Read([]string{first, run("--shard 2/2 " + flags)})
 		require.NoError(t, err)
 		require.Len(t, all, want, flags)
+	}
+}
+
+func TestASweepAndASoakTakeEachSettingOfARunOrSayWhyNot(t *testing.T) {
+	root, _ := testApp().newRoot()
+	for _, command := range []string{"sweep", "soak"} {
+		cmd, _, err := root.Find([]string{command})
+		require.NoError(t, err)
+		testApp().newRun().Flags().VisitAll(func(f *pflag.Flag) {
+			if cmd.Flags().Lookup(f.Name) == nil {
+				cell := batch.Cell{Command: spec.New(command).With(f.Name, f.DefValue).Args()}
+				require.Regexp(t, "--"+f.Name+": .*: .*use ", testApp().checkCells(t.Context(), []batch.Cell{cell}))
+			}
+		})
+	}
+	a := testApp()
+	a.OnlyValidate = true
+	root, _ = a.newRoot()
+	root.SetArgs(strings.Fields("soak --keys 3 --warm-up 2s"))
+	require.ErrorIs(t, root.Execute(), errValidated)
+	require.Equal(t, 3, a.parsed.Options.Keys)
+	require.Equal(t, 2*time.Second, a.parsed.Options.WarmUp)
+}
+
+func TestACellMaySpellOutTheDefaultsOfItsCommandAndItsSystem(t *testing.T) {
+	t.Chdir(t.TempDir())
+	put(t, "store.toml", "client = ['false']\nstart = ['sh', '{port}', '{data}']\nnodes = 3")
+	for _, c := range []struct {
+		line, more string
+		same       bool
+	}{
+		{"run", "--nodes=5 --faults=default --env=auto --workload=register --system=raftnode", true},
+		{"run", "--nodes=3", false},
+		{"run", "--faults=all", false},
+		{"run", "--env=sim", false},
+		{"run --overlap", "--faults=all", true},
+		{"run --overlap", "--faults=default", false},
+		{"run --system=store.toml", "--nodes=3", true},
+		{"soak --overlap", "--faults=" + soakFaults, true},
+		{"sweep", "--nodes=3-7 --faults=all --env=sim", true},
+		{"sweep", "--nodes=3-5", false},
+		{"sweep --system=store.toml", "--nodes=3 --faults=default --env=auto", true},
+	} {
+		cells := []batch.Cell{{Command: strings.Fields(c.line)}, {Command: strings.Fields(c.line + " " + c.more)}}
+		require.NoError(t, testApp().checkCells(t.Context(), cells))
+		omitted, spelled := spec.Parse(cells[0].Command), spec.Parse(cells[1].Command)
+		for _, cell := range cells {
+			require.Equal(t, c.same, omitted.EqualFor(spelled, cell.Subject.Implied()), "%s %s", c.line, c.more)
+		}
 	}
 }

@@ -21,6 +21,9 @@ import (
 // realOps is the default number of operations per run on real nodes. Such a run lasts one or two minutes.
 const realOps = 9000
 
+// realNodes is the default range of cluster sizes for raftnode on real nodes.
+const realNodes = "3-5"
+
 // systemSeeds is the default number of seeds for a system other than raftnode.
 const systemSeeds = 10
 
@@ -50,7 +53,7 @@ func (f *sweepFlags) planRaftnode(cmd *cobra.Command) (p sweepPlan, err error) {
 		f.Options.Ops = realOps
 	}
 	if !cmd.Flags().Changed("nodes") {
-		f.Nodes = "3-5"
+		f.Nodes = realNodes
 	}
 	o := &f.Options
 	if err := f.ParseCounts(); err != nil {

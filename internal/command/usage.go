@@ -37,6 +37,10 @@ func flagError(cmd *cobra.Command, err error) error {
 	var invalid *pflag.InvalidValueError
 	switch {
 	case errors.As(err, &unknown):
+		name := spec.Name(unknown.GetSpecifiedName())
+		if why := whyRefused(cmd, name); why != "" {
+			return fmt.Errorf("--%s: %s", name, why)
+		}
 		var names []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
 		return fmt.Errorf("%w%s", err, plaintext.DidYouMean("--"+unknown.GetSpecifiedName(), names))

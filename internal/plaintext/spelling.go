@@ -3,6 +3,7 @@ package plaintext
 import (
 	"math"
 	"regexp"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,6 +51,9 @@ func Canonical(typed string, names ...string) string {
 	}
 	return names[i]
 }
+
+// UsualName returns the name of the choice for which typed is a synonym, or else typed.
+func UsualName(typed string) string { return Canonical(typed, slices.Sorted(maps.Keys(synonyms))...) }
 
 func fold(name string) string {
 	return strings.Map(func(r rune) rune {

@@ -130,7 +130,7 @@ func canonical(name, value string) string {
 		}
 		return strings.ToLower(value)
 	case word:
-		return withoutSeparators.Replace(strings.ToLower(plaintext.Canonical(value, "sim")))
+		return withoutSeparators.Replace(strings.ToLower(plaintext.UsualName(value)))
 	case number:
 		if n, err := strconv.ParseUint(value, 0, 64); err == nil {
 			return strconv.FormatUint(n, 10)

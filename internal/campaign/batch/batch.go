@@ -93,6 +93,8 @@ type Batch struct {
 // Run replays earlier failures, runs the cells in order, and minimizes new failures. If stopCtx is canceled, the
 // current cell is stopped and checked, and the others are reported as not run.
 func (b Batch) Run(stopCtx, killCtx context.Context) Report {
+	b.Cells = b.recognized(b.Cells)
+	b.Whole = b.recognized(b.Whole)
 	r, before := b.Before, b.Before.Begun
 	r.Begun = nil
 	if r.Schema, r.Profile = 1, b.Name; r.Began.IsZero() {

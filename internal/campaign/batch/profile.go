@@ -64,8 +64,8 @@ func (c Cell) replayFlags() []string { return c.spec().Only(spec.Replayed).Flags
 
 // same reports whether another cell runs any spelling of the same command.
 func (c Cell) same(other Cell) bool {
-	declared := slices.Concat(c.Subject.Declared, other.Subject.Declared) // a stored cell may lack them
-	return c.Program == other.Program && c.spec().EqualFor(other.spec(), declared)
+	implied := slices.Concat(c.Subject.Implied(), other.Subject.Implied()) // a stored cell may lack them
+	return c.Program == other.Program && c.spec().EqualFor(other.spec(), implied)
 }
 
 // commands maps each command that a cell may run to the flag that sets its duration.

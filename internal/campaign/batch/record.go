@@ -25,6 +25,19 @@ func (b Batch) update(r *Report, change func(*ledger.Record)) {
 	}
 }
 
+// recognized returns some cells with the identities that their systems have in the record of failures.
+func (b Batch) recognized(cells []Cell) []Cell {
+	if b.Results == "" {
+		return cells
+	}
+	record, _ := ledger.Load(b.Results) // update reports errors
+	cells = slices.Clone(cells)
+	for i, c := range cells {
+		cells[i].Subject.System = record.Recognize(c.Subject)
+	}
+	return cells
+}
+
 // allKnown returns the known failures of the cell's system and of its profile.
 func (c Cell) allKnown() []checker.KnownFailure { return slices.Concat(c.SystemEntries, c.Entries) }
 

@@ -38,12 +38,13 @@ func (b Batch) cellFor(e *ledger.Entry) (best Cell, ok bool) {
 	found := spec.Parse(p.Cell).Key()
 	distance := func(c Cell) []int { // the same version matters most
 		own := c.spec().Key()
-		return []int{own.Only(spec.Program).Distance(found.Only(spec.Program), nil), own.Distance(found, c.Subject.Declared)}
+		return []int{own.Only(spec.Program).Distance(found.Only(spec.Program), nil),
+			own.Distance(found, c.Subject.Implied())}
 	}
 	for _, c := range b.whole() {
 		fits := c.Subject.System == e.System && p.Fits(c.Subject)
 		if p.Command != nil {
-			fits = (fits || e.Imported()) && c.Program == p.Program && sameButSeed(c.Command, p.Command)
+			fits = (fits || e.Imported()) && c.Program == p.Program && c.sameButSeed(p.Command)
 		}
 		if fits && (!ok || slices.Compare(distance(c), distance(best)) < 0) {
 			best, ok = c, true

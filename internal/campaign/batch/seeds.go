@@ -56,7 +56,7 @@ func oneSeed(sweep []string, seed uint64) []string {
 	return unseeded(sweep).With("first", seed).With("seeds", 1).Args()
 }
 
-// sameButSeed reports whether two commands differ only in their seeds and durations.
-func sameButSeed(a, b []string) bool {
-	return unseeded(a).Unset("duration").Equal(unseeded(b).Unset("duration"))
+// sameButSeed reports whether a command differs from that of the cell only in its seeds and its duration.
+func (c Cell) sameButSeed(command []string) bool {
+	return unseeded(c.Command).Unset("duration").EqualFor(unseeded(command).Unset("duration"), c.Subject.Implied())
 }

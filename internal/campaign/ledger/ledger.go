@@ -9,6 +9,8 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -32,14 +34,15 @@ type Record struct {
 // A System identifies a system under test across its versions.
 type System struct {
 	Name string `json:"name"`
-	File string `json:"file,omitempty"` // its system file, relative to the working directory
+	File string `json:"file,omitempty"` // its system file, relative to the working directory of its first test
 }
 
 // A History sums up the tests of one system.
 type History struct {
 	System
-	Runs   int       `json:"runs"`         // without replays
-	Latest time.Time `json:"latest_round"` // see Test.Round
+	Path   string    `json:"path,omitempty"` // see Subject; of the latest test, and empty before release 0.9
+	Runs   int       `json:"runs"`           // without replays
+	Latest time.Time `json:"latest_round"`   // see Test.Round
 	// Injected counts, by fault type, the tests in which it was proven active.
 	Injected map[string]int `json:"injected,omitempty"`
 	// Turns counts the tests that attempted a fault type. It omits those with an unlisted failure, so that a rerun
@@ -155,6 +158,35 @@ func (r *Record) Entry(id string) *Entry {
 // History returns the history of a system, which is empty if it has never been tested.
 func (r *Record) History(s System) *History {
 	return cmp.Or(first(r.Systems, func(h *History) bool { return h.System == s }), &History{System: s})
+}
+
+// Recognize returns the identity under which the record knows the system of a subject. That differs from s.System if
+// its file was first tested from another working directory.
+func (r *Record) Recognize(s Subject) System {
+	if s.Path == "" || slices.ContainsFunc(r.Systems, func(h *History) bool { return h.System == s.System }) {
+		return s.System
+	}
+	for _, h := range r.Systems {
+		if h.Name == s.System.Name && h.File != "" && sameFile(r.pathOf(h), s.Path) {
+			return h.System
+		}
+	}
+	return s.System
+}
+
+// pathOf returns where the file of a system was. Without a stored path, it assumes the default place of the results.
+func (r *Record) pathOf(h *History) string {
+	path := filepath.FromSlash(cmp.Or(h.Path, h.File))
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(r.results, "..", path)
+}
+
+func sameFile(a, b string) bool {
+	one, _ := os.Stat(a)
+	other, _ := os.Stat(b)
+	return os.SameFile(one, other) // which is false if one is missing
 }
 
 // Move continues the failures and the history of a system under a new identity, which has no history yet.

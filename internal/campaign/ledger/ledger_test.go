@@ -288,3 +288,42 @@ func TestSpellingOutADefaultKeepsOneEntry(t *testing.T) {
 	test.Settings = spec.Key{"--consistency=stale-reads=60s"}
 	require.Equal(t, []State{Open}, finish(found(4, 0), test))
 }
+
+func TestSpellingOutADefaultOfACellSplitsNoEntry(t *testing.T) {
+	r := new(Record)
+	first := result(1, "old", nil, crash)
+	first.Cell = []string{"run"}
+	r.Observe(first)
+	r.Entries[0].Reproducer.Cell = first.Cell
+	listed := result(2, "old", []checker.KnownFailure{entry}, crash)
+	listed.Cell = []string{"run", "--nodes=5"}
+	listed.Defaults = spec.Key{"--nodes=5"}
+	r.Observe(listed)
+	require.Len(t, r.Entries, 1)
+	require.Equal(t, Known, r.State(r.Entries[0], night(2)))
+}
+
+func TestASystemFileIsTheSameFromAnyDirectory(t *testing.T) {
+	project := t.TempDir()
+	own, twin := filepath.Join(project, "coup.toml"), filepath.Join(project, "twin.toml")
+	require.NoError(t, errors.Join(os.WriteFile(own, nil, 0o644), os.WriteFile(twin, nil, 0o644)))
+	for name, c := range map[string]struct{ results, file, path string }{
+		"results elsewhere":               {t.TempDir(), "coup.toml", own},
+		"release 0.8":                     {filepath.Join(project, "results"), "coup.toml", ""},
+		"release 0.8, from another place": {t.TempDir(), filepath.ToSlash(own), ""},
+	} {
+		r := &Record{results: c.results}
+		observe := func(file, path string) {
+			test := result(1, "old", nil, crash)
+			test.System.File = file
+			test.Path = path
+			r.Observe(test)
+		}
+		observe(c.file, c.path)
+		observe("project/coup.toml", own)
+		require.Len(t, r.Entries, 1, name)
+		require.Equal(t, 2, r.Entries[0].Runs, name)
+		observe("project/twin.toml", twin)
+		require.Len(t, r.Entries, 2, name)
+	}
+}

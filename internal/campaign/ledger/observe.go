@@ -38,6 +38,7 @@ func (r *Record) observe(t *Test, replayed *Entry) {
 		return
 	}
 	r.Counted = latest(append(r.Counted, t.ID), maxCounted)
+	t.System = r.Recognize(t.Subject)
 	h := r.History(t.System)
 	h.add(t)
 	h.addPass(t)
@@ -57,6 +58,7 @@ func (r *Record) observe(t *Test, replayed *Entry) {
 }
 
 func (h *History) add(t *Test) {
+	h.Path = cmp.Or(t.Path, h.Path)
 	if h.Runs += t.Runs; t.Round.After(h.Latest) {
 		h.Latest = t.Round
 	}
@@ -113,8 +115,7 @@ func (r *Record) sight(t *Test, s Sighting, replayed *Entry) *Entry {
 	for _, e := range r.configuredAs(t.Subject) {
 		// The user may have changed the list. Within a round, or in another cell, another label means that only some
 		// cells list it.
-		otherCell := t.Cell != nil && e.Reproducer.Cell != nil && e != replayed &&
-			!spec.Parse(t.Cell).Equal(spec.Parse(e.Reproducer.Cell))
+		otherCell := t.Cell != nil && e.Reproducer.Cell != nil && e != replayed && !t.ranBy(e.Reproducer.Cell)
 		if old := e.Failure(); old.Signature == f.Signature && old.Known != f.Known && e.Last.At.Before(t.Round) &&
 			!otherCell {
 			r.relabel(e, t.link)

@@ -24,6 +24,21 @@ type Subject struct {
 	Declared spec.Key `json:"declared,omitempty"` // the defaults that the system sets for them
 	Program  string   `json:"program,omitempty"`  // another coup binary that runs the test
 	Image    string   `json:"image,omitempty"`    // the name of the nodes' image, unless coup builds it
+	// Defaults has the values that the command takes for omitted settings such as --nodes, --faults and --env.
+	Defaults spec.Key `json:"defaults,omitempty"`
+	Path     string   `json:"path,omitempty"` // the absolute path of System.File
+}
+
+// Implied returns the settings that a command for the subject may spell out or omit, without changing its meaning.
+func (s Subject) Implied() spec.Key { return slices.Concat(s.Declared, s.Defaults) }
+
+// ranBy reports whether a command for the same system is any spelling of the command of the test's cell.
+func (t *Test) ranBy(command []string) bool {
+	own, other := spec.Parse(t.Cell), spec.Parse(command)
+	if t.System.File != "" { // its path depends on the working directory
+		other = other.With("system", own.Value("system"))
+	}
+	return own.EqualFor(other, t.Implied())
 }
 
 // Configuration returns the settings that decide how the system behaves and what it guarantees. The others, such as its

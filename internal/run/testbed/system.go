@@ -69,21 +69,25 @@ func (b *Testbed) CheckOwnWorkload(o runner.Options) error {
 		"choose another workload, or run the command with coup", cmp.Or(o.Workload, workload.Default), o.System)
 }
 
+// DefaultNodes returns the size of a new cluster without --nodes. That is usual, unless the system or --hosts sets it.
+func (b *Testbed) DefaultNodes(s systems.System, usual int) int {
+	traits := s.Traits()
+	machines := max(0, len(b.Machines.Names)-len(traits.Services))
+	return cmp.Or(traits.Nodes, machines, usual)
+}
+
 // CountNodes sets o.Nodes if the system or --hosts determines the cluster size. chosen means that the user passed
 // --nodes.
 func (b *Testbed) CountNodes(ctx context.Context, o *runner.Options, s systems.System, chosen bool) (err error) {
 	to, must := s.Traits().Attached, s.Traits().Nodes
 	switch {
-	case to == nil && must == 0:
-		if beside := len(s.Traits().Services); !chosen && len(b.Machines.Names) > beside {
-			o.Nodes = len(b.Machines.Names) - beside
-		}
+	case to == nil && !chosen:
+		o.Nodes = b.DefaultNodes(s, o.Nodes)
 		return nil
-	case to == nil && chosen && o.Nodes != must:
+	case to == nil && must != 0 && o.Nodes != must:
 		return fmt.Errorf("--nodes %d: the system file of %s specifies %s: omit --nodes", o.Nodes, s.Name(),
 			format.Of(must, "node"))
 	case to == nil:
-		o.Nodes = must
 		return nil
 	}
 	if chosen {

@@ -19,7 +19,7 @@ func execute(args []string) int { return testApp().execute(args) }
 func TestMain(m *testing.M) {
 	netns.Init() // a probe of namespaces starts this program again, which must not run the tests there
 	testscript.Main(m, map[string]func(){
-		"coup":                func() { os.Exit(execute(os.Args[1:])) },
+		"coup":                func() { os.Exit(guardExitCode(func() int { return execute(os.Args[1:]) })) },
 		"coup-with-own-set":   mainWithOwnSet,
 		"coup-with-idle-cpus": mainWithIdleCPUs,
 		// A static executable that is not a node.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"coup/checker"
 	"coup/internal/campaign/series"
@@ -116,7 +117,8 @@ func (r *SweepReport) addSuffix(suffix string) {
 // inspected.
 func (r *SweepReport) write(about rundir.Info, results string) (err error) {
 	if r.dir == "" {
-		r.dir, err = rundir.MakeDirectory(filepath.Join(results, "runs", "sweep"), about.Started)
+		// Not about.Started: a merged report must come after those of its shards.
+		r.dir, err = rundir.MakeDirectory(filepath.Join(results, "runs", "sweep"), time.Now())
 	}
 	if err == nil {
 		err = SweepPage(r.Result, r.Verdict, r.Reasons, about, r.again, r.shrink).Write(r.dir)

@@ -56,6 +56,7 @@ func TestRead(t *testing.T) {
 		"budget = '1h'\ndisk = '2 apples'":    "2GB",
 		"budget = '1h'\n[[cells]]\nnodes = 3": "use run, sweep or soak",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\nduration = '2m'":                     "omit it",
+		"budget = '1h'\n[[cells]]\ncommand = 'run'\ndry-run = true":                      "must have a verdict",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\nnodes = []":                          "no value",
 		"budget = '1h'\n[[cells":                                                         "line 2",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\nexpect = 'violation'":                "expect and link must be set together",

@@ -229,6 +229,8 @@ func expand(keys map[string]any) ([]Cell, error) {
 			continue
 		case lasts, "results", "json", "resume", "shard":
 			return nil, fmt.Errorf("%s: omit it; the duration comes from the profile's budget or from the lasts key", name)
+		case "dry-run":
+			return nil, errors.New("dry-run: a cell must have a verdict: omit it, or use coup run")
 		}
 		values, several := keys[name].([]any)
 		if !several {

@@ -1,9 +1,9 @@
 package plaintext
 
 import (
+	"maps"
 	"math"
 	"regexp"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"

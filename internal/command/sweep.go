@@ -101,7 +101,8 @@ coup merge to combine the shards into one report.`,
 	}
 	flags := cmd.Flags()
 	o := &f.Options
-	flags.StringVar(&f.environment, "env", testbed.Simulator, "where the nodes run: "+testbed.Names(testbed.Any)+
+	needsNoFlags := func(e testbed.Environment) bool { return e.Disposable() || e.Name == testbed.Simulator }
+	flags.StringVar(&f.environment, "env", testbed.Simulator, "where the nodes run: "+testbed.Names(needsNoFlags)+
 		", or auto for the one that can test the most, which is the default except for raftnode")
 	flags.StringVar(&f.system, "system", "", systemUsage)
 	flags.StringVar(&f.First, "first", "",

@@ -97,7 +97,7 @@ func (s Summary) Steps() string {
 func (s Summary) Remarks() (remarks []string) {
 	if s.Rounds > 1 && len(s.Faults) > 0 {
 		remarks = append(remarks, fmt.Sprintf("Repeat these steps in the same cluster until it fails: that took %s.",
-			format.Of(s.Rounds, "round")))
+			format.Of(s.Rounds, "repetition")))
 	}
 	if len(s.Statements) > 0 {
 		remarks = append(remarks, fmt.Sprintf("Besides plain statements, the clients need only these kinds: %s.",

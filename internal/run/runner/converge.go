@@ -81,7 +81,7 @@ func (l *loop) awaitReplicas(load workload.Load) {
 		agree := l.writers.behind(l.recent.ops, since).none() &&
 			(!g.StaleReads.Allowed || guarantee.Converged(l.recent.ops, since))
 		if len(reads.Missing()) == 0 && agree {
-			l.done(step, "they agree after "+format.Of(rounds, "round")+" of reads", begun)
+			l.done(step, "they agree after reading every key "+format.Of(rounds, "time"), begun)
 			return
 		}
 		l.recent.ops = slices.DeleteFunc(l.recent.ops, func(op history.Op) bool { return op.F == history.Read })

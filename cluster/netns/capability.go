@@ -41,7 +41,7 @@ func Capabilities(ctx context.Context) []cluster.Capability {
 	return append([]cluster.Capability{made}, found...)
 }
 
-// probed holds the result of the first probe that has succeeded. A run needs it twice, and it takes about half a second.
+// probed holds the result of the first successful probe. A run needs it twice, and it takes about half a second.
 var probed atomic.Pointer[[]cluster.Capability]
 
 // tryInside runs check in new namespaces, unless this process has already done so.

@@ -226,7 +226,7 @@ func TestTheVerdictOfATeam(t *testing.T) {
 	}
 }
 
-// Catches a verdict that waits for the removal of one cluster after another, and a doubtful failure that ends the search.
+// Catches a verdict that waits while one cluster after another is removed, and a doubtful failure that ends the search.
 func TestAProvenViolationStopsTheOthersBeforeItsClusterIsRemoved(t *testing.T) {
 	firstRanFor := func(outside int) time.Duration {
 		f := &fakeTeam{removal: 20 * time.Second, outside: outside}

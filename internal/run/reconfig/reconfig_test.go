@@ -494,12 +494,20 @@ func TestTheMembersOfADiscardedClusterAreNotRestored(t *testing.T) {
 
 // Catches a leader that refuses all changes, and that the next race replaces before anything has judged it.
 func TestNoRaceCuresALeaderThatRefusesEveryChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newMemberStore(t, 5, "linearizable", "the first successor refuses changes", 1)
-		_, healed, _ := s.run(1, 0)
-		require.Equal(t, nemesis.ResultNotHealed, healed.Result)
-		require.Contains(t, healed.Reason, "a change is pending")
-	})
+	refusedAlone := func(r membership.Request) bool { return r.Client == 0 && strings.Contains(r.Error, "is pending") }
+	met := 0
+	for seed := range uint64(8) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMemberStore(t, 5, "linearizable", "the first successor refuses changes", seed)
+			_, healed, all := s.run(seed, 0)
+			if slices.ContainsFunc(all.Requests, refusedAlone) { // some races need no preparation
+				met++
+				require.Equal(t, nemesis.ResultNotHealed, healed.Result, "seed %d", seed)
+				require.Contains(t, healed.Reason, "a change is pending")
+			}
+		})
+	}
+	require.Positive(t, met)
 }
 
 func TestConcurrentReconfigFindsWrongResponses(t *testing.T) {

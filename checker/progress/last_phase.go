@@ -41,8 +41,7 @@ func (a *availability) lastPhase(before, since *Work, whole time.Duration) lastP
 			p.untested = append(p.untested, lack.String())
 			continue
 		case lack.Kind == largeValues && !a.everSucceeded(largeValues):
-			m = misgiving{doubt.ValueSize, "None ever succeeded. If the system limits the size of values, declare the " +
-				"limit: set max_value_size in the system file, or Server.MaxValueSize."}
+			m = sizeLimit
 		case lack.neverServed():
 			m = a.neverServed(lack.Node)
 		case lack.Unseen || lack.effective() > 0:
@@ -146,6 +145,10 @@ func (a *availability) excuseSlowNodes(since *Work, whole time.Duration) {
 
 // largeValues is the class of the writes whose values may exceed a limit of the system; see history.Op.Class.
 const largeValues = "large-value write"
+
+// sizeLimit doubts the failures of large values if none has ever been accepted.
+var sizeLimit = misgiving{doubt.ValueSize, "No large value was ever accepted. If the system limits the size of values, " +
+	"declare the limit: set max_value_size in the system file, or Server.MaxValueSize."}
 
 func (a *availability) everSucceeded(class string) bool {
 	return slices.ContainsFunc(a.evidence.Ops,

@@ -77,7 +77,7 @@ func (a *availability) limits(before *Work, last lastPhase) []limit {
 		{a.typeOutages(), gap, wall, withQuorum, tried(minSample), healthyQuorum, nil},
 		{last.failed, 0, expired, nil, nil, "all faults were healed", last.doubt},
 		{stopped, max(minRefusal, a.options.maxWait()), total, withQuorum, a.missedMany, otherNodes, a.doubtNode},
-		{kinds, gap, total, withoutFault, nil, otherRequests, doubtKind},
+		{kinds, gap, total, withoutFault, nil, otherRequests, a.doubtKind},
 		{blocked, failover, awake, withoutFault, nil, undisturbed, nil},
 		{a.failovers(writes), failover, awake, inFailover, a.missedFailover, declared, a.doubtFailover},
 		{refusedWrites(writes, failover), failover, awake, withoutFault, tried(minSample), undisturbed, nil},

@@ -158,7 +158,11 @@ func unproven(id string) func(*requests.Streak) misgiving {
 
 // doubtKind doubts a kind of request unless it is known to be valid. Keys are interchangeable. A rate limit can hit one
 // key many times by chance.
-func doubtKind(s *requests.Streak) misgiving {
+func (a *availability) doubtKind(s *requests.Streak) misgiving {
+	ofUsualSize := func(try requests.Try) bool { return try.Class != largeValues }
+	if !slices.ContainsFunc(s.Tries, ofUsualSize) && !a.everSucceeded(largeValues) {
+		return sizeLimit
+	}
 	if !s.Custom() && (s.Worked || s.Key != "" && s.Node == "") && requests.RateLimit(s.Error) == "" {
 		return misgiving{}
 	}

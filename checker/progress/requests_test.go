@@ -231,3 +231,28 @@ func TestAKeyThatHitsARateLimitIsInDoubt(t *testing.T) {
 	require.Empty(t, a.found.Broken)
 	require.Len(t, a.found.Unknown, 1)
 }
+
+// Catches a limit on the size of values that is blamed on the key to which the probe keeps writing a large one.
+func TestAKeyThatGetsOnlyLargeValuesIsInDoubtUnlessOneWasAccepted(t *testing.T) {
+	for name, c := range map[string]struct {
+		large  func(op *history.Op) bool
+		broken int
+	}{
+		"none was accepted":     {func(op *history.Op) bool { return op.Outcome != history.OK }, 0},
+		"some were accepted":    {func(*history.Op) bool { return true }, 1},
+		"small ones failed too": {func(op *history.Op) bool { return op.Outcome != history.OK && op.Index%20 == 0 }, 1},
+	} {
+		e := steadyWrites(func(op *history.Op) string {
+			return map[bool]string{true: "refused"}[op.Key == "k1" && op.Invoke >= at(10_000)]
+		})
+		for i := range e.Ops {
+			if c.large(&e.Ops[i]) {
+				e.Ops[i].Class = largeValues
+			}
+		}
+		a := newAvailability(e, Options{})
+		enforceTable(a)
+		require.Len(t, a.found.Broken, c.broken, name)
+		require.NotZero(t, a.findings(), name)
+	}
+}

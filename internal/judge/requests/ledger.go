@@ -170,7 +170,7 @@ func (l *Ledger) fail(k Kind, op *history.Op) {
 			l.values++
 		}
 	}
-	s.Note(Try{At: op.Invoke, Node: op.Asked, Refused: true}, op.Error)
+	s.Note(Try{At: op.Invoke, Node: op.Asked, Class: op.Class, Refused: true}, op.Error)
 }
 
 // followValue takes a request that writes a value. The load writes each value too rarely to show that it always fails,

@@ -28,6 +28,7 @@ type Try struct {
 	At       time.Duration
 	Took     time.Duration // 0 if unknown
 	Node     string
+	Class    string // see history.Op; set only for a Narrow kind
 	Refused  bool
 	Declined bool // the state of its object may explain that it did not succeed
 }

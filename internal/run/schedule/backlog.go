@@ -68,7 +68,7 @@ func newBacklog(spec Spec, r *rotation) backlog {
 func (b *backlog) next(r *rotation, left time.Duration) string {
 	b.faults = slices.DeleteFunc(b.faults, func(fault string) bool {
 		t, _ := r.find(fault)
-		return t == nil || t.Length > left
+		return t == nil || t.Length > left || !t.fits(left)
 	})
 	if len(b.faults) == 0 || b.yield && b.turns[b.faults[0]] > 0 {
 		b.yield = false

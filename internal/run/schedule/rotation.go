@@ -29,6 +29,8 @@ type turn struct {
 
 	opening int     // how many moves at the top of the deck belong to the opening
 	cost    float64 // the expected addition to spent for one episode
+
+	needs time.Duration // how much of the run must be left for an episode to begin; see timeNeeded
 }
 
 func newRotation(rng *rand.Rand, strategies []strategy.Strategy, spec Spec) *rotation {
@@ -46,6 +48,7 @@ func newRotation(rng *rand.Rand, strategies []strategy.Strategy, spec Spec) *rot
 		// Strategies with long episodes start later, so that a short run has time for many short ones.
 		t := &turn{Strategy: s, cost: (1 - startJitter + startJitter*rng.Float64()) * s.Length.Seconds() / s.Share}
 		t.spent, t.opening = t.cost, min(max(cmp.Or(s.Opening, 1), 0), len(distinct))
+		t.needs = timeNeeded(s, spec)
 		t.deal(rng)
 		inOrder := max(t.opening, min(1, len(distinct)))
 		if spec.Shuffle { // many short runs must not all start alike
@@ -62,6 +65,18 @@ func newRotation(rng *rand.Rand, strategies []strategy.Strategy, spec Spec) *rot
 	}
 	return r
 }
+
+// timeNeeded keeps long episodes from overrunning a later window of a soak, since the next window can have them
+// instead. It is 0 in any other run.
+func timeNeeded(s strategy.Strategy, spec Spec) time.Duration {
+	if !spec.Continues || s.Length <= longEpisode {
+		return 0
+	}
+	return min(slowestEpisode*s.Length, spec.Duration/2)
+}
+
+// fits reports whether an episode may begin with this much of the run left.
+func (t *turn) fits(left time.Duration) bool { return t.needs == 0 || left >= t.needs }
 
 // withUnlistedFaults adds each fault to the strategy that it names. A fault that starts no episode even then goes to
 // the fallback.
@@ -127,14 +142,16 @@ func (r *rotation) nextOfOpening() *turn {
 // move. It returns nil if no fault is left. A strategy with long episodes that has had none yet gets a last call when
 // the time left is about to become too short for one.
 func (r *rotation) next(elapsed, left time.Duration) (*turn, move) {
-	if r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return len(t.First) == 0 }); len(r.turns) == 0 {
+	r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return len(t.First) == 0 })
+	fitting := slices.DeleteFunc(slices.Clone(r.turns), func(t *turn) bool { return !t.fits(left) })
+	if len(fitting) == 0 {
 		return nil, move{}
 	}
-	t := slices.MinFunc(r.turns, func(a, b *turn) int { return cmp.Compare(a.spent, b.spent) })
+	t := slices.MinFunc(fitting, func(a, b *turn) int { return cmp.Compare(a.spent, b.spent) })
 	if r.opens() {
 		t = r.nextOfOpening()
 	}
-	lastCall := slices.DeleteFunc(slices.Clone(r.turns), func(t *turn) bool {
+	lastCall := slices.DeleteFunc(fitting, func(t *turn) bool {
 		return r.episodes[t.Name] > 0 || t.Length <= longEpisode || left >= t.Length || elapsed+left < lastCallFrom*t.Length
 	})
 	if len(lastCall) > 0 {

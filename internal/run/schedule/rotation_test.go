@@ -81,6 +81,29 @@ func TestALongEpisodeStartsBeforeTheRunEndsUnlessTheRunIsShort(t *testing.T) {
 	require.Equal(t, "failover", next(15*time.Second, 5*time.Second))
 }
 
+// Catches a window of a soak that begins a reconfiguration just before its end, and so lasts almost twice as long.
+func TestALaterWindowBeginsALongEpisodeOnlyInItsFirstHalf(t *testing.T) {
+	spec := defaultSpec(t, 5)
+	spec.Duration = time.Minute
+	spec.Continues = true
+	spec.Shuffle = true
+	spec.Turns = map[string]int{}
+	for _, f := range spec.Faults {
+		spec.Turns[f.Name] = 1
+	}
+	delete(spec.Turns, nemesis.ConcurrentReconfig)
+	for left, want := range map[time.Duration]bool{30 * time.Second: true, 29 * time.Second: false, time.Second: false} {
+		r := newRotation(random.Stream(1, "test"), builtIn, spec)
+		r.shuffle()
+		overdue := newBacklog(spec, r)
+		require.Equal(t, want, overdue.next(r, left) == nemesis.ConcurrentReconfig, left)
+		behind, _ := r.find(nemesis.ConcurrentReconfig)
+		behind.spent = -1
+		turn, _ := r.next(spec.Duration-left, left)
+		require.Equal(t, want, turn == behind, left)
+	}
+}
+
 // Catches a strategy with a large share that repeats its moves while another has had no episode.
 func TestTheOpeningPlaysNoMoveTwice(t *testing.T) {
 	r := newRotation(random.Stream(1, "test"), builtIn, defaultSpec(t, 5))

@@ -44,6 +44,8 @@ const (
 	// lastCallFrom is how many times as long as an episode a run must be for that episode to get a last call. In a
 	// shorter run, it would prolong the run noticeably.
 	lastCallFrom = 6
+	// slowestEpisode is how many times its usual length a long episode can take while leaders keep exiting.
+	slowestEpisode = 4
 
 	// initialFailover is assumed until one has been measured. minFailover bounds the measurement, because a write that
 	// was already committed can complete right after a fault.

@@ -96,7 +96,7 @@ type Measurement struct {
 // A measurer is an Observer that is told of the Measurement.
 type measurer interface{ Measured(Measurement) }
 
-// A proofObserver is an Observer that is told of a violation before its cluster is removed.
+// A proofObserver is an Observer that receives a violation before its cluster is removed.
 type proofObserver interface{ Proven(checker.Report) }
 
 // join makes a run the member's. It must be called in the cluster's own process.

@@ -101,8 +101,7 @@ coup merge to combine the shards into one report.`,
 	}
 	flags := cmd.Flags()
 	o := &f.Options
-	needsNoFlags := func(e testbed.Environment) bool { return e.Disposable() || e.Name == testbed.Simulator }
-	flags.StringVar(&f.environment, "env", testbed.Simulator, "where the nodes run: "+testbed.Names(needsNoFlags)+
+	flags.StringVar(&f.environment, "env", testbed.Simulator, "where the nodes run: "+testbed.Names(canSweep)+
 		", or auto for the one that can test the most, which is the default except for raftnode")
 	flags.StringVar(&f.system, "system", "", systemUsage)
 	flags.StringVar(&f.First, "first", "",
@@ -131,6 +130,9 @@ coup merge to combine the shards into one report.`,
 	f.ofRuns = a.adoptRunFlags(cmd, passedToRuns)
 	return cmd
 }
+
+// canSweep reports whether a sweep can start its own nodes in e. It has no flags that name existing ones.
+func canSweep(e testbed.Environment) bool { return e.Disposable() || e.Name == testbed.Simulator }
 
 func (f *sweepFlags) run(cmd *cobra.Command) error {
 	everything, err := f.Parse()

@@ -17,6 +17,7 @@ import (
 	"coup/internal/present/report"
 	"coup/internal/present/terminal"
 	"coup/internal/run/rundir"
+	"coup/internal/run/testbed"
 	"coup/internal/spec"
 )
 
@@ -24,6 +25,10 @@ import (
 func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 	if flag := specOf(cmd).First(spec.NeedsSimulator); flag != "" {
 		return cli.Usagef("--%s applies only to --env sim", flag)
+	}
+	if e, err := f.app.FindEnvironment(f.environment); err == nil && !canSweep(e) {
+		return cli.Usagef("--env %s: a sweep starts its own nodes: use %s, or test existing nodes with coup run",
+			e.Name, testbed.Names(canSweep))
 	}
 	if f.knownFile != "" {
 		if _, err := search.ReadKnown(f.knownFile); err != nil {

@@ -10,14 +10,14 @@ import (
 )
 
 // Number is the version of this source. docs/guides/upgrade.md has a section for each one.
-const Number = "0.8.0"
+const Number = "0.9.0"
 
 // stamp overrides the whole version. Set it with:
 //
 //	-ldflags "-X coup/internal/version.stamp=1.2"
 var stamp string
 
-// Self returns this program's version, followed by the commit if the build recorded one, as in 0.8.0+df6e4385cc36.
+// Self returns this program's version, followed by the commit if the build recorded one, as in 0.9.0+df6e4385cc36.
 func Self() string {
 	if stamp != "" {
 		return stamp

@@ -19,6 +19,7 @@ import (
 	"coup/checker"
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
+	"coup/nemesis"
 )
 
 // A sharedStore is a cluster whose replication is perfect, because its nodes share one map. A node serves while it
@@ -126,11 +127,18 @@ func reachesPeer(ctx context.Context, h host.Host) bool {
 	})
 }
 
-func (s *sharedStore) run(t *testing.T, faults string, duration time.Duration) exactreplay.Outcome {
-	s.values, s.applied, s.copies = map[string]string{}, map[string]int{}, map[string]map[string]string{}
-	done, _ := simulateOnce(t, Plan{Nodes: 3, Faults: faults, Seed: 1 + s.seed, Rate: 60, Duration: duration,
-		Results: t.TempDir(),
-		System:  &Server{SystemName: "store", Ask: queryStore, Operations: []string{"read", "write"}}}, s.start)
+// run does a simulated run. Without a script, the schedule chooses the faults.
+func (s *sharedStore) run(t *testing.T, faults string, duration time.Duration,
+	script ...nemesis.Planned) exactreplay.Outcome {
+	s.values = map[string]string{}
+	s.applied = map[string]int{}
+	s.copies = map[string]map[string]string{}
+	p := Plan{Nodes: 3, Faults: faults, Rate: 60, Duration: duration,
+		System: &Server{SystemName: "store", Ask: queryStore, Operations: []string{"read", "write"}}}
+	order := exactreplay.Order{Seed: 1 + s.seed, Schedule: script, Results: t.TempDir(), Staging: t.TempDir(),
+		Conditions: exactreplay.Conditions{Epoch: exactreplay.NewEpoch(), InstantSyncs: true}}
+	defer emptyPools()
+	done, _ := p.simulate(t, s.start, order, time.Time{})
 	require.Empty(t, done.Error)
 	return done
 }
@@ -140,29 +148,66 @@ func (s *sharedStore) run(t *testing.T, faults string, duration time.Duration) e
 const quickDefault = "default,-torn-write,-fail-fsync,-fail-write,-full-disk,-slow-fsync,-kill-all-syncing," +
 	"-kill-all-stalled,-stall-leader,-stall-point"
 
-// findSeeding returns the first run that shows the bug seedsItself. Only some variants of its three conditions do.
-func findSeeding(t *testing.T, faults string) (done exactreplay.Outcome) {
-	for seed := uint64(0); seed < 16 && done.Verdict != checker.Violation; seed++ {
-		done = (&sharedStore{snapshotEvery: 60, seedsItself: true, seed: seed}).run(t, faults, 100*time.Second)
+// scriptInterval is the time that each combination of a script gets.
+const scriptInterval = 12 * time.Second
+
+// combinations returns a script with one combination for each set of conditions. The seed selects their variants.
+func combinations(seed uint64, sets ...string) (script []nemesis.Planned) {
+	for i, set := range sets {
+		at := 3*time.Second + time.Duration(i)*scriptInterval
+		script = append(script, nemesis.Planned{ID: i + 1, Seed: seed, Fault: nemesis.CombinationFault, Conditions: set,
+			At: at, HealAt: at + time.Second})
 	}
-	require.Equal(t, checker.Violation, done.Verdict, "%v", done.Reasons)
-	return done
+	return script
 }
 
-func TestTheDefaultRunFindsABugThatNeedsThreeConditions(t *testing.T) {
-	done := findSeeding(t, quickDefault)
-	require.Nil(t, done.Scope.Combinations, "it needs no steering")
+// The step is from a round of a default run: a follower misses two snapshots, and restarts before it is reconnected.
+func TestARoundOfTheDefaultRunShowsABugThatNeedsThreeConditions(t *testing.T) {
+	script := combinations(1, "")
+	script[0].Round = &nemesis.Round{Steps: []nemesis.Step{{Actor: "lag", Kind: nemesis.StepPartition, Rank: 1,
+		Hold: 4 * time.Second, Writes: 1168, Audit: true, Restart: true, Seed: 41901531}}}
+
+	done := (&sharedStore{snapshotEvery: 60, seedsItself: true}).run(t, quickDefault, 20*time.Second, script...)
+	require.Equal(t, checker.Violation, done.Verdict, "%v", done.Reasons)
+
+	done = (&sharedStore{snapshotEvery: 60}).run(t, quickDefault, 20*time.Second, script...)
+	require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+}
+
+func TestTheDefaultRunNoticesSnapshotsAndAimsAtNoConditions(t *testing.T) {
+	done := (&sharedStore{snapshotEvery: 60}).run(t, quickDefault, 40*time.Second)
 	require.Equal(t, new(true), done.Scope.Snapshots)
+	require.Nil(t, done.Scope.Combinations)
+}
+
+// The default schedule reacts to the order of goroutines, so one of its runs may miss the bug whatever the seed is.
+func TestTheDefaultRunFindsABugThatNeedsThreeConditions(t *testing.T) {
+	if os.Getenv("COUP_SEARCHES") == "" {
+		t.Skip("its result depends on chance: set COUP_SEARCHES=1")
+	}
+	for seed := range uint64(16) {
+		done := (&sharedStore{snapshotEvery: 60, seedsItself: true, seed: seed}).run(t, quickDefault, 100*time.Second)
+		if done.Verdict == checker.Violation {
+			return
+		}
+	}
+	t.Fatal("no run found the bug")
 }
 
 func TestASuspectNamesTheConditionsOfACombination(t *testing.T) {
-	done := findSeeding(t, "combination=lagging+restarted+snapshotted")
+	// In this variant, the lagging node misses two snapshots, and restarts once.
+	script := combinations(1, "lagging+restarted+snapshotted")
+	done := (&sharedStore{snapshotEvery: 60, seedsItself: true}).run(t, quickDefault, 20*time.Second, script...)
+	require.Equal(t, checker.Violation, done.Verdict, "%v", done.Reasons)
 	require.Regexp(t, `in combination\).* was partitioned .* had just restarted.* had made a snapshot`,
 		done.Failures[0].Suspects[0].Text)
 }
 
+// The tests of package schedule show that a run chooses such sets by itself.
 func TestCombinationsReachEveryTripleOfACorrectStore(t *testing.T) {
-	done := (&sharedStore{snapshotEvery: 60}).run(t, quickDefault+",combination", 100*time.Second)
+	script := combinations(1, "lagging+restarted+snapshotted", "lagging+restarted+held-request",
+		"lagging+snapshotted+held-request", "restarted+snapshotted+held-request")
+	done := (&sharedStore{snapshotEvery: 60}).run(t, quickDefault+",combination", 5*scriptInterval, script...)
 	require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
 	require.Equal(t, []string{"lagging", "restarted", "snapshotted", "held-request"}, done.Scope.Combinations.Conditions)
 	require.Len(t, done.Scope.Combinations.Reached, 6+4)

@@ -278,14 +278,15 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	if at.order != nil && ordered != nil {
 		seed := spec.New().With("run", at.order.Test.Run).With("first", o.Seed).With("seeds", 1)
 		o.Repeat = seed.Line("coup sweep " + tested())
-		if o.Schedule = at.order.Schedule; o.Schedule == nil {
-			o.Schedule = o.Spec(faults).Plan() // recorded in run.json, for coup bisect
-		} else {
-			faults = slices.DeleteFunc(faults, func(f nemesis.Fault) bool {
-				return !slices.ContainsFunc(o.Schedule, func(p nemesis.Planned) bool { return p.Fault == f.Name })
-			})
-			o.Faults = plan.Spell(faults)
-		}
+	}
+	if at.order != nil && at.order.Schedule != nil {
+		o.Schedule = at.order.Schedule
+		faults = slices.DeleteFunc(faults, func(f nemesis.Fault) bool {
+			return !slices.ContainsFunc(o.Schedule, func(p nemesis.Planned) bool { return p.Fault == f.Name })
+		})
+		o.Faults = plan.Spell(faults)
+	} else if at.order != nil && ordered != nil {
+		o.Schedule = o.Spec(faults).Plan() // recorded in run.json, for coup bisect
 	}
 	killCtx := ctx
 	if !at.abortable {

@@ -28,6 +28,13 @@ func TestARoundDependsOnlyOnItsSeed(t *testing.T) {
 	require.Equal(t, drawSteps(t, Default), drawSteps(t, Default))
 }
 
+// A bug in the recovery of a node that has missed a snapshot needs this step.
+func TestANodeThatLagsFarBehindMayRestartBeforeItReturns(t *testing.T) {
+	require.True(t, slices.ContainsFunc(drawSteps(t, Default), func(s Step) bool {
+		return s.Kind == StepPartition && s.Restart && s.Writes > 500
+	}))
+}
+
 func TestNoActorDoesWhatTheUserHasExcluded(t *testing.T) {
 	kills := func(s Step) bool { return s.Kind == StepKill || len(s.Crashes) > 0 }
 	for excluded, does := range map[string]func(Step) bool{

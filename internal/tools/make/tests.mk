@@ -99,6 +99,7 @@ long-tests: build ## run coup's own long tests, which take hours; writes results
 	$(MAKE) throttled
 	$(MAKE) fuzz FUZZTIME=1m
 	$(MAKE) race RACE=./... COUP_WHOLE_SEEDS=12
+	COUP_SEARCHES=1 go test -count=1 -run TestTheDefaultRunFinds ./couptest
 	COUP_OUTSIDE=1 go test -count=1 -run Outside ./couptest ./internal/tools/release ./systems/builtin
 	bin/coup sweep --env netns --first 1 --seeds 110 --workers 2 --faults all,disk,clock,messages,amnesia,unknown-members,superseded-snapshot --keep-going --failed-first --write results/mutants.md
 	bin/coup sweep --env docker --first 1 --seeds 40 --faults all,disk,clock,messages,superseded-snapshot --keep-going --failed-first --write results/mutants.md

@@ -23,15 +23,20 @@ import (
 
 	"coup/raftnode/api"
 	"coup/raftnode/client"
+	"coup/raftnode/failpoint"
 	"coup/raftnode/raft"
 )
 
-// quick shortens elections and retains so few log entries that the log is truncated constantly.
-var quick = []string{"--tick", "25ms", "--snapshot-every", "100", "--snapshot-keep", "10"}
+// compacting retains so few log entries that the log is truncated constantly.
+var compacting = []string{"--snapshot-every", "100", "--snapshot-keep", "10"}
 
-// joining starts node i with --join and the nodes in of as its peers, and waits until it is ready to be added.
+// quick also shortens elections. A test with these flags must allow for an election at any time.
+var quick = slices.Concat([]string{"--tick", "25ms"}, compacting)
+
+// joining starts node i with --join and the nodes in of as its peers, and waits until it can be added.
 func (c *testCluster) joining(t *testing.T, i int, of []int, arguments ...string) *node {
-	n := c.prepare(t, i, slices.Concat([]string{"--peers", c.places(of...), "--join"}, quick, arguments)...)
+	n := c.prepare(t, i, slices.Concat([]string{"--peers", c.places(of...), "--join"}, c.timing, compacting,
+		arguments)...)
 	n.start(t)
 	c.awaitStanding(t, n.id, api.PhaseOutside, "to be added")
 	return n
@@ -140,8 +145,7 @@ func (l *load) ends(t *testing.T, c *testCluster, at string) {
 // several changes are applied in one step, the leader removes itself, and removed nodes learn of their removal.
 func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1, quick...)
-	c.leader(t, "")
+	c, _ := steadyCluster(t, 1, compacting...)
 	load := c.underLoad(t, "n1", "n2", "n3")
 	c.joining(t, 2, []int{1})
 	c.joining(t, 3, []int{2}) // its only peer is not a member yet, so it finds the leader by gossip
@@ -165,12 +169,11 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	leader := c.leader(t, "")
 	other := map[bool]string{true: "n5", false: "n4"}[leader == "n4"]
 	stays := map[bool]string{true: "n1", false: "n2"}[leader != "n1"]
-	if said := c.changed(t, stays, "it is not a member", "remove", leader, other); said != "" {
-		require.Contains(t, said, other+" is no longer a member\n")
-	}
+	require.Contains(t, c.done(t, stays, "remove", leader, other), other+" is no longer a member\n")
 	next := c.leader(t, leader)
 	require.NotEqual(t, other, next)
 	c.awaitStanding(t, leader, api.PhaseRemoved, "was removed from the cluster")
+	c.nodes[other].breakPart(t, "clock", failpoint.ClockFaults{Jump: time.Minute}) // it then misses the leader
 	c.awaitStanding(t, other, api.PhaseRemoved, "add it again")
 	eventually(t, func() bool {
 		return strings.Contains(c.nodes[other].log(t), "this node was removed from the cluster")
@@ -369,12 +372,12 @@ func TestWipedNodeIsReplacedUnderItsOldName(t *testing.T) {
 	c.nodes[leader].start(t)
 	leader = c.leader(t, n.id)
 
-	c.done(t, leader, "remove", n.id)
+	c.changed(t, leader, "it is not a member", "remove", n.id)
 	c.awaitStanding(t, n.id, api.PhaseOutside, n.id+" to be added")
 	n.kill() // the permission to start is persisted
 	n.start(t)
 	c.awaitStanding(t, n.id, api.PhaseOutside, n.id+" to be added")
-	c.done(t, leader, "add", n.id+"="+n.host, "--wait", "30s")
+	c.changed(t, leader, "it is already a member", "add", n.id+"="+n.host, "--wait", "30s")
 	c.awaitStanding(t, n.id, api.PhaseMember, "")
 	c.handOver(t, leader, n.id)
 	load.ends(t, c, n.id)
@@ -422,8 +425,7 @@ func TestFirstMembersWaitForEachOther(t *testing.T) {
 // A joining node receives a snapshot if the log no longer has the entries that it needs.
 func TestJoinerBeginsWithASnapshot(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1, append(quick, "--snapshot-chunk-bytes", "1024")...)
-	c.leader(t, "")
+	c, _ := steadyCluster(t, 1, append(compacting, "--snapshot-chunk-bytes", "1024")...)
 	for i := range 300 {
 		c.write(t, "n1", fmt.Sprint("k", i%50), strings.Repeat("v", 100))
 	}
@@ -447,6 +449,7 @@ func TestJoinerBeginsWithASnapshot(t *testing.T) {
 func TestReadOnlyPeerFindsAnotherUpstream(t *testing.T) {
 	t.Parallel()
 	c, leader := steadyCluster(t, 3)
+	c.timing = quick // a read-only peer starts no election, and leaves a silent upstream after that timeout
 	reader := c.joining(t, 4, []int{1, 2, 3}, "--read-only", "--upstreams", "n1,n2")
 	c.done(t, leader, "add", "n4="+reader.host, "--read-only")
 	fed := func(value string) {
@@ -487,8 +490,7 @@ func TestReadOnlyPeerFindsAnotherUpstream(t *testing.T) {
 // acknowledged writes.
 func TestVoterReturnsAsReadOnlyPeer(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1, quick...)
-	c.leader(t, "")
+	c, _ := steadyCluster(t, 1, compacting...)
 	c.joining(t, 2, []int{1})
 	c.joining(t, 3, []int{1})
 	c.done(t, "n1", "add", c.place(2), c.place(3), "--learner")
@@ -518,8 +520,7 @@ func TestVoterReturnsAsReadOnlyPeer(t *testing.T) {
 // Every node is stopped and started again, one after the other, while clients write.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, quick...)
-	c.followed(t)
+	c, _ := steadyCluster(t, 3, compacting...)
 	load := c.underLoad(t, "n1", "n2", "n3")
 	for _, id := range []string{"n1", "n2", "n3"} {
 		n := c.nodes[id]
@@ -611,8 +612,7 @@ func TestStoreWinsOverTheCommandLine(t *testing.T) {
 // configuration is then corrected.
 func TestNodeThatMovedIsFound(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, quick...)
-	leader := c.followed(t)
+	c, leader := steadyCluster(t, 3, compacting...)
 	n := c.nodes[map[bool]string{true: "n1", false: "n2"}[leader != "n1"]]
 	n.kill()
 	host := c.network + ".77"
@@ -657,7 +657,8 @@ func TestClusterWithKeys(t *testing.T) {
 	c.write(t, leader, "k", "v")
 	c.joining(t, 4, []int{1}, keys.of(t, "n4")...)
 	c.refused(t, leader, "add", "n4")
-	c.done(t, leader, slices.Concat([]string{"add", "n4", "--wait", "30s"}, mine[:6])...) // found by encrypted gossip
+	const repeated = "it is already a member"
+	c.changed(t, leader, repeated, slices.Concat([]string{"add", "n4", "--wait", "30s"}, mine[:6])...) // found by gossip
 	for _, way := range []struct {
 		scheme string
 		heard  bool
@@ -679,7 +680,7 @@ func TestClusterWithKeys(t *testing.T) {
 
 	c.scheme = "http://"
 	stranger := c.joining(t, 5, []int{1, 2, 3, 4}) // it cannot follow a leader to HTTPS
-	c.done(t, leader, slices.Concat([]string{"add", "n5=" + stranger.host, "--learner"}, mine[:6])...)
+	c.changed(t, leader, repeated, slices.Concat([]string{"add", "n5=" + stranger.host, "--learner"}, mine[:6])...)
 	eventually(t, func() bool { // the leader may have changed
 		return slices.ContainsFunc([]string{"n1", "n2", "n3", "n4"}, func(id string) bool {
 			return strings.Contains(c.nodes[id].log(t), `"bus: link down","node":"`+id+`","peer":"n5"`)
@@ -711,8 +712,7 @@ func TestFrozenFollowerCostsNoMemory(t *testing.T) {
 	if _, err := os.Stat("/proc/self/status"); err != nil {
 		t.Skip("needs /proc: ", err)
 	}
-	c := startCluster(t, 3, append(quick, "--tick", "200ms")...) // a busy disk must not cause an election
-	leader := c.followed(t)
+	c, leader := steadyCluster(t, 3, compacting...)
 	frozen := c.nodes[map[bool]string{true: "n1", false: "n2"}[leader != "n1"]]
 	write := func(megabytes int) {
 		value := strings.Repeat("v", 256<<10)

@@ -76,7 +76,8 @@ type testCluster struct {
 	network string // the first three bytes of its addresses
 	nodes   map[string]*node
 	client  *client.Client
-	scheme  string // the URL scheme that the client uses
+	scheme  string   // the URL scheme that the client uses
+	timing  []string // the flags that give a joining node the election timeout of the others
 }
 
 var clusters atomic.Int32
@@ -90,7 +91,7 @@ func newCluster(t testing.TB) *testCluster {
 		l.Close()
 	}
 	t.TempDir() // called first so that the directory is removed after the cleanup below
-	c := &testCluster{network: network, nodes: make(map[string]*node), scheme: "http://"}
+	c := &testCluster{network: network, nodes: make(map[string]*node), scheme: "http://", timing: quick}
 	var err error
 	c.client, err = client.New(nil, client.Options{Timeout: 10 * time.Second})
 	require.NoError(t, err)
@@ -153,10 +154,14 @@ func startCluster(t testing.TB, size int, arguments ...string) *testCluster {
 	return c
 }
 
-// steadyCluster starts a cluster whose leader is stable even on a busy machine: the followers start an election only
-// after 20 seconds of silence.
+// steady keeps the leader stable even on a busy machine: a follower starts an election only after 20 seconds of
+// silence, or when the test calls elect.
+var steady = []string{withFailpoints, "--election-ticks", "400"}
+
+// steadyCluster starts a cluster with the flags in steady, and elects a leader.
 func steadyCluster(t testing.TB, size int, arguments ...string) (c *testCluster, leader string) {
-	c = startCluster(t, size, slices.Concat([]string{withFailpoints, "--election-ticks", "400"}, arguments)...)
+	c = startCluster(t, size, slices.Concat(steady, arguments)...)
+	c.timing = steady
 	c.elect(t, "n1")
 	return c, c.followed(t)
 }

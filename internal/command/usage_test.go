@@ -69,3 +69,13 @@ func TestVerifyExplainsAnImpossibleFault(t *testing.T) {
 	require.NoError(t, err)
 	require.ErrorContains(t, f.fit(cmd, simulator), "verify cannot inject its required faults: kill-leader needs")
 }
+
+// Catches an error that advises --hosts, --pods or --endpoints, which a sweep does not have.
+func TestASweepRefusesNodesThatItCannotName(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, environment := range []string{"hosts", "kubernetes", "endpoints"} {
+		root, _ := testApp().newRoot()
+		root.SetArgs([]string{"sweep", "--env", environment})
+		require.ErrorContains(t, root.ExecuteContext(t.Context()), "a sweep starts its own nodes: use docker, netns or sim")
+	}
+}

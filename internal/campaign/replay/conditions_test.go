@@ -71,6 +71,22 @@ func TestAReplayRemembersItsOrigin(t *testing.T) {
 	require.Empty(t, run, "the replay has a failure of its own")
 }
 
+// Catches a replay that gives up after seconds, because it replays the last, short attempt of an earlier replay.
+func TestAReplayOfAReplayHasTheSameBudget(t *testing.T) {
+	failed := &Recording{Dir: t.TempDir()}
+	failed.Options.Duration = 20 * time.Second
+	attempt := &Recording{Dir: t.TempDir()}
+	attempt.Options.Duration = 3 * time.Second
+	files, err := failed.Files(t.TempDir(), "outage", "")
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(attempt.Dir, originFile), files[originFile], 0o644))
+	require.Equal(t, 40*time.Second, attempt.DefaultBudget())
+
+	older := `{"schema":1,"run":"runs/run/20260102T030405Z","signature":"outage"}`
+	require.NoError(t, os.WriteFile(filepath.Join(attempt.Dir, originFile), []byte(older), 0o644))
+	require.Equal(t, 6*time.Second, attempt.DefaultBudget())
+}
+
 // Catches a replay that cannot tell, but is stored as a pass or marks a commit as good.
 func TestAnUnmetConditionIsPartOfTheVerdict(t *testing.T) {
 	run, err := rundir.Create(t.TempDir(), rundir.Info{Name: "replay", Options: []byte(`{"lose_unsynced":false}`)})

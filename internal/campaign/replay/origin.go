@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"time"
 
 	"coup/internal/plaintext"
 	"coup/internal/present/report"
@@ -22,6 +23,8 @@ type origin struct {
 	Run       string `json:"run"`                 // relative to the results directory
 	Signature string `json:"signature,omitempty"` // of the failure that it looked for
 	Binary    string `json:"binary,omitempty"`    // see Recording.NamedBinary
+	// Budget is the default budget of a replay of that run. It is 0 in the files of releases before 0.9.0.
+	Budget time.Duration `json:"budget_ns,omitempty"`
 }
 
 // Files returns the files for the directory of a replay in results, which looks for a signature. binary is the value of
@@ -37,7 +40,8 @@ func (r *Recording) Files(results, signature, binary string) (map[string][]byte,
 	if resolved, err := filepath.EvalSymlinks(results); err == nil { // like r.Dir
 		results = resolved
 	}
-	text, err := json.Marshal(origin{Schema: 1, Run: report.Within(results, r.Dir), Signature: signature, Binary: binary})
+	text, err := json.Marshal(origin{Schema: 1, Run: report.Within(results, r.Dir), Signature: signature, Binary: binary,
+		Budget: r.DefaultBudget()})
 	return map[string][]byte{originFile: text}, err
 }
 

@@ -26,7 +26,14 @@ const (
 )
 
 // DefaultBudget returns how long a replay keeps repeating the suspects, unless the user chooses.
-func (r *Recording) DefaultBudget() time.Duration { return min(time.Minute, 2*r.Options.Duration) }
+// The duration of a replay is only what was left of its budget, so a replay of that replay inherits the whole budget.
+func (r *Recording) DefaultBudget() time.Duration {
+	budget := 2 * r.Options.Duration
+	if o, ok := readOrigin(r.Dir); ok && o.Budget > 0 {
+		budget = o.Budget
+	}
+	return min(time.Minute, budget)
+}
 
 // Reproduce plays scripts, each in a new cluster, until the failure appears, the budget is used up, or ctx is done. It
 // plays all recorded faults once even if that takes longer, so that a pass covers them. It returns the closest result.

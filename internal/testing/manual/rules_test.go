@@ -160,7 +160,8 @@ var rules = []rule{
 	{match: `reproduce.md: coup (report|logs|replay|bisect)`, fixture: "failed_run"},
 	{match: `reproduce.md: coup replay`, exits: violation},
 	{match: `reproduce.md: coup run --minimize`, exits: violation,
-		add: "--system careless.toml --env netns --nodes 3 --faults split --warm-up 1s --interval 4s --rate 100"},
+		add: "--system store.toml --node-flag=-bug=sync-on-timer --env netns --nodes 3 " +
+			"--faults kill-all-syncing --warm-up 1s --interval 4s --rate 200"},
 	{match: `simulate.md: `, fixture: "mkdir examples/raft/store && cp examples/raft/*.go examples/raft/store",
 		in: "examples/raft", replace: []string{"MISTAKE=stale coup ", "MISTAKE=stale coup ", "coup ", "MISTAKE=stale coup "}},
 	{match: `simulate.md: .*go test`, add: "; [ $? = 1 ]", replace: []string{"MISTAKE", "set +e; MISTAKE"},

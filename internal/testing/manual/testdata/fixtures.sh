@@ -63,12 +63,12 @@ stored_runs() {
   simulated_run
 }
 
-# failed_run creates a run with a violation that occurs in every replay.
+# failed_run creates a run with a violation that occurs in every replay. Its bug needs a fault: a race that a busy
+# machine causes by itself need not recur.
 failed_run() {
-  cp "$ROOT"/examples/stores/{careless.toml,client.py} .
-  go build -C "$ROOT" -o "$PWD/bin/" ./examples/stores/careless
-  coup run --system careless.toml --env netns --nodes 3 --faults split --duration 10s --warm-up 1s --interval 4s \
-    --rate 100 || [ $? = 1 ]
+  correct_store store
+  coup run --system store.toml --node-flag=-bug=sync-on-timer --env netns --nodes 3 --faults kill-all-syncing \
+    --duration 14s --warm-up 1s --interval 4s --rate 200 || [ $? = 1 ]
 }
 
 # failing_scenario prints a scenario that violates an invariant although raftnode has no bug.

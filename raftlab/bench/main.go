@@ -107,10 +107,10 @@ also measures sessions, startup time and snapshot transfer.`,
 		"key counts at which to measure the startup time of one raftnode, --rounds times each")
 	flags.IntVar(&o.snapshot, "snapshot", 0,
 		"size in MiB of a snapshot sent to a fourth raftnode while clients write; 0 for none")
-	flags.IntVar(&o.rounds, "rounds", 3, "number of alternating rounds for raftnode and etcd; the rounds of a cell are combined")
-	flags.DurationVar(&o.load.duration, "duration", o.load.duration, "measurement time per cell and round")
+	flags.IntVar(&o.rounds, "rounds", 3, "number of alternating repetitions for raftnode and etcd; those of a cell are combined")
+	flags.DurationVar(&o.load.duration, "duration", o.load.duration, "measurement time per cell and repetition")
 	flags.StringVar(&o.profiles, "profiles", "",
-		"directory for pprof profiles of raftnode's leader, one per cell, from the last round (default: none)")
+		"directory for pprof profiles of raftnode's leader, one per cell, from the last repetition (default: none)")
 	flags.IntVar(&o.load.valueSize, "value-size", o.load.valueSize, "size of each value in bytes")
 	flags.IntVar(&o.kills, "kills", 30, "number of leader kills per product; 0 for none")
 	flags.DurationVar(&o.idle, "idle", 20*time.Second, "how long to measure idle nodes; 0 to skip")

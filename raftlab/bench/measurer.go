@@ -119,7 +119,7 @@ All nodes and clients share the machine and its disk. Each cell shows %s.
 
 %d keys, values of %d bytes. Every client sends one operation at a time to the leader. "raftnode"
 uses gRPC, and "HTTP" is raftnode over HTTP. Total client connections: %s.
-Every write is synced to disk on a majority, and every read is linearizable. Rounds per cell: %d, of %v each.
+Every write is synced to disk on a majority, and every read is linearizable. Repetitions per cell: %d, of %v each.
 `, version.File(m.etcd), m.machine, order, m.load.keys, m.load.valueSize, strings.Join(sharing, ", "), m.rounds,
 		m.load.duration), table(cells, loaded,
 		column{"ops/s", whole, (*measurement).perSecond},

@@ -67,7 +67,7 @@ func ReadKnown(path string) ([]checker.KnownFailure, error) { return failure.Rea
 func Supports(s runner.Setup) error {
 	switch {
 	case s.Options.Recipe != "":
-		return errors.New("a recipe has no faults that could be divided or left out: omit --recipe")
+		return errors.New("a recipe has no faults that could be divided or skipped: omit --recipe")
 	case s.System.Traits().Attached != nil:
 		return errors.New("coup cannot start a fresh cluster of a system that is already running")
 	}

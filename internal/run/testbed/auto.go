@@ -103,7 +103,7 @@ func leftOut(gaps []string) string {
 	if len(gaps) == 0 {
 		return ""
 	}
-	return "; left out: " + strings.Join(gaps, ", ")
+	return "; not tested: " + strings.Join(gaps, ", ")
 }
 
 // gapsOf lists what an environment with these capabilities cannot test.

@@ -56,7 +56,8 @@ func BenchSimulator(ctx context.Context, t *terminal.Terminal, budget time.Durat
 	invariants := max(0, float64(with-without)/float64(with))
 	share := func(part float64) string { return fmt.Sprintf("%.0f %%", 100*part) }
 	text := fmt.Sprintf(`The simulator ran %s tests on %d CPUs, each with 5 nodes and 10 clients, scheduled faults and all
-background faults. All invariants were checked after every step of every node, and the history at the end.`, format.Count(checked.Runs), runtime.GOMAXPROCS(0))
+background faults. All invariants were checked after every step of every node, and the history at
+the end.`, format.Count(checked.Runs), runtime.GOMAXPROCS(0))
 	return text, [][]string{
 		{"", "figure"},
 		{"runs per minute", format.Count(int(runs / checked.Took.Minutes()))},

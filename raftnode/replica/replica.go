@@ -627,11 +627,15 @@ func (r *Replica) send(messages []raft.Message) {
 			r.Receive(answer)
 		})
 		r.record.sent(m)
-		r.flights.add(m.ID, m.To)
+		// A read waits for its reply or for an error, so its request is never canceled. The reply is valid even if this
+		// node's log, which may be far behind, does not list the leader as a member.
+		if m.Type != raft.MsgReadIndex {
+			r.flights.add(m.ID, m.To)
+		}
 	}
 }
 
-// flights is a ring buffer of recent requests, some of which may still be in flight.
+// flights is a ring buffer of recent requests that noteMembers may cancel. Some of them may still be in flight.
 type flights struct {
 	recent []flight
 	next   int // the slot to overwrite next, once recent is full

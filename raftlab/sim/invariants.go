@@ -154,6 +154,7 @@ func (w *World) broken(err error) {
 
 // judgeStart registers a newly started process with the invariant checker.
 func (w *World) judgeStart(n *node) {
+	w.checkRecoveredSteps(n)
 	if n.disk.database != nil {
 		// The recovered state may be the first evidence that an entry is committed, if the node crashed before that
 		// became visible.
@@ -177,15 +178,32 @@ func (w *World) judgeDeeds(n *node) {
 			w.broken(w.check.Apply(n.id, d.mark, d.hash))
 			w.staleReads.note(d.mark.Index, d.key, d.wrote)
 		}
-		switch d := &n.stateSteps[i]; {
-		case d.session == 0:
-		case d.repeated:
-			w.broken(w.check.Repeat(d.session, d.sequence, d.answer))
-		default:
-			w.broken(w.check.Execute(d.session, d.sequence, d.mark.Index, d.answer))
-		}
+		w.checkSessionCommand(&n.stateSteps[i])
 	}
 	n.stateSteps = n.stateSteps[:0]
+}
+
+// checkSessionCommand checks I15 for a step, if it applied a session's command.
+func (w *World) checkSessionCommand(d *stateStep) {
+	switch {
+	case d.session == 0:
+	case d.repeated:
+		w.broken(w.check.Repeat(d.session, d.sequence, d.answer))
+	default:
+		w.broken(w.check.Execute(d.session, d.sequence, d.mark.Index, d.answer))
+	}
+}
+
+// checkRecoveredSteps checks the session commands that a restarted node applied just before it exited, as far as their
+// effects survived in its snapshot or stored state. The node will not apply them again, and perhaps no other node will.
+func (w *World) checkRecoveredSteps(n *node) {
+	recovered := n.replica.Core().Applied() // includes a snapshot that is still being restored
+	for i := range n.uncheckedSteps {
+		if d := &n.uncheckedSteps[i]; d.mark.Index <= recovered {
+			w.checkSessionCommand(d)
+		}
+	}
+	n.uncheckedSteps = nil
 }
 
 // checkNode checks the invariants for a node.

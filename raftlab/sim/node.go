@@ -44,6 +44,8 @@ type node struct {
 	configured uint64 // index of its configuration when it was last checked
 	led        uint64 // latest term in which it sent a message as leader
 
+	uncheckedSteps []stateStep // steps of its last turn that were not checked before its process exited
+
 	process
 	turn
 }
@@ -501,6 +503,7 @@ func (w *World) bury(n *node) {
 	w.check.Stop(n.id)
 	untaken := n.inbox
 	n.forgetLists()
+	n.uncheckedSteps = append(n.uncheckedSteps, n.stateSteps...)
 	n.process = process{pid: n.pid}
 	n.begin()
 	for _, x := range untaken {

@@ -84,10 +84,11 @@ func (w *World) settle() error {
 	return w.Err()
 }
 
-// FinalMembers returns the members of a cluster that has settled.
+// FinalMembers returns the members of a cluster that has settled. It omits those that never start again, because their
+// disks are lost.
 func (w *World) FinalMembers() (ids []string) {
 	members, _ := w.inForce()
-	for _, id := range members.Members() {
+	for _, id := range w.present(members.Members()) {
 		ids = append(ids, string(id))
 	}
 	return ids

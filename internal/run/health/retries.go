@@ -66,18 +66,37 @@ func (p *Probe) oldest(now time.Duration, fits func(*requests.Streak, *retry) bo
 	return nil
 }
 
-// nextRetry returns a request like a refused one, if one is due.
-func (p *Probe) nextRetry(now time.Duration) (op workload.Op, ok bool) {
-	failingValues := 0
+// nextStreak returns the streak to try now and the node to ask, or nil. The oldest may use up the probe's whole rate, so
+// one that has yet to be tried at another node goes first.
+func (p *Probe) nextStreak(now time.Duration) (_ *requests.Streak, node string) {
+	due := func(s *requests.Streak, state *retry) bool {
+		return now >= state.due && (p.check != nil || now >= s.Request.Return+retryGrace && state.unknown < maxUnknown)
+	}
 	s := p.oldest(now, func(s *requests.Streak, state *retry) bool {
+		return due(s, state) && state.sent < len(p.nodes) && p.secondOpinion(s, now) != ""
+	})
+	if s != nil {
+		return s, p.secondOpinion(s, now)
+	}
+	failingValues := 0
+	s = p.oldest(now, func(s *requests.Streak, state *retry) bool {
 		if s.Value != 0 && len(s.Tries) >= requests.MinTries {
 			failingValues++
 			if failingValues > 1 { // one decides the verdict, so the others wait for it
 				return false
 			}
 		}
-		return now >= state.due && (p.check != nil || now >= s.Request.Return+retryGrace && state.unknown < maxUnknown)
+		return due(s, state)
 	})
+	if s == nil {
+		return nil, ""
+	}
+	return s, p.nodeFor(s, p.retries[s].sent, now)
+}
+
+// nextRetry returns a request like a refused one, if one is due.
+func (p *Probe) nextRetry(now time.Duration) (op workload.Op, ok bool) {
+	s, node := p.nextStreak(now)
 	if s == nil {
 		return op, false
 	}
@@ -100,21 +119,7 @@ func (p *Probe) nextRetry(now time.Duration) (op workload.Op, ok bool) {
 		state.impossible = true
 		return op, false
 	}
-	op.Node = p.nodeFor(s, state.sent, now)
+	op.Node = node
 	p.retry = state
 	return op, true
-}
-
-// nodeFor returns the node for the nth try: the one that refused, and then the others that serve, in turn.
-func (p *Probe) nodeFor(s *requests.Streak, n int, now time.Duration) string {
-	if s.Node != "" {
-		return s.Node
-	}
-	nodes := slices.DeleteFunc(slices.Clone(p.nodes), func(node string) bool {
-		return !p.ledger.Serves(node, s.Changes, now)
-	})
-	if len(nodes) == 0 {
-		nodes = p.nodes
-	}
-	return nodes[(max(0, slices.Index(nodes, s.Request.Asked))+n)%len(nodes)]
 }

@@ -81,7 +81,7 @@ func (f *SweepFlags) ParseCountsFor(minNodes int) (err error) {
 }
 
 // Parse parses and validates all flags of a sweep in the simulator. It reports whether the sweep has every fault and
-// the default workload, and must therefore reach every required event.
+// the default settings, and must therefore reach every required event.
 func (f *SweepFlags) Parse() (everything bool, err error) {
 	o := &f.Options
 	if err := f.ParseCounts(); err != nil {
@@ -107,9 +107,15 @@ func (f *SweepFlags) Parse() (everything bool, err error) {
 	}
 	possible := slices.DeleteFunc(nemesis.All(),
 		func(f nemesis.Fault) bool { return f.Check(sim.DryRun(o.MaxNodes)) != nil })
-	// Other workloads neither list nor watch keys, so they can never reach every event.
-	usual := cmp.Or(o.Workload, workload.Default) == workload.Default
-	return usual && len(o.Faults) == len(possible) && len(o.Troubles) == len(sim.Troubles()), nil
+	return hasDefaultRuns(*o) && len(o.Faults) == len(possible) && len(o.Troubles) == len(sim.Troubles()), nil
+}
+
+// hasDefaultRuns reports whether the runs of o reach events as often as those of a default sweep. With other settings,
+// some events are rare or impossible: other workloads list no keys, and small clusters have no room for some faults.
+func hasDefaultRuns(o sweep.Options) bool {
+	return cmp.Or(o.Workload, workload.Default) == workload.Default &&
+		cmp.Or(o.Store, sim.StoreMemory) == sim.StoreMemory &&
+		o.MinNodes == 3 && o.MaxNodes == 7 && o.Ops == sweep.DefaultOps
 }
 
 // Describe returns a one-line description of the sweep.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
@@ -49,4 +50,20 @@ func TestAFindingEndsWithWhatToDo(t *testing.T) {
 	PrintSweep(shown, result, verdict, reasons, f.RepeatCommand, f.ShrinkCommand)
 	require.True(t, strings.HasSuffix(said.String(), "scenario:\n  "+"coup shrink --seed 5"+"\n"), said.String())
 	require.Less(t, strings.Count(said.String(), "\n"), 15, said.String())
+}
+
+// Catches a sweep that requires events of runs in which they are rarer than assumed.
+func TestOnlyDefaultRunsMustReachEveryEvent(t *testing.T) {
+	for arguments, want := range map[string]bool{
+		"": true, "--store=memory": true, "--nodes=3": false, "--ops=100": false, "--store=pebble": false,
+		"--workload=set": false, "--faults=network": false,
+	} {
+		f := shrinkFlags{SweepFlags: SweepFlags{Options: sweep.Options{Ops: sweep.DefaultOps, Seeds: 1}}}
+		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+		f.define(flags)
+		require.NoError(t, flags.Parse(strings.Fields(arguments)))
+		everything, err := f.Parse()
+		require.NoError(t, err)
+		require.Equal(t, want, everything, arguments)
+	}
 }

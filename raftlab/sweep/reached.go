@@ -1,6 +1,8 @@
 package sweep
 
 import (
+	"cmp"
+	"math"
 	"reflect"
 	"strings"
 
@@ -33,22 +35,55 @@ func Counters(r sim.Reached) []Counter {
 	return all
 }
 
-// Enough is the number of runs after which every counter is expected to be nonzero.
+// Enough is the fewest runs of which a sweep requires any event.
 const Enough = 100
 
-// rare overrides Enough for rare events. For example, the snapshot of a small state has only one chunk, so its transfer
-// cannot be resumed.
-var rare = map[string]int{"snapshots resumed": 10 * Enough}
+// mostFalseAlarms bounds the probability that a sweep of a correct node misses any required event by chance.
+const mostFalseAlarms = 1e-4
 
-// Missing returns the names of the counters that stayed at zero. These are coverage gaps, even if every run passed. It
-// returns nil unless the sweep had everything enabled and at least Enough runs.
+// Lower bounds on the share of runs in which an event occurs, with the default settings of a sweep. Each is well below
+// the measured shares, and TestEventsAreAsFrequentAsAssumed checks them.
+const (
+	commonShare   = 0.2
+	uncommonShare = 0.04
+	rareShare     = 0.005
+)
+
+// infrequent has the share of each event that is not common.
+var infrequent = map[string]float64{
+	"disks lost":         rareShare,
+	"flipped bits found": rareShare,
+	"accompanied":        uncommonShare,
+	"exits":              uncommonShare,
+	"expired":            uncommonShare,
+	"failed syncs":       uncommonShare,
+	"full disks":         uncommonShare,
+	"hand overs":         uncommonShare,
+	"lives ended":        uncommonShare,
+	"refused":            uncommonShare,
+	"snapshots resumed":  uncommonShare,
+	"too late":           uncommonShare,
+	"torn writes":        uncommonShare,
+}
+
+// share returns a lower bound on the share of runs in which the named event occurs.
+func share(event string) float64 { return cmp.Or(infrequent[event], commonShare) }
+
+// chanceOfMissing returns an upper bound on the probability that none of the runs reaches the named event.
+func chanceOfMissing(event string, runs int) float64 { return math.Pow(1-share(event), float64(runs)) }
+
+// Missing returns the names of the counters that stayed at zero although chance cannot explain that. These are coverage
+// gaps, even if every run passed. It returns nil unless the sweep had at least Enough runs, and everything is set: the
+// shares of the events are known only for the default settings.
 func (r Result) Missing(everything bool) []string {
 	if !everything || r.Runs < Enough {
 		return nil
 	}
+	counters := Counters(r.Reached)
+	limit := mostFalseAlarms / float64(len(counters))
 	var missing []string
-	for _, c := range Counters(r.Reached) {
-		if c.Count == 0 && r.Runs >= rare[c.Name] {
+	for _, c := range counters {
+		if c.Count == 0 && chanceOfMissing(c.Name, r.Runs) < limit {
 			missing = append(missing, c.Name)
 		}
 	}

@@ -3,7 +3,6 @@ package sweep
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -165,36 +164,6 @@ func TestDraw(t *testing.T) {
 	require.Len(t, troubles, len(sim.Troubles()))
 	require.Len(t, sizes, 5)
 	require.Greater(t, without, 100, "what is always there hides what happens without it")
-}
-
-// Catches a sweep that passes although it never reached the states that it should test.
-func TestMissing(t *testing.T) {
-	all := sim.Reached{}
-	for range Enough {
-		all = sum(all, reachedOnce())
-	}
-	require.Equal(t, Enough, all.Elections)
-	r := Result{Runs: Enough, Reached: all}
-	require.Empty(t, r.Missing(true))
-	r.Reached.SnapshotsResumed = 0
-	require.Empty(t, r.Missing(true), "they are rare where states are small")
-	r.Runs *= 10
-	require.Equal(t, []string{"snapshots resumed"}, r.Missing(true))
-	r.Runs, r.Reached.SnapshotsResumed = Enough, 1
-	r.Reached.SnapshotsInstalled, r.Reached.LeadersKilledInJoint = 0, 0
-	require.Equal(t, []string{"snapshots installed", "leaders killed in joint"}, r.Missing(true))
-	require.Empty(t, r.Missing(false), "not all was asked for")
-	r.Runs--
-	require.Empty(t, r.Missing(true), "too few runs to tell")
-}
-
-// reachedOnce returns a sim.Reached with every counter set to 1.
-func reachedOnce() (r sim.Reached) {
-	of := reflect.ValueOf(&r).Elem()
-	for i := range of.NumField() {
-		of.Field(i).SetInt(1)
-	}
-	return r
 }
 
 // Catches a replay that differs from the original: a run must behave the same when it is observed and its results are

@@ -37,6 +37,7 @@ type shrinkFlags struct {
 	out     string
 	against string
 	script  string
+	results string
 	workers int
 }
 
@@ -80,6 +81,8 @@ func (f *shrinkFlags) define(flags *pflag.FlagSet) {
 	flags.StringVarP(&f.out, "output", "o", "", "write the scenario to this file")
 	flags.StringVar(&f.against, "against", "", "a coup `binary` without the bug, on which the result must pass")
 	flags.StringVar(&f.script, "script", "", "write the full run to this file as a scenario, before minimizing it")
+	flags.StringVar(&f.results, "results", runner.Defaults().Results,
+		"directory for the runs, if the full run has to be repeated")
 	flags.IntVar(&f.workers, "workers", runtime.GOMAXPROCS(0), "number of scenarios to play in parallel")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON")
 }
@@ -198,11 +201,12 @@ func (f *shrinkFlags) cutFaults(t *terminal.Terminal, from found) error {
 	t.Printf("%s\n\n", from.text)
 	t.Wrapf("No scenario reproduces this failure, because time does not pass by itself in a scenario.")
 	t.Wrapf("Repeating the full run and minimizing its faults instead.")
-	if code := f.host.Execute(strings.Fields(from.run)[1:]); code != checker.Violation.ExitCode() &&
-		code != checker.Unavailable.ExitCode() {
+	repeat := append(strings.Fields(from.run)[1:], "--results", f.results)
+	if code := f.host.Execute(repeat); code != checker.Violation.ExitCode() && code != checker.Unavailable.ExitCode() {
 		return cli.ExitCode(code)
 	}
-	if code := f.host.Execute([]string{"bisect", "--budget", f.budget.String(), "--output", f.out}); code != 0 {
+	minimize := []string{"bisect", "--budget", f.budget.String(), "--output", f.out, "--results", f.results}
+	if code := f.host.Execute(minimize); code != 0 {
 		return cli.ExitCode(code)
 	}
 	return nil

@@ -9,8 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
+	"coup/checker"
 	"coup/internal/present/terminal"
 	"coup/raftlab/shrink"
 )
@@ -55,4 +57,24 @@ func TestShrinkEndsWithWhatItHas(t *testing.T) {
 	shown.Reset()
 	require.NoError(t, f.printResult(&terminal.Terminal{Out: &shown, Width: person.Width}, result))
 	require.Contains(t, shown.String(), string(text), "a file gets all of it")
+}
+
+// Catches runs that are stored in the default directory although the user named another.
+func TestShrinkStoresRunsInTheResultsDirectory(t *testing.T) {
+	var commands []string
+	f := shrinkFlags{host: Host{Execute: func(arguments []string) int {
+		commands = append(commands, strings.Join(arguments, " "))
+		if arguments[0] == "run" {
+			return checker.Violation.ExitCode()
+		}
+		return 0
+	}}}
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	f.define(flags)
+	require.NoError(t, flags.Parse([]string{"--results", "elsewhere"}))
+	require.NoError(t, f.cutFaults(terminal.New(os.Stderr, "coup"), found{run: "coup run --seed 7"}))
+	require.Len(t, commands, 2)
+	for _, command := range commands {
+		require.Contains(t, command, "--results elsewhere")
+	}
 }

@@ -11,6 +11,12 @@ FUZZTIME ?= 10s
 # Where make install puts the programs.
 BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell go env GOBIN),$(shell go env GOPATH)/bin))
 
+# The go command records the commit in a program, and fails if git refuses the checkout, as it does for one of another user.
+GIT_ERROR := $(shell git rev-parse --git-dir 2>&1 >/dev/null | head -n 1)
+ifneq ($(GIT_ERROR),)
+export GOFLAGS := $(strip $(GOFLAGS) -buildvcs=false)
+endif
+
 # The flags of a release. Builds, tests and linters share them, so that each package is compiled once and the tests cover
 # the shipped code. They are exported because some tests build programs. internal/version/flags.go explains them.
 RELEASE_FLAGS = -trimpath -ldflags=-s -tags=grpcnotrace,nethttpomithttp2
@@ -28,6 +34,7 @@ include $(INCLUDED)
 .PHONY: build install verify run soak nightly sweep test clean help help-all
 
 build: ## build coup and raftnode into bin/
+	$(if $(GIT_ERROR),$(info The programs cannot record their commit, because git says: $(GIT_ERROR)))
 	go build -o bin/ ./cmd/...
 	@test "$$(go env GOOS)" = linux || $(MAKE) --no-print-directory linux
 

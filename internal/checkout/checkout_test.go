@@ -1,6 +1,7 @@
 package checkout
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -18,7 +19,9 @@ func TestCommitFollowsCommitsAndTrackedChanges(t *testing.T) {
 		cmd.Dir = dir
 		output, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s", output)
-		return Commit(filepath.Join(dir, "test"), filepath.Join(dir, "results"))
+		commit, err := Commit(filepath.Join(dir, "test"), filepath.Join(dir, "results"))
+		require.NoError(t, err)
+		return commit
 	}
 	const commit = "git add .; git -c user.name=t -c user.email=t@example.com -c commit.gpgsign=false commit -m m"
 	require.Empty(t, after("git init; mkdir test engine results; touch engine/table results/record"))
@@ -28,5 +31,16 @@ func TestCommitFollowsCommitsAndTrackedChanges(t *testing.T) {
 	edited := after("echo 1 > engine/table")
 	require.Contains(t, edited, first+"+")
 	require.NotEqual(t, edited, after("echo 2 > engine/table"))
-	require.NotContains(t, after(commit), first)
+	second := after(commit)
+	require.NotContains(t, second, first)
+
+	t.Setenv("GIT_DIR", filepath.Join(dir, ".git"))
+	require.Equal(t, second, after("true"), "as in a git hook")
+
+	t.Setenv("GIT_TEST_ASSUME_DIFFERENT_OWNER", "1")
+	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+	t.Setenv("GIT_CONFIG_NOSYSTEM", "1")
+	t.Setenv("GIT_CONFIG_COUNT", "0")
+	_, err := Commit(dir, "")
+	require.ErrorContains(t, err, "safe.directory")
 }

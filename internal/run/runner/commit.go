@@ -14,9 +14,9 @@ const BatchResultsVariable = "COUP_BATCH_RESULTS"
 
 // commit returns rundir.Info.Commit. The checkout is that of the system file, or that of a program below the working
 // directory. No checkout says anything about a system that coup does not start.
-func (s Setup) commit() string {
+func (s Setup) commit() (string, error) {
 	if s.Simulate != nil || traits(s.System).Attached != nil {
-		return ""
+		return "", nil
 	}
 	results := cmp.Or(os.Getenv(BatchResultsVariable), s.Options.Results)
 	if strings.Contains(strings.ToLower(s.Options.System), ".toml") {
@@ -24,7 +24,7 @@ func (s Setup) commit() string {
 	}
 	here, err := os.Getwd()
 	if err != nil || !strings.HasPrefix(s.Options.Binary, here+string(filepath.Separator)) {
-		return ""
+		return "", nil
 	}
 	return checkout.Commit(filepath.Dir(s.Options.Binary), results)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/judge/findings"
 	"coup/internal/run/rundir"
@@ -63,12 +64,17 @@ func (s Setup) Info(now time.Time) (rundir.Info, error) {
 	if s.Simulate == nil {
 		build = identifyBuild(s.System, rundir.Info{Versions: versions, Program: program, Server: server}).id
 	}
+	scope := s.scope()
+	commit, err := s.commit()
+	if err != nil {
+		record.Warn(&scope, fmt.Sprintf("The run cannot record the commit of the system under test: %v", err))
+	}
 	_, offset := now.Local().Zone()
 	return rundir.Info{
 		Name: s.Options.Name, Seed: s.Options.Seed, Command: s.Command, Environment: s.Options.Environment,
-		Versions: versions, Program: program, Server: server, Build: build, Commit: s.commit(),
+		Versions: versions, Program: program, Server: server, Build: build, Commit: commit,
 		Options: options, Plan: s.Options.Spec(s.Faults).Requirements(), Started: now.UTC(),
-		Recipe: s.recipe(), Scope: s.scope(), UTCOffset: &offset, Known: s.KnownFailures(),
+		Recipe: s.recipe(), Scope: scope, UTCOffset: &offset, Known: s.KnownFailures(),
 		Extension: rundir.ExtensionFor(s.Options.Workload), Endpoints: endpointsOf(traits(s.System)),
 		Check: rundir.CheckOptions{
 			AllowNoFaults: len(s.Faults) == 0, Troubled: len(s.Options.Trouble) > 0, Members: members(s.Options),

@@ -108,3 +108,24 @@ func TestPackagedFilesAreUpToDate(t *testing.T) {
 	require.Greater(t, links, 100)
 	require.True(t, packed["examples/redis/redis.toml"], "earlier packages had it there")
 }
+
+// git refuses a checkout of another user, and so does the go command. Catches `make` stopping there, or building
+// programs without a commit silently.
+func TestMakeBuildsWithoutTheCommit(t *testing.T) {
+	path := []string{"PATH=" + fakePrograms(t, map[string]string{
+		"go":  "echo linux; echo go \"$@\" with \"$GOFLAGS\" >&2",
+		"git": "echo 'fatal: detected dubious ownership' >&2; exit 128",
+	}), "GOFLAGS=", "MAKEFLAGS="}
+	out := run(t, "../../..", path, "make", "build")
+	require.Regexp(t, "go build .* with .*-buildvcs=false", out)
+	require.Contains(t, out, "cannot record their commit, because git says: fatal: detected dubious ownership")
+}
+
+// fakePrograms writes shell scripts by name, and returns a PATH in which they come first.
+func fakePrograms(t *testing.T, scripts map[string]string) string {
+	dir := t.TempDir()
+	for name, script := range scripts {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script+"\n"), 0o755))
+	}
+	return dir + ":" + os.Getenv("PATH")
+}

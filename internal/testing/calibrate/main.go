@@ -1,5 +1,6 @@
-// Command calibrate measures how often coup's default run does not pass a correct system. It prints the verdicts of
-// each system and the rules that caused them, and fails if a system was accused or too few runs passed.
+// Command calibrate measures how often coup does not pass a correct system: in the simulator, in coup verify, and in
+// the default run. It draws fresh seeds, as users do. It prints the verdicts, the rules that caused them and the
+// command that repeats each run that did not pass, and fails if a system was accused or too few runs passed.
 //
 // `make calibrate` builds the programs, and runs it from the root of the repository.
 package main
@@ -15,11 +16,12 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
-	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"coup/internal/seeds"
 	"coup/internal/testing/incidental"
 )
 
@@ -36,15 +38,24 @@ var subjects = []subject{
 	{"postgresql", "postgresql/serializable", "netns"}, // the workload sql finds real bugs
 }
 
-// The percentage of runs that must pass on idle CPUs, and beside a busy one.
-const idleTarget, busyTarget = 95, 80
+// A series is a number of runs of one command, which take the subjects in turn.
+type series struct {
+	title, command string
+	subjects       []subject
+	runs           int
+	target         int // the percentage of runs that must pass
+}
+
+// The percentage of default runs that must pass on idle CPUs, and beside a busy one. coup verify must always pass.
+const idleTarget, busyTarget, verifyTarget = 95, 80, 100
 
 // runTimeout leaves time to build a product.
 const runTimeout = 20 * time.Minute
 
 type calibration struct {
 	coup, results string
-	seed, jobs    int
+	seed          uint64 // of the next run
+	jobs          int
 }
 
 func main() {
@@ -52,23 +63,37 @@ func main() {
 	var c calibration
 	flag.StringVar(&c.coup, "coup", "bin/coup", "the `program` to measure")
 	flag.StringVar(&c.results, "results", "results", "the `directory` below which the runs are kept")
-	flag.IntVar(&c.seed, "first", 1, "the first seed")
+	flag.Uint64Var(&c.seed, "first", 0, "the first seed (default: random)")
 	flag.IntVar(&c.jobs, "jobs", 1, "the number of concurrent runs")
-	idle := flag.Int("idle", 40, "the number of runs on idle CPUs")
-	busy := flag.Int("busy", 20, "the number of runs beside a busy CPU")
+	simulations := flag.Int("simulations", 50_000, "the number of simulations of raftnode")
+	verify := flag.Int("verify", 20, "the number of runs of coup verify in Docker, of which a third have a busy CPU")
+	idle := flag.Int("idle", 40, "the number of default runs on idle CPUs")
+	busy := flag.Int("busy", 20, "the number of default runs beside a busy CPU")
 	flag.Func("only", "the `name` of the only system to run, such as etcd", keepSubject)
 	flag.Parse()
-	if flag.NArg() > 0 || min(c.seed, c.jobs, *idle+*busy) < 1 || min(*idle, *busy) < 0 {
-		log.Fatal("calibrate: it takes only flags, and needs at least one run, one job and a positive seed")
+	raftnode := slices.DeleteFunc(slices.Clone(subjects), func(s subject) bool { return s.name != "raftnode" })
+	if len(raftnode) == 0 {
+		*simulations, *verify = 0, 0
+	}
+	if flag.NArg() > 0 || min(c.jobs, *simulations+*verify+*idle+*busy) < 1 || min(*simulations, *verify, *idle, *busy) < 0 {
+		log.Fatal("calibrate: it takes only flags, and needs at least one run and one job")
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer cancel()
 	if err := c.prepare(); err != nil {
 		log.Fatal(err)
 	}
-	err := c.measure(ctx, "idle CPUs", 0, *idle, idleTarget)
+	fmt.Printf("The first seed is %d.\n", c.seed)
+	errs := []error{
+		c.simulate(ctx, *simulations),
+		c.measure(ctx, series{"verify on idle CPUs", "verify", raftnode, *verify - *verify/3, verifyTarget}),
+		c.measure(ctx, series{"idle CPUs", "run", subjects, *idle, idleTarget}),
+	}
 	go occupyCPU(ctx)
-	if err = errors.Join(err, c.measure(ctx, "beside a busy CPU", *idle, *busy, busyTarget)); err != nil {
+	errs = append(errs,
+		c.measure(ctx, series{"verify beside a busy CPU", "verify", raftnode, *verify / 3, verifyTarget}),
+		c.measure(ctx, series{"beside a busy CPU", "run", subjects, *busy, busyTarget}))
+	if err := errors.Join(errs...); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -86,8 +111,11 @@ func occupyCPU(ctx context.Context) {
 	}
 }
 
-// prepare makes a new directory for the runs, with the files of `coup init`.
+// prepare draws the first seed, and makes a new directory for the runs, with the files of `coup init`.
 func (c *calibration) prepare() (err error) {
+	if c.seed, err = seeds.OrDefault(c.seed); err != nil {
+		return err
+	}
 	c.results = filepath.Join(c.results, "calibration-"+time.Now().UTC().Format("20060102-150405"))
 	if c.coup, err = filepath.Abs(c.coup); err != nil {
 		return err
@@ -103,29 +131,31 @@ func (c *calibration) prepare() (err error) {
 	return nil
 }
 
-// measure does n runs, which take the subjects in turn. earlier is the number of runs before those.
-func (c *calibration) measure(ctx context.Context, title string, earlier, n, target int) error {
-	if n == 0 {
+// measure does the runs of a series, each with a seed of its own.
+func (c *calibration) measure(ctx context.Context, s series) error {
+	if s.runs == 0 {
 		return nil
 	}
-	results := make([]result, n)
+	results := make([]result, s.runs)
 	var group errgroup.Group
 	group.SetLimit(c.jobs)
 	for i := range results {
+		seed := c.seed
+		c.seed++
 		group.Go(func() (err error) {
-			results[i], err = c.run(ctx, subjects[(earlier+i)%len(subjects)], c.seed+earlier+i)
+			results[i], err = c.run(ctx, s.command, s.subjects[i%len(s.subjects)], seed)
 			return err
 		})
 	}
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	fmt.Print(table(title, results))
-	return check(title, results, target)
+	fmt.Print(table(s.title, s.subjects, results), repeats(results))
+	return check(s.title, results, s.target)
 }
 
-// run does one default run. Each has its own results directory, so that none learns from another.
-func (c *calibration) run(ctx context.Context, s subject, seed int) (result, error) {
+// run does one run of a command. Each has its own results directory, so that none learns from another.
+func (c *calibration) run(ctx context.Context, name string, s subject, seed uint64) (result, error) {
 	if ctx.Err() != nil {
 		return result{}, ctx.Err()
 	}
@@ -135,12 +165,13 @@ func (c *calibration) run(ctx context.Context, s subject, seed int) (result, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
-	command := exec.CommandContext(ctx, c.coup, "run", "--system", s.system, "--env", s.env,
-		"--seed", strconv.Itoa(seed), "--results", dir)
+	arguments := []string{name, "--system", s.system, "--env", s.env, "--seed", fmt.Sprint(seed)}
+	command := exec.CommandContext(ctx, c.coup, append(arguments, "--results", dir)...)
 	command.Cancel, command.WaitDelay = func() error { return command.Process.Signal(os.Interrupt) }, time.Minute
 	output, err := command.CombinedOutput()
 	verdict, _ := os.ReadFile(filepath.Join(dir, "runs", "latest", "verdict.json")) // a missing one is a harness error
 	r := parseResult(s.name, verdict, err)
+	r.repeat = "coup " + strings.Join(arguments, " ")
 	if r.accuses() {
 		if r.known, err = incidental.Explain(filepath.Join(dir, "runs"), time.Time{}); err != nil {
 			log.Print(err)

@@ -16,6 +16,7 @@ type result struct {
 	subject string
 	verdict record.Verdict
 	rules   []string
+	repeat  string   // the command that repeats the run
 	known   []string // the links of real bugs that explain all of its failures
 }
 
@@ -54,7 +55,7 @@ func parseResult(subject string, verdict []byte, exit error) result {
 }
 
 // table counts the verdicts and rules of each subject, in Markdown.
-func table(title string, results []result) string {
+func table(title string, subjects []subject, results []result) string {
 	text := fmt.Sprintf("\n| %s | verdicts | rules |\n|---|---|---|\n", title)
 	for _, s := range subjects {
 		verdicts, rules := map[string]int{}, map[string]int{}
@@ -68,6 +69,17 @@ func table(title string, results []result) string {
 			}
 		}
 		text += fmt.Sprintf("| %s | %s | %s |\n", s.name, counted(verdicts), counted(rules))
+	}
+	return text
+}
+
+// repeats lists the runs that did not pass with their commands, in Markdown.
+func repeats(results []result) string {
+	var text string
+	for _, r := range results {
+		if r.verdict != record.Pass {
+			text += fmt.Sprintf("\n* %s: `%s`\n", r.label(), r.repeat)
+		}
 	}
 	return text
 }

@@ -22,8 +22,8 @@ benchmark-search: build ## run --keep-going for ten minutes on a node in benchma
 	cd benchmark && go build -o bin/ ./cmd/...
 	cd benchmark && { ../bin/coup run --system system.toml --env netns --node-flag=-bug=$(SEARCH_BUGS) --keep-going --duration 10m; [ $$? = 1 ]; }
 
-# Takes over an hour; needs sudo, Docker, Redis and PostgreSQL. FLAGS='-idle 7 -busy 0' runs a sample.
-calibrate: build ## count the verdicts of 60 default runs of correct systems, and the rules behind them
+# Takes about two hours; needs sudo, Docker, Redis and PostgreSQL. FLAGS='-simulations 1000 -verify 1 -idle 7 -busy 0' runs a sample.
+calibrate: build ## count the false alarms of simulations, verify and default runs on correct systems, from fresh seeds
 	go -C benchmark build -o bin/ ./cmd/benchnode
 	go build -o bin/ ./internal/testing/calibrate
 	$(if $(filter 0,$(shell id -u)),,sudo -E -H env "PATH=$(PATH)") bin/calibrate $(FLAGS)

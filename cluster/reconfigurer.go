@@ -37,6 +37,9 @@ type MembershipFeatures struct {
 	JoinsOnStart bool
 	// Replaces is true if one request can change several voters, as with joint consensus; see [Replacer].
 	Replaces bool
+	// Defers is true if an addition is acknowledged while its node is still catching up, and the removals of the same
+	// request wait for that node. A listing then fails until all such changes have finished or been canceled.
+	Defers bool
 }
 
 // A RequestError is a failed membership request.

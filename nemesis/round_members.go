@@ -96,6 +96,7 @@ func (r *round) changeMember(ctx context.Context, op membership.Op, leader strin
 	if op == membership.Remove {
 		err = admin.Remove(ctx, leader, request.Member)
 	} else {
+		request.Deferred = membershipFeatures(m.by).Defers
 		err = admin.Add(ctx, leader, nodes[slices.Index(IDs(r.scene.Cluster), request.Member)])
 	}
 	if errors.As(err, new(*cluster.RefusedError)) { // the listings and the healing do not rely on that

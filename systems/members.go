@@ -16,8 +16,8 @@ import (
 // Membership is the API through which coup adds and removes the members of a [Server].
 //
 // Each function sends one request to the node "at" and must not retry it, except to follow a redirect to the leader. A
-// change returns nil only once it is committed. Wrap an error in [Failed] only if the change certainly has no effect,
-// now or later. Any other error means that the outcome is unknown.
+// change returns nil only once all of it is committed, unless Defers is set. Wrap an error in [Failed] only if the
+// change certainly has no effect, now or later. Any other error means that the outcome is unknown.
 //
 // Server.Arguments is called with Launch.Begins set to [cluster.Join] for a node that starts with an empty disk in
 // order to join. Launch.Peers then lists the other nodes.
@@ -39,6 +39,10 @@ type Membership struct {
 	// LinearizableList declares that List is a linearizable read, so that coup checks every listing. Otherwise coup
 	// accepts stale listings, and checks only the listing on which all members agree once the cluster is healthy.
 	LinearizableList bool
+	// Defers declares that Add and Replace may return while a new node is still a learner that the system will promote.
+	// The voters that Replace removes stay until then, and may stay for good if a new node is removed or promoted by
+	// another request first. List must fail while such a promotion is pending.
+	Defers bool
 	// AddBeforeStart declares that a node must be added before it starts for the first time, as in etcd. By default a
 	// node is started first, and waits to be added. It requires RemovedLog.
 	AddBeforeStart bool
@@ -125,7 +129,7 @@ func (administrator) Close() {}
 // Features implements cluster.Reconfigurer.
 func (a administrator) Features() cluster.MembershipFeatures {
 	return cluster.MembershipFeatures{Learners: a.api.AddLearner != nil, LinearizableList: a.api.LinearizableList,
-		JoinsOnStart: a.api.Add == nil, Replaces: a.api.Replace != nil}
+		JoinsOnStart: a.api.Add == nil, Replaces: a.api.Replace != nil, Defers: a.api.Defers}
 }
 
 // send sends one request to a node. The error names both, and is a *cluster.RefusedError if the request had no effect.

@@ -50,7 +50,8 @@ type nodeState struct {
 
 // step is the sequential specification. It returns the states that a request can produce, and none if the request is
 // impossible. A state has one entry for each of the nodes.
-func step(nodes []string, before []nodeState, r *Request) [][]nodeState {
+func (s *sweep) step(before []nodeState, r *Request) [][]nodeState {
+	nodes := s.nodes
 	after := slices.Clone(before)
 	if r.Op == List {
 		for i, node := range nodes {
@@ -73,7 +74,8 @@ func step(nodes []string, before []nodeState, r *Request) [][]nodeState {
 		return [][]nodeState{after}
 	}
 	after[i].role = effect.assigns
-	if before[i].role == effect.ignored && effect.ignored != effect.assigns {
+	ignorable := before[i].role == effect.ignored && effect.ignored != effect.assigns
+	if ignorable || before[i].role == voter && s.cancelable[r] {
 		return [][]nodeState{after, before}
 	}
 	return [][]nodeState{after}
@@ -204,7 +206,9 @@ func (h *History) begin(listings []*Request, only string) (*sweep, []event) {
 	if slices.Sort(nodes); only != "" {
 		nodes = []string{only}
 	}
-	return newSweep(h.Initial, slices.Compact(nodes), len(requests)), eventsOf(requests)
+	s := newSweep(h.Initial, slices.Compact(nodes), len(requests))
+	s.cancelable = h.cancelable()
+	return s, eventsOf(requests)
 }
 
 // firstImpossible returns the first listing that contradicts the changes and the listings before it, or nil.

@@ -89,6 +89,10 @@ type Request struct {
 	Error  string        `json:"error,omitempty"`
 	// Continued marks a further member of the previous request, which changes several. Each is checked by itself.
 	Continued bool `json:"continued,omitempty"`
+	// Deferred marks a change that the system acknowledges before it has finished: an addition, whose node votes only
+	// once it has caught up, or a removal that waits for the additions of the same request. No listing succeeds until
+	// then. Removing or promoting an added node in the meantime may cancel the removals.
+	Deferred bool `json:"deferred,omitempty"`
 
 	Listed      *Config     `json:"listed,omitempty"` // the response to a successful List
 	Consistency Consistency `json:"consistency,omitempty"`
@@ -115,6 +119,8 @@ func (r Request) Outcome() string {
 		return r.Listed.String() + " (possibly stale)"
 	case r.Listed != nil:
 		return r.Listed.String()
+	case r.Deferred && r.Result == OK:
+		return "ok (deferred)"
 	case r.Error != "" && r.Error != string(r.Result):
 		return fmt.Sprintf("%s: %s", r.Result, strings.TrimPrefix(r.Error, string(r.Result)+": "))
 	}

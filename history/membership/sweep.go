@@ -86,6 +86,8 @@ type sweep struct {
 	candidates []candidate
 	inFlight   []*Request // by slot; nil for a free slot
 	budget     *int       // the steps that are left, shared with forks
+
+	cancelable map[*Request]bool // the acknowledged removals that need not take effect
 }
 
 const (
@@ -107,7 +109,7 @@ func newSweep(initial Config, nodes []string, requests int) *sweep {
 
 // fork returns a sweep that continues independently of s.
 func (s *sweep) fork() *sweep {
-	return &sweep{s.nodes, slices.Clone(s.candidates), slices.Clone(s.inFlight), s.budget}
+	return &sweep{s.nodes, slices.Clone(s.candidates), slices.Clone(s.inFlight), s.budget, s.cancelable}
 }
 
 // take processes an event. It reports whether the history is still linearizable.
@@ -118,7 +120,7 @@ func (s *sweep) take(e event) (bool, error) {
 		s.complete(slices.Index(s.inFlight, e.request))
 	case e.request.Result == Unknown:
 		for i, c := range s.candidates {
-			s.candidates[i].nodes = step(s.nodes, c.nodes, e.request)[0]
+			s.candidates[i].nodes = s.step(c.nodes, e.request)[0]
 		}
 		*s.budget -= len(s.candidates)
 	case slices.Contains(s.inFlight, nil):
@@ -155,7 +157,7 @@ func (s *sweep) complete(slot int) {
 			if r == nil || c.early&(1<<i) != 0 {
 				continue
 			}
-			for _, next := range step(s.nodes, c.nodes, r) {
+			for _, next := range s.step(c.nodes, r) {
 				queue = append(queue, candidate{next, c.early | 1<<i})
 			}
 		}

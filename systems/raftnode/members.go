@@ -28,7 +28,7 @@ func (System) Farewell() string { return "" }
 func (System) Administer(nodes []cluster.Node) cluster.Administrator {
 	a := administrator{nodes}
 	return (&systems.Membership{
-		List: a.list, LinearizableList: true,
+		List: a.list, LinearizableList: true, Defers: true,
 		Add: a.change(confchange.Add), AddLearner: a.change(confchange.AddLearner),
 		Promote: a.change(confchange.Promote), Remove: a.change(confchange.Remove), Replace: a.replace,
 	}).Administer(nodes)
@@ -47,7 +47,8 @@ func (a administrator) connect() (*client.Client, error) {
 	return client.New(urls, client.Options{Timeout: -1, DialTimeout: time.Second, ForceChanges: true})
 }
 
-// list returns only final configurations, because the leader's latest one may still be rolled back.
+// list returns only final configurations, because the leader's latest one may still be rolled back, and a
+// pending promotion means that an acknowledged change has not finished.
 func (a administrator) list(ctx context.Context, at cluster.Node) (voters, learners []string, err error) {
 	c, err := a.connect()
 	if err != nil {

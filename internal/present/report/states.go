@@ -94,6 +94,7 @@ func respondsAgain(evidence checker.Evidence, node string, after time.Duration) 
 // changed the membership.
 func memberStates(faults []checker.Fault, nodes []string) []state {
 	const voter, learner, absent = "voter", "learner", "not a member"
+	const joining, leaving = "to become a voter", "to be removed" // after a deferred change
 	type change struct {
 		Node, Text string
 		From       time.Duration
@@ -113,6 +114,7 @@ func memberStates(faults []checker.Fault, nodes []string) []state {
 	}
 	results := map[membership.Op]string{membership.Add: voter, membership.Promote: voter, membership.AddLearner: learner,
 		membership.Remove: absent}
+	promises := map[membership.Op]string{membership.Add: joining, membership.Remove: leaving}
 	for _, f := range record.ByAction(faults) {
 		if f.Membership == nil {
 			if f.Voters != nil {
@@ -123,6 +125,8 @@ func memberStates(faults []checker.Fault, nodes []string) []state {
 			for _, r := range f.Membership.Requests {
 				if r.Listed != nil && r.Consistency != membership.Stale {
 					list(r.Return, *r.Listed, r.Node)
+				} else if r.Result == membership.OK && r.Deferred {
+					changes = append(changes, change{Node: r.Member, From: r.Return, Text: promises[r.Op], By: r.Node})
 				} else if r.Result == membership.OK && results[r.Op] != "" {
 					changes = append(changes, change{Node: r.Member, From: r.Return, Text: results[r.Op], By: r.Node})
 				}
@@ -148,7 +152,7 @@ func memberStates(faults []checker.Fault, nodes []string) []state {
 		}
 		current[c.Node] = c.Text
 		class := "outsider"
-		if c.Text == voter {
+		if c.Text == voter || c.Text == leaving {
 			class = "voter"
 		}
 		if c.By != "" {

@@ -35,6 +35,24 @@ func TestAChangeOfMembershipNamesItsSource(t *testing.T) {
 	require.Equal(t, []string{"voter", "not a member, says n2", "voter, says n1"}, texts)
 }
 
+// Catches a canceled replacement that is drawn as if the new node had voted and the old one had left.
+func TestADeferredChangeIsDrawnOnlyAsAPromise(t *testing.T) {
+	voters := membership.Config{Voters: []string{"n1"}}
+	h := &membership.History{Initial: voters, Requests: []membership.Request{
+		{Op: membership.Add, Member: "n4", Node: "n2", Result: membership.OK, Return: 1, Deferred: true},
+		{Op: membership.Remove, Member: "n1", Node: "n2", Result: membership.OK, Return: 1, Deferred: true, Continued: true},
+		{Op: membership.Remove, Member: "n4", Node: "n2", Result: membership.OK, Return: 2},
+		{Op: membership.List, Node: "n3", Listed: &voters, Return: 3}}}
+	drawn := map[string][]string{}
+	for _, s := range memberStates([]checker.Fault{{Membership: h}}, []string{"n1", "n4"}) {
+		drawn[s.Node] = append(drawn[s.Node], s.Class+": "+s.Text)
+	}
+	require.Equal(t, map[string][]string{
+		"n1": {"voter: voter", "voter: to be removed, says n2", "voter: voter, says n3"},
+		"n4": {"outsider: not a member", "outsider: to become a voter, says n2", "outsider: not a member, says n2"},
+	}, drawn)
+}
+
 func TestAMemberThatWasAddedForAQuorumTestIsAVoter(t *testing.T) {
 	grow := checker.Fault{From: 3, Voters: []string{"n4"}, QuorumVoters: []string{"n4", "n5"},
 		Isolation: checker.Span{From: 1, To: 2}}

@@ -94,6 +94,11 @@ func (a *adminClients) runningVoters() []string {
 	return slices.DeleteFunc(nemesis.IDs(a.nodes), func(id string) bool { return !slices.Contains(a.config.Voters, id) })
 }
 
+// nonMembers returns the nodes that the latest settled listing lacks. One of them may still claim to be the leader.
+func (a *adminClients) nonMembers() []string {
+	return slices.DeleteFunc(nemesis.IDs(a.nodes), a.config.Contains)
+}
+
 // connect returns a new administrator, because a node's URL may change when it restarts, and the nodes that it knows.
 func (a *adminClients) connect() (cluster.Reconfigurer, []cluster.Node) {
 	nodes := slices.AppendSeq(slices.Clone(a.nodes.Nodes()), maps.Values(a.offline))
@@ -154,13 +159,15 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 	err := call(ctx, admin, nodes, node, changes)
 	returned := a.now()
 	result := resultOf(err)
+	deferred := a.features.Defers && slices.ContainsFunc(changes, func(c change) bool { return c.op == membership.Add })
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.settled = false
 	for i, c := range changes {
 		a.history.Requests = append(a.history.Requests, membership.Request{Client: client, Op: c.op, Member: c.member,
-			Node: node, Invoke: invoked, Return: returned, Result: result, Error: describe(err), Continued: i > 0})
+			Node: node, Invoke: invoked, Return: returned, Result: result, Error: describe(err), Continued: i > 0,
+			Deferred: deferred})
 		if result != membership.Refused && c.op == membership.Remove {
 			a.removeSent[c.member] = true
 		}

@@ -1,0 +1,119 @@
+package membership
+
+// A stretch collects the changes between two listings that found no change in flight. Since a listing fails while a
+// deferred change is unfinished, each acknowledged change of a stretch has finished or been canceled by its end.
+type stretch struct {
+	added       map[string]bool // the nodes whose addition may have been unfinished
+	interrupted map[string]bool // the nodes that another request may have removed or promoted
+	retiring    int             // how many removals may have been waiting for an addition
+}
+
+func newStretch() *stretch { return &stretch{added: map[string]bool{}, interrupted: map[string]bool{}} }
+
+func (s *stretch) include(r *Request) {
+	switch r.Op {
+	case Add:
+		s.added[r.Member] = true
+	case Promote:
+		s.interrupted[r.Member] = true
+	case Remove:
+		s.interrupted[r.Member] = true
+		if r.Deferred {
+			s.retiring++
+		}
+	}
+}
+
+// cancelable returns the acknowledged, deferred removals that another request may have canceled, by removing or
+// promoting a node that the removal was waiting for. All other acknowledged removals must take effect.
+func (h *History) cancelable() map[*Request]bool {
+	replacements := h.replacements()
+	if len(replacements) == 0 {
+		return nil
+	}
+	found := map[*Request]bool{}
+	unknown, current := newStretch(), newStretch() // a change with an unknown outcome may belong to any later stretch
+	var removals []*Request
+	closeStretch := func() {
+		for _, r := range removals {
+			awaited := replacements[r]
+			if current.retiring+unknown.retiring > 1 { // a promotion may complete another removal instead of this one
+				awaited = nodesIn(current.added, unknown.added)
+			}
+			for _, node := range awaited {
+				if node != r.Member && (current.interrupted[node] || unknown.interrupted[node]) {
+					found[r] = true
+				}
+			}
+		}
+		current, removals = newStretch(), nil
+	}
+	inFlight := 0
+	quiet := map[*Request]bool{} // the listings in flight that have overlapped no change so far
+	for _, e := range eventsOf(h.effective()) {
+		switch r := e.request; {
+		case r.Op == List && !e.response:
+			quiet[r] = inFlight == 0
+		case r.Op == List:
+			if quiet[r] {
+				closeStretch()
+			}
+			delete(quiet, r)
+		case r.Result == Unknown:
+			unknown.include(r)
+		case e.response:
+			inFlight--
+		default:
+			inFlight++
+			clear(quiet)
+			current.include(r)
+			if replacements[r] != nil {
+				removals = append(removals, r)
+			}
+		}
+	}
+	closeStretch()
+	return found
+}
+
+// replacements maps each acknowledged, deferred removal to the nodes that the same request adds.
+func (h *History) replacements() map[*Request][]string {
+	all := map[*Request][]string{}
+	for begin, end := 0, 0; begin < len(h.Requests); begin = end {
+		end++
+		for end < len(h.Requests) && h.Requests[end].Continued {
+			end++
+		}
+		var added []string
+		for _, r := range h.Requests[begin:end] {
+			if r.Op == Add && r.Deferred {
+				added = append(added, r.Member)
+			}
+		}
+		for i := begin; i < end; i++ {
+			if r := &h.Requests[i]; r.Op == Remove && r.Deferred && r.Result == OK && added != nil {
+				all[r] = added
+			}
+		}
+	}
+	return all
+}
+
+// effective returns the changes that were not refused, and the linearizable listings.
+func (h *History) effective() (requests []*Request) {
+	for i, r := range h.Requests {
+		if r.Op != List && r.Result != Refused || r.checked() && r.Consistency == Linearizable {
+			requests = append(requests, &h.Requests[i])
+		}
+	}
+	return requests
+}
+
+func nodesIn(sets ...map[string]bool) (nodes []string) {
+	for _, set := range sets {
+		for node := range set {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}

@@ -16,8 +16,8 @@ const (
 	maxListedWait = time.Second
 )
 
-// Admit adds newcomer as a member if the software requires that before the node's first start. It retries refused
-// requests until ctx ends. Environments call it from Grower.Add.
+// Admit adds newcomer as a member if the software requires that before the node's first start. It asks the nodes
+// in turn, and starts over until ctx ends if all refuse. Environments call it from Grower.Add.
 func Admit(ctx context.Context, s Software, nodes []Node, newcomer Node) (err error) {
 	admit, replaced := ctx.Value(admissionKey{}).(admission)
 	if replaced {
@@ -40,17 +40,36 @@ func addMember(ctx context.Context, a Administered, nodes []Node, newcomer Node)
 	orders := a.Administer(nodes)
 	defer orders.Close()
 	for {
-		var refused *RefusedError
+		var unknown error
 		err := errors.New("there is no node to query")
 		for _, n := range nodes {
-			if err = orders.Add(ctx, n.ID, newcomer); err == nil || !errors.As(err, &refused) {
-				return err
+			if unknown != nil && isListed(ctx, a, nodes, n.ID, newcomer) {
+				return nil
 			}
+			if err = orders.Add(ctx, n.ID, newcomer); err == nil {
+				return nil
+			}
+			if unknown == nil && !errors.As(err, new(*RefusedError)) {
+				unknown = err
+			}
+		}
+		if unknown != nil {
+			return unknown
 		}
 		if process.Sleep(ctx, admitRetryDelay) != nil {
 			return err
 		}
 	}
+}
+
+// isListed reports whether a majority confirms to a node that newcomer is a member.
+func isListed(ctx context.Context, a Administered, nodes []Node, node string, newcomer Node) bool {
+	orders := a.Administer(append(slices.Clone(nodes), newcomer))
+	defer orders.Close()
+	ctx, cancel := context.WithTimeout(ctx, maxListedWait)
+	defer cancel()
+	listed, err := orders.Members(ctx, node, true)
+	return err == nil && slices.Contains(listed, newcomer.ID)
 }
 
 // awaitListed waits until the nodes that respond list a new member. That member may ask any one of them for the members

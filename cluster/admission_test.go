@@ -42,6 +42,39 @@ func (m *laggingMembers) Members(_ context.Context, node string, _ bool) ([]stri
 	return []string{m.known[len(m.known)-1].ID}, nil
 }
 
+// failingMembers is software whose first node answers every addition with an error of unknown outcome.
+type failingMembers struct {
+	laggingMembers
+	applies bool // the first node applies the addition nevertheless
+	asked   []string
+}
+
+func (m *failingMembers) Administer([]Node) Administrator { return m }
+
+func (m *failingMembers) Add(_ context.Context, node string, _ Node) error {
+	m.asked = append(m.asked, node)
+	if node == "n1" {
+		return errors.New("internal error")
+	}
+	return nil
+}
+
+func (m *failingMembers) Members(context.Context, string, bool) ([]string, error) {
+	if m.applies || len(m.asked) > 1 {
+		return []string{"n4"}, nil
+	}
+	return nil, nil
+}
+
+func TestAdmissionContinuesAtAnotherNodeAfterAnyError(t *testing.T) {
+	for applies, asked := range map[bool][]string{false: {"n1", "n2"}, true: {"n1"}} {
+		m := &failingMembers{applies: applies}
+		require.NoError(t, Admit(t.Context(), m, []Node{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}, Node{ID: "n4"}))
+		require.Equal(t, asked, m.asked)
+	}
+	require.EqualError(t, Admit(t.Context(), &failingMembers{}, []Node{{ID: "n1"}}, Node{ID: "n4"}), "internal error")
+}
+
 // Catches a new etcd member that exits because the peer that it asks has not applied its addition.
 func TestANewMemberStartsOnceItsPeersListIt(t *testing.T) {
 	for name, c := range map[string]struct {

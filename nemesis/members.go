@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/run/turns"
 )
 
 // A Change describes the membership change that a fault makes.
@@ -139,6 +140,7 @@ type membershipFault struct {
 	absent  bool      // with Again: the nodes are currently removed
 
 	partition Successive // of proveEffect
+	turns     turns.Queue
 }
 
 const (
@@ -255,6 +257,7 @@ func (r *membershipFault) order(ctx context.Context, id string, member bool) err
 		} else {
 			err = cluster.NameRequest("remove "+id, node, orders.Remove(ctx, node, id))
 		}
+		r.turns.Record(node, err)
 		if err != nil && !errors.As(err, new(*cluster.RefusedError)) {
 			r.pending = time.Now().Add(PendingTime)
 		}
@@ -262,8 +265,8 @@ func (r *membershipFault) order(ctx context.Context, id string, member bool) err
 	})
 }
 
-// withMembers finds a node that returns a membership confirmed by a majority, stores it in r.members, and calls do for
-// that node.
+// withMembers finds a running member that returns a membership confirmed by a majority, stores it in r.members, and
+// calls do for that node. Leaders come first, and nodes at which a change has failed come last.
 func (r *membershipFault) withMembers(ctx context.Context,
 	do func(context.Context, cluster.Administrator, string) error) error {
 	orders := r.by.Administer(r.Cluster.Nodes())
@@ -271,12 +274,22 @@ func (r *membershipFault) withMembers(ctx context.Context,
 	failure := ErrNoLeader
 	leaders := slices.Clone(r.scene.View.Leaders(ctx))
 	slices.Reverse(leaders) // the highest term first
-	for _, node := range append(leaders, Without(IDs(r.Cluster), leaders...)...) {
+	for _, node := range r.turns.Order(append(leaders, Without(IDs(r.Cluster), leaders...)...)) {
+		if r.members != nil && !slices.Contains(r.members, node) {
+			continue
+		}
+		if state, err := r.Process(ctx, node); err == nil && state.State != "running" {
+			continue
+		}
 		ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 		defer cancel()
 		now, err := orders.Members(ctx, node, true)
 		if err != nil {
 			failure = cluster.NameRequest("list members", node, err)
+			continue
+		}
+		if !slices.Contains(now, node) {
+			failure = fmt.Errorf("%s lists the members %v, and is not one of them", node, now)
 			continue
 		}
 		r.members, r.lister = slices.Sorted(slices.Values(now)), node

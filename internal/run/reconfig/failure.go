@@ -133,8 +133,9 @@ func (r *injection) endFailure(ctx context.Context) error {
 	return nil
 }
 
-// awaitLeader returns a leader other than former, or "" if there is none in time. If the system does not report its
-// leader, it returns a random voter, after allowing time for an election if there is a former leader.
+// awaitLeader returns a leader other than former, or "" if there is none in time. It prefers a member to a removed node
+// that claims to lead. If the system does not report its leader, it returns a random voter, after allowing time for an
+// election if there is a former leader.
 func (r *injection) awaitLeader(ctx context.Context, former string) string {
 	if !cluster.TraitsOf(r.Cluster).Leader {
 		if former != "" {
@@ -146,8 +147,10 @@ func (r *injection) awaitLeader(ctx context.Context, former string) string {
 		return ""
 	}
 	patience := nemesis.ElectionWait + r.failover
-	if former == "" {
-		patience += nemesis.StartTime
+	leader := r.scene.AwaitLeaderOtherThan(ctx, patience, append(r.nonMembers(), former)...)
+	if leader != "" || former != "" {
+		return leader
 	}
-	return r.scene.AwaitLeaderOtherThan(ctx, patience, former)
+	// If no member leads, a removed leader may really have stayed in office. It is then the one that has to fail.
+	return r.scene.AwaitLeaderOtherThan(ctx, nemesis.StartTime)
 }

@@ -34,6 +34,7 @@ import (
 	"coup/cluster"
 	"coup/history/membership"
 	"coup/internal/run/discard"
+	"coup/internal/run/turns"
 	"coup/nemesis"
 )
 
@@ -61,6 +62,7 @@ type injection struct {
 	grower   cluster.Grower
 	original []string // the members before the fault
 	movable  []string // the nodes whose membership may change; all others remain voters
+	turns    turns.Queue
 
 	deck    []scenario         // the scenarios that have not been played since the last shuffle
 	failure nemesis.Successive // the active leader failure
@@ -426,14 +428,22 @@ func (r *injection) restoreStep(ctx context.Context) error {
 	return nil
 }
 
-// sendToVoters sends a change to the leader, and then to each other voter for as long as it is refused.
-func (r *injection) sendToVoters(ctx context.Context, c change) (err error) {
+// sendToVoters sends a change to the running voters in turn, starting with the leader, for as long as it is refused.
+// After an unknown outcome it returns, because a listing may show that the change need not be repeated. That node then
+// comes last, so that the next call continues with the others.
+func (r *injection) sendToVoters(ctx context.Context, c change) error {
 	candidates := nemesis.Shuffled(r.runningVoters(), r.scene.Rand)
-	if leader, err := nemesis.CurrentLeader(ctx, r.scene.View); err == nil {
+	if leaders := nemesis.Without(r.scene.View.Leaders(ctx), r.nonMembers()...); len(leaders) > 0 {
+		leader := leaders[len(leaders)-1]
 		candidates = append([]string{leader}, nemesis.Without(candidates, leader)...)
 	}
-	for _, node := range candidates {
-		if err = r.send(ctx, 0, node, c); !errors.As(err, new(*cluster.RefusedError)) {
+	err := fmt.Errorf("no voter is running that could be asked to %s %s", c.op, c.member)
+	for _, node := range r.turns.Order(candidates) {
+		if state, unknown := r.Process(ctx, node); unknown == nil && state.State != "running" {
+			continue
+		}
+		if err = r.send(ctx, 0, node, c); resultOf(err) != membership.Refused {
+			r.turns.Record(node, err)
 			break
 		}
 	}

@@ -39,6 +39,9 @@ type memberStore struct {
 	refusesWithoutQuorum bool
 	catchUp              time.Duration // how long the followers lag after a partition
 
+	// intercept, unless nil, sees each change first, and may answer it with an error.
+	intercept func(at string) error
+
 	restarted  sync.Map // by node
 	healedAt   atomic.Pointer[time.Time]
 	leaderless atomic.Bool // no node leads
@@ -264,6 +267,11 @@ func (s *memberStore) list(ctx context.Context, at cluster.Node) (voters, learne
 
 func (s *memberStore) change(apply func(id string)) func(context.Context, cluster.Node, cluster.Node) error {
 	return func(ctx context.Context, at, member cluster.Node) error {
+		if s.intercept != nil {
+			if err := s.intercept(at.ID); err != nil {
+				return err
+			}
+		}
 		if s.diverged.Load() {
 			return systems.Failed(errors.New("unknown leader"))
 		}

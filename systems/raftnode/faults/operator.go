@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/run/turns"
 	"coup/nemesis"
 	"coup/raftnode/api"
 	"coup/raftnode/client"
@@ -72,6 +73,7 @@ type adminSession struct {
 	leader       string    // the latest known leader, which is tried first
 	broken       string    // describes an acknowledged change that did not take effect, if any
 	pendingUntil time.Time // until then, an unanswered command may take effect; zero if there was none
+	turns        turns.Queue
 }
 
 // with calls do with a temporary connection to the nodes.
@@ -85,7 +87,7 @@ func (m raftnodes) with(do func(nodes operator) error) error {
 }
 
 // tryNodes calls question for one node after another, until it succeeds or returns an error that rules out trying
-// another node.
+// another node. A node that left the outcome unknown comes last in the next call.
 func (o *adminSession) tryNodes(question func(nodes operator, node string) error) error {
 	return o.with(func(nodes operator) error {
 		all := nemesis.IDs(o.Cluster)
@@ -93,8 +95,12 @@ func (o *adminSession) tryNodes(question func(nodes operator, node string) error
 			all = append([]string{o.leader}, nemesis.Without(all, o.leader)...)
 		}
 		err := errors.New("there is no node to query")
-		for _, id := range all {
-			if err = question(nodes, id); err == nil || !definite(err) || final(err) {
+		for _, id := range o.turns.Order(all) {
+			err = question(nodes, id)
+			if err == nil || errors.As(err, new(*client.Error)) && !definite(err) {
+				o.turns.Record(id, err)
+			}
+			if err == nil || !definite(err) || final(err) {
 				break
 			}
 		}

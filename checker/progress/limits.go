@@ -87,7 +87,7 @@ func (a *availability) limits(before *Work, last lastPhase) []limit {
 		{stuck, gap, total, withoutFault, nil, otherRequests, nil},
 		{shares, gap, total, withoutFault, nil, noFault, doubtShare},
 		{lastShares, minRefusal, total, withoutFault, nil, noFault, doubtShare},
-		{kinds, 0, expired, nil, a.owedAtTheEnd, otherRequests, unproven(doubt.RefusedKind)},
+		{a.owedAtTheEnd(kinds), 0, expired, nil, nil, otherRequests, unproven(doubt.RefusedKind)},
 		{stuck, 0, expired, nil, isOpen, otherRequests, unproven(doubt.StuckObject)},
 	}
 }

@@ -98,12 +98,8 @@ func (a *availability) fillLedger() {
 	if a.options.Troubled {
 		ledger.Members = finalMembers(e)
 	}
-	owed := a.excuses.Owed(record.Span{To: record.Never}, duty.Accept)
-	excused := func(op *history.Op) bool {
-		span := inProgress(e, op)
-		i := sort.Search(len(owed), func(i int) bool { return owed[i].To > span.To })
-		return i == len(owed) || span.From < owed[i].From
-	}
+	owed := requests.Periods(a.excuses.Owed(record.Span{To: record.Never}, duty.Accept))
+	excused := func(op *history.Op) bool { return owed.Excuse(inProgress(e, op)) }
 	ops := byCompletion(e)
 	if !slices.ContainsFunc(ops, func(op *history.Op) bool { return requests.Refused(op) && !excused(op) }) {
 		for _, op := range ops { // no key can have a streak, which saves time
@@ -121,10 +117,11 @@ func (a *availability) fillLedger() {
 	var early []*history.Op
 	calm := true
 	for _, op := range ops {
-		calm = calm && !excused(op)
+		isExcused := ledger.Enter(owed, inProgress(e, op))
+		calm = calm && !isExcused
 		served := ledger.Serves(op.Asked, requests.Changes(op), op.Invoke)
-		unexplained := ledger.Add(op, excused(op))
-		a.shares.add(op, ledger.LatestKey(op.F), excused(op))
+		unexplained := ledger.Add(op, isExcused)
+		a.shares.add(op, ledger.LatestKey(op.F), isExcused)
 		switch {
 		case unexplained:
 			refused(op.Error, op.Invoke)
@@ -183,8 +180,30 @@ func (a *availability) refusedKinds() []*requests.Streak {
 	return those(a.ledger.Streaks(), tried(requests.MinTries))
 }
 
-// owedAtTheEnd reports whether a kind that was refused during the workload had yet to succeed at the final reads.
-func (a *availability) owedAtTheEnd(s *requests.Streak) bool {
+// briefRefusal is the time for which a correct system may refuse all requests, for example because it is busy.
+const briefRefusal = time.Second
+
+// owedAtTheEnd returns the kinds that were refused during the workload, and had yet to succeed at the final reads. The
+// health probe repeats a request until it succeeds, so refusals that are brief in total are no evidence.
+func (a *availability) owedAtTheEnd(kinds []*requests.Streak) []*requests.Streak {
 	t := a.evidence.Timeline
-	return t.Final > 0 && a.ledger.Owed(s, t.Final) && s.From < t.Quiet
+	owed := those(kinds, func(s *requests.Streak) bool {
+		return t.Final > 0 && a.ledger.Owed(s, t.Final) && s.From < t.Quiet
+	})
+	if timeTried(owed) < briefRefusal {
+		return nil
+	}
+	return owed
+}
+
+// timeTried returns for how long at least one of the streaks was being tried.
+func timeTried(all []*requests.Streak) (sum time.Duration) {
+	var until time.Duration
+	byStart := func(a, b *requests.Streak) int { return cmp.Compare(a.Tried().From, b.Tried().From) }
+	for _, s := range slices.SortedFunc(slices.Values(all), byStart) {
+		tried := s.Tried()
+		sum += max(0, tried.To-max(tried.From, until))
+		until = max(until, tried.To)
+	}
+	return sum
 }

@@ -62,6 +62,38 @@ func TestAKindMustNotOnlyFail(t *testing.T) {
 	}
 }
 
+// Catches a doubt that rests on a moment of overload or on an election, and a pass although keys keep being refused.
+func TestRefusalsThatWereNeverRepeated(t *testing.T) {
+	instant := activeFault(9990, 9991, false) // no request overlaps it
+	for name, c := range map[string]struct {
+		bursts  []int // when the refusals of another key begin
+		lasts   int
+		faults  []record.Fault
+		unknown int
+	}{
+		"briefly":                {bursts: []int{10_000}, lasts: 300},
+		"for longer":             {bursts: []int{10_000}, lasts: 2000, unknown: 1},
+		"briefly, but many keys": {bursts: []int{10_000, 20_000, 30_000, 40_000, 50_000}, lasts: 300, unknown: 1},
+		"after a brief fault":    {bursts: []int{10_000}, lasts: 2000, faults: instant},
+	} {
+		e := steadyWrites(func(op *history.Op) string {
+			for _, from := range c.bursts {
+				if op.Invoke >= at(from) && op.Invoke < at(from+c.lasts) {
+					op.Key = fmt.Sprint("retired", from)
+					return "too busy"
+				}
+			}
+			return ""
+		}, c.faults...)
+		e.Timeline.Quiet = time.Minute
+		e.Timeline.Final = time.Minute
+		a := newAvailability(e, Options{})
+		enforceTable(a)
+		require.Empty(t, a.found.Broken, name)
+		require.Len(t, a.found.Unknown, c.unknown, name)
+	}
+}
+
 func TestARepetitionMustSucceed(t *testing.T) {
 	e := steadyWrites(func(*history.Op) string { return "" })
 	require.Empty(t, Availability(e, Options{}).Unknown)

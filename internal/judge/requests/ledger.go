@@ -39,6 +39,7 @@ type Ledger struct {
 	sessions bool     // every change belongs to a session
 	expected []string // see IsExpected
 
+	period  int                      // of the latest request; see Enter
 	serving map[access]time.Duration // the latest success since the last excuse
 	worked  map[Kind]success         // the latest one
 	sharing map[bool]sharing         // by Kind.Changes

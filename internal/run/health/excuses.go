@@ -49,6 +49,9 @@ func (p *Probe) Healed(id int, at time.Duration) {
 		return
 	}
 	delete(p.excuses.faults, id)
+	if p.round != nil && p.round.id == id {
+		p.round = nil
+	}
 	p.excuses.until = at
 	p.withdraw(begun)
 	p.excuses.healed = at

@@ -34,6 +34,7 @@ type Probe struct {
 	expected []string
 
 	excuses excuses
+	round   *round // nil unless one is active
 	ledger  *requests.Ledger
 	retries map[*requests.Streak]*retry
 	samples map[bool]workload.Op            // the latest read (false) and change (true) that have succeeded since a fault
@@ -78,6 +79,9 @@ func (p *Probe) Observe(request workload.Op, done history.Op) {
 	done.AskedLease = request.Lease
 	if done.F == history.Dequeue && history.ReportsEmpty(done.Error) {
 		done.Outcome = history.OK
+	}
+	if p.round != nil {
+		p.round.ops = append(p.round.ops, done)
 	}
 	if p.excuses.survivors != nil && !slices.Contains(p.excuses.survivors, done.Asked) {
 		return

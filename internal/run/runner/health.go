@@ -68,11 +68,29 @@ func (p *prober) faulted(e nemesis.Event) {
 	p.afterRound = e.Combination != nil
 	if e.Phase == nemesis.Install && e.Result != nemesis.ResultSkipped && !judge.Installed(e).Routine {
 		p.Injected(e.ID, e.Start)
+		if p.afterRound {
+			p.RoundBegan(e.ID)
+		}
 	}
 	// An injection that failed has no event for its healing.
-	if !slices.ContainsFunc(p.injector.lanes, func(l *lane) bool { return l.Active != nil && l.id == e.ID }) {
+	if slices.ContainsFunc(p.injector.lanes, func(l *lane) bool { return l.Active != nil && l.id == e.ID }) {
+		return
+	}
+	if e.Phase == nemesis.Heal && len(e.Actions()) > 0 {
+		p.RoundHealed(e.ID, e.End, disturbances(e))
+	} else {
 		p.Healed(e.ID, e.End)
 	}
+}
+
+// disturbances returns when the actions of a round excused refusals.
+func disturbances(heal nemesis.Event) (all []record.Span) {
+	for _, a := range heal.Actions() {
+		if a.Operation == "" { // maintenance excuses none
+			all = append(all, record.Span{From: a.Install.Start, To: a.Heal.End})
+		}
+	}
+	return all
 }
 
 // owed returns the first obligation that the probe has found.

@@ -298,7 +298,7 @@ func TestFaultIDsContinueAfterTheFirstStart(t *testing.T) {
 	a := newAdaptiveTest(usualFaults...)
 	recorded := new(memoryRecorder)
 	l := newLoop(a.world, a.options, subject{nodes: a.world.nodes}, a.faults, recorded, nil)
-	l.firstStart = func() bool {
+	l.crashFirstStart = func() bool {
 		a.world.now, l.lastID = 3*time.Second, 4
 		l.endFirstStart()
 		return true

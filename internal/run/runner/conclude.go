@@ -13,8 +13,14 @@ import (
 	"coup/internal/run/rundir"
 )
 
-// conclude checks the records, saves the nodes' logs and, unless the run passed, their data, and removes the cluster.
-func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
+// check is the last phase. It checks the records, saves the nodes' logs and, unless the run passed, their data, and
+// removes the cluster.
+//
+// [judge.Verdict] passes the record to [checker.Check], which runs every checker, Porcupine among them. Then
+// [checker.Conclude] decides the verdict.
+func (r *running) check(killCtx context.Context) (Conclusion, error) {
+	r.disconnect()
+	r.announcer.close()
 	if err := r.Run.Close(); err != nil {
 		r.problem("The run's files could not be written: %v.", err)
 	}
@@ -28,7 +34,7 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 	if err := r.followUpExits(killCtx); err != nil {
 		return Conclusion{}, err
 	}
-	report := r.check(killCtx)
+	report := r.verdict(killCtx)
 	if report.Verdict == checker.Violation && r.Proven != nil {
 		r.Proven(Conclusion{Report: report, Dir: r.Run.Dir(), Unwritten: r.unwritten})
 	}
@@ -44,13 +50,13 @@ func (r *running) conclude(killCtx context.Context) (Conclusion, error) {
 	late := r.finishLogs() // the nodes have kept running during the check
 	r.close()
 	if late += r.recordLastExits(); late > 0 || len(r.info.Problems)+len(r.info.Findings) > found {
-		report = r.check(killCtx)
+		report = r.verdict(killCtx)
 	}
 	return Conclusion{Report: report, Dir: r.Run.Dir(), Unwritten: r.unwritten}, nil
 }
 
-// check completes run.json and judges the run's record. The verdict is valid even if the reports cannot be written.
-func (r *running) check(ctx context.Context) checker.Report {
+// verdict completes run.json and judges the run's record. The verdict is valid even if the reports cannot be written.
+func (r *running) verdict(ctx context.Context) checker.Report {
 	begun := time.Now()
 	ended := begun.UTC()
 	r.info.Ended = &ended

@@ -143,17 +143,17 @@ func (l *loop) evidence() checker.Evidence {
 // recordLastExits records the exits that were reported after the loop had ended, and returns their number. It ignores
 // those that the removal of the cluster may have caused.
 func (r *running) recordLastExits() (n int) {
-	if r.phases == nil {
+	if r.loop == nil {
 		return 0
 	}
-	problems := len(r.phases.problems)
+	problems := len(r.loop.problems)
 	for _, d := range r.exits.next(nil) {
 		if r.dismantled.IsZero() || d.At.Before(r.dismantled) {
-			r.phases.recordExit(d)
+			r.loop.recordExit(d)
 			n++
 		}
 	}
-	r.info.Problems = append(r.info.Problems, r.phases.problems[problems:]...)
+	r.info.Problems = append(r.info.Problems, r.loop.problems[problems:]...)
 	return n
 }
 
@@ -167,11 +167,11 @@ func (r *running) dismantle() {
 // followUpExits preserves the data on which nodes have failed. It returns a *NodeFlagError if a node rejected a
 // user-supplied argument.
 func (r *running) followUpExits(ctx context.Context) (refused error) {
-	if r.phases == nil {
+	if r.loop == nil {
 		return nil
 	}
-	evidence := r.phases.evidence()
-	for _, found := range r.phases.exits.rules.Judge(evidence).Reasons {
+	evidence := r.loop.evidence()
+	for _, found := range r.loop.exits.rules.Judge(evidence).Reasons {
 		a := found.Anomaly
 		if found.Checker != NameProcesses || !isExit(found) {
 			continue

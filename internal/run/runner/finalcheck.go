@@ -23,11 +23,8 @@ const (
 	aloneTime = time.Second
 )
 
-// finalCheck is the health check after the last fault. It reports whether the final reads can follow.
-func (l *loop) finalCheck(load workload.Load) bool {
-	if !l.checkCatchUp(load) {
-		return false
-	}
+// finalWork is the phase in which clients and the health probe show that the cluster serves requests again.
+func (l *loop) finalWork(load workload.Load) {
 	l.checkResumption(load)
 	l.checkHealth(load)
 	// Agreement before a new write proves little: after a restart, the nodes may share an old index until the leader
@@ -39,7 +36,6 @@ func (l *loop) finalCheck(load workload.Load) bool {
 			l.failed(stepCatchUp, left.text, begun)
 		}
 	}
-	return true
 }
 
 // await calls ask until owed returns no obligation, a goal is missed, or the run is broken. It returns what is left.
@@ -66,7 +62,8 @@ func (l *loop) await(owed func() obligation, ask func(obligation, deadline)) obl
 	}
 }
 
-func (l *loop) checkCatchUp(load workload.Load) bool {
+// catchUp is the phase in which the healed nodes converge. It reports whether they did.
+func (l *loop) catchUp(load workload.Load) bool {
 	if s, simulated := l.world.(Simulation); simulated {
 		return l.settle(s)
 	}

@@ -27,13 +27,22 @@ type Rereader interface {
 // unrecorded marks reads that are kept out of the run's history, which does not contain the writes that they observe.
 type unrecorded struct{ workload.Final }
 
-// readAll performs the final reads. In a Session, it then reads the data of earlier runs again.
+// finalReads is the phase in which clients read every key, to detect lost writes.
+func (l *loop) finalReads(load workload.Load) {
+	l.awaitLosses()
+	l.awaitReplicas(load)
+	l.timeline.Final = l.world.Now()
+	l.phase()
+	l.readAll(load)
+}
+
+// readAll reads every key. In a Session, it then reads the data of earlier runs again.
 func (l *loop) readAll(load workload.Load) {
 	final := l.finalReadsOf(load)
 	if l.earlier != nil {
 		final = l.earlier.Watch(final)
 	}
-	if !l.finalReads("final reads", final) {
+	if !l.repeatReads("final reads", final) {
 		return
 	}
 	if l.requireCurrentReaders(); l.earlier == nil {
@@ -42,7 +51,7 @@ func (l *loop) readAll(load workload.Load) {
 	o := l.finalOptions()
 	o.FirstProcess = l.unused
 	if reads := l.earlier.Reread(o, l.recordLook); reads != nil {
-		l.finalReads("read earlier windows again", unrecorded{reads})
+		l.repeatReads("read earlier windows again", unrecorded{reads})
 	}
 }
 
@@ -68,8 +77,8 @@ func (l *loop) finalOptions() workload.FinalReadOptions {
 		Until: workload.Never, Alone: l.successes.before.Alone() && !l.hasReaders()}
 }
 
-// finalReads repeats reads until all succeeded, and reports whether they did.
-func (l *loop) finalReads(step string, g workload.Final) bool {
+// repeatReads repeats reads until all succeeded, and reports whether they did.
+func (l *loop) repeatReads(step string, g workload.Final) bool {
 	begun := l.begin(step)
 	// A removed node may keep a client with a long timeout waiting, and a lease may last as long as a failover.
 	bound := max(finalBound, 3*l.options.OpTimeout) + 2*l.traits.Failover

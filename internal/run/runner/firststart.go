@@ -119,7 +119,7 @@ func (s *firstStarts) next(f nemesis.Fault, hits int, spent time.Duration) (p ne
 		}
 		return own[hits], true
 	}
-	p = nemesis.Planned{ID: s.phases.lastID + 1, Seed: s.Options.Seed, Fault: f.Name}
+	p = nemesis.Planned{ID: s.loop.lastID + 1, Seed: s.Options.Seed, Fault: f.Name}
 	if f.CrashPattern() != "" {
 		return p, hits < namedFirstStarts
 	}
@@ -139,8 +139,8 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 	begun := s.world.Now()
 	s.Observer.Step(Step{Name: step, State: StepBegan})
 	defer s.expectExits("")
-	s.phases.start.crashing()
-	defer s.phases.endFirstStart()
+	s.loop.start.crashing()
+	defer s.loop.endFirstStart()
 	hits, misses, failures, mostFailures := 0, 0, 0, firstStartFailures
 	if f.CrashPattern() != "" || s.Options.Reproduce {
 		mostFailures = 1
@@ -168,8 +168,8 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 		failure := s.scene.AwaitCluster(ctx, exits.MaxStarts)
 		incident := record.Incident{Kind: record.IncidentNotFormed, Since: start, At: s.world.Now(),
 			Stalled: s.world.Stalled() - stalled, Nodes: s.crashed}
-		s.phases.handleExits(nil)
-		s.phases.searchLogs()
+		s.loop.handleExits(nil)
+		s.loop.searchLogs()
 		_ = nemesis.CollectCrashPoints(ctx, s.cluster, s.crash.coverage, crashpoint.FirstStart)
 		if failure != nil && ctx.Err() == nil {
 			incident.Detail = strings.ReplaceAll(failure.Error(), "\n", "; ")
@@ -202,12 +202,12 @@ func (s *firstStarts) expectExits(words string) {
 func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Planned) (hits []*nemesis.CrashPoint,
 	skipped string) {
 	scene := s.scene
-	scene.Rand, s.phases.lastID = targetChoices(p), max(s.phases.lastID, p.ID)
+	scene.Rand, s.loop.lastID = targetChoices(p), max(s.loop.lastID, p.ID)
 	record := func(phase nemesis.Phase, start time.Duration, outcome nemesis.Outcome) {
 		e := nemesis.Event{ID: p.ID, Fault: f.Name, Seed: &p.Seed, Phase: phase, Start: start, End: s.world.Now(),
 			FirstStart: true, Like: p.Like, Outcome: outcome}
 		hits = append(hits, outcome.CrashPoint.Hits()...)
-		s.phases.recordFault(e)
+		s.loop.recordFault(e)
 	}
 	start := s.world.Now()
 	installed, outcome := f.As(p).HitFirstStart(ctx, &scene)
@@ -241,9 +241,9 @@ func (s *firstStarts) explain(ctx context.Context, incident record.Incident, hit
 		incident.Hits = append(incident.Hits, record.CrashHit{Node: hit.Node, Point: hit.Hit.Point, At: incident.Since,
 			Repeat: format.Quote(alone.Spell())})
 	}
-	round := slices.DeleteFunc(slices.Clone(s.phases.exits.incidents),
+	round := slices.DeleteFunc(slices.Clone(s.loop.exits.incidents),
 		func(i record.Incident) bool { return i.Exit == nil || i.At < incident.Since })
-	found := s.phases.exits.rules.Judge(checker.Evidence{Incidents: append(round, incident)}).Reasons[0]
+	found := s.loop.exits.rules.Judge(checker.Evidence{Incidents: append(round, incident)}).Reasons[0]
 	for _, node := range names(s.cluster) {
 		if slices.ContainsFunc(round, func(i record.Incident) bool { return i.Node == node }) ||
 			slices.ContainsFunc(hits, func(c *nemesis.CrashPoint) bool { return c.Node == node }) {
@@ -253,11 +253,11 @@ func (s *firstStarts) explain(ctx context.Context, incident record.Incident, hit
 	if !s.startFromScratch(ctx) {
 		return ctx.Err() != nil // the loop reports the interrupt
 	}
-	s.phases.recordIncident(incident)
+	s.loop.recordIncident(incident)
 	s.running.announce(found)
 	// A replay may be looking for a failure of the workload.
 	if found.Verdict != checker.Inconclusive && s.Options.StopAtViolation && !s.Options.Reproduce {
-		s.phases.live.report("the cluster did not survive a crash in its first start")
+		s.loop.live.report("the cluster did not survive a crash in its first start")
 	}
-	return !s.phases.live.stopped()
+	return !s.loop.live.stopped()
 }

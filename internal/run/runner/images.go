@@ -129,8 +129,13 @@ func (r *running) failuresSoFar(ctx context.Context) []checker.Failure {
 	return checked.DistinctFailures
 }
 
-// exploreImages checks crash images. It stops the nodes.
-func (r *running) exploreImages(ctx context.Context, l *loop) {
+// crashImages is the phase that starts nodes on the states that other crashes would have left, if the run has recorded
+// its disks. It stops the nodes.
+func (r *running) crashImages(ctx context.Context) {
+	l := r.loop
+	if l == nil {
+		return
+	}
 	r.announceEndOfRecording()
 	if !r.hasImages() || ctx.Err() != nil {
 		return

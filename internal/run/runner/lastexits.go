@@ -11,9 +11,9 @@ import (
 // awaitLastExits gives the environment time to report a server that has died under a wrapper script, which it does only
 // once the script has had time to restart it. Local nodes need no wait: they report such an exit when they are killed.
 func (r *running) awaitLastExits(ctx context.Context) {
-	if r.phases != nil && r.logs != nil && r.logs.remote != nil && r.phases.timeline.Final > 0 {
+	if r.loop != nil && r.logs != nil && r.logs.remote != nil && r.loop.timeline.Final > 0 {
 		select {
-		case <-time.After(r.phases.exitsKnownBy() - time.Since(r.clock)):
+		case <-time.After(r.loop.exitsKnownBy() - time.Since(r.clock)):
 		case <-ctx.Done():
 		}
 	}

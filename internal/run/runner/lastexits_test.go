@@ -14,7 +14,7 @@ import (
 func TestTheRunWaitsForTheExitOfANodeThatFellSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, r := new(loop), &running{logs: &logWatch{remote: new(remoteLog)}}
-		r.phases, l.monitor, l.timeline.Final = l, newMonitor(), 1
+		r.loop, l.monitor, l.timeline.Final = l, newMonitor(), 1
 		l.exits.responses = responses{"n1": {sent: []time.Duration{time.Second}}}
 		wait := func(status string) time.Duration {
 			r.clock, l.monitor.last["n1"] = time.Now(), checker.Observation{Error: status}

@@ -49,14 +49,14 @@ type recorder interface {
 
 // hooks let the owner of a real cluster take part in the loop. All but announce may be nil.
 type hooks struct {
-	announce   func(checker.Reason) // reports a finding at once
-	firstStart func() bool          // crashes the first start, and reports whether a cluster is left
-	warmedUp   func()               // if not nil, is called between the warm-up and the first fault
-	usesDisks  func() bool          // reports whether the warm-up has written to a data directory
-	duration   func() time.Duration // of the workload, if that can be less than in the options; it may grow
+	announce        func(checker.Reason) // reports a finding at once
+	crashFirstStart func() bool          // crashes the first start, and reports whether a cluster is left
+	warmedUp        func()               // if not nil, is called between the warm-up and the first fault
+	usesDisks       func() bool          // reports whether the warm-up has written to a data directory
+	duration        func() time.Duration // of the workload, if that can be less than in the options; it may grow
 }
 
-// A loop executes one run in one World. It uses only the goroutine that calls run.
+// A loop executes one run in one World. It uses only the goroutine that calls its phases.
 type loop struct {
 	hooks
 	world    World
@@ -96,8 +96,9 @@ type loop struct {
 
 	timeline     checker.Timeline
 	exits        exitTracker
-	logs         *logWatch     // nil if the nodes have no logs
-	lastID       int           // of the faults in the first start
+	logs         *logWatch // nil if the nodes have no logs
+	lastID       int       // of the faults in the first start
+	warmth       warmUpResult
 	ranFor       time.Duration // the last result of hooks.duration
 	loaded       workload.Load // the generator of the workload
 	problems     []string      // harness errors

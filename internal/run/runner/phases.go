@@ -12,26 +12,31 @@ import (
 	"coup/workload"
 )
 
-// run executes all phases of the run, and leaves its findings in the loop's fields.
+// run is the middle of [running.run], for callers that start the nodes and check the record by themselves: a [Trial]
+// and a [Session]. It leaves its findings in the loop's fields.
 func (l *loop) run() {
-	if (l.firstStart == nil || l.firstStart()) && l.awaitLeader() {
-		load := l.load()
-		over := l.world.Now()
-		l.recent.collects = l.replicasMayLag()
-		if l.heal() {
-			// Only an uninterrupted run gets here: after an interrupt, the cluster is not required to respond.
-			l.timeline.Quiet = over
-			l.phase()
-			l.monitor.forget()
-			if l.finalCheck(load) {
-				l.awaitLosses()
-				l.awaitReplicas(load)
-				l.timeline.Final = l.world.Now()
-				l.phase()
-				l.readAll(load)
-			}
+	if l.firstStart() {
+		load := l.warmUp()
+		l.faults(load)
+		if l.heal() && l.catchUp(load) {
+			l.finalWork(load)
+			l.finalReads(load)
 		}
 	}
+	l.end()
+}
+
+// firstStart is the phase in which the cluster forms. To test crash points, it may crash the nodes and start them again
+// on empty disks. It reports whether clients can begin.
+func (l *loop) firstStart() bool {
+	if l.crashFirstStart != nil && !l.crashFirstStart() {
+		return false
+	}
+	return l.awaitLeader()
+}
+
+// end waits for the last operations, and completes the timeline.
+func (l *loop) end() {
 	l.drain()
 	l.timeline.End = l.world.Now()
 	// The system does not owe the final reads that a harness error has prevented.
@@ -95,8 +100,16 @@ func leadership(node string, term uint64) string {
 	return fmt.Sprintf("%s in term %d", node, term)
 }
 
-// load runs the workload: first the warm-up without faults, then with the fault schedule.
-func (l *loop) load() workload.Load {
+// warmUpResult is what the warm-up leaves for the faults.
+type warmUpResult struct {
+	serves  bool          // the cluster works well enough for faults
+	begun   time.Duration // the workload's duration is counted from here
+	untrack func()        // ends the tracker that revisits nodes during the workload; nil if there is none
+}
+
+// warmUp is the phase in which clients work without faults. It returns their generator, which the later phases go on
+// using.
+func (l *loop) warmUp() workload.Load {
 	o := l.options
 	begun := l.begin(StepWarmUp)
 	l.timeline.Load = begun
@@ -112,7 +125,7 @@ func (l *loop) load() workload.Load {
 	})
 	l.notifier.listener, _ = g.(workload.Listener)
 	if sessions := o.guarantee(); sessions.MonotonicReads || sessions.ReadYourWrites {
-		defer l.track(&revisitor{visits: map[int]visit{}})()
+		l.warmth.untrack = l.track(&revisitor{visits: map[int]visit{}})
 	}
 	l.startProbe(g)
 	warm, step := l.deadline(o.WarmUp), max(o.WarmUp, pollInterval)
@@ -137,7 +150,20 @@ func (l *loop) load() workload.Load {
 		l.awaitBaseline(g)
 	}
 	l.live.owed = 0 // only the warm-up goes on after a violation
-	if l.warm(warm) {
+	l.warmth.serves, l.warmth.begun = l.warm(warm), begun
+	return g
+}
+
+// faults is the phase in which faults are injected and healed while the clients keep working.
+//
+// [loop.drive] alternates between the clients and the injector. When the schedule says that a fault is due,
+// [injector.install] calls its Do function. [nemesis.KillLeader] is a typical one, and [nemesis.ConcurrentReconfig]
+// names the one that races membership changes.
+func (l *loop) faults(g workload.Load) {
+	if l.warmth.untrack != nil {
+		defer l.warmth.untrack()
+	}
+	if begun := l.warmth.begun; l.warmth.serves {
 		if l.warmedUp != nil {
 			l.warmedUp()
 		}
@@ -158,7 +184,6 @@ func (l *loop) load() workload.Load {
 	l.probe.endWait()
 	l.drain()
 	l.left = 0
-	return g
 }
 
 // awaitBaseline runs the workload until enough operations have succeeded for a first fault. A long run does not spend
@@ -207,9 +232,22 @@ func (l *loop) warm(limit deadline) bool {
 	return true
 }
 
-// heal heals all faults and restarts dead nodes, even after an interrupt. It reports whether the
-// final reads can follow.
+// heal is the phase that ends all faults, even after an interrupt. It reports whether the run can go on.
 func (l *loop) heal() bool {
+	over := l.world.Now()
+	l.recent.collects = l.replicasMayLag()
+	if !l.healAndRestart() {
+		return false
+	}
+	// Only an uninterrupted run gets here: after an interrupt, the cluster is not required to respond.
+	l.timeline.Quiet = over
+	l.phase()
+	l.monitor.forget()
+	return true
+}
+
+// healAndRestart heals all faults and restarts dead nodes. It reports whether that worked and the run is not broken.
+func (l *loop) healAndRestart() bool {
 	begun := l.begin(StepHeal)
 	bound := repairBound
 	for _, f := range l.injector.faults {

@@ -190,7 +190,7 @@ func TestAnExitAfterTheLatestRoundCounts(t *testing.T) {
 		cluster: liveCluster{}, exits: &exitFeed{cluster: liveCluster{}}, logs: newLogWatch(nil, run.Dir(), exitPatterns)}
 	ended, end := context.WithCancel(t.Context())
 	end()
-	recorded := exitsOf(r.loop(t.Context(), ended, nobody))
+	recorded := exitsOf(r.runWindow(t.Context(), ended, nobody))
 	require.Len(t, recorded, 1)
 	require.Equal(t, liveCluster{}.Unexpected()[0].Exit, recorded[0].Exit.Status)
 }

@@ -14,7 +14,6 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/internal/run/imageplan"
 	"coup/internal/run/rundir"
@@ -23,6 +22,29 @@ import (
 	"coup/nemesis"
 	"coup/systems"
 )
+
+// run is one run, from the start of the nodes to the verdict. It is the same for real and simulated nodes. The plan is
+// already in the Setup.
+//
+// A phase that fails records why, so every path ends in check.
+func (r *running) run(ctx, killCtx context.Context) (Conclusion, error) {
+	l := r.startNodes(ctx, killCtx)
+	if l == nil {
+		return r.check(killCtx)
+	}
+	if l.firstStart() {
+		load := l.warmUp()
+		l.faults(load)
+		if l.heal() && l.catchUp(load) {
+			l.finalWork(load)
+			l.finalReads(load)
+		}
+	}
+	l.end()
+	r.closeLoop(l)
+	r.crashImages(ctx)
+	return r.check(killCtx)
+}
 
 // A Setup holds everything that a run needs.
 type Setup struct {
@@ -117,6 +139,7 @@ func runCluster(ctx, killCtx context.Context, s Setup) (Conclusion, *imageplan.H
 	}
 	r := &running{Setup: s, Run: run, info: info, dir: run.Dir(), crash: crash, images: images}
 	defer r.close()
+	defer r.disconnect() // in case of a panic
 	if r.Observer != (Silent{}) {
 		r.Observer = PublishProgress(r.Observer, run.Dir())
 	}
@@ -129,9 +152,7 @@ func runCluster(ctx, killCtx context.Context, s Setup) (Conclusion, *imageplan.H
 			r.problem("%s could not be saved: %v.", name, err)
 		}
 	}
-	r.play(ctx, killCtx)
-	r.announcer.close()
-	conclusion, err := r.conclude(killCtx)
+	conclusion, err := r.run(ctx, killCtx)
 	return conclusion, r.images.handover, err
 }
 
@@ -156,12 +177,14 @@ type running struct {
 	Setup
 	*rundir.Run // supplies most of recorder; nil for the running that holds the cluster of a Session
 	info        rundir.Info
-	connection  *renewable      // nil until the nodes have started
-	dir         string          // directory for the nodes' logs
-	cluster     cluster.Cluster // nil until it is started
-	world       Simulation      // nil with real nodes
-	phases      *loop           // nil until it has begun, and in a Simulation
-	exits       *exitFeed       // like logs, nil until real nodes are started
+	connection  *renewable         // nil until the nodes have started
+	dir         string             // directory for the nodes' logs
+	cluster     cluster.Cluster    // nil until it is started
+	world       Simulation         // nil with real nodes
+	loop        *loop              // nil until it has begun, and in a Simulation
+	stops       []func()           // end what runs beside the loop, in reverse order
+	nodes       systems.Connection // nil unless the run must close it
+	exits       *exitFeed          // like logs, nil until real nodes are started
 	logs        *logWatch
 	dismantled  time.Time // when coup began to stop the nodes for good
 	disks       diskUse
@@ -202,139 +225,6 @@ func (r *running) failed(watched *stallDetector, format string, args ...any) {
 		return
 	}
 	r.problem(format, args...)
-}
-
-// play starts the cluster, runs the loop, and records its findings.
-func (r *running) play(ctx, killCtx context.Context) {
-	if r.Simulate != nil {
-		r.simulate(ctx, killCtx)
-		return
-	}
-	nodes := r.startNodes(ctx)
-	if nodes == nil {
-		return
-	}
-	defer nodes.Close()
-	r.exploreImages(ctx, r.loop(ctx, killCtx, nodes))
-}
-
-// startNodes starts the cluster and connects to it. If the cluster is unusable, it records why and returns nil.
-func (r *running) startNodes(ctx context.Context) systems.Connection {
-	step := "start " + format.Of(r.Options.Nodes, "node")
-	begun := time.Now()
-	stalls := detectStalls(begun)
-	defer stalls.Close()
-	r.Observer.Step(Step{Name: step, State: StepBegan})
-	settings := r.Options.Settings()
-	start := settings.Cluster
-	start.Run, start.Software, start.Dir = ResourceName(r.Options.Name, begun), r.System, r.dir
-	start.Failpoints = r.System.Traits().Failpoints &&
-		slices.ContainsFunc(r.Faults, func(f nemesis.Fault) bool { return f.Failpoints })
-	start.Progress = func(text string) { r.Observer.Step(Step{Name: step, Detail: text, State: StepUnderWay}) }
-	c, err := r.Start(r.images.context(ctx), start)
-	r.cluster, r.exits, r.logs = c, &exitFeed{cluster: c}, newLogWatch(c, r.dir, r.exitRules().Patterns)
-	if err != nil {
-		r.Observer.Step(Step{Name: step, Detail: "failed", State: StepFailed, Took: time.Since(begun)})
-		if ctx.Err() != nil {
-			r.info.Findings = append(r.info.Findings, interruption("while the cluster was starting"))
-			return nil
-		}
-		if start, is := errors.AsType[*cluster.StartError](err); is &&
-			checker.Excuse(stalls.Stalled(), time.Since(stalls.begun)) == "" {
-			r.info.Findings = append(r.info.Findings, checker.Reason{Verdict: checker.Harness, Checker: NameProcesses,
-				Text:    fmt.Sprintf("%s does not start: %v.", start.Node, start.Err),
-				Details: rundir.LastLogLines(r.dir, start.Node)})
-			return nil
-		}
-		r.failed(stalls, "The cluster could not be started: %v.", err)
-		return nil
-	}
-	r.Observer.Step(Step{Name: step, State: StepDone, Took: time.Since(begun)})
-	if disks, ok := c.(cluster.Disks); ok {
-		r.info.Fsync = disks.Fsync()
-	}
-	r.noteDiskLimits(ctx)
-	if !r.fit() || !r.watchCrashPoints(ctx) {
-		return nil
-	}
-	r.connection = &renewable{connect: func() (systems.Connection, error) { return r.System.Connect(settings, c.Nodes) }}
-	if !r.reconnect() {
-		return nil
-	}
-	return r.connection
-}
-
-// reconnect gives the run a new connection to the nodes. If it cannot, it records why and returns false.
-func (r *running) reconnect() bool {
-	err := r.connection.renew()
-	if err != nil {
-		r.problem("The nodes cannot be reached: %v.", err)
-	}
-	return err == nil
-}
-
-// loop runs the loop in real time, and returns it.
-func (r *running) loop(ctx, killCtx context.Context, nodes systems.Connection) *loop {
-	world := newRealtime(killCtx, r.cluster, r.Options.OpTimeout, r.clients(nodes), nodes.Observe)
-	defer world.Close()
-	if r.Options.Environment == simulatedEnvironment { // virtual time cannot stall, and sampling it is expensive
-		world.stalls.Close()
-		world.stalls = nil
-	}
-	r.clock, r.info.Clock = world.start, world.start.UTC()
-	if r.earlier != nil {
-		r.earlier.Begin(r.info.Clock)
-	}
-	r.logs.restart()
-	o, traits := r.Options, r.System.Traits()
-	o.Isolation, o.Consistency = isolation(o, r.System), consistency(o, r.System)
-	faults := nemesis.CombiningOn(nemesis.WithMaintenance(r.crash.covered(r.Faults), systems.Faults(r.System)), r.cluster)
-	r.info.Scope.Combinations = plannedCombinations(o.Spec(faults), traits)
-	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System), r.Team},
-		faults, r, r.Observer)
-	r.phases, l.exits.feed, l.logs, l.exits.rules, l.earlier = l, r.exits, r.logs, r.info.Check.Processes, r.earlier
-	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
-	l.maintenance = r.maintenanceState()
-	l.warmedUp = r.prepareSpares
-	world.control = &workloadControl{loop: l, clients: world.Clients}
-	l.successes.earlier, l.usesDisks = r.info.Check.Servers, r.usesDisks
-	// A lease may end with its connection.
-	if c, ok := nodes.(*renewable); ok && !checker.PropertiesOf(o.Model()).Leases {
-		l.probe.reconnectClients = c.reconnectClients
-	}
-	l.track(newMismatchProbe(o, l.capabilities))
-	if r.previous != nil {
-		l.recallPrimary(r.previous)
-		l.probe.Inherit(r.previous.probe.Probe)
-		schedule.Continue(l.injector.schedule, r.previous.injector.planned)
-		r.previous = nil // the runs must not keep each other alive
-	}
-	starting, stop := r.watchStart(ctx, world, l)
-	defer stop()
-	defer r.watchClient(world, l)()
-	if r.crash.coverage != nil && r.earlier == nil { // the runs of a Session share one first start
-		l.firstStart = func() bool { return r.crashFirstStarts(starting, world, l) }
-	}
-	defer context.AfterFunc(ctx, func() { world.Wake(l.interrupt) })()
-	defer l.live.watch(r.Run, o.Environment == simulatedEnvironment)()
-	l.run()
-	l.handleExits(nil) // exits since the latest round
-	r.note(l)
-	r.info.SetupError = l.setupError
-	r.noteSupervised()
-	r.info.Stalls, r.info.Jumps = world.stalls.seen()
-	return l
-}
-
-// fit reports whether all faults are possible on the cluster.
-func (r *running) fit() bool {
-	for _, fault := range r.Faults {
-		if err := fault.Check(r.cluster); err != nil {
-			r.problem("%s cannot be used on this cluster: %v.", fault.Name, err)
-			return false
-		}
-	}
-	return true
 }
 
 // note copies the loop's findings into the run's record.

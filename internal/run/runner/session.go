@@ -40,7 +40,7 @@ type Session struct {
 // start, Started returns false and Close reports why.
 func StartSession(ctx context.Context, s Setup, info rundir.Info, dir string) *Session {
 	base := &running{Setup: s, info: info, dir: dir}
-	return &Session{base: base, nodes: base.startNodes(ctx), program: pinned.FromContext(ctx)}
+	return &Session{base: base, nodes: base.startCluster(ctx), program: pinned.FromContext(ctx)}
 }
 
 // Started reports whether the cluster is usable.
@@ -81,24 +81,33 @@ func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, ea
 	r := &running{Setup: setup, Run: run, info: info, cluster: s.base.cluster, exits: s.base.exits,
 		logs: s.base.logs, earlier: earlier, crash: s.base.crash}
 	if s.last != nil {
-		r.previous = s.last.phases
+		r.previous = s.last.loop
 	}
 	s.last, r.info.Check.Continued = r, s.runs > 1
-	s.servers = r.loop(ctx, killCtx, s.nodes).servers()
-	s.stoppedCleanly = s.stoppedCleanly || slices.ContainsFunc(r.phases.exits.faultEvents, nemesis.Event.StoppedCleanly)
+	s.servers = r.runWindow(ctx, killCtx, s.nodes).servers()
+	s.stoppedCleanly = s.stoppedCleanly || slices.ContainsFunc(r.loop.exits.faultEvents, nemesis.Event.StoppedCleanly)
 	r.reportCrashPoints(killCtx)
 	r.collect(killCtx, false)
 	r.finishLogs()
 	r.info.CopiedProgram = max(0, s.program.FirstUse().Sub(r.clock))
-	s.base.crash.damaged, s.past = nil, info.Check.Processes.After(r.phases.evidence(), names(r.cluster))
+	s.base.crash.damaged, s.past = nil, info.Check.Processes.After(r.loop.evidence(), names(r.cluster))
 	if err := r.Run.Close(); err != nil {
 		r.problem("The window's files could not be written: %v.", err)
 	}
 	if err := r.followUpExits(killCtx); err != nil && s.runs == 1 { // later, the nodes have accepted their arguments
 		return SessionRun{}, err
 	}
-	checked := r.check(killCtx)
+	checked := r.verdict(killCtx)
 	return SessionRun{Conclusion{Report: checked, Dir: run.Dir(), Unwritten: r.unwritten}, r.info, r.selfExits}, nil
+}
+
+// runWindow runs a loop on nodes that are already running, and returns it.
+func (r *running) runWindow(ctx, killCtx context.Context, nodes systems.Connection) *loop {
+	defer r.stopAll() // in case of a panic
+	l := r.newRealtimeLoop(ctx, killCtx, nodes)
+	l.run()
+	r.closeLoop(l)
+	return l
 }
 
 // ShortenLogs drops the older half of each log that exceeds most bytes, after it has been searched. The nodes keep

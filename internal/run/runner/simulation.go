@@ -58,8 +58,8 @@ func (l *loop) settle(s Simulation) bool {
 	return false
 }
 
-// simulate runs the loop in the Simulation of the setup.
-func (r *running) simulate(ctx, killCtx context.Context) {
+// startSimulation creates the Simulation of the setup and its loop, or returns nil.
+func (r *running) startSimulation(ctx, killCtx context.Context) *loop {
 	step := "start " + format.Of(r.Options.Nodes, "node")
 	begun := time.Now()
 	r.Observer.Step(Step{Name: step, State: StepBegan})
@@ -67,19 +67,18 @@ func (r *running) simulate(ctx, killCtx context.Context) {
 	if err != nil {
 		r.Observer.Step(Step{Name: step, Detail: "failed", State: StepFailed, Took: time.Since(begun)})
 		r.problem("The simulation could not be created: %v.", err)
-		return
+		return nil
 	}
 	r.Observer.Step(Step{Name: step, State: StepDone, Took: time.Since(begun)})
 	r.cluster = world.Cluster()
 	r.world = world
 	if !r.fit() {
-		return
+		return nil
 	}
 	l := newLoop(world, r.Options, subject{nodes: names(r.cluster)}, r.Faults, r, r.Observer)
 	l.stop, l.kill = ctx, killCtx
-	defer l.live.watch(r.Run, true)()
-	l.run()
-	r.note(l)
+	r.stopLater(l.live.watch(r.Run, true))
+	return l
 }
 
 func names(c cluster.Cluster) (names []string) {

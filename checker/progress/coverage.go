@@ -131,7 +131,7 @@ func Cover(evidence record.Evidence, options Options) Coverage {
 		}
 		coverage.Rows = append(coverage.Rows, row)
 		faults := evidence.Faults
-		if row.Windows > 0 {
+		if row.Windows > 0 || plan.Optional {
 			faults = slices.DeleteFunc(slices.Clone(faults), excuses.Spoiled)
 		}
 		coverage.Holes = append(coverage.Holes, coverageGaps(plan, row, faults, options)...)

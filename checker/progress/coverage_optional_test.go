@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/record"
+	"coup/history"
 )
 
 // Catches an optional fault that makes a run inconclusive by being absent or brief. It also catches one that hides a
@@ -26,6 +27,27 @@ func TestOptionalFaults(t *testing.T) {
 		row := CoverageRow{Windows: len(c.faults), Owed: len(c.faults), Under: Tries{}, After: Tries{}}
 		found := coverageGaps(record.Plan{Optional: true, KeepsQuorum: true}, row, c.faults, Options{}.withDefaults())
 		require.Equal(t, c.gap, len(found) > 0, "%s: %v", name, found)
+	}
+}
+
+// Catches a run that is inconclusive because a stall spoiled its only attempt at a fault that it was free to omit.
+func TestAStallLeavesAGapOnlyForARequiredFault(t *testing.T) {
+	attempt := record.Span{From: 5 * time.Second, To: 7 * time.Second}
+	for name, c := range map[string]struct {
+		plan   record.Plan
+		stalls []record.Span
+		gap    bool
+	}{
+		"optional":           {record.Plan{Fault: "split", Optional: true}, []record.Span{attempt}, false},
+		"optional, no stall": {record.Plan{Fault: "split", Optional: true}, nil, true},
+		"required":           {record.Plan{Fault: "split", Count: 1}, []record.Span{attempt}, true},
+	} {
+		e := steadyWrites(func(*history.Op) string { return "" }, record.Fault{Name: "split", Class: "network",
+			Attempt: record.Indeterminate, Begun: attempt.From, From: attempt.To, Cleared: attempt.To})
+		e.Plan = []record.Plan{c.plan}
+		e.Stalls = c.stalls
+		holes := Cover(e, Options{}).Holes
+		require.Equal(t, c.gap, len(holes) > 0, "%s: %v", name, holes)
 	}
 }
 

@@ -26,6 +26,8 @@ type adaptiveTest struct {
 	catchUp  time.Duration // how long a node lags after a fault is healed
 	outcome  func(fault string, attempt int) nemesis.Result
 	attempts map[string]int
+	// failedSteps is the number of injections, from the first on, in which a later step fails.
+	failedSteps int
 }
 
 func newAdaptiveTest(names ...string) *adaptiveTest {
@@ -59,6 +61,10 @@ func (a *adaptiveTest) install(name string) (nemesis.Installed, nemesis.Outcome)
 
 func (a *adaptiveTest) Heal(context.Context) nemesis.Outcome {
 	a.world.broken, a.world.behind = false, a.world.now+a.catchUp
+	if a.failedSteps > 0 {
+		a.failedSteps--
+		return nemesis.Outcome{Result: nemesis.ResultHealed, FailedStep: new("timeout")}
+	}
 	return nemesis.Outcome{Result: nemesis.ResultHealed}
 }
 
@@ -172,6 +178,17 @@ func TestAdaptiveSaysWhetherMoreTimeHelps(t *testing.T) {
 		l := newLoop(a.world, a.options, subject{nodes: a.world.nodes}, a.faults, new(memoryRecorder), nil)
 		l.run()
 		require.Contains(t, l.summary().Notes[0], want)
+	}
+}
+
+// Catches a required fault that stays untested because a stall broke one of its steps, and endless repetitions.
+func TestARequiredFaultIsRepeatedAfterAFailedStep(t *testing.T) {
+	for failedSteps, attempts := range map[int]int{0: 1, 1: 2, 100: 3} {
+		a := newAdaptiveTest("kill-leader")
+		a.options.Duration = a.options.WarmUp + time.Millisecond
+		a.failedSteps = failedSteps
+		a.events()
+		require.Equal(t, attempts, a.attempts["kill-leader"], failedSteps)
 	}
 }
 

@@ -314,8 +314,10 @@ func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
 		return
 	}
 	joint := !a.plans[install.Fault].Joint || heal.Joint != nil && heal.Joint.Killed+heal.Joint.Cut > 0
+	// If a stall made a step fail, a repetition makes up for it. Otherwise none does, so there are only a few.
+	incomplete := heal.StepError() != "" && !a.spec.Background && a.misses[install.Fault] < maxMisses
 	switch a.tour.visit(install); {
-	case !joint || heal.Untested != "" || judge.Missed(install, a.observations):
+	case !joint || incomplete || heal.Untested != "" || judge.Missed(install, a.observations):
 		a.misses[install.Fault]++
 	case !a.tour.unfinished(install.Fault):
 		a.required = nemesis.Without(a.required, install.Fault)

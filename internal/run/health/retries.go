@@ -66,8 +66,8 @@ func (p *Probe) oldest(now time.Duration, fits func(*requests.Streak, *retry) bo
 	return nil
 }
 
-// nextStreak returns the streak to try now and the node to ask, or nil. The oldest may use up the probe's whole rate, so
-// one that has yet to be tried at another node goes first.
+// nextStreak returns the streak to try now and the node to ask, or nil. The oldest may use up the probe's whole rate,
+// so one that has yet to be tried at another node goes first.
 func (p *Probe) nextStreak(now time.Duration) (_ *requests.Streak, node string) {
 	due := func(s *requests.Streak, state *retry) bool {
 		return now >= state.due && (p.check != nil || now >= s.Request.Return+retryGrace && state.unknown < maxUnknown)

@@ -137,8 +137,6 @@ func TestThePasswordIsNotRecorded(t *testing.T) {
 		cannedSession{text: "SELECT", err: errors.New("bad password s3cret")}, workload.ReadOf("k1"))
 	require.Contains(t, done.Error, "bad password")
 	require.NotContains(t, done.Error+done.SQL, "s3cret")
-	_, _, err := ParseURL("postgresql://u:s3cret@[")
-	require.NotContains(t, err.Error(), "s3cret")
 }
 
 // Catches predicates that are judged at read committed, and an omitted kind that is used all the same.

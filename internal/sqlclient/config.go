@@ -13,7 +13,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"regexp"
 	"slices"
@@ -74,27 +73,6 @@ type Config struct {
 	Open func(ctx context.Context, node string) (Link, error)
 	// Identify is a query that must return true on each of those links, or else it leads to the wrong server.
 	Identify string
-}
-
-// ParseURL returns the protocol, credentials, database and parameters in a URL, and its host and port. An error never
-// quotes the URL.
-func ParseURL(text string) (c Config, address string, err error) {
-	u, err := url.Parse(text)
-	if err != nil || u.Hostname() == "" {
-		return c, "", errors.New("it is not a URL such as postgresql://user@host:5432/database")
-	}
-	if c.Protocol, err = ParseProtocol(u.Scheme); err != nil {
-		return c, "", err
-	}
-	c.User, c.Database, c.Parameters = u.User.Username(), strings.TrimPrefix(u.Path, "/"), map[string]string{}
-	for name, values := range u.Query() {
-		c.Parameters[name] = values[0]
-	}
-	c.Password, _ = u.User.Password()
-	c.Password = cmp.Or(c.Password, c.Parameters["password"])
-	delete(c.Parameters, "password")
-	port := map[Protocol]string{PostgreSQL: "5432", MySQL: "3306"}[c.Protocol]
-	return c, net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)), nil
 }
 
 var schemaName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,62}$`)

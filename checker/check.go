@@ -14,6 +14,8 @@ import (
 
 // Check runs every checker on the evidence and returns the verdict. If ctx ends, the search for linearizations stops.
 // The remaining keys are then unknown, and the verdict is at best Inconclusive.
+//
+// Porcupine searches for the linearizations, in [register.Specification.Search].
 func Check(ctx context.Context, evidence Evidence, options Options) Report {
 	findings := find(ctx, evidence, options)
 	findings.Canary = Canary()

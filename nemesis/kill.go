@@ -13,27 +13,37 @@ import (
 )
 
 var (
-	Killing = ending("send SIGKILL to", "killed", ToKill, func(c cluster.Cluster) func(context.Context, string) error {
-		return c.(cluster.Killer).Kill
-	}, "process", "kill")
+	Killing = ending("send SIGKILL to", "killed", ToKill, killTargets, "process", "kill")
 	// rebooting reboots the machines of the targets.
-	rebooting = ending("simulate a power loss by rebooting the machines of", "restarted", toAdminister,
-		func(c cluster.Cluster) func(context.Context, string) error { return c.(cluster.Rebooter).Reboot })
+	rebooting = ending("simulate a power loss by rebooting the machines of", "restarted", toAdminister, rebootTargets)
 )
 
-// ending returns an Action that terminates processes with the function that how returns. Healing restarts them.
-func ending(does, did string, use Ability, how func(c cluster.Cluster) func(context.Context, string) error,
+// killLeader injects [KillLeader].
+func killLeader(ctx context.Context, s *Scene) (Installed, Outcome) {
+	targets := theLeader(s)
+	if err := Killing.claim(s.View, targets); err != nil {
+		return nil, Skipped(err)
+	}
+	d, after, err := KillNodes(ctx, s.Cluster, targets)
+	return d.installed(after, err)
+}
+
+func killTargets(ctx context.Context, c cluster.Cluster, targets []string) (Installed, Outcome) {
+	d, after, err := KillNodes(ctx, c, targets)
+	return d.installed(after, err)
+}
+
+func rebootTargets(ctx context.Context, c cluster.Cluster, targets []string) (Installed, Outcome) {
+	d, after, err := endNodes(ctx, c, targets, c.(cluster.Rebooter).Reboot)
+	return d.installed(after, err)
+}
+
+// ending returns an Action that terminates processes with hit. Healing restarts them.
+func ending(does, did string, use Ability, hit func(context.Context, cluster.Cluster, []string) (Installed, Outcome),
 	groups ...string) Action {
 	return Action{
-		does: does, did: did,
+		does: does, did: did, Hit: hit,
 		Fault: Fault{Class: ClassProcess, Groups: groups, Proof: killProof, Halts: true, Uses: []Ability{use}},
-		Hit: func(ctx context.Context, c cluster.Cluster, targets []string) (Installed, Outcome) {
-			d, after, err := endNodes(ctx, c, targets, how(c))
-			if err != nil && d.refused == len(targets) {
-				return nil, Skipped(err)
-			}
-			return d, Outcome{Result: ResultInstalled, Targets: targets, Processes: after}.Unless(err)
-		},
 	}
 }
 
@@ -89,6 +99,14 @@ type dead struct {
 	targets []string
 	before  map[string]cluster.ProcessState
 	refused int // the number of targets that the cluster refused to terminate
+}
+
+// installed returns the result of the injection, given that of endNodes. It was skipped if every target was refused.
+func (d *dead) installed(after map[string]cluster.ProcessState, err error) (Installed, Outcome) {
+	if err != nil && d.refused == len(d.targets) {
+		return nil, Skipped(err)
+	}
+	return d, Outcome{Result: ResultInstalled, Targets: d.targets, Processes: after}.Unless(err)
 }
 
 // Heal implements Installed. It restarts the nodes and verifies that each has a new PID. Permanently lost nodes are

@@ -12,8 +12,8 @@ import (
 
 // These faults are also used as parts of other faults and recipes.
 var (
-	KillLeader = Killing.to(theLeader, Fault{Name: "kill-leader", Role: Role{RoleLeader, "killed"}, KeepsQuorum: true,
-		Preferred: true, Minimum: 3, Summary: "kill the leader with SIGKILL; it restarts later"})
+	KillLeader = Killing.describe(Fault{Name: "kill-leader", Do: killLeader, Role: Role{RoleLeader, "killed"},
+		KeepsQuorum: true, Preferred: true, Minimum: 3, Summary: "kill the leader with SIGKILL; it restarts later"})
 	IsolateLeader = Isolating.to(theLeader, Fault{Name: "isolate-leader", Role: Role{RoleLeader, "isolated"},
 		KeepsQuorum: true, Minimum: 3, Summary: "partition the leader from all other nodes"})
 	PauseLeader = Freezing.to(theLeader, Fault{Name: "pause-leader", Role: Role{RoleLeader, "paused"}, KeepsQuorum: true,

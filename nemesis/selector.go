@@ -171,11 +171,17 @@ func (d Action) claim(view View, targets []string) error {
 	return Claim(view, ResourcesOf(TheProcess, targets)...)
 }
 
-// to fills in f so that it applies the action to the nodes that choose returns.
-func (d Action) to(choose func(s *Scene) []string, f Fault) Fault {
+// describe fills in the fields of f that all faults with this action share.
+func (d Action) describe(f Fault) Fault {
 	f.Class, f.Groups, f.Instant, f.Halts, f.Uses, f.Proof, f.Evidence = d.Class, d.Groups, true, d.Halts,
 		d.Uses, d.Proof, d.Evidence
 	f.Takes = d.Takes
+	return f
+}
+
+// to fills in f so that it applies the action to the nodes that choose returns.
+func (d Action) to(choose func(s *Scene) []string, f Fault) Fault {
+	f = d.describe(f)
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		targets := choose(s)
 		if err := d.claim(s.View, targets); err != nil {

@@ -295,8 +295,8 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	return runner.Run(ctx, killCtx, runner.Setup{
 		Options: o, Faults: faults, System: p.System, Start: at.start, Observer: at.observer,
 		Command: os.Args, Version: version.Self(), Skipped: planned.Skipped,
-		ReportOnlyFailures: at.order != nil, Render: report.Render,
-	})
+		ReportOnlyFailures: at.order != nil,
+	}, report.Render)
 }
 
 // observer prints faults and notes if the test runs with -v. Inside namespaces it always prints them, and the parent

@@ -93,7 +93,7 @@ func (r *Run) setup(e testbed.Environment, observer runner.Observer) runner.Setu
 	setup := runner.Setup{
 		Options: r.Options, Faults: r.Selected, System: r.System, Start: e.Start, Observer: observer,
 		Command: r.commandLine(), Version: version.Self(), Skipped: r.Skipped, Known: r.Known,
-		ReportOnlyFailures: r.OnlyFailures, Keep: r.Files, Render: report.Render, FlagWarnings: r.FlagWarnings,
+		ReportOnlyFailures: r.OnlyFailures, Keep: r.Files, FlagWarnings: r.FlagWarnings,
 	}
 	if r.FaultsFile != nil {
 		setup.Keep = map[string][]byte{keptFile: r.FaultsFile}
@@ -110,7 +110,7 @@ func (r *Run) Conclude(stopCtx, killCtx context.Context, e testbed.Environment,
 	if e.Name == testbed.Simulator {
 		setup.Simulate, logged = sweep.Simulator(r.Options)
 	}
-	conclusion, err := runner.Run(stopCtx, killCtx, setup)
+	conclusion, err := runner.Run(stopCtx, killCtx, setup, report.Render)
 	_ = web.WriteIndex(r.Options.Results) // the run's own report already covers write errors
 	if kept := logged(); kept != nil {
 		conclusion.Unwritten = errors.Join(conclusion.Unwritten, fmt.Errorf("the action log could not be written: %w", kept))
@@ -127,6 +127,6 @@ func (r *Run) Control(stopCtx, killCtx context.Context, e testbed.Environment, c
 	}
 	announce(planned.Length)
 	return planned.Run(stopCtx, func(s runner.Setup) (runner.Conclusion, error) {
-		return runner.Run(stopCtx, killCtx, s)
+		return runner.Run(stopCtx, killCtx, s, report.Render)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"coup/cluster/netns"
 	"coup/internal/campaign/search"
 	"coup/internal/judge/clusters"
+	"coup/internal/present/report"
 	"coup/internal/present/web"
 	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
@@ -55,7 +56,7 @@ func (r *Run) Search(stopCtx, killCtx context.Context, e testbed.Environment, s 
 	observer SearchObserver) (search.Result, error) {
 	s.Setup, s.KeepGoing, s.Workers, s.Starting = r.setup(e, observer), r.KeepGoing, r.Workers, observer.NextCluster
 	s.Run = func(ctx, killCtx context.Context, s runner.Setup, _ search.Member) (runner.Conclusion, error) {
-		return runner.Run(ctx, killCtx, s)
+		return runner.Run(ctx, killCtx, s, report.Render)
 	}
 	s.Controlled = r.Controlled
 	s.Implied = os.Getenv(search.ImpliedVariable) != ""
@@ -119,7 +120,7 @@ func (r *Run) RunAssignment(stopCtx, killCtx context.Context, a search.Assignmen
 					s.Observer.Note(0, err.Error())
 				}
 			}
-			return runner.Run(stopCtx, killCtx, s)
+			return runner.Run(stopCtx, killCtx, s, report.Render)
 		})
 }
 

@@ -184,7 +184,7 @@ func TestARunInAFolderIsTheSameRun(t *testing.T) {
 				kept, err = NewWorld(run.Options, false, nil)
 				return kept, err
 			},
-		})
+		}, nil)
 		require.NoError(t, err)
 		require.Equal(t, alone.TraceHash(), kept.TraceHash())
 		report := runner.Trial{Options: run.Options, Faults: run.Faults}.Judge(t.Context(), evidence)

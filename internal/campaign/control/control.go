@@ -98,7 +98,7 @@ func timelineOf(c runner.Conclusion) checker.Timeline {
 func unobserved(s runner.Setup) runner.Setup {
 	s.Skipped = nil
 	s.Observer = runner.Silent{}
-	s.Render = nil
+	s.VerdictOnly = true
 	s.Options.StopAtViolation = false // it may be the control of several failures
 	s.Options.MaxReign = 0
 	s.Options.Overtime = 0

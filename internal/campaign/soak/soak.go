@@ -194,7 +194,6 @@ func (s Soak) begin(ctx context.Context) (*soaking, error) {
 
 // enter prepares to start a cluster whose logs go to the soak's directory.
 func (k *soaking) enter(info rundir.Info) {
-	k.Render = report.Render
 	k.Observer = &heartbeat{Observer: runner.PublishProgress(k.Observer, k.report.Dir), soak: k}
 	k.info = info
 	k.rotation.soak = k.Soak
@@ -332,7 +331,7 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	began := time.Now()
 	back := &rereader{begun: k.begun, due: k.past.due(n, last), window: n, generated: &k.past.Generated,
 		everyReplica: o.Mix == runner.FullMix && workload.TraitsOf(o.Workload).PlainRegisters}
-	run, err := k.session.Run(ctx, killCtx, setup, windowsDir, back, k.judge.Proven())
+	run, err := k.session.Run(ctx, killCtx, setup, windowsDir, back, k.judge.Proven(), report.Render)
 	if err != nil {
 		return err
 	}

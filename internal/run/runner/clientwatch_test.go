@@ -53,7 +53,7 @@ func firstRun(t *testing.T, do func(workload.Op) history.Event) (report checker.
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
 		done, err := Run(t.Context(), t.Context(), Setup{Options: o, System: usersStore{do: do}, Observer: Silent{},
-			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return inProcessTrio{}, nil }})
+			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return inProcessTrio{}, nil }}, nil)
 		require.NoError(t, err)
 		report = done.Report
 		took = time.Since(begun)

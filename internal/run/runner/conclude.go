@@ -18,7 +18,7 @@ import (
 //
 // [judge.Verdict] passes the record to [checker.Check], which runs every checker, Porcupine among them. Then
 // [checker.Conclude] decides the verdict.
-func (r *running) check(killCtx context.Context) (Conclusion, error) {
+func (r *running) check(killCtx context.Context, render Renderer) (Conclusion, error) {
 	r.disconnect()
 	r.announcer.close()
 	if err := r.Run.Close(); err != nil {
@@ -34,7 +34,7 @@ func (r *running) check(killCtx context.Context) (Conclusion, error) {
 	if err := r.followUpExits(killCtx); err != nil {
 		return Conclusion{}, err
 	}
-	report := r.verdict(killCtx)
+	report := r.verdict(killCtx, render)
 	if report.Verdict == checker.Violation && r.Proven != nil {
 		r.Proven(Conclusion{Report: report, Dir: r.Run.Dir(), Unwritten: r.unwritten})
 	}
@@ -50,13 +50,13 @@ func (r *running) check(killCtx context.Context) (Conclusion, error) {
 	late := r.finishLogs() // the nodes have kept running during the check
 	r.close()
 	if late += r.recordLastExits(); late > 0 || len(r.info.Problems)+len(r.info.Findings) > found {
-		report = r.verdict(killCtx)
+		report = r.verdict(killCtx, render)
 	}
 	return Conclusion{Report: report, Dir: r.Run.Dir(), Unwritten: r.unwritten}, nil
 }
 
 // verdict completes run.json and judges the run's record. The verdict is valid even if the reports cannot be written.
-func (r *running) verdict(ctx context.Context) checker.Report {
+func (r *running) verdict(ctx context.Context, render Renderer) checker.Report {
 	begun := time.Now()
 	ended := begun.UTC()
 	r.info.Ended = &ended
@@ -64,7 +64,7 @@ func (r *running) verdict(ctx context.Context) checker.Report {
 	recorded, err := r.Run.Seal(r.info)
 	result := judge.Verdict(ctx, recorded, judge.Options{})
 	r.unwritten = nil
-	if err = errors.Join(err, r.publish(result)); err != nil {
+	if err = errors.Join(err, r.publish(result, render)); err != nil {
 		r.unwritten = &rundir.UnwrittenError{Err: err}
 	}
 	r.Observer.Step(Step{Name: "check", Detail: format.Of(result.Report.Stats.Invoked, "operation"), State: StepDone,
@@ -73,13 +73,13 @@ func (r *running) verdict(ctx context.Context) checker.Report {
 }
 
 // publish writes the verdict and the reports of the run.
-func (r *running) publish(result judge.Result) error {
+func (r *running) publish(result judge.Result, render Renderer) error {
 	if v := result.Report.Verdict; r.ReportOnlyFailures && (v == checker.Pass || v == checker.Inconclusive) {
 		return nil
 	}
 	err := rundir.WriteVerdict(result.Dir, result.Report)
-	if r.Render != nil {
-		err = errors.Join(err, r.Render(result))
+	if render != nil && !r.VerdictOnly {
+		err = errors.Join(err, render(result))
 	}
 	return err
 }

@@ -120,7 +120,7 @@ func TestEveryCheckerStopsARun(t *testing.T) {
 					Start: func(_ context.Context, o cluster.Options) (cluster.Cluster, error) {
 						system.log = filepath.Join(o.Dir, "nodes", "n1", "node.log")
 						return inprocess.Cluster{}, nil
-					}})
+					}}, nil)
 				require.NoError(t, err)
 				require.Equal(t, c.stop && c.bug != "", observer.last.Now < 18*time.Second, observer.last.Now)
 				require.Greater(t, observer.last.Judged, 10*time.Second)
@@ -220,7 +220,7 @@ func TestAViolationIsReportedBeforeTheClusterIsRemoved(t *testing.T) {
 				Proven: func(c Conclusion) { steps = append(steps, string(c.Report.Verdict)) },
 				Start: func(context.Context, cluster.Options) (cluster.Cluster, error) {
 					return removable{steps: &steps}, nil
-				}})
+				}}, nil)
 			require.NoError(t, err)
 			require.Equal(t, want, steps)
 		})

@@ -37,7 +37,7 @@ func TestASessionSearchesItsLogsToTheEnd(t *testing.T) {
 		Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return c, nil }}
 	session := StartSession(t.Context(), setup, rundir.Info{}, c.dir)
 	defer session.Close()
-	run, err := session.Run(t.Context(), t.Context(), setup, "windows", nil, nil)
+	run, err := session.Run(t.Context(), t.Context(), setup, "windows", nil, nil, nil)
 	require.NoError(t, err)
 	require.Equal(t, record.AnomalyCorruptState, run.Report.Reasons[0].Anomaly.Kind)
 	again, err := report.Check(t.Context(), run.Dir)

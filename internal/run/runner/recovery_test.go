@@ -61,7 +61,7 @@ func TestAPassRequiresRecovery(t *testing.T) {
 			done, err := Run(t.Context(), t.Context(), Setup{
 				Options: o, Faults: faults, Observer: Silent{},
 				Simulate: func(string) (Simulation, error) { return w, nil },
-			})
+			}, nil)
 			require.NoError(t, err)
 			require.Equal(t, c.want, done.Report.Verdict, "%v", done.Report.Reasons)
 			if c.reason != "" {

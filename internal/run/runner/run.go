@@ -27,10 +27,10 @@ import (
 // already in the Setup.
 //
 // A phase that fails records why, so every path ends in check.
-func (r *running) run(ctx, killCtx context.Context) (Conclusion, error) {
+func (r *running) run(ctx, killCtx context.Context, render Renderer) (Conclusion, error) {
 	l := r.startNodes(ctx, killCtx)
 	if l == nil {
-		return r.check(killCtx)
+		return r.check(killCtx, render)
 	}
 	if l.firstStart() {
 		load := l.warmUp()
@@ -43,7 +43,7 @@ func (r *running) run(ctx, killCtx context.Context) (Conclusion, error) {
 	l.end()
 	r.closeLoop(l)
 	r.crashImages(ctx)
-	return r.check(killCtx)
+	return r.check(killCtx, render)
 }
 
 // A Setup holds everything that a run needs.
@@ -60,8 +60,8 @@ type Setup struct {
 	Version  string                 // coup's version
 	Keep     map[string][]byte      // files to store in the run's directory, by name
 	Known    []checker.KnownFailure // besides those that System lists
-	// Render writes the reports of the judged run. If it is nil, the run gets only verdict.json.
-	Render func(judge.Result) error
+	// VerdictOnly omits all reports but verdict.json.
+	VerdictOnly bool
 	// Proven, if set, gets a violation as soon as its reports are written, before coup saves the data of the cluster and
 	// removes it. The conclusion of the run can still differ, if the nodes fail meanwhile.
 	Proven func(Conclusion)
@@ -93,13 +93,17 @@ const (
 // NameRun is the checker that reports interrupts and missing progress.
 const NameRun = checker.NameRun
 
+// A Renderer writes the reports of a judged run. It is an argument so that the runner does not import the code that
+// renders pages. With nil, a run gets only verdict.json.
+type Renderer func(judge.Result) error
+
 // Run executes a complete run. Canceling ctx stops the workload, after which the faults are healed and the records are
 // checked. Canceling killCtx as well skips everything but the removal of the cluster, which always happens. An error
 // means that there is no verdict.
 //
 // If crash images have left a search time for live crashes, a second run follows, and the conclusion is that run's.
-func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
-	first, h, err := runCluster(ctx, killCtx, s)
+func Run(ctx, killCtx context.Context, s Setup, render Renderer) (Conclusion, error) {
+	first, h, err := runCluster(ctx, killCtx, s, render)
 	if err != nil || !h.Follows(first.Report.Verdict) {
 		return first, err
 	}
@@ -110,13 +114,13 @@ func Run(ctx, killCtx context.Context, s Setup) (Conclusion, error) {
 		s.Observer.Note(0, h.Why+": the search continues live on a new cluster")
 	}
 	s.Images.Continues, s.Options.Duration = h, s.Options.WarmUp+max(h.Duration, minDuration)
-	second, _, err := runCluster(ctx, killCtx, s)
+	second, _, err := runCluster(ctx, killCtx, s, render)
 	second.Unwritten = cmp.Or(second.Unwritten, first.Unwritten)
 	return second, err
 }
 
 // runCluster executes a run on one cluster. The handover is nil unless it has left time for live crashes.
-func runCluster(ctx, killCtx context.Context, s Setup) (Conclusion, *imageplan.Handover, error) {
+func runCluster(ctx, killCtx context.Context, s Setup, render Renderer) (Conclusion, *imageplan.Handover, error) {
 	if s.Observer == nil {
 		s.Observer = Silent{}
 	}
@@ -152,7 +156,7 @@ func runCluster(ctx, killCtx context.Context, s Setup) (Conclusion, *imageplan.H
 			r.problem("%s could not be saved: %v.", name, err)
 		}
 	}
-	conclusion, err := r.run(ctx, killCtx)
+	conclusion, err := r.run(ctx, killCtx, render)
 	return conclusion, r.images.handover, err
 }
 

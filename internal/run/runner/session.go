@@ -63,7 +63,7 @@ type SessionRun struct {
 // work as in the function Run. proven lists the fault types that have worked before. An error means that there is no
 // verdict.
 func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, earlier Rereader,
-	proven []string) (SessionRun, error) {
+	proven []string, render Renderer) (SessionRun, error) {
 	info, err := setup.Info(time.Now())
 	if err != nil {
 		return SessionRun{}, err
@@ -97,7 +97,7 @@ func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, ea
 	if err := r.followUpExits(killCtx); err != nil && s.runs == 1 { // later, the nodes have accepted their arguments
 		return SessionRun{}, err
 	}
-	checked := r.verdict(killCtx)
+	checked := r.verdict(killCtx, render)
 	return SessionRun{Conclusion{Report: checked, Dir: run.Dir(), Unwritten: r.unwritten}, r.info, r.selfExits}, nil
 }
 

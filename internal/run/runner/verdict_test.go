@@ -43,7 +43,7 @@ func TestTheVerdictReflectsTheRun(t *testing.T) {
 			done, err := Run(ctx, t.Context(), Setup{
 				Options: o, Faults: []nemesis.Fault{(&fakeFault{name: "stop", world: w.fakeWorld}).fault()}, Observer: Silent{},
 				Simulate: func(string) (Simulation, error) { return w, nil },
-			})
+			}, nil)
 			require.NoError(t, err)
 			require.NoError(t, done.Unwritten)
 			require.Equal(t, c.want, done.Report.Verdict, "%v", done.Report.Reasons)
@@ -87,7 +87,7 @@ func TestANodeThatRefusesItsArguments(t *testing.T) {
 			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) {
 				return crashing{response: response}, nil
 			},
-		})
+		}, nil)
 		if !mistake {
 			require.NoError(t, err)
 			require.Contains(t, done.Report.Reasons[0].Text, response)
@@ -118,7 +118,7 @@ func TestANodeThatRefusesTheArgumentsOfItsFile(t *testing.T) {
 			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) {
 				return crashing{response: response}, nil
 			},
-		})
+		}, nil)
 		if mistake {
 			require.EqualError(t, err, "start in the system file: --nonsense=3: n1 does not start with this flag: "+response)
 			continue
@@ -141,7 +141,7 @@ func TestACrashIsInTheVerdict(t *testing.T) {
 	done, err := Run(t.Context(), t.Context(), Setup{
 		Options: oneSecondOptions(t), System: inprocess.NewRegisters(), Observer: Silent{},
 		Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return crashing{}, nil },
-	})
+	}, nil)
 	require.NoError(t, err)
 	require.Equal(t, checker.Violation, done.Report.Verdict, "%v", done.Report.Reasons)
 	require.Contains(t, done.Report.Reasons[0].Text, "n1 exited unexpectedly")

@@ -43,7 +43,7 @@ func MeasureOverhead(ctx context.Context, duration time.Duration, clients int,
 	watch := &stopwatch{Observer: observer}
 	start := func(context.Context, cluster.Options) (cluster.Cluster, error) { return inprocess.Cluster{}, nil }
 	done, err := runner.Run(ctx, ctx, runner.Setup{Options: o, System: inprocess.NewRegisters(),
-		Start: start, Observer: watch, Render: report.Render})
+		Start: start, Observer: watch}, report.Render)
 	switch {
 	case err != nil:
 		return cost, err

@@ -93,7 +93,7 @@ func (y containerFixture) start(word string, host container.HostConfig, further 
 
 func (y containerFixture) attach(nodes int, containers ...string) cluster.Cluster {
 	y.t.Helper()
-	c, err := Environment{Agent: built.agent}.Start(y.t.Context(), cluster.Options{
+	c, err := Environment{Library: viaDockertest, Agent: built.agent}.Start(y.t.Context(), cluster.Options{
 		Run: y.name("run"), Nodes: nodes, Software: attachedSoftware{to: cluster.Attachment{Containers: containers}},
 		Dir: y.t.TempDir(),
 	})
@@ -159,7 +159,7 @@ func TestAttachedContainersInDocker(t *testing.T) {
 	require.NoError(t, c.Pause(t.Context(), "n1"))
 	require.NoError(t, c.Kill(t.Context(), "n2"))
 	all.end()
-	_, err = remove(t.Context(), y.engine, false,
+	_, err = Environment{Library: viaDockertest}.remove(t.Context(), y.engine, false,
 		func(labels map[string]string) bool { return labels[labelRun] == y.name("run") })
 	require.NoError(t, err)
 	require.Empty(t, left(t, y.engine, y.name("run")))

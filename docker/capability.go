@@ -176,7 +176,7 @@ func (t *trial) reach(ctx context.Context, _ string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if t.pool, err = containerpool.New(c); err != nil {
+	if t.pool, err = containerpool.New(t.environment.Library, c); err != nil {
 		return "", err
 	}
 	v, err := c.ServerVersion(ctx, client.ServerVersionOptions{})

@@ -29,13 +29,16 @@ type CleanOptions struct {
 // Clean removes the leftovers of runs whose owning process is dead. It returns what it removed or, in a dry run, would
 // remove. It keeps everything that a live run uses, including images, from which the run may be about to start a
 // container.
-func Clean(ctx context.Context, o CleanOptions) ([]string, error) {
+func Clean(ctx context.Context, o CleanOptions) ([]string, error) { return Environment{}.Clean(ctx, o) }
+
+// Clean is like the function [Clean], but uses the environment's Library.
+func (e Environment) Clean(ctx context.Context, o CleanOptions) ([]string, error) {
 	c, err := dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var alive atomic.Bool
-	removed, err := remove(ctx, c, o.DryRun, func(labels map[string]string) bool {
+	removed, err := e.remove(ctx, c, o.DryRun, func(labels map[string]string) bool {
 		dead := o.Force || orphaned(labels)
 		if !dead {
 			alive.Store(true)
@@ -51,14 +54,14 @@ func Clean(ctx context.Context, o CleanOptions) ([]string, error) {
 
 // remove deletes the containers, networks and volumes whose labels satisfy which. It ignores those that disappear in
 // the meantime.
-func remove(ctx context.Context, c *client.Client, dryRun bool, which func(labels map[string]string) bool) (
-	removed []string, err error) {
+func (e Environment) remove(ctx context.Context, c *client.Client, dryRun bool,
+	which func(labels map[string]string) bool) (removed []string, err error) {
 	labelled := client.Filters{}.Add("label", labelRun)
 	found, err := c.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: labelled})
 	if err != nil {
 		return nil, fmt.Errorf("docker: list the containers: %w", err)
 	}
-	containers, err := containerpool.New(c)
+	containers, err := containerpool.New(e.Library, c)
 	if err != nil {
 		return nil, err
 	}

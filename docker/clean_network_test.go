@@ -29,7 +29,7 @@ func TestOnlyAnEmptyNetworkMayRemain(t *testing.T) {
 		t.Cleanup(daemon.Close)
 		c, err := client.New(client.WithHost("tcp://" + daemon.Listener.Addr().String()))
 		require.NoError(t, err)
-		removed, err := remove(t.Context(), c, false, func(map[string]string) bool { return true })
+		removed, err := Environment{Library: viaDockertest}.remove(t.Context(), c, false, func(map[string]string) bool { return true })
 		require.Empty(t, removed)
 		require.Equal(t, fails, err != nil, "%s: %v", endpoints, err)
 	}

@@ -177,7 +177,7 @@ func TestDisksOfAttachedContainersInDocker(t *testing.T) {
 	y := newContainerFixture(t)
 	shop := y.start("a", container.HostConfig{})
 	begin := func() *attached {
-		c, err := Environment{Agent: built.agent, DiskHelper: true}.Start(t.Context(), cluster.Options{
+		c, err := Environment{Library: viaDockertest, Agent: built.agent, DiskHelper: true}.Start(t.Context(), cluster.Options{
 			Run: y.name("run"), Nodes: 1, Software: attachedSoftware{to: cluster.Attachment{Containers: []string{shop}}},
 			LoseUnsynced: true, Dir: t.TempDir(),
 		})
@@ -231,13 +231,13 @@ func TestAContainerThatExitsAfterItsRestartInDocker(t *testing.T) {
 	y := newContainerFixture(t)
 	o := cluster.Options{Run: y.name("run"), Nodes: 1, LoseUnsynced: true, Dir: t.TempDir(),
 		Software: attachedSoftware{to: cluster.Attachment{Containers: []string{y.start("a", container.HostConfig{})}}}}
-	c, err := Environment{Agent: built.agent}.Start(t.Context(), o)
+	c, err := Environment{Library: viaDockertest, Agent: built.agent}.Start(t.Context(), o)
 	require.NoError(t, err)
 	ask(t, c.Nodes()[0])
 	require.Empty(t, write(t, c.Nodes()[0], "file=fatal&sync=yes"))
 	require.NoError(t, c.Close(t.Context()))
 
-	c, err = Environment{Agent: built.agent, DiskHelper: true}.Start(t.Context(), o)
+	c, err = Environment{Library: viaDockertest, Agent: built.agent, DiskHelper: true}.Start(t.Context(), o)
 	if err != nil {
 		require.ErrorContains(t, err, "exited with status 6 after coup restarted it for --disk-helper")
 		return

@@ -13,6 +13,8 @@
 // that could only be recreated without its data, which is not what a crash does.
 package docker
 
+import "coup/internal/containerpool"
+
 // Environment starts clusters in Docker. The zero value is ready to use.
 type Environment struct {
 	// Agent is the path of a static binary that runs packet.Serve on port 4901 when called as
@@ -22,4 +24,6 @@ type Environment struct {
 	// nearly full root privileges on the Docker host. Without it, coup serves the volumes of the containers that it
 	// creates if it runs as root on that host.
 	DiskHelper bool
+	// Library creates, starts and removes the containers. The command line passes dockertest; nil means Moby's client.
+	Library containerpool.Library
 }

@@ -89,7 +89,7 @@ func startIn(t *testing.T, e Environment, runs cluster.Software, o cluster.Optio
 	needDocker(t)
 	o.Software, o.Binary, o.Dir = runs, built.node, t.TempDir()
 	o.Run = fmt.Sprintf("%s%s-%d", t.Name(), o.Run, os.Getpid())
-	e.Agent = built.agent
+	e.Agent, e.Library = built.agent, viaDockertest
 	c, err := e.Start(t.Context(), o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close(context.Background())) })
@@ -344,7 +344,7 @@ func TestCloseLeavesNothingInDocker(t *testing.T) {
 	for _, when := range []string{"creating a network", "starting"} {
 		interrupted, interrupt := context.WithCancel(t.Context())
 		run := fmt.Sprintf("interrupted-%d", os.Getpid())
-		_, err := Environment{Agent: built.agent}.Start(interrupted, cluster.Options{
+		_, err := Environment{Library: viaDockertest, Agent: built.agent}.Start(interrupted, cluster.Options{
 			Run: run, Nodes: 2, Software: fakenode.System{}, Binary: built.node, Dir: t.TempDir(),
 			Progress: func(what string) {
 				if strings.HasPrefix(what, when) {
@@ -382,13 +382,13 @@ func TestCleanRemovesDeadRunsOnlyInDocker(t *testing.T) {
 			}
 		})
 	}
-	would, err := Clean(t.Context(), CleanOptions{DryRun: true, Images: true})
+	would, err := Environment{Library: viaDockertest}.Clean(t.Context(), CleanOptions{DryRun: true, Images: true})
 	require.NoError(t, err)
 	require.Contains(t, would, "network "+containerName(dead[labelRun]))
 	require.False(t, slices.ContainsFunc(would, func(what string) bool { return strings.HasPrefix(what, "image ") }),
 		"a run is alive: %q", would)
 	require.NotEmpty(t, left(t, engine, dead[labelRun]))
-	removed, err := Clean(t.Context(), CleanOptions{})
+	removed, err := Environment{Library: viaDockertest}.Clean(t.Context(), CleanOptions{})
 	require.NoError(t, err)
 	require.Contains(t, removed, "network "+containerName(dead[labelRun]))
 	require.Empty(t, left(t, engine, dead[labelRun]))
@@ -420,10 +420,10 @@ func TestCapabilitiesInDocker(t *testing.T) {
 		return names
 	}
 	require.Equal(t, []string{"engine", "program", "image", "network", "packet agent", "node", "pause", "packet rules"},
-		steps(Environment{}.try(t.Context(), built.agent))[:8])
+		steps(Environment{Library: viaDockertest}.try(t.Context(), built.agent))[:8])
 	require.NotEmpty(t, left(t, engine, labels[labelRun]))
 
-	refused := Environment{}.try(t.Context(), os.Args[0]+".missing")
+	refused := Environment{Library: viaDockertest}.try(t.Context(), os.Args[0]+".missing")
 	last := refused[len(refused)-1]
 	require.Equal(t, "program", last.Name)
 	require.False(t, last.OK)

@@ -335,18 +335,20 @@ func emptyProgram(t *testing.T, mark byte) string {
 // Catches requests that current Docker daemons reject, such as those for old API versions or for the legacy builder,
 // and responses that are misinterpreted.
 func TestEveryRequestOnOldAndNewEngines(t *testing.T) {
-	containerpool.New = containerpool.NewMoby
-	t.Run("moby", testEveryRequest)
-	containerpool.New = dockertestpool.New // as for all other tests
-	t.Run("dockertest", testEveryRequest)
+	t.Run("moby", func(t *testing.T) { testEveryRequest(t, Environment{}) })
+	t.Run("dockertest", func(t *testing.T) { testEveryRequest(t, Environment{Library: viaDockertest}) })
 }
 
-func testEveryRequest(t *testing.T) {
+// viaDockertest makes a test run its containers as the command line does.
+var viaDockertest containerpool.Library = dockertestpool.Library{}
+
+func testEveryRequest(t *testing.T, on Environment) {
 	for _, versions := range [][2]int{{24, 41}, {24, 47}, {44, 52}, {40, 99}} {
 		t.Run(fmt.Sprintf("1.%d to 1.%d", versions[0], versions[1]), func(t *testing.T) {
 			e := newFakeDaemon(t, versions[0], versions[1])
 			ctx := t.Context()
-			c, err := Environment{Agent: emptyProgram(t, 0)}.Start(ctx, cluster.Options{
+			on.Agent = emptyProgram(t, 0)
+			c, err := on.Start(ctx, cluster.Options{
 				Run: "standin", Nodes: 2, Software: fakenode.System{}, Binary: emptyProgram(t, 1), Dir: t.TempDir(),
 			})
 			require.NoError(t, err)
@@ -373,13 +375,13 @@ func testEveryRequest(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, c.Collect(ctx, true))
 
-			kept, err := Clean(ctx, CleanOptions{Images: true})
+			kept, err := on.Clean(ctx, CleanOptions{Images: true})
 			require.NoError(t, err)
 			require.Empty(t, kept, "the run is alive")
 			require.NoError(t, c.Close(ctx))
 			require.Empty(t, e.containers)
 			require.Empty(t, e.networks)
-			removed, err := Clean(ctx, CleanOptions{Images: true})
+			removed, err := on.Clean(ctx, CleanOptions{Images: true})
 			require.NoError(t, err)
 			require.Len(t, removed, 3, "the images of the agent and of two nodes")
 			require.Empty(t, e.refused)

@@ -18,7 +18,6 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/nodes"
-	"coup/internal/containerpool"
 )
 
 // Catches nodes that swap their addresses when they restart in another order, during a run or at its end.
@@ -64,7 +63,7 @@ func TestPartitionsBlockPublishedPortsInDocker(t *testing.T) {
 	require.NoError(t, err)
 	gateway := gatewaysOf(found)[0]
 	port := network.MustParsePort("8080/tcp")
-	p, err := containerpool.New(y.engine)
+	p, err := viaDockertest.NewPool(y.engine)
 	require.NoError(t, err)
 	server, err := p.Create(client.ContainerCreateOptions{
 		Config: &container.Config{Image: y.image, Volumes: map[string]struct{}{"/data": {}},
@@ -137,7 +136,7 @@ services:
 	count, err := Attachable(t.Context(), to)
 	require.NoError(t, err)
 	require.Equal(t, 2, count)
-	e := Environment{Agent: built.agent}
+	e := Environment{Library: viaDockertest, Agent: built.agent}
 	started, err := e.Start(t.Context(), cluster.Options{Run: y.name("compose"), Nodes: count, LoseUnsynced: true,
 		Software: attachedSoftware{to: to}, Dir: t.TempDir()})
 	require.NoError(t, err)

@@ -119,7 +119,7 @@ func TestAKilledDiskProcessInDocker(t *testing.T) {
 // neither coup's file system nor additional clusters.
 func TestSparesOnARemoteDaemon(t *testing.T) {
 	daemon := newFakeDaemon(t, 24, 47)
-	started, err := Environment{Agent: emptyProgram(t, 0)}.Start(t.Context(), cluster.Options{
+	started, err := Environment{Library: viaDockertest, Agent: emptyProgram(t, 0)}.Start(t.Context(), cluster.Options{
 		Run: "spares", Nodes: 1, Software: fakenode.System{}, Binary: emptyProgram(t, 1), Dir: t.TempDir()})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = started.Close(context.Background()) })

@@ -31,7 +31,7 @@ func (e Environment) begin(ctx context.Context, name string) (r run, err error) 
 	if r.client, err = dial(ctx); err != nil {
 		return r, err
 	}
-	if r.pool, err = containerpool.New(r.client); err != nil {
+	if r.pool, err = containerpool.New(e.Library, r.client); err != nil {
 		return r, err
 	}
 	if r.architecture, err = architectureOf(ctx, r.client); err != nil {
@@ -72,7 +72,7 @@ func (r *run) Close(ctx context.Context) error {
 		_ = r.disks.far.Close() // it then releases blocked calls, which would keep a container from exiting
 		defer r.disks.stop()
 	}
-	_, err := remove(ctx, r.client, false, func(other map[string]string) bool {
+	_, err := r.environment.remove(ctx, r.client, false, func(other map[string]string) bool {
 		return other[labelRun] == r.labels[labelRun] && other[labelOwner] == r.labels[labelOwner]
 	})
 	return err

@@ -125,7 +125,7 @@ func TestFilesEnvironmentAndImagesInDocker(t *testing.T) {
 // Catches a bare Docker error where the message could name the command that fixes it.
 func TestAMissingImageIsNamedInDocker(t *testing.T) {
 	needDocker(t)
-	_, err := Environment{Agent: built.agent}.Start(t.Context(), cluster.Options{
+	_, err := Environment{Library: viaDockertest, Agent: built.agent}.Start(t.Context(), cluster.Options{
 		Run: fmt.Sprintf("missing-%d", os.Getpid()), Nodes: 1, Software: imageSoftware{image: "coup/nobody-made-this"},
 		Dir: t.TempDir(),
 	})

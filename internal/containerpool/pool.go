@@ -1,6 +1,6 @@
-// Package containerpool creates, starts and removes containers. A program that imports package dockertestpool does that
-// with dockertest, as the command line does. Go tests use Moby's client, which they need anyway, so that they compile
-// about 50 packages fewer.
+// Package containerpool creates, starts and removes containers. The command line does that with dockertest, in
+// package dockertestpool. Go tests use Moby's client, which they need anyway, so that they compile about 50 packages
+// fewer.
 package containerpool
 
 import (
@@ -24,11 +24,19 @@ type Pool interface {
 // Timeout bounds each request of a Pool.
 const Timeout = 5 * time.Minute
 
-// New returns a Pool for the daemon of a client. Only an init function may replace it.
-var New = NewMoby
+// A Library is a way to run containers.
+type Library interface {
+	// NewPool returns a Pool for the daemon of a client.
+	NewPool(*client.Client) (Pool, error)
+}
 
-// NewMoby returns a Pool that uses the client itself.
-func NewMoby(c *client.Client) (Pool, error) { return moby{c}, nil }
+// New returns a Pool of a library. If that is nil, the Pool uses the client itself.
+func New(library Library, c *client.Client) (Pool, error) {
+	if library == nil {
+		return moby{c}, nil
+	}
+	return library.NewPool(c)
+}
 
 type moby struct{ client *client.Client }
 

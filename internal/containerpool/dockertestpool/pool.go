@@ -1,4 +1,4 @@
-// Package dockertestpool makes a program that imports it create, start and purge its containers with dockertest.
+// Package dockertestpool creates, starts and purges containers with dockertest.
 package dockertestpool
 
 import (
@@ -18,15 +18,16 @@ import (
 	"coup/internal/containerpool"
 )
 
-func init() { containerpool.New = New }
+// Library is dockertest as a [containerpool.Library].
+type Library struct{}
 
 // A pool takes the two steps of dockertest's RunWithOptions separately, since a node gets its files and its disk
 // between them. RunWithOptions would also pull a missing image, and cannot assign an address.
 type pool struct{ dockertest.Pool }
 
-// New returns a pool that connects as c does, and uses the same API version. By itself, dockertest supports neither
+// NewPool returns a pool that connects as c does, and uses the same API version. By itself, dockertest supports neither
 // Docker contexts nor ssh:// hosts.
-func New(c *client.Client) (containerpool.Pool, error) {
+func (Library) NewPool(c *client.Client) (containerpool.Pool, error) {
 	host, err := client.ParseHostURL(c.DaemonHost())
 	if err != nil {
 		return nil, fmt.Errorf("docker: %w", err)

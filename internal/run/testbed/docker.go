@@ -5,7 +5,7 @@ import (
 
 	"coup/cluster"
 	"coup/docker"
-	_ "coup/internal/containerpool/dockertestpool" // runs the containers
+	"coup/internal/containerpool/dockertestpool"
 	"coup/internal/process"
 )
 
@@ -15,20 +15,27 @@ func (b *Testbed) inDocker() Environment {
 		Name: Docker,
 		Capabilities: func(ctx context.Context) (found []cluster.Capability) {
 			// The probe starts containers, which would outlive an interrupted coup.
-			process.PostponeSignals(ctx, func(ctx context.Context) { found = b.Containers.Capabilities(ctx) })
+			process.PostponeSignals(ctx, func(ctx context.Context) { found = b.withDockertest().Capabilities(ctx) })
 			return found
 		},
 		Start: func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
-			return b.Containers.Start(ctx, o)
+			return b.withDockertest().Start(ctx, o)
 		},
 		DryRun: func(ctx context.Context, nodes int, runs cluster.Software) cluster.Cluster {
-			return b.Containers.DryRun(ctx, nodes, runs)
+			return b.withDockertest().DryRun(ctx, nodes, runs)
 		},
 		Clean: func(ctx context.Context, o docker.CleanOptions) ([]string, error) {
 			if err := docker.Ping(ctx); err != nil {
 				return nil, &NotCleanedError{err}
 			}
-			return docker.Clean(ctx, o)
+			return b.withDockertest().Clean(ctx, o)
 		},
 	}
+}
+
+// withDockertest returns the user's settings for Docker, with dockertest to run the containers.
+func (b *Testbed) withDockertest() docker.Environment {
+	e := b.Containers
+	e.Library = dockertestpool.Library{}
+	return e
 }

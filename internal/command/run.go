@@ -20,30 +20,38 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	if f.assignment != "" {
 		return f.runAssignment(cmd)
 	}
-	err := f.parse(cmd)
+	environment, err := f.chooseEnvironment(cmd)
 	if err != nil {
-		return err
-	}
-	f.NamedBinary = f.Options.Binary
-	// Report an unusable binary before probing Docker. A missing binary is reported later, and only if one is needed.
-	if cmd.Flags().Changed("binary") && f.environment != testbed.Simulator {
-		if f.Options.Binary, err = f.app.PrepareProgram(cmd.Context(), f.System, f.Options.Binary); err != nil {
-			return cli.Usage(err)
-		}
-	}
-	f.app.Pods.NoTrial = f.dryRun
-	environment, err := f.app.ChooseFor(cmd.Context(), f.environment, f.System)
-	if err != nil {
-		return err
-	}
-	if err := f.CheckWorkers(environment.Name); err != nil {
 		return err
 	}
 	if err := f.fit(cmd, environment); err != nil {
 		return err
 	}
-	verifies := cmd.Name() == "verify" && environment.Name != testbed.Simulator && f.System.Traits().Attached == nil
-	f.Options.EarlyFaults = verifies || f.isDefaultRun(cmd, environment) && !cmd.Flags().Changed("warm-up")
+	f.Options.EarlyFaults = f.isDefaultRun(cmd, environment) && !cmd.Flags().Changed("warm-up")
+	return f.runIn(cmd, environment)
+}
+
+// chooseEnvironment parses the flags, and returns the environment of the run.
+func (f *runFlags) chooseEnvironment(cmd *cobra.Command) (e testbed.Environment, err error) {
+	if err := f.parse(cmd); err != nil {
+		return e, err
+	}
+	f.NamedBinary = f.Options.Binary
+	// Report an unusable binary before probing Docker. A missing binary is reported later, and only if one is needed.
+	if cmd.Flags().Changed("binary") && f.environment != testbed.Simulator {
+		if f.Options.Binary, err = f.app.PrepareProgram(cmd.Context(), f.System, f.Options.Binary); err != nil {
+			return e, cli.Usage(err)
+		}
+	}
+	f.app.Pods.NoTrial = f.dryRun
+	if e, err = f.app.ChooseFor(cmd.Context(), f.environment, f.System); err != nil {
+		return e, err
+	}
+	return e, f.CheckWorkers(e.Name)
+}
+
+// runIn executes the planned run, or only prints its plan.
+func (f *runFlags) runIn(cmd *cobra.Command, environment testbed.Environment) error {
 	if f.stopsByDefault(cmd, environment) {
 		f.Options.StopAtViolation = true
 	}

@@ -24,21 +24,22 @@ import (
 // runFlags holds the flags and state that all commands that start a run share.
 type runFlags struct {
 	launch.Run
-	subject     *ledger.Subject // nil unless the run feeds the record of failures
-	app         *app
-	environment string
-	seed        string
-	systemNote  string // see useLocalSystem
-	faults      cli.FaultFlags
-	chosen      cli.FaultChoice // the user's fault selection
-	write       string          // page to update with a recipe's results
-	dryRun      bool            // only print the plan
-	json        bool            // print the result as JSON, and all else to standard error
-	verbose     bool            // print every step, fault and checker
-	minimize    bool            // minimize the failures of the run
-	assignment  string          // see launch.AssignmentFlag
-	knownFile   string
-	grows       bool // the run adds clusters if the machine has room for them
+	subject      *ledger.Subject // nil unless the run feeds the record of failures
+	app          *app
+	environment  string
+	seed         string
+	systemNote   string // see useLocalSystem
+	faults       cli.FaultFlags
+	chosen       cli.FaultChoice // the user's fault selection
+	write        string          // page to update with a recipe's results
+	dryRun       bool            // only print the plan
+	json         bool            // print the result as JSON, and all else to standard error
+	verbose      bool            // print every step, fault and checker
+	minimize     bool            // minimize the failures of the run
+	assignment   string          // see launch.AssignmentFlag
+	knownFile    string
+	noBackground bool // the simulator injects no background faults of its own
+	grows        bool // the run adds clusters if the machine has room for them
 }
 
 func (a *app) newRun() *cobra.Command { return a.newRunFlags().command() }

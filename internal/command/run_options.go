@@ -75,9 +75,8 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 		}
 	}
 	background := f.chosen.Background()
-	if cmd.Name() == "verify" {
-		background = nil // they would excuse an outage during its required faults
-		f.strengthenVerify(cmd, e)
+	if f.noBackground {
+		background = nil
 	}
 	if e.Name == testbed.Simulator {
 		err = f.simulated(cmd, background)
@@ -94,17 +93,12 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 	if s, is := f.System.(*endpoints.System); is {
 		f.FaultsFile = s.FaultsText()
 	}
-	err = f.Plan(cmd.Context(), e, f.chosen.Selection, plan.Chosen{
+	return f.Plan(cmd.Context(), e, f.chosen.Selection, plan.Chosen{
 		Duration: cmd.Name() != "run" || changed("duration"), Interval: changed("interval"),
 		Overtime: changed("overtime"), Rate: changed("rate"), FixedTiming: fixedScheduleFlag(cmd),
 		PowerLoss: f.app.Containers.DiskHelper || o.LoseUnsynced && changed("lose-unsynced"),
 		Soak:      cmd.Name() == "soak",
 	})
-	if option, is := errors.AsType[*runner.OptionError](err); is && option.Option == "faults" && cmd.Name() == "verify" {
-		return cli.Usagef("verify cannot inject its required faults: %s. `coup run` skips the faults that are impossible",
-			option.Problem)
-	}
-	return err
 }
 
 // defaultFaults returns the faults of a run or a soak that names none.

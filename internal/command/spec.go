@@ -73,6 +73,9 @@ func (a *app) defaultsOf(cmd *cobra.Command, system systems.System, environment 
 	return s.With("nodes", a.DefaultNodes(system, runner.Defaults().Nodes))
 }
 
+// refusalAnnotation is the key of a command's own reason for lacking the settings of `coup run`.
+const refusalAnnotation = "refusal"
+
 // whyRefused returns why a command lacks a setting of `coup run`, or "" if the name is no such setting.
 func whyRefused(cmd *cobra.Command, name string) string {
 	setting, role := spec.New().With(name, ""), spec.RoleOf(name)
@@ -80,8 +83,8 @@ func whyRefused(cmd *cobra.Command, name string) string {
 	switch run, _, err := cmd.Root().Find([]string{"run"}); {
 	case err != nil || run.Flags().Lookup(name) == nil:
 		return ""
-	case cmd.Name() == "verify":
-		return "verify has fixed settings: use coup run"
+	case cmd.Annotations[refusalAnnotation] != "":
+		return cmd.Annotations[refusalAnnotation]
 	case cmd.Name() == "batch":
 		return "each cell of a batch has its own settings: set it in the profile"
 	case !isSoak && !isSweep:

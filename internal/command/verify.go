@@ -1,9 +1,12 @@
 package command
 
 import (
+	"errors"
+
 	"github.com/spf13/cobra"
 
 	"coup/internal/command/cli"
+	"coup/internal/run/runner"
 	"coup/internal/run/testbed"
 	"coup/nemesis"
 	"coup/workload"
@@ -16,6 +19,7 @@ func (a *app) newVerify() *cobra.Command {
 	reconfig, _ := nemesis.Find(nemesis.ConcurrentReconfig)
 	f.IfPossible = []nemesis.Fault{reconfig}
 	f.Options.Name = "verify"
+	f.noBackground = true // they would excuse an outage during the required faults
 	cmd := &cobra.Command{
 		Use:   "verify",
 		Short: "Run a one-minute test with common faults",
@@ -24,10 +28,11 @@ and send concurrent membership changes while the leader fails. The default sched
 the minute. The history must be linearizable, and raftnode's action logs must obey Raft's invariants.
 A violation ends the run at once. If a required fault was missed, the run takes up to twice as long.
 Without --system, it tests raftnode, even if ./coup.toml exists.`,
-		Args: cli.NoArguments,
+		Args:        cli.NoArguments,
+		Annotations: map[string]string{refusalAnnotation: "verify has fixed settings: use coup run"},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			a.PreferDocker = true
-			return f.run(cmd)
+			return f.verify(cmd)
 		},
 	}
 	groupFlags(cmd)
@@ -41,6 +46,24 @@ Without --system, it tests raftnode, even if ./coup.toml exists.`,
 
 // verifyFaults are the faults that `coup verify` must test in every environment.
 const verifyFaults = "kill-leader,isolate-leader,split,one-way,pause-leader,kill-all"
+
+// verify is like [runFlags.run], but checks more, and refuses to go without a required fault.
+func (f *runFlags) verify(cmd *cobra.Command) error {
+	e, err := f.chooseEnvironment(cmd)
+	if err != nil {
+		return err
+	}
+	f.strengthenVerify(cmd, e)
+	err = f.fit(cmd, e)
+	if option, is := errors.AsType[*runner.OptionError](err); is && option.Option == "faults" {
+		return cli.Usagef("verify cannot inject its required faults: %s. `coup run` skips the faults that are impossible",
+			option.Problem)
+	} else if err != nil {
+		return err
+	}
+	f.Options.EarlyFaults = e.Name != testbed.Simulator && f.System.Traits().Attached == nil
+	return f.runIn(cmd, e)
+}
 
 // strengthenVerify turns on the checks that only raftnode processes allow: their action logs, and retries in sessions.
 func (f *runFlags) strengthenVerify(cmd *cobra.Command, e testbed.Environment) {

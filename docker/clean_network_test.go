@@ -29,7 +29,8 @@ func TestOnlyAnEmptyNetworkMayRemain(t *testing.T) {
 		t.Cleanup(daemon.Close)
 		c, err := client.New(client.WithHost("tcp://" + daemon.Listener.Addr().String()))
 		require.NoError(t, err)
-		removed, err := Environment{Library: viaDockertest}.remove(t.Context(), c, false, func(map[string]string) bool { return true })
+		on := Environment{Library: viaDockertest}
+		removed, err := on.remove(t.Context(), c, false, func(map[string]string) bool { return true })
 		require.Empty(t, removed)
 		require.Equal(t, fails, err != nil, "%s: %v", endpoints, err)
 	}

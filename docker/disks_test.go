@@ -177,7 +177,8 @@ func TestDisksOfAttachedContainersInDocker(t *testing.T) {
 	y := newContainerFixture(t)
 	shop := y.start("a", container.HostConfig{})
 	begin := func() *attached {
-		c, err := Environment{Library: viaDockertest, Agent: built.agent, DiskHelper: true}.Start(t.Context(), cluster.Options{
+		on := Environment{Library: viaDockertest, Agent: built.agent, DiskHelper: true}
+		c, err := on.Start(t.Context(), cluster.Options{
 			Run: y.name("run"), Nodes: 1, Software: attachedSoftware{to: cluster.Attachment{Containers: []string{shop}}},
 			LoseUnsynced: true, Dir: t.TempDir(),
 		})

@@ -61,13 +61,10 @@ func hasFlag(cmd *cobra.Command, name string) bool { return cmd.Flags().Lookup(n
 // Catches an error that blames --faults, which verify does not have.
 func TestVerifyExplainsAnImpossibleFault(t *testing.T) {
 	f := testApp().newRunFlags()
-	cmd := f.command()
-	cmd.Use = "verify"
-	require.NoError(t, cmd.ParseFlags([]string{"--nodes", "1", "--faults", verifyFaults}))
-	require.NoError(t, f.parse(cmd))
-	simulator, err := f.app.FindEnvironment(testbed.Simulator)
-	require.NoError(t, err)
-	require.ErrorContains(t, f.fit(cmd, simulator), "verify cannot inject its required faults: kill-leader needs")
+	cmd := f.command() // for its flags, which can make a fault impossible
+	cmd.SetContext(t.Context())
+	require.NoError(t, cmd.ParseFlags([]string{"--nodes", "1", "--faults", verifyFaults, "--env", testbed.Simulator}))
+	require.ErrorContains(t, f.verify(cmd), "verify cannot inject its required faults: kill-leader needs")
 }
 
 // Catches an error that advises --hosts, --pods or --endpoints, which a sweep does not have.

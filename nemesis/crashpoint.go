@@ -171,7 +171,7 @@ func (c CrashFault) install(ctx context.Context, s *Scene) (Installed, Outcome) 
 	if c.maintenance != nil {
 		return c.maintenance.atCrashPoint(ctx, c, s)
 	}
-	return crashDriver.Install(ctx, c, s)
+	return installAtCrashPoint(ctx, c, s)
 }
 
 // possible is the Ability that the fault needs.
@@ -397,7 +397,7 @@ func (f Fault) CanRepeatFirstStart(c cluster.Cluster) error {
 // only once, so this is the only way to try more than one of those points in a run. It must not be called after clients
 // have written anything. If no point was reached, the outcome is ResultSkipped.
 func (f Fault) HitFirstStart(ctx context.Context, s *Scene) (Installed, Outcome) {
-	return crashDriver.HitFirstStart(ctx, *f.crash, s)
+	return hitFirstStart(ctx, *f.crash, s)
 }
 
 // SearchesCrashPoints reports whether the fault is the search, which chooses its own crash points.

@@ -362,7 +362,7 @@ func (m *Maintenance) atCrashPoint(ctx context.Context, c CrashFault, s *Scene) 
 	if idle && (c.Action == "kill" || s.Rand.IntN(2) == 0) {
 		defer r.stopClients(ctx)()
 	}
-	fault, outcome := crashDriver.Install(ctx, c, s)
+	fault, outcome := installAtCrashPoint(ctx, c, s)
 	if c.Action == "kill" {
 		r.abandon()
 		r.running.Wait()

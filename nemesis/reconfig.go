@@ -24,7 +24,7 @@ var concurrentReconfig = Fault{
 	Uses:    []Ability{ToGrow, toReconfigure, ToKill, ToCut, ToFreeze, RoomForOne},
 	Takes:   ClaimEverything, Patience: ReconfigPatience,
 	Strategy: "reconfiguration",
-	Do:       func(ctx context.Context, s *Scene) (Installed, Outcome) { return reconfigDriver(ctx, s) },
+	Do:       installReconfiguration,
 }
 
 func toReconfigure(c cluster.Cluster) error {

@@ -121,7 +121,7 @@ var reported = map[string]string{
 	"action logs": "demoted-is-forgotten", "durability": "fades, by a soak",
 	"indexes": "no system but raftnode tells them", "harness": "it judges coup", "run": "it judges coup",
 	"setup":        "it judges the setup, in package mistakes",
-	"crash points": "it reports coverage; see the tests of internal/run/crashdriver",
+	"crash points": "it reports coverage; see the tests of package nemesis",
 	"runs":         "it summarizes other runs",
 	"consistency":  "lags-too-far, in TestDeclaredGuaranteesInMemory",
 	"responses":    "garbles", "recipe": "it measures time", "membership": "the store has fixed members; see the tests of package nemesis",

@@ -1,4 +1,4 @@
-package crashdriver_test
+package nemesis_test
 
 import (
 	"context"

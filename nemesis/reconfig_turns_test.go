@@ -1,4 +1,4 @@
-package reconfig_test
+package nemesis_test
 
 import (
 	"context"

@@ -1,26 +1,4 @@
-// Package reconfig is the driver of the fault concurrent-reconfig, which package nemesis declares. It sends conflicting
-// membership changes in rounds while the leader fails, records them for package membership to check, and restores the
-// original members.
-//
-// After one or two spare nodes have started, each round has these steps:
-//
-//  1. Two or three admin clients send membership changes to different nodes at the same time. A change adds a node,
-//     removes a node, or promotes a learner (a member without a vote) to a voter. The changes may concern different
-//     nodes, or conflict over the same node. If a follower refuses a change, the client sends it to the leader.
-//  2. In most rounds, coup kills, pauses or partitions the leader. It often first partitions the leader from the
-//     majority, so that it can append a change to its log but cannot commit it. scenario.go has the variants.
-//  3. In most rounds, the clients ask the new leader for the member list and send it more changes.
-//  4. coup restores the failed leader and asks the nodes for the member list. If it killed the leader and the system's
-//     member list is linearizable, it also queries that node after its restart. It then checks all requests so far.
-//
-// If the changes have canceled each other out, coup sends more. Once the members differ from the original ones, it lets
-// clients write for a few seconds, and kills and restarts the leader once more without sending a change. The node must
-// recover the new members from its log or its snapshot, and must not take them from its start command.
-//
-// coup limits which nodes it removes. It always keeps at least two of the original members. In some systems, a node
-// exits when it is removed. For such a system, coup removes so few nodes that the cluster keeps a quorum under any
-// combination of the changes.
-package reconfig
+package nemesis
 
 import (
 	"cmp"
@@ -35,10 +13,29 @@ import (
 	"coup/history/membership"
 	"coup/internal/run/discard"
 	"coup/internal/run/turns"
-	"coup/nemesis"
 )
 
-func init() { nemesis.RegisterReconfigDriver(install) }
+// This file is the driver of the fault concurrent-reconfig. It sends conflicting membership changes in rounds while the
+// leader fails, records them for package membership to check, and restores the original members.
+//
+// After one or two spare nodes have started, each round has these steps:
+//
+//  1. Two or three admin clients send membership changes to different nodes at the same time. A change adds a node,
+//     removes a node, or promotes a learner (a member without a vote) to a voter. The changes may concern different
+//     nodes, or conflict over the same node. If a follower refuses a change, the client sends it to the leader.
+//  2. In most rounds, coup kills, pauses or partitions the leader. It often first partitions the leader from the
+//     majority, so that it can append a change to its log but cannot commit it. reconfig_races.go has the variants.
+//  3. In most rounds, the clients ask the new leader for the member list and send it more changes.
+//  4. coup restores the failed leader and asks the nodes for the member list. If it killed the leader and the system's
+//     member list is linearizable, it also queries that node after its restart. It then checks all requests so far.
+//
+// If the changes have canceled each other out, coup sends more. Once the members differ from the original ones, it lets
+// clients write for a few seconds, and kills and restarts the leader once more without sending a change. The node must
+// recover the new members from its log or its snapshot, and must not take them from its start command.
+//
+// coup limits which nodes it removes. It always keeps at least two of the original members. In some systems, a node
+// exits when it is removed. For such a system, coup removes so few nodes that the cluster keeps a quorum under any
+// combination of the changes.
 
 const (
 	// maxFirstRounds is how many rounds installation may take to do everything that the fault's proof requires.
@@ -54,18 +51,18 @@ const (
 	restorePause = 200 * time.Millisecond
 )
 
-// injection is an active concurrent-reconfig fault.
-type injection struct {
-	nemesis.Executor
+// reconfiguration is an active concurrent-reconfig fault.
+type reconfiguration struct {
+	Executor
 	*adminClients
-	scene    *nemesis.Scene
+	scene    *Scene
 	grower   cluster.Grower
 	original []string // the members before the fault
 	movable  []string // the nodes whose membership may change; all others remain voters
 	turns    turns.Queue
 
-	deck    []scenario         // the scenarios that have not been played since the last shuffle
-	failure nemesis.Successive // the active leader failure
+	deck    []membershipRace // the scenarios that have not been played since the last shuffle
+	failure Successive       // the active leader failure
 	// lead is how long each kind of failure took to inject last time.
 	lead             map[string]time.Duration
 	clients          int  // how many admin clients the current round has started
@@ -76,22 +73,22 @@ type injection struct {
 	roundError       error // of the first round that failed after the fault was proven
 }
 
-func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+func installReconfiguration(ctx context.Context, s *Scene) (Installed, Outcome) {
 	begun := time.Now()
-	r := &injection{Executor: nemesis.Executor{Cluster: s.Cluster}, adminClients: newAdminClients(s), scene: s,
-		grower: s.Cluster.(cluster.Grower), original: nemesis.IDs(s.Cluster), lead: map[string]time.Duration{}}
-	if err := r.ProveWithin(ctx, nemesis.ProofTime+r.failover, r.checkInitial); err != nil {
-		return nil, nemesis.Skipped(err)
+	r := &reconfiguration{Executor: Executor{Cluster: s.Cluster}, adminClients: newAdminClients(s), scene: s,
+		grower: s.Cluster.(cluster.Grower), original: IDs(s.Cluster), lead: map[string]time.Duration{}}
+	if err := r.ProveWithin(ctx, ProofTime+r.failover, r.checkInitial); err != nil {
+		return nil, Skipped(err)
 	}
 	if err := r.chooseMovable(ctx); err != nil {
-		if r.Heal(ctx).Result == nemesis.ResultHealed {
-			return nil, nemesis.Skipped(err)
+		if r.Heal(ctx).Result == ResultHealed {
+			return nil, Skipped(err)
 		}
-		return r, nemesis.Outcome{Targets: r.movable}.Unless(err)
+		return r, Outcome{Targets: r.movable}.Unless(err)
 	}
 	// The rounds are played even if the changes have no effect, because they may show why.
 	quorum, ineffective := r.proveEffect(ctx)
-	r.permanent = nemesis.Without(r.original, r.movable...)
+	r.permanent = Without(r.original, r.movable...)
 	if ineffective == nil {
 		r.removeLeader(ctx)
 	}
@@ -100,9 +97,9 @@ func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 	for round := 0; round < maxFirstRounds && r.violation == nil && ctx.Err() == nil; round++ {
 		// The calm rounds come first, because they are quick and leave no request undecided, so that every response is
 		// checked exactly. They also change the members before a node has to recover them from its disk.
-		next := scenario{}
+		next := membershipRace{}
 		if round >= faultFreeRounds && r.history.Stats().Interrupted == 0 {
-			next = provingScenarios[(round-faultFreeRounds)%len(provingScenarios)]
+			next = provingRaces[(round-faultFreeRounds)%len(provingRaces)]
 		}
 		if err = r.round(ctx, next); err != nil {
 			break
@@ -112,9 +109,9 @@ func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 			break
 		}
 	}
-	outcome := r.outcome(nemesis.ResultInstalled)
+	outcome := r.outcome(ResultInstalled)
 	r.reportedRequests, r.reportedFailures = len(r.history.Requests), len(r.history.Failures)
-	if outcome = outcome.WithQuorum(quorum, ineffective); outcome.Result != nemesis.ResultInstalled {
+	if outcome = outcome.WithQuorum(quorum, ineffective); outcome.Result != ResultInstalled {
 		return r, outcome
 	}
 	return r, outcome.Unless(cmp.Or(err, r.unproven()))
@@ -122,7 +119,7 @@ func install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 
 // removeLeader asks the leader to remove itself, if it is movable, and gives it time to step down. Random changes
 // seldom hit the leader, and the next change or failure would hide one that stays in office.
-func (r *injection) removeLeader(ctx context.Context) {
+func (r *reconfiguration) removeLeader(ctx context.Context) {
 	if r.violation != nil || r.stopsWhenRemoved() || !cluster.TraitsOf(r.Cluster).Leader {
 		return
 	}
@@ -137,9 +134,9 @@ func (r *injection) removeLeader(ctx context.Context) {
 
 // attack plays the first scenarios, as far as the fault that began at the given time leaves room for them, and then
 // restarts the leader with changed members.
-func (r *injection) attack(ctx context.Context, begun time.Time) error {
-	for _, s := range firstScenarios {
-		if r.violation != nil || time.Since(begun)+2*r.failover > nemesis.ReconfigPatience/2 {
+func (r *reconfiguration) attack(ctx context.Context, begun time.Time) error {
+	for _, s := range firstRaces {
+		if r.violation != nil || time.Since(begun)+2*r.failover > ReconfigPatience/2 {
 			break
 		}
 		if s.aim == replaceVoter && !r.features.Replaces {
@@ -156,7 +153,7 @@ func (r *injection) attack(ctx context.Context, begun time.Time) error {
 }
 
 // checkInitial returns an error unless exactly the running nodes are voters.
-func (r *injection) checkInitial(ctx context.Context) error {
+func (r *reconfiguration) checkInitial(ctx context.Context) error {
 	listing, err := r.currentMembers(ctx)
 	if err != nil {
 		return err
@@ -171,7 +168,7 @@ func (r *injection) checkInitial(ctx context.Context) error {
 // chooseMovable picks the members that may be removed, and prepares the spare nodes that may be added. At least two
 // members are never touched. If removed nodes stop for good, the untouched members are a majority of every possible
 // configuration, so that no sequence of requests can cost the cluster its quorum permanently.
-func (r *injection) chooseMovable(ctx context.Context) error {
+func (r *reconfiguration) chooseMovable(ctx context.Context) error {
 	n, rng := len(r.original), r.scene.Rand
 	members, spares := min(3, n-2), 1
 	if r.stopsWhenRemoved() {
@@ -180,7 +177,7 @@ func (r *injection) chooseMovable(ctx context.Context) error {
 	if _, bounded := r.Cluster.(cluster.Bounded); !bounded && members <= 1 && n == 3 {
 		spares = 2
 	}
-	r.movable = nemesis.Shuffled(nemesis.Without(r.original, r.scene.Leader), rng)[:members]
+	r.movable = Shuffled(Without(r.original, r.scene.Leader), rng)[:members]
 	if !r.stopsWhenRemoved() && (rng.IntN(2) == 0 || members > 1) {
 		r.movable[0] = r.scene.Leader
 	}
@@ -205,12 +202,12 @@ func (r *injection) chooseMovable(ctx context.Context) error {
 }
 
 // awaitJoinable waits until spare nodes, which start up side by side, can be added.
-func (r *injection) awaitJoinable(ctx context.Context, spares []cluster.Node) error {
-	waiter, waits := r.software.(nemesis.JoinWaiter)
+func (r *reconfiguration) awaitJoinable(ctx context.Context, spares []cluster.Node) error {
+	waiter, waits := r.software.(JoinWaiter)
 	if !waits {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, nemesis.StartTime)
+	ctx, cancel := context.WithTimeout(ctx, StartTime)
 	defer cancel()
 	for _, spare := range spares {
 		if err := waiter.AwaitJoinable(ctx, spare); err != nil {
@@ -221,7 +218,7 @@ func (r *injection) awaitJoinable(ctx context.Context, spares []cluster.Node) er
 }
 
 // unproven returns the conditions that the fault has yet to meet before it counts as installed.
-func (r *injection) unproven() error {
+func (r *reconfiguration) unproven() error {
 	switch stats := r.history.Stats(); {
 	case stats.OK == r.acknowledged:
 		return fmt.Errorf("no membership change was acknowledged; the last error was: %w",
@@ -235,45 +232,45 @@ func (r *injection) unproven() error {
 }
 
 // outcome returns the evidence, with the part of the history that the installation event does not hold.
-func (r *injection) outcome(result nemesis.Result) nemesis.Outcome {
+func (r *reconfiguration) outcome(result Result) Outcome {
 	part := r.history
 	part.Requests = slices.Clone(part.Requests[r.reportedRequests:])
 	part.Failures = slices.Clone(part.Failures[r.reportedFailures:])
-	return nemesis.Outcome{Result: result, Targets: r.movable, Membership: &part,
+	return Outcome{Result: result, Targets: r.movable, Membership: &part,
 		Members: &cluster.Members{Voters: r.config.Voters, Learners: r.config.Learners}}
 }
 
-// Rest implements nemesis.Periodic.
-func (r *injection) Rest() time.Duration {
+// Rest implements Periodic.
+func (r *reconfiguration) Rest() time.Duration {
 	if r.violation != nil {
 		return -1
 	}
-	return nemesis.DrawTime(r.scene.Rand, 50*time.Millisecond, 400*time.Millisecond)
+	return DrawTime(r.scene.Rand, 50*time.Millisecond, 400*time.Millisecond)
 }
 
 // Violation returns the violation that the fault has found in its own requests so far, or nil.
-func (r *injection) Violation() error {
+func (r *reconfiguration) Violation() error {
 	if errors.As(r.violation, new(*membership.Violation)) {
 		return r.violation
 	}
 	return nil
 }
 
-// Act implements nemesis.Periodic. If a round fails, the next round or Heal repairs the cluster, and Heal reports the
+// Act implements Periodic. If a round fails, the next round or Heal repairs the cluster, and Heal reports the
 // failure.
-func (r *injection) Act(ctx context.Context) {
+func (r *reconfiguration) Act(ctx context.Context) {
 	if err := r.round(ctx, r.nextScenario()); r.roundError == nil && ctx.Err() == nil {
 		r.roundError = err
 	}
 }
 
 // recoverCluster heals the leader failure, waits until the members are known, and starts and stops nodes to match.
-func (r *injection) recoverCluster(ctx context.Context) error {
+func (r *reconfiguration) recoverCluster(ctx context.Context) error {
 	if err := r.endFailure(ctx); err != nil {
 		return err
 	}
 	// The runner restarts no node while this fault acts. It still reports the exit, and a node that cannot start.
-	for _, id := range nemesis.Without(nemesis.IDs(r.Cluster), r.movable...) {
+	for _, id := range Without(IDs(r.Cluster), r.movable...) {
 		if err := r.Revive(ctx, id); err != nil {
 			return fmt.Errorf("restart %s: %w", id, err)
 		}
@@ -291,7 +288,7 @@ func (r *injection) recoverCluster(ctx context.Context) error {
 
 // matchProcess wipes a node that was removed and cannot rejoin with its data, and starts a node that was added before
 // its first start.
-func (r *injection) matchProcess(ctx context.Context, id string) error {
+func (r *reconfiguration) matchProcess(ctx context.Context, id string) error {
 	member := r.config.Contains(id)
 	if node, running := r.runningNode(id); running && r.stopsWhenRemoved() && r.removeSent[id] && !member {
 		if err := r.Dismiss(ctx, id, r.Cluster.(cluster.Killer).Kill, true); err != nil {
@@ -315,9 +312,9 @@ func (r *injection) matchProcess(ctx context.Context, id string) error {
 		return r.start(ctx, id)
 	}
 	// Such a node is told who its peers are, and may refuse to start if the members differ from that.
-	others := nemesis.Without(slices.Concat(r.config.Voters, r.config.Learners), id)
+	others := Without(slices.Concat(r.config.Voters, r.config.Learners), id)
 	if !member || r.mayStillChange() || !(membership.Config{Voters: others}).Equal(
-		membership.Config{Voters: nemesis.IDs(r.Cluster)}) {
+		membership.Config{Voters: IDs(r.Cluster)}) {
 		return nil
 	}
 	if err := r.start(ctx, id); err != nil {
@@ -327,7 +324,7 @@ func (r *injection) matchProcess(ctx context.Context, id string) error {
 }
 
 // start starts an offline node with an empty disk.
-func (r *injection) start(ctx context.Context, id string) error {
+func (r *reconfiguration) start(ctx context.Context, id string) error {
 	if _, err := r.grower.Add(cluster.WithoutAdmission(ctx), id); err != nil {
 		return fmt.Errorf("start %s: %w", id, err)
 	}
@@ -336,32 +333,32 @@ func (r *injection) start(ctx context.Context, id string) error {
 }
 
 // join starts a node that adds itself to the cluster.
-func (r *injection) join(ctx context.Context, id string) error {
+func (r *reconfiguration) join(ctx context.Context, id string) error {
 	request := membership.Request{Op: membership.Join, Member: id, Node: id, Invoke: r.now(), Result: membership.Unknown}
 	err := r.start(ctx, id)
-	request.Return, request.Error = r.now(), nemesis.ErrorText(err)
+	request.Return, request.Error = r.now(), ErrorText(err)
 	r.record(request)
 	return err
 }
 
-// Heal implements nemesis.Installed. It restores the original members and stops the spare nodes.
-func (r *injection) Heal(ctx context.Context) nemesis.Outcome {
+// Heal implements Installed. It restores the original members and stops the spare nodes.
+func (r *reconfiguration) Heal(ctx context.Context) Outcome {
 	if discard.Raised(ctx) {
-		return r.outcome(nemesis.ResultHealed).Unless(errors.New("the cluster is about to be removed"))
+		return r.outcome(ResultHealed).Unless(errors.New("the cluster is about to be removed"))
 	}
 	bound := restoreRetryTime
 	if !r.restoring {
-		r.restoring, bound = true, min(restoreTime+2*r.failover, nemesis.ReconfigPatience)
+		r.restoring, bound = true, min(restoreTime+2*r.failover, ReconfigPatience)
 	}
 	ctx, cancel := discard.WithTimeout(context.WithoutCancel(ctx), bound)
 	defer cancel()
-	err := nemesis.Eventually(ctx, restorePause, func() error { return r.restoreStep(ctx) })
+	err := Eventually(ctx, restorePause, func() error { return r.restoreStep(ctx) })
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		r.listAtEveryVoter(context.WithoutCancel(ctx))
 	}
-	outcome := r.outcome(nemesis.ResultHealed)
+	outcome := r.outcome(ResultHealed)
 	if r.roundError != nil {
-		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", nemesis.ConcurrentReconfig,
+		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", ConcurrentReconfig,
 			describe(r.roundError))}
 	}
 	if err == nil {
@@ -375,7 +372,7 @@ func (r *injection) Heal(ctx context.Context) nemesis.Outcome {
 
 // listAtEveryVoter records a linearizable listing from each running voter. If the members cannot be restored because
 // the nodes have diverged, these listings turn a harness error into a violation.
-func (r *injection) listAtEveryVoter(ctx context.Context) {
+func (r *reconfiguration) listAtEveryVoter(ctx context.Context) {
 	if !r.features.LinearizableList {
 		return
 	}
@@ -391,9 +388,9 @@ func (r *injection) listAtEveryVoter(ctx context.Context) {
 }
 
 // restoreStep makes one change toward the original members. It returns nil once nothing is left to do.
-func (r *injection) restoreStep(ctx context.Context) error {
+func (r *reconfiguration) restoreStep(ctx context.Context) error {
 	if wait := time.Until(r.pendingUntil); r.settled && r.nextChangeToward(r.original) == (change{}) && wait > 0 {
-		nemesis.Pause(ctx, wait)
+		Pause(ctx, wait)
 	}
 	final := !r.mayStillChange()
 	if err := r.recoverCluster(ctx); err != nil {
@@ -431,11 +428,11 @@ func (r *injection) restoreStep(ctx context.Context) error {
 // sendToVoters sends a change to the running voters in turn, starting with the leader, for as long as it is refused.
 // After an unknown outcome it returns, because a listing may show that the change need not be repeated. That node then
 // comes last, so that the next call continues with the others.
-func (r *injection) sendToVoters(ctx context.Context, c change) error {
-	candidates := nemesis.Shuffled(r.runningVoters(), r.scene.Rand)
-	if leaders := nemesis.Without(r.scene.View.Leaders(ctx), r.nonMembers()...); len(leaders) > 0 {
+func (r *reconfiguration) sendToVoters(ctx context.Context, c change) error {
+	candidates := Shuffled(r.runningVoters(), r.scene.Rand)
+	if leaders := Without(r.scene.View.Leaders(ctx), r.nonMembers()...); len(leaders) > 0 {
 		leader := leaders[len(leaders)-1]
-		candidates = append([]string{leader}, nemesis.Without(candidates, leader)...)
+		candidates = append([]string{leader}, Without(candidates, leader)...)
 	}
 	err := fmt.Errorf("no voter is running that could be asked to %s %s", c.op, c.member)
 	for _, node := range r.turns.Order(candidates) {
@@ -452,15 +449,15 @@ func (r *injection) sendToVoters(ctx context.Context, c change) error {
 
 // nextChangeToward returns the next request that leads to the given voters, or the zero change. Other members that
 // never started are removed first, because they count against the quorum.
-func (r *injection) nextChangeToward(voters []string) change {
+func (r *reconfiguration) nextChangeToward(voters []string) change {
 	var spares []string
-	for _, id := range nemesis.Without(slices.Concat(r.config.Voters, r.config.Learners), voters...) {
+	for _, id := range Without(slices.Concat(r.config.Voters, r.config.Learners), voters...) {
 		if _, offline := r.offline[id]; offline {
 			return change{membership.Remove, id}
 		}
 		spares = append(spares, id)
 	}
-	for _, id := range nemesis.Without(voters, r.config.Voters...) {
+	for _, id := range Without(voters, r.config.Voters...) {
 		_, offline := r.offline[id]
 		switch {
 		case r.config.Contains(id) && !offline && r.features.Learners:

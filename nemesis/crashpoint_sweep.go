@@ -1,4 +1,4 @@
-package crashdriver
+package nemesis
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"coup/cluster/crashpoint"
-	"coup/nemesis"
 )
 
 // sweepPoll is how long a sweep waits for a hit on one node before it checks the next.
@@ -14,8 +13,8 @@ const sweepPoll = 30 * time.Millisecond
 
 // attemptEverywhere is like attempt, but arms all nodes, because many points occur on the peers of the node that a
 // trigger disturbs. Each node stops by itself, so several may be hit at once. The plan must have only modes that kill.
-func (r *injection) attemptEverywhere(ctx context.Context, a crashpoint.Attempt,
-	act func(*nemesis.CrashPoint)) (*nemesis.CrashPoint, error) {
+func (r *crashInjection) attemptEverywhere(ctx context.Context, a crashpoint.Attempt,
+	act func(*CrashPoint)) (*CrashPoint, error) {
 	var err error
 	for _, node := range r.order {
 		_, failed := r.arm(ctx, node, crashpoint.Load, a.Plan)
@@ -30,7 +29,7 @@ func (r *injection) attemptEverywhere(ctx context.Context, a crashpoint.Attempt,
 	stopWaiting()
 	lasting, cancel := r.Healing(ctx) // a node must never be left armed
 	defer cancel()
-	record := &nemesis.CrashPoint{Node: r.node, Trigger: a.Trigger, Long: a.Long, Everywhere: true}
+	record := &CrashPoint{Node: r.node, Trigger: a.Trigger, Long: a.Long, Everywhere: true}
 	for _, node := range r.order {
 		t := a.Trigger
 		if node != r.node {
@@ -42,7 +41,7 @@ func (r *injection) attemptEverywhere(ctx context.Context, a crashpoint.Attempt,
 		case record.Hit == nil:
 			record.Node, record.Hit = node, hit
 		default:
-			record.Also = &nemesis.CrashPoint{Node: node, Trigger: a.Trigger, Everywhere: true, Hit: hit, Also: record.Also}
+			record.Also = &CrashPoint{Node: node, Trigger: a.Trigger, Everywhere: true, Hit: hit, Also: record.Also}
 		}
 	}
 	if record.Hit != nil {

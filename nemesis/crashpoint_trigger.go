@@ -1,4 +1,4 @@
-package crashdriver
+package nemesis
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/internal/faultspec"
-	"coup/nemesis"
 )
 
 const (
@@ -21,10 +20,10 @@ const (
 )
 
 // lagging returns the node that falls behind in the trigger Serve.
-func (r *injection) lagging() string { return nemesis.Without(r.order, r.node)[0] }
+func (r *crashInjection) lagging() string { return Without(r.order, r.node)[0] }
 
 // prepare does the part of a trigger that precedes arming the node.
-func (r *injection) prepare(ctx context.Context, a crashpoint.Attempt, node string) error {
+func (r *crashInjection) prepare(ctx context.Context, a crashpoint.Attempt, node string) error {
 	t, lag := a.Trigger, r.lag
 	if a.Long {
 		lag *= longLagFactor
@@ -44,15 +43,15 @@ func (r *injection) prepare(ctx context.Context, a crashpoint.Attempt, node stri
 	if !slices.Contains(r.restarted, node) {
 		r.restarted = append(r.restarted, node)
 	}
-	_, _, err := nemesis.KillNodes(ctx, r.Cluster, []string{node})
+	_, _, err := KillNodes(ctx, r.Cluster, []string{node})
 	if t == crashpoint.Lag && err == nil {
-		nemesis.Pause(ctx, lag)
+		Pause(ctx, lag)
 	}
 	return err
 }
 
 // startTrigger runs provoke in the background. waiting is canceled and provoked is closed when it returns.
-func (r *injection) startTrigger(ctx context.Context, t crashpoint.Trigger) (waiting context.Context,
+func (r *crashInjection) startTrigger(ctx context.Context, t crashpoint.Trigger) (waiting context.Context,
 	stopWaiting func(), provoked <-chan struct{}) {
 	waiting, stopWaiting = context.WithCancel(ctx)
 	done, down := make(chan struct{}), r.down // a hit changes r.down
@@ -67,21 +66,21 @@ func (r *injection) startTrigger(ctx context.Context, t crashpoint.Trigger) (wai
 // provoke does the rest of a trigger, and returns when the node has had time to react. waiting is canceled at a hit.
 // Actions on the cluster use ctx instead, so that none is left half done. down are the nodes that the previous hit
 // has killed.
-func (r *injection) provoke(ctx, waiting context.Context, t crashpoint.Trigger, node string, down []string) {
+func (r *crashInjection) provoke(ctx, waiting context.Context, t crashpoint.Trigger, node string, down []string) {
 	if r.During != nil && t == r.Trigger {
 		select {
 		case <-r.During.Start():
-			nemesis.Pause(waiting, settleTime)
+			Pause(waiting, settleTime)
 		case <-waiting.Done():
 		}
 		return
 	}
 	switch t {
 	case crashpoint.Load:
-		nemesis.Pause(waiting, loadTime)
+		Pause(waiting, loadTime)
 	case crashpoint.Stop:
 		r.stop(ctx, waiting, node)
-		nemesis.Pause(waiting, settleTime)
+		Pause(waiting, settleTime)
 	case crashpoint.Election:
 		r.elect(ctx, waiting)
 		r.awaitRecovery(waiting, node)
@@ -91,7 +90,7 @@ func (r *injection) provoke(ctx, waiting context.Context, t crashpoint.Trigger, 
 		}
 	default:
 		// If a sweep has hit only its peers, the node is running. It may be hit at any moment, and must then stay down.
-		start, await := append(nemesis.Without(down, node), node), []string{node}
+		start, await := append(Without(down, node), node), []string{node}
 		if len(down) > 0 && !slices.Contains(down, node) {
 			start, await = down, start
 		}
@@ -108,7 +107,7 @@ func (r *injection) provoke(ctx, waiting context.Context, t crashpoint.Trigger, 
 }
 
 // stop shuts a node down, and notes the result unless a hit has disturbed the shutdown.
-func (r *injection) stop(ctx, waiting context.Context, node string) {
+func (r *crashInjection) stop(ctx, waiting context.Context, node string) {
 	switch err := r.Cluster.(cluster.Stopper).Stop(ctx, node); {
 	case waiting.Err() != nil:
 	case err == nil:
@@ -119,42 +118,42 @@ func (r *injection) stop(ctx, waiting context.Context, node string) {
 }
 
 // elect partitions the leader until the other nodes have elected another one.
-func (r *injection) elect(ctx, waiting context.Context) {
+func (r *crashInjection) elect(ctx, waiting context.Context) {
 	old := r.scene.Leader
 	if old == "" {
 		return
 	}
-	partition, _ := nemesis.Isolating.Hit(ctx, r.Cluster, []string{old})
+	partition, _ := Isolating.Hit(ctx, r.Cluster, []string{old})
 	if partition == nil {
 		return
 	}
 	r.scene.AwaitLeaderOtherThan(waiting, electionTime+cluster.TraitsOf(r.Cluster).Failover, old)
-	nemesis.Pause(waiting, settleTime) // the new leader writes entries that conflict with those of the old one
-	if partition.Heal(ctx).Result != nemesis.ResultHealed {
+	Pause(waiting, settleTime) // the new leader writes entries that conflict with those of the old one
+	if partition.Heal(ctx).Result != ResultHealed {
 		r.unhealed = append(r.unhealed, partition)
 	}
 }
 
 // awaitRecovery waits until a node has caught up or died, for a bounded time. Whether it had to recover is for the
 // checkers to decide.
-func (r *injection) awaitRecovery(ctx context.Context, node string) {
+func (r *crashInjection) awaitRecovery(ctx context.Context, node string) {
 	if r.afterHit == crashpoint.FirstStart { // AwaitCluster follows, so a hung cluster would be awaited twice
 		var stop context.CancelFunc
-		ctx, stop = context.WithTimeout(ctx, nemesis.FormationTime(r.Cluster)/3)
+		ctx, stop = context.WithTimeout(ctx, FormationTime(r.Cluster)/3)
 		defer stop()
 	}
 	alive, cancel := context.WithCancel(ctx)
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)
-		for nemesis.Pause(alive, 2*nemesis.ProofPause) {
+		for Pause(alive, 2*ProofPause) {
 			if state, err := r.Process(ctx, node); err == nil && state.State == "dead" {
 				cancel()
 			}
 		}
 	}()
 	if r.scene.AwaitCaughtUp(alive, node) == nil {
-		nemesis.Pause(alive, settleTime)
+		Pause(alive, settleTime)
 	}
 	cancel()
 	<-watched

@@ -1,4 +1,4 @@
-package reconfig
+package nemesis
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"coup/history/membership"
-	"coup/nemesis"
 )
 
 // A request holds the changes that one admin client sends at once.
@@ -14,7 +13,7 @@ type request []change
 
 // chooseRequests returns the requests of two or three clients, or none if no node can be changed at the moment. They
 // are all random if the members do not allow the aim.
-func (r *injection) chooseRequests(aim aim, leader string) (requests []request) {
+func (r *reconfiguration) chooseRequests(aim aim, leader string) (requests []request) {
 	const mostClients = 3
 	aimed := r.aimedChanges(aim, leader)
 	separate := r.randomChanges(leader)
@@ -33,7 +32,7 @@ func (r *injection) chooseRequests(aim aim, leader string) (requests []request) 
 }
 
 // aimedChanges returns as many of the changes for an aim as are valid. None of them concerns the leader.
-func (r *injection) aimedChanges(goal aim, leader string) (changes []change) {
+func (r *reconfiguration) aimedChanges(goal aim, leader string) (changes []change) {
 	if r.features.JoinsOnStart {
 		return nil
 	}
@@ -43,8 +42,8 @@ func (r *injection) aimedChanges(goal aim, leader string) (changes []change) {
 		removeTwo:    {membership.Remove, membership.Remove},
 		replaceVoter: {membership.Add, membership.Remove},
 	}[goal]
-	candidates := nemesis.Without(nemesis.Without(r.movable, leader), r.config.Learners...)
-	for _, id := range nemesis.Shuffled(candidates, r.scene.Rand) {
+	candidates := Without(Without(r.movable, leader), r.config.Learners...)
+	for _, id := range Shuffled(candidates, r.scene.Rand) {
 		valid := func(op membership.Op) bool { return slices.Contains(r.validChanges(id, leader), change{op, id}) }
 		if i := slices.IndexFunc(wanted, valid); i >= 0 {
 			changes = append(changes, change{wanted[i], id})
@@ -59,7 +58,7 @@ const splitVoters = 5
 
 // prepareVoters tries to leave the cluster with splitVoters voters, or its original number, and no learner. It skips
 // systems in which each addition needs a new process, because that takes seconds.
-func (r *injection) prepareVoters(ctx context.Context, leader string) error {
+func (r *reconfiguration) prepareVoters(ctx context.Context, leader string) error {
 	if r.stopsWhenRemoved() {
 		return nil
 	}
@@ -85,8 +84,8 @@ func (r *injection) prepareVoters(ctx context.Context, leader string) error {
 // finishChange repeats a change toward the given voters until it has taken effect. Nothing competes with it, so a
 // healthy cluster has no reason to refuse it for long. An error ends the races, since their next leader failure could
 // cure the cluster before Heal gives it the full time.
-func (r *injection) finishChange(ctx context.Context, c change, voters []string) error {
-	giveUpAt := time.Now().Add(nemesis.PendingTime + changeTimeout + r.failover)
+func (r *reconfiguration) finishChange(ctx context.Context, c change, voters []string) error {
+	giveUpAt := time.Now().Add(PendingTime + changeTimeout + r.failover)
 	for {
 		failure := r.sendToVoters(ctx, c)
 		if err := r.settle(ctx); err != nil {
@@ -95,7 +94,7 @@ func (r *injection) finishChange(ctx context.Context, c change, voters []string)
 		if failure == nil || r.violation != nil || r.nextChangeToward(voters) != c {
 			return nil
 		}
-		if time.Now().After(giveUpAt) || !nemesis.Pause(ctx, restorePause) {
+		if time.Now().After(giveUpAt) || !Pause(ctx, restorePause) {
 			return failure
 		}
 	}
@@ -103,10 +102,10 @@ func (r *injection) finishChange(ctx context.Context, c change, voters []string)
 
 // randomChanges returns two or three changes, or none if no node can be changed at the moment. Each change after the
 // first either targets the same node as the first or, more often, another one.
-func (r *injection) randomChanges(leader string) (changes []change) {
+func (r *reconfiguration) randomChanges(leader string) (changes []change) {
 	rng := r.scene.Rand
 	var candidates [][]change // by node
-	for _, id := range nemesis.Shuffled(r.movable, rng) {
+	for _, id := range Shuffled(r.movable, rng) {
 		if sensible := r.validChanges(id, leader); len(sensible) > 0 {
 			candidates = append(candidates, sensible)
 		}
@@ -138,7 +137,7 @@ func (r *injection) randomChanges(leader string) (changes []change) {
 }
 
 // validChanges returns the changes that fit a node's current role.
-func (r *injection) validChanges(id, leader string) (changes []change) {
+func (r *reconfiguration) validChanges(id, leader string) (changes []change) {
 	_, offline := r.offline[id]
 	if !r.config.Contains(id) {
 		if r.features.JoinsOnStart {
@@ -160,9 +159,9 @@ func (r *injection) validChanges(id, leader string) (changes []change) {
 	return changes
 }
 
-func (r *injection) additionPending(id string) bool {
+func (r *reconfiguration) additionPending(id string) bool {
 	return r.mayStillChange() && slices.ContainsFunc(r.history.Requests, func(q membership.Request) bool {
 		return q.Member == id && q.Op != membership.Remove && q.Op != membership.Join &&
-			q.Result == membership.Unknown && r.now() < q.Return+2*nemesis.PendingTime
+			q.Result == membership.Unknown && r.now() < q.Return+2*PendingTime
 	})
 }

@@ -1,4 +1,4 @@
-package reconfig
+package nemesis
 
 import (
 	"context"
@@ -9,12 +9,11 @@ import (
 	"time"
 
 	"coup/history/membership"
-	"coup/nemesis"
 )
 
 // round sends conflicting changes while the leader fails, sends more to its successor, heals the failure, and checks
 // the resulting members.
-func (r *injection) round(ctx context.Context, s scenario) error {
+func (r *reconfiguration) round(ctx context.Context, s membershipRace) error {
 	if !r.settled || r.failure.Now != nil || len(r.offline) > 0 {
 		if err := r.recoverCluster(ctx); err != nil || r.violation != nil {
 			return err
@@ -22,7 +21,7 @@ func (r *injection) round(ctx context.Context, s scenario) error {
 	}
 	leader := r.awaitLeader(ctx, "")
 	if leader == "" {
-		return nemesis.ErrNoLeader
+		return ErrNoLeader
 	}
 	if s.aim != anyChange {
 		if err := r.prepareVoters(ctx, leader); err != nil || r.violation != nil {
@@ -30,7 +29,7 @@ func (r *injection) round(ctx context.Context, s scenario) error {
 		}
 	}
 	if r.stopsWhenRemoved() && r.removeSent[leader] {
-		s = scenario{} // it may exit at any moment, and could not be restarted
+		s = membershipRace{} // it may exit at any moment, and could not be restarted
 	}
 	for _, id := range r.movable {
 		if _, offline := r.offline[id]; offline && r.features.JoinsOnStart {
@@ -46,8 +45,8 @@ func (r *injection) round(ctx context.Context, s scenario) error {
 	unhealed := r.endFailure(ctx)
 	healed := time.Now()
 	clients.Wait()
-	if r.mayStillChange() && r.pendingUntil.Before(healed.Add(nemesis.PendingTime)) {
-		r.pendingUntil = healed.Add(nemesis.PendingTime) // a request may have been queued behind the failure
+	if r.mayStillChange() && r.pendingUntil.Before(healed.Add(PendingTime)) {
+		r.pendingUntil = healed.Add(PendingTime) // a request may have been queued behind the failure
 	}
 	if unhealed != nil {
 		return unhealed
@@ -64,13 +63,13 @@ func (r *injection) round(ctx context.Context, s scenario) error {
 // changeVoters plays calm rounds until the voters differ from the original ones. Random changes sometimes cancel each
 // other out, which would leave nothing for restartLeader to test. If nodes join by starting, every round removes a node
 // again, so more rounds would not help.
-func (r *injection) changeVoters(ctx context.Context) error {
+func (r *reconfiguration) changeVoters(ctx context.Context) error {
 	for range maxFirstRounds {
 		if r.violation != nil || r.features.JoinsOnStart ||
 			!r.history.Initial.Equal(membership.Config{Voters: r.config.Voters}) {
 			break
 		}
-		if err := r.round(ctx, scenario{}); err != nil {
+		if err := r.round(ctx, membershipRace{}); err != nil {
 			return err
 		}
 	}
@@ -82,8 +81,8 @@ func (r *injection) changeVoters(ctx context.Context) error {
 const compactionWait = 2500 * time.Millisecond
 
 // restartLeader tests whether a node recovers members that differ from those in its start command. It sends no changes.
-func (r *injection) restartLeader(ctx context.Context) error {
-	if r.violation != nil || r.config.Equal(r.history.Initial) || !nemesis.Pause(ctx, compactionWait) {
+func (r *reconfiguration) restartLeader(ctx context.Context) error {
+	if r.violation != nil || r.config.Equal(r.history.Initial) || !Pause(ctx, compactionWait) {
 		return nil
 	}
 	leader := r.awaitLeader(ctx, "")
@@ -99,14 +98,14 @@ func (r *injection) restartLeader(ctx context.Context) error {
 
 // listAtRestarted checks the members that a node lists after it has recovered them from its disk. The listings that end
 // a round come from whichever node responds first, which is seldom the one that is just starting.
-func (r *injection) listAtRestarted(ctx context.Context, node string) {
+func (r *reconfiguration) listAtRestarted(ctx context.Context, node string) {
 	if !r.features.LinearizableList || r.violation != nil || !slices.Contains(r.runningVoters(), node) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	// A node that does not respond in time has listed nothing wrong.
-	_ = nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
+	_ = Eventually(ctx, ProofPause, func() error {
 		listing, err := r.list(ctx, node)
 		if err == nil {
 			r.record(listing)
@@ -129,16 +128,16 @@ type wave struct {
 const appendTime = 40 * time.Millisecond
 
 // play starts the clients of one round and injects its failure, which it leaves active.
-func (r *injection) play(ctx context.Context, s scenario, leader string, clients *sync.WaitGroup) error {
+func (r *reconfiguration) play(ctx context.Context, s membershipRace, leader string, clients *sync.WaitGroup) error {
 	first := wave{requests: r.chooseRequests(s.aim, leader), leader: leader,
-		others: nemesis.Shuffled(nemesis.Without(r.runningVoters(), leader), r.scene.Rand)}
+		others: Shuffled(Without(r.runningVoters(), leader), r.scene.Rand)}
 	// Both waves are chosen now, because the clients update the state that the choice depends on.
 	later := r.chooseRequests(anyChange, leader)
 	if r.features.JoinsOnStart {
 		later = first.requests
 	}
 	if len(first.requests) == 0 {
-		nemesis.Pause(ctx, time.Second)
+		Pause(ctx, time.Second)
 		return nil
 	}
 	if !s.cutFirst && s.failure == "" {
@@ -165,43 +164,43 @@ func (r *injection) play(ctx context.Context, s scenario, leader string, clients
 		return nil
 	}
 	// The leader steps down first, so its side needs twice as long to elect.
-	nemesis.Pause(ctx, min(time.Since(begun), time.Second+r.failover))
+	Pause(ctx, min(time.Since(begun), time.Second+r.failover))
 	if !r.hasFollower(side) {
 		return nil // only the leader can show how a running node rolls the change back
 	}
-	cut, _ := r.failure.Now.(*nemesis.Partition)
+	cut, _ := r.failure.Now.(*Partition)
 	return r.fail(ctx, leaderKilled, leader, side, cut)
 }
 
 // hasFollower reports whether the second node of a leader's side is a voter.
-func (r *injection) hasFollower(side []string) bool {
+func (r *reconfiguration) hasFollower(side []string) bool {
 	return len(side) > 1 && slices.Contains(r.config.Voters, side[1])
 }
 
 // awaitFollower lets the follower on a leader's side recover from the previous race. While it lags, it neither receives
 // the change nor can win an election.
-func (r *injection) awaitFollower(ctx context.Context, side []string) {
+func (r *reconfiguration) awaitFollower(ctx context.Context, side []string) {
 	if !r.hasFollower(side) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, nemesis.ElectionWait+r.failover)
+	ctx, cancel := context.WithTimeout(ctx, ElectionWait+r.failover)
 	defer cancel()
 	_ = r.scene.AwaitCaughtUp(ctx, side[1]) // the race still fails the leader
 }
 
 // race injects the failure at about the time of the requests. Injection takes time, so it starts up to that much
 // before them, or slightly after them.
-func (r *injection) race(ctx context.Context, s scenario, side []string, w wave, clients *sync.WaitGroup) error {
-	offset := nemesis.DrawTime(r.scene.Rand, -r.lead[s.failure], 15*time.Millisecond)
+func (r *reconfiguration) race(ctx context.Context, s membershipRace, side []string, w wave, clients *sync.WaitGroup) error {
+	offset := DrawTime(r.scene.Rand, -r.lead[s.failure], 15*time.Millisecond)
 	w.delay = max(0, -offset)
 	r.startWave(ctx, clients, w)
-	nemesis.Pause(ctx, max(0, offset))
+	Pause(ctx, max(0, offset))
 	return r.fail(ctx, s.failure, w.leader, side, nil)
 }
 
 // holdOpen partitions the leader's side before it sends the requests. A further failure replaces that partition, so
 // that a follower that received the leader's last entries can win the election.
-func (r *injection) holdOpen(ctx context.Context, s scenario, side []string, w wave, clients *sync.WaitGroup) error {
+func (r *reconfiguration) holdOpen(ctx context.Context, s membershipRace, side []string, w wave, clients *sync.WaitGroup) error {
 	begun := r.now()
 	cut, err := r.cut(ctx, side)
 	if err != nil {
@@ -213,7 +212,7 @@ func (r *injection) holdOpen(ctx context.Context, s scenario, side []string, w w
 		w.others = nil // most followers could not forward a request
 	}
 	r.startWave(ctx, clients, w)
-	nemesis.Pause(ctx, time.Duration(len(w.requests))*appendTime)
+	Pause(ctx, time.Duration(len(w.requests))*appendTime)
 	if s.failure == "" {
 		return r.provePartition(ctx, cut, w.leader, begun, ended)
 	}
@@ -234,13 +233,13 @@ func (r *injection) holdOpen(ctx context.Context, s scenario, side []string, w w
 
 // changeAtSuccessor usually waits for a new leader outside the failed side, and sends it requests while those of the
 // old leader are still undecided.
-func (r *injection) changeAtSuccessor(ctx context.Context, s scenario, side []string, requests []request,
+func (r *reconfiguration) changeAtSuccessor(ctx context.Context, s membershipRace, side []string, requests []request,
 	clients *sync.WaitGroup) {
 	rng := r.scene.Rand
 	leader := side[0]
-	rest := nemesis.Shuffled(nemesis.Without(r.runningVoters(), side...), rng)
+	rest := Shuffled(Without(r.runningVoters(), side...), rng)
 	if 2*len(rest) <= len(r.config.Voters) || s.aim == anyChange && rng.IntN(5) == 0 {
-		nemesis.Pause(ctx, nemesis.DrawTime(rng, 50*time.Millisecond, 300*time.Millisecond))
+		Pause(ctx, DrawTime(rng, 50*time.Millisecond, 300*time.Millisecond))
 		return
 	}
 	successor := r.awaitLeader(ctx, leader)
@@ -253,17 +252,17 @@ func (r *injection) changeAtSuccessor(ctx context.Context, s scenario, side []st
 	// The listing shows a lost change before the second wave can repeat it.
 	r.startListing(ctx, clients, successor)
 	if s != splitMajorities { // a new configuration would replace the one that the old leader must roll back
-		r.startWave(ctx, clients, wave{requests: requests, leader: successor, others: nemesis.Without(rest, successor)})
+		r.startWave(ctx, clients, wave{requests: requests, leader: successor, others: Without(rest, successor)})
 	}
-	nemesis.Pause(ctx, nemesis.DrawTime(rng, 200*time.Millisecond, 400*time.Millisecond))
+	Pause(ctx, DrawTime(rng, 200*time.Millisecond, 400*time.Millisecond))
 	if s.failure != leaderKilled { // the old leader must not serve a linearizable listing without the new changes
 		r.startListing(ctx, clients, leader)
-		nemesis.Pause(ctx, 20*time.Millisecond)
+		Pause(ctx, 20*time.Millisecond)
 	}
 }
 
 // startListing records a listing of a node from a client of its own.
-func (r *injection) startListing(ctx context.Context, clients *sync.WaitGroup, node string) {
+func (r *reconfiguration) startListing(ctx context.Context, clients *sync.WaitGroup, node string) {
 	clients.Go(func() {
 		listing, _ := r.list(ctx, node)
 		r.record(listing)
@@ -272,7 +271,7 @@ func (r *injection) startListing(ctx context.Context, clients *sync.WaitGroup, n
 
 // startWave sends each request from a client of its own. A client that a follower refuses tries the leader next, as an
 // operator would.
-func (r *injection) startWave(ctx context.Context, clients *sync.WaitGroup, w wave) {
+func (r *reconfiguration) startWave(ctx context.Context, clients *sync.WaitGroup, w wave) {
 	for i, changes := range w.requests {
 		r.clients++
 		client := r.clients
@@ -281,7 +280,7 @@ func (r *injection) startWave(ctx context.Context, clients *sync.WaitGroup, w wa
 			node = w.others[(i-1)%len(w.others)]
 		}
 		clients.Go(func() {
-			nemesis.Pause(ctx, w.delay+time.Duration(i)*w.spacing)
+			Pause(ctx, w.delay+time.Duration(i)*w.spacing)
 			err := r.send(ctx, client, node, changes...)
 			if node != w.leader && resultOf(err) == membership.Refused {
 				_ = r.send(ctx, client, w.leader, changes...) // the history has the outcome

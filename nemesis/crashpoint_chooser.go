@@ -1,4 +1,4 @@
-package crashdriver
+package nemesis
 
 import (
 	"cmp"
@@ -7,11 +7,10 @@ import (
 	"time"
 
 	"coup/cluster/crashpoint"
-	"coup/nemesis"
 )
 
 // A chooser decides at which points one injection acts. The injection does the rest, in the same way for all of them.
-type chooser interface {
+type pointChooser interface {
 	// attempt returns an attempt that uses one of the triggers. The first is try 0, and others follow only while the
 	// wanted point has not been reached.
 	attempt(triggers []crashpoint.Trigger, try int) crashpoint.Attempt
@@ -26,27 +25,27 @@ type chooser interface {
 // A recovery describes the restarts of a node so far.
 type recovery struct {
 	trigger     crashpoint.Trigger // describes the next restart
-	hits        []*nemesis.CrashPoint
+	hits        []*CrashPoint
 	spent       time.Duration // on those hits
 	subjectDown bool          // false if a sweep has hit only other nodes
 }
 
-func newChooser(c nemesis.CrashFault, rng crashpoint.Rand) chooser {
+func newPointChooser(c CrashFault, rng crashpoint.Rand) pointChooser {
 	switch {
 	case c.Pattern != "":
-		return named{c}
+		return namedPoint{c}
 	case c.Repeat != nil:
 		return replayed{c.Repeat}
 	case c.Action == "stall": // stallAnyCall makes the attempts
-		return named{c}
+		return namedPoint{c}
 	}
-	return &search{coverage: c.Coverage, rng: rng, sweeps: c.During == nil}
+	return &pointSearch{coverage: c.Coverage, rng: rng, sweeps: c.During == nil}
 }
 
 // named acts once, at a point that the user has named.
-type named struct{ nemesis.CrashFault }
+type namedPoint struct{ CrashFault }
 
-func (n named) attempt(triggers []crashpoint.Trigger, try int) (a crashpoint.Attempt) {
+func (n namedPoint) attempt(triggers []crashpoint.Trigger, try int) (a crashpoint.Attempt) {
 	mode := map[string]crashpoint.Mode{"kill": cmp.Or(n.Mode, crashpoint.After), "fail": crashpoint.Fail,
 		"stall": crashpoint.Stall}
 	a.Plan = crashpoint.Plan{Pattern: n.Pattern, PatternMode: cmp.Or(mode[n.Action], crashpoint.Hold)}
@@ -60,14 +59,14 @@ func (n named) attempt(triggers []crashpoint.Trigger, try int) (a crashpoint.Att
 	return a
 }
 
-func (n named) wanted() string { return n.Pattern }
+func (n namedPoint) wanted() string { return n.Pattern }
 
-func (named) inRecovery(recovery) (a crashpoint.Attempt, ok bool) { return a, false }
+func (namedPoint) inRecovery(recovery) (a crashpoint.Attempt, ok bool) { return a, false }
 
-func (n named) scope(*crashpoint.Hit, int) crashpoint.Scope { return n.Scope }
+func (n namedPoint) scope(*crashpoint.Hit, int) crashpoint.Scope { return n.Scope }
 
 // replayed repeats the hits that the search has recorded.
-type replayed struct{ *nemesis.CrashHits }
+type replayed struct{ *CrashHits }
 
 func (r replayed) attempt(triggers []crashpoint.Trigger, try int) crashpoint.Attempt {
 	a := repeatAttempt(r.Install)
@@ -98,7 +97,7 @@ func (r replayed) scope(_ *crashpoint.Hit, number int) crashpoint.Scope {
 	return r.Recovery.Chain()[number-1].Scope
 }
 
-func repeatAttempt(recorded *nemesis.CrashPoint) crashpoint.Attempt {
+func repeatAttempt(recorded *CrashPoint) crashpoint.Attempt {
 	a := crashpoint.Attempt{Trigger: recorded.Trigger, Long: recorded.Long, Everywhere: recorded.Everywhere}
 	a.Plan.Points = map[string]crashpoint.Mode{}
 	for _, c := range recorded.AttemptHits() {
@@ -120,20 +119,20 @@ const (
 )
 
 // search lets the coverage choose.
-type search struct {
+type pointSearch struct {
 	coverage    *crashpoint.Coverage
 	rng         crashpoint.Rand
 	sweeps      bool // false within maintenance, which would lose its share of the time to a sweep
 	urgentTries int  // attempts during recovery that armed only urgent points
 }
 
-func (s *search) attempt(triggers []crashpoint.Trigger, _ int) crashpoint.Attempt {
+func (s *pointSearch) attempt(triggers []crashpoint.Trigger, _ int) crashpoint.Attempt {
 	return s.coverage.Choose(triggers, s.rng)
 }
 
-func (*search) wanted() string { return "" }
+func (*pointSearch) wanted() string { return "" }
 
-func (s *search) inRecovery(now recovery) (a crashpoint.Attempt, ok bool) {
+func (s *pointSearch) inRecovery(now recovery) (a crashpoint.Attempt, ok bool) {
 	hits := len(now.hits)
 	if hits < maxRecoveryHits && now.spent <= recoveryHitTime && now.subjectDown {
 		a = s.coverage.Choose([]crashpoint.Trigger{now.trigger}, s.rng)
@@ -142,7 +141,7 @@ func (s *search) inRecovery(now recovery) (a crashpoint.Attempt, ok bool) {
 		for _, earlier := range now.hits { // the node must get past these to reach the rest of its recovery
 			class := s.coverage.ClassOf(earlier.Hit.Point)
 			delete(a.Plan.Points, class)
-			a.Expected = nemesis.Without(a.Expected, class)
+			a.Expected = Without(a.Expected, class)
 		}
 		return a, true
 	}
@@ -158,6 +157,6 @@ func (s *search) inRecovery(now recovery) (a crashpoint.Attempt, ok bool) {
 	return a, len(a.Plan.Points) > 0
 }
 
-func (s *search) scope(hit *crashpoint.Hit, _ int) crashpoint.Scope {
+func (s *pointSearch) scope(hit *crashpoint.Hit, _ int) crashpoint.Scope {
 	return s.coverage.Next(hit.Point).Scope
 }

@@ -1,9 +1,9 @@
-package reconfig
+package nemesis
 
 import "slices"
 
 // A scenario specifies the changes of one round, and the fault against the leader.
-type scenario struct {
+type membershipRace struct {
 	aim aim
 	// cutFirst partitions the leader from the majority before the requests are sent. The leader can then append a change
 	// but not commit it, which holds the change open without any hook in the system.
@@ -27,33 +27,33 @@ const (
 
 var (
 	// killMidChange reliably makes the leader fail while a change is in flight. Until then it must refuse the others.
-	killMidChange = scenario{aim: addOne, cutFirst: true, failure: leaderKilled}
+	killMidChange = membershipRace{aim: addOne, cutFirst: true, failure: leaderKilled}
 	// splitMajorities leaves the leader with a majority of the new voters, and its successor with one of the old voters.
 	// The leader's side must neither commit nor elect, and must roll the change back afterward. If that side has a
 	// follower, the leader is restarted first, and must recover the uncommitted change from its log.
-	splitMajorities = scenario{aim: removeTwo, cutFirst: true}
+	splitMajorities = membershipRace{aim: removeTwo, cutFirst: true}
 	// inheritChange makes a new leader finish the change of its predecessor, which then resumes.
-	inheritChange = scenario{aim: removeOne, cutFirst: true, failure: leaderPaused, inherits: true}
+	inheritChange = membershipRace{aim: removeOne, cutFirst: true, failure: leaderPaused, inherits: true}
 	// interruptReplacement partitions the leader at a random step of a replacement.
-	interruptReplacement = scenario{aim: replaceVoter, failure: leaderPartitioned}
+	interruptReplacement = membershipRace{aim: replaceVoter, failure: leaderPartitioned}
 )
 
 // provingScenarios take turns until the leader has failed during a change. The later ones are for systems and clients
 // that refuse every change at a partitioned leader.
-var provingScenarios = []scenario{killMidChange, {cutFirst: true, failure: leaderKilled}, {failure: leaderKilled}}
+var provingRaces = []membershipRace{killMidChange, {cutFirst: true, failure: leaderKilled}, {failure: leaderKilled}}
 
-// firstScenarios are played by every injection, as soon as one of those has proven the fault.
-var firstScenarios = []scenario{splitMajorities, inheritChange, interruptReplacement}
+// firstRaces are played by every injection, as soon as one of those has proven the fault.
+var firstRaces = []membershipRace{splitMajorities, inheritChange, interruptReplacement}
 
-// scenarios are played in a random order while the fault is held.
-var scenarios = append([]scenario{
+// membershipRaces are played in a random order while the fault is held.
+var membershipRaces = append([]membershipRace{
 	{cutFirst: true, failure: leaderKilled, inherits: true}, {cutFirst: true, failure: leaderPaused}, {cutFirst: true},
 	{failure: leaderKilled}, {failure: leaderPaused}, {aim: replaceVoter}, killMidChange,
-}, firstScenarios...)
+}, firstRaces...)
 
-func (r *injection) nextScenario() scenario {
+func (r *reconfiguration) nextScenario() membershipRace {
 	if len(r.deck) == 0 {
-		r.deck = slices.Clone(scenarios)
+		r.deck = slices.Clone(membershipRaces)
 		r.scene.Rand.Shuffle(len(r.deck), func(i, j int) { r.deck[i], r.deck[j] = r.deck[j], r.deck[i] })
 	}
 	s := r.deck[0]

@@ -1,4 +1,4 @@
-package reconfig
+package nemesis
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 
 	"coup/cluster"
 	"coup/history/membership"
-	"coup/nemesis"
 )
 
 // A staticCluster has three nodes and a spare one, and no processes.
@@ -52,7 +51,7 @@ func (u unchanging) List(context.Context, string) (cluster.Members, error) {
 func TestACanceledReplacementIsAViolationOnlyIfItWasPromisedAsDone(t *testing.T) {
 	voters := []string{"n1", "n2", "n3"}
 	for _, defers := range []bool{true, false} {
-		a := newAdminClients(&nemesis.Scene{Cluster: staticCluster{software: unchanging{voters: voters, defers: defers}}})
+		a := newAdminClients(&Scene{Cluster: staticCluster{software: unchanging{voters: voters, defers: defers}}})
 		a.history.Initial = membership.Config{Voters: voters}
 		require.NoError(t, a.send(t.Context(), 1, "n1", change{membership.Add, "n4"}, change{membership.Remove, "n3"}))
 		require.NoError(t, a.send(t.Context(), 2, "n1", change{membership.Remove, "n4"}))

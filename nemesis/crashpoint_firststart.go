@@ -1,4 +1,4 @@
-package crashdriver
+package nemesis
 
 import (
 	"context"
@@ -6,17 +6,15 @@ import (
 	"time"
 
 	"coup/cluster/crashpoint"
-	"coup/nemesis"
 )
 
 // straggleTime is how long other nodes get to reach the point at which the first one was hit.
 const straggleTime = time.Second
 
-// HitFirstStart implements nemesis.CrashDriver.
-func (driver) HitFirstStart(ctx context.Context, c nemesis.CrashFault,
-	s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-	r := newInjection(c, s)
-	a := r.chooser.attempt([]crashpoint.Trigger{crashpoint.FirstStart}, 0)
+// hitFirstStart implements [Fault.HitFirstStart].
+func hitFirstStart(ctx context.Context, c CrashFault, s *Scene) (Installed, Outcome) {
+	r := newCrashInjection(c, s)
+	a := r.pointChooser.attempt([]crashpoint.Trigger{crashpoint.FirstStart}, 0)
 	a.Plan.Seed, a.Everywhere = r.seed, false // the scope determines which nodes are armed
 	for point, mode := range a.Plan.Points {
 		if mode == crashpoint.Fail { // a program that is not installed yet may well give up after an I/O error
@@ -25,7 +23,7 @@ func (driver) HitFirstStart(ctx context.Context, c nemesis.CrashFault,
 	}
 	r.node, r.down, r.afterHit = r.order[0], r.order, crashpoint.FirstStart
 	if err := r.EmptyDisks(ctx); err != nil {
-		return nil, nemesis.Skipped(err)
+		return nil, Skipped(err)
 	}
 	switch {
 	case r.Repeat != nil:
@@ -34,15 +32,15 @@ func (driver) HitFirstStart(ctx context.Context, c nemesis.CrashFault,
 		r.Scope = crashpoint.All
 	}
 	// Nodes that start together take the same steps, so one power loss can catch them all at the same point.
-	others := nemesis.Without(r.targets(r.Scope), r.node)
+	others := Without(r.targets(r.Scope), r.node)
 	if err := r.Each(others, func(id string) error {
 		_, err := r.points.CrashPoints(ctx, id, crashpoint.Request{Arm: &a.Plan})
 		return err
 	}); err != nil {
-		return nil, nemesis.Skipped(err)
+		return nil, Skipped(err)
 	}
-	var outcome nemesis.Outcome
-	record, err := r.attempt(ctx, a, func(hit *nemesis.CrashPoint) {
+	var outcome Outcome
+	record, err := r.attempt(ctx, a, func(hit *CrashPoint) {
 		_ = r.Each(others, func(id string) error { // a node that does not reach the point is killed wherever it is
 			_, err := r.points.CrashPoints(ctx, id, crashpoint.Request{Wait: straggleTime})
 			return err
@@ -56,7 +54,7 @@ func (driver) HitFirstStart(ctx context.Context, c nemesis.CrashFault,
 		if err == nil {
 			err = errors.New("it " + r.missed())
 		}
-		return nil, nemesis.Skipped(err)
+		return nil, Skipped(err)
 	}
 	outcome.CrashPoint = record
 	return r, outcome

@@ -1,4 +1,4 @@
-package reconfig
+package nemesis
 
 import (
 	"cmp"
@@ -13,7 +13,6 @@ import (
 	"coup/cluster"
 	"coup/history/membership"
 	"coup/internal/run/witness"
-	"coup/nemesis"
 )
 
 const (
@@ -57,11 +56,11 @@ type adminClients struct {
 	lastError    error           // of a change
 }
 
-func newAdminClients(s *nemesis.Scene) *adminClients {
-	a := &adminClients{nodes: s.Cluster, software: nemesis.MembershipAPI(s.Cluster), origin: time.Now(),
+func newAdminClients(s *Scene) *adminClients {
+	a := &adminClients{nodes: s.Cluster, software: MembershipAPI(s.Cluster), origin: time.Now(),
 		failover: cluster.TraitsOf(s.Cluster).Failover, offline: map[string]cluster.Node{},
 		removeSent: map[string]bool{}, history: membership.History{Version: membership.Version}}
-	if clock, ok := s.View.(nemesis.RunClock); ok {
+	if clock, ok := s.View.(RunClock); ok {
 		a.origin = a.origin.Add(-clock.Elapsed())
 	}
 	admin, _ := a.connect()
@@ -77,7 +76,7 @@ func (a *adminClients) now() time.Duration { return time.Since(a.origin) }
 
 // stopsWhenRemoved reports whether a removed node can rejoin only with an empty disk.
 func (a *adminClients) stopsWhenRemoved() bool {
-	return nemesis.RejoinsEmpty(a.software) || a.software.AddedFirst() || a.features.JoinsOnStart
+	return RejoinsEmpty(a.software) || a.software.AddedFirst() || a.features.JoinsOnStart
 }
 
 func (a *adminClients) mayStillChange() bool { return time.Now().Before(a.pendingUntil) }
@@ -91,12 +90,12 @@ func (a *adminClients) runningNode(id string) (cluster.Node, bool) {
 }
 
 func (a *adminClients) runningVoters() []string {
-	return slices.DeleteFunc(nemesis.IDs(a.nodes), func(id string) bool { return !slices.Contains(a.config.Voters, id) })
+	return slices.DeleteFunc(IDs(a.nodes), func(id string) bool { return !slices.Contains(a.config.Voters, id) })
 }
 
 // nonMembers returns the nodes that the latest settled listing lacks. One of them may still claim to be the leader.
 func (a *adminClients) nonMembers() []string {
-	return slices.DeleteFunc(nemesis.IDs(a.nodes), a.config.Contains)
+	return slices.DeleteFunc(IDs(a.nodes), a.config.Contains)
 }
 
 // connect returns a new administrator, because a node's URL may change when it restarts, and the nodes that it knows.
@@ -141,7 +140,7 @@ func describe(err error) string {
 	if named, ok := errors.AsType[*cluster.RequestError](err); ok {
 		err = named.Err
 	}
-	return cluster.SummarizeOutput(nemesis.ErrorText(err))
+	return cluster.SummarizeOutput(ErrorText(err))
 }
 
 // send sends changes to a node in one request, and records them. Several changes need MembershipFeatures.Replaces.
@@ -151,7 +150,7 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 	admin, nodes := a.connect()
 	defer admin.Close()
 	for _, c := range changes {
-		if e, ok := a.nodes.(cluster.ExitExplainer); ok && c.op == membership.Remove && nemesis.RejoinsEmpty(a.software) {
+		if e, ok := a.nodes.(cluster.ExitExplainer); ok && c.op == membership.Remove && RejoinsEmpty(a.software) {
 			e.ExpectExit(c.member, a.software.Farewell())
 		}
 	}
@@ -173,7 +172,7 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 		}
 	}
 	if result == membership.Unknown {
-		a.pendingUntil = time.Now().Add(nemesis.PendingTime)
+		a.pendingUntil = time.Now().Add(PendingTime)
 	}
 	if err != nil {
 		err = cluster.NameRequest(fmt.Sprint(changes[0].op, " ", changes[0].member), node, err)
@@ -255,7 +254,7 @@ func (a *adminClients) currentMembers(ctx context.Context) (membership.Request, 
 	defer cancel()
 	// A node that adds itself must know that it has joined before it is removed, or it would join again.
 	first := a.features.LinearizableList && !a.features.JoinsOnStart
-	nodes, begun := nemesis.IDs(a.nodes), a.now()
+	nodes, begun := IDs(a.nodes), a.now()
 	listings, failures := make([]membership.Request, len(nodes)), make([]error, len(nodes))
 	var group sync.WaitGroup
 	for i, node := range nodes {
@@ -303,7 +302,7 @@ func (a *adminClients) settle(ctx context.Context) error {
 	var wrongSince time.Time
 	wrong := 0
 	begun := a.now()
-	err := nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
+	err := Eventually(ctx, ProofPause, func() error {
 		listing, err := a.currentMembers(ctx)
 		if err != nil {
 			return err

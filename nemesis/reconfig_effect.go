@@ -1,4 +1,4 @@
-package reconfig
+package nemesis
 
 import (
 	"cmp"
@@ -9,22 +9,21 @@ import (
 
 	"coup/cluster"
 	"coup/history/membership"
-	"coup/nemesis"
 )
 
 // proveEffect shows that membership changes affect the quorum, before the rounds rely on what the system lists. It
 // replaces one or two voters with a spare node, which leaves an odd number, and lets the cluster serve with only a
 // majority of them. It comes first, because no request can still be pending then.
-func (r *injection) proveEffect(ctx context.Context) (test nemesis.QuorumTest, err error) {
-	spares, fixed := nemesis.Without(r.movable, r.original...), nemesis.Without(r.original, r.movable...)
+func (r *reconfiguration) proveEffect(ctx context.Context) (test QuorumTest, err error) {
+	spares, fixed := Without(r.movable, r.original...), Without(r.original, r.movable...)
 	// Removing the leader would cost an election, and some systems refuse it.
-	removed := nemesis.Without(slices.Concat(r.movable, fixed), append(spares, r.scene.Leader)...)[:2-len(r.original)%2]
-	voters := append(nemesis.Without(r.original, removed...), spares[0])
+	removed := Without(slices.Concat(r.movable, fixed), append(spares, r.scene.Leader)...)[:2-len(r.original)%2]
+	voters := append(Without(r.original, removed...), spares[0])
 	if err := r.scene.CanProveQuorum(r.original, voters); err != nil {
 		return test, err
 	}
 	// Only movable nodes are wiped and started again, but the rounds rely on the others being voters.
-	borrowed := nemesis.Without(removed, r.movable...)
+	borrowed := Without(removed, r.movable...)
 	r.movable = slices.Concat(r.movable, borrowed)
 	defer func() {
 		r.movable = slices.DeleteFunc(r.movable, func(id string) bool {
@@ -46,7 +45,7 @@ func (r *injection) proveEffect(ctx context.Context) (test nemesis.QuorumTest, e
 
 // replaceAtOnce replaces voters with a spare node in one request, if the system allows that. Later replacements compete
 // with other requests, which often split or cancel them.
-func (r *injection) replaceAtOnce(ctx context.Context, removed []string, spare string) {
+func (r *reconfiguration) replaceAtOnce(ctx context.Context, removed []string, spare string) {
 	if !r.features.Replaces || r.stopsWhenRemoved() {
 		return
 	}
@@ -58,12 +57,12 @@ func (r *injection) replaceAtOnce(ctx context.Context, removed []string, spare s
 }
 
 // moveTo changes one member at a time until the given nodes are the voters, and all of them run.
-func (r *injection) moveTo(ctx context.Context, voters []string) error {
+func (r *reconfiguration) moveTo(ctx context.Context, voters []string) error {
 	traits := cluster.TraitsOf(r.Cluster)
-	start := max(nemesis.StartTime, traits.Start) + traits.Restart(len(voters))
-	ctx, cancel := context.WithTimeout(ctx, min(start, nemesis.ReconfigPatience/2)+2*r.failover)
+	start := max(StartTime, traits.Start) + traits.Restart(len(voters))
+	ctx, cancel := context.WithTimeout(ctx, min(start, ReconfigPatience/2)+2*r.failover)
 	defer cancel()
-	err := nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
+	err := Eventually(ctx, ProofPause, func() error {
 		for {
 			if err := r.recoverCluster(ctx); err != nil || r.violation != nil {
 				return err
@@ -73,7 +72,7 @@ func (r *injection) moveTo(ctx context.Context, voters []string) error {
 				_, offline := r.offline[id]
 				return r.features.JoinsOnStart && !offline && !r.config.Contains(id)
 			})
-			switch starting := nemesis.Without(r.config.Voters, nemesis.IDs(r.Cluster)...); {
+			switch starting := Without(r.config.Voters, IDs(r.Cluster)...); {
 			case joining >= 0:
 				return fmt.Errorf("%s has not joined yet", voters[joining])
 			case c.op == membership.Join:

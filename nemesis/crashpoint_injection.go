@@ -1,4 +1,4 @@
-package crashdriver
+package nemesis
 
 import (
 	"cmp"
@@ -11,7 +11,6 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
-	"coup/nemesis"
 )
 
 const (
@@ -27,13 +26,13 @@ const (
 	pauseLead = 100 * time.Millisecond
 )
 
-// injection is one injection of a CrashFault.
-type injection struct {
-	nemesis.CrashFault
-	nemesis.Executor
-	scene   *nemesis.Scene
-	points  crashpoint.Cluster
-	chooser chooser
+// crashInjection is one injection of a CrashFault.
+type crashInjection struct {
+	CrashFault
+	Executor
+	scene        *Scene
+	points       crashpoint.Cluster
+	pointChooser pointChooser
 
 	// These are chosen first, so that they depend only on the seed and are the same in a replay.
 	order    []string // the nodes, shuffled
@@ -42,65 +41,65 @@ type injection struct {
 	seed     uint64
 
 	installed time.Time
-	afterHit  crashpoint.Trigger    // describes the restart after a hit
-	node      string                // the subject of the latest attempt
-	restarted []string              // the nodes killed by triggers
-	down      []string              // the nodes killed at the hit
-	active    nemesis.Installed     // the fault injected at the hit
-	unhealed  []nemesis.Installed   // parts of triggers that could not be undone yet
-	recovered bool                  // an attempt during recovery was made
-	escaped   bool                  // the latest of them reached no crash point
-	recovery  []*nemesis.CrashPoint // the hits during recovery
+	afterHit  crashpoint.Trigger // describes the restart after a hit
+	node      string             // the subject of the latest attempt
+	restarted []string           // the nodes killed by triggers
+	down      []string           // the nodes killed at the hit
+	active    Installed          // the fault injected at the hit
+	unhealed  []Installed        // parts of triggers that could not be undone yet
+	recovered bool               // an attempt during recovery was made
+	escaped   bool               // the latest of them reached no crash point
+	recovery  []*CrashPoint      // the hits during recovery
 
-	// These are the results of the trigger Stop, as in nemesis.Outcome.
+	// These are the results of the trigger Stop, as in Outcome.
 	cleanShutdown bool
 	hungShutdown  *bool
 }
 
-func newInjection(c nemesis.CrashFault, s *nemesis.Scene) *injection {
+func newCrashInjection(c CrashFault, s *Scene) *crashInjection {
 	c.Coverage = cmp.Or(c.Coverage, new(crashpoint.Coverage))
-	r := &injection{CrashFault: c, Executor: nemesis.Executor{Cluster: s.Cluster}, scene: s,
+	r := &crashInjection{CrashFault: c, Executor: Executor{Cluster: s.Cluster}, scene: s,
 		points: s.Cluster.(crashpoint.Cluster)}
-	r.order, r.atLeader = nemesis.Shuffled(nemesis.IDs(s.Cluster), s.Rand), s.Rand.IntN(2) == 0
+	r.order, r.atLeader = Shuffled(IDs(s.Cluster), s.Rand), s.Rand.IntN(2) == 0
 	if s.Prefer != "" {
-		r.atLeader = s.Prefer == nemesis.RoleLeader
+		r.atLeader = s.Prefer == RoleLeader
 	}
-	r.lag, r.seed = nemesis.DrawTime(s.Rand, minLag, 4*time.Second), uint64(s.Rand.IntN(1<<30))
-	r.chooser = newChooser(c, s.Rand)
+	r.lag, r.seed = DrawTime(s.Rand, minLag, 4*time.Second), uint64(s.Rand.IntN(1<<30))
+	r.pointChooser = newPointChooser(c, s.Rand)
 	return r
 }
 
-// Install implements nemesis.CrashDriver.
-func (driver) Install(ctx context.Context, c nemesis.CrashFault,
-	s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-	r := newInjection(c, s)
+// installAtCrashPoint injects a fault that uses crash points. It arms nodes, provokes the file operations that it wants
+// with a trigger, and acts on a node that reaches one. Package crashpoint has the mechanism in the node's file system.
+func installAtCrashPoint(ctx context.Context, c CrashFault, s *Scene) (Installed, Outcome) {
+	r := newCrashInjection(c, s)
 	if err := r.collect(ctx, crashpoint.Load); err != nil {
-		return nil, nemesis.Skipped(err)
+		return nil, Skipped(err)
 	}
 	if r.choosesStall() && r.Repeat == nil {
 		return r.stallAnyCall(ctx)
 	}
 	triggers := r.Triggers(s.Cluster)
-	var record *nemesis.CrashPoint
-	var outcome nemesis.Outcome
+	var record *CrashPoint
+	var outcome Outcome
 	var err error
 	for try, end := 0, time.Now().Add(cmp.Or(r.Seek, seekTime)); ; try++ {
-		a := r.chooser.attempt(triggers, try)
+		a := r.pointChooser.attempt(triggers, try)
 		a.Plan.Seed = r.seed
 		r.node = r.subject(a.Trigger)
 		if err = r.prepare(ctx, a, r.node); err != nil {
-			record = &nemesis.CrashPoint{Node: r.node, Trigger: a.Trigger}
+			record = &CrashPoint{Node: r.node, Trigger: a.Trigger}
 			break
 		}
-		record, err = r.attempt(ctx, a, func(hit *nemesis.CrashPoint) { outcome = r.act(ctx, hit) })
-		if record.Hit != nil || err != nil || r.chooser.wanted() == "" || ctx.Err() != nil || time.Now().After(end) {
+		record, err = r.attempt(ctx, a, func(hit *CrashPoint) { outcome = r.act(ctx, hit) })
+		if record.Hit != nil || err != nil || r.pointChooser.wanted() == "" || ctx.Err() != nil || time.Now().After(end) {
 			break
 		}
 		r.atLeader, r.lag = !r.atLeader, r.lag+time.Second
 	}
 	if record.Hit == nil {
 		// The triggers have disturbed the cluster, so this must be recorded as a fault in any case.
-		if r.chooser.wanted() != "" {
+		if r.pointChooser.wanted() != "" {
 			record.Missed = r.missed()
 		}
 		if r.Action != "kill" {
@@ -120,13 +119,13 @@ func (driver) Install(ctx context.Context, c nemesis.CrashFault,
 }
 
 // missed explains that the wanted point was not reached.
-func (r *injection) missed() string {
-	text := fmt.Sprintf("did not reach the crash point %q", r.chooser.wanted())
-	if r.Trigger != crashpoint.FirstStart && r.Coverage.TriggerFor(r.chooser.wanted(), r.Triggers(r.Cluster)) == "" &&
-		r.Coverage.TriggerFor(r.chooser.wanted(), []crashpoint.Trigger{crashpoint.FirstStart}) != "" {
+func (r *crashInjection) missed() string {
+	text := fmt.Sprintf("did not reach the crash point %q", r.pointChooser.wanted())
+	if r.Trigger != crashpoint.FirstStart && r.Coverage.TriggerFor(r.pointChooser.wanted(), r.Triggers(r.Cluster)) == "" &&
+		r.Coverage.TriggerFor(r.pointChooser.wanted(), []crashpoint.Trigger{crashpoint.FirstStart}) != "" {
 		return text + ", which was seen only during the first start (add =" + string(crashpoint.FirstStart) + ")"
 	}
-	closest := crashpoint.Closest(r.chooser.wanted(), r.Coverage.Summary().Seen, 5)
+	closest := crashpoint.Closest(r.pointChooser.wanted(), r.Coverage.Summary().Seen, 5)
 	if len(closest) == 0 {
 		return text + ", and the nodes wrote nothing to their data directories"
 	}
@@ -134,11 +133,11 @@ func (r *injection) missed() string {
 }
 
 // subject returns the node that a trigger is for. Except in a sweep, no other node is armed.
-func (r *injection) subject(t crashpoint.Trigger) string {
+func (r *crashInjection) subject(t crashpoint.Trigger) string {
 	if r.During != nil {
 		return r.During.Node
 	}
-	followers := nemesis.Without(r.order, r.scene.Leader)
+	followers := Without(r.order, r.scene.Leader)
 	atLeader := r.atLeader && t != crashpoint.Lag || t == crashpoint.Serve
 	if len(followers) == 0 || atLeader && slices.Contains(r.order, r.scene.Leader) {
 		return r.scene.Leader
@@ -147,16 +146,16 @@ func (r *injection) subject(t crashpoint.Trigger) string {
 }
 
 // collect disarms all nodes, and credits the points that they have reached to the trigger that would reach them again.
-func (r *injection) collect(ctx context.Context, t crashpoint.Trigger) error {
+func (r *crashInjection) collect(ctx context.Context, t crashpoint.Trigger) error {
 	if r.node == "" {
-		return nemesis.CollectCrashPoints(ctx, r.Cluster, r.Coverage, t)
+		return CollectCrashPoints(ctx, r.Cluster, r.Coverage, t)
 	}
 	_, err := r.arm(ctx, r.node, t, crashpoint.Plan{})
-	return errors.Join(err, nemesis.CollectCrashPoints(ctx, r.Cluster, r.Coverage, r.triggerOfPeers(t)))
+	return errors.Join(err, CollectCrashPoints(ctx, r.Cluster, r.Coverage, r.triggerOfPeers(t)))
 }
 
 // triggerOfPeers returns the trigger that puts its subject in the situation that the other nodes are in during t.
-func (r *injection) triggerOfPeers(t crashpoint.Trigger) crashpoint.Trigger {
+func (r *crashInjection) triggerOfPeers(t crashpoint.Trigger) crashpoint.Trigger {
 	switch {
 	case t == crashpoint.Stop:
 		return crashpoint.Election
@@ -169,7 +168,7 @@ func (r *injection) triggerOfPeers(t crashpoint.Trigger) crashpoint.Trigger {
 }
 
 // arm replaces the plan of a node, and returns the hit of the previous plan.
-func (r *injection) arm(ctx context.Context, node string, t crashpoint.Trigger,
+func (r *crashInjection) arm(ctx context.Context, node string, t crashpoint.Trigger,
 	plan crashpoint.Plan) (*crashpoint.Hit, error) {
 	report, err := r.points.CrashPoints(ctx, node, crashpoint.Request{Arm: &plan})
 	r.Coverage.Collect(t, report)
@@ -177,12 +176,12 @@ func (r *injection) arm(ctx context.Context, node string, t crashpoint.Trigger,
 }
 
 // attempt arms r.node and runs a trigger. At a hit it calls act while the node is still blocked.
-func (r *injection) attempt(ctx context.Context, a crashpoint.Attempt,
-	act func(*nemesis.CrashPoint)) (*nemesis.CrashPoint, error) {
+func (r *crashInjection) attempt(ctx context.Context, a crashpoint.Attempt,
+	act func(*CrashPoint)) (*CrashPoint, error) {
 	if a.Everywhere {
 		return r.attemptEverywhere(ctx, a, act)
 	}
-	record := &nemesis.CrashPoint{Node: r.node, Trigger: a.Trigger, Long: a.Long}
+	record := &CrashPoint{Node: r.node, Trigger: a.Trigger, Long: a.Long}
 	if _, err := r.arm(ctx, r.node, crashpoint.Load, a.Plan); err != nil {
 		return record, err
 	}
@@ -211,16 +210,16 @@ func (r *injection) attempt(ctx context.Context, a crashpoint.Attempt,
 }
 
 // awaitHit returns the hit of an armed node, or nil if there is none within the given time.
-func (r *injection) awaitHit(ctx context.Context, node string, wait time.Duration) *crashpoint.Hit {
+func (r *crashInjection) awaitHit(ctx context.Context, node string, wait time.Duration) *crashpoint.Hit {
 	report, err := r.points.CrashPoints(ctx, node, crashpoint.Request{Wait: wait})
 	if err != nil {
-		nemesis.Pause(ctx, nemesis.ProofPause) // disarming reports an error that persists
+		Pause(ctx, ProofPause) // disarming reports an error that persists
 	}
 	return report.Hit
 }
 
 // count adds a finished attempt to the coverage.
-func (r *injection) count(ctx context.Context, a crashpoint.Attempt, record *nemesis.CrashPoint) error {
+func (r *crashInjection) count(ctx context.Context, a crashpoint.Attempt, record *CrashPoint) error {
 	err := r.collect(ctx, a.Trigger)
 	if r.choosesStall() { // the search has yet to cut the power at that point
 		return err
@@ -239,24 +238,24 @@ func (r *injection) count(ctx context.Context, a crashpoint.Attempt, record *nem
 }
 
 // scopeOf returns the nodes that a hit affects.
-func (r *injection) scopeOf(hit *crashpoint.Hit) crashpoint.Scope {
+func (r *crashInjection) scopeOf(hit *crashpoint.Hit) crashpoint.Scope {
 	switch {
 	case r.recovered:
-		return r.chooser.scope(hit, 1+len(r.recovery))
+		return r.pointChooser.scope(hit, 1+len(r.recovery))
 	case r.afterHit == crashpoint.FirstStart: // it was chosen before the nodes were armed
 		return r.Scope
 	}
-	return r.chooser.scope(hit, 0)
+	return r.pointChooser.scope(hit, 0)
 }
 
-func (r *injection) targets(scope crashpoint.Scope) []string {
-	all := append([]string{r.node}, nemesis.Without(r.order, r.node)...)
+func (r *crashInjection) targets(scope crashpoint.Scope) []string {
+	all := append([]string{r.node}, Without(r.order, r.node)...)
 	count := map[crashpoint.Scope]int{crashpoint.Majority: len(all)/2 + 1, crashpoint.All: len(all)}[scope]
 	return slices.Sorted(slices.Values(all[:max(count, 1)]))
 }
 
 // victims returns the nodes that the action applies to after an attempt.
-func (r *injection) victims(record *nemesis.CrashPoint) (nodes []string) {
+func (r *crashInjection) victims(record *CrashPoint) (nodes []string) {
 	if !record.Everywhere || record.Hit == nil {
 		return r.targets(record.Scope)
 	}
@@ -271,14 +270,14 @@ func (r *injection) victims(record *nemesis.CrashPoint) (nodes []string) {
 }
 
 // expectExit allows a node whose call fails to exit.
-func (r *injection) expectExit(record *nemesis.CrashPoint) {
+func (r *crashInjection) expectExit(record *CrashPoint) {
 	if exits, ok := r.Cluster.(cluster.ExitExplainer); ok && record.FailedCall() {
 		exits.ExpectExit(r.node, cluster.AnyExit)
 	}
 }
 
 // act applies the fault's action to the nodes, and releases the blocked call at the right moment.
-func (r *injection) act(ctx context.Context, record *nemesis.CrashPoint) (outcome nemesis.Outcome) {
+func (r *crashInjection) act(ctx context.Context, record *CrashPoint) (outcome Outcome) {
 	targets := r.victims(record)
 	release := func() { _, _ = r.arm(ctx, r.node, record.Trigger, crashpoint.Plan{}) } // attempt repeats it
 	switch {
@@ -286,17 +285,17 @@ func (r *injection) act(ctx context.Context, record *nemesis.CrashPoint) (outcom
 		if record.Hit != nil {
 			r.active = stalledCall{r.Executor, r.points, r.node}
 		}
-		return nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: targets}
+		return Outcome{Result: ResultInstalled, Targets: targets}
 	case r.Action == "isolate":
 		defer release()
-		r.active, outcome = nemesis.Isolating.Hit(ctx, r.Cluster, targets)
+		r.active, outcome = Isolating.Hit(ctx, r.Cluster, targets)
 		return outcome
 	case r.Action == "pause":
 		defer release()
 		defer time.AfterFunc(pauseLead, release).Stop()
-		r.active, outcome = nemesis.Freezing.Hit(ctx, r.Cluster, targets)
+		r.active, outcome = Freezing.Hit(ctx, r.Cluster, targets)
 		if r.active == nil { // the node has died by itself, which the runner reports
-			outcome = nemesis.Outcome{Result: nemesis.ResultIndeterminate, Targets: targets, Reason: outcome.Reason}
+			outcome = Outcome{Result: ResultIndeterminate, Targets: targets, Reason: outcome.Reason}
 		}
 		return outcome
 	case record.FailedCall():
@@ -307,34 +306,34 @@ func (r *injection) act(ctx context.Context, record *nemesis.CrashPoint) (outcom
 			defer exits.ExpectExit(r.node, "")
 		}
 	}
-	down, after, err := nemesis.KillNodes(ctx, r.Cluster, targets)
+	down, after, err := KillNodes(ctx, r.Cluster, targets)
 	if first, again := r.active.(interface{ Include(nodes []string) }); again {
 		first.Include(targets)
 	} else {
 		r.active = down
 	}
 	r.down = targets
-	return nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: targets, Processes: after}.Unless(err)
+	return Outcome{Result: ResultInstalled, Targets: targets, Processes: after}.Unless(err)
 }
 
-// Heal implements nemesis.Installed. The search restarts the node armed, and the outcome records the hits during that
+// Heal implements Installed. The search restarts the node armed, and the outcome records the hits during that
 // recovery.
-func (r *injection) Heal(ctx context.Context) nemesis.Outcome {
+func (r *crashInjection) Heal(ctx context.Context) Outcome {
 	for len(r.unhealed) > 0 {
-		if outcome := r.unhealed[0].Heal(ctx); outcome.Result != nemesis.ResultHealed {
+		if outcome := r.unhealed[0].Heal(ctx); outcome.Result != ResultHealed {
 			return outcome
 		}
 		r.unhealed = r.unhealed[1:]
 	}
 	if r.active == nil {
-		return nemesis.Outcome{Result: nemesis.ResultHealed}
+		return Outcome{Result: ResultHealed}
 	}
 	r.hitRecovery(ctx)
 	outcome := r.active.Heal(ctx)
 	if len(r.recovery) > 0 {
 		outcome.CrashPoint = r.recovery[0]
 	}
-	if outcome.Result == nemesis.ResultHealed && len(r.down) > 0 && !r.escaped {
+	if outcome.Result == ResultHealed && len(r.down) > 0 && !r.escaped {
 		r.awaitRecovery(ctx, r.node)
 		_ = r.collect(ctx, r.afterHit) // the next injection collects what is left
 	}
@@ -342,7 +341,7 @@ func (r *injection) Heal(ctx context.Context) nemesis.Outcome {
 }
 
 // hitRecovery restarts the node armed, until it recovers without a hit.
-func (r *injection) hitRecovery(ctx context.Context) {
+func (r *crashInjection) hitRecovery(ctx context.Context) {
 	if r.recovered { // healing is being retried
 		return
 	}
@@ -350,16 +349,16 @@ func (r *injection) hitRecovery(ctx context.Context) {
 		if r.afterHit == crashpoint.Restart && time.Since(r.installed) >= minLag && len(r.down) < len(r.order) {
 			r.afterHit = crashpoint.Lag
 		}
-		a, ok := r.chooser.inRecovery(recovery{trigger: r.afterHit, hits: r.recovery, spent: time.Since(begun),
+		a, ok := r.pointChooser.inRecovery(recovery{trigger: r.afterHit, hits: r.recovery, spent: time.Since(begun),
 			subjectDown: slices.Contains(r.down, r.node)})
 		if !ok {
 			return
 		}
 		a.Plan.Seed = r.seed + 1 + uint64(len(r.recovery))
 		r.recovered = true
-		var killed nemesis.Outcome
-		record, _ := r.attempt(ctx, a, func(hit *nemesis.CrashPoint) { killed = r.act(ctx, hit) })
-		if r.escaped = killed.Result != nemesis.ResultInstalled; r.escaped {
+		var killed Outcome
+		record, _ := r.attempt(ctx, a, func(hit *CrashPoint) { killed = r.act(ctx, hit) })
+		if r.escaped = killed.Result != ResultInstalled; r.escaped {
 			return
 		}
 		if n := len(r.recovery); n > 0 {

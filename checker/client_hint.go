@@ -12,8 +12,8 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/checker/guarantee"
 	"coup/internal/format"
-	"coup/internal/judge/guarantee"
 )
 
 // hintAtRefusals quotes the error of each failed write that took effect, which is the Message of its anomaly. Clients

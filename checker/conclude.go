@@ -12,9 +12,9 @@ import (
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/checker/stats"
-	"coup/internal/faultname"
+	"coup/internal/checker/doubt"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
+	"coup/internal/nemesis/faultname"
 )
 
 // healTimeout is how long healing a fault may take.

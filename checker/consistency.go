@@ -13,9 +13,9 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/guarantee"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/guarantee"
 )
 
 // NameConsistency is the checker of registers and sets for which a system declares less than linearizability.

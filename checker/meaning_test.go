@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/record"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
 )
 
 // Catches a headline that presents a failure as a mere lack of testing.

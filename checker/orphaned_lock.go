@@ -7,8 +7,8 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/fencing"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/fencing"
 )
 
 // doubtLockOutages makes outages inconclusive if an orphaned lock may explain them.

@@ -8,8 +8,8 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/checker/startup"
 	"coup/internal/format"
-	"coup/internal/judge/startup"
 )
 
 // quoteErrors adds to each outage the error that clients got most often during it.

@@ -10,8 +10,8 @@ import (
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
+	"coup/internal/checker/doubt"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
 )
 
 // checkObjects checks the objects that are not registers. It returns nil if the run has none.

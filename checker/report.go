@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"coup/checker/record"
+	"coup/internal/checker/doubt"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
 )
 
 // A Report is the verdict of a run and the results that support it. It is stored as verdict.json.

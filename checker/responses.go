@@ -10,10 +10,10 @@ import (
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
-	"coup/internal/sqlspec"
+	"coup/internal/workload/sqlspec"
 )
 
 // NameResponses is the checker of responses that no correct system could give, whatever happened before.
@@ -51,7 +51,7 @@ func addImpossibleStatus(found *Finding, e Evidence) (nodes int) {
 		text := fmt.Sprintf("A status request to %s at %s got a response that no correct system could give: %s.", o.Node,
 			hist.Time(o.Time), strings.TrimSuffix(why, "."))
 		// A fault may restart a node between two requests.
-		if wasReady && len(record.ActiveDuring(e.Faults, Span{From: o.Asked - duty.ResumeTime, To: o.Time})) == 0 {
+		if wasReady && len(record.ActiveDuring(e.Faults, Span{From: o.Asked - excuses.ResumeTime, To: o.Time})) == 0 {
 			reported[o.Node] = Violation
 			found.Add(record.Anomaly{Kind: record.AnomalyImpossible, Nodes: []string{o.Node}, At: o.Time, Message: why},
 				"%s", text)
@@ -133,7 +133,7 @@ func impossibleResponses(ops []history.Op, kinds map[string][]history.Op, faults
 // damagingFault returns the name of a fault that may have left files damaged at a time, or "". It may have hit any
 // node, because replicas copy files. Only an audit reads all data.
 func damagingFault(faults []record.Fault, ops []history.Op, at time.Duration) string {
-	rule := duty.DamageRule{Verified: func(node string, loss record.Fault) time.Duration {
+	rule := excuses.DamageRule{Verified: func(node string, loss record.Fault) time.Duration {
 		audited := Never
 		for _, op := range ops {
 			if op.Class == sqlspec.Audit && op.Outcome == history.OK && op.Node == node && op.Invoke > loss.From {

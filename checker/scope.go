@@ -13,8 +13,8 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/history/membership"
+	"coup/internal/checker/guarantee"
 	"coup/internal/format"
-	"coup/internal/judge/guarantee"
 )
 
 // writtenSize returns the size in bytes of the value that a write or cas stores.

@@ -13,7 +13,7 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/faultspec"
-	"coup/internal/sqlspec"
+	"coup/internal/workload/sqlspec"
 )
 
 // Catches statements that a history file loses, or that a proof does not show.

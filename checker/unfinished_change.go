@@ -7,7 +7,7 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/history/membership"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
 )
 
 // unfinishedChange returns the reason for a fault whose members could not be restored because the system never finished

@@ -36,7 +36,7 @@ import (
 	"coup/cluster/netns"
 	"coup/internal/campaign/exactreplay"
 	"coup/internal/format"
-	"coup/internal/present/report"
+	"coup/internal/results/report"
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
 	"coup/internal/seeds"

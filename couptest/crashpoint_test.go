@@ -24,7 +24,7 @@ import (
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
 	"coup/internal/judge"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 	"coup/systems"
 )

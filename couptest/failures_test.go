@@ -16,7 +16,7 @@ import (
 	"coup/history"
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/workload"
 )

@@ -22,10 +22,10 @@ import (
 	"coup/cluster/memory"
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
-	"coup/internal/campaign/exactreplay/simproc"
+	"coup/internal/cluster/simproc"
 	"coup/internal/format"
-	"coup/internal/present/report"
 	"coup/internal/process"
+	"coup/internal/results/report"
 	"coup/internal/seeds"
 	"coup/internal/spec"
 )

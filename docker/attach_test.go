@@ -19,7 +19,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"coup/cluster"
-	"coup/internal/nodelog"
+	"coup/internal/cluster/nodelog"
 	"coup/internal/testing/fakenode"
 )
 

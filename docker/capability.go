@@ -15,7 +15,7 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/docker/agent"
-	"coup/internal/containerpool"
+	"coup/internal/docker/containerpool"
 	"coup/internal/process"
 )
 

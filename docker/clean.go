@@ -16,7 +16,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"coup/docker/agent"
-	"coup/internal/containerpool"
+	"coup/internal/docker/containerpool"
 )
 
 // CleanOptions control what Clean removes.

@@ -24,7 +24,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
-	"coup/internal/nodelog"
+	"coup/internal/cluster/nodelog"
 )
 
 // containers is a cluster that coup creates, with a container and a network helper for each node.

@@ -27,8 +27,8 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/packet"
-	"coup/internal/containerpool"
-	"coup/internal/containerpool/dockertestpool"
+	"coup/internal/docker/containerpool"
+	"coup/internal/docker/containerpool/dockertestpool"
 	"coup/internal/testing/fakenode"
 )
 

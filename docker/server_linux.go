@@ -15,8 +15,8 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/tree"
-	"coup/internal/nodelog"
-	"coup/internal/procwatch"
+	"coup/internal/cluster/nodelog"
+	"coup/internal/cluster/procwatch"
 )
 
 // watch reports server processes that exit while their container keeps running. It works only if the container runs on

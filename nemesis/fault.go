@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"coup/cluster"
-	"coup/internal/faultname"
 	"coup/internal/faultspec"
+	"coup/internal/nemesis/faultname"
 )
 
 // A Fault describes one way to break a cluster: how to inject it, what it needs, and how it is documented.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"coup/cluster"
-	"coup/internal/run/turns"
+	"coup/internal/nemesis/turns"
 )
 
 // A Change describes the membership change that a fault makes.

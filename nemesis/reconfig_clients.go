@@ -12,7 +12,7 @@ import (
 
 	"coup/cluster"
 	"coup/history/membership"
-	"coup/internal/run/witness"
+	"coup/internal/nemesis/witness"
 )
 
 const (

@@ -190,7 +190,8 @@ func (r *reconfiguration) awaitFollower(ctx context.Context, side []string) {
 
 // race injects the failure at about the time of the requests. Injection takes time, so it starts up to that much
 // before them, or slightly after them.
-func (r *reconfiguration) race(ctx context.Context, s membershipRace, side []string, w wave, clients *sync.WaitGroup) error {
+func (r *reconfiguration) race(ctx context.Context, s membershipRace, side []string, w wave,
+	clients *sync.WaitGroup) error {
 	offset := DrawTime(r.scene.Rand, -r.lead[s.failure], 15*time.Millisecond)
 	w.delay = max(0, -offset)
 	r.startWave(ctx, clients, w)
@@ -200,7 +201,8 @@ func (r *reconfiguration) race(ctx context.Context, s membershipRace, side []str
 
 // holdOpen partitions the leader's side before it sends the requests. A further failure replaces that partition, so
 // that a follower that received the leader's last entries can win the election.
-func (r *reconfiguration) holdOpen(ctx context.Context, s membershipRace, side []string, w wave, clients *sync.WaitGroup) error {
+func (r *reconfiguration) holdOpen(ctx context.Context, s membershipRace, side []string, w wave,
+	clients *sync.WaitGroup) error {
 	begun := r.now()
 	cut, err := r.cut(ctx, side)
 	if err != nil {

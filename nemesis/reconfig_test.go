@@ -22,7 +22,7 @@ import (
 	"coup/history/membership"
 	"coup/internal/judge"
 	"coup/internal/judge/proof"
-	"coup/internal/run/discard"
+	"coup/internal/nemesis/discard"
 	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
 	"coup/systems"

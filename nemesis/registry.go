@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"coup/cluster"
-	"coup/internal/faultname"
 	"coup/internal/faultspec"
+	"coup/internal/nemesis/faultname"
 )
 
 // These faults are also used as parts of other faults and recipes.

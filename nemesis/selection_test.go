@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/run/faultlist"
+	"coup/internal/nemesis/faultlist"
 )
 
 func spelled(faults []Fault) string {

@@ -9,7 +9,7 @@ import (
 
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/run/witness"
+	"coup/internal/nemesis/witness"
 	"coup/nemesis"
 	"coup/workload"
 )

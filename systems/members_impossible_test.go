@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/run/witness"
+	"coup/internal/nemesis/witness"
 )
 
 // Catches an impossible listing that is retried like a failed request, and a stale one that is called impossible.

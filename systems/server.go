@@ -13,7 +13,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/judge/guarantee"
+	"coup/internal/checker/guarantee"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
 	"coup/workload"

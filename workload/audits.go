@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/sqlspec"
+	"coup/internal/workload/sqlspec"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"coup/history"
-	"coup/internal/judge/specification"
+	"coup/internal/checker/specification"
 )
 
 // A Definition describes a workload, whether it is built in or added with [Register].

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/judge/fencing"
+	"coup/internal/checker/fencing"
 )
 
 // lockWorkload is the lock workload: clients acquire and release locks.

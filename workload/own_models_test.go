@@ -8,7 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/judge/specification"
+	"coup/internal/checker/specification"
 )
 
 // A referenceStore executes one request against the objects that it holds.

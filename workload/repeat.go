@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"coup/history"
-	"coup/internal/judge/requests"
-	"coup/internal/sqlspec"
+	"coup/internal/checker/requests"
+	"coup/internal/workload/sqlspec"
 )
 
 // A Repeater is a Load that can send a refused request again. A run does so to tell an occasional refusal from a key or

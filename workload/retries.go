@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/requests"
 )
 
 const (

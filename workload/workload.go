@@ -40,7 +40,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/sqlspec"
+	"coup/internal/workload/sqlspec"
 )
 
 // An Op is an operation for a [Client] to execute.

@@ -11,8 +11,8 @@ import (
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
+	"coup/internal/checker/doubt"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
 )
 
 // An objectCheck collects the violations found for one object.

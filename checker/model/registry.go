@@ -9,7 +9,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/specification"
+	"coup/internal/checker/specification"
 )
 
 // A Model is a data type against which a history can be checked. Code outside the registry asks a model for its

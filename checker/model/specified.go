@@ -13,8 +13,8 @@ import (
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
+	"coup/internal/checker/specification"
 	"coup/internal/format"
-	"coup/internal/judge/specification"
 )
 
 // specified returns the Model for a workload's Porcupine model.

@@ -9,8 +9,8 @@ import (
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
+	"coup/internal/checker/specification"
 	"coup/internal/format"
-	"coup/internal/judge/specification"
 )
 
 // The state of a workload's own model is opaque, and one result need not determine it. A soak therefore keeps all

@@ -16,7 +16,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/register"
 	"coup/history"
-	"coup/internal/judge/specification"
+	"coup/internal/checker/specification"
 )
 
 // A guard runs a workload's Porcupine model without trusting it. A wrong model could pass a faulty system or accuse a

@@ -17,7 +17,7 @@ import (
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
-	"coup/internal/judge/specification"
+	"coup/internal/checker/specification"
 )
 
 // The workload of these tests hands out three tickets per key. take returns how many it granted, and left the rest.

@@ -12,10 +12,10 @@ import (
 	"coup/checker/stats"
 	"coup/checker/txn"
 	"coup/history"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
+	"coup/internal/checker/requests"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
-	"coup/internal/judge/requests"
 )
 
 // Availability checks that the cluster made progress whenever it had a healthy quorum. It reports:
@@ -90,7 +90,7 @@ func (a *availability) episodes() {
 // availability accumulates the result of the availability check.
 type availability struct {
 	evidence record.Evidence
-	excuses  *duty.Timeline
+	excuses  *excuses.Timeline
 	options  Options
 	ledger   *requests.Ledger
 	shares   shareWatch
@@ -118,7 +118,7 @@ func (a *availability) apply(excuses ...record.Excuse) {
 
 // overdue reports whether a delay exceeds its limit. Only the time since the last excuse from a duty counts, and stalls
 // do not. If that is why it returns false, it applies those excuses.
-func (a *availability) overdue(d duty.Duty, delay record.Span, limit time.Duration) bool {
+func (a *availability) overdue(d excuses.Duty, delay record.Span, limit time.Duration) bool {
 	if delay.Length() <= limit {
 		return false
 	}
@@ -137,7 +137,7 @@ func (a *availability) exceeds(delay record.Span, limit time.Duration) bool {
 		return true
 	}
 	if delay.Length() > limit {
-		a.apply(duty.Stall(delay))
+		a.apply(excuses.Stall(delay))
 	}
 	return false
 }

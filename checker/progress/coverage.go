@@ -9,8 +9,8 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/faultname"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
+	"coup/internal/nemesis/faultname"
 )
 
 // Coverage describes how much work clients did while faults were active.
@@ -191,7 +191,7 @@ func windowsRequiringProgress(windows []window, healthy []record.Span, faults []
 				parts[len(parts)-2].To = f.Begun
 			}
 		}
-		least := duty.ResumeTime
+		least := excuses.ResumeTime
 		if len(beside) <= 1 {
 			least = w.to - w.from
 		}

@@ -8,9 +8,9 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
+	"coup/internal/checker/requests"
 )
 
 // The goals for which a run waits with a deadline; see [record.IncidentDeadline]. They are stored, so their values
@@ -86,7 +86,7 @@ func doubtAbout(missed record.Incident, e record.Evidence, options Options) (id,
 	// The runner's limits already allow for every excuse but planned exits.
 	exits := record.Evidence{Incidents: e.Incidents, Observations: e.Observations}
 	var quorum time.Duration
-	for _, span := range duty.Build(exits, duty.Limits{Members: options.Members}).Owed(waited, duty.Serve) {
+	for _, span := range excuses.Build(exits, excuses.Limits{Members: options.Members}).Owed(waited, excuses.Serve) {
 		quorum += span.Length()
 	}
 	if quorum < waited.Length()/2 {

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"coup/checker/record"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
+	"coup/internal/checker/requests"
 )
 
 // writeOutages returns the gaps between writes that a declared failover time limits. Reads do not end one, because
@@ -56,7 +56,7 @@ func (a *availability) failovers(outages []*requests.Streak) (all []*requests.St
 
 // causesOf returns the faults since the last success before an outage that need only a failover.
 func (a *availability) causesOf(s *requests.Streak) []record.Fault {
-	active := record.ActiveDuring(a.evidence.Faults, record.Span{From: s.Succeeded - duty.ResumeTime, To: s.To})
+	active := record.ActiveDuring(a.evidence.Faults, record.Span{From: s.Succeeded - excuses.ResumeTime, To: s.To})
 	return slices.DeleteFunc(active, func(f record.Fault) bool { return !a.excuses.NeedsOnlyFailover(f) })
 }
 
@@ -87,7 +87,7 @@ func (a *availability) doubtFailover(s *requests.Streak) misgiving {
 // lateRefusals counts the writes that the nodes that a fault had spared still refused after the failover time. Clients
 // that wait for a halted node lengthen an outage, so its length alone proves nothing.
 func (a *availability) lateRefusals(s *requests.Streak, f record.Fault) (count int) {
-	due := max(s.From, f.From) + a.options.Failover + duty.ResumeTime + a.evidence.Stalled(s.Span)
+	due := max(s.From, f.From) + a.options.Failover + excuses.ResumeTime + a.evidence.Stalled(s.Span)
 	for _, try := range s.Tries {
 		if try.At > due && try.Refused && !slices.Contains(f.Down, try.Node) {
 			count++

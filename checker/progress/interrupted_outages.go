@@ -9,17 +9,17 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/faultname"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
+	"coup/internal/nemesis/faultname"
 )
 
 // interruptedOutages finds the outages during which coup restarted nodes before the limit was reached. The restart may
 // have cured an outage that would have lasted, so the scope says that recovery was not tested. A long outage that ends
 // with a rollback is undecided, because no node was down that could explain it.
 func (a *availability) interruptedOutages() {
-	least := duty.ResumeTime + a.options.Failover
+	least := excuses.ResumeTime + a.options.Failover
 	locks := slices.Contains(kinds(a.options), history.Acquire) // clients may be waiting for a lease to expire
 	for _, gap := range append(a.clusterOutages(), a.typeOutages()...) {
 		for _, f := range record.ActiveDuring(a.evidence.Faults, gap.Span) {
@@ -48,7 +48,7 @@ func (a *availability) unexcusedUntil(outage record.Span, at time.Duration) time
 	if at <= outage.From || at > outage.To {
 		return 0
 	}
-	for _, owed := range a.excuses.Owed(record.Span{From: outage.From, To: at}, duty.Serve) {
+	for _, owed := range a.excuses.Owed(record.Span{From: outage.From, To: at}, excuses.Serve) {
 		if owed.To == at {
 			return owed.Length() - a.evidence.Stalled(owed)
 		}

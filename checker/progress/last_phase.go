@@ -8,8 +8,8 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/requests"
 )
 
 // A lastPhase holds what did not work after all faults were healed.

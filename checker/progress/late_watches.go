@@ -10,7 +10,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 )
 
 // resubscribeTime is how long after its last excuse a node may still overlook a waiting client. It needs no time for a
@@ -35,10 +35,10 @@ func (a *availability) lateNotifications() {
 			if strings.HasPrefix(op.Error, history.ErrorLate) {
 				waited := record.Span{From: op.Invoke, To: op.Return}
 				exposed := record.Span{From: waited.From - resubscribeTime, To: waited.To}
-				if excuses := a.excuses.Covering(exposed, duty.Notify); len(excuses) > 0 {
-					a.apply(excuses...)
+				if covering := a.excuses.Covering(exposed, excuses.Notify); len(covering) > 0 {
+					a.apply(covering...)
 				} else if record.StallExcuse(a.evidence, waited) != "" {
-					a.apply(duty.Stall(waited))
+					a.apply(excuses.Stall(waited))
 				} else {
 					late(op, op.Return, "%s", strings.TrimPrefix(op.Error, history.ErrorLate+": "))
 				}
@@ -79,8 +79,8 @@ func (a *availability) lateNotifications() {
 // not excuse its earlier silence.
 func (a *availability) waitedTooLong(op *history.Op, waited record.Span) bool {
 	limit := a.options.maxWait()
-	return a.overdue(duty.Notify, waited, limit) || op.F == history.WatchStream && waited.Length() > limit &&
-		slices.ContainsFunc(a.excuses.Owed(waited, duty.Notify), func(s record.Span) bool { return a.exceeds(s, limit) })
+	return a.overdue(excuses.Notify, waited, limit) || op.F == history.WatchStream && waited.Length() > limit &&
+		slices.ContainsFunc(a.excuses.Owed(waited, excuses.Notify), func(s record.Span) bool { return a.exceeds(s, limit) })
 }
 
 // received returns the revision up to which a watch had received all changes, and when it waited for more. For a stream

@@ -6,8 +6,8 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/faultname"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
+	"coup/internal/nemesis/faultname"
 )
 
 // BlockedByOutage reports whether a membership change could not be undone because a healthy cluster had no working
@@ -48,7 +48,7 @@ func BlockedByOutage(e record.Evidence, f record.Fault, options Options) bool {
 	// If the nodes report no roles, only the clients can tell, and they may stop before the last attempts to heal.
 	refused := lastWriteOutage(e.Ops, record.Span{From: f.Begun, To: end})
 	return (hadLeader || refused.Length() >= last.Length()/2) &&
-		duty.Serving(nodes, []record.Fault{{Down: down, Voters: f.Voters}, {Voters: options.Members}}) != nil
+		excuses.Serving(nodes, []record.Fault{{Down: down, Voters: f.Voters}, {Voters: options.Members}}) != nil
 }
 
 func lastGap(e record.Evidence, options Options) record.Span {

@@ -7,9 +7,9 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
+	"coup/internal/checker/requests"
 )
 
 // A limit is a row of the table of obligations. It says how long some of them may stay open.
@@ -17,7 +17,7 @@ type limit struct {
 	of      []*requests.Streak
 	time    time.Duration
 	clock   clock
-	excuses []duty.Duty                      // an excuse from one of these duties stops the clock
+	excuses []excuses.Duty                   // an excuse from one of these duties stops the clock
 	enough  func(*requests.Streak) bool      // whether the tries prove anything; nil if they always do
 	because string                           // a clause on why the work was due
 	doubt   func(*requests.Streak) misgiving // nil if the system is to blame for any that is overdue
@@ -51,10 +51,10 @@ const (
 )
 
 var (
-	withQuorum = []duty.Duty{duty.Serve}
+	withQuorum = []excuses.Duty{excuses.Serve}
 	// withoutFault holds the duties whose excuses together cover all faults and recoveries.
-	withoutFault = []duty.Duty{duty.Serve, duty.RespondInTime}
-	inFailover   = []duty.Duty{duty.FailOver}
+	withoutFault = []excuses.Duty{excuses.Serve, excuses.RespondInTime}
+	inFailover   = []excuses.Duty{excuses.FailOver}
 )
 
 // limits returns the table, with the widest obligations first. before is the work before the first fault.
@@ -159,7 +159,7 @@ func (a *availability) totalTime(s *requests.Streak, l limit) (sum time.Duration
 func (a *availability) unexplained(s *requests.Streak, l limit, owed []record.Span) []record.Span {
 	for _, r := range a.reported {
 		if s.Kind != wholeCluster && (!r.doubted || l.clock == wall) {
-			owed = duty.Without(owed, r.Span)
+			owed = excuses.Without(owed, r.Span)
 		}
 	}
 	return owed

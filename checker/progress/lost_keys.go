@@ -5,19 +5,20 @@ import (
 
 	"coup/checker/internal/hist"
 	"coup/checker/record"
-	"coup/internal/judge/duty"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/excuses"
+	"coup/internal/checker/requests"
 )
 
 // keysLostWithNode returns the keys that no node served while one node was down for longer than an outage may last.
 func (a *availability) keysLostWithNode() (outages []*requests.Streak) {
 	for _, f := range a.evidence.Faults {
-		stable := record.Span{From: duty.FailedOverAt(f, a.options.Failover), To: min(f.To, record.LoadPhase(a.evidence).To)}
+		stable := record.Span{From: excuses.FailedOverAt(f, a.options.Failover),
+			To: min(f.To, record.LoadPhase(a.evidence).To)}
 		if stable.Length() <= a.options.MaxGap || len(record.ActiveDuring(a.evidence.Faults, stable)) != 1 ||
-			!slices.Equal(a.excuses.Owed(stable, duty.Serve), []record.Span{stable}) {
+			!slices.Equal(a.excuses.Owed(stable, excuses.Serve), []record.Span{stable}) {
 			continue
 		}
-		survivors := duty.Survivors(a.options.Members, f)
+		survivors := excuses.Survivors(a.options.Members, f)
 		ledger := requests.NewLedger(a.options.Model, a.options.ExpectedErrors)
 		for _, op := range hist.Pointers(a.evidence.Ops) {
 			if stable.From <= op.Invoke && op.Invoke < stable.To && slices.Contains(survivors, op.Asked) {

@@ -7,8 +7,8 @@ import (
 
 	"coup/checker/internal/hist"
 	"coup/checker/record"
+	"coup/internal/checker/doubt"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
 )
 
 // lastingFailure is the number of faults in a row from which an operation that was not retried has stopped working.

@@ -8,9 +8,9 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
+	"coup/internal/checker/requests"
 )
 
 const (
@@ -54,7 +54,7 @@ func (a *availability) missedTries(s *requests.Streak) *requests.Streak {
 	missed := *s
 	missed.To = max(a.evidence.Timeline.End, s.Tried().To)
 	missed.Tries = nil
-	for _, part := range during([]*requests.Streak{s}, a.excuses.OwedBy(s.Node, s.Span, duty.Serve)...) {
+	for _, part := range during([]*requests.Streak{s}, a.excuses.OwedBy(s.Node, s.Span, excuses.Serve)...) {
 		for _, try := range part.Tries {
 			missed.Note(requests.Try{At: try.At, Refused: true}, "")
 		}

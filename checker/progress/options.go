@@ -8,7 +8,7 @@ import (
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 )
 
 // The defaults of the options with the same names.
@@ -64,7 +64,7 @@ func (o Options) required() []history.F {
 func (o Options) maxWait() time.Duration { return cmp.Or(o.Failover, 5*time.Second) }
 
 // excuses returns the excuses of a run.
-func (o Options) excuses(e record.Evidence) *duty.Timeline {
-	return duty.Build(e, duty.Limits{Members: o.Members, Failover: o.Failover, Restart: o.Restart, Start: o.Start,
+func (o Options) excuses(e record.Evidence) *excuses.Timeline {
+	return excuses.Build(e, excuses.Limits{Members: o.Members, Failover: o.Failover, Restart: o.Restart, Start: o.Start,
 		MaxOutage: o.withDefaults().MaxGap, Background: o.Troubled})
 }

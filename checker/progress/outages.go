@@ -9,10 +9,10 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/requests"
+	"coup/internal/checker/startup"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/requests"
-	"coup/internal/judge/startup"
 )
 
 // clusterOutages returns the periods of the workload in which no operation succeeded. A run that was killed has no

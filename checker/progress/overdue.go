@@ -7,9 +7,9 @@ import (
 
 	"coup/checker/internal/hist"
 	"coup/checker/record"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/requests"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/requests"
 )
 
 // An overdue is the part of an obligation that has exceeded its limit.

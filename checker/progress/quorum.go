@@ -2,7 +2,7 @@ package progress
 
 import (
 	"coup/checker/record"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 )
 
 // Serving returns the members that can still make progress while all the given faults are active. They are healthy, can
@@ -11,10 +11,10 @@ import (
 //
 // members is the membership without any fault, and may have at most 64 nodes.
 func Serving(members []string, together []record.Fault) []string {
-	return duty.Serving(members, together)
+	return excuses.Serving(members, together)
 }
 
 // healthySpans returns, in order, the parts of the workload phase in which the cluster had to make progress.
-func healthySpans(t *duty.Timeline) []record.Span {
-	return t.Owed(record.LoadPhase(t.Evidence), duty.Serve)
+func healthySpans(t *excuses.Timeline) []record.Span {
+	return t.Owed(record.LoadPhase(t.Evidence), excuses.Serve)
 }

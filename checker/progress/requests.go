@@ -10,11 +10,11 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
+	"coup/internal/checker/requests"
+	"coup/internal/checker/startup"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
-	"coup/internal/judge/requests"
-	"coup/internal/judge/startup"
 )
 
 // RecoveredAt returns when the cluster must have recovered from the healed faults of e.
@@ -75,8 +75,8 @@ func (a *availability) internalErrors() {
 		if o.Error == "" {
 			responded[o.Node] = true
 		} else if responded[o.Node] && o.Asked >= load.From && o.Time < load.To && requests.IsInternal(o.Error) {
-			excuses := a.excuses.Covering(record.Span{From: o.Asked, To: o.Time}, duty.RespondInTime)
-			if a.apply(excuses...); len(excuses) == 0 {
+			covering := a.excuses.Covering(record.Span{From: o.Asked, To: o.Time}, excuses.RespondInTime)
+			if a.apply(covering...); len(covering) == 0 {
 				check(&history.Op{Asked: o.Node, Invoke: o.Asked, Return: o.Time, Error: o.Error})
 			}
 		}
@@ -98,7 +98,7 @@ func (a *availability) fillLedger() {
 	if a.options.Troubled {
 		ledger.Members = finalMembers(e)
 	}
-	owed := requests.Periods(a.excuses.Owed(record.Span{To: record.Never}, duty.Accept))
+	owed := requests.Periods(a.excuses.Owed(record.Span{To: record.Never}, excuses.Accept))
 	excused := func(op *history.Op) bool { return owed.Excuse(inProgress(e, op)) }
 	ops := byCompletion(e)
 	if !slices.ContainsFunc(ops, func(op *history.Op) bool { return requests.Refused(op) && !excused(op) }) {

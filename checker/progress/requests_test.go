@@ -9,7 +9,7 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/requests"
 )
 
 // steadyWrites returns a minute of writes to three keys at two nodes. errorOf decides which of them fail.

@@ -6,7 +6,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 )
 
 // Servers returns Options.Servers for the next run on the same cluster. Its arguments are those of [LacksAfter].
@@ -24,7 +24,7 @@ func Servers(e record.Evidence, before *Work, options Options) map[history.F][]s
 
 // mustServe is like servedBeside, but also considers earlier runs, and single successes before the first fault. The
 // latter would prolong simulated runs, whose seeds must keep their traces.
-func (w *Work) mustServe(kind history.F, node string, t *duty.Timeline, options Options) (bool, []record.Excuse) {
+func (w *Work) mustServe(kind history.F, node string, t *excuses.Timeline, options Options) (bool, []record.Excuse) {
 	if slices.Contains(options.Servers[kind], node) || !options.Simulated && w.servedBesideSteady(kind, node) {
 		return true, nil
 	}

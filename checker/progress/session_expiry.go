@@ -8,7 +8,7 @@ import (
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 )
 
 // longestLease is how long a session or a lock with a lease may outlive its silent holder in a healthy cluster, in
@@ -38,7 +38,7 @@ func (a *availability) unexpiredLease() {
 				continue
 			}
 			bound := longestLease + 2*options.Failover
-			if !leased || !a.overdue(duty.Expire, record.Span{From: lastSign, To: op.Invoke}, bound) {
+			if !leased || !a.overdue(excuses.Expire, record.Span{From: lastSign, To: op.Invoke}, bound) {
 				continue
 			}
 			a.found.Add(record.Anomaly{Kind: record.AnomalyUnexpiredLease, Key: key.Key, Since: lastSign},

@@ -7,9 +7,9 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
+	"coup/internal/checker/requests"
 )
 
 const (
@@ -76,7 +76,7 @@ func (a *availability) unprobedShares() (ended, lasting []*requests.Streak) {
 		calm := record.Span{From: s.To, To: s.To + relapseTime}
 		last := calm.To > record.LoadPhase(a.evidence).To
 		switch probed := a.evidence.Timeline.Baseline > 0; {
-		case probed && (last || !slices.Equal(a.excuses.Owed(calm, duty.Accept), []record.Span{calm})):
+		case probed && (last || !slices.Equal(a.excuses.Owed(calm, excuses.Accept), []record.Span{calm})):
 		case s.To >= record.LoadPhase(a.evidence).To-time.Second:
 			lasting = append(lasting, s)
 		default:

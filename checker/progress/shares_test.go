@@ -8,7 +8,7 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
 )
 
 // Catches a pass of a record in which half of all requests fail, and a doubt about a share that the probe has tested.

@@ -6,7 +6,7 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 )
 
 // sideBySide finds the periods in which nodes served one operation type beside each other, however small a part of the
@@ -69,20 +69,20 @@ func (s *sideBySide) endPeriod() {
 
 // servedBeside reports whether a node served a type beside other nodes at a time when that cannot have been a split
 // brain. If it did so only when it may have been one, it returns the excuses for that.
-func (w *Work) servedBeside(kind history.F, node string, t *duty.Timeline) (proven bool, excuses []record.Excuse) {
+func (w *Work) servedBeside(kind history.F, node string, t *excuses.Timeline) (proven bool, used []record.Excuse) {
 	if w.served[kind] == nil {
 		return false, nil
 	}
 	for _, period := range w.served[kind].beside.periods[node] {
-		found := t.Excuses(duty.KeepServing, node, period)
+		found := t.Excuses(excuses.KeepServing, node, period)
 		if len(found) == 0 {
 			return true, nil
 		}
 		latest := found[len(found)-1]
 		latest.Node = node
-		excuses = append(excuses, latest)
+		used = append(used, latest)
 	}
-	return false, slices.Compact(excuses)
+	return false, slices.Compact(used)
 }
 
 // wasPrimary reports whether a node was the only one to serve changes, or else reads, for a while.

@@ -8,8 +8,8 @@ import (
 
 	"coup/checker/internal/hist"
 	"coup/history"
-	"coup/internal/judge/duty"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/excuses"
+	"coup/internal/checker/requests"
 )
 
 // maxChance is the probability below which a series of refusals is not put down to the usual rate of refusals.
@@ -40,7 +40,7 @@ func (a *availability) stuckObjects() (stuck []*requests.Streak) {
 		case math.Pow(rate, float64(len(s.Tries))) >= maxChance:
 		case s.Node != "" && !a.ledger.Shared(true):
 		case s.Operation == history.Acquire && s.Node == "" &&
-			!a.overdue(duty.Expire, s.Tried(), a.options.MaxGap): // it may have been held
+			!a.overdue(excuses.Expire, s.Tried(), a.options.MaxGap): // it may have been held
 		default:
 			stuck = append(stuck, s.Streak)
 		}
@@ -56,7 +56,7 @@ func (a *availability) stuckKinds() (all []*stuckKind, rates map[job]Tried) {
 	changed, served, worked := map[string]time.Duration{}, map[string]time.Duration{}, map[history.F]time.Duration{}
 	for _, op := range hist.Pointers(a.evidence.Ops) {
 		success, refusal := statefulOutcome(op)
-		refusal = refusal && len(a.excuses.Covering(inProgress(&a.evidence, op), duty.Accept)) == 0
+		refusal = refusal && len(a.excuses.Covering(inProgress(&a.evidence, op), excuses.Accept)) == 0
 		// A lock that is held, or that a request may have taken, has a reason to refuse.
 		if kind := (requests.Kind{Operation: op.F, Key: op.Key}); op.F == history.Acquire && open[kind] != nil &&
 			(findsHeld(op) || op.Outcome == history.Info) {

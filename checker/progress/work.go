@@ -10,7 +10,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 )
 
 // kinds returns the operation types that must be seen to work, with read-only transactions as a separate type.
@@ -345,7 +345,7 @@ func ExcusedUntil(e record.Evidence, nodes []string, options Options) (until tim
 }
 
 // lacksOf also returns the excuses of the former primaries that no longer serve.
-func lacksOf(before, since *Work, nodes []string, options Options, t *duty.Timeline) (all []Lack,
+func lacksOf(before, since *Work, nodes []string, options Options, t *excuses.Timeline) (all []Lack,
 	demotions []record.Excuse) {
 	// The stricter rules for locks would prolong simulated runs, whose seeds must keep their traces.
 	readable := options.Simulated ||

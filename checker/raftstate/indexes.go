@@ -8,8 +8,8 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/checker/doubt"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
 )
 
 // Indexes checks the commit and applied indexes that nodes report (invariant I8):

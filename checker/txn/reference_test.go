@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/history"
+	"coup/internal/docgen"
 	"coup/internal/format"
-	"coup/internal/tools/docgen"
 )
 
 // A referenceTxn is a transaction in a history that is short enough to try every order.

@@ -29,7 +29,7 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/host"
-	"coup/internal/campaign/exactreplay/simproc"
+	"coup/internal/cluster/simproc"
 )
 
 // Name is the name of this environment.

@@ -13,8 +13,8 @@ import (
 	disks "coup/cluster/disk"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
-	"coup/internal/campaign/exactreplay/simproc"
-	"coup/internal/nodelog"
+	"coup/internal/cluster/nodelog"
+	"coup/internal/cluster/simproc"
 )
 
 const (

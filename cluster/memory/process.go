@@ -19,8 +19,8 @@ import (
 	"coup/cluster"
 	disks "coup/cluster/disk"
 	"coup/host"
-	"coup/internal/campaign/exactreplay/simproc"
-	"coup/internal/nodelog"
+	"coup/internal/cluster/nodelog"
+	"coup/internal/cluster/simproc"
 )
 
 // A process is one incarnation of a node, from its start to its death. It is the [host.Host] that the node sees.

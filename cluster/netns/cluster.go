@@ -20,9 +20,9 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/cluster/tree"
-	"coup/internal/judge/outside"
-	"coup/internal/run/disktrace"
-	"coup/internal/run/pinned"
+	"coup/internal/cluster/disktrace"
+	"coup/internal/cluster/outside"
+	"coup/internal/cluster/pinned"
 )
 
 // local is a cluster of processes in network namespaces.

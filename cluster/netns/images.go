@@ -12,7 +12,7 @@ import (
 
 	"coup/cluster/nodes"
 	"coup/cluster/powerfs"
-	"coup/internal/run/disktrace"
+	"coup/internal/cluster/disktrace"
 )
 
 var _ disktrace.Environment = (*local)(nil)

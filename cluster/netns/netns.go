@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
+	"coup/internal/cluster/procwatch"
 	programs "coup/internal/process"
-	"coup/internal/procwatch"
 )
 
 // ErrOutside is returned by Start in a process that was not started by Enter.

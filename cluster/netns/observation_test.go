@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/judge/outside"
+	"coup/internal/cluster/outside"
 	"coup/internal/testing/fakenode"
 	"coup/systems"
 )

@@ -22,7 +22,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/cluster/faultnode"
 	"coup/cluster/tree"
-	"coup/internal/run/disktrace"
+	"coup/internal/cluster/disktrace"
 )
 
 // A sandbox implements disktrace.Sandbox.

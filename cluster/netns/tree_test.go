@@ -18,7 +18,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/tree"
-	"coup/internal/nodelog"
+	"coup/internal/cluster/nodelog"
 	"coup/internal/testing/fakenode"
 )
 

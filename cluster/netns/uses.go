@@ -10,7 +10,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/netns/pid1"
-	"coup/internal/judge/outside"
+	"coup/internal/cluster/outside"
 )
 
 // TraceUses implements disktrace.Environment.

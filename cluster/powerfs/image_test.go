@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/run/disktrace"
+	"coup/internal/cluster/disktrace"
 	"coup/internal/testing/durability"
 )
 

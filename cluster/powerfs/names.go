@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/run/disktrace"
+	"coup/internal/cluster/disktrace"
 )
 
 var _ interface {

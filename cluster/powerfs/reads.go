@@ -6,7 +6,7 @@ import (
 	"maps"
 	"path"
 
-	"coup/internal/run/disktrace"
+	"coup/internal/cluster/disktrace"
 )
 
 // reads tracks what a program has seen of the files that the disk had before its first mount.

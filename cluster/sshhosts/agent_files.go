@@ -14,7 +14,7 @@ import (
 
 	"coup/cluster/disk"
 	"coup/cluster/tree"
-	"coup/internal/nodelog"
+	"coup/internal/cluster/nodelog"
 )
 
 // maxLogSize is the maximum size of a node's log in bytes. It is more than a normal run writes, and keeps a soak test

@@ -20,7 +20,7 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/cluster/rpc"
-	"coup/internal/run/pinned"
+	"coup/internal/cluster/pinned"
 )
 
 // hosts is a cluster with one node per machine.

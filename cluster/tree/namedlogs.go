@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"coup/cluster"
-	"coup/internal/nodelog"
+	"coup/internal/cluster/nodelog"
 )
 
 var absolutePath = regexp.MustCompile(`(?:^|[\s=:>"'])(/[\w./+@-]+)`)

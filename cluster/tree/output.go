@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"coup/internal/nodelog"
+	"coup/internal/cluster/nodelog"
 )
 
 // pipeBytes is how much a node can log without waiting for coup.

@@ -23,10 +23,10 @@ import (
 	"coup/cluster"
 	"coup/cluster/disk"
 	"coup/cluster/netns/pid1"
+	"coup/internal/cluster/nodelog"
+	"coup/internal/cluster/procwatch"
+	"coup/internal/cluster/writewatch"
 	"coup/internal/faultspec"
-	"coup/internal/nodelog"
-	"coup/internal/procwatch"
-	"coup/internal/writewatch"
 )
 
 // A Tree is the process tree of a node, from one start to its exit.

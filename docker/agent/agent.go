@@ -15,7 +15,7 @@ import (
 	"coup/cluster/packet"
 	"coup/cluster/relay"
 	"coup/cluster/rpc"
-	"coup/internal/kubernetes/helper"
+	"coup/internal/cluster/kubernetes/helper"
 )
 
 // Command is the subcommand that starts the agent in a container, and Address is where the packet agent listens.

@@ -22,7 +22,7 @@ import (
 	"coup/cluster/powerfs"
 	"coup/cluster/relay"
 	"coup/cluster/rpc"
-	"coup/internal/synccalls"
+	"coup/docker/internal/synccalls"
 )
 
 // A diskServer mounts coup's file system over the volumes of containers. The daemon sees a mount only while the

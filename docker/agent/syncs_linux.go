@@ -10,7 +10,7 @@ import (
 
 	"coup/cluster/powerfs"
 	"coup/cluster/tree"
-	"coup/internal/synccalls"
+	"coup/docker/internal/synccalls"
 )
 
 // This file gives sync(2) and syncfs(2) their effect in containers. It does so shortly after a call, and always before

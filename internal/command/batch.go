@@ -16,10 +16,10 @@ import (
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
+	"coup/internal/command/launch"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
-	"coup/internal/launch"
-	"coup/internal/present/report"
-	"coup/internal/present/terminal"
+	"coup/internal/results/report"
 	"coup/internal/run/runner"
 )
 

@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/internal/command/bench"
 	"coup/internal/command/cli"
-	"coup/internal/present/terminal"
-	"coup/internal/run/testbed"
-	"coup/internal/testing/bench"
-	"coup/internal/tools/docgen"
+	"coup/internal/command/terminal"
+	"coup/internal/command/testbed"
+	"coup/internal/docgen"
 	"coup/raftlab/commands"
 )
 

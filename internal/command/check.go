@@ -18,11 +18,11 @@ import (
 	"coup/internal/campaign/search"
 	"coup/internal/campaign/soak"
 	"coup/internal/command/cli"
+	"coup/internal/command/historyfile"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
-	"coup/internal/judge/historyfile"
-	"coup/internal/present/report"
-	"coup/internal/present/terminal"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 

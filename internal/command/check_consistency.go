@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/checker/guarantee"
 	"coup/internal/command/cli"
-	"coup/internal/judge/guarantee"
 	"coup/internal/plaintext"
 )
 

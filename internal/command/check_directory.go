@@ -11,16 +11,16 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/batch"
-	"coup/internal/campaign/ledger"
 	"coup/internal/campaign/search"
 	"coup/internal/campaign/series"
 	"coup/internal/campaign/soak"
 	"coup/internal/command/cli"
+	"coup/internal/command/historyfile"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
-	"coup/internal/judge/historyfile"
 	"coup/internal/judge/outcome"
-	"coup/internal/present/terminal"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/rundir"
 )
 
 // checkDirectory checks all history files and runs below a directory, and prints one row for each.
@@ -98,8 +98,9 @@ func (w seriesWalk) check(ctx context.Context, dir string) (r checker.Report, fo
 	if r, found, err = checkIfSeries(ctx, dir); found {
 		return r, true, err
 	}
-	if cli.Exists(filepath.Join(dir, ledger.File)) { // its reproducers are copies, and may have been listed or fixed
-		w.omitted[filepath.Join(dir, ledger.DirEvidence)] = true
+	// The reproducers of a record are copies, and may have been listed or fixed.
+	if cli.Exists(filepath.Join(dir, failurerecord.File)) {
+		w.omitted[filepath.Join(dir, failurerecord.DirEvidence)] = true
 	}
 	w.checkSearchesIn(ctx, dir)
 	return r, false, nil

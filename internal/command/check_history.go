@@ -9,12 +9,12 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/checker/guarantee"
 	"coup/internal/command/cli"
+	"coup/internal/command/historyfile"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
-	"coup/internal/judge/guarantee"
-	"coup/internal/judge/historyfile"
-	"coup/internal/present/report"
-	"coup/internal/present/terminal"
+	"coup/internal/results/report"
 	"coup/internal/run/runner"
 )
 

@@ -12,13 +12,13 @@ import (
 	"coup/internal/campaign/series"
 	"coup/internal/campaign/soak"
 	"coup/internal/command/cli"
+	"coup/internal/command/terminal"
+	"coup/internal/command/testbed"
 	"coup/internal/format"
 	"coup/internal/judge/outcome"
-	"coup/internal/present/archive"
-	"coup/internal/present/report"
-	"coup/internal/present/terminal"
-	"coup/internal/run/rundir"
-	"coup/internal/run/testbed"
+	"coup/internal/results/archive"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 )
 
 // A checkedTest is a stored test that has been judged again.

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/docker"
+	"coup/internal/cluster/kubernetes"
 	"coup/internal/command/cli"
-	"coup/internal/kubernetes"
-	"coup/internal/run/testbed"
+	"coup/internal/command/testbed"
 )
 
 func (a *app) newClean() *cobra.Command {

@@ -10,8 +10,8 @@ import (
 
 	"coup/checker"
 	"coup/internal/command/cli"
-	"coup/internal/present/archive"
-	"coup/internal/present/terminal"
+	"coup/internal/command/terminal"
+	"coup/internal/results/archive"
 	"coup/internal/run/runner"
 )
 

@@ -14,7 +14,7 @@ import (
 	"coup/checker/txn"
 	"coup/internal/command/cli"
 	"coup/internal/command/scaffold"
-	"coup/internal/faultname"
+	"coup/internal/nemesis/faultname"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/raftlab/commands"

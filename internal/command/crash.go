@@ -9,8 +9,8 @@ import (
 	"coup/cluster/sshhosts"
 	"coup/docker/agent"
 	"coup/internal/command/cli"
+	"coup/internal/command/testbed"
 	"coup/internal/process"
-	"coup/internal/run/testbed"
 )
 
 // The Go runtime exits with code 2 after a panic or a fatal error, such as running out of memory. That is also the code

@@ -13,8 +13,8 @@ import (
 
 	"coup/cluster/netns"
 	"coup/internal/command/cli"
+	"coup/internal/command/testbed"
 	"coup/internal/process"
-	"coup/internal/run/testbed"
 )
 
 // endVariable makes the test binary a command that ends in the named way. Its argument says where.

@@ -12,8 +12,8 @@ import (
 
 	"coup/internal/command/cli"
 	"coup/internal/command/scaffold"
+	"coup/internal/command/testbed"
 	"coup/internal/process"
-	"coup/internal/run/testbed"
 	"coup/systems/raftnode"
 )
 

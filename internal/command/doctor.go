@@ -8,9 +8,9 @@ import (
 
 	"coup/cluster"
 	"coup/internal/command/cli"
-	"coup/internal/present/terminal"
+	"coup/internal/command/terminal"
+	"coup/internal/command/testbed"
 	"coup/internal/run/runner"
-	"coup/internal/run/testbed"
 )
 
 func (a *app) newDoctor() *cobra.Command {

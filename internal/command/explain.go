@@ -6,11 +6,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/internal/command/cli"
+	"coup/internal/command/terminal"
+	"coup/internal/docgen"
 	"coup/internal/format"
 	"coup/internal/judge/rules"
 	"coup/internal/plaintext"
-	"coup/internal/present/terminal"
-	"coup/internal/tools/docgen"
 	"coup/nemesis"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"coup/history"
 	"coup/internal/command/cli"
-	"coup/internal/present/knossos"
-	"coup/internal/run/rundir"
+	"coup/internal/results/knossos"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 

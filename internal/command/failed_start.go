@@ -13,10 +13,10 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/shard"
-	"coup/internal/present/archive"
-	"coup/internal/present/report"
-	"coup/internal/present/web"
-	"coup/internal/run/rundir"
+	"coup/internal/results/archive"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
+	"coup/internal/results/web"
 	"coup/internal/run/runner"
 )
 

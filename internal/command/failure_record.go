@@ -8,14 +8,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
-	"coup/internal/campaign/ledger"
 	"coup/internal/campaign/series"
 	"coup/internal/command/cli"
-	"coup/internal/present/archive"
-	"coup/internal/present/web"
+	"coup/internal/command/testbed"
 	"coup/internal/process"
+	"coup/internal/results/archive"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/web"
 	"coup/internal/run/runner"
-	"coup/internal/run/testbed"
 	"coup/internal/spec"
 	"coup/raftlab/commands"
 	"coup/systems/raftnode"
@@ -25,8 +25,9 @@ import (
 func isChild() bool { return os.Getenv(process.ChildVariable) != "" }
 
 // remember adds a test to the record of failures. A problem with the record does not change the verdict.
-func remember(results string, test *ledger.Test) {
-	if err := ledger.Update(results, func(r *ledger.Record) { archive.Observe(results, r, test) }); err != nil {
+func remember(results string, test *failurerecord.Test) {
+	observe := func(r *failurerecord.Record) { archive.Observe(results, r, test) }
+	if err := failurerecord.Update(results, observe); err != nil {
 		cli.Warnf("warning: %v", err)
 	}
 	_ = web.WriteIndex(results) // the test's own report already covers write errors
@@ -42,7 +43,7 @@ func (f *runFlags) useRecord(cmd *cobra.Command, e testbed.Environment) {
 		f.subject = &subject
 	}
 	if results != "" && cmd.Name() == "run" && f.Options.Adaptive && e.Name != testbed.Simulator {
-		record, _ := ledger.Load(results) // the update after the run reports errors
+		record, _ := failurerecord.Load(results) // the update after the run reports errors
 		f.Options.Turns = record.History(record.Recognize(subject)).Turns
 	}
 }
@@ -50,19 +51,19 @@ func (f *runFlags) useRecord(cmd *cobra.Command, e testbed.Environment) {
 // rememberRun adds the verdict of the run, search or soak in dir to the record of failures, if useRecord asked for it.
 func (f *runFlags) rememberRun(dir string, verdict checker.Report) {
 	if f.subject != nil && dir != "" {
-		test := ledger.NewTest(*f.subject, time.Now(), dir)
+		test := failurerecord.NewTest(*f.subject, time.Now(), dir)
 		test.AddRun(dir, verdict)
 		remember(f.Options.Results, test)
 	}
 }
 
 // rememberSweep adds a sweep to the record of failures, and to the record of its shard. fill adds its runs to a test.
-func (f *sweepFlags) rememberSweep(cmd *cobra.Command, dir string, fill func(*ledger.Test)) {
+func (f *sweepFlags) rememberSweep(cmd *cobra.Command, dir string, fill func(*failurerecord.Test)) {
 	system, err := f.app.FindSystem(cmp.Or(f.system, raftnode.Name))
 	if err != nil || isChild() && f.record == nil {
 		return
 	}
-	test := ledger.NewTest(f.app.subjectOf(cmd, system, f.system, f.environment), f.begun, dir)
+	test := failurerecord.NewTest(f.app.subjectOf(cmd, system, f.system, f.environment), f.begun, dir)
 	fill(test)
 	if remember(f.results, test); f.record != nil {
 		f.record.Test = test
@@ -86,7 +87,7 @@ func (f *sweepFlags) rememberFailures(cmd *cobra.Command, dir string) func(serie
 		if firsts.Runs = append(firsts.Runs, run); f.record != nil {
 			f.record.Series = &soFar
 		}
-		f.rememberSweep(cmd, dir, func(t *ledger.Test) {
+		f.rememberSweep(cmd, dir, func(t *failurerecord.Test) {
 			firsts.AddTo(t)
 			t.Runs = 0
 		})
@@ -96,10 +97,10 @@ func (f *sweepFlags) rememberFailures(cmd *cobra.Command, dir string) func(serie
 // rememberSimulation is rememberSweep for a sweep in the simulator.
 func (f *sweepFlags) rememberSimulation(cmd *cobra.Command, result commands.SweepReport) {
 	one := specOf(cmd).Only(spec.Schedule).With("env", testbed.Simulator)
-	var seeds []ledger.Seed
+	var seeds []failurerecord.Seed
 	for _, failed := range result.Failures {
-		seeds = append(seeds, ledger.Seed{Verdict: failed.Verdict, Check: failed.Check, Text: failed.Text,
+		seeds = append(seeds, failurerecord.Seed{Verdict: failed.Verdict, Check: failed.Check, Text: failed.Text,
 			Command: one.With("first", failed.Seed).With("seeds", 1).Args()})
 	}
-	f.rememberSweep(cmd, "", func(t *ledger.Test) { t.AddSimulation(result.Verdict, seeds) })
+	f.rememberSweep(cmd, "", func(t *failurerecord.Test) { t.AddSimulation(result.Verdict, seeds) })
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/campaign/ledger"
 	"coup/internal/campaign/series"
 	"coup/internal/campaign/shard"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/rundir"
 	"coup/systems"
 )
 
@@ -24,10 +24,10 @@ func TestASweepRecordsAFailureBeforeItsEnd(t *testing.T) {
 	soFar := series.Report{Verdict: checker.Violation,
 		Runs: []series.Run{{Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Signature: "lost write"}}}}}
 	requireRuns := func(runs int) {
-		record, err := ledger.Load(f.results)
+		record, err := failurerecord.Load(f.results)
 		require.NoError(t, err)
 		require.Len(t, record.Entries, 1)
-		require.Equal(t, ledger.New, record.State(record.Entries[0], time.Time{}))
+		require.Equal(t, failurerecord.New, record.State(record.Entries[0], time.Time{}))
 		require.Equal(t, runs, record.Entries[0].Runs)
 	}
 	f.rememberFailures(cmd, "")(soFar)

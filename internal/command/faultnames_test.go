@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/launch"
-	"coup/internal/present/report"
+	"coup/internal/command/launch"
+	"coup/internal/results/report"
 	"coup/nemesis"
 )
 

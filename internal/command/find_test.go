@@ -11,7 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/command/cli"
-	"coup/internal/present/report"
+	"coup/internal/results/report"
 )
 
 // Catches a name from the list of runs that a command does not accept. The name of a soak refers to the window that was

@@ -24,12 +24,12 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/command/terminal"
 	"coup/internal/judge"
-	"coup/internal/present/archive"
-	"coup/internal/present/report"
-	"coup/internal/present/terminal"
-	"coup/internal/present/web"
-	"coup/internal/run/rundir"
+	"coup/internal/results/archive"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
+	"coup/internal/results/web"
 	"coup/nemesis"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // underWay starts a long run, and returns once it is past its warm-up.

@@ -10,8 +10,8 @@ import (
 	"coup/internal/campaign/bisect"
 	"coup/internal/campaign/search"
 	"coup/internal/command/cli"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 )
 
 func TestOversizedListsAreRefused(t *testing.T) {

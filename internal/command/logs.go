@@ -13,12 +13,12 @@ import (
 
 	"coup/checker"
 	"coup/internal/command/cli"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/internal/plaintext"
-	"coup/internal/present/report"
-	"coup/internal/present/terminal"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 

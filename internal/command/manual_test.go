@@ -13,7 +13,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/campaign/batch"
-	"coup/internal/testing/knownbugs"
+	"coup/internal/campaign/knownbugs"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/file"

@@ -17,7 +17,7 @@ import (
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
-	"coup/internal/present/web"
+	"coup/internal/results/web"
 )
 
 // odd is a way in which one run can differ from the passing runs around it.

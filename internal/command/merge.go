@@ -12,9 +12,9 @@ import (
 	"coup/checker"
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
-	"coup/internal/present/terminal"
-	"coup/internal/present/web"
+	"coup/internal/results/web"
 	"coup/internal/run/runner"
 	"coup/raftlab/commands"
 )

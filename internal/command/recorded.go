@@ -9,10 +9,10 @@ import (
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/replay"
 	"coup/internal/command/cli"
+	"coup/internal/command/launch"
+	"coup/internal/command/terminal"
+	"coup/internal/command/testbed"
 	"coup/internal/format"
-	"coup/internal/launch"
-	"coup/internal/present/terminal"
-	"coup/internal/run/testbed"
 	"coup/internal/spec"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/tools/docgen"
+	"coup/internal/docgen"
 )
 
 // The command-line reference must match the help texts. With -update, this test regenerates it.

@@ -12,12 +12,12 @@ import (
 	"coup/checker"
 	"coup/internal/campaign/replay"
 	"coup/internal/command/cli"
+	"coup/internal/command/launch"
+	"coup/internal/command/terminal"
+	"coup/internal/command/testbed"
 	"coup/internal/format"
 	"coup/internal/judge/recurrence"
-	"coup/internal/launch"
-	"coup/internal/present/terminal"
 	"coup/internal/process"
-	"coup/internal/run/testbed"
 )
 
 // replayCommand holds the flags of `coup replay`.

@@ -12,8 +12,8 @@ import (
 	"coup/internal/campaign/exactreplay"
 	"coup/internal/campaign/replay"
 	"coup/internal/command/cli"
+	"coup/internal/command/terminal"
 	"coup/internal/judge/recurrence"
-	"coup/internal/present/terminal"
 	"coup/internal/run/runner"
 )
 

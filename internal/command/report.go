@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/internal/command/cli"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
-	"coup/internal/present/report"
-	"coup/internal/present/terminal"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 

@@ -6,12 +6,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/internal/campaign/bugreport"
 	"coup/internal/campaign/replay"
 	"coup/internal/command/cli"
+	"coup/internal/command/launch"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
-	"coup/internal/launch"
-	"coup/internal/present/bugreport"
-	"coup/internal/present/terminal"
 )
 
 // bugReportFlags holds the flags with which `coup report` writes a bug report.

@@ -3,10 +3,10 @@ package command
 import (
 	"coup/checker"
 	"coup/internal/campaign/search"
+	"coup/internal/command/terminal"
 	"coup/internal/judge/clusters"
-	"coup/internal/present/report"
-	"coup/internal/present/terminal"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 )
 
 // A runResult is the output of --json for a run: the content of verdict.json plus the run's paths.

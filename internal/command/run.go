@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/internal/command/bench"
 	"coup/internal/command/cli"
-	"coup/internal/present/terminal"
+	"coup/internal/command/terminal"
+	"coup/internal/command/testbed"
 	"coup/internal/run/runner"
-	"coup/internal/run/testbed"
-	"coup/internal/testing/bench"
 )
 
 // run executes a run and returns the exit code of its verdict. All validation happens before anything is started.

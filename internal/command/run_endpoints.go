@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"coup/internal/command/cli"
-	"coup/internal/endpoints"
 	"coup/internal/secret"
+	"coup/internal/systems/endpoints"
 	"coup/systems"
 )
 

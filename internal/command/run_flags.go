@@ -10,13 +10,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"coup/cluster"
-	"coup/internal/campaign/ledger"
 	"coup/internal/command/cli"
+	"coup/internal/command/launch"
+	"coup/internal/command/testbed"
 	"coup/internal/format"
-	"coup/internal/launch"
 	"coup/internal/plaintext"
+	"coup/internal/results/failurerecord"
 	"coup/internal/run/runner"
-	"coup/internal/run/testbed"
 	"coup/nemesis"
 	"coup/workload"
 )
@@ -24,7 +24,7 @@ import (
 // runFlags holds the flags and state that all commands that start a run share.
 type runFlags struct {
 	launch.Run
-	subject      *ledger.Subject // nil unless the run feeds the record of failures
+	subject      *failurerecord.Subject // nil unless the run feeds the record of failures
 	app          *app
 	environment  string
 	seed         string

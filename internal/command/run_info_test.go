@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/record"
-	"coup/internal/campaign/ledger"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/systems/file"
@@ -72,7 +72,7 @@ func TestTheRulesOfASoakIncludeThoseOfItsUpgrade(t *testing.T) {
 		require.NoError(t, os.WriteFile("next.toml", []byte(minimalSystem+next), 0o644))
 		f := testApp().newRunFlags()
 		f.System, f.Options.System, f.Options.Faults = system, "coup.toml", faults
-		return f.Origin(ledger.Subject{}).Rules
+		return f.Origin(failurerecord.Subject{}).Rules
 	}
 	require.Equal(t, rules(""), rules("", "rolling-upgrade=next.toml"))
 	require.NotEqual(t, rules(""), rules("broken = ['bad page']", "rolling-upgrade=next.toml"))

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/internal/command/scaffold"
-	"coup/internal/faultname"
-	"coup/internal/present/terminal"
+	"coup/internal/command/terminal"
+	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
 	"coup/systems/file"
 	"coup/systems/raftnode"

@@ -12,11 +12,11 @@ import (
 
 	"coup/internal/campaign/search"
 	"coup/internal/command/cli"
-	"coup/internal/launch"
-	"coup/internal/present/terminal"
+	"coup/internal/command/launch"
+	"coup/internal/command/terminal"
+	"coup/internal/command/testbed"
 	"coup/internal/process"
 	"coup/internal/run/runner"
-	"coup/internal/run/testbed"
 )
 
 // knownUsage is the help text of --known.

@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/campaign/ledger"
 	"coup/internal/command/cli"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
 	"coup/internal/plaintext"
-	"coup/internal/present/archive"
-	"coup/internal/present/terminal"
+	"coup/internal/results/archive"
+	"coup/internal/results/failurerecord"
 	"coup/internal/run/runner"
 )
 
@@ -58,7 +58,7 @@ fixed), their rate, and their first and last run.`,
 				return err
 			}
 			runs = slices.DeleteFunc(runs, func(r archive.Run) bool { return r.Started.Before(from) })
-			record, err := ledger.Load(directory)
+			record, err := failurerecord.Load(directory)
 			if err != nil {
 				cli.Warnf("warning: %v", err)
 			}

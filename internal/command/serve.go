@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/internal/command/cli"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
-	"coup/internal/present/terminal"
-	"coup/internal/present/web"
+	"coup/internal/results/web"
 	"coup/internal/run/runner"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"coup/docker"
 	"coup/internal/command/cli"
-	"coup/internal/run/testbed"
+	"coup/internal/command/testbed"
 	"coup/nemesis"
 	"coup/raftlab/sim"
 	"coup/raftlab/sweep"

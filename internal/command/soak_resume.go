@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/internal/campaign/soak"
+	"coup/internal/command/terminal"
+	"coup/internal/command/testbed"
 	"coup/internal/format"
-	"coup/internal/present/archive"
-	"coup/internal/present/terminal"
-	"coup/internal/run/testbed"
+	"coup/internal/results/archive"
 	"coup/internal/spec"
 )
 

@@ -8,12 +8,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"coup/internal/campaign/ledger"
-	"coup/internal/endpoints"
-	"coup/internal/present/terminal"
+	"coup/internal/command/terminal"
+	"coup/internal/command/testbed"
+	"coup/internal/results/failurerecord"
 	"coup/internal/run/runner"
-	"coup/internal/run/testbed"
 	"coup/internal/spec"
+	"coup/internal/systems/endpoints"
 	"coup/systems"
 	"coup/systems/file"
 	"coup/systems/raftnode"
@@ -34,7 +34,7 @@ func specOf(cmd *cobra.Command) spec.Spec {
 }
 
 // subjectOf returns what a parsed command tests. name is the system as the user gave it.
-func (a *app) subjectOf(cmd *cobra.Command, system systems.System, name, environment string) (s ledger.Subject) {
+func (a *app) subjectOf(cmd *cobra.Command, system systems.System, name, environment string) (s failurerecord.Subject) {
 	s.System.Name, _, _ = strings.Cut(system.Name(), "@")
 	if at := strings.LastIndex(name, "@"); at >= 0 && !file.Is(name) {
 		name = name[:at]

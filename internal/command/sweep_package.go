@@ -13,8 +13,8 @@ import (
 	"coup/checker"
 	"coup/internal/campaign/exactreplay"
 	"coup/internal/command/cli"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
-	"coup/internal/present/terminal"
 )
 
 // testSweepFlags lists the flags that apply to a sweep of a Go test. The test's Plan provides all other settings.

@@ -10,8 +10,8 @@ import (
 
 	"coup/internal/campaign/series"
 	"coup/internal/command/cli"
-	"coup/internal/launch"
-	"coup/internal/present/terminal"
+	"coup/internal/command/launch"
+	"coup/internal/command/terminal"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
 	"coup/nemesis"

@@ -12,12 +12,12 @@ import (
 	"coup/internal/campaign/search"
 	"coup/internal/campaign/series"
 	"coup/internal/command/cli"
+	"coup/internal/command/launch"
+	"coup/internal/command/terminal"
+	"coup/internal/command/testbed"
 	"coup/internal/format"
-	"coup/internal/launch"
-	"coup/internal/present/report"
-	"coup/internal/present/terminal"
-	"coup/internal/run/rundir"
-	"coup/internal/run/testbed"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/spec"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/internal/command/cli"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/systems/builtin"
 	"coup/systems/catalogue"
 )

@@ -14,8 +14,8 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/search"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 )
 
 // mainWithIdleCPUs runs coup on a machine that seems to have the memory for two small additional clusters, and CPUs in

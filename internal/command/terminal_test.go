@@ -14,7 +14,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/present/terminal"
+	"coup/internal/command/terminal"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/docker"
-	"coup/internal/run/testbed"
+	"coup/internal/command/testbed"
 )
 
 // Catches a run that claims to simulate power loss where a kill loses no unsynced data.

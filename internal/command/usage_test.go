@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/internal/command/cli"
-	"coup/internal/run/testbed"
+	"coup/internal/command/testbed"
 )
 
 // mostHelp is the maximum number of lines in the help of a flag.

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/internal/command/cli"
+	"coup/internal/command/testbed"
 	"coup/internal/run/runner"
-	"coup/internal/run/testbed"
 	"coup/nemesis"
 	"coup/workload"
 )

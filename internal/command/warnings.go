@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/internal/command/cli"
+	"coup/internal/command/testbed"
 	"coup/internal/process"
-	"coup/internal/run/testbed"
 	"coup/internal/secret"
 	"coup/internal/spec"
 )

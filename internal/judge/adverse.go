@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"coup/checker"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
 )
 
 // Adverse reports whether a reason is about something that went wrong, and not merely about too little testing. Such a

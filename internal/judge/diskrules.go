@@ -6,7 +6,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

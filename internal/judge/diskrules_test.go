@@ -7,7 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/judge/startup"
-	"coup/internal/run/rundir"
+	"coup/internal/checker/startup"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

@@ -9,7 +9,7 @@ import (
 	"coup/checker"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/recurrence"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // Failures groups the reasons of a run, and labels the failures that the run lists as known.

@@ -8,9 +8,9 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
-	"coup/internal/faultname"
 	"coup/internal/judge/proof"
-	"coup/internal/run/rundir"
+	"coup/internal/nemesis/faultname"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

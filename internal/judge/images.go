@@ -6,10 +6,10 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/imagetrial"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // judgeImages replaces the stored failures of crash images, and their findings, with the judgment of their incidents

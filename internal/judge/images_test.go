@@ -12,7 +12,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/imagetrial"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

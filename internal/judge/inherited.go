@@ -6,9 +6,9 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
+	"coup/internal/cluster/outside"
 	"coup/internal/judge/failure"
-	"coup/internal/judge/outside"
 )
 
 // DoubtInherited makes the failures of a cluster inconclusive if it began with the state of another in some

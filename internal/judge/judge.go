@@ -8,7 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge/actions"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // Options adjust how much work [Verdict] does. The requirements of a run are part of its record.

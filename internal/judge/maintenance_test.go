@@ -8,7 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 	"coup/nemesis"
 )
 
@@ -20,10 +20,10 @@ func TestBlockingMaintenanceIsExcusedUntilItsTimeout(t *testing.T) {
 			{Start: 10 * s, End: 30 * s, Outcome: history.Info, MayBlock: 5 * s},
 			{Start: 40 * s, End: 50 * s, Outcome: history.OK},
 		}}})
-	excuses := duty.Build(checker.Evidence{Faults: []checker.Fault{f},
-		Plan: []checker.Plan{{Fault: f.Name, KeepsQuorum: true}}}, duty.Limits{})
+	timeline := excuses.Build(checker.Evidence{Faults: []checker.Fault{f},
+		Plan: []checker.Plan{{Fault: f.Name, KeepsQuorum: true}}}, excuses.Limits{})
 	require.Equal(t, []checker.Span{{From: 2 * s, To: 10 * s}, {From: 15 * s, To: 60 * s}},
-		excuses.Owed(checker.Span{To: 60 * s}, duty.Serve))
+		timeline.Owed(checker.Span{To: 60 * s}, excuses.Serve))
 }
 
 // Catches an outage that is excused by a follower which the cluster does not need, and one that is not excused although
@@ -54,9 +54,9 @@ func TestABlockedFollowerExcusesOnlyItself(t *testing.T) {
 			e.Result, e.Maintenance = nemesis.ResultInstalled, append(e.Maintenance,
 				nemesis.MaintenanceCall{Node: node, Start: call.From, End: call.To, Outcome: history.OK, MayBlock: time.Minute})
 		}
-		excuses := duty.Build(checker.Evidence{Faults: []checker.Fault{Installed(e)}, Observations: c.seen,
-			Plan: []checker.Plan{{Fault: e.Fault, KeepsQuorum: true}}}, duty.Limits{Members: []string{"n1", "n2", "n3"}})
-		require.Equal(t, c.owed, len(excuses.Owed(call, duty.Serve)) > 0, name)
-		require.NotEmpty(t, excuses.Excuses(duty.Serve, c.blocked[0], call), name)
+		timeline := excuses.Build(checker.Evidence{Faults: []checker.Fault{Installed(e)}, Observations: c.seen,
+			Plan: []checker.Plan{{Fault: e.Fault, KeepsQuorum: true}}}, excuses.Limits{Members: []string{"n1", "n2", "n3"}})
+		require.Equal(t, c.owed, len(timeline.Owed(call, excuses.Serve)) > 0, name)
+		require.NotEmpty(t, timeline.Excuses(excuses.Serve, c.blocked[0], call), name)
 	}
 }

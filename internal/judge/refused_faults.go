@@ -10,10 +10,10 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 
@@ -54,5 +54,5 @@ func excusesRefusal(e checker.Evidence, attempt nemesis.Event, check rundir.Chec
 	e.Stalls = nil // only a later success shows that a stall was the cause
 	unproven := checker.Fault{Attempt: checker.Indeterminate, Begun: attempt.Start, From: attempt.End}
 	return len(record.ActiveDuring(e.Faults, checker.Span{From: attempt.Start, To: attempt.End})) > 0 ||
-		duty.Build(e, duty.Limits{Members: check.Members, Start: check.Start}).Spoiled(unproven)
+		excuses.Build(e, excuses.Limits{Members: check.Members, Start: check.Start}).Spoiled(unproven)
 }

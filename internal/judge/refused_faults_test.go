@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

@@ -13,7 +13,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/history"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 	"coup/internal/judge/proof"
 	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
@@ -56,10 +56,10 @@ func roundStep(kind nemesis.StepKind, rank int, from, to time.Duration) nemesis.
 	return nemesis.Step{Kind: kind, Rank: rank, At: from * time.Second, Hold: (to - from) * time.Second}
 }
 
-func excusedAt(t *testing.T, events []nemesis.Event, d duty.Duty, node string, second time.Duration) bool {
+func excusedAt(t *testing.T, events []nemesis.Event, d excuses.Duty, node string, second time.Duration) bool {
 	faults, err := JoinFaults(events)
 	require.NoError(t, err)
-	run, at := duty.Build(record.Evidence{Faults: faults}, duty.Limits{Members: roundMembers}), second*time.Second
+	run, at := excuses.Build(record.Evidence{Faults: faults}, excuses.Limits{Members: roundMembers}), second*time.Second
 	return len(run.Excuses(d, node, record.Span{From: at, To: at})) > 0
 }
 
@@ -68,20 +68,20 @@ func TestOnlyTheActionsOfARoundExcuseAnOutage(t *testing.T) {
 		roundStep(nemesis.StepPartition, 1, 10, 15), roundStep(nemesis.StepPause, 2, 11, 14),
 		roundStep(nemesis.StepKill, 0, 30, 32))
 	require.Empty(t, proof.Examine(events, proof.Run{Members: roundMembers}))
-	require.False(t, excusedAt(t, events, duty.Serve, "", 3), "one follower is down")
-	require.True(t, excusedAt(t, events, duty.Serve, "", 12), "both are")
-	require.False(t, excusedAt(t, events, duty.Serve, "", 25), "no action is active")
-	require.False(t, excusedAt(t, events, duty.AvoidInternalErrors, "n1", 25))
-	require.True(t, excusedAt(t, events, duty.Serve, "", 31), "the leader is down")
+	require.False(t, excusedAt(t, events, excuses.Serve, "", 3), "one follower is down")
+	require.True(t, excusedAt(t, events, excuses.Serve, "", 12), "both are")
+	require.False(t, excusedAt(t, events, excuses.Serve, "", 25), "no action is active")
+	require.False(t, excusedAt(t, events, excuses.AvoidInternalErrors, "n1", 25))
+	require.True(t, excusedAt(t, events, excuses.Serve, "", 31), "the leader is down")
 }
 
 func TestAFailedCallInARoundExcusesOnlyItsNodeUntilItsRestart(t *testing.T) {
 	events := playRound(t, roundStep(nemesis.StepKill, 0, 1, 3), roundStep(nemesis.StepKill, 0, 5, 7))
 	events[1].Combination.Actions[0].Install.CrashPoint = &nemesis.CrashPoint{Node: "n1",
 		Hit: &crashpoint.Hit{Point: "fsync wal", Mode: crashpoint.Fail}}
-	require.True(t, excusedAt(t, events, duty.StayUp, "n1", 2))
-	require.False(t, excusedAt(t, events, duty.StayUp, "n2", 2))
-	require.False(t, excusedAt(t, events, duty.StayUp, "n1", 6))
+	require.True(t, excusedAt(t, events, excuses.StayUp, "n1", 2))
+	require.False(t, excusedAt(t, events, excuses.StayUp, "n2", 2))
+	require.False(t, excusedAt(t, events, excuses.StayUp, "n1", 6))
 }
 
 func TestEachActionOfARoundNeedsItsProof(t *testing.T) {
@@ -141,23 +141,23 @@ func failedCallRound(t *testing.T) []record.Fault {
 
 func TestAFailedCallExcusesALogOnlyUntilItsNodeServes(t *testing.T) {
 	const s = time.Second
-	run := duty.Build(record.Evidence{Faults: failedCallRound(t),
+	run := excuses.Build(record.Evidence{Faults: failedCallRound(t),
 		Ops:       []history.Op{{Node: "n1", Outcome: history.OK, Invoke: 4 * s, Return: 4*s + 1}},
 		Incidents: []record.Incident{{Kind: record.IncidentServed, Node: "n1", Since: 10 * s, At: 10 * s}},
-	}, duty.Limits{Members: roundMembers})
-	require.NotEmpty(t, run.Excuses(duty.LogNoCrash, "n1", record.Span{From: 2 * s, To: 2 * s}))
-	require.Empty(t, run.Excuses(duty.LogNoCrash, "n1", record.Span{From: 7 * s, To: 7 * s}))
+	}, excuses.Limits{Members: roundMembers})
+	require.NotEmpty(t, run.Excuses(excuses.LogNoCrash, "n1", record.Span{From: 2 * s, To: 2 * s}))
+	require.Empty(t, run.Excuses(excuses.LogNoCrash, "n1", record.Span{From: 7 * s, To: 7 * s}))
 }
 
 func TestAFailedCallInARoundMayDamageFiles(t *testing.T) {
-	rule := duty.DamageRule{Verified: func(string, record.Fault) time.Duration { return record.Never }}
+	rule := excuses.DamageRule{Verified: func(string, record.Fault) time.Duration { return record.Never }}
 	require.Len(t, rule.Damages(failedCallRound(t)), 1)
 }
 
 func TestMaintenanceInARoundExcusesNoInternalError(t *testing.T) {
 	events := playRound(t, roundStep(nemesis.StepPartition, 0, 1, 3))
-	require.True(t, excusedAt(t, events, duty.AvoidInternalErrors, "n1", 2))
+	require.True(t, excusedAt(t, events, excuses.AvoidInternalErrors, "n1", 2))
 	action := &events[1].Combination.Actions[0]
 	action.Operation, action.Install.Links = "compact", nil
-	require.False(t, excusedAt(t, events, duty.AvoidInternalErrors, "n1", 2))
+	require.False(t, excusedAt(t, events, excuses.AvoidInternalErrors, "n1", 2))
 }

@@ -9,9 +9,9 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/faultname"
 	"coup/internal/judge/actions"
-	"coup/internal/run/rundir"
+	"coup/internal/nemesis/faultname"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/judge/duty"
-	"coup/internal/run/rundir"
+	"coup/internal/checker/excuses"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 
@@ -31,7 +31,7 @@ func TestAStallExplainsNoHungShutdown(t *testing.T) {
 		if c.stall {
 			e.Stalls = []checker.Span{{From: f.Begun, To: f.From}}
 		}
-		require.Equal(t, c.spoiled, duty.Build(e, duty.Limits{}).Spoiled(f), "%+v", c)
+		require.Equal(t, c.spoiled, excuses.Build(e, excuses.Limits{}).Spoiled(f), "%+v", c)
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/faultname"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
 	"coup/internal/judge/exits"
+	"coup/internal/nemesis/faultname"
 )
 
 // A Soak judges the windows of a soak together. Only coverage adds up: every [Adverse] reason of a window is a reason

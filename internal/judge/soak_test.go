@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
 )
 
 func TestAnUnprovenInjectionIsNoCoverageGap(t *testing.T) {

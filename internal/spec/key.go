@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"coup/internal/judge/guarantee"
+	"coup/internal/checker/guarantee"
 	"coup/internal/plaintext"
 	"coup/internal/secret"
 )

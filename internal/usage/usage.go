@@ -5,6 +5,9 @@ import (
 	"fmt"
 )
 
+// ExitCode is the exit code of a program that ends with an Error.
+const ExitCode = 254
+
 // An Error reports an invalid command line or input file.
 type Error struct{ error }
 

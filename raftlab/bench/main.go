@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/cluster/netns"
-	"coup/internal/tools/docgen"
+	"coup/internal/docgen"
 )
 
 // The exit codes.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"coup/internal/docgen"
 	"coup/internal/process"
-	"coup/internal/tools/docgen"
 	"coup/internal/version"
 )
 

@@ -7,8 +7,8 @@ import (
 	"runtime"
 	"time"
 
+	"coup/internal/command/terminal"
 	"coup/internal/format"
-	"coup/internal/present/terminal"
 	"coup/internal/process"
 	"coup/internal/run/runner"
 	"coup/nemesis"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/internal/present/terminal"
+	"coup/internal/command/terminal"
 )
 
 // A Host is what these commands need from the program that they are part of.

@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/internal/command/cli"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/raftlab/tracecheck/runlog"
 	"coup/raftnode/actionlog"

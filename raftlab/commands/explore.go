@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"coup/internal/command/cli"
+	"coup/internal/command/terminal"
+	"coup/internal/docgen"
 	"coup/internal/format"
-	"coup/internal/present/terminal"
 	"coup/internal/process"
-	"coup/internal/run/rundir"
-	"coup/internal/tools/docgen"
+	"coup/internal/results/rundir"
 	"coup/raftlab/explore"
 	"coup/raftlab/scenario"
 )

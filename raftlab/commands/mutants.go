@@ -13,8 +13,8 @@ import (
 
 	"coup/checker"
 	"coup/internal/command/cli"
+	"coup/internal/command/terminal"
 	"coup/internal/plaintext"
-	"coup/internal/present/terminal"
 	"coup/raftlab/hunt"
 	"coup/raftlab/mutants"
 )

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"coup/internal/command/cli"
-	"coup/internal/present/terminal"
+	"coup/internal/command/terminal"
 	"coup/raftlab/scenario"
 )
 

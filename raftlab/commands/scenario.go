@@ -15,7 +15,7 @@ import (
 	"coup/internal/command/cli"
 	"coup/internal/format"
 	"coup/internal/plaintext"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/raftlab/scenario"
 	"coup/raftnode/actionlog"
 )

@@ -17,8 +17,8 @@ import (
 
 	"coup/checker"
 	"coup/internal/command/cli"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
-	"coup/internal/present/terminal"
 	"coup/internal/run/runner"
 	"coup/raftlab/scenario"
 	"coup/raftlab/shrink"

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/present/terminal"
+	"coup/internal/command/terminal"
 	"coup/raftlab/shrink"
 )
 

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
 	"coup/internal/judge/outcome"
-	"coup/internal/present/report"
-	"coup/internal/present/terminal"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/raftlab/sweep"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"coup/internal/docgen"
 	"coup/internal/format"
-	"coup/internal/tools/docgen"
 	"coup/raftlab/mutants"
 	"coup/raftlab/sweep"
 )

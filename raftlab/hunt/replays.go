@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/run/rundir"
-	"coup/internal/tools/docgen"
+	"coup/internal/docgen"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 	"coup/raftlab/mutants"
 )

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"coup/internal/docgen"
 	"coup/internal/format"
-	"coup/internal/tools/docgen"
 	"coup/raftlab/explore"
 	"coup/raftlab/mutants"
 )

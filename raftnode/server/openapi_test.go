@@ -19,7 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/tools/docgen"
+	"coup/internal/docgen"
 	"coup/raftnode/api"
 	"coup/raftnode/client"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"coup/internal/run/pinned"
+	"coup/internal/cluster/pinned"
 	"coup/systems"
 )
 

@@ -16,9 +16,9 @@ import (
 	"coup/cluster"
 	"coup/internal/faultspec"
 	"coup/internal/judge/failure"
-	"coup/internal/judge/findings"
 	"coup/internal/plaintext"
-	"coup/internal/sqlspec"
+	"coup/internal/systems/findings"
+	"coup/internal/workload/sqlspec"
 	"coup/workload"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
-	"coup/internal/sqlclient"
+	"coup/internal/systems/sqlclient"
 	"coup/nemesis"
 	"coup/systems"
 )

@@ -7,7 +7,7 @@ import (
 	"coup/checker/model"
 	"coup/checker/txn"
 	"coup/cluster"
-	"coup/internal/judge/guarantee"
+	"coup/internal/checker/guarantee"
 	"coup/internal/plaintext"
 	"coup/workload"
 )

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"coup/internal/sqlclient"
-	"coup/internal/sqlspec"
+	"coup/internal/systems/sqlclient"
+	"coup/internal/workload/sqlspec"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
 	"coup/systems"

@@ -13,8 +13,8 @@ import (
 
 	"coup/checker/txn"
 	"coup/cluster"
+	"coup/internal/checker/guarantee"
 	"coup/internal/format"
-	"coup/internal/judge/guarantee"
 	"coup/internal/plaintext"
 	"coup/workload"
 )

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"coup/internal/judge/findings"
 	"coup/internal/plaintext"
-	"coup/internal/run/declaration"
+	"coup/internal/systems/declaration"
+	"coup/internal/systems/findings"
 	"coup/nemesis"
 	"coup/systems"
 )

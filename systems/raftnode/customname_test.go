@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/faultname"
+	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
 )
 

@@ -16,7 +16,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/guarantee"
+	"coup/internal/checker/guarantee"
 )
 
 var keys = []string{"x", "y"}

@@ -7,8 +7,8 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/checker/doubt"
 	"coup/internal/format"
-	"coup/internal/judge/doubt"
 )
 
 // doubtAssumedFailovers reports the losses that only a failover would allow, if nothing shows that there was one.

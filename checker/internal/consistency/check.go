@@ -17,8 +17,8 @@ import (
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
+	"coup/internal/checker/guarantee"
 	"coup/internal/format"
-	"coup/internal/judge/guarantee"
 )
 
 // Input is a history, and what is known about its circumstances.

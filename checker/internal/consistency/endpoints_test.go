@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/record"
-	"coup/internal/judge/guarantee"
+	"coup/internal/checker/guarantee"
 )
 
 // Catches a loss that is not allowed when the server behind one endpoint changes, and one that is allowed only because

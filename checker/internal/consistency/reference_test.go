@@ -6,7 +6,7 @@ import (
 
 	"coup/checker/internal/hist"
 	"coup/history"
-	"coup/internal/judge/guarantee"
+	"coup/internal/checker/guarantee"
 )
 
 // A reference decides a small history by the definitions in docs/guides/guarantees.md. It tries every choice of the

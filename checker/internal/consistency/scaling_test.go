@@ -13,7 +13,7 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/guarantee"
+	"coup/internal/checker/guarantee"
 )
 
 var scaled = []string{"stale-reads=1s", "monotonic-reads,read-your-writes", "eventual", "failover-loss=1s"}

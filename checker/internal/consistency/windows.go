@@ -10,9 +10,9 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/checker/excuses"
+	"coup/internal/checker/guarantee"
 	"coup/internal/faultspec"
-	"coup/internal/judge/duty"
-	"coup/internal/judge/guarantee"
 )
 
 // A Window is a period in which a failover or a power loss happened. Only the descriptive fields of its Loss are set.
@@ -27,16 +27,16 @@ type Window struct {
 	Synced time.Duration
 }
 
-const noticeTime = duty.NoticeTime
+const noticeTime = excuses.NoticeTime
 
 // Windows returns the periods of a run in which a guarantee allows writes to be lost. failover is the time that the
 // system declares for one, or 0.
 func Windows(e record.Evidence, g guarantee.Guarantee, failover time.Duration) (all []Window) {
 	faults, roles := attempted(e), HasRoles(e.Observations)
 	if g.FailoverLoss.Allowed && len(e.Endpoints) > 0 {
-		all = endpointFailovers(e, faults, max(duty.DemotionTime, 2*failover))
+		all = endpointFailovers(e, faults, max(excuses.DemotionTime, 2*failover))
 	} else if g.FailoverLoss.Allowed && roles {
-		all = failovers(e.Observations, faults, max(duty.DemotionTime, 2*failover))
+		all = failovers(e.Observations, faults, max(excuses.DemotionTime, 2*failover))
 	}
 	if g.FailoverLoss.Allowed && e.Timeline.End == 0 && len(e.Ops) > 0 { // its status may not be recorded yet
 		last := hist.LastEvent(e.Ops)

@@ -10,12 +10,12 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign"
-	"coup/internal/campaign/ledger"
 	"coup/internal/campaign/search"
 	"coup/internal/judge/outcome"
-	"coup/internal/present/archive"
-	"coup/internal/present/overview"
 	"coup/internal/process"
+	"coup/internal/results/archive"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/overview"
 	"coup/internal/run/runner"
 )
 
@@ -37,7 +37,7 @@ type Result struct {
 	Minimized string `json:"story,omitempty"`  // the minimized reproduction of the failure
 	Failed    []Cell `json:"failed,omitempty"` // commands that repeat only what failed
 	// Test is what the cell adds to the record of failures. It is nil if the cell had no verdict.
-	Test *ledger.Test `json:"record,omitempty"`
+	Test *failurerecord.Test `json:"record,omitempty"`
 	// Checked has the summaries of the checkers that found the history consistent.
 	Checked []string `json:"checked,omitempty"`
 	// Execution is nil if the cell had no verdict, or an earlier release ran it.
@@ -146,7 +146,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 			watch.during(killCtx, func() { b.do(stopCtx, killCtx, r.Began, &result, slot, limit) })
 		}
 		if result.Test != nil {
-			b.update(&r, func(record *ledger.Record) {
+			b.update(&r, func(record *failurerecord.Record) {
 				record.Withdraw(watch.added)
 				archive.Observe(b.Results, record, result.Test)
 			})
@@ -163,7 +163,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	}
 	b.minimizeFailures(stopCtx, killCtx, &r, ends)
 	if stopCtx.Err() == nil && r.Warnings == nil { // otherwise the record may lack a sighting
-		b.update(&r, func(record *ledger.Record) { record.CloseFixed(r.Began, b.unsearched(r, record)...) })
+		b.update(&r, func(record *failurerecord.Record) { record.CloseFixed(r.Began, b.unsearched(r, record)...) })
 	}
 	if r.Complete() { // a batch that is resumed must have no warnings but those about the record
 		r.Warnings = append(r.Warnings, r.looseMatches()...)

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/campaign/ledger"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/rundir"
 	"coup/internal/spec"
 )
 
@@ -322,7 +322,7 @@ func TestBatch(t *testing.T) {
 	cell := func(name string, verdict checker.Verdict, code int) Cell {
 		program := standIn(t, verdict, code)
 		return Cell{Name: name, Command: []string{"sweep", "--workload=" + name}, Program: program,
-			Subject: ledger.Subject{Program: program, Settings: []string{spec.Simulated}}}
+			Subject: failurerecord.Subject{Program: program, Settings: []string{spec.Simulated}}}
 	}
 	good, bad, lying := cell("good", checker.Pass, 0), cell("bad", checker.Violation, 1), cell("lying", checker.Pass, 1)
 	run := func(cells ...Cell) Report {
@@ -341,11 +341,11 @@ func TestBatch(t *testing.T) {
 	require.Equal(t, checker.Pass, r.Cells[1].Verdict)
 
 	require.Equal(t, bad.Program+" sweep --workload=bad --first=7 --seeds=1", r.Overview.Failures[0].Command)
-	require.Equal(t, ledger.Reproduced, run(bad).Replays[0].Outcome)
+	require.Equal(t, failurerecord.Reproduced, run(bad).Replays[0].Outcome)
 	require.NoError(t, os.WriteFile(bad.Program, []byte("#!/bin/sh\necho '{\"verdict\":\"pass\"}'\n"), 0o755))
 	r = run(bad)
 	require.Equal(t, checker.Pass, r.Verdict)
-	require.Equal(t, ledger.Passed, r.Replays[0].Outcome)
+	require.Equal(t, failurerecord.Passed, r.Replays[0].Outcome)
 
 	late := Batch{Profile: Profile{Budget: time.Hour, Cells: []Cell{good}}, Before: Report{Took: 55 * time.Minute},
 		Dir: t.TempDir(), OnResult: func(Result) {}}

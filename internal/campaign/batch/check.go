@@ -9,7 +9,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge/outcome"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // An Execution holds the facts about a cell's command that its own records lack, and that its verdict depends on.

@@ -14,8 +14,8 @@ import (
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
 	"coup/internal/plaintext"
-	"coup/internal/present/archive"
-	"coup/internal/run/rundir"
+	"coup/internal/results/archive"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
 )

@@ -15,7 +15,7 @@ import (
 	"coup/internal/campaign/series"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 const listingProfile = `

@@ -6,16 +6,16 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/campaign/ledger"
 	"coup/internal/judge/failure"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/rundir"
 )
 
 // A failure also disappears if nothing looks for it any more. This file keeps that from counting as a fix.
 
 // unsearched returns the IDs of the failures that the cells of a batch had no full chance to show. A change can defeat
 // a reproducer and leave the bug, which only a cell then finds.
-func (b Batch) unsearched(r Report, record *ledger.Record) (ids []string) {
+func (b Batch) unsearched(r Report, record *failurerecord.Record) (ids []string) {
 	for _, e := range record.Entries {
 		own, _ := b.cellFor(e)
 		if r.LacksResult(e) || slices.ContainsFunc(r.Cells, func(c Result) bool {
@@ -28,14 +28,14 @@ func (b Batch) unsearched(r Report, record *ledger.Record) (ids []string) {
 }
 
 // LacksResult reports whether a cell that could have shown a failure has no result.
-func (r Report) LacksResult(e *ledger.Entry) bool {
+func (r Report) LacksResult(e *failurerecord.Entry) bool {
 	return slices.ContainsFunc(r.Undone, func(c Cell) bool { return c.couldShow(e) }) ||
 		slices.ContainsFunc(r.Cells, func(c Result) bool {
 			return c.couldShow(e) && (c.Test == nil || c.Verdict == checker.Harness)
 		})
 }
 
-func (c Cell) couldShow(e *ledger.Entry) bool {
+func (c Cell) couldShow(e *failurerecord.Entry) bool {
 	return c.Missing == "" && c.Subject.System == e.System && e.Reproducer.Fits(c.Subject)
 }
 

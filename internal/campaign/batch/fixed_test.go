@@ -8,8 +8,8 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/campaign/ledger"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/rundir"
 )
 
 func TestRelaxedRequirementsAreNoFix(t *testing.T) {
@@ -32,9 +32,9 @@ func TestRelaxedRequirementsAreNoFix(t *testing.T) {
 }
 
 func TestAFixNeedsTheResultsOfTheCells(t *testing.T) {
-	record := &ledger.Record{Entries: []*ledger.Entry{{ID: "a", Samples: []checker.Failure{gap}}}}
-	passed := Result{Verdict: checker.Pass, Test: &ledger.Test{Runs: 1}}
-	other := Cell{Subject: ledger.Subject{System: ledger.System{Name: "other"}}}
+	record := &failurerecord.Record{Entries: []*failurerecord.Entry{{ID: "a", Samples: []checker.Failure{gap}}}}
+	passed := Result{Verdict: checker.Pass, Test: &failurerecord.Test{Runs: 1}}
+	other := Cell{Subject: failurerecord.Subject{System: failurerecord.System{Name: "other"}}}
 	require.Empty(t, Batch{}.unsearched(Report{Cells: []Result{passed}, Undone: []Cell{other}}, record))
 	require.NotEmpty(t, Batch{}.unsearched(Report{Cells: []Result{passed}, Undone: []Cell{{}}}, record))
 	require.NotEmpty(t, Batch{}.unsearched(Report{Cells: []Result{passed, {Verdict: checker.Harness}}}, record))

@@ -13,12 +13,12 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/campaign/knownbugs"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
 	"coup/internal/plaintext"
 	"coup/internal/process"
-	"coup/internal/testing/knownbugs"
 )
 
 // Known holds a cell's settings other than its command, mainly the failure that it is expected to find.

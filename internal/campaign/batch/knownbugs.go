@@ -3,7 +3,7 @@ package batch
 import (
 	"time"
 
-	"coup/internal/testing/knownbugs"
+	"coup/internal/campaign/knownbugs"
 )
 
 // expectation returns what a cell that reproduces a known bug expects.

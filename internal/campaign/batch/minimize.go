@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"coup/internal/campaign/bisect"
-	"coup/internal/campaign/ledger"
 	"coup/internal/plaintext"
+	"coup/internal/results/failurerecord"
 	"coup/internal/spec"
 )
 
@@ -27,9 +27,9 @@ func (b Batch) minimizeFailures(stopCtx, killCtx context.Context, r *Report, end
 	if b.Results == "" {
 		return
 	}
-	record, _ := ledger.Load(b.Results) // update has reported errors
-	uncalibrated := func(e *ledger.Entry) bool { return e.Reproducer.Uncalibrated() }
-	var fresh []*ledger.Entry
+	record, _ := failurerecord.Load(b.Results) // update has reported errors
+	uncalibrated := func(e *failurerecord.Entry) bool { return e.Reproducer.Uncalibrated() }
+	var fresh []*failurerecord.Entry
 	var calibrate []string
 	for _, e := range record.Sorted(r.Began) {
 		c, ok := b.cellFor(e)
@@ -64,19 +64,21 @@ func (b Batch) minimizeFailures(stopCtx, killCtx context.Context, r *Report, end
 }
 
 // Shows reports whether a cell or a replay has shown the failure of an entry.
-func (r Report) Shows(record *ledger.Record, e *ledger.Entry) bool {
-	return slices.ContainsFunc(r.Tests(), func(t *ledger.Test) bool { return shows(record, t, e) })
+func (r Report) Shows(record *failurerecord.Record, e *failurerecord.Entry) bool {
+	return slices.ContainsFunc(r.Tests(), func(t *failurerecord.Test) bool { return shows(record, t, e) })
 }
 
 // shows reports whether a test, which may be nil, has shown the failure of an entry.
-func shows(record *ledger.Record, t *ledger.Test, e *ledger.Entry) bool {
+func shows(record *failurerecord.Record, t *failurerecord.Test, e *failurerecord.Entry) bool {
 	return t != nil &&
-		slices.ContainsFunc(t.Sightings, func(s ledger.Sighting) bool { return record.Find(t.Subject, s.Failure) == e })
+		slices.ContainsFunc(t.Sightings, func(s failurerecord.Sighting) bool {
+			return record.Find(t.Subject, s.Failure) == e
+		})
 }
 
 // minimize minimizes the reproducer of an entry, stores the result in the record, and returns its steps.
-func (b Batch) minimize(stopCtx, killCtx context.Context, r *Report, record *ledger.Record, e *ledger.Entry,
-	budget time.Duration) (steps string) {
+func (b Batch) minimize(stopCtx, killCtx context.Context, r *Report, record *failurerecord.Record,
+	e *failurerecord.Entry, budget time.Duration) (steps string) {
 	// Leave the command some time to finish after its own budget ends.
 	bounded := (budget * 8 / 10).Truncate(time.Second)
 	c, _ := b.cellFor(e)
@@ -94,7 +96,7 @@ func (b Batch) minimize(stopCtx, killCtx context.Context, r *Report, record *led
 	} else if p.Command[0] == "sweep" && c.simulated() {
 		steps = b.shrink(stopCtx, killCtx, c, p.Command, bounded, budget)
 	}
-	b.update(r, func(record *ledger.Record) {
+	b.update(r, func(record *failurerecord.Record) {
 		if now := record.Entry(e.ID); now != nil && now.Reproducer.Dir == e.Reproducer.Dir && stopCtx.Err() == nil {
 			if record.Minimized(now, found.Run, steps); found.Finished && now.Reproducer.Dir != e.Reproducer.Dir {
 				var kept []int

@@ -6,8 +6,8 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge/outcome"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 )
 
 const classReplay = "replay"

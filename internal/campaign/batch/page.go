@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/campaign/ledger"
 	"coup/internal/format"
-	"coup/internal/present/overview"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/overview"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/version"
 )
 
@@ -205,7 +205,7 @@ func (r Report) Broken() (cells []Result) {
 }
 
 // inOverview reports whether a test has unlisted failures, and the overview shows them all as such.
-func (r Report) inOverview(t *ledger.Test) bool {
+func (r Report) inOverview(t *failurerecord.Test) bool {
 	return r.Overview != nil && len(t.Unlisted()) > 0 && !slices.ContainsFunc(t.Unlisted(), func(f checker.Failure) bool {
 		return !slices.ContainsFunc(r.Overview.Failures, func(o overview.Failure) bool {
 			return o.Signature == f.Signature && o.Urgent() && o.Showed

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/campaign/ledger"
 	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
+	"coup/internal/results/failurerecord"
 	"coup/internal/spec"
 )
 
@@ -49,7 +49,7 @@ type Cell struct {
 
 	// The caller derives the remaining fields from the command.
 	Tested        string                 `json:"system,omitempty"` // the system's name, with any chosen version
-	Subject       ledger.Subject         `json:"subject,omitzero"`
+	Subject       failurerecord.Subject  `json:"subject,omitzero"`
 	SystemEntries []checker.KnownFailure `json:"-"` // the known failures that the system itself lists
 	Warnings      []string               `json:"-"` // about its flags and its system file
 	KeepGoing     bool                   `json:"-"` // the batch adds --keep-going

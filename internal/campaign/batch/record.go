@@ -7,20 +7,20 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/campaign/ledger"
 	"coup/internal/format"
 	"coup/internal/judge/outcome"
-	"coup/internal/present/overview"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/overview"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 )
 
 // update changes the record of failures. A problem with the record is a warning, since it does not affect the tests.
-func (b Batch) update(r *Report, change func(*ledger.Record)) {
+func (b Batch) update(r *Report, change func(*failurerecord.Record)) {
 	if b.Results == "" {
 		return
 	}
-	if err := ledger.Update(b.Results, change); err != nil && !slices.Contains(r.Warnings, err.Error()) {
+	if err := failurerecord.Update(b.Results, change); err != nil && !slices.Contains(r.Warnings, err.Error()) {
 		r.Warnings = append(r.Warnings, err.Error())
 	}
 }
@@ -30,7 +30,7 @@ func (b Batch) recognized(cells []Cell) []Cell {
 	if b.Results == "" {
 		return cells
 	}
-	record, _ := ledger.Load(b.Results) // update reports errors
+	record, _ := failurerecord.Load(b.Results) // update reports errors
 	cells = slices.Clone(cells)
 	for i, c := range cells {
 		cells[i].Subject.System = record.Recognize(c.Subject)
@@ -42,19 +42,19 @@ func (b Batch) recognized(cells []Cell) []Cell {
 func (c Cell) allKnown() []checker.KnownFailure { return slices.Concat(c.SystemEntries, c.Entries) }
 
 // newTest returns an empty result of a cell, or of a replay in its terms.
-func (b Batch) newTest(c Cell, round time.Time) *ledger.Test {
-	t := ledger.NewTest(c.Subject, round, b.Dir)
+func (b Batch) newTest(c Cell, round time.Time) *failurerecord.Test {
+	t := failurerecord.NewTest(c.Subject, round, b.Dir)
 	t.Cell, t.Known = c.Command, c.Entries
 	return t
 }
 
 // addOutcome adds the outcome of a command with these arguments and this results directory to a test.
-func (c Cell) addOutcome(test *ledger.Test, t outcome.Outcome, arguments []string, results string) {
+func (c Cell) addOutcome(test *failurerecord.Test, t outcome.Outcome, arguments []string, results string) {
 	switch t.Kind {
 	case outcome.Simulation:
-		var seeds []ledger.Seed
+		var seeds []failurerecord.Seed
 		for _, f := range t.Parts {
-			seeds = append(seeds, ledger.Seed{Verdict: f.Verdict, Check: f.Reasons[0].Checker, Text: f.Reasons[0].Text,
+			seeds = append(seeds, failurerecord.Seed{Verdict: f.Verdict, Check: f.Reasons[0].Checker, Text: f.Reasons[0].Text,
 				Command: oneSeed(arguments, f.Seed)})
 		}
 		test.AddSimulation(t.Verdict, seeds)
@@ -75,23 +75,23 @@ func (c Cell) addOutcome(test *ledger.Test, t outcome.Outcome, arguments []strin
 }
 
 // Tests returns what the replays and cells of the batch add to the record of failures.
-func (r Report) Tests() (all []*ledger.Test) {
+func (r Report) Tests() (all []*failurerecord.Test) {
 	for _, replay := range r.Replays {
 		all = append(all, replay.Test)
 	}
 	for _, c := range r.Cells {
 		all = append(all, c.Test)
 	}
-	return slices.DeleteFunc(all, func(t *ledger.Test) bool { return t == nil })
+	return slices.DeleteFunc(all, func(t *failurerecord.Test) bool { return t == nil })
 }
 
 // Summarize sets r.Overview from the record of a results directory, for a page in dir.
 func (r *Report) Summarize(results, dir string) {
-	record, err := ledger.Load(results)
+	record, err := failurerecord.Load(results)
 	if err != nil || results == "" {
 		return
 	}
-	systems := []ledger.System{{}} // imported entries have none
+	systems := []failurerecord.System{{}} // imported entries have none
 	for _, c := range r.all() {
 		systems = append(systems, c.Subject.System)
 	}

@@ -12,9 +12,9 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign"
-	"coup/internal/campaign/ledger"
 	"coup/internal/judge/recurrence"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
 )
@@ -24,7 +24,7 @@ const CurrentBuildFlag = "current-build"
 
 // A Replay is the outcome of one execution of a reproducer.
 type Replay struct {
-	ledger.Replay
+	failurerecord.Replay
 	Title string        `json:"title"` // of the failure that it looked for
 	Took  time.Duration `json:"took_ns"`
 
@@ -33,7 +33,7 @@ type Replay struct {
 
 // cellFor returns the cell of the whole profile in whose terms a failure is replayed: the one that is most like the
 // cell that found it, among those with the same system and settings.
-func (b Batch) cellFor(e *ledger.Entry) (best Cell, ok bool) {
+func (b Batch) cellFor(e *failurerecord.Entry) (best Cell, ok bool) {
 	p := e.Reproducer
 	found := spec.Parse(p.Cell).Key()
 	distance := func(c Cell) []int { // the same version matters most
@@ -62,7 +62,7 @@ func (b Batch) whole() []Cell {
 
 // applyProfile labels the failures of the record by the profile's lists. It returns the IDs of those that this batch
 // should replay, the one that has waited longest first.
-func (b Batch) applyProfile(record *ledger.Record) (ids []string) {
+func (b Batch) applyProfile(record *failurerecord.Record) (ids []string) {
 	for _, c := range b.whole() {
 		for _, h := range record.Systems {
 			_, err := os.Stat(h.File)
@@ -72,7 +72,7 @@ func (b Batch) applyProfile(record *ledger.Record) (ids []string) {
 			}
 		}
 	}
-	for _, e := range slices.SortedStableFunc(slices.Values(record.Entries), func(a, b *ledger.Entry) int {
+	for _, e := range slices.SortedStableFunc(slices.Values(record.Entries), func(a, b *failurerecord.Entry) int {
 		return a.Reproducer.Replayed.At.Compare(b.Reproducer.Replayed.At)
 	}) {
 		c, ok := b.cellFor(e)
@@ -96,8 +96,8 @@ func (b Batch) applyProfile(record *ledger.Record) (ids []string) {
 // replayFailures replays each open or known failure once, and then those that may be fixed until that is settled.
 func (b Batch) replayFailures(stopCtx, killCtx context.Context, r *Report, onReplay func()) (took time.Duration) {
 	var ids []string
-	b.update(r, func(record *ledger.Record) { ids = b.applyProfile(record) })
-	return b.replayInTurn(stopCtx, killCtx, r, ids, b.forReplays(), func(e *ledger.Entry) bool {
+	b.update(r, func(record *failurerecord.Record) { ids = b.applyProfile(record) })
+	return b.replayInTurn(stopCtx, killCtx, r, ids, b.forReplays(), func(e *failurerecord.Entry) bool {
 		onReplay()
 		return e.MayBeFixed()
 	})
@@ -106,9 +106,9 @@ func (b Batch) replayFailures(stopCtx, killCtx context.Context, r *Report, onRep
 // replayInTurn replays the entries one after another, within an allowance. After each replay that was decided, again
 // reports whether its entry gets another turn. The time that it returns excludes the cells' Prepare commands.
 func (b Batch) replayInTurn(stopCtx, killCtx context.Context, r *Report, ids []string, allowance time.Duration,
-	again func(*ledger.Entry) bool) (took time.Duration) {
+	again func(*failurerecord.Entry) bool) (took time.Duration) {
 	for ; len(ids) > 0 && stopCtx.Err() == nil; ids = ids[1:] {
-		record, _ := ledger.Load(b.Results) // update reports errors
+		record, _ := failurerecord.Load(b.Results) // update reports errors
 		e := record.Entry(ids[0])
 		if e == nil || !e.Reproducer.Exists() {
 			continue
@@ -120,7 +120,7 @@ func (b Batch) replayInTurn(stopCtx, killCtx context.Context, r *Report, ids []s
 		}
 		replay := b.replay(stopCtx, killCtx, r.Began, c, e, record.Evidence(e), left-overheadOfInterrupt(left))
 		took, r.Replays = took+replay.Took, append(r.Replays, replay)
-		b.update(r, func(record *ledger.Record) {
+		b.update(r, func(record *failurerecord.Record) {
 			if replay.cutShort && (!first || stopCtx.Err() != nil) { // it keeps its place in the rotation
 				record.Observe(replay.Test)
 			} else {
@@ -132,7 +132,7 @@ func (b Batch) replayInTurn(stopCtx, killCtx context.Context, r *Report, ids []s
 		if b.OnReplay != nil {
 			b.OnReplay(replay)
 		}
-		if e != nil && replay.Outcome != ledger.Undecided && e.Reproducer.Problem == "" && again(e) && r.Warnings == nil {
+		if e != nil && replay.Outcome != failurerecord.Undecided && e.Reproducer.Problem == "" && again(e) && r.Warnings == nil {
 			ids = append(ids, e.ID)
 		}
 	}
@@ -151,11 +151,11 @@ func (c Cell) again(command, run string, number int, budget time.Duration) []str
 }
 
 // replay runs the reproducer of an entry on the system of a cell, as it is now.
-func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell, e *ledger.Entry, run string,
+func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell, e *failurerecord.Entry, run string,
 	limit time.Duration) Replay {
 	p := e.Reproducer
 	r := Replay{Title: e.Failure().Title,
-		Replay: ledger.Replay{Entry: e.ID, Of: p.Dir, Outcome: ledger.Undecided, Test: b.newTest(c, round)}}
+		Replay: failurerecord.Replay{Entry: e.ID, Of: p.Dir, Outcome: failurerecord.Undecided, Test: b.newTest(c, round)}}
 	arguments := c.again("replay", run, p.Number, p.Budget)
 	if p.Command != nil {
 		arguments = p.Command
@@ -198,7 +198,7 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 	answer := recurrence.AnotherBuild.Judge(e.Failure(), all, t.Gone || p.Command != nil)
 	switch {
 	case t.Reproduced, answer == recurrence.Reproduced, answer == recurrence.Other && e.Imported():
-		r.Outcome = ledger.Reproduced
+		r.Outcome = failurerecord.Reproduced
 	case answer == recurrence.Other:
 		r.Problem = "another failure appeared, which may hide it: " + r.Test.Sightings[0].Failure.Signature
 	case child.TimedOut || stopCtx.Err() != nil:
@@ -209,7 +209,7 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 		if relaxed := relaxedSince(run, t.Dir, e.Failure()); relaxed != "" {
 			r.Problem = "it passed, but the system file no longer has the same " + relaxed
 		} else {
-			r.Outcome = ledger.Passed
+			r.Outcome = failurerecord.Passed
 		}
 	default:
 		r.Problem = cmp.Or(t.Conclusion, "its verdict is "+string(t.Verdict))

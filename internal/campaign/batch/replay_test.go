@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/campaign/ledger"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/rundir"
 )
 
 // A project plays nights with a fake coup, which prints the file that is named after its command.
@@ -33,10 +33,10 @@ func newProject(t *testing.T) *project {
 	require.NoError(t, os.WriteFile(program, []byte(`#!/bin/sh
 cd "${0%/*}"; echo "$*" >> calls; cat "$1.json" || exit 255; read code < "$1.code"; exit $code`), 0o755))
 	p.cell = Cell{Name: "run", Command: []string{"run"}, Program: program, Tested: "store",
-		Subject: ledger.Subject{System: ledger.System{Name: "store"}, Program: program}}
+		Subject: failurerecord.Subject{System: failurerecord.System{Name: "store"}, Program: program}}
 	p.respond("run", "old", false, gap)
 	p.respond("replay", "old", false, gap)
-	require.Equal(t, 1, strings.Count(p.night(checker.Violation, ledger.New), "bisect "))
+	require.Equal(t, 1, strings.Count(p.night(checker.Violation, failurerecord.New), "bisect "))
 	return p
 }
 
@@ -65,7 +65,7 @@ func (p *project) night(verdict checker.Verdict, states ...ledger.State) string 
 	require.NoError(p.t, r.Write(b.Dir))
 	require.Equal(p.t, verdict, r.Verdict)
 	require.Len(p.t, r.Cells, 2)
-	var got []ledger.State
+	var got []failurerecord.State
 	for _, f := range r.Overview.Failures {
 		got = append(got, f.State)
 	}
@@ -88,39 +88,39 @@ func (p *project) night(verdict checker.Verdict, states ...ledger.State) string 
 func TestAFailureIsReplayedUntilItIsFixed(t *testing.T) {
 	p := newProject(t)
 	p.respond("run", "new", false)
-	calls := p.night(checker.Violation, ledger.Open)
+	calls := p.night(checker.Violation, failurerecord.Open)
 	require.Equal(t, 1, strings.Count(calls, "--current-build"), "one replay, and no minimization")
 
 	p.cell.Command = []string{"run", "--rate=9", "--system=store@2"}
 	p.cell.Entries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
 	p.cell.Prepare = []string{p.cell.Program, "run"}
-	require.Regexp(t, "^run\nreplay .*--system=store@2 .*--known=", p.night(checker.Pass, ledger.Known))
+	require.Regexp(t, "^run\nreplay .*--system=store@2 .*--known=", p.night(checker.Pass, failurerecord.Known))
 
 	p.respond("replay", "new", false)
-	p.night(checker.Pass, ledger.Known) // it was not faithful
+	p.night(checker.Pass, failurerecord.Known) // it was not faithful
 	p.respond("replay", "new", true)
-	p.night(checker.Pass, ledger.Fixed)
-	require.NotContains(t, p.night(checker.Pass, ledger.Fixed), "replay ")
+	p.night(checker.Pass, failurerecord.Fixed)
+	require.NotContains(t, p.night(checker.Pass, failurerecord.Fixed), "replay ")
 
 	p.cell.Entries, p.cell.Prepare = nil, nil
 	p.respond("run", "newer", false, gap)
-	p.night(checker.Violation, ledger.Back)
+	p.night(checker.Violation, failurerecord.Back)
 }
 
 func TestAReplayFailsABatchOnlyWithAnUnlistedFailure(t *testing.T) {
 	p := newProject(t)
 	p.respond("run", "new", false)
 	require.NoError(t, os.Remove(filepath.Join(p.dir, "replay.json")))
-	p.night(checker.Pass, ledger.Open)
+	p.night(checker.Pass, failurerecord.Open)
 
 	other := gap
 	other.Signature = "crash: the log has a gap"
 	p.respond("replay", "new", false, other)
 	p.cell.Entries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
-	p.night(checker.Violation, ledger.New, ledger.Known)
+	p.night(checker.Violation, failurerecord.New, failurerecord.Known)
 
 	p.cell.Subject.Settings = []string{"--isolation=read-committed"}
-	require.NotContains(t, p.night(checker.Pass, ledger.Open, ledger.Known), "replay ")
+	require.NotContains(t, p.night(checker.Pass, failurerecord.Open, failurerecord.Known), "replay ")
 }
 
 func TestReplaysRotateWithinAQuarterOfTheBudget(t *testing.T) {
@@ -130,7 +130,7 @@ func TestReplaysRotateWithinAQuarterOfTheBudget(t *testing.T) {
 
 	p := newProject(t)
 	results := filepath.Join(p.dir, "results")
-	require.NoError(t, ledger.Update(results, func(r *ledger.Record) {
+	require.NoError(t, failurerecord.Update(results, func(r *failurerecord.Record) {
 		r.Entries[0].Reproducer.Budget = time.Hour
 		second := *r.Entries[0]
 		second.ID, second.Reproducer.Number = "00000000", 2
@@ -139,7 +139,7 @@ func TestReplaysRotateWithinAQuarterOfTheBudget(t *testing.T) {
 	p.respond("run", "old", false)
 	p.respond("replay", "old", true)
 	for _, turn := range []string{"--failure=1", "--failure=2", "--failure=1"} {
-		calls := p.night(checker.Pass, ledger.Open, ledger.Open)
+		calls := p.night(checker.Pass, failurerecord.Open, failurerecord.Open)
 		require.Equal(t, 1, strings.Count(calls, "--failure"))
 		require.Contains(t, calls, turn)
 	}
@@ -150,7 +150,7 @@ func TestOnlyItsRunAppliesTheEntriesOfASystem(t *testing.T) {
 	p := newProject(t)
 	p.respond("run", "new", false)
 	p.cell.SystemEntries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
-	p.night(checker.Violation, ledger.Open)
+	p.night(checker.Violation, failurerecord.Open)
 }
 
 func TestAKilledCellKeepsItsUnlistedFailure(t *testing.T) {
@@ -214,7 +214,7 @@ func TestAFailureIsRecordedBeforeItsCellEnds(t *testing.T) {
 	b := Batch{Dir: p.dir, Results: t.TempDir()}
 	w := b.newWatcher(Result{}, time.Now())
 	w.poll()
-	record, err := ledger.Load(b.Results)
+	record, err := failurerecord.Load(b.Results)
 	require.NoError(t, err)
 	require.Len(t, record.Entries, 1)
 	require.DirExists(t, record.Evidence(record.Entries[0]))
@@ -229,7 +229,7 @@ func TestAnOlderProgramReplaysItsFailures(t *testing.T) {
 	const refuse = `case "$*" in *--current-build*) echo "unknown flag: --current-build" >&2; exit 254; esac; cd `
 	require.NoError(t, os.WriteFile(p.cell.Program, bytes.Replace(script, []byte("cd "), []byte(refuse), 1), 0o755))
 	p.respond("run", "new", false)
-	require.Contains(t, p.night(checker.Violation, ledger.Open), "--git-bisect")
+	require.Contains(t, p.night(checker.Violation, failurerecord.Open), "--git-bisect")
 	p.respond("replay", "new", false)
-	p.night(checker.Pass, ledger.Fixed)
+	p.night(checker.Pass, failurerecord.Fixed)
 }

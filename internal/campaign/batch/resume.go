@@ -13,9 +13,9 @@ import (
 
 	"coup/internal/campaign/soak"
 	"coup/internal/plaintext"
-	"coup/internal/present/archive"
 	"coup/internal/process"
-	"coup/internal/run/rundir"
+	"coup/internal/results/archive"
+	"coup/internal/results/rundir"
 	"coup/internal/spec"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge/outcome"
-	"coup/internal/present/archive"
-	"coup/internal/run/rundir"
+	"coup/internal/results/archive"
+	"coup/internal/results/rundir"
 	"coup/internal/spec"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/campaign/ledger"
 	"coup/internal/process"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/rundir"
 )
 
 // watchInterval is how often a batch looks for failures in the cell that is running.
@@ -61,7 +61,9 @@ func (w *watcher) poll() {
 			test := w.batch.newTest(w.cell, w.round)
 			test.AddRun(dir, checker.Report{DistinctFailures: unlisted})
 			// The update after the cell reports errors.
-			_ = ledger.Update(w.batch.Results, func(r *ledger.Record) { w.added = append(w.added, r.Anticipate(test)...) })
+			_ = failurerecord.Update(w.batch.Results, func(r *failurerecord.Record) {
+				w.added = append(w.added, r.Anticipate(test)...)
+			})
 		}
 	}
 }

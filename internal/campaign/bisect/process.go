@@ -13,7 +13,7 @@ import (
 	"coup/internal/campaign/replay"
 	"coup/internal/judge/recurrence"
 	"coup/internal/process"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
 	"coup/nemesis"

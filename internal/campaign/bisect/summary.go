@@ -10,8 +10,8 @@ import (
 	"coup/internal/campaign/replay"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

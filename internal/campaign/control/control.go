@@ -16,8 +16,8 @@ import (
 	"coup/internal/campaign/replay"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/recurrence"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/systems"
 )

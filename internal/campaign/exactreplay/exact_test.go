@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 
@@ -51,7 +51,7 @@ func TestPatchedRuntime(t *testing.T) {
 	if os.Getenv("COUP_EXACT") == "" {
 		t.Skip("set COUP_EXACT=1")
 	}
-	test, err := Build(t.Context(), "", "./simproc", "", t.TempDir())
+	test, err := Build(t.Context(), "", "../../cluster/simproc", "", t.TempDir())
 	require.NoError(t, err)
 	require.Empty(t, test.Inexact)
 	choices := func(seed uint64, garbage int) string {

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"coup/internal/plaintext"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

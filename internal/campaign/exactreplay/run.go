@@ -14,9 +14,9 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge"
-	"coup/internal/present/report"
 	"coup/internal/process"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

@@ -12,7 +12,7 @@ import (
 	"coup/checker"
 	"coup/cluster/crashpoint"
 	"coup/internal/judge/recurrence"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 )

@@ -6,7 +6,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/exactreplay"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 

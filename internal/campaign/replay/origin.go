@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"coup/internal/plaintext"
-	"coup/internal/present/report"
 	"coup/internal/process"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/spec"
 )
 

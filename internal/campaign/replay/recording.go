@@ -20,7 +20,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 )

@@ -8,8 +8,8 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge/recurrence"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 

@@ -9,9 +9,9 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/cluster/outside"
 	"coup/internal/judge/clusters"
-	"coup/internal/judge/outside"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 

@@ -18,7 +18,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/judge/clusters"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 )

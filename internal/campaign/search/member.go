@@ -15,11 +15,11 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/cluster/outside"
 	"coup/internal/judge/clusters"
-	"coup/internal/judge/outside"
 	"coup/internal/machine"
 	"coup/internal/process"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/run/schedule"
 )

@@ -13,8 +13,8 @@ import (
 	"coup/checker"
 	"coup/internal/judge"
 	"coup/internal/judge/failure"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 

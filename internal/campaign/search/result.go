@@ -14,10 +14,10 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
-	"coup/internal/judge/findings"
 	"coup/internal/judge/outcome"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
+	"coup/internal/systems/findings"
 	"coup/nemesis"
 )
 

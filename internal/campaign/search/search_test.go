@@ -15,10 +15,10 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/judge/failure"
+	"coup/internal/results/rundir"
 	"coup/internal/run/imageplan"
-	"coup/internal/run/rundir"
 	"coup/internal/run/runner"
-	"coup/internal/testing/inprocess"
+	"coup/internal/systems/inprocess"
 	"coup/nemesis"
 )
 

@@ -11,12 +11,12 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/faultname"
 	"coup/internal/format"
 	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/nemesis/faultname"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 )

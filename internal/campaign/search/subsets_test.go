@@ -11,7 +11,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/judge/failure"
 	"coup/internal/run/runner"
-	"coup/internal/testing/inprocess"
+	"coup/internal/systems/inprocess"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/workload"

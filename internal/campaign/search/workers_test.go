@@ -16,11 +16,11 @@ import (
 	"coup/checker"
 	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
-	"coup/internal/testing/inprocess"
+	"coup/internal/systems/inprocess"
 	"coup/nemesis"
 )
 

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"coup/checker"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // maxRuns bounds the memory that it takes to read a report.

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 func TestACheckJudgesTheKeptRunsAgain(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/campaign/ledger"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/version"
 )
 
@@ -77,4 +77,4 @@ func (r Report) Page(about rundir.Info, dir string) report.Series {
 }
 
 // AddTo adds the runs to a test for the record of failures.
-func (r Report) AddTo(t *ledger.Test) { t.AddSweep(r.Outcome()) }
+func (r Report) AddTo(t *failurerecord.Test) { t.AddSweep(r.Outcome()) }

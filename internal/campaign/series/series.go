@@ -14,13 +14,13 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign"
+	"coup/internal/docgen"
 	"coup/internal/format"
 	"coup/internal/judge/outcome"
 	"coup/internal/process"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
-	"coup/internal/tools/docgen"
 )
 
 // Choice is the run that a seed selects.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"coup/internal/campaign/batch"
-	"coup/internal/present/report"
+	"coup/internal/results/report"
 )
 
 // Follow makes a batch update the record after each cell.

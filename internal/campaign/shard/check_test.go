@@ -8,7 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/series"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // Catches a check of merged shards that only repeats their stored verdicts, or forgets a missing shard.

@@ -8,7 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/batch"
-	"coup/internal/campaign/ledger"
+	"coup/internal/results/failurerecord"
 )
 
 // Catches a failure that a merge loses, or counts twice because its shard shares the directory or is merged again.
@@ -16,51 +16,51 @@ func TestAMergeCountsEachShardOnce(t *testing.T) {
 	var all []Record
 	for range 2 {
 		r := Record{Began: time.Now(), results: t.TempDir()}
-		r.Test = ledger.NewTest(ledger.Subject{System: ledger.System{Name: "store"}}, r.Began, "")
+		r.Test = failurerecord.NewTest(failurerecord.Subject{System: failurerecord.System{Name: "store"}}, r.Began, "")
 		r.Test.AddSimulation(checker.Violation,
-			[]ledger.Seed{{Verdict: checker.Violation, Check: "I4", Command: []string{"sweep"}}})
-		require.NoError(t, ledger.Update(r.results, func(record *ledger.Record) { record.Observe(r.Test) }))
+			[]failurerecord.Seed{{Verdict: checker.Violation, Check: "I4", Command: []string{"sweep"}}})
+		require.NoError(t, failurerecord.Update(r.results, func(record *failurerecord.Record) { record.Observe(r.Test) }))
 		all = append(all, r)
 	}
 	for _, results := range []string{all[1].results, all[1].results, t.TempDir()} {
 		require.NoError(t, MergeFailures(all, results))
-		record, err := ledger.Load(results)
+		record, err := failurerecord.Load(results)
 		require.NoError(t, err)
 		require.Len(t, record.Entries, 1)
 		require.Equal(t, 2, record.Entries[0].Runs)
-		require.Equal(t, ledger.New, record.State(record.Entries[0], time.Time{}))
+		require.Equal(t, failurerecord.New, record.State(record.Entries[0], time.Time{}))
 	}
 }
 
 func TestAFixNeedsTheCellsOfAllShards(t *testing.T) {
-	subject, tonight := ledger.Subject{System: ledger.System{Name: "store"}}, time.Now()
-	failing := func(at time.Time) *ledger.Test {
-		test := ledger.NewTest(subject, at, "")
+	subject, tonight := failurerecord.Subject{System: failurerecord.System{Name: "store"}}, time.Now()
+	failing := func(at time.Time) *failurerecord.Test {
+		test := failurerecord.NewTest(subject, at, "")
 		test.At = at
-		test.AddSimulation(checker.Violation, []ledger.Seed{{Verdict: checker.Violation, Check: "I4"}})
+		test.AddSimulation(checker.Violation, []failurerecord.Seed{{Verdict: checker.Violation, Check: "I4"}})
 		return test
 	}
 	for name, c := range map[string]struct {
-		test  *ledger.Test // of the second shard
+		test  *failurerecord.Test // of the second shard
 		ended bool
-		want  ledger.State
+		want  failurerecord.State
 	}{
-		"passed":    {ledger.NewTest(subject, tonight, ""), true, ledger.Fixed},
-		"killed":    {ledger.NewTest(subject, tonight, ""), false, ledger.Open},
-		"no result": {nil, true, ledger.Open},
-		"showed it": {failing(tonight), true, ledger.Open},
+		"passed":    {failurerecord.NewTest(subject, tonight, ""), true, failurerecord.Fixed},
+		"killed":    {failurerecord.NewTest(subject, tonight, ""), false, failurerecord.Open},
+		"no result": {nil, true, failurerecord.Open},
+		"showed it": {failing(tonight), true, failurerecord.Open},
 	} {
 		results := t.TempDir()
-		require.NoError(t, ledger.Update(results, func(r *ledger.Record) {
+		require.NoError(t, failurerecord.Update(results, func(r *failurerecord.Record) {
 			r.Observe(failing(tonight.Add(-time.Hour)))
-			r.Entries[0].Fixed = &ledger.Moment{At: tonight}
+			r.Entries[0].Fixed = &failurerecord.Moment{At: tonight}
 		}))
 		cells := &batch.Report{Cells: []batch.Result{{Cell: batch.Cell{Subject: subject}, Test: c.test}}}
 		all := []Record{{Shard: Shard{1, 2}, Command: []string{"batch"}, Began: tonight, Ended: true, results: results},
 			{Shard: Shard{2, 2}, Began: tonight, Ended: c.ended, Cells: cells}}
 		for _, into := range []string{t.TempDir(), results} {
 			require.NoError(t, MergeFailures(all, into))
-			record, err := ledger.Load(into)
+			record, err := failurerecord.Load(into)
 			require.NoError(t, err)
 			require.Equal(t, c.want, record.State(record.Entries[0], tonight), name)
 		}

@@ -10,11 +10,11 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/batch"
-	"coup/internal/campaign/ledger"
 	"coup/internal/campaign/series"
 	"coup/internal/judge/outcome"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 )
 
 // Verdict returns the verdict of a round, given the verdict of the results that its shards have recorded. A missing
@@ -132,7 +132,7 @@ func (r Record) isBatch() bool { return slices.Index(r.Command, "batch") == 0 }
 // MergeFailures adds what the shards have found to the record of failures of a results directory. It is idempotent.
 func MergeFailures(all []Record, results string) error {
 	round := slices.MinFunc(all, func(a, b Record) int { return a.Began.Compare(b.Began) }).Began
-	var tests []*ledger.Test
+	var tests []*failurerecord.Test
 	for _, r := range all {
 		if r.Cells != nil {
 			tests = append(tests, r.Cells.Tests()...)
@@ -140,10 +140,10 @@ func MergeFailures(all []Record, results string) error {
 			tests = append(tests, r.Test)
 		}
 	}
-	slices.SortStableFunc(tests, func(a, b *ledger.Test) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(tests, func(a, b *failurerecord.Test) int { return a.At.Compare(b.At) })
 	var unread error
-	err := ledger.Update(results, func(record *ledger.Record) {
-		inDoubt := func(e *ledger.Entry) bool {
+	err := failurerecord.Update(results, func(record *failurerecord.Record) {
+		inDoubt := func(e *failurerecord.Entry) bool {
 			return all[0].isBatch() && len(Missing(all)) > 0 || slices.ContainsFunc(all, func(r Record) bool {
 				return r.Cells != nil && (r.Cells.LacksResult(e) || r.Cells.Shows(record, e))
 			})
@@ -157,7 +157,7 @@ func MergeFailures(all []Record, results string) error {
 		own, _ := os.Stat(results)
 		for _, r := range all {
 			if dir, err := os.Stat(r.results); err == nil && !os.SameFile(dir, own) {
-				theirs, err := ledger.Load(r.results)
+				theirs, err := failurerecord.Load(r.results)
 				unread = errors.Join(unread, err)
 				record.Adopt(theirs, round)
 			}

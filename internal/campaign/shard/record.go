@@ -13,11 +13,11 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/batch"
-	"coup/internal/campaign/ledger"
 	"coup/internal/campaign/series"
 	"coup/internal/format"
 	"coup/internal/plaintext"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/rundir"
 	"coup/internal/spec"
 )
 
@@ -53,7 +53,7 @@ type Record struct {
 	// Resolved has the settings of a sweep with their defaults, which depend on the system and the environment.
 	Resolved spec.Key `json:"resolved,omitempty"`
 	// Test is what a sweep adds to the record of failures.
-	Test *ledger.Test `json:"record,omitempty"`
+	Test *failurerecord.Test `json:"record,omitempty"`
 
 	results string // the results directory from which the record was read; empty if it is not in one
 }
@@ -105,7 +105,7 @@ func Read(dirs []string) (all []Record, left []string, err error) {
 			switch {
 			case err != nil:
 				return err
-			case entry.IsDir() && (entry.Name() == "runs" || entry.Name() == ledger.DirEvidence) && path != directory:
+			case entry.IsDir() && (entry.Name() == "runs" || entry.Name() == failurerecord.DirEvidence) && path != directory:
 				return filepath.SkipDir
 			case entry.IsDir(), !isRecord.MatchString(entry.Name()):
 				return nil

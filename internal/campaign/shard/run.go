@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 
-	"coup/internal/command/cli"
 	"coup/internal/process"
 	"coup/internal/spec"
+	"coup/internal/usage"
 )
 
 // CommandOf returns the command that runs another shard of the same test.
@@ -23,7 +23,7 @@ func (r Record) RunOther(stopCtx, killCtx context.Context, s Shard, results stri
 	if err != nil {
 		return err
 	}
-	if child.ExitCode >= cli.ExitUsage {
+	if child.ExitCode >= usage.ExitCode {
 		return fmt.Errorf("shard %s could not be run: %s", s, bytes.TrimSpace(child.Stderr))
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"coup/internal/format"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 

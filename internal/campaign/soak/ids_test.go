@@ -13,7 +13,7 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/run/runner"
-	"coup/internal/testing/inprocess"
+	"coup/internal/systems/inprocess"
 	"coup/systems"
 	"coup/workload"
 )

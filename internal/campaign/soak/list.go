@@ -1,7 +1,7 @@
 package soak
 
 import (
-	"coup/internal/present/archive"
+	"coup/internal/results/archive"
 	"coup/internal/spec"
 )
 

@@ -18,8 +18,8 @@ import (
 	"coup/cluster"
 	"coup/cluster/netns"
 	"coup/internal/run/runner"
+	"coup/internal/systems/inprocess"
 	"coup/internal/testing/fakenode"
-	"coup/internal/testing/inprocess"
 	"coup/nemesis"
 )
 

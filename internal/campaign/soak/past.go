@@ -12,7 +12,7 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/internal/plaintext"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // past remembers the data that earlier windows of a soak wrote, so that later windows can verify that it is still

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"coup/checker"
-	"coup/internal/run/pinned"
-	"coup/internal/run/rundir"
+	"coup/internal/cluster/pinned"
+	"coup/internal/results/rundir"
 	"coup/systems"
 )
 

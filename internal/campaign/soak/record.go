@@ -16,7 +16,7 @@ import (
 	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/plaintext"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // A soak appends a line to rundir.FileWindows when it starts, after each window, when it ends, and when it is resumed.

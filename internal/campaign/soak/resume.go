@@ -14,8 +14,8 @@ import (
 	"coup/internal/judge"
 	"coup/internal/judge/exits"
 	"coup/internal/plaintext"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 )

@@ -9,10 +9,10 @@ import (
 	"coup/checker"
 	facts "coup/checker/record"
 	"coup/history"
+	"coup/internal/checker/doubt"
 	"coup/internal/judge"
-	"coup/internal/judge/doubt"
 	"coup/internal/judge/exits"
-	"coup/internal/present/report"
+	"coup/internal/results/report"
 )
 
 // resumeAndEnd resumes a recorded soak, ends it at once, and returns its verdict. A later check must agree.

@@ -14,14 +14,14 @@ import (
 
 	"coup/checker"
 	facts "coup/checker/record"
-	"coup/internal/campaign/ledger"
+	"coup/internal/cluster/pinned"
 	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
-	"coup/internal/present/report"
-	"coup/internal/run/pinned"
-	"coup/internal/run/rundir"
+	"coup/internal/results/failurerecord"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/workload"
@@ -45,7 +45,7 @@ type Soak struct {
 // An Origin holds what a resumed soak must know about its first command, besides the options. It is empty in the
 // records of earlier releases.
 type Origin struct {
-	Subject *ledger.Subject        `json:"subject,omitempty"`
+	Subject *failurerecord.Subject `json:"subject,omitempty"`
 	Known   []checker.KnownFailure `json:"known_failures,omitempty"` // the content of --known
 	Start   string                 `json:"start,omitempty"`          // a digest of how the system file starts a node
 	Rules   string                 `json:"rules,omitempty"`          // a digest of what it counts as a failure

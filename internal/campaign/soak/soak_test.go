@@ -16,7 +16,7 @@ import (
 	"coup/checker"
 	facts "coup/checker/record"
 	"coup/history"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 

@@ -11,7 +11,7 @@ import (
 	"coup/internal/campaign"
 	"coup/internal/format"
 	"coup/internal/judge/outcome"
-	"coup/internal/present/report"
+	"coup/internal/results/report"
 )
 
 // total merges the reports of a soak's windows into one. Its size grows only with the number of faults, by about 70

@@ -11,9 +11,9 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
-	"coup/internal/testing/inprocess"
+	"coup/internal/systems/inprocess"
 	"coup/systems"
 	"coup/workload"
 )

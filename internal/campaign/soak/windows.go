@@ -14,7 +14,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
-	"coup/internal/present/report"
+	"coup/internal/results/report"
 	"coup/internal/run/runner"
 )
 

@@ -10,8 +10,8 @@ import (
 
 // The exit codes for errors. Those for verdicts come from checker.Verdict.ExitCode.
 const (
-	ExitUsage   = 254 // the command line was wrong; nothing was done
-	ExitHarness = 255 // coup itself failed
+	ExitUsage   = usage.ExitCode // the command line was wrong; nothing was done
+	ExitHarness = 255            // coup itself failed
 )
 
 // ExitCode is an error that ends the program with this exit code, without printing anything further.

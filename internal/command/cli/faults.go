@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"coup/cluster"
+	"coup/internal/nemesis/faultlist"
 	"coup/internal/plaintext"
-	"coup/internal/run/faultlist"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 )

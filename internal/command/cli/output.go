@@ -7,7 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // JSONUsage is the help text of --json for commands that run or check something.

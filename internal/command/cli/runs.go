@@ -13,10 +13,10 @@ import (
 	"coup/checker"
 	"coup/internal/campaign/replay"
 	"coup/internal/campaign/search"
+	"coup/internal/command/terminal"
 	"coup/internal/format"
-	"coup/internal/present/archive"
-	"coup/internal/present/terminal"
-	"coup/internal/run/rundir"
+	"coup/internal/results/archive"
+	"coup/internal/results/rundir"
 )
 
 // IsRun reports whether a directory holds a single run.

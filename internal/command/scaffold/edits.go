@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"coup/internal/wire"
+	"coup/internal/workload/wire"
 )
 
 // An edit replaces text that occurs once in a client.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/wire"
+	"coup/internal/workload/wire"
 )
 
 // Catches a client that takes an error for more than the shared table says it proves.

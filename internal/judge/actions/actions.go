@@ -11,7 +11,7 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history/membership"
-	"coup/internal/faultname"
+	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"coup/checker/record"
-	"coup/internal/faultname"
 	"coup/internal/faultspec"
+	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
 )
 

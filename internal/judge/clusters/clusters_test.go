@@ -8,7 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
 )
 
 func ending(f Facts, reasons ...checker.Reason) Cluster {

@@ -6,9 +6,9 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/cluster/outside"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
-	"coup/internal/judge/outside"
 )
 
 // A Standing is the bearing of a cluster on its run.

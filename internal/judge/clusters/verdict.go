@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
+	"coup/internal/cluster/outside"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
-	"coup/internal/judge/outside"
 )
 
 func (r Run) counted() []Cluster {

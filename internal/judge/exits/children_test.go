@@ -7,8 +7,8 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/internal/cluster/nodelog"
 	"coup/internal/faultspec"
-	"coup/internal/nodelog"
 )
 
 func TestParentsReportCrashSignals(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 	"coup/systems"
 	"coup/systems/raftnode"
 )
@@ -26,7 +26,7 @@ func atZero(time.Time) time.Duration { return 0 }
 func classify(patterns systems.ExitPatterns, d cluster.Death, log []string) checker.Reason {
 	d.Log = log
 	i := Rules{Patterns: Patterns(patterns)}.Incident(d, atZero)
-	e := exit{Symptom: duty.Symptom{Incident: i}, diagnosis: diagnose(*i.Exit, i.Log, Patterns(patterns))}
+	e := exit{Symptom: excuses.Symptom{Incident: i}, diagnosis: diagnose(*i.Exit, i.Log, Patterns(patterns))}
 	reason := checker.Reason{Verdict: checker.Harness, Text: e.describe(), Details: e.excerpt}
 	if e.crashed {
 		reason.Verdict = checker.Violation

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"coup/internal/nodelog"
+	"coup/internal/cluster/nodelog"
 	"coup/systems"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"coup/checker/record"
+	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
-	"coup/internal/judge/duty"
 )
 
 // Past holds what earlier runs on the same nodes, such as the windows of a soak, mean for the next one.
@@ -17,7 +17,7 @@ type Past struct {
 	Damage []Damage `json:"damage,omitempty"` // at most one for each node
 }
 
-// A Damage is the stored form of a duty.Damage.
+// A Damage is the stored form of a excuses.Damage.
 type Damage struct {
 	Node  string               `json:"node"`
 	Fault string               `json:"fault"`
@@ -41,7 +41,7 @@ func (j judge) damage(node string, within record.Span) (found Damage) {
 		faults = append(faults, record.Fault{Name: d.Fault, Targets: []string{d.Node},
 			Effect: record.Effect{Files: d.Files}, Begun: math.MinInt64})
 	}
-	rule := duty.DamageRule{Verified: func(node string, loss record.Fault) time.Duration {
+	rule := excuses.DamageRule{Verified: func(node string, loss record.Fault) time.Duration {
 		return j.run.RespondedAt(node, loss.From)
 	}}
 	for _, d := range slices.Backward(rule.Damages(append(faults, j.run.Faults...))) {

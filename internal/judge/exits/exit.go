@@ -11,10 +11,10 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
+	"coup/internal/cluster/nodelog"
 	"coup/internal/faultspec"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
-	"coup/internal/nodelog"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -30,7 +30,7 @@ const cleanExit = "exit status 0"
 
 // An exit is an exit of a node, with its circumstances and its judgment.
 type exit struct {
-	duty.Symptom
+	excuses.Symptom
 	diagnosis
 	ruling
 	served   bool         // this or an earlier process of the node had served
@@ -52,7 +52,7 @@ func (j judge) exits(selected func(record.Incident) bool) (all []*exit) {
 		}
 		e := j.examine(i, counted[i.Node])
 		j.rule(e)
-		if all = append(all, e); !e.excused() || e.excuse.Rule == duty.ParentRestart {
+		if all = append(all, e); !e.excused() || e.excuse.Rule == excuses.ParentRestart {
 			counted[i.Node] = append(counted[i.Node], e)
 		}
 	}
@@ -61,7 +61,7 @@ func (j judge) exits(selected func(record.Incident) bool) (all []*exit) {
 
 // examine derives the circumstances of an exit from the record. earlier holds previous exits of the node.
 func (j judge) examine(i record.Incident, earlier []*exit) *exit {
-	e := &exit{Symptom: duty.Symptom{Incident: i}, failingSince: i.At}
+	e := &exit{Symptom: excuses.Symptom{Incident: i}, failingSince: i.At}
 	began, inherited := cmp.Or(i.Since, -1), slices.Contains(j.Past.Served, i.Node)
 	if len(earlier) > 0 {
 		began = cmp.Or(i.Since, earlier[len(earlier)-1].At)
@@ -87,7 +87,7 @@ func (j judge) examine(i record.Incident, earlier []*exit) *exit {
 
 	disturbed := j.run.Timeline.Load
 	for _, f := range j.run.Faults {
-		if duty.FollowsSkew(e.Symptom, f) {
+		if excuses.FollowsSkew(e.Symptom, f) {
 			e.skew = f
 		}
 		for _, at := range []time.Duration{f.From, f.Cleared} {
@@ -200,7 +200,7 @@ func (e *exit) describe() string {
 // excusedExit returns the remark about an excused exit that a user may not expect. An excuse for an orderly exit does
 // not cover a runtime error shortly before it, which may be its real cause.
 func (j judge) excusedExit(e *exit, excuse record.Excuse) checker.Reason {
-	if slices.Contains([]string{duty.UncleanStop, duty.ParentRestart, duty.DeclaredExit, duty.QuorumLossExit},
+	if slices.Contains([]string{excuses.UncleanStop, excuses.ParentRestart, excuses.DeclaredExit, excuses.QuorumLossExit},
 		excuse.Rule) {
 		log := e.Log[max(0, len(e.Log)-maxExcerptLines):]
 		if line := Brief(lastRuntimeError(log, j.Patterns)); line != "" {
@@ -211,12 +211,12 @@ func (j judge) excusedExit(e *exit, excuse record.Excuse) checker.Reason {
 		}
 	}
 	switch excuse.Rule {
-	case duty.UncleanStop:
+	case excuses.UncleanStop:
 		return remark("%s was asked to stop, but did not exit cleanly: %s.", e.Node, e.Exit.Status)
-	case duty.ParentRestart:
+	case excuses.ParentRestart:
 		return remark("The server on %s exited (%s) and was restarted by its own parent process, which may have "+
 			"requested the exit.", e.Node, e.Exit.Status)
-	case duty.ClockGuard:
+	case excuses.ClockGuard:
 		return remark("%s stopped, as the system may: %s had changed its clock by more than %v.", e.Node, excuse.Fault,
 			j.MaxClockOffset)
 	}
@@ -237,7 +237,7 @@ func (j judge) assess(e *exit) assessment {
 	case e.crashed && (e.defective && !j.lacksArgument(e.Incident) || e.Back || e.served || !j.beforeLoad(e.At)):
 		// An exception at the first start is a setup error, such as a missing module, and says nothing about the system.
 		return violation("")
-	case duty.FailedProbe(e.Incident):
+	case excuses.FailedProbe(e.Incident):
 		return doubted(doubt.FailedProbe, " It had failed a probe, and no fault explains that.")
 	case e.Back && requested:
 		return doubted(doubt.ParentRestarts, " No fault explains so many restarts.")

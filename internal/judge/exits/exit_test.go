@@ -12,8 +12,8 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
-	"coup/internal/judge/duty"
 	"coup/systems"
 )
 
@@ -206,15 +206,15 @@ func TestVerdictOfExits(t *testing.T) {
 			"a full disk":       serving().fails(9, "write: no space left on device"),
 			"out of memory":     serving().exits(9, "", record.Exit{Status: "signal: killed", KilledBy: "the kernel"}),
 		},
-		duty.ParentRestart: {
+		excuses.ParentRestart: {
 			"SIGTERM":                serving().exits(9, "", parent("signal: terminated")).serves(20),
 			"the parent's exception": serving().exits(9, traceback+"BrokenPipeError", parent(cleanExit)).serves(10),
 		},
-		duty.ProbeRestart:   {"a probe": serving().files(10, intact).exits(20, "", probed)},
-		"exit inconclusive": {"two problems": serving().files(10, intact).fails(11, gap).serves(20).fails(30, goPanic)},
-		duty.UncleanStop:    {"asked to stop": serving().exits(9, gap, stopped)},
-		duty.OutsideStop:    {"stopped from outside": serving().exits(9, "", record.Exit{StoppedOutside: true})},
-		duty.ScriptStep:     {"a script's step": fresh().exits(1, "", step)},
+		excuses.ProbeRestart: {"a probe": serving().files(10, intact).exits(20, "", probed)},
+		"exit inconclusive":  {"two problems": serving().files(10, intact).fails(11, gap).serves(20).fails(30, goPanic)},
+		excuses.UncleanStop:  {"asked to stop": serving().exits(9, gap, stopped)},
+		excuses.OutsideStop:  {"stopped from outside": serving().exits(9, "", record.Exit{StoppedOutside: true})},
+		excuses.ScriptStep:   {"a script's step": fresh().exits(1, "", step)},
 	}.check(t)
 }
 
@@ -236,17 +236,17 @@ func TestExitsThatAFaultAllows(t *testing.T) {
 	disk := func() *story { return serving().files(10, faultspec.FilesFailedCall) }
 	upgrade := func() *story { return serving().files(10, faultspec.FilesIntact) }
 	stories{
-		duty.AnnouncedExit: {
+		excuses.AnnouncedExit: {
 			"the message":       disk().exits(11, failed, words),
 			"a panic with it":   disk().exits(11, "panic: "+failed, words),
 			"refused downgrade": upgrade().exits(11, "newer format", anyhow),
 		},
-		duty.DiskErrorExit: {
+		excuses.DiskErrorExit: {
 			"any crash":       disk().exits(11, goPanic, anyhow),
 			"declared damage": serving().custom(faultspec.FilesModified, faultspec.ProcessMayExit).fails(11, corrupt),
 		},
-		duty.DeclaredExit:   {"declared": serving().custom(faultspec.FilesIntact, faultspec.ProcessMayExit).fails(11, "")},
-		duty.FirstStartExit: {"no peer": fresh().exits(1, traceback+"ConnectionRefusedError", anyhow)},
+		excuses.DeclaredExit:   {"declared": serving().custom(faultspec.FilesIntact, faultspec.ProcessMayExit).fails(11, "")},
+		excuses.FirstStartExit: {"no peer": fresh().exits(1, traceback+"ConnectionRefusedError", anyhow)},
 		"exit": {
 			"a later crash":        disk().exits(11, failed+"\nserving\n"+goPanic, words),
 			"a later signal":       disk().exits(11, failed+"\nserving", record.Exit{Permit: words.Permit, Status: "exit status 139"}),
@@ -283,16 +283,16 @@ func TestErrorsBeforeAnOrderlyExit(t *testing.T) {
 			"it dies of a reset":  serving().exits(9, reset, stopped),
 			"a bug, then a reset": serving().exits(9, bug+"\n"+reset+"\nbye", stopped),
 		},
-		duty.UncleanStop:  {"a handled reset": serving().exits(9, reset+"\nbye", stopped)},
-		duty.DeclaredExit: {"a reset, then code 0": declared().exits(11, reset+"\nbye", record.Exit{Status: cleanExit})},
+		excuses.UncleanStop:  {"a handled reset": serving().exits(9, reset+"\nbye", stopped)},
+		excuses.DeclaredExit: {"a reset, then code 0": declared().exits(11, reset+"\nbye", record.Exit{Status: cleanExit})},
 	}.check(t)
 }
 
 func TestADriftExcusesAnExitOnlyBeyondTheLimit(t *testing.T) {
 	twiceAsFast := func(s *story) { s.Faults[0].Clocks[0] = record.Clock{Node: "n1", Rate: 2} }
 	stories{
-		duty.ClockGuard: {"beyond": skewed(1).with(twiceAsFast).fails(14, "panic: clock drift")},
-		"exit":          {"within": skewed(60).with(twiceAsFast).fails(14, "panic: clock drift")},
+		excuses.ClockGuard: {"beyond": skewed(1).with(twiceAsFast).fails(14, "panic: clock drift")},
+		"exit":             {"within": skewed(60).with(twiceAsFast).fails(14, "panic: clock drift")},
 	}.check(t)
 }
 
@@ -306,11 +306,11 @@ func TestRefusedWritesExcuseNoDamage(t *testing.T) {
 			"a message":             refused().logs(11, corrupt),
 			"a message and an exit": refused().logs(11, corrupt).exits(11, corrupt, anyhow),
 		},
-		duty.DiskErrorExit: {
+		excuses.DiskErrorExit: {
 			"a panic":        refused().exits(11, goPanic, anyhow),
 			"modified files": serving().files(10, faultspec.FilesModified).exits(11, "", signal),
 		},
-		duty.DiskErrorLog: {"it names the error": refused().logs(11, corrupt+": No space left on device")},
+		excuses.DiskErrorLog: {"it names the error": refused().logs(11, corrupt+": No space left on device")},
 	}.check(t)
 }
 
@@ -333,7 +333,7 @@ func TestPlannedExits(t *testing.T) {
 	leader := func() *story { return serving().with(func(s *story) { s.rules.Leadership = seconds(5) }) }
 	planned := record.Exit{Planned: true}
 	stories{
-		duty.PlannedExit: {
+		excuses.PlannedExit: {
 			"on time":      leader().exits(9, "", planned),
 			"a fast clock": skewed(0).with(func(s *story) { s.rules.Leadership = time.Minute }).exits(12, "", planned),
 		},
@@ -349,7 +349,7 @@ func TestAnExitAfterAClockJump(t *testing.T) {
 	const guard, banner = "panic: the clock has jumped", "monotonic clock: POSIX clock_gettime"
 	abort := record.Exit{Status: "signal: aborted"}
 	stories{
-		duty.ClockGuard: {
+		excuses.ClockGuard: {
 			"a panic":  skewed(1).logs(11, guard).fails(11, guard),
 			"an abort": skewed(1).exits(11, "FATAL: clock offset is 5s", abort).logs(11, "Aborted"),
 		},
@@ -409,7 +409,7 @@ func TestVerdictOfLogLines(t *testing.T) {
 		"exit logged-crash": {
 			"a crash after a message": serving().logs(3, corrupt).logs(9, goPanic).fails(9, corrupt+"\n"+goPanic),
 		},
-		duty.DiskErrorLog: {
+		excuses.DiskErrorLog: {
 			"during a disk fault": disk().logs(11, corrupt),
 			"in the recovery":     disk().logs(17, goPanic).serves(20),
 		},
@@ -470,7 +470,7 @@ func TestAnExitWithoutAQuorumNeedsItsDeclaration(t *testing.T) {
 		s.rules.QuorumLossExit = declared
 		return s.fails(12, log).serves(20).outcome()
 	}
-	require.Equal(t, duty.QuorumLossExit, without("n2 n3", "no quorum", "no quorum, exiting"))
+	require.Equal(t, excuses.QuorumLossExit, without("n2 n3", "no quorum", "no quorum, exiting"))
 	require.Equal(t, "inconclusive", without("n2 n3", "", "no quorum"))
 	require.Equal(t, "inconclusive", without("n2 n3", "no quorum", "bye"))
 	require.Equal(t, "inconclusive", without("n2", "no quorum", "no quorum"))
@@ -497,6 +497,6 @@ func TestTheSuggestedDeclarationCoversTheNextExitWithoutAQuorum(t *testing.T) {
 		next := exits(fmt.Sprintf(line, 2))
 		next.rules.QuorumLossExit, _, _ = strings.Cut(declared, `"`)
 		require.Contains(t, next.rules.QuorumLossExit, "lost the quorum")
-		require.Equal(t, duty.QuorumLossExit, next.outcome(), declared)
+		require.Equal(t, excuses.QuorumLossExit, next.outcome(), declared)
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
 )
 
 // notFormed judges a first start after which no cluster formed. Its reason replaces those of the exits that show the

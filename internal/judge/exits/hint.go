@@ -6,7 +6,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 )
 
 // alreadyInitialized matches the errors of commands that work only once, such as mkdir and initdb.
@@ -44,6 +44,6 @@ func hintAtJoin(e *exit) string {
 // restartedBefore reports whether a node had already come back from a kill before one of its exits.
 func (j judge) restartedBefore(e *exit) bool {
 	return slices.Contains(j.Past.Served, e.Node) || slices.ContainsFunc(j.run.Faults, func(f record.Fault) bool {
-		return duty.Kills(f, e.Node) && j.run.RespondedAt(e.Node, f.To) < e.At
+		return excuses.Kills(f, e.Node) && j.run.RespondedAt(e.Node, f.To) < e.At
 	})
 }

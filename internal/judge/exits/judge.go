@@ -2,7 +2,7 @@
 // a problem of the machine or the setup.
 //
 // [Rules.Incident] and [Logs] turn exits and log lines into incidents, which carry no verdict. [Rules.Judge] is a pure
-// function of those incidents, the faults and the timeline. It takes its excuses from package duty.
+// function of those incidents, the faults and the timeline. It takes its excuses from package excuses.
 package exits
 
 import (
@@ -15,9 +15,9 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -110,15 +110,15 @@ func (r Rules) Apply(e *record.Evidence) {
 
 type judge struct {
 	Rules
-	run *duty.Timeline
+	run *excuses.Timeline
 }
 
 func (r Rules) newJudge(e record.Evidence) judge {
 	if !e.Complete() {
 		e.Faults = slices.Concat(e.Faults, unrecordedFaults(e))
 	}
-	return judge{r, duty.Build(e, duty.Limits{Start: r.Start, Leadership: r.Leadership, ClockOffset: r.MaxClockOffset,
-		Continued: len(r.Past.Served) > 0, Members: r.Members})}
+	return judge{r, excuses.Build(e, excuses.Limits{Start: r.Start, Leadership: r.Leadership,
+		ClockOffset: r.MaxClockOffset, Continued: len(r.Past.Served) > 0, Members: r.Members})}
 }
 
 // unrecordedFaults returns stand-ins for the faults whose injection outlasted the record. Each is assumed to have hit

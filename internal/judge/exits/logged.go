@@ -8,8 +8,8 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
 )
 
 // logLines judges the matching log lines that are not part of an exit.
@@ -54,7 +54,7 @@ func (e *exit) withoutOwn(lines []record.Incident, patterns Patterns) []record.I
 		own := near(i, e.At) || e.reason.Verdict == checker.Violation && slices.Contains(e.Log, i.Log[0])
 		return i.Node == e.Node && own && e.diedOf(i.Log[0]) && !mentions(i.Log[0], patterns.Broken)
 	})
-	if e.excused() && e.excuse.Rule != duty.ClockGuard && !e.Announced {
+	if e.excused() && e.excuse.Rule != excuses.ClockGuard && !e.Announced {
 		return lines
 	}
 	reported := e.At // a process may linger after its report
@@ -87,7 +87,7 @@ func sameLine(a, b string) bool { return strings.TrimSpace(a) == strings.TrimSpa
 func (j judge) logLine(i record.Incident) ruling {
 	served := j.everServed(i.Node) || len(j.run.FirstStart) > 0
 	d := diagnoseReport(i.Log, j.Patterns.once(served))
-	found, symptom := ruling{node: i.Node, key: d.identity(), count: 1 + i.Repeats}, duty.Symptom{Incident: i}
+	found, symptom := ruling{node: i.Node, key: d.identity(), count: 1 + i.Repeats}, excuses.Symptom{Incident: i}
 	if !d.crashed && (!served || j.beforeLoad(i.At) && refusal(i.Log[:reportEnd(i.Log, 0)], leakable) == "") {
 		return found // the setup was not complete yet
 	}
@@ -154,8 +154,8 @@ func (j judge) exitedAround(line record.Incident) bool {
 
 // beyondClockLimit reports whether a node was allowed to stop because of its clock when it logged a line.
 func (j judge) beyondClockLimit(i record.Incident) bool {
-	return slices.ContainsFunc(j.run.Excuses(duty.StayUp, i.Node, record.Span{From: i.Since, To: i.At}),
-		func(x record.Excuse) bool { return x.Rule == duty.ClockGuard })
+	return slices.ContainsFunc(j.run.Excuses(excuses.StayUp, i.Node, record.Span{From: i.Since, To: i.At}),
+		func(x record.Excuse) bool { return x.Rule == excuses.ClockGuard })
 }
 
 // laterCrash judges the crash that ended a process after it had reported corrupt state, since the exit's own ruling

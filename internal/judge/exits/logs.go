@@ -18,8 +18,8 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/internal/cluster/nodelog"
 	"coup/internal/judge/crashlog"
-	"coup/internal/nodelog"
 	"coup/internal/plaintext"
 )
 

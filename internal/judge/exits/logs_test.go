@@ -14,7 +14,7 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/disk"
-	"coup/internal/nodelog"
+	"coup/internal/cluster/nodelog"
 )
 
 // appendLog appends to a source of n1 as an environment does, and returns the path of the stream.

@@ -4,7 +4,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 )
 
 // A Reaction tells a run in progress what to do about an exit. The verdict does not depend on it.
@@ -29,8 +29,8 @@ func (r Rules) React(evidence record.Evidence) Reaction {
 	switch {
 	case e.Exit.RestartedBy != "":
 		return reaction
-	case e.excuse.Rule == duty.PlannedExit:
-	case e.Exit.Permit == cluster.AnyExit, e.excuse.Rule == duty.AnnouncedExit:
+	case e.excuse.Rule == excuses.PlannedExit:
+	case e.Exit.Permit == cluster.AnyExit, e.excuse.Rule == excuses.AnnouncedExit:
 		return reaction
 	case e.excused(), e.skew.Name != "" && e.GuardsClock:
 	case e.crashed || e.Killed || e.Exit.Planned:

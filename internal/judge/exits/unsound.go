@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"regexp"
 
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 )
 
 var (
@@ -13,7 +13,7 @@ var (
 		`\b(EIO|ENOSPC)\b|injected: `)
 )
 
-// unsound returns the value of duty.Symptom.Unsound.
+// unsound returns the value of excuses.Symptom.Unsound.
 func (d diagnosis) unsound() bool {
 	return d.broken && !diskError.MatchString(d.cited) ||
 		segfault.MatchString(d.said.Status) || segfault.MatchString(d.cited)
@@ -21,7 +21,7 @@ func (d diagnosis) unsound() bool {
 
 // afterRefusedWrites returns a sentence if a symptom lacks an excuse only because it is unsound, and otherwise "". That
 // proves no bug: some programs stop themselves with a segmentation fault, or call a partly written file corrupt.
-func (j judge) afterRefusedWrites(s duty.Symptom) string {
+func (j judge) afterRefusedWrites(s excuses.Symptom) string {
 	s.Unsound = false
 	if excuse, ok := j.run.Excuse(s); ok {
 		return fmt.Sprintf(" %s only refused its writes, so it may mishandle that error.", excuse.Fault)

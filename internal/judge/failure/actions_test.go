@@ -12,9 +12,9 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/cluster/nodelog"
 	"coup/internal/faultspec"
 	"coup/internal/judge/actions"
-	"coup/internal/nodelog"
 	"coup/nemesis"
 )
 

@@ -10,7 +10,7 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 	"coup/nemesis"
 )
 
@@ -143,7 +143,7 @@ func (s *symptom) trace(node string, faults []*fault, all *complaints) (best dam
 
 // mayDamage reports whether the fault does more to files than a crash at a random moment.
 func (f *fault) mayDamage() bool {
-	damages := f.class == nemesis.ClassDisk && duty.DamageRule{Refused: true}.MayDamage(nemesis.EffectOf(f.Event).Files)
+	damages := f.class == nemesis.ClassDisk && excuses.DamageRule{Refused: true}.MayDamage(nemesis.EffectOf(f.Event).Files)
 	return damages || !f.onlyDelays && (len(f.hits) > 0 || f.tears())
 }
 

@@ -9,8 +9,8 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/cluster/nodelog"
 	"coup/internal/format"
-	"coup/internal/nodelog"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/outside"
+	"coup/internal/checker/doubt"
+	"coup/internal/cluster/outside"
 )
 
 // An Outcome is what became of the confirmation of a problem that is not reported as a failure.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/judge/outside"
+	"coup/internal/cluster/outside"
 )
 
 func TestOnlyEvidenceDismissesASuspect(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/cluster/outside"
 	"coup/internal/format"
 	"coup/internal/judge/exits"
 	"coup/internal/judge/failure"
-	"coup/internal/judge/outside"
 	"coup/nemesis"
 )
 

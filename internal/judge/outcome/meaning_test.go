@@ -7,7 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
 )
 
 // Catches a headline that hides a doubtful failure deep in a test, or blames a part that does not count.

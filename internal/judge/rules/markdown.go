@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"coup/checker/txn"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
 )
 
 // Markdown returns a section of the manual for each kind. It omits Look, which only `coup explain` shows.
@@ -53,11 +53,11 @@ func writeMeanings(b *strings.Builder, kind Kind) {
 
 func writeExcuses(b *strings.Builder) {
 	b.WriteString("| rule | the node or cluster need not | begins | ends |\n|---|---|---|---|\n")
-	for _, r := range duty.Rules() {
+	for _, r := range excuses.Rules() {
 		fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", r.ID, waivedDuties(r), r.When, r.Until)
 	}
 	b.WriteString("\n### Recovery\n\n| stage after healing | reached when |\n|---|---|\n")
-	for _, stage := range duty.Stages() {
+	for _, stage := range excuses.Stages() {
 		fmt.Fprintf(b, "| %s | %s |\n", stage[0], stage[1])
 	}
 }

@@ -12,10 +12,10 @@ import (
 
 	"coup/checker"
 	"coup/checker/txn"
-	"coup/internal/faultname"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
 	"coup/internal/judge/failure"
+	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
 )
 
@@ -68,7 +68,7 @@ func All() []Rule {
 	for _, l := range txn.Levels() {
 		rules = append(rules, Rule{Name: l.Name, Kind: Level, Meaning: sentence(l.Means)})
 	}
-	for _, r := range duty.Rules() {
+	for _, r := range excuses.Rules() {
 		rules = append(rules, Rule{Name: r.ID, Kind: Excuse, Meaning: describeExcuse(r)})
 	}
 	for _, r := range doubt.Rules() {
@@ -90,7 +90,7 @@ func rulesOf(kind Kind, terms []term) (rules []Rule) {
 
 var markdownLink = regexp.MustCompile(`\[([^]]*)\]\([^)]*\)`)
 
-func waivedDuties(r duty.Rule) string {
+func waivedDuties(r excuses.Rule) string {
 	var waived []string
 	for _, d := range r.Duties {
 		waived = append(waived, string(d))
@@ -98,7 +98,7 @@ func waivedDuties(r duty.Rule) string {
 	return strings.Join(waived, ", ")
 }
 
-func describeExcuse(r duty.Rule) string {
+func describeExcuse(r excuses.Rule) string {
 	text := fmt.Sprintf("The node or cluster need not %s. Begins: %s Ends: %s", waivedDuties(r), r.When, r.Until)
 	return markdownLink.ReplaceAllString(text, "$1")
 }

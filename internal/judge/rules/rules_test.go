@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/judge/doubt"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
 )
 
 func TestFindIgnoresCaseAndSeparators(t *testing.T) {
@@ -37,9 +37,8 @@ func TestFindKnowsThePluralsOfTheGlossary(t *testing.T) {
 func TestEveryCheckerIsExplained(t *testing.T) {
 	declaration := regexp.MustCompile(`(?m)(?:^\s*(?:const )?Name[A-Z]\w* += |\bChecker: +)"([^"]+)"`)
 	var names []string
-	for _, pattern := range []string{"checker/*.go", "checker/*/*.go", "internal/run/*/*.go",
-		"internal/judge/*/*.go", "internal/campaign/*/*.go", "internal/present/*/*.go",
-		"internal/*/*.go", "couptest/*.go"} {
+	for _, pattern := range []string{"checker/*.go", "checker/*/*.go", "internal/*/*.go", "internal/*/*/*.go",
+		"nemesis/*.go", "couptest/*.go"} {
 		files, err := filepath.Glob(filepath.Join("..", "..", "..", pattern))
 		require.NoError(t, err)
 		for _, file := range files {
@@ -63,7 +62,7 @@ func TestEveryCheckerIsExplained(t *testing.T) {
 }
 
 func TestExcusesAreExplained(t *testing.T) {
-	for _, excuse := range duty.Rules() {
+	for _, excuse := range excuses.Rules() {
 		r, found := Find(excuse.ID)
 		require.True(t, found, excuse.ID)
 		require.NotEmpty(t, excuse.Until, "%s has no end", excuse.ID)
@@ -95,18 +94,21 @@ func TestSignaturesAndFaultsAreExplained(t *testing.T) {
 func printedLabels(t *testing.T) (labels []string) {
 	const labeledLine = `Label(?::| =) |(?:Scope|Failure)Line\{+|%-7s [^"]*", `
 	for pattern, before := range map[string]string{
-		"present/*/*.go":          labeledLine,
-		"command/*.go":            labeledLine,
-		"present/report/scope.go": `\badd\(`,
-		"present/overview/*.go":   `\bfact\(`,
-		"campaign/ledger/*.go":    `\bState = `,
-		"judge/guarantee/*.go":    `\t\t\{`,
-		"../nemesis/condition.go": `\bCondition = `,
-		"../checker/*/*.go":       `\b(?:NoteSchedule|LeaderExit) += `,
+		"command/terminal/*.go":      labeledLine,
+		"campaign/bugreport/*.go":    labeledLine,
+		"results/*/*.go":             labeledLine,
+		"command/*.go":               labeledLine,
+		"results/report/scope.go":    `\badd\(`,
+		"results/overview/*.go":      `\bfact\(`,
+		"results/failurerecord/*.go": `\bState = `,
+		"checker/guarantee/*.go":     `\t\t\{`,
+		"../nemesis/condition.go":    `\bCondition = `,
+		"../checker/*/*.go":          `\b(?:NoteSchedule|LeaderExit) += `,
 	} {
 		label := regexp.MustCompile(`(?:` + before + `)"([a-z -]+)"`)
 		files, err := filepath.Glob("../../" + pattern)
 		require.NoError(t, err)
+		require.NotEmpty(t, files, pattern)
 		for _, file := range files {
 			if strings.HasSuffix(file, "_test.go") {
 				continue

@@ -8,8 +8,8 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/internal/cluster/disktrace"
 	"coup/internal/format"
-	"coup/internal/run/disktrace"
 )
 
 // A cursor is a replay of a trace that has reached a position.

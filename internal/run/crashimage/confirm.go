@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/cluster/outside"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/imagetrial"
-	"coup/internal/judge/outside"
 )
 
 // A symptom holds what is known about the problems that have one signature.

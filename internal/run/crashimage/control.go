@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"coup/cluster/crashpoint"
+	"coup/internal/cluster/disktrace"
+	"coup/internal/cluster/outside"
 	"coup/internal/format"
 	"coup/internal/judge/imagetrial"
-	"coup/internal/judge/outside"
-	"coup/internal/run/disktrace"
 )
 
 // controls holds the results of the controls. A control is a trial of a harmless state, in which all processes are

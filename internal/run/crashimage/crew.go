@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"coup/internal/cluster/disktrace"
 	"coup/internal/machine"
-	"coup/internal/run/disktrace"
 )
 
 // A crew runs trials at the same time, each in a network of its own.

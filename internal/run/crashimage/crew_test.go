@@ -7,7 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster/crashpoint"
-	"coup/internal/run/disktrace"
+	"coup/internal/cluster/disktrace"
 )
 
 func TestTrialsBeginWhileCPUsAreIdle(t *testing.T) {

@@ -17,9 +17,9 @@ import (
 	"coup/cluster/netns"
 	"coup/cluster/powerfs"
 	"coup/history"
+	"coup/internal/cluster/disktrace"
 	"coup/internal/judge/exits"
 	"coup/internal/judge/imagetrial"
-	"coup/internal/run/disktrace"
 	"coup/systems"
 	"coup/workload"
 )

@@ -16,10 +16,10 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/internal/cluster/disktrace"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/imagetrial"
-	"coup/internal/run/disktrace"
 	"coup/nemesis"
 )
 

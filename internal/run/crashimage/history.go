@@ -10,7 +10,7 @@ import (
 
 	"coup/history"
 	"coup/internal/judge/imagetrial"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // keepHistory stores the history of a problem in the run's directory, and returns how to check it. It returns nil if

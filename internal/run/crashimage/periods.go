@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
 	"coup/internal/judge"
-	"coup/internal/judge/duty"
 	"coup/nemesis"
 )
 
 // damageRule ends a damage with the restart after a power loss, because the run itself checks that recovery.
-var damageRule = duty.DamageRule{Refused: true,
+var damageRule = excuses.DamageRule{Refused: true,
 	Verified: func(_ string, loss checker.Fault) time.Duration { return loss.Cleared }}
 
 // Excluded returns the periods of a run in which a correct system need not survive a power loss of all nodes, because

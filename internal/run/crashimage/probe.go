@@ -11,9 +11,9 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/judge/guarantee"
-	"coup/internal/judge/requests"
-	"coup/internal/sqlspec"
+	"coup/internal/checker/guarantee"
+	"coup/internal/checker/requests"
+	"coup/internal/workload/sqlspec"
 	"coup/workload"
 )
 

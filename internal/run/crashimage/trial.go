@@ -14,10 +14,10 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/cluster/disktrace"
 	"coup/internal/judge/exits"
 	"coup/internal/judge/imagetrial"
 	"coup/internal/process"
-	"coup/internal/run/disktrace"
 	"coup/systems"
 	"coup/workload"
 )

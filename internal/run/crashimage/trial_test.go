@@ -9,7 +9,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
-	"coup/internal/run/disktrace"
+	"coup/internal/cluster/disktrace"
 	"coup/systems"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/judge/guarantee"
+	"coup/internal/checker/guarantee"
 	"coup/internal/process"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/run/disktrace"
+	"coup/internal/cluster/disktrace"
 )
 
 func TestWhichTrialsGetAWatch(t *testing.T) {

@@ -4,11 +4,11 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 )
 
-// excuses tracks when failed requests create no obligation.
-type excuses struct {
+// activeExcuses tracks when failed requests create no obligation.
+type activeExcuses struct {
 	faults map[int]time.Duration    // when each active one began, by ID
 	exits  map[string]time.Duration // when each node that is down has exited as planned
 	healed time.Duration            // the end of the latest fault
@@ -17,12 +17,12 @@ type excuses struct {
 	survivors []string
 }
 
-func newExcuses() excuses {
-	return excuses{faults: map[int]time.Duration{}, exits: map[string]time.Duration{}}
+func newExcuses() activeExcuses {
+	return activeExcuses{faults: map[int]time.Duration{}, exits: map[string]time.Duration{}}
 }
 
 // cover reports whether a request that has just completed has an excuse.
-func (x *excuses) cover(op *history.Op) bool {
+func (x *activeExcuses) cover(op *history.Op) bool {
 	return len(x.faults) > 0 && x.survivors == nil || len(x.exits) > 0 || op.Invoke < x.until
 }
 
@@ -61,7 +61,7 @@ func (p *Probe) Healed(id int, at time.Duration) {
 // Exited reports a planned exit, which is a fault that lasts until the node responds again.
 func (p *Probe) Exited(node string, at time.Duration) {
 	p.excuses.exits[node] = at
-	p.withdraw(at - duty.ShutdownTime)
+	p.withdraw(at - excuses.ShutdownTime)
 }
 
 // Responded reports a node's response to a status request that was sent at a given time.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/internal/judge/requests"
+	"coup/internal/checker/requests"
 )
 
 // nodeFor returns the node for the nth try: the one that refused, and then the others that serve, in turn.

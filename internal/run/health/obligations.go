@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/requests"
 )
 
 // A Duty is a type of [Obligation].

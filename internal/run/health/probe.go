@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/requests"
 	"coup/workload"
 )
 
@@ -33,7 +33,7 @@ type Probe struct {
 
 	expected []string
 
-	excuses excuses
+	excuses activeExcuses
 	round   *round // nil unless one is active
 	ledger  *requests.Ledger
 	retries map[*requests.Streak]*retry

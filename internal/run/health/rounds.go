@@ -5,7 +5,7 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
 )
 
 // A round is a fault that consists of actions. Only those excuse a refusal, but they are reported when the round ends.
@@ -28,7 +28,7 @@ func (p *Probe) RoundHealed(id int, at time.Duration, actions []record.Span) {
 	}
 	periods := []record.Span{{To: record.Never}}
 	for _, action := range actions {
-		periods = duty.Without(periods, action)
+		periods = excuses.Without(periods, action)
 		until = max(until, action.To)
 	}
 	p.excuses.until = min(until, at)

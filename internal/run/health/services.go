@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"coup/checker/progress"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/requests"
 	"coup/workload"
 )
 

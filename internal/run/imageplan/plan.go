@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/run/disktrace"
+	"coup/internal/cluster/disktrace"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
 )

@@ -10,7 +10,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/memory"
 	"coup/internal/run/runner"
-	"coup/internal/testing/inprocess"
+	"coup/internal/systems/inprocess"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
 	"coup/systems"

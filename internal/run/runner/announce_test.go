@@ -8,7 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 type failureList []checker.Failure

@@ -6,7 +6,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/startup"
+	"coup/internal/checker/startup"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/workload"

@@ -12,7 +12,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/testing/inprocess"
+	"coup/internal/systems/inprocess"
 	"coup/systems"
 	"coup/workload"
 )

@@ -10,7 +10,7 @@ import (
 	"coup/cluster"
 	"coup/internal/format"
 	"coup/internal/judge"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // check is the last phase. It checks the records, saves the nodes' logs and, unless the run passed, their data, and

@@ -10,8 +10,8 @@ import (
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/checker/guarantee"
 	"coup/internal/format"
-	"coup/internal/judge/guarantee"
 	"coup/systems"
 	"coup/workload"
 )

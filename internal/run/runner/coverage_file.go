@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/spec"
 	"coup/systems"
 )

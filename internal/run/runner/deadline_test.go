@@ -12,7 +12,7 @@ import (
 	"coup/checker/progress"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/run/witness"
+	"coup/internal/nemesis/witness"
 	"coup/nemesis"
 	"coup/workload"
 )

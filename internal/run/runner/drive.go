@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/run/discard"
+	"coup/internal/nemesis/discard"
 	"coup/workload"
 )
 

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"coup/checker"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 const (

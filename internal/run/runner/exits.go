@@ -10,8 +10,8 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/internal/checker/excuses"
 	"coup/internal/judge"
-	"coup/internal/judge/duty"
 	"coup/internal/judge/exits"
 	"coup/nemesis"
 	"coup/systems"
@@ -53,10 +53,10 @@ func (t *exitTracker) faulted(e nemesis.Event) {
 	if e.Phase == nemesis.Heal {
 		install := t.faultEvents[slices.IndexFunc(t.faultEvents, func(o nemesis.Event) bool { return o.ID == e.ID })]
 		for _, node := range install.Targets {
-			t.responses.await(node, e.End, duty.BreaksDisk(nemesis.EffectOf(install)))
+			t.responses.await(node, e.End, excuses.BreaksDisk(nemesis.EffectOf(install)))
 		}
 		for _, a := range e.Actions() {
-			if duty.BreaksDisk(nemesis.EffectOf(a.Install)) {
+			if excuses.BreaksDisk(nemesis.EffectOf(a.Install)) {
 				for _, node := range a.Install.Targets {
 					t.responses.await(node, e.End, true)
 				}
@@ -90,11 +90,11 @@ func (l *loop) handleExits(unexpected []cluster.Death) {
 		l.recordExit(death)
 		reaction, now := l.exits.rules.React(l.evidence()), l.world.Now()
 		switch {
-		case reaction.Excuse == duty.PlannedExit:
+		case reaction.Excuse == excuses.PlannedExit:
 			l.exits.selfExits++
 			l.probe.Exited(death.Node, l.onClock(death.At))
 			l.observer.Note(now, fmt.Sprintf("%s reached its leadership limit and exited", death.Node))
-		case reaction.Excuse == duty.OutsideStop:
+		case reaction.Excuse == excuses.OutsideStop:
 			l.observer.Note(now, fmt.Sprintf("%s was stopped from outside coup (%s) and is being restarted", death.Node,
 				death.Exit))
 		case reaction.Reason.Verdict != "" && !reaction.Looping && death.Permit != cluster.AnyExit:

@@ -3,7 +3,7 @@ package runner
 import (
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/judge/doubt"
+	"coup/internal/checker/doubt"
 )
 
 // stalledFailure returns the finding for a harness error that a stall of the machine may explain.

@@ -8,8 +8,8 @@ import (
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/checker/excuses"
 	"coup/internal/judge"
-	"coup/internal/judge/duty"
 	"coup/internal/run/health"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
@@ -157,11 +157,11 @@ func (l *loop) sendProbe(now time.Duration) {
 // survivors returns the nodes that must serve every key by now although a fault is active, or nil.
 func (l *loop) survivors(now time.Duration) []string {
 	for _, lane := range l.injector.lanes {
-		if lane.Active == nil || lane.Busy || now < duty.FailedOverAt(lane.Active.Fault, l.traits.Failover) {
+		if lane.Active == nil || lane.Busy || now < excuses.FailedOverAt(lane.Active.Fault, l.traits.Failover) {
 			continue
 		}
 		if l.injector.alone(lane) && l.injector.faults[lane.fault].KeepsQuorum {
-			return nemesis.Without(duty.Survivors(l.injector.claims.members, lane.Active.Fault), l.traits.Witnesses...)
+			return nemesis.Without(excuses.Survivors(l.injector.claims.members, lane.Active.Fault), l.traits.Witnesses...)
 		}
 	}
 	return nil

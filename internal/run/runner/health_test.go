@@ -13,7 +13,7 @@ import (
 	"coup/checker/progress"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/requests"
 	"coup/internal/run/health"
 	"coup/nemesis"
 	"coup/workload"

@@ -13,8 +13,8 @@ import (
 	"coup/cluster"
 	"coup/cluster/packet"
 	"coup/history"
-	"coup/internal/judge/startup"
-	"coup/internal/run/rundir"
+	"coup/internal/checker/startup"
+	"coup/internal/results/rundir"
 	"coup/systems"
 	"coup/workload"
 )

@@ -14,7 +14,7 @@ import (
 	"coup/history"
 	"coup/internal/faultspec"
 	"coup/internal/judge"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/workload"
 )
 

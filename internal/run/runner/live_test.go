@@ -17,7 +17,7 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/testing/inprocess"
+	"coup/internal/systems/inprocess"
 	"coup/systems"
 	"coup/workload"
 )

@@ -10,10 +10,10 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/judge/duty"
+	"coup/internal/checker/excuses"
+	"coup/internal/cluster/nodelog"
+	"coup/internal/cluster/writewatch"
 	"coup/internal/judge/exits"
-	"coup/internal/nodelog"
-	"coup/internal/writewatch"
 	"coup/nemesis"
 	"coup/systems"
 )
@@ -141,7 +141,7 @@ func (l *loop) injecting(f nemesis.Fault) (prepare func(context.Context)) {
 	case l.logs == nil:
 	case l.logs.remote == nil:
 		l.searchLogs()
-	case duty.BreaksDisk(effect) || effect.Files == "" || f.UsesCrashPoints(): // which may fail a call
+	case excuses.BreaksDisk(effect) || effect.Files == "" || f.UsesCrashPoints(): // which may fail a call
 		return func(ctx context.Context) { l.logs.fetch(ctx, func() time.Duration { return now }, injecting) }
 	}
 	return func(context.Context) {}

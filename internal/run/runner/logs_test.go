@@ -10,9 +10,9 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/present/report"
-	"coup/internal/run/rundir"
-	"coup/internal/testing/inprocess"
+	"coup/internal/results/report"
+	"coup/internal/results/rundir"
+	"coup/internal/systems/inprocess"
 )
 
 // remoteLog is a cluster whose node's log arrives only when it is collected.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"coup/internal/nodelog"
+	"coup/internal/cluster/nodelog"
 )
 
 // maxTail bounds the bytes that one call of newLines reads. Older lines are skipped.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

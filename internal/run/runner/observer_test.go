@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // Catches a live page that shows a run only from the moment it is opened, and one whose data grows with the length of

@@ -13,7 +13,7 @@ import (
 	"coup/checker/record"
 	"coup/checker/txn"
 	"coup/cluster"
-	"coup/internal/judge/guarantee"
+	"coup/internal/checker/guarantee"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
 	"coup/systems"

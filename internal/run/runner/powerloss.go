@@ -7,8 +7,8 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/judge/doubt"
-	"coup/internal/run/rundir"
+	"coup/internal/checker/doubt"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/record"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 

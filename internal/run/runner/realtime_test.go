@@ -13,7 +13,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/raftnode"

@@ -8,7 +8,7 @@ import (
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/judge/requests"
+	"coup/internal/checker/requests"
 	"coup/nemesis"
 	"coup/workload"
 )

@@ -15,10 +15,10 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/judge"
+	"coup/internal/results/rundir"
 	"coup/internal/run/imageplan"
-	"coup/internal/run/rundir"
 	"coup/internal/run/schedule"
-	"coup/internal/sqlspec"
+	"coup/internal/workload/sqlspec"
 	"coup/nemesis"
 	"coup/systems"
 )

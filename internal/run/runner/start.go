@@ -10,7 +10,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/internal/format"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
 	"coup/systems"

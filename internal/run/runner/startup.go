@@ -11,7 +11,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/judge/startup"
+	"coup/internal/checker/startup"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/workload"

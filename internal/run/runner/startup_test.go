@@ -8,7 +8,7 @@ import (
 
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/judge/startup"
+	"coup/internal/checker/startup"
 	"coup/workload"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"coup/cluster"
-	"coup/internal/faultname"
+	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
 )
 

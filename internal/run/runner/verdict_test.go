@@ -11,7 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
-	"coup/internal/testing/inprocess"
+	"coup/internal/systems/inprocess"
 	"coup/nemesis"
 )
 

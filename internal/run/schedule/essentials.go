@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"coup/internal/faultname"
+	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
-	excuses "coup/internal/judge/duty"
 	"coup/internal/random"
 	"coup/nemesis"
 )

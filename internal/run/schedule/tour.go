@@ -10,7 +10,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
-	"coup/internal/faultname"
+	"coup/internal/nemesis/faultname"
 	"coup/internal/random"
 	"coup/nemesis"
 )

@@ -75,7 +75,8 @@ func main() {
 	if len(raftnode) == 0 {
 		*simulations, *verify = 0, 0
 	}
-	if flag.NArg() > 0 || min(c.jobs, *simulations+*verify+*idle+*busy) < 1 || min(*simulations, *verify, *idle, *busy) < 0 {
+	total := *simulations + *verify + *idle + *busy
+	if flag.NArg() > 0 || min(c.jobs, total) < 1 || min(*simulations, *verify, *idle, *busy) < 0 {
 		log.Fatal("calibrate: it takes only flags, and needs at least one run and one job")
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt)

@@ -13,9 +13,9 @@ import (
 	"coup/internal/campaign/search"
 	"coup/internal/judge"
 	"coup/internal/judge/clusters"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
-	"coup/internal/testing/inprocess"
+	"coup/internal/systems/inprocess"
 )
 
 // requireSameVerdictInAnyCluster gives the failure of a run to the first cluster, an additional one and a worker in

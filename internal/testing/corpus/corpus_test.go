@@ -19,7 +19,7 @@ import (
 	"coup/internal/campaign/search"
 	"coup/internal/campaign/soak"
 	"coup/internal/judge"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	_ "coup/systems/raftnode/faults" // registers the faults that runs of raftnode name
 )
 

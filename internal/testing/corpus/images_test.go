@@ -10,7 +10,7 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/internal/judge"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 func TestImagesAreJudgedFromTheirFacts(t *testing.T) {

@@ -19,9 +19,9 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/campaign/soak"
+	"coup/internal/checker/excuses"
 	"coup/internal/judge"
-	"coup/internal/judge/duty"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 
@@ -103,7 +103,7 @@ func calmOperations(r rundir.Record) (calm []*history.Op) {
 func nearOutsideFault(r rundir.Record, op *history.Op) bool {
 	e := checker.Evidence{Endpoints: r.Info.Endpoints, Plan: r.Info.Plan, Ops: r.Ops, Observations: r.Observations}
 	span := checker.Span{From: op.Invoke, To: op.Return}
-	return len(duty.Build(e, duty.Limits{}).Excuses(duty.AvoidInternalErrors, op.Asked, span)) > 0
+	return len(excuses.Build(e, excuses.Limits{}).Excuses(excuses.AvoidInternalErrors, op.Asked, span)) > 0
 }
 
 // checkProperties adds adverse facts to the passing run in dir. None may leave a pass, and nothing that passes may

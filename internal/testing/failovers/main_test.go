@@ -23,7 +23,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/command"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // password has characters that a URL must encode, as in encodedPassword.

@@ -17,8 +17,8 @@ import (
 	"coup/checker/stats"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/endpoints"
 	"coup/internal/judge"
+	"coup/internal/systems/endpoints"
 	"coup/systems"
 	"coup/workload"
 )

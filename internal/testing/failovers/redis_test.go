@@ -19,7 +19,7 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/endpoints"
+	"coup/internal/systems/endpoints"
 	"coup/systems"
 	"coup/workload"
 )

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/nodelog"
-	"coup/internal/run/rundir"
+	"coup/internal/cluster/nodelog"
+	"coup/internal/results/rundir"
 )
 
 // margin allows for an outage that is dated by the last success before it.

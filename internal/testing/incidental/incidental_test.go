@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/nodelog"
-	"coup/internal/run/rundir"
+	"coup/internal/cluster/nodelog"
+	"coup/internal/results/rundir"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/testing/knownbugs"
+	"coup/internal/campaign/knownbugs"
 	"coup/systems"
 )
 

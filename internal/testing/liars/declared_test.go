@@ -8,7 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	weak "coup/internal/judge/guarantee"
+	weak "coup/internal/checker/guarantee"
 )
 
 // weakAnomalies has, for each faulty weak store, the anomalies of which it must show one.

@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/checker/specification"
+	"coup/internal/docgen"
 	"coup/internal/judge/rules"
-	"coup/internal/judge/specification"
 	"coup/internal/run/runner"
-	"coup/internal/tools/docgen"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/raftnode"

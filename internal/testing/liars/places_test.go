@@ -24,7 +24,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/internal/campaign/shard"
-	"coup/internal/tools/docgen"
+	"coup/internal/docgen"
 	"coup/raftlab/mutants"
 )
 

@@ -16,7 +16,7 @@ import (
 	"coup/couptest"
 	"coup/internal/command/cli"
 	"coup/internal/judge"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 )
 
 // A setup is a script that uses testdata/edits.sh, and a regular expression for the output of the run that follows.

@@ -13,7 +13,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/campaign/batch"
-	"coup/internal/campaign/ledger"
+	"coup/internal/results/failurerecord"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 type bug struct {
 	name    string
 	present func(night int) bool
-	state   ledger.State // empty until it has shown
+	state   failurerecord.State // empty until it has shown
 }
 
 func (b *bug) signature() string { return "crash: invariant violated: the " + b.name + " is damaged" }
@@ -35,23 +35,23 @@ func (b *bug) signature() string { return "crash: invariant violated: the " + b.
 func (b *bug) listed(night int) bool { return b.name == "overflow" && night >= listedOn }
 
 // advance sets the state after a night. A fix may take some nights to confirm, so it depends on the reported state.
-func (b *bug) advance(night int, showed bool, reported ledger.State) {
+func (b *bug) advance(night int, showed bool, reported failurerecord.State) {
 	recent := false
 	for ago := range patience {
 		recent = recent || b.present(night-ago)
 	}
 	switch {
 	case b.state == "" && (showed || b.present(night-patience)):
-		b.state = ledger.New
+		b.state = failurerecord.New
 	case b.state == "":
-	case !b.present(night) && (reported == ledger.Fixed || !recent):
-		b.state = ledger.Fixed
-	case b.state == ledger.Fixed && b.present(night):
-		b.state = ledger.Back
+	case !b.present(night) && (reported == failurerecord.Fixed || !recent):
+		b.state = failurerecord.Fixed
+	case b.state == failurerecord.Fixed && b.present(night):
+		b.state = failurerecord.Back
 	case b.listed(night):
-		b.state = ledger.Known
-	case b.state == ledger.New:
-		b.state = ledger.Open
+		b.state = failurerecord.Known
+	case b.state == failurerecord.New:
+		b.state = failurerecord.Open
 	}
 }
 
@@ -72,7 +72,7 @@ func TestThirtyNights(t *testing.T) {
 		code := play(t, coup, dir, night == killOn)
 		r, err := batch.Load(filepath.Join(dir, "results", "runs", "latest"))
 		require.NoError(t, err)
-		got, want, wantCode := map[string]ledger.State{}, map[string]ledger.State{}, 0
+		got, want, wantCode := map[string]failurerecord.State{}, map[string]failurerecord.State{}, 0
 		for _, f := range r.Overview.Failures {
 			got[f.Signature] += f.State // two entries for one bug make an invalid state
 		}
@@ -121,7 +121,7 @@ func checkOut(t *testing.T, root string, night int, bugs []*bug) string {
 		text = []byte(strings.NewReplacer(edits...).Replace(string(text)))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), text, 0o644))
 	}
-	for _, name := range []string{ledger.File, ledger.DirEvidence} {
+	for _, name := range []string{failurerecord.File, failurerecord.DirEvidence} {
 		err := os.Rename(filepath.Join(before, "results", name), filepath.Join(dir, "results", name))
 		require.True(t, err == nil || os.IsNotExist(err), err)
 	}

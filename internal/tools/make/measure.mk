@@ -30,12 +30,12 @@ calibrate: build ## count the false alarms of simulations, verify and default ru
 
 # DEFAULT=1 also tries the default run.
 track-record: build ## reproduce known bugs of other products, or only BUG=ID, and update docs/track-record.md
-	go build -o bin/trackrecord ./internal/testing/knownbugs/trackrecord
+	go build -o bin/trackrecord ./internal/testing/trackrecord
 	bin/trackrecord -tries $(or $(TRIES),3) -results "$(RESULTS)" $(if $(DEFAULT),-default) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md
 
 etcd-bugs: build ## count the known bugs of etcd that default searches find in three old releases; FOR=30m for each
-	go build -o bin/scorecard ./internal/testing/knownbugs/scorecard
-	bin/scorecard -require 10 -duration $(or $(FOR),30m) -results "$(or $(RESULTS),results/etcd-bugs-$(shell date +%s))" internal/testing/knownbugs/scorecard/etcd.toml
+	go build -o bin/scorecard ./internal/testing/scorecard
+	bin/scorecard -require 10 -duration $(or $(FOR),30m) -results "$(or $(RESULTS),results/etcd-bugs-$(shell date +%s))" internal/testing/scorecard/etcd.toml
 
 # Writes docs/node/performance.md and docs/evidence.md.
 bench: build ## measure raftnode, the simulator, the checkers, the pages and the power-loss file system

@@ -2,7 +2,7 @@
 
 # Packages that start goroutines, and are tested under the race detector.
 RACE = ./raftnode/actionlog ./raftnode/bus ./raftnode/client ./raftnode/faultfs ./raftnode/gossip ./raftnode/membership ./raftnode/failpoint ./raftnode/server \
-  ./systems ./systems/etcd ./systems/file ./systems/hashicorp ./systems/nats ./systems/raftnode/... ./systems/conformance ./workload/... ./internal/run/runner/... ./internal/campaign/soak ./internal/campaign/search ./internal/run/crashimage ./internal/kubernetes/... ./nemesis/... ./cluster/... ./raftlab/sweep/whole ./raftlab/explore
+  ./systems ./systems/etcd ./systems/file ./systems/hashicorp ./systems/nats ./systems/raftnode/... ./systems/conformance ./workload/... ./internal/run/runner/... ./internal/campaign/soak ./internal/campaign/search ./internal/run/crashimage ./internal/cluster/kubernetes/... ./nemesis/... ./cluster/... ./raftlab/sweep/whole ./raftlab/explore
 
 # The seed of every run and property test that names none. `.ci/run reseeded` uses another one every night.
 TEST_SEED ?= 1
@@ -22,7 +22,7 @@ cluster-tests: ## test faults on real clusters in containers and namespaces
 
 # Skipped with a reason if it is missing. PICTURES=DIR saves screenshots.
 browser-tests: ## test the HTML pages and their speed in headless Chromium
-	COUP_PICTURES="$(abspath $(PICTURES))" COUP_PAGE="$(COUP_PAGE)" go test -vet=off -count=1 -timeout 20m -v -run '$(PAGES)' ./internal/present/web
+	COUP_PICTURES="$(abspath $(PICTURES))" COUP_PAGE="$(COUP_PAGE)" go test -vet=off -count=1 -timeout 20m -v -run '$(PAGES)' ./internal/results/web
 
 race: ## test the concurrent packages under the race detector
 	COUP_WHOLE_SEEDS=$(or $(COUP_WHOLE_SEEDS),4) CGO_ENABLED=1 go test -vet=off -race -short -timeout 2h $(RACE)

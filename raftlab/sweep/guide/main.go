@@ -16,9 +16,9 @@ import (
 	"strings"
 	"time"
 
+	"coup/internal/docgen"
 	"coup/internal/format"
 	"coup/internal/process"
-	"coup/internal/tools/docgen"
 	"coup/nemesis"
 	"coup/raftlab/sim"
 	"coup/raftlab/sweep"

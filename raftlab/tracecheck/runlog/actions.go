@@ -12,7 +12,7 @@ import (
 	"coup/history"
 	"coup/internal/faultspec"
 	"coup/internal/judge"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/raft"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/internal/present/report"
+	"coup/internal/results/report"
 	"coup/raftnode/actionlog"
 )
 

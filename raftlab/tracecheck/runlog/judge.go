@@ -14,7 +14,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/judge"
-	"coup/internal/present/report"
+	"coup/internal/results/report"
 	"coup/nemesis"
 	"coup/raftlab/tracecheck"
 	"coup/raftnode/actionlog"

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/run/rundir"
+	"coup/internal/results/rundir"
 	"coup/nemesis"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/raft"

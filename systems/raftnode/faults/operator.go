@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"coup/cluster"
-	"coup/internal/run/turns"
+	"coup/internal/nemesis/turns"
 	"coup/nemesis"
 	"coup/raftnode/api"
 	"coup/raftnode/client"

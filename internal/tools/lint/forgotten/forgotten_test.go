@@ -19,11 +19,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/docgen"
 	"coup/internal/judge/rules"
-	"coup/internal/present/report"
+	"coup/internal/nemesis/faultdoc"
+	"coup/internal/results/report"
 	"coup/internal/run/runner"
-	"coup/internal/tools/docgen"
-	"coup/internal/tools/faultdoc"
 	"coup/nemesis"
 	"coup/systems/builtin"
 	"coup/workload"
@@ -49,6 +49,7 @@ func generated(t *testing.T, page, name, text string) {
 func source(t *testing.T, dir string) map[string]string {
 	files, err := filepath.Glob(filepath.Join(root, dir, "*.go"))
 	require.NoError(t, err)
+	require.NotEmpty(t, files, dir)
 	all := map[string]string{}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -183,7 +184,7 @@ var unbounded, chosen = []string{"Seed", "Like", "Overtime"}, []string{"KeyPrefi
 
 func TestOptions(t *testing.T) {
 	var commands string
-	for _, setter := range []string{"internal/command", "internal/launch", "internal/run/testbed",
+	for _, setter := range []string{"internal/command", "internal/command/launch", "internal/command/testbed",
 		"internal/run/plan", "internal/campaign/replay", "internal/campaign/search"} {
 		commands += strings.Join(slices.Collect(maps.Values(source(t, setter))), "")
 	}
@@ -229,7 +230,7 @@ func columns[T any](t *testing.T, table func(T) [][]string, hidden ...string) {
 			value.SetInt(int64(time.Second))
 		}
 		if reflect.DeepEqual(table(one), empty) != slices.Contains(hidden, field.Name) {
-			t.Errorf("%T.%s needs its column in internal/present/report/tables.go", one, field.Name)
+			t.Errorf("%T.%s needs its column in internal/results/report/tables.go", one, field.Name)
 		}
 	}
 }

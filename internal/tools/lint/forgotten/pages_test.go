@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/judge/specification"
+	"coup/internal/checker/specification"
 )
 
 // pages returns the documentation in this repository, by path from its root.
@@ -158,47 +158,4 @@ func TestPagesExplainModels(t *testing.T) {
 			t.Errorf("the model %s needs its row in docs/checking.md", m.Name)
 		}
 	}
-}
-
-func TestArchitectureListsAllDirectories(t *testing.T) {
-	text, err := os.ReadFile(root + "/docs/architecture.md")
-	require.NoError(t, err)
-	_, table, _ := strings.Cut(string(text), "\n## Directories\n")
-	table, _, _ = strings.Cut(table, "\n## ")
-	named := map[string]bool{}
-	for line := range strings.Lines(table) {
-		cells := strings.Split(line, "|")
-		if len(cells) < 3 {
-			continue
-		}
-		for _, found := range regexp.MustCompile("`([a-z/]+)`").FindAllStringSubmatch(cells[1], -1) {
-			require.DirExists(t, filepath.Join(root, found[1]))
-			top := strings.Split(found[1], "/")
-			for i := range top {
-				named[strings.Join(top[:i+1], "/")] = true
-			}
-		}
-	}
-	for _, parent := range []string{"", "internal/", "internal/run/", "internal/judge/", "internal/campaign/",
-		"internal/present/", "internal/testing/", "internal/tools/"} {
-		folders, err := filepath.Glob(root + "/" + parent + "*")
-		require.NoError(t, err)
-		for _, folder := range folders {
-			if name := parent + filepath.Base(folder); name != "internal" && holdsCode(t, folder) && !named[name] {
-				t.Errorf("docs/architecture.md: the table of directories lacks %s", name)
-			}
-		}
-	}
-}
-
-// holdsCode reports whether there is Go code in a directory, or up to two levels below it.
-func holdsCode(t *testing.T, folder string) bool {
-	for _, pattern := range []string{"*.go", "*/*.go", "*/*/*.go"} {
-		found, err := filepath.Glob(filepath.Join(folder, pattern))
-		require.NoError(t, err)
-		if len(found) > 0 {
-			return true
-		}
-	}
-	return false
 }

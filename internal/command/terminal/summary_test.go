@@ -1,0 +1,181 @@
+package terminal
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/history"
+	"coup/internal/checker/doubt"
+	"coup/internal/judge"
+	"coup/internal/run/runner"
+	"coup/nemesis"
+)
+
+// Catches a verdict that scrolls off the screen, and one that was shortened by its most important lines.
+func TestABriefRunFitsOnOneScreen(t *testing.T) {
+	long := strings.Repeat("many words ", 30)
+	many := slices.Repeat([]string{long}, 20)
+	scope := &checker.Scope{Injected: many, Background: many, Notes: many, SkippedChecks: many,
+		UntestedClasses: []string{"membership"}, Operations: []history.F{history.Read}}
+	reasons := func(v checker.Verdict) []checker.Reason {
+		return slices.Repeat([]checker.Reason{{Verdict: v, Text: strings.Join(many[:5], "\n") + "\nKeyError"}}, 20)
+	}
+	failure := checker.Failure{Title: long, Signature: "the-signature", Proof: append(slices.Clone(many), "last-read"),
+		Suspects: slices.Repeat([]checker.Suspect{{Text: "power-loss " + long, Log: many, Repeat: many}}, 3)}
+	for _, c := range []struct {
+		report checker.Report
+		limit  int
+		last   string
+		keeps  []string
+	}{
+		{checker.Report{Verdict: checker.Pass}, 15, "coup run", []string{"membership"}},
+		{checker.Report{Verdict: checker.Harness, Reasons: reasons(checker.Harness)}, 30, "coup run", []string{"KeyError"}},
+		{checker.Report{Verdict: checker.Violation, Reasons: reasons(checker.Harness),
+			DistinctFailures: []checker.Failure{failure}}, 30, "coup replay dir",
+			[]string{"last-read", "power-loss", "the-signature", "harness"}},
+	} {
+		for width, live := range map[int]bool{60: true, 80: false, 200: true} {
+			t.Run(fmt.Sprint(c.report.Verdict, width), func(t *testing.T) {
+				var out strings.Builder
+				screen := &Terminal{Out: &out, Program: "coup", Brief: true, Live: live, Color: live,
+					Width: func() int { return width }}
+				for now := time.Second; now <= time.Minute; now += time.Second {
+					screen.Step(runner.Step{Name: "heal", State: runner.StepDone})
+					screen.Fault(nemesis.Event{Fault: "kill-all"})
+					screen.Leader(runner.Leadership{Node: "n1"})
+					screen.Note(now, "n1 exited")
+					screen.Progress(runner.Progress{Now: now})
+				}
+				require.LessOrEqual(t, strings.Count(out.String(), "\n"), 5, out.String())
+
+				c.report.Scope, c.report.Stats = scope, checker.Stats{Invoked: 9, OK: 9}
+				screen.Conclusion(runner.Conclusion{Dir: "dir", Report: c.report}, runner.Options{Repeat: "coup run"}, false)
+				_, verdict, _ := strings.Cut(out.String(), strings.ToUpper(string(c.report.Verdict)))
+				require.LessOrEqual(t, strings.Count(verdict, "\n"), c.limit, verdict)
+				require.True(t, strings.HasSuffix(verdict, c.last+"\n"), verdict)
+				require.NotContains(t, verdict, "[[")
+				require.Equal(t, strings.Count(verdict, "\x1b[")/2, strings.Count(verdict[1:], "\x1b[0m"), "a color stays on")
+				for _, text := range c.keeps {
+					require.Contains(t, verdict, text)
+				}
+			})
+		}
+	}
+}
+
+// Catches a sentence that an omission interrupts, and that then goes on.
+func TestSentencesAreShortenedAtTheirEnd(t *testing.T) {
+	long := "Beginning " + strings.Repeat("many words ", 300) + "ending."
+	for name, r := range map[string]checker.Report{
+		"title": {Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Title: long}}},
+		"suspect": {Verdict: checker.Violation,
+			DistinctFailures: []checker.Failure{{Suspects: []checker.Suspect{{Text: long}}}}},
+		"scope": {Verdict: checker.Pass, Scope: &checker.Scope{SkippedChecks: []string{long}}},
+	} {
+		summary := (&Terminal{Brief: true, Width: func() int { return 80 }}).summary(r)
+		require.Regexp(t, `(?s)Beginning.*\w \.\.\.\n`, summary, name)
+		require.NotContains(t, summary, "ending", name)
+	}
+}
+
+// Catches a brief verdict that hides the setup mistake behind a failure, or that lists what merely follows from one.
+func TestABriefFailureShowsTheDoubtsOfItsRun(t *testing.T) {
+	r := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{
+		{Verdict: checker.Violation, Text: "A write was lost."},
+		{Verdict: checker.Inconclusive, Checker: runner.NameRun, Doubt: doubt.DataElsewhere,
+			Text: "Power loss was not tested: {data} is unused."},
+		{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: "Ended early."},
+		{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: "Too few reads."}}}
+	screen := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
+	require.Contains(t, screen.summary(r), "{data}")
+	require.NotRegexp(t, "Too few|coverage|Ended early", screen.summary(r))
+
+	r.Reasons = slices.Insert(r.Reasons, 1, checker.Reason{Verdict: checker.Harness, Text: "The client exited."})
+	require.NotContains(t, screen.summary(r), "{data}")
+}
+
+// Catches a hint that is lost when reasons are grouped, or that is cut off to make room for a long proof.
+func TestAHintIsShownInFull(t *testing.T) {
+	r := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{{Verdict: checker.Violation,
+		Checker: checker.NameLinearizability, Text: "k1 is not linearizable.", At: 1,
+		Details: slices.Repeat([]string{strings.Repeat("word ", 40)}, 12),
+		Hint:    strings.Repeat("Check this. ", 25) + "Finally."}}}
+	r.DistinctFailures = judge.HistoryFailures(r.Reasons)
+	screen := &Terminal{Brief: true, Width: func() int { return 80 }}
+	require.Regexp(t, `(?s)check first Check this.*Finally`, screen.summary(r))
+}
+
+func TestAFailureShowsTheWarningsThatMayExplainIt(t *testing.T) {
+	scope := new(checker.Scope)
+	scope.Note("The store was never compacted.")
+	record.Warn(scope, "syncfs can fail with EINTR.")
+	r := checker.Report{Verdict: checker.Violation, Scope: new(checker.Scope).Merge(scope), Stats: checker.Stats{OK: 9},
+		DistinctFailures: []checker.Failure{{Proof: slices.Repeat([]string{"line"}, 50)}}}
+	text := (&Terminal{Brief: true, Width: func() int { return 80 }}).summary(r)
+	require.Regexp(t, "warning +syncfs can fail with EINTR", text)
+	require.NotContains(t, text, "compacted")
+}
+
+func TestAPassCountsItsFaultsByClass(t *testing.T) {
+	scope := &checker.Scope{Injected: []string{"kill-all", "kill-leader", "split", "compact+load", "mine"}, Injections: 7}
+	for _, f := range nemesis.Every() {
+		scope.Skipped = append(scope.Skipped, checker.SkippedFault{Fault: f.Name})
+	}
+	text := (&Terminal{Brief: true, Width: func() int { return 100 }}).summary(
+		checker.Report{Verdict: checker.Pass, Scope: scope})
+	require.Contains(t, text, "5 fault types: 2 process, 1 maintenance, 1 network, 1 other (7 injections)")
+	require.NotRegexp(t, `\.\.\.|more`, text)
+}
+
+func TestLongLogLinesAreShortened(t *testing.T) {
+	line := "error:" + strings.Repeat("x", 300)
+	r := checker.Report{Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Checker: checker.NameProcesses,
+		Proof: []string{"n1 crashed.", line}, Suspects: []checker.Suspect{{Text: "A kill.", Log: []string{line}}}}}}
+	text := (&Terminal{Brief: true, Width: func() int { return 80 }}).summary(r)
+	require.Equal(t, 2, strings.Count(text, "error:x"), text)
+	require.LessOrEqual(t, strings.Count(text, "x"), 2*160, text)
+}
+
+func TestAdviceOnKnownFailuresIsOneLineAfterTheVerdict(t *testing.T) {
+	for link, lines := range map[string]int{"": 1, "https://example.com/1": 0} {
+		var out strings.Builder
+		screen := &Terminal{Out: &out, Program: "coup", Brief: true, Width: func() int { return 80 }}
+		r := checker.Report{Verdict: checker.Violation, DistinctFailures: []checker.Failure{{
+			Signature: "crash: the log has a gap", Cause: "kill", Specific: true, Controlled: true, Known: link}}}
+		screen.Conclusion(runner.Conclusion{Dir: "dir", Report: r}, runner.Options{}, false)
+		before, after, _ := strings.Cut(out.String(), "VIOLATION")
+		require.Empty(t, strings.TrimSpace(before))
+		require.Equal(t, lines, strings.Count(after, "\n  known   to list it as known: coup check dir\n"), after)
+		require.NotContains(t, after, "known_failures")
+	}
+}
+
+// Catches a pass whose counts are cut off in favor of a remark.
+func TestABriefPassSaysWhatWasChecked(t *testing.T) {
+	scope := &checker.Scope{Injected: []string{"kill-all"}, Keys: 652, PorcupineKeys: 652, LinearizableOps: 10271,
+		Leaders: 21, MembershipChanges: 10,
+		Refusals: &record.Refusals{Count: 4, Times: 2, MostFrequent: strings.Repeat("many words ", 100)}}
+	terminal := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
+	text := terminal.summary(checker.Report{Verdict: checker.Pass, Scope: scope})
+	require.Contains(t, strings.Join(strings.Fields(text), " "), "through 21 leaders and 10 membership changes")
+}
+
+// Catches a pass that omits what it could not have detected, because the warning is longer than the spare lines.
+func TestABriefPassKeepsItsWarnings(t *testing.T) {
+	const warning = "Killed containers kept their unsynced writes, so a missing fsync would pass. To test power loss, " +
+		"use --disk-helper, and leave --lose-unsynced on."
+	scope := &checker.Scope{Injected: []string{"kill-all"},
+		Refusals: &record.Refusals{Count: 4, Times: 2, MostFrequent: strings.Repeat("many words ", 100)}}
+	record.Warn(scope, warning)
+	terminal := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
+	text := terminal.summary(checker.Report{Verdict: checker.Pass, Scope: scope})
+	require.Contains(t, strings.Join(strings.Fields(text), " "), warning)
+	require.LessOrEqual(t, strings.Count(text, "\n"), passLines)
+}

@@ -1,0 +1,41 @@
+package testbed
+
+import (
+	"context"
+
+	"coup/cluster"
+	"coup/docker"
+	"coup/internal/docker/containerpool/dockertestpool"
+	"coup/internal/process"
+)
+
+// inDocker returns the environment that runs nodes in containers, on any daemon that implements Docker's API.
+func (b *Testbed) inDocker() Environment {
+	return Environment{
+		Name: Docker,
+		Capabilities: func(ctx context.Context) (found []cluster.Capability) {
+			// The probe starts containers, which would outlive an interrupted coup.
+			process.PostponeSignals(ctx, func(ctx context.Context) { found = b.withDockertest().Capabilities(ctx) })
+			return found
+		},
+		Start: func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
+			return b.withDockertest().Start(ctx, o)
+		},
+		DryRun: func(ctx context.Context, nodes int, runs cluster.Software) cluster.Cluster {
+			return b.withDockertest().DryRun(ctx, nodes, runs)
+		},
+		Clean: func(ctx context.Context, o docker.CleanOptions) ([]string, error) {
+			if err := docker.Ping(ctx); err != nil {
+				return nil, &NotCleanedError{err}
+			}
+			return b.withDockertest().Clean(ctx, o)
+		},
+	}
+}
+
+// withDockertest returns the user's settings for Docker, with dockertest to run the containers.
+func (b *Testbed) withDockertest() docker.Environment {
+	e := b.Containers
+	e.Library = dockertestpool.Library{}
+	return e
+}

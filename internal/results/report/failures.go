@@ -1,0 +1,169 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/internal/format"
+	"coup/internal/judge/actions"
+	"coup/internal/nemesis/faultname"
+)
+
+// A FailureLine is one labeled fact about a failure, for people.
+type FailureLine struct {
+	Label, Text string
+	Quotes      []string // lines to show verbatim below the text
+}
+
+// FailureLines describes a failure besides its title and proof. Its hint, if it has one, comes first.
+func FailureLines(f checker.Failure) (lines []FailureLine) {
+	if f.Hint != "" {
+		lines = append(lines, FailureLine{Label: "check first", Text: f.Hint})
+	}
+	if f.NeedsNoFault {
+		f.Suspects, f.Uncertain = nil, false
+		lines = append(lines, FailureLine{Label: "control", Text: "It also occurred in a run without any fault."})
+	}
+	for i, s := range f.Suspects {
+		line := FailureLine{Label: "suspect", Text: s.Text}
+		if s.Confirmed {
+			line.Label = "cause"
+		} else if i == 1 && f.Suspects[0].Latent {
+			line.Label = "revealed by"
+		} else if i > 0 && !f.Uncertain && (s.Within == "" || s.ID != f.Suspects[0].ID) { // parts act together
+			line.Label = "less likely"
+		}
+		lines = append(lines, line)
+		if len(s.Log) > 0 {
+			lines = append(lines, FailureLine{"logged", "Only after that fault, and by no healthy node:", s.Log})
+		}
+		if i == 0 && len(s.Repeat) > 0 {
+			line := FailureLine{Label: "try", Text: "To hit only that point:"}
+			if len(s.Repeat) > 1 {
+				line.Text = "To hit only one of those points, the last one first:"
+			}
+			for _, value := range s.Repeat {
+				line.Quotes = append(line.Quotes, "--faults "+format.Quote(value))
+			}
+			lines = append(lines, line)
+		}
+	}
+	if f.Uncertain {
+		lines = append(lines, FailureLine{Label: "uncertain", Text: "The evidence does not single out a fault."})
+	}
+	if len(f.Data) > 0 {
+		lines = append(lines, FailureLine{Label: "data", Text: strings.Join(f.Data[:min(len(f.Data), 3)], ", ")})
+	}
+	lines = append(lines, FailureLine{Label: "signature", Text: f.Signature})
+	shown := []string{f.Signature}
+	for _, v := range f.Variants { // each needs a known-failure entry of its own
+		if !slices.Contains(shown, v.Signature) {
+			shown = append(shown, v.Signature)
+		}
+	}
+	if len(shown) > 1 {
+		lines = append(lines, FailureLine{Label: "includes", Text: strings.Join(shown[1:], "; ")})
+	}
+	if f.Known != "" {
+		lines = append(lines, FailureLine{Label: "known", Text: f.Known})
+	}
+	return lines
+}
+
+// Meaning is like Report.Meaning, but does not deny the known failures of a search that passed.
+func Meaning(r checker.Report) string {
+	if r.Verdict == checker.Pass && len(r.DistinctFailures) > 0 {
+		return "only known failures were found in what was tested"
+	}
+	return r.Meaning()
+}
+
+// FailureSummary returns the number of symptoms of a failure, and when the first appeared.
+func FailureSummary(f checker.Failure) string {
+	text := format.Of(f.Symptoms, "symptom")
+	if f.At > 0 {
+		text += ", from " + format.Time(f.At)
+	}
+	return text
+}
+
+// A failureView is a failure as the HTML report shows it.
+type failureView struct {
+	checker.Failure
+	Summary string
+	Lines   []FailureLine
+	Shown   *reasonView // the source of the proof; nil if it is in another run
+	Run     string      // in a series, the report of the run that showed it
+	Moment  string      // the part of the timeline from the first suspect to the symptom, as a URL fragment; may be empty
+}
+
+// failureViews returns the view of each failure. reasons has the views of all reasons.
+func failureViews(failures []checker.Failure, reasons []reasonView, done []actions.Action) (views []failureView) {
+	for _, f := range failures {
+		view := failureView{Failure: f, Summary: FailureSummary(f), Lines: FailureLines(f)}
+		if len(f.Reasons) > 0 && f.Reasons[0] < len(reasons) {
+			view.Shown = &reasons[f.Reasons[0]]
+			view.Shown.Proof = intervalsOf(view.Shown.R.Proof, suspectedActions(f, done)...)
+		}
+		if recent := leadUp(f, done); len(recent) > 0 {
+			view.Lines = append(view.Lines, FailureLine{"actions", "The last ones before the symptom, and those still active:", recent})
+		}
+		from, to := f.At, f.At
+		if len(f.Suspects) > 0 {
+			from, to = f.Suspects[0].At, cmp.Or(f.At, f.Suspects[0].At+5*time.Second)
+		}
+		if margin := time.Second/2 + (to-from)/10; f.In != "" {
+			view.Run = path.Join(f.In, fileReport)
+		} else if to > 0 {
+			view.Moment = fmt.Sprintf("%.3f-%.3f", max(0, from-margin).Seconds(), (to + margin).Seconds())
+		}
+		views = append(views, view)
+	}
+	return views
+}
+
+// maxLeadUp is the number of actions that a failure lists.
+const maxLeadUp = 6
+
+// leadUp describes the last actions that began before a failure, and the earlier faults that were still active.
+func leadUp(f checker.Failure, done []actions.Action) (lines []string) {
+	if f.At == 0 && f.Verdict == checker.Unavailable && len(f.Suspects) > 0 && !f.Suspects[0].FirstStart {
+		f.At = checker.Never // it was seen after the last fault
+	}
+	for _, a := range slices.Backward(done) {
+		active := !a.Request && a.Cleared >= f.At && len(lines) < 2*maxLeadUp
+		if a.Begun <= f.At && f.In == "" && (len(lines) < maxLeadUp || active) {
+			lines = append(lines, fmt.Sprintf("%s  %s, %s", precise(a.Begun), format.Shorten(a.String(), 160), ending(a)))
+		}
+	}
+	slices.Reverse(lines)
+	return lines
+}
+
+// suspectedActions returns the actions of a failure's first suspect: itself, or its last steps before the symptom.
+func suspectedActions(f checker.Failure, done []actions.Action) (parts []actions.Action) {
+	if len(f.Suspects) == 0 {
+		return nil
+	}
+	first := f.Suspects[0]
+	for _, a := range done {
+		if a.FaultID != first.ID || a.Begun < first.At {
+			continue
+		}
+		if first.Within != "" { // the later ones are suspects of their own
+			return []actions.Action{a}
+		}
+		if len(parts) == 0 || a.Begun <= f.At && !a.Request {
+			parts = append(parts, a)
+		}
+	}
+	if len(parts) == 0 { // it is in another run
+		return []actions.Action{{Name: faultname.Printed(first.Fault), Nodes: first.Nodes, Begun: first.At}}
+	}
+	return parts[max(0, len(parts)-maxLeadUp/2):]
+}

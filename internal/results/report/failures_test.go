@@ -1,0 +1,95 @@
+package report
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/internal/judge/actions"
+	"coup/internal/results/rundir"
+	"coup/nemesis"
+)
+
+func TestReportsShowAFailureWithItsSuspect(t *testing.T) {
+	crash := checker.Reason{Verdict: checker.Violation, Checker: checker.NameProcesses, At: 7 * time.Second,
+		Text: "n1 exited unexpectedly (exit status 2): panic: <b>boom</b>."}
+	info := rundir.Info{Name: "run", Check: rundir.CheckOptions{Members: []string{"n1"}},
+		Findings: []checker.Reason{crash},
+		KeptData: []rundir.KeptData{{Finding: "another wording", At: crash.At, Path: "nodes/n1/data-before-start"}},
+		Known:    []checker.KnownFailure{{Signature: "crash: panic: <b>boom</b>", Link: "https://example.org/1"}}}
+	run, err := rundir.Create(t.TempDir(), info)
+	require.NoError(t, err)
+	log := filepath.Join(run.Dir(), "nodes", "n1", "node.log")
+	require.NoError(t, os.MkdirAll(filepath.Dir(log), 0o755))
+	require.NoError(t, os.WriteFile(log, []byte("warning: no TLS\n"), 0o644))
+	require.NoError(t, run.Fault(nemesis.Event{ID: 4, Fault: "kill-all", Phase: nemesis.Install, Start: 5 * time.Second,
+		End: 6 * time.Second, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n1"},
+			Processes: map[string]cluster.ProcessState{"n1": {State: "dead"}}}}))
+	require.NoError(t, os.WriteFile(log, []byte("warning: no TLS\nwarning: no TLS\nwarning: no ID\n"), 0o644))
+	require.NoError(t, run.Close())
+
+	_, err = run.Seal(info)
+	require.NoError(t, err)
+	checked, err := Check(t.Context(), run.Dir())
+	require.NoError(t, err)
+	require.Equal(t, checker.Violation, checked.Verdict, "a known failure keeps the verdict of a plain run")
+	f := checked.DistinctFailures[0]
+	require.Equal(t, "https://example.org/1", f.Known)
+	require.Equal(t, []string{"nodes/n1/data-before-start"}, f.Data)
+	require.Equal(t, []string{"n1: warning: no ID"}, f.Suspects[0].Log, "the log has no timestamps")
+	require.False(t, f.Suspects[0].Confirmed)
+	for _, name := range []string{fileReport, fileSummary} {
+		text, err := os.ReadFile(filepath.Join(run.Dir(), name))
+		require.NoError(t, err)
+		require.Contains(t, string(text), "n1 was killed at 5.0s")
+		require.NotContains(t, string(text), "<b>boom")
+		require.Equal(t, name == fileReport, strings.Contains(string(text), `data-moment="4.300-7.700"`))
+	}
+
+	require.NoError(t, os.WriteFile(filepath.Join(run.Dir(), rundir.FileMinimized), []byte(
+		`{"signature": "crash: panic: <b>boom</b>", "reproduced": true, "finished": true, "faults": [{"id": 4}]}`), 0o644))
+	checked, err = Check(t.Context(), run.Dir())
+	require.NoError(t, err)
+	require.True(t, checked.DistinctFailures[0].Suspects[0].Confirmed)
+	require.Equal(t, f.Suspects[0].Log, checked.DistinctFailures[0].Suspects[0].Log)
+}
+
+func TestReportsShowAHintAndNoSuspectBeforeAnyFault(t *testing.T) {
+	stale := checker.Reason{Verdict: checker.Violation, Checker: checker.NameLinearizability, At: time.Second,
+		Text: "k1 is not linearizable.", Hint: "Check the client."}
+	info := rundir.Info{Name: "run", Findings: []checker.Reason{stale}}
+	run, err := rundir.Create(t.TempDir(), info)
+	require.NoError(t, err)
+	require.NoError(t, run.Close())
+	_, err = run.Seal(info)
+	require.NoError(t, err)
+	_, err = Check(t.Context(), run.Dir())
+	require.NoError(t, err)
+	for _, name := range []string{fileReport, fileSummary} {
+		text, err := os.ReadFile(filepath.Join(run.Dir(), name))
+		require.NoError(t, err)
+		require.Contains(t, string(text), stale.Hint)
+		require.False(t, strings.Contains(string(text), "from the suspect to"), name)
+	}
+}
+
+func TestRequestsDoNotCrowdOutAnActiveFault(t *testing.T) {
+	done := slices.Concat([]actions.Action{{Name: "kill", Cleared: 1}, {Name: "split", Begun: 1, Cleared: 9}},
+		slices.Repeat([]actions.Action{{Name: "add", Request: true, Begun: 2, Cleared: 3}}, 20),
+		[]actions.Action{{Name: "pause", Begun: 6, Cleared: 9}})
+	lines := strings.Join(leadUp(checker.Failure{At: 5}, done), "\n")
+	require.Contains(t, lines, "split")
+	require.NotRegexp(t, "kill|pause", lines)
+}
+
+func TestAnOutageThatOutlastedTheFaultsListsTheLastActions(t *testing.T) {
+	outage := checker.Failure{Verdict: checker.Unavailable, Suspects: []checker.Suspect{{Fault: "split"}}}
+	require.Len(t, leadUp(outage, []actions.Action{{Name: "split", Begun: 1, Cleared: 2}}), 1)
+}

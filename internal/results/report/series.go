@@ -1,0 +1,153 @@
+package report
+
+import (
+	_ "embed"
+	"errors"
+	"html/template"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/internal/format"
+	"coup/internal/results/rundir"
+)
+
+// FileSeries describes a series of runs, such as a sweep, in the format of run.json.
+const FileSeries = rundir.FileSeries
+
+// A Series is the combined result of many runs, as shown in their report.
+type Series struct {
+	Info     rundir.Info
+	Verdict  checker.Verdict
+	Line     string // one-sentence summary
+	Notes    []string
+	Ops, OK  int
+	Findings []Finding
+	Tables   []Table
+	Repeat   string   `text:"whole"` // the command that repeats the series; may be empty
+	Files    []string // other files in the report's directory
+	// Checked, if not nil, is the content of verdict.json. Otherwise that has one reason for each finding and note.
+	Checked *checker.Report `text:"whole"`
+	// Scope, if not nil, is what the runs covered together.
+	Scope *checker.Scope `text:"whole"`
+	// Top and TopMarkdown come first in the page and in the summary. They must be escaped already.
+	Top         template.HTML `text:"whole"`
+	TopMarkdown string        `text:"whole"`
+	// Cases, if not nil, are the test cases of junit.xml.
+	Cases []Case
+}
+
+// A Case is a part of a series that a CI system shows as a test case.
+type Case struct {
+	Class, Name string
+	Verdict     checker.Verdict
+	Took        time.Duration
+	Reasons     []string
+	Output      string
+}
+
+// A Finding is a run or other part of a series that did not pass.
+type Finding struct {
+	Name      string
+	Verdict   checker.Verdict
+	Reasons   []string
+	Minimized string `text:"whole"` // the minimized reproduction
+	Page      string // the run's own report, relative to the series; may be empty
+	Ways      []Way
+	InTop     bool // Series.Top describes it, so only verdict.json lists it
+}
+
+// A Way is a suggested next command.
+type Way struct {
+	To      string // its purpose, such as "To reproduce"
+	Command string `text:"whole"`
+}
+
+// A Table is a named table whose first row is the header.
+type Table struct {
+	Name   string
+	Rows   [][]string
+	Folded bool // collapsed by default
+	// Pages holds, by the index of a row, the report to which its first cell links.
+	Pages map[int]string `text:"whole"`
+}
+
+// ScopeTable returns the table of what the parts of a series, such as "runs", covered together.
+func ScopeTable(scope *checker.Scope, parts string) Table {
+	rows := [][]string{{"", "all " + parts + " together"}}
+	for _, line := range ScopeLines(scope, false) {
+		rows = append(rows, []string{line.Label, line.Text})
+	}
+	return Table{Name: "Scope", Rows: rows}
+}
+
+//go:embed series.html
+var seriesText string
+
+var seriesPage = template.Must(template.New("series").Funcs(template.FuncMap{
+	"prose": WithCode,
+	"upper": strings.ToUpper, "time": format.Time, "visible": format.Visible,
+	"figure": func(cell string) bool { return strings.Trim(cell, "0123456789,.") == "" },
+}).Parse(seriesText))
+
+// verdict returns the content of verdict.json.
+func (s Series) verdict() checker.Report {
+	if s.Checked != nil {
+		return *s.Checked
+	}
+	checked := checker.Report{Verdict: s.Verdict, Reasons: []checker.Reason{}, Scope: s.Scope,
+		Stats: checker.Stats{Invoked: s.Ops, OK: s.OK}}
+	for _, f := range s.Findings {
+		reason := checker.Reason{Verdict: f.Verdict, Checker: "runs", Text: f.Name}
+		if len(f.Reasons) > 0 {
+			reason.Text += ": " + f.Reasons[0]
+		}
+		checked.Reasons = append(checked.Reasons, reason)
+	}
+	for _, note := range s.Notes {
+		checked.Reasons = append(checked.Reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: "runs", Text: note})
+	}
+	checked.Checkers = []checker.Result{{Name: "runs", Verdict: s.Verdict, Summary: s.Line}}
+	return checked
+}
+
+// Meaning returns the phrase for the headline.
+func (s Series) Meaning() string {
+	if s.Checked == nil && s.Verdict != checker.Inconclusive {
+		return s.Verdict.Meaning()
+	}
+	return Meaning(s.verdict())
+}
+
+// Write writes the series' reports to dir: report.html and summary.md for people, and verdict.json, junit.xml and
+// series.json for programs.
+func (s Series) Write(dir string) error {
+	checked := s.verdict()
+	if s.Scope != nil {
+		s.Tables = append(slices.Clip(s.Tables), ScopeTable(s.Scope, "runs"))
+	}
+	info := s.Info
+	info.Schema = rundir.Schema
+	read := format.Texts(s, format.Readable)
+	read.Findings = slices.DeleteFunc(read.Findings, func(f Finding) bool { return f.InTop })
+	var summary strings.Builder
+	err := summaries.ExecuteTemplate(&summary, "series.tmpl", read)
+	return errors.Join(err,
+		rundir.WriteJSON(filepath.Join(dir, rundir.FileVerdict),
+			rundir.Verdict{Schema: rundir.Schema, Report: checked.Bounded()}),
+		rundir.WriteJSON(filepath.Join(dir, FileSeries), info),
+		rundir.WriteWhole(Page(dir), func(w io.Writer) error { return seriesPage.Execute(w, read) }),
+		rundir.WriteWhole(filepath.Join(dir, fileJUnit), func(w io.Writer) error {
+			if s.Cases != nil {
+				return writeCases(w, read.Info, read.Cases)
+			}
+			return writeJUnit(w, info,
+				format.Texts(checked, format.Readable))
+		}),
+		os.WriteFile(filepath.Join(dir, fileSummary), []byte(shortened(summary.String(), mostSummaryBytes)), 0o644),
+	)
+}

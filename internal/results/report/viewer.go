@@ -1,0 +1,117 @@
+package report
+
+import (
+	"cmp"
+	_ "embed"
+	"fmt"
+	"html/template"
+	"io"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/history"
+	"coup/internal/format"
+	"coup/internal/judge"
+	"coup/internal/results/rundir"
+)
+
+var (
+	//go:embed viewer.html
+	viewerText string
+	//go:embed viewer.css
+	viewerStyle string
+	//go:embed viewer.js
+	viewerScript string
+)
+
+// ViewerAssets returns the style and the script of the timeline. A page calls mountViewer() once it holds the markup.
+func ViewerAssets() template.HTML {
+	return template.HTML("<style>\n" + viewerStyle + "</style>\n<script>\n" + viewerScript + "</script>")
+}
+
+// A viewer is the data for viewer.html.
+type viewer struct {
+	Drawing   template.HTML
+	Ops       string // see packed
+	Trace     string // a packed trace; empty for a series of runs
+	Omissions []string
+}
+
+// A trace holds what the page shows about a selected moment.
+type trace struct {
+	clusterStates
+	Lines    []rundir.Line // logs, actions and failures, in time order
+	Selected time.Duration
+}
+
+// newViewer returns the timeline of a single run.
+func newViewer(dir string, info rundir.Info, evidence checker.Evidence, report checker.Report,
+	drawing template.HTML) viewer {
+	events := EventLines(evidence, math.MinInt64, checker.Never, false)
+	var moments []time.Duration
+	for _, f := range report.DistinctFailures {
+		if f.At > 0 {
+			moments = append(moments, f.At)
+			events = append(events, rundir.Line{At: f.At, Node: "failure", Text: f.Title})
+		}
+		for _, s := range f.Suspects {
+			moments = append(moments, s.At)
+		}
+	}
+	for _, r := range report.Reasons {
+		if r.At > 0 && len(moments) == 0 {
+			moments = append(moments, r.At)
+		}
+	}
+	moments = append(moments, endOf(evidence))
+	logged, omissions := sampleLogs(dir, info, moments)
+	if len(evidence.Ops) > mostIntervals {
+		omissions = append(omissions, fmt.Sprintf("It has only the operations within %v of a finding.", besideMoment))
+	}
+	lines := append(events, logged...)
+	slices.SortStableFunc(lines, func(a, b rundir.Line) int { return cmp.Compare(a.At, b.At) })
+	for i, l := range lines {
+		lines[i].Text = format.Readable(strings.ReplaceAll(l.Text, "\t", "    "))
+	}
+	return viewer{Drawing: drawing, Ops: packed(evidence.Ops, report), Omissions: format.Texts(omissions, format.Readable),
+		Trace: pack(trace{statesOf(evidence), lines, moments[0]})}
+}
+
+// WriteViewer writes the markup of the timeline of the run in dir, which may be in progress.
+func WriteViewer(w io.Writer, dir string) error {
+	info, evidence, err := judge.Load(dir)
+	if err != nil {
+		return err
+	}
+	evidence = forDisplay(evidence)
+	var unchecked checker.Report
+	return reportPage.ExecuteTemplate(w, "viewer", newViewer(dir, info, evidence, unchecked, drawTimeline(evidence, unchecked)))
+}
+
+// forDisplay returns a copy of the evidence whose texts are safe to show, and whose faults include the first start's.
+func forDisplay(e checker.Evidence) checker.Evidence {
+	e.Faults = format.Texts(slices.Concat(e.FirstStart, e.Faults), format.Readable)
+	e.FirstStart = nil
+	e.Observations = format.Texts(e.Observations, format.Readable)
+	return e
+}
+
+// endOf returns the end of a run. For one that was killed or is in progress, that is the time of its last record.
+func endOf(evidence checker.Evidence) time.Duration {
+	end := evidence.Timeline.End
+	if end == 0 {
+		for _, o := range evidence.Observations {
+			end = max(end, o.Time)
+		}
+	}
+	for _, op := range evidence.Ops {
+		end = max(end, op.Invoke)
+		if op.Return != history.Never {
+			end = max(end, op.Return)
+		}
+	}
+	return end
+}

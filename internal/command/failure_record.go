@@ -42,7 +42,7 @@ func (f *runFlags) useRecord(cmd *cobra.Command, e testbed.Environment) {
 	} else {
 		f.subject = &subject
 	}
-	if results != "" && cmd.Name() == "run" && f.Options.Adaptive && e.Name != testbed.Simulator {
+	if results != "" && f.searches && f.Options.Adaptive && e.Name != testbed.Simulator {
 		record, _ := failurerecord.Load(results) // the update after the run reports errors
 		f.Options.Turns = record.History(record.Recognize(subject)).Turns
 	}

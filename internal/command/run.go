@@ -27,7 +27,7 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	if err := f.fit(cmd, environment); err != nil {
 		return err
 	}
-	f.Options.EarlyFaults = f.isDefaultRun(cmd, environment) && !cmd.Flags().Changed("warm-up")
+	f.Options.EarlyFaults = f.isDefaultRun(environment) && !cmd.Flags().Changed("warm-up")
 	return f.runIn(cmd, environment)
 }
 

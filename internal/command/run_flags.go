@@ -39,7 +39,10 @@ type runFlags struct {
 	assignment   string          // see launch.AssignmentFlag
 	knownFile    string
 	noBackground bool // the simulator injects no background faults of its own
-	grows        bool // the run adds clusters if the machine has room for them
+	// searches is set for `coup run`, which adapts its length, its clusters and its faults to the system and to earlier
+	// runs. The other commands that share these flags do exactly what their settings say.
+	searches bool
+	grows    bool // the run adds clusters if the machine has room for them
 }
 
 func (a *app) newRun() *cobra.Command { return a.newRunFlags().command() }
@@ -49,6 +52,7 @@ func (a *app) newRunFlags() *runFlags {
 }
 
 func (f *runFlags) command() *cobra.Command {
+	f.searches = true
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Test a system under faults",

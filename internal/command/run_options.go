@@ -94,7 +94,7 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 		f.FaultsFile = s.FaultsText()
 	}
 	return f.Plan(cmd.Context(), e, f.chosen.Selection, plan.Chosen{
-		Duration: cmd.Name() != "run" || changed("duration"), Interval: changed("interval"),
+		Duration: !f.searches || changed("duration"), Interval: changed("interval"),
 		Overtime: changed("overtime"), Rate: changed("rate"), FixedTiming: fixedScheduleFlag(cmd),
 		PowerLoss: f.app.Containers.DiskHelper || o.LoseUnsynced && changed("lose-unsynced"),
 		Soak:      cmd.Name() == "soak",

@@ -51,15 +51,15 @@ func (f *runFlags) checkSearch(e testbed.Environment) (err error) {
 }
 
 // isDefaultRun reports whether the command is `coup run` with the default faults, on nodes that it creates.
-func (f *runFlags) isDefaultRun(cmd *cobra.Command, e testbed.Environment) bool {
-	return cmd.Name() == "run" && e.Disposable() && f.System.Traits().Attached == nil &&
+func (f *runFlags) isDefaultRun(e testbed.Environment) bool {
+	return f.searches && e.Disposable() && f.System.Traits().Attached == nil &&
 		f.Options.Adaptive && f.chosen.Selection.Adaptive()
 }
 
 // mayGrow reports whether the run adds clusters by itself. A run of a batch or a sweep does not, because its parent
 // decides how busy the machine is.
 func (f *runFlags) mayGrow(cmd *cobra.Command, e testbed.Environment) bool {
-	return f.isDefaultRun(cmd, e) && !cmd.Flags().Changed("workers") && os.Getenv(process.ChildVariable) == "" &&
+	return f.isDefaultRun(e) && !cmd.Flags().Changed("workers") && os.Getenv(process.ChildVariable) == "" &&
 		f.MayGrow(e)
 }
 

@@ -57,7 +57,7 @@ func (p *project) respond(command, build string, gone bool, failures ...checker.
 }
 
 // night runs a batch, and returns the commands that it has started.
-func (p *project) night(verdict checker.Verdict, states ...ledger.State) string {
+func (p *project) night(verdict checker.Verdict, states ...failurerecord.State) string {
 	p.t.Helper()
 	b := Batch{Profile: Profile{Budget: time.Hour, Cells: []Cell{p.cell, p.cell}}, Dir: p.t.TempDir(),
 		Results: filepath.Join(p.dir, "results"), OnResult: func(Result) {}}

@@ -38,7 +38,7 @@ func TestEveryCheckerIsExplained(t *testing.T) {
 	declaration := regexp.MustCompile(`(?m)(?:^\s*(?:const )?Name[A-Z]\w* += |\bChecker: +)"([^"]+)"`)
 	var names []string
 	for _, pattern := range []string{"checker/*.go", "checker/*/*.go", "internal/*/*.go", "internal/*/*/*.go",
-		"nemesis/*.go", "couptest/*.go"} {
+		"docker/internal/*/*.go", "nemesis/*.go", "couptest/*.go"} {
 		files, err := filepath.Glob(filepath.Join("..", "..", "..", pattern))
 		require.NoError(t, err)
 		for _, file := range files {

@@ -29,7 +29,7 @@ func TestTheTourNamesExistingCode(t *testing.T) {
 	for _, word := range regexp.MustCompile("\\| `(\\w+)` in `([\\w/]+)`").FindAllStringSubmatch(text, -1) {
 		found := false
 		for _, code := range source(t, word[2]) {
-			found = found || regexp.MustCompile(`\b`+word[1]+`\b`).MatchString(code)
+			found = found || regexp.MustCompile(`(?m)^\s*(type )?`+word[1]+` `).MatchString(code)
 		}
 		assert.True(t, found, "docs/architecture.md names %s in %s", word[1], word[2])
 	}

@@ -81,7 +81,9 @@ func TestSharedPackagesNeedNeitherRaftnodeNorPages(t *testing.T) {
 		}
 	}
 	require.NotEmpty(t, dependencies["internal/results/rundir"])
-	assert.NotContains(t, dependencies["internal/results/rundir"], "internal/results/report")
+	for _, to := range dependencies["internal/results/rundir"] {
+		assert.False(t, within(to, "internal/results"), "the runner and the judge depend on %s, through rundir", to)
+	}
 }
 
 // Every Go test that uses coup compiles what couptest imports, so its list of third-party packages must not grow.

@@ -145,6 +145,9 @@ func setupAdvice(ops []history.Op, violation time.Duration, options Options) str
 		return fmt.Sprintf("Check that %s %s.", options.Client, symptom)
 	}
 	if len(options.Members) != 1 && onlyReadsAreStale(ops, violation, options) {
+		if servingNodes(ops) < 2 { // no replica answered from its own copy, so this is the leader's bug
+			return ""
+		}
 		if reads > 0 { // the other nodes may be cut off, or only far behind
 			return replicationAdvice + " They may also just lag. " + staleReadsAdvice
 		}
@@ -163,6 +166,40 @@ const replicationAdvice = "Each node returned only the values that were written 
 
 const staleReadsAdvice = "Stale reads explain it, as when a node answers from its own copy. If your system allows " +
 	"that, add `consistency = \"stale-reads\"` to the system file to test the rest."
+
+// servingNodes counts the nodes that served most of the reads, or most of the writes, that were sent to them after the
+// first success. If only the leader serves, that is at most one node, even if the leader changes.
+func servingNodes(ops []history.Op) int {
+	type requests struct {
+		node  string
+		reads bool
+	}
+	firstSuccess := Never
+	for _, op := range ops {
+		if op.Outcome == history.OK {
+			firstSuccess = min(firstSuccess, op.Invoke)
+		}
+	}
+	surplus := map[requests]int{} // of those served over those declined
+	for _, op := range ops {
+		if op.Invoke < firstSuccess {
+			continue
+		}
+		asked := requests{cmp.Or(op.Asked, op.Node), op.F == history.Read}
+		if op.Node == asked.node && (op.Outcome == history.OK || hist.IsMismatch(op)) {
+			surplus[asked]++
+		} else {
+			surplus[asked]--
+		}
+	}
+	serving := map[string]bool{}
+	for asked, n := range surplus {
+		if n > 0 {
+			serving[asked.node] = true
+		}
+	}
+	return len(serving)
+}
 
 // onlyReadsAreStale reports whether the history up to a violation satisfies stale-reads.
 func onlyReadsAreStale(ops []history.Op, violation time.Duration, options Options) bool {
@@ -263,12 +300,28 @@ func readSymptom(ops []history.Op, violation time.Duration) string {
 	switch _, sent := possible[keyValue{wrong.Key, wrong.Out}]; {
 	case sent:
 		return "reports fail only for operations that can never take effect: a read returned the value of a failed write"
+	case wrong.Out == history.Text(""):
+		return "returns null for a missing key: a read returned an empty string, which was never written"
+	case slices.Contains(absentValues, wrong.Out) && !acknowledgedBefore(ops, *wrong):
+		return fmt.Sprintf("returns null for a missing key: a read returned %v before any write to its key had finished",
+			wrong.Out)
 	case written == 0 && found > 1:
 		return "returns the stored value with its type unchanged: no read returned a value that had been written"
 	case wrong.Return < cmp.Or(firstWrite[wrong.Key], Never):
 		return "returns null for a missing key: a read returned a value before anything was written to its key"
 	}
 	return "uses the requested key and returns values unchanged: a read returned a value that was never written to its key"
+}
+
+// absentValues are other values with which stores and their libraries stand in for a missing key.
+var absentValues = []history.Value{history.Int(0), history.Int(-1), history.Text("null"), history.Text("nil"),
+	history.Text("(nil)"), history.Text("<nil>"), history.Text("None")}
+
+// acknowledgedBefore reports whether a write to the key of a read had succeeded before that read began.
+func acknowledgedBefore(ops []history.Op, read history.Op) bool {
+	return slices.ContainsFunc(ops, func(op history.Op) bool {
+		return op.Key == read.Key && op.F.Changes() && op.Outcome == history.OK && op.Return < read.Invoke
+	})
 }
 
 // leastMismatches is the number of mismatches without any success that make a cas suspicious.

@@ -2,6 +2,7 @@ package checker
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,12 +32,20 @@ func TestSetupHint(t *testing.T) {
 		return []history.Op{write(91, ms, ms+acknowledged, -5), read(90, ms+2, ms+3, -5), write(90, ms+10, ms+11, -6),
 			read(90, ms+20, ms+21, -5), write(90, ms+30, ms+31, -6)}
 	}
+	atReplica := func(ops []history.Op) []history.Op {
+		for i := range ops {
+			if ops[i].F == history.Read {
+				ops[i].Node = "replica"
+			}
+		}
+		return ops
+	}
 	for name, c := range map[string]struct {
 		ops     []history.Op
 		options Options
 		hint    string
 	}{
-		"stale read": {stale(2000), Options{Client: "it"},
+		"stale read": {atReplica(stale(2000)), Options{Client: "it"},
 			`before any fault was injected.* Stale reads .*consistency = "stale-reads"`},
 		"read of a later write": {append(stale(2000)[:2], read(90, 2020, 2021, -6), read(90, 2030, 2031, -7),
 			write(90, 2040, 2041, -7)), Options{Client: "it"}, "Check that it maps .*nodes replicate.*has a bug"},
@@ -46,7 +55,7 @@ func TestSetupHint(t *testing.T) {
 		"cas ran twice":         {repeated, Options{Client: "it"}, "runs twice"},
 		"write ran twice":       {returned(20_000, 15), Options{Client: "it"}, "taken effect twice"},
 		"write had returned":    {returned(20_000, 5), Options{Client: "it"}, "^$"},
-		"no fault to repeat it": {returned(2000, 15), Options{Client: "it"}, "Stale reads"},
+		"no fault to repeat it": {atReplica(returned(2000, 15)), Options{Client: "it"}, "Stale reads"},
 		"missing key":           {[]history.Op{read(90, 2000, 2001, 0)}, Options{Client: "it"}, "null for a missing key"},
 		"cas does not compare":  {confirmed, Options{Client: "it"}, "compares the value in a cas"},
 		"coup's own client":     {unwritten(2000), Options{}, "^$"},
@@ -95,6 +104,41 @@ func TestSetupAdvice(t *testing.T) {
 	onlyFirst := replies(func(i int) history.Value { return map[int]history.Value{1: history.Int(1)}[i] })
 	require.Regexp(t, "not on localhost.*stale-reads", advise(onlyFirst))
 	require.NotContains(t, setupAdvice(nil, 0, Options{Client: "it", Members: []string{"n1"}}), "replicate")
+}
+
+// Catches advice to weaken the guarantee of a store whose leader has served a stale read.
+func TestNoAdviceForAStoreThatServesOnlyAtItsLeader(t *testing.T) {
+	at := func(node string, op history.Op) history.Op {
+		op.Node = node
+		return op
+	}
+	refusal := func(node string, ms int) history.Op {
+		return at(node, checkertest.Operation(9, ms, ms+1, history.Read, nil, nil, history.Fail))
+	}
+	redirected := at("n1", read(3, 30, 31, 1))
+	redirected.Asked = "n2"
+	writes := []history.Op{at("n1", write(1, 10, 11, 1)), at("n1", write(1, 20, 21, 2))}
+	for name, rest := range map[string][]history.Op{
+		"the others refuse":   {refusal("n2", 12), refusal("n3", 14), at("n1", read(2, 30, 31, 1))},
+		"the others redirect": {redirected},
+		"a new leader":        {refusal("n2", 12), refusal("n2", 22), at("n2", read(2, 30, 31, 1))},
+	} {
+		require.Empty(t, setupAdvice(slices.Concat(writes, rest), redirected.Return, Options{Client: "it"}), name)
+	}
+	follower := []history.Op{refusal("n2", 1), refusal("n2", 3), at("n2", read(2, 30, 31, 1))}
+	require.Equal(t, staleReadsAdvice,
+		setupAdvice(slices.Concat(writes, follower), redirected.Return, Options{Client: "it"}))
+}
+
+func TestAStandInForAMissingKeyIsNamedDuringAWrite(t *testing.T) {
+	symptom := func(value history.Value, acknowledged int) string {
+		miss := checkertest.Operation(2, 10, 20, history.Read, nil, value, history.OK)
+		return readSymptom([]history.Op{write(1, 1, acknowledged, 7), miss, miss}, miss.Return)
+	}
+	require.Regexp(t, "null for a missing key.*empty string", symptom(history.Text(""), 30))
+	require.Regexp(t, "null for a missing key.*returned 0", symptom(history.Int(0), 30))
+	require.NotContains(t, symptom(history.Int(0), 5), "missing key")
+	require.NotContains(t, symptom(history.Text("7"), 30), "missing key")
 }
 
 func TestEveryModelQuotesTheErrorOfAFailedWrite(t *testing.T) {

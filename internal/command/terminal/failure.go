@@ -8,6 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/internal/judge/crashlog"
 	"coup/internal/judge/failure"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
@@ -69,7 +70,7 @@ func (t *Terminal) failures(r checker.Report) (passages []passage) {
 			passages = append(passages, newPassage(t.bullet(f.Proof[0]), 3, essential))
 		}
 		if len(f.Proof) > 1 {
-			passages = append(passages, newPassage(t.details(proofLines(f)), leastProof(r), essential))
+			passages = append(passages, t.proof(r, f)...)
 		}
 		for j, index := range f.Reasons[:min(len(f.Reasons), mostSymptoms)] {
 			if j > 0 && index >= 0 && index < len(r.Reasons) && !t.Brief {
@@ -93,6 +94,40 @@ func (t *Terminal) failures(r checker.Report) (passages []passage) {
 	}
 	if len(all) > 0 {
 		passages = append(passages, whole(""))
+	}
+	return passages
+}
+
+// mostCalls is how many calls of a Go panic are printed.
+const mostCalls = 6
+
+// proof formats the details of a failure. A Go panic keeps the program's innermost calls, wherever they are in its
+// stack trace.
+func (t *Terminal) proof(r checker.Report, f checker.Failure) []passage {
+	log := f.Proof[1:]
+	for _, reason := range r.Reasons {
+		if reason.Text == f.Proof[0] && len(reason.Details) > len(log) { // the proof has only the start
+			log = reason.Details
+			break
+		}
+	}
+	message, calls := crashlog.GoTrace(log)
+	if len(calls) == 0 || f.Checker != checker.NameProcesses {
+		return []passage{newPassage(t.details(proofLines(f)), leastProof(r), essential)}
+	}
+	var passages []passage
+	if len(message) > 0 {
+		message = message[:min(len(message), mostCalls)]
+		passages = append(passages, prose(t.details(format.Texts(message, shortLogLine)), 2, essential))
+	}
+	if more := len(calls) - mostCalls; more > 0 {
+		calls = append(calls[:mostCalls], "and "+format.Of(more, "more call")+" in the report")
+	}
+	calls = format.Texts(calls, shortLogLine)
+	innermost := min(2, len(calls))
+	passages = append(passages, whole(t.details(calls[:innermost])))
+	if len(calls) > innermost {
+		passages = append(passages, prose(t.details(calls[innermost:]), 1, useful))
 	}
 	return passages
 }

@@ -179,3 +179,30 @@ func TestABriefPassKeepsItsWarnings(t *testing.T) {
 	require.Contains(t, strings.Join(strings.Fields(text), " "), warning)
 	require.LessOrEqual(t, strings.Count(text, "\n"), passLines)
 }
+
+// Catches a stack trace that is cut where the store's own frames are: at its top, or below those of a logger.
+func TestAPanicKeepsTheStoresOwnFrames(t *testing.T) {
+	frames := func(n int, function, file string) []string {
+		return slices.Repeat([]string{function + "({0x17a6224da1c6?, 0x0?}, 0x0?)", "\t" + file + " +0x1d"}, n)
+	}
+	const module = "example.org/somebody/distributed-key-value-store/"
+	own := slices.Concat(frames(1, module+"server.(*Service).forward", module+"server/service.go:8"),
+		frames(1, module+"server.(*Service).Handle", module+"server/service.go:13"),
+		frames(12, module+"middleware.Log", module+"middleware/chain.go:7"))
+	for name, above := range map[string][]string{
+		"plain":  nil,
+		"logged": frames(6, "go.uber.org/zap.(*Logger).Panic", "go.uber.org/zap@v1.27.0/logger.go:284"),
+		"recovered": slices.Concat(frames(1, module+"middleware.Recover.func1", module+"middleware/recover.go:9"),
+			frames(1, "panic", "runtime/panic.go:860")),
+	} {
+		log := slices.Concat([]string{"panic: no leader", "", "goroutine 6 [running]:"}, above, own)
+		reason := checker.Reason{Verdict: checker.Violation, Checker: checker.NameProcesses, Text: "n1 exited.", Details: log}
+		crash := checker.Failure{Title: "n1 crashed", Checker: checker.NameProcesses, Reasons: []int{0},
+			Proof: append([]string{reason.Text}, log[:12]...)}
+		screen := &Terminal{Brief: true, Width: func() int { return 80 }}
+		text := fit(screen.verdictPassages(checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{reason},
+			DistinctFailures: []checker.Failure{crash}}), 10)
+		require.Contains(t, text, "panic: no leader\n      server.(*Service).forward at server/service.go:8\n"+
+			"      server.(*Service).Handle at server/service.go:13\n", name)
+	}
+}

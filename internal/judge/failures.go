@@ -8,7 +8,6 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge/failure"
-	"coup/internal/judge/recurrence"
 	"coup/internal/results/rundir"
 )
 
@@ -31,8 +30,7 @@ func Failures(r rundir.Record, reasons []checker.Reason) []checker.Failure {
 	}
 	failures := groupFailures(info, reasons, run)
 	confirm(dir, failures, info.Known)
-	var control recurrence.Control
-	if rundir.ReadBounded(filepath.Join(dir, rundir.FileControl), "signatures", rundir.MaxSteps, &control) == nil {
+	if control, err := readControl(dir); err == nil { // noteUnusableControl reports an error
 		control.Apply(failures)
 	}
 	for i, f := range failures {

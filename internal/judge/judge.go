@@ -46,6 +46,7 @@ func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 	doubtCopiedProgram(r.Info.CopiedProgram, evidence.Incidents, &report)
 	report.DistinctFailures = Failures(r, report.Reasons)
 	noteStrictDisks(r, &report)
+	noteUnusableControl(r.Dir, &report)
 	noteParts(report.Scope, actions.Of(evidence))
 	report.Scope = withAdded(report.Scope, r.Info.AddedScope)
 	return Result{Dir: r.Dir, Info: r.Info, Evidence: evidence, Report: report}

@@ -2,6 +2,7 @@ package recurrence
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -26,6 +27,14 @@ type Control struct {
 
 // controlSchema is the version of a Control. Version 1 had no answers.
 const controlSchema = 2
+
+// Validate returns an error if a stored control has a schema that this release cannot read.
+func (c Control) Validate() error {
+	if c.Schema < 1 || c.Schema > controlSchema {
+		return fmt.Errorf("its schema is %d, and this release reads 1 to %d", c.Schema, controlSchema)
+	}
+	return nil
+}
 
 // ControlOf returns what the verdict of a run without faults shows. It has no answers yet.
 func ControlOf(r checker.Report) Control {

@@ -128,7 +128,12 @@ func fits(value any, want reflect.Type) bool {
 // wrongType says what the value of a key must be. element counts from 1 if the value is in a list, and is otherwise 0.
 func wrongType(value any, root, want reflect.Type, key []string, element int) string {
 	name, kind := strings.Join(key, "."), cmp.Or(kinds[want.Kind()], kinds[reflect.Int])
+	table, _ := follow(root, key[:len(key)-1])
+	dotted := dottedName(key[len(key)-1], value, want)
 	switch {
+	case element == 0 && dotted != "" && table.Kind() == reflect.Map:
+		return fmt.Sprintf("a name with a dot in [%s] needs quotation marks: write %q", strings.Join(key[:len(key)-1], "."),
+			dotted)
 	case element > 0:
 		shown, _ := json.Marshal(value)
 		return fmt.Sprintf("element %d of %s must be %s, not %.60s", element, name, kind, shown)
@@ -137,10 +142,24 @@ func wrongType(value any, root, want reflect.Type, key []string, element int) st
 	case want.Kind() == reflect.String:
 		kind += ", in quotation marks"
 	}
-	if table, _ := follow(root, key[:len(key)-1]); table.Kind() == reflect.Map {
+	if table.Kind() == reflect.Map {
 		kind += misplaced(root, key)
 	}
 	return name + " must be " + kind
+}
+
+// dottedName returns the name that TOML has split into the nested tables of value, such as "server.conf". It returns ""
+// unless they end in a value of the wanted type.
+func dottedName(name string, value any, want reflect.Type) string {
+	table, _ := value.(map[string]any)
+	if len(table) == 0 {
+		return ""
+	}
+	first := slices.Min(slices.Collect(maps.Keys(table)))
+	if fits(table[first], want) {
+		return name + "." + first
+	}
+	return dottedName(name+"."+first, table[first], want)
 }
 
 func unknownKey(root reflect.Type, key []string) string {

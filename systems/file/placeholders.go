@@ -42,21 +42,30 @@ func (s *System) placeholders() []string {
 // braces replaces the two placeholders that stand for literal braces.
 var braces = []string{"{lbrace}", "{", "{rbrace}", "}"}
 
-// maxExpanded limits the bytes that all uses of {peers} can expand to. No other placeholder has a size that the file
-// chooses.
+// maxExpanded limits the bytes that all uses of {peers} can expand to, and likewise those of {formation}. No other
+// placeholder has a size that the file chooses.
 const maxExpanded = 16 << 20
 
-// checkExpansion returns an error if {peers} could expand to too much in texts, in the largest cluster.
+// checkExpansion returns an error if {peers} or {formation} could expand to too much in texts, in the largest cluster.
 func (s *System) checkExpansion(texts []string) error {
-	const longestValue = 64 // of a placeholder in peer, such as an address
-	peers := maxNodes * (len(s.Peer) + longestValue*strings.Count(s.Peer, "{") + len(s.Separator))
-	uses := 0
-	for _, text := range texts {
-		uses += strings.Count(text, "{peers}")
+	const longestValue = 64 // of any other placeholder, such as an address
+	longest := func(text string) int { return len(text) + longestValue*strings.Count(text, "{") }
+	exceeds := func(placeholder string, size int) bool {
+		uses := 0
+		for _, text := range texts {
+			uses += strings.Count(text, placeholder)
+		}
+		return uses > 0 && size > maxExpanded/uses
 	}
-	if uses > 0 && peers > maxExpanded/uses {
+	peers := maxNodes * (longest(s.Peer) + len(s.Separator))
+	if exceeds("{peers}", peers) {
 		return fmt.Errorf("{peers} could expand to more than the limit of %d MiB: shorten peer or separator, or use it "+
 			"less often", maxExpanded>>20)
+	}
+	arguments := strings.Join(s.Formation.words(), " ")
+	if exceeds(formationPlaceholder, longest(arguments)+peers*strings.Count(arguments, "{peers}")) {
+		return fmt.Errorf("{formation} could expand to more than the limit of %d MiB: shorten the arguments in "+
+			"[formation], or use it less often", maxExpanded>>20)
 	}
 	return nil
 }

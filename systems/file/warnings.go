@@ -20,7 +20,7 @@ import (
 // probably a mistake. The declaration is known only after Check.
 func (s *System) Warnings() []string {
 	known := slices.Concat(s.placeholders(), slices.Collect(maps.Keys(s.Service)))
-	warnings := tableWarnings(reflect.ValueOf(s.description), "", nil, known)
+	warnings := s.tableWarnings(reflect.ValueOf(s.description), "", nil, known)
 	warnings = slices.Concat(warnings, s.ineffectiveKeys(), systems.DeclarationWarnings(s.declared))
 	if slices.ContainsFunc(s.Broken, func(text string) bool { return strings.TrimSpace(text) == "" }) {
 		warnings = append(warnings, "In the system file, broken has a blank text, which matches ordinary log lines.")
@@ -83,42 +83,65 @@ func (s *System) ineffectiveKeys() (warnings []string) {
 
 // tableWarnings returns the warnings for a table and all tables below it. It walks the description by reflection, so
 // that a new table cannot be forgotten. parents are the types of the enclosing tables.
-func tableWarnings(table reflect.Value, path string, parents []reflect.Type, known []string) (warnings []string) {
+func (s *System) tableWarnings(table reflect.Value, path string, parents []reflect.Type, known []string) []string {
+	var warnings []string
 	switch table = reflect.Indirect(table); table.Kind() {
 	case reflect.Struct:
 		parents = append(slices.Clip(parents), table.Type())
 		for field, value := range table.Fields() {
 			name, _, _ := strings.Cut(field.Tag.Get("toml"), ",")
-			warnings = append(warnings, tableWarnings(value, strings.TrimPrefix(path+"."+name, "."), parents, known)...)
+			warnings = append(warnings, s.tableWarnings(value, strings.TrimPrefix(path+"."+name, "."), parents, known)...)
 		}
 	case reflect.Map:
 		for key, value := range table.Seq2() {
 			if value.Kind() == reflect.Struct {
-				warnings = append(warnings, tableWarnings(value, path+"."+key.String(), parents, known)...)
+				warnings = append(warnings, s.tableWarnings(value, path+"."+key.String(), parents, known)...)
 				continue
 			}
 			// The table takes any key, so it also takes a setting that was appended to the file.
-			if slices.ContainsFunc(parents, func(t reflect.Type) bool { return plaintext.HasKey(t, key.String()) }) {
+			isSetting := func(t reflect.Type) bool { return plaintext.HasKey(t, key.String()) }
+			if slices.ContainsFunc(parents, isSetting) && !s.refersTo(path, key.String()) {
 				warnings = append(warnings, fmt.Sprintf(
 					"In the system file, %s is below [%s] and belongs to that table. If it is meant as a setting, move it up.",
 					key, path))
 			}
 			where := fmt.Sprintf("%s.%q", path, key)
 			if path == "program" {
-				warnings = append(warnings, tableWarnings(value, where, parents, []string{"program", "version"})...)
+				warnings = append(warnings, s.tableWarnings(value, where, parents, []string{"program", "version"})...)
 			} else {
-				warnings = append(warnings, tableWarnings(value, where, parents, known)...)
+				warnings = append(warnings, s.tableWarnings(value, where, parents, known)...)
 			}
 		}
 	case reflect.Slice:
 		for _, word := range table.Seq2() {
-			warnings = append(warnings, tableWarnings(word, path, parents, known)...)
+			warnings = append(warnings, s.tableWarnings(word, path, parents, known)...)
 		}
 	case reflect.String:
 		warnings = placeholderWarnings(table.String(), path, known)
 	}
 	return warnings
 }
+
+// refersTo reports whether a command uses the program or the file with a name in the table at path.
+func (s *System) refersTo(path, name string) bool {
+	words := slices.Concat(s.Start, s.Client, []string{s.Server}, s.Formation.words())
+	words = slices.AppendSeq(words, maps.Values(s.Environment))
+	for _, service := range s.Service {
+		words = append(words, service.Start...)
+	}
+	if s.Membership != nil {
+		words = append(words, s.Membership.Join...)
+	}
+	if path == "program" {
+		return slices.Contains(words, name)
+	}
+	return strings.HasSuffix(path, "files") &&
+		slices.ContainsFunc(words, func(word string) bool { return strings.Contains(word, "{files}/"+name) })
+}
+
+// expandedKeys matches the paths of the keys in whose values coup replaces placeholders.
+var expandedKeys = regexp.MustCompile(
+	`^(start|peer|environment|files|formation|membership|service|fault|maintenance|program)\b`)
 
 // loosePlaceholder also matches what only resembles a placeholder, such as {Data}, {node_id} and { port }.
 var loosePlaceholder = regexp.MustCompile(`\{ ?([A-Za-z][A-Za-z_-]*) ?\}`)
@@ -129,8 +152,14 @@ func placeholderWarnings(text, path string, known []string) (warnings []string) 
 	for _, at := range loosePlaceholder.FindAllStringSubmatchIndex(text, -1) {
 		whole, word := text[at[0]:at[1]], text[at[2]:at[3]]
 		exact, meant := placeholder.MatchString(whole), plaintext.DidYouMean(word, known)
+		replaced := exact && slices.Contains(known, word)
+		afterDollar := strings.HasSuffix(text[:at[0]], "$")
 		switch {
-		case exact && (slices.Contains(known, word) || whole == versionPlaceholder), at[0] > 0 && text[at[0]-1] == '$':
+		case replaced && afterDollar && !slices.Contains(braces, whole) && expandedKeys.MatchString(path):
+			warnings = append(warnings, fmt.Sprintf("In the system file, $%[1]s in %[2]s becomes a dollar sign and the "+
+				"value of the placeholder %[1]s. Remove the dollar sign or, for a shell variable, write $%[3]s or "+
+				"${lbrace}%[3]s}.", whole, path, word))
+		case replaced, afterDollar, whole == versionPlaceholder:
 		case meant != "" || exact && strings.Contains(path, "files."):
 			warnings = append(warnings, fmt.Sprintf("In the system file, %s in %s is not a placeholder and is left as it is%s",
 				whole, path, cmp.Or(meant, ".")))

@@ -19,33 +19,39 @@ func readText(t *testing.T, text string) (*System, error) {
 
 func TestLikelyMistakesAreNamed(t *testing.T) {
 	for text, want := range map[string]string{
-		"[environment]\nMODE = 'a'\nisolation = 'serializable'":     "isolation is below [environment]",
-		"isolation = 'serializable'":                                "isolation has no effect",
-		"delivery = 'at-least-once'":                                "delivery has no effect",
-		"workloads = ['counter']\nconsistency = 'eventual'":         "consistency has no effect",
-		"[maintenance.a]\ncommand = ['a']\nworkloads = ['set']":     "maintenance.a is for workloads",
-		"nodes = 1\nmaintenance.a = {request = 'a', min_nodes = 3}": "can never run",
-		"workloads = ['bank']\nisolation = 'serializable'":          "",
-		"[environment]\nFailover = '5s'":                            "Failover is below [environment]",
-		"ready = '5m'\nstart_timeout = '10s'":                       "start_timeout has no effect",
-		"ready = '10s'\nstart_timeout = '5m'":                       "",
-		"broken = ['a']\nBroken = ['b']":                            "broken appears more than once",
-		"[stop]\nsignal = 'INT'\nSignal = 'TERM'":                   "stop.signal appears more than once",
-		"[environment]\nno_proxy = 'a'\nNO_PROXY = 'a'":             "",
-		"[environment]\nfile-system = 'xfs'":                        "file-system is below [environment]",
-		"broken = ['']":                                             "broken has a blank text",
-		"[environment]\nPORT = '1'":                                 "",
-		"[files]\nfailover = '10s'":                                 "failover is below [files]",
-		"[files]\nconf = 'dir {dta}'":                               `{dta} in files."conf" is not a placeholder and is left as it is; did you mean "data"?`,
-		"[service.db]\nstart = ['d']\nenvironment.image = 'img'":    "image is below [service.db.environment]",
-		"[membership.environment]\nremoved_log = 'gone'":            "removed_log is below [membership.environment]",
-		"[membership.files]\nisolation = 'serializable'":            "isolation is below [membership.files]",
-		"[membership.files]\na = 'listen {adress}'":                 `{adress} in membership.files."a" is not a placeholder`,
-		"[program]\nneeds = ['cc', '{program}']":                    "needs is below [program]",
-		"[program]\ns = ['cc', '{program}', '{verison}']":           `did you mean "version"?`,
-		"[environment]\nDIR = '{Data}'":                             `{Data} in environment."DIR" is not a placeholder`,
-		"[service.db]\nstart = ['d', '{ port }']":                   `{ port } in service.db.start is not a placeholder`,
-		"[files]\nconf = '{data} ${home} {a: 1} {lbrace}x}'":        "",
+		"[environment]\nMODE = 'a'\nisolation = 'serializable'":                     "isolation is below [environment]",
+		"isolation = 'serializable'":                                                "isolation has no effect",
+		"delivery = 'at-least-once'":                                                "delivery has no effect",
+		"workloads = ['counter']\nconsistency = 'eventual'":                         "consistency has no effect",
+		"[maintenance.a]\ncommand = ['a']\nworkloads = ['set']":                     "maintenance.a is for workloads",
+		"nodes = 1\nmaintenance.a = {request = 'a', min_nodes = 3}":                 "can never run",
+		"workloads = ['bank']\nisolation = 'serializable'":                          "",
+		"[environment]\nFailover = '5s'":                                            "Failover is below [environment]",
+		"ready = '5m'\nstart_timeout = '10s'":                                       "start_timeout has no effect",
+		"ready = '10s'\nstart_timeout = '5m'":                                       "",
+		"broken = ['a']\nBroken = ['b']":                                            "broken appears more than once",
+		"[stop]\nsignal = 'INT'\nSignal = 'TERM'":                                   "stop.signal appears more than once",
+		"[environment]\nno_proxy = 'a'\nNO_PROXY = 'a'":                             "",
+		"[environment]\nfile-system = 'xfs'":                                        "file-system is below [environment]",
+		"broken = ['']":                                                             "broken has a blank text",
+		"[environment]\nPORT = '1'":                                                 "",
+		"[files]\nfailover = '10s'":                                                 "failover is below [files]",
+		"[files]\nconf = 'dir {dta}'":                                               `{dta} in files."conf" is not a placeholder and is left as it is; did you mean "data"?`,
+		"[service.db]\nstart = ['d']\nenvironment.image = 'img'":                    "image is below [service.db.environment]",
+		"[membership.environment]\nremoved_log = 'gone'":                            "removed_log is below [membership.environment]",
+		"[membership.files]\nisolation = 'serializable'":                            "isolation is below [membership.files]",
+		"[membership.files]\na = 'listen {adress}'":                                 `{adress} in membership.files."a" is not a placeholder`,
+		"[program]\nneeds = ['cc', '{program}']":                                    "needs is below [program]",
+		"[program]\ns = ['cc', '{program}', '{verison}']":                           `did you mean "version"?`,
+		"[environment]\nDIR = '{Data}'":                                             `{Data} in environment."DIR" is not a placeholder`,
+		"[service.db]\nstart = ['d', '{ port }']":                                   `{ port } in service.db.start is not a placeholder`,
+		"[files]\nrun = 'mkdir ${data}'":                                            `${data} in files."run" becomes a dollar sign`,
+		"[service.db]\nstart = ['sh', '-c', 'db ${port}']":                          "write $port or ${lbrace}port}",
+		"[files]\nrun = 'mkdir ${lbrace}data} $data ${seed}'":                       "",
+		"broken = ['${data}']":                                                      "",
+		"[service.db]\nstart = ['server']\n[program]\nserver = ['cc', '{program}']": "",
+		"environment.A = '{files}/server'\nfiles.server = 'a'":                      "",
+		"[files]\nconf = '{data} ${home} {a: 1} {lbrace}x}'":                        "",
 	} {
 		s, err := readText(t, "start = ['s']\n"+text)
 		require.NoError(t, err)
@@ -57,6 +63,8 @@ func TestLikelyMistakesAreNamed(t *testing.T) {
 		"start = ['s']\nports = [1, '2']":                            `element 2 of ports must be a whole number, without quotation marks, not "2"`,
 		"start = ['s']\n[environment]\nnodes = 3":                    "move it above [environment]",
 		"start = ['s', '" + strings.Repeat("{peers}", 20_000) + "']": "{peers} could expand to more than the limit",
+		"start = ['s']\n[files]\nserver.conf = 'a'":                  `in [files] needs quotation marks: write "server.conf"`,
+		"start = ['s']\n[environment]\na.b.c = 'a'":                  `write "a.b.c"`,
 		"start = ['s']\ndelivery = 'twice'":                          `delivery: there is no guarantee "twice"`,
 		"start = ['s']\nports = [0]":                                 "ports: 0 is not",
 		"start = ['awk', '{print}']":                                 "write {lbrace}print}",
@@ -136,5 +144,15 @@ func TestANewGuaranteeInheritsNoEntryThatHidesItsViolations(t *testing.T) {
 		s, err := Read("new.toml")
 		require.NoError(t, err)
 		require.Len(t, s.Known, inherited, signature)
+	}
+}
+
+func TestFormationExpandsWithinALimit(t *testing.T) {
+	uses := "'" + strings.Repeat("{formation}", 2000) + "'"
+	for _, argument := range []string{strings.Repeat("x", 10_000), "{peers}{peers}{peers}"} {
+		for _, place := range []string{"files.a = " + uses, "environment.A = " + uses, "membership.files.a = " + uses} {
+			_, err := readText(t, "start = ['s']\nformation.join = ['"+argument+"']\n"+place)
+			require.ErrorContains(t, err, "{formation} could expand to more than the limit of 16 MiB")
+		}
 	}
 }

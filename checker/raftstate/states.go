@@ -19,16 +19,17 @@ type state struct {
 // entries and their results.
 func States(observations []record.Observation) record.Finding {
 	finding := record.Finding{}
-	first := map[uint64]*state{} // by applied index
+	first := map[uint64]*state{} // by position
 	compared := 0
 	reported := map[string]bool{}
 	for _, o := range observations {
-		if o.Error != "" || o.Applied == 0 || o.State == 0 {
+		position := o.HashPosition()
+		if position == 0 {
 			continue
 		}
-		was := first[o.Applied]
+		was := first[position]
 		if was == nil {
-			first[o.Applied] = &state{o, map[string]bool{o.Node: true}}
+			first[position] = &state{o, map[string]bool{o.Node: true}}
 			continue
 		}
 		if !was.nodes[o.Node] {
@@ -38,7 +39,7 @@ func States(observations []record.Observation) record.Finding {
 		if pair := was.Node + " " + o.Node; o.State != was.State && !reported[pair] {
 			reported[pair] = true
 			finding.Add(contradiction(record.AnomalyDivergentState, was.Time, o.Time, was.Node, o.Node),
-				"After applying entry %d, %s had state hash %016x at %s, but %s had %016x at %s.", o.Applied, was.Node,
+				"After applying entry %d, %s had state hash %016x at %s, but %s had %016x at %s.", position, was.Node,
 				was.State, hist.Time(was.Time), o.Node, o.State, hist.Time(o.Time))
 		}
 	}

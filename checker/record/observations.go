@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -27,6 +28,8 @@ type Observation struct {
 	Applied uint64       `json:"applied,omitempty"`
 	State   uint64       `json:"state,omitempty"` // hash of the entries applied up to Applied, and of their results
 	Reigns  []Leadership `json:"reigns,omitempty"`
+	// StateAt is the position that State belongs to, if that is not Applied: an earlier index, or a revision.
+	StateAt uint64 `json:"state_at,omitempty"`
 	// Wiped counts how often the node's disk has been emptied or rolled back, each time after the node was verified not
 	// to be a member. A wiped node legitimately forgets its term, vote and log before it rejoins.
 	Wiped int `json:"wiped,omitempty"`
@@ -41,6 +44,15 @@ func (o Observation) Incarnation() string {
 		return o.Node
 	}
 	return fmt.Sprintf("%s, wiped %d times", o.Node, o.Wiped)
+}
+
+// HashPosition returns the position in the replicated history at which the node hashed its state, or 0 if it reported
+// no hash. Hashes at the same position must be equal.
+func (o Observation) HashPosition() uint64 {
+	if o.Error != "" || o.State == 0 {
+		return 0
+	}
+	return cmp.Or(o.StateAt, o.Applied)
 }
 
 // HasTerm reports whether the observation includes the node's term.

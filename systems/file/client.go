@@ -63,6 +63,10 @@ type response struct {
 	Of any `json:"of"`
 	// Term, in the response to role, is the node's term. It is optional.
 	Term json.RawMessage `json:"term"`
+	// Applied and StateHash, in the response to role, are the index of the last entry that the node has applied, and a
+	// hash of its state at that index. Both are optional.
+	Applied   json.RawMessage `json:"applied"`
+	StateHash json.RawMessage `json:"state_hash"`
 	// Server, in the response to role, identifies the server behind the node. It is optional.
 	Server json.RawMessage `json:"server"`
 	// Learners, in the response to list-members, are the members without a vote. Value holds the voters.

@@ -382,6 +382,7 @@ func TestTheClientReportsRoleAndReadiness(t *testing.T) {
 *role*n7*) echo '{"result":"ok","value":"leader","of":3}';;
 *role*n8*) echo '{"result":"ok","value":"leader","term":"7"}';;
 *role*n9*) echo '{"result":"ok","value":"leader","term":"seven"}';;
+*role*hashed*) echo '{"result":"ok","value":"leader","applied":9,"state_hash":12}';;
 *role*capital*) echo '{"result":"ok","value":"Leader"}';;
 *role*boolean*) echo '{"result":"ok","value":true}';;
 *role*n0*) echo '{"result":"ok","value":"leader","term":7,"of":"shard 3"}';;
@@ -421,6 +422,8 @@ client = ["sh", "asks.sh"]`)
 	require.Equal(t, checker.Observation{Node: "n8", Role: "leader", Leader: "n8", Term: 7, Unsaved: true}, seen("n8"))
 	require.Contains(t, seen("n9").Error, `has term = "seven": it must be a whole number`)
 	require.Contains(t, seen("n0").Error, "has both of and term")
+	require.Equal(t, checker.Observation{Node: "hashed", Role: "leader", Leader: "hashed", Commit: 9, Applied: 9,
+		State: 12}, seen("hashed"))
 	require.Equal(t, "leader", seen("capital").Role)
 	require.Equal(t, "leader", seen("boolean").Role)
 	nodes = []cluster.Node{{ID: "n2"}}

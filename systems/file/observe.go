@@ -95,10 +95,14 @@ func (c *connection) askClient(ctx context.Context, node cluster.Node) checker.O
 			if o.Of, err = partsOf(a.Of); err == nil {
 				o.Term, err = termOf(a)
 			}
+			if err == nil {
+				o.Applied, o.State, err = replicaOf(a)
+			}
 			if err != nil {
 				o.Error = err.Error()
 				return o
 			}
+			o.Commit = o.Applied // only committed entries are applied
 			if id := string(a.Server); id != "null" {
 				o.Server = strings.Trim(id, `"`)
 			}

@@ -9,7 +9,7 @@
 //	GET  /...?after=N      reads from this node's own state, once that has reached revision N
 //	POST /kv/KEY?old=OLD   writes the body if the value is OLD; otherwise returns 409 and the current value
 //	PUT  /lists/KEY        appends the body to a list; GET returns the list as JSON
-//	GET  /status           returns the node's Raft state
+//	GET  /status           returns the node's Raft state, and a hash of the commands that it has applied
 //	GET  /members          returns the voters that it knows; with ?agreed=true, as confirmed by a majority
 //	PUT  /members/ID?address=HOST:PORT, DELETE /members/ID   add and remove a voter
 //
@@ -21,6 +21,8 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"fmt"
+	"hash/fnv"
 	"io"
 	"log"
 	"net/http"
@@ -65,7 +67,17 @@ type state struct {
 type content struct {
 	Cells map[string]cell     `json:"cells"`
 	Lists map[string][]string `json:"lists"`
-	Last  uint64              `json:"last"` // the revision of the last change
+	Last  uint64              `json:"last"`  // the revision of the last change
+	Index uint64              `json:"index"` // of the last command
+	Hash  uint64              `json:"hash"`  // of all commands up to Index
+}
+
+// chain adds a command to the hash.
+func (c *content) chain(l *raft.Log) {
+	digest := fnv.New64a()
+	fmt.Fprintln(digest, c.Hash, l.Index)
+	digest.Write(l.Data)
+	c.Index, c.Hash = l.Index, digest.Sum64()
 }
 
 func (s *state) Apply(l *raft.Log) any {
@@ -75,6 +87,7 @@ func (s *state) Apply(l *raft.Log) any {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.chain(l)
 	if c.Appends {
 		s.Lists[c.Key], s.Last = append(s.Lists[c.Key], c.Value), l.Index
 		return result{&cell{c.Value, l.Index}, true}
@@ -108,6 +121,13 @@ func (s *state) get(key string, list bool) (held any, last uint64) {
 		return c, s.Last
 	}
 	return nil, s.Last
+}
+
+// hash returns the hash of all commands so far, and the index of the last one.
+func (s *state) hash() (hash, index uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.Hash, s.Index
 }
 
 // await waits until the state has reached a revision.
@@ -221,6 +241,26 @@ func (n *node) committed() uint64 {
 	return n.statistic("commit_index")
 }
 
+// leader returns the leader that the node knows, or "". Versions before v1.3.7 report only its address.
+func (n *node) leader() raft.ServerID {
+	if r, can := any(n.raft).(interface {
+		LeaderWithID() (raft.ServerAddress, raft.ServerID)
+	}); can {
+		_, id := r.LeaderWithID()
+		return id
+	}
+	address, known := n.raft.Leader(), n.raft.GetConfiguration()
+	if known.Error() != nil {
+		return ""
+	}
+	for _, s := range known.Configuration().Servers {
+		if s.Address == address {
+			return s.ID
+		}
+	}
+	return ""
+}
+
 func (n *node) statistic(name string) uint64 {
 	value, err := strconv.ParseUint(n.raft.Stats()[name], 10, 64)
 	if err != nil {
@@ -232,8 +272,7 @@ func (n *node) statistic(name string) uint64 {
 func (n *node) refuse(w http.ResponseWriter, err error) {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader):
-		_, leader := n.raft.LeaderWithID()
-		http.Error(w, string(leader), http.StatusMisdirectedRequest)
+		http.Error(w, string(n.leader()), http.StatusMisdirectedRequest)
 	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		http.Error(w, err.Error(), http.StatusGatewayTimeout)
 	case errors.Is(err, raft.ErrEnqueueTimeout):
@@ -297,10 +336,10 @@ func (n *node) status(w http.ResponseWriter, _ *http.Request) {
 	for now := n.term(); now != term; now = n.term() {
 		term, role = now, n.raft.State()
 	}
-	_, leader := n.raft.LeaderWithID()
+	hash, index := n.state.hash() // AppliedIndex also counts barriers, and entries that still wait for the state machine
 	_ = json.NewEncoder(w).Encode(map[string]any{
-		"role": strings.ToLower(role.String()), "term": term, "leader": leader,
-		"commit": n.committed(), "applied": n.raft.AppliedIndex(),
+		"role": strings.ToLower(role.String()), "term": term, "leader": n.leader(),
+		"commit": n.committed(), "applied": n.raft.AppliedIndex(), "state": hash, "state_at": index,
 	})
 }
 

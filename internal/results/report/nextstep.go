@@ -29,6 +29,8 @@ func strongestStep(s *checker.Scope) string {
 		return "Add `role` to the client, so that faults hit the leader."
 	case s.Snapshots != nil && !*s.Snapshots:
 		return "No snapshot was seen: take them more often, or run longer."
+	case slices.Contains(s.SkippedChecks, checker.NameStates) && replicated:
+		return "Add `applied` and `state_hash` to `role`, to compare replicas."
 	case slices.Contains(s.UntestedClasses, nemesis.ClassMembership) && replicated:
 		return "Test membership changes: see docs/guides/membership.md."
 	}

@@ -23,6 +23,9 @@ func TestAPassNamesTheStepThatStrengthensItMost(t *testing.T) {
 	s.UnknownRoles = nil
 	require.Contains(t, step(), "snapshot")
 	s = s.Merge(&checker.Scope{Snapshots: new(true), UntestedClasses: s.UntestedClasses}).Merge(s)
+	s.SkippedChecks = []string{checker.NameStates}
+	require.Contains(t, step(), "`state_hash`")
+	s.SkippedChecks = nil
 	require.Contains(t, step(), "membership")
 	s.UntestedClasses = nil
 	require.Contains(t, step(), "--duration")

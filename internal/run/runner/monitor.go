@@ -21,12 +21,14 @@ type monitor struct {
 	last      map[string]checker.Observation
 	followed  map[string]time.Duration // when each node last reported not being leader (request time)
 	led       map[uint64]bool          // terms in which a leader was seen
+	diverged  map[string]bool          // nodes that have been recorded with a hash that another node contradicts
 	reset     bool                     // treat every response of the next round as a change
 	committed uint64                   // the highest commit index that a node has reported
 }
 
 func newMonitor() *monitor {
-	return &monitor{last: map[string]checker.Observation{}, followed: map[string]time.Duration{}, led: map[uint64]bool{}}
+	return &monitor{last: map[string]checker.Observation{}, followed: map[string]time.Duration{},
+		led: map[uint64]bool{}, diverged: map[string]bool{}}
 }
 
 // saw records a round of status responses. It returns the responses that report a change, and the newly seen leaders in
@@ -35,13 +37,14 @@ func (m *monitor) saw(round []checker.Observation) (news []checker.Observation, 
 	maps.DeleteFunc(m.last, func(node string, _ checker.Observation) bool {
 		return !slices.ContainsFunc(round, func(o checker.Observation) bool { return o.Node == node })
 	})
+	diverging := m.newlyDiverged(round)
 	for _, o := range round {
 		before, known := m.last[o.Node]
 		m.last[o.Node], m.committed = o, max(m.committed, o.Commit)
 		if o.Error == "" && o.Role != "" && o.Role != roleLeader {
 			m.followed[o.Node] = o.Asked
 		}
-		if known && !m.reset && same(before, o) {
+		if known && !m.reset && !diverging && same(before, o) {
 			continue
 		}
 		news = append(news, o)
@@ -55,6 +58,21 @@ func (m *monitor) saw(round []checker.Observation) (news []checker.Observation, 
 	m.reset = false
 	slices.SortStableFunc(leaders, func(a, b Leadership) int { return cmp.Compare(a.Term, b.Term) })
 	return news, leaders
+}
+
+// newlyDiverged reports whether two nodes of a round have different hashes at the same position, and that is news for
+// one of them. The round must then be recorded, since a snapshot or a later write may erase the difference.
+func (m *monitor) newlyDiverged(round []checker.Observation) (news bool) {
+	for _, o := range round {
+		position := o.HashPosition()
+		contradicts := func(other checker.Observation) bool {
+			return other.HashPosition() == position && other.State != o.State
+		}
+		if position > 0 && !m.diverged[o.Node] && slices.ContainsFunc(round, contradicts) {
+			m.diverged[o.Node], news = true, true
+		}
+	}
+	return news
 }
 
 // forget makes every response of the next round count as a change.

@@ -148,3 +148,20 @@ func TestARemovedNodeIsNotALeader(t *testing.T) {
 	news, _ := m.saw([]checker.Observation{leading("n1", 3, 9), follower("n2", "", 3, 9)})
 	require.Len(t, news, 1, "what it says when it is back is news")
 }
+
+// Catches replicas that differ only for a while, between two changes of role, and are never recorded.
+func TestMonitorRecordsDivergentReplicasOnce(t *testing.T) {
+	m := newMonitor()
+	see := func(index1, hash1, index2, hash2 uint64) []checker.Observation {
+		first, second := leading("n1", 1, index1), follower("n2", "n1", 1, index2)
+		first.State, second.State = hash1, hash2
+		news, _ := m.saw([]checker.Observation{first, second})
+		return news
+	}
+	require.Len(t, see(1, 10, 1, 10), 2)
+	require.Empty(t, see(2, 20, 2, 20))
+	require.Empty(t, see(4, 40, 3, 30), "a follower may lag")
+	require.Empty(t, see(5, 50, 5, 0), "a node may omit its hash")
+	require.Len(t, checker.States(see(6, 60, 6, 61)).Broken, 1)
+	require.Empty(t, see(7, 70, 7, 71))
+}

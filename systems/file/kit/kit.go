@@ -90,6 +90,12 @@ type Answer struct {
 	// Term, in the response to "role", is the node's term or epoch, read atomically with its role. coup then checks that
 	// no term has two leaders.
 	Term uint64 `json:"term,omitempty"`
+	// Applied, in the response to "role", is the index of the last log entry that the node has applied. coup then checks
+	// that every member catches up.
+	Applied uint64 `json:"applied,omitempty"`
+	// StateHash is a hash of the node's state after entry Applied, as text, and must be read atomically with
+	// Applied. coup then checks that nodes at the same index have the same hash.
+	StateHash string `json:"state_hash,omitempty"`
 	// Server, in the response to "role", identifies the server behind an address that a failover may move. It must not
 	// change when that server restarts.
 	Server string `json:"server,omitempty"`

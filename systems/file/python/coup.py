@@ -19,6 +19,9 @@ What a method returns is the value of the answer. A dict has the answer's furthe
 or an acquire that returns False found another value, or another holder. There may also be the methods role and ready, and the
 attributes scan = True and lasts = 3.0, after how many seconds without a request a connection is made anew.
 
+To let coup compare the replicas, role returns {"value": "leader", "applied": index, "state_hash": text}: the index of the
+last entry that the node has applied, and a hash of its state at that index, as a string or an integer.
+
 A cas may also return 1 or 0, such as a count of changed rows. A class with read and write but no cas is tested without
 compare-and-set. To be sent deletes and large values, declare them: operations = ["delete", "large-values"]. The method
 delete(key) must then succeed even if the key is absent, and values are strings instead of numbers.

@@ -50,7 +50,7 @@ import (
 type Plan struct {
 	// System is the system under test, usually a [*Server].
 	System systems.System
-	// Workload names what the clients do. It takes the values of --workload, which "coup run --help" explains. The
+	// Workload names what the clients do. It takes the values of --workload, which "coup help run" explains. The
 	// default is "registers". The system must support the workload; see the field Workloads of [Server].
 	Workload string
 	// Mix is "full" (the default) or "basic", as for the flag --mix.

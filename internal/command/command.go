@@ -113,7 +113,7 @@ func (a *app) execute(args []string) int {
 }
 
 // commonCommands lists the commands that help shows first.
-var commonCommands = []string{"init", "run", "report", "replay", "bisect", "check", "doctor"}
+var commonCommands = []string{"verify", "run", "batch", "soak", "init", "report", "replay", "bisect", "check", "doctor"}
 
 // raftnodeCommands lists the commands that work only with raftnode.
 var raftnodeCommands = []string{"bench", "diagram", "explore", "mutants", "repl", "scenario", "shrink"}

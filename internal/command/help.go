@@ -53,7 +53,11 @@ func (g flagGroup) flags(cmd *cobra.Command) *pflag.FlagSet {
 	return set
 }
 
-// groupFlags makes the help of cmd show its flags in groups, followed by the list of workloads.
+// briefGroups is the number of flagGroups that `coup run --help` shows.
+const briefGroups = 2
+
+// groupFlags makes the help of cmd show its flags in groups, followed by the list of workloads. `coup run` has so many
+// flags that --help shows only the first groups, and `coup help run` shows everything.
 func groupFlags(cmd *cobra.Command) {
 	cmd.SetUsageFunc(func(cmd *cobra.Command) error {
 		var text strings.Builder
@@ -61,12 +65,18 @@ func groupFlags(cmd *cobra.Command) {
 		if cmd.HasExample() {
 			fmt.Fprintf(&text, "\nExamples:\n%s\n", cmd.Example)
 		}
-		for _, g := range flagGroups {
+		groups := flagGroups
+		closing := fmt.Sprintf("Workloads:\n%s", workloadsHelp())
+		if cmd.Name() == "run" && cmd.Flags().Changed("help") {
+			groups = flagGroups[:briefGroups]
+			closing = fmt.Sprintf(`Use "%s help run" for all flags, and for the workloads.`, cmd.Root().DisplayName())
+		}
+		for _, g := range groups {
 			if set := g.flags(cmd); set.HasFlags() {
 				fmt.Fprintf(&text, "\n%s:\n%s", g.title, set.FlagUsagesWrapped(helpWidth))
 			}
 		}
-		_, err := fmt.Fprintf(cmd.OutOrStderr(), "%s\nWorkloads:\n%s\n", text.String(), workloadsHelp())
+		_, err := fmt.Fprintf(cmd.OutOrStderr(), "%s\n%s\n", text.String(), closing)
 		return err
 	})
 }

@@ -102,7 +102,7 @@ finds the fewest faults that cause it.`,
 		"extra time allowed for retrying untested faults; four times as much in sim (default: at least --duration, "+
 			"and at least 1m with the default faults)")
 	flags.DurationVar(&o.WarmUp, "warm-up", o.WarmUp, "time before the first fault (default: "+format.Short(o.WarmUp)+
-		", or less in a default run in netns once the nodes serve)")
+		", or less in a default run once the nodes serve)")
 	flags.Lookup("warm-up").DefValue = "0s"
 	flags.Float64Var(&o.Rate, "rate", o.Rate,
 		"total operations per second across all clients; if set, the adaptive schedule does not vary the rate")

@@ -74,7 +74,7 @@ func (f *shrinkFlags) define(flags *pflag.FlagSet) {
 	flags.StringVar(&f.Nodes, "nodes", "3-7", "cluster size: a number, or a range to choose from at random")
 	f.Faults.Bind(flags)
 	flags.StringVar(&o.Workload, "workload", "",
-		"workload to run: "+strings.Join(raftnode.System{}.Workloads(), ", ")+" (see coup run --help)")
+		"workload to run: "+strings.Join(raftnode.System{}.Workloads(), ", ")+" (see coup help run)")
 	flags.StringVar(&o.Store, "store", "", "storage for the nodes' logs: memory or pebble (default: memory)")
 	flags.IntVar(&o.Ops, "ops", o.Ops, "approximate number of operations per run")
 	flags.DurationVar(&f.budget, "budget", time.Minute, "total time for finding and minimizing a failing run")

@@ -50,7 +50,7 @@ func WriteFlag(flags *pflag.FlagSet, page *string, usage string) {
 
 // WorkloadUsage returns the help text of --workload.
 func WorkloadUsage() string {
-	return "workload to run: " + strings.Join(WorkloadNames(), ", ") + " (see coup run --help)"
+	return "workload to run: " + strings.Join(WorkloadNames(), ", ") + " (see coup help run)"
 }
 
 // ParseSeed parses an unsigned 64-bit seed. For an empty string it returns the default seed.

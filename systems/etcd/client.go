@@ -24,10 +24,11 @@ type connection struct {
 	nodes    func() []cluster.Node
 	workload string
 
-	mu      sync.Mutex
-	members map[string]string // node by member ID, as each node reported
-	ballots map[string]ballot // by node
-	guarded bool              // the guard keys have been created; see logs
+	mu       sync.Mutex
+	members  map[string]string  // node by member ID, as each node reported
+	ballots  map[string]ballot  // by node
+	replicas map[string]replica // by node
+	guarded  bool               // the guard keys have been created; see logs
 }
 
 // Connect implements systems.System.
@@ -35,6 +36,7 @@ func (System) Connect(s systems.Settings, nodes func() []cluster.Node) (systems.
 	return &connection{
 		http:  &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 256}},
 		nodes: nodes, workload: s.Workload, members: map[string]string{}, ballots: map[string]ballot{},
+		replicas: map[string]replica{},
 	}, nil
 }
 

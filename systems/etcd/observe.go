@@ -49,6 +49,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	o := checker.Observation{Node: node.ID}
 	raft, err := c.raft(ctx, node.ClientURL)
 	var store struct {
+		Header  header `json:"header"`
 		Index   number `json:"raftIndex"`
 		Applied number `json:"raftAppliedIndex"`
 	}
@@ -57,9 +58,14 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	} else if err == nil {
 		err = c.post(ctx, node.ClientURL, "/v3/maintenance/status", struct{}{}, &store)
 	}
+	if err == nil && store.Header.Revision > 0 {
+		hashed := c.hashState(ctx, node, uint64(store.Header.Revision))
+		o.State, o.StateAt = hashed.hash, hashed.revision
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
+		delete(c.replicas, node.ID)
 		delete(c.ballots, node.ID) // it may have crashed and lost what was not on disk
 		o.Error = err.Error()
 		return o

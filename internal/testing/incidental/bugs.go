@@ -20,7 +20,7 @@ var bugs = []bug{
 	{
 		link: "docs/findings/etcd-snapshot.md",
 		signatures: []string{"lost write", "stale value", "not linearizable", "revisions contradict each other",
-			"lock held twice", "free lock reported as held", "fencing token did not increase"},
+			"lock held twice", "free lock reported as held", "fencing token did not increase", "replicas diverge"},
 		active: lostSnapshots,
 	},
 	{

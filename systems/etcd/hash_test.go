@@ -1,0 +1,78 @@
+package etcd
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/cluster"
+	"coup/systems"
+)
+
+// A hashedMember has one key, and records the revisions at which it is read.
+type hashedMember struct {
+	revision, compacted, version uint64
+	read                         []uint64
+}
+
+func (m *hashedMember) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch r.URL.Path {
+	case "/debug/vars":
+		fmt.Fprint(w, `{"raft.status":{"id":"cd","term":1,"raftState":"StateFollower"}}`)
+	case "/v3/maintenance/status":
+		fmt.Fprintf(w, `{"header":{"revision":"%d"},"raftIndex":"900","raftAppliedIndex":"900"}`, m.revision)
+	default:
+		var request struct {
+			Revision     number
+			Serializable bool
+		}
+		_ = json.NewDecoder(r.Body).Decode(&request)
+		m.read = append(m.read, uint64(request.Revision))
+		if !request.Serializable || uint64(request.Revision) < m.compacted {
+			w.WriteHeader(http.StatusBadRequest)
+		}
+		fmt.Fprintf(w, `{"count":"1","kvs":[{"key":"aw==","mod_revision":"9","version":"%d"}]}`, m.version)
+	}
+}
+
+// observer returns a function that observes the member at a revision.
+func (m *hashedMember) observer(t *testing.T, name string) func(revision uint64) checker.Observation {
+	server := httptest.NewServer(m)
+	t.Cleanup(server.Close)
+	connection, err := System{}.Connect(systems.Settings{}, nil)
+	require.NoError(t, err)
+	t.Cleanup(connection.Close)
+	return func(revision uint64) checker.Observation {
+		m.revision = revision
+		return connection.Observe(t.Context(), cluster.Node{ID: name, ClientURL: server.URL})
+	}
+}
+
+func TestMembersAreHashedAtCommonRevisions(t *testing.T) {
+	member := &hashedMember{}
+	observe := member.observer(t, "n1")
+	var positions []uint64
+	for _, revision := range []uint64{100, 300, 400, 400, 400, 450, 600} {
+		positions = append(positions, observe(revision).HashPosition())
+	}
+	require.Equal(t, []uint64{0, 256, 256, 400, 400, 400, 512}, positions)
+	require.Equal(t, []uint64{256, 400, 512}, member.read, "each revision is read once")
+
+	member.compacted = 790
+	compacted := observe(800)
+	require.Empty(t, compacted.Error)
+	require.Zero(t, compacted.HashPosition())
+}
+
+func TestMembersThatDifferUnderLoadAreReported(t *testing.T) {
+	first := (&hashedMember{version: 3}).observer(t, "n1")(300)
+	equal := (&hashedMember{version: 3}).observer(t, "n2")(310)
+	different := (&hashedMember{version: 2}).observer(t, "n3")(320)
+	require.Empty(t, checker.States([]checker.Observation{first, equal}).Broken)
+	require.Len(t, checker.States([]checker.Observation{first, different}).Broken, 1)
+}

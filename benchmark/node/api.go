@@ -72,9 +72,16 @@ func (n *node) routes() http.Handler {
 	route("DELETE /members/{key}", func(r *request, address, _, _ string) {
 		n.startChange(r, raftpb.ConfChangeRemoveNode, address)
 	})
+	route("GET /roles", func(r *request, _, _, _ string) { n.startRead(r, n.roles) })
+	route("PUT /roles/{key}", func(r *request, address, _, role string) { n.startRoleChange(r, address, role) })
+	route("PUT /replacements/{key}", func(r *request, address, _, removed string) {
+		n.startReplacement(r, address, removed)
+	})
 	route("GET /status", func(r *request, _, _, _ string) {
 		status := n.raft.BasicStatus()
-		r.reply(string(encode(Status{Leads: n.leads(), Term: status.GetTerm(), Leader: n.addresses[status.Lead]})), nil)
+		own := Status{Leads: n.leads(), Term: status.GetTerm(), Leader: n.addresses[status.Lead], Applied: n.applied,
+			Hash: n.state.Hash}
+		r.reply(string(encode(own)), nil)
 	})
 	return mux
 }

@@ -63,6 +63,11 @@ const (
 	LeaseDuringStall      Bug = "lease-during-stall"
 	TermChangeDuringWrite Bug = "term-change-during-write"
 	SlowSyncAbandoned     Bug = "slow-sync-abandoned"
+
+	LearnerIgnoresVotes     Bug = "learner-ignores-votes"
+	DemotingSnapshotRefused Bug = "demoting-snapshot-refused"
+	JointNeverLeft          Bug = "joint-never-left"
+	JointLeftTwice          Bug = "joint-left-twice"
 )
 
 // A Description says what a bug does and where the idea comes from.
@@ -77,7 +82,7 @@ type Description struct {
 
 const github = "https://github.com/"
 
-// Bugs lists every bug except those in [Tuning] and [HeldOut].
+// Bugs lists every bug except those in [RoleBugs], [Tuning] and [HeldOut].
 var Bugs = []Description{
 	{SyncOnTimer, "persistence", "The WAL is synced every 50 ms instead of before each acknowledgment.",
 		github + "etcd-io/etcd/pull/12751"},
@@ -177,6 +182,18 @@ var Bugs = []Description{
 		github + "mulgadc/viperblock/pull/95"},
 }
 
+// RoleBugs are mistakes that etcd's Raft library has had. They need the requests that roles.toml declares.
+var RoleBugs = []Description{
+	{LearnerIgnoresVotes, "roles", "A node that has missed its promotion ignores requests for its vote.",
+		github + "etcd-io/raft/commit/abb533c"},
+	{DemotingSnapshotRefused, "roles", "A former voter refuses a snapshot that makes it a learner.",
+		github + "etcd-io/raft/commit/2f28e8a"},
+	{JointNeverLeft, "roles", "A new leader never leaves the joint configuration of its predecessor.",
+		github + "etcd-io/etcd/pull/12137"},
+	{JointLeftTwice, "roles", "The leader proposes to leave a joint configuration again after each write.",
+		github + "etcd-io/raft/commit/bd3c759"},
+}
+
 // ParseBug returns the bug with a name, or the combination of several whose names are joined by "+". The empty name
 // and "none" select the correct node.
 func ParseBug(name string) (Bug, error) {
@@ -184,7 +201,7 @@ func ParseBug(name string) (Bug, error) {
 		return "", nil
 	}
 	for one := range strings.SplitSeq(name, "+") {
-		if !slices.ContainsFunc(Bugs, func(d Description) bool { return string(d.Bug) == one }) &&
+		if !slices.ContainsFunc(slices.Concat(Bugs, RoleBugs), func(d Description) bool { return string(d.Bug) == one }) &&
 			!Bug(one).IsCompound() {
 			return "", fmt.Errorf("unknown bug %q: docs/design/benchmark.md lists the bugs", one)
 		}

@@ -24,6 +24,9 @@ type Status struct {
 	Leads  bool   `json:"leads"`
 	Term   uint64 `json:"term"`
 	Leader string `json:"leader"` // its address; empty if unknown
+
+	Applied uint64 `json:"applied"`
+	Hash    uint32 `json:"hash"` // of the commands up to Applied
 }
 
 // A Client sends requests to the node at URL. It never repeats one, unless the nodes have declared that safe.
@@ -73,6 +76,27 @@ func (c Client) Add(ctx context.Context, address string) error {
 // Remove removes a member. It succeeds if the node is no member, and refuses to remove the last voter.
 func (c Client) Remove(ctx context.Context, address string) error {
 	_, err := c.do(ctx, "DELETE", "/members/"+address, "")
+	return err
+}
+
+// Roles returns the voters and the learners. It fails during a replacement.
+func (c Client) Roles(ctx context.Context) (roles Roles, err error) {
+	body, err := c.do(ctx, "GET", "/roles", "")
+	if err == nil {
+		err = json.Unmarshal([]byte(body), &roles)
+	}
+	return roles, err
+}
+
+// Assign makes an absent node a "learner", a learner a "voter", a voter "demoted", or a voter the "leader".
+func (c Client) Assign(ctx context.Context, address, role string) error {
+	_, err := c.do(ctx, "PUT", "/roles/"+address, role)
+	return err
+}
+
+// Replace makes the running node at an address a voter and removes others, in one joint change.
+func (c Client) Replace(ctx context.Context, address string, removed []string) error {
+	_, err := c.do(ctx, "PUT", "/replacements/"+address, strings.Join(removed, " "))
 	return err
 }
 

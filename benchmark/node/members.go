@@ -15,12 +15,18 @@ type change struct {
 	*request
 	changeContext
 	learner uint64 // the index at which the member became a learner; 0 unless the promotion is still to be proposed
+	// staysLearner is true if no promotion follows.
+	staysLearner bool
 }
 
 // changeContext is the context of a raftpb.ConfChange.
 type changeContext struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
+	// Demotes lets a step that adds a learner apply to a voter.
+	Demotes bool `json:"demotes,omitempty"`
+	// Removes are the addresses of the voters that the promotion replaces.
+	Removes []string `json:"removes,omitempty"`
 }
 
 func isChange(e *raftpb.Entry) bool { return e.GetType() == raftpb.EntryConfChange }
@@ -28,22 +34,35 @@ func isChange(e *raftpb.Entry) bool { return e.GetType() == raftpb.EntryConfChan
 func (n *node) isVoter(id uint64) bool { return slices.Contains(n.members.GetVoters(), id) }
 
 func (n *node) voters() (string, error) {
-	var addresses []string
-	for _, id := range n.members.GetVoters() {
+	return strings.Join(n.addressesOf(n.members.GetVoters()), " "), nil
+}
+
+func (n *node) addressesOf(ids []uint64) (addresses []string) {
+	for _, id := range ids {
 		addresses = append(addresses, n.addresses[id])
 	}
 	slices.Sort(addresses)
-	return strings.Join(addresses, " "), nil
+	return addresses
 }
 
-// startChange proposes the first step of a change. One change is in progress at a time.
-func (n *node) startChange(r *request, kind raftpb.ConfChangeType, address string) {
-	c := &change{request: r, changeContext: changeContext{n.nextID(), address}}
+// refuseUnlessLeader responds to a request that only an established leader can serve, and reports whether it did.
+func (n *node) refuseUnlessLeader(r *request) (refused bool) {
 	switch {
 	case !n.leads() && n.addresses[n.leader] != "" && n.leader != n.id:
 		r.reply(n.addresses[n.leader], errRedirect)
 	case !n.leads() || !n.established():
 		r.reply("", errUnavailable)
+	default:
+		return false
+	}
+	return true
+}
+
+// startChange proposes the first step of a change. One change is in progress at a time.
+func (n *node) startChange(r *request, kind raftpb.ConfChangeType, address string) {
+	c := &change{request: r, changeContext: changeContext{ID: n.nextID(), Address: address}}
+	switch {
+	case n.refuseUnlessLeader(r):
 	case n.bug.Has(RemoveBeforeCommit) && kind == raftpb.ConfChangeRemoveNode && n.isVoter(idOf(address)) &&
 		len(n.members.GetVoters()) > 1:
 		_ = n.raft.ProposeConfChange(c.step(kind))
@@ -51,11 +70,17 @@ func (n *node) startChange(r *request, kind raftpb.ConfChangeType, address strin
 		r.reply("", nil)
 	case n.change != nil && n.bug.Has(DroppedChangeAcknowledged):
 		n.propose(r, command{Op: opNone}) // the library puts an empty entry in place of a second change
-	case n.change != nil || n.raft.ProposeConfChange(c.step(kind)) != nil:
-		r.reply("", errUnavailable)
 	default:
-		n.change = c
+		n.proposeChange(c, kind)
 	}
+}
+
+func (n *node) proposeChange(c *change, kind raftpb.ConfChangeType) {
+	if n.change != nil || n.isJoint() || n.raft.ProposeConfChange(c.step(kind)) != nil {
+		c.reply("", errUnavailable)
+		return
+	}
+	n.change = c
 }
 
 func (c *change) step(kind raftpb.ConfChangeType) *raftpb.ConfChange {
@@ -70,7 +95,11 @@ func (n *node) advanceChange() {
 		n.finishChange(errUnknown)
 	case c.learner > 0 && n.raft.Status().Progress[idOf(c.Address)].Match >= c.learner:
 		c.learner = 0
-		_ = n.raft.ProposeConfChange(c.step(raftpb.ConfChangeAddNode)) // if it is dropped, the request times out
+		var promotion raftpb.ConfChangeI = c.step(raftpb.ConfChangeAddNode)
+		if len(c.Removes) > 0 {
+			promotion = c.enterJoint()
+		}
+		_ = n.raft.ProposeConfChange(promotion) // if it is dropped, the request times out
 	}
 }
 
@@ -88,10 +117,12 @@ func (n *node) applyChange(e *raftpb.Entry) {
 	id, kind := step.GetNodeId(), step.GetType()
 	var err error
 	switch {
-	case kind != raftpb.ConfChangeRemoveNode && n.isVoter(id):
-	case kind == raftpb.ConfChangeAddNode && !slices.Contains(n.members.GetLearners(), id):
+	case n.isJoint(), of.Demotes && !n.isVoter(id) && !n.isLearner(id):
 		err = errUnavailable
-	case kind == raftpb.ConfChangeRemoveNode && slices.Equal(n.members.GetVoters(), []uint64{id}):
+	case kind != raftpb.ConfChangeRemoveNode && !of.Demotes && n.isVoter(id):
+	case kind == raftpb.ConfChangeAddNode && !n.isLearner(id):
+		err = errUnavailable
+	case (kind == raftpb.ConfChangeRemoveNode || of.Demotes) && slices.Equal(n.members.GetVoters(), []uint64{id}):
 		err = errUnavailable
 	default:
 		n.members = n.raft.ApplyConfChange(&step)
@@ -100,7 +131,8 @@ func (n *node) applyChange(e *raftpb.Entry) {
 	}
 	switch {
 	case n.change == nil || n.change.ID != of.ID:
-	case kind == raftpb.ConfChangeAddLearnerNode && !n.isVoter(id):
+	case kind == raftpb.ConfChangeAddLearnerNode && err == nil && !n.change.staysLearner &&
+		(!n.isVoter(id) || len(of.Removes) > 0):
 		n.change.learner = e.GetIndex()
 	default:
 		n.finishChange(err)

@@ -66,6 +66,8 @@ type node struct {
 	writes      []*write
 	reads       []*read
 	change      *change // the membership change in progress, if any
+	transfer    *transfer
+	joint       joint
 	lease       lease
 	catchUp     catchUp
 	tuning      tuningState
@@ -114,7 +116,8 @@ func (n *node) recover() (err error) {
 	n.raft, err = raft.NewRawNode(&raft.Config{
 		ID: n.id, ElectionTick: electionTicks, HeartbeatTick: 1, Storage: n.storage, Applied: n.applied,
 		MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 64, CheckQuorum: true, PreVote: true, StepDownOnRemoval: true,
-		Logger: &raft.DefaultLogger{Logger: n.log},
+		DisableConfChangeValidation: n.bug.Has(JointLeftTwice), // the library would drop the second proposal
+		Logger:                      &raft.DefaultLogger{Logger: n.log},
 	})
 	return err
 }
@@ -200,6 +203,8 @@ func (n *node) tick() {
 	n.retryWrites(false)
 	n.retryReads(false)
 	n.advanceChange()
+	n.advanceTransfer()
+	n.leaveJoint(false)
 }
 
 // check ends the node after a storage error.
@@ -229,7 +234,7 @@ func (n *node) step(m *raftpb.Message) {
 	n.mishandleOldTerm(m)
 	n.applyOldSnapshot(m)
 	n.rerunAppend(m)
-	if n.mishandleResponse(m) {
+	if n.mishandleResponse(m) || n.ignoredInRole(m) {
 		return
 	}
 	_ = n.raft.Step(m) // Raft tolerates lost messages
@@ -250,6 +255,7 @@ func (n *node) handle(ready raft.Ready) {
 		n.apply(e)
 	}
 	n.raft.Advance(ready)
+	n.leaveJoint(len(ready.CommittedEntries) > 0)
 	for _, m := range ready.Messages {
 		n.send(m)
 	}
@@ -286,7 +292,10 @@ func (n *node) apply(e *raftpb.Entry) {
 	case e.GetType() == raftpb.EntryConfChange:
 		n.applyChange(e)
 		due = true // a new member accepts only a snapshot that lists it
+	case e.GetType() == raftpb.EntryConfChangeV2:
+		n.applyJoint(e)
 	case json.Unmarshal(e.GetData(), &c) == nil: // a leader's first entry is empty
+		n.state.chain(e.GetData())
 		n.watchCommand(c)
 		recipient := n.recipient(c.ID)
 		n.finishWrite(recipient, n.state.apply(c, n.applied, n.memory()))
@@ -333,7 +342,7 @@ func (n *node) restore(snapshot *raftpb.Snapshot, into *state) {
 	meta := snapshot.GetMetadata()
 	n.state, n.members = into, meta.GetConfState()
 	n.applied, n.appliedTerm, n.snapshotted = meta.GetIndex(), meta.GetTerm(), meta.GetIndex()
-	n.watch.restored = n.applied
+	n.watch.restored, n.joint = n.applied, joint{}
 	maps.Copy(n.addresses, into.Addresses)
 }
 

@@ -1,6 +1,9 @@
 package node
 
-import "maps"
+import (
+	"hash/crc32"
+	"maps"
+)
 
 // The operations of a command.
 const (
@@ -29,7 +32,11 @@ type state struct {
 	Values    map[string]string `json:"values"`
 	Results   map[string]result `json:"results"`   // by command ID
 	Addresses map[uint64]string `json:"addresses"` // of current and former members
+	Hash      uint32            `json:"hash"`      // of all commands
 }
+
+// chain adds an encoded command to the hash.
+func (s *state) chain(command []byte) { s.Hash = crc32.Update(s.Hash, crc32.IEEETable, command) }
 
 type result struct {
 	Index    uint64 `json:"i"`

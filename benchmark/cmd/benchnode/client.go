@@ -10,7 +10,9 @@ import (
 	"coup/systems/file/kit"
 )
 
-func serveClient() error {
+// serveClient serves the operations, the basic membership requests and any further ones.
+func serveClient(do func(context.Context, node.Client, kit.Request) (kit.Answer, error), further ...string) error {
+	knows := []string{"role", "delete", "large-values", "list-members", "add-member", "remove-member"}
 	return kit.ServeConcurrently(func(ctx context.Context, r kit.Request) (kit.Answer, error) {
 		answer, err := do(ctx, node.Client{HTTP: kit.HTTP, URL: r.URL}, r)
 		switch {
@@ -20,7 +22,7 @@ func serveClient() error {
 			err = kit.ErrRefused
 		}
 		return answer, err
-	}, "role", "delete", "large-values", "list-members", "add-member", "remove-member")
+	}, append(knows, further...)...)
 }
 
 // do executes one request. Values are stored as their JSON text.

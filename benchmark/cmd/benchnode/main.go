@@ -1,4 +1,5 @@
-// Benchnode runs one node of the benchmark store, or, as "benchnode client", its client program for coup.
+// Benchnode runs one node of the benchmark store. As "benchnode client" or "benchnode roles-client", it is a client
+// program for coup.
 package main
 
 import (
@@ -16,12 +17,21 @@ import (
 )
 
 func main() {
-	if len(os.Args) == 2 && os.Args[1] == "client" {
-		if err := serveClient(); err != nil {
-			log.Fatal(err)
-		}
-		return
+	var err error
+	switch strings.Join(os.Args[1:], " ") {
+	case "client":
+		err = serveClient(do)
+	case "roles-client":
+		err = serveClient(doWithRoles, roleRequests...)
+	default:
+		err = serveNode()
 	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func serveNode() error {
 	address := flag.String("address", "127.0.0.1", "address at which the other nodes reach this one")
 	peers := flag.String("peers", "", "comma-separated addresses of the founding members; empty for a node that joins")
 	data := flag.String("data", ".", "data directory")
@@ -29,19 +39,20 @@ func main() {
 	flag.Parse()
 	bug, err := node.ParseBug(*name)
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	canaries, err := canary.Connect()
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer cancel()
 	founders := strings.FieldsFunc(*peers, func(r rune) bool { return r == ',' })
 	stop, err := node.Start(bug, canaries)(host.Real(*address, *data, founders))
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	<-ctx.Done()
 	stop()
+	return nil
 }

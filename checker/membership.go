@@ -54,6 +54,9 @@ var membershipRow = row{
 	conclude: func(j checkState) (string, []Reason) {
 		summary, reasons := record.Conclude(Membership(j.evidence.Faults))
 		for _, f := range j.evidence.Faults {
+			if reason, differ := differingMembers(j.evidence, f, j.options); differ {
+				reasons = append(reasons, reason)
+			}
 			if reason, unfinished := unfinishedChange(j.evidence, f, j.options); unfinished {
 				reasons = append(reasons, reason)
 			}

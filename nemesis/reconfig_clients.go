@@ -46,6 +46,7 @@ type adminClients struct {
 	offline   map[string]cluster.Node
 	config    membership.Config // from the latest settled listing
 	violation error
+	differing disagreements
 	permanent []string // the nodes that remain voters throughout
 
 	mu           sync.Mutex
@@ -265,6 +266,7 @@ func (a *adminClients) currentMembers(ctx context.Context) (membership.Request, 
 		})
 	}
 	group.Wait()
+	a.differing.see(listings)
 	var disagreement error
 	for _, listing := range listings {
 		if listing.Listed == nil {
@@ -299,6 +301,8 @@ func (a *adminClients) settle(ctx context.Context) error {
 	restart := max(traits.Restart(len(a.nodes.Nodes())), traits.Start)
 	ctx, cancel := context.WithTimeout(ctx, listingWait+2*a.failover+restart)
 	defer cancel()
+	a.differing.end() // the nodes were not polled in the meantime
+	defer a.differing.end()
 	var wrongSince time.Time
 	wrong := 0
 	begun := a.now()

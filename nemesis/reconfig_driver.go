@@ -236,6 +236,7 @@ func (r *reconfiguration) outcome(result Result) Outcome {
 	part := r.history
 	part.Requests = slices.Clone(part.Requests[r.reportedRequests:])
 	part.Failures = slices.Clone(part.Failures[r.reportedFailures:])
+	part.Disagreements = r.differing.take()
 	return Outcome{Result: result, Targets: r.movable, Membership: &part,
 		Members: &cluster.Members{Voters: r.config.Voters, Learners: r.config.Learners}}
 }

@@ -81,6 +81,7 @@ const (
 	AnomalyOperationOutage  AnomalyKind = "operation-outage"   // one type of operation, or final reads, never succeeded
 	AnomalyNodeRefuses      AnomalyKind = "node-refuses"       // one node stopped serving one type of operation
 	AnomalyUnfinishedChange AnomalyKind = "unfinished-change"  // a healthy quorum never finished a membership change
+	AnomalyMembersDiffer    AnomalyKind = "members-differ"     // voters kept listing different members
 	AnomalyUnreliable       AnomalyKind = "unreliable"         // far more requests fail than before the faults
 	AnomalySlowStep         AnomalyKind = "slow-step"          // a step of a recipe caused too long an outage
 	AnomalyLateNotification AnomalyKind = "late-notification"  // watchers were notified too late

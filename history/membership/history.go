@@ -171,6 +171,8 @@ type History struct {
 	Initial  Config    `json:"initial"`
 	Requests []Request `json:"requests"`
 	Failures []Failure `json:"failures,omitempty"`
+	// Disagreements holds those that lasted for at least MaxDisagreement.
+	Disagreements []Disagreement `json:"disagreements,omitempty"`
 }
 
 // Append returns h followed by a later part of the same history. Either may be nil. It modifies neither.
@@ -182,7 +184,8 @@ func (h *History) Append(later *History) *History {
 		return h
 	}
 	return &History{Version: max(h.Version, later.Version), Initial: h.Initial,
-		Requests: slices.Concat(h.Requests, later.Requests), Failures: slices.Concat(h.Failures, later.Failures)}
+		Requests: slices.Concat(h.Requests, later.Requests), Failures: slices.Concat(h.Failures, later.Failures),
+		Disagreements: slices.Concat(h.Disagreements, later.Disagreements)}
 }
 
 // Stats summarizes the contents of a history.

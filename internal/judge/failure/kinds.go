@@ -40,6 +40,7 @@ var kinds = map[record.AnomalyKind]kind{
 	record.AnomalyNotSettled: {partial, "node does not recover",
 		"The nodes did not converge after all faults were healed"},
 	record.AnomalyUnfinishedChange: {partial, "membership change never finishes", "A membership change never finished"},
+	record.AnomalyMembersDiffer:    {partial, "member lists differ", "Voters kept listing different members"},
 	record.AnomalyOperationOutage:  {partial, "some operations never succeed", "Some operations never succeeded"},
 	record.AnomalyNodeRefuses:      {partial, "node refuses some operations", "A node stopped serving some operations"},
 	record.AnomalyUnreliable:       {partial, "many requests fail", "A large share of requests keeps failing"},

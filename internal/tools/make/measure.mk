@@ -31,6 +31,7 @@ calibrate: build ## count the false alarms of simulations, verify and default ru
 # DEFAULT=1 also tries the default run.
 track-record: build ## reproduce known bugs of other products, or only BUG=ID, and update docs/track-record.md
 	go build -o bin/trackrecord ./internal/testing/trackrecord
+	go -C benchmark build -o bin/ ./cmd/benchnode
 	bin/trackrecord -tries $(or $(TRIES),3) -results "$(RESULTS)" $(if $(DEFAULT),-default) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md
 
 etcd-bugs: build ## count the known bugs of etcd that default searches find in three old releases; FOR=30m for each

@@ -66,6 +66,7 @@ func (w *World) settle() error {
 	if !w.within(leaderWithin*election, func() bool { return w.leader() != nil }) {
 		return w.owed("L1", "the nodes do not agree on a leader within %v", leaderWithin*election)
 	}
+	w.settledMembers, _ = w.inForce()
 	before := w.highestTerm()
 	if !w.pass(stableFor * election) {
 		return w.Err()
@@ -87,7 +88,11 @@ func (w *World) settle() error {
 // FinalMembers returns the members of a cluster that has settled. It omits those that never start again, because their
 // disks are lost.
 func (w *World) FinalMembers() (ids []string) {
-	members, _ := w.inForce()
+	members, committed := w.inForce()
+	if !committed && len(w.settledMembers.Voters) > 0 {
+		// The leader may have just exited at its time limit, and a removed node may have the highest term.
+		members = w.settledMembers
+	}
 	for _, id := range w.present(members.Members()) {
 		ids = append(ids, string(id))
 	}

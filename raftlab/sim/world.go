@@ -114,6 +114,8 @@ type World struct {
 	closed  bool
 	told    bool // a completion callback has run since Wait began
 
+	settledMembers raft.Configuration // of the last leader that Settle waited for
+
 	nodes        []*node
 	pids         int
 	deaths       []cluster.Death

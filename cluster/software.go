@@ -82,6 +82,8 @@ type Attachment struct {
 	Services   []string // the services of Project or Compose that are nodes; empty means all
 	// ServicePorts holds the client ports of those Services that do not use Traits.Port.
 	ServicePorts map[string]int
+	// Shared names the volumes, networks and other parts of Compose that a run uses as they are.
+	Shared []string `json:",omitempty"`
 
 	Pods      *Pods      // pods of a Kubernetes cluster; nil for other nodes
 	Endpoints *Endpoints // addresses that coup reaches only as a client; nil for other nodes
@@ -89,6 +91,12 @@ type Attachment struct {
 
 // OnMachines reports whether the nodes run directly on dedicated machines, not in containers.
 func (a Attachment) OnMachines() bool { return a.Unit != "" || a.PIDFile != "" }
+
+// Preexisting reports whether the nodes, or some of their data, exist apart from the run. Such a system has only one
+// cluster, which never starts afresh. A Compose project is attached too, but coup creates and removes it.
+func (t Traits) Preexisting() bool {
+	return t.Attached != nil && (t.Attached.Compose == "" || len(t.Attached.Shared) > 0)
+}
 
 // ServingPort returns the port on which a node serves clients.
 func (t Traits) ServingPort() int { return cmp.Or(t.Port, ClientPort) }

@@ -147,7 +147,7 @@ func (k *addressKeeper) vacate(address netip.Addr) error {
 
 // restoreAddresses starts the user's dead nodes at their own addresses. restoreContainers reports one that fails.
 func (a *attached) restoreAddresses(ctx context.Context) {
-	if a.composed.project != "" {
+	if a.project != "" {
 		return
 	}
 	a.end()

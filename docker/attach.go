@@ -34,7 +34,9 @@ type attached struct {
 	mixed error  // why the nodes cannot use the disk helper; see checkSeparateVolumes
 
 	sharedPIDs bool                // see sharesProcesses
-	composed   composeFile         // the project that coup has started, if any
+	project    string              // the Compose project that coup has started, if any
+	nodeParts  []string            // its services that belong to nodes
+	started    bool                // the nodes are running, and their logs are being copied
 	volumes    map[string]*volumes // by container name
 	addresses  *addressKeeper
 	caveats    caveats
@@ -111,6 +113,7 @@ func attach(ctx context.Context, r run, agent image, o cluster.Options) (cluster
 	if err := a.start(ctx, agent); err != nil {
 		return nil, errors.Join(err, a.Close(ctx))
 	}
+	a.started = true
 	return a.limited(), nil
 }
 
@@ -120,7 +123,7 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 	}
 	wanted := *a.Options.Software.Traits().Attached
 	if wanted.Compose != "" {
-		a.Progress("building and starting the services of %s", wanted.Compose)
+		a.Progress("starting the services of %s", wanted.Compose)
 		if wanted, err = a.composeUp(ctx, wanted); err != nil {
 			return err
 		}

@@ -20,6 +20,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/cluster/nodelog"
+	"coup/internal/docker/compose"
 	"coup/internal/testing/fakenode"
 )
 
@@ -283,9 +284,9 @@ func TestComposeFilesWithDataInMemory(t *testing.T) {
 		"services: {a: {volumes: ['x:/data:rw']}}\nvolumes: {x: {}}":                           false,
 		"services: {a: {}, b: {tmpfs: /data}}":                                                 false,
 	} {
-		var f composeFile
+		var f compose.File
 		require.NoError(t, yaml.Unmarshal([]byte(text), &f))
-		require.Equal(t, lost, f.restartObstacle([]string{"a"}) != "", text)
+		require.Equal(t, lost, composeRestartObstacle(f, []string{"a"}) != "", text)
 	}
 }
 

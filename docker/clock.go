@@ -138,9 +138,7 @@ func (a *attached) Close(ctx context.Context) error {
 	})
 	err = errors.Join(err, a.restoreVolumes(context.WithoutCancel(ctx)))
 	a.restoreAddresses(bound)
-	err = errors.Join(err, a.run.Close(ctx))
-	a.removeBuiltImages(bound)
-	return err
+	return errors.Join(err, a.saveServiceLogs(bound), a.run.Close(ctx))
 }
 
 // BreakClock implements nodes.Host.

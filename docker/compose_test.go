@@ -1,20 +1,30 @@
 package docker
 
 import (
+	"os/exec"
+	"strings"
 	"testing"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/stretchr/testify/require"
+
+	"coup/cluster"
 )
 
-// Catches labels that make docker-compose 1 drop the other settings of a network or volume.
-func TestLabelsReplaceNoSettings(t *testing.T) {
-	type m = map[string]any
-	f := composeFile{Version: "3.8", Services: m{"store": m{"image": "redis:7"}},
-		Networks: m{"inner": m{"internal": true}, "outer": nil},
-		Volumes:  m{"data": m{"name": "shop-data", "labels": m{"mine": "yes"}}, "old": m{"external": true}}}
-	ours := map[string]string{"run": "r"}
-	require.Equal(t, composeFile{Version: "3.8", Services: m{"store": m{"labels": ours}},
-		Networks: m{"inner": m{"internal": true, "labels": m{"run": "r"}}, "outer": m{"labels": m{"run": "r"}},
-			"default": m{"labels": m{"run": "r"}}},
-		Volumes: m{"data": m{"name": "shop-data", "labels": m{"mine": "yes", "run": "r"}}}}, f.labelOverride(ours))
+func needCompose(t *testing.T) {
+	if _, err := exec.LookPath("docker-compose"); err != nil && exec.Command("docker", "compose", "version").Run() != nil {
+		t.Skip("Compose is not installed")
+	}
+}
+
+func TestAServiceMayHaveItsOwnPort(t *testing.T) {
+	system := cluster.Traits{Port: 8001, Attached: &cluster.Attachment{ServicePorts: map[string]int{"b": 8002}}}
+	for services, want := range map[string]int{"a": 8001, "b": 8002, "sidecar b": 8002, "b sidecar": 8002} {
+		var n foundNode
+		for service := range strings.FieldsSeq(services) {
+			config := &container.Config{Labels: map[string]string{composeService: service}}
+			n.parts = append(n.parts, container.InspectResponse{Config: config})
+		}
+		require.Equal(t, want, n.traits(system).ServingPort(), services)
+	}
 }

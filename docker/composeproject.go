@@ -2,85 +2,192 @@ package docker
 
 import (
 	"context"
-	"encoding/json"
+	"crypto/rand"
 	"fmt"
+	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"coup/cluster"
+	"coup/internal/cluster/buildlog"
+	"coup/internal/docker/compose"
+	"coup/internal/process"
 )
 
-// composeUp builds and starts the services of a Compose file as a project named after the run, and returns the
-// attachment to its nodes. Everything that it creates gets the run's labels, by which it is later removed.
+// openCompose returns the project of an attachment and the services that are its nodes. It returns an error if a
+// cluster would touch anything of the user's.
+func openCompose(ctx context.Context, to cluster.Attachment) (p *compose.Project, owners []string, err error) {
+	if p, err = compose.Open(ctx, to.Compose); err != nil {
+		return nil, nil, fmt.Errorf("docker: %w", err)
+	}
+	if owners, err = p.NodeServices(to.Services); err == nil {
+		err = p.Check(composeOptions(to))
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("docker: %s: %w", to.Compose, err)
+	}
+	return p, owners, nil
+}
+
+func composeOptions(to cluster.Attachment) compose.Options {
+	return compose.Options{Shared: to.Shared, Data: to.Data}
+}
+
+// countComposeNodes returns the number of nodes that a Compose file starts.
+func countComposeNodes(ctx context.Context, to cluster.Attachment) (count int, err error) {
+	p, owners, err := openCompose(ctx, to)
+	for _, service := range owners {
+		count += p.Replicas(service)
+	}
+	return count, err
+}
+
+// composeUp starts a private copy of a Compose project, and returns the attachment to its nodes. Everything that it
+// creates gets the run's labels, by which it is later removed.
 func (a *attached) composeUp(ctx context.Context, to cluster.Attachment) (cluster.Attachment, error) {
-	to.Project = strings.ReplaceAll(strings.ToLower(containerName(a.Options.Run)), ".", "-")
-	f, err := readCompose(ctx, to.Compose, to.Project)
+	p, owners, err := openCompose(ctx, to)
 	if err != nil {
 		return to, err
 	}
-	if to.Services, err = f.nodeServices(to.Services); err != nil {
-		return to, fmt.Errorf("docker: %s: %w", to.Compose, err)
+	if len(to.Services) == 0 && len(p.Added) > 0 {
+		a.caveats.warn("override", fmt.Sprintf("The services that only an override file has do not count as nodes: %s. "+
+			"If they are nodes, list all of those in `nodes`.", strings.Join(p.Added, ", ")))
 	}
-	up := func(override composeFile, options ...string) error {
-		labels := filepath.Join(a.Options.Dir, "compose-labels.yaml")
-		text, err := json.Marshal(override)
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(labels, text, 0o644); err != nil {
-			return err
-		}
-		_, err = compose(ctx, to.Project, append(composeFiles(to.Compose), labels), append([]string{"up"}, options...)...)
+	// The name is a part of host names, whose length is limited.
+	a.project = "coup-" + strings.ToLower(rand.Text()[:12])
+	to.Project, to.Services = a.project, owners
+	a.nodeParts = p.PartsOf(owners)
+	a.loses = composeRestartObstacle(p.File, a.nodeParts)
+
+	log, err := os.OpenFile(filepath.Join(a.Options.Dir, composeLog), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return to, err
+	}
+	defer log.Close()
+	var latest process.Tail
+	if err = a.startCopy(ctx, p, to, io.MultiWriter(log, &latest)); err == nil || ctx.Err() != nil {
+		return to, err
+	}
+	if latest.String() != "" {
+		err = fmt.Errorf("%w:\n%s%s\nThe whole output is in %s, and the services' logs are in %s beside it", err,
+			buildlog.Excerpt(latest.String()), a.describeFailedServices(ctx), log.Name(), serviceLogs)
+	}
+	return to, fmt.Errorf("docker: %s: %w", to.Compose, err)
+}
+
+// startCopy creates and starts the cluster's copy of p.
+func (a *attached) startCopy(ctx context.Context, p *compose.Project, to cluster.Attachment, output io.Writer) error {
+	options := composeOptions(to)
+	built, err := p.Build(ctx, options, output) // usually, the system has done that
+	if err != nil {
 		return err
 	}
-	labeled := f.labelOverride(a.labels)
-	a.composed = f
-	a.loses = f.restartObstacle(f.partsOf(to.Services))
-	if a.loses != "" || !f.ownsVolumes(to.Services) || !a.servesDisks(ctx) {
-		return to, up(labeled, "--build", "--detach")
+	release, err := a.awaitSubnets(ctx, p.Subnets(options))
+	if err != nil {
+		return err
 	}
-	if err := up(f.creationOverride(a.labels), "--build", "--no-start"); err != nil {
-		return to, err
+	defer release()
+	target := compose.Target{Name: a.project, Labels: a.labels}
+	if target.Copies, err = a.copyBindMounts(ctx, p.Copies(options)); err != nil {
+		return err
 	}
-	start := func() error { return up(labeled, "--no-recreate", "--detach") }
-	return to, a.startOnDisks(ctx, f.partsOf(to.Services), start)
+	private, err := p.Private(built, options, target)
+	if err != nil {
+		return err
+	}
+	start := func() error { return private.Start(ctx, output) }
+	if a.loses != "" || !p.OwnsVolumes(to.Services, to.Shared) || !a.servesDisks(ctx) {
+		return start()
+	}
+	if err := private.Create(ctx, output); err != nil {
+		return err
+	}
+	return a.startOnDisks(ctx, start)
 }
 
-// creationOverride is like labelOverride, but also removes the conditions of depends_on. docker-compose 1 would wait
-// for them forever when it only creates the containers.
-func (f composeFile) creationOverride(labels map[string]string) composeFile {
-	override := f.labelOverride(labels)
-	for name, service := range f.Services {
-		dependencies, _ := setting(service, "depends_on").(map[string]any)
-		relaxed := map[string]any{}
-		for other, dependency := range dependencies {
-			if f.Services[other] != nil && setting(dependency, "condition") != "service_started" {
-				relaxed[other] = map[string]any{"condition": "service_started"}
+// subnetLock is held from the check that fixed subnets are free until they have been created.
+var subnetLock = filepath.Join(os.TempDir(), fmt.Sprintf("coup-subnets-%d.lock", os.Getuid()))
+
+// awaitSubnets waits while another run has one of the fixed subnets of a project. It returns an error if anything else
+// has one. The caller must call release once it has created its networks.
+func (a *attached) awaitSubnets(ctx context.Context, subnets []string) (release func(), err error) {
+	if len(subnets) == 0 {
+		return func() {}, nil
+	}
+	lock, err := os.OpenFile(subnetLock, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	for err == nil {
+		if !process.IsContended(process.Lock(lock)) {
+			var run string
+			if run, err = a.subnetHolder(ctx, subnets); err != nil {
+				break
+			}
+			if run == "" {
+				return func() { _ = lock.Close() }, nil
+			}
+			a.Progress("waiting for %s, which has the fixed subnet of the project", run)
+		}
+		err = process.Sleep(ctx, 500*time.Millisecond)
+	}
+	_ = lock.Close()
+	return nil, err
+}
+
+// subnetHolder returns the live run that has a network in one of the subnets, or "" if they are free.
+func (a *attached) subnetHolder(ctx context.Context, subnets []string) (run string, err error) {
+	networks, err := a.client.NetworkList(ctx, client.NetworkListOptions{})
+	if err != nil {
+		return "", fmt.Errorf("list the networks: %w", err)
+	}
+	for _, subnet := range subnets {
+		wanted, _ := netip.ParsePrefix(subnet) // Compose reports an invalid one
+		for _, n := range networks.Items {
+			for _, used := range n.IPAM.Config {
+				if !used.Subnet.Overlaps(wanted) {
+					continue
+				}
+				if n.Labels[labelRun] == "" || orphaned(n.Labels) {
+					return "", fmt.Errorf("the network %s has the fixed subnet %s, so a run cannot have its own. Remove that "+
+						"network, as `docker compose down` or `coup clean` does, or let the nodes use host names", n.Name, subnet)
+				}
+				run = n.Labels[labelRun]
 			}
 		}
-		if len(relaxed) > 0 {
-			override.Services[name] = map[string]any{"labels": labels, "depends_on": relaxed}
-		}
 	}
-	return override
+	return run, nil
 }
 
-// startOnDisks calls start while coup's file system is mounted over the volumes of the services' containers.
-func (a *attached) startOnDisks(ctx context.Context, services []string, start func() error) error {
+// projectContainers returns the containers of the project that coup has started.
+func (a *attached) projectContainers(ctx context.Context) ([]container.Summary, error) {
 	list, err := a.client.ContainerList(ctx, client.ContainerListOptions{All: true,
-		Filters: client.Filters{}.Add("label", composeProject+"="+a.composed.project)})
+		Filters: client.Filters{}.Add("label", composeProject+"="+a.project)})
 	if err != nil {
-		return fmt.Errorf("docker: list the containers: %w", err)
+		return nil, fmt.Errorf("list the containers: %w", err)
+	}
+	slices.SortFunc(list.Items, func(x, y container.Summary) int { return strings.Compare(nameOf(x), nameOf(y)) })
+	return list.Items, nil
+}
+
+// startOnDisks calls start while coup's file system is mounted over the volumes of the nodes' containers.
+func (a *attached) startOnDisks(ctx context.Context, start func() error) error {
+	all, err := a.projectContainers(ctx)
+	if err != nil {
+		return err
 	}
 	if err := a.serveDisks(ctx, nil); err != nil {
 		return err
 	}
-	for _, c := range list.Items {
-		if !slices.Contains(services, c.Labels[composeService]) {
+	for _, c := range all {
+		if !slices.Contains(a.nodeParts, c.Labels[composeService]) {
 			continue
 		}
 		inner := start
@@ -89,16 +196,4 @@ func (a *attached) startOnDisks(ctx context.Context, services []string, start fu
 		}
 	}
 	return start()
-}
-
-// removeBuiltImages removes the images that Compose has named after the run's project. Their layers stay cached.
-func (a *attached) removeBuiltImages(ctx context.Context) {
-	for name, service := range a.composed.Services {
-		if setting(service, "build") == nil {
-			continue
-		}
-		for _, separator := range []string{"-", "_"} { // it depends on the version, so one of the two does not exist
-			_, _ = a.client.ImageRemove(ctx, a.composed.project+separator+strings.ToLower(name), client.ImageRemoveOptions{})
-		}
-	}
 }

@@ -34,12 +34,14 @@ func (e Environment) dryRunAttached(ctx context.Context, count int, runs cluster
 	}
 	to := *runs.Traits().Attached
 	if to.Compose != "" {
-		f, _ := readCompose(ctx, to.Compose, unstartedProject) // Start reports any error
-		owners, _ := f.nodeServices(to.Services)
-		parts := f.partsOf(owners)
-		a.loses = f.restartObstacle(parts)
-		a.sharedPIDs = slices.ContainsFunc(parts, func(s string) bool { return setting(f.Services, s, "pid") != nil })
-		if f.ownsVolumes(owners) {
+		p, owners, err := openCompose(ctx, to)
+		if err != nil {
+			return a.limited() // Start reports it
+		}
+		parts := p.PartsOf(owners)
+		a.loses = composeRestartObstacle(p.File, parts)
+		a.sharedPIDs = slices.ContainsFunc(parts, func(s string) bool { return p.Has(s, "pid") })
+		if p.OwnsVolumes(owners, to.Shared) {
 			a.mixed = nil
 		}
 	} else if engine, err := dial(ctx); err == nil {

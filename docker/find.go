@@ -127,7 +127,8 @@ func explainExit(ctx context.Context, c *client.Client, a cluster.Attachment, no
 	text := fmt.Sprintf("%s is not running: start it with `docker start %[1]s`.", name)
 	if a.Compose != "" { // the container is about to be removed
 		text = fmt.Sprintf("the service %s is not running. If it tried to join too early, give it depends_on with the "+
-			"condition service_healthy.", node.Config.Labels[composeService])
+			"condition service_healthy. Its whole log is in %s/ in the run's directory.", node.Config.Labels[composeService],
+			serviceLogs)
 	}
 	if a.Project != "" || a.Compose != "" {
 		text += " " + nodesAdvice

@@ -87,7 +87,7 @@ func (a *attached) serveDisks(ctx context.Context, guests []string) error {
 func (a *attached) volumesOf(name string) *volumes {
 	if a.disks != nil && a.volumes[name] == nil {
 		// The name determines which data survives, and a replay has another project.
-		stable := strings.TrimPrefix(name, a.composed.project)
+		stable := strings.TrimPrefix(name, a.project)
 		a.volumes[name] = &volumes{diskServer: a.disks, Options: &a.Options, name: stable}
 	}
 	return a.volumes[name]

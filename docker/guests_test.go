@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -111,9 +110,7 @@ func TestPartitionsBlockPublishedPortsInDocker(t *testing.T) {
 // system, and leftovers.
 func TestAComposeProjectInDocker(t *testing.T) {
 	y := newContainerFixture(t)
-	if _, err := exec.LookPath("docker-compose"); err != nil && !hasComposePlugin(t.Context()) {
-		t.Skip("Compose is not installed")
-	}
+	needCompose(t)
 	stale := y.name("stale")
 	_, err := y.engine.ImageTag(t.Context(), client.ImageTagOptions{Source: y.image, Target: stale})
 	require.NoError(t, err)
@@ -142,6 +139,9 @@ services:
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, started.Close(context.Background())) })
 	c := started.(killable)
+	node, err := inspect(t.Context(), y.engine, c.lasting.(*attached).All()[0].Host.parts[0].id)
+	require.NoError(t, err)
+	t.Cleanup(func() { _, _ = y.engine.ImageRemove(context.Background(), node.Image, client.ImageRemoveOptions{}) })
 	require.Equal(t, answer{Lives: 1, Extra: "rebuilt"}, ask(t, c.Nodes()[1]))
 	if e.require(t.Context(), disks) == nil {
 		require.NoError(t, c.lasting.(*attached).On("n2", "cut", func(n *nodes.Node[*guest]) error {
@@ -151,8 +151,11 @@ services:
 		require.Equal(t, 1, ask(t, c.Nodes()[1]).Lives, "the first was not synced")
 	}
 	require.NoError(t, c.Close(t.Context()))
+	kept, err := y.engine.ImageInspect(t.Context(), stale)
+	require.NoError(t, err)
+	require.Empty(t, kept.Config.Cmd, "the user's image was replaced")
 	networks, err := y.engine.NetworkList(t.Context(),
-		client.NetworkListOptions{Filters: client.Filters{}.Add("name", y.name("compose"))})
+		client.NetworkListOptions{Filters: client.Filters{}.Add("name", c.lasting.(*attached).project)})
 	require.NoError(t, err)
 	require.Empty(t, networks.Items)
 }

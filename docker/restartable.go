@@ -10,6 +10,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
+
+	"coup/internal/docker/compose"
 )
 
 // restartObstacle returns "" if a container can be killed and restarted with its data. Otherwise it explains what the
@@ -50,28 +52,14 @@ func tmpfsObstacle(name, path string) string {
 		"container exits: use a volume there", name, path)
 }
 
-// restartObstacle is like restartObstacle for Compose services that have not been started.
-func (f composeFile) restartObstacle(services []string) string {
+// composeRestartObstacle is like restartObstacle for Compose services that have not been started.
+func composeRestartObstacle(f compose.File, services []string) string {
 	for _, name := range services {
-		service, _ := f.Services[name].(map[string]any)
-		if service["post_start"] != nil {
+		if f.Has(name, "post_start") {
 			return fmt.Sprintf("containers that Docker can restart, but only Compose runs the post_start hook of %s: move "+
 				"it into the entry point", name)
 		}
-		var inMemory []any
-		switch paths := service["tmpfs"].(type) {
-		case []any:
-			inMemory = paths
-		case string:
-			inMemory = []any{paths}
-		}
-		for _, m := range f.mountsOf(name) {
-			if m.kind == "tmpfs" || setting(f.Volumes, m.source, "driver_opts", "type") == "tmpfs" {
-				inMemory = append(inMemory, m.target)
-			}
-		}
-		for _, path := range inMemory {
-			path, _, _ := strings.Cut(fmt.Sprint(path), ":") // strip the mount options
+		for _, path := range f.InMemory(name) {
 			if why := tmpfsObstacle(name, path); why != "" {
 				return why
 			}

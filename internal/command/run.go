@@ -122,7 +122,7 @@ func (f *runFlags) play(cmd *cobra.Command, e testbed.Environment, t *terminal.T
 		return f.playSearch(stopCtx, killCtx, cmd, e, t)
 	}
 	// Removing a cluster can take longer than finding its bug. The user's own nodes are restored before the verdict.
-	if f.Options.StopAtViolation && e.Disposable() && f.System.Traits().Attached == nil {
+	if f.Options.StopAtViolation && e.Disposable() && !f.System.Traits().Preexisting() {
 		f.Proven = func(c runner.Conclusion) { t.Proven(c, f.Options, stopCtx.Err() != nil) }
 	}
 	conclusion, err := f.Conclude(stopCtx, killCtx, e, t)

@@ -52,7 +52,7 @@ func (f *runFlags) checkSearch(e testbed.Environment) (err error) {
 
 // isDefaultRun reports whether the command is `coup run` with the default faults, on nodes that it creates.
 func (f *runFlags) isDefaultRun(e testbed.Environment) bool {
-	return f.searches && e.Disposable() && f.System.Traits().Attached == nil &&
+	return f.searches && e.Disposable() && !f.System.Traits().Preexisting() &&
 		f.Options.Adaptive && f.chosen.Selection.Adaptive()
 }
 
@@ -60,7 +60,7 @@ func (f *runFlags) isDefaultRun(e testbed.Environment) bool {
 // decides how busy the machine is.
 func (f *runFlags) mayGrow(cmd *cobra.Command, e testbed.Environment) bool {
 	return f.isDefaultRun(e) && !cmd.Flags().Changed("workers") && os.Getenv(process.ChildVariable) == "" &&
-		f.MayGrow(e)
+		f.MayGrow(e) && !f.HasOneClusterAtATime(cmd.Context())
 }
 
 // inProcesses reports whether each cluster runs in a process of its own.

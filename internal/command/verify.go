@@ -61,7 +61,7 @@ func (f *runFlags) verify(cmd *cobra.Command) error {
 	} else if err != nil {
 		return err
 	}
-	f.Options.EarlyFaults = e.Name != testbed.Simulator && f.System.Traits().Attached == nil
+	f.Options.EarlyFaults = e.Name != testbed.Simulator && !f.System.Traits().Preexisting()
 	return f.runIn(cmd, e)
 }
 

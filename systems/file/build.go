@@ -3,54 +3,95 @@ package file
 import (
 	"context"
 	"fmt"
-	"os"
+	"io"
 	"os/exec"
 	"path/filepath"
 	"strings"
 
-	"coup/internal/format"
+	"coup/internal/cluster/buildlog"
+	"coup/internal/docker/buildcontext"
+	"coup/internal/docker/compose"
+	"coup/internal/docker/dockerignore"
 	"coup/internal/process"
 	"coup/systems"
 )
 
-// build runs `docker build` if the file sets build. Unchanged steps come from Docker's cache. The image gets a label by
-// which `coup clean --images` removes it.
-func (s *System) build(ctx context.Context) error {
-	if s.Build == "" {
-		return nil
+// BuildLog returns the output of the commands that have built the system's programs or images.
+func (s *System) BuildLog() []byte { return s.buildLog.Bytes() }
+
+// logged calls build with a writer for its output. what is for the progress line.
+func (s *System) logged(ctx context.Context, what string, build func(output io.Writer) error) error {
+	if s.buildLog == nil {
+		s.buildLog = buildlog.New()
 	}
+	systems.ReportProgress(ctx, "building "+what)
+	report := func(line string) { systems.ReportProgress(ctx, fmt.Sprintf("building %s: %.80s", what, line)) }
+	return s.buildLog.Record(ctx, report, build)
+}
+
+// build builds the images of a file that sets build or compose. Unchanged steps come from Docker's cache.
+func (s *System) build(ctx context.Context) error {
+	switch {
+	case s.to.Compose != "":
+		return s.logged(ctx, "the images of "+s.Name(), func(output io.Writer) error { return s.buildProject(ctx, output) })
+	case s.Build != "":
+		return s.logged(ctx, "the image of "+s.Name(), func(output io.Writer) error { return s.buildImage(ctx, output) })
+	}
+	return nil
+}
+
+func (s *System) buildProject(ctx context.Context, output io.Writer) error {
+	project, err := compose.Open(ctx, s.to.Compose)
+	if err != nil {
+		return fmt.Errorf("compose: %w", err)
+	}
+	options := compose.Options{Shared: s.Shared, Data: s.Data, Patterns: dockerignore.Compile}
+	built, err := project.Build(ctx, options, output)
+	if err != nil {
+		return fmt.Errorf("compose: %w", err)
+	}
+	s.content = built.Digest
+	return nil
+}
+
+// buildImage runs `docker build`. The image gets a label by which `coup clean --images` removes it.
+func (s *System) buildImage(ctx context.Context, output io.Writer) error {
 	dir := s.Build
 	if !filepath.IsAbs(dir) {
 		dir = filepath.Join(s.dir, dir)
 	}
-	made, err := os.CreateTemp("", "coup-image-")
+	input, err := buildcontext.Read(ctx, dockerignore.Compile, dir, dockerfileIn(dir), "")
 	if err != nil {
-		return err
+		return fmt.Errorf("build: %w", err)
 	}
-	defer os.Remove(made.Name())
-	defer made.Close()
-	output := building{of: s.Name(), report: func(text string) { systems.ReportProgress(ctx, text) }}
-	build := exec.CommandContext(ctx, "docker", "build", "--iidfile", made.Name(), "--label", "coup.image="+s.Name(),
-		dir)
-	systems.ReportProgress(ctx, "building the image of "+s.Name())
-	build.Stdout, build.Stderr = &output, &output // older builders log to stdout, newer ones to stderr
+	staged, remove, err := input.Stage()
+	if err != nil {
+		return fmt.Errorf("build: %w", err)
+	}
+	defer remove()
+	tag := buildcontext.Tag(input.Digest)
+	build := exec.CommandContext(ctx, "docker", "build", "--force-rm", "--tag", tag,
+		"--label", buildcontext.Label+"="+s.Name(), staged)
+	build.Stdout, build.Stderr = output, output // older builders log to stdout, newer ones to stderr
 	if err := process.RunBuild(build); err != nil {
-		return fmt.Errorf("build: docker build %s: %w: %s", dir, err, format.LastLine(output.text.String()))
+		return fmt.Errorf("build: docker build %s: %w", dir, err)
 	}
-	id, err := os.ReadFile(made.Name())
-	s.built = strings.TrimSpace(string(id))
-	return err
+	inspect := exec.CommandContext(ctx, "docker", "image", "inspect", "--format", "{{.Id}}", tag)
+	inspect.Stderr = output
+	id, err := inspect.Output()
+	if err != nil {
+		return fmt.Errorf("build: docker build %s succeeded, but the daemon does not have its image: %w", dir, err)
+	}
+	s.built, s.content = strings.TrimSpace(string(id)), input.Digest
+	return nil
 }
 
-// building collects a builder's output and reports its last line as progress.
-type building struct {
-	of     string
-	report func(string)
-	text   process.Tail
-}
-
-func (b *building) Write(p []byte) (int, error) {
-	b.text.Write(p)
-	b.report(fmt.Sprintf("building the image of %s: %.80s", b.of, format.LastLine(b.text.String())))
-	return len(p), nil
+// dockerfileIn returns the path of the file that `docker build`, or Podman in its place, reads in a directory.
+func dockerfileIn(dir string) string {
+	for _, name := range []string{"Dockerfile", "dockerfile", "Containerfile"} {
+		if path := filepath.Join(dir, name); isRegular(path) {
+			return path
+		}
+	}
+	return filepath.Join(dir, "Dockerfile")
 }

@@ -22,7 +22,7 @@ const maxCodeFiles = 1000
 // class path or a shell command. A script's neighbors with the same extension count too, because it may import
 // them.
 func (s *System) Code() (description string, files []string) {
-	description = fmt.Sprintf("%q %q %q %q %q", s.Start, s.Environment, s.description.Files, s.Image, s.built)
+	description = fmt.Sprintf("%q %q %q %q %q", s.Start, s.Environment, s.description.Files, s.Image, s.content)
 	if s.Formation != nil {
 		description += fmt.Sprintf(" %v", *s.Formation)
 	}

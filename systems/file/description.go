@@ -37,6 +37,7 @@ type description struct {
 	Needs    []string            `toml:"needs"`    // other programs that nodes need when they run on this machine
 	Project  string              `toml:"project"`  // a running Compose project whose services are the nodes
 	Compose  string              `toml:"compose"`  // a Compose file whose services are started for the run
+	Shared   []string            `toml:"shared"`   // the parts of that project that a run uses as they are
 	Unit     string              `toml:"unit"`     // a systemd unit that is already running on each machine
 	Data     string              `toml:"data"`     // the data directory of an already running node
 	// PIDFile is the PID file of a process that is already running on each machine, and that Start restarts.
@@ -212,6 +213,7 @@ func (s *System) complete(path string) (err error) {
 		}
 		if s.Compose != "" {
 			s.to.Compose = s.resolve(s.Compose)
+			s.to.Shared = s.Shared
 		}
 	}
 	if err := cmp.Or(s.validate(), failure.Validate(findings.In("", s.Known))); err != nil {

@@ -83,6 +83,7 @@ func (s *System) forgetNodes() {
 		d.Fault = nil
 		maps.DeleteFunc(d.Maintenance, func(_ string, m maintenance) bool { return len(m.Command) > 0 })
 	}
+	d.Shared = nil
 	d.Image, d.Build, d.Project, d.Compose, d.Unit, d.PIDFile, d.User, d.Data = "", "", "", "", "", "", "", ""
 	d.Start, d.Nodes, d.Ports, d.Environment, d.Files, d.Service, d.Membership = nil, nil, nil, nil, nil, nil, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/cluster/buildlog"
 	"coup/internal/systems/sqlclient"
 	"coup/nemesis"
 	"coup/systems"
@@ -31,6 +32,8 @@ type System struct {
 	ready        time.Duration     // parsed from description.Ready
 	start        time.Duration     // parsed from description.StartTimeout
 	built        string            // ID of the image built from Build
+	content      string            // digest of the input of Build or Compose
+	buildLog     *buildlog.Log     // nil until something is built
 	made         map[string]string // paths of the built Programs, by name
 	release      string            // the Debian release or exact version of the Packages; empty for the installed ones
 	root         string            // where that release is unpacked

@@ -3,6 +3,7 @@ package file
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/url"
 	"os"
 	"os/exec"
@@ -12,7 +13,6 @@ import (
 	"strings"
 
 	"coup/cluster/disk"
-	"coup/internal/format"
 	"coup/internal/plaintext"
 	"coup/internal/process"
 	"coup/systems"
@@ -107,8 +107,9 @@ func (s *System) buildProgram(ctx context.Context, name string) (err error) {
 		command = append([]string{"unshare", "--mount", shell}, s.inRelease(command)...)
 	}
 	build := func(dir string) (string, error) {
-		systems.ReportProgress(ctx, "building "+name)
-		return name, s.runBuild(ctx, command, filepath.Join(dir, name))
+		return name, s.logged(ctx, name, func(printed io.Writer) error {
+			return s.runBuild(ctx, command, filepath.Join(dir, name), printed)
+		})
 	}
 	path := s.made[name]
 	if fixed {
@@ -136,17 +137,16 @@ func installsRelease(command []string) bool {
 }
 
 // runBuild runs the command that writes a program to the path output.
-func (s *System) runBuild(ctx context.Context, command []string, output string) error {
+func (s *System) runBuild(ctx context.Context, command []string, output string, printed io.Writer) error {
 	words := slices.Clone(command)
 	for i, word := range words {
 		words[i] = strings.ReplaceAll(word, programPlaceholder, output)
 	}
 	build := exec.CommandContext(ctx, words[0], words[1:]...)
 	build.Dir, build.Env = s.dir, append(os.Environ(), "GOBIN="+filepath.Dir(output))
-	var printed process.Tail
-	build.Stdout, build.Stderr = &printed, &printed
+	build.Stdout, build.Stderr = printed, printed
 	if err := process.RunBuild(build); err != nil {
-		return fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, format.LastLine(printed.String()))
+		return fmt.Errorf("%s: %w", strings.Join(command, " "), err)
 	}
 	if _, err := os.Stat(output); err != nil {
 		return fmt.Errorf("%s succeeded, but did not write %s", strings.Join(command, " "), programPlaceholder)

@@ -40,7 +40,7 @@ type Control struct {
 
 // Plan returns the control for some runs of s. There is none once ctx is done.
 func Plan(ctx context.Context, s runner.Setup, failed ...runner.Conclusion) Control {
-	if ctx.Err() != nil || s.Options.Recipe != "" || s.System.Traits().Attached != nil {
+	if ctx.Err() != nil || s.Options.Recipe != "" || s.System.Traits().Preexisting() {
 		return Control{}
 	}
 	return Control{Length: lengthFor(failed, s.Options.Duration), setup: s, failed: failed}

@@ -68,7 +68,9 @@ func Supports(s runner.Setup) error {
 	switch {
 	case s.Options.Recipe != "":
 		return errors.New("a recipe has no faults that could be divided or skipped: omit --recipe")
-	case s.System.Traits().Attached != nil:
+	case s.System.Traits().Preexisting() && s.System.Traits().Attached.Compose != "":
+		return errors.New("the clusters would not be fresh, because the system file sets `shared`")
+	case s.System.Traits().Preexisting():
 		return errors.New("coup cannot start a fresh cluster of a system that is already running")
 	}
 	return nil

@@ -120,7 +120,7 @@ const filePast = "past.json"
 
 // dataOutlives reports whether a resumed soak finds the data of its earlier windows. On endpoints, coup removes it.
 func (s Soak) dataOutlives() bool {
-	return s.System != nil && s.System.Traits().Attached != nil && s.System.Traits().Endpoints() == nil
+	return s.System != nil && s.System.Traits().Preexisting() && s.System.Traits().Endpoints() == nil
 }
 
 // savePast writes filePast if the nodes outlive the soak.

@@ -49,7 +49,7 @@ func (r *Replay) PrepareBisect(ctx context.Context, e testbed.Environment, searc
 	if err := r.run.Build(ctx); err != nil { // before several processes try to
 		return err
 	}
-	if e.Name == testbed.Hosts || r.run.System.Traits().Attached != nil {
+	if e.Name == testbed.Hosts || r.run.HasOneClusterAtATime(ctx) {
 		search.Jobs = 1 // there is only one set of nodes
 	}
 	search.Recorded = bisect.Candidate{Faults: r.Recording.Faults, PowerLoss: r.run.Options.LoseUnsynced}

@@ -16,7 +16,7 @@ import (
 // is identical: in a checkout that has moved, a launcher then still finds the files beside it.
 func (r *Replay) useProgram(ctx context.Context, tested *rundir.Program) (notes []string, err error) {
 	r.run.Options.Binary = r.Recording.NamedBinary()
-	current, unavailable := r.run.Testbed.PrepareProgram(ctx, r.run.System, r.run.Options.Binary)
+	current, unavailable := r.run.Testbed.PrepareProgram(r.run.withResults(ctx), r.run.System, r.run.Options.Binary)
 	if r.CurrentBuild {
 		return []string{"testing " + terminal.RelativePath(current)}, unavailable
 	}

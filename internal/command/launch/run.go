@@ -6,12 +6,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
 	"coup/checker"
 	"coup/internal/campaign/control"
+	"coup/internal/cluster/buildlog"
 	"coup/internal/command/testbed"
+	"coup/internal/docker/compose"
 	"coup/internal/results/report"
 	"coup/internal/results/web"
 	"coup/internal/run/runner"
@@ -68,6 +71,7 @@ func (r *Run) Prepare(ctx context.Context, e testbed.Environment) error {
 // Build builds the nodes' program and any release that they will be upgraded to. It must happen before entering the
 // environment, which may have no network access.
 func (r *Run) Build(ctx context.Context) (err error) {
+	ctx = r.withResults(ctx)
 	if r.Options.Binary, err = r.Testbed.PrepareProgram(ctx, r.System, r.Options.Binary); err != nil {
 		return usage.Wrap(err)
 	}
@@ -83,6 +87,21 @@ func (r *Run) Build(ctx context.Context) (err error) {
 		}
 	}
 	return nil
+}
+
+// withResults returns a context that tells a build where to leave its log, and what to keep out of an image.
+func (r *Run) withResults(ctx context.Context) context.Context {
+	return buildlog.WithResults(ctx, r.Options.Results, os.Getenv(runner.BatchResultsVariable))
+}
+
+// HasOneClusterAtATime reports whether the nodes exist already, or need a subnet that only one cluster can have.
+func (r *Run) HasOneClusterAtATime(ctx context.Context) bool {
+	traits := r.System.Traits()
+	if traits.Attached == nil || traits.Preexisting() {
+		return traits.Preexisting()
+	}
+	project, err := compose.Open(ctx, traits.Attached.Compose)
+	return err != nil || len(project.Subnets(compose.Options{})) > 0
 }
 
 // keptFile is the name of the copy of --faults-file in a run's directory.

@@ -54,7 +54,7 @@ func (r *Run) Soak(e testbed.Environment, observer runner.Observer, s soak.Soak)
 // Origin returns the origin of a new soak.
 func (r *Run) Origin(subject failurerecord.Subject) soak.Origin {
 	origin := soak.Origin{Subject: &subject, Known: r.Known}
-	if r.System.Traits().Attached == nil {
+	if !r.System.Traits().Preexisting() {
 		origin.Start, origin.Rules = r.startOf(r.Options.System), r.rulesOf(r.Options.System, r.Options.Faults)
 	}
 	return origin

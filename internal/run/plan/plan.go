@@ -105,7 +105,7 @@ func (p *Plan) fitFaults(r Request) (err error) {
 	if err := systems.CheckMaintenance(r.System); err != nil {
 		return &runner.OptionError{Option: "system", Problem: err.Error()}
 	}
-	onRequest := r.Chosen.Soak || r.System.Traits().Attached != nil
+	onRequest := r.Chosen.Soak || r.System.Traits().Preexisting()
 	if r.Selection, err = r.Selection.FitMaintenance(cmp.Or(p.Options.Workload, workload.Default), onRequest); err != nil {
 		return &runner.OptionError{Option: "faults", Problem: err.Error()}
 	}

@@ -15,7 +15,7 @@ const BatchResultsVariable = "COUP_BATCH_RESULTS"
 // commit returns rundir.Info.Commit. The checkout is that of the system file, or that of a program below the working
 // directory. No checkout says anything about a system that coup does not start.
 func (s Setup) commit() (string, error) {
-	if s.Simulate != nil || traits(s.System).Attached != nil {
+	if s.Simulate != nil || traits(s.System).Attached != nil && traits(s.System).Attached.Compose == "" {
 		return "", nil
 	}
 	results := cmp.Or(os.Getenv(BatchResultsVariable), s.Options.Results)

@@ -214,7 +214,7 @@ func (l *loop) broken() bool {
 // outlive the run must be restored in any case.
 func (l *loop) discards() bool {
 	_, simulated := l.world.(Simulation)
-	outlives := l.traits.Attached != nil || l.earlier != nil
+	outlives := l.traits.Preexisting() || l.earlier != nil
 	return (l.interrupted || l.live.stopped()) && !outlives && !simulated
 }
 

@@ -261,7 +261,7 @@ func (l *loop) healAndRestart() bool {
 			break
 		}
 		// Nodes that outlive the run must be left without faults, so keep retrying for them.
-		l.injector.noRetries = (l.exits.dead || l.live.stopped()) && l.traits.Attached == nil
+		l.injector.noRetries = (l.exits.dead || l.live.stopped()) && !l.traits.Preexisting()
 		l.step(min(limit.end(), l.injector.act(l.world.Now())))
 	}
 	// A Simulation restarts dead nodes itself.

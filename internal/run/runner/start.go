@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/cluster/buildlog"
 	"coup/internal/format"
 	"coup/internal/results/rundir"
 	"coup/internal/run/schedule"
@@ -41,6 +44,7 @@ func (r *running) startCluster(ctx context.Context) systems.Connection {
 	start.Failpoints = r.System.Traits().Failpoints &&
 		slices.ContainsFunc(r.Faults, func(f nemesis.Fault) bool { return f.Failpoints })
 	start.Progress = func(text string) { r.Observer.Step(Step{Name: step, Detail: text, State: StepUnderWay}) }
+	r.saveBuildLog()
 	c, err := r.Start(r.images.context(ctx), start)
 	r.cluster, r.exits, r.logs = c, &exitFeed{cluster: c}, newLogWatch(c, r.dir, r.exitRules().Patterns)
 	if err != nil {
@@ -72,6 +76,19 @@ func (r *running) startCluster(ctx context.Context) systems.Connection {
 		return nil
 	}
 	return r.connection
+}
+
+// saveBuildLog stores the output of the system's build beside the nodes' logs.
+func (r *running) saveBuildLog() {
+	built, ok := r.System.(interface{ BuildLog() []byte })
+	if !ok {
+		return
+	}
+	if text := built.BuildLog(); len(text) > 0 {
+		if err := os.WriteFile(filepath.Join(r.dir, buildlog.Name), text, 0o644); err != nil {
+			r.problem("%s could not be saved: %v.", buildlog.Name, err)
+		}
+	}
 }
 
 // reconnect gives the run a new connection to the nodes. If it cannot, it records why and returns false.

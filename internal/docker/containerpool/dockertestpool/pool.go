@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -42,11 +43,26 @@ func (Library) NewPool(c *client.Client) (containerpool.Pool, error) {
 	}
 	connect := c.Dialer()
 	api.SkipServerVersionCheck = true
-	api.HTTPClient = &http.Client{Timeout: containerpool.Timeout, Transport: &http.Transport{
+	api.HTTPClient = &http.Client{Timeout: containerpool.Timeout, Transport: keepConflicts{&http.Transport{
 		DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return connect(ctx) },
 		IdleConnTimeout: 30 * time.Second,
-	}}
+	}}}
 	return &pool{dockertest.Pool{Client: api}}, nil
+}
+
+// keepConflicts turns a response with status 409 into an error, before dockertest replaces the daemon's message with
+// one of its own.
+type keepConflicts struct{ http.RoundTripper }
+
+func (t keepConflicts) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := t.RoundTripper.RoundTrip(request)
+	if err != nil || response.StatusCode != http.StatusConflict || !strings.HasSuffix(request.URL.Path, "/create") {
+		return response, err
+	}
+	defer response.Body.Close()
+	refusal := struct{ Message string }{response.Status}
+	_ = json.NewDecoder(response.Body).Decode(&refusal) // the status remains if there is no message
+	return nil, &dc.Error{Status: response.StatusCode, Message: refusal.Message}
 }
 
 func (p *pool) Create(o client.ContainerCreateOptions) (string, error) {

@@ -1,4 +1,4 @@
-package docker
+package compose
 
 import (
 	"os"
@@ -12,6 +12,6 @@ func TestAnOversizedComposeFileIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "compose.yaml")
 	require.NoError(t, os.WriteFile(path, nil, 0o644))
 	require.NoError(t, os.Truncate(path, 16<<20+1))
-	_, err := readCompose(t.Context(), path, unstartedProject)
+	_, err := Open(t.Context(), path)
 	require.ErrorContains(t, err, "larger than the limit of 16 MiB")
 }

@@ -1,27 +1,49 @@
 package membership
 
+import "slices"
+
 // A stretch collects the changes between two listings that found no change in flight. Since a listing fails while a
 // deferred change is unfinished, each acknowledged change of a stretch has finished or been canceled by its end.
 type stretch struct {
-	added       map[string]bool // the nodes whose addition may have been unfinished
-	interrupted map[string]bool // the nodes that another request may have removed or promoted
-	retiring    int             // how many removals may have been waiting for an addition
+	added    map[string]bool       // the nodes whose addition may have been unfinished
+	changes  map[string][]*Request // by the node that they concern
+	retiring int                   // how many removals may have been waiting for an addition
 }
 
-func newStretch() *stretch { return &stretch{added: map[string]bool{}, interrupted: map[string]bool{}} }
+func newStretch() *stretch {
+	return &stretch{added: map[string]bool{}, changes: map[string][]*Request{}}
+}
 
 func (s *stretch) include(r *Request) {
-	switch r.Op {
-	case Add:
+	s.changes[r.Member] = append(s.changes[r.Member], r)
+	if r.Op == Add {
 		s.added[r.Member] = true
-	case Promote:
-		s.interrupted[r.Member] = true
-	case Remove:
-		s.interrupted[r.Member] = true
-		if r.Deferred {
-			s.retiring++
+	}
+	if r.Op == Remove && r.Deferred {
+		s.retiring++
+	}
+}
+
+// interrupts reports whether one of the changes of a node may have ended the wait of a removal for that node. member
+// says that the node was listed afterward.
+func interrupts(changes []*Request, removal *Request, member bool) bool {
+	additions := 0
+	for _, r := range changes {
+		if r.Op == Add || r.Op == AddLearner {
+			additions++
 		}
 	}
+	return slices.ContainsFunc(changes, func(r *Request) bool {
+		switch {
+		case r.Op == Add || r.Op == AddLearner:
+			return false
+		case r.Result == OK && !r.Deferred && r.Return < removal.Invoke:
+			return false
+		case r.Op == Remove: // a node that was removed is back only after a second addition
+			return !member || additions > 1
+		}
+		return true
+	})
 }
 
 // cancelable returns the acknowledged, deferred removals that another request may have canceled, by removing or
@@ -34,14 +56,16 @@ func (h *History) cancelable() map[*Request]bool {
 	found := map[*Request]bool{}
 	unknown, current := newStretch(), newStretch() // a change with an unknown outcome may belong to any later stretch
 	var removals []*Request
-	closeStretch := func() {
+	closeStretch := func(listed *Config) {
 		for _, r := range removals {
 			awaited := replacements[r]
 			if current.retiring+unknown.retiring > 1 { // a promotion may complete another removal instead of this one
 				awaited = nodesIn(current.added, unknown.added)
 			}
 			for _, node := range awaited {
-				if node != r.Member && (current.interrupted[node] || unknown.interrupted[node]) {
+				changes := slices.Concat(current.changes[node], unknown.changes[node])
+				member := listed != nil && listed.Contains(node)
+				if node != r.Member && interrupts(changes, r, member) {
 					found[r] = true
 				}
 			}
@@ -56,7 +80,7 @@ func (h *History) cancelable() map[*Request]bool {
 			quiet[r] = inFlight == 0
 		case r.Op == List:
 			if quiet[r] {
-				closeStretch()
+				closeStretch(r.Listed)
 			}
 			delete(quiet, r)
 		case r.Result == Unknown:
@@ -72,7 +96,7 @@ func (h *History) cancelable() map[*Request]bool {
 			}
 		}
 	}
-	closeStretch()
+	closeStretch(nil)
 	return found
 }
 

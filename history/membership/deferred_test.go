@@ -37,6 +37,11 @@ func TestADeferredRemovalMustTakeEffectUnlessItWasCanceled(t *testing.T) {
 		{"canceled by a promotion", replace + "12-13 promote d ok; 20-21 linearizable abcd", ""},
 		{"canceled by an earlier request", "1-2 remove d unknown; 3-4 linearizable abc; " + replace +
 			"20-21 linearizable abc", ""},
+		{"the new node was not removed", "1-2 remove d unknown; 3-4 linearizable abc; " + replace +
+			"20-21 linearizable abcd", "why c is a voter"},
+		{"removed before it was added", "1-2 remove d ok; " + replace + "20-21 linearizable abcd", "why c is a voter"},
+		{"promoted before it was added", "1-2 promote d ok; " + replace + "20-21 linearizable abcd", "why c is a voter"},
+		{"canceled and added again", replace + "12-13 remove d ok; 14-15 add d ok; 20-21 linearizable abcd", ""},
 		{"refused cancellation", replace + "12-13 remove d refused; 20-21 linearizable abcd", "why c is a voter"},
 		{"another node removed", replace + "12-13 remove b ok; 20-21 linearizable acd", "why c is a voter"},
 		{"removal in an earlier race", "1-2 remove d ok; 3-4 linearizable abc; " + replace + "20-21 linearizable abcd",

@@ -57,8 +57,8 @@ runs in its own process and is exactly reproducible. The test's Plan provides al
 
 Otherwise, coup runs raftnode in the simulator on all cores. The seed determines the cluster size,
 the faults and their timing, the load and the background faults. Raft's invariants are checked after
-every step of every node, and the history at the end of each run. A sweep of 100 or more runs with
-all faults is inconclusive if it never reached a required event, such as an election or a snapshot.
+every step of every node, and the history at the end of each run. With the default settings, a sweep
+of 100 or more runs is inconclusive if it never reached an event that so many runs must reach.
 
 With --env netns or docker, each seed is a coup run of one or two minutes of raftnode. The seed
 determines the cluster size, load, faults and node settings. Runs that do not pass are kept.

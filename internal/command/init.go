@@ -18,8 +18,8 @@ func (a *app) newInit() *cobra.Command {
 		Use:   "init",
 		Short: "Write the files for testing your own system (start here)",
 		Long: `Write a working test into the current directory: the system file coup.toml, a client, and a small
-stand-in server. "coup run" then tests the stand-in. Replace it with your own system. Beside a compose
-file or a Dockerfile, coup.toml tests those containers instead.
+stand-in server. "coup run" then tests the stand-in. Replace it with your own system. Beside a Dockerfile
+or a compose file, also one in a directory such as deploy, coup.toml tests those containers instead.
 
 If your system speaks a common protocol, --protocol writes a complete client, and you change only the
 start command in coup.toml, and for http the routes. No file is ever overwritten.`,

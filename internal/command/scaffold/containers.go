@@ -3,11 +3,13 @@ package scaffold
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"maps"
+	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -25,44 +27,73 @@ type containers struct {
 	nodes   []string            // the services of a compose file
 	ports   map[string][]string // by service: those that it publishes or exposes
 	exposed []string            // by the Dockerfile
-	inner   []string            // the ports that the nodes' settings name for their peers
+	inner   []string            // the ports that the nodes' settings name for their peers, or for gRPC
 }
 
 var exposeLine = regexp.MustCompile(`(?im)^\s*EXPOSE\s+(.*)`)
 
+// deploymentDirs are the usual places of a compose file that is not in the root of its repository.
+var deploymentDirs = []string{"deploy", "deployment", "deployments", "docker", "compose", "docker-compose", "build",
+	"infra"}
+
+// composeFiles returns the paths of the compose files in dir, relative to it: its own first, then those in a deployment
+// directory, and then those one level deeper.
+func composeFiles(dir string) (paths []string) {
+	places := slices.Concat([]string{"."}, deploymentDirs)
+	for _, parent := range deploymentDirs {
+		places = append(places, parent+"/*")
+	}
+	for _, place := range places {
+		for _, name := range composeNames {
+			found, _ := fs.Glob(os.DirFS(dir), path.Join(place, name)) // the pattern is well formed
+			paths = append(paths, found...)
+		}
+	}
+	return paths
+}
+
+// exposedBy returns the ports that the Dockerfile in dir exposes, and whether there is such a file.
+func exposedBy(dir string) (ports []string, found bool) {
+	dockerfile, err := plaintext.ReadConfig(filepath.Join(dir, "Dockerfile"))
+	for _, line := range exposeLine.FindAllStringSubmatch(string(dockerfile), -1) {
+		ports = append(ports, strings.Fields(line[1])...)
+	}
+	return tcpPorts(ports), err == nil
+}
+
 // containersIn returns the nodes of the compose file or the Dockerfile in dir, or nil if it has neither.
 func containersIn(dir string) (*containers, error) {
-	dockerfile, noDockerfile := plaintext.ReadConfig(filepath.Join(dir, "Dockerfile"))
-	var exposed []string
-	for _, line := range exposeLine.FindAllStringSubmatch(string(dockerfile), -1) {
-		exposed = append(exposed, strings.Fields(line[1])...)
-	}
-	for _, name := range composeNames {
+	exposed, hasDockerfile := exposedBy(dir)
+	for _, name := range composeFiles(dir) {
 		text, err := plaintext.ReadConfig(filepath.Join(dir, name))
 		if err != nil {
 			continue
 		}
+		nested := path.Dir(name) != "."
 		var project struct{ Services map[string]composeService }
-		if err := yaml.Unmarshal(text, &project); err != nil {
+		if err := yaml.Unmarshal(text, &project); err != nil && !nested { // a nested one may be a template
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
-		c := &containers{source: name, keys: fmt.Sprintf("compose = %q\n", name)}
-		c.nodes = likelyNodes(project.Services)
-		if noDockerfile == nil && len(c.nodes) == 1 && project.Services[c.nodes[0]].isDependency(project.Services) {
-			break
+		nodes := likelyNodes(project.Services)
+		isDependency := len(nodes) == 1 && project.Services[nodes[0]].isDependency(project.Services)
+		if (hasDockerfile || nested) && isDependency || nested && len(nodes) == 0 {
+			continue
 		}
-		c.exposed = tcpPorts(exposed)
-		c.ports = map[string][]string{}
-		for _, node := range c.nodes {
+		if !hasDockerfile {
+			exposed, _ = exposedBy(filepath.Join(dir, path.Dir(name)))
+		}
+		c := &containers{source: name, keys: fmt.Sprintf("compose = %q\n", name), nodes: nodes, exposed: exposed,
+			ports: map[string][]string{}}
+		for _, node := range nodes {
 			c.ports[node] = tcpPorts(project.Services[node].ports())
 			c.inner = append(c.inner, project.Services[node].peerPorts()...)
 		}
 		return c, nil
 	}
-	if noDockerfile != nil {
+	if !hasDockerfile {
 		return nil, nil
 	}
-	return &containers{source: "Dockerfile", keys: template("dockerfile.toml"), exposed: tcpPorts(exposed)}, nil
+	return &containers{source: "Dockerfile", keys: template("dockerfile.toml"), exposed: exposed}, nil
 }
 
 type composeService struct {
@@ -81,38 +112,6 @@ type composeService struct {
 // Dockerfile, that is usually a database or a monitor, and not the repository's own program.
 func (s composeService) isDependency(services map[string]composeService) bool {
 	return s.Image != "" && s.source(services) == s.Image && s.Scale == nil && s.Deploy.Replicas == nil
-}
-
-var (
-	// namedValue matches a variable or a flag with its value, as fmt prints a string, a list or a map of them.
-	namedValue = regexp.MustCompile(`(?:([A-Z][A-Z_]*)[=:]|-([a-z][a-z_-]*)[= ])([^\s-]\S*)`)
-	peerName   = regexp.MustCompile(`(?i)raft|peer|gossip|cluster`)
-	clientName = regexp.MustCompile(`(?i)http|api|client|server`)
-	portNumber = regexp.MustCompile(`(?:^|:)(\d+)\b`)
-)
-
-// peerPorts returns the ports in settings such as RAFT_PORT=7000 and --peers a:7000.
-func (s composeService) peerPorts() (ports []string) {
-	for _, setting := range namedValue.FindAllStringSubmatch(fmt.Sprintln(s.Environment, s.Command), -1) {
-		name := setting[1] + setting[2]
-		if !peerName.MatchString(name) || clientName.MatchString(name) {
-			continue
-		}
-		for _, port := range portNumber.FindAllStringSubmatch(setting[3], -1) {
-			ports = append(ports, port[1])
-		}
-	}
-	return ports
-}
-
-func (s composeService) ports() (all []string) {
-	for _, port := range slices.Concat(s.Ports, s.Expose) {
-		if long, is := port.(map[string]any); is {
-			port = fmt.Sprint(long["target"], "/", cmp.Or(long["protocol"], "tcp"))
-		}
-		all = append(all, fmt.Sprint(port))
-	}
-	return all
 }
 
 // source identifies the program of a service: where its image is built from, or else the image's name.
@@ -162,64 +161,11 @@ func likelyNodes(services map[string]composeService) (nodes []string) {
 	return nodes
 }
 
-var containerPort = regexp.MustCompile(`(?:^|:)([1-9]\d*)(?:/tcp)?$`)
-
-// tcpPorts returns the distinct ports inside the container, given entries such as "8080:80/tcp".
-func tcpPorts(entries []string) (ports []string) {
-	for _, entry := range entries {
-		if found := containerPort.FindStringSubmatch(entry); found != nil && !slices.Contains(ports, found[1]) {
-			ports = append(ports, found[1])
-		}
-	}
-	return ports
-}
-
 var (
 	// clientKey matches a key of a template that concerns the client, with the comment above it.
 	clientKey = regexp.MustCompile(`(?m)(^#.*\n)*^(client|workloads|isolation|sql\.protocol|program\.coup-client) +=.*\n`)
 	portKey   = regexp.MustCompile(`(?m)^port += (\d+)`)
 )
-
-// likeliestFirst orders ports by how likely they are to serve clients. usual is the protocol's own port, if it has one.
-func (c *containers) likeliestFirst(ports []string, usual string) []string {
-	rank := func(port string) int {
-		lacks := func(node string) bool { return !slices.Contains(c.ports[node], port) }
-		isHTTP := usual == "" && strings.HasPrefix(port, "80")
-		isCommon := !slices.ContainsFunc(c.nodes, lacks)
-		isOuter := !slices.Contains(c.inner, port)
-		return slices.Index([]bool{port == usual, isHTTP, isOuter && isCommon, isOuter, isCommon, true}, true)
-	}
-	return slices.SortedStableFunc(slices.Values(ports), func(a, b string) int { return rank(a) - rank(b) })
-}
-
-// nodeKeys returns the keys nodes, for a compose file, and port.
-func (c *containers) nodeKeys(usual string) (text string) {
-	var ports, entries []string
-	for _, node := range c.nodes {
-		own := c.likeliestFirst(c.ports[node], usual)
-		ports = append(ports, own...)
-		if len(own) > 0 && own[0] != ports[0] {
-			node += ":" + own[0]
-		}
-		entries = append(entries, strconv.Quote(node))
-	}
-	if len(entries) > 0 {
-		text = "nodes = [" + strings.Join(entries, ", ") + "] # the services to test, as NAME[:PORT]\n"
-	}
-	ports = tcpPorts(append(ports, c.likeliestFirst(c.exposed, usual)...))
-	if usual != "" && ports == nil {
-		ports = []string{usual}
-	}
-	const comment = " # on which a node serves clients, inside its container"
-	if len(ports) == 0 {
-		return text + "# port = 4100" + comment
-	}
-	text += "port = " + ports[0] + comment
-	if len(ports) > 1 {
-		text += "; also found: " + strings.Join(ports[1:], ", ")
-	}
-	return text
-}
 
 // replaceServer returns a test with the same client, and the containers in the place of its example server.
 func (c *containers) replaceServer(test []File) []File {

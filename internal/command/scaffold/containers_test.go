@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -97,5 +98,41 @@ func TestInitPrefersTheDockerfileToAComposeFileOfDependencies(t *testing.T) {
 		files, err := Plan(dir, Options{Language: Python, Protocol: "http"})
 		require.NoError(t, err)
 		require.Contains(t, files[0].Text, want, services)
+	}
+}
+
+func TestInitFindsAComposeFileInADeploymentDirectory(t *testing.T) {
+	const nodes = "services: {a: {build: ..}, b: {build: ..}}"
+	for _, c := range []struct{ path, text, want string }{
+		{"deploy/docker-compose.yml", nodes, `compose = "deploy/docker-compose.yml"`},
+		{"deployments/local/compose.yaml", nodes, `compose = "deployments/local/compose.yaml"`},
+		{"deploy/compose.yaml", "services: {metrics: {image: prometheus}}", `build = "."`},
+		{"deploy/compose.yaml", "services: {{ range", `build = "."`},
+		{"examples/compose.yaml", nodes, `build = "."`},
+	} {
+		dir := dirWith(t, "Dockerfile", "FROM scratch\nEXPOSE 9000\n")
+		require.NoError(t, Write(dir, []File{{Path: c.path, Text: c.text}}))
+		files, err := Plan(dir, Options{Language: Python})
+		require.NoError(t, err)
+		require.Contains(t, files[0].Text, c.want, c.path)
+		require.Contains(t, files[0].Text, "port = 9000", c.path)
+	}
+}
+
+// Catches the port of gRPC as the guess for some of three equal nodes.
+func TestInitGuessesTheSameKindOfPortForEqualNodes(t *testing.T) {
+	for _, c := range []struct {
+		a, b, c, want string
+	}{
+		{"[50051, 8080]", "[50052, 8081]", "[50053, 8182]", `"a", "b:8081", "c:8182"].*\nport = 8080`},
+		{"[9001, 7999]", "[9002, 8000]", "[9003, 8001]", `"a", "b:8000", "c:8001"].*\nport = 7999`},
+		{"[50051, 3000]", "[50051, 3001]", "[50051, 3002]", `"a", "b:3001", "c:3002"].*\nport = 3000`},
+		{"[9000]", "[9000, 8080]", "[9000, 8080]", `"a", "b", "c"].*\nport = 8080`},
+		{"[8090, 8080], command: --grpc-addr :8090", "[8090, 8080]", "[]", `"a", "b", "c"].*\nport = 8080`},
+	} {
+		const services = "services: {a: {build: ., expose: %s}, b: {build: ., expose: %s}, c: {build: ., expose: %s}}"
+		files, err := Plan(dirWith(t, "compose.yaml", fmt.Sprintf(services, c.a, c.b, c.c)), Options{Language: Python})
+		require.NoError(t, err)
+		require.Regexp(t, c.want, files[0].Text)
 	}
 }

@@ -66,6 +66,9 @@ type Traits struct {
 	Witnesses []string
 	// QuorumLossExit is a part of the message with which a node exits on purpose when it cannot reach a quorum.
 	QuorumLossExit string
+	// OptionalLogs holds patterns, as for [path.Match], for the base names of log files that cannot report a broken
+	// invariant. They are searched too, but a missing part of one does not prevent a pass.
+	OptionalLogs []string
 }
 
 // An Attachment identifies existing nodes, which coup tests in place and leaves as it found them. They are endpoints,
@@ -162,6 +165,8 @@ type Process struct {
 	WatchWrites *bool
 	// FindLogs asks for that watch, where it is allowed, to find the log files that are open only for a moment.
 	FindLogs bool
+	// OptionalLogs is as in [Traits].
+	OptionalLogs []string
 }
 
 // Running is implemented by clusters that report which Software their nodes run.

@@ -145,7 +145,7 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 			n.parts = append(n.parts, &part{instance{engine: a.client, pool: a.pool, node: n.id, id: p.ID, onExit: a.Died,
 				port: t.ServingPort(), parentRestartTime: t.ParentRestartTime(), runDir: a.Options.Dir,
 				logName: containerName(strings.TrimPrefix(p.Name, "/")) + ".log", logSince: a.begun,
-				server: &atomic.Pointer[string]{}}, strings.TrimPrefix(p.Name, "/")})
+				server: &atomic.Pointer[string]{}, optionalLogs: t.OptionalLogs}, strings.TrimPrefix(p.Name, "/")})
 		}
 		for _, p := range n.parts {
 			p.volumes = a.volumesOf(p.name)

@@ -159,7 +159,7 @@ func (c *containers) prepareNode(ctx context.Context, name string) (n *node, err
 		})
 	}
 	n = &node{instance: instance{engine: c.client, pool: c.pool, created: true, node: name,
-		port: t.ServingPort(), onExit: c.Died,
+		port: t.ServingPort(), onExit: c.Died, optionalLogs: t.OptionalLogs,
 		parentRestartTime: t.ParentRestartTime(), server: &atomic.Pointer[string]{}, runDir: c.Options.Dir},
 		cluster: c, address: addressOf(c.subnet, number)}
 	n.volumes = c.volumesOf(n)

@@ -44,6 +44,9 @@ type instance struct {
 	logName  string       // the source of its output; see nodelog.Entry
 	logSince time.Time    // from when the output matters; zero if coup has created the container
 	runDir   string       // the directory of the run
+	// optionalLogs is as in cluster.Traits.
+	optionalLogs []string
+	followsFiles bool // coup could follow its log files in some start; a short one may end before it tries
 }
 
 // An execution is one execution of a container, from its start to its exit.
@@ -86,6 +89,7 @@ func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluste
 	}
 	b.followLog(ctx)
 	l.logs = b.recordLogs(ctx, l, begun)
+	b.followsFiles = b.followsFiles || l.logs != nil
 	b.life = l
 	seen := *b
 	go seen.watch(ctx, l, begun)

@@ -80,6 +80,7 @@ func (b *instance) recordLogs(ctx context.Context, l *execution, begun time.Time
 	}
 	processes := func() []string { return tree.Dirs(tree.Below(found.State.Pid)) }
 	logs := nodelog.NewRecorder(filepath.Join(b.runDir, "nodes", b.node), b.starts+1, begun, volumes...)
+	logs.SetOptional(b.optionalLogs)
 	if b.port != 0 {
 		logs.Starting()
 	}

@@ -79,6 +79,7 @@ type Server struct {
 	ExpectedErrors []string
 	Witnesses      []string // see [cluster.Traits]
 	QuorumLossExit string   // see [cluster.Traits]
+	OptionalLogs   []string // see [cluster.Traits]
 	// API is the name of the API that the client uses. It is the only value that --api accepts.
 	API string
 	// Grows is true if the type that embeds the Server implements cluster.Administered itself, so that nodes can join.
@@ -144,7 +145,7 @@ func (s *Server) Traits() cluster.Traits {
 	return cluster.Traits{Port: s.Port, Leader: s.Leads || s.Status != nil, Failover: s.Failover, PeerWait: s.PeerWait,
 		Start: s.Start, MaxClockOffset: s.MaxClockOffset, MaxValueSize: s.MaxValueSize,
 		SurvivesDiskStall: s.SurvivesDiskStall, ExpectedErrors: s.ExpectedErrors,
-		Witnesses: s.Witnesses, QuorumLossExit: s.QuorumLossExit}
+		Witnesses: s.Witnesses, QuorumLossExit: s.QuorumLossExit, OptionalLogs: s.OptionalLogs}
 }
 
 // Process implements cluster.Software.
@@ -153,7 +154,7 @@ func (s *Server) Process(l cluster.Launch) (cluster.Process, error) {
 		return cluster.Process{}, fmt.Errorf("%s does not support this kind of joining node", s.Name())
 	}
 	return cluster.Process{Arguments: append(s.Arguments(l), l.NodeArguments...),
-		FindLogs: len(s.Exits.Broken) > 0}, nil
+		FindLogs: len(s.Exits.Broken) > 0, OptionalLogs: s.OptionalLogs}, nil
 }
 
 // Program implements System.

@@ -133,6 +133,7 @@ func Start(l Life) (*Tree, error) {
 	p := &Tree{life: l, output: output, done: make(chan struct{})}
 	began, kills := time.Now(), memoryKills()
 	p.logs = nodelog.NewRecorder(l.Kept, l.Before+1, began, l.ownDirs()...)
+	p.logs.SetOptional(l.OptionalLogs)
 	if l.Port != 0 {
 		p.logs.Starting()
 	}

@@ -84,6 +84,7 @@ type description struct {
 	ExpectedErrors []string `toml:"expected_errors"`  // see cluster.Traits
 	Witnesses      []string `toml:"witnesses"`        // see cluster.Traits
 	QuorumLossExit string   `toml:"quorum_loss_exit"` // see cluster.Traits
+	OptionalLogs   []string `toml:"optional_logs"`    // see cluster.Traits
 
 	FileSystem string `toml:"file_system"` // see cluster.Traits
 

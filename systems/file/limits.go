@@ -2,6 +2,7 @@ package file
 
 import (
 	"fmt"
+	"path"
 	"strings"
 	"time"
 
@@ -26,6 +27,12 @@ func (s *System) validateLimits() (err error) {
 	}
 	if text := s.QuorumLossExit; text != "" && strings.TrimSpace(text) == "" {
 		return fmt.Errorf("quorum_loss_exit: %q would match every exit: give a part of the node's last message", text)
+	}
+	for _, pattern := range s.OptionalLogs {
+		if _, err := path.Match(pattern, ""); err != nil || pattern == "" || strings.Contains(pattern, "/") {
+			return fmt.Errorf(`optional_logs: %q must be a file name without a directory, or a pattern such as "job-*.log"`,
+				pattern)
+		}
 	}
 	s.clockOffset, err = duration("max_clock_offset", s.MaxClockOffset, time.Hour)
 	return err

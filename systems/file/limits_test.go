@@ -26,7 +26,7 @@ func TestDeclaredLimits(t *testing.T) {
 	require.ErrorContains(t, s.Check(systems.Settings{ValueSize: 8193}), "up to 8192 bytes")
 	for _, wrong := range []string{`expected_errors = [" "]`,
 		"max_value_size = -1", "max_value_size = 3", `max_clock_offset = "soon"`,
-		`file_system = "btrfs"`} {
+		`file_system = "btrfs"`, `optional_logs = ["logs/a.log"]`, `optional_logs = ["["]`} {
 		_, err := declare(wrong)
 		require.ErrorContains(t, err, strings.Fields(wrong)[0])
 	}

@@ -8,9 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -22,7 +20,6 @@ const (
 	maxSilent   = 128    // beyond this many, a file is followed only once it holds text
 	maxEntries  = 20_000 // that a periodic search visits below a root
 	allEntries  = math.MaxInt
-	chunkBytes  = 64 << 10
 	anchorBytes = 64
 	nameBytes   = 200
 )
@@ -31,6 +28,7 @@ const (
 type follower struct {
 	kept     string
 	roots    []string
+	optional []string // as in cluster.Traits.OptionalLogs
 	since    time.Time
 	searched bool // the files that existed at first are known
 	open     map[fileID]*source
@@ -57,27 +55,6 @@ type source struct {
 	messages bool    // some of that text was meant for people
 	offset   int64
 	anchor   []byte // the bytes before the offset, which change if the file is written again
-}
-
-var (
-	logName = regexp.MustCompile(`\.(log|err|out|INFO)$|(^|/)(LOG|logfile|stderr|stdout|[^/]*log\.txt|errors?_log)$|` +
-		`(^|/)logs?/[^/]+$`)
-	// notLogName matches rotated copies, and the numbered segments of a write-ahead log.
-	notLogName = regexp.MustCompile(`\.(\d+|old|gz)$|(^|/)\d+\.log$`)
-	// datedName matches the exceptions to notLogName: a date, and glog's severity, time and PID.
-	datedName = regexp.MustCompile(`(^|/)` + date + `\.log$|\.log\.(INFO|WARNING|ERROR|FATAL)\.` + date + `-[\d.]+$`)
-	// datedSuffix matches a name that is a log while a process writes to it, and otherwise a rotated copy.
-	datedSuffix = regexp.MustCompile(`\.log[._-]` + date + `[\d._T:-]*$`)
-)
-
-const date = `20\d\d-?(0[1-9]|1[0-2])-?[0-3]\d`
-
-func isLogName(path string) bool {
-	if _, err := strconv.Atoi(filepath.Base(path)); err == nil { // a database may have thousands of these
-		return false
-	}
-	return logName.MatchString(path) && !notLogName.MatchString(path) ||
-		strings.Contains(path, ".log") && datedName.MatchString(path)
 }
 
 // discover finds the log files below the roots, and those that the processes have open. processes are directories in
@@ -204,7 +181,8 @@ func (f *follower) add(path, name string, isNew bool) *source {
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.ESRCH) && offset < int64(info.Size) {
+		gone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ESRCH)
+		if !gone && offset < int64(info.Size) && !isOptional(f.optional, name) {
 			f.lose("%v", err)
 		}
 		return nil
@@ -226,7 +204,7 @@ func (f *follower) admits(s *source, size int64) bool {
 		return true
 	}
 	s.seek(size)
-	if !isText(s.anchor) {
+	if !isText(s.anchor) && utf16Order(s.head()) == nil {
 		return false
 	}
 	if len(f.open) == maxOpen {
@@ -252,6 +230,13 @@ func (s *source) before() []byte {
 	text := make([]byte, min(s.offset, anchorBytes))
 	n, _ := s.file.ReadAt(text, s.offset-int64(len(text)))
 	return text[:n]
+}
+
+// head returns the first bytes of the file.
+func (s *source) head() []byte {
+	head := make([]byte, headBytes)
+	n, _ := s.file.ReadAt(head, 0)
+	return head[:n]
 }
 
 // copy copies the new text of all files, and forgets those that have been removed.
@@ -280,15 +265,17 @@ func (f *follower) copyRest(s *source) {
 	for err == nil && s.offset < info.Size() {
 		f.buffer = slices.Grow(f.buffer, chunkBytes)
 		n, _ := s.file.ReadAt(f.buffer[:chunkBytes], s.offset)
-		text := f.buffer[:n]
-		if n == 0 {
-			return // it has just been truncated
+		head := s.head()
+		text, n := decode(head, f.buffer[:n])
+		if len(text) == 0 {
+			return // it has just been truncated, or its next character is incomplete
 		}
-		if hole := n - len(bytes.TrimLeft(text, "\x00")); hole > 0 && s.copied != nil {
+		hole := len(text) - len(bytes.TrimLeft(text, "\x00"))
+		if hole > 0 && s.copied != nil && utf16Order(head) == nil {
 			s.seek(s.offset + int64(hole)) // its writer has kept its offset through a truncation
 			continue
 		}
-		if !isText(text) && !s.quotesBinary(text) && !s.messages {
+		if !s.messages && !holdsText(head, text) {
 			s.seek(info.Size())
 			return
 		}
@@ -298,7 +285,7 @@ func (f *follower) copyRest(s *source) {
 		if err == nil {
 			err = s.copied.Add(slices.MaxFunc([]time.Time{info.ModTime(), f.since}, time.Time.Compare), text)
 		}
-		s.messages = s.messages || isText(text) && IsMessage(string(text[:min(n, 1<<10)]))
+		s.messages = s.messages || isText(text) && IsMessage(string(text[:min(len(text), 1<<10)]))
 		s.seek(s.offset + int64(n))
 	}
 	if err != nil {
@@ -310,28 +297,6 @@ func (f *follower) copyRest(s *source) {
 func copyName(name string) string {
 	name = strings.NewReplacer("/", "-", "\t", "-", "\n", "-").Replace(strings.TrimSuffix(name, ".log"))
 	return copyPrefix + strings.ToValidUTF8(name[max(0, len(name)-nameBytes):], "") + ".log"
-}
-
-// isText tells messages from binary records. It allows for a message that quotes a few raw bytes.
-func isText(content []byte) bool {
-	const bytesPerControl = 25
-	controls := 0
-	for _, b := range content {
-		if b < ' ' && b != '\n' && b != '\r' && b != '\t' && b != '\x1b' {
-			controls++
-		}
-	}
-	return controls*bytesPerControl < len(content)
-}
-
-// quotesBinary reports whether content consists of messages despite many raw bytes: it ends with a line break, and
-// both it and the file begin with text. A binary record begins with a length or a checksum.
-func (s *source) quotesBinary(content []byte) bool {
-	var head [8]byte
-	_, err := s.file.ReadAt(head[:], 0)
-	unprintable := func(b byte) bool { return (b < ' ' || b > '~') && b != '\n' && b != '\t' && b != '\x1b' }
-	return err == nil && len(content) > len(head) && bytes.HasSuffix(content, []byte("\n")) &&
-		!slices.ContainsFunc(head[:], unprintable) && !slices.ContainsFunc(content[:len(head)], unprintable)
 }
 
 func (f *follower) close() {

@@ -1,6 +1,7 @@
 package nodelog
 
 import (
+	"encoding/binary"
 	"maps"
 	"os"
 	"os/exec"
@@ -10,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"unicode/utf16"
 
 	"github.com/stretchr/testify/require"
 )
@@ -47,6 +49,7 @@ func TestEachNewLineOfALogFileIsCopiedOnce(t *testing.T) {
 
 func TestLogsAreToldFromDataAndRotatedCopies(t *testing.T) {
 	const text, raw = "broken page\n", "\x00\x00\x00\x00\x00\x00\x00\x05"
+	entry := `{"term":1,"command":"` + strings.Repeat("set a key ", 13) + `"}`
 	for _, c := range []struct {
 		name, content string
 		open, copied  bool
@@ -60,6 +63,10 @@ func TestLogsAreToldFromDataAndRotatedCopies(t *testing.T) {
 		{"server.log", "broken page: " + raw + "\n", false, true},
 		{"raft.log", raw + text, true, false},
 		{"raft.log", "WAL format 1" + raw, true, false},
+		{"n1.log", strings.Repeat("\x00\x00\x00\x96"+entry, 3), true, false},
+		{"n1.log", strings.Repeat("\x96\x00\x00\x00"+entry+"\n", 3), true, false},
+		{"n1.log", "JOURNAL1" + strings.Repeat("\n\x96\x01"+entry, 3), true, false},
+		{"server.log", "\x00" + strings.Repeat(text, 9), false, true},
 	} {
 		kept, data := t.TempDir(), t.TempDir()
 		r := NewRecorder(kept, 1, time.Now(), data)
@@ -197,4 +204,44 @@ func TestALineAfterTheHoleOfATruncatedLogIsCopied(t *testing.T) {
 	require.NoError(t, err)
 	r.Close()
 	require.Equal(t, "msg=broken\n", strings.TrimPrefix(logsIn(t, kept)["file-server.log"], before))
+}
+
+func TestALogInUTF16IsDecodedWhereverItsWritesEnd(t *testing.T) {
+	const text = "the index of \U0001F511 is broken\n"
+	for _, order := range []binary.AppendByteOrder{binary.LittleEndian, binary.BigEndian} {
+		for _, mark := range []string{"", "\ufeff"} {
+			var raw []byte
+			for _, unit := range utf16.Encode([]rune(mark + text)) {
+				raw = order.AppendUint16(raw, unit)
+			}
+			kept, data := t.TempDir(), t.TempDir()
+			r := NewRecorder(kept, 1, time.Now(), data)
+			appendTo(data, "server.log", raw[:headBytes])
+			for _, b := range raw[headBytes:] {
+				r.Flush(true)
+				appendTo(data, "server.log", []byte{b})
+			}
+			r.Close()
+			require.Equal(t, map[string]string{"file-server.log": text}, logsIn(t, kept), "%v %q", order, mark)
+		}
+	}
+}
+
+// Catches a job's log that keeps every run from passing, and an exemption that hides the loss of another log.
+func TestAnOptionalLogIsCopiedButMayBeOverwritten(t *testing.T) {
+	kept, data := t.TempDir(), t.TempDir()
+	r := NewRecorder(kept, 1, time.Now(), data)
+	r.SetOptional([]string{"back*.log"})
+	for _, name := range []string{"backup.log", "server.log"} {
+		require.NoFileExists(t, filepath.Join(kept, LostFile))
+		for _, line := range []string{"the first job has ended\n", "the second job has ended\n"} {
+			require.NoError(t, os.WriteFile(filepath.Join(data, name), []byte(line), 0o644))
+			r.Flush(true)
+		}
+	}
+	r.Close()
+	require.Contains(t, logsIn(t, kept)["file-backup.log"], "second job")
+	lost, err := os.ReadFile(filepath.Join(kept, LostFile))
+	require.NoError(t, err)
+	require.Regexp(t, "server.log was truncated.*optional_logs", string(lost))
 }

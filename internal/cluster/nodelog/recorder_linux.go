@@ -46,6 +46,10 @@ func NewRecorder(kept string, start int, since time.Time, roots ...string) *Reco
 	return r
 }
 
+// SetOptional names the log files of which a missing part is no loss, as in cluster.Traits.OptionalLogs. Call it before
+// Watch.
+func (r *Recorder) SetOptional(patterns []string) { r.files.optional = patterns }
+
 // Watch records until Close. children must report to Died, and may be nil. processes returns the /proc directories of
 // the node's processes.
 func (r *Recorder) Watch(children *procwatch.Tree, processes func() []string) {

@@ -44,7 +44,7 @@ func (f *follower) followRotation(s *source, removed bool) {
 		return
 	}
 	uncompressed := func(name string) bool { return filepath.Ext(name) != ".gz" }
-	if removed && slices.ContainsFunc(rotatedCopies(s.path), uncompressed) {
+	if removed && slices.ContainsFunc(rotatedCopies(s.path), uncompressed) && !isOptional(f.optional, s.name) {
 		f.lose("%s was rotated faster than coup could read it", s.name)
 	}
 	f.addRotated(s)
@@ -72,7 +72,7 @@ func (f *follower) recoverTruncated(s *source) {
 			return
 		}
 	}
-	if s.messages {
-		f.lose("%s was truncated, perhaps before coup had read all of it", s.name)
+	if s.messages && !isOptional(f.optional, s.name) {
+		f.lose("%s was truncated, perhaps before coup had read all of it. %s", s.name, optionalAdvice)
 	}
 }

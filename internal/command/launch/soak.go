@@ -87,6 +87,9 @@ func (r *Run) rulesOf(name string, faults []string) string {
 	if len(t.Witnesses) > 0 || t.QuorumLossExit != "" { // other files keep the digests of earlier releases
 		rules = fmt.Appendf(rules, " %q %q", t.Witnesses, t.QuorumLossExit)
 	}
+	if len(t.OptionalLogs) > 0 {
+		rules = fmt.Appendf(rules, " %q", t.OptionalLogs)
+	}
 	return fmt.Sprintf("%.6x", sha256.Sum256(rules))
 }
 
@@ -103,8 +106,9 @@ func (r *Run) Resumable(dir string) error {
 	}
 	now, before := r.rulesOf(o.System, o.Faults), recorded.Origin.Rules
 	if now != "" && before != "" && now != before && r.rulesOf(o.System, nil) != before { // older digests omit upgrades
-		return fmt.Errorf("broken, expected_errors, witnesses, quorum_loss_exit, a guarantee or a time limit has "+
-			"changed in %s, or in the file of an upgrade: restore it, or start a new soak", o.System)
+		return fmt.Errorf("broken, expected_errors, witnesses, quorum_loss_exit, optional_logs, a guarantee or a "+
+			"time limit has changed in %s, or in the file of an upgrade: restore it, or start a new soak",
+			o.System)
 	}
 	return nil
 }

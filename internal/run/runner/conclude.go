@@ -30,6 +30,7 @@ func (r *running) check(killCtx context.Context, render Renderer) (Conclusion, e
 	r.awaitLastExits(killCtx)
 	r.collect(killCtx, false)
 	r.recordLastExits()
+	r.recordUnreadLogs(killCtx)
 	r.finishLogs()
 	if err := r.followUpExits(killCtx); err != nil {
 		return Conclusion{}, err

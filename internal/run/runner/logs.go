@@ -147,6 +147,13 @@ func (l *loop) injecting(f nemesis.Fault) (prepare func(context.Context)) {
 	return func(context.Context) {}
 }
 
+// recordUnreadLogs makes the cluster record the log files that it could not follow, if their lines matter.
+func (r *running) recordUnreadLogs(ctx context.Context) {
+	if c, ok := r.cluster.(interface{ RecordUnreadLogs(context.Context) }); ok && r.userDeclaresBroken() {
+		c.RecordUnreadLogs(ctx)
+	}
+}
+
 // finishLogs records the remaining matches in the collected logs, and returns their number.
 func (r *running) finishLogs() (n int) {
 	if r.logs == nil {

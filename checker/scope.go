@@ -210,11 +210,14 @@ func countEffectiveRequests(h *membership.History) (count int) {
 		latest[voter] = membership.Add
 	}
 	for _, r := range h.Requests {
-		if r.Op == membership.List || r.Result != membership.OK {
+		if !r.Op.Changes() || r.Result != membership.OK {
 			continue
 		}
-		if r.Op == membership.Promote {
+		switch r.Op {
+		case membership.Promote:
 			r.Op = membership.Add
+		case membership.Demote:
+			r.Op = membership.AddLearner
 		}
 		if r.Op != cmp.Or(latest[r.Member], membership.Remove) && !r.Continued {
 			count++

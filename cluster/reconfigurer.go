@@ -26,6 +26,20 @@ type Replacer interface {
 	Replace(ctx context.Context, node string, add, remove []Node) error
 }
 
+// A Demoter is a Reconfigurer that may be able to take a member's vote away.
+type Demoter interface {
+	Reconfigurer
+	// Demote asks a node to make a voter a learner. It needs MembershipFeatures.Demotes.
+	Demote(ctx context.Context, node, member string) error
+}
+
+// A Transferrer is a Reconfigurer that may be able to choose the next leader.
+type Transferrer interface {
+	Reconfigurer
+	// Transfer asks the leader to hand over to a voter. It needs MembershipFeatures.Transfers.
+	Transfer(ctx context.Context, node, member string) error
+}
+
 // MembershipFeatures describes a system's membership API.
 type MembershipFeatures struct {
 	// Learners is true if members can be added without a vote and promoted later.
@@ -40,6 +54,10 @@ type MembershipFeatures struct {
 	// Defers is true if an addition is acknowledged while its node is still catching up, and the removals of the same
 	// request wait for that node. A listing then fails until all such changes have finished or been canceled.
 	Defers bool
+	// Demotes is true if a voter can be made a learner; see [Demoter].
+	Demotes bool
+	// Transfers is true if the leadership can be transferred to a named voter; see [Transferrer].
+	Transfers bool
 }
 
 // A RequestError is a failed membership request.

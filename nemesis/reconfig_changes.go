@@ -161,7 +161,7 @@ func (r *reconfiguration) validChanges(id, leader string) (changes []change) {
 
 func (r *reconfiguration) additionPending(id string) bool {
 	return r.mayStillChange() && slices.ContainsFunc(r.history.Requests, func(q membership.Request) bool {
-		return q.Member == id && q.Op != membership.Remove && q.Op != membership.Join &&
+		return q.Member == id && q.Op.Changes() && q.Op != membership.Remove && q.Op != membership.Join &&
 			q.Result == membership.Unknown && r.now() < q.Return+2*PendingTime
 	})
 }

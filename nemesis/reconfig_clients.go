@@ -70,6 +70,12 @@ func newAdminClients(s *Scene) *adminClients {
 	if _, can := admin.(cluster.Replacer); !can {
 		a.features.Replaces = false
 	}
+	if _, can := admin.(cluster.Demoter); !can {
+		a.features.Demotes = false
+	}
+	if _, can := admin.(cluster.Transferrer); !can {
+		a.features.Transfers = false
+	}
 	return a
 }
 
@@ -172,7 +178,7 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 			a.removeSent[c.member] = true
 		}
 	}
-	if result == membership.Unknown {
+	if result == membership.Unknown && changes[0].op.Changes() {
 		a.pendingUntil = time.Now().Add(PendingTime)
 	}
 	if err != nil {
@@ -202,6 +208,10 @@ func call(ctx context.Context, admin cluster.Reconfigurer, nodes []cluster.Node,
 		return admin.AddLearner(ctx, at, members[c.op][0])
 	case membership.Promote:
 		return admin.Promote(ctx, at, c.member)
+	case membership.Demote:
+		return admin.(cluster.Demoter).Demote(ctx, at, c.member)
+	case membership.Transfer:
+		return admin.(cluster.Transferrer).Transfer(ctx, at, c.member)
 	default:
 		return admin.Remove(ctx, at, c.member)
 	}

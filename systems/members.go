@@ -32,6 +32,10 @@ type Membership struct {
 	Remove func(ctx context.Context, at, member cluster.Node) error
 	// AddLearner adds a member that does not vote, and Promote makes it a voter. Set both or neither.
 	AddLearner, Promote func(ctx context.Context, at, member cluster.Node) error
+	// Demote makes a voter a learner. It is optional, and requires AddLearner and Promote.
+	Demote func(ctx context.Context, at, member cluster.Node) error
+	// Transfer asks the leader to hand over to a voter. It is optional, and may return before that voter leads.
+	Transfer func(ctx context.Context, at, member cluster.Node) error
 	// Replace adds and removes several voters in one request, as joint consensus allows. Either list may be empty. Leave
 	// it nil if the system changes one member at a time.
 	Replace func(ctx context.Context, at cluster.Node, add, remove []cluster.Node) error
@@ -65,6 +69,8 @@ func (m *Membership) validate() error {
 		return errors.New("Server.Membership needs RemovedLog together with AddBeforeStart")
 	case (m.AddLearner == nil) != (m.Promote == nil):
 		return errors.New("Server.Membership needs both AddLearner and Promote, or neither")
+	case m.Demote != nil && m.Promote == nil:
+		return errors.New("Server.Membership needs AddLearner and Promote together with Demote")
 	}
 	return nil
 }
@@ -129,7 +135,8 @@ func (administrator) Close() {}
 // Features implements cluster.Reconfigurer.
 func (a administrator) Features() cluster.MembershipFeatures {
 	return cluster.MembershipFeatures{Learners: a.api.AddLearner != nil, LinearizableList: a.api.LinearizableList,
-		JoinsOnStart: a.api.Add == nil, Replaces: a.api.Replace != nil, Defers: a.api.Defers}
+		JoinsOnStart: a.api.Add == nil, Replaces: a.api.Replace != nil, Defers: a.api.Defers,
+		Demotes: a.api.Demote != nil, Transfers: a.api.Transfer != nil}
 }
 
 // send sends one request to a node. The error names both, and is a *cluster.RefusedError if the request had no effect.
@@ -276,6 +283,16 @@ func (a administrator) AddLearner(ctx context.Context, node string, newcomer clu
 // Promote implements cluster.Reconfigurer.
 func (a administrator) Promote(ctx context.Context, node, member string) error {
 	return a.changeExisting(ctx, node, "promote", member, a.api.Promote)
+}
+
+// Demote implements cluster.Demoter.
+func (a administrator) Demote(ctx context.Context, node, member string) error {
+	return a.changeExisting(ctx, node, "demote", member, a.api.Demote)
+}
+
+// Transfer implements cluster.Transferrer.
+func (a administrator) Transfer(ctx context.Context, node, member string) error {
+	return a.changeExisting(ctx, node, "transfer to", member, a.api.Transfer)
 }
 
 // Remove implements cluster.Administrator.

@@ -24,6 +24,9 @@ const (
 	GoalRepeated     = "repeated"      // the refused requests succeed
 	GoalReliable     = "reliable"      // requests at a low rate succeed about as often as before the first fault
 	GoalResponsive   = "responsive"    // a node responds again after its disk error is lifted
+	GoalMajority     = "majority"      // a connected majority acknowledges a write before a fault is healed
+	GoalChange       = "change"        // it finishes a membership change
+	GoalCaughtUp     = "caught-up"     // every connected member catches up
 	GoalFinalReads   = "final-reads"   // every key is read
 	GoalEarlierReads = "earlier-reads" // the keys of a soak's earlier windows are read
 )
@@ -40,6 +43,10 @@ var goals = map[string]struct {
 	GoalSettled:   {record.AnomalyNotSettled, "The cluster did not settle within %v of healing: %s."},
 	GoalResponsive: {record.AnomalyNodeOutage,
 		"A node neither exited nor responded within %v after its disk error was lifted: %s."},
+	GoalMajority: {record.AnomalyOutage, "A connected majority acknowledged no write within %v: %s."},
+	GoalChange: {record.AnomalyUnfinishedChange,
+		"A connected majority that acknowledged writes finished no membership change within %v: %s."},
+	GoalCaughtUp: {record.AnomalyNotSettled, "A connected member did not catch up within %v: %s."},
 	GoalReliable: {record.AnomalyUnreliable,
 		"Requests kept failing for %v without a fault, even at a low rate: %s."},
 	GoalFinalReads: {record.AnomalyOperationOutage,

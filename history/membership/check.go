@@ -36,6 +36,7 @@ var effects = map[Op]struct{ assigns, ignored role }{
 	Join:       {voter, learner},
 	AddLearner: {learner, voter},
 	Promote:    {voter, absent},
+	Demote:     {learner, absent},
 	Remove:     {absent, absent},
 }
 
@@ -180,11 +181,13 @@ func (h *History) validate() error {
 		return fmt.Errorf("the membership history has version %d, but this program reads version %d", h.Version, Version)
 	}
 	for i, r := range h.Requests {
-		_, change := effects[r.Op]
+		_, hasMember := effects[r.Op]
+		hasMember = hasMember || r.Op == Transfer
 		known := slices.Contains([]Consistency{Linearizable, Converged, Stale}, r.Consistency)
 		switch {
-		case r.Return < r.Invoke, !slices.Contains([]Result{OK, Refused, Unknown}, r.Result), change && r.Member == "",
-			!change && r.Op != List, r.Op == List && r.Result == OK && (r.Listed == nil || !known):
+		case r.Return < r.Invoke, !slices.Contains([]Result{OK, Refused, Unknown}, r.Result),
+			hasMember && r.Member == "", !hasMember && r.Op != List,
+			r.Op == List && r.Result == OK && (r.Listed == nil || !known):
 			return fmt.Errorf("membership request %d (%s) is malformed", i+1, r.Title())
 		}
 	}
@@ -199,7 +202,7 @@ func (h *History) begin(listings []*Request, only string) (*sweep, []event) {
 		nodes = append(append(nodes, r.Listed.Voters...), r.Listed.Learners...)
 	}
 	for i, r := range h.Requests {
-		if r.Op != List && r.Result != Refused && (only == "" || r.Member == only) {
+		if r.Op.Changes() && r.Result != Refused && (only == "" || r.Member == only) {
 			nodes, requests = append(nodes, r.Member), append(requests, &h.Requests[i])
 		}
 	}
@@ -233,7 +236,7 @@ func (h *History) explain(last *Request, listings []*Request) *Violation {
 	v := &Violation{Listing: *last, Cause: "which no order of the requests explains"}
 	nodes := slices.Concat(h.Initial.Voters, h.Initial.Learners, last.Listed.Voters, last.Listed.Learners)
 	for _, r := range h.Requests {
-		if r.Op != List && r.Invoke <= last.Return {
+		if r.Op.Changes() && r.Invoke <= last.Return {
 			nodes = append(nodes, r.Member)
 			v.Related = append(v.Related, r)
 		}

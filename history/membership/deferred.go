@@ -126,7 +126,7 @@ func (h *History) replacements() map[*Request][]string {
 // effective returns the changes that were not refused, and the linearizable listings.
 func (h *History) effective() (requests []*Request) {
 	for i, r := range h.Requests {
-		if r.Op != List && r.Result != Refused || r.checked() && r.Consistency == Linearizable {
+		if r.Op.Changes() && r.Result != Refused || r.checked() && r.Consistency == Linearizable {
 			requests = append(requests, &h.Requests[i])
 		}
 	}

@@ -24,10 +24,15 @@ const (
 	Add        Op = "add"         // make a node a voter
 	AddLearner Op = "add-learner" // make a node a member without a vote
 	Promote    Op = "promote"     // make a learner a voter
+	Demote     Op = "demote"      // make a voter a learner
+	Transfer   Op = "transfer"    // make a voter the leader; the members stay the same
 	Remove     Op = "remove"      // remove a voter or learner
 	Join       Op = "join"        // start a node that adds itself; the outcome is always unknown
 	List       Op = "list"        // list the members
 )
+
+// Changes reports whether a request of this kind may change the members.
+func (op Op) Changes() bool { return op != List && op != Transfer }
 
 // A Result is the outcome of a request.
 type Result string
@@ -105,6 +110,8 @@ func (r Request) Title() string {
 		return "list at " + r.Node
 	case Join:
 		return "join " + r.Member
+	case Transfer:
+		return fmt.Sprintf("transfer to %s at %s", r.Member, r.Node)
 	}
 	if r.Continued {
 		return fmt.Sprintf("%s %s in the same request", r.Op, r.Member)
@@ -127,7 +134,7 @@ func (r Request) Outcome() string {
 	return string(r.Result)
 }
 
-// A Failure is a leader failure that was injected while requests were sent, and verified.
+// A Failure is a node failure that was injected while requests were sent, and verified. Most hit the leader.
 type Failure struct {
 	Kind string `json:"kind"` // "killed", "paused" or "partitioned"
 	Node string `json:"node"`
@@ -135,6 +142,8 @@ type Failure struct {
 	With string `json:"with,omitempty"`
 	// Random is true if the system does not report its leader, so that Node was chosen at random.
 	Random bool `json:"random,omitempty"`
+	// Follower is true if the failure was aimed at a node other than the leader.
+	Follower bool `json:"follower,omitempty"`
 	// The failure took effect at some time between Start and End.
 	Start time.Duration `json:"start"`
 	End   time.Duration `json:"end"`
@@ -158,6 +167,9 @@ func (f Failure) Title() string {
 	title := "leader " + f.Node + " " + f.Kind
 	if f.Random {
 		title = "random node " + f.Node + " " + f.Kind
+	}
+	if f.Follower {
+		title = f.Node + " " + f.Kind
 	}
 	if f.With != "" {
 		title += " with " + f.With
@@ -200,7 +212,7 @@ type Stats struct {
 func (h *History) Stats() (s Stats) {
 	var changes []Request
 	for _, r := range h.Requests {
-		if r.Op != List && !r.Continued {
+		if r.Op.Changes() && !r.Continued {
 			changes = append(changes, r)
 		} else if r.checked() {
 			s.Listings++
@@ -228,7 +240,7 @@ func (h *History) Stats() (s Stats) {
 		// A change that received a definite response while the failure was being injected may have completed just before
 		// it took effect, and does not count.
 		sent := sort.Search(len(changes), func(i int) bool { return changes[i].Invoke > f.Start })
-		if returned[sent] > f.End || abandoned[sent] >= f.Start {
+		if !f.Follower && (returned[sent] > f.End || abandoned[sent] >= f.Start) {
 			s.Interrupted++
 		}
 	}

@@ -79,11 +79,11 @@ func (a administrator) Members(ctx context.Context, node string, linearizable bo
 	return names, err
 }
 
-var _ cluster.Reconfigurer = administrator{}
+var _ cluster.Transferrer = administrator{}
 
-// Features implements cluster.Reconfigurer.
+// Features implements cluster.Reconfigurer. etcd cannot demote a voter.
 func (administrator) Features() cluster.MembershipFeatures {
-	return cluster.MembershipFeatures{Learners: true, LinearizableList: true}
+	return cluster.MembershipFeatures{Learners: true, LinearizableList: true, Transfers: true}
 }
 
 // List implements cluster.Reconfigurer.
@@ -149,6 +149,16 @@ func (a administrator) Promote(ctx context.Context, node, name string) error {
 		return rejected
 	}
 	return err
+}
+
+// Transfer implements cluster.Transferrer.
+func (a administrator) Transfer(ctx context.Context, node, name string) error {
+	all, err := a.list(ctx, node, false)
+	m, found := all[name]
+	if err != nil || !found {
+		return &cluster.RefusedError{Err: cmp.Or(err, fmt.Errorf("%s is not a member", name))}
+	}
+	return a.sendChange(ctx, node, "/v3/maintenance/transfer-leadership", object{"targetID": m.ID})
 }
 
 func (a administrator) add(ctx context.Context, node string, newcomer cluster.Node, learner bool) error {

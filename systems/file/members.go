@@ -17,12 +17,14 @@ import (
 
 // The membership requests that a client program may declare.
 const (
-	listMembers   history.F = "list-members"
-	addMember     history.F = "add-member"
-	removeMember  history.F = "remove-member"
-	addLearner    history.F = "add-learner"
-	promoteMember history.F = "promote-member"
-	replaceVoters history.F = "replace-voters"
+	listMembers      history.F = "list-members"
+	addMember        history.F = "add-member"
+	removeMember     history.F = "remove-member"
+	addLearner       history.F = "add-learner"
+	promoteMember    history.F = "promote-member"
+	replaceVoters    history.F = "replace-voters"
+	demoteMember     history.F = "demote-member"
+	transferToMember history.F = "transfer-to-member"
 )
 
 // membership is the [membership] table of a system file. Its first three keys describe a node that starts with an
@@ -111,7 +113,7 @@ func (s *System) checkMembershipRequests() error {
 		missing = addMember
 	case s.declares(addLearner) && !s.declares(promoteMember):
 		missing = promoteMember
-	case s.declares(promoteMember) && !s.declares(addLearner):
+	case (s.declares(promoteMember) || s.declares(demoteMember)) && !s.declares(addLearner):
 		missing = addLearner
 	default:
 		return nil
@@ -163,7 +165,7 @@ func (s *System) Administer(nodes []cluster.Node) cluster.Administrator {
 			return voters, learners, nil
 		},
 		Add: change(addMember), Remove: change(removeMember), AddLearner: change(addLearner), Promote: change(promoteMember),
-		LinearizableList: s.Membership.LinearizableList,
+		Demote: change(demoteMember), Transfer: change(transferToMember), LinearizableList: s.Membership.LinearizableList,
 	}
 	if s.declares(replaceVoters) {
 		api.Replace = func(ctx context.Context, at cluster.Node, add, remove []cluster.Node) error {

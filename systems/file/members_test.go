@@ -143,4 +143,15 @@ class Store:
 	replacer := s.Administer(memberNodes).(cluster.Replacer)
 	require.True(t, replacer.Features().Replaces)
 	require.ErrorContains(t, replacer.Replace(ctx, "n1", memberNodes[1:], nil), "n2 for []")
+
+	s, err = check(client + `    def promote_member(self, member): pass
+    def demote_member(self, member): raise coup.Refused(member["id"] + " keeps its vote")
+    def transfer_to_member(self, member): raise coup.Refused(member["id"] + " cannot lead")
+`)
+	require.NoError(t, err)
+	require.Empty(t, s.Warnings())
+	demoter := s.Administer(memberNodes).(cluster.Demoter)
+	require.Equal(t, cluster.MembershipFeatures{Learners: true, Demotes: true, Transfers: true}, demoter.Features())
+	require.EqualError(t, demoter.Demote(ctx, "n1", "n2"), "demote n2 at n1: n2 keeps its vote")
+	require.EqualError(t, demoter.(cluster.Transferrer).Transfer(ctx, "n1", "n2"), "transfer to n2 at n1: n2 cannot lead")
 }

@@ -51,20 +51,75 @@ func (a administrator) order(ctx context.Context, method, node, path string) ([]
 	return got.body, err
 }
 
-// Members implements cluster.Administrator.
-func (a administrator) Members(ctx context.Context, node string, agreed bool) (names []string, err error) {
-	answer, err := a.order(ctx, http.MethodGet, node, fmt.Sprintf("?agreed=%t", agreed))
+var (
+	_ cluster.Demoter     = administrator{}
+	_ cluster.Transferrer = administrator{}
+)
+
+// Features implements cluster.Reconfigurer.
+func (administrator) Features() cluster.MembershipFeatures {
+	return cluster.MembershipFeatures{Learners: true, Demotes: true, Transfers: true}
+}
+
+func (a administrator) list(ctx context.Context, node string, agreed bool) (members cluster.Members, err error) {
+	response, err := a.order(ctx, http.MethodGet, node, fmt.Sprintf("?agreed=%t", agreed))
 	if err != nil {
-		return nil, err
+		return members, err
 	}
-	return names, json.Unmarshal(answer, &names)
+	err = json.Unmarshal(response, &members)
+	return members, err
+}
+
+// List implements cluster.Reconfigurer.
+func (a administrator) List(ctx context.Context, node string) (cluster.Members, error) {
+	return a.list(ctx, node, false)
+}
+
+// Members implements cluster.Administrator.
+func (a administrator) Members(ctx context.Context, node string, agreed bool) ([]string, error) {
+	members, err := a.list(ctx, node, agreed)
+	return members.Voters, err
+}
+
+// assign asks a node to give a member one of the roles that node.go accepts.
+func (a administrator) assign(ctx context.Context, node string, member cluster.Node, role string) error {
+	query := url.Values{"address": {peerAddress(member.Address)}, "role": {role}}
+	_, err := a.order(ctx, http.MethodPut, node, "/"+member.ID+"?"+query.Encode())
+	return err
+}
+
+// reassign is like assign, for a member that is known only by its ID.
+func (a administrator) reassign(ctx context.Context, node, id, role string) error {
+	member, err := systems.Find(a.nodes(), id)
+	if err != nil {
+		return &cluster.RefusedError{Err: err}
+	}
+	return a.assign(ctx, node, member, role)
 }
 
 // Add implements cluster.Administrator.
 func (a administrator) Add(ctx context.Context, node string, newcomer cluster.Node) error {
-	_, err := a.order(ctx, http.MethodPut, node,
-		"/"+newcomer.ID+"?address="+url.QueryEscape(peerAddress(newcomer.Address)))
-	return err
+	return a.assign(ctx, node, newcomer, "voter")
+}
+
+// AddLearner implements cluster.Reconfigurer.
+func (a administrator) AddLearner(ctx context.Context, node string, newcomer cluster.Node) error {
+	return a.assign(ctx, node, newcomer, "learner")
+}
+
+// Promote implements cluster.Reconfigurer.
+func (a administrator) Promote(ctx context.Context, node, member string) error {
+	return a.reassign(ctx, node, member, "voter")
+}
+
+// Demote implements cluster.Demoter.
+func (a administrator) Demote(ctx context.Context, node, member string) error {
+	return a.reassign(ctx, node, member, "demoted")
+}
+
+// Transfer implements cluster.Transferrer.
+func (a administrator) Transfer(ctx context.Context, node, member string) error {
+	return a.reassign(ctx, node, member, "leader")
 }
 
 // Remove implements cluster.Administrator.

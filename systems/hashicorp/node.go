@@ -10,8 +10,9 @@
 //	POST /kv/KEY?old=OLD   writes the body if the value is OLD; otherwise returns 409 and the current value
 //	PUT  /lists/KEY        appends the body to a list; GET returns the list as JSON
 //	GET  /status           returns the node's Raft state, and a hash of the commands that it has applied
-//	GET  /members          returns the voters that it knows; with ?agreed=true, as confirmed by a majority
-//	PUT  /members/ID?address=HOST:PORT, DELETE /members/ID   add and remove a voter
+//	GET  /members          returns the voters and learners that it knows; with ?agreed=true, as confirmed by a majority
+//	PUT  /members/ID?address=HOST:PORT&role=ROLE   makes a node a voter, a learner, demoted or the leader
+//	DELETE /members/ID     removes a member
 //
 // Status 421 names the leader in the body. After 421 and 503 the request had no effect, and after 500 its outcome is
 // unknown.
@@ -343,13 +344,26 @@ func (n *node) status(w http.ResponseWriter, _ *http.Request) {
 	})
 }
 
-// members lists, adds and removes voters.
+// assign gives a node a role.
+func (n *node) assign(id raft.ServerID, address raft.ServerAddress, role string) raft.Future {
+	switch role {
+	case "learner":
+		return n.raft.AddNonvoter(id, address, 0, timeout)
+	case "demoted":
+		return n.raft.DemoteVoter(id, 0, timeout)
+	case "leader":
+		return n.raft.LeadershipTransferToServer(id, address)
+	}
+	return n.raft.AddVoter(id, address, 0, timeout)
+}
+
+// members lists and changes the members.
 func (n *node) members(w http.ResponseWriter, r *http.Request) {
 	id := raft.ServerID(strings.Trim(strings.TrimPrefix(r.URL.Path, "/members"), "/"))
 	var err error
 	switch r.Method {
 	case http.MethodPut:
-		err = n.raft.AddVoter(id, raft.ServerAddress(r.URL.Query().Get("address")), 0, timeout).Error()
+		err = n.assign(id, raft.ServerAddress(r.FormValue("address")), r.FormValue("role")).Error()
 	case http.MethodDelete:
 		err = n.raft.RemoveServer(id, 0, timeout).Error()
 	default:
@@ -357,15 +371,21 @@ func (n *node) members(w http.ResponseWriter, r *http.Request) {
 		if err = known.Error(); err == nil && r.URL.Query().Get("agreed") == "true" {
 			err = n.raft.Barrier(timeout).Error() // afterward, all earlier entries are committed
 		}
-		names := []raft.ServerID{}
+		names := map[string][]raft.ServerID{}
 		for _, s := range known.Configuration().Servers {
-			names = append(names, s.ID)
+			role := "learners"
+			if s.Suffrage == raft.Voter {
+				role = "voters"
+			}
+			names[role] = append(names[role], s.ID)
 		}
 		if err == nil {
 			_ = json.NewEncoder(w).Encode(names)
 		}
 	}
-	if err != nil {
+	if errors.Is(err, raft.ErrLeadershipTransferInProgress) { // the library has appended nothing
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	} else if err != nil {
 		n.refuse(w, err)
 	}
 }

@@ -31,6 +31,7 @@ func (System) Administer(nodes []cluster.Node) cluster.Administrator {
 		List: a.list, LinearizableList: true, Defers: true,
 		Add: a.change(confchange.Add), AddLearner: a.change(confchange.AddLearner),
 		Promote: a.change(confchange.Promote), Remove: a.change(confchange.Remove), Replace: a.replace,
+		Demote: a.change(confchange.Demote), Transfer: a.transfer,
 	}).Administer(nodes)
 }
 
@@ -79,6 +80,16 @@ func (a administrator) change(op confchange.Op) func(ctx context.Context, at, me
 
 func (a administrator) replace(ctx context.Context, at cluster.Node, add, remove []cluster.Node) error {
 	return a.send(ctx, at, slices.Concat(changesOf(confchange.Add, add...), changesOf(confchange.Remove, remove...)))
+}
+
+func (a administrator) transfer(ctx context.Context, at, member cluster.Node) error {
+	c, err := a.connect()
+	if err != nil {
+		return systems.Failed(err)
+	}
+	defer c.Close()
+	_, err = c.Transfer(ctx, at.ID, member.ID)
+	return classify(err)
 }
 
 func changesOf(op confchange.Op, members ...cluster.Node) (changes []confchange.Change) {

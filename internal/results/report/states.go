@@ -113,7 +113,7 @@ func memberStates(faults []checker.Fault, nodes []string) []state {
 		}
 	}
 	results := map[membership.Op]string{membership.Add: voter, membership.Promote: voter, membership.AddLearner: learner,
-		membership.Remove: absent}
+		membership.Demote: learner, membership.Remove: absent}
 	promises := map[membership.Op]string{membership.Add: joining, membership.Remove: leaving}
 	for _, f := range record.ByAction(faults) {
 		if f.Membership == nil {

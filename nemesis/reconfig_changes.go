@@ -37,10 +37,9 @@ func (r *reconfiguration) aimedChanges(goal aim, leader string) (changes []chang
 		return nil
 	}
 	wanted := map[aim][]membership.Op{
-		addOne:       {membership.Add},
-		removeOne:    {membership.Remove},
-		removeTwo:    {membership.Remove, membership.Remove},
-		replaceVoter: {membership.Add, membership.Remove},
+		addOne:    {membership.Add},
+		removeOne: {membership.Remove},
+		removeTwo: {membership.Remove, membership.Remove},
 	}[goal]
 	candidates := Without(Without(r.movable, leader), r.config.Learners...)
 	for _, id := range Shuffled(candidates, r.scene.Rand) {

@@ -88,6 +88,13 @@ func (a *adminClients) stopsWhenRemoved() bool {
 
 func (a *adminClients) mayStillChange() bool { return time.Now().Before(a.pendingUntil) }
 
+// extendPending allows for a request that was queued behind a failure, which was healed at the given time.
+func (a *adminClients) extendPending(healed time.Time) {
+	if a.mayStillChange() && a.pendingUntil.Before(healed.Add(PendingTime)) {
+		a.pendingUntil = healed.Add(PendingTime)
+	}
+}
+
 func (a *adminClients) runningNode(id string) (cluster.Node, bool) {
 	nodes := a.nodes.Nodes()
 	if i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == id }); i >= 0 {

@@ -51,10 +51,11 @@ const (
 	restorePause = 200 * time.Millisecond
 )
 
-// reconfiguration is an active concurrent-reconfig fault.
+// reconfiguration is an active concurrent-reconfig or change-roles fault.
 type reconfiguration struct {
 	Executor
 	*adminClients
+	name     string // of the fault
 	scene    *Scene
 	grower   cluster.Grower
 	original []string // the members before the fault
@@ -71,20 +72,35 @@ type reconfiguration struct {
 	reportedRequests int  // how much of the history the installation event holds
 	reportedFailures int
 	roundError       error // of the first round that failed after the fault was proven
+
+	learnersKeepUp bool // a learner has been seen to catch up
+	stuck          bool // the cluster has missed a goal of an episode
+}
+
+func newReconfiguration(s *Scene, name string) *reconfiguration {
+	return &reconfiguration{Executor: Executor{Cluster: s.Cluster}, adminClients: newAdminClients(s), name: name,
+		scene: s, grower: s.Cluster.(cluster.Grower), original: IDs(s.Cluster), lead: map[string]time.Duration{}}
+}
+
+// begin lists the members and starts the spare nodes. If that fails, it returns the result of the injection.
+func (r *reconfiguration) begin(ctx context.Context) (_ Installed, _ Outcome, ok bool) {
+	if err := r.ProveWithin(ctx, ProofTime+r.failover, r.checkInitial); err != nil {
+		return nil, Skipped(err), false
+	}
+	if err := r.chooseMovable(ctx); err != nil {
+		if r.Heal(ctx).Result == ResultHealed {
+			return nil, Skipped(err), false
+		}
+		return r, Outcome{Targets: r.movable}.Unless(err), false
+	}
+	return nil, Outcome{}, true
 }
 
 func installReconfiguration(ctx context.Context, s *Scene) (Installed, Outcome) {
 	begun := time.Now()
-	r := &reconfiguration{Executor: Executor{Cluster: s.Cluster}, adminClients: newAdminClients(s), scene: s,
-		grower: s.Cluster.(cluster.Grower), original: IDs(s.Cluster), lead: map[string]time.Duration{}}
-	if err := r.ProveWithin(ctx, ProofTime+r.failover, r.checkInitial); err != nil {
-		return nil, Skipped(err)
-	}
-	if err := r.chooseMovable(ctx); err != nil {
-		if r.Heal(ctx).Result == ResultHealed {
-			return nil, Skipped(err)
-		}
-		return r, Outcome{Targets: r.movable}.Unless(err)
+	r := newReconfiguration(s, ConcurrentReconfig)
+	if installed, outcome, ok := r.begin(ctx); !ok {
+		return installed, outcome
 	}
 	// The rounds are played even if the changes have no effect, because they may show why.
 	quorum, ineffective := r.proveEffect(ctx)
@@ -109,8 +125,7 @@ func installReconfiguration(ctx context.Context, s *Scene) (Installed, Outcome) 
 			break
 		}
 	}
-	outcome := r.outcome(ResultInstalled)
-	r.reportedRequests, r.reportedFailures = len(r.history.Requests), len(r.history.Failures)
+	outcome := r.report()
 	if outcome = outcome.WithQuorum(quorum, ineffective); outcome.Result != ResultInstalled {
 		return r, outcome
 	}
@@ -132,15 +147,12 @@ func (r *reconfiguration) removeLeader(ctx context.Context) {
 	}
 }
 
-// attack plays the first scenarios, as far as the fault that began at the given time leaves room for them, and then
-// restarts the leader with changed members.
+// attack plays the first scenarios, as far as the fault that began at the given time leaves room for them,
+// restarts the leader with changed members, and plays one episode of role changes.
 func (r *reconfiguration) attack(ctx context.Context, begun time.Time) error {
 	for _, s := range firstRaces {
 		if r.violation != nil || time.Since(begun)+2*r.failover > ReconfigPatience/2 {
 			break
-		}
-		if s.aim == replaceVoter && !r.features.Replaces {
-			continue
 		}
 		if err := r.round(ctx, s); err != nil {
 			return err
@@ -149,7 +161,14 @@ func (r *reconfiguration) attack(ctx context.Context, begun time.Time) error {
 	if err := r.changeVoters(ctx); err != nil {
 		return err
 	}
-	return r.restartLeader(ctx)
+	if err := r.restartLeader(ctx); err != nil {
+		return err
+	}
+	// A system in which each addition needs a new process gets its episodes only from change-roles.
+	if r.violation != nil || r.stopsWhenRemoved() || !r.scene.canTestLiveness() || time.Since(begun) > ReconfigPatience/3 {
+		return nil
+	}
+	return r.playEpisode(ctx)
 }
 
 // checkInitial returns an error unless exactly the running nodes are voters.
@@ -241,9 +260,16 @@ func (r *reconfiguration) outcome(result Result) Outcome {
 		Members: &cluster.Members{Voters: r.config.Voters, Learners: r.config.Learners}}
 }
 
+// report returns the outcome of the injection.
+func (r *reconfiguration) report() Outcome {
+	outcome := r.outcome(ResultInstalled)
+	r.reportedRequests, r.reportedFailures = len(r.history.Requests), len(r.history.Failures)
+	return outcome
+}
+
 // Rest implements Periodic.
 func (r *reconfiguration) Rest() time.Duration {
-	if r.violation != nil {
+	if r.violation != nil || r.stuck {
 		return -1
 	}
 	return DrawTime(r.scene.Rand, 50*time.Millisecond, 400*time.Millisecond)
@@ -260,7 +286,13 @@ func (r *reconfiguration) Violation() error {
 // Act implements Periodic. If a round fails, the next round or Heal repairs the cluster, and Heal reports the
 // failure.
 func (r *reconfiguration) Act(ctx context.Context) {
-	if err := r.round(ctx, r.nextScenario()); r.roundError == nil && ctx.Err() == nil {
+	var err error
+	if r.name == ChangeRoles {
+		err = r.playEpisode(ctx)
+	} else {
+		err = r.round(ctx, r.nextScenario())
+	}
+	if r.roundError == nil && ctx.Err() == nil {
 		r.roundError = err
 	}
 }
@@ -358,9 +390,8 @@ func (r *reconfiguration) Heal(ctx context.Context) Outcome {
 		r.listAtEveryVoter(context.WithoutCancel(ctx))
 	}
 	outcome := r.outcome(ResultHealed)
-	if r.roundError != nil {
-		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", ConcurrentReconfig,
-			describe(r.roundError))}
+	if r.roundError != nil && !errors.Is(r.roundError, errMissed) {
+		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", r.name, describe(r.roundError))}
 	}
 	if err == nil {
 		outcome.Processes, err = r.InState(ctx, r.original, "running")

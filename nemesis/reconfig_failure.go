@@ -121,6 +121,12 @@ func (r *reconfiguration) endFailure(ctx context.Context) error {
 	if err := r.failure.End(ctx); err != nil {
 		return err
 	}
+	r.recordHealing(begun)
+	return nil
+}
+
+// recordHealing records that all failures so far were healed between begun and now.
+func (r *reconfiguration) recordHealing(begun time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.history.Failures {
@@ -129,7 +135,6 @@ func (r *reconfiguration) endFailure(ctx context.Context) error {
 			f.Healed = r.now()
 		}
 	}
-	return nil
 }
 
 // awaitLeader returns a leader other than former, or "" if there is none in time. It prefers a member to a removed node

@@ -21,8 +21,7 @@ const (
 	anyChange aim = iota
 	addOne
 	removeOne
-	removeTwo    // in one request if the system allows it, and otherwise in two
-	replaceVoter // likewise
+	removeTwo // in one request if the system allows it, and otherwise in two
 )
 
 var (
@@ -34,8 +33,6 @@ var (
 	splitMajorities = membershipRace{aim: removeTwo, cutFirst: true}
 	// inheritChange makes a new leader finish the change of its predecessor, which then resumes.
 	inheritChange = membershipRace{aim: removeOne, cutFirst: true, failure: leaderPaused, inherits: true}
-	// interruptReplacement partitions the leader at a random step of a replacement.
-	interruptReplacement = membershipRace{aim: replaceVoter, failure: leaderPartitioned}
 )
 
 // provingScenarios take turns until the leader has failed during a change. The later ones are for systems and clients
@@ -43,12 +40,12 @@ var (
 var provingRaces = []membershipRace{killMidChange, {cutFirst: true, failure: leaderKilled}, {failure: leaderKilled}}
 
 // firstRaces are played by every injection, as soon as one of those has proven the fault.
-var firstRaces = []membershipRace{splitMajorities, inheritChange, interruptReplacement}
+var firstRaces = []membershipRace{splitMajorities, inheritChange}
 
 // membershipRaces are played in a random order while the fault is held.
 var membershipRaces = append([]membershipRace{
 	{cutFirst: true, failure: leaderKilled, inherits: true}, {cutFirst: true, failure: leaderPaused}, {cutFirst: true},
-	{failure: leaderKilled}, {failure: leaderPaused}, {aim: replaceVoter}, killMidChange,
+	{failure: leaderKilled}, {failure: leaderPaused}, {failure: leaderPartitioned}, killMidChange,
 }, firstRaces...)
 
 func (r *reconfiguration) nextScenario() membershipRace {

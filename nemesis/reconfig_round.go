@@ -45,9 +45,7 @@ func (r *reconfiguration) round(ctx context.Context, s membershipRace) error {
 	unhealed := r.endFailure(ctx)
 	healed := time.Now()
 	clients.Wait()
-	if r.mayStillChange() && r.pendingUntil.Before(healed.Add(PendingTime)) {
-		r.pendingUntil = healed.Add(PendingTime) // a request may have been queued behind the failure
-	}
+	r.extendPending(healed)
 	if unhealed != nil {
 		return unhealed
 	}

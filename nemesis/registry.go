@@ -112,7 +112,7 @@ var faults = []Fault{
 	}),
 
 	killStarting, killNode, killAllSyncing, killIsolatedLeader, pauseIsolatedLeader, staleCandidate, deposedCandidate,
-	killVoters, splitVote, stallLeader, stallPoint, killAllStalled,
+	isolateMinority, killVoters, splitVote, stallLeader, stallPoint, killAllStalled,
 	lateAfterElection, lateAfterRestart, lateAfterSnapshot, lateAfterReconfig, loseResponse, resetConnection,
 	stopping(theLeader, Fault{Name: "stop-leader", Role: Role{RoleLeader, "stopped"},
 		Summary: "stop the leader with SIGTERM; it restarts later"}),
@@ -182,7 +182,7 @@ var faults = []Fault{
 		Summary: "kill a node, remove it and wipe its disk; it rejoins later under the same name"}),
 	changing(removeAndReadd, true, Fault{Name: "readd", Role: Role{RoleFollower, "removed"}, Minimum: 3,
 		Summary: "repeatedly remove a follower and add it back with its data"}),
-	concurrentReconfig, combinationOptions{}.fault(),
+	concurrentReconfig, changeRoles, combinationOptions{}.fault(),
 
 	deletePod, evictPod, partitionControlPlane, isolatePod, killOperator,
 }

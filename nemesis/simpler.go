@@ -13,6 +13,7 @@ var simpler = map[string][]string{
 	"rewind-leader":         {"isolate-leader"},
 	"deposed-candidate":     {"isolate-leader"},
 	"stale-candidate":       {"isolate-follower"},
+	IsolateMinority:         {"isolate-leader"},
 	"leader-churn":          {"isolate-leader"},
 	"late-after-election":   {"isolate-leader"},
 	"late-after-restart":    {"kill-node"},

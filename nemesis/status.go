@@ -19,6 +19,7 @@ type Observer interface {
 type Standing struct {
 	Leader          string // the leader that the node knows, possibly itself
 	Commit, Applied uint64 // log indexes
+	Term            uint64
 }
 
 const (

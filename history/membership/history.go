@@ -138,7 +138,7 @@ func (r Request) Outcome() string {
 type Failure struct {
 	Kind string `json:"kind"` // "killed", "paused" or "partitioned"
 	Node string `json:"node"`
-	// With lists the nodes that a partitioned Node could still reach, separated by spaces.
+	// With lists the nodes that failed with Node, separated by spaces. In a partition, it could still reach them.
 	With string `json:"with,omitempty"`
 	// Random is true if the system does not report its leader, so that Node was chosen at random.
 	Random bool `json:"random,omitempty"`

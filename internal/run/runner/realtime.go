@@ -148,7 +148,8 @@ func (w *realtime) Ask(ctx context.Context, node string) (nemesis.Standing, erro
 		if response.Error != "" {
 			return nemesis.Standing{}, errors.New(response.Error)
 		}
-		return nemesis.Standing{Leader: response.Leader, Commit: response.Commit, Applied: response.Applied}, nil
+		return nemesis.Standing{Leader: response.Leader, Commit: response.Commit, Applied: response.Applied,
+			Term: response.Term}, nil
 	}
 	return nemesis.Standing{}, fmt.Errorf("there is no %s", node)
 }

@@ -73,6 +73,11 @@ func newAdaptive(spec Spec, run Run) *adaptive {
 	if f := a.faults[nemesis.CombinationFault]; f.Combines() && f.Value.Now == "" && a.combiner.conditions == nil {
 		a.rotation.drop(f.Name)
 	}
+	for fault, base := range extensions {
+		if _, has := a.faults[base]; !has {
+			a.rotation.drop(fault)
+		}
+	}
 	if spec.omitsShutdowns() {
 		a.rotation.drop(powerOff)
 	}

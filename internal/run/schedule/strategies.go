@@ -21,6 +21,9 @@ var failoverFaults = []string{"kill-leader", "isolate-leader", "kill-all"}
 // fallback names the strategy that gets all faults which no other strategy has.
 const fallback = "other"
 
+// extensions maps a fault to the one whose demands it extends. A run that excludes the latter plays neither.
+var extensions = map[string]string{nemesis.IsolateMinority: "split", nemesis.ChangeRoles: nemesis.ConcurrentReconfig}
+
 // auditTime is how long clients get to read from a node that has caught up.
 const auditTime = 800 * time.Millisecond
 
@@ -128,6 +131,16 @@ var builtIn = []strategy.Strategy{
 			return restartTwice(d, first)
 		},
 	},
+	{
+		// A short run gets its episode of role changes from concurrent-reconfig, which has already started a spare node.
+		Name: "roles", Share: 120, Length: 15 * time.Second, Opening: -1, MinNodes: 3,
+		First: []move{{Fault: nemesis.ChangeRoles, Load: strategy.Burst}, {Fault: nemesis.ChangeRoles}},
+		Episode: func(d dice, first move) []move {
+			first.Hold.AtLeast = min(d.Elapsed/4, 20*time.Second)
+			return []move{first}
+		},
+	},
+	{Name: "bare majority", Share: 8, Length: 3 * time.Second, First: []move{{Fault: nemesis.IsolateMinority}}},
 	{
 		// A system whose leader's disk hangs may wait for that disk, so this hold does not wait for clients.
 		Name: "slow disk", Share: 1, Length: 2 * time.Second, Opening: -1, First: []move{{Fault: "slow-fsync"}},

@@ -1,0 +1,31 @@
+// Package liveness connects a fault that requires progress of a cluster with the run that times and records it.
+package liveness
+
+import "time"
+
+// A Goal is the progress that a connected majority owes.
+type Goal int
+
+// The goals.
+const (
+	Write   Goal = iota // it acknowledges a write
+	Change              // it finishes a membership change
+	CatchUp             // its members apply what the leader has applied
+)
+
+// A Referee is a view of a run that holds the cluster to its goals.
+type Referee interface {
+	// LivenessDeadline starts the run's limit on outages, extended by grace. It returns nil if the run cannot judge the
+	// goal, or has already failed.
+	LivenessDeadline(goal Goal, grace time.Duration) Deadline
+	// ProbeWrite sends a write to a node, unless an earlier one is still in flight.
+	ProbeWrite(node string)
+}
+
+// A Deadline is the time limit for one goal.
+type Deadline interface {
+	// Over reports whether the limit has passed. Time in which the machine was stalled does not count.
+	Over() bool
+	// Miss records that the goal was not reached. nodes are those at fault, if not all are.
+	Miss(detail string, nodes []string)
+}

@@ -1,0 +1,135 @@
+package roles
+
+import (
+	"slices"
+
+	"coup/history/membership"
+)
+
+// minVoters is the smallest configuration that survives its leader.
+const minVoters = 3
+
+func pick[T any](rng Rand, from []T) (chosen T, ok bool) {
+	if len(from) == 0 {
+		return chosen, false
+	}
+	return from[rng.IntN(len(from))], true
+}
+
+func without(ids []string, drop ...string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(drop, id) })
+}
+
+// Prepare returns the next step toward the members with which an episode begins, and false if none is needed. Those are
+// an odd number of voters, so that the largest minority leaves no vote to spare, and a learner if one is wanted.
+func (m Model) Prepare(rng Rand, leader string, wantsLearner bool) (Step, bool) {
+	voters, learners, spares := m.having(voter), m.having(learner), m.having(absent)
+	if len(voters) >= minVoters && len(voters)%2 == 1 {
+		id, ok := pick(rng, spares)
+		return Step{Op: membership.AddLearner, Node: id}, ok && wantsLearner && m.can.Learners && len(learners) == 0
+	}
+	if id, ok := pick(rng, learners); ok && m.can.Learners {
+		return Step{Op: membership.Promote, Node: id}, true
+	}
+	if id, ok := pick(rng, spares); ok {
+		return Step{Op: membership.Add, Node: id}, true
+	}
+	id, ok := pick(rng, without(without(voters, m.fixed...), leader))
+	return Step{Op: membership.Remove, Node: id}, ok && len(voters) > minVoters
+}
+
+// Victim returns the node that will not hear of the episode's steps, or sometimes "". It prefers learners.
+func (m Model) Victim(rng Rand, leader string) string {
+	if rng.IntN(8) == 0 {
+		return ""
+	}
+	if id, ok := pick(rng, m.having(learner)); ok && rng.IntN(3) == 0 {
+		return id
+	}
+	candidates := slices.DeleteFunc(without(m.ids, leader), func(id string) bool { return !m.Tolerates(id) })
+	id, _ := pick(rng, candidates)
+	return id
+}
+
+// Next returns a step that fits the roles and keeps a quorum without the victim, and false if there is none. It prefers
+// steps that concern the victim, and leaves the nodes in busy alone.
+func (m Model) Next(rng Rand, leader, victim string, busy ...string) (Step, bool) {
+	valid := slices.DeleteFunc(m.steps(leader), func(s Step) bool {
+		return slices.Contains(busy, s.Node) || slices.Contains(busy, s.Old) ||
+			!m.After(s, membership.Unknown).Tolerates(victim)
+	})
+	aimed := slices.DeleteFunc(slices.Clone(valid), func(s Step) bool {
+		return victim == "" || s.Node != victim && s.Old != victim
+	})
+	if len(aimed) > 0 && rng.IntN(4) > 0 {
+		valid = aimed
+	}
+	// The operation is chosen first, or those that fit many nodes would crowd out the others.
+	var ops []membership.Op
+	for _, s := range valid {
+		if !slices.Contains(ops, s.Op) {
+			ops = append(ops, s.Op)
+		}
+	}
+	op, _ := pick(rng, ops)
+	return pick(rng, slices.DeleteFunc(valid, func(s Step) bool { return s.Op != op }))
+}
+
+// steps returns the steps that the system has, and that fit a role that is certain.
+func (m Model) steps(leader string) (all []Step) {
+	offer := func(able bool, op membership.Op, ids []string) {
+		for _, id := range ids {
+			if able {
+				all = append(all, Step{Op: op, Node: id})
+			}
+		}
+	}
+	movable := without(m.having(voter), m.fixed...)
+	offer(m.can.Rejoins, membership.Add, m.having(absent))
+	offer(m.can.Rejoins && m.can.Learners, membership.AddLearner, m.having(absent))
+	offer(m.can.Learners, membership.Promote, m.having(learner))
+	offer(m.can.Demotes, membership.Demote, movable)
+	offer(m.can.Rejoins, membership.Remove, slices.Concat(movable, m.having(learner)))
+	offer(m.can.Transfers, membership.Transfer, without(m.having(voter), leader))
+	if !m.can.Rejoins || !m.can.Replaces {
+		return all
+	}
+	for _, spare := range m.having(absent) {
+		for _, old := range movable {
+			all = append(all, Step{Op: Replace, Node: spare, Old: old})
+		}
+	}
+	return all
+}
+
+// Minority returns as many nodes as may be down, starting with the leader. It spares the victim, whose vote is then
+// needed if it has one. It returns none if the cluster cannot do without its leader.
+func (m Model) Minority(rng Rand, leader, victim string) []string {
+	if leader == victim || !m.Tolerates(leader) {
+		return nil
+	}
+	followers := without(m.Steady(), leader, victim)
+	rng.Shuffle(len(followers), func(i, j int) { followers[i], followers[j] = followers[j], followers[i] })
+	movable := without(followers, m.fixed...) // first, so that Removal has a choice
+	down := []string{leader}
+	for _, id := range slices.Concat(movable, without(followers, movable...)) {
+		if m.Tolerates(append(slices.Clone(down), id)...) {
+			down = append(down, id)
+		}
+	}
+	return down
+}
+
+// Removal returns the change that a cluster must be able to make while nodes are down, and false if there is none. It
+// removes one of those nodes, as an operator would, or else a learner.
+func (m Model) Removal(down []string) (Step, bool) {
+	for _, id := range slices.Backward(without(down, m.fixed...)) {
+		if m.nodes[id].ever == voter {
+			return Step{Op: membership.Remove, Node: id}, true
+		}
+	}
+	if learners := without(m.having(learner), down...); len(learners) > 0 {
+		return Step{Op: membership.Remove, Node: learners[0]}, true
+	}
+	return Step{}, false
+}

@@ -1,0 +1,138 @@
+package nemesis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/cluster"
+	"coup/history/membership"
+	"coup/internal/nemesis/liveness"
+	"coup/nemesis/internal/roles"
+)
+
+// ChangeRoles is the name of the fault that changes the role of a node that cannot hear of it, and tests the cluster
+// before healing. [episode] has its steps.
+const ChangeRoles = "change-roles"
+
+var changeRoles = Fault{
+	Name:    ChangeRoles,
+	Summary: "change roles while a node is partitioned or paused, then reconnect it and fail a minority with the leader",
+	Details: "Before the minority returns, the others must acknowledge a write, catch up and remove a member.",
+	Proof:   "the members were listed after each episode; after healing, the original members are listed",
+	Affects: SomeTargets,
+	Class:   ClassMembership, OnRequest: true, Minimum: 3, RealNodes: true,
+	Systems: "any system with a membership API",
+	Uses:    []Ability{ToGrow, toReconfigure, toAddOnRequest, toReportLeader, ToKill, ToCut, ToFreeze, RoomForOne},
+	Takes:   ClaimEverything, Patience: ReconfigPatience,
+	Strategy: "roles",
+	Do:       installRoleChanges,
+}
+
+// toAddOnRequest excludes systems whose nodes add themselves, since a majority of their members may lack the data.
+func toAddOnRequest(c cluster.Cluster) error {
+	if MembershipAPI(c) != nil && (&Scene{Cluster: c}).joinsOnStart() {
+		return errors.New("a system with a request to add a member")
+	}
+	return nil
+}
+
+func installRoleChanges(ctx context.Context, s *Scene) (Installed, Outcome) {
+	if !s.canTestLiveness() {
+		return nil, Skipped(errors.New("coup cannot watch the clients"))
+	}
+	r := newReconfiguration(s, ChangeRoles)
+	if installed, outcome, ok := r.begin(ctx); !ok {
+		return installed, outcome
+	}
+	r.movable = append(Without(r.original, r.movable...), r.movable...) // the model keeps a quorum
+	r.settled = false                                                   // the history needs a listing
+	r.roundError = r.playEpisode(ctx)
+	outcome := r.report()
+	if r.roundError != nil && !errors.Is(r.roundError, errMissed) {
+		outcome.Untested = "did not complete its test: " + describe(r.roundError)
+	}
+	return r, outcome
+}
+
+// model returns the model of the latest settled listing.
+func (r *reconfiguration) model() roles.Model {
+	fixed := Without(r.original, r.movable...)
+	return roles.New(slices.Concat(fixed, r.movable), fixed, r.config, roles.Abilities{Rejoins: !r.stopsWhenRemoved(),
+		Learners: r.features.Learners, Demotes: r.features.Demotes, Replaces: r.features.Replaces,
+		Transfers: r.features.Transfers})
+}
+
+// requestFor returns the request that takes a step.
+func requestFor(s roles.Step) request {
+	if s.Op == roles.Replace {
+		return request{{membership.Add, s.Node}, {membership.Remove, s.Old}}
+	}
+	return request{{s.Op, s.Node}}
+}
+
+// prepareRoles gives the cluster the members with which an episode begins, and leaves no request pending.
+func (r *reconfiguration) prepareRoles(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, ReconfigPatience/3+2*r.failover)
+	defer cancel()
+	wantsLearner := r.scene.Rand.IntN(4) > 0 || !r.learnersKeepUp
+	seed := r.scene.Rand.IntN(1 << 30)
+	return Eventually(ctx, restorePause, func() error {
+		rng := episodeStream(seed) // retries do not affect later choices
+		for range 2 * len(r.movable) {
+			Pause(ctx, time.Until(r.pendingUntil))
+			if err := r.recoverCluster(ctx); err != nil || r.violation != nil {
+				return err
+			}
+			if starting := Without(r.members(), IDs(r.Cluster)...); len(starting) > 0 {
+				return fmt.Errorf("%s has not started yet", starting[0])
+			}
+			leader, _ := CurrentLeader(ctx, r.scene.View)
+			step, needed := r.model().Prepare(rng, leader, wantsLearner)
+			if !needed {
+				return nil
+			}
+			if err := r.sendToVoters(ctx, requestFor(step)[0]); err != nil {
+				return err
+			}
+		}
+		return errors.New("acknowledged changes are not listed yet")
+	})
+}
+
+func (r *reconfiguration) members() []string {
+	return slices.Concat(r.config.Voters, r.config.Learners)
+}
+
+// learnerTime is how long a learner gets to show that the system sends it the log. Some send learners nothing.
+const learnerTime = 3 * time.Second
+
+// controlEpisode returns an error unless the undisturbed cluster makes the progress that an episode will require.
+// Once one learner has caught up, all later ones must.
+func (r *reconfiguration) controlEpisode(ctx context.Context) error {
+	if err := r.scene.expectProgress(ctx, r.config.Voters); err != nil {
+		return err
+	}
+	if len(r.config.Learners) == 0 {
+		return nil
+	}
+	if r.learnersKeepUp {
+		test := livenessTest{scene: r.scene, connected: r.members(), situation: "all nodes were connected",
+			grace: controlTime + cluster.TraitsOf(r.Cluster).Start}
+		return test.require(ctx, liveness.CatchUp, r.scene.caughtUp(ctx, r.config.Voters, r.config.Learners))
+	}
+	ctx, cancel := context.WithTimeout(ctx, learnerTime)
+	defer cancel()
+	r.learnersKeepUp = r.scene.expect(ctx, r.scene.caughtUp(ctx, r.config.Voters, r.config.Learners)) == nil
+	return nil
+}
+
+// replicas returns the nodes that must catch up.
+func (r *reconfiguration) replicas(m roles.Model) []string {
+	if r.learnersKeepUp {
+		return m.Members()
+	}
+	return m.Voters()
+}

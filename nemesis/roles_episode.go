@@ -1,0 +1,311 @@
+package nemesis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"coup/cluster"
+	"coup/history/membership"
+	"coup/internal/nemesis/liveness"
+	"coup/nemesis/internal/roles"
+)
+
+// An episode takes the steps that package roles generates, and tests the cluster before healing it:
+//
+//  1. It usually partitions or pauses one node, the victim.
+//  2. It sends one to three waves of concurrent steps, which prefer the victim, and requires a write.
+//  3. It fails the largest minority that includes the leader, sometimes during a last step, and lets the victim return.
+//  4. It requires a write, that the connected members catch up, and a membership change.
+//  5. It heals everything, and requires a write and that all members catch up.
+type episode struct {
+	*reconfiguration
+	rng     Rand
+	roles   roles.Model
+	begun   time.Time
+	victim  string          // empty if there is none
+	paused  Successive      // the victim, if it is paused
+	network *Partition      // the links that are cut at the moment
+	faults  *CompositeFault // everything that has to be healed
+	racing  sync.WaitGroup  // the step that races with the failure of the minority
+}
+
+const (
+	// mostWaves is the maximum number of waves in an episode.
+	mostWaves = 3
+	// The victim stays away for a time between these two. A long absence makes it campaign, or miss a snapshot.
+	shortestAbsence = 200 * time.Millisecond
+	longestAbsence  = 3 * time.Second
+)
+
+// episodeStream returns a source of its own, so that the timing of one episode does not affect the choices of the next.
+func episodeStream(seed int) Rand { return rand.New(rand.NewPCG(uint64(seed), 0)) }
+
+// playEpisode plays one episode. If it returns an error, a part of it may still be active in r.failure.
+func (r *reconfiguration) playEpisode(ctx context.Context) (err error) {
+	defer func() { r.stuck = errors.Is(err, errMissed) }()
+	rng := episodeStream(r.scene.Rand.IntN(1 << 30))
+	if err := r.prepareRoles(ctx); err != nil || r.violation != nil {
+		return err
+	}
+	if err := r.controlEpisode(ctx); err != nil {
+		return err
+	}
+	e := &episode{reconfiguration: r, rng: rng, roles: r.model(), begun: time.Now(),
+		network: &Partition{Executor: r.Executor, Network: r.Cluster.(cluster.Partitioner), Nodes: IDs(r.Cluster)}}
+	e.faults = Compose(r.Cluster, e.network)
+	r.failure.Now = e.faults
+	r.clients = 0
+	err = e.play(ctx)
+	if errors.Is(err, errMissed) {
+		e.racing.Wait()
+		return err
+	}
+	unhealed := r.endFailure(ctx)
+	healed := time.Now()
+	e.racing.Wait()
+	r.extendPending(healed)
+	if err = cmp.Or(err, unhealed); err != nil {
+		return err
+	}
+	return e.testAfterHealing(ctx)
+}
+
+// play takes the first four steps of an episode.
+func (e *episode) play(ctx context.Context) error {
+	leader, err := e.leader(ctx)
+	if err != nil {
+		return err
+	}
+	if err := e.disconnectVictim(ctx, leader); err != nil {
+		return err
+	}
+	returns := time.Now().Add(min(DrawTime(e.rng, shortestAbsence, longestAbsence),
+		DrawTime(e.rng, shortestAbsence, longestAbsence)))
+	for range 1 + e.rng.IntN(mostWaves) {
+		e.sendWave(ctx, leader)
+		// The failure of a leader could cure it, so it must first show that the steps have left it able to write.
+		test := e.test(strings.Fields(e.victim), "unreachable")
+		if err := test.require(ctx, liveness.Write, e.scene.written(test.connected)); err != nil {
+			return err
+		}
+		if leader, err = e.leader(ctx); err != nil {
+			return err
+		}
+	}
+	Pause(ctx, time.Until(returns))
+	down, kind, err := e.failMinority(ctx, leader)
+	if err != nil {
+		return err
+	}
+	test := e.test(down, kind)
+	if err := test.requireProgress(ctx, e.replicas(e.roles)); err != nil {
+		return err
+	}
+	return e.requireRemoval(ctx, test, down)
+}
+
+// test returns the test of all nodes but those that are down. TCP may wait as long as a link was cut to retransmit.
+func (e *episode) test(down []string, kind string) livenessTest {
+	connected := Without(IDs(e.Cluster), down...)
+	return livenessTest{scene: e.scene, connected: connected, situation: situation(down, kind, connected),
+		grace: time.Since(e.begun)}
+}
+
+// leader waits for a leader other than the victim, and prefers one that certainly is a voter.
+func (e *episode) leader(ctx context.Context) (string, error) {
+	others := append(Without(IDs(e.Cluster), e.roles.Voters()...), e.victim)
+	leader := e.scene.AwaitLeaderOtherThan(ctx, time.Second+e.failover, others...)
+	if leader == "" { // a node whose role is uncertain may be in office
+		leader = e.scene.AwaitLeaderOtherThan(ctx, controlTime, e.victim)
+	}
+	if leader == "" {
+		return "", ErrNoLeader
+	}
+	return leader, nil
+}
+
+// cutOff changes the partition, so that exactly the given nodes are cut off.
+func (e *episode) cutOff(ctx context.Context, side []string) error {
+	links := Between(side, Without(e.network.Nodes, side...))
+	e.network.Links = append(e.network.Links, minus(links, e.network.Links)...)
+	_, err := e.network.Become(ctx, links)
+	return err
+}
+
+// halt kills or pauses nodes.
+func (e *episode) halt(ctx context.Context, action Action, nodes []string) (Installed, error) {
+	injected, outcome := action.Hit(ctx, e.Cluster, nodes)
+	if injected != nil {
+		e.faults.Parts = append(e.faults.Parts, injected)
+	}
+	if outcome.Result != ResultInstalled {
+		return nil, errors.New(outcome.Reason)
+	}
+	return injected, nil
+}
+
+// disconnectVictim chooses the victim, and partitions or pauses it.
+func (e *episode) disconnectVictim(ctx context.Context, leader string) (err error) {
+	pauses := e.rng.IntN(4) == 0
+	if e.victim = e.roles.Victim(e.rng, leader); !slices.Contains(e.network.Nodes, e.victim) {
+		e.victim = ""
+		return nil
+	}
+	failure := membership.Failure{Kind: leaderPartitioned, Node: e.victim, Follower: true, Start: e.now()}
+	if pauses {
+		failure.Kind = leaderPaused
+		e.paused.Now, err = e.halt(ctx, Freezing, []string{e.victim})
+	} else {
+		err = e.cutOff(ctx, []string{e.victim})
+	}
+	if failure.End = e.now(); err == nil {
+		e.recordFailure(failure)
+	}
+	return err
+}
+
+// sendWave sends one step to the leader, or two at once, and waits for the results.
+func (e *episode) sendWave(ctx context.Context, leader string) {
+	var steps []roles.Step
+	var busy []string
+	planned := e.roles
+	for range 1 + e.rng.IntN(3)/2 {
+		if step, ok := planned.Next(e.rng, leader, e.victim, busy...); ok {
+			steps = append(steps, step)
+			busy = append(busy, strings.Fields(step.Node+" "+step.Old)...)
+			planned = planned.After(step, membership.Unknown)
+		}
+	}
+	results := make([]membership.Result, len(steps))
+	var clients sync.WaitGroup
+	for i, step := range steps {
+		clients.Go(func() { results[i] = resultOf(e.send(ctx, 1+i, leader, requestFor(step)...)) })
+	}
+	clients.Wait()
+	for i, step := range steps {
+		e.roles = e.roles.After(step, results[i])
+	}
+}
+
+// failMinority fails the largest minority with the leader, and only then lets the victim return, so that this leader
+// cannot bring it up to date.
+func (e *episode) failMinority(ctx context.Context, leader string) (down []string, kind string, err error) {
+	kind = []string{leaderPartitioned, leaderPartitioned, leaderKilled, leaderPaused}[e.rng.IntN(4)]
+	if e.stopsWhenRemoved() {
+		kind = leaderPartitioned // a node that is removed meanwhile would exit as soon as it runs again
+	}
+	if e.rng.IntN(3) == 0 {
+		e.raceStep(ctx, leader)
+	}
+	down = e.roles.Minority(e.rng, leader, e.victim)
+	begun := e.now()
+	var side []string
+	switch {
+	case len(down) == 0:
+	case kind == leaderKilled:
+		_, err = e.halt(ctx, Killing, down)
+	case kind == leaderPaused:
+		_, err = e.halt(ctx, Freezing, down)
+	default:
+		side = down
+	}
+	if err == nil {
+		err = e.cutOff(ctx, side)
+	}
+	if err == nil {
+		err = e.paused.End(ctx)
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	e.recordHealing(begun)
+	if len(down) > 0 {
+		e.recordFailure(membership.Failure{Kind: kind, Node: leader, With: strings.Join(down[1:], " "), Start: begun,
+			End: e.now()})
+	}
+	return down, kind, nil
+}
+
+// longestRace bounds the time between a step and the failure that races with it, in either order.
+const longestRace = 15 * time.Millisecond
+
+// raceStep starts a step that the failure of the leader may interrupt, if the cluster could survive both.
+func (e *episode) raceStep(ctx context.Context, leader string) {
+	step, ok := e.roles.Next(e.rng, leader, e.victim)
+	offset := DrawTime(e.rng, -longestRace, longestRace)
+	after := e.roles.After(step, membership.Unknown)
+	if !ok || !after.Tolerates(leader) {
+		return
+	}
+	e.roles = after
+	e.racing.Go(func() {
+		Pause(ctx, max(0, -offset))
+		_ = e.send(ctx, 1, leader, requestFor(step)...) // the history has the outcome
+	})
+	Pause(ctx, max(0, offset))
+}
+
+// requireRemoval requires the connected nodes to remove a member. Until a removal has worked once, the client may be
+// to blame for one that fails.
+func (e *episode) requireRemoval(ctx context.Context, test livenessTest, down []string) error {
+	step, ok := e.roles.Removal(down)
+	if !ok {
+		return nil
+	}
+	voters := Without(e.roles.Steady(), down...)
+	e.roles = e.roles.After(step, membership.Unknown)
+	attempts := 0
+	attempt := func() error {
+		if attempts > 0 {
+			Pause(ctx, restorePause)
+		}
+		at := voters[attempts%len(voters)]
+		if leaders := Without(e.scene.View.Leaders(ctx), down...); len(leaders) > 0 && attempts%4 < 3 {
+			at = leaders[len(leaders)-1]
+		}
+		attempts++
+		err := e.send(ctx, 0, at, requestFor(step)...)
+		if err == nil {
+			return nil
+		}
+		// An earlier attempt may have taken effect, and some systems refuse to remove a stranger.
+		if listing, unlisted := e.list(ctx, at); unlisted == nil && !listing.Listed.Contains(step.Node) {
+			return nil
+		}
+		return fmt.Errorf("the last request was to remove %s (%s)", step.Node, describe(err))
+	}
+	if !e.hasRemoved() {
+		return e.scene.expect(ctx, attempt)
+	}
+	return test.require(ctx, liveness.Change, attempt)
+}
+
+// hasRemoved reports whether the system has acknowledged a removal during this fault.
+func (a *adminClients) hasRemoved() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.ContainsFunc(a.history.Requests, func(r membership.Request) bool {
+		return r.Op == membership.Remove && r.Result == membership.OK && !r.Continued
+	})
+}
+
+// testAfterHealing requires progress of all members, including those that have just returned.
+func (e *episode) testAfterHealing(ctx context.Context) error {
+	disturbed := time.Since(e.begun)
+	if err := e.recoverCluster(ctx); err != nil || e.violation != nil {
+		return err
+	}
+	traits := cluster.TraitsOf(e.Cluster)
+	// A step that is still pending may yet remove a node that is listed now.
+	members := Without(e.replicas(e.model()), Without(e.members(), e.replicas(e.roles)...)...)
+	test := livenessTest{scene: e.scene, connected: e.members(), situation: "every node had returned",
+		grace: disturbed + traits.Start + traits.Restart(len(members))}
+	return test.requireProgress(ctx, members)
+}

@@ -1,0 +1,231 @@
+package nemesis_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/cluster"
+	"coup/history/membership"
+	"coup/internal/judge/proof"
+	"coup/internal/nemesis/liveness"
+	"coup/nemesis"
+	"coup/systems"
+)
+
+// The bugs of a roleStore. Healing cures each of them.
+const (
+	learnerIgnoresVotes = "a learner that was promoted behind its back does not vote"
+	failedTransferHangs = "a leader refuses writes after a failed transfer"
+	learnersLag         = "a demoted voter stops applying entries"
+	needsEveryVoter     = "changes need every voter"
+	returnedNodeLags    = "a node that was partitioned stops applying entries"
+)
+
+// A roleStore is a memberStore with demotions, transfers and an applied index. It also referees the liveness tests.
+type roleStore struct {
+	*memberStore
+	defect string
+	began  time.Time
+	missed []liveness.Goal
+	// affected holds the nodes in which the defect has been triggered. It is guarded by mu.
+	affected map[string]bool
+}
+
+func newRoleStore(t *testing.T, nodes int, style, defect string, seed uint64) *roleStore {
+	s := &roleStore{memberStore: newMemberStore(t, nodes, style, "", seed), defect: defect, began: time.Now(),
+		affected: map[string]bool{}}
+	api := s.server.Membership
+	api.Transfer = s.transfer
+	if api.Promote != nil {
+		api.Promote = s.change(func(id string) {
+			s.members[id] = true
+			s.affected[id] = defect == learnerIgnoresVotes && !s.reaches(id)
+		})
+		api.Demote = s.change(func(id string) {
+			if s.members[id] {
+				s.members[id] = false
+				s.affected[id] = defect == learnersLag
+			}
+		})
+	}
+	s.intercept = func(string) error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for id, votes := range s.members {
+			if defect == needsEveryVoter && votes && !s.reaches(id) {
+				return systems.Failed(errors.New("a change is pending"))
+			}
+		}
+		return nil
+	}
+	return s
+}
+
+// reaches reports whether a node runs and is connected with the leader. The caller holds s.mu.
+func (s *roleStore) reaches(id string) bool {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	return s.Processes[id].State == "running" && !s.Cuts[cluster.Link{From: s.leader, To: id}]
+}
+
+func (s *roleStore) transfer(_ context.Context, _, to cluster.Node) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.hasQuorum(to.ID) {
+		s.affected[s.leader] = s.affected[s.leader] || s.defect == failedTransferHangs
+		return errors.New("the transfer timed out")
+	}
+	s.leader = to.ID
+	return nil
+}
+
+// Service implements nemesis.ClientWatcher.
+func (s *roleStore) Service(time.Time) (nemesis.Service, bool) {
+	elected := s.Leaders(context.Background()) != nil
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	balance := 0
+	for id, votes := range s.members {
+		if votes && s.reaches(id) && !(s.defect == learnerIgnoresVotes && s.affected[id]) {
+			balance++
+		} else if votes {
+			balance--
+		}
+	}
+	hangs := s.defect == failedTransferHangs && s.affected[s.leader]
+	return nemesis.Service{Tried: true, Changed: elected && balance > 0 && !hangs}, true
+}
+
+// Ask implements nemesis.Observer.
+func (s *roleStore) Ask(_ context.Context, id string) (nemesis.Standing, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	standing := nemesis.Standing{Leader: s.leader, Term: 1, Applied: 1}
+	_, member := s.members[id]
+	stopped := s.affected[id] && (s.defect == learnersLag || s.defect == returnedNodeLags)
+	if member && s.reaches(id) && !stopped {
+		standing.Applied += uint64(1 + time.Since(s.began).Milliseconds())
+	}
+	return standing, nil
+}
+
+// Cut implements cluster.Partitioner.
+func (s *roleStore) Cut(ctx context.Context, links []cluster.Link) error {
+	err := s.memberStore.Cut(ctx, links)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id := range s.members {
+		if s.defect == returnedNodeLags && s.hasQuorum(s.leader) && !s.reaches(id) {
+			s.affected[id] = true
+			i := slices.IndexFunc(s.Present, func(n cluster.Node) bool { return n.ID == id })
+			s.Present = slices.Concat(s.Present[:i], s.Present[i+1:], s.Present[i:i+1]) // the last to be elected
+		}
+	}
+	return err
+}
+
+func (s *roleStore) ProbeWrite(string) {}
+
+func (s *roleStore) LivenessDeadline(goal liveness.Goal, grace time.Duration) liveness.Deadline {
+	return fakeDeadline{s, goal, time.Now().Add(20*time.Second + grace)}
+}
+
+type fakeDeadline struct {
+	store *roleStore
+	goal  liveness.Goal
+	end   time.Time
+}
+
+func (d fakeDeadline) Over() bool            { return time.Now().After(d.end) }
+func (d fakeDeadline) Miss(string, []string) { d.store.missed = append(d.store.missed, d.goal) }
+
+// inject installs a fault, lets it act some times, and heals it.
+func (s *roleStore) inject(name string, seed uint64, acts int) (installed, healed nemesis.Outcome) {
+	fault, _ := nemesis.Find(name)
+	active, installed := fault.Install(s.t.Context(), s, s, rand.New(rand.NewPCG(seed, 1)))
+	require.Equal(s.t, nemesis.ResultInstalled, installed.Result, installed.Reason)
+	for range acts {
+		if active.(nemesis.Periodic).Rest() >= 0 {
+			active.(nemesis.Periodic).Act(s.t.Context())
+		}
+	}
+	healed = active.Heal(s.t.Context())
+	time.Sleep(time.Hour)
+	return installed, healed
+}
+
+func TestLivenessTestsPassACorrectSystem(t *testing.T) {
+	faults := map[string]int{nemesis.ChangeRoles: 8, nemesis.IsolateMinority: 0, nemesis.ConcurrentReconfig: 1}
+	for name, acts := range faults {
+		for _, style := range []string{"joint", "stale", "added first", "stops"} {
+			for seed := range uint64(3) {
+				t.Run(fmt.Sprint(name, "/", style, "/", seed), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						s := newRoleStore(t, 3+int(seed), style, "", seed)
+						s.listingLag = 0
+						before := nemesis.IDs(s)
+						installed, healed := s.inject(name, seed, acts)
+						require.Empty(t, s.missed)
+						require.Empty(t, installed.Untested)
+						require.Empty(t, slices.Concat(installed.Notes, healed.Notes))
+						require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
+						require.True(t, s.Whole())
+						require.ElementsMatch(t, before, slices.Collect(maps.Keys(s.members)))
+						require.Empty(t, proof.Examine([]nemesis.Event{
+							{ID: 1, Fault: name, Phase: nemesis.Install, Outcome: installed},
+							{ID: 1, Fault: name, Phase: nemesis.Heal, Outcome: healed},
+						}, proof.Run{Members: before}))
+						if h := installed.Membership.Append(healed.Membership); h != nil {
+							require.NoError(t, h.Check())
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestChangeRolesFindsBugsThatHealingCures(t *testing.T) {
+	for defect, goal := range map[string]liveness.Goal{learnerIgnoresVotes: liveness.Write,
+		failedTransferHangs: liveness.Write, learnersLag: liveness.CatchUp, needsEveryVoter: liveness.Change} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newRoleStore(t, 3, "joint", defect, 1)
+			s.inject(nemesis.ChangeRoles, 1, 100)
+			require.Equal(t, []liveness.Goal{goal}, s.missed, defect)
+		})
+	}
+}
+
+func TestIsolateMinorityRequiresTheMajorityToCatchUp(t *testing.T) {
+	for seed := range uint64(8) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newRoleStore(t, 5, "joint", returnedNodeLags, seed)
+			installed, _ := s.inject(nemesis.IsolateMinority, seed, 0)
+			require.Len(t, installed.Targets, 2)
+			require.Equal(t, "n1", installed.Targets[0])
+			require.Equal(t, []liveness.Goal{liveness.CatchUp}, s.missed, "seed %d", seed)
+		})
+	}
+}
+
+func TestConcurrentReconfigEndsWithAnEpisodeOfRoleChanges(t *testing.T) {
+	victims := 0
+	for seed := range uint64(5) {
+		synctest.Test(t, func(t *testing.T) {
+			installed, _ := newRoleStore(t, 5, "joint", "", seed).inject(nemesis.ConcurrentReconfig, seed, 0)
+			if slices.ContainsFunc(installed.Membership.Failures, func(f membership.Failure) bool { return f.Follower }) {
+				victims++
+			}
+		})
+	}
+	require.Greater(t, victims, 2)
+}

@@ -1,5 +1,6 @@
 # The checks that every change must pass. .ci/run defines the steps, so you can also run each one locally.
 # docs/guides/ci.md explains how coup's exit codes affect a job.
+# The steps run as root, because a killed container otherwise keeps its unsynced data, and some tests are skipped.
 name: ci
 on:
   pull_request:
@@ -33,7 +34,10 @@ jobs:
           go-version-file: go.mod
       - name: Allow user namespaces
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run ${{ matrix.steps }}
+      - run: sudo -E env "PATH=$PATH" .ci/run ${{ matrix.steps }}
+      - name: Return the files to the runner's user
+        if: always()
+        run: sudo chown -hR "$(id -u):$(id -g)" . ~/.cache ~/go
 
   elsewhere:
     strategy:
@@ -60,7 +64,10 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - run: .ci/run long
+      - run: sudo -E env "PATH=$PATH" .ci/run long
+      - name: Return the files to the runner's user
+        if: always()
+        run: sudo chown -hR "$(id -u):$(id -g)" . ~/.cache ~/go
       - name: Show the report
         if: always()
         run: cat results/runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY"

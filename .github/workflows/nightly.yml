@@ -1,4 +1,5 @@
 # Runs tests with many seeds for several hours. Failing seeds are saved, and are tried first the next night.
+# The steps run as root, because a killed container otherwise keeps its unsynced data, and some tests are skipped.
 name: nightly
 on:
   schedule:
@@ -6,6 +7,7 @@ on:
   workflow_dispatch:
 permissions:
   contents: read
+concurrency: nightly # a second run waits, because both would write the record of failures
 
 jobs:
   nightly:
@@ -33,12 +35,13 @@ jobs:
         with:
           path: ~/.cache/coup
           key: programs-${{ hashFiles('internal/testing/kubetest/programs.go', 'internal/testing/kubetest/cloudnativepg_test.go') }}
-      - run: .ci/run nightly
+      - run: sudo -E env "PATH=$PATH" .ci/run nightly
+      - name: Return the files to the runner's user
+        if: always()
+        run: sudo chown -hR "$(id -u):$(id -g)" . ~/.cache ~/go
       - name: Show the report
         if: always()
-        run: |
-          cat results/runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY"
-          cat results/mutants.md >> "$GITHUB_STEP_SUMMARY"
+        run: cat results/runs/latest/summary.md results/mutants.md >> "$GITHUB_STEP_SUMMARY"
       - name: Save failures for the next night
         if: always()
         uses: actions/cache/save@v5
@@ -71,7 +74,10 @@ jobs:
           path: ${{ env.RECORD }}
           key: batch-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: batch-
-      - run: .ci/run batch
+      - run: sudo -E env "PATH=$PATH" .ci/run batch
+      - name: Return the files to the runner's user
+        if: always()
+        run: sudo chown -hR "$(id -u):$(id -g)" . ~/.cache ~/go
       - name: Show the report
         if: always()
         run: cat results/runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY"
@@ -106,7 +112,10 @@ jobs:
           go-version-file: go.mod
       - name: Allow user namespaces
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run ${{ matrix.steps }}
+      - run: sudo -E env "PATH=$PATH" .ci/run ${{ matrix.steps }}
+      - name: Return the files to the runner's user
+        if: always()
+        run: sudo chown -hR "$(id -u):$(id -g)" . ~/.cache ~/go
       - uses: actions/upload-artifact@v6
         if: failure()
         with:
@@ -127,6 +136,9 @@ jobs:
           go-version-file: go.mod
       - name: Allow user namespaces
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run gallery
+      - run: sudo -E env "PATH=$PATH" .ci/run gallery
         env:
           SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
+      - name: Return the files to the runner's user
+        if: always()
+        run: sudo chown -hR "$(id -u):$(id -g)" . ~/.cache ~/go

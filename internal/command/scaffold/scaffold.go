@@ -68,7 +68,7 @@ func Plan(dir string, o Options) (files []File, err error) {
 		return nil, err
 	}
 	if _, err := os.Lstat(filepath.Join(dir, SystemFile)); err == nil && o.CI && o.Protocol == "" {
-		return missingIn(dir, ciFiles(existingTest(dir))), nil
+		return missingIn(dir, ciFiles(dir, existingTest(dir))), nil
 	}
 	existing, err := containersIn(dir)
 	if err != nil {
@@ -78,7 +78,7 @@ func Plan(dir string, o Options) (files []File, err error) {
 		files = existing.replaceServer(files)
 	}
 	if o.CI {
-		files = append(files, ciFiles(files)...)
+		files = append(files, ciFiles(dir, files)...)
 	}
 	return files, nil
 }

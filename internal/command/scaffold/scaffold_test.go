@@ -48,11 +48,11 @@ func TestWriteCreatesAllFilesOrNone(t *testing.T) {
 // Catches a workflow that lacks root or a package, also if it is added to an existing test.
 func TestTheWorkflowFitsTheTest(t *testing.T) {
 	for protocol, want := range map[string]string{
-		"":           `run: coup run`,
-		"redis":      `(?s)install -y redis-server\n.*run: coup run`,
-		"etcd":       `(?s)install -y etcd-server\n.*run: coup run`,
-		"postgresql": `(?s)install -y postgresql python3-psycopg2\n.*run: sudo [^\n]* coup run.*chown.*upload-artifact`,
-		"mariadb":    `(?s)install -y mariadb-server .*python3-pymysql\n.*run: sudo [^\n]* coup run`,
+		"":           `run: sudo -E env [^\n]* coup run`,
+		"redis":      `(?s)install -y redis-server\n.*run: sudo -E env [^\n]* coup run`,
+		"etcd":       `(?s)install -y etcd-server\n.*run: sudo -E env [^\n]* coup run`,
+		"postgresql": `(?s)install -y postgresql python3-psycopg2\n.*run: sudo -E -H [^\n]* coup run.*chown.*upload-artifact`,
+		"mariadb":    `(?s)install -y mariadb-server .*python3-pymysql\n.*run: sudo -E -H [^\n]* coup run`,
 	} {
 		dir := t.TempDir()
 		files, err := Plan(dir, Options{Language: Python, Protocol: protocol, CI: true})

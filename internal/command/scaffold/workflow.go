@@ -1,8 +1,10 @@
 package scaffold
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,9 +55,25 @@ func (n nodes) step() string {
 	return "      - run: " + strconv.Quote(command) + "\n"
 }
 
-// ciFiles returns the GitHub Actions workflows and their profile, for a test that consists of these files. The
+// goModule returns the path of the go.mod of the project in dir. If there is none yet, that is where it would be.
+func goModule(dir string) string {
+	for _, pattern := range []string{"go.mod", "*/go.mod"} {
+		found, _ := fs.Glob(os.DirFS(dir), pattern) // the pattern is well formed
+		for _, name := range found {
+			if name != "coup/go.mod" && plainPath.MatchString(name) {
+				return name
+			}
+		}
+	}
+	return "go.mod"
+}
+
+// plainPath matches the paths that need no quoting in a workflow.
+var plainPath = regexp.MustCompile(`^\w[\w./-]*$`)
+
+// ciFiles returns the GitHub Actions workflows and their profile, for a test in dir that consists of these files. The
 // first is the system file. They leave the environment to coup, so that they still work after that file has changed.
-func ciFiles(test []File) []File {
+func ciFiles(dir string, test []File) []File {
 	nodes := nodesOf(test[0])
 	var all, install string
 	for _, f := range test {
@@ -70,25 +88,31 @@ func ciFiles(test []File) []File {
 	if install != "" {
 		install = "      - run: sudo apt-get update && sudo apt-get install -y" + install + "\n"
 	}
-	command := "coup"
+	command := `sudo -E env "PATH=$PATH" coup` // with the user's home, which has toolchains and Docker's logins
 	if file.UserChange(all) != "" {
 		command = `sudo -E -H env "PATH=$PATH" coup`
 	}
+	run := "run --duration 2m --keep-going"
+	profile := template("nightly.toml")
+	if nodes.Project != "" { // coup cannot replace these containers, and needs consent to restart them on its file system
+		run = "run --duration 2m --disk-helper"
+		profile += "disk-helper = true\n"
+	}
 	workflow := func(name, when string, pairs ...string) File {
 		pairs = append(pairs, "      # INSTALL\n", install, "      # CONTAINERS\n", nodes.step(),
-			"COUP", command, "WORKFLOW", name, "WHEN", when)
+			"GO_MODULE", goModule(dir), "COUP", command, "WORKFLOW", name, "WHEN", when)
 		return File{".github/workflows/" + name + ".yml", "runs the test " + when,
 			strings.NewReplacer(pairs...).Replace(template("workflow.yml"))}
 	}
 	return []File{
-		{nightlyProfile, "lists the tests of a night", template("nightly.toml")},
+		{nightlyProfile, "lists the tests of a night", profile},
 		workflow("coup-nightly", "every night", "MINUTES", "50",
 			"      # RESTORE\n", template("restore.yml"), "      # SAVE\n", template("save.yml"),
 			"TRIGGER", "on:\n  schedule:\n    - cron: '23 2 * * *'\n  workflow_dispatch:\nconcurrency: coup-nightly",
 			"ARGUMENTS", "batch --profile "+nightlyProfile),
 		workflow("coup", "on every change", "MINUTES", "30", "      # RESTORE\n", "", "      # SAVE\n", "",
-			"TRIGGER", "on: [push, pull_request]",
-			"ARGUMENTS", "run --duration 2m --keep-going"),
+			"TRIGGER", "on: [push, pull_request]\nconcurrency:\n  group: coup-${{ github.ref }}\n  cancel-in-progress: true",
+			"ARGUMENTS", run),
 	}
 }
 

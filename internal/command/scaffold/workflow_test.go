@@ -47,7 +47,7 @@ func TestTheNightlyWorkflowPacksItsResults(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, Write(dir, []File{{Path: "results/failed-before.json"}, {Path: "results/runs/1/report.html"},
 		{Path: "results/runs/1/nodes/n1/data/a:b.html"}}))
-	for _, command := range commandsOf(t, ciFiles([]File{{}})[1]) {
+	for _, command := range commandsOf(t, ciFiles(dir, []File{{}})[1]) {
 		if strings.Contains(command, "RUNNER_TEMP/coup-") {
 			step := exec.Command("bash", "-ec", command)
 			step.Dir = dir
@@ -60,4 +60,17 @@ func TestTheNightlyWorkflowPacksItsResults(t *testing.T) {
 		require.FileExists(t, filepath.Join(dir, name))
 	}
 	require.NoDirExists(t, filepath.Join(dir, "coup-reports/results/runs/1/nodes"))
+}
+
+func TestWorkflowsUseTheGoOfTheProject(t *testing.T) {
+	for want, modules := range map[string][]File{
+		"go.mod":        {{Path: "coup/go.mod"}, {Path: "api/go.mod"}, {Path: "go.mod"}},
+		"server/go.mod": {{Path: "coup/go.mod"}, {Path: "it's/go.mod"}, {Path: "server/go.mod"}},
+	} {
+		dir := t.TempDir()
+		require.NoError(t, Write(dir, modules))
+		for _, workflow := range ciFiles(dir, []File{{}})[1:] {
+			require.Regexp(t, `(?s)make -C coup install.*go-version-file: `+want+`,.* coup (run|batch) `, workflow.Text)
+		}
+	}
 }

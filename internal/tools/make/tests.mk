@@ -13,7 +13,7 @@ test race seeded-tests: export RAPID_SEED = $(TEST_SEED)
 build check test: export GOGC ?= 400
 build check test: export GOMEMLIMIT ?= 1GiB
 
-.PHONY: cluster-tests browser-tests race fuzz endpoint-tests setup-tests nights-test manual-tests kubernetes-tests \
+.PHONY: cluster-tests browser-tests race fuzz endpoint-tests setup-tests workflow-tests nights-test manual-tests kubernetes-tests \
   disk-tests agreement seeded-tests checker-mutants liars throttled long-tests
 
 # A test that cannot run here is skipped with a reason.
@@ -41,6 +41,10 @@ endpoint-tests: ## test --endpoints against PostgreSQL, MariaDB and Redis on loo
 # Needs sudo, curl, and the servers and drivers of the four protocols.
 setup-tests: ## test what coup reports for ordinary setup mistakes
 	COUP_SETUP_TESTS=1 go test $(if $(filter 0,$(shell id -u)),,-exec 'sudo -E -H env "PATH=$(PATH)" GOFLAGS=-buildvcs=false') -vet=off -count=1 -timeout 30m -parallel 3 ./internal/testing/mistakes
+
+# Needs sudo, Docker with Compose, and the servers and drivers of Redis and PostgreSQL. TESTS=compose/coup/ selects jobs.
+workflow-tests: build ## run the workflows of coup init --ci as GitHub's runner would, on correct and faulty stores
+	COUP_WORKFLOW_TESTS=1 go test $(if $(filter 0,$(shell id -u)),,-exec 'sudo -E env "PATH=$(PATH)"') -vet=off -count=1 -timeout 1h -parallel 2 -run '/$(TESTS)' ./internal/testing/workflows
 
 nights-test: build ## play 30 nightly batches on a small store whose bugs come and go; needs namespaces
 	COUP_NIGHTS="$(CURDIR)/bin/coup" go test -vet=off -count=1 -timeout 90m ./internal/testing/nights
@@ -94,6 +98,7 @@ long-tests: build ## run coup's own long tests, which take hours; writes results
 	$(MAKE) disk-tests
 	$(MAKE) manual-tests
 	$(MAKE) setup-tests
+	$(MAKE) workflow-tests
 	$(MAKE) nights-test
 	$(MAKE) endpoint-tests
 	$(MAKE) throttled

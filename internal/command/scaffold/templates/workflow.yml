@@ -15,10 +15,12 @@ jobs:
       - uses: actions/checkout@v6
         with: { submodules: true }
       - uses: actions/setup-go@v6
-        with: { go-version-file: coup/go.mod, cache-dependency-path: coup/go.sum }
+        with: { go-version-file: coup/go.mod, cache-dependency-path: "**/go.sum" }
       - run: make -C coup install
-      # Lets an ordinary user create the namespaces for nodes that are not containers.
-      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      # From here on, go is the version of your own module.
+      - if: hashFiles('GO_MODULE') != ''
+        uses: actions/setup-go@v6
+        with: { go-version-file: GO_MODULE, cache: false }
       # The cache has the record of failures, and of the faults that have been tested.
       - uses: actions/cache/restore@v5
         with:
@@ -32,13 +34,14 @@ jobs:
       # INSTALL
       # Add the steps that build or install your system, and your client's libraries, here.
       # CONTAINERS
+      # coup needs root to discard the unsynced data of a killed container, and to read its log files.
       # If the client needs a password, pass it from a secret in the key env of the next step.
       - run: COUP ARGUMENTS
       # The upload must be able to read the copies of the nodes' data, whoever wrote them.
       - if: always()
-        run: sudo chown -hR "$(id -u):$(id -g)" results && chmod -R u+rwX results
+        run: mkdir -p results && sudo chown -hR "$(id -u):$(id -g)" results && chmod -R u+rwX results
       - if: always()
-        run: cat results/runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY"
+        run: cat results/runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY" || echo 'coup did not run.' >> "$GITHUB_STEP_SUMMARY"
       - if: always()
         uses: actions/cache/save@v5
         with:

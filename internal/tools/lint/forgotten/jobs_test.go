@@ -32,7 +32,7 @@ func ciSteps(t *testing.T, list string) []string {
 func calledSteps(t *testing.T, files ...string) (steps []string) {
 	t.Helper()
 	// A job names its steps in its command, or in a row of its matrix.
-	call := regexp.MustCompile(`(?m)^\s*- (?:(?:run: )?\.ci/run|steps:|STEPS:) ([a-z ]+)$`)
+	call := regexp.MustCompile(`(?m)^\s*- (?:(?:run: )?(?:sudo .* )?\.ci/run|steps:|STEPS:) ([a-z ]+)$`)
 	for _, file := range files {
 		text := read(t, file)
 		require.NotRegexp(t, `(?m)^\s*- (run: )?(make|go) `, text, "%s: add a step to .ci/run, and call that", file)

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"coup/checker"
 	"coup/internal/campaign/replay"
+	"coup/internal/campaign/soak"
 	"coup/internal/command/cli"
 	"coup/internal/command/launch"
 	"coup/internal/command/terminal"
@@ -37,6 +39,9 @@ func (a *app) newReplay() *cobra.Command {
 in the same state of the cluster as before. If the failure does not show, the suspects are repeated.
 The replay ends as soon as the same failure appears, and says so if a different one does. RUN is a
 run directory or latest, which is the default.
+
+If the failure is from a soak, and does not recur on a new cluster, the replay soaks one until it has
+as many terms, restarts and writes. It says at the start how long that will take.
 
 A simulated run is replayed exactly. A run that did not fail is replayed as with --once. You can
 replay in another environment, for example to try a schedule from the simulator on real nodes.
@@ -179,6 +184,11 @@ func (f *replayCommand) reproduce(stopCtx, killCtx context.Context, e testbed.En
 		nodes = "the same pods"
 	} else if f.Options.Endpoints != nil {
 		nodes = "the same endpoints"
+	}
+	f.attempts.Aging = func(s *soak.Soak) {
+		t.Wrapf("The cluster had had %v. Unless the failure recurs on a new one, the replay brings one to that age, "+
+			"which takes about %v.", s.Replay.Age, s.Replay.Estimate(s.Window).Round(time.Second))
+		watchSoak(t, s)
 	}
 	return f.Reproduce(stopCtx, killCtx, e, t, target, f.attempts, func(r replay.Result) {
 		t.Printf("\n")

@@ -123,15 +123,8 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	}
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
-	observer := &soaker{begun: time.Now(), t: t}
-	test := f.Soak(e, observer, soak.Soak{
-		Window:      f.window,
-		Always:      f.always,
-		Resume:      f.directory,
-		Origin:      f.origin,
-		Begun:       func(at time.Time) { observer.begun = at },
-		WindowEnded: func(w soak.Window) { t.Printf("%s", windowLine(time.Since(observer.begun), w)) },
-	})
+	test := f.Soak(e, nil, soak.Soak{Window: f.window, Always: f.always, Resume: f.directory, Origin: f.origin})
+	watchSoak(t, &test)
 	printHeader(t, cmd, f.namedOptions(), e.Why)
 	f.limits(t)
 	if why != "" {
@@ -247,6 +240,14 @@ func printSoak(t *terminal.Terminal, r soak.Report, repeat string) {
 	}
 }
 
+// watchSoak makes a soak show its progress.
+func watchSoak(t *terminal.Terminal, s *soak.Soak) {
+	observer := &soaker{begun: time.Now(), t: t}
+	s.Observer = observer
+	s.Begun = func(at time.Time) { observer.begun = at }
+	s.WindowEnded = func(w soak.Window) { t.Printf("%s", windowLine(time.Since(observer.begun), w)) }
+}
+
 // soaker is a soak's observer. It shows a status line, and prints only the steps that fail.
 type soaker struct {
 	terminal.Silent
@@ -273,5 +274,6 @@ func (s *soaker) Progress(p runner.Progress) {
 	if p.Term > 0 {
 		leader += fmt.Sprintf(" term %d", p.Term)
 	}
-	s.t.Status(time.Since(s.begun), fmt.Sprintf("%s ok  %s/s%s  %s", format.Count(p.OK), terminal.Number(p.Rate), leader, p.Fault))
+	s.t.Status(time.Since(s.begun), fmt.Sprintf("%v left  %s ok  %s/s%s  %s", p.Left.Round(time.Second),
+		format.Count(p.OK), terminal.Number(p.Rate), leader, p.Fault))
 }

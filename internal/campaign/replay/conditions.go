@@ -15,6 +15,8 @@ import (
 type condition struct {
 	unmet string // completes cannotTell
 	metBy func(replay *Recording) bool
+	// detail, if not nil, completes unmet. metBy sets it.
+	detail *string
 }
 
 // maxNamedConditions limits a conclusion, since one first start can have dozens of crash points.
@@ -35,6 +37,9 @@ func unmet(all []condition, dirs []string) (phrases []string) {
 		}
 	}
 	for _, c := range all {
+		if c.detail != nil {
+			c.unmet += *c.detail
+		}
 		if !slices.Contains(phrases, c.unmet) {
 			phrases = append(phrases, c.unmet)
 		}
@@ -57,33 +62,33 @@ func (r *Recording) conditionsOf(t Trial) []condition {
 
 // lasting returns the condition that a cluster runs until the failure is due.
 func lasting(due time.Duration) condition {
-	return condition{fmt.Sprintf("no cluster ran for the %s after which the failure showed", format.Time(due)),
-		func(replay *Recording) bool { return recurrence.Lasted(replay.Info.Timeline) >= due }}
+	return condition{unmet: fmt.Sprintf("no cluster ran for the %s after which the failure showed", format.Time(due)),
+		metBy: func(replay *Recording) bool { return recurrence.Lasted(replay.Info.Timeline) >= due }}
 }
 
 // conditions returns what a replay must recreate: the power loss, the suspect's crash points, the quiet time, and
 // the age of the cluster.
 func (r *Recording) conditions() (all []condition) {
 	if r.Options.LoseUnsynced && slices.ContainsFunc(r.Faults, mayLosePower) {
-		all = append(all, condition{"killed nodes kept their unsynced data, which they lost in the recorded run",
-			func(replay *Recording) bool { return replay.Options.LoseUnsynced }})
+		all = append(all, condition{unmet: "killed nodes kept their unsynced data, which they lost in the recorded run",
+			metBy: func(replay *Recording) bool { return replay.Options.LoseUnsynced }})
 	}
 	if episodes := SuspectEpisodes(r.Faults, r.Suspects); len(episodes) > 0 {
 		for _, point := range crashPoints(episodes[0]) {
-			all = append(all, condition{fmt.Sprintf("no node reached the crash point %q", point),
-				func(replay *Recording) bool { return slices.Contains(crashPoints(replay.Options.Schedule), point) }})
+			all = append(all, condition{unmet: fmt.Sprintf("no node reached the crash point %q", point),
+				metBy: func(replay *Recording) bool { return slices.Contains(crashPoints(replay.Options.Schedule), point) }})
 		}
 	}
 	if quiet := r.quietTime(); quiet > shortQuiet {
 		last, _ := r.lastFault()
-		all = append(all, condition{fmt.Sprintf("it never had the %s without faults that preceded the failure, "+
+		all = append(all, condition{unmet: fmt.Sprintf("it never had the %s without faults that preceded the failure, "+
 			"so raise --budget", format.Time(quiet)),
-			func(replay *Recording) bool { return replay.longestQuiet(last.Fault) >= quiet }})
+			metBy: func(replay *Recording) bool { return replay.longestQuiet(last.Fault) >= quiet }})
 	}
 	if due := r.due(); due > r.quietTime() {
 		all = append(all, lasting(due))
 	}
-	return all
+	return append(r.ageConditions(), all...)
 }
 
 // due returns how long a replay must last. The time of a failure that only the final reads or a crash image showed is

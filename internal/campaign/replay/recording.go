@@ -18,6 +18,7 @@ import (
 	"coup/checker"
 	"coup/internal/format"
 	"coup/internal/judge"
+	"coup/internal/judge/age"
 	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
 	"coup/internal/results/rundir"
@@ -36,6 +37,7 @@ type Recording struct {
 	Failure  checker.Failure
 	Faults   []nemesis.Planned // the faults that may have caused it, each with its State
 	Suspects []int             // IDs, most likely first
+	Age      age.Age           // of the cluster at the failure; zero unless the run is a window of a soak
 
 	events    []nemesis.Event
 	minimized []nemesis.Planned // what the run repeated, if it is the result of a minimization
@@ -147,6 +149,7 @@ func (r *Recording) Focus(f checker.Failure) error {
 	if err == nil {
 		addStates(faults, r.events, evidence.Ops, r.Info.Timeline.Load, r.Options.WarmUp)
 	}
+	r.setAge(evidence)
 	r.Faults = r.possibleCauses(faults)
 	r.addPatience()
 	return err

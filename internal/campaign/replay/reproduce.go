@@ -41,17 +41,7 @@ func (r *Recording) DefaultBudget() time.Duration {
 func (r *Recording) Reproduce(ctx context.Context, budget time.Duration,
 	play Player, retrying func(Result)) (best Result, err error) {
 	deadline := time.Now().Add(budget)
-	episodes := SuspectEpisodes(r.Faults, r.Suspects)
-	if r.minimized != nil {
-		episodes = [][]nemesis.Planned{r.minimized}
-	}
-	// The latest episodes stand in for suspects, but more than one of them takes too much time from a real one.
-	episodes = episodes[:min(len(episodes), max(2, len(r.Suspects)))]
-	suspects, repeated := WithoutIdleTime(slices.Concat(episodes...)), interleave(episodes)
-	var first []nemesis.Planned
-	if len(episodes) > 0 {
-		first = WithoutIdleTime(episodes[0])
-	}
+	first, suspects, repeated := r.suspectFaults()
 	suspectsFirst := Span(r.Faults) > longLeadUp && len(first) < len(r.Faults)
 	complete := false // an attempt had all recorded faults
 	var attempts []string
@@ -91,6 +81,20 @@ func (r *Recording) Reproduce(ctx context.Context, budget time.Duration,
 		result.Unmet = nil // the next attempt may recreate them
 		retrying(result)
 	}
+}
+
+// suspectFaults returns the faults of the likeliest suspect, those of all suspects, and one round that repeats them.
+func (r *Recording) suspectFaults() (first, all, repeated []nemesis.Planned) {
+	episodes := SuspectEpisodes(r.Faults, r.Suspects)
+	if r.minimized != nil {
+		episodes = [][]nemesis.Planned{r.minimized}
+	}
+	// The latest episodes stand in for suspects, but more than one of them takes too much time from a real one.
+	episodes = episodes[:min(len(episodes), max(2, len(r.Suspects)))]
+	if len(episodes) > 0 {
+		first = WithoutIdleTime(episodes[0])
+	}
+	return first, WithoutIdleTime(slices.Concat(episodes...)), interleave(episodes)
 }
 
 // interleave returns the faults of the episodes such that two of every three episodes are the first.

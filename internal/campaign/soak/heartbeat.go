@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"coup/checker"
 	"coup/internal/format"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
@@ -31,8 +32,15 @@ func (p *heartbeat) Step(step runner.Step) {
 	p.beatIfDue()
 }
 
-// Progress implements runner.Observer.
+// Progress implements runner.Observer. It passes on the counts and the remaining time of the whole soak.
 func (p *heartbeat) Progress(now runner.Progress) {
+	k := p.soak
+	now.Left = k.timeLeft(now.Now)
+	for _, earlier := range k.total.report.Stats.Ops {
+		now.OK += earlier.OK
+		now.Fail += earlier.Fail
+		now.Info += earlier.Info
+	}
 	p.Observer.Progress(now)
 	p.beatIfDue()
 }
@@ -42,6 +50,21 @@ func (p *heartbeat) beatIfDue() {
 		p.beat = time.Now()
 		p.soak.reportAlive(p.soak.status())
 	}
+}
+
+// timeLeft estimates the remaining time, at a time of the current window.
+func (k *soaking) timeLeft(inWindow time.Duration) time.Duration {
+	switch {
+	case k.Replay != nil && k.keepsAll:
+		return max(0, k.Replay.Last.Options.Duration-inWindow)
+	case k.Replay != nil:
+		rest := *k.Replay
+		rest.Age.Time = max(k.Window, rest.Age.Time-k.report.Age.Time)
+		return max(0, rest.Estimate(k.Window)-inWindow)
+	case k.report.Verdict == checker.Pass:
+		return max(0, k.left()-inWindow)
+	}
+	return max(0, k.left())
 }
 
 // status returns a one-line summary of the soak's progress.

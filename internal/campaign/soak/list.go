@@ -1,15 +1,20 @@
 package soak
 
 import (
+	"path/filepath"
+
 	"coup/internal/results/archive"
 	"coup/internal/spec"
 )
 
-// List returns the directories of all soaks in a results directory, newest first.
+// replayName is the name of the runs of `coup replay`.
+const replayName = "replay"
+
+// List returns the directories of all soaks in a results directory, newest first. It omits replays.
 func List(results string) (dirs []string, err error) {
 	runs, err := archive.List(results)
 	for _, r := range runs {
-		if Exists(r.Dir) {
+		if Exists(r.Dir) && filepath.Base(filepath.Dir(r.Dir)) != replayName {
 			dirs = append(dirs, r.Dir)
 		}
 	}

@@ -40,6 +40,7 @@ type startRecord struct {
 	Always []string      `json:"always,omitempty"`
 	Info   rundir.Info   `json:"info"`
 	Origin Origin        `json:"origin,omitzero"`
+	Replay bool          `json:"replay,omitempty"` // the soak repeats a failure of another one
 }
 
 // resumeRecord records that the soak was resumed on a new cluster. Of an earlier end record, only

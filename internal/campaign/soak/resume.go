@@ -12,6 +12,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge"
+	"coup/internal/judge/age"
 	"coup/internal/judge/exits"
 	"coup/internal/plaintext"
 	"coup/internal/results/report"
@@ -128,6 +129,9 @@ func (s Soak) resume(ctx context.Context) (_ *soaking, err error) {
 	k.course.Truncate(k.report.Took) // the repeat of an interrupted window takes its place on the time axis
 	k.unwritten = errors.Join(k.unwritten, k.course.Store(s.Resume))
 	k.report.Resumed++
+	if s.System == nil || s.System.Traits().Attached == nil {
+		k.report.Age = age.Age{}
+	}
 	k.addOutsideWindows(judge.Lasting(rest.Reasons()))
 	if err := k.appendRecord(record{Resumed: &resumeRecord{At: now, Begun: k.begun, Remainder: rest}}); err != nil {
 		return nil, err
@@ -178,6 +182,9 @@ func Resumable(dir string) error {
 	if err := json.Unmarshal(lines[0].Begun.Info.Options, &o); err != nil || lines[0].Begun.Window == 0 {
 		return errors.New("it was recorded by another version")
 	}
+	if lines[0].Begun.Replay {
+		return errors.New("it is a replay")
+	}
 	if err := lines[0].Begun.Info.CanRepeat(o.Workload); err != nil {
 		return err
 	}
@@ -206,6 +213,7 @@ func (k *soaking) load(ctx context.Context) (ended *endRecord, err error) {
 		return nil, err
 	}
 	k.begun, k.info, k.first = lines[0].Begun.At, lines[0].Begun.Info, 1
+	k.replays = lines[0].Begun.Replay
 	k.judge.MaxOutage, k.course = k.info.Check.MaxGap, report.LoadCourse(dir)
 	if k.again {
 		if err := plaintext.RewordJSON(json.Unmarshal(k.info.Options, &k.Options)); err != nil {

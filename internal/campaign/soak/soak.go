@@ -17,6 +17,7 @@ import (
 	"coup/internal/cluster/pinned"
 	"coup/internal/format"
 	"coup/internal/judge"
+	"coup/internal/judge/age"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
 	"coup/internal/results/failurerecord"
@@ -40,6 +41,7 @@ type Soak struct {
 	// Alive, if not nil, is called with a status line every few seconds while the soak makes progress.
 	Alive  func(status string)
 	Origin Origin
+	Replay *Replay // nil unless the soak repeats a failure of another one
 }
 
 // An Origin holds what a resumed soak must know about its first command, besides the options. It is empty in the
@@ -69,6 +71,8 @@ type Window struct {
 	After  time.Duration `json:"after_ns"`
 	// Again is the number of keys from earlier windows that were read again at the end of this one.
 	Again int `json:"read_again,omitempty"`
+	// Age is that of the cluster at the end of the window.
+	Age age.Age `json:"age,omitzero"`
 
 	since time.Duration // soak time at which the window's clock was zero
 }
@@ -90,6 +94,7 @@ type Report struct {
 	Again     int                   `json:"read_again,omitempty"` // keys read again in a later window
 	Resumed   int                   `json:"resumed,omitempty"`    // how many times the soak was resumed
 	Judged    int                   `json:"judged"`               // windows that count
+	Age       age.Age               `json:"age,omitzero"`         // of the last cluster
 	Coverage  []checker.CoverageRow `json:"coverage"`
 	Recovery  []checker.Recovery    `json:"recovery,omitempty"`
 	Windows   []Window              `json:"windows"` // the latest, at most 1,000
@@ -146,21 +151,36 @@ func (s Soak) Run(ctx, killCtx context.Context) (Report, error) {
 // runWindows runs windows until the time is over or one of them fails. It returns an error only if the nodes reject
 // their arguments.
 func (k *soaking) runWindows(ctx, killCtx context.Context) error {
-	for k.session.Started() && ctx.Err() == nil && !k.over && len(k.problems) == 0 && k.left() > 0 {
+	if k.Replay != nil {
+		return k.replayWindows(ctx, killCtx)
+	}
+	for k.goesOn(ctx) && k.left() > 0 {
 		length, last := nextWindow(k.Window, k.left())
 		if k.Options.Adaptive && k.Window/2 >= k.Options.WarmUp+minFaultTime {
 			length = boundedWindow(k.Window, k.left())
 		}
-		n := k.recorded + 1
-		err := k.window(ctx, killCtx, n, length, last)
-		if _, refused := errors.AsType[*runner.NodeFlagError](err); refused {
+		if err := k.runWindow(ctx, killCtx, k.nextSetup(length), last); err != nil {
 			return err
 		}
-		if err != nil {
-			k.problems = append(k.problems, checker.Reason{Verdict: checker.Harness, Checker: checker.NameHarness,
-				Text: fmt.Sprintf("Window %d could not be checked: %v.", n, err)})
-			break
-		}
+	}
+	return nil
+}
+
+// goesOn reports whether nothing has happened that ends the soak.
+func (k *soaking) goesOn(ctx context.Context) bool {
+	return k.session.Started() && ctx.Err() == nil && !k.over && len(k.problems) == 0
+}
+
+// runWindow runs the next window. It returns an error only if the nodes reject their arguments.
+func (k *soaking) runWindow(ctx, killCtx context.Context, setup runner.Setup, last bool) error {
+	n := k.recorded + 1
+	err := k.window(ctx, killCtx, n, setup, last)
+	if _, refused := errors.AsType[*runner.NodeFlagError](err); refused {
+		return err
+	}
+	if err != nil {
+		k.problems = append(k.problems, checker.Reason{Verdict: checker.Harness, Checker: checker.NameHarness,
+			Text: fmt.Sprintf("Window %d could not be checked: %v.", n, err)})
 	}
 	return nil
 }
@@ -183,10 +203,10 @@ func (s Soak) begin(ctx context.Context) (*soaking, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &soaking{Soak: s, begun: begun, report: newReport(dir), first: 1}
+	k := &soaking{Soak: s, begun: begun, report: newReport(dir), first: 1, replays: s.Replay != nil}
 	k.judge.MaxOutage = info.Check.MaxGap
 	k.unwritten = k.appendRecord(record{Begun: &startRecord{At: begun, Window: s.Window, Always: s.Always, Info: info,
-		Origin: s.Origin}})
+		Origin: s.Origin, Replay: k.replays}})
 	k.mark = rundir.MarkSoak(dir)
 	k.enter(info)
 	return k, nil
@@ -294,6 +314,8 @@ type soaking struct {
 	past     past
 	over     bool
 	again    bool // the soak is being checked from its records, so nothing is removed
+	replays  bool // it is or was a Replay
+	keepsAll bool // the directories of further windows are kept even if they pass
 
 	problems  []checker.Reason // findings outside the windows, which end the soak
 	unwritten error            // errors from writing the windows' reports
@@ -302,9 +324,17 @@ type soaking struct {
 // hasOpened reports whether a window that counts has had the essential faults, with which an adaptive schedule opens.
 func (k *soaking) hasOpened() bool { return k.total.windows > 0 }
 
-// window runs one window and checks it.
-func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Duration, last bool) error {
-	setup := k.Setup
+// keyPrefix returns the prefix of a window's keys.
+func (k *soaking) keyPrefix(window int) string {
+	if checker.PropertiesOf(k.Options.Model()).SharesKeys {
+		return k.Options.KeyPrefix
+	}
+	return fmt.Sprintf("%sw%d-", k.Options.KeyPrefix, window)
+}
+
+// nextSetup returns the setup of the next window.
+func (k *soaking) nextSetup(length time.Duration) runner.Setup {
+	setup, n := k.Setup, k.recorded+1
 	o := &setup.Options
 	if o.Duration >= o.EssentialsFrom { // the length of the whole soak counts
 		o.EssentialsFrom = min(o.EssentialsFrom, length)
@@ -315,10 +345,7 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	if o.Adaptive {
 		o.Required = slices.Concat(o.Required, nemesis.Without(k.retries(), o.Required...))
 	}
-	model := checker.PropertiesOf(o.Model())
-	if !model.SharesKeys {
-		o.KeyPrefix += fmt.Sprintf("w%d-", n)
-	}
+	o.KeyPrefix = k.keyPrefix(n)
 	setup.Faults, o.Faults = k.rotation.of(n), []string{}
 	if gentle := k.faultsWhileAging(k.report.Tested); gentle != nil {
 		setup.Faults = gentle
@@ -328,7 +355,13 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	for _, f := range setup.Faults {
 		o.Faults = append(o.Faults, nemesis.Spell(f))
 	}
-	began := time.Now()
+	return setup
+}
+
+// window runs one window and checks it.
+func (k *soaking) window(ctx, killCtx context.Context, n int, setup runner.Setup, last bool) error {
+	setup.PartOf = k.placeOfWindow()
+	began, o := time.Now(), setup.Options
 	back := &rereader{begun: k.begun, due: k.past.due(n, last), window: n, generated: &k.past.Generated,
 		everyReplica: o.Mix == runner.FullMix && workload.TraitsOf(o.Workload).PlainRegisters}
 	run, err := k.session.Run(ctx, killCtx, setup, windowsDir, back, k.judge.Proven(), report.Render)
@@ -358,7 +391,7 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, length time.Durati
 	w := Window{
 		Number: n, Took: time.Since(began), Report: checked, OK: checked.Stats.OK, SelfExits: run.SelfExits, Dir: run.Dir,
 		Memory: k.memory(killCtx), Before: before, After: after, since: since,
-		Again: len(again),
+		Again: len(again), Age: k.report.Age.After(evidence, checker.Never),
 	}
 	w.Tested = testedTime(w.Took, evidence)
 	w.Verdict = outcome.OfReasons("", judge.Window{Report: checked, Plan: info.Plan}.Reasons()).Verdict

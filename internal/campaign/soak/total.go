@@ -21,12 +21,15 @@ type total struct {
 	report  checker.Report // what only a soak merges
 	impacts []checker.Impact
 	windows int
-	passed  map[string]int // number of passed windows, by checker
+	checked map[string]int // by checker, the number of windows in which it had something to check
+	// worst has the result of each checker in the first window with its worst verdict, unless it has always passed.
+	worst  map[string]checker.Result
+	proofs [][]string // for each failure, the texts of its reasons in the soak
 }
 
-// add merges a window's report. since is the soak time at which the window's clock was zero. Each latency percentile is
+// add merges the report of window n. since is the soak time at which the window's clock was zero. Each latency percentile is
 // taken from the worst window.
-func (t *total) add(r checker.Report, since time.Duration) {
+func (t *total) add(n int, r checker.Report, since time.Duration) {
 	t.windows++
 	t.common.Add(r)
 	s := &t.report.Stats
@@ -60,24 +63,56 @@ func (t *total) add(r checker.Report, since time.Duration) {
 		t.common.AddFault(f)
 	}
 	for _, c := range r.Checkers {
-		if t.passed == nil {
-			t.passed = map[string]int{}
+		if t.checked == nil {
+			t.checked, t.worst = map[string]int{}, map[string]checker.Result{}
 		}
 		entry(&t.report.Checkers, checker.Result{Name: c.Name}, func(o checker.Result) bool { return o.Name == c.Name })
-		if c.Verdict == checker.Pass {
-			t.passed[c.Name]++
+		if !c.Skipped {
+			t.checked[c.Name]++
+		}
+		if before := cmp.Or(t.worst[c.Name].Verdict, checker.Pass); checker.Worst(before, c.Verdict) != before {
+			c.Summary = inWindow(n, c.Summary)
+			t.worst[c.Name] = c
 		}
 	}
 }
 
-// addFailures adds the failures of the window in the directory in. Their suspects keep the window's clock and IDs.
-func (t *total) addFailures(failures []checker.Failure, since time.Duration, in string) {
-	for _, f := range failures {
+// inWindow returns a text of window n as the soak reports it. 0 stands for what happened outside the windows.
+func inWindow(n int, text string) string {
+	if n == 0 {
+		return text
+	}
+	return fmt.Sprintf("Window %d: %s", n, text)
+}
+
+// addFailures adds the failures of window n, which is in the directory in. Their suspects keep its clock and IDs.
+func (t *total) addFailures(n int, r checker.Report, since time.Duration, in string) {
+	for _, f := range r.DistinctFailures {
+		var proofs []string
+		for _, i := range f.Reasons {
+			if i >= 0 && i < len(r.Reasons) {
+				proofs = append(proofs, inWindow(n, r.Reasons[i].Text))
+			}
+		}
+		t.proofs = append(t.proofs, proofs)
 		if f.Reasons, f.In = nil, in; f.At > 0 {
 			f.At += since
 		}
 		t.report.DistinctFailures = append(t.report.DistinctFailures, f)
 	}
+}
+
+// failures returns the failures with the indexes of their reasons, so that no format repeats those.
+func (t *total) failures(reasons []checker.Reason) []checker.Failure {
+	all := slices.Clone(t.report.DistinctFailures)
+	for i := range all {
+		for _, text := range t.proofs[i] {
+			if at := slices.IndexFunc(reasons, func(r checker.Reason) bool { return r.Text == text }); at >= 0 {
+				all[i].Reasons = append(all[i].Reasons, at)
+			}
+		}
+	}
+	return all
 }
 
 // entry returns a pointer to the first element for which meant is true. If there is none, it appends fresh.
@@ -95,6 +130,7 @@ func (t *total) whole(s Report) checker.Report {
 	r, common := t.report, t.common.Report()
 	r.Scope, r.Faults, r.Stats.Invoked, r.Stats.OK = common.Scope, common.Faults, common.Stats.Invoked, common.Stats.OK
 	r.Verdict, r.Reasons, r.Coverage.Rows = s.Verdict, s.Reasons, s.Coverage
+	r.DistinctFailures = t.failures(s.Reasons)
 	r.Recovery = checker.Recoveries(t.impacts)
 	if seconds := s.Took.Seconds(); seconds > 0 {
 		r.Stats.Throughput = float64(r.Stats.OK) / seconds
@@ -103,9 +139,14 @@ func (t *total) whole(s Report) checker.Report {
 	for i := range r.Checkers {
 		c := &r.Checkers[i]
 		ofOthers := func(reason checker.Reason) bool { return reason.Checker != c.Name }
-		c.Verdict = outcome.OfReasons(c.Name, slices.DeleteFunc(slices.Clone(s.Reasons), ofOthers)).Verdict
-		c.Summary = fmt.Sprintf("passed in %d of %s", t.passed[c.Name], format.Of(t.windows, "window"))
-		c.Skipped = c.Verdict == checker.Pass && r.Scope != nil && slices.Contains(r.Scope.SkippedChecks, c.Name)
+		own := slices.DeleteFunc(slices.Clone(s.Reasons), ofOthers)
+		c.Verdict = outcome.OfReasons(c.Name, own).Verdict
+		if c.Verdict != checker.Pass {
+			c.Summary = t.summary(*c, own)
+			continue
+		}
+		c.Summary = "found nothing wrong in " + format.Of(t.checked[c.Name], "window")
+		c.Skipped = r.Scope != nil && slices.Contains(r.Scope.SkippedChecks, c.Name)
 		if c.Skipped {
 			c.Summary = "nothing to compare in any window"
 		}
@@ -120,6 +161,14 @@ func (t *total) whole(s Report) checker.Report {
 		}
 	}
 	return r
+}
+
+// summary returns the summary of a checker that has not passed. reasons are its own.
+func (t *total) summary(c checker.Result, reasons []checker.Reason) string {
+	if worst := t.worst[c.Name]; worst.Verdict == c.Verdict && c.Name != checker.NameCoverage {
+		return worst.Summary
+	}
+	return reasons[slices.IndexFunc(reasons, func(r checker.Reason) bool { return r.Verdict == c.Verdict })].Text
 }
 
 // table returns a header row followed by one row per window.

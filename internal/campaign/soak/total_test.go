@@ -36,13 +36,14 @@ func TestMergedReport(t *testing.T) {
 				Ops:      []checker.OpStats{{F: history.Read, Invoked: ok + 2, OK: ok, Fail: 2, Max: slowest}},
 				Failures: []checker.Failures{{Error: "not_leader", Count: 2, Calm: 1, During: map[string]int{"split": 1}}},
 			},
-			Faults:   []checker.FaultCount{{Fault: "split", Planned: 2, Installed: 1, Verdict: checker.Pass}},
-			Checkers: []checker.Result{{Name: "votes", Verdict: checked}, {Name: "leaders", Verdict: checker.Pass}},
+			Faults: []checker.FaultCount{{Fault: "split", Planned: 2, Installed: 1, Verdict: checker.Pass}},
+			Checkers: []checker.Result{{Name: "votes", Verdict: checked, Summary: string(checked) + "!"},
+				{Name: "leaders", Verdict: checker.Pass}},
 		}
 	}
 	var sum total
-	sum.add(window(10, time.Second, checker.Pass), 0)
-	sum.add(window(20, 3*time.Second, checker.Violation), time.Minute)
+	sum.add(1, window(10, time.Second, checker.Pass), 0)
+	sum.add(2, window(20, 3*time.Second, checker.Violation), time.Minute)
 	whole := sum.whole(Report{Verdict: checker.Violation, Took: 10 * time.Second,
 		Reasons: []checker.Reason{{Verdict: checker.Violation, Checker: "votes"}}})
 	require.Equal(t, checker.Stats{
@@ -52,8 +53,8 @@ func TestMergedReport(t *testing.T) {
 	}, whole.Stats)
 	require.Equal(t, checker.FaultCount{Fault: "split", Planned: 4, Installed: 2, Verdict: checker.Pass}, whole.Faults[0])
 	require.Equal(t, []checker.Result{
-		{Name: "votes", Verdict: checker.Violation, Summary: "passed in 1 of 2 windows"},
-		{Name: "leaders", Verdict: checker.Pass, Summary: "passed in 2 of 2 windows"},
+		{Name: "votes", Verdict: checker.Violation, Summary: "Window 2: violation!"},
+		{Name: "leaders", Verdict: checker.Pass, Summary: "found nothing wrong in 2 windows"},
 	}, whole.Checkers)
 }
 

@@ -35,8 +35,7 @@ func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
 		Before: w.Before, After: w.After}
 	across := k.judge.Add(judged)
 	reasons := append(judged.Reasons(), across...)
-	w.Report.Reasons = append(slices.Clip(w.Report.Reasons), across...)
-	w.Report.DistinctFailures = slices.Concat(w.Report.DistinctFailures, judge.HistoryFailures(across))
+	w.Report = withReasons(w.Report, across)
 	w.Verdict = outcome.OfReasons("", reasons).Verdict
 	stays := k.keeps(w.Dir, w.Verdict)
 	for _, reason := range reasons {
@@ -44,10 +43,11 @@ func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
 	}
 	k.report.Coverage = k.judge.Coverage()
 	k.report.Tested += w.Tested
+	k.report.Age = w.Age
 	located := w.Report
 	located.Scope = facts.ScopeIn(located.Scope, report.Within(k.report.Dir, w.Dir))
-	k.total.add(located, w.since)
-	k.total.addFailures(w.Report.DistinctFailures, w.since, report.Within(k.report.Dir, w.Dir))
+	k.total.add(w.Number, located, w.since)
+	k.total.addFailures(w.Number, w.Report, w.since, report.Within(k.report.Dir, w.Dir))
 	k.report.Ops += w.Report.Stats.Invoked
 	k.report.OK += w.OK
 	k.report.SelfExits += w.SelfExits
@@ -64,9 +64,22 @@ func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
 	return err
 }
 
+// withReasons returns a window's report with further reasons, and with their failures.
+func withReasons(r checker.Report, added []checker.Reason) checker.Report {
+	failures := judge.HistoryFailures(added)
+	for _, f := range failures {
+		for i := range f.Reasons {
+			f.Reasons[i] += len(r.Reasons)
+		}
+	}
+	r.Reasons, r.DistinctFailures = slices.Concat(r.Reasons, added), slices.Concat(r.DistinctFailures, failures)
+	return r
+}
+
 // keeps reports whether the directory of a window is needed as evidence for a verdict.
 func (k *soaking) keeps(dir string, v checker.Verdict) bool {
-	return k.again && dir != "" || v != checker.Pass && (v != checker.Inconclusive || k.kept < maxKeptWindows)
+	return (k.again || k.keepsAll) && dir != "" ||
+		v != checker.Pass && (v != checker.Inconclusive || k.kept < maxKeptWindows)
 }
 
 // addInterrupted adds a window that ended early in a soak that was later resumed. What went wrong in it counts, but
@@ -76,13 +89,16 @@ func (k *soaking) addInterrupted(w Window) (err error) {
 	found := outcome.OfReasons("", reasons)
 	k.recorded = w.Number
 	w.Cut = true
+	if w.Age.Time > 0 { // that of a killed window is unknown
+		k.report.Age = w.Age
+	}
 	w.Verdict = outcome.Combine(false, found).Verdict
 	k.over = k.over || w.Verdict != checker.Inconclusive
 	stays := k.keeps(w.Dir, found.Verdict)
 	for _, reason := range reasons {
 		k.addFinding(w, reason, stays)
 	}
-	k.total.addFailures(w.Report.DistinctFailures, w.since, report.Within(k.report.Dir, w.Dir))
+	k.total.addFailures(w.Number, w.Report, w.since, report.Within(k.report.Dir, w.Dir))
 	if stays {
 		k.kept++
 	} else {
@@ -98,12 +114,13 @@ func (k *soaking) addOutsideWindows(reasons []checker.Reason) {
 		k.add(reason)
 		k.over = k.over || failure.IsSymptom(reason)
 	}
-	k.total.addFailures(failure.Group(reasons, failure.Run{Members: k.info.Check.Members, Known: k.info.Known}), 0, "")
+	failures := failure.Group(reasons, failure.Run{Members: k.info.Check.Members, Known: k.info.Known})
+	k.total.addFailures(0, checker.Report{Reasons: reasons, DistinctFailures: failures}, 0, "")
 }
 
 // addFinding adds one of a window's findings to the soak. kept means that the window's directory is kept as evidence.
 func (k *soaking) addFinding(w Window, reason checker.Reason, kept bool) {
-	reason.Text = fmt.Sprintf("Window %d: %s", w.Number, reason.Text)
+	reason.Text = inWindow(w.Number, reason.Text)
 	if kept {
 		reason.In = report.Within(k.report.Dir, w.Dir)
 	}
@@ -146,18 +163,24 @@ func (k *soaking) requirements() checker.Options {
 }
 
 // checkWhole runs the checks that apply to the soak as a whole: fault coverage, and that leaders exited after
-// Options.MaxReign.
+// Options.MaxReign. A replay needs only the coverage of its last window.
 func (k *soaking) checkWhole(interrupted bool) {
+	if !k.replays {
+		k.checkCoverage()
+	}
+	if interrupted {
+		k.addReason(checker.Inconclusive, runner.NameRun,
+			fmt.Sprintf("Interrupted after %v.", k.report.Took.Round(time.Second)))
+	}
+}
+
+func (k *soaking) checkCoverage() {
 	for _, reason := range k.judge.Conclude(k.requirements()) {
 		k.add(reason)
 	}
 	if k.Options.MaxReign > 0 && k.report.SelfExits == 0 {
 		k.addReason(checker.Inconclusive, runner.NameRun, fmt.Sprintf("No leader exited, although each was "+
 			"expected to exit after %v. If the nodes have no such limit, use --max-leadership 0.", k.Options.MaxReign))
-	}
-	if interrupted {
-		k.addReason(checker.Inconclusive, runner.NameRun,
-			fmt.Sprintf("Interrupted after %v.", k.report.Took.Round(time.Second)))
 	}
 }
 

@@ -42,6 +42,8 @@ type Info struct {
 	Build string `json:"build,omitempty"`
 	// Commit is the git commit of the system's checkout when the run began, as from checkout.Commit. It may be empty.
 	Commit string `json:"commit,omitempty"`
+	// Window is nil unless the run is a window of a soak. It is also nil in soaks before release 0.10.0.
+	Window *Window `json:"window,omitempty"`
 	// AddedScope is what the additional clusters of a default run have tested; see Supplement.
 	AddedScope *checker.Scope `json:"added_scope,omitempty"`
 	// RecordVersion is the version of the run's records. It is 0 in runs without incidents.

@@ -74,6 +74,8 @@ type Setup struct {
 	Aside bool
 	// Images adapts the crash images to the search that the run is a part of.
 	Images imageplan.Policy
+	// PartOf is nil unless the run is a window of a soak.
+	PartOf *rundir.Window
 	// FlagWarnings are about the command line, and become part of the scope.
 	FlagWarnings []string
 }

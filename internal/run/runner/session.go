@@ -72,7 +72,7 @@ func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, ea
 	info.Check.Proven, info.Check.StoppedCleanly = proven, s.stoppedCleanly
 	info.Program, info.Versions = s.base.info.Program, s.base.info.Versions // the file may have been rebuilt
 	info.Server, info.Build = s.base.info.Server, s.base.info.Build
-	info.Commit = s.base.info.Commit
+	info.Commit, info.Window = s.base.info.Commit, setup.PartOf
 	run, err := rundir.Create(s.base.dir, info)
 	if err != nil {
 		return SessionRun{}, err

@@ -20,6 +20,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
+	"coup/internal/cluster/footprint"
 	"coup/internal/process"
 )
 
@@ -52,6 +53,7 @@ type (
 		cluster.Degrader
 		cluster.Interceptor
 		nodes.ExitLog
+		footprint.Cluster
 		KeepsLogsRemotely()
 		Caveats() (warnings, gaps []string)
 		cluster.Commander
@@ -96,6 +98,7 @@ type guest struct {
 	parts      []*part        // the owner of the network namespace first
 	joined     int            // number of helpers started for it so far
 	helper     string         // container ID of the latest helper
+	helperPID  cachedPID
 	member     packet.Member
 	reached    atomic.Pointer[cluster.Node]
 }

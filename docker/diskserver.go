@@ -25,6 +25,7 @@ type diskServer struct {
 	*assistant
 	child     *exec.Cmd // nil for a container
 	seesSyncs bool      // sync(2) and syncfs(2) work
+	pid       cachedPID
 }
 
 // fuse is the path of the FUSE device.

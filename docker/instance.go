@@ -44,6 +44,7 @@ type instance struct {
 	logName  string       // the source of its output; see nodelog.Entry
 	logSince time.Time    // from when the output matters; zero if coup has created the container
 	runDir   string       // the directory of the run
+	stores   stores
 	// optionalLogs is as in cluster.Traits.
 	optionalLogs []string
 	followsFiles bool // coup could follow its log files in some start; a short one may end before it tries

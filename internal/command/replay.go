@@ -186,7 +186,7 @@ func (f *replayCommand) reproduce(stopCtx, killCtx context.Context, e testbed.En
 		nodes = "the same endpoints"
 	}
 	f.attempts.Aging = func(s *soak.Soak) {
-		t.Wrapf("The cluster had had %v. Unless the failure recurs on a new one, the replay brings one to that age, "+
+		t.Wrapf("The failure may need a cluster with %v. Unless it recurs sooner, the replay brings one to that age, "+
 			"which takes about %v.", s.Replay.Age, s.Replay.Estimate(s.Window).Round(time.Second))
 		watchSoak(t, s)
 	}

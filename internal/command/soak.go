@@ -201,11 +201,9 @@ func windowLine(since time.Duration, w soak.Window) string {
 			w.Took.Round(time.Second))
 	}
 	return fmt.Sprintf("  %8s  window %-5d %-13s %9s ok  leader exits %-3d  coup %s  node %s\n",
-		since.Round(time.Second), w.Number, w.Verdict, format.Count(w.OK), w.SelfExits, megabytes(w.Memory.Suite),
-		megabytes(w.Memory.Node))
+		since.Round(time.Second), w.Number, w.Verdict, format.Count(w.OK), w.SelfExits, soak.Size(w.Memory.Suite),
+		soak.Size(w.Memory.Node))
 }
-
-func megabytes(n int64) string { return fmt.Sprintf("%d MB", n>>20) }
 
 // printSoak prints the result of a soak, in the same form as for a run.
 func printSoak(t *terminal.Terminal, r soak.Report, repeat string) {
@@ -217,6 +215,9 @@ func printSoak(t *terminal.Terminal, r soak.Report, repeat string) {
 			t.Printf("  failover after an exit: median %s, longest %s\n", format.Latency(took.Median),
 				format.Latency(took.Longest))
 		}
+	}
+	for _, line := range r.Growth {
+		t.Wrapf("%s: %s", line.Label, format.Readable(line.Text))
 	}
 	if r.Resumed > 0 {
 		t.Wrapf("The soak was resumed %s. Interrupted windows are not counted.",

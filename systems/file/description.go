@@ -86,6 +86,8 @@ type description struct {
 	QuorumLossExit string   `toml:"quorum_loss_exit"` // see cluster.Traits
 	OptionalLogs   []string `toml:"optional_logs"`    // see cluster.Traits
 
+	MaxGrowth map[string]any `toml:"max_growth"` // see systems.GrowthLimited
+
 	FileSystem string `toml:"file_system"` // see cluster.Traits
 
 	Maintenance map[string]maintenance `toml:"maintenance"` // maintenance operations by name

@@ -52,8 +52,10 @@ type System struct {
 	builtInClient bool                // the run uses database instead of the client program
 
 	clockOffset time.Duration // parsed from description.MaxClockOffset
-	transport   *transport
-	endpoint    func(node string) *Endpoint // nil unless the nodes are endpoints
+
+	growthLimits map[string]float64 // parsed from description.MaxGrowth
+	transport    *transport
+	endpoint     func(node string) *Endpoint // nil unless the nodes are endpoints
 }
 
 var _ systems.System = (*System)(nil)

@@ -34,6 +34,9 @@ func (s *System) validateLimits() (err error) {
 				pattern)
 		}
 	}
+	if err := s.validateGrowth(); err != nil {
+		return err
+	}
 	s.clockOffset, err = duration("max_clock_offset", s.MaxClockOffset, time.Hour)
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/checker/growth"
 	"coup/internal/judge"
 	"coup/internal/judge/age"
 	"coup/internal/judge/recurrence"
@@ -22,6 +23,9 @@ func (r *Recording) setAge(evidence checker.Evidence) {
 		until = r.Failure.At
 	}
 	r.Age = r.Info.Window.Age.After(evidence, until)
+	if r.Failure.Checker == growth.Name { // a trend reaches its limit at a less certain time
+		r.Age = r.Age.Doubled()
+	}
 }
 
 // ageAtEnd returns how old the cluster was when the run ended, or the zero Age if its history is unreadable.

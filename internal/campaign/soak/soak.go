@@ -14,6 +14,7 @@ import (
 
 	"coup/checker"
 	facts "coup/checker/record"
+	"coup/internal/checker/growth"
 	"coup/internal/cluster/pinned"
 	"coup/internal/format"
 	"coup/internal/judge"
@@ -97,6 +98,8 @@ type Report struct {
 	Age       age.Age               `json:"age,omitzero"`         // of the last cluster
 	Coverage  []checker.CoverageRow `json:"coverage"`
 	Recovery  []checker.Recovery    `json:"recovery,omitempty"`
+	Trends    []growth.Trend        `json:"trends,omitempty"`
+	Growth    []report.ScopeLine    `json:"-"`       // describes them
 	Windows   []Window              `json:"windows"` // the latest, at most 1,000
 	Whole     checker.Report        `json:"-"`       // all windows merged into one report, for display
 	Dir       string                `json:"-"`       // the soak's directory
@@ -123,7 +126,7 @@ func (s Soak) Run(ctx, killCtx context.Context) (Report, error) {
 		k.session = runner.StartSession(pinned.NewContext(ctx, k.program), k.Setup, k.info, k.report.Dir)
 		defer k.session.Close()
 		k.info = k.session.Info()
-		if err := k.runWindows(ctx, killCtx); err != nil {
+		if err := k.measured(killCtx, func() error { return k.runWindows(ctx, killCtx) }); err != nil {
 			return Report{}, err
 		}
 	}
@@ -131,7 +134,7 @@ func (s Soak) Run(ctx, killCtx context.Context) (Report, error) {
 	ended := endRecord{Took: k.report.Took, Interrupted: ctx.Err() != nil, Windows: k.recorded}
 	k.checkWhole(ended.Interrupted)
 	if k.session != nil {
-		if len(k.session.Finish(killCtx).Reasons())+len(k.problems) > 0 || k.report.Verdict != checker.Pass {
+		if len(k.session.Finish(killCtx).Reasons()) > 0 || k.needsData() {
 			k.session.KeepData(killCtx)
 		}
 		ended.Remainder = k.session.Close()
@@ -142,10 +145,22 @@ func (s Soak) Run(ctx, killCtx context.Context) (Report, error) {
 	ended.Verdict = k.report.Verdict
 	k.unwritten = errors.Join(k.unwritten, k.appendRecord(record{Ended: &ended}))
 	if ended.Verdict == checker.Pass {
-		k.unwritten = errors.Join(k.unwritten, os.RemoveAll(filepath.Join(k.report.Dir, programDir)))
+		k.unwritten = errors.Join(k.unwritten, os.RemoveAll(filepath.Join(k.report.Dir, programDir)), k.removeData())
 	}
 	k.endHeartbeat()
 	return k.report, k.publish()
+}
+
+// measured calls run while a meter measures the cluster.
+func (k *soaking) measured(ctx context.Context, run func() error) error {
+	if k.session.Started() {
+		measuring, stop := context.WithCancel(ctx)
+		defer stop()
+		k.course.Growth.Limits = k.growthLimits()
+		k.meter = newMeter(k.session.Cluster(), k.begun, k.course.Growth)
+		go k.meter.run(measuring, k.Window)
+	}
+	return run()
 }
 
 // runWindows runs windows until the time is over or one of them fails. It returns an error only if the nodes reject
@@ -247,6 +262,8 @@ func (k *soaking) publish() error {
 	k.report.Repeat, k.report.Seed = k.Options.Repeat, k.Options.Seed
 	k.report.Recovery, k.report.DistinctFailures = k.report.Whole.Recovery, k.report.Whole.DistinctFailures
 	k.report.Endpoints = k.info.Endpoints
+	k.report.Trends, k.report.Growth = k.course.Growth.Trends, report.GrowthLines(k.course.Growth)
+	k.course.LeaderExits = k.report.SelfExits
 	info := k.info
 	info.Timeline.End = k.report.Took
 	err := errors.Join(k.unwritten, k.course.Store(k.report.Dir),
@@ -306,6 +323,7 @@ type soaking struct {
 	report   Report
 	total    total
 	course   report.Course
+	meter    *meter // nil until the cluster is started
 	rotation rotation
 	program  *pinned.Files
 	former   []string // the released members whose logs are still there, oldest first
@@ -377,6 +395,11 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, setup runner.Setup
 	since := info.Clock.Sub(k.begun)
 	before, after := checker.Idle(evidence)
 	k.course.Add(evidence, since)
+	var memory Memory
+	k.course.Growth, memory = k.meter.addWindow(run, evidence, o, since)
+	if checked, err = k.checkGrowth(killCtx, run.Dir, checked); err != nil {
+		return err
+	}
 	if k.redelivers() {
 		back.read = nil // any element may come out again
 	}
@@ -390,7 +413,7 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, setup runner.Setup
 	}
 	w := Window{
 		Number: n, Took: time.Since(began), Report: checked, OK: checked.Stats.OK, SelfExits: run.SelfExits, Dir: run.Dir,
-		Memory: k.memory(killCtx), Before: before, After: after, since: since,
+		Memory: memory, Before: before, After: after, since: since,
 		Again: len(again), Age: k.report.Age.After(evidence, checker.Never),
 	}
 	w.Tested = testedTime(w.Took, evidence)

@@ -9,6 +9,7 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/internal/campaign"
+	"coup/internal/checker/growth"
 	"coup/internal/format"
 	"coup/internal/judge/outcome"
 	"coup/internal/results/report"
@@ -183,10 +184,16 @@ func (s Report) table() [][]string {
 		rows = append(rows, []string{
 			fmt.Sprint(w.Number), verdict, format.Seconds(w.Took), format.Count(w.OK), format.Count(w.Again),
 			fmt.Sprint(w.SelfExits),
-			megabytes(w.Memory.Suite), megabytes(w.Memory.Node), report.Within(s.Dir, w.Dir),
+			Size(w.Memory.Suite), Size(w.Memory.Node), report.Within(s.Dir, w.Dir),
 		})
 	}
 	return rows
 }
 
-func megabytes(n int64) string { return fmt.Sprintf("%d MB", n>>20) }
+// Size formats a field of Memory.
+func Size(bytes int64) string {
+	if bytes == 0 {
+		return "-"
+	}
+	return growth.Memory.Format(float64(bytes))
+}

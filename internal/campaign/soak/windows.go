@@ -169,8 +169,8 @@ func (k *soaking) checkWhole(interrupted bool) {
 		k.checkCoverage()
 	}
 	if interrupted {
-		k.addReason(checker.Inconclusive, runner.NameRun,
-			fmt.Sprintf("Interrupted after %v.", k.report.Took.Round(time.Second)))
+		k.add(checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Gap: facts.GapUnfinished,
+			Text: fmt.Sprintf("Interrupted after %v.", k.report.Took.Round(time.Second))})
 	}
 }
 

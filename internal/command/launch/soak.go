@@ -90,6 +90,9 @@ func (r *Run) rulesOf(name string, faults []string) string {
 	if len(t.OptionalLogs) > 0 {
 		rules = fmt.Appendf(rules, " %q", t.OptionalLogs)
 	}
+	if limits := described.GrowthLimits(); len(limits) > 0 {
+		rules = fmt.Appendf(rules, " %v", limits)
+	}
 	return fmt.Sprintf("%.6x", sha256.Sum256(rules))
 }
 
@@ -107,7 +110,7 @@ func (r *Run) Resumable(dir string) error {
 	now, before := r.rulesOf(o.System, o.Faults), recorded.Origin.Rules
 	if now != "" && before != "" && now != before && r.rulesOf(o.System, nil) != before { // older digests omit upgrades
 		return fmt.Errorf("broken, expected_errors, witnesses, quorum_loss_exit, optional_logs, a guarantee or a "+
-			"time limit has changed in %s, or in the file of an upgrade: restore it, or start a new soak",
+			"limit has changed in %s, or in the file of an upgrade: restore it, or start a new soak",
 			o.System)
 	}
 	return nil

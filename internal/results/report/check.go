@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"coup/checker"
+	"coup/internal/checker/growth"
 	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/internal/results/rundir"
@@ -53,7 +54,7 @@ func Supplement(dir string, own checker.Report, added *checker.Scope, doubts []c
 func Render(r judge.Result) error {
 	seen := forDisplay(r.Evidence)
 	draw := func(readable checker.Report) template.HTML { return drawTimeline(seen, readable) }
-	return write(r.Dir, r.Info, seen, r.Report, draw, nil)
+	return write(r.Dir, r.Info, seen, r.Report, draw, series{})
 }
 
 // WriteSeries writes the reports for several runs that share one verdict, such as the windows of a soak. It writes the
@@ -62,21 +63,30 @@ func Render(r judge.Result) error {
 func WriteSeries(dir string, info rundir.Info, report checker.Report, course *Course, parts [][]string) error {
 	draw := func(readable checker.Report) template.HTML { return drawCourse(course, readable, info.Timeline.End) }
 	// The evidence stays with the individual runs.
-	return errors.Join(rundir.WriteVerdict(dir, report), write(dir, info, checker.Evidence{}, report, draw, parts))
+	return errors.Join(rundir.WriteVerdict(dir, report), write(dir, info, checker.Evidence{}, report, draw,
+		series{parts, course.answers(report), course.Growth}))
+}
+
+// A series holds what only the reports of several runs have. It is zero for a single run.
+type series struct {
+	parts   [][]string
+	answers []ScopeLine
+	growth  growth.Log
 }
 
 // write writes all report files. draw renders the timeline from the display form of the report.
 func write(dir string, info rundir.Info, seen checker.Evidence, report checker.Report,
 	draw func(checker.Report) template.HTML,
-	parts [][]string) error {
+	s series) error {
+	s.answers = format.Texts(s.answers, format.Readable)
 	readable := format.Texts(report, format.Readable)
 	return errors.Join(
 		rundir.WriteWhole(Page(dir), func(w io.Writer) error {
-			return writeReport(w, dir, info, seen, readable, draw(readable),
-				parts)
+			return writeReport(w, dir, info, seen, readable, draw(readable), s.parts, s.answers...)
 		}),
 		rundir.WriteWhole(filepath.Join(dir, fileSummary),
-			func(w io.Writer) error { return writeSummary(w, info, seen, readable, parts) }),
-		rundir.WriteWhole(filepath.Join(dir, fileJUnit), func(w io.Writer) error { return writeJUnit(w, info, readable) }),
+			func(w io.Writer) error { return writeSummary(w, info, seen, readable, s.parts, s.answers...) }),
+		rundir.WriteWhole(filepath.Join(dir, fileJUnit),
+			func(w io.Writer) error { return writeJUnit(w, info, readable, GrowthLines(s.growth)...) }),
 	)
 }

@@ -3,17 +3,15 @@ package report
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
-	"html/template"
-	"maps"
 	"math"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
-	"coup/internal/format"
+	"coup/internal/checker/growth"
 	"coup/internal/nemesis/faultname"
 	"coup/internal/plaintext"
 	"coup/internal/results/rundir"
@@ -24,6 +22,9 @@ import (
 type Course struct {
 	Width     time.Duration `json:"width_ns"`
 	Stretches []stretch     `json:"stretches"`
+	Growth    growth.Log    `json:"growth,omitzero"`
+	// LeaderExits is the number of planned exits in the runs that count.
+	LeaderExits int `json:"-"`
 }
 
 const (
@@ -37,15 +38,17 @@ const (
 type stretch struct {
 	Ended endings `json:"counts"`
 	Took  took    `json:"took,omitempty"`
-	// Held is how long each fault was active and each node was leading or silent. It is indexed by active, leading or
-	// silent, and then by the name of the fault or node.
-	Held [3]map[string]time.Duration `json:"held"`
+	Exits int     `json:"leader_exits,omitempty"`
+	// Held is how long each fault was active, and each node was in a state. It is indexed by the following constants, and
+	// then by the name of the fault or node.
+	Held [4]map[string]time.Duration `json:"held"`
 }
 
 const (
 	active = iota
 	leading
 	silent
+	restarting // silent after a planned exit
 )
 
 // fileCourse stores a soak's Course, which cannot be recomputed once the windows' records are removed.
@@ -79,6 +82,11 @@ func (c *Course) Add(run checker.Evidence, at time.Duration) {
 			s.Took.add(bucketOf(op.Return-op.Invoke), 1)
 		}
 	}
+	for _, i := range run.Incidents {
+		if i.Exit != nil && i.Exit.Planned {
+			c.stretch(max(0, at+i.At)).Exits++
+		}
+	}
 	end := run.Timeline.End
 	for _, f := range run.Faults {
 		if f.Attempt == checker.Installed {
@@ -88,6 +96,8 @@ func (c *Course) Add(run checker.Evidence, at time.Duration) {
 	for _, node := range checker.Standings(run.Observations) {
 		from, to := at+node.From, at+min(node.To, end)
 		switch {
+		case node.Silent && exitedAsPlanned(run, node):
+			c.hold(node.Node, from, to, restarting)
 		case node.Silent:
 			c.hold(node.Node, from, to, silent)
 		case node.Leads > 0:
@@ -96,8 +106,16 @@ func (c *Course) Add(run checker.Evidence, at time.Duration) {
 	}
 }
 
+// exitedAsPlanned reports whether a planned exit began a node's silence. Either may have been noticed first.
+func exitedAsPlanned(run checker.Evidence, silence record.LeaderSpan) bool {
+	return slices.ContainsFunc(run.Incidents, func(i record.Incident) bool {
+		return i.Exit != nil && i.Exit.Planned && i.Node == silence.Node && (i.At-silence.From).Abs() < time.Second
+	})
+}
+
 // Truncate removes the stretches that begin at or after end. A stretch that spans end cannot be split, and is kept.
 func (c *Course) Truncate(end time.Duration) {
+	c.Growth.Truncate(end)
 	for i := range c.Stretches {
 		if time.Duration(i)*c.Width >= end {
 			c.Stretches = c.Stretches[:i]
@@ -148,6 +166,7 @@ func (c *Course) halve() {
 			continue
 		}
 		sum := &c.Stretches[i/2]
+		sum.Exits += s.Exits
 		for how, n := range s.Ended {
 			sum.Ended[how] += n
 		}
@@ -171,80 +190,6 @@ func (c *Course) bins(end time.Duration) []bin {
 		bins[i] = bin{from: from, to: min(from+c.Width, end), ended: s.Ended, p50: s.Took.share(0.5), p99: s.Took.share(0.99)}
 	}
 	return bins
-}
-
-// names returns the faults or nodes that were ever in one of the given states, with n2 before n10.
-func (c *Course) names(what ...int) (names []string) {
-	for _, s := range c.Stretches {
-		for _, w := range what {
-			names = slices.AppendSeq(names, maps.Keys(s.Held[w]))
-		}
-	}
-	slices.SortFunc(names, shortFirst)
-	return slices.Compact(names)
-}
-
-// drawCourse draws a Course like the timeline of a single run. Individual faults and leaderships are too short to see,
-// so the height of each bar shows how long a fault was active, or a node led, within its stretch.
-func drawCourse(c *Course, report checker.Report, end time.Duration) template.HTML {
-	if len(c.Stretches) == 0 {
-		return ""
-	}
-	d := timeline{report: report, end: end, y: 6}
-	for _, fault := range c.names(active) {
-		d.shares(c, fault, share{active, "fault", "active"})
-	}
-	d.y += gap
-	bins := c.bins(end)
-	d.rates(bins)
-	d.latencies(bins)
-	for _, node := range c.names(leading, silent) {
-		d.shares(c, node, share{silent, "silent", "unresponsive"}, share{leading, "leader", "the leader"})
-	}
-	return d.drawing()
-}
-
-// A share is a state that is drawn as a bar, with its CSS class and its description.
-type share struct {
-	what       int
-	class, was string
-}
-
-// longest returns the longest total time in these states that any fault or node has in one stretch. It corresponds to
-// the full height of a row.
-func (c *Course) longest(all []share) (longest time.Duration) {
-	for _, s := range c.Stretches {
-		sums := map[string]time.Duration{}
-		for _, share := range all {
-			for name, held := range s.Held[share.what] {
-				sums[name] += held
-				longest = max(longest, sums[name])
-			}
-		}
-	}
-	return longest
-}
-
-// shares draws the row of a fault or node, with one stacked bar per stretch.
-func (d *timeline) shares(c *Course, name string, all ...share) {
-	bottom, longest := d.y+rowHeight-2, c.longest(all)
-	d.put(`<path class="g" d="M%.1f %.1fh%.1f"/>`, gutter, bottom, plotWidth)
-	d.name(name, d.y+12)
-	for i, s := range c.Stretches {
-		from := time.Duration(i) * c.Width
-		to, top := min(from+c.Width, d.end), bottom
-		for _, share := range all {
-			held := s.Held[share.what][name]
-			if held == 0 {
-				continue
-			}
-			height := max(1, (rowHeight-4)*float64(held)/float64(longest))
-			top -= height
-			d.bar(share.class, from, to, top, height,
-				fmt.Sprintf("%s to %s: %s was %s for %s", format.Time(from), format.Time(to), name, share.was, format.Time(held)))
-		}
-	}
-	d.y += rowHeight
 }
 
 // took is a latency histogram with logarithmic buckets. Each bucket is about a twelfth larger than the previous one,

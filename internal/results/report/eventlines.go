@@ -43,7 +43,9 @@ func EventLines(evidence checker.Evidence, from, to time.Duration, operations bo
 		add(a.Cleared, "fault", a.Title()+" is healed")
 	}
 	for _, i := range evidence.Incidents {
-		if i.Exit != nil {
+		if i.Exit != nil && i.Exit.Planned {
+			add(i.At, "planned", i.Node+" exited at its leadership limit")
+		} else if i.Exit != nil {
 			add(i.At, "exit", fmt.Sprintf("%s exited (%s)", i.Node, i.Exit.Status))
 		}
 	}

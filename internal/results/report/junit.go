@@ -59,7 +59,8 @@ type junitMessage struct {
 
 // writeJUnit writes one test case for each checker and each fault type. A problem in the system under test is a JUnit
 // failure. A harness error or an inconclusive result is a JUnit error, so that it does not show as green either.
-func writeJUnit(w io.Writer, info rundir.Info, report checker.Report) error {
+// growth describes the trends of a soak.
+func writeJUnit(w io.Writer, info rundir.Info, report checker.Report, growth ...ScopeLine) error {
 	info = format.Texts(info, format.Readable)
 	name := "coup." + info.Name + "." + info.Environment
 	if system := info.System(); system != "" && system != "raftnode" { // keeps raftnode's test case names stable
@@ -96,6 +97,12 @@ func writeJUnit(w io.Writer, info rundir.Info, report checker.Report) error {
 			took := report.Recovery[i]
 			suite.Cases[len(suite.Cases)-1].Out = fmt.Sprintf("recovery: %s; from healing: %s", seenAfter(took.Median),
 				seenAfter(took.Healed))
+		}
+	}
+	if len(growth) > 0 { // a trend above its limit is among the reasons
+		suite.add("soak", "trends", checker.Pass, "", nil)
+		for _, line := range format.Texts(growth, format.Readable) {
+			suite.Cases[len(suite.Cases)-1].Out += line.Label + ": " + line.Text + "\n"
 		}
 	}
 	suite.addScope(report)

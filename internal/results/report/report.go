@@ -75,6 +75,8 @@ type reported struct {
 	Supporting []reasonView // the reasons that support the verdict, except the proofs of Distinct
 	Weaker     []reasonView // the other reasons
 	Scope      []ScopeLine
+	Answers    []ScopeLine // of a soak
+	Age        string      // of the cluster, in a window of a soak
 	Tables     struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership, PodEvents [][]string }
 	Failovers  [][]string
 	Endpoints  [][]string
@@ -84,7 +86,7 @@ type reported struct {
 // writeReport writes a self-contained HTML report with the given timeline drawing. parts is the table of runs in a
 // series, or nil for a single run.
 func writeReport(w io.Writer, dir string, info rundir.Info, evidence checker.Evidence, report checker.Report,
-	drawing template.HTML, parts [][]string) error {
+	drawing template.HTML, parts [][]string, answers ...ScopeLine) error {
 	again := format.Readable(info.Repeat())
 	where := info
 	info = format.Texts(info, format.Readable)
@@ -92,6 +94,13 @@ func writeReport(w io.Writer, dir string, info rundir.Info, evidence checker.Evi
 		Info: info, Report: report, Actions: actionTable(evidence),
 		Nodes:  cmp.Or(len(info.Check.Members), len(nodesOf(evidence.Observations))), // without the spare nodes of faults
 		Viewer: viewer{Drawing: drawing}, Repeat: again, Scope: fullScope(report),
+	}
+	if r.Answers = answers; info.Window != nil {
+		until := checker.Never
+		if len(report.DistinctFailures) > 0 {
+			until = cmp.Or(report.DistinctFailures[0].At, until)
+		}
+		r.Age = info.Window.Age.After(evidence, until).String()
 	}
 	reasons := reasonViews(dir, where, report, parts != nil)
 	r.Distinct = failureViews(report.DistinctFailures, reasons, actions.Of(evidence))

@@ -65,7 +65,11 @@ func downtimes(evidence checker.Evidence, done []actions.Action) (all []state) {
 			continue
 		}
 		back := respondsAgain(evidence, i.Node, i.At)
-		if !slices.ContainsFunc(all, func(s state) bool { return s.Node == i.Node && s.To == back }) {
+		switch {
+		case slices.ContainsFunc(all, func(s state) bool { return s.Node == i.Node && s.To == back }):
+		case i.Exit.Planned:
+			all = append(all, state{i.Node, "down", "planned exit", i.At, back})
+		default:
 			all = append(all, state{i.Node, "exited", "exited (" + format.Readable(i.Exit.Status) + ")", i.At, back})
 		}
 	}

@@ -35,9 +35,9 @@ var summaries = template.Must(template.New("").Funcs(template.FuncMap{
 }).ParseFS(summaryTexts, "*.tmpl"))
 
 // writeSummary writes the Markdown summary for a CI job's page. parts is the table of runs in a series, or nil for a
-// single run.
+// single run. answers come first.
 func writeSummary(w io.Writer, info rundir.Info, evidence checker.Evidence, report checker.Report,
-	parts [][]string) error {
+	parts [][]string, answers ...ScopeLine) error {
 	supporting, weaker := Supporting(report)
 	var b strings.Builder
 	if err := summaries.ExecuteTemplate(&b, "summary.tmpl", format.Texts(struct {
@@ -45,10 +45,10 @@ func writeSummary(w io.Writer, info rundir.Info, evidence checker.Evidence, repo
 		Report             checker.Report
 		Faults             []checker.Fault
 		Actions, Parts     [][]string
-		Scope              []ScopeLine
+		Scope, Answers     []ScopeLine
 		Supporting, Weaker []checker.Reason
 		Distinct           []failureView
-	}{info, report, evidence.Faults, actionTable(evidence), parts, fullScope(report), supporting, weaker,
+	}{info, report, evidence.Faults, actionTable(evidence), parts, fullScope(report), answers, supporting, weaker,
 		failureViews(report.DistinctFailures, nil, actions.Of(evidence))},
 		InMarkdown)); err != nil {
 		return err

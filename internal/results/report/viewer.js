@@ -57,7 +57,7 @@ function showFlight(ops, at) {
 
 // mountLogs makes the merged logs searchable. It returns a function that shows them around a time in nanoseconds.
 function mountLogs(lines, select) {
-  const page = 300, events = ["fault", "exit", "failure"], list = $("logs");
+  const page = 300, events = ["fault", "planned", "exit", "failure"], list = $("logs");
   const source = l => events.includes(l.Node) ? "events" : l.Node;
   const text = l => (l.File && `[${l.File}] `) + l.Text;
   let found = lines, first = 0, selected = 0;

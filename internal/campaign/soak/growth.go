@@ -1,0 +1,142 @@
+package soak
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"coup/checker"
+	facts "coup/checker/record"
+	"coup/checker/stats"
+	"coup/history"
+	"coup/internal/checker/growth"
+	"coup/internal/results/rundir"
+	"coup/internal/run/runner"
+	"coup/nemesis"
+	"coup/systems"
+	"coup/workload"
+)
+
+// addWindow adds the timings of a window, whose clock was zero at the soak time since. It returns the log so far, and
+// the latest memory.
+func (m *meter) addWindow(run runner.SessionRun, e checker.Evidence, o runner.Options,
+	since time.Duration) (growth.Log, Memory) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, i := range run.Report.Impact {
+		if (i.Fault == stats.LeaderExit || i.Fault == nemesis.KillLeader.Name) && i.Recovery > 0 {
+			m.monitor.Add(growth.Failover, since+i.At, i.Recovery.Seconds())
+		}
+	}
+	for _, p := range m.started {
+		if took, ok := startTime(e, p.Node, p.Began-since); ok {
+			m.monitor.Add(growth.Start, p.Began, took.Seconds())
+		}
+	}
+	m.started = nil
+	for second, median := range latencies(e) {
+		m.monitor.Add(growth.Latency, since+second, median.Seconds())
+	}
+	m.monitor.Workload(liveData(e.Ops, o.ValueSize, run.Info.Scope.MaxValueSize), e.Timeline.End)
+	return m.monitor.Log(), m.latest
+}
+
+// startTime returns how long a node took to respond after its process began. ok is false if the run has not seen that.
+func startTime(e checker.Evidence, node string, began time.Duration) (took time.Duration, ok bool) {
+	first := checker.Never
+	for _, o := range e.Observations {
+		if o.Node == node && o.Error == "" && o.Asked >= began {
+			first = min(first, o.Time)
+		}
+	}
+	for _, i := range e.Incidents { // the record omits a status that has not changed
+		if i.Kind == facts.IncidentServed && i.Node == node && i.Since >= began {
+			first = min(first, i.At)
+		}
+	}
+	return first - began, began > 0 && first != checker.Never
+}
+
+// latencies returns the median latency of the workload's successful operations, for each second in which some began.
+func latencies(e checker.Evidence) map[time.Duration]time.Duration {
+	load, took := facts.LoadPhase(e), map[time.Duration][]time.Duration{}
+	for i := range e.Ops {
+		if op := &e.Ops[i]; op.Outcome == history.OK && op.Invoke >= load.From && op.Invoke < load.To {
+			second := op.Invoke.Truncate(time.Second)
+			took[second] = append(took[second], op.Return-op.Invoke)
+		}
+	}
+	medians := map[time.Duration]time.Duration{}
+	for second, all := range took {
+		slices.Sort(all)
+		medians[second] = all[len(all)/2]
+	}
+	return medians
+}
+
+// entryOverhead is how many bytes a store may need for a key or an element, besides its value.
+const entryOverhead = 256
+
+// liveData estimates how many bytes a correct store must keep because of some operations: the last value of each
+// register, and every other change. Values are padded to size, or to various sizes up to largest; both may be 0.
+func liveData(ops []history.Op, size, largest int) (bytes float64) {
+	registers := map[string]int{}
+	for i := range ops {
+		op := &ops[i]
+		switch {
+		case op.Outcome == history.Fail || !facts.IsChange(op):
+		case op.F.OfRegister():
+			registers[op.Key] = max(size, min(largest, workload.ValueSize(writtenNumber(op))))
+		default:
+			bytes += entryOverhead
+		}
+	}
+	for value := range maps.Values(registers) {
+		bytes += float64(entryOverhead + value)
+	}
+	return bytes
+}
+
+// writtenNumber returns the number that an operation writes to a register, or 0.
+func writtenNumber(op *history.Op) int64 {
+	switch value := op.In.(type) {
+	case history.Int:
+		return int64(value)
+	case history.Pair:
+		return value[1]
+	}
+	return 0
+}
+
+// growthLimits returns the limits that the system declares.
+func (s Soak) growthLimits() growth.Limits {
+	if limited, ok := s.System.(systems.GrowthLimited); ok {
+		return limited.GrowthLimits()
+	}
+	return nil
+}
+
+// checkGrowth returns the report of the window in dir, with a violation for each trend that has exceeded its limit. The
+// window's record gets those too, so that it can be checked and replayed like any other that failed.
+func (k *soaking) checkGrowth(ctx context.Context, dir string, checked checker.Report) (checker.Report, error) {
+	log, failed := k.course.Growth, false
+	for _, t := range log.Trends {
+		limit, exceeded := t.Exceeds(log.Limits)
+		if !exceeded {
+			continue
+		}
+		failed = true
+		err := rundir.AddFinding(dir, checker.Reason{Verdict: checker.Violation, Checker: growth.Name,
+			Anomaly: &checker.Anomaly{Kind: growth.Name, Message: t.Metric.Name() + " keeps growing"},
+			Text:    fmt.Sprintf("The %v. The system allows it to grow by %s.", t, t.Metric.Format(limit))})
+		if err != nil {
+			return checked, err
+		}
+	}
+	if !failed {
+		return checked, nil
+	}
+	return k.recheck(ctx, dir)
+}

@@ -133,6 +133,7 @@ func (c *containers) start(ctx context.Context, agent image) (err error) {
 	if err := c.Launch(ctx); err != nil {
 		return fmt.Errorf("docker: %w", err)
 	}
+	go c.removeOldImages(c.ended)
 	return nil
 }
 

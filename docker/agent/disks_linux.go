@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -153,6 +154,9 @@ func (k *diskServer) Start(ctx context.Context, container string, volumes []stri
 		return context.Canceled
 	}
 	s.disconnect()
+	// Each mount leaves megabytes of buffers in a sync.Pool, which survive one collection. They count as live then, and
+	// so put off the next one, which finds even more of them. Collecting at each start keeps the heap from growing.
+	go debug.FreeOSMemory()
 	if err := s.drop(ctx, slices.DeleteFunc(slices.Collect(maps.Keys(s.disks)), func(volume string) bool {
 		return slices.Contains(volumes, volume)
 	})...); err != nil {

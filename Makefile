@@ -54,7 +54,7 @@ soak: build ## test it for DURATION while its leaders exit, e.g. make soak DURAT
 
 PROFILE ?= nightly
 nightly: build ## run the chaos batch PROFILE for DURATION, which is 4h by default
-	bin/coup batch --profile $(PROFILE) --budget $(if $(filter file,$(origin DURATION)),4h,$(DURATION))
+	bin/coup batch --profile $(PROFILE) --env $(ENV) --fit --budget $(if $(filter file,$(origin DURATION)),4h,$(DURATION))
 
 sweep: build ## run SEEDS short simulations on all cores, checking all invariants
 	bin/coup sweep --seeds $(SEEDS)

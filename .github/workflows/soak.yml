@@ -21,6 +21,9 @@ jobs:
         with:
           go-version-file: go.mod
       - run: .ci/run soak
+      - name: Show the report
+        if: always()
+        run: cat results/runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY"
       - uses: actions/upload-artifact@v6
         if: always()
         with:

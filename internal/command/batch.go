@@ -33,6 +33,7 @@ type batchFlags struct {
 	resume  string
 	print   bool
 	json    bool
+	adapted batch.Adaptation
 }
 
 func (a *app) newBatch() *cobra.Command {
@@ -57,6 +58,8 @@ severe verdict, apart from failures that are listed as known.`,
 	flags := cmd.Flags()
 	flags.StringVar(&f.profile, "profile", "pr", strings.Join(batch.Names(), ", ")+", or a TOML `file`")
 	flags.DurationVar(&f.budget, "budget", 0, "total time allowed (default: the profile's budget)")
+	flags.BoolVar(&f.adapted.Fit, "fit", false, "run only some cells if the budget is too short for all")
+	flags.StringVar(&f.adapted.Env, "env", "", "environment of the cells that have env = \"auto\"")
 	flags.StringVar(&f.results, "results", f.results, "directory for runs and the record of earlier failures")
 	flags.StringVar(&f.shard, "shard", "",
 		"run only this share of the cells, such as 3/8; auto or auto/8 reads the share from the CI job's environment")
@@ -91,6 +94,8 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	if f.budget > 0 {
 		profile.Budget = f.budget
 	}
+	profile.Adaptation = f.adapted
+	profile.UseEnvironment()
 	if !slices.Contains(batch.Names(), f.profile) { // a built-in profile means the same in every directory
 		f.app.useLocalSystem(profile.Cells)
 	}
@@ -111,6 +116,9 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 				cli.Warnf("shard %s starts over, because it cannot be resumed: %v", record.Shard, err)
 			}
 		}
+	}
+	if warning := profile.Shorten(); warning != "" {
+		cli.Warnf("warning: %s", warning)
 	}
 	if err := profile.Fits(); err != nil {
 		return cli.Usagef("--budget: %w", err)
@@ -180,6 +188,10 @@ func (f *batchFlags) interrupted(cmd *cobra.Command) (r batch.Report, dir string
 	if !cmd.Flags().Changed("budget") {
 		f.budget = r.Budget
 	}
+	if f.adapted != (batch.Adaptation{}) && f.adapted != r.Adaptation {
+		return r, "", errors.New("a resumed batch keeps its original settings: omit --env and --fit")
+	}
+	f.adapted = r.Adaptation
 	return r, dir, nil
 }
 

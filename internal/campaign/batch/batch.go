@@ -48,14 +48,15 @@ type Result struct {
 
 // A Report is the outcome of a batch.
 type Report struct {
-	Schema  int             `json:"schema"` // 1
-	Profile string          `json:"profile"`
-	Verdict checker.Verdict `json:"verdict"`
-	Began   time.Time       `json:"began"`
-	Took    time.Duration   `json:"took_ns"`
-	Cells   []Result        `json:"cells"`
-	Undone  []Cell          `json:"undone"` // skipped, or not run because of the budget or an interrupt
-	Budget  time.Duration   `json:"budget_ns"`
+	Schema     int             `json:"schema"` // 1
+	Profile    string          `json:"profile"`
+	Verdict    checker.Verdict `json:"verdict"`
+	Began      time.Time       `json:"began"`
+	Took       time.Duration   `json:"took_ns"`
+	Cells      []Result        `json:"cells"`
+	Undone     []Cell          `json:"undone"` // skipped, or not run because of the budget or an interrupt
+	Budget     time.Duration   `json:"budget_ns"`
+	Adaptation Adaptation      `json:"adaptation,omitzero"`
 	// Begun is the cell that was running when the batch was killed or interrupted.
 	Begun *Result `json:"begun,omitempty"`
 	// CrashPoints is the coverage that this batch and earlier runs have reached, for each system that has any.
@@ -100,7 +101,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	if r.Schema, r.Profile = 1, b.Name; r.Began.IsZero() {
 		r.Began = time.Now().UTC()
 	}
-	r.Budget = b.Budget
+	r.Budget, r.Adaptation = b.Budget, b.Adaptation
 	r.addInputWarnings(b.Warnings())
 	ends := time.Now().Add(b.Budget - r.Took)
 	// keep writes a provisional report, in case the batch is killed.

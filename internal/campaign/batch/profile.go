@@ -31,8 +31,9 @@ type Profile struct {
 	Budget time.Duration // for all cells together, checking included
 	Disk   int64         // maximum bytes for the records of cells
 	Cells  []Cell
+	Adaptation
 
-	ignored []string // a warning for each key that has no effect
+	ignored []string // a warning for each part of it that has no effect
 }
 
 // A Cell is one command of a batch.

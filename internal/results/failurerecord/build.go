@@ -3,10 +3,13 @@ package failurerecord
 import (
 	"cmp"
 	"context"
+	"debug/buildinfo"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -109,7 +112,8 @@ func (s Subject) Identify(dir string) Build {
 	b := Build{Version: info.Versions[info.System()], Digest: info.Build, Commit: info.Commit}
 	switch {
 	case info.Environment == "sim":
-		b.Digest = s.SimulatorBuild().Digest
+		simulator := s.SimulatorBuild()
+		b.Digest, b.Commit = simulator.Digest, simulator.Commit
 	case info.Build == "" && info.Program != nil: // the program of a cell may be an earlier release
 		b.Digest = digest(info.Program.SHA256, b.Version)
 	case info.Environment == "docker" && s.Image != "" && info.Build != "":
@@ -138,7 +142,29 @@ func (s Subject) SimulatorBuild() Build {
 		path, err = exec.LookPath(s.Program)
 	}
 	if p := rundir.ProgramAt(path); err == nil && p != nil {
-		return Build{Digest: digest(p.SHA256)}
+		b := Build{Digest: digest(p.SHA256)}
+		if built, err := buildinfo.ReadFile(path); err == nil {
+			b.Commit = commitOf(built.Settings, b.Digest)
+		}
+		return b
 	}
 	return Build{}
+}
+
+// commitOf returns the commit that a program was built from, in the form of checkout.Commit, or "" if the program has
+// not recorded it. The digest of the program stands for that of uncommitted changes.
+func commitOf(settings []debug.BuildSetting, digest string) string {
+	var commit, changes string
+	for _, s := range settings {
+		switch {
+		case s.Key == "vcs.revision":
+			commit = fmt.Sprintf("%.12s", s.Value)
+		case s.Key == "vcs.modified" && s.Value == "true":
+			changes = fmt.Sprintf("+%.8s", digest)
+		}
+	}
+	if commit == "" {
+		return ""
+	}
+	return commit + changes
 }

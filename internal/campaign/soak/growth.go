@@ -76,8 +76,8 @@ func latencies(e checker.Evidence) map[time.Duration]time.Duration {
 	return medians
 }
 
-// entryOverhead is how many bytes a store may need for a key or an element, besides its value.
-const entryOverhead = 256
+// entryOverhead is about how many bytes a key or an element takes, besides the padding of its value.
+const entryOverhead = 64
 
 // liveData estimates how many bytes a correct store must keep because of some operations: the last value of each
 // register, and every other change. Values are padded to size, or to various sizes up to largest; both may be 0.

@@ -59,8 +59,8 @@ const (
 	keptLives = 8
 	// longLife is the age from which the trend of a single process counts.
 	longLife = 3 * time.Minute
-	// memoryFactor is how many times more room data may take in memory than on a disk.
-	memoryFactor = 4
+	// Live data may take so many times its size: on a disk in two snapshots and a log, and in memory beside garbage.
+	diskFactor, memoryFactor = 3, 4
 )
 
 // NewMonitor returns the Monitor of a new cluster. earlier is the log of the soak so far.
@@ -161,7 +161,7 @@ func (m *Monitor) Log() Log {
 func (m *Monitor) rule(metric Metric) Rule {
 	rule := metrics[metric].rule
 	if m.loaded > 0 && metric == Data {
-		rule.Explained = m.added / m.loaded.Seconds()
+		rule.Explained = diskFactor * m.added / m.loaded.Seconds()
 	} else if m.loaded > 0 && metric == Memory {
 		rule.Explained = memoryFactor * m.added / m.loaded.Seconds()
 	}

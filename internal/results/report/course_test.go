@@ -45,7 +45,7 @@ func TestACourseAddsUpAndStaysSmall(t *testing.T) {
 		require.LessOrEqual(t, len(c.Stretches), mostStretches)
 		require.Greater(t, len(c.Stretches)*5, mostStretches)
 		ok, info := 0, 0
-		var held [3]map[string]time.Duration
+		var held [4]map[string]time.Duration
 		for i := range held {
 			held[i] = map[string]time.Duration{}
 		}
@@ -61,11 +61,11 @@ func TestACourseAddsUpAndStaysSmall(t *testing.T) {
 		each := func(seconds int) time.Duration { return time.Duration(windows*seconds) * time.Second }
 		require.Equal(t, 55*windows, ok, "final reads are none of the load")
 		require.Equal(t, windows, info)
-		require.Equal(t, [3]map[string]time.Duration{
+		require.Equal(t, [4]map[string]time.Duration{
 			active: {"split": each(15), "kill-all": each(10)}, leading: {"n10": each(20), "n2": each(30)},
-			silent: {"n10": each(40)},
+			silent: {"n10": each(40)}, restarting: {},
 		}, held)
-		require.Equal(t, []string{"n2", "n10"}, c.names(leading, silent))
+		require.Equal(t, []string{"n2", "n10"}, c.names(maxNodeLanes, leading, silent))
 
 		dir := t.TempDir()
 		require.NoError(t, c.Store(dir))

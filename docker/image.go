@@ -86,6 +86,8 @@ func (i image) ensure(ctx context.Context, c *client.Client, progress func(strin
 	if err != nil {
 		return "", fmt.Errorf("docker: load %s: %w: %s", tag, err, answer.String())
 	}
+	// Unlike loading, tagging records the time. An image without one is merely never removed as old.
+	_, _ = c.ImageTag(ctx, client.ImageTagOptions{Source: tag, Target: tag})
 	return tag, nil
 }
 

@@ -76,8 +76,8 @@ func (k *soaking) placeOfWindow() *rundir.Window {
 		Faults: o.Faults, Required: o.Required, Always: k.Always}
 }
 
-// Estimate returns about how long the replay takes if the failure does not recur. A window spends up to a quarter of its
-// time on healing and checking.
+// Estimate returns about how long the replay takes if the failure does not recur. A window spends up to a quarter of
+// its time on healing and checking.
 func (r Replay) Estimate(window time.Duration) time.Duration {
 	windows := (r.Age.Time + window - 1) / window
 	return (windows*window + r.Last.Options.Duration) * 5 / 4

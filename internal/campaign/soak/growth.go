@@ -9,12 +9,11 @@ import (
 
 	"coup/checker"
 	facts "coup/checker/record"
-	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/checker/growth"
+	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
-	"coup/nemesis"
 	"coup/systems"
 	"coup/workload"
 )
@@ -26,7 +25,7 @@ func (m *meter) addWindow(run runner.SessionRun, e checker.Evidence, o runner.Op
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, i := range run.Report.Impact {
-		if (i.Fault == stats.LeaderExit || i.Fault == nemesis.KillLeader.Name) && i.Recovery > 0 {
+		if report.EndsLeader(i.Fault) && i.Recovery > 0 {
 			m.monitor.Add(growth.Failover, since+i.At, i.Recovery.Seconds())
 		}
 	}

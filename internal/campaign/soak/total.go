@@ -28,8 +28,8 @@ type total struct {
 	proofs [][]string // for each failure, the texts of its reasons in the soak
 }
 
-// add merges the report of window n. since is the soak time at which the window's clock was zero. Each latency percentile is
-// taken from the worst window.
+// add merges the report of window n. since is the soak time at which the window's clock was zero. Each latency
+// percentile is taken from the worst window.
 func (t *total) add(n int, r checker.Report, since time.Duration) {
 	t.windows++
 	t.common.Add(r)

@@ -39,8 +39,8 @@ type life struct {
 // A Monitor finds the trends of one cluster. All times are those of its soak.
 type Monitor struct {
 	log Log // its trends are those of earlier clusters
-	// cluster has this cluster's part of each series. For processMetrics, it has one value from each start instead, so that
-	// the age of a process plays no part.
+	// cluster has this cluster's part of each series. For processMetrics, it has one value from each start instead,
+	// so that the age of a process plays no part.
 	cluster map[Metric]Series
 	living  map[string]*life
 	longest []*life // that have ended, longest first

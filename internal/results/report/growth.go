@@ -10,6 +10,7 @@ import (
 	"coup/checker/stats"
 	"coup/internal/checker/growth"
 	"coup/internal/format"
+	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
 )
 
@@ -23,13 +24,20 @@ func (c *Course) answers(r checker.Report) (lines []ScopeLine) {
 		lines[len(lines)-1].Text = "none"
 	}
 	for _, took := range r.Recovery {
-		cause := map[string]string{stats.LeaderExit: "exit", nemesis.KillLeader.Name: "kill"}[took.Fault]
-		if cause != "" && took.Median > 0 {
-			lines = append(lines, ScopeLine{Label: "failover", Text: fmt.Sprintf("median %s, longest %s, after %s of a leader",
-				format.Latency(took.Median), format.Latency(took.Longest), format.Of(took.Count, cause))})
+		if EndsLeader(took.Fault) && took.Median > 0 {
+			lines = append(lines, ScopeLine{Label: "failover", Text: fmt.Sprintf("median %s, longest %s, after %s (%s)",
+				format.Latency(took.Median), format.Latency(took.Longest), faultname.Printed(took.Fault),
+				format.Of(took.Count, "time"))})
 		}
 	}
 	return append(lines, GrowthLines(c.Growth)...)
+}
+
+// EndsLeader reports whether the fault of a checker.Impact ends the leader's process.
+// Its recovery is then a failover.
+func EndsLeader(name string) bool {
+	fault, _ := nemesis.Find(name)
+	return name == stats.LeaderExit || fault.Kills() && fault.Role.Is == nemesis.RoleLeader
 }
 
 // historyAnswer says whether the history is linearizable, or has whichever guarantee it was checked against.
@@ -50,8 +58,8 @@ func historyAnswer(r checker.Report) string {
 	return strings.Join(texts, "; ")
 }
 
-// GrowthLines says what has grown in a soak, and what could not be measured. A trend above its limit is a failure, which
-// has the details.
+// GrowthLines says what has grown in a soak, and what could not be measured. A trend above its limit is a failure,
+// which has the details.
 func GrowthLines(log growth.Log) (lines []ScopeLine) {
 	for _, t := range log.Trends {
 		text := t.String()

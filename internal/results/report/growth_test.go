@@ -54,7 +54,7 @@ func TestThePageOfASoakAnswersFirst(t *testing.T) {
 	require.NoError(t, err)
 	require.Less(t, len(text), 5_000_000)
 	_, rest, _ := strings.Cut(string(text), `id="answers"`)
-	for _, next := range []string{">linearizable<", "4,320, as planned", "after 4,320 exits of a leader",
+	for _, next := range []string{">linearizable<", "4,320, as planned", "after leader-exit (4,320 times)",
 		"an hour across restarts", "<svg", ">leader exits<", ">faults<", ">node memory<", ">data size<", ">failover time<"} {
 		var found bool
 		_, rest, found = strings.Cut(rest, next)
@@ -77,4 +77,11 @@ func TestAPlannedExitDoesNotLookLikeAnError(t *testing.T) {
 	c.Add(run, 0)
 	require.Equal(t, []string{"n1"}, c.names(maxNodeLanes, restarting))
 	require.Equal(t, []string{"n2"}, c.names(maxNodeLanes, silent))
+}
+
+func TestEndsLeader(t *testing.T) {
+	for fault, want := range map[string]bool{stats.LeaderExit: true, "kill-leader": true, "kill-all": false,
+		"isolate-leader": false, "unknown": false} {
+		require.Equal(t, want, EndsLeader(fault), fault)
+	}
 }

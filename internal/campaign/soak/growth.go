@@ -11,6 +11,7 @@ import (
 	facts "coup/checker/record"
 	"coup/history"
 	"coup/internal/checker/growth"
+	"coup/internal/judge/actions"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
@@ -55,7 +56,15 @@ func startTime(e checker.Evidence, node string, began time.Duration) (took time.
 			first = min(first, i.At)
 		}
 	}
-	return first - began, began > 0 && first != checker.Never
+	return first - began, began > 0 && first != checker.Never && !ended(e, node, checker.Span{From: began, To: first})
+}
+
+// ended reports whether a node's process exited or was killed within a span. A later response comes from another one.
+func ended(e checker.Evidence, node string, span checker.Span) bool {
+	within := func(at time.Duration) bool { return at > span.From && at < span.To }
+	exited := func(i facts.Incident) bool { return i.Exit != nil && i.Node == node && within(i.At) }
+	killed := func(a actions.Action) bool { return slices.Contains(a.Killed, node) && within(a.From) }
+	return slices.ContainsFunc(e.Incidents, exited) || slices.ContainsFunc(actions.Of(e), killed)
 }
 
 // latencies returns the median latency of the workload's successful operations, for each second in which some began.

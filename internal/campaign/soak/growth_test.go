@@ -91,6 +91,9 @@ func TestStartTime(t *testing.T) {
 		require.Equal(t, want > 0, ok)
 		require.True(t, !ok || took == want, took)
 	}
+	e.Faults = []checker.Fault{{Attempt: checker.Installed, From: 15, Killed: []string{"n1"}}}
+	_, ok := startTime(e, "n1", 10)
+	require.False(t, ok, "the response came from the next process")
 }
 
 func TestOnlyTheLastValueOfARegisterIsLiveData(t *testing.T) {

@@ -134,6 +134,7 @@ var settings = map[string]setting{
 	"budget":       {Extent, duration, "", 0},
 	"failed-first": {Extent, toggle, "false", NeedsKeptRuns},
 	"profile":      {Extent, path, "", 0},
+	"fit":          {Extent, toggle, "false", 0},
 	"run":          {Extent, text, "", 0},
 	"seeds":        {Extent, number, "", 0},
 

@@ -78,7 +78,7 @@ func GrowthLines(log growth.Log) (lines []ScopeLine) {
 		}
 	}
 	if len(missing) > 0 && len(log.Series) > 0 {
-		lines = append(lines, ScopeLine{Label: "unmeasured", Text: strings.Join(missing, ", ") +
+		lines = append(lines, ScopeLine{Label: "growth", Text: "not measured: " + strings.Join(missing, ", ") +
 			". That needs namespaces, or Docker on this machine and access to the nodes' processes and volumes"})
 	}
 	return lines

@@ -82,6 +82,7 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 // therefore keeps.
 func (a *availability) episodes() {
 	a.internalErrors()
+	a.crashedHandlers()
 	a.lateNotifications()
 	a.unexpiredLease()
 	a.failedMaintenance()

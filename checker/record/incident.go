@@ -13,6 +13,9 @@ const (
 	// IncidentLogged is a log line that matches a pattern for crashes or corrupt state. It was written between Since and
 	// At, and is the first line of Log.
 	IncidentLogged IncidentKind = "logged"
+	// IncidentRuntimeError is like IncidentLogged for a runtime error, such as a null dereference, that the process may
+	// have survived. Log has only that line.
+	IncidentRuntimeError IncidentKind = "runtime-error"
 	// IncidentUnreadableLog is a log that cannot be searched.
 	IncidentUnreadableLog IncidentKind = "unreadable-log"
 	// IncidentServed is a node's first response in the run, after an exit, or after a fault that targeted it was healed.

@@ -64,6 +64,21 @@ var crashedHandler = regexp.MustCompile(`\bpanic(:|ked)|(?i:\b(recovered|caught)
 	`Cannot (read|set) propert(y|ies) |TypeError: .* is not (a function|iterable)|` + // JavaScript
 	`(NullPointer|NullReference|IndexOutOfBounds|ClassCast|ConcurrentModification|Arithmetic)Exception`)
 
+// runtimeErrorWords rule out most log lines much faster than crashedHandler does.
+var runtimeErrorWords = []string{"Error", "Exception", "panic", "runtime error"}
+
+// ReportsRuntimeError reports whether a log line has a runtime error, such as a null dereference.
+func ReportsRuntimeError(line string) bool {
+	hasWord := slices.ContainsFunc(runtimeErrorWords, func(word string) bool { return strings.Contains(line, word) })
+	return hasWord && crashedHandler.MatchString(line)
+}
+
+var lostConnection = regexp.MustCompile(`\bEOF|(?i:\bclosed\b|connection ?(was )?(reset|lost|aborted)|broken ?pipe|` +
+	`disconnected|hang up|end of (file|stream))|ECONNRESET|EPIPE`)
+
+// LostConnection reports whether an error says that the server closed the connection instead of responding.
+func LostConnection(text string) bool { return lostConnection.MatchString(text) }
+
 var rateLimit = regexp.MustCompile(`(?i)too[ _-]?many[ _-]?requests|\brate[ _-]?limit|throttl(ed|ing)|\bslow ?down|` +
 	`(\bHTTP|` + statusLabel + `)` + separator + `429\b`)
 

@@ -18,6 +18,7 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/internal/checker/requests"
 	"coup/internal/cluster/nodelog"
 	"coup/internal/judge/crashlog"
 	"coup/internal/plaintext"
@@ -151,6 +152,10 @@ func (l *Logs) searchAll(further bool, template record.Incident) (err error) {
 func (l *Logs) Take(now time.Duration) (found []record.Incident) {
 	for ; len(l.held) > 0 && l.held[0].At <= now-traceTime; l.held = l.held[1:] {
 		m := l.held[0]
+		if m.Kind == record.IncidentRuntimeError {
+			found = append(found, m.Incident)
+			continue
+		}
 		if file, err := os.Open(filepath.Join(l.dir, m.file)); err == nil {
 			l.addReport(&m, file)
 			_ = file.Close()
@@ -205,7 +210,12 @@ func (l *Logs) search(name string, c *cursor, further bool, template record.Inci
 		if line.Further() != further || strings.HasSuffix(line.Source, cluster.SidecarLogSuffix) {
 			continue
 		}
-		if !l.examine(m, line.Text, file, seen[line.Source]) && line.Unfinished {
+		if l.examine(m, line.Text, file, seen[line.Source]) {
+			continue
+		}
+		if !line.Unfinished {
+			l.examineRuntimeError(m, line.Text)
+		} else {
 			line.Text = strings.Clone(line.Text[max(0, len(line.Text)-nodelog.MaxLine):])
 			c.Open = append(c.Open, line)
 		}
@@ -243,6 +253,22 @@ func (l *Logs) examine(m match, line string, file *os.File, seen map[string]int)
 		l.held = append(l.held, m)
 	}
 	return true
+}
+
+// examineRuntimeError holds m if a line reports a runtime error. One search of a log yields one such incident.
+func (l *Logs) examineRuntimeError(m match, line string) {
+	if isIndented(line) || !requests.ReportsRuntimeError(line) { // an indented line may quote source code
+		return
+	}
+	m.Kind = record.IncidentRuntimeError
+	for i, held := range l.held {
+		if held.Kind == m.Kind && held.plainLog() == m.plainLog() && held.At == m.At {
+			l.held[i].absorb(m)
+			return
+		}
+	}
+	m.Log = []string{clip(line, l.patterns)}
+	l.held = append(l.held, m)
 }
 
 var timeOfDay = regexp.MustCompile(`\d\d:\d\d:\d\d`)

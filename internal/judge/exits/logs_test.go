@@ -172,3 +172,15 @@ func TestALogThatIsInNoStreamIsSearched(t *testing.T) {
 		require.Len(t, matchesIn(t, l, ""), i%2)
 	}
 }
+
+func TestTheRuntimeErrorsOfOneSearchAreOneIncident(t *testing.T) {
+	const trace = "Exception in thread Thread-7:\nTraceback (most recent call last):\n  File \"s.py\", line 3, in handle\n" +
+		"    except IndexError: pass\n"
+	const message = "AttributeError: 'NoneType' object has no attribute 'lookup'"
+	found := matchesIn(t, OpenLogs(t.TempDir(), Patterns{}),
+		trace+"BrokenPipeError: [Errno 32] Broken pipe\n"+strings.Repeat(trace+message+"\n", 3))
+	require.Len(t, found, 1)
+	require.Equal(t, record.IncidentRuntimeError, found[0].Kind)
+	require.Equal(t, []string{message}, found[0].Log)
+	require.Equal(t, 2, found[0].Repeats)
+}

@@ -131,6 +131,9 @@ func (n *node) CopyFileRange(context.Context, fs.FileHandle, uint64, *fs.Inode, 
 // Flush is called for each close of a descriptor, and Release some time after the last. ext4 acts on the last close
 // only, but Release comes too late to be ordered with the program's next call.
 func (n *node) Flush(_ context.Context, h fs.FileHandle) syscall.Errno {
+	if n.disk.isOff() { // a killed process closes its files, but a power loss does not
+		return 0
+	}
 	return n.locked(func(d *Disk) error {
 		if c := n.inode.content; c != nil && c.truncated != 0 {
 			h.(*handle).truncated = c.truncated

@@ -231,7 +231,8 @@ func (d *Disk) age(now time.Time) {
 
 // writeBackOld performs the background writeback that the kernel would have done by now.
 func (d *Disk) writeBackOld(now time.Time) {
-	d.finishFlushes(now)
+	// A process that is being killed may close a file before Release is called. No other call follows that close.
+	d.finishFlushes(now.Add(-killGrace))
 	for n := range d.dirty {
 		if d.rules.Data > 0 && now.Sub(n.content.dirtySince) > d.rules.Data {
 			d.writeBack(n)

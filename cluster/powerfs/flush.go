@@ -54,7 +54,7 @@ func (d *Disk) startFlush(n *inode) {
 
 // finishFlushes ends the writes that have been in flight for long enough. The next commit makes them durable.
 func (d *Disk) finishFlushes(now time.Time) {
-	if len(d.flushing) == 0 || d.rules.Flush == 0 {
+	if len(d.flushing) == 0 || d.rules.Flush == 0 || d.isOff() {
 		return
 	}
 	for _, n := range slices.SortedFunc(maps.Keys(d.flushing), olderInode) {

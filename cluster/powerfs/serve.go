@@ -111,6 +111,9 @@ func (d *Disk) rootInode(number uint64) *inode {
 // because a process cannot exit while it waits for a FUSE file system.
 func (d *Disk) Release() { d.Off() }
 
+// isOff reports whether the node has been killed since the last Serve.
+func (d *Disk) isOff() bool { return d.Faults.Power().Err() != nil }
+
 // Lose waits until the mount is gone, and then undoes the changes that are not durable. If chance is not nil, a random
 // part of them survives.
 func (d *Disk) Lose(ctx context.Context, chance *rand.Rand) (cluster.LostData, error) {

@@ -143,3 +143,23 @@ func TestATornSyncTearsOnlyOverwrittenPages(t *testing.T) {
 	require.Positive(t, torn)
 	require.Positive(t, zeroed)
 }
+
+// Catches a log that is never synced, and survives a power loss because its process closes it while it dies.
+func TestTheCloseOfAKilledProcessSavesNothing(t *testing.T) {
+	for _, released := range []bool{true, false} {
+		for seed := range uint64(20) {
+			u, log := newUnmounted(t, Ext4, "")
+			u.put(log, "acknowledged", 0)
+			log.content.truncated = u.tick()
+			if released {
+				u.Release()
+			}
+			require.Zero(t, (&node{disk: u.Disk, inode: log}).Flush(t.Context(), newHandle(log)))
+			u.age(time.Now().Add(2 * Ext4.Flush))
+			u.Release()
+			u.age(time.Now().Add(killGrace + time.Second))
+			u.losePower(rand.New(rand.NewPCG(seed, 0)))
+			require.NotEqual(t, "acknowledged", u.readLog(), "seed %d, released %v", seed, released)
+		}
+	}
+}

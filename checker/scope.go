@@ -85,6 +85,7 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	s.Forms = successfulForms(evidence.Ops)
 	s.Background, s.Injected, s.Combinations = known.Background, slices.Clone(known.Injected), known.Combinations
 	s.Snapshots = known.Snapshots
+	s.SnapshotInstalled = known.SnapshotInstalled
 	for _, count := range r.Faults {
 		s.Injections += count.Installed
 		if slices.Contains(s.Injected, count.Fault) {

@@ -54,6 +54,8 @@ type Scope struct {
 	Combinations *Combinations `json:"combinations,omitempty"`
 	// Snapshots reports whether a node was seen to store a snapshot. It is nil if coup saw no file operations.
 	Snapshots *bool `json:"snapshots,omitempty"`
+	// SnapshotInstalled means that a node logged that it had installed the snapshot of another.
+	SnapshotInstalled bool `json:"snapshot_installed,omitempty"`
 	// Notes are complete sentences about waived requirements and anything else that limits the verdict.
 	Notes []string `json:"notes,omitempty"`
 	// NoteKinds classifies some of the notes, as "schedule", "weakness" or "warning".
@@ -155,6 +157,7 @@ func (s *Scope) Merge(other *Scope) *Scope {
 		if merged.Snapshots == nil || !*merged.Snapshots {
 			merged.Snapshots = cmp.Or(part.Snapshots, merged.Snapshots)
 		}
+		merged.SnapshotInstalled = merged.SnapshotInstalled || part.SnapshotInstalled
 		AddValueSize(merged, part.MinValueSize)
 		AddValueSize(merged, part.MaxValueSize)
 		CopyNotes(merged, part)

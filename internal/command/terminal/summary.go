@@ -60,7 +60,7 @@ func (t *Terminal) scopePassages(r checker.Report) (all []passage) {
 			all = append(all, prose(text, 1, useful))
 		}
 	}
-	for _, line := range report.NextStep(r) {
+	for _, line := range report.Advice(r) {
 		all = append(all, prose(t.scopeLine(line), 1, useful))
 	}
 	return all

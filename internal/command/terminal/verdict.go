@@ -152,7 +152,7 @@ func (t *Terminal) Report(r checker.Report) {
 	}
 	t.Scope(r.Scope)
 	if r.Scope != nil {
-		for _, line := range append(report.CombinationLines(r.Scope.Combinations), report.NextStep(r)...) {
+		for _, line := range append(report.CombinationLines(r.Scope.Combinations), report.Advice(r)...) {
 			t.Printf("%s\n", t.scopeLine(line))
 		}
 	}

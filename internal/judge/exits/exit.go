@@ -141,11 +141,26 @@ func (j judge) faultDuring(e *exit, began time.Duration) string {
 			return f.Name
 		case f.Class == nemesis.ClassProcess && (target || e.At < f.From):
 		case f.Effect.Files == faultspec.FilesModified && e.At >= f.To:
+		case blocksHealing(e, f):
 		case e.At <= f.Cleared:
 			return f.Name
 		}
 	}
 	return ""
+}
+
+// blocksHealing reports whether a member failed to start after coup had begun to undo a membership change, and never
+// succeeded. The exit then explains that failure, and not the other way around.
+func blocksHealing(e *exit, f record.Fault) bool {
+	if f.Healing != record.NotHealed || f.Abandoned || f.Membership == nil || e.Answered || e.At < f.To {
+		return false
+	}
+	for _, r := range slices.Backward(f.Membership.Requests) {
+		if r.Listed != nil {
+			return r.Listed.Contains(e.Node) // a removed node may refuse to start
+		}
+	}
+	return false
 }
 
 // rule sets the ruling of an exit.

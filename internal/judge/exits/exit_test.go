@@ -12,6 +12,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/history/membership"
 	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
 	"coup/systems"
@@ -499,4 +500,20 @@ func TestTheSuggestedDeclarationCoversTheNextExitWithoutAQuorum(t *testing.T) {
 		require.Contains(t, next.rules.QuorumLossExit, "lost the quorum")
 		require.Equal(t, excuses.QuorumLossExit, next.outcome(), declared)
 	}
+}
+
+// Catches a node that cannot restart and is hidden behind the membership change that it blocks.
+func TestAMemberThatCannotRestartOutranksTheChangeThatItBlocks(t *testing.T) {
+	blocked := func(voters ...string) *story {
+		listing := membership.Request{Op: membership.List, Result: membership.OK, Listed: &membership.Config{Voters: voters}}
+		s := serving().fault(10, record.Fault{Class: "membership", Healing: record.NotHealed, Targets: []string{"n2"},
+			Membership: &membership.History{Requests: []membership.Request{listing}}})
+		s.Faults[0].Cleared = record.Never
+		s.began = seconds(12)
+		return s.thrice(15, "failed to load any snapshot")
+	}
+	stories{
+		"cannot-restart": {"a member": blocked("n1", "n2")},
+		"inconclusive":   {"a removed node": blocked("n2", "n3")},
+	}.check(t)
 }

@@ -93,6 +93,7 @@ var glossary = []term{
 		"it, it is the cause."},
 	{"sweep", "Many short runs, one per seed."},
 	{"system file", "A TOML file that tells coup how to start the software under test."},
+	{"not seen", "Events that many bugs need, and that the run did not observe."},
 	{"test more", "The one step that would strengthen a pass most."},
 	{"uncertain", "Several suspects are about as likely, or no fault is near the failure."},
 	{"unresponsive", "The state of a running node that does not answer status requests."},

@@ -2,6 +2,7 @@ package report
 
 import (
 	"slices"
+	"strings"
 
 	"coup/checker"
 	"coup/checker/record"
@@ -16,6 +17,29 @@ func NextStep(r checker.Report) []ScopeLine {
 		return nil
 	}
 	return []ScopeLine{{"test more", strongestStep(r.Scope)}}
+}
+
+// Advice returns the lines that follow the scope of a pass: the important events that never occurred, and the NextStep.
+func Advice(r checker.Report) []ScopeLine {
+	next := NextStep(r)
+	if next == nil {
+		return nil
+	}
+	s := r.Scope
+	replicated := s.Leaders > 1 || slices.Contains(s.Injected, nemesis.IsolateLeader.Name)
+	var unseen []string
+	if s.Snapshots != nil && !*s.Snapshots && !s.SnapshotInstalled {
+		unseen = append(unseen, "a snapshot")
+	} else if replicated && !s.SnapshotInstalled {
+		unseen = append(unseen, "a log line about an installed snapshot")
+	}
+	if replicated && s.MembershipChanges == 0 {
+		unseen = append(unseen, "a change of a member's role")
+	}
+	if len(unseen) == 0 {
+		return next
+	}
+	return append([]ScopeLine{{"not seen", strings.Join(unseen, "; ")}}, next...)
 }
 
 // strongestStep prefers the steps that let every fault find more to those that add faults.
@@ -44,5 +68,5 @@ func isAdaptive(s *checker.Scope) bool {
 
 // fullScope returns the scope of a verdict for a report, followed by the next step.
 func fullScope(r checker.Report) []ScopeLine {
-	return append(ScopeLines(r.Scope, false), NextStep(r)...)
+	return append(ScopeLines(r.Scope, false), Advice(r)...)
 }

@@ -31,3 +31,15 @@ func TestAPassNamesTheStepThatStrengthensItMost(t *testing.T) {
 	require.Contains(t, step(), "--duration")
 	require.Empty(t, NextStep(checker.Report{Verdict: checker.Violation, Scope: s}))
 }
+
+func TestAPassNamesTheEventsThatNeverOccurred(t *testing.T) {
+	s := &checker.Scope{Injected: []string{"isolate-leader"}, Snapshots: new(false), Operations: []history.F{history.Write},
+		Keys: 1}
+	record.AddNotes(s, record.NoteSchedule, "The adaptive schedule injected 9 faults.")
+	first := func() ScopeLine { return Advice(checker.Report{Verdict: checker.Pass, Scope: s})[0] }
+	require.Equal(t, ScopeLine{"not seen", "a snapshot; a change of a member's role"}, first())
+	s.Snapshots, s.MembershipChanges = new(true), 1
+	require.Equal(t, ScopeLine{"not seen", "a log line about an installed snapshot"}, first())
+	s = s.Merge(&checker.Scope{SnapshotInstalled: true})
+	require.Equal(t, "test more", first().Label)
+}

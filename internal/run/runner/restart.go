@@ -8,6 +8,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/faultspec"
+	"coup/internal/judge/exits"
 	"coup/internal/random"
 	"coup/nemesis"
 	"coup/workload"
@@ -121,6 +122,32 @@ func (s *injector) repair(nodes []string) {
 			s.listener.broke(i.excuse(), "Dead nodes could not be restarted: %v.", i.Err)
 		}
 	})
+}
+
+// failedStartTime is how long a node that cannot start is expected to run.
+const failedStartTime = 2 * time.Second
+
+// retryStarts gives the nodes that have exited enough starts to show that they cannot restart. That may be why a
+// membership change was never undone, and the run has no other occasion to find out.
+func (l *loop) retryStarts() {
+	s := l.injector
+	for range exits.MaxStarts {
+		var nodes []string
+		for _, r := range s.restarts {
+			nodes = append(nodes, r.node)
+		}
+		if len(nodes) == 0 || l.ended || l.exits.dead || l.discards() || !s.idle() {
+			return
+		}
+		s.restarts = nil
+		s.repair(nodes)
+		for !l.ended && s.repairing {
+			l.step(workload.Never)
+		}
+		for limit := l.deadline(failedStartTime); !l.ended && len(s.restarts) == 0 && !limit.over(); {
+			l.step(limit.end())
+		}
+	}
 }
 
 // ExitedLeaders returns the blockedRestarts of a run's only lane. A fault that needs a quorum to heal restarts them

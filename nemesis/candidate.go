@@ -66,6 +66,37 @@ var deposedCandidate = Fault{
 	},
 }
 
+// electNode makes a running node the leader. Some damage stays hidden in a follower's memory, and a restart repairs it.
+var electNode = Fault{
+	Name: "elect-node", Strategy: "returning leader",
+	Summary: "partition the cluster so that only one follower can win the next election",
+	Details: "As a follow-up in the adaptive schedule, it elects a node that the previous fault targeted.",
+	Class:   ClassNetwork, OnRequest: true, Minimum: 3, RealNodes: true, Uses: []Ability{ToCut, toReportLeader, toWait},
+	Takes: []Resource{ClaimLinks}, Proof: stepProof, Patience: 2 * time.Minute,
+	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
+		followers := s.others()
+		if disturbed := Without(followers, Without(followers, s.PreviousTargets()...)...); len(disturbed) > 0 {
+			followers = disturbed
+		}
+		candidate := Shuffled(followers, s.Rand)[:1]
+		steps := candidacy(s, candidate[0], s.Leader)
+		// The voters lose the leader first, so that the candidate's log is at least as long as theirs.
+		partition, outcome := CutLinks(ctx, s.Cluster, candidate, minus(steps[0].cut, isolated(IDs(s.Cluster), candidate)))
+		if outcome.Result != ResultInstalled {
+			return partition, outcome
+		}
+		Pause(ctx, drainTime)
+		partition.Links = steps[0].cut
+		probes, err := partition.Become(ctx, steps[0].cut)
+		outcome.Links, outcome.Probes = steps[0].cut, probes
+		outcome = outcome.Unless(err)
+		if err == nil {
+			s.AwaitLeaderOtherThan(ctx, ElectionWait+cluster.TraitsOf(s.Cluster).Failover, s.Leader)
+		}
+		return partition.inStages(steps, false, outcome), outcome
+	},
+}
+
 // candidacy returns the steps of an election among a bare majority that includes candidate and excludes leader. In the
 // first step, the other nodes of that majority can reach only the candidate.
 func candidacy(s *Scene, candidate, leader string) []step {

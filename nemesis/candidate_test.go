@@ -77,6 +77,21 @@ func TestOnlyTheOutdatedNodeCanBeElectedAtFirst(t *testing.T) {
 	}
 }
 
+func TestElectNodeFavorsThePreviousTarget(t *testing.T) {
+	for seed := range uint64(8) {
+		synctest.Test(t, func(t *testing.T) {
+			c := electing{Cluster: fakecluster.New(4 + int(seed%4))}
+			fault, _ := nemesis.Find("elect-node")
+			active, installed := fault.Following([]string{"n1", "n3"}).Install(t.Context(), c, c, rand.New(rand.NewPCG(seed, 1)))
+			require.Equal(t, nemesis.ResultInstalled, installed.Result, installed.Reason)
+			require.Equal(t, []string{"n3"}, installed.Targets)
+			require.Equal(t, []string{"n3"}, c.electable())
+			require.Equal(t, nemesis.ResultHealed, active.Heal(t.Context()).Result)
+			require.True(t, c.Whole())
+		})
+	}
+}
+
 func TestDeposedCandidateNotesAMissingSuccessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := electing{Cluster: fakecluster.New(5), noSuccessor: true}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"coup/cluster"
+	"coup/internal/nemesis/oncut"
 )
 
 // Isolating partitions each target from every other node.
@@ -117,6 +118,7 @@ func (s *Partition) Become(ctx context.Context, want []cluster.Link) ([]cluster.
 		if err := s.Network.Cut(ctx, more); err != nil {
 			return nil, err
 		}
+		oncut.Notify(ctx, s.Targets)
 	}
 	if err := s.Restore(ctx, minus(s.Left, want)); err != nil {
 		return nil, err

@@ -65,6 +65,13 @@ type Connection interface {
 	Close()
 }
 
+// A Flooder is a [Connection] that can have hundreds of requests open at once, whatever Settings.Clients is. The
+// default run then sometimes floods a partitioned leader with writes.
+type Flooder interface {
+	// FloodClient returns a client for one write of a register. It must not open a session, or retry at another node.
+	FloodClient() workload.Client
+}
+
 // Settings are the options of a run that determine how a system's nodes are started and how clients use them.
 type Settings struct {
 	Workload  string          // name of the workload

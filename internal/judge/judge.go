@@ -5,10 +5,12 @@ package judge
 import (
 	"context"
 	"path/filepath"
+	"time"
 
 	"coup/checker"
 	"coup/internal/judge/actions"
 	"coup/internal/results/rundir"
+	"coup/nemesis"
 )
 
 // Options adjust how much work [Verdict] does. The requirements of a run are part of its record.
@@ -55,6 +57,25 @@ func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 // Diagnose returns the quick verdict of the run in dir, which may be in progress. It writes nothing.
 func Diagnose(ctx context.Context, dir string) (checker.Report, error) {
 	return Follow(dir)(ctx)
+}
+
+// IfStopped returns the quick verdict that the run in dir would get if it were stopped now, without its action logs.
+// now is the time on its clock, and stalls are those of the machine so far.
+func IfStopped(ctx context.Context, dir string, now time.Duration, stalls []checker.Span) (checker.Report, error) {
+	r, err := rundir.Read(dir)
+	if err != nil {
+		return checker.Report{}, err
+	}
+	r.UnderWay = false
+	r.Info.Ended = new(time.Now())
+	r.Info.Stalls = stalls
+	r.Info.Timeline.End = now
+	r.Info.Timeline.Interrupted = true
+	r.Info.Check.ActionLogs = false
+	none := func(string, time.Time, []nemesis.Event, []string, []checker.Observation) (*checker.Finding, error) {
+		return nil, nil
+	}
+	return Verdict(ctx, r, Options{Quick: true, actions: none}).Report, nil
 }
 
 // Follow returns a function that is like [Diagnose] for one run in progress, but reads each action of the nodes only

@@ -97,6 +97,9 @@ func (c connection) Close() { c.http.CloseIdleConnections() }
 // Client implements systems.Connection.
 func (c connection) Client() workload.Client { return c }
 
+// FloodClient implements systems.Flooder.
+func (c connection) FloodClient() workload.Client { return c }
+
 // Observe implements systems.Connection.
 func (c connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
 	o := checker.Observation{Node: node.ID}

@@ -51,6 +51,7 @@ type check struct {
 	// slowed means that the rate has reached its minimum, and reliable that the failures have then stopped. They may
 	// return with the load.
 	slowed, reliable bool
+	lagging          bool // see SetLagging
 }
 
 // Begin starts a check, which lasts until End.
@@ -61,6 +62,10 @@ func (p *Probe) Begin(now time.Duration, s Scope) {
 		clear(p.waived)
 	}
 }
+
+// SetLagging slows the workload down while the current check waits for a node to catch up. Otherwise the node might
+// never overtake the load, or new snapshots might cure one that is stuck.
+func (p *Probe) SetLagging(lagging bool) { p.check.lagging = lagging }
 
 // End ends the check.
 func (p *Probe) End() { p.check = nil }

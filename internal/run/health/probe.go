@@ -185,6 +185,9 @@ func (p *Probe) loadPause(now time.Duration) time.Duration {
 	if p.unreliable(now) != nil && p.pause() >= throttleFrom {
 		return p.pause()
 	}
+	if p.check.lagging {
+		return throttleFrom
+	}
 	s := p.refused(now)
 	if s == nil {
 		return 0

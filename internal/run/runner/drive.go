@@ -20,6 +20,7 @@ func (l *loop) drive(g workload.Generator, until time.Duration) {
 		if l.injector.violation != nil {
 			l.live.report("the membership is not linearizable")
 		}
+		l.watchForHang(now)
 		if l.live.poll(now, l.injector.unrecorded); l.live.stopped() {
 			return
 		}

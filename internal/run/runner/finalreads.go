@@ -2,6 +2,7 @@ package runner
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"coup/checker"
@@ -29,6 +30,9 @@ type unrecorded struct{ workload.Final }
 
 // finalReads is the phase in which clients read every key, to detect lost writes.
 func (l *loop) finalReads(load workload.Load) {
+	if slices.Contains(l.missed, progress.GoalRecovered) && l.hang.succeeded < l.timeline.Quiet {
+		return // nothing has succeeded since the faults, so the reads would only delay the verdict
+	}
 	l.awaitLosses()
 	l.awaitReplicas(load)
 	l.timeline.Final = l.world.Now()

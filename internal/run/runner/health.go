@@ -195,6 +195,7 @@ func (l *loop) healthy(now time.Duration, state schedule.Recovery) bool {
 	if lag.none() {
 		p.wait.catchUp = nil
 	}
+	p.SetLagging(!lag.none() && !p.afterRound)
 	if owed := p.owed(now); owed.Duty != health.None || !lag.none() {
 		if p.wait.limit == nil {
 			p.wait.limit = new(l.deadline(l.healthBound()))
@@ -206,6 +207,9 @@ func (l *loop) healthy(now time.Duration, state schedule.Recovery) bool {
 		p.lagWaived = p.lagWaived || !lag.none()
 		if !lag.none() && l.lacks(unresponsive).none() { // the checkers find a silent node in its status
 			p.wait.limit.miss(progress.GoalSettled, lag)
+		}
+		if l.stopIfUnavailable() {
+			return false
 		}
 	}
 	p.endWait()

@@ -32,6 +32,7 @@ type liveCheck struct {
 	// wantsRecheck is true if the algorithms for single events do not find everything that is needed.
 	wantsRecheck bool
 	found        string // the first violation, as a clause; empty if there is none
+	hangs        bool   // the run has proven an outage that continues, which ends it in any case
 	owed         int    // how many more events the history needs before a violation stops the run
 }
 
@@ -116,8 +117,8 @@ func (c *liveCheck) poll(now time.Duration, injecting func() []record.Injection)
 // report records a violation, unless there was an earlier one.
 func (c *liveCheck) report(clause string) { c.found = cmp.Or(c.found, strings.TrimSuffix(clause, ".")) }
 
-// stopped reports whether the run must end because of a violation.
-func (c *liveCheck) stopped() bool { return c.stops && c.found != "" && c.owed == 0 }
+// stopped reports whether the run must end because of a violation or a hang.
+func (c *liveCheck) stopped() bool { return c.hangs || c.stops && c.found != "" && c.owed == 0 }
 
 // describe adds the state of the check to a progress report.
 func (c *liveCheck) describe(p *Progress) {

@@ -112,6 +112,7 @@ type loop struct {
 	start        *startWatch    // nil if a failure to start is a finding
 	setupError   *startup.Facts // set if the cluster never worked
 	live         liveCheck
+	hang         hangWatch
 	ended        bool // the World has ended
 }
 
@@ -122,6 +123,7 @@ type subject struct {
 	capabilities workload.Capabilities
 	strategies   []strategy.Strategy
 	team         schedule.Team
+	floods       bool // see flooder
 }
 
 // newLoop creates a loop. observer may be nil.
@@ -143,7 +145,9 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 	if observer == nil {
 		l.observer = Silent{}
 	}
-	l.injector = newInjector(world, l.options.Spec(faults), schedule.Run{
+	spec := l.options.Spec(faults)
+	spec.Floods = s.floods
+	l.injector = newInjector(world, spec, schedule.Run{
 		Nodes: s.nodes, Traits: l.traits, Strategies: s.strategies, Team: s.team,
 		Coverage:  checker.Options{Model: o.Model(), Operations: o.operations(s.capabilities)},
 		OpTimeout: o.OpTimeout, SettleTimeout: l.settleTimeout(),
@@ -153,7 +157,8 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 	l.notifier.now, l.successes.background = world.Now, l.hasBackgroundFaults()
 	l.sizes.size = o.variedSizes(l.capabilities, l.traits)
 	l.probe = prober{Probe: health.New(o.Model(), l.traits.ExpectedErrors), injector: l.injector}
-	l.trackers = []tracker{&l.exits, &l.recent, &l.sizes, &l.writers, &l.injector.watch, &l.successes, &l.notifier}
+	l.trackers = []tracker{&l.exits, &l.recent, &l.sizes, &l.writers, &l.injector.watch, &l.successes, &l.notifier,
+		&l.hang}
 	return l
 }
 

@@ -182,6 +182,7 @@ func (l *loop) faults(g workload.Load) {
 	l.probeQuorum(g)
 	l.probeMaintenance(g)
 	l.probe.endWait()
+	l.readViolatedKey()
 	l.drain()
 	l.left = 0
 }
@@ -271,6 +272,9 @@ func (l *loop) healAndRestart() bool {
 		for !l.ended && !l.injector.idle() && !limit.over() {
 			l.step(limit.end())
 		}
+	}
+	if l.unhealed {
+		l.retryStarts()
 	}
 	// An earlier error, such as the crash of a client, ends the run too, but is no failure of this step.
 	errors := len(l.problems) + len(l.inconclusive)

@@ -60,6 +60,9 @@ func (w *realtime) Inject(lane string, act Action, done func(Injected)) {
 	select {
 	case actions <- func(workload.Client) {
 		injected := w.act(act)
+		if lane != logsLane {
+			w.writer.disturb(time.Now())
+		}
 		w.Wake(func() { done(injected) })
 	}:
 	case <-w.ended.Done():
@@ -99,7 +102,6 @@ func (w *realtime) act(act Action) (injected Injected) {
 		injected.End, injected.Stalled = w.Now(), w.Stalled()-stalled
 	}()
 	injected.Err = act(w.ended, w.cluster, w)
-	w.writer.disturb(time.Now())
 	return injected
 }
 

@@ -117,8 +117,13 @@ func (r *running) newRealtimeLoop(ctx, killCtx context.Context, nodes systems.Co
 	o.Isolation, o.Consistency = isolation(o, r.System), consistency(o, r.System)
 	faults := nemesis.CombiningOn(nemesis.WithMaintenance(r.crash.covered(r.Faults), systems.Faults(r.System)), r.cluster)
 	r.info.Scope.Combinations = plannedCombinations(o.Spec(faults), traits)
-	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System), r.Team},
-		faults, r, r.Observer)
+	flood := newFlooder(world.Clients, nodes, o)
+	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System), r.Team,
+		flood != nil && traits.Leader}, faults, r, r.Observer)
+	l.injector.flooder = flood
+	if r.earlier == nil && traits.Endpoints() == nil { // a soak and a watch of endpoints outlive an outage
+		l.hang.proven = func() bool { return r.provesOutage(killCtx, l, world) }
+	}
 	r.loop, l.exits.feed, l.logs, l.exits.rules, l.earlier = l, r.exits, r.logs, r.info.Check.Processes, r.earlier
 	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
 	l.maintenance = r.maintenanceState()

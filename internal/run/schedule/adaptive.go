@@ -34,6 +34,7 @@ type adaptive struct {
 	inEpisode    bool            // its first move has been made
 	cued         time.Duration   // when the cue of the next move was met; 0 until then
 
+	oneServer    bool                  // see Baseline
 	reachesShare bool                  // the workload reaches minSuccessShare when no fault is injected
 	observations []checker.Observation // show whether a required fault hit its intended target
 	misses       map[string]int        // attempts in a row that had no proven effect, by fault
@@ -96,6 +97,7 @@ func newAdaptive(spec Spec, run Run) *adaptive {
 func (a *adaptive) Begin(b Baseline) {
 	a.pacer.Begin(b)
 	a.stressForwarding()
+	a.oneServer = b.OneServer
 	a.lastID, a.episodeBegan = b.LastID, b.Now
 	a.reachesShare = a.spec.Background || float64(a.ok) > minSuccessShare*float64(a.all)
 }
@@ -123,16 +125,19 @@ func (a *adaptive) nextMove(now time.Duration) (wake time.Duration) {
 	}
 	move := a.moves[0]
 	if a.cued == 0 {
-		if a.inEpisode && move.After == strategy.WhenServing && !a.serving(now, a.previous.Targets) {
-			if now-a.progress.since > followUpGap {
-				a.moves = nil
-			}
+		if a.inEpisode && move.Fault == electNode && !a.recovered(now) { // a node that lags cannot win
 			return now + pollInterval
+		}
+		if a.inEpisode && move.After == strategy.WhenServing && !a.serving(now, a.previous.Targets) {
+			return a.postponeFollowUp(now)
 		}
 		a.cued = now
 	}
 	if now < a.cued+move.Delay {
 		return a.cued + move.Delay
+	}
+	if a.inEpisode && a.mayHang(move.After) && !a.healthy(now) {
+		return a.postponeFollowUp(now)
 	}
 	a.lastID++
 	a.backlog.played(move.Fault)
@@ -150,6 +155,14 @@ func (a *adaptive) nextMove(now time.Duration) (wake time.Duration) {
 	a.enqueue(a.tour.aim(entry), move.Hold)
 	a.moves, a.inEpisode, a.cued = a.moves[1:], true, 0
 	return now
+}
+
+// postponeFollowUp returns when to try the next move again, and ends the episode if it has waited for too long.
+func (a *adaptive) postponeFollowUp(now time.Duration) (wake time.Duration) {
+	if now-a.progress.since > followUpGap {
+		a.moves, a.cued = nil, 0
+	}
+	return now + pollInterval
 }
 
 // nextEpisode returns the moves of the next episode, or nil if it is not the time for one.
@@ -308,12 +321,8 @@ func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
 		a.roundTime += heal.End - install.Start
 		a.moves = append(a.repeatedMaintenance(heal), a.moves...)
 	}
-	switch {
-	case len(a.duties) == 0 || install.Result != nemesis.ResultInstalled || install.Custom():
-	case judge.Missed(install, a.observations):
-		a.duties.missed(install.Fault, "it hit a node that was not the leader")
-	default:
-		a.duties.tested(install.Fault, a.hold.Tested)
+	if len(a.duties) > 0 && install.Result == nemesis.ResultInstalled && !install.Custom() {
+		a.settleDuties(install, heal)
 	}
 	if !a.hold.Tested || !slices.Contains(a.required, install.Fault) {
 		return
@@ -326,6 +335,26 @@ func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
 		a.misses[install.Fault]++
 	case !a.tour.unfinished(install.Fault):
 		a.required = nemesis.Without(a.required, install.Fault)
+	}
+}
+
+// settleDuties records whether a proven injection has tested its essential. A doubtful one is repeated, but the last
+// attempt counts, and the verdict judges it.
+func (a *adaptive) settleDuties(install, heal nemesis.Event) {
+	repeatable := a.duty != nil && a.duty.fault == install.Fault && a.duty.tries < maxEssentialTries
+	guessed := a.oneServer && !a.run.Traits.Leader && len(install.Leaders) == 0 &&
+		nemesis.RoleOf(install).Is == nemesis.RoleLeader
+	switch {
+	case judge.Missed(install, a.observations):
+		a.duties.missed(install.Fault, "it hit a node that was not the leader")
+	case heal.Untested != "":
+		a.duties.missed(install.Fault, "it "+heal.Untested)
+	case heal.StepError() != "" && !a.spec.Background && (repeatable || a.duty == nil):
+		a.duties.missed(install.Fault, "one of its steps failed: "+heal.StepError())
+	case guessed && repeatable && a.spec.RequiresEssentials():
+		a.duties.missed(install.Fault, "the leader was unknown")
+	default:
+		a.duties.tested(install.Fault, a.hold.Tested)
 	}
 }
 

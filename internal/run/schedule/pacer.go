@@ -153,15 +153,23 @@ func (p *pacer) completed(op *history.Op, now time.Duration) {
 	}
 	writes := p.progress.writes
 	p.progress.completed(op)
+	p.progress.noteSilence(op, p.run.OpTimeout)
 	p.writers.add(op)
 	p.load.endFocusAt(now)
 	active := p.lane.Active
 	if active == nil || active.Healing || op.Invoke < active.Install.End {
 		return
 	}
-	if h := &p.hold; h.Backlog > 0 && op.Outcome == history.OK && op.F.Changes() {
+	wrote := op.Outcome == history.OK && op.F.Changes()
+	if wrote {
+		p.load.wrote()
+	}
+	if h := &p.hold; h.Backlog > 0 && wrote {
 		if h.Backlog--; h.Backlog == 0 {
 			h.AtLeast, h.Writes = 0, 0
+			if p.load.current == strategy.Flood {
+				h.AtLeast = now - active.Install.End + snapshotDelay
+			}
 			return
 		}
 	}

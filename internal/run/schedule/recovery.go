@@ -7,6 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/nemesis/strategy"
 )
 
 // A Recovery is what a schedule knows about the cluster's recovery from the latest fault.
@@ -28,6 +29,7 @@ type progress struct {
 	ok      int
 	writes  int
 	served  map[string]bool // the nodes at which a request has succeeded
+	ignores map[string]bool // the nodes at which the latest change has timed out
 	healthy time.Duration   // when the probe first passed; 0 until then
 	// applied is the highest applied index in the first round of observations, which all nodes must reach.
 	applied  uint64
@@ -36,7 +38,7 @@ type progress struct {
 }
 
 func newProgress(since time.Duration) progress {
-	return progress{since: since, served: map[string]bool{}}
+	return progress{since: since, served: map[string]bool{}, ignores: map[string]bool{}}
 }
 
 func (p *progress) completed(op *history.Op) {
@@ -48,6 +50,13 @@ func (p *progress) completed(op *history.Op) {
 		p.writes++
 	}
 	p.served[op.Asked] = true
+}
+
+// noteSilence records whether a node has responded to a change in time. A refusal is a response.
+func (p *progress) noteSilence(op *history.Op, timeout time.Duration) {
+	if op.Invoke >= p.since && op.F.Changes() {
+		p.ignores[op.Asked] = op.Outcome != history.OK && op.Return-op.Invoke >= timeout*3/4 // clients give up early
+	}
 }
 
 // observe records a round of observations. agreed means that all nodes responded and follow one leader.
@@ -76,9 +85,42 @@ func (p *pacer) recovered(now time.Duration) bool {
 	case !working:
 		return waited > p.outage()+max(p.run.Traits.Restart(p.spec.Nodes), p.run.Traits.Start)
 	case !p.progress.caughtUp:
-		return waited > p.run.SettleTimeout && p.healthy(now)
+		return waited > p.lagPatience() && p.healthy(now) && waited > p.run.SettleTimeout
 	}
 	return p.serving(now, p.status.Nodes) && p.healthy(now)
+}
+
+// lagPatience returns how long a node may lag before the probe begins, which slows the clients down. After a flood, a
+// few hundred writes could cure it.
+func (p *pacer) lagPatience() time.Duration {
+	if p.previous.Load == string(strategy.Flood) {
+		return 0
+	}
+	return p.run.SettleTimeout - probeLead
+}
+
+// mayHang reports whether a node seems to have stopped responding, so that a follow-up must wait for the probe: its
+// restart would cure the node. A follow-up with the cue WhenHealed is aimed at the recovery of the previous targets, so
+// those do not count for it.
+func (p *pacer) mayHang(cue strategy.Cue) bool {
+	if p.spec.Background {
+		return false
+	}
+	recovering := cue == strategy.WhenHealed
+	if !recovering && p.progress.writes == 0 {
+		return true
+	}
+	return slices.ContainsFunc(p.status.Nodes, func(node string) bool {
+		target := slices.Contains(p.previous.Targets, node)
+		if target && recovering {
+			return false
+		}
+		unserved := !p.progress.served[node]
+		unresponsive := slices.ContainsFunc(p.status.Responses, func(o checker.Observation) bool {
+			return o.Node == node && o.Error != "" && o.Asked >= p.progress.since
+		})
+		return p.progress.ignores[node] || unserved && (unresponsive || target && p.servers[node])
+	})
 }
 
 func (p *pacer) healthy(now time.Duration) bool {

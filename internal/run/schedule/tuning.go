@@ -76,6 +76,8 @@ const (
 	// servingPatience, plus a failover, bounds the wait for one node to serve again, since a system may choose where it
 	// serves.
 	servingPatience = 2 * time.Second
+	// probeLead is how long before the end of Run.SettleTimeout the probe begins to time a node that lags.
+	probeLead = 10 * time.Second
 	// minSuccessShare is the share of all operations that should take effect in a run. Fewer leave the checkers too
 	// little to compare.
 	minSuccessShare = 0.6

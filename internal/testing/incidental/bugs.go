@@ -28,6 +28,11 @@ var bugs = []bug{
 		signatures: []string{"node does not recover", "outage"},
 		active:     stuckPipelines,
 	},
+	{
+		link:       "https://github.com/hashicorp/raft/issues/697",
+		signatures: []string{"node does not recover", "outage"},
+		active:     snapshotLoops,
+	},
 }
 
 // lostSnapshots finds the starts at which a member of etcd had the index of a snapshot that it had installed, but an
@@ -95,5 +100,45 @@ func stuckPipelines(logs []line) (found []checker.Span) {
 		}
 	}
 	endAll(checker.Never)
+	return found
+}
+
+// minLoops is more installations in a row than a follower of hashicorp/raft needs to catch up.
+const minLoops = 5
+
+// snapshotLoops finds the periods in which a follower of hashicorp/raft kept installing snapshots, because it rejected
+// the entries after each for a stale one in its own log.
+func snapshotLoops(logs []line) (found []checker.Span) {
+	type loop struct {
+		checker.Span
+		rejections int
+		installed  bool // since the latest rejection
+		reported   int  // its index in found, once it has minLoops rejections
+	}
+	loops := map[string]*loop{}
+	for _, l := range logs {
+		current := loops[l.node]
+		switch {
+		case strings.Contains(l.text, "raft: Installed remote snapshot"):
+			if current == nil {
+				current = &loop{Span: checker.Span{From: l.at}}
+				loops[l.node] = current
+			}
+			current.installed = true
+		case current == nil:
+		case strings.Contains(l.text, "raft: clearing log suffix"): // the stale entries are gone
+			delete(loops, l.node)
+		case strings.Contains(l.text, "raft: previous log term mis-match") && current.installed:
+			current.installed = false
+			current.rejections++
+			if current.rejections == minLoops {
+				current.reported = len(found)
+				found = append(found, current.Span)
+			}
+			if current.rejections >= minLoops {
+				found[current.reported].To = l.at
+			}
+		}
+	}
 	return found
 }

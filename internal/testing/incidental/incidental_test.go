@@ -22,6 +22,9 @@ n2 {"msg":"kvstore restored","current-rev":59}
 	stuckPipeline = `n1 [INFO]  raft: pipelining replication: peer="{Voter n3 10.77.0.13:7000}"
 n3 [ERROR] raft: failed to append to logs: error="input/output error"
 `
+	reinstall = `n3 [INFO]  raft: Installed remote snapshot
+n3 [WARN]  raft: previous log term mis-match: ours=2 remote=3
+`
 	abort = ` [INFO]  raft: aborting pipeline replication: peer="{Voter n3 10.77.0.13:7000}"` + "\n"
 )
 
@@ -63,6 +66,9 @@ func TestAFailureNeedsTheSignatureAndTheMechanism(t *testing.T) {
 		"aborted pipeline":   {stuckPipeline + "n1" + abort, outage, false},
 		"another's pipeline": {stuckPipeline + "n2" + abort, outage, true},
 		"new leader":         {stuckPipeline + "n2 raft: entering leader state\n", outage, false},
+		"snapshot loop":      {strings.Repeat(reinstall, minLoops), outage, true},
+		"a few snapshots":    {strings.Repeat(reinstall, minLoops-1), outage, false},
+		"repaired logs":      {strings.Repeat(reinstall+"n3 raft: clearing log suffix\n", minLoops), outage, false},
 		"built-in entry":     {"", checker.Failure{Known: "link"}, true},
 	} {
 		results := t.TempDir()

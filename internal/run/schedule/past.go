@@ -1,0 +1,67 @@
+package schedule
+
+import (
+	"slices"
+	"time"
+
+	"coup/nemesis"
+	"coup/nemesis/strategy"
+)
+
+// The strategies in this file give a node a past, and then let it show without a restart.
+
+const (
+	electNode = "elect-node"
+	// pastFrom is the shortest run that has time for them.
+	pastFrom = 45 * time.Second
+	// floodBacklog is how many writes the successor of a flooded leader gets. That usually brings the next snapshot in a
+	// system that is set up for testing, and is less than a busy leader accepts of the flood.
+	floodBacklog = 300
+	// snapshotDelay is how long it then gets to take that snapshot, since many systems check with a timer.
+	snapshotDelay = 3 * time.Second
+)
+
+// testsPast reports whether the run has these strategies.
+func (s Spec) testsPast() bool {
+	return s.Duration >= pastFrom || s.Continues || slices.Contains(s.Required, electNode)
+}
+
+// episodeFaults returns the faults with which an episode may start.
+func (s Spec) episodeFaults() []nemesis.Fault {
+	return slices.DeleteFunc(slices.Clone(s.Faults), func(f nemesis.Fault) bool {
+		return f.Name == electNode && !f.Custom() && !s.testsPast()
+	})
+}
+
+func pastStrategies(spec Spec) (all []strategy.Strategy) {
+	if !spec.testsPast() {
+		return nil
+	}
+	if _, elects := spec.ByName()[electNode]; elects {
+		all = append(all, strategy.Strategy{
+			Name: "returning leader", Share: 10, Length: 4 * time.Second, MinNodes: 3,
+			First: []move{{Fault: "pause-leader"}, {Fault: "isolate-leader"}},
+			Episode: func(_ dice, first move) []move {
+				if first.Fault == electNode {
+					return []move{elect}
+				}
+				first.Hold.Writes = 12
+				return []move{first, elect}
+			},
+		})
+	}
+	if spec.Floods && spec.Bursts {
+		all = append(all, strategy.Strategy{
+			Name: "divergent log", Share: 24, Length: 9 * time.Second, MinNodes: 3,
+			First: []move{{Fault: "isolate-leader", Load: strategy.Flood}},
+			Episode: func(d dice, first move) []move {
+				first.Hold = hold{AtLeast: 8*time.Second + d.Failover, Backlog: floodBacklog, Writes: 1}
+				return []move{first, elect}
+			},
+		})
+	}
+	return all
+}
+
+// elect makes the previous target the leader. Readers audit every new leader.
+var elect = move{Fault: electNode, Hold: hold{Writes: 12}}

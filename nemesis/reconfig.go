@@ -8,7 +8,7 @@ import (
 )
 
 // ConcurrentReconfig is the name of the fault that sends conflicting membership changes while the leader fails.
-// [installReconfiguration] injects it, and [reconfiguration.nextScenario] chooses each race.
+// [installReconfiguration] injects it, and chooses the races.
 const ConcurrentReconfig = "concurrent-reconfig"
 
 var concurrentReconfig = Fault{

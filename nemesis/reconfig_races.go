@@ -2,7 +2,7 @@ package nemesis
 
 import "slices"
 
-// A scenario specifies the changes of one round, and the fault against the leader.
+// A membershipRace specifies the changes of one round, and the fault against the leader.
 type membershipRace struct {
 	aim aim
 	// cutFirst partitions the leader from the majority before the requests are sent. The leader can then append a change
@@ -35,7 +35,7 @@ var (
 	inheritChange = membershipRace{aim: removeOne, cutFirst: true, failure: leaderPaused, inherits: true}
 )
 
-// provingScenarios take turns until the leader has failed during a change. The later ones are for systems and clients
+// provingRaces take turns until the leader has failed during a change. The later ones are for systems and clients
 // that refuse every change at a partitioned leader.
 var provingRaces = []membershipRace{killMidChange, {cutFirst: true, failure: leaderKilled}, {failure: leaderKilled}}
 

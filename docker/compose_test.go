@@ -1,11 +1,17 @@
 package docker
 
 import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
@@ -15,6 +21,81 @@ func needCompose(t *testing.T) {
 	if _, err := exec.LookPath("docker-compose"); err != nil && exec.Command("docker", "compose", "version").Run() != nil {
 		t.Skip("Compose is not installed")
 	}
+}
+
+// startCompose starts a cluster of one node from the text of a Compose file.
+func (y containerFixture) startCompose(ctx context.Context, text string, o cluster.Options) (cluster.Cluster, error) {
+	path := filepath.Join(y.t.TempDir(), "compose.yaml")
+	require.NoError(y.t, os.WriteFile(path, []byte(strings.ReplaceAll(text, "IMAGE", y.image)), 0o644))
+	o.Nodes = 1
+	o.Software = attachedSoftware{to: cluster.Attachment{Compose: path, Services: []string{"store"}}}
+	c, err := Environment{Library: viaDockertest, Agent: built.agent}.Start(ctx, o)
+	if err == nil {
+		y.t.Cleanup(func() { require.NoError(y.t, c.Close(context.Background())) })
+	}
+	return c, err
+}
+
+// Catches a service that is removed with the only explanation of why the project did not start.
+func TestAFailedStartKeepsItsLogsInDocker(t *testing.T) {
+	y := newContainerFixture(t)
+	needCompose(t)
+	dir := t.TempDir()
+	_, err := y.startCompose(t.Context(), `
+services:
+  first: {image: IMAGE, command: [--no-such-flag], healthcheck: {test: [CMD, /missing], interval: 1s}}
+  store: {image: IMAGE, depends_on: {first: {condition: service_healthy}}}
+`, cluster.Options{Run: y.name("failed"), Dir: dir})
+	require.ErrorContains(t, err, "The service first exited")
+	require.ErrorContains(t, err, filepath.Join(dir, composeLog))
+	for file, want := range map[string]string{composeLog: "first", serviceLogs + "/first-1.log": "no-such-flag"} {
+		text, err := os.ReadFile(filepath.Join(dir, file))
+		require.NoError(t, err)
+		require.Contains(t, string(text), want)
+	}
+	require.Empty(t, left(t, y.engine, y.name("failed")))
+}
+
+// Catches a second cluster that fails because the first has its subnet, and one that waits for the user's network.
+func TestAFixedSubnetIsUsedInTurnInDocker(t *testing.T) {
+	y := newContainerFixture(t)
+	needCompose(t)
+	id, subnet, err := createNetwork(t.Context(), y.engine, y.name("users"), nil)
+	require.NoError(t, err)
+	t.Cleanup(func() { _, _ = y.engine.NetworkRemove(context.Background(), id, client.NetworkRemoveOptions{}) })
+	const project = `
+services: {store: {image: IMAGE, networks: {raft: {ipv4_address: %s}}}}
+networks: {raft: {ipam: {config: [{subnet: %s}]}}}`
+	_, err = y.startCompose(t.Context(), fmt.Sprintf(project, addressOf(subnet, 1), subnet),
+		cluster.Options{Run: y.name("refused"), Dir: t.TempDir()})
+	require.ErrorContains(t, err, "the network "+y.name("users")+" has the fixed subnet")
+
+	subnet = netip.MustParsePrefix("10.77.201.0/24") // no other run takes it in between
+	text := fmt.Sprintf(project, addressOf(subnet, 1), subnet)
+	first, err := y.startCompose(t.Context(), text, cluster.Options{Run: y.name("first"), Dir: t.TempDir()})
+	require.NoError(t, err)
+	waited := false
+	second, err := y.startCompose(t.Context(), text, cluster.Options{Run: y.name("second"), Dir: t.TempDir(),
+		Progress: func(text string) {
+			if strings.HasPrefix(text, "waiting for "+y.name("first")) {
+				waited = true
+				require.NoError(t, first.Close(t.Context()))
+			}
+		}})
+	require.NoError(t, err)
+	require.True(t, waited)
+	require.Equal(t, addressOf(subnet, 1).String(), second.Nodes()[0].Address)
+}
+
+// Catches a library that replaces the daemon's message.
+func TestAConflictKeepsItsMessageInDocker(t *testing.T) {
+	y := newContainerFixture(t)
+	name := y.start("taken", container.HostConfig{NetworkMode: "none"})
+	pool, err := viaDockertest.NewPool(y.engine)
+	require.NoError(t, err)
+	_, err = pool.Create(client.ContainerCreateOptions{Name: name, Config: &container.Config{Image: y.image}})
+	require.ErrorContains(t, err, name)
+	require.ErrorContains(t, err, "already in use")
 }
 
 func TestAServiceMayHaveItsOwnPort(t *testing.T) {

@@ -33,7 +33,7 @@ func (s *System) validate() error {
 		return fmt.Errorf("%s each define the nodes: keep only one of them", strings.Join(given, " and "))
 	case s.Data != "" && (!s.attached() || !filepath.IsAbs(s.Data)):
 		return errors.New(
-			"data must be an absolute path, and applies only to compose or a running system; other nodes use {data}")
+			"data must be an absolute path, and applies only to compose or to a system that is already running; other nodes use {data}")
 	case len(s.Shared) > 0 && s.Compose == "":
 		return errors.New("shared applies only to a compose file: remove it, or set compose")
 	case strings.HasPrefix(s.Unit, "-"):

@@ -64,7 +64,7 @@ func TestAFixedSubnetIsUsedInTurnInDocker(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _, _ = y.engine.NetworkRemove(context.Background(), id, client.NetworkRemoveOptions{}) })
 	const project = `
-services: {store: {image: IMAGE, networks: {raft: {ipv4_address: %s}}}}
+services: {store: {image: IMAGE, volumes: [/data], networks: {raft: {ipv4_address: %s}}}}
 networks: {raft: {ipam: {config: [{subnet: %s}]}}}`
 	_, err = y.startCompose(t.Context(), fmt.Sprintf(project, addressOf(subnet, 1), subnet),
 		cluster.Options{Run: y.name("refused"), Dir: t.TempDir()})

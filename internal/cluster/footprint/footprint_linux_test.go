@@ -57,7 +57,9 @@ func TestMeasureCoversAllProcesses(t *testing.T) {
 	before := Uptime()
 	require.NoError(t, shell.Start())
 	lines := bufio.NewScanner(out)
-	require.True(t, lines.Scan() && lines.Scan())
+	for range 2 {
+		require.True(t, lines.Scan())
+	}
 
 	table, root := ReadTable(), shell.Process.Pid
 	pids := table.Below(root, nil)

@@ -17,8 +17,9 @@ build check test: export GOMEMLIMIT ?= 1GiB
   disk-tests agreement seeded-tests checker-mutants liars throttled long-tests
 
 # A test that cannot run here is skipped with a reason.
+# Go's test cache does not know which servers are installed, so it would repeat a skip after one was added.
 cluster-tests: ## test faults on real clusters in containers and namespaces
-	go test -vet=off -timeout 20m -run '$(CLUSTERS)$$' $(call packages-with,$(CLUSTERS))
+	go test -vet=off -count=1 -timeout 30m -run '$(CLUSTERS)$$' $(call packages-with,$(CLUSTERS))
 
 # Skipped with a reason if it is missing. PICTURES=DIR saves screenshots.
 browser-tests: ## test the HTML pages and their speed in headless Chromium

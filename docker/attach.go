@@ -117,6 +117,7 @@ func attach(ctx context.Context, r run, agent image, o cluster.Options) (cluster
 		return nil, errors.Join(err, a.Close(ctx))
 	}
 	a.started = true
+	go a.removeOldImages(a.ended)
 	return a.limited(), nil
 }
 

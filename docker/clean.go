@@ -193,7 +193,8 @@ func removeImages(ctx context.Context, c *client.Client, dryRun bool,
 		for _, name := range all {
 			var err error
 			if !dryRun {
-				_, err = c.ImageRemove(ctx, name, client.ImageRemoveOptions{})
+				// The layers of a Dockerfile's steps may belong to untagged parents.
+				_, err = c.ImageRemove(ctx, name, client.ImageRemoveOptions{PruneChildren: true})
 			}
 			if errdefs.IsConflict(err) || gone(err) { // it is in use, or was removed meanwhile
 				continue

@@ -64,17 +64,26 @@ var agentCommand = []string{"/coup", agent.Command}
 // ensure loads the image unless the daemon already has it, and returns its tag.
 func (i image) ensure(ctx context.Context, c *client.Client, progress func(string, ...any)) (string, error) {
 	tag := i.tag()
-	if _, err := c.ImageInspect(ctx, tag); !errdefs.IsNotFound(err) {
-		return tag, err
+	_, err := c.ImageInspect(ctx, tag)
+	if errdefs.IsNotFound(err) {
+		progress("loading the image %s", tag)
+		err = i.load(ctx, c, tag)
 	}
-	progress("loading the image %s", tag)
-	archive, err := i.archive(tag)
 	if err != nil {
 		return "", err
 	}
+	markUsed(ctx, c, tag)
+	return tag, nil
+}
+
+func (i image) load(ctx context.Context, c *client.Client, tag string) error {
+	archive, err := i.archive(tag)
+	if err != nil {
+		return err
+	}
 	loaded, err := c.ImageLoad(ctx, archive, client.ImageLoadWithQuiet(true))
 	if err != nil {
-		return "", fmt.Errorf("docker: load %s: %w", tag, err)
+		return fmt.Errorf("docker: load %s: %w", tag, err)
 	}
 	defer loaded.Close()
 	var answer process.Tail
@@ -84,11 +93,9 @@ func (i image) ensure(ctx context.Context, c *client.Client, progress func(strin
 		_, err = c.ImageInspect(ctx, tag)
 	}
 	if err != nil {
-		return "", fmt.Errorf("docker: load %s: %w: %s", tag, err, answer.String())
+		return fmt.Errorf("docker: load %s: %w: %s", tag, err, answer.String())
 	}
-	// Unlike loading, tagging records the time. An image without one is merely never removed as old.
-	_, _ = c.ImageTag(ctx, client.ImageTagOptions{Source: tag, Target: tag})
-	return tag, nil
+	return nil
 }
 
 // tag returns a tag derived from the image's content.

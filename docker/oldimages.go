@@ -1,71 +1,88 @@
 package docker
 
 import (
-	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 )
 
 const (
-	// keptImages is how many images of one program stay, besides those of the run.
-	keptImages = 2
-	// imageGrace is how long an image stays in any case. A run that has just loaded it may not have a network yet.
+	// keptImages is how many images of one program stay. They also hold the cache for its next build.
+	keptImages = 3
+	// imageGrace is how long an image stays after a run has asked for it. That run may not have a network yet.
 	imageGrace = time.Hour
 )
 
-// removeOldImages removes the images that coup has made from earlier builds of itself and of raftnode, unless another
-// run exists. A replay does not need them, since it makes its image from the stored binary. Errors are ignored, because
-// the next run tries again.
-func (c *containers) removeOldImages(ctx context.Context) {
-	c.mu.Lock()
-	needed := append(slices.Collect(maps.Values(c.images)), c.agentImage)
-	c.mu.Unlock()
-	old := findOldImages(ctx, c.client, []string{"agent", "raftnode"}, time.Now().Add(-imageGrace), needed)
-	if len(old) > 0 && c.isAlone(ctx) {
-		_, _ = removeImages(ctx, c.client, false, func(names []string) bool { return slices.Contains(old, names[0]) })
+// ownRepositories hold the images that coup makes: of itself, of raftnode, and from the Dockerfiles of systems.
+var ownRepositories = []string{"coup/agent", "coup/raftnode", "coup/build"}
+
+// removeOldImages removes the images of earlier builds, unless another run exists. A replay does not need them, since
+// it makes its image from the stored binary or from the Dockerfile. Errors are ignored: the next run tries again.
+func (r *run) removeOldImages(ctx context.Context) {
+	r.markImages(ctx)
+	old := findOldImages(ctx, r.client, ownRepositories, time.Now().Add(-imageGrace))
+	if len(old) > 0 && r.isAlone(ctx) {
+		_, _ = removeImages(ctx, r.client, false, func(names []string) bool { return slices.Contains(old, names[0]) })
 	}
 }
 
-// findOldImages applies oldImages to the images of each program.
-func findOldImages(ctx context.Context, c *client.Client, programs []string, before time.Time,
-	needed []string) (old []string) {
-	found, err := c.ImageList(ctx, client.ImageListOptions{Filters: client.Filters{}.Add("label", labelProgram)})
+// markImages records that the run's containers use their images. A sweep builds its image once, and needs it for hours.
+func (r *run) markImages(ctx context.Context) {
+	own := client.Filters{}.Add("label", labelRun+"="+r.labels[labelRun])
+	containers, _ := r.client.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: own})
+	found, _ := r.client.ImageList(ctx, client.ImageListOptions{Filters: client.Filters{}.Add("label", labelImage)})
+	for _, image := range found.Items {
+		used := slices.ContainsFunc(containers.Items, func(c container.Summary) bool { return c.ImageID == image.ID })
+		if used && len(image.RepoTags) == 1 {
+			markUsed(ctx, r.client, image.RepoTags[0])
+		}
+	}
+}
+
+// markUsed sets a tag again, for which the daemon records the time. An image without one is merely never removed.
+func markUsed(ctx context.Context, c *client.Client, tag string) {
+	_, _ = c.ImageTag(ctx, client.ImageTagOptions{Source: tag, Target: tag})
+}
+
+// findOldImages applies oldImages to the images of each program in some repositories.
+func findOldImages(ctx context.Context, c *client.Client, repositories []string, before time.Time) (old []string) {
+	found, err := c.ImageList(ctx, client.ImageListOptions{Filters: client.Filters{}.Add("label", labelImage)})
 	if err != nil || len(found.Items) <= keptImages {
 		return nil
 	}
-	for _, program := range programs {
-		var all []loadedImage
-		for _, image := range found.Items {
-			tags := names(image)
-			if len(tags) > 1 || !strings.HasPrefix(tags[0], "coup/"+program+":") { // any other tag is the user's
-				continue
-			}
-			if about, err := c.ImageInspect(ctx, image.ID); err == nil {
-				all = append(all, loadedImage{tags[0], about.Metadata.LastTagTime})
-			}
+	type program struct{ repository, name string }
+	byProgram := map[program][]usedImage{}
+	for _, image := range found.Items {
+		tags := names(image)
+		repository, _, _ := strings.Cut(tags[0], ":")
+		if len(tags) > 1 || !slices.Contains(repositories, repository) { // any other tag may be the user's
+			continue
 		}
-		old = append(old, oldImages(all, before, needed)...)
+		if about, err := c.ImageInspect(ctx, image.ID); err == nil {
+			of := program{repository, image.Labels[labelImage]}
+			byProgram[of] = append(byProgram[of], usedImage{tags[0], about.Metadata.LastTagTime})
+		}
+	}
+	for _, all := range byProgram {
+		old = append(old, oldImages(all, before)...)
 	}
 	return old
 }
 
-// A loadedImage is an image's tag, and the time at which it got that. That is zero if the daemon omits it.
-type loadedImage struct {
+// A usedImage is an image's tag, and the time of its last markUsed or build. That is zero if the daemon omits it.
+type usedImage struct {
 	tag string
 	at  time.Time
 }
 
-// oldImages returns the tags of the images that were loaded before a time, except the newest and those that are needed.
-func oldImages(all []loadedImage, before time.Time, needed []string) (old []string) {
-	all = slices.DeleteFunc(slices.Clone(all), func(i loadedImage) bool {
-		return slices.Contains(needed, i.tag) || i.at.IsZero()
-	})
-	slices.SortFunc(all, func(a, b loadedImage) int { return cmp.Compare(b.at.UnixNano(), a.at.UnixNano()) })
+// oldImages returns the tags of the images that were last used before a time, except the latest few.
+func oldImages(all []usedImage, before time.Time) (old []string) {
+	all = slices.DeleteFunc(slices.Clone(all), func(i usedImage) bool { return i.at.IsZero() })
+	slices.SortFunc(all, func(a, b usedImage) int { return b.at.Compare(a.at) })
 	for _, i := range all[min(keptImages, len(all)):] {
 		if i.at.Before(before) {
 			old = append(old, i.tag)

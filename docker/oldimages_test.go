@@ -9,17 +9,17 @@ import (
 
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
+
+	"coup/internal/docker/buildcontext"
 )
 
 func TestOldImages(t *testing.T) {
 	now := time.Now()
-	loaded := func(minutes time.Duration, tag string) loadedImage {
-		return loadedImage{tag, now.Add(-minutes * time.Minute)}
-	}
-	all := []loadedImage{loaded(500, "oldest"), loaded(400, "needed"), loaded(200, "old"),
-		loaded(30, "recent"), loaded(2, "second"), loaded(1, "first"), {tag: "undated"}}
-	require.Equal(t, []string{"old", "oldest"}, oldImages(all, now.Add(-imageGrace), []string{"needed"}))
-	require.Empty(t, oldImages(all[:2], now, nil), "the newest stay, however old they are")
+	used := func(minutes time.Duration, tag string) usedImage { return usedImage{tag, now.Add(-minutes * time.Minute)} }
+	all := []usedImage{used(500, "oldest"), used(200, "old"), used(30, "recent"), used(3, "third"), used(2, "second"),
+		used(1, "first"), {tag: "undated"}}
+	require.Equal(t, []string{"old", "oldest"}, oldImages(all, now.Add(-imageGrace)))
+	require.Empty(t, oldImages(all[:keptImages], now), "the latest stay, however old they are")
 }
 
 // The images have a name of their own, so that the test finds and removes no others.
@@ -27,15 +27,16 @@ func TestOldImagesAreFoundInDocker(t *testing.T) {
 	c, ctx := needDocker(t), context.WithoutCancel(t.Context())
 	program := "test" + strings.ToLower(rand.Text())
 	var tags []string
-	for build := range byte(5) {
+	for _, build := range []byte{0, 1, 2, 3, 4, 0} { // the first one is used again
 		i := image{name: program, program: []byte{build}, architecture: "amd64", command: []string{"/" + program}}
 		tag, err := i.ensure(ctx, c, t.Logf)
 		require.NoError(t, err)
 		t.Cleanup(func() { _, _ = c.ImageRemove(ctx, tag, client.ImageRemoveOptions{}) })
 		tags = append(tags, tag)
 	}
-	require.Empty(t, findOldImages(ctx, c, []string{program}, time.Now().Add(-imageGrace), nil))
-	old := findOldImages(ctx, c, []string{program}, time.Now().Add(time.Hour), tags[:1])
+	repositories := []string{"coup/" + program}
+	require.Empty(t, findOldImages(ctx, c, repositories, time.Now().Add(-imageGrace)))
+	old := findOldImages(ctx, c, repositories, time.Now().Add(time.Hour))
 	require.ElementsMatch(t, tags[1:3], old)
 
 	other, err := Environment{}.begin(ctx, program)
@@ -46,4 +47,10 @@ func TestOldImagesAreFoundInDocker(t *testing.T) {
 	defer func() { require.NoError(t, removeNetwork(ctx, c, program)) }()
 	own := run{client: c, labels: map[string]string{labelRun: "own"}}
 	require.False(t, own.isAlone(ctx))
+}
+
+func TestImagesFromDockerfilesCanBecomeOld(t *testing.T) {
+	repository, _, _ := strings.Cut(buildcontext.Tag("0123"), ":")
+	require.Contains(t, ownRepositories, repository)
+	require.Equal(t, labelImage, buildcontext.Label)
 }

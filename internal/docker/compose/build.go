@@ -172,7 +172,7 @@ func (b *building) prepare(ctx context.Context, name string) (isNew bool, err er
 	}
 	s["image"] = b.images[name]
 	if !keepsName {
-		addLabels(build, map[string]string{buildcontext.Label: "compose"})
+		addLabels(build, map[string]string{buildcontext.Label: "compose/" + name})
 	}
 	return !seen || keepsName, nil
 }

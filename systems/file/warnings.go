@@ -98,9 +98,10 @@ func (s *System) tableWarnings(table reflect.Value, path string, parents []refle
 				warnings = append(warnings, s.tableWarnings(value, path+"."+key.String(), parents, known)...)
 				continue
 			}
-			// The table takes any key, so it also takes a setting that was appended to the file.
+			// A table that takes any key also takes a setting that was appended to the file.
 			isSetting := func(t reflect.Type) bool { return plaintext.HasKey(t, key.String()) }
-			if slices.ContainsFunc(parents, isSetting) && !s.refersTo(path, key.String()) {
+			takesAny := path != "max_growth" // validateGrowth has checked those keys
+			if takesAny && slices.ContainsFunc(parents, isSetting) && !s.refersTo(path, key.String()) {
 				warnings = append(warnings, fmt.Sprintf(
 					"In the system file, %s is below [%s] and belongs to that table. If it is meant as a setting, move it up.",
 					key, path))

@@ -34,6 +34,7 @@ func TestLikelyMistakesAreNamed(t *testing.T) {
 		"[environment]\nno_proxy = 'a'\nNO_PROXY = 'a'":                             "",
 		"[environment]\nfile-system = 'xfs'":                                        "file-system is below [environment]",
 		"broken = ['']":                                                             "broken has a blank text",
+		"[max_growth]\nfiles = 100\nstart = '5s'\ndata = '1GB'":                     "",
 		"[environment]\nPORT = '1'":                                                 "",
 		"[files]\nfailover = '10s'":                                                 "failover is below [files]",
 		"[files]\nconf = 'dir {dta}'":                                               `{dta} in files."conf" is not a placeholder and is left as it is; did you mean "data"?`,

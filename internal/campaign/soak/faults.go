@@ -53,7 +53,7 @@ func (t *rotation) of(window int) (faults []nemesis.Fault) {
 }
 
 // minAgingWindows is the length, in windows, from which a soak lets its processes age.
-const minAgingWindows = 30
+const minAgingWindows = 10
 
 // faultsWhileAging returns the faults that end no process, if the soak is in its third quarter, and otherwise nil. A
 // leak shows only in a process that lives for long. It returns nil if the user has asked for restarts in every window.

@@ -57,6 +57,8 @@ func TestALongSoakLetsItsProcessesAge(t *testing.T) {
 	require.Nil(t, s.faultsWhileAging(3*time.Hour))
 	require.ElementsMatch(t, []string{"split", "pause-leader"}, nemesis.Names(s.faultsWhileAging(5*time.Hour)))
 	require.Nil(t, s.faultsWhileAging(6*time.Hour))
+	s.Options.Duration = 10 * time.Minute // the default
+	require.NotEmpty(t, s.faultsWhileAging(6*time.Minute))
 	s.Always = []string{"kill-leader"}
-	require.Nil(t, s.faultsWhileAging(5*time.Hour))
+	require.Nil(t, s.faultsWhileAging(6*time.Minute))
 }

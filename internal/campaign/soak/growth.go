@@ -126,6 +126,25 @@ func (s Soak) growthLimits() growth.Limits {
 	return nil
 }
 
+// warmUpTime is how long a cluster's caches and heaps may take to fill, if the soak lasts that long.
+const warmUpTime = 10 * time.Minute
+
+// hasWarmedUp reports whether the limits of growth apply at the end of the current window, which may be the last. Until
+// a cache is full, it looks like a leak.
+func (k *soaking) hasWarmedUp(last bool) bool {
+	return last || k.report.Age.Time >= warmUpTime || time.Since(k.begun)+k.Window >= k.Options.Duration
+}
+
+// earlierGrowth returns the log of a resumed soak. It omits the trends of a cluster that was still warming up, if the
+// next one has as much time to show them.
+func (k *soaking) earlierGrowth() growth.Log {
+	log := k.course.Growth
+	if k.report.Tested < min(warmUpTime, k.left()) {
+		log.Trends = nil
+	}
+	return log
+}
+
 // checkGrowth returns the report of the window in dir, with a violation for each trend that has exceeded its limit. The
 // window's record gets those too, so that it can be checked and replayed like any other that failed.
 func (k *soaking) checkGrowth(ctx context.Context, dir string, checked checker.Report) (checker.Report, error) {

@@ -14,7 +14,9 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/campaign/replay"
+	"coup/internal/checker/growth"
 	"coup/internal/cluster/footprint"
+	"coup/internal/judge/age"
 	"coup/internal/systems/inprocess"
 )
 
@@ -37,11 +39,15 @@ type limited struct {
 
 func (l limited) GrowthLimits() map[string]float64 { return map[string]float64{"data": l.bytes} }
 
-// soakSwelling soaks a swelling cluster until a trend is named.
-func soakSwelling(t *testing.T, limit float64) Report {
+// soakSwelling soaks a swelling cluster until a trend is named. With warm, each window counts as one of the last.
+func soakSwelling(t *testing.T, limit float64, warm bool) Report {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	s := inProcessSoak(t, false)
+	if warm {
+		s.Replay = &Replay{Age: age.Age{Time: time.Hour}}
+		s.Options.Duration = s.Window
+	}
 	s.System = limited{s.System.(senile), limit}
 	s.Start = func(context.Context, cluster.Options) (cluster.Cluster, error) { return &swelling{}, nil }
 	s.WindowEnded = func(w Window) {
@@ -55,9 +61,10 @@ func soakSwelling(t *testing.T, limit float64) Report {
 	return report
 }
 
-func TestATrendBelowItsLimitIsOnlyNamed(t *testing.T) {
+// Catches a cache that fails a long soak while it fills.
+func TestATrendIsOnlyNamedDuringTheWarmUp(t *testing.T) {
 	t.Parallel()
-	report := soakSwelling(t, 1e15)
+	report := soakSwelling(t, 1<<20, false)
 	require.Empty(t, report.DistinctFailures)
 	_, err := Check(t.Context(), report.Dir) // it rewrites the reports from what is stored
 	require.NoError(t, err)
@@ -71,7 +78,7 @@ func TestATrendBelowItsLimitIsOnlyNamed(t *testing.T) {
 
 func TestATrendAboveItsLimitFailsTheSoak(t *testing.T) {
 	t.Parallel()
-	report := soakSwelling(t, 1<<20)
+	report := soakSwelling(t, 1<<20, true)
 	require.Equal(t, checker.Violation, report.Verdict)
 	require.Equal(t, "growth: data size keeps growing", report.DistinctFailures[0].Signature)
 	checked, err := Check(t.Context(), report.Dir)
@@ -80,6 +87,26 @@ func TestATrendAboveItsLimitFailsTheSoak(t *testing.T) {
 	failures, err := replay.Failures(t.Context(), report.Windows[len(report.Windows)-1].Dir)
 	require.NoError(t, err)
 	require.Equal(t, report.DistinctFailures[0].Signature, failures[0].Signature)
+}
+
+func TestWhenTheLimitsOfGrowthApply(t *testing.T) {
+	k := &soaking{begun: time.Now().Add(-5 * time.Minute)}
+	k.Window, k.Options.Duration = time.Minute, time.Hour
+	require.False(t, k.hasWarmedUp(false))
+	require.True(t, k.hasWarmedUp(true))
+	k.report.Age.Time = warmUpTime
+	require.True(t, k.hasWarmedUp(false))
+	k.report.Age.Time, k.Options.Duration = 0, 5*time.Minute
+	require.True(t, k.hasWarmedUp(false), "a window in overtime has used up the duration")
+}
+
+func TestAResumedSoakForgetsTheTrendsOfAWarmUp(t *testing.T) {
+	for tested, trends := range map[time.Duration]int{2 * time.Minute: 0, 9 * time.Minute: 1} {
+		k := &soaking{report: newReport("")}
+		k.Options.Duration, k.report.Tested = 10*time.Minute, tested
+		k.course.Growth.Trends = []growth.Trend{{Metric: growth.Memory}}
+		require.Len(t, k.earlierGrowth().Trends, trends)
+	}
 }
 
 func TestStartTime(t *testing.T) {

@@ -156,8 +156,7 @@ func (k *soaking) measured(ctx context.Context, run func() error) error {
 	if k.session.Started() {
 		measuring, stop := context.WithCancel(ctx)
 		defer stop()
-		k.course.Growth.Limits = k.growthLimits()
-		k.meter = newMeter(k.session.Cluster(), k.begun, k.course.Growth)
+		k.meter = newMeter(k.session.Cluster(), k.begun, k.earlierGrowth())
 		go k.meter.run(measuring, k.Window)
 	}
 	return run()
@@ -397,6 +396,9 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, setup runner.Setup
 	k.course.Add(evidence, since)
 	var memory Memory
 	k.course.Growth, memory = k.meter.addWindow(run, evidence, o, since)
+	if k.hasWarmedUp(last) {
+		k.course.Growth.Limits = k.growthLimits()
+	}
 	if checked, err = k.checkGrowth(killCtx, run.Dir, checked); err != nil {
 		return err
 	}

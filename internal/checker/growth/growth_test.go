@@ -129,6 +129,13 @@ func TestGrowthWithinAProcessDiffersFromGrowthAcrossRestarts(t *testing.T) {
 	require.Contains(t, onlyOne[0], "within one process of n3")
 }
 
+func TestFrequentRestartsAreReported(t *testing.T) {
+	constant := func(_, _, _ int) float64 { return 1 }
+	require.True(t, watch(30, constant).Log().HasOnlyYoungProcesses())
+	require.False(t, watch(300, constant).Log().HasOnlyYoungProcesses())
+	require.False(t, Log{}.HasOnlyYoungProcesses())
+}
+
 func TestDataThatTheWorkloadAddsIsNoTrend(t *testing.T) {
 	for added, trends := range map[float64]int{250 * mib: 0, 100 * mib: 1} {
 		m := NewMonitor(Log{})

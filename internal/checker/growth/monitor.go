@@ -11,8 +11,13 @@ type Log struct {
 	// Series holds the whole soak. For the resources of nodes, each value is that of the largest node.
 	Series map[Metric]Series `json:"series,omitempty"`
 	Trends []Trend           `json:"trends,omitempty"`
-	Limits Limits            `json:"limits,omitempty"`
+	Limits Limits            `json:"limits,omitempty"` // empty while the cluster may be warming up
+	// Oldest is the greatest age that a process of a node has reached, or 0 if none was measured.
+	Oldest time.Duration `json:"oldest_ns,omitempty"`
 }
+
+// HasOnlyYoungProcesses reports whether restarts have been too frequent for a slow leak to show within a process.
+func (l Log) HasOnlyYoungProcesses() bool { return l.Oldest > 0 && l.Oldest < longLife }
 
 // Truncate removes the measurements from a time on.
 func (l Log) Truncate(end time.Duration) {
@@ -58,7 +63,7 @@ const (
 	// keptLives is how many ended processes a Monitor remembers.
 	keptLives = 8
 	// longLife is the age from which the trend of a single process counts.
-	longLife = 3 * time.Minute
+	longLife = 2 * time.Minute
 	// Live data may take so many times its size: on a disk in two snapshots and a log, and in memory beside garbage.
 	diskFactor, memoryFactor = 3, 4
 )
@@ -114,6 +119,7 @@ func (m *Monitor) Observe(at time.Duration, running []Process) (started []Proces
 			largest[metric] = max(largest[metric], value)
 		}
 		l.age, living[p.Node] = age, l
+		m.log.Oldest = max(m.log.Oldest, age)
 	}
 	for metric, value := range largest {
 		add(m.log.Series, metric, at, value)
@@ -132,7 +138,7 @@ func longestFirst(a, b *life) int {
 	return cmp.Or(cmp.Compare(b.age, a.age), cmp.Compare(a.node, b.node), cmp.Compare(a.began, b.began))
 }
 
-// Log returns a copy of the measurements, with the trends so far.
+// Log returns a copy of the measurements, with the trends so far and without limits.
 func (m *Monitor) Log() Log {
 	trends := slices.Clone(m.log.Trends)
 	keep := func(t Trend) { // once for all clusters
@@ -155,7 +161,7 @@ func (m *Monitor) Log() Log {
 			keep(Trend{Metric: metric, Rise: rise})
 		}
 	}
-	return Log{Series: clone(m.log.Series), Trends: trends, Limits: m.log.Limits}
+	return Log{Series: clone(m.log.Series), Trends: trends, Oldest: m.log.Oldest}
 }
 
 func (m *Monitor) rule(metric Metric) Rule {

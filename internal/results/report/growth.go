@@ -71,6 +71,10 @@ func GrowthLines(log growth.Log) (lines []ScopeLine) {
 	if len(lines) == 0 && len(log.Series) > 0 {
 		lines = append(lines, ScopeLine{Label: "growth", Text: "no trend in what was measured"})
 	}
+	if log.HasOnlyYoungProcesses() {
+		lines = append(lines, ScopeLine{Label: "growth", Text: "no process ran for more than " + format.Time(log.Oldest) +
+			", which is too short to show a slow leak"})
+	}
 	var missing []string
 	for _, metric := range []growth.Metric{growth.Memory, growth.Files, growth.Threads, growth.Data} {
 		if len(log.Series[metric].Buckets) == 0 {

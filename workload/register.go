@@ -35,6 +35,9 @@ type Options struct {
 	Varied bool
 	// ValueSize returns the size in bytes at which the client stores a number; nil if all sizes are alike.
 	ValueSize func(n int64) int
+	// SmallColdValues gives the keys that are written once bare numbers, with few exceptions. The store's data then grows
+	// far more slowly than a log of all writes.
+	SmallColdValues bool
 	// Readers is the number of read-only clients in addition to Concurrency. If there are any, the caller must notify
 	// the load of events in the cluster; see [Listener].
 	Readers int

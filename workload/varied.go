@@ -68,7 +68,7 @@ func (g *Registers) chooseVaried(process int) Op {
 		op, ok = g.writeCold(false), true
 	case roll < coldPercent:
 		if ok = g.random.IntN(len(g.cold)+1) < manyColdKeys; ok {
-			op = g.writeCold(g.random.IntN(100) < largeColdPercent)
+			op = g.writeCold(g.random.IntN(100) < largeColdPercent && !g.options.SmallColdValues)
 		}
 	case roll < coldPercent+deletePercent:
 		op, ok = g.deleteAny()
@@ -96,10 +96,21 @@ func (g *Registers) writeCold(large bool) Op {
 		g.cold = append(g.cold, r)
 	}
 	r := g.cold[len(g.cold)-1]
-	for skipped := 0; large && g.options.ValueSize != nil && !g.isLarge(r.value+1) && skipped < valuesPerKey; skipped++ {
+	for skipped := 0; !g.suitsColdKey(r.value+1, large) && skipped < valuesPerKey; skipped++ {
 		r.value++
 	}
 	return g.operation(r, history.Write)
+}
+
+// suitsColdKey reports whether a value has the size that a cold key should get.
+func (g *Registers) suitsColdKey(value int64, large bool) bool {
+	switch {
+	case g.options.ValueSize == nil:
+		return true
+	case large:
+		return g.isLarge(value)
+	}
+	return !g.options.SmallColdValues || g.options.ValueSize(value) == 0
 }
 
 // overwriteOld writes a key that was first written at the start of the run.

@@ -124,6 +124,23 @@ func TestAVariedLoadExercisesStorage(t *testing.T) {
 	require.LessOrEqual(t, largest, history.Int(math.MaxInt32))
 }
 
+// Catches a soak whose live data grows so fast that a log which is never compacted does not stand out.
+func TestSmallColdValuesKeepTheDataFarBelowTheLog(t *testing.T) {
+	o := full(1)
+	o.SmallColdValues = true
+	ops, _ := new(replicated).run(t, o, 30*time.Second)
+	written, live, latest := 0, 0, map[string]int{}
+	for _, op := range ops {
+		if value, ok := op.In.(history.Int); ok && op.F == history.Write {
+			size := ValueSize(int64(value))
+			written += size
+			live += size - latest[op.Key]
+			latest[op.Key] = size
+		}
+	}
+	require.Greater(t, written, 10*live)
+}
+
 func TestOnlyDeclaredOperationsAreGenerated(t *testing.T) {
 	o := Options{Varied: true, Readers: 8, Capabilities: Capabilities{NoCAS: true}}
 	ops, _ := new(replicated).run(t, o, 5*time.Second)

@@ -85,7 +85,7 @@ func latencies(e checker.Evidence) map[time.Duration]time.Duration {
 }
 
 // entryOverhead is about how many bytes a key or an element takes, besides the padding of its value.
-const entryOverhead = 64
+const entryOverhead = 40
 
 // liveData estimates how many bytes a correct store must keep because of some operations: the last value of each
 // register, and every other change. Values are padded to size, or to various sizes up to largest; both may be 0.

@@ -358,6 +358,7 @@ func (k *soaking) nextSetup(length time.Duration) runner.Setup {
 	}
 	o.Duration, o.Continues = length, o.Adaptive && k.hasOpened()
 	o.Seed = k.seed(n)
+	o.SmallColdValues = true // or the data of days would fill the disk, and hide a log that is never compacted
 	o.StopAtViolation = o.StopAtViolation && !failure.ListsStaleValues(setup.KnownFailures())
 	if o.Adaptive {
 		o.Required = slices.Concat(o.Required, nemesis.Without(k.retries(), o.Required...))

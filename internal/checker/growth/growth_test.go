@@ -137,7 +137,7 @@ func TestFrequentRestartsAreReported(t *testing.T) {
 }
 
 func TestDataThatTheWorkloadAddsIsNoTrend(t *testing.T) {
-	for added, trends := range map[float64]int{250 * mib: 0, 100 * mib: 1} {
+	for added, trends := range map[float64]int{150 * mib: 0, 100 * mib: 1} {
 		m := NewMonitor(Log{})
 		for now := range 600 {
 			m.Add(Data, time.Duration(now)*time.Second, float64(now)*mib)

@@ -64,8 +64,8 @@ const (
 	keptLives = 8
 	// longLife is the age from which the trend of a single process counts.
 	longLife = 2 * time.Minute
-	// Live data may take so many times its size: on a disk in two snapshots and a log, and in memory beside garbage.
-	diskFactor, memoryFactor = 3, 4
+	// Live data may take so many times its size: as a state, a snapshot and a log of that size, each beside garbage.
+	diskFactor, memoryFactor = 5, 6
 )
 
 // NewMonitor returns the Monitor of a new cluster. earlier is the log of the soak so far.

@@ -70,6 +70,8 @@ type Options struct {
 	Turns map[string]int `json:"earlier_turns,omitempty"`
 	// Continues makes an adaptive run omit the essentials and the opening, as the later windows of a soak do.
 	Continues bool `json:"continues,omitempty"`
+	// SmallColdValues is workload.Options.SmallColdValues.
+	SmallColdValues bool `json:"small_cold_values,omitempty"`
 	// MayBlock names the faults that stall a disk, and during which the cluster need not make progress.
 	MayBlock []string `json:"may_block,omitempty"`
 	// AvoidedPoints names the crash points that the search omits, because earlier clusters failed after them.

@@ -180,7 +180,7 @@ func TestSystems(t *testing.T) {
 }
 
 // unbounded lists the options that accept any number, and chosen those that only coup sets.
-var unbounded, chosen = []string{"Seed", "Like", "Overtime"}, []string{"KeyPrefix", "Continues"}
+var unbounded, chosen = []string{"Seed", "Like", "Overtime"}, []string{"KeyPrefix", "Continues", "SmallColdValues"}
 
 func TestOptions(t *testing.T) {
 	var commands string

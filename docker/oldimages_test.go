@@ -15,7 +15,9 @@ import (
 
 func TestOldImages(t *testing.T) {
 	now := time.Now()
-	used := func(minutes time.Duration, tag string) usedImage { return usedImage{tag, now.Add(-minutes * time.Minute)} }
+	used := func(minutes time.Duration, tag string) usedImage {
+		return usedImage{tag, now.Add(-minutes * time.Minute)}
+	}
 	all := []usedImage{used(500, "oldest"), used(200, "old"), used(30, "recent"), used(3, "third"), used(2, "second"),
 		used(1, "first"), {tag: "undated"}}
 	require.Equal(t, []string{"old", "oldest"}, oldImages(all, now.Add(-imageGrace)))

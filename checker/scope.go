@@ -35,6 +35,7 @@ func writtenSize(v history.Value) int {
 // historyScope returns the part of the scope that follows from the history alone.
 func (r *Report) historyScope() *Scope {
 	s := &Scope{Keys: r.Linearizability.Keys, PorcupineKeys: r.Linearizability.Porcupine}
+	s.PorcupineOps = r.Linearizability.PorcupineOps
 	s.SuspectKeys = len(r.Linearizability.Suspect)
 	s.LinearizableOps = r.Linearizability.Ops
 	for _, key := range r.Linearizability.Suspect {

@@ -33,15 +33,23 @@ func (l *LostData) Add(m LostData) {
 }
 
 func (l LostData) String() string {
-	if l == (LostData{}) {
+	var parts []string
+	add := func(count int, thing string) {
+		if count > 0 {
+			parts = append(parts, format.Of(count, thing))
+		}
+	}
+	add(int(l.Appended), "appended byte")
+	add(l.Pages, "overwritten page")
+	add(l.Names, "directory change")
+	add(l.Attributes, "attribute change")
+	switch {
+	case l == (LostData{}):
 		return "nothing"
+	case len(parts) == 0:
+		return "unsynced changes"
 	}
-	appended, pages := format.Of(int(l.Appended), "appended byte"), format.Of(l.Pages, "overwritten page")
-	names := format.Of(l.Names, "name")
-	if l.Attributes > 0 {
-		return fmt.Sprintf("%s, %s, %s and %s", appended, pages, names, format.Of(l.Attributes, "attribute change"))
-	}
-	return fmt.Sprintf("%s, %s and %s", appended, pages, names)
+	return format.List(parts)
 }
 
 // A LossReporter reports which nodes are permanently lost because their disks are gone or damaged. Such a node must

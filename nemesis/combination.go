@@ -35,7 +35,7 @@ func (o combinationOptions) fault() Fault {
 	f := Fault{
 		Name: CombinationFault, Strategy: CombinationFault,
 		Summary: "cause lag, restarts, crashes, elections and other conditions at once",
-		Details: "The [adaptive schedule](design/schedule.md#rounds) chooses the faults of each round. Other schedules " +
+		Details: "The adaptive schedule chooses the faults of each round. Other schedules " +
 			"hold three conditions at once.",
 		Proof: "each action is verified like the fault that does the same alone; a condition counts only if it is observed",
 		Class: ClassOther, OnRequest: true, Minimum: 1, Takes: ClaimEverything, Patience: 2 * time.Minute,

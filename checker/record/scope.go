@@ -37,6 +37,8 @@ type Scope struct {
 	// Porcupine decided, alone or as a cross-check of coup's own algorithm.
 	Keys          int `json:"keys"`
 	PorcupineKeys int `json:"porcupine_keys"`
+	// PorcupineOps counts the operations on the registers that Porcupine decided. It is 0 before release 0.10.0.
+	PorcupineOps int `json:"porcupine_operations,omitempty"`
 	// LinearizableOps counts the operations on those registers that were found linearizable.
 	LinearizableOps int `json:"linearizable_operations,omitempty"`
 	// SuspectKeys counts the registers that were not, or whose check did not finish.
@@ -44,6 +46,8 @@ type Scope struct {
 	// Leaders counts the leaderships that nodes reported, and MembershipChanges the changes that they acknowledged.
 	Leaders           int `json:"leaders,omitempty"`
 	MembershipChanges int `json:"membership_changes,omitempty"`
+	// Disruptions is nil for a history without a run, and before release 0.10.0.
+	Disruptions *Disruptions `json:"disruptions,omitempty"`
 	// Consistency is set if registers or sets were checked against less than linearizability.
 	Consistency *Consistency `json:"consistency,omitempty"`
 	// SkippedChecks lists the checkers that had nothing to compare.
@@ -58,7 +62,7 @@ type Scope struct {
 	SnapshotInstalled bool `json:"snapshot_installed,omitempty"`
 	// Notes are complete sentences about waived requirements and anything else that limits the verdict.
 	Notes []string `json:"notes,omitempty"`
-	// NoteKinds classifies some of the notes, as "schedule", "weakness" or "warning".
+	// NoteKinds classifies some of the notes, as "schedule", "detail", "weakness" or "warning".
 	NoteKinds map[string]string `json:"note_kinds,omitempty"`
 	// Excuses lists the excuses that the verdict applied, and ExcuseCounts counts them by rule. A verdict that combines
 	// several runs counts them all, but lists only the first 50 of each rule.
@@ -93,6 +97,7 @@ func (s *Scope) Note(sentences ...string) {
 // The values of Scope.NoteKinds. Any other note states a limit of the test.
 const (
 	NoteSchedule = "schedule" // how far the schedule of one cluster got
+	NoteDetail   = "detail"   // it adds to the inventory of what was tested, and limits nothing
 	NoteWeakness = "weakness" // a weakness of the system that is no failure
 	NoteWarning  = "warning"  // it may explain a failure, as a limit of coup or an ignored declaration can
 )
@@ -144,6 +149,8 @@ func (s *Scope) Merge(other *Scope) *Scope {
 		Refusals:          mergeRefusals(s.Refusals, other.Refusals),
 		Keys:              s.Keys + other.Keys,
 		PorcupineKeys:     s.PorcupineKeys + other.PorcupineKeys,
+		PorcupineOps:      s.PorcupineOps + other.PorcupineOps,
+		Disruptions:       mergeDisruptions(s.Disruptions, other.Disruptions),
 		LinearizableOps:   s.LinearizableOps + other.LinearizableOps,
 		SuspectKeys:       s.SuspectKeys + other.SuspectKeys,
 		Leaders:           s.Leaders + other.Leaders,

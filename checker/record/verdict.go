@@ -70,7 +70,7 @@ var verdicts = []struct {
 }{
 	{Violation, 1, "the system violated a guarantee"},
 	{Harness, 255, "coup or the test's setup failed, so this run proves nothing"},
-	{Unavailable, 3, "no violation was found, but a healthy cluster stopped serving"},
+	{Unavailable, 3, "no violation was found, but a healthy cluster made no progress"},
 	{Inconclusive, 2, "the test neither passed nor proved a failure"},
 	{Pass, 0, "no violation was found in what was tested"},
 }

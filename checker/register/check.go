@@ -33,6 +33,8 @@ type LinearizabilityResult struct {
 	Suspect []KeyResult `json:"suspect"`
 	// Porcupine is the number of keys that Porcupine decided, alone or as a cross-check.
 	Porcupine int `json:"porcupine,omitempty"`
+	// PorcupineOps is how many of Ops are on those keys.
+	PorcupineOps int `json:"porcupine_ops,omitempty"`
 }
 
 // A KeyResult describes a key that was not proven linearizable.
@@ -81,6 +83,7 @@ func Linearizability(ctx context.Context, evidence record.Evidence, options Opti
 		total.Ops += r.Ops
 		if r.searched {
 			total.Porcupine++
+			total.PorcupineOps += r.Ops
 		}
 		if r.Outcome == Linearizable {
 			total.OK++

@@ -56,6 +56,7 @@ func FinishStream(ctx context.Context, l *Live, scan Scanner, beginning []histor
 		whole, err = ReadOps(scan, closer)
 		checked := Linearizability(ctx, record.Evidence{Ops: whole}, options)
 		explained, result.Porcupine = append(explained, checked.Suspect...), checked.Porcupine
+		result.PorcupineOps = checked.PorcupineOps
 	}
 	result.Suspect = append(suspect, explained...)
 	result.OK = result.Keys - len(result.Suspect)

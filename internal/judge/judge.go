@@ -49,7 +49,11 @@ func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 	report.DistinctFailures = Failures(r, report.Reasons)
 	noteStrictDisks(r, &report)
 	noteUnusableControl(r.Dir, &report)
-	noteParts(report.Scope, actions.Of(evidence))
+	done := actions.Of(evidence)
+	noteParts(report.Scope, done)
+	if report.Scope != nil {
+		report.Scope.Disruptions = countDisruptions(evidence, done, report)
+	}
 	report.Scope = withAdded(report.Scope, r.Info.AddedScope)
 	return Result{Dir: r.Dir, Info: r.Info, Evidence: evidence, Report: report}
 }

@@ -65,7 +65,7 @@ func noteParts(s *checker.Scope, all []actions.Action) {
 		}
 	}
 	if len(parts) > 0 {
-		s.Note("Injected as parts of other faults: " + strings.Join(parts, ", ") + ".")
+		record.AddNotes(s, record.NoteDetail, "Injected as parts of other faults: "+strings.Join(parts, ", ")+".")
 	}
 }
 

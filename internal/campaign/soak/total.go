@@ -155,7 +155,7 @@ func (t *total) whole(s Report) checker.Report {
 		case checker.NameCoverage:
 			c.Summary = "successful operations under each fault were summed over " + format.Of(t.windows, "window")
 		case checker.NameDurability:
-			c.Summary = fmt.Sprintf("writes of earlier windows were read again in later ones, for %s", format.Of(s.Again, "key"))
+			c.Summary = format.Of(s.Again, "key") + " from earlier windows still had the acknowledged writes in later ones"
 			if r.Scope != nil && slices.Contains(r.Scope.Operations, history.Generate) {
 				c.Summary = "IDs were compared with those of earlier windows"
 			}
@@ -174,7 +174,7 @@ func (t *total) summary(c checker.Result, reasons []checker.Reason) string {
 
 // table returns a header row followed by one row per window.
 func (s Report) table() [][]string {
-	rows := [][]string{{"window", "verdict", "took", "ok", "read again", "leader exits",
+	rows := [][]string{{"window", "verdict", "took", "ok", "old keys checked", "leader exits",
 		"coup memory", "node memory", "kept in"}}
 	for _, w := range s.Windows {
 		verdict := string(w.Verdict)

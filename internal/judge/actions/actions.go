@@ -231,8 +231,9 @@ func partitionsAround(failure Action, c membership.Cut, nodes []string) []Action
 	if c.Favored == "" {
 		return []Action{before}
 	}
-	after := Action{Name: "favor", Nodes: []string{c.Favored}, Detail: "cuts all links between other nodes",
-		Begun: c.End, From: c.End, To: failure.To, Cleared: failure.Cleared, EndUnknown: failure.EndUnknown,
+	after := Action{Name: "star-partition", Nodes: []string{c.Favored},
+		Detail: "all others can reach only this node, so only it can be elected",
+		Begun:  c.End, From: c.End, To: failure.To, Cleared: failure.Cleared, EndUnknown: failure.EndUnknown,
 		Proven: true, Severs: true}
 	others := nemesis.Without(nodes, c.Favored)
 	for i := range others {

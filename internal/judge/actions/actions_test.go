@@ -47,7 +47,7 @@ func TestThePartitionsAroundALeaderFailureAreActions(t *testing.T) {
 		Observations: []record.Observation{{Node: "n1"}, {Node: "n2"}, {Node: "n3"}}}) {
 		got = append(got, fmt.Sprintf("%s %d-%d %s", a.Title(), a.Begun, a.To, describeLinks(a.Links)))
 	}
-	require.Equal(t, []string{"partition n1 n2 1-4 n3 ↔ n1 n2", "kill n1 2-7 ", "favor n2 4-7 n1 ↔ n3"}, got)
+	require.Equal(t, []string{"partition n1 n2 1-4 n3 ↔ n1 n2", "kill n1 2-7 ", "star-partition n2 4-7 n1 ↔ n3"}, got)
 }
 
 func TestAPartitionWithoutTargetsActsOnItsSmallerSide(t *testing.T) {

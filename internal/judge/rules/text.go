@@ -167,7 +167,7 @@ var all = []Rule{
 	{"inconclusive", Verdict,
 		"Something failed and the system may not be to blame, a checker could not decide, or too little was tested. Exit code 2.",
 		"The reasons. Investigate a doubt like a failure. For a coverage gap, try a longer run.", ""},
-	{"unavailable", Verdict, "No violation was found, but a healthy cluster stopped serving requests. Exit code 3.",
+	{"unavailable", Verdict, "No violation was found, but a healthy cluster stopped serving requests, or never finished a membership change. Exit code 3.",
 		"The table of failed operations.", ""},
 	{"harness failure", Verdict, "A harness error: coup itself failed, or the cluster never worked, so the run proves nothing about the system. Exit code 255.",
 		"The reasons, then `coup doctor`.", ""},

@@ -148,7 +148,7 @@ func TestTheRecordedKindOfAFaultCounts(t *testing.T) {
 	require.Empty(t, judge.Installed(back).Lost, "a node that kept its power")
 	back.Processes = map[string]cluster.ProcessState{"n1": {State: "dead", Lost: &cluster.LostData{Names: 1}},
 		"n2": {State: "dead", Lost: &cluster.LostData{Names: 2, Pages: 1}}}
-	require.Equal(t, "0 appended bytes, 1 overwritten page and 3 names", judge.Installed(back).Lost)
+	require.Equal(t, "1 overwritten page and 3 directory changes", judge.Installed(back).Lost)
 	require.Equal(t, []checker.Clock{{Node: "n1", Rate: 1, Jump: 4 * time.Second}}, judge.Installed(back).Clocks,
 		"back is as far off as forth")
 }

@@ -160,7 +160,7 @@ func memberStates(faults []checker.Fault, nodes []string) []state {
 			class = "voter"
 		}
 		if c.By != "" {
-			c.Text += ", says " + c.By
+			c.Text += ", as listed by " + c.By
 		}
 		log.set(c.Node, c.From, class, c.Text)
 	}

@@ -32,7 +32,7 @@ func TestAChangeOfMembershipNamesItsSource(t *testing.T) {
 	for _, s := range memberStates([]checker.Fault{{Membership: h}}, voter.Voters) {
 		texts = append(texts, s.Text)
 	}
-	require.Equal(t, []string{"voter", "not a member, says n2", "voter, says n1"}, texts)
+	require.Equal(t, []string{"voter", "not a member, as listed by n2", "voter, as listed by n1"}, texts)
 }
 
 // Catches a canceled replacement that is drawn as if the new node had voted and the old one had left.
@@ -48,8 +48,8 @@ func TestADeferredChangeIsDrawnOnlyAsAPromise(t *testing.T) {
 		drawn[s.Node] = append(drawn[s.Node], s.Class+": "+s.Text)
 	}
 	require.Equal(t, map[string][]string{
-		"n1": {"voter: voter", "voter: to be removed, says n2", "voter: voter, says n3"},
-		"n4": {"outsider: not a member", "outsider: to become a voter, says n2", "outsider: not a member, says n2"},
+		"n1": {"voter: voter", "voter: to be removed, as listed by n2", "voter: voter, as listed by n3"},
+		"n4": {"outsider: not a member", "outsider: to become a voter, as listed by n2", "outsider: not a member, as listed by n2"},
 	}, drawn)
 }
 

@@ -9,13 +9,18 @@ import (
 
 // A Total merges the reports of the parts of a test, such as the clusters of a search or the windows of a soak. Which
 // reasons and failures count is for the test to decide. The zero value is an empty total.
-type Total struct{ sum checker.Report }
+type Total struct {
+	sum checker.Report
+	// uncounted means that an earlier release has checked a part, without counting its disruptions.
+	uncounted bool
+}
 
 // Add adds the operation counts and the scope of a part.
 func (t *Total) Add(part checker.Report) {
 	t.sum.Stats.Invoked += part.Stats.Invoked
 	t.sum.Stats.OK += part.Stats.OK
 	t.sum.Scope = t.sum.Scope.Merge(part.Scope)
+	t.uncounted = t.uncounted || part.Scope != nil && part.Scope.Disruptions == nil
 }
 
 // AddFault adds the counts of one fault type.
@@ -65,6 +70,11 @@ func (t *Total) AddDetails(name string, part checker.Report) {
 // Report returns the merged report, which has neither a verdict nor reasons.
 func (t *Total) Report() checker.Report {
 	r := t.sum
+	if t.uncounted { // the counts of the other parts must not pose as totals
+		scope := *r.Scope
+		scope.Disruptions, scope.PorcupineOps = nil, 0
+		r.Scope = &scope
+	}
 	r.Faults, r.Checkers = append([]checker.FaultCount{}, r.Faults...), slices.Clone(r.Checkers)
 	return r
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/checker"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
@@ -210,11 +209,14 @@ func (f *batchFlags) divide(cmd *cobra.Command, p *batch.Profile) (*shard.Record
 
 // printBatch prints the verdict of a batch, and the cells that failed or did not run.
 func printBatch(t *terminal.Terminal, r batch.Report, dir string) {
-	if r.Verdict == checker.Inconclusive {
-		t.Printf("\n%s  %s\n", t.Headline(r.Verdict, r.Outcome().Meaning()), r.Line())
-	} else {
-		t.Printf("\n%s", t.Headline(r.Verdict, r.Line()))
+	a := r.Answers()
+	if a.Failure == nil {
+		a.Headline = r.Outcome().Meaning()
 	}
+	t.Printf("\n")
+	t.Answers(dir, a)
+	t.Printf("\n")
+	t.Wrapf("%s", format.Readable(r.Line()))
 	for _, c := range r.Broken() {
 		t.Printf("  - %s\n",
 			t.Hanging(fmt.Sprintf("%s: %s", c.Name, firstSentence(strings.Join(c.Reasons[:min(1, len(c.Reasons))], ""))), 4))
@@ -226,7 +228,8 @@ func printBatch(t *terminal.Terminal, r batch.Report, dir string) {
 		t.Printf("\n  Failures: %s\n", o.Counts())
 		for _, f := range o.Failures {
 			text := strings.TrimSpace(fmt.Sprint(f.System, ": ", cmp.Or(f.Signature, f.Title), " ", f.Known))
-			if t.Printf("  %-7s %s\n", f.State, t.Hanging(format.Readable(text), 10)); f.Urgent() && f.Command != "" {
+			if t.Printf("  %-7s %s\n", f.State, t.Hanging(format.Readable(text), 10)); f.Urgent() && f.Command != "" &&
+				(a.Failure == nil || f.Command != a.Failure.Command) {
 				t.Printf("%10s%s\n", "", format.Visible(t.Program.Command(f.Command)))
 			}
 		}

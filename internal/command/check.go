@@ -120,7 +120,7 @@ coup infers the model of each object from its operations, unless --model names o
 			}
 			t.Step(runner.Step{Name: "check", Detail: format.Of(checked.Stats.Invoked, "operation"), State: runner.StepDone,
 				Took: time.Since(begun)})
-			t.Report(checked)
+			t.Report(dir, checked)
 			t.Locations(dir, checked)
 			return cli.Finish(checked.Verdict, err, asJSON, resultOf(dir, checked))
 		},

@@ -36,16 +36,27 @@ func remember(results string, test *failurerecord.Test) {
 // useRecord makes a planned run or soak feed the record of failures. A run that chooses its faults as it goes also
 // learns which of them the system has had.
 func (f *runFlags) useRecord(cmd *cobra.Command, e testbed.Environment) {
+	subject, record := f.readRecord(cmd, e)
+	if !isChild() {
+		f.subject = &subject
+	}
+	if record != nil && f.searches && f.Options.Adaptive {
+		f.Options.Turns = record.History(record.Recognize(subject)).Turns
+	}
+}
+
+// readRecord tells a planned run or soak which commits have passed its test. The record is nil if none applies.
+func (f *runFlags) readRecord(cmd *cobra.Command, e testbed.Environment) (failurerecord.Subject, *failurerecord.Record) {
 	subject, results := f.app.subjectOf(cmd, f.System, f.Options.System, e.Name), f.Options.Results
 	if isChild() {
 		results = os.Getenv(runner.BatchResultsVariable)
-	} else {
-		f.subject = &subject
 	}
-	if results != "" && f.searches && f.Options.Adaptive && e.Name != testbed.Simulator {
-		record, _ := failurerecord.Load(results) // the update after the run reports errors
-		f.Options.Turns = record.History(record.Recognize(subject)).Turns
+	if results == "" || e.Name == testbed.Simulator {
+		return subject, nil
 	}
+	record, _ := failurerecord.Load(results) // the update after the run reports errors
+	f.EarlierPasses = record.Passes(subject)
+	return subject, record
 }
 
 // rememberRun adds the verdict of the run, search or soak in dir to the record of failures, if useRecord asked for it.

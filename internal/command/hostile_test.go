@@ -106,7 +106,7 @@ func TestTextOfUsersStaysText(t *testing.T) {
 
 	var screen bytes.Buffer
 	shown := &terminal.Terminal{Program: "coup", Out: &screen, Width: func() int { return 80 }}
-	shown.Report(judged)
+	shown.Report(dir, judged)
 	shown.Locations(dir, judged)
 	runs, err := archive.List(results)
 	require.NoError(t, err)

@@ -37,7 +37,7 @@ func TestEveryOutputStatesTheScope(t *testing.T) {
 	for name, text := range outputs {
 		text = strings.Join(strings.Fields(text), " ")
 		for _, want := range []string{"skipped", verdict.Scope.Skipped[0].Fault, "disk, clock",
-			"with Porcupine", "values of "} {
+			"Porcupine", "values of "} {
 			require.Contains(t, text, want, name)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/checker/stats"
 	"coup/internal/campaign/soak"
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
@@ -123,6 +122,7 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	}
 	stopCtx, killCtx, release := terminal.Interrupts(cmd.Context(), t)
 	defer release()
+	f.readRecord(cmd, e)
 	test := f.Soak(e, nil, soak.Soak{Window: f.window, Always: f.always, Resume: f.directory, Origin: f.origin})
 	watchSoak(t, &test)
 	printHeader(t, cmd, f.namedOptions(), e.Why)
@@ -207,18 +207,8 @@ func windowLine(since time.Duration, w soak.Window) string {
 
 // printSoak prints the result of a soak, in the same form as for a run.
 func printSoak(t *terminal.Terminal, r soak.Report, repeat string) {
-	t.Report(r.Whole)
-	t.Printf("  %s in %v; planned leader exits: %d\n", format.Of(r.Judged, "window"), r.Took.Round(time.Second),
-		r.SelfExits)
-	for _, took := range r.Recovery {
-		if took.Fault == stats.LeaderExit && took.Median > 0 {
-			t.Printf("  failover after an exit: median %s, longest %s\n", format.Latency(took.Median),
-				format.Latency(took.Longest))
-		}
-	}
-	for _, line := range r.Growth {
-		t.Wrapf("%s: %s", line.Label, format.Readable(line.Text))
-	}
+	t.Soak(r.Dir, r.Whole, r.Growth)
+	t.Printf("  %s in %v\n", format.Of(r.Judged, "window"), r.Took.Round(time.Second))
 	if r.Resumed > 0 {
 		t.Wrapf("The soak was resumed %s. Interrupted windows are not counted.",
 			format.Of(r.Resumed, "time"))
@@ -236,7 +226,7 @@ func printSoak(t *terminal.Terminal, r soak.Report, repeat string) {
 	}
 	t.Printf("  %-7s %s\n  %-7s %s\n", "report", terminal.RelativePath(report.Page(r.Dir)), "repeat", repeat)
 	if soak.Resumable(r.Dir) == nil {
-		resume := "coup soak --resume " + format.Quote(terminal.RelativePath(r.Dir)) + report.EndpointFlagsOf(r.Endpoints)
+		resume := "coup soak --resume " + format.Quote(terminal.RelativePath(r.Dir)) + rundir.EndpointFlags(r.Endpoints)
 		t.Printf("  %-7s %s\n", "resume", t.Program.Command(resume))
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/checker"
 	"coup/internal/campaign/search"
 	"coup/internal/campaign/series"
 	"coup/internal/command/cli"
@@ -81,10 +80,7 @@ func (f *sweepFlags) onRealNodes(cmd *cobra.Command) error {
 // printSeries prints the result of a sweep on real nodes.
 func printSeries(t *terminal.Terminal, r series.Report, dir string) {
 	t.Printf("\n%s\n  %s\n\n", t.Table(r.Kinds()), r.Summary())
-	t.Printf("%s", t.Headline(r.Verdict, r.Outcome().Meaning()))
-	if r.Verdict == checker.Pass {
-		t.Scope(r.Scope)
-	}
+	t.Answers(dir, r.Answers(dir))
 	t.Printf("\n  report  %s\n", terminal.RelativePath(report.Page(dir)))
 }
 

@@ -7,6 +7,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/checker/stats"
+	"coup/internal/faultspec"
 	"coup/internal/judge/actions"
 )
 
@@ -30,6 +31,12 @@ func countDisruptions(e checker.Evidence, all []actions.Action, r checker.Report
 		}
 		if node, ok := onlyVictim(a); ok && hasOtherNode(e.Observations, node) {
 			tookLeader[a.Begun] = lastSeenLeading(e.Observations, node, a.Begun, a.Begun)
+		}
+	}
+	for _, f := range e.Faults { // a partition in stages, or one beside a pause, is not proven to sever its links throughout
+		if f.Attempt == record.Installed && f.Effect.Network == faultspec.NetworkPartitioned && len(f.Cut) > 0 &&
+			!f.Severs && f.Actions == nil && f.Membership == nil {
+			d.Partitions++
 		}
 	}
 	for _, i := range e.Incidents {

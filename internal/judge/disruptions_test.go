@@ -8,6 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/faultspec"
 	"coup/internal/judge/actions"
 )
 
@@ -18,6 +19,10 @@ func TestDisruptionsCountWhatWasObserved(t *testing.T) {
 		{Node: "n1", Time: 1 * s, Role: "leader"}, {Node: "n2", Time: 1 * s, Role: "follower"},
 		{Node: "n1", Time: 10*s + 1, Error: "refused"}, {Node: "n2", Time: 11 * s, Role: "leader"},
 	}}
+	for _, network := range []faultspec.NetworkEffect{faultspec.NetworkPartitioned, faultspec.NetworkDegraded} {
+		e.Faults = append(e.Faults, record.Fault{Attempt: record.Installed, Cut: make([]record.Link, 1),
+			Effect: record.Effect{Network: network}})
+	}
 	kill := func(at time.Duration, nodes ...string) actions.Action {
 		return actions.Action{Name: "kill-leader", Begun: at, From: at + 2, Proven: true, Killed: nodes}
 	}
@@ -32,6 +37,6 @@ func TestDisruptionsCountWhatWasObserved(t *testing.T) {
 	for _, a := range all {
 		r.Impact = append(r.Impact, checker.Impact{At: a.Begun, Recovery: a.Begun / 100})
 	}
-	require.Equal(t, &record.Disruptions{Kills: 5, LeaderKills: 3, Partitions: 1, Failovers: map[int64]int{100: 1, 130: 1}},
+	require.Equal(t, &record.Disruptions{Kills: 5, LeaderKills: 3, Partitions: 2, Failovers: map[int64]int{100: 1, 130: 1}},
 		countDisruptions(e, all, r))
 }

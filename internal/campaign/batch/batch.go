@@ -16,6 +16,7 @@ import (
 	"coup/internal/results/archive"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/overview"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 
@@ -40,6 +41,8 @@ type Result struct {
 	Test *failurerecord.Test `json:"record,omitempty"`
 	// Checked has the summaries of the checkers that found the history consistent.
 	Checked []string `json:"checked,omitempty"`
+	// Scope has the counts and faults of its scope. It is nil for a sweep in the simulator, and before release 0.10.0.
+	Scope *checker.Scope `json:"scope,omitempty"`
 	// Execution is nil if the cell had no verdict, or an earlier release ran it.
 	Execution *Execution `json:"execution,omitempty"`
 
@@ -235,7 +238,9 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 	r.Execution = &Execution{Arguments: arguments, KeepGoing: r.KeepGoing,
 		Interrupted: child.TimedOut || stopCtx.Err() != nil}
 	r.setOutcome(t)
-	r.Checked = checkedIn(dir)
+	_, verdict, _ := rundir.LatestVerdict(dir) // without one, nothing is claimed
+	r.Checked = checkedIn(verdict)
+	r.Scope = withoutTexts(verdict.Scope)
 	if r.Test = b.newTest(r.Cell, round); r.Listed == nil && r.AsExpected() {
 		r.Test.Expected = r.Link
 	}

@@ -61,7 +61,7 @@ func (r *Result) checkAgain(dir string, check func(dir string) (outcome.Outcome,
 		return nil
 	}
 	*r = Result{Cell: r.Cell, Took: r.Took, Ops: r.Ops, Dir: r.Dir, Run: failedRunOf(t), Minimized: r.Minimized,
-		Test: r.Test, Checked: r.Checked, parts: t.Parts, Execution: e}
+		Test: r.Test, Checked: r.Checked, Scope: r.Scope, parts: t.Parts, Execution: e}
 	r.KeepGoing = e.KeepGoing
 	r.setOutcome(t)
 	return nil

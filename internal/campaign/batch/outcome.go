@@ -7,7 +7,6 @@ import (
 	"coup/checker"
 	"coup/internal/judge/outcome"
 	"coup/internal/results/report"
-	"coup/internal/results/rundir"
 )
 
 const classReplay = "replay"
@@ -64,9 +63,8 @@ func casesOf(whole outcome.Outcome) (cases []report.Case) {
 	return cases
 }
 
-// checkedIn returns Result.Checked for the results directory of a cell.
-func checkedIn(results string) (summaries []string) {
-	_, verdict, _ := rundir.LatestVerdict(results) // without one, nothing is claimed
+// checkedIn returns Result.Checked for the verdict of a cell.
+func checkedIn(verdict checker.Report) (summaries []string) {
 	for _, c := range verdict.Checkers {
 		ofHistory := c.Name == checker.NameLinearizability || c.Name == checker.NameObjects ||
 			c.Name == checker.NameConsistency

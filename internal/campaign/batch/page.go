@@ -126,7 +126,7 @@ func (r Report) Write(dir string) error {
 	page := report.Series{
 		Info: rundir.Info{Name: "batch " + r.Profile, Started: r.Began, Timeline: checker.Timeline{End: r.Took},
 			Options: options, Versions: map[string]string{"coup": version.Self()}},
-		Verdict: r.Verdict, Line: r.Line() + ".",
+		Verdict: r.Verdict, Line: r.Line() + ".", Answers: r.Answers(),
 		Tables: append(r.news(), report.Table{Name: "All cells", Rows: r.Rows(), Pages: pages}),
 		Files:  []string{FileReport},
 	}
@@ -223,7 +223,7 @@ func (r Report) replayRows() [][]string {
 
 // checkedTable returns what each cell found consistent. ok is false if no cell says so.
 func (r Report) checkedTable(dir string) (t report.Table, ok bool) {
-	t = report.Table{Name: "What was checked", Rows: [][]string{{"cell", "result"}}, Pages: map[int]string{}}
+	t = report.Table{Name: "What was checked", Rows: [][]string{{"cell", "result"}}, Folded: true, Pages: map[int]string{}}
 	for _, c := range r.Cells {
 		if len(c.Checked) > 0 {
 			t.Pages[len(t.Rows)] = c.page(dir)

@@ -50,6 +50,7 @@ type Assignment struct {
 	Command         []string
 	Keep            map[string][]byte
 	Known           []checker.KnownFailure
+	EarlierPasses   []rundir.Pass
 	Images          imageplan.Policy
 	CPUs            int
 	Member          Member
@@ -80,7 +81,7 @@ func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup, m Member) (
 	}
 	defer os.RemoveAll(dir)
 	a := Assignment{Options: s.Options, Results: s.Options.Results, Binary: p.Binary, Command: s.Command, Keep: s.Keep,
-		Known: s.Known, Images: s.Images, CPUs: p.CPUs, Member: m}
+		Known: s.Known, EarlierPasses: s.EarlierPasses, Images: s.Images, CPUs: p.CPUs, Member: m}
 	for _, l := range s.Skipped {
 		a.Skipped = append(a.Skipped, checker.SkippedFault{Fault: l.Fault.Name,
 			Reason: strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")})
@@ -170,6 +171,7 @@ func (a Assignment) Run(ctx, killCtx context.Context, s runner.Setup, stdout io.
 	events := newSender(stdout)
 	s.Observer, s.Command, s.Keep, s.Known, s.Skipped = events, a.Command, a.Keep, a.Known, nil
 	s.Images = a.Images
+	s.EarlierPasses = a.EarlierPasses
 	for _, f := range a.Skipped {
 		s.Skipped = append(s.Skipped, nemesis.LeftOut{Fault: nemesis.Fault{Name: f.Fault}, Reason: errors.New(f.Reason)})
 	}

@@ -153,9 +153,11 @@ func (r Result) withNotes(merged *checker.Scope) *checker.Scope {
 		}
 		for _, note := range nemesis.Without(c.Report.Scope.Notes, shared...) {
 			text := fmt.Sprintf("Cluster %d: %s", c.Number, note)
-			if c.Report.Scope.NoteKinds[note] == record.NoteWeakness {
+			switch c.Report.Scope.NoteKinds[note] {
+			case record.NoteWeakness:
 				urgent = append(urgent, text)
-			} else {
+			case record.NoteDetail: // the cluster's own report has it
+			default:
 				others = append(others, text)
 			}
 		}

@@ -81,7 +81,7 @@ func (r Result) addedScope(run clusters.Run) *checker.Scope {
 			text := fmt.Sprintf("Cluster %d: %s", c.Number, note)
 			if c.Report.Scope.NoteKinds[note] == record.NoteWeakness {
 				notes = append(notes, text)
-			} else if own.NoteKinds[note] != record.NoteSchedule {
+			} else if kind := own.NoteKinds[note]; kind != record.NoteSchedule && kind != record.NoteDetail {
 				limits, known = append(limits, text), append(known, note)
 			}
 		}
@@ -90,8 +90,8 @@ func (r Result) addedScope(run clusters.Run) *checker.Scope {
 		passed = append(passed, fmt.Sprintf("%s (%s)", filepath.Base(c.In), format.Of(c.Nodes, "node")))
 	}
 	if len(passed) > 0 {
-		added.Note(fmt.Sprintf("The scope includes %s, which passed too: %s.", format.Of(len(passed), "more cluster"),
-			strings.Join(passed, ", ")))
+		record.AddNotes(added, record.NoteDetail, fmt.Sprintf("The scope includes %s, which passed too: %s.",
+			format.Of(len(passed), "more cluster"), strings.Join(passed, ", ")))
 		if only := nemesis.Without(added.Injected, first.Injected...); len(only) > 0 {
 			record.AddNotes(added, record.NoteSchedule,
 				"The first cluster did not get "+strings.Join(faultname.AllPrinted(only), ", ")+".")

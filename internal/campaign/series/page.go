@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/results/answers"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
@@ -55,7 +56,7 @@ func (s Series) RunAndWrite(stopCtx, killCtx context.Context, about func() rundi
 // Page returns the report of a series whose directory is dir.
 func (r Report) Page(about rundir.Info, dir string) report.Series {
 	page := report.Series{
-		Info: about, Verdict: r.Verdict, Ops: r.Ops, OK: r.OK, Scope: r.Scope,
+		Info: about, Verdict: r.Verdict, Ops: r.Ops, OK: r.OK, Scope: r.Scope, Answers: r.Answers(dir),
 		Line:   r.Summary() + "; testing " + cmp.Or(r.System, "raftnode") + ".",
 		Repeat: about.Repeat(),
 		Files:  []string{FileReport},
@@ -74,6 +75,24 @@ func (r Report) Page(about rundir.Info, dir string) report.Series {
 		page.Findings = append(page.Findings, found)
 	}
 	return page
+}
+
+// Answers returns the opening of the reports of a series whose directory is dir.
+func (r Report) Answers(dir string) answers.Answers {
+	all := checker.Report{Verdict: r.Verdict, Scope: r.Scope, Stats: checker.Stats{Invoked: r.Ops, OK: r.OK}}
+	for _, run := range r.Runs {
+		for _, f := range run.DistinctFailures {
+			f.In = report.Within(dir, filepath.Join(cmp.Or(run.Dir, dir), filepath.FromSlash(f.In)))
+			all.DistinctFailures = append(all.DistinctFailures, f)
+		}
+	}
+	a := answers.Of(dir, all)
+	if a.Failure == nil {
+		a.Headline = r.Outcome().Meaning()
+	} else if a.Failure.In == "." { // its run was not kept
+		a = a.Without(answers.Commits, answers.Reproduce, answers.Evidence)
+	}
+	return report.WithRemarks(a, r.Scope)
 }
 
 // AddTo adds the runs to a test for the record of failures.

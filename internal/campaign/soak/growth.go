@@ -12,7 +12,7 @@ import (
 	"coup/history"
 	"coup/internal/checker/growth"
 	"coup/internal/judge/actions"
-	"coup/internal/results/report"
+	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/systems"
@@ -26,7 +26,7 @@ func (m *meter) addWindow(run runner.SessionRun, e checker.Evidence, o runner.Op
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, i := range run.Report.Impact {
-		if report.EndsLeader(i.Fault) && i.Recovery > 0 {
+		if answers.EndsLeader(i.Fault) && i.Recovery > 0 {
 			m.monitor.Add(growth.Failover, since+i.At, i.Recovery.Seconds())
 		}
 	}

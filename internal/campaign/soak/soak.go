@@ -262,7 +262,6 @@ func (k *soaking) publish() error {
 	k.report.Recovery, k.report.DistinctFailures = k.report.Whole.Recovery, k.report.Whole.DistinctFailures
 	k.report.Endpoints = k.info.Endpoints
 	k.report.Trends, k.report.Growth = k.course.Growth.Trends, report.GrowthLines(k.course.Growth)
-	k.course.LeaderExits = k.report.SelfExits
 	info := k.info
 	info.Timeline.End = k.report.Took
 	err := errors.Join(k.unwritten, k.course.Store(k.report.Dir),

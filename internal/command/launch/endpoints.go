@@ -8,7 +8,7 @@ import (
 	"coup/internal/campaign/replay"
 	"coup/internal/command/testbed"
 	"coup/internal/format"
-	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/secret"
 )
@@ -30,7 +30,8 @@ func useGivenEndpoints(on *testbed.Testbed, o *runner.Options, dir string) error
 	case o.Endpoints == nil:
 		return nil
 	case !given:
-		return fmt.Errorf("coup connects only to endpoints that you name. The run had%s", report.EndpointFlags(dir))
+		info, _ := rundir.LoadInfo(dir) // the caller has read it before
+		return fmt.Errorf("coup connects only to endpoints that you name. The run had%s", rundir.EndpointFlags(info.Endpoints))
 	}
 	if err := on.CheckEndpoints(""); err != nil {
 		return err

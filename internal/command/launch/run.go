@@ -16,6 +16,7 @@ import (
 	"coup/internal/command/testbed"
 	"coup/internal/docker/compose"
 	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/results/web"
 	"coup/internal/run/runner"
 	"coup/internal/usage"
@@ -43,6 +44,8 @@ type Run struct {
 	NamedBinary  string                 // the value of --binary, before the program is built
 	Known        []checker.KnownFailure // the content of --known
 	FlagWarnings []string               // see runner.Setup
+
+	EarlierPasses []rundir.Pass // see runner.Setup
 
 	Files        map[string][]byte // for the directory of a replay
 	OnlyFailures bool              // write reports only if the run fails
@@ -112,7 +115,7 @@ func (r *Run) setup(e testbed.Environment, observer runner.Observer) runner.Setu
 	setup := runner.Setup{
 		Options: r.Options, Faults: r.Selected, System: r.System, Start: e.Start, Observer: observer,
 		Command: r.commandLine(), Version: version.Self(), Skipped: r.Skipped, Known: r.Known,
-		ReportOnlyFailures: r.OnlyFailures, Keep: r.Files, FlagWarnings: r.FlagWarnings,
+		ReportOnlyFailures: r.OnlyFailures, Keep: r.Files, FlagWarnings: r.FlagWarnings, EarlierPasses: r.EarlierPasses,
 	}
 	if r.FaultsFile != nil {
 		setup.Keep = map[string][]byte{keptFile: r.FaultsFile}

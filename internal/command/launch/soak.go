@@ -41,7 +41,7 @@ func (r *Run) RotateFaults(selection nemesis.Selection) (always []string) {
 func (r *Run) Soak(e testbed.Environment, observer runner.Observer, s soak.Soak) soak.Soak {
 	s.Setup = runner.Setup{
 		Options: r.Options, Faults: r.Selected, System: r.System, Start: e.Start, Observer: observer,
-		Command: r.commandLine(), Version: version.Self(), Known: r.Known,
+		Command: r.commandLine(), Version: version.Self(), Known: r.Known, EarlierPasses: r.EarlierPasses,
 	}
 	s.Alive = func(status string) { process.Notify("READY=1\nWATCHDOG=1\nSTATUS=" + status) }
 	if s.Resume == "" || len(r.Skipped) == 0 { // otherwise LoadSoak has restored them

@@ -10,6 +10,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/crashlog"
 	"coup/internal/judge/failure"
+	"coup/internal/results/answers"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 )
@@ -50,8 +51,8 @@ func leastProof(r checker.Report) int {
 	return 4
 }
 
-// failures formats each failure with its proof and its suspects.
-func (t *Terminal) failures(r checker.Report) (passages []passage) {
+// failures formats each failure with its proof, and with what the answers have not said about it.
+func (t *Terminal) failures(r checker.Report, a answers.Answers) (passages []passage) {
 	all := r.DistinctFailures
 	for i, f := range all {
 		title := f.Title
@@ -65,7 +66,10 @@ func (t *Terminal) failures(r checker.Report) (passages []passage) {
 		for j, line := range heading.lines {
 			heading.lines[j] = "  " + t.Paint(Bold, line)
 		}
-		passages = append(passages, whole(""), heading, whole("  "+t.Paint(Dim, report.FailureSummary(f))))
+		if passages = append(passages, whole("")); len(all) > 1 || !a.Describes(f) {
+			passages = append(passages, heading)
+		}
+		passages = append(passages, whole("  "+t.Paint(Dim, report.FailureSummary(f))))
 		if len(f.Proof) > 0 {
 			passages = append(passages, newPassage(t.bullet(f.Proof[0]), 3, essential))
 		}
@@ -77,18 +81,18 @@ func (t *Terminal) failures(r checker.Report) (passages []passage) {
 				passages = append(passages, whole(t.bullet(r.Reasons[index].Text)))
 			}
 		}
-		lines := report.FailureLines(f)
-		if f.Hint != "" {
+		lines := report.FailureDetails(f, a)
+		if lines[0].Label == answers.Hint {
 			passages, lines = append(passages, whole(t.failureLine(lines[0]))), lines[1:]
 		}
 		for j, line := range lines {
 			least := 0
-			if j == 0 || line.Label == "signature" || line.Label == "includes" { // the first line has the main suspect
+			if j == 0 && !a.Describes(f) || line.Label == "signature" || line.Label == "includes" { // the first line has the main suspect
 				least = 3
 			}
 			passages = append(passages, prose(t.failureLine(line), least, useful))
 		}
-		if f.In != "" {
+		if f.In != "" && !a.Describes(f) {
 			passages = append(passages, whole(t.failureLine(report.FailureLine{Label: "run", Text: filepath.FromSlash(f.In)})))
 		}
 	}

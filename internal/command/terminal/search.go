@@ -9,6 +9,7 @@ import (
 	"coup/internal/campaign/search"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
+	"coup/internal/results/answers"
 	"coup/internal/results/report"
 	"coup/internal/run/runner"
 )
@@ -33,7 +34,7 @@ func (t *Terminal) Search(r search.Result, o runner.Options, interrupted bool) {
 		t.single(r, o, interrupted)
 		return
 	}
-	shown := r.Report
+	a, shown := report.Answers(r.Dir, r.Report), r.Report
 	shown.DistinctFailures = slices.Clone(shown.DistinctFailures)
 	for i, f := range shown.DistinctFailures {
 		shown.DistinctFailures[i].In = RelativePath(filepath.Join(r.Dir, f.In))
@@ -45,15 +46,15 @@ func (t *Terminal) Search(r search.Result, o runner.Options, interrupted bool) {
 	t.Printf("\n")
 	t.entryAdvice(r.Occurrences(), r.Known)
 	if t.Brief && len(shown.DistinctFailures) > mostDetailed {
-		t.Printf("%s", t.digest(shown))
+		t.Printf("%s", t.digest(r.Dir, shown, a))
 	} else if t.Brief {
-		t.Printf("%s", t.summary(shown))
+		t.Printf("%s", t.summary(r.Dir, shown, a))
 	} else {
-		t.Printf("%s", t.verdict(shown))
-		t.Scope(shown.Scope)
+		t.Printf("%s", t.verdict(r.Dir, shown, a))
+		t.inventory(a, shown.Scope)
 	}
 	t.entriesFile(r)
-	t.closing(r.Dir, r.Report, r.Repeat)
+	t.closing(r.Dir, r.Repeat)
 }
 
 // The limits of the brief result of a search.
@@ -73,10 +74,8 @@ func (t *Terminal) clusterTable(rows [][]string) {
 }
 
 // digest is like summary, but has only the beginning of each failure, and the run that has the rest.
-func (t *Terminal) digest(r checker.Report) string {
-	others := withoutSymptoms(r)
-	others.DistinctFailures = nil
-	passages := []passage{whole(t.Headline(r.Verdict, report.Meaning(r)))}
+func (t *Terminal) digest(dir string, r checker.Report, a answers.Answers) string {
+	passages := t.answerPassages(dir, a.Without(answers.Others))
 	for i, f := range r.DistinctFailures {
 		title := fmt.Sprintf("%d. %s", i+1, f.Title)
 		if f.Known != "" {
@@ -91,8 +90,8 @@ func (t *Terminal) digest(r checker.Report) string {
 		}
 		passages = append(passages, whole(t.failureLine(report.FailureLine{Label: "run", Text: filepath.FromSlash(f.In)})))
 	}
-	return fit(slices.Concat(passages, []passage{whole("")}, t.verdictPassages(others)[1:]),
-		digestLines*len(r.DistinctFailures))
+	return fit(slices.Concat(passages, []passage{whole("")}, t.warnings(r), t.reasons(r)),
+		digestLines*(1+len(r.DistinctFailures)))
 }
 
 // unseen names the known failures that a whole search did not show.

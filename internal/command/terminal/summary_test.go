@@ -14,9 +14,14 @@ import (
 	"coup/history"
 	"coup/internal/checker/doubt"
 	"coup/internal/judge"
+	"coup/internal/results/report"
 	"coup/internal/run/runner"
 	"coup/nemesis"
 )
+
+func summaryOf(t *Terminal, r checker.Report) string {
+	return t.summary("dir", r, report.Answers("dir", r))
+}
 
 // Catches a verdict that scrolls off the screen, and one that was shortened by its most important lines.
 func TestABriefRunFitsOnOneScreen(t *testing.T) {
@@ -27,7 +32,7 @@ func TestABriefRunFitsOnOneScreen(t *testing.T) {
 	reasons := func(v checker.Verdict) []checker.Reason {
 		return slices.Repeat([]checker.Reason{{Verdict: v, Text: strings.Join(many[:5], "\n") + "\nKeyError"}}, 20)
 	}
-	failure := checker.Failure{Title: long, Signature: "the-signature", Proof: append(slices.Clone(many), "last-read"),
+	failure := checker.Failure{Verdict: checker.Violation, Title: long, Signature: "the-signature", Proof: append(slices.Clone(many), "last-read"),
 		Suspects: slices.Repeat([]checker.Suspect{{Text: "power-loss " + long, Log: many, Repeat: many}}, 3)}
 	for _, c := range []struct {
 		report checker.Report
@@ -38,8 +43,8 @@ func TestABriefRunFitsOnOneScreen(t *testing.T) {
 		{checker.Report{Verdict: checker.Pass}, 15, "coup run", []string{"membership"}},
 		{checker.Report{Verdict: checker.Harness, Reasons: reasons(checker.Harness)}, 30, "coup run", []string{"KeyError"}},
 		{checker.Report{Verdict: checker.Violation, Reasons: reasons(checker.Harness),
-			DistinctFailures: []checker.Failure{failure}}, 30, "coup replay dir",
-			[]string{"last-read", "power-loss", "the-signature", "harness"}},
+			DistinctFailures: []checker.Failure{failure}}, 30, "coup run",
+			[]string{"coup replay dir", "last-read", "power-loss", "the-signature", "harness"}},
 	} {
 		for width, live := range map[int]bool{60: true, 80: false, 200: true} {
 			t.Run(fmt.Sprint(c.report.Verdict, width), func(t *testing.T) {
@@ -74,12 +79,12 @@ func TestABriefRunFitsOnOneScreen(t *testing.T) {
 func TestSentencesAreShortenedAtTheirEnd(t *testing.T) {
 	long := "Beginning " + strings.Repeat("many words ", 300) + "ending."
 	for name, r := range map[string]checker.Report{
-		"title": {Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Title: long}}},
+		"title": {Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Verdict: checker.Violation, Title: long}}},
 		"suspect": {Verdict: checker.Violation,
-			DistinctFailures: []checker.Failure{{Suspects: []checker.Suspect{{Text: long}}}}},
-		"scope": {Verdict: checker.Pass, Scope: &checker.Scope{SkippedChecks: []string{long}}},
+			DistinctFailures: []checker.Failure{{Verdict: checker.Violation, Suspects: []checker.Suspect{{Text: long}}}}},
+		"scope": {Verdict: checker.Pass, Scope: &checker.Scope{UntestedClasses: []string{long}}},
 	} {
-		summary := (&Terminal{Brief: true, Width: func() int { return 80 }}).summary(r)
+		summary := summaryOf(&Terminal{Brief: true, Width: func() int { return 80 }}, r)
 		require.Regexp(t, `(?s)Beginning.*\w \.\.\.\n`, summary, name)
 		require.NotContains(t, summary, "ending", name)
 	}
@@ -94,11 +99,11 @@ func TestABriefFailureShowsTheDoubtsOfItsRun(t *testing.T) {
 		{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: "Ended early."},
 		{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: "Too few reads."}}}
 	screen := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
-	require.Contains(t, screen.summary(r), "{data}")
-	require.NotRegexp(t, "Too few|coverage|Ended early", screen.summary(r))
+	require.Contains(t, summaryOf(screen, r), "{data}")
+	require.NotRegexp(t, "Too few|coverage|Ended early", summaryOf(screen, r))
 
 	r.Reasons = slices.Insert(r.Reasons, 1, checker.Reason{Verdict: checker.Harness, Text: "The client exited."})
-	require.NotContains(t, screen.summary(r), "{data}")
+	require.NotContains(t, summaryOf(screen, r), "{data}")
 }
 
 // Catches a hint that is lost when reasons are grouped, or that is cut off to make room for a long proof.
@@ -109,7 +114,7 @@ func TestAHintIsShownInFull(t *testing.T) {
 		Hint:    strings.Repeat("Check this. ", 25) + "Finally."}}}
 	r.DistinctFailures = judge.HistoryFailures(r.Reasons)
 	screen := &Terminal{Brief: true, Width: func() int { return 80 }}
-	require.Regexp(t, `(?s)check first Check this.*Finally`, screen.summary(r))
+	require.Regexp(t, `(?s)check first +Check this.*Finally`, summaryOf(screen, r))
 }
 
 func TestAFailureShowsTheWarningsThatMayExplainIt(t *testing.T) {
@@ -117,28 +122,33 @@ func TestAFailureShowsTheWarningsThatMayExplainIt(t *testing.T) {
 	scope.Note("The store was never compacted.")
 	record.Warn(scope, "syncfs can fail with EINTR.")
 	r := checker.Report{Verdict: checker.Violation, Scope: new(checker.Scope).Merge(scope), Stats: checker.Stats{OK: 9},
-		DistinctFailures: []checker.Failure{{Proof: slices.Repeat([]string{"line"}, 50)}}}
-	text := (&Terminal{Brief: true, Width: func() int { return 80 }}).summary(r)
+		DistinctFailures: []checker.Failure{{Verdict: checker.Violation, Proof: slices.Repeat([]string{"line"}, 50)}}}
+	text := summaryOf(&Terminal{Brief: true, Width: func() int { return 80 }}, r)
 	require.Regexp(t, "warning +syncfs can fail with EINTR", text)
 	require.NotContains(t, text, "compacted")
 }
 
-func TestAPassCountsItsFaultsByClass(t *testing.T) {
-	scope := &checker.Scope{Injected: []string{"kill-all", "kill-leader", "split", "compact+load", "mine"}, Injections: 7}
-	for _, f := range nemesis.Every() {
-		scope.Skipped = append(scope.Skipped, checker.SkippedFault{Fault: f.Name})
-	}
-	text := (&Terminal{Brief: true, Width: func() int { return 100 }}).summary(
-		checker.Report{Verdict: checker.Pass, Scope: scope})
-	require.Contains(t, text, "5 fault types: 2 process, 1 maintenance, 1 network, 1 other (7 injections)")
-	require.NotRegexp(t, `\.\.\.|more`, text)
+// Catches inventory that a reader can do nothing about.
+func TestAPassPrintsOnlyItsAnswers(t *testing.T) {
+	scope := &checker.Scope{Injected: []string{"kill-all", "kill-leader", "split", "compact+load", "mine"}, Injections: 7,
+		Skipped: make([]checker.SkippedFault, 70), SkippedChecks: []string{"votes"}, UntestedClasses: []string{"clock"},
+		Keys: 5, PorcupineKeys: 5, LinearizableOps: 900, MembershipChanges: 1, Operations: []history.F{history.Read},
+		Refusals: &record.Refusals{Count: 464, MostFrequent: "not_leader"}, ExcuseCounts: map[string]int{"no-quorum": 2},
+		Disruptions: &record.Disruptions{Kills: 3, LeaderKills: 2, Partitions: 4, Failovers: map[int64]int{500: 2, 900: 1}}}
+	record.AddNotes(scope, record.NoteDetail, "Injected as parts of other faults: stall-point.")
+	require.Equal(t, `PASS  no violation was found in what was tested
+  history      linearizable: 900 operations on 5 keys, all checked by Porcupine
+  survived     2 leader kills, 4 partitions and 1 membership change; 7 injections of 5 fault types
+  failover     median 500ms, longest 900ms (3 measured)
+  not tested   clock faults; 70 of 75 selected fault types
+`, summaryOf(&Terminal{Brief: true, Width: func() int { return 100 }}, checker.Report{Verdict: checker.Pass, Scope: scope}))
 }
 
 func TestLongLogLinesAreShortened(t *testing.T) {
 	line := "error:" + strings.Repeat("x", 300)
 	r := checker.Report{Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Checker: checker.NameProcesses,
 		Proof: []string{"n1 crashed.", line}, Suspects: []checker.Suspect{{Text: "A kill.", Log: []string{line}}}}}}
-	text := (&Terminal{Brief: true, Width: func() int { return 80 }}).summary(r)
+	text := summaryOf(&Terminal{Brief: true, Width: func() int { return 80 }}, r)
 	require.Equal(t, 2, strings.Count(text, "error:x"), text)
 	require.LessOrEqual(t, strings.Count(text, "x"), 2*160, text)
 }
@@ -163,8 +173,8 @@ func TestABriefPassSaysWhatWasChecked(t *testing.T) {
 		Leaders: 21, MembershipChanges: 10,
 		Refusals: &record.Refusals{Count: 4, Times: 2, MostFrequent: strings.Repeat("many words ", 100)}}
 	terminal := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
-	text := terminal.summary(checker.Report{Verdict: checker.Pass, Scope: scope})
-	require.Contains(t, strings.Join(strings.Fields(text), " "), "through 21 leaders and 10 membership changes")
+	text := summaryOf(terminal, checker.Report{Verdict: checker.Pass, Scope: scope})
+	require.Contains(t, strings.Join(strings.Fields(text), " "), "10,271 operations on 652 keys, all checked by Porcupine")
 }
 
 // Catches a pass that omits what it could not have detected, because the warning is longer than the spare lines.
@@ -175,7 +185,7 @@ func TestABriefPassKeepsItsWarnings(t *testing.T) {
 		Refusals: &record.Refusals{Count: 4, Times: 2, MostFrequent: strings.Repeat("many words ", 100)}}
 	record.Warn(scope, warning)
 	terminal := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
-	text := terminal.summary(checker.Report{Verdict: checker.Pass, Scope: scope})
+	text := summaryOf(terminal, checker.Report{Verdict: checker.Pass, Scope: scope})
 	require.Contains(t, strings.Join(strings.Fields(text), " "), warning)
 	require.LessOrEqual(t, strings.Count(text, "\n"), passLines)
 }
@@ -200,8 +210,9 @@ func TestAPanicKeepsTheStoresOwnFrames(t *testing.T) {
 		crash := checker.Failure{Title: "n1 crashed", Checker: checker.NameProcesses, Reasons: []int{0},
 			Proof: append([]string{reason.Text}, log[:12]...)}
 		screen := &Terminal{Brief: true, Width: func() int { return 80 }}
-		text := fit(screen.verdictPassages(checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{reason},
-			DistinctFailures: []checker.Failure{crash}}), 10)
+		r := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{reason},
+			DistinctFailures: []checker.Failure{crash}}
+		text := fit(screen.verdictPassages("dir", r, report.Answers("dir", r)), 10)
 		require.Contains(t, text, "panic: no leader\n      server.(*Service).forward at server/service.go:8\n"+
 			"      server.(*Service).Handle at server/service.go:13\n", name)
 	}

@@ -7,6 +7,7 @@ import (
 	"coup/internal/campaign/search"
 	"coup/internal/format"
 	"coup/internal/judge/clusters"
+	"coup/internal/results/answers"
 	"coup/internal/run/runner"
 )
 
@@ -56,7 +57,8 @@ func (t *Terminal) single(r search.Result, o runner.Options, interrupted bool) {
 		t.Wrapf("%s", format.Readable(text))
 	}
 	if r.Dir == "" {
-		t.Printf("\n%s", t.verdict(format.Texts(r.Report, format.Readable)))
+		t.Printf("\n%s", t.verdict("", format.Texts(r.Report, format.Readable),
+			answers.Test{Report: r.Report}.Answers()))
 		return
 	}
 	t.Conclusion(r.Conclusion, o, interrupted)

@@ -13,6 +13,7 @@ import (
 	"coup/internal/checker/doubt"
 	"coup/internal/format"
 	"coup/internal/nemesis/faultname"
+	"coup/internal/results/answers"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
@@ -56,15 +57,15 @@ func (t *Terminal) Conclusion(c runner.Conclusion, o runner.Options, interrupted
 	}
 	if t.Brief {
 		t.Printf("\n")
-		t.briefReport(c.Report)
+		t.briefReport(c.Dir, c.Report)
 		t.entryHint(c.Dir, c.Report.DistinctFailures)
-		t.closing(c.Dir, c.Report, o.Repeat)
+		t.closing(c.Dir, o.Repeat)
 		return
 	}
 	if unfinished {
-		t.unfinished(c.Report)
+		t.unfinished(c.Dir, c.Report)
 	} else {
-		t.Report(c.Report)
+		t.Report(c.Dir, c.Report)
 	}
 	t.Locations(c.Dir, c.Report)
 	t.Printf("  %-7s %s\n", "repeat", o.Repeat)
@@ -105,18 +106,13 @@ func withoutGaps(r checker.Report) checker.Report {
 }
 
 // unfinished prints the verdict and a one-line summary, for a run that was interrupted or never started.
-func (t *Terminal) unfinished(r checker.Report) {
+func (t *Terminal) unfinished(dir string, r checker.Report) {
+	a := report.Answers(dir, r)
 	r = format.Texts(r, format.Readable)
-	t.Printf("\n%s", t.verdict(r))
+	t.Printf("\n%s", t.verdict(dir, r, a))
 	if r.Stats.Invoked > 0 {
-		line := fmt.Sprintf("%s, %s ok.", format.Of(r.Stats.Invoked, "operation"), format.Count(r.Stats.OK))
-		for _, c := range r.Checkers {
-			if c.Name == checker.NameLinearizability || c.Name == checker.NameConsistency {
-				line += " " + c.Summary
-			}
-		}
-		t.Wrapf("%s", line)
-		t.Scope(r.Scope)
+		t.inventory(a, r.Scope)
+		t.Wrapf("%s, %s ok.", format.Of(r.Stats.Invoked, "operation"), format.Count(r.Stats.OK))
 	}
 	t.Printf("\n")
 }
@@ -131,43 +127,55 @@ func missed(faults []checker.FaultCount) (names []string) {
 	return names
 }
 
-// Report prints the verdict of a run with its checks and scope. A violation comes first, and leaves the statistics to
-// the HTML report. Any other verdict follows the statistics.
-func (t *Terminal) Report(r checker.Report) {
-	t.Printf("\n")
+// Report prints the verdict of the run in dir with its checks and scope. A violation comes first, and leaves the
+// statistics to the HTML report. Any other verdict follows the statistics.
+func (t *Terminal) Report(dir string, r checker.Report) {
 	if t.Brief {
-		t.briefReport(r)
+		t.Printf("\n")
+		t.briefReport(dir, r)
 		return
 	}
+	a := report.Answers(dir, r)
 	r = format.Texts(r, format.Readable)
+	t.Printf("\n")
 	t.failovers(r.Failovers)
 	if r.Verdict == checker.Violation {
-		t.Printf("%s\n", t.verdict(r))
+		t.Printf("%s", t.verdict(dir, r, a))
 		t.Checkers(r.Checkers)
 		t.Printf("\n")
 	} else {
 		t.statistics(r)
 		t.Checkers(r.Checkers)
-		t.Printf("\n%s", t.verdict(r))
+		t.Printf("\n%s", t.verdict(dir, r, a))
 	}
-	t.Scope(r.Scope)
-	if r.Scope != nil {
-		for _, line := range append(report.CombinationLines(r.Scope.Combinations), report.Advice(r)...) {
-			t.Printf("%s\n", t.scopeLine(line))
-		}
-	}
+	t.inventory(a, r.Scope)
 	t.Printf("\n")
+}
+
+// Soak prints the verdict of the soak in dir, as briefly as that of a run. growth holds its report.GrowthLines.
+func (t *Terminal) Soak(dir string, r checker.Report, growth []report.ScopeLine) {
+	a := report.SoakAnswers(dir, r, growth)
+	r = format.Texts(r, format.Readable)
+	t.Printf("\n")
+	t.failovers(r.Failovers)
+	t.Printf("%s", t.verdict(dir, r, a))
+}
+
+// inventory prints the lines of a scope that the answers lack.
+func (t *Terminal) inventory(a answers.Answers, s *checker.Scope) {
+	if s == nil {
+		return
+	}
+	for _, line := range append(report.Inventory(a, s, true), report.CombinationLines(s.Combinations)...) {
+		t.Printf("%s\n", t.labeled(line.Label, line.Text))
+	}
 }
 
 // Scope prints what a verdict covers, in a few lines.
 func (t *Terminal) Scope(s *checker.Scope) {
 	for _, line := range report.ScopeLines(s, true) {
-		t.Printf("%s\n", t.scopeLine(line))
+		t.Printf("%s\n", t.labeled(line.Label, line.Text))
 	}
-}
-
-func (t *Terminal) scopeLine(line report.ScopeLine) string {
-	return fmt.Sprintf("  %s %s", t.Paint(Dim, fmt.Sprintf("%-11s", line.Label)), t.Hanging(line.Text, 14))
 }
 
 // statistics prints the tables of operations, errors and faults.
@@ -212,12 +220,21 @@ func (t *Terminal) Headline(v checker.Verdict, meaning string) string {
 	return fmt.Sprintf("%s  %s\n", t.Paint(VerdictColor(string(v)), strings.ToUpper(string(v))), meaning)
 }
 
-// verdict formats the verdict, its failures, and the other reasons for it.
-func (t *Terminal) verdict(r checker.Report) string { return fit(t.verdictPassages(r), math.MaxInt) }
+// verdict formats the answers for the test in dir, its failures, and the other reasons for its verdict.
+func (t *Terminal) verdict(dir string, r checker.Report, a answers.Answers) string {
+	return fit(t.verdictPassages(dir, r, a), math.MaxInt)
+}
 
-func (t *Terminal) verdictPassages(r checker.Report) []passage {
-	all := append([]passage{whole(t.Headline(r.Verdict, report.Meaning(r)))}, t.failures(r)...)
-	all = append(all, t.warnings(r)...)
+func (t *Terminal) verdictPassages(dir string, r checker.Report, a answers.Answers) []passage {
+	opening := t.answerPassages(dir, a)
+	if a.Failure == nil { // the reasons then say what went wrong, and come first
+		return slices.Concat(opening[:1], t.failures(r, a), t.reasons(r), opening[1:])
+	}
+	return slices.Concat(opening, t.failures(r, a), t.warnings(r), t.reasons(r))
+}
+
+// reasons formats the reasons of a verdict that belong to no failure.
+func (t *Terminal) reasons(r checker.Report) (all []passage) {
 	reasons, weaker := report.Supporting(withoutSymptoms(r))
 	reasons = foremost(reasons)
 	for i, reason := range reasons {
@@ -257,11 +274,11 @@ func (t *Terminal) verdictPassages(r checker.Report) []passage {
 
 // warnings formats the notes that may explain a failure. Full output has them in its scope.
 func (t *Terminal) warnings(r checker.Report) (all []passage) {
-	if !t.Brief || r.Verdict != checker.Violation && r.Verdict != checker.Unavailable {
+	if !t.Brief {
 		return nil
 	}
 	for i, warning := range record.Warnings(r.Scope) {
-		if text := t.scopeLine(report.ScopeLine{Label: "warning", Text: warning}); i < mostReasons/2 {
+		if text := t.labeled("warning", warning); i < mostReasons/2 {
 			all = append(all, whole(text))
 		} else {
 			all = append(all, newPassage(text, 0, useful))

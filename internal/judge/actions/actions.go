@@ -111,7 +111,7 @@ func whole(f record.Fault) Action {
 	add("at times also ", describeLinks(f.CutAtTimes))
 	add("some connections ", describeLinks(f.Caught))
 	for _, hit := range f.CrashHits {
-		add("at ", hit.Point)
+		add("at ", "`"+hit.Point+"`")
 	}
 	add("lost ", f.Lost)
 	add("first restarts ", strings.Join(slices.Concat(f.TriggerKills, f.RestartedFirst), " "))

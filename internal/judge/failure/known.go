@@ -141,7 +141,7 @@ func lists(known []checker.KnownFailure, v checker.Variant) bool {
 func hasLog(k checker.KnownFailure, f checker.Failure) bool {
 	lines := f.Proof
 	if len(f.Suspects) > 0 {
-		lines = slices.Concat(lines, []string{f.Suspects[0].Text}, f.Suspects[0].Log)
+		lines = slices.Concat(lines, []string{f.Suspects[0].Text, SuspectText(f.Suspects[0])}, f.Suspects[0].Log)
 	}
 	log, err := regexp.Compile(logPattern(k))
 	return err == nil && slices.ContainsFunc(lines, func(line string) bool {

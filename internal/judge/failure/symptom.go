@@ -216,7 +216,7 @@ func classify(index int, r checker.Reason, nodes []string) *symptom {
 		s.specific = true
 		s.anomaly, s.headline = r.Checker+": "+cmp.Or(shorten(mask(message, nodes)), "*"), s.headline+": "+shorten(message)
 	case a.Kind == record.AnomalyInvariant:
-		if s.headline = "The invariant " + r.Rule + " does not hold"; r.Verdict == checker.Violation && raftRule.MatchString(r.Rule) {
+		if s.headline = invariantHeadline(r); r.Verdict == checker.Violation && raftRule.MatchString(r.Rule) {
 			s.role = invariant
 		}
 	case a.Kind == record.AnomalyIsolation:

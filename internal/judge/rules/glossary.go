@@ -56,11 +56,11 @@ var glossary = []term{
 	{"model-labelled", "Classified by a language model, and not confirmed by a person."},
 	{"mutant", "raftnode or a checker with one bug patched in."},
 	{"nemesis", "The component that injects faults."},
-	{"next", "A suggested command: `repeat` runs the same settings again, `try` hits only the suspected crash " +
-		"point, `moment` draws the violation, `rule` explains it, `share` writes a bug report, and `resume` " +
-		"continues a soak."},
+	{"next", "A suggested command: `reproduce` replays the faults, `repeat` runs the same settings again, " +
+		"`try` hits only the suspected crash point, `moment` draws the violation, `rule` explains it, `share` " +
+		"writes a bug report, and `resume` continues a soak."},
 	{"not checked", "The checkers that had no data."},
-	{"not tested", "The classes of faults that a run lacked. Faults of single connections do not count, nor do " +
+	{"not tested", "The faults and events that a test lacked. Faults of single connections do not count, nor do " +
 		"membership changes without a proven effect."},
 	{"outage limit", "How long requests may keep failing without an excuse: 20 s plus twice the `failover` time."},
 	{"overtime", "The time beyond `--duration` in which coup may still inject untested faults."},
@@ -93,7 +93,7 @@ var glossary = []term{
 		"it, it is the cause."},
 	{"sweep", "Many short runs, one per seed."},
 	{"system file", "A TOML file that tells coup how to start the software under test."},
-	{"not seen", "Events that many bugs need, and that the run did not observe."},
+	{"survived", "The leader kills, partitions and membership changes that were observed in a test that passed."},
 	{"test more", "The one step that would strengthen a pass most."},
 	{"uncertain", "Several suspects are about as likely, or no fault is near the failure."},
 	{"unresponsive", "The state of a running node that does not answer status requests."},
@@ -132,15 +132,20 @@ var conditions = []term{
 // otherForms maps further words of verdicts and reports to the terms that explain them.
 var otherForms = map[string]string{
 	"additional cluster": "worker",
+	"also failed":        "failure",
 	"back":               "record of failures",
 	"background":         "background fault",
 	"bisect":             "minimize",
 	"cause":              "suspect",
 	"checked":            "scope",
 	"combined":           "combination",
+	"commits":            "record of failures",
 	"crash":              "processes",
+	"detail":             "scope",
+	"details":            "suspect",
 	"dismissed":          "confirmation",
 	"entries":            "known failure",
+	"evidence":           "counterexample",
 	"excused":            "excuse",
 	"first seen":         "record of failures",
 	"fixed":              "record of failures",
@@ -156,12 +161,14 @@ var otherForms = map[string]string{
 	"last good":          "record of failures",
 	"last seen":          "record of failures",
 	"less likely":        "suspect",
+	"likely cause":       "suspect",
 	"loss":               "guarantee",
 	"lost commits":       "failover",
 	"moment":             "next",
 	"never tested":       "not tested",
 	"new":                "record of failures",
 	"not healed":         "heal",
+	"not seen":           "not tested",
 	"note":               "scope",
 	"open":               "record of failures",
 	"pairs":              "combination",
@@ -171,6 +178,7 @@ var otherForms = map[string]string{
 	"recovery time":      "recovery",
 	"repeat":             "next",
 	"replays":            "record of failures",
+	"reproduce":          "next",
 	"resume":             "next",
 	"returned":           "record of failures",
 	"rule":               "next",
@@ -183,6 +191,7 @@ var otherForms = map[string]string{
 	"triples":            "combination",
 	"try":                "next",
 	"unconfirmed":        "confirmation",
+	"visualized":         "Porcupine",
 	"warning":            "scope",
 	"write outage":       "failover",
 }

@@ -16,7 +16,6 @@ import (
 
 	"coup/checker"
 	"coup/history"
-	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/internal/spec"
 )
@@ -65,11 +64,33 @@ func (p PassedBuild) couldShow(t *Test, f checker.Failure) bool {
 	if slices.ContainsFunc(t.Operations, func(op history.F) bool { return !slices.Contains(p.Operations, op) }) {
 		return false
 	}
-	if len(f.Suspects) == 0 || f.NeedsNoFault {
-		return true
+	return rundir.Pass{Injected: p.Injected}.CouldShow(f)
+}
+
+// maxStoredPasses is the number of earlier passes that a run stores.
+const maxStoredPasses = 5
+
+// Passes returns the latest passes of a subject whose commits are known, the oldest first. It also keeps the last good
+// commit of each failure that is not fixed.
+func (r *Record) Passes(s Subject) (passes []rundir.Pass) {
+	s.System = r.Recognize(s)
+	open := slices.DeleteFunc(r.configuredAs(s), func(e *Entry) bool { return e.Fixed != nil })
+	all := slices.DeleteFunc(slices.Clone(r.History(s.System).Passed), func(p PassedBuild) bool {
+		return p.Commit == "" || !p.fits(s)
+	})
+	for i, p := range all {
+		pass, wanted := rundir.Pass{Commit: p.Commit, Injected: p.Injected}, i >= len(all)-maxStoredPasses
+		for _, e := range open {
+			wanted = wanted || e.LastGood != nil && e.LastGood.Build == p.Build
+			if cmp.Or(e.Returned, &e.First).At.Before(p.At) || slices.ContainsFunc(e.Builds, p.mayBe) {
+				pass.Unfixed = append(pass.Unfixed, e.Failure().Signature)
+			}
+		}
+		if wanted {
+			passes = append(passes, pass)
+		}
 	}
-	suspect := f.Suspects[0]
-	return slices.Contains(p.Injected, suspect.Fault) || slices.Contains(p.Injected, suspect.Within)
+	return passes
 }
 
 func (h *History) addPass(t *Test) {
@@ -104,7 +125,7 @@ func (r *Record) lastGood(t *Test, s Sighting) *Moment {
 func (s Subject) Identify(dir string) Build {
 	info, err := rundir.LoadInfo(dir)
 	if err != nil { // it may have had several clusters
-		err = rundir.ReadBounded(filepath.Join(dir, report.FileSeries), "plan", rundir.MaxSteps, &info)
+		err = rundir.ReadBounded(filepath.Join(dir, rundir.FileSeries), "plan", rundir.MaxSteps, &info)
 	}
 	if err != nil || dir == "" {
 		return Build{}

@@ -9,6 +9,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/results/rundir"
 )
 
 func buildOf(key string) Build {
@@ -87,4 +88,23 @@ func TestTheLastGoodBuildCouldHaveShownTheFailure(t *testing.T) {
 		r.Observe(failed)
 		require.Equal(t, c.want, cmp.Or(r.Entries[0].LastGood, new(Moment)).Commit, c.name)
 	}
+}
+
+// Catches a run that blames the commits since a pass which merely missed a rare failure.
+func TestPassesNameTheFailuresThatTheyMissed(t *testing.T) {
+	r := new(Record)
+	pass := func(n int, build string, settings ...string) {
+		test := result(n, build, nil)
+		test.Passed = buildOf(build)
+		test.Settings = settings
+		r.Observe(test)
+	}
+	pass(1, "script good")
+	pass(2, "script other", "--consistency=eventual")
+	pass(3, "script")
+	failed := result(4, "script bad", nil, crash)
+	r.Observe(failed)
+	pass(5, "script lucky")
+	require.Equal(t, []rundir.Pass{{Commit: "good"}, {Commit: "lucky", Unfixed: []string{crash.Signature}}},
+		r.Passes(failed.Subject))
 }

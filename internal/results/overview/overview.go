@@ -15,7 +15,9 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/nemesis/faultname"
+	"coup/internal/results/answers"
 	"coup/internal/results/failurerecord"
+	"coup/internal/results/rundir"
 )
 
 // An Overview describes a record at one time.
@@ -37,11 +39,16 @@ type Failure struct {
 	Known     string              `json:"known,omitempty"`
 	Showed    bool                `json:"showed"` // in the round of the View
 	Command   string              `json:"reproduce,omitempty" text:"whole"`
+	// Commits is the range in which it appeared, or returned.
+	Commits answers.Range `json:"commits,omitzero"`
 
 	Facts   [][]string `json:"-"` // each has a label and a text
 	Steps   string     `json:"-" text:"whole"`
 	Listing string     `json:"-" text:"whole"` // the TOML that lists it as known
 	Page    string     `json:"-" text:"whole"`
+
+	sample   checker.Failure
+	evidence string // the directory of its reproducer; may be empty
 }
 
 // Coverage lists the fault types that a system has had in any test, and those that it has never had.
@@ -93,7 +100,7 @@ func nameOf(r *failurerecord.Record, s failurerecord.System) string {
 func describe(r *failurerecord.Record, e *failurerecord.Entry, v View) Failure {
 	sample, p := e.Failure(), e.Reproducer
 	f := Failure{ID: e.ID, State: r.State(e, v.Round), System: nameOf(r, e.System), Title: sample.Title,
-		Signature: sample.Signature, Known: sample.Known, Steps: p.Steps,
+		Signature: sample.Signature, Known: sample.Known, Steps: p.Steps, sample: sample, evidence: r.Evidence(e),
 		Showed: !e.Imported() && !e.Last.At.Before(cmp.Or(v.Round, r.History(e.System).Latest))}
 	fact := func(label, text string) {
 		if text != "" {
@@ -107,6 +114,9 @@ func describe(r *failurerecord.Record, e *failurerecord.Entry, v View) Failure {
 	fact("first seen", when(&e.First))
 	fact("returned", when(e.Returned))
 	fact("last seen", when(&e.Last))
+	if f.Commits.Bad = cmp.Or(e.Returned, &e.First).Commit; e.LastGood != nil && e.Fixed == nil {
+		f.Commits.Good = e.LastGood.Commit
+	}
 	if e.Fixed != nil {
 		fact("fixed by", when(&p.FirstPass))
 	}
@@ -115,7 +125,7 @@ func describe(r *failurerecord.Record, e *failurerecord.Entry, v View) Failure {
 		fact("rate", fmt.Sprintf("%d of %s since it first showed", e.Runs, format.Of(e.Of+e.Absent, "run")))
 	}
 	if len(sample.Suspects) > 0 && !sample.NeedsNoFault {
-		fact("suspect", sample.Suspects[0].Text)
+		fact("suspect", failure.SuspectText(sample.Suspects[0]))
 	}
 	fact("replays", replays(e))
 	words := p.Command
@@ -202,6 +212,31 @@ func (o *Overview) Counts() string {
 		}
 	}
 	return cmp.Or(strings.Join(parts, ", "), "none")
+}
+
+// Leading returns the most urgent failure that showed in the round and has a verdict, or nil. o may be nil.
+func (o *Overview) Leading(verdict checker.Verdict) *answers.Failure {
+	if o == nil {
+		return nil
+	}
+	i := slices.IndexFunc(o.Failures, func(f Failure) bool { return f.Urgent() && f.Showed && f.sample.Verdict == verdict })
+	if i < 0 {
+		return nil
+	}
+	f := o.Failures[i]
+	leading := &answers.Failure{Failure: f.sample, Commits: f.Commits, Command: f.Command, Page: f.Page,
+		Status: fmt.Sprintf("%s in %s", statusOf[f.State], f.System)}
+	if len(o.Failures) > 1 {
+		leading.Status += "; all failures: " + o.Counts()
+	}
+	if checked, err := rundir.LoadVerdict(f.evidence); err == nil && f.evidence != "" {
+		leading.Porcupine = answers.VisualizationOf(f.evidence, path.Dir(f.Page), checked, f.Signature)
+	}
+	return leading
+}
+
+var statusOf = map[failurerecord.State]string{
+	failurerecord.New: "new", failurerecord.Back: "back after a fix", failurerecord.Open: "still open",
 }
 
 // Urgent reports whether somebody has to look at the failure.

@@ -60,7 +60,9 @@ func (o *Overview) Markdown() string {
 
 // Blocks returns the texts that are shown verbatim, each after its label.
 func (f Failure) Blocks() [][2]string {
-	all := [][2]string{{"Minimized", f.Steps}, {"To reproduce", f.Command}, {"To list it as known", f.Listing}}
+	all := [][2]string{{"Minimized", f.Steps}, {"To reproduce", f.Command},
+		{"To list the commits in between", f.Commits.Log()}, {"To find the one that broke it", f.Commits.Bisect()},
+		{"To list it as known", f.Listing}}
 	return slices.DeleteFunc(all, func(block [2]string) bool { return block[1] == "" })
 }
 

@@ -174,7 +174,7 @@ func remove(name string) func(*testing.T, directory) bool {
 func half(all []string) []string   { return all[:len(all)/2] }
 func second(all []string) []string { return all[len(all)/2:] }
 func ok(o object) bool             { return o["type"] == "ok" }
-func answers(o object) bool        { return o["error"] == nil }
+func responded(o object) bool      { return o["error"] == nil }
 
 func where(has func(object) bool, edit func(object) bool) func(object) bool {
 	return func(o object) bool { return has(o) && edit(o) }
@@ -278,14 +278,14 @@ var contradicting = []change{
 		})(t, f)
 	}},
 	{name: "status: more is applied than committed",
-		do: one(rundir.FileObservations, where(answers, plus("applied", 1000)))},
+		do: one(rundir.FileObservations, where(responded, plus("applied", 1000)))},
 	{name: "status: more was committed than is at the end",
-		do: one(rundir.FileObservations, where(answers, plus("commit", 100_000))), inside: true},
-	{name: "status: no majority voted for a leader", do: each(rundir.FileObservations, where(answers, set("vote", "n9")))},
+		do: one(rundir.FileObservations, where(responded, plus("commit", 100_000))), inside: true},
+	{name: "status: no majority voted for a leader", do: each(rundir.FileObservations, where(responded, set("vote", "n9")))},
 	{name: "status: nobody voted", do: each(rundir.FileObservations, without("vote"))},
 	{name: "status: nobody named a term",
 		do: each(rundir.FileObservations, func(o object) bool { delete(o, "reigns"); return without("term")(o) })},
-	{name: "status: a term has two leaders", do: each(rundir.FileObservations, where(answers, set("role", "leader")))},
+	{name: "status: a term has two leaders", do: each(rundir.FileObservations, where(responded, set("role", "leader")))},
 	{name: "status: states differ",
 		do: each(rundir.FileObservations, where(func(o object) bool { return o["node"] == "n2" }, set("state", 7)))},
 	{name: "status: no states", do: each(rundir.FileObservations, without("state"))},

@@ -12,6 +12,7 @@ import (
 	"coup/internal/checker/growth"
 	"coup/internal/format"
 	"coup/internal/judge"
+	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 )
 
@@ -54,7 +55,7 @@ func Supplement(dir string, own checker.Report, added *checker.Scope, doubts []c
 func Render(r judge.Result) error {
 	seen := forDisplay(r.Evidence)
 	draw := func(readable checker.Report) template.HTML { return drawTimeline(seen, readable) }
-	return write(r.Dir, r.Info, seen, r.Report, draw, series{})
+	return write(r.Dir, r.Info, seen, r.Report, draw, Answers(r.Dir, r.Report), series{})
 }
 
 // WriteSeries writes the reports for several runs that share one verdict, such as the windows of a soak. It writes the
@@ -64,28 +65,27 @@ func WriteSeries(dir string, info rundir.Info, report checker.Report, course *Co
 	draw := func(readable checker.Report) template.HTML { return drawCourse(course, readable, info.Timeline.End) }
 	// The evidence stays with the individual runs.
 	return errors.Join(rundir.WriteVerdict(dir, report), write(dir, info, checker.Evidence{}, report, draw,
-		series{parts, course.answers(report), course.Growth}))
+		SoakAnswers(dir, report, GrowthLines(course.Growth)), series{parts, course.Growth}))
 }
 
 // A series holds what only the reports of several runs have. It is zero for a single run.
 type series struct {
-	parts   [][]string
-	answers []ScopeLine
-	growth  growth.Log
+	parts  [][]string
+	growth growth.Log
 }
 
 // write writes all report files. draw renders the timeline from the display form of the report.
 func write(dir string, info rundir.Info, seen checker.Evidence, report checker.Report,
 	draw func(checker.Report) template.HTML,
-	s series) error {
-	s.answers = format.Texts(s.answers, format.Readable)
+	a answers.Answers, s series) error {
+	a = format.Texts(a, format.Readable)
 	readable := format.Texts(report, format.Readable)
 	return errors.Join(
 		rundir.WriteWhole(Page(dir), func(w io.Writer) error {
-			return writeReport(w, dir, info, seen, readable, draw(readable), s.parts, s.answers...)
+			return writeReport(w, dir, info, seen, readable, draw(readable), s.parts, a)
 		}),
 		rundir.WriteWhole(filepath.Join(dir, fileSummary),
-			func(w io.Writer) error { return writeSummary(w, info, seen, readable, s.parts, s.answers...) }),
+			func(w io.Writer) error { return writeSummary(w, info, seen, readable, s.parts, a) }),
 		rundir.WriteWhole(filepath.Join(dir, fileJUnit),
 			func(w io.Writer) error { return writeJUnit(w, info, readable, GrowthLines(s.growth)...) }),
 	)

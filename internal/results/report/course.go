@@ -23,8 +23,6 @@ type Course struct {
 	Width     time.Duration `json:"width_ns"`
 	Stretches []stretch     `json:"stretches"`
 	Growth    growth.Log    `json:"growth,omitzero"`
-	// LeaderExits is the number of planned exits in the runs that count.
-	LeaderExits int `json:"-"`
 }
 
 const (

@@ -10,6 +10,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 )
 
@@ -76,7 +77,7 @@ func TestACourseAddsUpAndStaysSmall(t *testing.T) {
 		about := rundir.Info{Timeline: checker.Timeline{End: end}}
 		broken := checker.Report{Reasons: []checker.Reason{{Verdict: checker.Violation, Text: "k1 is not.", At: end / 2}}}
 		require.NoError(t, writeReport(&page, t.TempDir(), about, checker.Evidence{}, broken, drawCourse(&c, broken, end),
-			[][]string{{"window"}}))
+			[][]string{{"window"}}, answers.Answers{}))
 		require.Less(t, page.Len(), 1<<20)
 		for _, want := range []string{"kill-all was active for", "n2 was the leader for", "n10 was unresponsive for",
 			`<g class="broken" data-reason="reason-0" `} {

@@ -12,6 +12,7 @@ import (
 	"coup/history"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
+	"coup/internal/judge/failure"
 	"coup/internal/nemesis/faultname"
 	"coup/internal/results/rundir"
 )
@@ -20,7 +21,7 @@ import (
 func EventLines(evidence checker.Evidence, from, to time.Duration, operations bool) (lines []rundir.Line) {
 	add := func(at time.Duration, who, text string) {
 		if at >= from && at <= to && at != checker.Never && at != history.Never {
-			lines = append(lines, rundir.Line{At: at, Node: who, Text: text})
+			lines = append(lines, rundir.Line{At: at, Node: who, Text: failure.SpellOutPoints(text)})
 		}
 	}
 	for _, a := range actions.Of(evidence) {
@@ -92,7 +93,8 @@ func actionTable(evidence checker.Evidence) [][]string {
 	slices.SortStableFunc(all, func(a, b actions.Action) int { return cmp.Compare(a.Begun, b.Begun) })
 	rows := [][]string{{"at", "action", "nodes", "effect", "ended", "part of"}}
 	for _, a := range all {
-		rows = append(rows, []string{precise(a.Begun), a.Name, strings.Join(a.Nodes, " "), a.Detail, ending(a), a.Within})
+		rows = append(rows, []string{precise(a.Begun), a.Name, strings.Join(a.Nodes, " "), failure.SpellOutPoints(a.Detail),
+			ending(a), a.Within})
 	}
 	return rows
 }

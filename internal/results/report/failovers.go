@@ -9,7 +9,6 @@ import (
 	"coup/checker/record"
 	"coup/checker/stats"
 	"coup/internal/format"
-	"coup/internal/results/rundir"
 )
 
 // Failovers returns the table of the failovers of a run on endpoints, or nil if it saw none.
@@ -60,23 +59,4 @@ func endpointsTable(all []record.Endpoint) (rows [][]string) {
 		rows = append(rows, []string{e.Node, use, e.URL})
 	}
 	return rows
-}
-
-// EndpointFlags returns the flags that name the endpoints of the run in dir, each after a space. It returns "" for a
-// run on other nodes.
-func EndpointFlags(dir string) string {
-	info, _ := rundir.LoadInfo(dir)
-	return EndpointFlagsOf(info.Endpoints)
-}
-
-// EndpointFlagsOf is like [EndpointFlags] for a list of endpoints.
-func EndpointFlagsOf(endpoints []record.Endpoint) (flags string) {
-	for _, e := range endpoints {
-		if e.Reader {
-			flags += " --readers " + format.Quote(e.URL)
-		} else {
-			flags += " --endpoints " + format.Quote(e.URL)
-		}
-	}
-	return flags
 }

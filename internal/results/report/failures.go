@@ -11,7 +11,9 @@ import (
 	"coup/checker"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
+	"coup/internal/judge/failure"
 	"coup/internal/nemesis/faultname"
+	"coup/internal/results/answers"
 )
 
 // A FailureLine is one labeled fact about a failure, for people.
@@ -30,7 +32,7 @@ func FailureLines(f checker.Failure) (lines []FailureLine) {
 		lines = append(lines, FailureLine{Label: "control", Text: "It also occurred in a run without any fault."})
 	}
 	for i, s := range f.Suspects {
-		line := FailureLine{Label: "suspect", Text: s.Text}
+		line := FailureLine{Label: "suspect", Text: failure.SuspectText(s)}
 		if s.Confirmed {
 			line.Label = "cause"
 		} else if i == 1 && f.Suspects[0].Latent {
@@ -40,7 +42,8 @@ func FailureLines(f checker.Failure) (lines []FailureLine) {
 		}
 		lines = append(lines, line)
 		if len(s.Log) > 0 {
-			lines = append(lines, FailureLine{"logged", "Only after that fault, and by no healthy node:", s.Log})
+			lines = append(lines, FailureLine{"logged", "Only after that fault, and by no healthy node:",
+				format.Texts(s.Log, func(line string) string { return format.Visible(ReadableLog(line)) })})
 		}
 		if i == 0 && len(s.Repeat) > 0 {
 			line := FailureLine{Label: "try", Text: "To hit only that point:"}
@@ -75,12 +78,23 @@ func FailureLines(f checker.Failure) (lines []FailureLine) {
 	return lines
 }
 
-// Meaning is like Report.Meaning, but does not deny the known failures of a search that passed.
-func Meaning(r checker.Report) string {
-	if r.Verdict == checker.Pass && len(r.DistinctFailures) > 0 {
-		return "only known failures were found in what was tested"
+// FailureDetails is like FailureLines, but omits what the answers have said.
+func FailureDetails(f checker.Failure, a answers.Answers) []FailureLine {
+	lines := FailureLines(f)
+	if !a.Describes(f) {
+		return lines
 	}
-	return r.Meaning()
+	lines = slices.DeleteFunc(lines, func(line FailureLine) bool {
+		return line.Label == answers.Hint || line.Label == "control" || line.Label == "uncertain" && len(f.Suspects) > 0
+	})
+	if len(f.Suspects) == 0 || f.NeedsNoFault {
+		return lines
+	}
+	if _, lines[0].Text = answers.CauseOf(f); lines[0].Text == "" { // that of the first suspect
+		return lines[1:]
+	}
+	lines[0].Label = "details"
+	return lines
 }
 
 // FailureSummary returns the number of symptoms of a failure, and when the first appeared.
@@ -95,6 +109,7 @@ func FailureSummary(f checker.Failure) string {
 // A failureView is a failure as the HTML report shows it.
 type failureView struct {
 	checker.Failure
+	Heading string
 	Summary string
 	Lines   []FailureLine
 	Shown   *reasonView // the source of the proof; nil if it is in another run
@@ -103,9 +118,15 @@ type failureView struct {
 }
 
 // failureViews returns the view of each failure. reasons has the views of all reasons.
-func failureViews(failures []checker.Failure, reasons []reasonView, done []actions.Action) (views []failureView) {
+func failureViews(failures []checker.Failure, reasons []reasonView, done []actions.Action,
+	a answers.Answers) (views []failureView) {
 	for _, f := range failures {
-		view := failureView{Failure: f, Summary: FailureSummary(f), Lines: FailureLines(f)}
+		view := failureView{Failure: f, Heading: f.Title, Summary: FailureSummary(f), Lines: FailureDetails(f, a)}
+		if len(failures) == 1 && a.Describes(f) {
+			view.Heading = "Evidence"
+		} else if f.Known != "" {
+			view.Heading += " (known)"
+		}
 		if len(f.Reasons) > 0 && f.Reasons[0] < len(reasons) {
 			view.Shown = &reasons[f.Reasons[0]]
 			view.Shown.Proof = intervalsOf(view.Shown.R.Proof, suspectedActions(f, done)...)
@@ -138,7 +159,7 @@ func leadUp(f checker.Failure, done []actions.Action) (lines []string) {
 	for _, a := range slices.Backward(done) {
 		active := !a.Request && a.Cleared >= f.At && len(lines) < 2*maxLeadUp
 		if a.Begun <= f.At && f.In == "" && (len(lines) < maxLeadUp || active) {
-			lines = append(lines, fmt.Sprintf("%s  %s, %s", precise(a.Begun), format.Shorten(a.String(), 160), ending(a)))
+			lines = append(lines, fmt.Sprintf("%s  %s, %s", precise(a.Begun), format.Shorten(failure.SpellOutPoints(a.String()), 160), ending(a)))
 		}
 	}
 	slices.Reverse(lines)

@@ -6,57 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
-	"coup/checker/stats"
 	"coup/internal/checker/growth"
 	"coup/internal/format"
-	"coup/internal/nemesis/faultname"
-	"coup/nemesis"
 )
-
-// answers returns what the reader of a soak's report wants to know first.
-func (c *Course) answers(r checker.Report) (lines []ScopeLine) {
-	if text := historyAnswer(r); text != "" {
-		lines = append(lines, ScopeLine{Label: "history", Text: text})
-	}
-	lines = append(lines, ScopeLine{Label: "leader exits", Text: format.Count(c.LeaderExits) + ", as planned"})
-	if c.LeaderExits == 0 {
-		lines[len(lines)-1].Text = "none"
-	}
-	for _, took := range r.Recovery {
-		if EndsLeader(took.Fault) && took.Median > 0 {
-			lines = append(lines, ScopeLine{Label: "failover", Text: fmt.Sprintf("median %s, longest %s, after %s (%s)",
-				format.Latency(took.Median), format.Latency(took.Longest), faultname.Printed(took.Fault),
-				format.Of(took.Count, "time"))})
-		}
-	}
-	return append(lines, GrowthLines(c.Growth)...)
-}
-
-// EndsLeader reports whether the fault of a checker.Impact ends the leader's process.
-// Its recovery is then a failover.
-func EndsLeader(name string) bool {
-	fault, _ := nemesis.Find(name)
-	return name == stats.LeaderExit || fault.Kills() && fault.Role.Is == nemesis.RoleLeader
-}
-
-// historyAnswer says whether the history is linearizable, or has whichever guarantee it was checked against.
-func historyAnswer(r checker.Report) string {
-	var texts []string
-	for _, c := range r.Checkers {
-		switch {
-		case c.Skipped:
-		case c.Name == checker.NameLinearizability && c.Verdict == checker.Pass:
-			texts = append(texts, "linearizable")
-		case c.Name == checker.NameLinearizability && c.Verdict == checker.Violation:
-			texts = append(texts, "not linearizable")
-		case c.Name == checker.NameLinearizability, c.Name == checker.NameConsistency,
-			c.Name == checker.NameDurability && c.Verdict != checker.Pass:
-			texts = append(texts, c.Name+": "+string(c.Verdict))
-		}
-	}
-	return strings.Join(texts, "; ")
-}
 
 // GrowthLines says what has grown in a soak, and what could not be measured. A trend above its limit is a failure,
 // which has the details.

@@ -30,7 +30,6 @@ func writeLongSoak(t *testing.T, dir string) {
 			Error: "refused"})
 		run.Incidents = []record.Incident{{Node: "n2", At: 30 * time.Second, Exit: &record.Exit{Planned: true}}}
 		course.Add(run, at)
-		course.LeaderExits++
 		monitor.Observe(at+5*time.Second, []growth.Process{{Node: "n1", Began: at, Use: map[growth.Metric]float64{
 			growth.Memory: float64(40+n/20+rng.IntN(30)) * (1 << 20), growth.Files: 30, growth.Threads: 9}}})
 		monitor.Add(growth.Data, at, float64(10+n%400)*(1<<18))
@@ -40,7 +39,7 @@ func writeLongSoak(t *testing.T, dir string) {
 		}
 	}
 	course.Growth = monitor.Log()
-	checked := checker.Report{Verdict: checker.Pass,
+	checked := checker.Report{Verdict: checker.Pass, Scope: &checker.Scope{Keys: 9, LinearizableOps: 90},
 		Checkers: []checker.Result{{Name: checker.NameLinearizability, Verdict: checker.Pass}},
 		Recovery: []checker.Recovery{{Fault: stats.LeaderExit, Count: 4320, Median: time.Second / 2, Longest: time.Second}}}
 	info := rundir.Info{Name: "soak", Timeline: checker.Timeline{End: whole}}
@@ -54,7 +53,7 @@ func TestThePageOfASoakAnswersFirst(t *testing.T) {
 	require.NoError(t, err)
 	require.Less(t, len(text), 5_000_000)
 	_, rest, _ := strings.Cut(string(text), `id="answers"`)
-	for _, next := range []string{">linearizable<", "4,320, as planned", "after leader-exit (4,320 times)",
+	for _, next := range []string{">linearizable: ", "4,320 planned leader exits", "median 500ms, longest 1.0s",
 		"an hour across restarts", "<svg", ">leader exits<", ">faults<", ">node memory<", ">data size<", ">failover time<"} {
 		var found bool
 		_, rest, found = strings.Cut(rest, next)
@@ -77,11 +76,4 @@ func TestAPlannedExitDoesNotLookLikeAnError(t *testing.T) {
 	c.Add(run, 0)
 	require.Equal(t, []string{"n1"}, c.names(maxNodeLanes, restarting))
 	require.Equal(t, []string{"n2"}, c.names(maxNodeLanes, silent))
-}
-
-func TestEndsLeader(t *testing.T) {
-	for fault, want := range map[string]bool{stats.LeaderExit: true, "kill-leader": true, "kill-all": false,
-		"isolate-leader": false, "unknown": false} {
-		require.Equal(t, want, EndsLeader(fault), fault)
-	}
 }

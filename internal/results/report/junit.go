@@ -57,9 +57,9 @@ type junitMessage struct {
 	Text    string `xml:",chardata"`
 }
 
-// writeJUnit writes one test case for each checker and each fault type. A problem in the system under test is a JUnit
-// failure. A harness error or an inconclusive result is a JUnit error, so that it does not show as green either.
-// growth describes the trends of a soak.
+// writeJUnit writes one test case for each checker and each fault type that was due. A problem in the system under
+// test is a JUnit failure. A harness error or an inconclusive result is a JUnit error, so that it does not show as
+// green either. growth describes the trends of a soak.
 func writeJUnit(w io.Writer, info rundir.Info, report checker.Report, growth ...ScopeLine) error {
 	info = format.Texts(info, format.Readable)
 	name := "coup." + info.Name + "." + info.Environment
@@ -89,7 +89,9 @@ func writeJUnit(w io.Writer, info rundir.Info, report checker.Report, growth ...
 	for _, fault := range report.Faults {
 		message := fmt.Sprintf("%d of %d injected, %d healed", fault.Installed, attempts(fault), fault.Healed)
 		if fault.Planned == 0 && fault.Installed == 0 && fault.Verdict == checker.Pass {
-			suite.skip("fault", fault.Fault, "optional, and not injected")
+			if attempts(fault) > 0 { // otherwise the run had no time for it, which only the scope says
+				suite.skip("fault", fault.Fault, "optional, and not injected")
+			}
 			continue
 		}
 		suite.add("fault", fault.Fault, fault.Verdict, message, fault.Reasons)

@@ -53,7 +53,7 @@ func TestAPageWith100MBOfLogsKeepsTheLinesThatMatter(t *testing.T) {
 	run := checker.Evidence{Timeline: checker.Timeline{End: 1000 * time.Second}}
 	failed := checker.Report{DistinctFailures: []checker.Failure{{At: 500 * time.Second}}}
 	var page strings.Builder
-	require.NoError(t, writeReport(&page, dir, info, run, failed, drawTimeline(run, failed), nil))
+	require.NoError(t, writeReport(&page, dir, info, run, failed, drawTimeline(run, failed), nil, Answers(dir, failed)))
 	require.Less(t, page.Len(), 5_000_000, "the operations need the other half")
 	require.True(t, strings.Contains(page.String(), "This page omits"))
 	logged := loggedIn(t, page.String())

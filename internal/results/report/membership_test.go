@@ -9,6 +9,7 @@ import (
 	"coup/checker"
 	"coup/history/membership"
 	"coup/internal/judge"
+	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
@@ -45,10 +46,11 @@ func TestMembershipRequestsAreCheckedAndShown(t *testing.T) {
 		require.Equal(t, want, got)
 
 		var page, summary strings.Builder
-		require.NoError(t, writeReport(&page, t.TempDir(), rundir.Info{}, evidence, verdict, "", nil))
-		require.NoError(t, writeSummary(&summary, rundir.Info{}, evidence, verdict, nil))
+		require.NoError(t, writeReport(&page, t.TempDir(), rundir.Info{}, evidence, verdict, "", nil, answers.Answers{}))
+		require.NoError(t, writeSummary(&summary, rundir.Info{}, evidence, verdict, nil, answers.Answers{}))
+		require.Contains(t, page.String(), "remove n1 at n1")
+		require.Equal(t, 1, strings.Count(summary.String(), "busy"), "the summary lists each request once")
 		for _, text := range []string{page.String(), summary.String()} {
-			require.Contains(t, text, "remove n1 at n1")
 			require.Contains(t, text, "busy")
 			require.NotContains(t, text, "<b>busy")
 		}

@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
+	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 )
 
@@ -26,7 +27,7 @@ func TestTheReportListsThePodEventsOfItsRun(t *testing.T) {
 	info := rundir.Info{Started: time.Date(2026, 3, 1, 10, 0, 0, 0, time.UTC),
 		Timeline: checker.Timeline{End: time.Minute}}
 	var page strings.Builder
-	require.NoError(t, writeReport(&page, dir, info, checker.Evidence{}, checker.Report{}, "", nil))
+	require.NoError(t, writeReport(&page, dir, info, checker.Evidence{}, checker.Report{}, "", nil, answers.Answers{}))
 	require.Regexp(t, `(?s)Pod events.*n2</td><td>db-2: Killing.*n1</td><td>db-1: Unhealthy: &lt;b&gt;`, page.String())
 	require.NotContains(t, page.String(), "of an earlier window")
 }

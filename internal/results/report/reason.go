@@ -10,8 +10,8 @@ import (
 	"coup/checker"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
-	"coup/internal/judge/failure"
 	"coup/internal/judge/rules"
+	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 )
 
@@ -114,13 +114,8 @@ func reasonViews(dir string, info rundir.Info, report checker.Report, series boo
 		if reason.In != "" {
 			one.Run = path.Join(reason.In, fileReport)
 		}
-		if reason.Page != "" {
-			one.Page = path.Join(reason.In, rundir.DirPages, reason.Page)
-		}
-		for _, key := range report.Linearizability.Suspect {
-			if key.Page != "" && reason.Checker == checker.NameLinearizability && failure.AnomalyOf(reason, nil).Key == key.Key {
-				one.Page = path.Join(rundir.DirPages, key.Page)
-			}
+		if name := answers.PageOf(report, reason); name != "" {
+			one.Page = link(path.Join(reason.In, rundir.DirPages, name))
 		}
 		if reason.At > 0 && !series {
 			one.Timed, one.Moment = true, diagramCommand(info, dir, reason.At)

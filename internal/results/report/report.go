@@ -20,6 +20,7 @@ import (
 	"coup/internal/judge/actions"
 	"coup/internal/judge/rules"
 	"coup/internal/nemesis/faultname"
+	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 )
 
@@ -50,7 +51,7 @@ var reportText string
 var reportPage = template.Must(template.New("report").Funcs(template.FuncMap{
 	"count": format.Count, "seconds": format.Seconds, "time": format.Time, "upper": strings.ToUpper,
 	"of": format.Of, "printed": faultname.Printed, "join": strings.Join, "precise": precise, "prose": WithCode,
-	"warnings": record.Warnings, "viewerAssets": ViewerAssets,
+	"warnings": record.Warnings, "viewerAssets": ViewerAssets, "link": link, "visible": format.Visible,
 	// An SVG embedded as an image cannot affect the page, whatever it contains.
 	"picture": func(svg string) template.URL {
 		return template.URL("data:image/svg+xml;base64," + base64.StdEncoding.EncodeToString([]byte(svg)))
@@ -59,7 +60,7 @@ var reportPage = template.Must(template.New("report").Funcs(template.FuncMap{
 		rule, _ := rules.Find(Explained(r))
 		return rule.Meaning
 	},
-}).Parse(reportText + viewerText))
+}).Parse(reportText + viewerText + answersText))
 
 // reported is the data for the report.html template.
 type reported struct {
@@ -68,15 +69,14 @@ type reported struct {
 	Actions    [][]string
 	Nodes      int
 	Viewer     viewer
-	Replay     string   // the command; empty if there is no failure to replay
 	Files      []string // the run's other files that exist
 	Repeat     string
 	Distinct   []failureView
 	Supporting []reasonView // the reasons that support the verdict, except the proofs of Distinct
 	Weaker     []reasonView // the other reasons
 	Scope      []ScopeLine
-	Answers    []ScopeLine // of a soak
-	Age        string      // of the cluster, in a window of a soak
+	Answers    answers.Answers
+	Age        string // of the cluster, in a window of a soak
 	Tables     struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership, PodEvents [][]string }
 	Failovers  [][]string
 	Endpoints  [][]string
@@ -86,16 +86,17 @@ type reported struct {
 // writeReport writes a self-contained HTML report with the given timeline drawing. parts is the table of runs in a
 // series, or nil for a single run.
 func writeReport(w io.Writer, dir string, info rundir.Info, evidence checker.Evidence, report checker.Report,
-	drawing template.HTML, parts [][]string, answers ...ScopeLine) error {
+	drawing template.HTML, parts [][]string, a answers.Answers) error {
 	again := format.Readable(info.Repeat())
 	where := info
 	info = format.Texts(info, format.Readable)
 	r := reported{
 		Info: info, Report: report, Actions: actionTable(evidence),
 		Nodes:  cmp.Or(len(info.Check.Members), len(nodesOf(evidence.Observations))), // without the spare nodes of faults
-		Viewer: viewer{Drawing: drawing}, Repeat: again, Scope: fullScope(report),
+		Viewer: viewer{Drawing: drawing}, Repeat: again, Answers: a,
+		Scope: Inventory(a, report.Scope, false),
 	}
-	if r.Answers = answers; info.Window != nil {
+	if info.Window != nil {
 		until := checker.Never
 		if len(report.DistinctFailures) > 0 {
 			until = cmp.Or(report.DistinctFailures[0].At, until)
@@ -103,7 +104,7 @@ func writeReport(w io.Writer, dir string, info rundir.Info, evidence checker.Evi
 		r.Age = info.Window.Age.After(evidence, until).String()
 	}
 	reasons := reasonViews(dir, where, report, parts != nil)
-	r.Distinct = failureViews(report.DistinctFailures, reasons, actions.Of(evidence))
+	r.Distinct = failureViews(report.DistinctFailures, reasons, actions.Of(evidence), a)
 	for i, reason := range reasons {
 		switch {
 		case slices.ContainsFunc(r.Distinct, func(f failureView) bool { return f.Shown == &reasons[i] }):
@@ -124,13 +125,6 @@ func writeReport(w io.Writer, dir string, info rundir.Info, evidence checker.Evi
 	r.Tables.Parts = parts
 	if parts == nil && drawing != "" {
 		r.Viewer = newViewer(dir, where, evidence, report, drawing)
-	}
-	if len(report.DistinctFailures) > 0 {
-		failed := filepath.Join(dir, filepath.FromSlash(report.DistinctFailures[0].In))
-		if here, err := os.Getwd(); err == nil { // a relative path still works in a downloaded CI artifact
-			failed = strings.TrimPrefix(failed, here+string(filepath.Separator))
-		}
-		r.Replay = format.Readable("coup replay " + format.Quote(failed) + EndpointFlags(failed))
 	}
 	if report.Recipe != nil {
 		r.Tables.Recipe = report.Recipe.Table()

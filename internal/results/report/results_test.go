@@ -111,8 +111,8 @@ func TestARunIsRecordedAndChecked(t *testing.T) {
 
 	summary := text(t, run.Dir(), fileSummary)
 	for _, want := range []string{
-		"# coup: pass", "nightly on netns, seed 42", "| linearizability | pass |", "| kill-leader | 1/1 | 3.9s |",
-		"| 8.000s | kill-leader | n1 |  | healed at 12.500s |", "`coup verify --seed 42`",
+		"# coup: pass", "nightly on netns, seed 42", "linearizable: 571 operations", "**survived**: 1 leader kill,",
+		"**checks passed**: linearizability", "`coup verify --seed 42`",
 	} {
 		require.Contains(t, summary, want)
 	}

@@ -79,8 +79,9 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 		add("statements", format.Of(len(s.Forms), "form")+" succeeded (see the report)")
 	}
 	if r := s.Refusals; r != nil {
-		add("refused", fmt.Sprintf("%s without a fault; most often (%s): %s", format.Of(r.Count, "request"),
-			format.Of(r.Times, "time"), strings.Join(strings.Fields(r.MostFrequent), " ")))
+		add("refused", fmt.Sprintf("%s without a fault, counting any that a follower referred to its leader; "+
+			"most often (%s): %s", format.Of(r.Count, "request"), format.Of(r.Times, "time"),
+			strings.Join(strings.Fields(r.MostFrequent), " ")))
 	}
 	add("checked", checkedOf(s)...)
 	lines = append(lines, consistencyLines(s.Consistency, brief)...)
@@ -97,8 +98,8 @@ func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
 	const briefNotes = 3
 	notes := record.Warnings(s)
 	for _, note := range nemesis.Without(s.Notes, notes...) {
-		if brief && s.NoteKinds[note] == record.NoteSchedule {
-			add(record.NoteSchedule, note)
+		if kind := s.NoteKinds[note]; brief && (kind == record.NoteSchedule || kind == record.NoteDetail) {
+			add(kind, note)
 		} else {
 			notes = append(notes, note)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 )
 
@@ -21,9 +22,11 @@ const FileSeries = rundir.FileSeries
 
 // A Series is the combined result of many runs, as shown in their report.
 type Series struct {
-	Info     rundir.Info
-	Verdict  checker.Verdict
-	Line     string // one-sentence summary
+	Info    rundir.Info
+	Verdict checker.Verdict
+	Line    string // one-sentence summary
+	// Answers open the page and the summary. Their headline counts only if they have a failure.
+	Answers  answers.Answers
 	Notes    []string
 	Ops, OK  int
 	Findings []Finding
@@ -82,17 +85,17 @@ func ScopeTable(scope *checker.Scope, parts string) Table {
 	for _, line := range ScopeLines(scope, false) {
 		rows = append(rows, []string{line.Label, line.Text})
 	}
-	return Table{Name: "Scope", Rows: rows}
+	return Table{Name: "Scope", Rows: rows, Folded: true}
 }
 
 //go:embed series.html
 var seriesText string
 
 var seriesPage = template.Must(template.New("series").Funcs(template.FuncMap{
-	"prose": WithCode,
+	"prose": WithCode, "link": link,
 	"upper": strings.ToUpper, "time": format.Time, "visible": format.Visible,
 	"figure": func(cell string) bool { return strings.Trim(cell, "0123456789,.") == "" },
-}).Parse(seriesText))
+}).Parse(seriesText + answersText))
 
 // verdict returns the content of verdict.json.
 func (s Series) verdict() checker.Report {
@@ -120,7 +123,7 @@ func (s Series) Meaning() string {
 	if s.Checked == nil && s.Verdict != checker.Inconclusive {
 		return s.Verdict.Meaning()
 	}
-	return Meaning(s.verdict())
+	return answers.Meaning(s.verdict())
 }
 
 // Write writes the series' reports to dir: report.html and summary.md for people, and verdict.json, junit.xml and
@@ -132,11 +135,12 @@ func (s Series) Write(dir string) error {
 	}
 	info := s.Info
 	info.Schema = rundir.Schema
+	if s.Answers.Failure == nil {
+		s.Answers.Verdict, s.Answers.Headline = s.Verdict, s.Meaning()
+	}
 	read := format.Texts(s, format.Readable)
 	read.Findings = slices.DeleteFunc(read.Findings, func(f Finding) bool { return f.InTop })
-	var summary strings.Builder
-	err := summaries.ExecuteTemplate(&summary, "series.tmpl", read)
-	return errors.Join(err,
+	return errors.Join(
 		rundir.WriteJSON(filepath.Join(dir, rundir.FileVerdict),
 			rundir.Verdict{Schema: rundir.Schema, Report: checked.Bounded()}),
 		rundir.WriteJSON(filepath.Join(dir, FileSeries), info),
@@ -148,6 +152,6 @@ func (s Series) Write(dir string) error {
 			return writeJUnit(w, info,
 				format.Texts(checked, format.Readable))
 		}),
-		os.WriteFile(filepath.Join(dir, fileSummary), []byte(shortened(summary.String(), mostSummaryBytes)), 0o644),
+		os.WriteFile(filepath.Join(dir, fileSummary), []byte(read.summary()), 0o644),
 	)
 }

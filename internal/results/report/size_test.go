@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 )
 
@@ -30,7 +31,7 @@ func TestPagesStaySmall(t *testing.T) {
 	var page strings.Builder
 	require.NoError(t, writeReport(&page, t.TempDir(), rundir.Info{}, run, checker.Report{},
 		drawTimeline(run, checker.Report{}),
-		nil))
+		nil, answers.Answers{}))
 	require.Less(t, page.Len(), 3<<20)
 
 	const whole = 8 * time.Hour

@@ -1,67 +1,160 @@
 package report
 
 import (
-	"embed"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
-	"text/template"
 
 	"coup/checker"
-	"coup/internal/docgen"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
 	"coup/internal/nemesis/faultname"
+	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 )
 
-// mostSummaryBytes limits the size of a summary. GitHub shows no summary larger than 1 MiB, and a job may append to it.
-const mostSummaryBytes = 1_000_000
-
-//go:embed *.tmpl
-var summaryTexts embed.FS
-
-// summaries are the Markdown templates for CI jobs: summary.tmpl for a run, and series.tmpl for a series.
-var summaries = template.Must(template.New("").Funcs(template.FuncMap{
-	"printed": faultname.Printed,
-	"cell":    cell, "join": strings.Join, "inSeconds": inSeconds, "text": InMarkdown,
-	"operations": Operations, "failures": Failures, "faults": Faults, "recovery": Recovery,
-	"section": func(title string, rows [][]string) string {
-		return fmt.Sprintf("## %s\n\n%s\n", title, docgen.Table(rows))
-	},
-	"table":      func(rows [][]string) string { return docgen.Table(format.Texts(rows, InMarkdown)) },
-	"membership": membershipTable, "failovers": Failovers, "endpoints": endpointsTable,
-	"code": codeSpan, "codeBlock": CodeBlock,
-}).ParseFS(summaryTexts, "*.tmpl"))
-
-// writeSummary writes the Markdown summary for a CI job's page. parts is the table of runs in a series, or nil for a
-// single run. answers come first.
-func writeSummary(w io.Writer, info rundir.Info, evidence checker.Evidence, report checker.Report,
-	parts [][]string, answers ...ScopeLine) error {
-	supporting, weaker := Supporting(report)
-	var b strings.Builder
-	if err := summaries.ExecuteTemplate(&b, "summary.tmpl", format.Texts(struct {
-		Info               rundir.Info
-		Report             checker.Report
-		Faults             []checker.Fault
-		Actions, Parts     [][]string
-		Scope, Answers     []ScopeLine
-		Supporting, Weaker []checker.Reason
-		Distinct           []failureView
-	}{info, report, evidence.Faults, actionTable(evidence), parts, fullScope(report), answers, supporting, weaker,
-		failureViews(report.DistinctFailures, nil, actions.Of(evidence))},
-		InMarkdown)); err != nil {
-		return err
+// writeSummary writes the Markdown summary of a run or soak for a CI job's page. parts is the table of a soak's
+// windows, or nil.
+func writeSummary(w io.Writer, info rundir.Info, evidence checker.Evidence, r checker.Report, parts [][]string,
+	a answers.Answers) error {
+	var open, folded markdown
+	open.paragraph("# coup: " + InMarkdown(string(r.Verdict)))
+	open.paragraph(InMarkdown(describeRun(info, r.Stats)))
+	open.answers(a)
+	open.findings(r, a, actions.Of(evidence))
+	open.table("Failovers", Failovers(r.Failovers))
+	if r.Recipe != nil {
+		open.table("Steps of the recipe "+r.Recipe.Name, r.Recipe.Table())
+		open.paragraph(InMarkdown(r.Recipe.Bound()))
 	}
-	_, err := fmt.Fprintf(w, "%sTo reproduce: %s.\n", shortened(b.String(), mostSummaryBytes), codeSpan(info.Repeat()))
+	for _, line := range Inventory(a, r.Scope, false) {
+		folded.labeled(line.Label, InMarkdown(line.Text))
+	}
+	s := summary{repeat: info.Repeat(), title: "Scope, checks and statistics"}
+	if r.Verdict == checker.Pass { // the page has the tables
+		folded.labeled("checks passed", InMarkdown(strings.Join(passedChecks(r), ", ")))
+		s.title, s.mostLines = "Scope and checks", passLines
+	} else {
+		folded.endList()
+		folded.statistics(info, evidence, r, parts)
+	}
+	if a.Failure != nil && a.Failure.Command == s.repeat {
+		s.repeat = ""
+	}
+	s.open, s.folded = open.String(), folded.String()
+	_, err := io.WriteString(w, s.String())
 	return err
 }
 
-// shortened truncates text to the whole lines that fit into most bytes, and then adds a pointer to the full report.
-// Text that fits is returned unchanged.
-func shortened(text string, most int) string {
-	if len(text) <= most {
-		return text
+func describeRun(info rundir.Info, stats checker.Stats) string {
+	subject := info.Name
+	if system := info.System(); system != "" {
+		subject += " of " + system
 	}
-	return text[:strings.LastIndexByte(text[:most], '\n')+1] + "\nThe rest is in " + fileReport + ".\n\n"
+	return fmt.Sprintf("%s on %s, seed %d, %s. %s, %s ok.", subject, info.Environment, info.Seed,
+		format.Time(info.Timeline.End), format.Of(stats.Invoked, "operation"), format.Count(stats.OK))
+}
+
+func passedChecks(r checker.Report) (names []string) {
+	for _, c := range r.Checkers {
+		if c.Verdict == checker.Pass && !c.Skipped {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// findings writes the failures and the reasons of a verdict.
+func (m *markdown) findings(r checker.Report, a answers.Answers, done []actions.Action) {
+	for _, f := range failureViews(r.DistinctFailures, nil, done, a) {
+		m.paragraph("## " + InMarkdown(f.Heading))
+		m.paragraph(InMarkdown(f.Summary) + ".")
+		if len(f.Proof) > 0 {
+			m.labeled("proof", InMarkdown(f.Proof[0]), f.Proof[1:]...)
+		}
+		for _, line := range f.Lines {
+			m.labeled(line.Label, InMarkdown(line.Text), line.Quotes...)
+		}
+		m.endList()
+	}
+	supporting, weaker := Supporting(r)
+	supporting = slices.DeleteFunc(supporting, func(reason checker.Reason) bool {
+		return slices.ContainsFunc(r.DistinctFailures, func(f checker.Failure) bool {
+			return len(f.Proof) > 0 && strings.HasSuffix(reason.Text, f.Proof[0]) // a soak prefixes the window
+		})
+	})
+	if len(r.DistinctFailures) > 0 && len(supporting) > 0 {
+		m.paragraph("## More symptoms")
+	}
+	for _, reason := range supporting {
+		m.labeled(string(reason.Verdict), InMarkdown("("+reason.Checker+") "+reason.Text), reason.Details...)
+	}
+	m.endList()
+	if len(weaker) > 0 {
+		m.paragraph("## Other findings")
+		m.paragraph("These did not decide the verdict.")
+	}
+	for _, reason := range weaker {
+		m.labeled(string(reason.Verdict), InMarkdown("("+reason.Checker+") "+reason.Text))
+	}
+	m.endList()
+}
+
+// statistics writes the tables of a run.
+func (m *markdown) statistics(info rundir.Info, evidence checker.Evidence, r checker.Report, parts [][]string) {
+	checks := [][]string{{"checker", "verdict", "summary"}}
+	for _, c := range r.Checkers {
+		if c.Skipped {
+			c.Verdict = "skipped"
+		}
+		checks = append(checks, []string{c.Name, string(c.Verdict), c.Summary})
+	}
+	m.table("Endpoints", endpointsTable(info.Endpoints))
+	m.table("Checks", checks)
+	m.table("Windows", parts)
+	m.table("Operations", Operations(r.Stats))
+	m.table("Failed operations", Failures(r.Stats))
+	m.table("Operations during faults", Faults(r))
+	for _, row := range r.Coverage.Rows {
+		if row.Joint != nil {
+			m.paragraph(InMarkdown(fmt.Sprintf("%s: %s", faultname.Printed(row.Fault), row.Joint)))
+		}
+	}
+	m.table("Recovery times", Recovery(r.Recovery))
+	m.table("Fault timeline", actionTable(evidence)) // which includes the membership requests
+}
+
+// summary returns the Markdown summary of a series. A pass folds everything but its answers.
+func (s Series) summary() string {
+	var open, details, tables markdown
+	open.paragraph(fmt.Sprintf("# %s: %s", InMarkdown(s.Info.Name), InMarkdown(string(s.Verdict))))
+	open.paragraph(InMarkdown(s.Line))
+	open.answers(s.Answers)
+	for _, note := range s.Notes {
+		open.item(InMarkdown(note))
+	}
+	open.endList()
+	details.paragraph(strings.TrimSpace(s.TopMarkdown))
+	for _, f := range s.Findings {
+		details.paragraph(fmt.Sprintf("## %s: %s", InMarkdown(f.Name), InMarkdown(string(f.Verdict))))
+		for _, reason := range f.Reasons {
+			details.item(InMarkdown(reason))
+		}
+		details.endList()
+		if f.Minimized != "" {
+			details.paragraph(CodeBlock(f.Minimized))
+		}
+		for _, way := range f.Ways {
+			details.paragraph(InMarkdown(way.To) + ": " + codeSpan(way.Command))
+		}
+	}
+	for _, t := range s.Tables {
+		tables.table(t.Name, t.Rows)
+	}
+	all := summary{open: open.String() + details.String(), repeat: s.Repeat, title: "Details", folded: tables.String()}
+	if s.Verdict == checker.Pass {
+		all.open, all.folded = firstLines(open.String(), passLines-frameLines), details.String()+tables.String()
+	}
+	return all.String()
 }

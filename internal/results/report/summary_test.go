@@ -10,6 +10,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 )
 
@@ -24,14 +25,14 @@ func TestTheSummaryOfALongRunIsShown(t *testing.T) {
 			Begun: at, Cleared: at + time.Second,
 		})
 	}
-	report := checker.Report{Verdict: checker.Pass}
+	report := checker.Report{Verdict: checker.Inconclusive}
 	report.Coverage.Rows = []checker.CoverageRow{{Fault: "isolate-leader"}}
 	var b strings.Builder
-	require.NoError(t, writeSummary(&b, rundir.Info{Command: []string{"coup", "soak"}}, evidence, report, nil))
+	require.NoError(t, writeSummary(&b, rundir.Info{Command: []string{"coup", "soak"}}, evidence, report, nil, answers.Answers{}))
 	require.Less(t, b.Len(), 1<<20)
 	require.Greater(t, b.Len(), 900_000, "as much as there is room for")
-	require.Regexp(t, `\d+\.000s \|  \|\n\nThe rest is in report\.html\.\n\nTo reproduce: `+
-		"`coup soak --seed 0`.\n$", b.String()[b.Len()-200:])
+	require.Regexp(t, `\d+\.000s \|  \|\n\nThe rest is in report\.html\.\n\n</details>\n$`, b.String()[b.Len()-200:])
+	require.Contains(t, b.String()[:200], "To run it again: `coup soak --seed 0`\n")
 }
 
 // Catches a report without the clients' recovery time, and a command that does not reproduce the run.
@@ -44,9 +45,9 @@ func TestReportsForCITellTheRecovery(t *testing.T) {
 			Longest: ms(706), Healed: ms(10), P99: ms(3)}},
 	}
 	var summary, junit strings.Builder
-	require.NoError(t, writeSummary(&summary, info, checker.Evidence{}, report, nil))
+	require.NoError(t, writeSummary(&summary, info, checker.Evidence{}, report, nil, answers.Answers{}))
 	require.Contains(t, summary.String(), "| split | 1 | 706ms | 706ms | 10ms | 3.0ms |")
-	require.Contains(t, summary.String(), "To reproduce: `coup run --env sim --seed 3`.\n")
+	require.Contains(t, summary.String(), "To run it again: `coup run --env sim --seed 3`\n")
 	require.NoError(t, writeJUnit(&junit, info, report))
 	require.Equal(t, 1, strings.Count(junit.String(), "<system-out>"))
 	require.Contains(t, junit.String(), "<system-out>recovery: 706ms; from healing: 10ms</system-out>")
@@ -60,9 +61,9 @@ func TestReportsNameTheSystem(t *testing.T) {
 	report := checker.Report{Verdict: checker.Inconclusive, Reasons: []checker.Reason{{Verdict: checker.Inconclusive,
 		Checker: "run", Text: "Interrupted after 3s."}}}
 	var summary, junit, page strings.Builder
-	require.NoError(t, writeSummary(&summary, info, checker.Evidence{}, report, nil))
+	require.NoError(t, writeSummary(&summary, info, checker.Evidence{}, report, nil, answers.Answers{}))
 	require.Contains(t, summary.String(), "run of orders-db on netns")
-	require.NoError(t, writeReport(&page, t.TempDir(), info, checker.Evidence{}, report, "", nil))
+	require.NoError(t, writeReport(&page, t.TempDir(), info, checker.Evidence{}, report, "", nil, answers.Answers{}))
 	require.Contains(t, page.String(), "<title>INCONCLUSIVE: run of orders-db on netns")
 	require.NoError(t, writeJUnit(&junit, info, report))
 	require.Contains(t, junit.String(), `<testsuite name="coup.run.netns.orders-db" tests="1" failures="0" errors="1"`)
@@ -72,6 +73,6 @@ func TestReportsNameTheSystem(t *testing.T) {
 func TestSummaryEscapesColumnSeparatorsOnce(t *testing.T) {
 	info := rundir.Info{Endpoints: []record.Endpoint{{Node: "n1", URL: "a|b\nc"}}}
 	var summary strings.Builder
-	require.NoError(t, writeSummary(&summary, info, checker.Evidence{}, checker.Report{}, nil))
+	require.NoError(t, writeSummary(&summary, info, checker.Evidence{}, checker.Report{}, nil, answers.Answers{}))
 	require.Contains(t, summary.String(), `| n1 | writer | a\|b c |`)
 }

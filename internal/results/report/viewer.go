@@ -43,8 +43,14 @@ type viewer struct {
 // A trace holds what the page shows about a selected moment.
 type trace struct {
 	clusterStates
-	Lines    []rundir.Line // logs, actions and failures, in time order
+	Lines    []shownLine // logs, actions and failures, in time order
 	Selected time.Duration
+}
+
+// A shownLine is a line of the merged logs.
+type shownLine struct {
+	rundir.Line
+	Raw string `json:",omitempty"` // the JSON record that Text stands for
 }
 
 // newViewer returns the timeline of a single run.
@@ -73,11 +79,17 @@ func newViewer(dir string, info rundir.Info, evidence checker.Evidence, report c
 	}
 	lines := append(events, logged...)
 	slices.SortStableFunc(lines, func(a, b rundir.Line) int { return cmp.Compare(a.At, b.At) })
+	shown := make([]shownLine, len(lines))
 	for i, l := range lines {
-		lines[i].Text = format.Readable(strings.ReplaceAll(l.Text, "\t", "    "))
+		shown[i].Line = l
+		text := ReadableLog(l.Text)
+		if text != l.Text {
+			shown[i].Raw = format.Readable(l.Text)
+		}
+		shown[i].Text = format.Readable(strings.ReplaceAll(text, "\t", "    "))
 	}
 	return viewer{Drawing: drawing, Ops: packed(evidence.Ops, report), Omissions: format.Texts(omissions, format.Readable),
-		Trace: pack(trace{statesOf(evidence), lines, moments[0]})}
+		Trace: pack(trace{statesOf(evidence), shown, moments[0]})}
 }
 
 // WriteViewer writes the markup of the timeline of the run in dir, which may be in progress.

@@ -59,13 +59,14 @@ function showFlight(ops, at) {
 function mountLogs(lines, select) {
   const page = 300, events = ["fault", "planned", "exit", "failure"], list = $("logs");
   const source = l => events.includes(l.Node) ? "events" : l.Node;
-  const text = l => (l.File && `[${l.File}] `) + l.Text;
+  const text = l => (l.File && `[${l.File}] `) + ($("raw").checked && l.Raw || l.Text);
   let found = lines, first = 0, selected = 0;
   for (const node of [...new Set(lines.map(source))].sort()) if (node != "events") $("source").add(new Option(node));
   function row(l, isNow) {
     const cells = [seconds(l.At / 1e3), l.Node + (l.Start > 1 ? "#" + l.Start : ""), text(l)];
     const e = element("div", source(l) == "events" ? l.Node : "", ...cells.map(cell => element("span", "", cell)));
     if (l.Start) e.children[1].title = `start ${l.Start} of ${l.Node}`;
+    e.classList.toggle("record", !!l.Raw && !$("raw").checked);
     e.classList.toggle("now", isNow);
     e.onclick = () => { if (getSelection().isCollapsed) select(l.At); };
     return e;
@@ -79,9 +80,10 @@ function mountLogs(lines, select) {
     $("later").disabled = first + page >= found.length;
     $("matches").textContent = `${found.length} of ${lines.length} lines`;
   }
-  $("search").oninput = $("source").onchange = () => {
+  $("raw").parentNode.hidden = !lines.some(l => l.Raw);
+  $("search").oninput = $("source").onchange = $("raw").onchange = () => {
     const wanted = $("search").value.toLowerCase(), only = $("source").value;
-    found = lines.filter(l => (!only || [only, "events"].includes(source(l))) && text(l).toLowerCase().includes(wanted));
+    found = lines.filter(l => (!only || [only, "events"].includes(source(l))) && (text(l) + "\n" + (l.Raw ?? "")).toLowerCase().includes(wanted));
     show();
   };
   $("earlier").onclick = () => show(first - page);

@@ -42,6 +42,8 @@ type Info struct {
 	Build string `json:"build,omitempty"`
 	// Commit is the git commit of the system's checkout when the run began, as from checkout.Commit. It may be empty.
 	Commit string `json:"commit,omitempty"`
+	// EarlierPasses lists the latest commits that have passed the same test, the oldest first.
+	EarlierPasses []Pass `json:"earlier_passes,omitempty"`
 	// Window is nil unless the run is a window of a soak. It is also nil in soaks before release 0.10.0.
 	Window *Window `json:"window,omitempty"`
 	// AddedScope is what the additional clusters of a default run have tested; see Supplement.

@@ -72,7 +72,7 @@ func (s Setup) Info(now time.Time) (rundir.Info, error) {
 	_, offset := now.Local().Zone()
 	return rundir.Info{
 		Name: s.Options.Name, Seed: s.Options.Seed, Command: s.Command, Environment: s.Options.Environment,
-		Versions: versions, Program: program, Server: server, Build: build, Commit: commit,
+		Versions: versions, Program: program, Server: server, Build: build, Commit: commit, EarlierPasses: s.EarlierPasses,
 		Options: options, Plan: s.Options.Spec(s.Faults).Requirements(), Started: now.UTC(),
 		Recipe: s.recipe(), Scope: scope, UTCOffset: &offset, Known: s.KnownFailures(),
 		Extension: rundir.ExtensionFor(s.Options.Workload), Endpoints: endpointsOf(traits(s.System)),

@@ -60,6 +60,8 @@ type Setup struct {
 	Version  string                 // coup's version
 	Keep     map[string][]byte      // files to store in the run's directory, by name
 	Known    []checker.KnownFailure // besides those that System lists
+	// EarlierPasses is stored with the run, whose reports name the commits that may have caused a failure.
+	EarlierPasses []rundir.Pass
 	// VerdictOnly omits all reports but verdict.json.
 	VerdictOnly bool
 	// Proven, if set, gets a violation as soon as its reports are written, before coup saves the data of the cluster and

@@ -1,4 +1,4 @@
-package report
+package answers
 
 import (
 	"testing"
@@ -16,7 +16,7 @@ func TestAPassNamesTheStepThatStrengthensItMost(t *testing.T) {
 		Injected:     []string{"isolate-leader"}, Snapshots: new(false)}
 	require.Empty(t, NextStep(checker.Report{Verdict: checker.Pass, Scope: s}), "the user has chosen the faults")
 	record.AddNotes(s, record.NoteSchedule, "The adaptive schedule injected 9 faults.")
-	step := func() string { return NextStep(checker.Report{Verdict: checker.Pass, Scope: s})[0].Text }
+	step := func() string { return NextStep(checker.Report{Verdict: checker.Pass, Scope: s}) }
 	require.Contains(t, step(), "`cas`")
 	s.Operations = append(s.Operations, history.CAS)
 	require.Contains(t, step(), "`role`")
@@ -30,16 +30,4 @@ func TestAPassNamesTheStepThatStrengthensItMost(t *testing.T) {
 	s.UntestedClasses = nil
 	require.Contains(t, step(), "--duration")
 	require.Empty(t, NextStep(checker.Report{Verdict: checker.Violation, Scope: s}))
-}
-
-func TestAPassNamesTheEventsThatNeverOccurred(t *testing.T) {
-	s := &checker.Scope{Injected: []string{"isolate-leader"}, Snapshots: new(false), Operations: []history.F{history.Write},
-		Keys: 1}
-	record.AddNotes(s, record.NoteSchedule, "The adaptive schedule injected 9 faults.")
-	first := func() ScopeLine { return Advice(checker.Report{Verdict: checker.Pass, Scope: s})[0] }
-	require.Equal(t, ScopeLine{"not seen", "a snapshot; a change of a member's role"}, first())
-	s.Snapshots, s.MembershipChanges = new(true), 1
-	require.Equal(t, ScopeLine{"not seen", "a log line about an installed snapshot"}, first())
-	s = s.Merge(&checker.Scope{SnapshotInstalled: true})
-	require.Equal(t, "test more", first().Label)
 }

@@ -1,0 +1,64 @@
+package batch
+
+import (
+	"fmt"
+
+	"coup/checker"
+	"coup/internal/format"
+	"coup/internal/results/answers"
+)
+
+// Answers returns the opening of the batch's reports. It adds up the cells that have a scope and no harness error.
+func (r Report) Answers() answers.Answers {
+	t := answers.Test{Report: checker.Report{Verdict: r.Verdict}, Failure: r.leadingFailure()}
+	withRegisters := 0
+	for _, c := range r.Cells {
+		if c.Scope == nil || c.Verdict == checker.Harness {
+			continue
+		}
+		t.Report.Scope = t.Report.Scope.Merge(c.Scope)
+		t.Report.Stats.Invoked += c.Ops
+		if c.Scope.Keys > 0 {
+			withRegisters++
+		}
+	}
+	cells := len(r.Cells) + len(r.Undone)
+	t.Part = "in " + format.Of(cells, "cell")
+	if withRegisters < cells {
+		t.Part = fmt.Sprintf("in %d of %s", withRegisters, format.Of(cells, "cell"))
+	}
+	for _, test := range r.Tests() {
+		for _, s := range test.Sightings {
+			t.Report.DistinctFailures = append(t.Report.DistinctFailures, s.Failure)
+		}
+	}
+	if len(r.Undone) > 0 {
+		t.Omitted = []string{format.Of(len(r.Undone), "cell") + " that did not run"}
+	}
+	return t.Answers()
+}
+
+// leadingFailure returns the failure that explains the verdict, or nil. The record of failures knows most about it.
+func (r Report) leadingFailure() *answers.Failure {
+	if f := r.Overview.Leading(r.Verdict); f != nil {
+		return f
+	}
+	for _, c := range r.Broken() {
+		unlisted := c.Test.Unlisted()
+		if i := answers.Leading(r.Verdict, unlisted); i >= 0 {
+			return &answers.Failure{Failure: unlisted[i], Command: c.Again()}
+		}
+	}
+	return nil
+}
+
+// withoutTexts returns a scope without the parts that only the report of its cell shows. s may be nil.
+func withoutTexts(s *checker.Scope) *checker.Scope {
+	if s == nil {
+		return nil
+	}
+	brief := *s
+	brief.Notes, brief.NoteKinds, brief.Excuses, brief.Forms = nil, nil, nil, nil
+	brief.Consistency, brief.Combinations, brief.CrashImages, brief.Refusals = nil, nil, nil, nil
+	return &brief
+}

@@ -1,0 +1,153 @@
+package answers
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
+	"coup/internal/results/rundir"
+)
+
+func textOf(a Answers, label string) string {
+	for _, line := range a.Lines {
+		if line.Label == label {
+			return line.Text + line.Command
+		}
+	}
+	return ""
+}
+
+// Catches a claim of linearizability, or of Porcupine's work, that goes beyond what was checked.
+func TestTheHistoryIsCalledLinearizableOnlyIfItWasFoundSo(t *testing.T) {
+	result := func(name string, v checker.Verdict) []checker.Result {
+		return []checker.Result{{Name: name, Verdict: v, Summary: "2 of 2 sets are consistent."}}
+	}
+	scope := func(porcupineKeys, porcupineOps, suspects int) *checker.Scope {
+		return &checker.Scope{Keys: 9, LinearizableOps: 900, PorcupineKeys: porcupineKeys, PorcupineOps: porcupineOps,
+			SuspectKeys: suspects}
+	}
+	for want, r := range map[string]checker.Report{
+		"linearizable: 900 operations on 9 keys, all checked by Porcupine": {Scope: scope(9, 900, 0)},
+		"linearizable: 900 operations on 9 keys; Porcupine checked 100 operations on 8 keys, and coup's own algorithm " +
+			"the rest": {Scope: scope(8, 100, 0)},
+		"linearizable: 900 operations on 9 keys; Porcupine checked 8 keys, and coup's own algorithm the rest": {
+			Scope: scope(8, 0, 0)},
+		"linearizable: 900 operations on 9 keys, checked by coup's own algorithm and not by Porcupine": {
+			Scope: scope(0, 0, 0)},
+		"not linearizable: 1 of 9 keys did not pass; Porcupine checked 950 operations on 9 keys": {
+			Scope: scope(9, 950, 1), Checkers: result(checker.NameLinearizability, checker.Violation)},
+		"not linearizable": {Scope: scope(9, 900, 0), DistinctFailures: []checker.Failure{
+			{Checker: checker.NameLinearizability, Verdict: checker.Violation, Known: "link"}}},
+		"linearizability is undecided: 1 of 9 keys did not pass; Porcupine checked 900 operations on 8 keys": {
+			Scope: scope(8, 900, 1)},
+		"failed the check of durability; the check of linearizability found nothing in 900 operations on 9 keys, all " +
+			"checked by Porcupine": {Scope: scope(9, 900, 0), Checkers: result(checker.NameDurability, checker.Violation)},
+		"showed no anomaly, which proves nothing after a harness error": {Verdict: checker.Harness, Scope: scope(9, 900, 0)},
+		"passed the check of objects: 2 of 2 sets are consistent": {Scope: new(checker.Scope),
+			Checkers: result(checker.NameObjects, checker.Pass)},
+		"no register was checked for linearizability": {Scope: &checker.Scope{Keys: 9},
+			Checkers: []checker.Result{{Name: checker.NameLinearizability, Verdict: checker.Pass, Skipped: true}}},
+		"linearizable: 70 operations on 7 keys, checked by coup's own algorithm and not by Porcupine": {
+			Linearizability: checker.LinearizabilityResult{Keys: 7, Ops: 70}},
+	} {
+		r.Stats.Invoked = 1
+		require.Equal(t, want, textOf(Test{Report: r}.Answers(), History))
+	}
+}
+
+func TestOnlyAPassHasSurvived(t *testing.T) {
+	r := checker.Report{Verdict: checker.Pass, Stats: checker.Stats{Invoked: 1}, Scope: &checker.Scope{
+		Injected: []string{"kill-leader"}, Injections: 2, Disruptions: &record.Disruptions{Kills: 2}}}
+	const text = "2 kills (none seen to hit a leader), 0 partitions and 0 membership changes; 2 injections of kill-leader"
+	require.Equal(t, text, textOf(Of("", r), Survived))
+	require.Equal(t, "none was measured", textOf(Of("", r), Failover))
+	r.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Known: "link"}}
+	require.Equal(t, text, textOf(Of("", r), Faults))
+	require.Equal(t, "only known failures were found in what was tested", Of("", r).Headline)
+}
+
+// Catches a count of 0 for what an earlier release has not counted.
+func TestAVerdictOfAnEarlierReleaseClaimsNoCounts(t *testing.T) {
+	a := Of("", checker.Report{Verdict: checker.Pass, Scope: &checker.Scope{Injected: []string{"split"}},
+		Recovery: []checker.Recovery{{Fault: stats.LeaderExit, Count: 3, Median: time.Second, Longest: 2 * time.Second},
+			{Fault: "kill-all", Count: 1, Median: time.Minute}}})
+	require.Equal(t, "at least 3 planned leader exits; split", textOf(a, Survived))
+	require.Equal(t, "median 1.0s, longest 2.0s after leader-exit", textOf(a, Failover))
+}
+
+func TestAFailureLeadsWithWhatIsNeededToWorkOnIt(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	run := filepath.Join(dir, "windows", "7")
+	require.NoError(t, os.MkdirAll(filepath.Join(run, rundir.DirPages), 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(run, rundir.DirPages, "k3.html"), nil, 0o644))
+	stale := checker.Failure{Verdict: checker.Violation, Title: "n2 returned a stale value", Signature: "stale value",
+		Checker: checker.NameLinearizability, Reasons: []int{0},
+		Suspects: []checker.Suspect{{Fault: "split", Text: "n2 lost power after `fsync wal (old 1st)`. It lost 9 bytes."}}}
+	r := checker.Report{Verdict: checker.Violation,
+		DistinctFailures: []checker.Failure{{Verdict: checker.Unavailable, Title: "An outage", Signature: "outage"}, stale},
+		Reasons:          []checker.Reason{{Checker: checker.NameLinearizability, Anomaly: &checker.Anomaly{Key: "k3", Kind: record.AnomalyMissedWrite}}},
+		Linearizability:  checker.LinearizabilityResult{Suspect: []checker.KeyResult{{Key: "k3", Page: "k3.html"}}}}
+	require.NoError(t, rundir.WriteVerdict(run, r))
+	require.NoError(t, rundir.WriteJSON(filepath.Join(run, rundir.FileInfo), rundir.Info{Schema: rundir.Schema,
+		Commit: "eeee", EarlierPasses: []rundir.Pass{
+			{Commit: "aaaa", Injected: []string{"split"}},
+			{Commit: "bbbb", Injected: []string{"split"}},
+			{Commit: "cccc", Injected: []string{"kill-all"}},
+			{Commit: "dddd", Injected: []string{"split"}, Unfixed: []string{"stale value"}},
+			{Commit: "eeee", Injected: []string{"split"}}}}))
+	r.DistinctFailures[1].In = "windows/7"
+	a := Of(dir, checker.Report{Verdict: checker.Violation, DistinctFailures: r.DistinctFailures})
+	require.Equal(t, stale.Title, a.Headline)
+	require.Equal(t, []Line{
+		{Label: LikelyCause, Text: "n2 lost power after the first `fsync wal` since the node started."},
+		{Label: Commits, Text: "passed at bbbb, failed at eeee: `git log bbbb..eeee`"},
+		{Label: Reproduce, Command: "coup replay " + filepath.Join("windows", "7") + " --failure 2"},
+		{Label: Evidence, Text: "the report of its run", Page: "windows/7/report.html"},
+		{Label: Others, Text: "An outage"},
+		{Label: History, Text: "not linearizable"},
+		{Label: Porcupine, Text: "Porcupine's page for k3", Page: "windows/7/linearizability/k3.html"},
+	}, a.Lines)
+}
+
+func TestOnlyHashesEnterTheCommandsOfARange(t *testing.T) {
+	require.Equal(t, "git bisect start bbbb aaaa", Range{Good: "aaaa+12ab", Bad: "bbbb"}.Bisect())
+	for _, r := range []Range{{"aaaa; id", "bbbb"}, {"aaaa", "--output=x"}, {"aaaa", "aaaa+12ab"}, {"", "bbbb"}} {
+		require.Empty(t, r.Log()+r.Bisect())
+		require.NotRegexp(t, "git|; id|output", r.String())
+	}
+}
+
+// Catches the report of a membership hang that says that membership was not tested.
+func TestTheFaultThatExposedAFailureIsNoGap(t *testing.T) {
+	a := Of("", checker.Report{Verdict: checker.Unavailable, Stats: checker.Stats{Invoked: 1},
+		Scope: &checker.Scope{UntestedClasses: []string{"clock", "membership"},
+			Skipped: []checker.SkippedFault{{Fault: "concurrent-reconfig", Attempted: true}}},
+		DistinctFailures: []checker.Failure{{Verdict: checker.Unavailable, Kind: record.AnomalyUnfinishedChange,
+			Title: "A membership change never finished"}}})
+	require.Equal(t, "A membership change never finished", a.Headline)
+	require.Equal(t, "clock faults", textOf(a, NotTested))
+}
+
+func TestAPassNamesTheSnapshotsThatItNeverSaw(t *testing.T) {
+	s := &checker.Scope{Injected: []string{"isolate-leader"}, Snapshots: new(false)}
+	gaps := func() string { return textOf(Of("", checker.Report{Verdict: checker.Pass, Scope: s}), NotTested) }
+	require.Equal(t, "no snapshot was seen", gaps())
+	s.Snapshots = new(true)
+	require.Equal(t, "no node logged that it installed a snapshot", gaps())
+	s = s.Merge(&checker.Scope{SnapshotInstalled: true})
+	require.NotContains(t, gaps(), "snapshot")
+}
+
+func TestEndsLeader(t *testing.T) {
+	for fault, want := range map[string]bool{stats.LeaderExit: true, "kill-leader": true, "kill-all": false,
+		"isolate-leader": false, "unknown": false} {
+		require.Equal(t, want, EndsLeader(fault), fault)
+	}
+}

@@ -1,0 +1,117 @@
+package answers
+
+import (
+	"fmt"
+	"strings"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
+	"coup/internal/format"
+	"coup/internal/judge"
+	"coup/internal/nemesis/faultname"
+	"coup/nemesis"
+)
+
+// mostNames is the length up to which a list of faults has their names.
+const mostNames = 4
+
+// faults says what the cluster went through.
+func faults(r checker.Report) string {
+	s, d := r.Scope, disruptions(r)
+	var events, parts []string
+	if d.LeaderExits > 0 {
+		events = append(events, format.Of(d.LeaderExits, "planned leader exit"))
+		if s.Disruptions == nil {
+			events[0] = "at least " + events[0]
+		}
+	}
+	if s.Disruptions != nil && len(s.Injected)+s.MembershipChanges+d.Kills+d.Partitions > 0 {
+		kills := format.Of(d.LeaderKills, "leader kill")
+		if d.LeaderKills == 0 && d.Kills > 0 {
+			kills = format.Of(d.Kills, "kill") + " (none seen to hit a leader)"
+		}
+		events = append(events, kills, format.Of(d.Partitions, "partition"),
+			format.Of(s.MembershipChanges, "membership change"))
+	}
+	if len(events) > 0 {
+		parts = append(parts, format.List(events))
+	}
+	if text := injected(s); text != "" {
+		parts = append(parts, text)
+	}
+	if len(s.Background) > 0 {
+		parts = append(parts, "background faults, which are not counted: "+strings.Join(s.Background, ", "))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// injected counts the injections, and names or counts their types.
+func injected(s *checker.Scope) string {
+	types := strings.Join(faultname.AllPrinted(s.Injected), ", ")
+	if len(s.Injected) > mostNames {
+		types = format.Of(len(s.Injected), "fault type")
+	}
+	attempted := faultname.AllPrinted(judge.AttemptedFaults(s))
+	switch {
+	case len(s.Injected) > 0 && s.Injections > 0:
+		return format.Of(s.Injections, "injection") + " of " + types
+	case len(s.Injected) > 0:
+		return types
+	case len(attempted) > 0:
+		return "only attempts that did not complete or were not proven: " + strings.Join(attempted, ", ")
+	case len(s.Background) > 0:
+		return ""
+	}
+	return "no faults were injected"
+}
+
+// disruptions returns those of a verdict. An earlier release has recorded only the exits after which it timed a
+// recovery.
+func disruptions(r checker.Report) *record.Disruptions {
+	if r.Scope.Disruptions != nil {
+		return r.Scope.Disruptions
+	}
+	d := new(record.Disruptions)
+	for _, took := range r.Recovery {
+		if took.Fault == stats.LeaderExit {
+			d.LeaderExits = took.Count
+		}
+	}
+	return d
+}
+
+// failover says how long clients waited for a new leader.
+func failover(r checker.Report) string {
+	if r.Scope.Disruptions == nil {
+		return failoverOfOldVerdict(r.Recovery)
+	}
+	switch count, median, longest := r.Scope.Disruptions.FailoverTimes(); count {
+	case 0:
+		return "none was measured"
+	case 1:
+		return format.Latency(longest) + " (1 measured)"
+	default:
+		return fmt.Sprintf("median %s, longest %s (%s measured)", format.Latency(median), format.Latency(longest),
+			format.Count(count))
+	}
+}
+
+// failoverOfOldVerdict has a median for each fault type, because medians cannot be merged.
+func failoverOfOldVerdict(recovery []checker.Recovery) string {
+	var parts []string
+	for _, took := range recovery {
+		if EndsLeader(took.Fault) && took.Median > 0 {
+			parts = append(parts, fmt.Sprintf("median %s, longest %s after %s", format.Latency(took.Median),
+				format.Latency(took.Longest), faultname.Printed(took.Fault)))
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
+// EndsLeader reports whether the fault of a checker.Impact ends the leader's process.
+// Its recovery is then a failover.
+func EndsLeader(name string) bool {
+	fault, _ := nemesis.Find(name)
+	return name == stats.LeaderExit || fault.Kills() && fault.Role.Is == nemesis.RoleLeader
+}

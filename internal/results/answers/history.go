@@ -1,0 +1,112 @@
+package answers
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"coup/checker"
+	"coup/internal/format"
+)
+
+// otherHistoryCheckers are the checkers besides that of linearizability which judge what clients saw.
+var otherHistoryCheckers = []string{checker.NameObjects, checker.NameConsistency, checker.NameDurability,
+	checker.NameRevisions, checker.NameResponses, checker.NameLeaseReads}
+
+// history says what is known about the clients' history. It calls that linearizable only if the checker found so for
+// every key, and no other checker of the history disagrees.
+func (t Test) history() string {
+	r := t.Report
+	s := cmp.Or(r.Scope, scopeOfOldVerdict(r))
+	var failed, parts []string
+	for _, name := range otherHistoryCheckers {
+		if violates(r, name) {
+			failed = append(failed, name)
+		}
+	}
+	if len(failed) > 0 {
+		parts = append(parts, "failed the check of "+format.List(failed))
+	}
+	switch result := resultOf(r, checker.NameLinearizability); {
+	case violates(r, checker.NameLinearizability):
+		parts = slices.Insert(parts, 0, "not linearizable"+t.suspectKeys(s))
+	case s.SuspectKeys > 0 || result.Verdict != "" && result.Verdict != checker.Pass:
+		parts = append(parts, "linearizability is undecided"+t.suspectKeys(s))
+	case s.Keys == 0 || result.Skipped || s.LinearizableOps == 0 && result.Verdict == "":
+	case r.Verdict == checker.Harness && t.Part == "":
+		parts = append(parts, "showed no anomaly, which proves nothing after a harness error")
+	case len(failed) > 0:
+		parts = append(parts, "the check of linearizability found nothing in "+t.checked(s))
+	default:
+		parts = append(parts, "linearizable: "+t.checked(s))
+	}
+	for _, name := range []string{checker.NameObjects, checker.NameConsistency} {
+		switch result := resultOf(r, name); {
+		case result.Verdict == "" || result.Skipped || slices.Contains(failed, name):
+		case result.Verdict == checker.Pass:
+			summary := strings.TrimSuffix(format.FirstSentence(result.Summary), ".")
+			parts = append(parts, fmt.Sprintf("passed the check of %s: %s", name, summary))
+		default:
+			parts = append(parts, fmt.Sprintf("the check of %s is undecided", name))
+		}
+	}
+	if len(parts) == 0 && r.Stats.Invoked > 0 && r.Scope != nil {
+		return "no register was checked for linearizability"
+	}
+	return strings.Join(parts, "; ")
+}
+
+func scopeOfOldVerdict(r checker.Report) *checker.Scope {
+	l := r.Linearizability
+	return &checker.Scope{Keys: l.Keys, PorcupineKeys: l.Porcupine, LinearizableOps: l.Ops, SuspectKeys: len(l.Suspect)}
+}
+
+// resultOf returns the result of a checker, which is zero if it has none.
+func resultOf(r checker.Report, name string) checker.Result {
+	if i := slices.IndexFunc(r.Checkers, func(c checker.Result) bool { return c.Name == name }); i >= 0 {
+		return r.Checkers[i]
+	}
+	return checker.Result{}
+}
+
+// violates reports whether a checker has found a violation. In a series, only the failures may say so.
+func violates(r checker.Report, name string) bool {
+	return resultOf(r, name).Verdict == checker.Violation ||
+		slices.ContainsFunc(r.DistinctFailures, func(f checker.Failure) bool {
+			return f.Checker == name && f.Verdict == checker.Violation
+		})
+}
+
+// checked says how much was found linearizable, and how much of that by Porcupine.
+func (t Test) checked(s *checker.Scope) string {
+	text := format.Of(s.Keys, "key")
+	if s.LinearizableOps > 0 { // it is missing in the verdicts of earlier releases
+		text = format.Of(s.LinearizableOps, "operation") + " on " + text
+	}
+	text = strings.TrimSpace(text + " " + t.Part)
+	switch {
+	case s.PorcupineKeys == s.Keys:
+		return text + ", all checked by Porcupine"
+	case s.PorcupineKeys == 0:
+		return text + ", checked by coup's own algorithm and not by Porcupine"
+	}
+	return text + "; " + porcupineShare(s) + ", and coup's own algorithm the rest"
+}
+
+// suspectKeys continues a sentence with the number of keys that did not pass, if that is known.
+func (t Test) suspectKeys(s *checker.Scope) string {
+	if s.SuspectKeys == 0 {
+		return ""
+	}
+	text := fmt.Sprintf(": %s of %s did not pass %s", format.Count(s.SuspectKeys), format.Of(s.Keys, "key"), t.Part)
+	return strings.TrimSpace(text) + "; " + porcupineShare(s)
+}
+
+func porcupineShare(s *checker.Scope) string {
+	keys := format.Of(s.PorcupineKeys, "key")
+	if s.PorcupineOps == 0 {
+		return "Porcupine checked " + keys
+	}
+	return fmt.Sprintf("Porcupine checked %s on %s", format.Of(s.PorcupineOps, "operation"), keys)
+}

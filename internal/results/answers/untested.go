@@ -1,0 +1,105 @@
+package answers
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/history"
+	"coup/internal/judge"
+	"coup/internal/nemesis/faultname"
+	"coup/nemesis"
+)
+
+// notTested lists the gaps of a test, the widest first.
+func (t Test) notTested() string {
+	s, gaps := t.Report.Scope, slices.Clone(t.Omitted)
+	classes := s.UntestedClasses
+	if t.Failure != nil { // a fault that exposes a bug often cannot be proven, and yet was no gap
+		classes = nemesis.Without(classes, attemptedClasses(s, t.Failure.Failure)...)
+	}
+	onlyListed := s.MembershipChanges > 0 && slices.Contains(classes, nemesis.ClassMembership)
+	if onlyListed {
+		classes = nemesis.Without(classes, nemesis.ClassMembership)
+	}
+	if len(classes) > 0 {
+		gaps = append(gaps, strings.Join(classes, ", ")+" faults")
+	}
+	if onlyListed {
+		gaps = append(gaps, "the effect of membership changes on the quorum")
+	}
+	var skipped []string
+	for _, f := range s.Skipped {
+		if t.Failure == nil || !f.Attempted {
+			skipped = append(skipped, faultname.Printed(f.Fault))
+		}
+	}
+	if len(skipped) > mostNames {
+		gaps = append(gaps, fmt.Sprintf("%d of %d selected fault types", len(skipped), len(s.Skipped)+len(s.Injected)))
+	} else if len(skipped) > 0 {
+		gaps = append(gaps, strings.Join(skipped, ", "))
+	}
+	if text := unseenSnapshot(s); text != "" && t.Report.Verdict == checker.Pass {
+		gaps = append(gaps, text)
+	}
+	return cmp.Or(strings.Join(gaps, "; "), "no class of faults, and none of the selected types")
+}
+
+// attemptedClasses returns the classes of the faults that were begun without proof, or that a failure suspects.
+func attemptedClasses(s *checker.Scope, f checker.Failure) (classes []string) {
+	names := judge.AttemptedFaults(s)
+	for _, suspect := range f.Suspects {
+		names = append(names, suspect.Fault)
+	}
+	for _, name := range names {
+		fault, _ := nemesis.Find(name)
+		classes = append(classes, fault.Class)
+	}
+	switch f.Kind {
+	case record.AnomalyUnfinishedChange, record.AnomalyMembersDiffer, record.AnomalyMembership:
+		classes = append(classes, nemesis.ClassMembership)
+	}
+	return classes
+}
+
+// unseenSnapshot says what is unknown about snapshots, which many bugs need. A simulator has no logs to show them.
+func unseenSnapshot(s *checker.Scope) string {
+	switch {
+	case s.SnapshotInstalled || len(s.Background) > 0:
+		return ""
+	case s.Snapshots != nil && !*s.Snapshots:
+		return "no snapshot was seen"
+	case s.Leaders > 1 || slices.Contains(s.Injected, nemesis.IsolateLeader.Name):
+		return "no node logged that it installed a snapshot"
+	}
+	return ""
+}
+
+// NextStep returns the one change that would strengthen the pass of a run most. It returns "" for any other verdict,
+// and for a run without the default schedule, whose user has chosen what to test.
+func NextStep(r checker.Report) string {
+	s := r.Scope
+	if r.Verdict != checker.Pass || s == nil ||
+		!slices.ContainsFunc(s.Notes, func(note string) bool { return s.NoteKinds[note] == record.NoteSchedule }) {
+		return ""
+	}
+	// The steps that let every fault find more come before those that add faults.
+	registers := s.Keys > 0 || s.Consistency != nil
+	replicated := slices.Contains(s.Injected, nemesis.IsolateLeader.Name)
+	switch {
+	case registers && slices.Contains(s.Operations, history.Write) && !slices.Contains(s.Operations, history.CAS):
+		return "Add `cas` to the client, to expose repeated writes."
+	case len(s.UnknownRoles) > 0:
+		return "Add `role` to the client, so that faults hit the leader."
+	case s.Snapshots != nil && !*s.Snapshots:
+		return "Take snapshots more often, or run longer."
+	case slices.Contains(s.SkippedChecks, checker.NameStates) && replicated:
+		return "Add `applied` and `state_hash` to `role`, to compare replicas."
+	case slices.Contains(s.UntestedClasses, nemesis.ClassMembership) && replicated:
+		return "Test membership changes: see docs/guides/membership.md."
+	}
+	return "Use `coup run` with a longer --duration, or a nightly batch."
+}

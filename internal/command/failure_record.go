@@ -46,7 +46,8 @@ func (f *runFlags) useRecord(cmd *cobra.Command, e testbed.Environment) {
 }
 
 // readRecord tells a planned run or soak which commits have passed its test. The record is nil if none applies.
-func (f *runFlags) readRecord(cmd *cobra.Command, e testbed.Environment) (failurerecord.Subject, *failurerecord.Record) {
+func (f *runFlags) readRecord(cmd *cobra.Command,
+	e testbed.Environment) (failurerecord.Subject, *failurerecord.Record) {
 	subject, results := f.app.subjectOf(cmd, f.System, f.Options.System, e.Name), f.Options.Results
 	if isChild() {
 		results = os.Getenv(runner.BatchResultsVariable)

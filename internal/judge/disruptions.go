@@ -33,7 +33,8 @@ func countDisruptions(e checker.Evidence, all []actions.Action, r checker.Report
 			tookLeader[a.Begun] = lastSeenLeading(e.Observations, node, a.Begun, a.Begun)
 		}
 	}
-	for _, f := range e.Faults { // a partition in stages, or one beside a pause, is not proven to sever its links throughout
+	// A partition in stages, or one beside a pause, is not proven to sever its links throughout.
+	for _, f := range e.Faults {
 		if f.Attempt == record.Installed && f.Effect.Network == faultspec.NetworkPartitioned && len(f.Cut) > 0 &&
 			!f.Severs && f.Actions == nil && f.Membership == nil {
 			d.Partitions++

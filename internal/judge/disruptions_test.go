@@ -37,6 +37,7 @@ func TestDisruptionsCountWhatWasObserved(t *testing.T) {
 	for _, a := range all {
 		r.Impact = append(r.Impact, checker.Impact{At: a.Begun, Recovery: a.Begun / 100})
 	}
-	require.Equal(t, &record.Disruptions{Kills: 5, LeaderKills: 3, Partitions: 2, Failovers: map[int64]int{100: 1, 130: 1}},
+	require.Equal(t, &record.Disruptions{Kills: 5, LeaderKills: 3, Partitions: 2,
+		Failovers: map[int64]int{100: 1, 130: 1}},
 		countDisruptions(e, all, r))
 }

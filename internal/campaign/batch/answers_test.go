@@ -18,7 +18,8 @@ func TestTheAnswersOfABatchAddUpItsCells(t *testing.T) {
 			Disruptions: &record.Disruptions{LeaderKills: 1, Failovers: map[int64]int{failover: 1}}}}
 	}
 	r := Report{Verdict: checker.Harness, Undone: make([]Cell, 1),
-		Cells: []Result{cell(checker.Pass, 200), cell(checker.Pass, 700), cell(checker.Harness, 900), {Verdict: checker.Pass}}}
+		Cells: []Result{cell(checker.Pass, 200), cell(checker.Pass, 700), cell(checker.Harness, 900),
+			{Verdict: checker.Pass}}}
 	require.Equal(t, []answers.Line{
 		{Label: "history", Text: "linearizable: 200 operations on 4 keys in 2 of 5 cells, all checked by Porcupine"},
 		{Label: "faults", Text: "2 leader kills, 0 partitions and 0 membership changes; 2 injections of kill-leader"},

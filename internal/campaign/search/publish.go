@@ -66,8 +66,9 @@ func (r *Result) write() error {
 			clusters.Pages[i+1] = path.Join(report.Within(r.Dir, c.Dir), "report.html")
 		}
 	}
-	series := report.Series{Info: r.info, Verdict: r.Report.Verdict, Checked: &r.Report, Answers: report.Answers(r.Dir, r.Report),
-		Line: r.Report.Checkers[0].Summary, Repeat: r.Repeat, Tables: []report.Table{clusters}}
+	series := report.Series{Info: r.info, Verdict: r.Report.Verdict, Checked: &r.Report,
+		Answers: report.Answers(r.Dir, r.Report),
+		Line:    r.Report.Checkers[0].Summary, Repeat: r.Repeat, Tables: []report.Table{clusters}}
 	for i, f := range r.Report.DistinctFailures {
 		finding := report.Finding{Name: fmt.Sprintf("#%d %s", i+1, f.Title), Verdict: f.Verdict,
 			Page: path.Join(f.In, "report.html"), Reasons: []string{f.Proof[0]}}

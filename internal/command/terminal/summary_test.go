@@ -141,7 +141,8 @@ func TestAPassPrintsOnlyItsAnswers(t *testing.T) {
   survived     2 leader kills, 4 partitions and 1 membership change; 7 injections of 5 fault types
   failover     median 500ms, longest 900ms (3 measured)
   not tested   clock faults; 70 of 75 selected fault types
-`, summaryOf(&Terminal{Brief: true, Width: func() int { return 100 }}, checker.Report{Verdict: checker.Pass, Scope: scope}))
+`, summaryOf(&Terminal{Brief: true, Width: func() int { return 100 }},
+		checker.Report{Verdict: checker.Pass, Scope: scope}))
 }
 
 func TestLongLogLinesAreShortened(t *testing.T) {

@@ -92,8 +92,9 @@ func TestAFailureLeadsWithWhatIsNeededToWorkOnIt(t *testing.T) {
 		Suspects: []checker.Suspect{{Fault: "split", Text: "n2 lost power after `fsync wal (old 1st)`. It lost 9 bytes."}}}
 	r := checker.Report{Verdict: checker.Violation,
 		DistinctFailures: []checker.Failure{{Verdict: checker.Unavailable, Title: "An outage", Signature: "outage"}, stale},
-		Reasons:          []checker.Reason{{Checker: checker.NameLinearizability, Anomaly: &checker.Anomaly{Key: "k3", Kind: record.AnomalyMissedWrite}}},
-		Linearizability:  checker.LinearizabilityResult{Suspect: []checker.KeyResult{{Key: "k3", Page: "k3.html"}}}}
+		Reasons: []checker.Reason{{Checker: checker.NameLinearizability,
+			Anomaly: &checker.Anomaly{Key: "k3", Kind: record.AnomalyMissedWrite}}},
+		Linearizability: checker.LinearizabilityResult{Suspect: []checker.KeyResult{{Key: "k3", Page: "k3.html"}}}}
 	require.NoError(t, rundir.WriteVerdict(run, r))
 	require.NoError(t, rundir.WriteJSON(filepath.Join(run, rundir.FileInfo), rundir.Info{Schema: rundir.Schema,
 		Commit: "eeee", EarlierPasses: []rundir.Pass{

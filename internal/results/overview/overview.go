@@ -219,7 +219,9 @@ func (o *Overview) Leading(verdict checker.Verdict) *answers.Failure {
 	if o == nil {
 		return nil
 	}
-	i := slices.IndexFunc(o.Failures, func(f Failure) bool { return f.Urgent() && f.Showed && f.sample.Verdict == verdict })
+	i := slices.IndexFunc(o.Failures, func(f Failure) bool {
+		return f.Urgent() && f.Showed && f.sample.Verdict == verdict
+	})
 	if i < 0 {
 		return nil
 	}

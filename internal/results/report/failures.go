@@ -159,7 +159,8 @@ func leadUp(f checker.Failure, done []actions.Action) (lines []string) {
 	for _, a := range slices.Backward(done) {
 		active := !a.Request && a.Cleared >= f.At && len(lines) < 2*maxLeadUp
 		if a.Begun <= f.At && f.In == "" && (len(lines) < maxLeadUp || active) {
-			lines = append(lines, fmt.Sprintf("%s  %s, %s", precise(a.Begun), format.Shorten(failure.SpellOutPoints(a.String()), 160), ending(a)))
+			text := format.Shorten(failure.SpellOutPoints(a.String()), 160)
+			lines = append(lines, fmt.Sprintf("%s  %s, %s", precise(a.Begun), text, ending(a)))
 		}
 	}
 	slices.Reverse(lines)

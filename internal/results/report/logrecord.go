@@ -33,7 +33,8 @@ func ReadableLog(line string) string {
 		var raw json.RawMessage
 		_ = decoder.Decode(&raw)
 		value, isText := logValue(raw)
-		place := slices.IndexFunc(recordKeys[:], func(keys []string) bool { return slices.Contains(keys, strings.ToLower(name)) })
+		place := slices.IndexFunc(recordKeys[:],
+			func(keys []string) bool { return slices.Contains(keys, strings.ToLower(name)) })
 		if place >= 0 && head[place] == "" {
 			head[place] = value
 			continue

@@ -73,7 +73,8 @@ func TestOnlyRaftnodeReportsHaveTheDiagramHint(t *testing.T) {
 func TestTheProofMarksTheSuspectBetweenItsOperations(t *testing.T) {
 	proof := []checker.Operation{{Text: "write", From: 1, To: 2}, {Text: "read", From: 8, To: 9}}
 	lost := checker.Failure{Reasons: []int{0}, Suspects: []checker.Suspect{{Fault: "kill-all", At: 5}, {Fault: "split"}}}
-	rows := failureViews([]checker.Failure{lost}, []reasonView{{R: checker.Reason{Proof: proof}}}, nil, answers.Answers{})[0].Shown.Proof
+	rows := failureViews([]checker.Failure{lost}, []reasonView{{R: checker.Reason{Proof: proof}}}, nil,
+		answers.Answers{})[0].Shown.Proof
 	require.Len(t, rows, 3)
 	require.True(t, rows[1].Suspect)
 	require.Contains(t, rows[1].Text, "kill-all")

@@ -29,38 +29,51 @@ const (
 const copyAdvice = "mount it read-only, or set `data` in the system file to the directory in the containers that " +
 	"should start empty"
 
-// copyBindMounts copies files of the user into a volume of the run, and returns its path on the Docker host. Unlike a
-// directory, a volume can be removed whoever owns its files, and also after the run was killed.
-func (a *attached) copyBindMounts(ctx context.Context, copies []compose.Copy) (dir string, err error) {
+// copyBindMounts copies files of the user into volumes of the run, and notes their places in to. Unlike a directory, a
+// volume can be removed whoever owns its files, and also after the run was killed.
+func (a *attached) copyBindMounts(ctx context.Context, copies []compose.Copy, to *compose.Target) error {
 	if len(copies) == 0 {
-		return "", nil
+		return nil
 	}
 	entries, err := listCopies(ctx, copies)
 	if err != nil {
-		return "", err
-	}
-	name := a.project + "-mounts"
-	volume, err := a.client.VolumeCreate(context.WithoutCancel(ctx), client.VolumeCreateOptions{Name: name,
-		Labels: a.labels})
-	if err != nil {
-		return "", fmt.Errorf("create a volume: %w", err)
+		return err
 	}
 	const target = "/copies"
+	name := a.project + "-mounts"
+	mounts := []mount.Mount{{Type: mount.TypeVolume, Source: name, Target: target}}
+	to.Volumes = map[string]string{}
+	for i, c := range copies {
+		if c.Own {
+			to.Volumes[c.Path] = fmt.Sprint(name, "-", i)
+			mounts = append(mounts, mount.Mount{Type: mount.TypeVolume, Source: to.Volumes[c.Path],
+				Target: target + compose.Place(c.Path)})
+		}
+	}
+	for _, m := range mounts {
+		created, err := a.client.VolumeCreate(context.WithoutCancel(ctx), client.VolumeCreateOptions{Name: m.Source,
+			Labels: a.labels})
+		if err != nil {
+			return fmt.Errorf("create a volume: %w", err)
+		}
+		if m.Source == name {
+			to.Copies = created.Volume.Mountpoint
+		}
+	}
 	holder, err := a.create(client.ContainerCreateOptions{Name: name, // it never starts
-		Config: &container.Config{Image: a.agentImage, Labels: a.labels},
-		HostConfig: &container.HostConfig{NetworkMode: "none",
-			Mounts: []mount.Mount{{Type: mount.TypeVolume, Source: name, Target: target}}}})
+		Config:     &container.Config{Image: a.agentImage, Labels: a.labels},
+		HostConfig: &container.HostConfig{NetworkMode: "none", Mounts: mounts}})
 	if err != nil {
-		return "", fmt.Errorf("create a container: %w", err)
+		return fmt.Errorf("create a container: %w", err)
 	}
 	reader, writer := io.Pipe()
 	defer reader.Close()
 	go func() { writer.CloseWithError(writeCopies(writer, entries)) }()
 	_, err = a.client.CopyToContainer(ctx, holder, client.CopyToContainerOptions{DestinationPath: target, Content: reader})
 	if err != nil {
-		return "", fmt.Errorf("copy the writable bind mounts: %w", err)
+		return fmt.Errorf("copy the writable bind mounts: %w", err)
 	}
-	return volume.Volume.Mountpoint, nil
+	return nil
 }
 
 // A copiedEntry is an entry of the archive of bind mounts.

@@ -3,6 +3,7 @@ package docker
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -35,6 +36,9 @@ func openCompose(ctx context.Context, to cluster.Attachment) (p *compose.Project
 	}
 	return p, owners, nil
 }
+
+var errNoOwnVolume = errors.New("each node needs a volume or a bind mount of its own for that; if it has no mount, " +
+	"set `data` in the system file")
 
 func composeOptions(to cluster.Attachment) compose.Options {
 	return compose.Options{Shared: to.Shared, Data: to.Data}
@@ -94,8 +98,8 @@ func (a *attached) startCopy(ctx context.Context, p *compose.Project, to cluster
 		return err
 	}
 	defer release()
-	target := compose.Target{Name: a.project, Labels: a.labels}
-	if target.Copies, err = a.copyBindMounts(ctx, p.Copies(options)); err != nil {
+	target := compose.Target{Name: a.project, Labels: a.labels, Nodes: a.nodeParts}
+	if err := a.copyBindMounts(ctx, p.Copies(options), &target); err != nil {
 		return err
 	}
 	private, err := p.Private(built, options, target)
@@ -103,13 +107,13 @@ func (a *attached) startCopy(ctx context.Context, p *compose.Project, to cluster
 		return err
 	}
 	start := func() error { return private.Start(ctx, output) }
-	if a.loses != "" || !p.OwnsVolumes(to.Services, to.Shared) || !a.servesDisks(ctx) {
+	if a.loses != "" || !p.OwnsVolumes(to.Services, options) || !a.servesDisks(ctx) {
 		return start()
 	}
 	if err := private.Create(ctx, output); err != nil {
 		return err
 	}
-	return a.startOnDisks(ctx, start)
+	return a.startOnDisks(ctx, p, options, start)
 }
 
 // subnetLock is held from the check that fixed subnets are free until they have been created.
@@ -178,7 +182,7 @@ func (a *attached) projectContainers(ctx context.Context) ([]container.Summary, 
 }
 
 // startOnDisks calls start while coup's file system is mounted over the volumes of the nodes' containers.
-func (a *attached) startOnDisks(ctx context.Context, start func() error) error {
+func (a *attached) startOnDisks(ctx context.Context, p *compose.Project, o compose.Options, start func() error) error {
 	all, err := a.projectContainers(ctx)
 	if err != nil {
 		return err
@@ -190,10 +194,10 @@ func (a *attached) startOnDisks(ctx context.Context, start func() error) error {
 		if !slices.Contains(a.nodeParts, c.Labels[composeService]) {
 			continue
 		}
+		served := a.volumesOf(nameOf(c))
+		served.except = p.CommonVolumes(c.Labels[composeService], o)
 		inner := start
-		start = func() error {
-			return a.volumesOf(nameOf(c)).mountDuring(ctx, &instance{engine: a.client, id: c.ID}, inner)
-		}
+		start = func() error { return served.mountDuring(ctx, &instance{engine: a.client, id: c.ID}, inner) }
 	}
 	return start()
 }

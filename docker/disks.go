@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -22,6 +23,7 @@ type volumes struct {
 	*cluster.Options
 	name    string            // identifies the container to the helper
 	only    string            // if set, only the volume mounted at this path is served
+	except  []string          // the volumes mounted at these paths are not served
 	paths   []string          // as returned by volumesIn
 	pathsOf string            // the ID of the container that has those
 	lost    *cluster.LostData // what the latest kill discarded
@@ -41,12 +43,10 @@ func (c *containers) volumesOf(n *node) *volumes {
 	return s
 }
 
-// volumesIn returns the paths of a container's volumes, relative to the daemon's volume directory. If only is not
-// empty, it returns just the volume mounted there.
-func volumesIn(ctx context.Context, c *client.Client, of container.InspectResponse, only string) (all []string,
-	err error) {
+// volumesIn returns the paths of a container's volumes, relative to the daemon's volume directory.
+func volumesIn(ctx context.Context, c *client.Client, of container.InspectResponse) (all []string, err error) {
 	for _, m := range of.Mounts {
-		if m.Type != mount.TypeVolume || only != "" && m.Destination != only {
+		if m.Type != mount.TypeVolume {
 			continue
 		}
 		found, err := c.VolumeInspect(ctx, m.Name, client.VolumeInspectOptions{})
@@ -74,7 +74,10 @@ func (s *volumes) mountDuring(ctx context.Context, b *instance, start func() err
 		if err != nil {
 			return err
 		}
-		if s.paths, err = volumesIn(ctx, b.engine, found, s.only); err != nil {
+		found.Mounts = slices.DeleteFunc(found.Mounts, func(m container.MountPoint) bool {
+			return s.only != "" && m.Destination != s.only || slices.Contains(s.except, m.Destination)
+		})
+		if s.paths, err = volumesIn(ctx, b.engine, found); err != nil {
 			return err
 		}
 		s.pathsOf = b.id

@@ -158,7 +158,7 @@ func TestAKilledDiskHelperInDocker(t *testing.T) {
 	require.NoError(t, c.Kill(t.Context(), "n1"))
 	found, err := inspect(t.Context(), c.client, c.All()[0].Host.id)
 	require.NoError(t, err)
-	volumes, err := volumesIn(t.Context(), c.client, found, dataDir)
+	volumes, err := volumesIn(t.Context(), c.client, found)
 	require.NoError(t, err)
 	require.Len(t, volumes, 1)
 	require.NoError(t, c.disks.agent.Order(t.Context(), "Start", "n1", volumes, false, ""))

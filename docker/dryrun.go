@@ -41,8 +41,10 @@ func (e Environment) dryRunAttached(ctx context.Context, count int, runs cluster
 		parts := p.PartsOf(owners)
 		a.loses = composeRestartObstacle(p.File, parts)
 		a.sharedPIDs = slices.ContainsFunc(parts, func(s string) bool { return p.Has(s, "pid") })
-		if p.OwnsVolumes(owners, to.Shared) {
+		if p.OwnsVolumes(owners, composeOptions(to)) {
 			a.mixed = nil
+		} else if !e.DiskHelper {
+			a.mixed = errNoOwnVolume
 		}
 	} else if engine, err := dial(ctx); err == nil {
 		found, _ := find(ctx, engine, to)

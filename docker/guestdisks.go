@@ -21,7 +21,7 @@ func checkSeparateVolumes(ctx context.Context, c *client.Client, all []foundNode
 		has := len(whose)
 		for _, p := range n.parts {
 			name := strings.TrimPrefix(p.Name, "/")
-			volumes, err := volumesIn(ctx, c, p, "")
+			volumes, err := volumesIn(ctx, c, p)
 			if err != nil {
 				return fmt.Errorf("docker: %s: %w", name, err)
 			}

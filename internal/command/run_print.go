@@ -51,7 +51,9 @@ func (f *runFlags) limits(t *terminal.Terminal) {
 	}
 	if !f.Options.LoseUnsynced && slices.ContainsFunc(f.Selected, nemesis.Fault.Kills) {
 		text := "a kill is not a power loss here: nodes keep their unsynced writes"
-		if f.Options.Environment == testbed.Docker && !f.app.Containers.DiskHelper {
+		to := f.System.Traits().Attached
+		composed := to != nil && to.Compose != "" // the flag may not suffice, as the verdict explains
+		if f.Options.Environment == testbed.Docker && !f.app.Containers.DiskHelper && !composed {
 			text += ". Use --disk-helper to discard them"
 		}
 		t.Wrapf("%s", text)

@@ -17,7 +17,7 @@ import (
 type Options struct {
 	// Shared lists what a cluster may use as it is: volumes, networks, paths, services, images, or "ports".
 	Shared []string
-	// Data is the nodes' data directory. A bind mount there starts empty.
+	// Data is the nodes' data directory. A bind mount there starts empty, and a node without a mount gets a volume.
 	Data string
 	// Patterns lets a build skip the files that cannot get into an image. It may be nil.
 	Patterns buildcontext.Compiler

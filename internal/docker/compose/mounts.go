@@ -48,25 +48,41 @@ func (f File) mountsOf(service string) (all []mount) {
 	return all
 }
 
-// bind makes the element of a service's volumes with an index a bind mount of source.
-func (f File) bind(service string, index int, source string) {
-	m := f.mountsOf(service)[index]
-	mode := "rw"
-	if m.readOnly {
-		mode = "ro"
+// mountCopies makes a service of the copy f use the copies of its bind mounts.
+func (p *Project) mountCopies(f File, service string, o Options, to Target) {
+	copies := p.Copies(o)
+	volumes, _ := f.Services[service]["volumes"].([]any)
+	for i, m := range p.mountsOf(service) {
+		isCopied := slices.ContainsFunc(copies, func(c Copy) bool { return within(c.Path, m.source) })
+		if m.kind != "bind" || p.sharesPath(o.Shared, m.source) || !isCopied {
+			continue
+		}
+		switch name := to.Volumes[m.source]; {
+		case name != "":
+			f.Volumes[name] = object{"external": true}
+			volumes[i] = name + ":" + m.target + ":nocopy" // like a bind mount, it hides the files of the image
+		case m.readOnly:
+			volumes[i] = escape(to.Copies+Place(m.source)) + ":" + m.target + ":ro"
+		default:
+			volumes[i] = escape(to.Copies+Place(m.source)) + ":" + m.target + ":rw"
+		}
 	}
-	f.Services[service]["volumes"].([]any)[index] = escape(source) + ":" + m.target + ":" + mode
+	if slices.Contains(to.Nodes, service) && p.lacksDataMount(service, o) {
+		f.Services[service]["volumes"] = append(volumes, escape(o.Data))
+	}
 }
 
 // A Copy is a file or directory of the user, of which each cluster gets its own copy.
 type Copy struct {
 	Path  string
 	Empty bool // it is a data directory or does not exist, so the copy is an empty directory
+	Own   bool // it is a directory of one container, so the copy is a volume of its own, which can lose power
 }
 
 // Copies returns the sources of the bind mounts through which a cluster could change the user's files, parents first.
 func (p *Project) Copies(o Options) (all []Copy) {
 	empty := map[string]bool{}
+	own := map[string]bool{}
 	for service := range p.Services {
 		for _, m := range p.mountsOf(service) {
 			if m.kind != "bind" || p.sharesPath(o.Shared, m.source) || isCharacterDevice(m.source) {
@@ -78,11 +94,12 @@ func (p *Project) Copies(o Options) (all []Copy) {
 			isData := err == nil && info.IsDir() && o.Data != "" && within(o.Data, m.target)
 			if missing || !m.readOnly {
 				empty[m.source] = empty[m.source] || missing || isData
+				own[m.source] = p.isOwn(m, o)
 			}
 		}
 	}
 	for source, isEmpty := range empty {
-		all = append(all, Copy{source, isEmpty})
+		all = append(all, Copy{Path: source, Empty: isEmpty, Own: own[source]})
 	}
 	for service := range p.Services { // a data directory may contain a file of settings that is mounted separately
 		for _, m := range p.mountsOf(service) {

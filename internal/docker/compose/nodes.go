@@ -99,39 +99,6 @@ func (f File) InMemory(service string) (paths []string) {
 	return paths
 }
 
-// OwnsVolumes reports whether each node has a volume, and all of them are plain volumes that the run creates for one
-// container. Only those may lose data without the user's request. shared is as in [Options].
-func (f File) OwnsVolumes(owners, shared []string) bool {
-	users := map[string]int{}
-	for service := range f.Services {
-		if f.Has(service, "volumes_from") {
-			return false
-		}
-		for _, m := range f.mountsOf(service) {
-			users[m.source] += f.Replicas(service)
-		}
-	}
-	hasVolume := map[string]bool{}
-	for _, service := range f.PartsOf(owners) {
-		for _, m := range f.mountsOf(service) {
-			if m.kind != "volume" {
-				continue
-			}
-			if m.source != "" && (users[m.source] > 1 || !isPlainVolume(f.Volumes[m.source]) ||
-				isShared(shared, m.source, f.Volumes[m.source])) {
-				return false
-			}
-			hasVolume[f.networkOwner(service)] = true
-		}
-	}
-	return len(owners) > 0 && len(hasVolume) == len(owners)
-}
-
-func isPlainVolume(volume object) bool {
-	driver := text(volume, "driver")
-	return !isExternal(volume) && volume["driver_opts"] == nil && (driver == "" || driver == "local")
-}
-
 func isExternal(definition object) bool {
 	return definition["external"] != nil && definition["external"] != false
 }

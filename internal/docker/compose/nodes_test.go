@@ -43,23 +43,3 @@ func TestWhichServicesAreNodes(t *testing.T) {
 		require.Equal(t, c.nodes, nodes, c)
 	}
 }
-
-// Catches a power loss by default on data that belongs to the user, or that two containers share.
-func TestWhichVolumesLoseDataByDefault(t *testing.T) {
-	const volumes = "\nvolumes: {x: {}, y: {name: fixed}, kept: {name: kept}, ext: {external: true}, " +
-		"nfs: {driver_opts: {type: nfs}}}"
-	for services, owned := range map[string]bool{
-		"{a: {volumes: ['x:/data:rw', '/etc/a:/etc/a:ro']}}":      true,
-		"{a: {volumes: [{type: volume, source: y, target: /d}]}}": true,
-		"{a: {scale: 3, volumes: [/data]}}":                       true,
-		"{a: {scale: 3, volumes: ['x:/data']}}":                   false,
-		"{a: {volumes: ['x:/data']}, b: {volumes: ['x:/data']}}":  false,
-		"{a: {volumes: ['x:/data']}, b: {volumes_from: [a]}}":     false,
-		"{a: {volumes: ['/srv:/data']}}":                          false,
-		"{a: {volumes: ['kept:/data']}}":                          false,
-		"{a: {volumes: ['ext:/data']}}":                           false,
-		"{a: {volumes: ['nfs:/data']}}":                           false,
-	} {
-		require.Equal(t, owned, parse(t, "services: "+services+volumes).OwnsVolumes([]string{"a"}, []string{"kept"}), services)
-	}
-}

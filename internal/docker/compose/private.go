@@ -22,6 +22,9 @@ type Target struct {
 	Name   string            // of the project
 	Labels map[string]string // for everything that it creates
 	Copies string            // the directory on the Docker host that has the [Project.Copies]
+	// Volumes holds the names of the existing volumes that have the copies with [Copy.Own] instead, by [Copy.Path].
+	Volumes map[string]string
+	Nodes   []string // the services that belong to nodes
 }
 
 // Private returns a copy of the project that runs the images of b. The project must have passed [Project.Check].
@@ -30,7 +33,6 @@ func (p *Project) Private(b *Built, o Options, to Target) (*Private, error) {
 	if err != nil {
 		return nil, err
 	}
-	copies := p.Copies(o)
 	for _, name := range p.names() {
 		s := f.Services[name]
 		if image := b.images[name]; image != "" {
@@ -44,12 +46,7 @@ func (p *Project) Private(b *Built, o Options, to Target) (*Private, error) {
 		}
 		addLabels(s, to.Labels)
 		p.keepHostNames(f, name, to.Name)
-		for i, m := range p.mountsOf(name) {
-			isCopied := func(c Copy) bool { return within(c.Path, m.source) }
-			if m.kind == "bind" && !p.sharesPath(o.Shared, m.source) && slices.ContainsFunc(copies, isCopied) {
-				f.bind(name, i, to.Copies+Place(m.source))
-			}
-		}
+		p.mountCopies(f, name, o, to)
 	}
 	f.dropUnused()
 	for _, section := range []map[string]object{f.Networks, f.Volumes} {

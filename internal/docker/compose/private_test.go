@@ -36,9 +36,10 @@ volumes: {data: {name: precious}, bound: {driver_opts: {o: bind, device: DIR/b}}
 	put(t, p.tool.dir, map[string]string{"conf/a": "", "n1/log/a": ""})
 	o := Options{Shared: []string{"kept"}, Data: "/n1"}
 	require.NoError(t, p.Check(o))
-	require.Equal(t, []Copy{{p.tool.dir + "/b", true}, {p.tool.dir + "/n1", true}}, p.Copies(o))
+	require.Equal(t, []Copy{{p.tool.dir + "/b", true, true}, {p.tool.dir + "/n1", true, false}}, p.Copies(o))
 	private, err := p.Private(&Built{images: map[string]string{"a": "built"}}, o,
-		Target{Name: "run", Labels: map[string]string{"l": "v"}, Copies: "/copies"})
+		Target{Name: "run", Labels: map[string]string{"l": "v"}, Copies: "/copies", Nodes: []string{"a", "b"},
+			Volumes: map[string]string{p.tool.dir + "/b": "run-b"}})
 	require.NoError(t, err)
 	var want any
 	require.NoError(t, yaml.Unmarshal([]byte(strings.ReplaceAll(`
@@ -48,10 +49,10 @@ services:
     labels: {l: v}
     networks: {raft: {aliases: [a.raft, alpha, alpha.raft, first]}}
     volumes: ["data:/data:rw", "DIR/conf:/conf:ro", "/copiesDIR/n1:/n1:rw", "/copiesDIR/n1/log:/log:ro",
-      "/copiesDIR/b:/b:rw", "kept:/k:rw"]
-  b: {image: tool, labels: {l: v}, scale: 2, command: ["--join=run-b-1:7000,workshop-b-1"]}
+      "run-b:/b:nocopy", "kept:/k:rw"]
+  b: {image: tool, labels: {l: v}, scale: 2, command: ["--join=run-b-1:7000,workshop-b-1"], volumes: [/n1]}
 networks: {raft: {internal: true, labels: {l: v}}, default: {labels: {l: v}}}
-volumes: {data: {labels: {l: v}}, kept: {external: true, name: shop_kept}}`, "DIR", p.tool.dir)), &want))
+volumes: {data: {labels: {l: v}}, kept: {external: true, name: shop_kept}, run-b: {external: true, name: run-b}}`, "DIR", p.tool.dir)), &want))
 	wanted, err := json.Marshal(want)
 	require.NoError(t, err)
 	got, err := json.Marshal(private.File)

@@ -16,13 +16,21 @@ import (
 const warningContainersKeepData = "Killed containers kept their unsynced writes, so a missing fsync would pass. " +
 	"To test power loss, use --disk-helper, and leave --lose-unsynced on."
 
+// warningProjectKeepsData is the same for a Compose project, for which the flag may not suffice.
+const warningProjectKeepsData = "Killed containers kept their unsynced writes, so a missing fsync would pass. " +
+	"To test power loss, give each node a volume of its own, or set `data` in the system file. Run coup as root or " +
+	"with --disk-helper, and leave --lose-unsynced on."
+
 // noteUnsyncedKept adds to the scope that the run's kills are not power losses.
 func (s Setup) noteUnsyncedKept(scope *checker.Scope) {
-	if s.Options.Environment == "docker" {
+	switch to := traits(s.System).Attached; {
+	case to != nil && to.Compose != "":
+		record.Warn(scope, warningProjectKeepsData)
+	case s.Options.Environment == "docker":
 		record.Warn(scope, warningContainersKeepData)
-		return
+	default:
+		scope.Note(NoteUnsyncedKept)
 	}
-	scope.Note(NoteUnsyncedKept)
 }
 
 // diskUse finds out whether a run's power losses could touch any data. They cannot if the nodes keep their data outside

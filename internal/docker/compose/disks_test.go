@@ -1,0 +1,54 @@
+package compose
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Catches a power loss by default on data that belongs to the user, or that two containers share, and a
+// project whose missing fsync would pass only because of how it mounts its data.
+func TestWhichVolumesLoseDataByDefault(t *testing.T) {
+	const volumes = "\nvolumes: {x: {}, y: {name: fixed}, kept: {name: kept}, ext: {external: true}, " +
+		"nfs: {driver_opts: {type: nfs}}}"
+	for services, owned := range map[string]bool{
+		"{a: {volumes: ['x:/data:rw', '/etc/a:/etc/a:ro']}}":                       true,
+		"{a: {volumes: [{type: volume, source: y, target: /d}]}}":                  true,
+		"{a: {scale: 3, volumes: [/data]}}":                                        true,
+		"{a: {scale: 3, volumes: ['x:/data']}}":                                    false,
+		"{a: {volumes: ['x:/data']}, b: {volumes: ['x:/data']}}":                   false,
+		"{a: {volumes: ['x:/data']}, b: {volumes_from: [a]}}":                      false,
+		"{a: {volumes: ['DIR/n1:/data']}}":                                         true,
+		"{a: {volumes: ['DIR/n1:/data', 'DIR:/app']}, b: {volumes: ['DIR:/app']}}": true,
+		"{a: {volumes: ['DIR/d/n1:/data']}, b: {volumes: ['DIR/d:/all']}}":         false,
+		"{a: {volumes: ['DIR/d:/data']}, b: {volumes: ['DIR/d:/data']}}":           false,
+		"{a: {volumes: ['DIR/n1:/var/log/store']}}":                                false,
+		"{a: {volumes: ['x:/data', 'ext:/certs:ro']}}":                             true,
+		"{a: {volumes: ['x:/data', 'y:/logs']}, b: {volumes: ['y:/logs']}}":        true,
+		"{a: {volumes: ['x:/logs', 'y:/data']}, b: {volumes: ['y:/data']}}":        false,
+		"{a: {}}":                        false,
+		"{a: {volumes: ['kept:/data']}}": false,
+		"{a: {volumes: ['ext:/data']}}":  false,
+		"{a: {volumes: ['nfs:/data']}}":  false,
+	} {
+		p := parse(t, "services: "+services+volumes)
+		require.Equal(t, owned, p.OwnsVolumes([]string{"a"}, Options{Shared: []string{"kept"}}), services)
+	}
+}
+
+func TestTheDataDirectoryDecidesWhichVolumeMatters(t *testing.T) {
+	for services, owned := range map[string]bool{
+		"{a: {}}":                     true,
+		"{a: {volumes: ['x:/raft']}}": true,
+		"{a: {tmpfs: /raft/log}}":     false,
+		"{a: {volumes: ['/other', 'x:/raft/log']}, b: {volumes: ['x:/raft/log']}}": false,
+	} {
+		p := parse(t, "services: "+services+"\nvolumes: {x: {}}")
+		require.Equal(t, owned, p.OwnsVolumes([]string{"a"}, Options{Data: "/raft/log"}), services)
+	}
+}
+
+func TestAVolumeOfSeveralContainersLosesNoData(t *testing.T) {
+	p := parse(t, "services: {a: {volumes: ['x:/data', 'y:/certs']}, b: {volumes: ['y:/certs']}}\nvolumes: {x: {}, y: {}}")
+	require.Equal(t, []string{"/certs"}, p.CommonVolumes("a", Options{}))
+}

@@ -20,12 +20,16 @@ import (
 // composeNames are the default names of a compose file, in Docker's order of preference.
 var composeNames = []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
 
+// variantNames match the files of a repository that has several, such as docker-compose.3node.yml.
+var variantNames = []string{"compose[._\\-]*.y*ml", "docker-compose[._\\-]*.y*ml"}
+
 // containers describes the nodes that a repository already defines. It is a guess, which the user is asked to check.
 type containers struct {
 	source  string              // the name of the file that defines them
 	keys    string              // the part of a system file that selects them
 	nodes   []string            // the services of a compose file
 	ports   map[string][]string // by service: those that it publishes or exposes
+	data    string              // the key data, or "" if the nodes need none
 	exposed []string            // by the Dockerfile
 	inner   []string            // the ports that the nodes' settings name for their peers, or for gRPC
 }
@@ -36,15 +40,15 @@ var exposeLine = regexp.MustCompile(`(?im)^\s*EXPOSE\s+(.*)`)
 var deploymentDirs = []string{"deploy", "deployment", "deployments", "docker", "compose", "docker-compose", "build",
 	"infra"}
 
-// composeFiles returns the paths of the compose files in dir, relative to it: its own first, then those in a deployment
-// directory, and then those one level deeper.
-func composeFiles(dir string) (paths []string) {
+// composeFiles returns the paths of the files in dir that have one of the names, relative to it: its own first, then
+// those in a deployment directory, and then those one level deeper.
+func composeFiles(dir string, names []string) (paths []string) {
 	places := slices.Concat([]string{"."}, deploymentDirs)
 	for _, parent := range deploymentDirs {
 		places = append(places, parent+"/*")
 	}
 	for _, place := range places {
-		for _, name := range composeNames {
+		for _, name := range names {
 			found, _ := fs.Glob(os.DirFS(dir), path.Join(place, name)) // the pattern is well formed
 			paths = append(paths, found...)
 		}
@@ -64,20 +68,25 @@ func exposedBy(dir string) (ports []string, found bool) {
 // containersIn returns the nodes of the compose file or the Dockerfile in dir, or nil if it has neither.
 func containersIn(dir string) (*containers, error) {
 	exposed, hasDockerfile := exposedBy(dir)
-	for _, name := range composeFiles(dir) {
+	variants := composeFiles(dir, variantNames)
+	for _, name := range append(composeFiles(dir, composeNames), variants...) {
 		text, err := plaintext.ReadConfig(filepath.Join(dir, name))
 		if err != nil {
 			continue
 		}
-		nested := path.Dir(name) != "."
+		isVariant := slices.Contains(variants, name)
+		isUsual := path.Dir(name) == "." && !isVariant
 		var project struct{ Services map[string]composeService }
-		if err := yaml.Unmarshal(text, &project); err != nil && !nested { // a nested one may be a template
+		if err := yaml.Unmarshal(text, &project); err != nil && isUsual { // another one may be a template
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		nodes := likelyNodes(project.Services)
 		isDependency := len(nodes) == 1 && project.Services[nodes[0]].isDependency(project.Services)
-		if (hasDockerfile || nested) && isDependency || nested && len(nodes) == 0 {
+		if (hasDockerfile || !isUsual) && isDependency || !isUsual && len(nodes) == 0 {
 			continue
+		}
+		if isVariant && (len(nodes) == 1 || project.Services[nodes[0]].source(project.Services) == "") {
+			continue // it is for development, or only adds to another file
 		}
 		if !hasDockerfile {
 			exposed, _ = exposedBy(filepath.Join(dir, path.Dir(name)))
@@ -88,6 +97,7 @@ func containersIn(dir string) (*containers, error) {
 			c.ports[node] = tcpPorts(project.Services[node].ports())
 			c.inner = append(c.inner, project.Services[node].peerPorts()...)
 		}
+		c.data = dataKey(project.Services, nodes)
 		return c, nil
 	}
 	if !hasDockerfile {
@@ -100,6 +110,7 @@ type composeService struct {
 	Image         string
 	Build         any
 	Ports, Expose []any
+	Volumes       []any
 	Profiles      []string
 	DependsOn     any `yaml:"depends_on"`
 	Environment   any
@@ -131,6 +142,34 @@ func (s composeService) source(services map[string]composeService) string {
 	context := filepath.Clean(fmt.Sprint(cmp.Or(build["context"], ".")))
 	return fmt.Sprintln(context, cmp.Or(build["dockerfile"], "Dockerfile"), build["target"])
 }
+
+// dataKey returns the key data, after a line break. A bind mount needs it to start empty, and a node without any mount
+// needs it to get a volume.
+func dataKey(services map[string]composeService, nodes []string) string {
+	var targets []string
+	mounted := false
+	for _, node := range nodes {
+		for _, volume := range services[node].Volumes {
+			mounted = true
+			if long, is := volume.(map[string]any); is {
+				volume = fmt.Sprint(long["source"], ":", long["target"])
+			}
+			if found := dataMount.FindStringSubmatch(fmt.Sprint(volume)); found != nil {
+				targets = append(targets, found[1])
+			}
+		}
+	}
+	switch {
+	case !mounted:
+		return "\n# data = \"/data\" # where a node keeps its data; without this key, a missing fsync passes"
+	case len(targets) == len(nodes) && len(slices.Compact(targets)) == 1:
+		return fmt.Sprintf("\ndata = %q # where a node keeps its data; it starts empty in each cluster", targets[0])
+	}
+	return ""
+}
+
+// dataMount matches the writable bind mount of a directory whose name in the container has the word data.
+var dataMount = regexp.MustCompile(`^[./~$].*:(/[\w/-]*data[\w/-]*)(?::(?:rw|z|Z|cached|delegated))?$`)
 
 // toolName matches the usual names of services that share the nodes' image, but are not nodes.
 var toolName = regexp.MustCompile(`(^|[-_])(client|cli|tests?|bench|init|setup|gateway|proxy)[-_]?\d*$`)
@@ -174,7 +213,7 @@ func (c *containers) replaceServer(test []File) []File {
 	if key := portKey.FindStringSubmatch(example); key != nil {
 		usual = key[1]
 	}
-	text := fmt.Sprintf(template("containers.toml"), c.source, c.keys, c.nodeKeys(usual),
+	text := fmt.Sprintf(template("containers.toml"), c.source, c.keys, c.nodeKeys(usual)+c.data,
 		strings.Join(clientKey.FindAllString(example, -1), ""))
 	files := []File{{SystemFile, "tests the nodes of " + c.source + "; check its keys nodes and port", text}}
 	for _, f := range test[1:] {

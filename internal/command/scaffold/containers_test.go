@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -108,6 +110,10 @@ func TestInitFindsAComposeFileInADeploymentDirectory(t *testing.T) {
 		{"deployments/local/compose.yaml", nodes, `compose = "deployments/local/compose.yaml"`},
 		{"deploy/compose.yaml", "services: {metrics: {image: prometheus}}", `build = "."`},
 		{"deploy/compose.yaml", "services: {{ range", `build = "."`},
+		{"deploy/docker-compose.3node.yml", nodes, `compose = "deploy/docker-compose.3node.yml"`},
+		{"compose-cluster.yaml", nodes, `compose = "compose-cluster.yaml"`},
+		{"compose.dev.yaml", "services: {a: {build: .}}", `build = "."`},
+		{"compose.debug.yaml", "services: {a: {ports: [1]}, b: {ports: [2]}}", `build = "."`},
 		{"examples/compose.yaml", nodes, `build = "."`},
 	} {
 		dir := dirWith(t, "Dockerfile", "FROM scratch\nEXPOSE 9000\n")
@@ -134,5 +140,25 @@ func TestInitGuessesTheSameKindOfPortForEqualNodes(t *testing.T) {
 		files, err := Plan(dirWith(t, "compose.yaml", fmt.Sprintf(services, c.a, c.b, c.c)), Options{Language: Python})
 		require.NoError(t, err)
 		require.Regexp(t, c.want, files[0].Text)
+	}
+}
+
+// Catches a cluster that starts from a copy of the user's own data.
+func TestInitGuessesTheDataDirectory(t *testing.T) {
+	for volumes, want := range map[string]string{
+		`["./data/NODE:/data", "./conf:/conf"]`:             "\ndata = \"/data\"",
+		`[{type: bind, source: ./NODE, target: /app/data}]`: "\ndata = \"/app/data\"",
+		`[]`:                         "\n# data = ",
+		`["NODE:/data"]`:             "",
+		`["./data.json:/data.json"]`: "",
+		`["./seed:/data:ro"]`:        "",
+	} {
+		text := "services:\n"
+		for _, node := range []string{"a", "b"} {
+			text += fmt.Sprintf("  %s: {build: ., volumes: %s}\n", node, strings.ReplaceAll(volumes, "NODE", node))
+		}
+		files, err := Plan(dirWith(t, "compose.yaml", text), Options{Language: Python})
+		require.NoError(t, err)
+		require.Equal(t, want, regexp.MustCompile(`\n(# data = |data = \S+)`).FindString(files[0].Text), volumes)
 	}
 }

@@ -44,6 +44,12 @@ func (f *runFlags) checkSearch(e testbed.Environment) (err error) {
 	if f.KeepGoing && e.Name == testbed.Simulator {
 		return cli.Usagef("--keep-going: a simulated run is one seed: use `coup sweep --keep-going` for many")
 	}
+	if t := f.System.Traits(); f.KeepGoing && t.Preexisting() && t.Attached.Compose != "" {
+		// Users add that key when coup asks for it, which may be long after `coup init --ci` has written this flag.
+		f.KeepGoing = false
+		f.FlagWarnings = append(f.FlagWarnings, "--keep-going has no effect, because clusters are not fresh if the "+
+			"system file sets `shared`. Known failures fail this run.")
+	}
 	if err := search.Supports(runner.Setup{Options: f.Options, System: f.System}); f.KeepGoing && err != nil {
 		return cli.Usagef("--keep-going: %w", err)
 	}

@@ -129,7 +129,7 @@ func (s Soak) resume(ctx context.Context) (_ *soaking, err error) {
 	k.course.Truncate(k.report.Took) // the repeat of an interrupted window takes its place on the time axis
 	k.unwritten = errors.Join(k.unwritten, k.course.Store(s.Resume))
 	k.report.Resumed++
-	if s.System == nil || s.System.Traits().Attached == nil {
+	if s.System == nil || !s.System.Traits().Preexisting() {
 		k.report.Age = age.Age{}
 	}
 	k.addOutsideWindows(judge.Lasting(rest.Reasons()))

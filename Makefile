@@ -21,7 +21,7 @@ endif
 # the shipped code. They are exported because some tests build programs. internal/version/flags.go explains them.
 RELEASE_FLAGS = -trimpath -ldflags=-s -tags=grpcnotrace,nethttpomithttp2
 build install linux check docs api test cluster-tests manual-tests seeded-tests checker-mutants crash-tests liars agreement \
-  sweep-whole refresh-mutants kubernetes-tests: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS))
+  sweep-whole refresh-mutants kubernetes-tests workflow-tests: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS))
 # The tag browser adds the tests that drive Chromium, whose library make test does not need to compile.
 browser-tests lint: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS),browser)
 

@@ -92,7 +92,8 @@ func newRunner(t *testing.T, containers bool) *runner {
 		"env", "--ignore-environment", "--chdir", r.workspace, "HOME=" + home, "LANG=C.UTF-8", "GOPROXY=off",
 		"PATH=" + home + "/go/bin:" + goEnv[0] + "/bin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
 		"RUNNER_TEMP=" + home + "/temp", "GITHUB_STEP_SUMMARY=" + home + "/temp/summary", "GITHUB_REF_NAME=main",
-		"COUP_SEED=" + os.Getenv("TEST_SEED")}
+		"COUP_SEED=" + os.Getenv("TEST_SEED"),
+		"GOFLAGS=" + os.Getenv("GOFLAGS"), "CGO_ENABLED=0"} // with other settings, each job would compile all of net/http
 	if containers {
 		r.enter = append(r.enter, fmt.Sprintf("DOCKER_MOUNTS=/proc/%d/ns/mnt", os.Getpid()))
 	}

@@ -42,15 +42,16 @@ image() {
   docker build --quiet --tag "$NAME" .
 }
 
+# composed SYSTEM SOURCE is like dockerfile, and adds a compose file that mounts a volume or a directory.
 composed() {
-  echo 'services: {store: {build: ., command: [-log, /data/store.log], volumes: ["data:/data"]}}' >docker-compose.yml
+  echo "services: {store: {build: ., command: [-log, /data/store.log], volumes: ['$2:/data']}}" >docker-compose.yml
   echo 'volumes: {data: {}}' >>docker-compose.yml
   dockerfile "$1"
 }
 
-compose() { composed "compose = 'docker-compose.yml'"; }
+compose() { composed "compose = 'docker-compose.yml'" ./data; }
 
-project() { composed "project = '$NAME'"; }
+project() { composed "project = '$NAME'" data; }
 
 # remove_containers removes what a project and its job have left in Docker.
 remove_containers() {

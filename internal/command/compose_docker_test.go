@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -61,7 +62,9 @@ func (p composeProject) define(keys string) {
 }
 
 func (p composeProject) images() []string {
-	return engine(p.t, "images", "--quiet", "--filter", "label=test="+p.name)
+	ids := engine(p.t, "images", "--quiet", "--filter", "label=test="+p.name)
+	slices.Sort(ids)
+	return slices.Compact(ids) // an image is listed once for each of its names
 }
 
 // do runs a command in the project, which must succeed.
@@ -176,6 +179,7 @@ func TestTheBuildOfAnImageIsRecordedInDocker(t *testing.T) {
 	first := build()
 	require.FileExists(t, filepath.Join(p.dir, "results", "runs", "latest", "build.log"))
 	images := p.images()
+	p.do("git", "tag", "changes-only-git")
 	require.Equal(t, first, build("--keep-going"))
 	require.Equal(t, images, p.images(), "it was rebuilt")
 	p.do(append([]string{"docker", "image", "rm", "--force"}, images...)...)

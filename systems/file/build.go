@@ -29,7 +29,7 @@ func (s *System) logged(ctx context.Context, what string, build func(output io.W
 	return s.buildLog.Record(ctx, report, build)
 }
 
-// build builds the images of a file that sets build or compose. Unchanged steps come from Docker's cache.
+// build builds the images of a file that sets build or compose.
 func (s *System) build(ctx context.Context) error {
 	switch {
 	case s.to.Compose != "":
@@ -54,7 +54,7 @@ func (s *System) buildProject(ctx context.Context, output io.Writer) error {
 	return nil
 }
 
-// buildImage runs `docker build`. The image gets a label by which `coup clean --images` removes it.
+// buildImage builds the image of a file that sets build, unless it exists.
 func (s *System) buildImage(ctx context.Context, output io.Writer) error {
 	dir := s.Build
 	if !filepath.IsAbs(dir) {
@@ -64,17 +64,15 @@ func (s *System) buildImage(ctx context.Context, output io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("build: %w", err)
 	}
-	staged, remove, err := input.Stage()
-	if err != nil {
-		return fmt.Errorf("build: %w", err)
-	}
-	defer remove()
-	tag := buildcontext.Tag(input.Digest)
-	build := exec.CommandContext(ctx, "docker", "build", "--force-rm", "--tag", tag,
-		"--label", buildcontext.Label+"="+s.Name(), staged)
-	build.Stdout, build.Stderr = output, output // older builders log to stdout, newer ones to stderr
-	if err := process.RunBuild(build); err != nil {
-		return fmt.Errorf("build: docker build %s: %w", dir, err)
+	tag := input.Kept(ctx, input.Digest)
+	if tag != "" {
+		fmt.Fprintf(output, "The image %s is up to date.\n", tag)
+	} else {
+		tag = buildcontext.Tag(input.Digest)
+		if err := s.runBuilder(ctx, input, tag, output); err != nil {
+			return fmt.Errorf("build: docker build %s: %w", dir, err)
+		}
+		input.Keep(ctx, input.Digest)
 	}
 	inspect := exec.CommandContext(ctx, "docker", "image", "inspect", "--format", "{{.Id}}", tag)
 	inspect.Stderr = output
@@ -84,6 +82,19 @@ func (s *System) buildImage(ctx context.Context, output io.Writer) error {
 	}
 	s.built, s.content = strings.TrimSpace(string(id)), input.Digest
 	return nil
+}
+
+// runBuilder runs `docker build`. The image gets a label by which `coup clean --images` removes it.
+func (s *System) runBuilder(ctx context.Context, input *buildcontext.Context, tag string, output io.Writer) error {
+	staged, remove, err := input.Stage()
+	if err != nil {
+		return err
+	}
+	defer remove()
+	build := exec.CommandContext(ctx, "docker", "build", "--force-rm", "--tag", tag,
+		"--label", buildcontext.Label+"="+s.Name(), staged)
+	build.Stdout, build.Stderr = output, output // older builders log to stdout, newer ones to stderr
+	return process.RunBuild(build)
 }
 
 // dockerfileIn returns the path of the file that `docker build`, or Podman in its place, reads in a directory.

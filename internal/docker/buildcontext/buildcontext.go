@@ -46,6 +46,8 @@ type Context struct {
 	dir     string
 	files   []string // the entries that the builder gets, relative to dir and parents first
 	results []string // the results directories that the builder would get too
+
+	readAgain func(context.Context) (*Context, error)
 }
 
 // Read examines the context in dir. dockerfile is an absolute path, or "" if the caller has the recipe.
@@ -62,6 +64,7 @@ func Read(ctx context.Context, compile Compiler, dir, dockerfile, recipe string)
 		return nil, err
 	}
 	c = &Context{Recipe: recipe}
+	c.readAgain = func(ctx context.Context) (*Context, error) { return Read(ctx, compile, dir, dockerfile, recipe) }
 	if c.dir, err = filepath.EvalSymlinks(dir); err != nil {
 		return nil, err
 	}

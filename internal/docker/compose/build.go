@@ -26,8 +26,7 @@ type Built struct {
 	images map[string]string // by service, for those that run a built image
 }
 
-// Build builds the project's images and pulls the missing ones, unless an earlier call has done so. The builder always
-// runs, since only it knows whether a base image has changed; its cache supplies the unchanged steps.
+// Build builds the project's images and pulls the missing ones, unless an earlier call has done so.
 func (p *Project) Build(ctx context.Context, o Options, output io.Writer) (*Built, error) {
 	if err := p.Check(o); err != nil {
 		return nil, err
@@ -42,7 +41,7 @@ func (p *Project) Build(ctx context.Context, o Options, output io.Writer) (*Buil
 		return nil, err
 	}
 	b := &building{Project: p, options: o, output: output, file: f, images: map[string]string{},
-		contexts: map[string]*buildcontext.Context{}, digests: map[string]string{}}
+		inputs: map[string]input{}, digests: map[string]string{}}
 	defer b.removeStages()
 	if err := b.build(ctx); err != nil {
 		return nil, err
@@ -64,10 +63,10 @@ type building struct {
 	options Options
 	output  io.Writer
 
-	file     File                             // the project as the builder gets it
-	contexts map[string]*buildcontext.Context // by the settings of a build
-	images   map[string]string                // see Built
-	digests  map[string]string                // of the image of each service
+	file     File              // the project as the builder gets it
+	inputs   map[string]input  // by the settings of a build
+	images   map[string]string // see Built
+	digests  map[string]string // of the image of each service
 	removals []func()
 }
 
@@ -77,23 +76,20 @@ func (b *building) removeStages() {
 	}
 }
 
-// build builds each distinct image once.
+// build builds each missing image once.
 func (b *building) build(ctx context.Context) error {
 	var distinct []string
 	for _, name := range b.names() {
 		if !b.Has(name, "build") {
 			continue
 		}
-		isNew, err := b.prepare(ctx, name)
+		needed, err := b.prepare(ctx, name)
 		if err != nil {
 			return fmt.Errorf("build the service %s: %w", name, err)
 		}
-		if isNew {
+		if needed {
 			distinct = append(distinct, name)
 		}
-	}
-	if len(distinct) == 0 {
-		return nil
 	}
 	if err := b.checkBases(); err != nil {
 		return err
@@ -106,7 +102,18 @@ func (b *building) build(ctx context.Context) error {
 			}
 		}
 	}
-	return b.run(ctx, "build", append([]string{"--force-rm", "--"}, distinct...)...)
+	if len(distinct) == 0 {
+		return nil
+	}
+	if err := b.run(ctx, "build", append([]string{"--force-rm", "--"}, distinct...)...); err != nil {
+		return err
+	}
+	for _, in := range b.inputs {
+		if in.reusable && in.kept == "" {
+			in.context.Keep(ctx, in.digest)
+		}
+	}
+	return nil
 }
 
 // imageOf returns the name of a service's image in the user's project.
@@ -114,9 +121,9 @@ func (f File) imageOf(service string) string {
 	return strings.TrimSuffix(cmp.Or(text(f.Services[service], "image"), f.Name+"-"+service), ":latest")
 }
 
-// prepare identifies the build of a service, and gives its image a name of its own. isNew is false if an earlier
-// service has the same image.
-func (b *building) prepare(ctx context.Context, name string) (isNew bool, err error) {
+// prepare identifies the build of a service, and gives its image a name of its own. needed is false if that image
+// exists, or if an earlier service has the same.
+func (b *building) prepare(ctx context.Context, name string) (needed bool, err error) {
 	s := b.file.Services[name]
 	if dir, isShort := s["build"].(string); isShort {
 		s["build"] = object{"context": dir}
@@ -124,61 +131,103 @@ func (b *building) prepare(ctx context.Context, name string) (isNew bool, err er
 	build := child(s, "build")
 	delete(build, "tags")
 	delete(build, "cache_to")
-	settings, err := json.Marshal([]any{build, s["platform"]})
+	encoded, err := json.Marshal([]any{build, s["platform"]})
 	if err != nil {
 		return false, err
 	}
-	identity := b.relative(string(settings))
-	dir := unescape(text(build, "context"))
-	c, seen := b.contexts[identity]
-	if filepath.IsAbs(dir) && !seen { // otherwise it is a URL
-		dockerfile := dockerfileOf(dir, build)
-		c, err = buildcontext.Read(ctx, b.options.Patterns, dir, dockerfile, text(build, "dockerfile_inline"))
-		if err != nil {
+	settings := b.relative(string(encoded))
+	in, seen := b.inputs[settings]
+	if !seen {
+		if in, err = b.readInput(ctx, settings, build); err != nil {
 			return false, err
 		}
-		staged, remove, err := c.Stage()
-		if err != nil {
-			return false, err
-		}
-		b.removals = append(b.removals, remove)
-		build["context"] = escape(staged)
-		if within(dir, dockerfile) {
-			relative, _ := filepath.Rel(dir, dockerfile)
-			build["dockerfile"] = escape(relative)
-		} else if dockerfile != "" {
-			build["dockerfile"] = escape(dockerfile)
-		}
+		b.inputs[settings] = in
 	}
-	b.contexts[identity] = c
-	if c != nil {
-		identity += c.Digest
+	b.digests[name] = in.digest
+	b.images[name] = cmp.Or(in.kept, buildcontext.Tag(in.digest))
+	needed = !seen && in.kept == ""
+	if slices.Contains(b.options.Shared, b.imageOf(name)) {
+		b.images[name] = b.imageOf(name)
+		needed = true
+	} else {
+		addLabels(build, map[string]string{buildcontext.Label: "compose/" + name})
+	}
+	s["image"] = b.images[name]
+	if needed && in.context != nil {
+		err = b.stage(in.context, build)
+	}
+	return needed, err
+}
+
+// An input is everything that goes into one build.
+type input struct {
+	context  *buildcontext.Context // nil for a URL
+	digest   string
+	reusable bool   // a later run may use its image
+	kept     string // the image that an earlier run has built from it, if any
+}
+
+func (b *building) readInput(ctx context.Context, settings string, build object) (in input, err error) {
+	identity := settings
+	if dir := unescape(text(build, "context")); filepath.IsAbs(dir) {
+		inline := text(build, "dockerfile_inline")
+		in.context, err = buildcontext.Read(ctx, b.options.Patterns, dir, dockerfileOf(build), inline)
+		if err != nil {
+			return in, err
+		}
+		identity += in.context.Digest
 	}
 	further, _ := build["additional_contexts"].(object)
 	for _, key := range slices.Sorted(maps.Keys(further)) {
 		if dir := unescape(text(further, key)); filepath.IsAbs(dir) {
 			other, err := buildcontext.Read(ctx, b.options.Patterns, dir, "", "")
 			if err != nil {
-				return false, err
+				return in, err
 			}
 			identity += other.Digest
 		}
 	}
-	b.digests[name] = fmt.Sprintf("%x", sha256.Sum256([]byte(identity)))
-	keepsName := slices.Contains(b.options.Shared, b.imageOf(name))
-	b.images[name] = buildcontext.Tag(b.digests[name])
-	if keepsName {
-		b.images[name] = b.imageOf(name)
+	in.digest = fmt.Sprintf("%x", sha256.Sum256([]byte(identity)))
+	in.reusable = in.context != nil && !b.readsMore(build)
+	if in.reusable {
+		in.kept = in.context.Kept(ctx, in.digest)
 	}
-	s["image"] = b.images[name]
-	if !keepsName {
-		addLabels(build, map[string]string{buildcontext.Label: "compose/" + name})
+	if in.kept != "" {
+		fmt.Fprintf(b.output, "The image %s is up to date.\n", in.kept)
 	}
-	return !seen || keepsName, nil
+	return in, nil
+}
+
+// readsMore reports whether the result of a build may change although its input does not. A shared image may be a base
+// that is about to be built.
+func (b *building) readsMore(build object) bool {
+	isSet := func(key string) bool { return build[key] != nil }
+	sharesImage := func(service string) bool { return slices.Contains(b.options.Shared, b.imageOf(service)) }
+	return slices.ContainsFunc([]string{"additional_contexts", "no_cache", "pull", "secrets", "ssh"}, isSet) ||
+		slices.ContainsFunc(b.names(), sharesImage)
+}
+
+// stage makes a build read its context without coup's results.
+func (b *building) stage(c *buildcontext.Context, build object) error {
+	staged, remove, err := c.Stage()
+	if err != nil {
+		return err
+	}
+	b.removals = append(b.removals, remove)
+	dir := unescape(text(build, "context"))
+	dockerfile := dockerfileOf(build)
+	if within(dir, dockerfile) {
+		dockerfile, _ = filepath.Rel(dir, dockerfile)
+	}
+	if dockerfile != "" {
+		build["dockerfile"] = escape(dockerfile)
+	}
+	build["context"] = escape(staged)
+	return nil
 }
 
 // dockerfileOf returns the absolute path of a build's Dockerfile, or "" if the Compose file contains it.
-func dockerfileOf(dir string, build object) string {
+func dockerfileOf(build object) string {
 	if build["dockerfile_inline"] != nil {
 		return ""
 	}
@@ -186,7 +235,7 @@ func dockerfileOf(dir string, build object) string {
 	if filepath.IsAbs(path) {
 		return path
 	}
-	return filepath.Join(dir, path)
+	return filepath.Join(unescape(text(build, "context")), path)
 }
 
 // checkBases returns an error if a Dockerfile starts from an image that the project builds. That image gets another
@@ -199,8 +248,8 @@ func (b *building) checkBases() error {
 		}
 		use := regexp.MustCompile(`(?im)^\s*FROM\s+(?:--\S+\s+)*` + regexp.QuoteMeta(image) + `(?::latest)?(?:\s|$)`)
 		stage := regexp.MustCompile(`(?im)\sAS\s+` + regexp.QuoteMeta(image) + `\s*$`)
-		for _, c := range b.contexts {
-			if c != nil && use.MatchString(c.Recipe) && !stage.MatchString(c.Recipe) {
+		for _, in := range b.inputs {
+			if c := in.context; c != nil && use.MatchString(c.Recipe) && !stage.MatchString(c.Recipe) {
 				return refusal(image, "a Dockerfile refers to the image %s of the service %s by its name", image, name)
 			}
 		}

@@ -52,7 +52,8 @@ services:
       "run-b:/b:nocopy", "kept:/k:rw"]
   b: {image: tool, labels: {l: v}, scale: 2, command: ["--join=run-b-1:7000,workshop-b-1"], volumes: [/n1]}
 networks: {raft: {internal: true, labels: {l: v}}, default: {labels: {l: v}}}
-volumes: {data: {labels: {l: v}}, kept: {external: true, name: shop_kept}, run-b: {external: true, name: run-b}}`, "DIR", p.tool.dir)), &want))
+volumes: {data: {labels: {l: v}}, kept: {external: true, name: shop_kept},
+  run-b: {external: true, name: run-b}}`, "DIR", p.tool.dir)), &want))
 	wanted, err := json.Marshal(want)
 	require.NoError(t, err)
 	got, err := json.Marshal(private.File)

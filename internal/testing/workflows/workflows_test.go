@@ -30,7 +30,9 @@ var kinds = []kind{
 	{script: "protocol postgresql", product: true},
 }
 
-const commit = "git add --all; git -c user.name=test -c user.email=test@example.org commit --quiet --message test"
+// commit starts no maintenance, which would remove the objects while a job clones them.
+const commit = "git add --all; git -c user.name=test -c user.email=test@example.org -c maintenance.auto=false " +
+	"-c gc.auto=0 commit --quiet --message test"
 
 // shorten is the only change to the generated files.
 const shorten = `sed -i 's/--duration 2m/--duration 30s/' .github/workflows/coup.yml

@@ -185,7 +185,8 @@ func TestTheBuildOfAnImageIsRecordedInDocker(t *testing.T) {
 	p.do(append([]string{"docker", "image", "rm", "--force"}, images...)...)
 	require.Equal(t, first, build(), "as on a fresh runner")
 	p.put("version", "2")
-	require.NotEqual(t, first, build())
+	p.define("compose = \"compose.yaml\"\nshared = [\"ports\"]") // the flag of the generated workflow must still work
+	require.NotEqual(t, first, build("--keep-going"))
 
 	p.define("build = \".\"\nnodes = 1")
 	first = build()

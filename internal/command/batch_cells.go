@@ -15,6 +15,7 @@ import (
 
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/search"
+	"coup/internal/cluster/buildlog"
 	"coup/internal/command/scaffold"
 	"coup/internal/command/testbed"
 	"coup/internal/run/runner"
@@ -67,6 +68,11 @@ func (a *app) describeCell(c *batch.Cell, cmd *cobra.Command) (err error) {
 		c.KeepGoing = cmd.Name() == "run" && environment != testbed.Simulator && c.Expect == "" &&
 			!flags.Changed("keep-going") && !run.Options.StopAtViolation && !a.NamesPods() &&
 			search.Supports(runner.Setup{Options: run.Options, System: system}) == nil
+		if system.Traits().Containers && c.Program == "" && (environment == "auto" || environment == testbed.Docker) {
+			c.BuildImages = func(ctx context.Context, results string) {
+				_, _ = system.Program(buildlog.WithResults(ctx, results), "") // the cell reports a failure
+			}
+		}
 		chosen, _ := run.chooseFaults() // they have been validated
 		planned.Options, planned.Faults = run.Options, chosen.Selection.Faults()
 		c.CrashPoints = cmd.Name() == "run" && environment != testbed.Simulator && environment != testbed.Docker &&

@@ -354,3 +354,14 @@ func TestBatch(t *testing.T) {
 	undone := Report{Cells: []Result{{Verdict: checker.Pass}}, Undone: []Cell{good}}
 	require.Equal(t, checker.Inconclusive, Merge([]Report{undone}).Verdict)
 }
+
+// Catches a cell that is interrupted because the first build of its image has used up its time.
+func TestImagesAreBuiltBeforeTheCellStarts(t *testing.T) {
+	program := standIn(t, checker.Pass, 0)
+	require.NoError(t, os.Chmod(program, 0o644))
+	cell := Cell{Name: "a", Command: []string{"sweep"}, Program: program,
+		BuildImages: func(context.Context, string) { require.NoError(t, os.Chmod(program, 0o755)) }}
+	b := Batch{Profile: Profile{Name: "mine", Budget: time.Hour, Disk: 1e9, Cells: []Cell{cell}}, Dir: t.TempDir(),
+		OnResult: func(Result) {}}
+	require.Equal(t, checker.Pass, b.Run(t.Context(), t.Context()).Verdict)
+}

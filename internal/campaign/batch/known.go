@@ -176,8 +176,20 @@ func (k Known) unexpected(t outcome.Outcome) string {
 // lists reports whether a failure is known, by an entry of its run or of the cell.
 func (k Known) lists(f checker.Failure) bool { return outcome.LinkOf(f, k.Entries) != "" }
 
-// prepare runs a cell's Prepare command, unless it has already run for an earlier cell.
+// prepare does the work that a cell needs, but that must not count against its time. On a fresh machine, the first build
+// of an image may take longer than a cell or a replay is allowed to.
 func (b Batch) prepare(ctx context.Context, c Cell) error {
+	if err := b.runPrepare(ctx, c); err != nil {
+		return err
+	}
+	if c.BuildImages != nil {
+		c.BuildImages(ctx, b.Results)
+	}
+	return nil
+}
+
+// runPrepare runs a cell's Prepare command, unless it has already run for an earlier cell.
+func (b Batch) runPrepare(ctx context.Context, c Cell) error {
 	line := strings.Join(c.Prepare, " ")
 	if line == "" || b.prepared[line] {
 		return nil

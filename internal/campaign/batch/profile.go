@@ -4,6 +4,7 @@
 package batch
 
 import (
+	"context"
 	"embed"
 	"errors"
 	"fmt"
@@ -55,6 +56,8 @@ type Cell struct {
 	Warnings      []string               `json:"-"` // about its flags and its system file
 	KeepGoing     bool                   `json:"-"` // the batch adds --keep-going
 	CrashPoints   bool                   `json:"-"` // it is a run that searches them, which takes extra time
+	// BuildImages builds the images of its nodes, and keeps a results directory out of them. It may be nil.
+	BuildImages func(ctx context.Context, results string) `json:"-"`
 }
 
 // spec returns the description of the cell's test.

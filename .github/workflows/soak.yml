@@ -20,7 +20,10 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - run: .ci/run soak
+      - run: sudo -E env "PATH=$PATH" .ci/run soak
+      - name: Return the files to the runner's user
+        if: always()
+        run: sudo chown -hR "$(id -u):$(id -g)" . ~/.cache ~/go
       - name: Show the report
         if: always()
         run: cat results/runs/latest/summary.md >> "$GITHUB_STEP_SUMMARY"

@@ -176,8 +176,8 @@ func (k Known) unexpected(t outcome.Outcome) string {
 // lists reports whether a failure is known, by an entry of its run or of the cell.
 func (k Known) lists(f checker.Failure) bool { return outcome.LinkOf(f, k.Entries) != "" }
 
-// prepare does the work that a cell needs, but that must not count against its time. On a fresh machine, the first build
-// of an image may take longer than a cell or a replay is allowed to.
+// prepare does the work that a cell needs, but that must not count against its time. On a fresh machine, the first
+// build of an image may take longer than a cell or a replay is allowed to.
 func (b Batch) prepare(ctx context.Context, c Cell) error {
 	if err := b.runPrepare(ctx, c); err != nil {
 		return err

@@ -38,7 +38,7 @@ func basesOf(dockerfile string) (images []string, known bool) {
 	return images, !hasVariable && !download.MatchString(dockerfile) && !unusual.MatchString(dockerfile)
 }
 
-// Kept returns the name of the image that an earlier build has made from the same input and the same base images, or "".
+// Kept returns the name of the image that an earlier build has made from the same input and base images, or "".
 // digest identifies the context and the settings of the build.
 func (c *Context) Kept(ctx context.Context, digest string) string {
 	name := c.keptName(ctx, digest)

@@ -37,7 +37,7 @@ func (r *run) markImages(ctx context.Context) {
 	found, _ := r.client.ImageList(ctx, client.ImageListOptions{Filters: client.Filters{}.Add("label", labelImage)})
 	for _, image := range found.Items {
 		used := slices.ContainsFunc(containers.Items, func(c container.Summary) bool { return c.ImageID == image.ID })
-		if used && len(image.RepoTags) == 1 {
+		if used && len(image.RepoTags) > 0 {
 			markUsed(ctx, r.client, image.RepoTags[0])
 		}
 	}
@@ -59,7 +59,8 @@ func findOldImages(ctx context.Context, c *client.Client, repositories []string,
 	for _, image := range found.Items {
 		tags := names(image)
 		repository, _, _ := strings.Cut(tags[0], ":")
-		if len(tags) > 1 || !slices.Contains(repositories, repository) { // any other tag may be the user's
+		isElsewhere := func(tag string) bool { return !strings.HasPrefix(tag, repository+":") }
+		if !slices.Contains(repositories, repository) || slices.ContainsFunc(tags, isElsewhere) { // the user has tagged it
 			continue
 		}
 		if about, err := c.ImageInspect(ctx, image.ID); err == nil {

@@ -35,6 +35,11 @@ func TestOldImagesAreFoundInDocker(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(func() { _, _ = c.ImageRemove(ctx, tag, client.ImageRemoveOptions{}) })
 		tags = append(tags, tag)
+		if build == 1 { // an image from a Dockerfile has two names
+			_, err = c.ImageTag(ctx, client.ImageTagOptions{Source: tag, Target: tag + "-kept"})
+			require.NoError(t, err)
+			t.Cleanup(func() { _, _ = c.ImageRemove(ctx, tag+"-kept", client.ImageRemoveOptions{}) })
+		}
 	}
 	repositories := []string{"coup/" + program}
 	require.Empty(t, findOldImages(ctx, c, repositories, time.Now().Add(-imageGrace)))

@@ -45,7 +45,8 @@ func (c *Context) Kept(ctx context.Context, digest string) string {
 	if name == "" {
 		return ""
 	}
-	if _, err := imageIDs(ctx, name); err != nil {
+	// Setting the name again also records the use, so that no other run removes the image as an old one.
+	if exec.CommandContext(ctx, "docker", "tag", name, name).Run() != nil {
 		return ""
 	}
 	return name
@@ -70,15 +71,11 @@ func (c *Context) keptName(ctx context.Context, digest string) string {
 	}
 	var ids []byte
 	if len(bases) > 0 {
+		arguments := append([]string{"image", "inspect", "--format", "{{.Id}}", "--"}, bases...)
 		var err error
-		if ids, err = imageIDs(ctx, bases...); err != nil {
+		if ids, err = exec.CommandContext(ctx, "docker", arguments...).Output(); err != nil {
 			return ""
 		}
 	}
 	return Tag(fmt.Sprintf("%x", sha256.Sum256(append(ids, digest...))))
-}
-
-func imageIDs(ctx context.Context, names ...string) ([]byte, error) {
-	arguments := append([]string{"image", "inspect", "--format", "{{.Id}}", "--"}, names...)
-	return exec.CommandContext(ctx, "docker", arguments...).Output()
 }

@@ -49,7 +49,7 @@ func lastFailures(requests []membership.Request) (failed []membership.Request) {
 	var listed membership.Config
 	for _, r := range requests {
 		switch {
-		case r.Op == membership.Transfer:
+		case r.Op == membership.Transfer, r.Op == membership.Move:
 		case r.Result != membership.OK:
 			if r.Client == 0 {
 				failed = append(failed, r)

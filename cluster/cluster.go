@@ -129,6 +129,14 @@ type Grower interface {
 	Remove(ctx context.Context, node string, wipe bool) error
 }
 
+// A Mover can give a node another address.
+type Mover interface {
+	// CanMove reports whether Move works for the nodes of this cluster.
+	CanMove() bool
+	// Move gives a dead node another address, at which it restarts with its disk. None of its links may be disturbed.
+	Move(ctx context.Context, node string) error
+}
+
 // A Bounded is a Grower whose capacity is limited by resources that it does not create, such as machines.
 type Bounded interface {
 	Grower

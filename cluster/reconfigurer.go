@@ -40,6 +40,13 @@ type Transferrer interface {
 	Transfer(ctx context.Context, node, member string) error
 }
 
+// A Readdresser is a Reconfigurer that may be able to change the address of a member.
+type Readdresser interface {
+	Reconfigurer
+	// Readdress tells a node the new address of a voter, and may be repeated. It needs MembershipFeatures.Moves.
+	Readdress(ctx context.Context, node string, member Node) error
+}
+
 // MembershipFeatures describes a system's membership API.
 type MembershipFeatures struct {
 	// Learners is true if members can be added without a vote and promoted later.
@@ -58,6 +65,8 @@ type MembershipFeatures struct {
 	Demotes bool
 	// Transfers is true if the leadership can be transferred to a named voter; see [Transferrer].
 	Transfers bool
+	// Moves is true if a voter can return at another address; see [Readdresser].
+	Moves bool
 }
 
 // A RequestError is a failed membership request.

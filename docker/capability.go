@@ -220,7 +220,7 @@ func (t *trial) startHelper(ctx context.Context, _ string) (string, error) {
 		return "", err
 	}
 	t.Place([]*node{t.node})
-	if t.node.helper.tunnelled {
+	if t.node.helper.Load().tunnelled {
 		return "responds through the Docker API: the daemon does not share this machine's 127.0.0.1", nil
 	}
 	return "responds to direct connections", nil
@@ -238,7 +238,7 @@ func (t *trial) awaitNode(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startBound)
 	defer cancel()
 	for {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, t.node.helper.clientURL, nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, t.node.helper.Load().clientURL, nil)
 		if err != nil {
 			return err
 		}
@@ -273,7 +273,7 @@ func (t *trial) pause(ctx context.Context, _ string) (string, error) {
 
 func (t *trial) cut(ctx context.Context, _ string) (string, error) {
 	nobody := []packet.Peer{{netip.MustParseAddr("192.0.2.1")}}
-	packets := t.node.helper.agent
+	packets := t.node.helper.Load().agent
 	if err := errors.Join(packets.Disturb(ctx, nobody, cluster.Degradation{Kind: packet.Cut}),
 		packets.Calm(ctx, nobody, packet.Cut)); err != nil {
 		return "", err

@@ -53,13 +53,14 @@ var _ interface {
 type node struct {
 	instance
 	cluster *containers
-	address netip.Addr
-	helper  *helper
-	made    int               // number of containers created for it so far
-	image   string            // of its latest container
-	forming bool              // the container has the arguments of a first start
-	upgrade string            // the Launch.UpgradedTo of its latest container
-	copied  map[string][]byte // tar archives of its directories, saved by Copy; nil if there is no copy
+	helper  atomic.Pointer[helper] // replaced if the node moves
+	moves   int                    // how often it has
+	network string                 // the helper whose network its latest container uses
+	made    int                    // number of containers created for it so far
+	image   string                 // of its latest container
+	forming bool                   // the container has the arguments of a first start
+	upgrade string                 // the Launch.UpgradedTo of its latest container
+	copied  map[string][]byte      // tar archives of its directories, saved by Copy; nil if there is no copy
 
 	copyingActions sync.Mutex
 }
@@ -154,39 +155,54 @@ func (c *containers) prepareNode(ctx context.Context, name string) (n *node, err
 		if number, err = strconv.Atoi(strings.TrimPrefix(name, "n")); err != nil {
 			return nil, err
 		}
-		number = nodes.FreeSlot(number, nodes.Most, func(slot int) bool {
-			address := addressOf(c.subnet, slot)
-			return slices.ContainsFunc(c.All(), func(n *nodes.Node[*node]) bool { return n.Host.address == address })
-		})
+		number = c.freeSlot(number, netip.Addr{})
 	}
 	n = &node{instance: instance{engine: c.client, pool: c.pool, created: true, node: name,
 		port: t.ServingPort(), onExit: c.Died, optionalLogs: t.OptionalLogs,
 		parentRestartTime: t.ParentRestartTime(), server: &atomic.Pointer[string]{}, runDir: c.Options.Dir},
-		cluster: c, address: addressOf(c.subnet, number)}
+		cluster: c}
 	n.volumes = c.volumesOf(n)
+	h, err := c.startNetworkHelper(ctx, name, "net", addressOf(c.subnet, number))
+	n.helper.Store(h)
+	return n, err
+}
+
+// freeSlot returns the first slot from number on whose address is neither reserved nor that of a node.
+func (c *containers) freeSlot(number int, reserved netip.Addr) int {
+	return nodes.FreeSlot(number, nodes.Most, func(slot int) bool {
+		address := addressOf(c.subnet, slot)
+		return address == reserved || slices.ContainsFunc(c.All(), func(n *nodes.Node[*node]) bool {
+			return n.Host.helper.Load().address == address
+		})
+	})
+}
+
+// startNetworkHelper starts the container that owns a node's network namespace. Its name ends in suffix.
+func (c *containers) startNetworkHelper(ctx context.Context, name, suffix string, address netip.Addr) (*helper, error) {
+	t := c.Options.Software.Traits()
 	exposed := network.PortSet{}
 	published := network.PortMap{}
-	if !routed(c.client, n.address) { // each published port costs a proxy process and several calls of iptables
+	if !routed(c.client, address) { // each published port costs a proxy process and several calls of iptables
 		for _, port := range portsOf(t) {
 			exposed[port] = struct{}{}
 			published[port] = []network.PortBinding{{HostIP: netip.MustParseAddr("127.0.0.1")}}
 		}
 	}
-	n.helper, err = c.startHelper(ctx, client.ContainerCreateOptions{
-		Name: containerName(c.Options.Run, name, "net"),
+	h, err := c.startHelper(ctx, client.ContainerCreateOptions{
+		Name: containerName(c.Options.Run, name, suffix),
 		Config: &container.Config{
 			Labels: c.with(map[string]string{labelNode: name, labelOwns: ownsNetwork}), ExposedPorts: exposed,
 			Hostname: name, // the run's name may be too long for a host name
 		},
 		HostConfig: &container.HostConfig{NetworkMode: container.NetworkMode(c.network), PortBindings: published},
 		NetworkingConfig: &network.NetworkingConfig{EndpointsConfig: map[string]*network.EndpointSettings{
-			c.network: {IPAMConfig: &network.EndpointIPAMConfig{IPv4Address: n.address}, Aliases: []string{name}},
+			c.network: {IPAMConfig: &network.EndpointIPAMConfig{IPv4Address: address}, Aliases: []string{name}},
 		}},
-	}, n.address, t)
+	}, address, t)
 	if err == nil {
-		c.noteProcess(name+" network", n.helper.pid)
+		c.noteProcess(name+" network", h.pid)
 	}
-	return n, err
+	return h, err
 }
 
 // freeNode removes the containers and the volumes of a dead node.
@@ -194,19 +210,20 @@ func (c *containers) freeNode(ctx context.Context, name string, n *node) error {
 	if err := n.Leave(ctx, true); err != nil {
 		return err
 	}
-	n.helper.closeTunnel()
+	n.helper.Load().closeTunnel()
 	c.supervisors.Delete(name)
 	c.supervisors.Delete(name + " network")
-	return c.pool.Purge(n.helper.container)
+	return c.pool.Purge(n.helper.Load().container)
 }
 
 func (n *node) Reached() cluster.Node {
-	return cluster.Node{Address: n.address.String(), ClientURL: n.helper.clientURL, Further: n.helper.further}
+	h := n.helper.Load()
+	return cluster.Node{Address: h.address.String(), ClientURL: h.clientURL, Further: h.further}
 }
 
 func (n *node) Member() packet.Member {
-	return packet.Member{Address: n.address, Endpoint: n.helper.agent, Ports: n.helper.ports,
-		Relayed: n.helper.tunnelled}
+	h := n.helper.Load()
+	return packet.Member{Address: h.address, Endpoint: h.agent, Ports: h.ports, Relayed: h.tunnelled}
 }
 
 func (n *node) Folders() (data, kept string) {
@@ -216,13 +233,14 @@ func (n *node) Folders() (data, kept string) {
 	return dataDir, actionDir
 }
 
-// Start implements nodes.Host. A container cannot change its image, arguments or environment, so an upgrade, a rollback
-// or the first restart after a formation replaces the container. A node without a container gets a new one.
+// Start implements nodes.Host. A container cannot change its image, arguments or environment, so an upgrade, a rollback,
+// a move or the first restart after a formation replaces the container. A node without a container gets a new one.
 func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	l.LoseUnsynced = l.LoseUnsynced && n.volumes == nil // if coup's file system drops unsynced data, the program need not
 	first := n.life == nil && (l.Begins == cluster.Bootstrap || l.Begins == cluster.Auxiliary)
 	p, err := n.process(ctx, l)
-	if err == nil && n.id != "" && (p.Image != n.image || l.UpgradedTo != n.upgrade || l.First != n.forming) {
+	moved := n.network != n.helper.Load().container
+	if err == nil && n.id != "" && (p.Image != n.image || l.UpgradedTo != n.upgrade || l.First != n.forming || moved) {
 		err = n.recreate(ctx, l, p)
 	}
 	if err != nil {
@@ -284,7 +302,8 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 	if !n.cluster.foreign() {
 		config.Volumes[actionDir] = struct{}{} // a separate volume, which no fault touches
 	}
-	host := &container.HostConfig{NetworkMode: container.NetworkMode("container:" + n.helper.container)}
+	helper := n.helper.Load().container
+	host := &container.HostConfig{NetworkMode: container.NetworkMode("container:" + helper)}
 	name := containerName(l.Run, n.node)
 	if before != "" {
 		name, host.VolumesFrom = containerName(l.Run, n.node, fmt.Sprint(n.made+1)), []string{before}
@@ -302,7 +321,7 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 		return fmt.Errorf("create %s: %w", name, err)
 	}
 	n.id, n.image, n.upgrade = id, p.Image, l.UpgradedTo
-	n.forming = l.First
+	n.forming, n.network = l.First, helper
 	n.made++
 	if err := n.adoptStopSignal(ctx); err != nil {
 		return err

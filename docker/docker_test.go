@@ -144,7 +144,7 @@ func TestNodesRespondInDocker(t *testing.T) {
 	require.True(t, reaches(t, nodes[0], nodes[2]))
 	require.Empty(t, c.Unexpected())
 
-	for _, container := range []string{c.All()[0].Host.id, c.All()[0].Host.helper.container} {
+	for _, container := range []string{c.All()[0].Host.id, c.All()[0].Host.helper.Load().container} {
 		found, err := inspect(t.Context(), c.client, container)
 		require.NoError(t, err)
 		require.False(t, found.HostConfig.Privileged)
@@ -433,8 +433,8 @@ func TestCapabilitiesInDocker(t *testing.T) {
 func TestNodesBehindATunnelInDocker(t *testing.T) {
 	c := startCluster(t, cluster.Options{Nodes: 1})
 	elsewhere := strings.HasPrefix(os.Getenv("DOCKER_HOST"), "tcp:") // such as docker:dind next to a CI job
-	require.Equal(t, elsewhere, c.All()[0].Host.helper.tunnelled, "only an engine on this machine is reached by ports")
-	through := &tunnel{life: c.ended, engine: c.client, container: c.All()[0].Host.helper.container}
+	require.Equal(t, elsewhere, c.All()[0].Host.helper.Load().tunnelled, "only an engine on this machine is reached by ports")
+	through := &tunnel{life: c.ended, engine: c.client, container: c.All()[0].Host.helper.Load().container}
 	url, err := through.listen(cluster.ClientPort)
 	require.NoError(t, err)
 	n := c.Nodes()[0]

@@ -19,8 +19,8 @@ func (c *containers) Footprint(ctx context.Context, id string, data bool) (found
 		dir, _ := n.Host.Folders()
 		found = n.Host.footprint(ctx, dir, data)
 		found.Helpers = c.diskHelperProcesses(ctx)
-		if n.Host.helper != nil {
-			found.Helpers = append(found.Helpers, n.Host.helper.pid)
+		if h := n.Host.helper.Load(); h != nil {
+			found.Helpers = append(found.Helpers, h.pid)
 		}
 		return nil
 	})

@@ -32,6 +32,7 @@ const (
 // helper is the container that owns a node's network namespace. It runs the packet agent.
 type helper struct {
 	container string
+	address   netip.Addr
 	pid       int // as in execution
 	agent     *packet.Client
 	clientURL string       // the node's URL for clients
@@ -71,7 +72,7 @@ func (r *run) startHelper(ctx context.Context, o client.ContainerCreateOptions, 
 	if err != nil {
 		return nil, fmt.Errorf("docker: inspect %s: %w", o.Name, err)
 	}
-	h := &helper{container: id, pid: localPID(running), ports: serves.ClientPorts()}
+	h := &helper{container: id, address: address, pid: localPID(running), ports: serves.ClientPorts()}
 	direct := func(port network.Port) (string, error) {
 		// Prefer the container's own address. On a published port, the daemon's proxy accepts connections even if
 		// nothing listens, so a client could not tell that its connection was refused.

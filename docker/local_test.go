@@ -25,7 +25,7 @@ func startOnLocalDisks(t *testing.T) *containers {
 		t.Skip(err)
 	}
 	c := startCluster(t, cluster.Options{Nodes: 1, LoseUnsynced: true})
-	if !c.All()[0].Host.helper.tunnelled {
+	if !c.All()[0].Host.helper.Load().tunnelled {
 		require.True(t, c.DisksByDefault(), c.environment.require(t.Context(), disks))
 	} else if !c.DisksByDefault() {
 		t.Skip("the test runs in a container")
@@ -133,7 +133,7 @@ func TestSparesOnARemoteDaemon(t *testing.T) {
 		_, err = c.Add(t.Context(), "")
 		require.NoError(t, err)
 		require.Same(t, ready, c.All()[i].Host)
-		require.NotEqual(t, c.All()[i-1].Host.address, ready.address)
+		require.NotEqual(t, c.All()[i-1].Host.helper.Load().address, ready.helper.Load().address)
 	}
 	require.NoError(t, c.Close(t.Context()))
 	require.Empty(t, daemon.containers)

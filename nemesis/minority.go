@@ -40,10 +40,8 @@ func installMinority(ctx context.Context, s *Scene) (Installed, Outcome) {
 	down := model.Minority(s.Rand, s.Leader, victim[0])
 	connected := Without(nodes, down...)
 	links := Between(down, connected)
-	// A system without terms, or with a coordinator, need not be built on consensus. Its quorum may shrink to the nodes
-	// that keep up.
 	first, targets := links, down
-	if status, _ := s.Status(ctx, s.Leader); status.Term > 0 && len(cluster.TraitsOf(s.Cluster).Services) == 0 {
+	if s.usesConsensus(ctx) {
 		first, targets = isolated(nodes, victim), victim
 	}
 	begun := time.Now()
@@ -64,6 +62,13 @@ func installMinority(ctx context.Context, s *Scene) (Installed, Outcome) {
 		outcome.Notes = []string{fmt.Sprintf("A test of %s did not complete: %s.", IsolateMinority, describe(err))}
 	}
 	return partition, outcome
+}
+
+// usesConsensus reports whether the system has terms and no coordinator. The quorum of any other may shrink to the nodes
+// that keep up.
+func (s *Scene) usesConsensus(ctx context.Context) bool {
+	status, _ := s.Status(ctx, s.Leader)
+	return status.Term > 0 && len(cluster.TraitsOf(s.Cluster).Services) == 0
 }
 
 // situation describes a test in which some nodes are down in the way that kind names.

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"coup/cluster"
-	"coup/internal/nemesis/oncut"
 )
 
 // Isolating partitions each target from every other node.
@@ -96,6 +95,8 @@ type Partition struct {
 	Targets []string
 	Links   []cluster.Link // all links that the fault may cut
 	Left    []cluster.Link // the links that may still be cut
+
+	afterCut func() // if not nil, Become calls it between a cut and its proof
 }
 
 // CutLinks cuts links and verifies the result with probes.
@@ -118,7 +119,9 @@ func (s *Partition) Become(ctx context.Context, want []cluster.Link) ([]cluster.
 		if err := s.Network.Cut(ctx, more); err != nil {
 			return nil, err
 		}
-		oncut.Notify(ctx, s.Targets)
+		if s.afterCut != nil {
+			s.afterCut()
+		}
 	}
 	if err := s.Restore(ctx, minus(s.Left, want)); err != nil {
 		return nil, err

@@ -76,6 +76,10 @@ func newAdminClients(s *Scene) *adminClients {
 	if _, can := admin.(cluster.Transferrer); !can {
 		a.features.Transfers = false
 	}
+	_, readdresses := admin.(cluster.Readdresser)
+	if mover, moves := s.Cluster.(cluster.Mover); !readdresses || !moves || !mover.CanMove() {
+		a.features.Moves = false
+	}
 	return a
 }
 
@@ -185,7 +189,7 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 			a.removeSent[c.member] = true
 		}
 	}
-	if result == membership.Unknown && changes[0].op.Changes() {
+	if result == membership.Unknown && changes[0].op != membership.Transfer {
 		a.pendingUntil = time.Now().Add(PendingTime)
 	}
 	if err != nil {
@@ -219,6 +223,8 @@ func call(ctx context.Context, admin cluster.Reconfigurer, nodes []cluster.Node,
 		return admin.(cluster.Demoter).Demote(ctx, at, c.member)
 	case membership.Transfer:
 		return admin.(cluster.Transferrer).Transfer(ctx, at, c.member)
+	case membership.Move:
+		return admin.(cluster.Readdresser).Readdress(ctx, at, members[c.op][0])
 	default:
 		return admin.Remove(ctx, at, c.member)
 	}

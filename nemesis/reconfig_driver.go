@@ -73,8 +73,9 @@ type reconfiguration struct {
 	reportedFailures int
 	roundError       error // of the first round that failed after the fault was proven
 
-	learnersKeepUp bool // a learner has been seen to catch up
-	stuck          bool // the cluster has missed a goal of an episode
+	learnersKeepUp bool   // a learner has been seen to catch up
+	unannounced    string // a member whose new address the cluster has not acknowledged yet
+	stuck          bool   // the cluster has missed a goal of an episode
 }
 
 func newReconfiguration(s *Scene, name string) *reconfiguration {
@@ -299,6 +300,9 @@ func (r *reconfiguration) Act(ctx context.Context) {
 
 // recoverCluster heals the leader failure, waits until the members are known, and starts and stops nodes to match.
 func (r *reconfiguration) recoverCluster(ctx context.Context) error {
+	if err := r.announceMove(ctx); err != nil {
+		return err
+	}
 	if err := r.endFailure(ctx); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ const (
 	leaderKilled      = "killed"
 	leaderPaused      = "paused"
 	leaderPartitioned = "partitioned"
+	followerSlowed    = "slowed"
 )
 
 // leaderSide returns the nodes that stay with a partitioned leader, starting with it: usually a minority of the voters

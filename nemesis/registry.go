@@ -112,7 +112,7 @@ var faults = []Fault{
 	}),
 
 	killStarting, killNode, killAllSyncing, killIsolatedLeader, pauseIsolatedLeader, staleCandidate, deposedCandidate,
-	isolateMinority, electNode, killVoters, splitVote, stallLeader, stallPoint, killAllStalled,
+	isolateMinority, floodLeader, electNode, killVoters, splitVote, stallLeader, stallPoint, killAllStalled,
 	lateAfterElection, lateAfterRestart, lateAfterSnapshot, lateAfterReconfig, loseResponse, resetConnection,
 	stopping(theLeader, Fault{Name: "stop-leader", Role: Role{RoleLeader, "stopped"},
 		Summary: "stop the leader with SIGTERM; it restarts later"}),

@@ -62,7 +62,7 @@ func (r *reconfiguration) model() roles.Model {
 	fixed := Without(r.original, r.movable...)
 	return roles.New(slices.Concat(fixed, r.movable), fixed, r.config, roles.Abilities{Rejoins: !r.stopsWhenRemoved(),
 		Learners: r.features.Learners, Demotes: r.features.Demotes, Replaces: r.features.Replaces,
-		Transfers: r.features.Transfers})
+		Transfers: r.features.Transfers, Moves: r.features.Moves})
 }
 
 // requestFor returns the request that takes a step.

@@ -19,7 +19,7 @@ import (
 
 // An episode takes the steps that package roles generates, and tests the cluster before healing it:
 //
-//  1. It usually partitions or pauses one node, the victim.
+//  1. It usually partitions, pauses or slows one node, the victim.
 //  2. It sends one to three waves of concurrent steps, which prefer the victim, and requires a write.
 //  3. It fails the largest minority that includes the leader, sometimes during a last step, and lets the victim return.
 //  4. It requires a write, that the connected members catch up, and a membership change.
@@ -42,6 +42,10 @@ const (
 	// The victim stays away for a time between these two. A long absence makes it campaign, or miss a snapshot.
 	shortestAbsence = 200 * time.Millisecond
 	longestAbsence  = 3 * time.Second
+	// A member moves before one episode in movesEvery, and the victim is slow in one of slowsEvery.
+	movesEvery, slowsEvery = 4, 6
+	// slowSync is how long each fsync of a slow victim takes.
+	slowSync = 150 * time.Millisecond
 )
 
 // episodeStream returns a source of its own, so that the timing of one episode does not affect the choices of the next.
@@ -56,6 +60,12 @@ func (r *reconfiguration) playEpisode(ctx context.Context) (err error) {
 	}
 	if err := r.controlEpisode(ctx); err != nil {
 		return err
+	}
+	// A short run gets its only episode from concurrent-reconfig, and has no time for a restart.
+	if r.name == ChangeRoles && rng.IntN(movesEvery) == 0 {
+		if err := r.moveMember(ctx, rng); err != nil || r.violation != nil {
+			return err
+		}
 	}
 	e := &episode{reconfiguration: r, rng: rng, roles: r.model(), begun: time.Now(),
 		network: &Partition{Executor: r.Executor, Network: r.Cluster.(cluster.Partitioner), Nodes: IDs(r.Cluster)}}
@@ -85,6 +95,11 @@ func (e *episode) play(ctx context.Context) error {
 	}
 	if err := e.disconnectVictim(ctx, leader); err != nil {
 		return err
+	}
+	if e.victim == "" { // a slow one may have taken over
+		if leader, err = e.leader(ctx); err != nil {
+			return err
+		}
 	}
 	returns := time.Now().Add(min(DrawTime(e.rng, shortestAbsence, longestAbsence),
 		DrawTime(e.rng, shortestAbsence, longestAbsence)))
@@ -151,12 +166,15 @@ func (e *episode) halt(ctx context.Context, action Action, nodes []string) (Inst
 	return injected, nil
 }
 
-// disconnectVictim chooses the victim, and partitions or pauses it.
+// disconnectVictim chooses the victim, and partitions, pauses or slows it.
 func (e *episode) disconnectVictim(ctx context.Context, leader string) (err error) {
 	pauses := e.rng.IntN(4) == 0
 	if e.victim = e.roles.Victim(e.rng, leader); !slices.Contains(e.network.Nodes, e.victim) {
 		e.victim = ""
 		return nil
+	}
+	if e.rng.IntN(slowsEvery) == 0 && e.slowDisk(ctx, slowSync) == nil {
+		return e.outrunVictim(ctx, leader)
 	}
 	failure := membership.Failure{Kind: leaderPartitioned, Node: e.victim, Follower: true, Start: e.now()}
 	if pauses {
@@ -168,6 +186,36 @@ func (e *episode) disconnectVictim(ctx context.Context, leader string) (err erro
 	if failure.End = e.now(); err == nil {
 		e.recordFailure(failure)
 	}
+	return err
+}
+
+// slowDisk sets how long each fsync of the victim takes.
+func (e *episode) slowDisk(ctx context.Context, delay time.Duration) error {
+	if err := cmp.Or(ToBreak(e.Cluster), toSlowSyncs(e.Cluster)); err != nil {
+		return err
+	}
+	_, err := e.Cluster.(cluster.Breaker).BreakDisk(ctx, e.victim, cluster.DiskFaults{SyncTakes: delay})
+	return err
+}
+
+// outrunVictim sends steps faster than a victim with a slow disk can apply them, and then makes it the leader. The rest
+// of the episode has no victim.
+func (e *episode) outrunVictim(ctx context.Context, leader string) error {
+	begun := e.now()
+	e.recordFailure(membership.Failure{Kind: followerSlowed, Node: e.victim, Follower: true, Start: begun, End: begun})
+	for range mostWaves {
+		e.sendWave(ctx, leader)
+	}
+	if e.features.Transfers && slices.Contains(e.roles.Voters(), e.victim) {
+		_ = e.send(ctx, 1, leader, change{membership.Transfer, e.victim}) // the history has the outcome
+		Pause(ctx, slowSync)
+	}
+	healing := e.now()
+	ctx, cancel := e.Healing(ctx)
+	defer cancel()
+	err := e.slowDisk(ctx, 0)
+	e.recordHealing(healing)
+	e.victim = ""
 	return err
 }
 

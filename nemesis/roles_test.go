@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
@@ -28,6 +29,9 @@ const (
 	learnersLag         = "a demoted voter stops applying entries"
 	needsEveryVoter     = "changes need every voter"
 	returnedNodeLags    = "a node that was partitioned stops applying entries"
+	divergentLogStays   = "a node whose log diverges past a snapshot accepts no more entries"
+	oldAddressKept      = "the leader keeps the old address of a member"
+	slowLeaderHangs     = "a node that takes over with unapplied changes refuses writes"
 )
 
 // A roleStore is a memberStore with demotions, transfers and an applied index. It also referees the liveness tests.
@@ -37,7 +41,10 @@ type roleStore struct {
 	began  time.Time
 	missed []liveness.Goal
 	// affected holds the nodes in which the defect has been triggered. It is guarded by mu.
-	affected map[string]bool
+	affected  map[string]bool
+	moved     string // the node whose new address has not been announced
+	slow      string // the node whose disk is slow
+	divergent string // the node that was flooded while it was cut off
 }
 
 func newRoleStore(t *testing.T, nodes int, style, defect string, seed uint64) *roleStore {
@@ -45,6 +52,19 @@ func newRoleStore(t *testing.T, nodes int, style, defect string, seed uint64) *r
 		affected: map[string]bool{}}
 	api := s.server.Membership
 	api.Transfer = s.transfer
+	api.Move = s.change(func(id string) {
+		if id == s.moved {
+			s.moved = ""
+			s.affected[id] = defect == oldAddressKept
+		}
+	})
+	list := api.List
+	api.List = func(ctx context.Context, at cluster.Node) ([]string, []string, error) {
+		s.mu.Lock()
+		assert.True(t, s.moved == "" || ctx.Err() != nil, "a listing would have an address that no node has")
+		s.mu.Unlock()
+		return list(ctx, at)
+	}
 	if api.Promote != nil {
 		api.Promote = s.change(func(id string) {
 			s.members[id] = true
@@ -85,7 +105,50 @@ func (s *roleStore) transfer(_ context.Context, _, to cluster.Node) error {
 		return errors.New("the transfer timed out")
 	}
 	s.leader = to.ID
+	s.affected[to.ID] = s.affected[to.ID] || s.defect == slowLeaderHangs && s.slow == to.ID
 	return nil
+}
+
+func (s *roleStore) CanMove() bool { return true }
+
+// Move implements cluster.Mover.
+func (s *roleStore) Move(_ context.Context, id string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	assert.False(s.t, s.reaches(id), "only a dead node can move")
+	s.moved = id
+	return nil
+}
+
+func (s *roleStore) ExpectExit(_, _ string) {}
+
+func (s *roleStore) ExitLine(string) string { return "" }
+
+func (s *roleStore) Breakable() error { return nil }
+
+func (s *roleStore) Failpoints(context.Context, string) (cluster.Failpoints, error) {
+	return cluster.Failpoints{}, nil
+}
+
+func (s *roleStore) BreakClock(context.Context, string, cluster.ClockFaults) (cluster.Failpoints, error) {
+	return cluster.Failpoints{}, errors.ErrUnsupported
+}
+
+func (s *roleStore) BreakMessages(context.Context, string, cluster.MessageFaults) (cluster.Failpoints, error) {
+	return cluster.Failpoints{}, errors.ErrUnsupported
+}
+
+var _ cluster.Breaker = (*roleStore)(nil)
+
+// BreakDisk implements cluster.Breaker.
+func (s *roleStore) BreakDisk(_ context.Context, id string, f cluster.DiskFaults) (cluster.Failpoints, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.slow = ""
+	if f.SyncTakes > 0 {
+		s.slow = id
+	}
+	return cluster.Failpoints{}, nil
 }
 
 // Service implements nemesis.ClientWatcher.
@@ -95,13 +158,13 @@ func (s *roleStore) Service(time.Time) (nemesis.Service, bool) {
 	defer s.mu.Unlock()
 	balance := 0
 	for id, votes := range s.members {
-		if votes && s.reaches(id) && !(s.defect == learnerIgnoresVotes && s.affected[id]) {
+		if votes && s.reaches(id) && !(s.affected[id] && (s.defect == learnerIgnoresVotes || s.defect == divergentLogStays)) {
 			balance++
 		} else if votes {
 			balance--
 		}
 	}
-	hangs := s.defect == failedTransferHangs && s.affected[s.leader]
+	hangs := (s.defect == failedTransferHangs || s.defect == slowLeaderHangs) && s.affected[s.leader]
 	return nemesis.Service{Tried: true, Changed: elected && balance > 0 && !hangs}, true
 }
 
@@ -111,7 +174,7 @@ func (s *roleStore) Ask(_ context.Context, id string) (nemesis.Standing, error) 
 	defer s.mu.Unlock()
 	standing := nemesis.Standing{Leader: s.leader, Term: 1, Applied: 1}
 	_, member := s.members[id]
-	stopped := s.affected[id] && (s.defect == learnersLag || s.defect == returnedNodeLags)
+	stopped := s.affected[id] && (s.defect == learnersLag || s.defect == returnedNodeLags || s.defect == oldAddressKept)
 	if member && s.reaches(id) && !stopped {
 		standing.Applied += uint64(1 + time.Since(s.began).Milliseconds())
 	}
@@ -134,6 +197,27 @@ func (s *roleStore) Cut(ctx context.Context, links []cluster.Link) error {
 }
 
 func (s *roleStore) ProbeWrite(string) {}
+
+func (s *roleStore) CanFlood() bool { return true }
+
+// Flood implements liveness.Writer. Only a leader that is already cut off gets a divergent log.
+func (s *roleStore) Flood(_ context.Context, node string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.hasQuorum(node) {
+		s.divergent = node
+	}
+	return 800
+}
+
+// Fill implements liveness.Writer.
+func (s *roleStore) Fill(_ context.Context, leader string, count int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.defect == divergentLogStays && leader == s.leader && count >= 300 && count < 800 {
+		s.affected[s.divergent] = true
+	}
+}
 
 func (s *roleStore) LivenessDeadline(goal liveness.Goal, grace time.Duration) liveness.Deadline {
 	return fakeDeadline{s, goal, time.Now().Add(20*time.Second + grace)}
@@ -164,7 +248,8 @@ func (s *roleStore) inject(name string, seed uint64, acts int) (installed, heale
 }
 
 func TestLivenessTestsPassACorrectSystem(t *testing.T) {
-	faults := map[string]int{nemesis.ChangeRoles: 8, nemesis.IsolateMinority: 0, nemesis.ConcurrentReconfig: 1}
+	faults := map[string]int{nemesis.ChangeRoles: 8, nemesis.IsolateMinority: 0, nemesis.ConcurrentReconfig: 1,
+		nemesis.FloodLeader: 0}
 	for name, acts := range faults {
 		for _, style := range []string{"joint", "stale", "added first", "stops"} {
 			for seed := range uint64(3) {
@@ -175,6 +260,7 @@ func TestLivenessTestsPassACorrectSystem(t *testing.T) {
 						before := nemesis.IDs(s)
 						installed, healed := s.inject(name, seed, acts)
 						require.Empty(t, s.missed)
+						require.Empty(t, s.slow)
 						require.Empty(t, installed.Untested)
 						require.Empty(t, slices.Concat(installed.Notes, healed.Notes))
 						require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
@@ -196,7 +282,8 @@ func TestLivenessTestsPassACorrectSystem(t *testing.T) {
 
 func TestChangeRolesFindsBugsThatHealingCures(t *testing.T) {
 	for defect, goal := range map[string]liveness.Goal{learnerIgnoresVotes: liveness.Write,
-		failedTransferHangs: liveness.Write, learnersLag: liveness.CatchUp, needsEveryVoter: liveness.Change} {
+		failedTransferHangs: liveness.Write, learnersLag: liveness.CatchUp, needsEveryVoter: liveness.Change,
+		oldAddressKept: liveness.CatchUp, slowLeaderHangs: liveness.Write} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newRoleStore(t, 3, "joint", defect, 1)
 			s.inject(nemesis.ChangeRoles, 1, 100)
@@ -214,6 +301,22 @@ func TestIsolateMinorityRequiresTheMajorityToCatchUp(t *testing.T) {
 			require.Equal(t, "n1", installed.Targets[0])
 			require.Equal(t, []liveness.Goal{liveness.CatchUp}, s.missed, "seed %d", seed)
 		})
+	}
+}
+
+func TestFloodLeaderMakesTheMajorityNeedTheFormerLeader(t *testing.T) {
+	for defect, missed := range map[string][]liveness.Goal{"": nil, divergentLogStays: {liveness.Write}} {
+		for _, nodes := range []int{3, 4, 5} {
+			synctest.Test(t, func(t *testing.T) {
+				s := newRoleStore(t, nodes, "joint", defect, 1)
+				installed, healed := s.inject(nemesis.FloodLeader, 1, 0)
+				require.Equal(t, "n1", s.divergent)
+				require.NotContains(t, installed.Targets, "n1")
+				require.Empty(t, installed.Notes)
+				require.Equal(t, missed, s.missed, "%d nodes", nodes)
+				require.Equal(t, nemesis.ResultHealed, healed.Result)
+			})
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ var simpler = map[string][]string{
 	"deposed-candidate":     {"isolate-leader"},
 	"stale-candidate":       {"isolate-follower"},
 	IsolateMinority:         {"isolate-leader"},
+	FloodLeader:             {"isolate-leader"},
 	"elect-node":            {"isolate-leader"},
 	"leader-churn":          {"isolate-leader"},
 	"late-after-election":   {"isolate-leader"},

@@ -36,6 +36,9 @@ type Membership struct {
 	Demote func(ctx context.Context, at, member cluster.Node) error
 	// Transfer asks the leader to hand over to a voter. It is optional, and may return before that voter leads.
 	Transfer func(ctx context.Context, at, member cluster.Node) error
+	// Move tells the cluster that a voter, which is down, will return at member.Address. It is optional, and may be
+	// repeated.
+	Move func(ctx context.Context, at, member cluster.Node) error
 	// Replace adds and removes several voters in one request, as joint consensus allows. Either list may be empty. Leave
 	// it nil if the system changes one member at a time.
 	Replace func(ctx context.Context, at cluster.Node, add, remove []cluster.Node) error
@@ -136,7 +139,7 @@ func (administrator) Close() {}
 func (a administrator) Features() cluster.MembershipFeatures {
 	return cluster.MembershipFeatures{Learners: a.api.AddLearner != nil, LinearizableList: a.api.LinearizableList,
 		JoinsOnStart: a.api.Add == nil, Replaces: a.api.Replace != nil, Defers: a.api.Defers,
-		Demotes: a.api.Demote != nil, Transfers: a.api.Transfer != nil}
+		Demotes: a.api.Demote != nil, Transfers: a.api.Transfer != nil, Moves: a.api.Move != nil}
 }
 
 // send sends one request to a node. The error names both, and is a *cluster.RefusedError if the request had no effect.
@@ -293,6 +296,11 @@ func (a administrator) Demote(ctx context.Context, node, member string) error {
 // Transfer implements cluster.Transferrer.
 func (a administrator) Transfer(ctx context.Context, node, member string) error {
 	return a.changeExisting(ctx, node, "transfer to", member, a.api.Transfer)
+}
+
+// Readdress implements cluster.Readdresser.
+func (a administrator) Readdress(ctx context.Context, node string, member cluster.Node) error {
+	return a.change(ctx, node, "move", member, a.api.Move)
 }
 
 // Remove implements cluster.Administrator.

@@ -48,8 +48,8 @@ func CheckDeclared(name string, s Settings, declared []string) error {
 
 // requests lists the words of a declaration that are not operations of a workload.
 var requests = []string{workload.LargeValues, "role", "ready", "scan", "list-members", "add-member", "remove-member",
-	"replace-voters", "add-learner", "promote-member", "demote-member", "transfer-to-member", "maintenance", "clean-up",
-	workload.WatchProgress, workload.ManyWatches, workload.AutoCompact}
+	"replace-voters", "add-learner", "promote-member", "demote-member", "transfer-to-member", "move-member",
+	"maintenance", "clean-up", workload.WatchProgress, workload.ManyWatches, workload.AutoCompact}
 
 // DeclarationWarnings returns a sentence for each word in a client's declaration that coup does not know. Such a word
 // is not an error, because the client may have been written for a later release.

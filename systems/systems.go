@@ -66,7 +66,7 @@ type Connection interface {
 }
 
 // A Flooder is a [Connection] that can have hundreds of requests open at once, whatever Settings.Clients is. The
-// default run then sometimes floods a partitioned leader with writes.
+// fault flood-leader then sends all of its writes at once. Otherwise the usual clients abandon each after a moment.
 type Flooder interface {
 	// FloodClient returns a client for one write of a register. It must not open a session, or retry at another node.
 	FloodClient() workload.Client

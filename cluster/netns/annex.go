@@ -45,7 +45,7 @@ func (a *annex) front(node netip.Addr) netip.Addr {
 // port returns the port with an address. The first call creates it.
 func (a *annex) port(address netip.Addr) (*port, error) {
 	for _, p := range a.network.ports {
-		if p.address == address {
+		if p.address() == address {
 			return p, nil
 		}
 	}
@@ -53,7 +53,7 @@ func (a *annex) port(address netip.Addr) (*port, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &port{Namespace: ns, address: address, link: fmt.Sprint("coup-", address.As4()[3])}
+	p := newPort(ns, address, fmt.Sprint("coup-", address.As4()[3]))
 	a.network.ports = append(a.network.ports, p)
 	return p, a.hub.Do(func() error { return p.plug(a.network.bridge) })
 }

@@ -113,8 +113,8 @@ func tryLinks() (err error) {
 		return err
 	}
 	network := packet.NewNetwork(map[string]packet.Member{
-		"n1": {Address: n.ports[0].address, Endpoint: n.ports[0].agent},
-		"n2": {Address: n.ports[1].address, Endpoint: n.ports[1].agent},
+		"n1": {Address: n.ports[0].address(), Endpoint: n.ports[0].agent},
+		"n2": {Address: n.ports[1].address(), Endpoint: n.ports[1].agent},
 	})
 	ctx := context.Background()
 	links := []cluster.Link{{From: "n1", To: "n2"}}

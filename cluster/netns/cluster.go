@@ -133,7 +133,7 @@ func (c *local) prepareNode(_ context.Context, id string) (*node, error) {
 	}
 	o := c.Options
 	n.Node, err = faultnode.New(faultnode.Options{Data: string(n.Folder), Plain: o.PlainDisks, Loses: o.LoseUnsynced,
-		Posix: o.PosixNames, FileSystem: o.FileSystem, Seed: o.Seed, Name: n.address.String()},
+		Posix: o.PosixNames, FileSystem: o.FileSystem, Seed: o.Seed, Name: n.address().String()},
 		func() ([]tree.Process, error) { return tree.InNetwork(n.Link) },
 		func(do func() error) error {
 			return c.On(id, "tear a write of", func(*nodes.Node[*node]) error { return do() })
@@ -159,8 +159,8 @@ func (c *local) freeNode(_ context.Context, id string, n *node) error {
 
 func (n *node) Reached() cluster.Node {
 	t := n.cluster.Options.Software.Traits()
-	url := func(port int) string { return fmt.Sprintf("http://%s:%d", n.address, port) }
-	v := cluster.Node{ClientURL: url(t.ServingPort()), Address: n.address.String()}
+	url := func(port int) string { return fmt.Sprintf("http://%s:%d", n.address(), port) }
+	v := cluster.Node{ClientURL: url(t.ServingPort()), Address: n.address().String()}
 	for _, port := range t.Ports {
 		v.Further = v.Further.With(port, url(port))
 	}
@@ -168,8 +168,16 @@ func (n *node) Reached() cluster.Node {
 }
 
 func (n *node) Member() packet.Member {
-	return packet.Member{Address: n.address, Endpoint: n.agent, Ports: cluster.TraitsOf(n.cluster).ClientPorts()}
+	return packet.Member{Address: n.address(), Endpoint: n.agent, Ports: cluster.TraitsOf(n.cluster).ClientPorts()}
 }
+
+var _ nodes.Relocatable = (*node)(nil)
+
+// CanRelocate implements nodes.Relocatable. Crash images are started at the addresses that the nodes have in the end.
+func (n *node) CanRelocate() bool { return n.cluster.recording == nil }
+
+// Relocate implements nodes.Relocatable.
+func (n *node) Relocate(context.Context) error { return n.cluster.network.move(n.port) }
 
 func (n *node) Folders() (data, kept string) { return string(n.Folder), n.kept }
 

@@ -26,7 +26,7 @@ func bareNetwork(t *testing.T, ports int) *packet.Network {
 	require.NoError(t, err)
 	members := map[string]packet.Member{}
 	for i, p := range n.ports {
-		members[fmt.Sprintf("n%d", i+1)] = packet.Member{Address: p.address, Endpoint: p.agent}
+		members[fmt.Sprintf("n%d", i+1)] = packet.Member{Address: p.address(), Endpoint: p.agent}
 	}
 	network := packet.NewNetwork(members)
 	require.NoError(t, network.Settle(t.Context(), nodes.SettleBound))

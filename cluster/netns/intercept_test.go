@@ -42,7 +42,7 @@ func newTrapBench(t *testing.T) trapBench {
 	require.NoError(t, err)
 	members := map[string]packet.Member{}
 	for i, p := range n.ports {
-		members[fmt.Sprintf("n%d", i+1)] = packet.Member{Address: p.address, Endpoint: p.agent, Ports: []int{trapPort}}
+		members[fmt.Sprintf("n%d", i+1)] = packet.Member{Address: p.address(), Endpoint: p.agent, Ports: []int{trapPort}}
 	}
 	b := trapBench{T: t, Network: packet.NewNetwork(members), ports: n.ports}
 	require.NoError(t, b.Settle(t.Context(), nodes.SettleBound))
@@ -60,7 +60,7 @@ func newTrapBench(t *testing.T) trapBench {
 // connect returns both ends of a new connection from n1 or from a client.
 func (b trapBench) connect(from string) (near, far net.Conn) {
 	dial := func() (err error) {
-		near, err = net.Dial("tcp", netip.AddrPortFrom(b.ports[1].address, trapPort).String())
+		near, err = net.Dial("tcp", netip.AddrPortFrom(b.ports[1].address(), trapPort).String())
 		return err
 	}
 	if from == cluster.Clients {

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"sync/atomic"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -46,10 +47,20 @@ type network struct {
 // A port is one node's attachment to the network.
 type port struct {
 	*packet.Namespace
-	address netip.Addr
-	link    string // name of the bridge's end of the veth pair
+	current atomic.Pointer[netip.Addr] // see address
+	link    string                     // name of the bridge's end of the veth pair
 	agent   *packet.Agent
 }
+
+// newPort returns a port that is not plugged in yet.
+func newPort(ns *packet.Namespace, address netip.Addr, link string) *port {
+	p := &port{Namespace: ns, link: link}
+	p.current.Store(&address)
+	return p
+}
+
+// address returns the port's address, which changes if its node moves.
+func (p *port) address() netip.Addr { return *p.current.Load() }
 
 // newNetwork creates the bridge and the given number of ports. On error it also returns the partial network, which the
 // caller must close.
@@ -75,13 +86,40 @@ func (n *network) add() (*port, error) {
 	if err != nil {
 		return nil, err
 	}
-	number := nodes.FreeSlot(n.last+1, maxPorts, func(slot int) bool {
-		return slices.ContainsFunc(n.ports, func(p *port) bool { return p.address == addressOf(slot) })
-	})
-	n.last = number
-	p := &port{Namespace: ns, address: addressOf(number), link: fmt.Sprintf("coup-n%d", number)}
+	number := n.nextNumber()
+	p := newPort(ns, addressOf(number), linkOf(number))
 	n.ports = append(n.ports, p)
 	return p, p.plug(n.bridge)
+}
+
+func linkOf(number int) string { return fmt.Sprintf("coup-n%d", number) }
+
+// nextNumber returns a number whose address and link no port has.
+func (n *network) nextNumber() int {
+	n.last = nodes.FreeSlot(n.last+1, maxPorts, func(slot int) bool {
+		return slices.ContainsFunc(n.ports, func(p *port) bool {
+			return p.address() == addressOf(slot) || p.link == linkOf(slot)
+		})
+	})
+	return n.last
+}
+
+// move gives a port another address.
+func (n *network) move(p *port) error {
+	next := addressOf(n.nextNumber())
+	return p.Do(func() error {
+		far, err := netlink.LinkByName("eth0")
+		if err != nil {
+			return fmt.Errorf("find the far end of %s: %w", p.link, err)
+		}
+		// The old address goes first, or it would take the new one of the same subnet with it.
+		old := &net.IPNet{IP: p.address().AsSlice(), Mask: net.CIDRMask(bridgeAddress.Bits(), 32)}
+		if err := netlink.AddrDel(far, &netlink.Addr{IPNet: old}); err != nil {
+			return fmt.Errorf("remove the address %s: %w", p.address(), err)
+		}
+		p.current.Store(&next)
+		return bringUp(far, netip.PrefixFrom(next, bridgeAddress.Bits()))
+	})
 }
 
 func (p *port) plug(bridge *netlink.Bridge) error {
@@ -104,10 +142,10 @@ func (p *port) plug(bridge *netlink.Bridge) error {
 		if err != nil {
 			return fmt.Errorf("find the far end of %s: %w", p.link, err)
 		}
-		if err := linkLocal(far, p.address); err != nil {
+		if err := linkLocal(far, p.address()); err != nil {
 			return err
 		}
-		if err := bringUp(far, netip.PrefixFrom(p.address, bridgeAddress.Bits())); err != nil {
+		if err := bringUp(far, netip.PrefixFrom(p.address(), bridgeAddress.Bits())); err != nil {
 			return err
 		}
 		p.agent, err = packet.New()

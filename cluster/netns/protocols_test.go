@@ -151,7 +151,7 @@ func TestFaultsAffectEveryProtocolInNamespaces(t *testing.T) {
 	require.NoError(t, err)
 	members, talkers := map[string]packet.Member{}, []*talker{}
 	for i, p := range n.ports {
-		members[fmt.Sprintf("n%d", i+1)] = packet.Member{Address: p.address, Endpoint: p.agent}
+		members[fmt.Sprintf("n%d", i+1)] = packet.Member{Address: p.address(), Endpoint: p.agent}
 		talkers = append(talkers, newTalker(t, p))
 	}
 	network, ctx := packet.NewNetwork(members), t.Context()

@@ -61,7 +61,7 @@ func (c *local) Sandbox(dir string, isolated bool) (_ disktrace.Sandbox, err err
 // at once.
 func (s *sandbox) plugHosts() (err error) {
 	s.cluster.hosts.Range(func(_, host any) bool {
-		_, err = s.annex.port(host.(*node).address)
+		_, err = s.annex.port(host.(*node).address())
 		return err == nil
 	})
 	if err != nil {
@@ -80,7 +80,7 @@ func (s *sandbox) Node(id string) cluster.Node {
 	original := s.original(id)
 	n := original.Reached()
 	if n.ID = id; s.annex != nil {
-		from, to := "//"+n.Address+":", "//"+s.annex.front(original.address).String()+":"
+		from, to := "//"+n.Address+":", "//"+s.annex.front(original.address()).String()+":"
 		n.ClientURL = strings.ReplaceAll(n.ClientURL, from, to)
 		n.Further = cluster.URLs(strings.ReplaceAll(string(n.Further), from, to))
 	}
@@ -105,9 +105,9 @@ func (s *sandbox) Start(ctx context.Context, l cluster.Launch, starts int, image
 		return err
 	}
 	if p.Port, p.ParentRestartTime = traits.ServingPort(), traits.ParentRestartTime(); s.annex != nil {
-		if g.port, err = s.annex.port(original.address); err != nil {
+		if g.port, err = s.annex.port(original.address()); err != nil {
 			return err
-		} else if err := s.annex.expose(original.address, append([]int{p.Port}, traits.Ports...)); err != nil {
+		} else if err := s.annex.expose(original.address(), append([]int{p.Port}, traits.Ports...)); err != nil {
 			return err
 		}
 	}
@@ -202,7 +202,7 @@ func (s *sandbox) Accepts(ctx context.Context, node string) bool {
 	if s.annex != nil {
 		dial = s.annex.dial
 	}
-	connection, err := dial(ctx, "tcp", netip.AddrPortFrom(g.port.address, uint16(g.life.Port)).String())
+	connection, err := dial(ctx, "tcp", netip.AddrPortFrom(g.port.address(), uint16(g.life.Port)).String())
 	if err == nil {
 		_ = connection.Close()
 	}

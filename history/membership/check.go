@@ -182,7 +182,7 @@ func (h *History) validate() error {
 	}
 	for i, r := range h.Requests {
 		_, hasMember := effects[r.Op]
-		hasMember = hasMember || r.Op == Transfer
+		hasMember = hasMember || r.Op == Transfer || r.Op == Move
 		known := slices.Contains([]Consistency{Linearizable, Converged, Stale}, r.Consistency)
 		switch {
 		case r.Return < r.Invoke, !slices.Contains([]Result{OK, Refused, Unknown}, r.Result),

@@ -26,13 +26,14 @@ const (
 	Promote    Op = "promote"     // make a learner a voter
 	Demote     Op = "demote"      // make a voter a learner
 	Transfer   Op = "transfer"    // make a voter the leader; the members stay the same
+	Move       Op = "move"        // give a voter another address; the members stay the same
 	Remove     Op = "remove"      // remove a voter or learner
 	Join       Op = "join"        // start a node that adds itself; the outcome is always unknown
 	List       Op = "list"        // list the members
 )
 
 // Changes reports whether a request of this kind may change the members.
-func (op Op) Changes() bool { return op != List && op != Transfer }
+func (op Op) Changes() bool { return op != List && op != Transfer && op != Move }
 
 // A Result is the outcome of a request.
 type Result string
@@ -136,7 +137,7 @@ func (r Request) Outcome() string {
 
 // A Failure is a node failure that was injected while requests were sent, and verified. Most hit the leader.
 type Failure struct {
-	Kind string `json:"kind"` // "killed", "paused" or "partitioned"
+	Kind string `json:"kind"` // "killed", "paused", "partitioned" or "slowed"
 	Node string `json:"node"`
 	// With lists the nodes that failed with Node, separated by spaces. In a partition, it could still reach them.
 	With string `json:"with,omitempty"`

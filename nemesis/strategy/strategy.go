@@ -71,9 +71,6 @@ const (
 	Burst  Load = "burst"  // many writes until the fault is healed, so that the system compacts its log; then as Lull
 	Lull   Load = "lull"   // few writes until the next move, so that no snapshot replaces a damaged log
 	Focus  Load = "focus"  // requests concentrate on the fault's targets, to leave uncommitted entries in their logs
-	// Flood is like Burst, but first sends hundreds of writes at once to a partitioned leader, so that its log diverges
-	// past its successor's next snapshot. Those writes need a system whose connection implements systems.Flooder.
-	Flood Load = "flood"
 )
 
 // Dice makes the random choices of one episode. They depend only on the run's seed and on the faults before it.

@@ -64,6 +64,9 @@ func (c *connection) Client() workload.Client {
 	return client{c, c.registers}
 }
 
+// FloodClient implements systems.Flooder.
+func (c *connection) FloodClient() workload.Client { return client{c, c.registers} }
+
 // A client performs the operations of one process. do executes an operation and stores its result in done.
 type client struct {
 	*connection

@@ -79,11 +79,14 @@ func (a administrator) Members(ctx context.Context, node string, linearizable bo
 	return names, err
 }
 
-var _ cluster.Transferrer = administrator{}
+var (
+	_ cluster.Transferrer = administrator{}
+	_ cluster.Readdresser = administrator{}
+)
 
 // Features implements cluster.Reconfigurer. etcd cannot demote a voter.
 func (administrator) Features() cluster.MembershipFeatures {
-	return cluster.MembershipFeatures{Learners: true, LinearizableList: true, Transfers: true}
+	return cluster.MembershipFeatures{Learners: true, LinearizableList: true, Transfers: true, Moves: true}
 }
 
 // List implements cluster.Reconfigurer.
@@ -159,6 +162,20 @@ func (a administrator) Transfer(ctx context.Context, node, name string) error {
 		return &cluster.RefusedError{Err: cmp.Or(err, fmt.Errorf("%s is not a member", name))}
 	}
 	return a.sendChange(ctx, node, "/v3/maintenance/transfer-leadership", object{"targetID": m.ID})
+}
+
+// Readdress implements cluster.Readdresser.
+func (a administrator) Readdress(ctx context.Context, node string, moved cluster.Node) error {
+	all, err := a.list(ctx, node, true)
+	m, found := all[moved.ID]
+	if err != nil || !found {
+		return &cluster.RefusedError{Err: cmp.Or(err, fmt.Errorf("%s is not a member", moved.ID))}
+	}
+	urls := []string{peerURL(moved.Address)}
+	if slices.Equal(m.Peers, urls) {
+		return nil
+	}
+	return a.sendChange(ctx, node, "/v3/cluster/member/update", object{"ID": m.ID, "peerURLs": urls})
 }
 
 func (a administrator) add(ctx context.Context, node string, newcomer cluster.Node, learner bool) error {

@@ -25,6 +25,7 @@ const (
 	replaceVoters    history.F = "replace-voters"
 	demoteMember     history.F = "demote-member"
 	transferToMember history.F = "transfer-to-member"
+	moveMember       history.F = "move-member"
 )
 
 // membership is the [membership] table of a system file. Its first three keys describe a node that starts with an
@@ -165,7 +166,8 @@ func (s *System) Administer(nodes []cluster.Node) cluster.Administrator {
 			return voters, learners, nil
 		},
 		Add: change(addMember), Remove: change(removeMember), AddLearner: change(addLearner), Promote: change(promoteMember),
-		Demote: change(demoteMember), Transfer: change(transferToMember), LinearizableList: s.Membership.LinearizableList,
+		Demote: change(demoteMember), Transfer: change(transferToMember), Move: change(moveMember),
+		LinearizableList: s.Membership.LinearizableList,
 	}
 	if s.declares(replaceVoters) {
 		api.Replace = func(ctx context.Context, at cluster.Node, add, remove []cluster.Node) error {

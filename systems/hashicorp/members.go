@@ -54,11 +54,12 @@ func (a administrator) order(ctx context.Context, method, node, path string) ([]
 var (
 	_ cluster.Demoter     = administrator{}
 	_ cluster.Transferrer = administrator{}
+	_ cluster.Readdresser = administrator{}
 )
 
 // Features implements cluster.Reconfigurer.
 func (administrator) Features() cluster.MembershipFeatures {
-	return cluster.MembershipFeatures{Learners: true, Demotes: true, Transfers: true}
+	return cluster.MembershipFeatures{Learners: true, Demotes: true, Transfers: true, Moves: true}
 }
 
 func (a administrator) list(ctx context.Context, node string, agreed bool) (members cluster.Members, err error) {
@@ -120,6 +121,11 @@ func (a administrator) Demote(ctx context.Context, node, member string) error {
 // Transfer implements cluster.Transferrer.
 func (a administrator) Transfer(ctx context.Context, node, member string) error {
 	return a.reassign(ctx, node, member, "leader")
+}
+
+// Readdress implements cluster.Readdresser. The library updates the address of a voter that is added again.
+func (a administrator) Readdress(ctx context.Context, node string, member cluster.Node) error {
+	return a.assign(ctx, node, member, "voter")
 }
 
 // Remove implements cluster.Administrator.

@@ -53,6 +53,11 @@ func (c *connection) Client() workload.Client {
 	return WorkloadClient(c.settings.Workload, realNodes{c.client})
 }
 
+// FloodClient implements systems.Flooder.
+func (c *connection) FloodClient() workload.Client {
+	return WorkloadClient(workload.Default, realNodes{c.client})
+}
+
 // Observe implements systems.Connection. It also registers the node's address, so that clients can reach a new node
 // from then on.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {

@@ -31,7 +31,7 @@ func (System) Administer(nodes []cluster.Node) cluster.Administrator {
 		List: a.list, LinearizableList: true, Defers: true,
 		Add: a.change(confchange.Add), AddLearner: a.change(confchange.AddLearner),
 		Promote: a.change(confchange.Promote), Remove: a.change(confchange.Remove), Replace: a.replace,
-		Demote: a.change(confchange.Demote), Transfer: a.transfer,
+		Demote: a.change(confchange.Demote), Transfer: a.transfer, Move: a.change(confchange.Move),
 	}).Administer(nodes)
 }
 
@@ -95,7 +95,7 @@ func (a administrator) transfer(ctx context.Context, at, member cluster.Node) er
 func changesOf(op confchange.Op, members ...cluster.Node) (changes []confchange.Change) {
 	for _, member := range members {
 		change := confchange.Change{Op: op, Node: raft.NodeID(member.ID)}
-		if op == confchange.Add || op == confchange.AddLearner {
+		if op == confchange.Add || op == confchange.AddLearner || op == confchange.Move {
 			change.Address = member.Address
 		}
 		changes = append(changes, change)

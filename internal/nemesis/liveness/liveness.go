@@ -1,7 +1,10 @@
 // Package liveness connects a fault that requires progress of a cluster with the run that times and records it.
 package liveness
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // A Goal is the progress that a connected majority owes.
 type Goal int
@@ -28,4 +31,14 @@ type Deadline interface {
 	Over() bool
 	// Miss records that the goal was not reached. nodes are those at fault, if not all are.
 	Miss(detail string, nodes []string)
+}
+
+// A Writer is a view of a run that sends writes on behalf of a fault. They are not part of the history.
+type Writer interface {
+	// CanFlood reports whether the run's workload allows such writes.
+	CanFlood() bool
+	// Flood sends hundreds of writes to a node that cannot commit them. It returns how many the node did not refuse.
+	Flood(ctx context.Context, node string) int
+	// Fill sends count writes to a leader, and waits for each. It gives up after a few seconds.
+	Fill(ctx context.Context, leader string, count int)
 }

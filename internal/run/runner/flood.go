@@ -5,12 +5,11 @@ import (
 	"context"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"coup/history"
-	"coup/internal/nemesis/oncut"
-	"coup/nemesis"
-	"coup/nemesis/strategy"
+	"coup/internal/nemesis/liveness"
 	"coup/systems"
 	"coup/workload"
 )
@@ -18,61 +17,87 @@ import (
 const (
 	// floodWrites is the size of a flood. With the other connections, it stays below the usual limit of 1,024 files.
 	floodWrites = 800
-	// floodTimeout is how long each write waits. It only has to reach the leader's log.
-	floodTimeout = 2 * time.Second
+	// floodTime bounds a flood, and fillTime the writes to the successor.
+	floodTime, fillTime = 1500 * time.Millisecond, 4 * time.Second
+	// abandonAfter is how long a write of a flood waits if the system has few clients. It only has to reach the log.
+	abandonAfter = 10 * time.Millisecond
 	// maxFloodValue is the largest Options.ValueSize with which a run has floods, in bytes.
 	maxFloodValue = 1 << 10
 )
 
-// A flooder sends the writes of strategy.Flood. They are part of the fault, and not of the history: they all go to a
-// key that no client reads, so they cost the checkers nothing.
+// A flooder sends the writes of a liveness.Writer. They all go to a key that no client reads, so they cost the checkers
+// nothing.
 type flooder struct {
 	clients *Clients
-	connect func() workload.Client
+	nodes   systems.Connection
+	writers int // how many requests every system can have open
 	key     string
 }
 
 // newFlooder returns nil if the run cannot have floods.
 func newFlooder(clients *Clients, nodes systems.Connection, o Options) *flooder {
-	current := func() systems.Connection {
-		if c, renews := nodes.(*renewable); renews {
-			return c.current
-		}
-		return nodes
-	}
-	_, can := current().(systems.Flooder)
-	if !can || cmp.Or(o.Workload, workload.Default) != workload.Default || o.ValueSize > maxFloodValue {
+	if cmp.Or(o.Workload, workload.Default) != workload.Default || o.ValueSize > maxFloodValue {
 		return nil
 	}
-	return &flooder{clients: clients, key: cmp.Or(o.KeyPrefix, "k") + "0", // the workload counts from 1
-		connect: func() workload.Client { return current().(systems.Flooder).FloodClient() }}
-}
-
-// attach returns the context for an injection. If that asks for a flood, its first cut starts one. f may be nil.
-func (f *flooder) attach(ctx context.Context, planned nemesis.Planned) context.Context {
-	if f == nil || planned.Load != string(strategy.Flood) {
-		return ctx
+	if c, renews := nodes.(*renewable); renews {
+		nodes = c.current
 	}
-	var once sync.Once
-	return oncut.Attach(ctx, func(targets []string) {
-		if len(targets) == 1 {
-			once.Do(func() { f.flood(targets[0]) })
-		}
-	})
+	key := cmp.Or(o.KeyPrefix, "k") + "0" // the workload counts from 1
+	return &flooder{clients: clients, nodes: nodes, writers: o.Concurrency, key: key}
 }
 
-// flood sends the writes in the background.
-func (f *flooder) flood(node string) {
-	for n := range floodWrites {
-		client := f.connect()
-		op := workload.Op{F: history.Write, Key: f.key, Value: history.Int(n + 1), Node: node}
-		f.clients.workers.Go(func() {
-			if held, holds := client.(io.Closer); holds {
-				defer held.Close()
+var _ liveness.Writer = (*laneView)(nil)
+
+// CanFlood implements liveness.Writer.
+func (w *workloadControl) CanFlood() bool { return w != nil && w.flooder != nil }
+
+// Flood implements liveness.Writer.
+func (w *workloadControl) Flood(ctx context.Context, node string) int {
+	ctx, cancel := context.WithTimeout(ctx, floodTime)
+	defer cancel()
+	if _, unlimited := w.flooder.nodes.(systems.Flooder); unlimited {
+		return w.flooder.write(ctx, node, floodWrites, floodWrites, floodTime)
+	}
+	return w.flooder.write(ctx, node, floodWrites, w.flooder.writers, abandonAfter)
+}
+
+// Fill implements liveness.Writer.
+func (w *workloadControl) Fill(ctx context.Context, leader string, count int) {
+	ctx, cancel := context.WithTimeout(ctx, fillTime)
+	defer cancel()
+	w.flooder.write(ctx, leader, count, w.flooder.writers, fillTime)
+}
+
+// write sends count writes through some writers at once, until ctx is done. It returns how many were not refused.
+func (f *flooder) write(ctx context.Context, node string, count, writers int, timeout time.Duration) int {
+	var sent, accepted atomic.Int64
+	var all sync.WaitGroup
+	for range writers {
+		all.Go(func() {
+			for n := sent.Add(1); n <= int64(count) && ctx.Err() == nil; n = sent.Add(1) {
+				op := workload.Op{F: history.Write, Key: f.key, Value: history.Int(n), Node: node}
+				if f.send(ctx, op, timeout) != history.Fail {
+					accepted.Add(1)
+				}
 			}
-			ctx, cancel := context.WithTimeout(f.clients.ended, floodTimeout)
-			defer cancel()
-			f.clients.callWithin(ctx, client, op)
 		})
 	}
+	all.Wait()
+	return int(accepted.Load())
+}
+
+// send uses a new client, because one whose write has an unknown outcome is never used again.
+func (f *flooder) send(ctx context.Context, op workload.Op, timeout time.Duration) history.Type {
+	var client workload.Client
+	if own, has := f.nodes.(systems.Flooder); has {
+		client = own.FloodClient()
+	} else {
+		client = f.nodes.Client()
+	}
+	if held, holds := client.(io.Closer); holds {
+		defer held.Close()
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return f.clients.callWithin(ctx, client, op).Type
 }

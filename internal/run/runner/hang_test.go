@@ -13,9 +13,6 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/systems/inprocess"
-	"coup/internal/testing/fakecluster"
-	"coup/nemesis"
-	"coup/nemesis/strategy"
 	"coup/systems"
 	"coup/workload"
 )
@@ -26,8 +23,7 @@ type misbehaving struct {
 	do func(ctx context.Context, op workload.Op, correct func() history.Event) history.Event
 }
 
-func (s *misbehaving) Client() workload.Client      { return s }
-func (s *misbehaving) FloodClient() workload.Client { return s }
+func (s *misbehaving) Client() workload.Client { return s }
 
 func (s *misbehaving) Connect(systems.Settings, func() []cluster.Node) (systems.Connection, error) {
 	return s, nil
@@ -122,28 +118,4 @@ func TestAViolatedKeyIsReadAgain(t *testing.T) {
 			require.Equal(t, !forGood, report.DistinctFailures[0].Transient)
 		})
 	}
-}
-
-func TestAFloodHasAllItsWritesOpenAtTheTarget(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		open := make(chan workload.Op, 2*floodWrites)
-		system := &misbehaving{do: func(ctx context.Context, op workload.Op, _ func() history.Event) history.Event {
-			open <- op
-			return timeOut(ctx, op)
-		}}
-		clients := NewClients(t.Context(), time.Second, system.Client)
-		defer clients.Close()
-		require.Nil(t, newFlooder(clients, inprocess.NewRegisters(), Defaults()), "its clients may be limited")
-		flood := newFlooder(clients, system, Defaults())
-		for _, load := range []strategy.Load{strategy.Burst, strategy.Flood} {
-			ctx := flood.attach(t.Context(), nemesis.Planned{Load: string(load)})
-			nemesis.Isolating.Hit(ctx, fakecluster.New(3), []string{"n2"})
-			nemesis.Isolating.Hit(ctx, fakecluster.New(3), []string{"n3"})
-		}
-		time.Sleep(floodTimeout / 2) // in virtual time
-		require.Len(t, open, floodWrites)
-		op := <-open
-		require.Equal(t, "n2", op.Node)
-		require.Equal(t, "k0", op.Key)
-	})
 }

@@ -61,7 +61,6 @@ type injector struct {
 	watch        watchLog
 	discarded    *discard.Signal // raised once the cluster will be removed without final checks
 	plannedExits bool            // leaders exit by themselves
-	flooder      *flooder        // nil if the run cannot have floods
 	run          schedule.Run
 	planned      schedule.Schedule // differs from schedule only after epilogue
 
@@ -302,7 +301,7 @@ func (s *injector) install(l *lane, fault nemesis.Fault, planned nemesis.Planned
 		}
 		view := newLaneView(world, c, l.Class, s.claims, fault, planned)
 		view.watchLog = &s.watch
-		installed, event.Outcome = fault.Install(s.flooder.attach(ctx, planned), c, view, targetChoices(planned))
+		installed, event.Outcome = fault.Install(ctx, c, view, targetChoices(planned))
 		event.Leaders, event.Of = view.aimedAt()
 		return nil
 	}, func(i Injected) {

@@ -28,7 +28,8 @@ const (
 type workloadControl struct {
 	loop    *loop
 	clients *Clients
-	calls   int // maintenance operations so far
+	flooder *flooder // nil if the run cannot have floods
+	calls   int      // maintenance operations so far
 }
 
 var (

@@ -120,7 +120,6 @@ func (r *running) newRealtimeLoop(ctx, killCtx context.Context, nodes systems.Co
 	flood := newFlooder(world.Clients, nodes, o)
 	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System), r.Team,
 		flood != nil && traits.Leader}, faults, r, r.Observer)
-	l.injector.flooder = flood
 	if r.earlier == nil && traits.Endpoints() == nil { // a soak and a watch of endpoints outlive an outage
 		l.hang.proven = func() bool { return r.provesOutage(killCtx, l, world) }
 	}
@@ -128,7 +127,7 @@ func (r *running) newRealtimeLoop(ctx, killCtx context.Context, nodes systems.Co
 	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
 	l.maintenance = r.maintenanceState()
 	l.warmedUp = r.prepareSpares
-	world.control = &workloadControl{loop: l, clients: world.Clients}
+	world.control = &workloadControl{loop: l, clients: world.Clients, flooder: flood}
 	l.successes.earlier, l.usesDisks = r.info.Check.Servers, r.usesDisks
 	// A lease may end with its connection.
 	if c, ok := nodes.(*renewable); ok && !checker.PropertiesOf(o.Model()).Leases {

@@ -16,16 +16,13 @@ type loadShape struct {
 	burst, lull bool
 	lullFollows bool          // the current move has begun with a burst
 	focusUntil  time.Duration // when the focus ends at the latest; 0 if there is none
-	floodWrites int           // that have succeeded since a flood
 }
 
 // set replaces the load of the previous move. A focus lasts until focusLimit at most.
 func (s *loadShape) set(load strategy.Load, focusLimit time.Duration) {
-	bursts := load == strategy.Burst || load == strategy.Flood
-	s.setRate(&s.burst, bursts, workload.BurstBegan, workload.BurstEnded)
+	s.setRate(&s.burst, load == strategy.Burst, workload.BurstBegan, workload.BurstEnded)
 	s.setRate(&s.lull, load == strategy.Lull, workload.LullBegan, workload.LullEnded)
-	s.current, s.lullFollows = load, bursts
-	s.floodWrites = 0
+	s.current, s.lullFollows = load, load == strategy.Burst
 	s.endFocusAt(workload.Never)
 	if load == strategy.Focus {
 		s.focusUntil = focusLimit
@@ -38,19 +35,6 @@ func (s *loadShape) follow(load strategy.Load, focusLimit time.Duration) {
 	if lullFollows := s.lullFollows; lullFollows && load != s.current {
 		s.set(load, focusLimit)
 		s.lullFollows = lullFollows
-	}
-}
-
-// wrote counts a write under the current fault. After a flood, a lull follows floodBacklog of them, so that the log
-// of the flooded node stays the longest.
-func (s *loadShape) wrote() {
-	if s.current != strategy.Flood {
-		return
-	}
-	s.floodWrites++
-	if s.floodWrites == floodBacklog {
-		s.endBurst()
-		s.setRate(&s.lull, true, workload.LullBegan, workload.LullEnded)
 	}
 }
 

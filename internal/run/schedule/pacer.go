@@ -160,16 +160,9 @@ func (p *pacer) completed(op *history.Op, now time.Duration) {
 	if active == nil || active.Healing || op.Invoke < active.Install.End {
 		return
 	}
-	wrote := op.Outcome == history.OK && op.F.Changes()
-	if wrote {
-		p.load.wrote()
-	}
-	if h := &p.hold; h.Backlog > 0 && wrote {
+	if h := &p.hold; h.Backlog > 0 && op.Outcome == history.OK && op.F.Changes() {
 		if h.Backlog--; h.Backlog == 0 {
 			h.AtLeast, h.Writes = 0, 0
-			if p.load.current == strategy.Flood {
-				h.AtLeast = now - active.Install.End + snapshotDelay
-			}
 			return
 		}
 	}

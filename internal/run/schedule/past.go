@@ -14,11 +14,6 @@ const (
 	electNode = "elect-node"
 	// pastFrom is the shortest run that has time for them.
 	pastFrom = 45 * time.Second
-	// floodBacklog is how many writes the successor of a flooded leader gets. That usually brings the next snapshot in a
-	// system that is set up for testing, and is less than a busy leader accepts of the flood.
-	floodBacklog = 300
-	// snapshotDelay is how long it then gets to take that snapshot, since many systems check with a timer.
-	snapshotDelay = 3 * time.Second
 )
 
 // testsPast reports whether the run has these strategies.
@@ -29,7 +24,13 @@ func (s Spec) testsPast() bool {
 // episodeFaults returns the faults with which an episode may start.
 func (s Spec) episodeFaults() []nemesis.Fault {
 	return slices.DeleteFunc(slices.Clone(s.Faults), func(f nemesis.Fault) bool {
-		return f.Name == electNode && !f.Custom() && !s.testsPast()
+		switch {
+		case f.Custom() || slices.Contains(s.Required, f.Name):
+			return false
+		case f.Name == nemesis.FloodLeader:
+			return !s.Floods || !s.testsPast()
+		}
+		return f.Name == electNode && !s.testsPast()
 	})
 }
 
@@ -50,14 +51,10 @@ func pastStrategies(spec Spec) (all []strategy.Strategy) {
 			},
 		})
 	}
-	if spec.Floods && spec.Bursts {
+	if spec.Floods {
 		all = append(all, strategy.Strategy{
-			Name: "divergent log", Share: 24, Length: 9 * time.Second, MinNodes: 3,
-			First: []move{{Fault: "isolate-leader", Load: strategy.Flood}},
-			Episode: func(d dice, first move) []move {
-				first.Hold = hold{AtLeast: 8*time.Second + d.Failover, Backlog: floodBacklog, Writes: 1}
-				return []move{first, elect}
-			},
+			Name: "divergent log", Share: 24, Length: 8 * time.Second, MinNodes: 3,
+			First: []move{{Fault: nemesis.FloodLeader}},
 		})
 	}
 	return all

@@ -10,49 +10,23 @@ import (
 	"coup/history"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
-	"coup/workload"
 )
 
-// Catches a flood in a run whose user has chosen the rate, and a short run that spends its time on these episodes.
+// Catches a flood in a run whose workload has none, and a short run that spends its time on these episodes.
 func TestOnlyRunsWithTheTimeAndTheClientsHaveAPast(t *testing.T) {
-	starts := func(duration time.Duration, floods, bursts bool) (moves []move) {
+	starts := func(duration time.Duration, floods bool) (moves []move) {
 		spec := defaultSpec(t, 3)
-		spec.Duration, spec.Floods, spec.Bursts = duration, floods, bursts
+		spec.Duration, spec.Floods = duration, floods
 		for _, turn := range newAdaptive(spec, Run{}).rotation.turns {
 			moves = append(moves, turn.First...)
 		}
 		return moves
 	}
-	flood := move{Fault: "isolate-leader", Load: strategy.Flood}
-	require.Subset(t, starts(time.Minute, true, true), []move{flood, {Fault: electNode}})
-	require.NotContains(t, starts(time.Minute, false, true), flood)
-	require.NotContains(t, starts(time.Minute, true, false), flood)
-	require.NotContains(t, starts(30*time.Second, true, true), flood)
-	require.NotContains(t, starts(30*time.Second, true, true), move{Fault: electNode})
-}
-
-// Catches a successor whose log outgrows the flood, and a partition that ends before it can take a snapshot.
-func TestAFloodIsFollowedByABoundedBurstAndAWait(t *testing.T) {
-	var notices []workload.NoticeKind
-	spec := defaultSpec(t, 3)
-	spec.Duration, spec.Bursts = time.Minute, true
-	a := newAdaptive(spec, Run{Notify: func(kind workload.NoticeKind) { notices = append(notices, kind) }})
-	a.Begin(Baseline{})
-	a.enqueue(nemesis.Planned{ID: 1, Fault: "isolate-leader", Load: string(strategy.Flood)},
-		hold{AtLeast: 9 * time.Second, Backlog: floodBacklog, Writes: 1})
-	step, _ := a.next(time.Second)
-	require.NotNil(t, step)
-	install := nemesis.Event{ID: 1, Fault: "isolate-leader", End: time.Second,
-		Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled}}
-	a.lane.Active = &Active{Install: install}
-	a.Injected(a.lane, install, 0)
-	const now = 3 * time.Second
-	for range floodBacklog {
-		require.Equal(t, []workload.NoticeKind{workload.BurstBegan}, notices)
-		a.completed(&history.Op{F: history.Write, Outcome: history.OK, Invoke: now}, now)
-	}
-	require.Equal(t, []workload.NoticeKind{workload.BurstBegan, workload.BurstEnded, workload.LullBegan}, notices)
-	require.Equal(t, now+snapshotDelay, a.HealAt(a.lane, now))
+	flood := move{Fault: nemesis.FloodLeader}
+	require.Subset(t, starts(time.Minute, true), []move{flood, {Fault: electNode}})
+	require.NotContains(t, starts(time.Minute, false), flood)
+	require.NotContains(t, starts(30*time.Second, true), flood)
+	require.NotContains(t, starts(30*time.Second, true), move{Fault: electNode})
 }
 
 // Catches a follow-up that restarts a node which has stopped responding, before the probe has asked it.

@@ -85,18 +85,9 @@ func (p *pacer) recovered(now time.Duration) bool {
 	case !working:
 		return waited > p.outage()+max(p.run.Traits.Restart(p.spec.Nodes), p.run.Traits.Start)
 	case !p.progress.caughtUp:
-		return waited > p.lagPatience() && p.healthy(now) && waited > p.run.SettleTimeout
+		return waited > p.run.SettleTimeout-probeLead && p.healthy(now) && waited > p.run.SettleTimeout
 	}
 	return p.serving(now, p.status.Nodes) && p.healthy(now)
-}
-
-// lagPatience returns how long a node may lag before the probe begins, which slows the clients down. After a flood, a
-// few hundred writes could cure it.
-func (p *pacer) lagPatience() time.Duration {
-	if p.previous.Load == string(strategy.Flood) {
-		return 0
-	}
-	return p.run.SettleTimeout - probeLead
 }
 
 // mayHang reports whether a node seems to have stopped responding, so that a follow-up must wait for the probe: its

@@ -152,8 +152,7 @@ func (r *rotation) next(elapsed, left time.Duration) (*turn, move) {
 		t = r.nextOfOpening()
 	}
 	lastCall := slices.DeleteFunc(fitting, func(t *turn) bool {
-		return r.episodes[t.Name] > 0 || t.Length <= longEpisode || left >= t.lastCall() ||
-			elapsed+left < lastCallFrom*t.Length
+		return r.episodes[t.Name] > 0 || t.Length <= longEpisode || left >= t.Length || elapsed+left < lastCallFrom*t.Length
 	})
 	if len(lastCall) > 0 {
 		t = slices.MaxFunc(lastCall, func(a, b *turn) int { return cmp.Compare(a.Share, b.Share) })
@@ -165,15 +164,6 @@ func (r *rotation) next(elapsed, left time.Duration) (*turn, move) {
 	t.remove(0)
 	r.episodes[t.Name]++
 	return t, first
-}
-
-// lastCall returns how much of the run is left at the last call. A flood tests nothing if the end of the run cuts its
-// partition short, so it comes earlier.
-func (t *turn) lastCall() time.Duration {
-	if t.First[0].Load == strategy.Flood {
-		return 2 * t.Length
-	}
-	return t.Length
 }
 
 // remove takes a move out of the deck.

@@ -36,7 +36,7 @@ type Spec struct {
 	Adaptive bool
 	Required []string // the faults that an adaptive schedule must test
 	Bursts   bool     // an adaptive schedule may change the rate
-	Floods   bool     // it may also use strategy.Flood
+	Floods   bool     // the workload allows nemesis.FloodLeader
 	// EssentialsFrom is the Duration from which an adaptive schedule must also test its essentials. 0 means never.
 	EssentialsFrom time.Duration
 	MayBlock       []string // the faults that stall a disk, and during which the cluster need not make progress

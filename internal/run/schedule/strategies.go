@@ -22,7 +22,9 @@ var failoverFaults = []string{"kill-leader", "isolate-leader", "kill-all"}
 const fallback = "other"
 
 // extensions maps a fault to the one whose demands it extends. A run that excludes the latter plays neither.
-var extensions = map[string]string{nemesis.IsolateMinority: "split", nemesis.ChangeRoles: nemesis.ConcurrentReconfig}
+var extensions = map[string]string{
+	nemesis.IsolateMinority: "split", nemesis.FloodLeader: "split", nemesis.ChangeRoles: nemesis.ConcurrentReconfig,
+}
 
 // auditTime is how long clients get to read from a node that has caught up.
 const auditTime = 800 * time.Millisecond

@@ -51,6 +51,12 @@ func (m Model) Victim(rng Rand, leader string) string {
 	return id
 }
 
+// Move returns the step with which a voter other than the leader returns at another address, and false if there is none.
+func (m Model) Move(rng Rand, leader string) (Step, bool) {
+	id, ok := pick(rng, without(m.Steady(), leader))
+	return Step{Op: membership.Move, Node: id}, ok && m.can.Moves && m.Tolerates(id)
+}
+
 // Next returns a step that fits the roles and keeps a quorum without the victim, and false if there is none. It prefers
 // steps that concern the victim, and leaves the nodes in busy alone.
 func (m Model) Next(rng Rand, leader, victim string, busy ...string) (Step, bool) {

@@ -25,8 +25,8 @@ type Step struct {
 // Abilities lists the steps that a system has.
 type Abilities struct {
 	// Rejoins means that a node can be added and removed while it runs. Otherwise [Model.Next] does neither.
-	Rejoins                                bool
-	Learners, Demotes, Replaces, Transfers bool
+	Rejoins                                       bool
+	Learners, Demotes, Replaces, Transfers, Moves bool
 }
 
 // Rand is a source of random choices. Its methods are those of math/rand/v2.

@@ -38,8 +38,9 @@ type Request struct {
 	Nodes map[string]string `json:"nodes"` // for "ready": the URLs of all nodes, by name
 	// Workload is set if Op is an operation that this workload defines for itself, and not a built-in one.
 	Workload string `json:"workload"`
-	// Member is the node that "add-member", "add-learner", "promote-member", "demote-member" or "remove-member" changes,
-	// or that "transfer-to-member" makes the leader. These requests and "list-members" also have Nodes.
+	// Member is the node that "add-member", "add-learner", "promote-member", "demote-member", "move-member" or
+	// "remove-member" changes, or that "transfer-to-member" makes the leader. These requests and "list-members" also have
+	// Nodes.
 	Member Member `json:"member"`
 	// Add and Remove are the voters that "replace-voters" changes.
 	Add    []Member `json:"add"`

@@ -33,7 +33,7 @@ For membership faults, define list_members(), add_member(member) and remove_memb
 add_learner(member) and promote_member(member). A member is a dict with the keys id, address, url and wiped. list_members
 returns the IDs or addresses of the voters, or {"value": voters, "learners": learners}. If one request can change
 several voters, also define replace_voters(add, remove), which gets two lists of members. demote_member(member) makes a
-voter a learner, and transfer_to_member(member) makes it the leader.
+voter a learner, transfer_to_member(member) makes it the leader, and move_member(member) announces its new address.
 
 A maintenance operation of the system file calls the method that its key request names, with its argument if it has one.
 Return when the work is done.
@@ -101,7 +101,7 @@ if TYPE_CHECKING:
     import ssl
 
 MEMBERSHIP = ("list-members", "add-member", "remove-member", "add-learner", "promote-member", "demote-member",
-              "transfer-to-member")
+              "transfer-to-member", "move-member")
 store, errors = None, (OSError,)  # what makes a connection, and what it raises
 allowed: list = []  # the addresses of the endpoints, as of the latest request
 node_names: dict = {}  # by URL, for the nodes that requests have been sent to

@@ -389,7 +389,7 @@ func (r *reconfiguration) Heal(ctx context.Context) Outcome {
 	}
 	ctx, cancel := discard.WithTimeout(context.WithoutCancel(ctx), bound)
 	defer cancel()
-	err := Eventually(ctx, restorePause, func() error { return r.restoreStep(ctx) })
+	err := r.untilStalled(ctx, r.restoreStep)
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		r.listAtEveryVoter(context.WithoutCancel(ctx))
 	}

@@ -518,6 +518,23 @@ func TestNoRaceCuresALeaderThatRefusesEveryChange(t *testing.T) {
 	require.Positive(t, met)
 }
 
+// Catches a verdict that waits for each limit of the fault in turn. The time is virtual.
+func TestAFaultGivesUpSoonOnAChangeThatHangs(t *testing.T) {
+	refusedAlone := func(r membership.Request) bool { return r.Client == 0 && strings.Contains(r.Error, "is pending") }
+	met := 0
+	for seed := range uint64(8) {
+		synctest.Test(t, func(t *testing.T) {
+			_, _, all := newMemberStore(t, 5, "linearizable", "the first successor refuses changes", seed).run(seed, 0)
+			if first := slices.IndexFunc(all.Requests, refusedAlone); first >= 0 {
+				met++
+				tried := all.Requests[len(all.Requests)-1].Return - all.Requests[first].Invoke
+				require.InDelta(t, 28, tried.Seconds(), 3, "seed %d", seed)
+			}
+		})
+	}
+	require.Positive(t, met)
+}
+
 func TestConcurrentReconfigFindsWrongResponses(t *testing.T) {
 	for _, bug := range []string{"acknowledges too early", "refuses too early"} {
 		for _, style := range []string{"linearizable", "stale", "added first"} {

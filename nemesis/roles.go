@@ -79,7 +79,7 @@ func (r *reconfiguration) prepareRoles(ctx context.Context) error {
 	defer cancel()
 	wantsLearner := r.scene.Rand.IntN(4) > 0 || !r.learnersKeepUp
 	seed := r.scene.Rand.IntN(1 << 30)
-	return Eventually(ctx, restorePause, func() error {
+	return r.untilStalled(ctx, func(ctx context.Context) error {
 		rng := episodeStream(seed) // retries do not affect later choices
 		for range 2 * len(r.movable) {
 			Pause(ctx, time.Until(r.pendingUntil))

@@ -48,7 +48,8 @@ func (r *reconfiguration) announceMove(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, listingWait+2*r.failover)
 	defer cancel()
-	err := Eventually(ctx, restorePause, func() error { return r.sendToVoters(ctx, change{membership.Move, r.unannounced}) })
+	move := change{membership.Move, r.unannounced}
+	err := Eventually(ctx, restorePause, func() error { return r.sendToVoters(ctx, move) })
 	if err != nil {
 		return fmt.Errorf("announce the new address of %s: %w", r.unannounced, err)
 	}

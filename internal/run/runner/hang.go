@@ -43,15 +43,16 @@ func (l *loop) watchForHang(now time.Duration) {
 	if wait := l.probe.wait; wait != nil && wait.limit != nil {
 		since = min(since, wait.limit.begun)
 	}
-	if now >= l.hang.next && now-since >= checker.MaxGap {
+	if now >= l.hang.next && (now-since >= checker.MaxGap || len(l.missed) > 0) {
 		l.stopIfUnavailable()
 	}
 }
 
 // stopIfUnavailable ends the run if the record proves an outage, and reports whether it did. It leaves the phases after
-// the faults alone, and waits for an active fault, whose excuses may be recorded only with its end.
+// the faults alone. It waits for an active fault, whose excuses may be recorded only with its end, unless the cluster has
+// missed a deadline.
 func (l *loop) stopIfUnavailable() bool {
-	if l.hang.proven == nil || !l.injector.running || !l.injector.idle() {
+	if l.hang.proven == nil || !l.injector.running || !l.injector.idle() && len(l.missed) == 0 {
 		return false
 	}
 	begun := l.world.Now()

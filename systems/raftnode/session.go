@@ -32,6 +32,7 @@ type sessions struct {
 	client  *client.Client
 	timeout time.Duration // the timeout of an operation
 	session *client.Session
+	renewed time.Time // when the latest successful change began
 }
 
 // NewSessionClient returns a client that changes registers in sessions, so that it can safely retry. Reads do not use
@@ -49,11 +50,20 @@ func (s *sessions) Do(ctx context.Context, op workload.Op) history.Event {
 	if op.F == history.Read {
 		return s.registers.Do(ctx, op)
 	}
+	idle := s.session != nil && time.Since(s.renewed) >= sessionTTL
+	begun := time.Now()
 	result, attempts, err := s.change(ctx, op)
+	// At a low rate, most changes find their session expired. That says nothing about the cluster's health.
+	refused, is := errors.AsType[*client.Error](err)
+	if idle && is && refused.Type == api.SessionExpired && refused.Definite {
+		result, attempts, err = s.change(ctx, op)
+	}
+	if err == nil {
+		s.renewed = begun
+	}
 	done := Complete(op, result, err)
 	if attempts > 1 {
 		done.Attempts, done.Repeated = attempts, result.Repeated
-		var refused *client.Error
 		if errors.As(err, &refused) {
 			done.Repeated = refused.Repeated
 		}

@@ -122,6 +122,36 @@ func TestSessionsRetryUntilTheOutcomeIsKnown(t *testing.T) {
 	}
 }
 
+// Catches a correct cluster that seems to refuse writes, because coup has slowed its clients down.
+func TestAChangeInAnIdleSessionIsSentAgainInANewOne(t *testing.T) {
+	open := line{status: 200, body: api.SessionAnswer{Session: 7, Node: "n1"}}
+	done := line{status: 200, body: api.Answer{Key: "k", Value: "8", Revision: 12, Index: 13, Term: 3, Node: "n1"}}
+	expired := line{status: 410, body: api.ErrorReply{Error: api.Error{Type: api.SessionExpired, Definite: true}}}
+	for name, c := range map[string]struct {
+		idle    time.Duration
+		lines   []line
+		outcome history.Type
+	}{
+		"idle":             {sessionTTL, []line{expired, open, done}, history.OK},
+		"in use":           {-time.Hour, []line{expired}, history.Fail},
+		"expired again":    {sessionTTL, []line{expired, open, expired}, history.Fail},
+		"expired in doubt": {sessionTTL, []line{{}, expired}, history.Info},
+	} {
+		node := &script{lines: append([]line{open, done}, c.lines...)}
+		server := httptest.NewServer(node)
+		t.Cleanup(server.Close)
+		nodes, err := client.New(map[string]string{"n1": server.URL}, client.Options{})
+		require.NoError(t, err)
+		t.Cleanup(func() { nodes.Close() })
+		s := NewSessionClient(nodes, time.Minute).(*sessions)
+		op := workload.Op{F: history.Write, Key: "k", Value: history.Int(8), Node: "n1"}
+		require.Equal(t, history.OK, s.Do(t.Context(), op).Type, name)
+		s.renewed = s.renewed.Add(-c.idle)
+		require.Equal(t, c.outcome, s.Do(t.Context(), op).Type, name)
+		require.Len(t, node.asked, 2+len(c.lines), name)
+	}
+}
+
 // Catches a client that stops retrying an unknown outcome before the operation's timeout, or keeps retrying after it.
 func TestSessionRetriesRespectTheDeadline(t *testing.T) {
 	node := &script{lines: []line{{status: 200, body: api.SessionAnswer{Session: 7, Node: "n1"}}}}

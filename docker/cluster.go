@@ -233,8 +233,8 @@ func (n *node) Folders() (data, kept string) {
 	return dataDir, actionDir
 }
 
-// Start implements nodes.Host. A container cannot change its image, arguments or environment, so an upgrade, a rollback,
-// a move or the first restart after a formation replaces the container. A node without a container gets a new one.
+// Start implements nodes.Host. A container cannot change its image, arguments or environment, so an upgrade, a
+// rollback, a move or the first restart after a formation replaces it. A node without a container gets a new one.
 func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	l.LoseUnsynced = l.LoseUnsynced && n.volumes == nil // if coup's file system drops unsynced data, the program need not
 	first := n.life == nil && (l.Begins == cluster.Bootstrap || l.Begins == cluster.Auxiliary)

@@ -64,8 +64,8 @@ func installMinority(ctx context.Context, s *Scene) (Installed, Outcome) {
 	return partition, outcome
 }
 
-// usesConsensus reports whether the system has terms and no coordinator. The quorum of any other may shrink to the nodes
-// that keep up.
+// usesConsensus reports whether the system has terms and no coordinator. The quorum of any other may shrink to the
+// nodes that keep up.
 func (s *Scene) usesConsensus(ctx context.Context) bool {
 	status, _ := s.Status(ctx, s.Leader)
 	return status.Term > 0 && len(cluster.TraitsOf(s.Cluster).Services) == 0

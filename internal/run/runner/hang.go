@@ -49,8 +49,8 @@ func (l *loop) watchForHang(now time.Duration) {
 }
 
 // stopIfUnavailable ends the run if the record proves an outage, and reports whether it did. It leaves the phases after
-// the faults alone. It waits for an active fault, whose excuses may be recorded only with its end, unless the cluster has
-// missed a deadline.
+// the faults alone. It waits for an active fault, whose excuses may be recorded only with its end, unless the cluster
+// has missed a deadline.
 func (l *loop) stopIfUnavailable() bool {
 	if l.hang.proven == nil || !l.injector.running || !l.injector.idle() && len(l.missed) == 0 {
 		return false

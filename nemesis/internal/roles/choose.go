@@ -51,7 +51,7 @@ func (m Model) Victim(rng Rand, leader string) string {
 	return id
 }
 
-// Move returns the step with which a voter other than the leader returns at another address, and false if there is none.
+// Move returns the step with which a follower returns at another address, and false if there is none.
 func (m Model) Move(rng Rand, leader string) (Step, bool) {
 	id, ok := pick(rng, without(m.Steady(), leader))
 	return Step{Op: membership.Move, Node: id}, ok && m.can.Moves && m.Tolerates(id)

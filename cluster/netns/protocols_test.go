@@ -97,7 +97,7 @@ func (k *talker) say(address string, times int, listeners ...*talker) (word stri
 		require.NoError(k.t, from.Do(func() error {
 			own := &net.UDPAddr{}
 			if network == "udp4" && from == k {
-				own.IP = k.address.AsSlice() // lets the kernel route multicast and broadcast
+				own.IP = k.address().AsSlice() // lets the kernel route multicast and broadcast
 			}
 			to, err := net.ResolveUDPAddr(network, net.JoinHostPort(address, strconv.Itoa(talkPort)))
 			if err != nil {
@@ -160,7 +160,7 @@ func TestFaultsAffectEveryProtocolInNamespaces(t *testing.T) {
 	zone, _ := one.link()
 	_, six := two.link()
 	ways := map[string]string{
-		"IPv4": two.address.String(), "multicast of IPv4": "224.0.0.1", "broadcast": "10.77.0.255",
+		"IPv4": two.address().String(), "multicast of IPv4": "224.0.0.1", "broadcast": "10.77.0.255",
 		"IPv6": six.WithZone(zone).String(), "multicast of IPv6": "ff02::1%" + zone,
 	}
 	const reported = 100

@@ -135,8 +135,10 @@ func readIgnored(compile Compiler, dir, dockerfile string) (Patterns, error) {
 
 // IsResults reports whether a directory holds the results of this run, or of an earlier one.
 func IsResults(ctx context.Context, dir string) bool {
-	if _, err := os.Stat(filepath.Join(dir, "runs", "latest", "run.json")); err == nil {
-		return true
+	for _, sign := range []string{"runs/latest/run.json", "runs/latest/batch.json", "failed-before.json"} {
+		if _, err := os.Stat(filepath.Join(dir, sign)); err == nil {
+			return true
+		}
 	}
 	info, err := os.Stat(dir)
 	return err == nil && slices.ContainsFunc(buildlog.Results(ctx), func(results string) bool {

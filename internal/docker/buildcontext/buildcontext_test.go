@@ -76,3 +76,14 @@ func TestTheBuilderGetsNoResults(t *testing.T) {
 	remove()
 	require.FileExists(t, filepath.Join(dir, "src/a.go"), "the user's own directory must stay")
 }
+
+// Catches a batch whose results get into the image of a command that has a results directory of its own.
+func TestTheResultsOfAnyCommandAreRecognized(t *testing.T) {
+	for name, want := range map[string]bool{"runs/latest/batch.json": true, "failed-before.json": true, "runs/a": false} {
+		dir := t.TempDir()
+		path := filepath.Join(dir, name)
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		require.NoError(t, os.WriteFile(path, nil, 0o644))
+		require.Equal(t, want, buildcontext.IsResults(t.Context(), dir), name)
+	}
+}

@@ -31,7 +31,7 @@ type electingStore struct {
 	writes    uint64
 	applied   map[string]uint64
 	connected map[string]bool
-	returned  map[string]bool
+	returned  string // the first follower that was cut off; another may be for a moment while the partition changes
 }
 
 func (s *electingStore) start(h host.Host) (func(), error) {
@@ -80,18 +80,17 @@ func (s *electingStore) beat(node string, connected bool) {
 	defer s.mu.Unlock()
 	if !connected {
 		delete(s.connected, node)
-		s.returned[node] = node != s.leader && s.writes > 0
+		if s.returned == "" && node != s.leader && s.writes > 0 {
+			s.returned = node
+		}
 		return
 	}
 	s.connected[node] = true
-	lagging := s.returnedNodeLags && s.returned[node]
+	lagging := s.returnedNodeLags && s.returned == node
 	if !lagging {
 		s.applied[node] = s.writes
 	}
-	blocked := false
-	for _, returned := range s.returned {
-		blocked = blocked || returned && s.returnedNodeAbstains
-	}
+	blocked := s.returned != "" && s.returnedNodeAbstains
 	if !s.connected[s.leader] && !blocked && !lagging {
 		s.leader = node
 		s.term++
@@ -106,7 +105,7 @@ func (s *electingStore) status(_ context.Context, node cluster.Node) (systems.St
 
 func (s *electingStore) run(t *testing.T) exactreplay.Outcome {
 	s.values, s.applied = map[string]string{}, map[string]uint64{}
-	s.connected, s.returned = map[string]bool{}, map[string]bool{}
+	s.connected = map[string]bool{}
 	p := Plan{Nodes: 3, Faults: nemesis.IsolateMinority, Rate: 30, Duration: 12 * time.Second,
 		System: &Server{SystemName: "store", Ask: queryStore, Status: s.status, Operations: []string{"read", "write"}}}
 	order := exactreplay.Order{Seed: 1, Results: t.TempDir(), Staging: t.TempDir(),

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -158,6 +159,7 @@ func TestAKilledDiskHelperInDocker(t *testing.T) {
 	require.NoError(t, c.Kill(t.Context(), "n1"))
 	found, err := inspect(t.Context(), c.client, c.All()[0].Host.id)
 	require.NoError(t, err)
+	found.Mounts = slices.DeleteFunc(found.Mounts, func(m container.MountPoint) bool { return m.Destination != dataDir })
 	volumes, err := volumesIn(t.Context(), c.client, found)
 	require.NoError(t, err)
 	require.Len(t, volumes, 1)

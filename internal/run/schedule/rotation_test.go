@@ -21,7 +21,7 @@ func defaultSpec(t *testing.T, nodes int) Spec {
 // Catches a strategy that names a fault which the default run does not have, and a fault that names no strategy.
 func TestStrategiesAndDefaultFaultsMatch(t *testing.T) {
 	spec := defaultSpec(t, 5)
-	spec.Duration = time.Hour
+	spec.Duration, spec.Floods = time.Hour, true
 	names := []string{""}
 	for _, s := range append(builtInFor(spec), clockStrategies(Spec{})...) {
 		names = append(names, s.Name)

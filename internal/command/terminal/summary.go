@@ -12,7 +12,7 @@ import (
 // The lengths of a brief verdict in lines, without the paths and commands that follow it.
 const (
 	passLines         = 13
-	failureLines      = 26
+	failureLines      = 23
 	extraFailureLines = 12 // for each further failure
 )
 
@@ -34,6 +34,9 @@ func (t *Terminal) summary(dir string, r checker.Report, a answers.Answers) stri
 	}
 	if r.Stats.OK == 0 && r.Verdict != checker.Pass { // what such a run has covered is beside the point
 		a = a.Without(answers.History, answers.Faults, answers.Failover, answers.NotTested, "note")
+	}
+	if a.Failure != nil && r.Verdict != checker.Pass { // the proof needs the space, and the report has these
+		a = a.Without(answers.Failover, answers.NotTested)
 	}
 	return fit(t.verdictPassages(dir, r, a), limit)
 }

@@ -9,7 +9,7 @@ import (
 	"coup/checker/record"
 )
 
-// Catches a soak of an earlier release whose longest failover is that of the few windows that were checked again.
+// Catches a soak of an earlier release whose longest failover comes only from the few windows that were rechecked.
 func TestATotalHasNoCountsThatCoverOnlySomeParts(t *testing.T) {
 	var total Total
 	counted := checker.Report{Scope: &checker.Scope{PorcupineOps: 5, Disruptions: &record.Disruptions{LeaderExits: 2}}}

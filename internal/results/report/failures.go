@@ -90,7 +90,7 @@ func FailureDetails(f checker.Failure, a answers.Answers) []FailureLine {
 	if len(f.Suspects) == 0 || f.NeedsNoFault {
 		return lines
 	}
-	if _, lines[0].Text = answers.CauseOf(f); lines[0].Text == "" { // that of the first suspect
+	if _, lines[0].Text = answers.CauseOf(f); lines[0].Text == "" { // the first suspect's details
 		return lines[1:]
 	}
 	lines[0].Label = "details"

@@ -32,7 +32,7 @@ func Ping(ctx context.Context) error {
 }
 
 // Capabilities tests the Docker daemon by starting a temporary node. It stops at the first required capability that is
-// missing. The result is cached for the life of the process.
+// missing. The result is cached for the life of the process, and in e.TrialFile.
 func (e Environment) Capabilities(ctx context.Context) []cluster.Capability {
 	program, err := e.agentProgram()
 	if err != nil {
@@ -42,7 +42,7 @@ func (e Environment) Capabilities(ctx context.Context) []cluster.Capability {
 	trialResults.Lock()
 	defer trialResults.Unlock()
 	if trialResults.found[key] == nil {
-		found := e.try(ctx, program)
+		found := e.tryUnlessStored(ctx, program)
 		if ctx.Err() != nil {
 			return found
 		}

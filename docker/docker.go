@@ -26,4 +26,6 @@ type Environment struct {
 	DiskHelper bool
 	// Library creates, starts and removes the containers. The command line passes dockertest; nil means Moby's client.
 	Library containerpool.Library
+	// TrialFile, if set, is where Capabilities keeps its result for an hour, which saves the next process a few seconds.
+	TrialFile string
 }

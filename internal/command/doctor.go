@@ -34,6 +34,7 @@ func (a *app) newDoctor() *cobra.Command {
 				return cli.Usage(err)
 			}
 			a.Pods.NoWait = true
+			testbed.ForgetCapabilities()
 			usable := false
 			var found diagnosis
 			for _, e := range tried {

@@ -2,6 +2,8 @@ package testbed
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 
 	"coup/cluster"
 	"coup/docker"
@@ -37,5 +39,20 @@ func (b *Testbed) inDocker() Environment {
 func (b *Testbed) withDockertest() docker.Environment {
 	e := b.Containers
 	e.Library = dockertestpool.Library{}
+	e.TrialFile = trialFile()
 	return e
+}
+
+// trialFile returns the file that caches the capabilities of the Docker daemon, or "" if the user has no cache.
+func trialFile() string {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(cache, "coup", "docker-trial.json")
+}
+
+// ForgetCapabilities makes coup test the Docker daemon again.
+func ForgetCapabilities() {
+	_ = os.Remove(trialFile()) // there may be none, and one of another user is not used
 }

@@ -7,6 +7,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -191,6 +192,7 @@ type Replica struct {
 	taking     *taking
 	restoring  *restoring
 	applied    uint64 // bytes of commands applied since the last snapshot started
+	first      uint64 // index of the first entry that this process has applied; 0 before that
 	truncating bool   // an operator requested log compaction
 
 	maxSessions uint64
@@ -689,6 +691,7 @@ func (r *Replica) noteMembers() {
 func (r *Replica) apply(e raft.Entry) error {
 	var result fsm.Result
 	var err error
+	r.first = cmp.Or(r.first, e.Index)
 	if e.Type == raft.EntryCommand {
 		result, err = r.state.Apply(e.Index, e.Data)
 		r.applied += uint64(len(e.Data))

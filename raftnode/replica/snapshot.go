@@ -137,10 +137,21 @@ func (r *Replica) snapshotDue() bool {
 		return false
 	}
 	chunks := r.core.LatestSnapshot().Chunks
-	if r.snapshots.Amortized && chunks > 0 && r.applied < r.snapshots.bytes(chunks-1) {
+	if r.snapshots.Amortized && chunks > 0 && r.bytesSince(latest) < r.snapshots.bytes(chunks-1) {
 		return false
 	}
 	return applied-latest >= 4*every || !r.core.Sending()
+}
+
+// bytesSince returns about how many bytes of commands have been applied after the latest snapshot, which is at index. A
+// state on disk outlives its process, so the entries that earlier processes applied count with the size of the others.
+func (r *Replica) bytesSince(index uint64) uint64 {
+	if r.first <= index+1 {
+		return r.applied
+	}
+	all := r.state.Applied() - index
+	counted := r.state.Applied() - r.first + 1
+	return r.applied / counted * all
 }
 
 func (r *Replica) publish(s raft.Snapshot) error {

@@ -2,9 +2,11 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
 	"coup/raftnode/raft"
@@ -53,4 +55,27 @@ func TestChunksGrowAndSnapshotsWaitForAsMuch(t *testing.T) {
 	for write() == s.Index {
 	}
 	require.InDelta(t, full>>10, next-begun, 8, "writes of 1 KiB until the next")
+}
+
+// Catches a log that is never compacted, because no process lives long enough to apply a snapshot's size.
+func TestSnapshotsAreTakenDespiteFrequentRestarts(t *testing.T) {
+	g := newGroup(t, 1)
+	g.stop("n1")
+	disk := vfs.NewMem()
+	value := strings.Repeat("v", 1<<10)
+	var snapshots []uint64
+	for life := range 30 {
+		db := g.onPebble("n1", disk, &ledger{})
+		leader := g.leader()
+		leader.snapshots.Amortized, leader.snapshots.Every = true, 5
+		for i := range 20 {
+			g.write(leader, fmt.Sprint("key-", (20*life+i)%100), value)
+			g.tick(1)
+		}
+		snapshots = append(snapshots, leader.core.LatestSnapshot().Index)
+		g.stop("n1")
+		require.NoError(t, db.Close())
+	}
+	late := len(slices.Compact(snapshots[10:])) - 1
+	require.InDelta(t, 6, late, 2, "snapshots in 380 KiB of writes, of which the full chunks of one take 68")
 }

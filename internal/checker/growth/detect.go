@@ -14,6 +14,9 @@ type Rule struct {
 	// Noisy means that single values can be far too low as well as too high, as timings can. The level of a period is then
 	// its median, and otherwise its minimum, which garbage collection and compaction return to.
 	Noisy bool
+	// Delayed means that most of that noise is upward, as when faults or a busy machine hold up a start. The level is
+	// then that of the faster values.
+	Delayed bool
 }
 
 // A Rise is the steady growth of a series.
@@ -53,10 +56,7 @@ func (r Rule) detect(buckets []Bucket, skip int) (Rise, bool) {
 		return Rise{}, false
 	}
 	first := len(buckets) - periods*size
-	levelAt, peakAt := 0.0, 1.0
-	if r.Noisy {
-		levelAt, peakAt = 0.5, 0.9
-	}
+	levelAt, peakAt := r.quantiles()
 	var levels [periods]float64
 	for i := range levels {
 		levels[i] = quantile(buckets[first+i*size:][:size], levelAt)
@@ -65,6 +65,17 @@ func (r Rule) detect(buckets []Bucket, skip int) (Rise, bool) {
 	rise.Excess = rise.To - rise.From - r.Explained*rise.Over.Seconds()
 	large := rise.Excess >= r.Least && rise.To-rise.From >= r.Share*rise.From
 	return rise, large && steady(levels) && rise.To > quantile(buckets[:first+size], peakAt)
+}
+
+// quantiles returns which of its values count as the level of a period, and as its peak.
+func (r Rule) quantiles() (level, peak float64) {
+	switch {
+	case r.Delayed:
+		return 0.2, 0.5
+	case r.Noisy:
+		return 0.5, 0.9
+	}
+	return 0, 1
 }
 
 // steady reports whether each level rises by a fair part of the whole, and the last step is not much below the first.

@@ -59,6 +59,9 @@ func TestDetect(t *testing.T) {
 		"elections that sometimes split": {Failover, false, func(_, _ float64, r *rand.Rand) float64 {
 			return 0.3 + 0.6*r.ExpFloat64()
 		}},
+		"starts that are held up": {Start, false, func(_, _ float64, r *rand.Rand) float64 {
+			return 0.5 + 3*float64(r.IntN(2))*r.ExpFloat64()
+		}},
 		"a busy period": {Latency, false, func(x, p float64, r *rand.Rand) float64 {
 			return 0.002 + 0.05*r.Float64()*max(0, 1-10*math.Abs(x-p))
 		}},
@@ -75,6 +78,9 @@ func TestDetect(t *testing.T) {
 		}},
 		"a start that gets slower": {Start, true, func(x, _ float64, r *rand.Rand) float64 {
 			return 0.2 + 4*x + 0.1*r.ExpFloat64()
+		}},
+		"a start that gets slower, and is often held up": {Start, true, func(x, _ float64, r *rand.Rand) float64 {
+			return 0.5 + 4*x + 3*float64(r.IntN(3)/2)*r.ExpFloat64()
 		}},
 	} {
 		for _, samples := range []int{100, 600} {

@@ -17,6 +17,9 @@ type Rule struct {
 	// Delayed means that most of that noise is upward, as when faults or a busy machine hold up a start. The level is
 	// then that of the faster values.
 	Delayed bool
+	// Damped means that the growth slows its own cause, as slow starts leave less time for writes. It then counts even if
+	// it begins to level off.
+	Damped bool
 }
 
 // A Rise is the steady growth of a series.
@@ -64,7 +67,8 @@ func (r Rule) detect(buckets []Bucket, skip int) (Rise, bool) {
 	rise := Rise{From: levels[0], To: levels[periods-1], Over: buckets[len(buckets)-size].At - buckets[first].At}
 	rise.Excess = rise.To - rise.From - r.Explained*rise.Over.Seconds()
 	large := rise.Excess >= r.Least && rise.To-rise.From >= r.Share*rise.From
-	return rise, large && steady(levels) && rise.To > quantile(buckets[:first+size], peakAt)
+	keepsRising := steady(levels) && (r.Damped || !levelsOff(levels))
+	return rise, large && keepsRising && rise.To > quantile(buckets[:first+size], peakAt)
 }
 
 // quantiles returns which of its values count as the level of a period, and as its peak.
@@ -78,7 +82,7 @@ func (r Rule) quantiles() (level, peak float64) {
 	return 0, 1
 }
 
-// steady reports whether each level rises by a fair part of the whole, and the last step is not much below the first.
+// steady reports whether each level rises by a fair part of the whole.
 func steady(levels [periods]float64) bool {
 	mean := (levels[periods-1] - levels[0]) / (periods - 1)
 	for i := 1; i < periods; i++ {
@@ -86,7 +90,12 @@ func steady(levels [periods]float64) bool {
 			return false
 		}
 	}
-	return levels[periods-1]-levels[periods-2] >= (levels[1]-levels[0])/2
+	return true
+}
+
+// levelsOff reports whether the last step is much below the first.
+func levelsOff(levels [periods]float64) bool {
+	return levels[periods-1]-levels[periods-2] < (levels[1]-levels[0])/2
 }
 
 // quantile returns a quantile, from 0 to 1, of the lowest values of the buckets.

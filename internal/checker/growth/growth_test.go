@@ -79,6 +79,9 @@ func TestDetect(t *testing.T) {
 		"a start that gets slower": {Start, true, func(x, _ float64, r *rand.Rand) float64 {
 			return 0.2 + 4*x + 0.1*r.ExpFloat64()
 		}},
+		"a start that gets slower while the writes get fewer": {Start, true, func(x, _ float64, r *rand.Rand) float64 {
+			return 0.2 + 6*(1-math.Exp(-2*x)) + 0.1*r.ExpFloat64()
+		}},
 		"a start that gets slower, and is often held up": {Start, true, func(x, _ float64, r *rand.Rand) float64 {
 			return 0.5 + 4*x + 3*float64(r.IntN(3)/2)*r.ExpFloat64()
 		}},

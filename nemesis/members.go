@@ -350,15 +350,8 @@ func (r *membershipFault) back(ctx context.Context) error {
 	if err := r.partition.End(ctx); err != nil {
 		return err
 	}
-	if view, knows := r.scene.View.(exitTracker); knows { // the quorum may need them
-		for _, id := range Without(view.ExitedLeaders(), slices.Concat(r.added, r.Remove)...) {
-			if !slices.Contains(IDs(r.Cluster), id) {
-				continue
-			}
-			if err := r.Revive(ctx, id); err != nil {
-				return err
-			}
-		}
+	if err := r.scene.RestartExitedLeaders(ctx, slices.Concat(r.added, r.Remove)...); err != nil {
+		return err
 	}
 	if time.Now().Before(r.pending) {
 		return errors.New("an admin command is still pending")

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -93,6 +94,24 @@ func (r *round) restartNode(ctx context.Context, node string) bool {
 type exitTracker interface {
 	ExitedLeaders() []string
 	LeaderRestarted(node string)
+}
+
+// RestartExitedLeaders restarts the leaders that have exited as planned, except those in spared. The run leaves them
+// down while a fault is busy or has claimed their processes, so a fault that needs a quorum must call it.
+func (s *Scene) RestartExitedLeaders(ctx context.Context, spared ...string) error {
+	view, tracks := s.View.(exitTracker)
+	if !tracks {
+		return nil
+	}
+	for _, node := range Without(view.ExitedLeaders(), spared...) {
+		if !slices.Contains(IDs(s.Cluster), node) {
+			continue
+		}
+		if err := (Executor{s.Cluster}).Revive(ctx, node); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // restartExited restarts the leaders that have exited as planned, unless an actor is using their processes. The run

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"coup/cluster"
 	"coup/nemesis"
@@ -30,7 +31,7 @@ var rehang = nemesis.Fault{
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}
-		r := &upstreamFault{memberFault: a, kills: s.Rand.IntN(2) == 0}
+		r := &upstreamFault{memberFault: a, scene: s, kills: s.Rand.IntN(2) == 0}
 		f := nemesis.Compose(s.Cluster).Then(func(ctx context.Context, _ *nemesis.Outcome) error { return r.taken.End(ctx) })
 		f.Parts = append(f.Parts, a)
 		f.Tells(func(healed *nemesis.Outcome) { healed.Orders, healed.Changes = r.moves, len(r.moves) })
@@ -48,6 +49,7 @@ var rehang = nemesis.Fault{
 // upstreamFault is an active rehang fault.
 type upstreamFault struct {
 	*memberFault
+	scene *nemesis.Scene
 	peer  string
 	taken nemesis.Successive // the active fault on the previous upstream
 	kills bool               // kill the next upstream instead of partitioning it; alternates
@@ -76,6 +78,9 @@ func (r *upstreamFault) move(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, orderTime)
 	defer cancel()
 	if err := r.taken.End(ctx); err != nil {
+		return err
+	}
+	if err := r.scene.RestartExitedLeaders(ctx); err != nil {
 		return err
 	}
 	nodes, err := connect(r.Cluster.Nodes())
@@ -112,9 +117,14 @@ func (r *upstreamFault) move(ctx context.Context) error {
 	return nil
 }
 
-// disableUpstream alternates between killing the upstream and cutting its links to the peer.
+// disableUpstream alternates between killing the upstream and cutting its links to the peer. It kills none while a
+// voter is down, because the peer cannot catch up without a quorum.
 func (r *upstreamFault) disableUpstream(ctx context.Context, upstream string) error {
-	kill := r.kills
+	isDown := func(id string) bool {
+		process, err := r.Process(ctx, id)
+		return err == nil && process.State == "dead"
+	}
+	kill := r.kills && !slices.ContainsFunc(r.before, isDown)
 	r.kills = !kill
 	if kill {
 		d, _, err := nemesis.KillNodes(ctx, r.Cluster, []string{upstream})

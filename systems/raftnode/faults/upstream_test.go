@@ -59,6 +59,35 @@ func TestReadOnlyPeerSwitchesUpstream(t *testing.T) {
 	require.Positive(t, cut)
 }
 
+// exitedLeaders is a view of a run whose leaders exit as planned.
+type exitedLeaders struct {
+	leaders
+	exited []string
+}
+
+func (v *exitedLeaders) ExitedLeaders() []string { return v.exited }
+func (*exitedLeaders) LeaderRestarted(string)    {}
+
+// Catches a soak that is inconclusive because this fault and the exits of leaders together take the quorum.
+func TestSwitchingUpstreamsKeepsAQuorumWhileLeadersExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		seed := drawing(t, true)
+		e := elect(t, 3, "")
+		view := &exitedLeaders{leaders: leaders{"n1"}}
+		in, out := rehang.Install(t.Context(), e, view, random(seed))
+		require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
+		require.NoError(t, e.Kill(t.Context(), "n3"))
+		for range 2 {
+			in.(nemesis.Periodic).Act(t.Context())
+			require.Len(t, e.Cuts, 2, "no upstream is killed while n3 is down")
+		}
+		view.exited = []string{"n3"}
+		in.(nemesis.Periodic).Act(t.Context())
+		require.Equal(t, "running", e.Processes["n3"].State)
+		require.Empty(t, in.Heal(t.Context()).Reason)
+	})
+}
+
 // Catches a peer that counts as switched although it kept its upstream, and upstreams that are not
 // broken or not healed.
 func TestUnchangedUpstreamIsDetected(t *testing.T) {

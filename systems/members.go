@@ -108,6 +108,22 @@ func (s *Server) membership() *Membership {
 	}
 }
 
+// MissingMembershipRequests returns the optional functions that s.Membership lacks.
+func (s *Server) MissingMembershipRequests() (names []string) {
+	m := s.membership()
+	if m == nil {
+		return nil
+	}
+	for name, missing := range map[string]bool{"AddLearner": m.AddLearner == nil, "Promote": m.Promote == nil,
+		"Demote": m.Demote == nil, "Transfer": m.Transfer == nil, "Move": m.Move == nil, "Replace": m.Replace == nil} {
+		if missing {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // AddedFirst implements cluster.Administered.
 func (s *Server) AddedFirst() bool { return s.Membership != nil && s.Membership.AddBeforeStart }
 

@@ -62,7 +62,7 @@ type Scope struct {
 	SnapshotInstalled bool `json:"snapshot_installed,omitempty"`
 	// Notes are complete sentences about waived requirements and anything else that limits the verdict.
 	Notes []string `json:"notes,omitempty"`
-	// NoteKinds classifies some of the notes, as "schedule", "detail", "weakness" or "warning".
+	// NoteKinds classifies some of the notes, as "schedule", "detail", "weakness", "advice" or "warning".
 	NoteKinds map[string]string `json:"note_kinds,omitempty"`
 	// Excuses lists the excuses that the verdict applied, and ExcuseCounts counts them by rule. A verdict that combines
 	// several runs counts them all, but lists only the first 50 of each rule.
@@ -99,6 +99,7 @@ const (
 	NoteSchedule = "schedule" // how far the schedule of one cluster got
 	NoteDetail   = "detail"   // it adds to the inventory of what was tested, and limits nothing
 	NoteWeakness = "weakness" // a weakness of the system that is no failure
+	NoteAdvice   = "advice"   // it says what to add to the description of the system, so that coup can test more
 	NoteWarning  = "warning"  // it may explain a failure, as a limit of coup or an ignored declaration can
 )
 

@@ -89,6 +89,19 @@ func (s *System) joinsByItself() bool {
 
 func (s *System) declares(op history.F) bool { return slices.Contains(s.declared, string(op)) }
 
+// MissingMembershipRequests returns the optional requests that the client program does not declare.
+func (s *System) MissingMembershipRequests() (names []string) {
+	if s.Membership == nil {
+		return nil
+	}
+	for _, op := range []history.F{addLearner, promoteMember, demoteMember, transferToMember, moveMember, replaceVoters} {
+		if !s.declares(op) {
+			names = append(names, string(op))
+		}
+	}
+	return names
+}
+
 // checkMembershipRequests returns an error if the client program does not declare the requests that the [membership]
 // and [formation] tables need.
 func (s *System) checkMembershipRequests() error {

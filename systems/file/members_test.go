@@ -126,6 +126,8 @@ class Store:
 	defer cancel()
 	admin := s.Administer(memberNodes).(cluster.Reconfigurer)
 	require.Equal(t, cluster.MembershipFeatures{Learners: true}, admin.Features())
+	require.Equal(t, []string{"demote-member", "transfer-to-member", "move-member", "replace-voters"},
+		s.MissingMembershipRequests())
 	require.ErrorAs(t, admin.Add(ctx, "n1", memberNodes[1]), new(*cluster.RefusedError))
 	require.NoError(t, admin.AddLearner(ctx, "n1", memberNodes[1]))
 	listed, err := admin.List(ctx, "n1")

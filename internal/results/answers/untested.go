@@ -101,5 +101,10 @@ func NextStep(r checker.Report) string {
 	case slices.Contains(s.UntestedClasses, nemesis.ClassMembership) && replicated:
 		return "Test membership changes: see docs/guides/membership.md."
 	}
+	for _, note := range s.Notes {
+		if s.NoteKinds[note] == record.NoteAdvice {
+			return note
+		}
+	}
 	return "Use `coup run` with a longer --duration, or a nightly batch."
 }

@@ -29,5 +29,7 @@ func TestAPassNamesTheStepThatStrengthensItMost(t *testing.T) {
 	require.Contains(t, step(), "membership")
 	s.UntestedClasses = nil
 	require.Contains(t, step(), "--duration")
+	record.AddNotes(s, record.NoteAdvice, "Add `demote-member`.")
+	require.Equal(t, "Add `demote-member`.", step())
 	require.Empty(t, NextStep(checker.Report{Verdict: checker.Violation, Scope: s}))
 }

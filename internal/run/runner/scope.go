@@ -43,5 +43,21 @@ func (s Setup) scope() checker.Scope {
 		scope.Note(NoteAdditional)
 	}
 	record.Warn(&scope, slices.Concat(s.FlagWarnings, s.Warnings())...)
+	s.adviseOnMembership(&scope)
 	return scope
+}
+
+// adviseOnMembership names the requests with which the run could have made more changes of roles.
+func (s Setup) adviseOnMembership(scope *checker.Scope) {
+	system, isUsers := s.System.(interface{ MissingMembershipRequests() []string })
+	changesRoles := func(f nemesis.Fault) bool {
+		return f.Name == nemesis.ConcurrentReconfig || f.Name == nemesis.ChangeRoles
+	}
+	if !isUsers || !slices.ContainsFunc(s.Faults, changesRoles) {
+		return
+	}
+	if missing := system.MissingMembershipRequests(); len(missing) > 0 {
+		record.AddNotes(scope, record.NoteAdvice,
+			"Add those of these membership requests that your system has: `"+strings.Join(missing, "`, `")+"`.")
+	}
 }

@@ -1,6 +1,8 @@
 package growth
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"time"
 )
@@ -14,12 +16,10 @@ type Rule struct {
 	// Noisy means that single values can be far too low as well as too high, as timings can. The level of a period is then
 	// its median, and otherwise its minimum, which garbage collection and compaction return to.
 	Noisy bool
-	// Delayed means that most of that noise is upward, as when faults or a busy machine hold up a start. The level is
-	// then that of the faster values.
+	// Delayed means that faults and a busy machine add much to many values, as they do to a start. The level is then that
+	// of the faster values, and a rank test replaces the comparison of successive periods. It also accepts growth that
+	// slows down, as it does when slow starts leave less time for writes.
 	Delayed bool
-	// Damped means that the growth slows its own cause, as slow starts leave less time for writes. It then counts even if
-	// it begins to level off.
-	Damped bool
 }
 
 // A Rise is the steady growth of a series.
@@ -67,7 +67,10 @@ func (r Rule) detect(buckets []Bucket, skip int) (Rise, bool) {
 	rise := Rise{From: levels[0], To: levels[periods-1], Over: buckets[len(buckets)-size].At - buckets[first].At}
 	rise.Excess = rise.To - rise.From - r.Explained*rise.Over.Seconds()
 	large := rise.Excess >= r.Least && rise.To-rise.From >= r.Share*rise.From
-	keepsRising := steady(levels) && (r.Damped || !levelsOff(levels))
+	keepsRising := steady(levels)
+	if r.Delayed {
+		keepsRising = risesInRank(buckets[first:])
+	}
 	return rise, large && keepsRising && rise.To > quantile(buckets[:first+size], peakAt)
 }
 
@@ -82,7 +85,7 @@ func (r Rule) quantiles() (level, peak float64) {
 	return 0, 1
 }
 
-// steady reports whether each level rises by a fair part of the whole.
+// steady reports whether each level rises by a fair part of the whole, and the last step is not much below the first.
 func steady(levels [periods]float64) bool {
 	mean := (levels[periods-1] - levels[0]) / (periods - 1)
 	for i := 1; i < periods; i++ {
@@ -90,12 +93,22 @@ func steady(levels [periods]float64) bool {
 			return false
 		}
 	}
-	return true
+	return levels[periods-1]-levels[periods-2] >= (levels[1]-levels[0])/2
 }
 
-// levelsOff reports whether the last step is much below the first.
-func levelsOff(levels [periods]float64) bool {
-	return levels[periods-1]-levels[periods-2] < (levels[1]-levels[0])/2
+// risesInRank is the Mann-Kendall test. It reports whether later values exceed earlier ones more often than chance
+// explains.
+func risesInRank(buckets []Bucket) bool {
+	const deviations = 3
+	score := 0
+	for i, later := range buckets {
+		for _, earlier := range buckets[:i] {
+			score += cmp.Compare(later.Low, earlier.Low)
+		}
+	}
+	n := float64(len(buckets))
+	variance := n * (n - 1) * (2*n + 5) / 18
+	return float64(score) > deviations*math.Sqrt(variance)
 }
 
 // quantile returns a quantile, from 0 to 1, of the lowest values of the buckets.

@@ -41,7 +41,7 @@ var metrics = map[Metric]struct {
 	Threads:  {"thread count", Rule{Least: 16, Share: 0.1}},
 	Data:     {"data size", Rule{Least: mib / 2, Share: 0.1}},
 	Failover: {"failover time", Rule{Least: 0.5, Share: 0.5, Noisy: true}},
-	Start:    {"start time", Rule{Least: 0.3, Share: 0.5, Noisy: true, Delayed: true, Damped: true}},
+	Start:    {"start time", Rule{Least: 0.3, Share: 0.5, Noisy: true, Delayed: true}},
 	Latency:  {"latency", Rule{Least: 0.01, Share: 1, Noisy: true}},
 	Coup:     {"coup memory", Rule{Least: 32 * mib, Share: 0.1}},
 }

@@ -85,6 +85,7 @@ type Settings struct {
 	ValueSize int             // minimum size of a register's value in bytes; 0 means no padding
 	Omit      string          // the words of the client's declaration that the run does without, separated by spaces
 	Cluster   cluster.Options // how nodes are started
+	Results   string          // the results directory, for the log of a client that fails to build; may be empty
 }
 
 // An OptionError reports an invalid value for a command-line option.

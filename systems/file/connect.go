@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"coup/cluster"
+	"coup/internal/cluster/buildlog"
 	"coup/systems"
 )
 
@@ -80,7 +81,7 @@ func (s *System) Connect(o systems.Settings, nodes func() []cluster.Node) (syste
 func (s *System) clientCommand() (command []string, err error) {
 	// The client is started to ask what it supports, which happens before the nodes' programs are built.
 	if name := s.Client[0]; s.Programs[name] != nil && s.made[name] == "" {
-		if err := s.buildProgram(context.Background(), name); err != nil {
+		if err := s.buildProgram(buildlog.WithResults(context.Background(), s.probe.Results), name); err != nil {
 			return nil, err
 		}
 	}

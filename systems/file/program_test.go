@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"coup/systems"
 )
 
 // Catches a run that tests a stale build or that of another project, and a build that fails without a reason.
@@ -85,4 +87,15 @@ program.kv = ["sh", "-c", "echo new >kv; sed s/new/stripped/ kv >{program}; chmo
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "kv"), []byte("old"), 0o755))
 	_, err = s.Program(t.Context(), "")
 	require.NoError(t, err)
+}
+
+// Catches the log of a client's build that is left in the temporary directory, where CI does not keep it.
+func TestTheLogOfAClientThatFailsToBuildIsAmongTheResults(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	s, err := Read(write(t, `start = ["sh"]
+client = ["client"]
+program.client = ["sh", "-c", "echo no such package; exit 1", "{program}"]`))
+	require.NoError(t, err)
+	results := t.TempDir()
+	require.ErrorContains(t, s.Check(systems.Settings{Results: results}), filepath.Join(results, "builds"))
 }

@@ -193,7 +193,7 @@ func (o Options) Settings() systems.Settings {
 			Leases: o.leaseReads() > 0, NodeArguments: o.NodeFlags,
 			KeyPrefix: o.KeyPrefix,
 		},
-		Isolation: o.Isolation,
+		Isolation: o.Isolation, Results: o.Results,
 	}
 }
 

@@ -290,6 +290,9 @@ func (f *flags) settleUpstreams(s *settings) error {
 	return nil
 }
 
+// snapshotGraces is how many more times --max-leader-ticks a leader may take to finish sending a snapshot.
+const snapshotGraces = 10
+
 // settleLeadership validates the leadership limit and the lease settings.
 func (f *flags) settleLeadership(s *settings) error {
 	switch {
@@ -300,6 +303,7 @@ func (f *flags) settleLeadership(s *settings) error {
 	case f.raft.LeaseDrift < 0 || f.raft.LeaseDrift > 50:
 		return errors.New("--lease-drift: must be from 0 to 50")
 	}
+	s.raft.SnapshotGraceTicks = snapshotGraces * f.raft.MaxLeaderTicks
 	switch f.atMaxLeaderTicks {
 	case "step-down", "abdicate":
 		s.raft.AtMaxLeaderTicks = raft.StepDown

@@ -53,6 +53,7 @@ func TestSettingsOfTheProtocol(t *testing.T) {
 		[]any{40, raft.Exit, 5, 7, 900, replica.Snapshots{Every: 100, Keep: 10, Amortized: true, ChunkBytes: 2048}},
 		[]any{s.raft.MaxLeaderTicks, s.raft.AtMaxLeaderTicks, s.raft.LeaseDrift, s.raft.PromotionLag,
 			s.raft.MaxMessageBytes, s.snapshots})
+	require.Equal(t, 400, s.raft.SnapshotGraceTicks)
 	s, err = parse("--id n4 --peers n2=h2,n1=h1 --advertise me --data d --join --read-only --upstreams n3,n1")
 	require.NoError(t, err)
 	require.Equal(t, []raft.NodeID{"n3", "n1"}, s.upstreams)

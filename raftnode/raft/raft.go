@@ -53,6 +53,9 @@ type Config struct {
 	MaxLeaderTicks int
 	// AtMaxLeaderTicks is what a leader does after MaxLeaderTicks. Default StepDown.
 	AtMaxLeaderTicks AtMaxLeaderTicks
+	// SnapshotGraceTicks is how much longer than MaxLeaderTicks a leader may stay while it sends a snapshot. Its
+	// successor would usually have to start over, so a large snapshot might never arrive.
+	SnapshotGraceTicks int
 	// Upstreams lists the nodes that a read-only peer fetches from until it has a configuration. Leave it empty for all
 	// other nodes.
 	Upstreams []NodeID

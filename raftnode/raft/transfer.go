@@ -57,6 +57,9 @@ func (r *Raft) tickTransfer() {
 	if r.config.MaxLeaderTicks == 0 || r.ticksAsLeader < r.config.MaxLeaderTicks {
 		return
 	}
+	if r.Sending() && r.ticksAsLeader < r.config.MaxLeaderTicks+r.config.SnapshotGraceTicks {
+		return
+	}
 	if r.config.AtMaxLeaderTicks == Exit {
 		r.fail(ErrLeadershipOver)
 		return

@@ -188,6 +188,26 @@ func TestReignEndsWithNode(t *testing.T) {
 	require.ErrorIs(t, err, ErrLeadershipOver, "for good")
 }
 
+// Catches a snapshot that never arrives because every leader exits first, and a leader that such a peer keeps forever.
+func TestLeaderFinishesASnapshotBeforeItExits(t *testing.T) {
+	for _, grace := range []int{0, 2} {
+		n := lacking(t)
+		n.chunks("n1", 1)
+		r := n.nodes["n1"]
+		r.config.MaxLeaderTicks = r.ticksAsLeader + 1
+		r.config.AtMaxLeaderTicks = Exit
+		r.config.SnapshotGraceTicks = grace
+		for range grace {
+			r.Tick()
+			n.process("n1", 0)
+			require.True(t, r.Sending())
+		}
+		r.Tick()
+		_, err := r.Ready()
+		require.ErrorIs(t, err, ErrLeadershipOver)
+	}
+}
+
 // Catches a leader that hands over to an arbitrary voter, such as one that lacks entries or was not recently active.
 func TestHandOverIsToTheBestHeir(t *testing.T) {
 	n := led(t, 3, Config{})

@@ -289,7 +289,7 @@ func (b Broken) showsWithin(ctx context.Context, bound time.Duration,
 
 // start starts the node unless it is running. It retries, because a node that has just died may not be restartable yet.
 func (b Broken) start(ctx context.Context) error {
-	return b.Prove(ctx, func(ctx context.Context) error { return b.Revive(ctx, b.Node) })
+	return b.ProveWithin(ctx, StartTime, func(ctx context.Context) error { return b.Revive(ctx, b.Node) })
 }
 
 func (s *Scene) broken(node string) Broken {

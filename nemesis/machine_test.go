@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -85,5 +86,24 @@ func TestANodeWithAFullDiskRestarts(t *testing.T) {
 		state, err := c.Process(t.Context(), node)
 		require.NoError(t, err)
 		require.Equal(t, "running", state.State)
+	})
+}
+
+// slowRestarts is a cluster in which a restart takes five seconds, as that of a container can on a busy machine.
+type slowRestarts struct{ *fake }
+
+func (s slowRestarts) Restart(ctx context.Context, node string) error {
+	if !Pause(ctx, 5*time.Second) {
+		return ctx.Err()
+	}
+	return s.fake.Restart(ctx, node)
+}
+
+// Catches a disk fault that can never be healed, because each restart is canceled before it has finished.
+func TestANodeWithABrokenDiskMayRestartSlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := slowRestarts{newFake(3)}
+		require.NoError(t, c.Kill(t.Context(), "n1"))
+		require.NoError(t, Broken{Executor: Executor{c}, Node: "n1"}.start(t.Context()))
 	})
 }

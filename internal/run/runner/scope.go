@@ -50,9 +50,7 @@ func (s Setup) scope() checker.Scope {
 // adviseOnMembership names the requests with which the run could have made more changes of roles.
 func (s Setup) adviseOnMembership(scope *checker.Scope) {
 	system, isUsers := s.System.(interface{ MissingMembershipRequests() []string })
-	changesRoles := func(f nemesis.Fault) bool {
-		return f.Name == nemesis.ConcurrentReconfig || f.Name == nemesis.ChangeRoles
-	}
+	changesRoles := func(f nemesis.Fault) bool { return f.Races }
 	if !isUsers || !slices.ContainsFunc(s.Faults, changesRoles) {
 		return
 	}

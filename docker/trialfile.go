@@ -70,8 +70,8 @@ func (e Environment) trialSetting(ctx context.Context, program string) (string, 
 	return fmt.Sprintln(setting...), nil
 }
 
-// isRepeatable reports whether another trial would find no more. A step that failed may have met a busy machine, so the
-// only failure that counts as lasting is that of the disks, for a process that may not mount them.
+// isRepeatable reports whether another trial would find no more. A step may fail only because the machine is busy, so
+// no failed step is stored, except the disk step of a process that lacks the privilege to mount.
 func isRepeatable(found []cluster.Capability, mayMount bool) bool {
 	mayWork := func(c cluster.Capability) bool { return !c.OK && (c.Name == clocks || c.Name == disks && mayMount) }
 	return cluster.RequireCapabilities(found) == nil && !slices.ContainsFunc(found, mayWork)

@@ -16,8 +16,8 @@ type Rule struct {
 	// Noisy means that single values can be far too low as well as too high, as timings can. The level of a period is then
 	// its median, and otherwise its minimum, which garbage collection and compaction return to.
 	Noisy bool
-	// Delayed means that faults and a busy machine add much to many values, as they do to a start. The level is then that
-	// of the faster values, and a rank test replaces the comparison of successive periods. It also accepts growth that
+	// Delayed means that faults and a busy machine add much to many values, as they do to a start. The faster values then
+	// set the level, and a rank test replaces the comparison of successive periods. It also accepts growth that
 	// slows down, as it does when slow starts leave less time for writes.
 	Delayed bool
 }

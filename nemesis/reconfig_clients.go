@@ -272,7 +272,7 @@ func (a *adminClients) list(ctx context.Context, node string) (membership.Reques
 }
 
 // currentMembers asks all nodes at once. It returns the first linearizable listing or, if the system has none, the
-// listing on which all of its running voters agree.
+// listing on which all of its running voters agree. It does not wait for other nodes, since a removed one may hang.
 func (a *adminClients) currentMembers(ctx context.Context) (membership.Request, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -280,23 +280,42 @@ func (a *adminClients) currentMembers(ctx context.Context) (membership.Request, 
 	first := a.features.LinearizableList && !a.features.JoinsOnStart
 	nodes, begun := IDs(a.nodes), a.now()
 	listings, failures := make([]membership.Request, len(nodes)), make([]error, len(nodes))
+	for i, node := range nodes {
+		listings[i].Node, failures[i] = node, errPending
+	}
+	var mu sync.Mutex
 	var group sync.WaitGroup
 	for i, node := range nodes {
 		group.Go(func() {
-			if listings[i], failures[i] = a.list(ctx, node); failures[i] == nil && first {
+			listing, err := a.list(ctx, node)
+			mu.Lock()
+			defer mu.Unlock()
+			listings[i], failures[i] = listing, err
+			if _, unsettled := agreedListing(listings, failures); first && err == nil || unsettled == nil {
 				cancel()
 			}
 		})
 	}
 	group.Wait()
 	a.differing.see(listings)
+	if i := slices.Index(failures, nil); first && i >= 0 {
+		return listings[i], nil
+	}
+	listing, err := agreedListing(listings, failures)
+	if err == nil {
+		listing.Invoke, listing.Return, listing.Consistency = begun, a.now(), membership.Converged
+	}
+	return listing, err
+}
+
+var errPending = errors.New("the node has not responded yet")
+
+// agreedListing returns a voter's listing that all of its voters have returned. failures holds the error of each node.
+func agreedListing(listings []membership.Request, failures []error) (membership.Request, error) {
 	var disagreement error
 	for _, listing := range listings {
 		if listing.Listed == nil {
 			continue
-		}
-		if first {
-			return listing, nil
 		}
 		var err error
 		for i, other := range listings {
@@ -309,7 +328,6 @@ func (a *adminClients) currentMembers(ctx context.Context) (membership.Request, 
 			}
 		}
 		if err == nil && slices.Contains(listing.Listed.Voters, listing.Node) {
-			listing.Invoke, listing.Return, listing.Consistency = begun, a.now(), membership.Converged
 			return listing, nil
 		}
 		disagreement = cmp.Or(disagreement, err)

@@ -20,7 +20,7 @@ import (
 // An episode takes the steps that package roles generates, and tests the cluster before healing it:
 //
 //  1. It usually partitions, pauses or slows one node, the victim.
-//  2. It sends one to three waves of concurrent steps, which prefer the victim, and requires a write.
+//  2. It sends one to three waves of concurrent steps, which prefer the victim, and requires a write after each.
 //  3. It fails the largest minority that includes the leader, sometimes during a last step, and lets the victim return.
 //  4. It requires a write, that the connected members catch up, and a membership change.
 //  5. It heals everything, and requires a write and that all members catch up.
@@ -34,17 +34,19 @@ type episode struct {
 	network *Partition      // the links that are cut at the moment
 	faults  *CompositeFault // everything that has to be healed
 	racing  sync.WaitGroup  // the step that races with the failure of the minority
+	suspect string          // a leader that has left a step unanswered without a reason
 }
 
 const (
-	// mostWaves is the maximum number of waves in an episode.
-	mostWaves = 3
 	// The victim stays away for a time between these two. A long absence makes it campaign, or miss a snapshot.
 	shortestAbsence = 200 * time.Millisecond
 	longestAbsence  = 3 * time.Second
+	// After campaignsFrom in a run, one demoted victim in campaignsEvery stays away for campaignTime instead.
+	campaignsEvery              = 2
+	campaignsFrom, campaignTime = 30 * time.Second, 15 * time.Second
 	// A member moves before one episode in movesEvery, and the victim is slow in one of slowsEvery.
 	movesEvery, slowsEvery = 4, 6
-	// slowSync is how long each fsync of a slow victim takes.
+	// slowSync is how long each fsync of a slow node takes.
 	slowSync = 150 * time.Millisecond
 )
 
@@ -103,8 +105,8 @@ func (e *episode) play(ctx context.Context) error {
 	}
 	returns := time.Now().Add(min(DrawTime(e.rng, shortestAbsence, longestAbsence),
 		DrawTime(e.rng, shortestAbsence, longestAbsence)))
-	for range 1 + e.rng.IntN(mostWaves) {
-		e.sendWave(ctx, leader)
+	for _, send := range e.chooseWaves() {
+		send(ctx, leader)
 		// The failure of a leader could cure it, so it must first show that the steps have left it able to write.
 		test := e.test(strings.Fields(e.victim), "unreachable")
 		if err := test.require(ctx, liveness.Write, e.scene.written(test.connected)); err != nil {
@@ -113,6 +115,9 @@ func (e *episode) play(ctx context.Context) error {
 		if leader, err = e.leader(ctx); err != nil {
 			return err
 		}
+	}
+	if e.letsVictimCampaign() {
+		returns = time.Now().Add(campaignTime)
 	}
 	Pause(ctx, time.Until(returns))
 	down, kind, err := e.failMinority(ctx, leader)
@@ -124,6 +129,13 @@ func (e *episode) play(ctx context.Context) error {
 		return err
 	}
 	return e.requireRemoval(ctx, test, down)
+}
+
+// letsVictimCampaign reports whether a victim that has lost its vote without knowing it stays away for campaignTime.
+// Its term may then be far ahead when it returns.
+func (e *episode) letsVictimCampaign() bool {
+	chosen := e.rng.IntN(campaignsEvery) == 0
+	return chosen && e.name == ChangeRoles && e.now() > campaignsFrom && e.paused.Now == nil && e.roles.Demoted(e.victim)
 }
 
 // test returns the test of all nodes but those that are down. TCP may wait as long as a link was cut to retransmit.
@@ -173,7 +185,7 @@ func (e *episode) disconnectVictim(ctx context.Context, leader string) (err erro
 		e.victim = ""
 		return nil
 	}
-	if e.rng.IntN(slowsEvery) == 0 && e.slowDisk(ctx, slowSync) == nil {
+	if e.rng.IntN(slowsEvery) == 0 && e.slowDisk(ctx, e.victim, slowSync) == nil {
 		return e.outrunVictim(ctx, leader)
 	}
 	failure := membership.Failure{Kind: leaderPartitioned, Node: e.victim, Follower: true, Start: e.now()}
@@ -189,12 +201,12 @@ func (e *episode) disconnectVictim(ctx context.Context, leader string) (err erro
 	return err
 }
 
-// slowDisk sets how long each fsync of the victim takes.
-func (e *episode) slowDisk(ctx context.Context, delay time.Duration) error {
+// slowDisk sets how long each fsync of a node takes.
+func (e *episode) slowDisk(ctx context.Context, node string, delay time.Duration) error {
 	if err := cmp.Or(ToBreak(e.Cluster), toSlowSyncs(e.Cluster)); err != nil {
 		return err
 	}
-	_, err := e.Cluster.(cluster.Breaker).BreakDisk(ctx, e.victim, cluster.DiskFaults{SyncTakes: delay})
+	_, err := e.Cluster.(cluster.Breaker).BreakDisk(ctx, node, cluster.DiskFaults{SyncTakes: delay})
 	return err
 }
 
@@ -213,33 +225,10 @@ func (e *episode) outrunVictim(ctx context.Context, leader string) error {
 	healing := e.now()
 	ctx, cancel := e.Healing(ctx)
 	defer cancel()
-	err := e.slowDisk(ctx, 0)
+	err := e.slowDisk(ctx, e.victim, 0)
 	e.recordHealing(healing)
 	e.victim = ""
 	return err
-}
-
-// sendWave sends one step to the leader, or two at once, and waits for the results.
-func (e *episode) sendWave(ctx context.Context, leader string) {
-	var steps []roles.Step
-	var busy []string
-	planned := e.roles
-	for range 1 + e.rng.IntN(3)/2 {
-		if step, ok := planned.Next(e.rng, leader, e.victim, busy...); ok {
-			steps = append(steps, step)
-			busy = append(busy, strings.Fields(step.Node+" "+step.Old)...)
-			planned = planned.After(step, membership.Unknown)
-		}
-	}
-	results := make([]membership.Result, len(steps))
-	var clients sync.WaitGroup
-	for i, step := range steps {
-		clients.Go(func() { results[i] = resultOf(e.send(ctx, 1+i, leader, requestFor(step)...)) })
-	}
-	clients.Wait()
-	for i, step := range steps {
-		e.roles = e.roles.After(step, results[i])
-	}
 }
 
 // failMinority fails the largest minority with the leader, and only then lets the victim return, so that this leader
@@ -249,10 +238,14 @@ func (e *episode) failMinority(ctx context.Context, leader string) (down []strin
 	if e.stopsWhenRemoved() {
 		kind = leaderPartitioned // a node that is removed meanwhile would exit as soon as it runs again
 	}
-	if e.rng.IntN(3) == 0 {
-		e.raceStep(ctx, leader)
+	if leader != e.suspect { // whose failure could cure it
+		if e.rng.IntN(2) == 0 {
+			if err := e.raceStep(ctx, leader); err != nil {
+				return nil, "", err
+			}
+		}
+		down = e.roles.Minority(e.rng, leader, e.victim)
 	}
-	down = e.roles.Minority(e.rng, leader, e.victim)
 	begun := e.now()
 	var side []string
 	switch {
@@ -279,25 +272,6 @@ func (e *episode) failMinority(ctx context.Context, leader string) (down []strin
 			End: e.now()})
 	}
 	return down, kind, nil
-}
-
-// longestRace bounds the time between a step and the failure that races with it, in either order.
-const longestRace = 15 * time.Millisecond
-
-// raceStep starts a step that the failure of the leader may interrupt, if the cluster could survive both.
-func (e *episode) raceStep(ctx context.Context, leader string) {
-	step, ok := e.roles.Next(e.rng, leader, e.victim)
-	offset := DrawTime(e.rng, -longestRace, longestRace)
-	after := e.roles.After(step, membership.Unknown)
-	if !ok || !after.Tolerates(leader) {
-		return
-	}
-	e.roles = after
-	e.racing.Go(func() {
-		Pause(ctx, max(0, -offset))
-		_ = e.send(ctx, 1, leader, requestFor(step)...) // the history has the outcome
-	})
-	Pause(ctx, max(0, offset))
 }
 
 // requireRemoval requires the connected nodes to remove a member. Until a removal has worked once, the client may be

@@ -22,6 +22,8 @@ const (
 	armedTime, armedTail = 1500 * time.Millisecond, 300 * time.Millisecond
 	// hitPoll bounds how long before a hit its action is recorded to begin.
 	hitPoll = 50 * time.Millisecond
+	// silenceAllowed is how long a node may take to respond once it runs again, in addition to its start time.
+	silenceAllowed = time.Second
 )
 
 // A roundProcess is the process of a node. Only the actor that has entered its gate may kill, pause or arm it.
@@ -31,6 +33,7 @@ type roundProcess struct {
 	down    *dead          // of the latest kill; nil before the first
 	kills   []*RoundAction // since it was last seen to run
 	pending []Installed    // what an actor has failed to undo
+	resumed atomic.Int64   // when the round last restarted it, or ended its pause or stall
 }
 
 // claim enters the gate.
@@ -58,6 +61,14 @@ func (r *round) isRunning(ctx context.Context, node string) bool {
 	return err == nil && state.State == "running"
 }
 
+// mayHang reports whether a node seems to have stopped responding. A restart would cure it before the health probe
+// could ask it.
+func (r *round) mayHang(node string) bool {
+	status := r.watcher.Watch().node(node)
+	due := time.Duration(r.processes[node].resumed.Load()) + silenceAllowed + cluster.TraitsOf(r.scene.Cluster).Start
+	return !status.Responded && status.Asked > due && !r.isCutOff(node)
+}
+
 // killNode kills the target of an action.
 func (r *round) killNode(ctx context.Context, a *RoundAction) error {
 	p := r.processes[a.Install.Targets[0]]
@@ -77,6 +88,7 @@ func (r *round) restartNode(ctx context.Context, node string) bool {
 	if r.By.Revive(ctx, node) != nil {
 		return false
 	}
+	p.resumed.Store(int64(r.now()))
 	state, err := r.By.Process(ctx, node)
 	if err != nil || state.State != "running" || state.PID == p.down.before[node].PID {
 		return false
@@ -139,8 +151,10 @@ func (r *round) restartExited(ctx context.Context) {
 
 // undoOrDefer undoes an action on a node. If that fails, it ends the round, whose healing tries again.
 func (r *round) undoOrDefer(ctx context.Context, a *RoundAction, fault Installed) {
-	if o := r.undo(a, func() Outcome { return fault.Heal(ctx) }); o.Result != ResultHealed {
-		p := r.processes[a.Install.Targets[0]]
+	p := r.processes[a.Install.Targets[0]]
+	o := r.undo(a, func() Outcome { return fault.Heal(ctx) })
+	p.resumed.Store(int64(r.now()))
+	if o.Result != ResultHealed {
 		p.pending = append(p.pending, fault)
 		r.fail(errors.New(o.Reason))
 	}

@@ -17,11 +17,15 @@ type failingDisk struct {
 	*fakecluster.Cluster
 	began            time.Time
 	searched, failed time.Duration
+	silent           string // a node that does not respond
 }
 
 func (*failingDisk) Leaders(context.Context) []string { return []string{"n1"} }
 
-func (d *failingDisk) Watch() Watch { return Watch{Now: time.Since(d.began)} }
+func (d *failingDisk) Watch() Watch {
+	now := time.Since(d.began)
+	return Watch{Now: now, Nodes: []WatchedNode{{ID: d.silent, Asked: now}}}
+}
 
 func (d *failingDisk) SearchLogs() {
 	d.searched = time.Since(d.began)
@@ -72,4 +76,19 @@ func TestARoundRestartsExitedLeaders(t *testing.T) {
 	require.True(t, r.isRunning(t.Context(), "n1"))
 	require.False(t, r.isRunning(t.Context(), "n2"))
 	require.Equal(t, []string{"n2"}, v.exited)
+}
+
+// Catches a restart that cures a node before the health probe has asked it.
+func TestARoundRestartsASilentNodeOnlyWhileItStarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &failingDisk{Cluster: fakecluster.New(3), began: time.Now()}
+		r := newRound(combinationOptions{script: new(Round)}, &Scene{Cluster: d, View: d}, d)
+		kill := func() bool { return r.take(t.Context(), &Step{Kind: StepKill}) }
+		time.Sleep(time.Minute)
+		require.True(t, kill())
+		d.silent = r.nodes[0]
+		require.True(t, kill())
+		time.Sleep(time.Minute)
+		require.False(t, kill())
+	})
 }

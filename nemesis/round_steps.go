@@ -96,11 +96,11 @@ func (t *turn) hold() {
 	}
 }
 
-// claim enters the gate of the node. ok is false if the node does not run, or if the round has ended meanwhile.
+// claim enters the gate of the node. ok is false if the node does not run or hangs, or if the round has ended.
 func (t *turn) claim(ctx context.Context) (leave func(), ok bool) {
 	leave = t.processes[t.node].claim()
 	t.recordStart()
-	return leave, !t.over() && t.isRunning(ctx, t.node)
+	return leave, !t.over() && t.isRunning(ctx, t.node) && !t.mayHang(t.node)
 }
 
 // recordStart records that the step begins only now, because other actors have delayed it.
@@ -122,7 +122,7 @@ func (t *turn) cause(ctx context.Context, situation crashpoint.Situation, event 
 		return
 	}
 	defer leave()
-	if len(t.chain) > 0 && !t.isRunning(ctx, t.node) {
+	if len(t.chain) > 0 && (!t.isRunning(ctx, t.node) || t.mayHang(t.node)) {
 		t.chain = nil
 	}
 	t.crashAfter(ctx, situation, event)
@@ -153,6 +153,7 @@ func (t *turn) cutOff(ctx context.Context, side ...string) *roundCut {
 }
 
 func (t *turn) partition(ctx context.Context) bool {
+	t.step.Restart = t.step.Restart && !t.mayHang(t.node)
 	cut := t.cutOff(ctx, t.node)
 	t.hold()
 	<-cut.proven

@@ -68,6 +68,8 @@ const (
 	DemotingSnapshotRefused Bug = "demoting-snapshot-refused"
 	JointNeverLeft          Bug = "joint-never-left"
 	JointLeftTwice          Bug = "joint-left-twice"
+	PreVoteInOldTerm        Bug = "pre-vote-in-old-term"
+	RepeatedAddBlocks       Bug = "repeated-add-blocks"
 )
 
 // A Description says what a bug does and where the idea comes from.
@@ -192,6 +194,10 @@ var RoleBugs = []Description{
 		github + "etcd-io/etcd/pull/12137"},
 	{JointLeftTwice, "roles", "The leader proposes to leave a joint configuration again after each write.",
 		github + "etcd-io/raft/commit/bd3c759"},
+	{PreVoteInOldTerm, "roles", "The pre-vote of a node that has missed elections does not count.",
+		github + "etcd-io/raft/commit/d4471b2"},
+	{RepeatedAddBlocks, "roles", "After a voter is added again, the leader drops all further changes.",
+		github + "etcd-io/raft/commit/141a265"},
 }
 
 // ParseBug returns the bug with a name, or the combination of several whose names are joined by "+". The empty name

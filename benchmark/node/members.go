@@ -76,6 +76,10 @@ func (n *node) startChange(r *request, kind raftpb.ConfChangeType, address strin
 }
 
 func (n *node) proposeChange(c *change, kind raftpb.ConfChangeType) {
+	if n.change == nil && n.blockedIn == n.term {
+		n.change = c // the request times out
+		return
+	}
 	if n.change != nil || n.isJoint() || n.raft.ProposeConfChange(c.step(kind)) != nil {
 		c.reply("", errUnavailable)
 		return
@@ -120,6 +124,9 @@ func (n *node) applyChange(e *raftpb.Entry) {
 	case n.isJoint(), of.Demotes && !n.isVoter(id) && !n.isLearner(id):
 		err = errUnavailable
 	case kind != raftpb.ConfChangeRemoveNode && !of.Demotes && n.isVoter(id):
+		if n.bug.Has(RepeatedAddBlocks) && n.leads() {
+			n.blockedIn = n.term
+		}
 	case kind == raftpb.ConfChangeAddNode && !n.isLearner(id):
 		err = errUnavailable
 	case (kind == raftpb.ConfChangeRemoveNode || of.Demotes) && slices.Equal(n.members.GetVoters(), []uint64{id}):

@@ -66,6 +66,7 @@ type node struct {
 	writes      []*write
 	reads       []*read
 	change      *change // the membership change in progress, if any
+	blockedIn   uint64  // the term in which RepeatedAddBlocks drops changes
 	transfer    *transfer
 	joint       joint
 	lease       lease

@@ -137,8 +137,13 @@ func (n *node) leaveJoint(applied bool) {
 	}
 }
 
-// ignoredInRole reports whether a bug makes the node drop a message because of the role that it believes it has.
+// ignoredInRole reports whether a bug makes the node drop a message because of the role or the term that it has.
 func (n *node) ignoredInRole(m *raftpb.Message) bool {
+	if m.GetType() == raftpb.MsgPreVote && n.bug.Has(PreVoteInOldTerm) {
+		// A request from an earlier term gets no response. A response from one would be ignored by the candidate.
+		term := n.raft.BasicStatus().GetTerm()
+		return m.GetTerm() < term || m.GetTerm() > term+1
+	}
 	switch m.GetType() {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		return n.bug.Has(LearnerIgnoresVotes) && n.isLearner(n.id)

@@ -80,6 +80,23 @@ var roleScenarios = map[Bug]struct {
 		s.startPut(m[0], "between the two entries")
 		s.requireLeft(m[0])
 	}, "crashed"},
+	PreVoteInOldTerm: {3, func(s *script, m []*machine) {
+		s.isolate(m[2])
+		s.assign(m[0], m[1], "leader")
+		s.assign(m[1], m[0], "leader")
+		m[0].powerOff()
+		clear(s.cut)
+		s.elect(m[2])
+		if s.elect(m[1]); !m[1].leads() {
+			s.report("a majority elects no leader")
+		}
+	}, "elects no leader"},
+	RepeatedAddBlocks: {3, func(s *script, m []*machine) {
+		s.assign(m[0], m[2], "voter")
+		if s.remove(m[0], m[1])(); len(s.voters) == 3 {
+			s.report("the removal does not finish")
+		}
+	}, "does not finish"},
 }
 
 func leavesJoint(e *raftpb.Entry) bool {

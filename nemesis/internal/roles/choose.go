@@ -81,6 +81,20 @@ func (m Model) Next(rng Rand, leader, victim string, busy ...string) (Step, bool
 	return pick(rng, slices.DeleteFunc(valid, func(s Step) bool { return s.Op != op }))
 }
 
+// Race returns a step that the cluster survives if the leader fails during it, and false if there is none. It prefers
+// replacements, which take several entries of the log.
+func (m Model) Race(rng Rand, leader, victim string) (Step, bool) {
+	replacements := slices.DeleteFunc(m.steps(leader), func(s Step) bool {
+		after := m.After(s, membership.Unknown)
+		return s.Op != Replace || s.Node == victim || !after.Tolerates(victim) || !after.Tolerates(leader)
+	})
+	if len(replacements) > 0 && rng.IntN(3) > 0 {
+		return pick(rng, replacements)
+	}
+	step, ok := m.Next(rng, leader, victim)
+	return step, ok && m.After(step, membership.Unknown).Tolerates(leader)
+}
+
 // steps returns the steps that the system has, and that fit a role that is certain.
 func (m Model) steps(leader string) (all []Step) {
 	offer := func(able bool, op membership.Op, ids []string) {
@@ -108,8 +122,15 @@ func (m Model) steps(leader string) (all []Step) {
 	return all
 }
 
-// Minority returns as many nodes as may be down, starting with the leader. It spares the victim, whose vote is then
-// needed if it has one. It returns none if the cluster cannot do without its leader.
+// Handover returns a transfer that the victim does not hear of, and false if there is none.
+func (m Model) Handover(rng Rand, leader, victim string) (Step, bool) {
+	id, ok := pick(rng, without(m.having(voter), leader, victim))
+	return Step{Op: membership.Transfer, Node: id}, ok && m.can.Transfers
+}
+
+// Minority returns as many voters as may be down, starting with the leader. It spares the victim, whose vote is then
+// needed if it has one. It often adds the learners, which the leader must not count toward a quorum. It returns none if
+// the cluster cannot do without its leader.
 func (m Model) Minority(rng Rand, leader, victim string) []string {
 	if leader == victim || !m.Tolerates(leader) {
 		return nil
@@ -122,6 +143,9 @@ func (m Model) Minority(rng Rand, leader, victim string) []string {
 		if m.Tolerates(append(slices.Clone(down), id)...) {
 			down = append(down, id)
 		}
+	}
+	if learners := without(m.having(learner), leader, victim); len(learners) > 0 && rng.IntN(3) > 0 {
+		down = append(down, learners...)
 	}
 	return down
 }

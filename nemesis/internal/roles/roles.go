@@ -125,6 +125,9 @@ func (m Model) Members() []string { return m.where(func(n node) bool { return n.
 // Steady returns the nodes that have been voters throughout the episode.
 func (m Model) Steady() []string { return m.where(func(n node) bool { return n.ever == voter }) }
 
+// Demoted reports whether a node has lost its vote in this episode, and certainly is a learner.
+func (m Model) Demoted(id string) bool { return m.nodes[id].ousted && m.nodes[id].now == learner }
+
 // Tolerates reports whether the nodes other than down are a majority of every configuration that may be in force. The
 // worst such configuration has all the voters that are down or ousted, and none of the new ones that could help.
 func (m Model) Tolerates(down ...string) bool {

@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -49,6 +50,22 @@ func (r *reconfiguration) favor(ctx context.Context, p *Partition, candidate str
 	}
 	_, err := p.Become(ctx, links)
 	return err
+}
+
+// slowDisk sets how long each fsync of a node takes.
+func (r *reconfiguration) slowDisk(ctx context.Context, node string, delay time.Duration) error {
+	if err := cmp.Or(ToBreak(r.Cluster), toSlowSyncs(r.Cluster)); err != nil {
+		return err
+	}
+	_, err := r.Cluster.(cluster.Breaker).BreakDisk(ctx, node, cluster.DiskFaults{SyncTakes: delay})
+	return err
+}
+
+// restoreDisk undoes slowDisk, even if ctx has ended.
+func (r *reconfiguration) restoreDisk(ctx context.Context, node string) error {
+	ctx, cancel := r.Healing(ctx)
+	defer cancel()
+	return r.slowDisk(ctx, node, 0)
 }
 
 // cut partitions the cluster without probing the links, which would give the leader time to step down.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/history/membership"
+	"coup/internal/nemesis/liveness"
 )
 
 // round sends conflicting changes while the leader fails, sends more to its successor, heals the failure, and checks
@@ -125,6 +126,9 @@ type wave struct {
 // appendTime is how long a leader that cannot commit gets to append one request before the next arrives.
 const appendTime = 40 * time.Millisecond
 
+// floodAppends is how many times as long it gets for a few large writes.
+const floodAppends = 4
+
 // play starts the clients of one round and injects its failure, which it leaves active.
 func (r *reconfiguration) play(ctx context.Context, s membershipRace, leader string, clients *sync.WaitGroup) error {
 	first := wave{requests: r.chooseRequests(s.aim, leader), leader: leader,
@@ -212,7 +216,16 @@ func (r *reconfiguration) holdOpen(ctx context.Context, s membershipRace, side [
 		w.others = nil // most followers could not forward a request
 	}
 	r.startWave(ctx, clients, w)
-	Pause(ctx, time.Duration(len(w.requests))*appendTime)
+	appends := len(w.requests)
+	if writer, writes := r.scene.View.(liveness.Writer); writes && s.inherits && r.hasFollower(side) {
+		// The successor must then send the old entries in several messages, and commit none of them before its own.
+		appends = max(appends, floodAppends)
+		clients.Go(func() {
+			Pause(ctx, appendTime/2)
+			writer.FloodBytes(ctx, w.leader)
+		})
+	}
+	Pause(ctx, time.Duration(appends)*appendTime)
 	if s.failure == "" {
 		return r.provePartition(ctx, cut, w.leader, begun, ended)
 	}

@@ -97,6 +97,9 @@ func (r *reconfiguration) prepareRoles(ctx context.Context) error {
 			if err := r.sendToVoters(ctx, requestFor(step)[0]); err != nil {
 				return err
 			}
+			if rng.IntN(repeatsEvery) == 0 && !r.stopsWhenRemoved() && leader != "" {
+				_ = r.send(ctx, 1, leader, requestFor(step)...) // the history has the outcome
+			}
 		}
 		return errors.New("acknowledged changes are not listed yet")
 	})

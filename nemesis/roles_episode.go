@@ -201,15 +201,6 @@ func (e *episode) disconnectVictim(ctx context.Context, leader string) (err erro
 	return err
 }
 
-// slowDisk sets how long each fsync of a node takes.
-func (e *episode) slowDisk(ctx context.Context, node string, delay time.Duration) error {
-	if err := cmp.Or(ToBreak(e.Cluster), toSlowSyncs(e.Cluster)); err != nil {
-		return err
-	}
-	_, err := e.Cluster.(cluster.Breaker).BreakDisk(ctx, node, cluster.DiskFaults{SyncTakes: delay})
-	return err
-}
-
 // outrunVictim sends steps faster than a victim with a slow disk can apply them, and then makes it the leader. The rest
 // of the episode has no victim.
 func (e *episode) outrunVictim(ctx context.Context, leader string) error {
@@ -223,9 +214,7 @@ func (e *episode) outrunVictim(ctx context.Context, leader string) error {
 		Pause(ctx, slowSync)
 	}
 	healing := e.now()
-	ctx, cancel := e.Healing(ctx)
-	defer cancel()
-	err := e.slowDisk(ctx, e.victim, 0)
+	err := e.restoreDisk(ctx, e.victim)
 	e.recordHealing(healing)
 	e.victim = ""
 	return err

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +33,9 @@ const (
 	divergentLogStays   = "a node whose log diverges past a snapshot accepts no more entries"
 	oldAddressKept      = "the leader keeps the old address of a member"
 	slowLeaderHangs     = "a node that takes over with unapplied changes refuses writes"
+	repeatBlocksChanges = "a leader that has promoted a voter accepts no more changes"
+	oldTermCannotVote   = "a node that has missed three elections does not vote"
+	campaignerLags      = "a demoted node that has campaigned for long never catches up"
 )
 
 // A roleStore is a memberStore with demotions, transfers and an applied index. It also referees the liveness tests.
@@ -41,15 +45,17 @@ type roleStore struct {
 	began  time.Time
 	missed []liveness.Goal
 	// affected holds the nodes in which the defect has been triggered. It is guarded by mu.
-	affected  map[string]bool
-	moved     string // the node whose new address has not been announced
-	slow      string // the node whose disk is slow
-	divergent string // the node that was flooded while it was cut off
+	affected    map[string]bool
+	moved       string         // the node whose new address has not been announced
+	slow        string         // the node whose disk is slow
+	divergent   string         // the node that was flooded while it was cut off
+	elections   map[string]int // how many transfers in a row each node has missed
+	uncommitted int            // how often a leader without a quorum got large writes
 }
 
 func newRoleStore(t *testing.T, nodes int, style, defect string, seed uint64) *roleStore {
 	s := &roleStore{memberStore: newMemberStore(t, nodes, style, "", seed), defect: defect, began: time.Now(),
-		affected: map[string]bool{}}
+		affected: map[string]bool{}, elections: map[string]int{}}
 	api := s.server.Membership
 	api.Transfer = s.transfer
 	api.Move = s.change(func(id string) {
@@ -67,6 +73,10 @@ func newRoleStore(t *testing.T, nodes int, style, defect string, seed uint64) *r
 	}
 	if api.Promote != nil {
 		api.Promote = s.change(func(id string) {
+			if s.members[id] {
+				s.affected[s.leader] = s.affected[s.leader] || defect == repeatBlocksChanges
+				return
+			}
 			s.members[id] = true
 			s.affected[id] = defect == learnerIgnoresVotes && !s.reaches(id)
 		})
@@ -74,12 +84,16 @@ func newRoleStore(t *testing.T, nodes int, style, defect string, seed uint64) *r
 			if s.members[id] {
 				s.members[id] = false
 				s.affected[id] = defect == learnersLag
+				time.AfterFunc(10*time.Second, func() { s.campaign(id) })
 			}
 		})
 	}
 	s.intercept = func(string) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		if defect == repeatBlocksChanges && s.affected[s.leader] {
+			return errors.New("the request timed out")
+		}
 		for id, votes := range s.members {
 			if defect == needsEveryVoter && votes && !s.reaches(id) {
 				return systems.Failed(errors.New("a change is pending"))
@@ -97,6 +111,15 @@ func (s *roleStore) reaches(id string) bool {
 	return s.Processes[id].State == "running" && !s.Cuts[cluster.Link{From: s.leader, To: id}]
 }
 
+// campaign triggers campaignerLags in a demoted node that is still cut off.
+func (s *roleStore) campaign(id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.defect == campaignerLags && !s.members[id] && !s.reaches(id) && s.hasQuorum(s.leader) {
+		s.affected[id] = true
+	}
+}
+
 func (s *roleStore) transfer(_ context.Context, _, to cluster.Node) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,6 +128,12 @@ func (s *roleStore) transfer(_ context.Context, _, to cluster.Node) error {
 		return errors.New("the transfer timed out")
 	}
 	s.leader = to.ID
+	for id := range s.members {
+		if s.elections[id]++; s.reaches(id) {
+			s.elections[id] = 0
+		}
+		s.affected[id] = s.affected[id] || s.defect == oldTermCannotVote && s.elections[id] > 2
+	}
 	s.affected[to.ID] = s.affected[to.ID] || s.defect == slowLeaderHangs && s.slow == to.ID
 	return nil
 }
@@ -157,8 +186,9 @@ func (s *roleStore) Service(time.Time) (nemesis.Service, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	balance := 0
+	abstains := slices.Contains([]string{learnerIgnoresVotes, divergentLogStays, oldTermCannotVote}, s.defect)
 	for id, votes := range s.members {
-		if votes && s.reaches(id) && !(s.affected[id] && (s.defect == learnerIgnoresVotes || s.defect == divergentLogStays)) {
+		if votes && s.reaches(id) && !(s.affected[id] && abstains) {
 			balance++
 		} else if votes {
 			balance--
@@ -174,7 +204,8 @@ func (s *roleStore) Ask(_ context.Context, id string) (nemesis.Standing, error) 
 	defer s.mu.Unlock()
 	standing := nemesis.Standing{Leader: s.leader, Term: 1, Applied: 1}
 	_, member := s.members[id]
-	stopped := s.affected[id] && (s.defect == learnersLag || s.defect == returnedNodeLags || s.defect == oldAddressKept)
+	stopped := s.affected[id] &&
+		slices.Contains([]string{learnersLag, returnedNodeLags, oldAddressKept, campaignerLags}, s.defect)
 	if member && s.reaches(id) && !stopped {
 		standing.Applied += uint64(1 + time.Since(s.began).Milliseconds())
 	}
@@ -208,6 +239,15 @@ func (s *roleStore) Flood(_ context.Context, node string) int {
 		s.divergent = node
 	}
 	return 800
+}
+
+// FloodBytes implements liveness.Writer.
+func (s *roleStore) FloodBytes(_ context.Context, node string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.hasQuorum(node) {
+		s.uncommitted++
+	}
 }
 
 // Fill implements liveness.Writer.
@@ -283,7 +323,8 @@ func TestLivenessTestsPassACorrectSystem(t *testing.T) {
 func TestChangeRolesFindsBugsThatHealingCures(t *testing.T) {
 	for defect, goal := range map[string]liveness.Goal{learnerIgnoresVotes: liveness.Write,
 		failedTransferHangs: liveness.Write, learnersLag: liveness.CatchUp, needsEveryVoter: liveness.Change,
-		oldAddressKept: liveness.CatchUp, slowLeaderHangs: liveness.Write} {
+		oldAddressKept: liveness.CatchUp, slowLeaderHangs: liveness.Write, oldTermCannotVote: liveness.Write,
+		campaignerLags: liveness.CatchUp} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newRoleStore(t, 3, "joint", defect, 1)
 			s.inject(nemesis.ChangeRoles, 1, 100)
@@ -331,4 +372,47 @@ func TestConcurrentReconfigEndsWithAnEpisodeOfRoleChanges(t *testing.T) {
 		})
 	}
 	require.Greater(t, victims, 2)
+}
+
+// Catches a failure of the leader that cures it before a change is required.
+func TestChangeRolesKeepsALeaderThatARepeatedChangeHasBlocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRoleStore(t, 3, "joint", repeatBlocksChanges, 1)
+		s.server.Membership.Move = nil
+		_, healed := s.inject(nemesis.ChangeRoles, 1, 30)
+		require.True(t, s.affected[s.leader])
+		require.True(t, healed.Result != nemesis.ResultHealed || slices.Contains(s.missed, liveness.Change))
+	})
+}
+
+func TestASuccessorInheritsLargeWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRoleStore(t, 5, "joint", "", 1)
+		s.inject(nemesis.ConcurrentReconfig, 1, 0)
+		require.Equal(t, 1, s.uncommitted)
+	})
+}
+
+// Catches a search that spends most of its time waiting for nodes whose listings do not matter.
+func TestAListingDoesNotWaitForRemovedNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRoleStore(t, 3, "stale", "", 1)
+		s.listingLag = 0
+		list := s.server.Membership.List
+		var timeouts atomic.Int64
+		s.server.Membership.List = func(ctx context.Context, at cluster.Node) ([]string, []string, error) {
+			voters, learners, err := list(ctx, at)
+			if err != nil || slices.Contains(voters, at.ID) {
+				return voters, learners, err
+			}
+			<-ctx.Done()
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				timeouts.Add(1)
+			}
+			return nil, nil, ctx.Err()
+		}
+		_, healed := s.inject(nemesis.ChangeRoles, 1, 3)
+		require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
+		require.Zero(t, timeouts.Load())
+	})
 }

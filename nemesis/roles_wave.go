@@ -28,7 +28,7 @@ const (
 
 // chooseWaves returns the waves of the episode.
 func (e *episode) chooseWaves() []stepWave {
-	waves := []stepWave{e.sendWave, e.sendWave, e.sendWave}[:1+e.rng.IntN(mostWaves)]
+	waves := []stepWave{e.sendWave, e.sendWave, e.sendWave}[:max(1, e.rng.IntN(1+mostWaves))]
 	if e.rng.IntN(electsEvery) == 0 && e.features.Transfers && e.victim != "" {
 		return []stepWave{e.handOver, e.handOver, e.handOver}
 	}
@@ -105,7 +105,5 @@ func (e *episode) raceStep(ctx context.Context, leader string) error {
 	if !slow {
 		return nil
 	}
-	ctx, cancel := e.Healing(ctx)
-	defer cancel()
-	return e.slowDisk(ctx, leader, 0)
+	return e.restoreDisk(ctx, leader)
 }

@@ -10,8 +10,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"coup/checker"
+	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
 	"coup/internal/spec"
@@ -25,6 +27,8 @@ type Bug struct {
 	ID      string `toml:"id"`
 	Symptom string `toml:"symptom"`
 	Link    string `toml:"link"` // a URL, or a page relative to docs
+	// Set names the set of bugs that is measured together. It may be empty.
+	Set string `toml:"set"`
 	// Documented is true if the maintainers document the behavior and do not consider it a bug.
 	Documented bool `toml:"documented"`
 
@@ -70,6 +74,23 @@ func Find(id string) (Bug, error) {
 	return All()[i], nil
 }
 
+// Select returns the IDs of the bugs that the names select. A name is an ID or a set.
+func Select(names []string) (ids []string, err error) {
+	for _, name := range names {
+		before := len(ids)
+		for _, b := range All() {
+			if b.ID == name || b.Set == name {
+				ids = append(ids, b.ID)
+			}
+		}
+		if len(ids) == before {
+			_, err := Find(name)
+			return nil, err
+		}
+	}
+	return ids, nil
+}
+
 // System returns the value of --system in the run that shows the bug.
 func (b Bug) System() string { return b.Spec().Value("system") }
 
@@ -88,11 +109,11 @@ func (b Bug) Spec() spec.Spec {
 // InKubernetes reports whether the bug's runs need pods that already exist, as internal/testing/kubetest creates them.
 func (b Bug) InKubernetes() bool { return b.Spec().Is("env", "kubernetes") }
 
-// DefaultRun returns the arguments of "coup run" that test the same system as Run for ten minutes, with the default
+// DefaultRun returns the arguments of "coup run" that test the same system as Run for some time, with the default
 // faults and load, and past any failure. The nodes run in namespaces, where all faults are available.
-func (b Bug) DefaultRun() string {
+func (b Bug) DefaultRun(duration time.Duration) string {
 	subject := b.Spec().Having(spec.Shape, spec.Program|spec.Configuration)
-	return strings.TrimSpace(subject.Line("")) + " --env netns --duration 10m --keep-going"
+	return strings.TrimSpace(subject.Line("")) + " --env netns --duration " + format.Short(duration) + " --keep-going"
 }
 
 // Matches reports whether a verdict and its first reason indicate this bug.

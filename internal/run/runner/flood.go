@@ -23,6 +23,9 @@ const (
 	abandonAfter = 10 * time.Millisecond
 	// maxFloodValue is the largest Options.ValueSize with which a run has floods, in bytes.
 	maxFloodValue = 1 << 10
+	// FloodBytes sends largeWrites values of up to largeValue bytes, and abandons each after largeTime.
+	largeWrites, largeValue = 8, 64 << 10
+	largeTime               = 300 * time.Millisecond
 )
 
 // A flooder sends the writes of a liveness.Writer. They all go to a key that no client reads, so they cost the checkers
@@ -32,10 +35,11 @@ type flooder struct {
 	nodes   systems.Connection
 	writers int // how many requests every system can have open
 	key     string
+	large   int // the size of a large value in bytes; 0 if the run has none
 }
 
-// newFlooder returns nil if the run cannot have floods.
-func newFlooder(clients *Clients, nodes systems.Connection, o Options) *flooder {
+// newFlooder returns nil if the run cannot have floods. maxValueSize is 0 if its values do not vary in size.
+func newFlooder(clients *Clients, nodes systems.Connection, o Options, maxValueSize int) *flooder {
 	if cmp.Or(o.Workload, workload.Default) != workload.Default || o.ValueSize > maxFloodValue {
 		return nil
 	}
@@ -43,7 +47,7 @@ func newFlooder(clients *Clients, nodes systems.Connection, o Options) *flooder 
 		nodes = c.current
 	}
 	key := cmp.Or(o.KeyPrefix, "k") + "0" // the workload counts from 1
-	return &flooder{clients: clients, nodes: nodes, writers: o.Concurrency, key: key}
+	return &flooder{clients: clients, nodes: nodes, writers: o.Concurrency, key: key, large: min(maxValueSize, largeValue)}
 }
 
 var _ liveness.Writer = (*laneView)(nil)
@@ -59,6 +63,20 @@ func (w *workloadControl) Flood(ctx context.Context, node string) int {
 		return w.flooder.write(ctx, node, floodWrites, floodWrites, floodTime)
 	}
 	return w.flooder.write(ctx, node, floodWrites, w.flooder.writers, abandonAfter)
+}
+
+// FloodBytes implements liveness.Writer.
+func (w *workloadControl) FloodBytes(ctx context.Context, node string) {
+	if !w.CanFlood() || w.flooder.large == 0 {
+		return
+	}
+	var all sync.WaitGroup
+	for n := range int64(min(largeWrites, w.flooder.writers)) {
+		value := history.Text(workload.EncodeValue(n+1, w.flooder.large))
+		op := workload.Op{F: history.Write, Key: w.flooder.key, Value: value, Node: node}
+		all.Go(func() { w.flooder.send(ctx, op, largeTime) })
+	}
+	all.Wait()
 }
 
 // Fill implements liveness.Writer.

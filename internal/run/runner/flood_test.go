@@ -37,7 +37,7 @@ func TestAFloodReachesALeaderBeforeItStepsDown(t *testing.T) {
 			}
 			clients := NewClients(t.Context(), time.Second, system.Client)
 			defer clients.Close()
-			control := &workloadControl{flooder: newFlooder(clients, nodes, Defaults())}
+			control := &workloadControl{flooder: newFlooder(clients, nodes, Defaults(), 0)}
 			require.Equal(t, floodWrites, control.Flood(t.Context(), "n2"))
 			require.EqualValues(t, floodWrites, logged.Load())
 		})
@@ -55,12 +55,29 @@ func TestRefusedWritesOfAFloodDoNotCount(t *testing.T) {
 		}}
 		clients := NewClients(t.Context(), time.Second, system.Client)
 		defer clients.Close()
-		control := &workloadControl{flooder: newFlooder(clients, system, Defaults())}
+		control := &workloadControl{flooder: newFlooder(clients, system, Defaults(), 0)}
 		require.Equal(t, 300, control.Flood(t.Context(), "n1"))
 	})
 }
 
 func TestOnlyRegistersWithSmallValuesHaveFloods(t *testing.T) {
-	require.Nil(t, newFlooder(nil, nil, Options{Workload: "set"}))
-	require.Nil(t, newFlooder(nil, nil, Options{ValueSize: 2 * maxFloodValue}))
+	require.Nil(t, newFlooder(nil, nil, Options{Workload: "set"}, 0))
+	require.Nil(t, newFlooder(nil, nil, Options{ValueSize: 2 * maxFloodValue}, 0))
+}
+
+func TestLargeWritesRespectTheLimitOfTheSystem(t *testing.T) {
+	for limit, want := range map[int]int{0: 0, 2000: 2000, workload.MaxValueSize: largeValue} {
+		synctest.Test(t, func(t *testing.T) {
+			var bytes atomic.Int64
+			system := &misbehaving{do: func(ctx context.Context, op workload.Op, _ func() history.Event) history.Event {
+				bytes.Add(int64(len(op.Value.(history.Text))))
+				return timeOut(ctx, op)
+			}}
+			clients := NewClients(t.Context(), time.Second, system.Client)
+			defer clients.Close()
+			control := &workloadControl{flooder: newFlooder(clients, system, Defaults(), limit)}
+			control.FloodBytes(t.Context(), "n1")
+			require.EqualValues(t, largeWrites*want, bytes.Load())
+		})
+	}
 }

@@ -38,6 +38,15 @@ func (o Options) variedSizes(c workload.Capabilities, t cluster.Traits) func(int
 	return func(n int64) int { return min(workload.ValueSize(n), cmp.Or(t.MaxValueSize, workload.MaxValueSize)) }
 }
 
+// maxValueSize returns the size that a value of the run may have, in bytes, or 0 if sizes do not vary.
+func (s Setup) maxValueSize() int {
+	t := traits(s.System)
+	if s.Options.variedSizes(s.capabilities(), t) == nil {
+		return 0
+	}
+	return cmp.Or(t.MaxValueSize, workload.MaxValueSize)
+}
+
 // operations returns the operation types that the workload generates for a client with these capabilities.
 func (o Options) operations(c workload.Capabilities) []history.F {
 	all := slices.DeleteFunc(checker.Does(o.Model()), func(f history.F) bool { return f == history.CAS && c.NoCAS })

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"coup/internal/campaign/knownbugs"
 	"coup/internal/docgen"
@@ -19,19 +20,19 @@ const section = "track record"
 
 func main() {
 	count := flag.Int("tries", 3, "number of tries for each run; with 0, the page keeps its rates")
-	byDefault := flag.Bool("default", false, "also try each bug with the default faults and load, for ten minutes")
+	byDefault := flag.Bool("default", false, "also try each bug with the default faults and load")
+	duration := flag.Duration("duration", 10*time.Minute, "length of a default run")
+	seed := flag.Uint64("seed", 1, "seed of a default run")
 	coup := flag.String("coup", "bin/coup", "path of the coup program")
 	page := flag.String("write", "", "page to update; without it the tables are printed")
-	only := flag.String("only", "", "comma-separated IDs of the bugs to try; the page keeps its other rows")
+	only := flag.String("only", "", "comma-separated IDs or sets of the bugs to try; the page keeps its other rows")
 	kept := flag.String("keep", "", "file that records each try, so that an interrupted measurement can resume")
 	results := flag.String("results", "", "existing directory that keeps the runs (default: remove them)")
 	flag.Parse()
 	log.SetFlags(0)
-	chosen := strings.FieldsFunc(*only, func(r rune) bool { return r == ',' })
-	for _, id := range chosen {
-		if _, err := knownbugs.Find(id); err != nil {
-			log.Fatal(err)
-		}
+	chosen, err := knownbugs.Select(strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }))
+	if err != nil {
+		log.Fatal(err)
 	}
 	old, err := os.ReadFile(*page)
 	if err != nil && !os.IsNotExist(err) {
@@ -52,7 +53,7 @@ func main() {
 			continue
 		}
 		if *byDefault && !b.InKubernetes() { // that run starts its own nodes
-			result, err := runner.tryDefault(b)
+			result, err := runner.tryDefault(b, *duration, *seed)
 			if err != nil {
 				log.Fatal(err)
 			}

@@ -70,8 +70,8 @@ func (r *runner) measure(b knownbugs.Bug, count int) (measured rates, err error)
 }
 
 // tryDefault runs the default command until it shows the bug, and describes the result.
-func (r *runner) tryDefault(b knownbugs.Bug) (string, error) {
-	arguments := "run " + b.DefaultRun() + " --seed 1"
+func (r *runner) tryDefault(b knownbugs.Bug, duration time.Duration, seed uint64) (string, error) {
+	arguments := fmt.Sprintf("run %s --seed %d", b.DefaultRun(duration), seed)
 	if t := r.done[arguments]; t.Stopped && !slices.ContainsFunc(t.Failures, b.Is) { // the bug's signature has changed
 		delete(r.done, arguments)
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -99,7 +100,7 @@ func TestTheDefaultRunKeepsOnlyWhatDescribesTheSystem(t *testing.T) {
 	b := knownbugs.Bug{Run: "--system a@v1 --env docker --overlap --workload log --faults kill-all --rate 5 " +
 		"--lose-unsynced=true --node-flag=--fast --nodes 3 --duration 2s"}
 	require.Equal(t, "--system a@v1 --workload log --node-flag=--fast --nodes 3 --env netns --duration 10m "+
-		"--keep-going", b.DefaultRun())
+		"--keep-going", b.DefaultRun(10*time.Minute))
 }
 
 func TestADefaultRunFindsTheBugOnlyIfOneOfItsFailuresMatches(t *testing.T) {
@@ -114,7 +115,7 @@ func TestADefaultRunFindsTheBugOnlyIfOneOfItsFailuresMatches(t *testing.T) {
 		{"fixed", "outage", "", "missed"},
 	} {
 		got, err := r.tryDefault(knownbugs.Bug{Run: "--system " + c.system, Signatures: []string{c.signature},
-			Causes: strings.Fields(c.cause)})
+			Causes: strings.Fields(c.cause)}, time.Minute, 1)
 		require.NoError(t, err)
 		require.Equal(t, c.want, got, "%+v", c)
 	}
@@ -143,4 +144,13 @@ func TestTheCatalogueListsTheBugsOfItsProducts(t *testing.T) {
 func TestAQuotedArgumentIsOneWord(t *testing.T) {
 	require.Equal(t, []string{"run", "--faults", "kill@rename a/*=names", "--nodes", "1"},
 		words("run --faults 'kill@rename a/*=names'  --nodes 1"))
+}
+
+func TestASetSelectsItsBugs(t *testing.T) {
+	ids, err := knownbugs.Select([]string{"raft", "kine-put"})
+	require.NoError(t, err)
+	require.Len(t, ids, 15)
+	require.Subset(t, ids, []string{"hashicorp-snapshot-loop", "kine-put"})
+	_, err = knownbugs.Select([]string{"raft", "paxos"})
+	require.ErrorContains(t, err, `there is no known bug "paxos"`)
 }

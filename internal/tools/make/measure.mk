@@ -32,7 +32,7 @@ calibrate: build ## count the false alarms of simulations, verify and default ru
 track-record: build ## reproduce known bugs of other products, or only BUG=ID, and update docs/track-record.md
 	go build -o bin/trackrecord ./internal/testing/trackrecord
 	go -C benchmark build -o bin/ ./cmd/benchnode
-	bin/trackrecord -tries $(or $(TRIES),3) -results "$(RESULTS)" $(if $(DEFAULT),-default) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md
+	bin/trackrecord -tries $(or $(TRIES),3) -results "$(RESULTS)" $(if $(DEFAULT),-default -duration $(or $(FOR),10m) -seed $(or $(SEED),1)) $(if $(BUG),-only $(BUG),-keep bin/track-record.jsonl) -write docs/track-record.md
 
 etcd-bugs: build ## count the known bugs of etcd that default searches find in three old releases; FOR=30m for each
 	go build -o bin/scorecard ./internal/testing/scorecard

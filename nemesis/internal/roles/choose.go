@@ -43,7 +43,7 @@ func (m Model) Victim(rng Rand, leader string) string {
 	if rng.IntN(8) == 0 {
 		return ""
 	}
-	if id, ok := pick(rng, m.having(learner)); ok && rng.IntN(3) == 0 {
+	if id, ok := pick(rng, m.having(learner)); ok && rng.IntN(5) < 2 {
 		return id
 	}
 	candidates := slices.DeleteFunc(without(m.ids, leader), func(id string) bool { return !m.Tolerates(id) })
@@ -58,7 +58,7 @@ func (m Model) Move(rng Rand, leader string) (Step, bool) {
 }
 
 // Next returns a step that fits the roles and keeps a quorum without the victim, and false if there is none. It prefers
-// steps that concern the victim, and leaves the nodes in busy alone.
+// steps that concern the victim until its role has changed, and leaves the nodes in busy alone.
 func (m Model) Next(rng Rand, leader, victim string, busy ...string) (Step, bool) {
 	valid := slices.DeleteFunc(m.steps(leader), func(s Step) bool {
 		return slices.Contains(busy, s.Node) || slices.Contains(busy, s.Old) ||
@@ -67,7 +67,7 @@ func (m Model) Next(rng Rand, leader, victim string, busy ...string) (Step, bool
 	aimed := slices.DeleteFunc(slices.Clone(valid), func(s Step) bool {
 		return victim == "" || s.Node != victim && s.Old != victim
 	})
-	if len(aimed) > 0 && rng.IntN(4) > 0 {
+	if n := m.nodes[victim]; len(aimed) > 0 && n.now == n.ever && rng.IntN(6) > 0 {
 		valid = aimed
 	}
 	// The operation is chosen first, or those that fit many nodes would crowd out the others.

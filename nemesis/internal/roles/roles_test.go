@@ -136,3 +136,29 @@ func TestPreparationEndsWithAnOddNumberOfVoters(t *testing.T) {
 		}
 	}
 }
+
+func TestLearnersOftenFailWithTheLeader(t *testing.T) {
+	m := New(ids, nil, membership.Config{Voters: ids[:3], Learners: []string{"n4", "n5"}}, everything)
+	seen := map[string]bool{}
+	for seed := range uint64(20) {
+		seen[fmt.Sprint(m.Minority(rand.New(rand.NewPCG(seed, 1)), "n1", "n5"))] = true
+	}
+	require.Equal(t, map[string]bool{"[n1]": true, "[n1 n4]": true}, seen)
+}
+
+func TestARaceKeepsAQuorumAndPrefersReplacements(t *testing.T) {
+	replacements, races := 0, 200
+	for seed := range uint64(races) {
+		m := New(ids, nil, membership.Config{Voters: ids[:3], Learners: []string{"n4"}}, everything)
+		step, ok := m.Race(rand.New(rand.NewPCG(seed, 1)), "n1", "n4")
+		if !ok {
+			continue
+		}
+		after := m.After(step, membership.Unknown)
+		require.True(t, after.Tolerates("n1") && after.Tolerates("n4"), "%+v", step)
+		if step.Op == Replace {
+			replacements++
+		}
+	}
+	require.Greater(t, 2*replacements, races)
+}

@@ -48,11 +48,7 @@ func writeSummary(w io.Writer, info rundir.Info, evidence checker.Evidence, r ch
 }
 
 func describeRun(info rundir.Info, stats checker.Stats) string {
-	subject := info.Name
-	if system := info.System(); system != "" {
-		subject += " of " + system
-	}
-	return fmt.Sprintf("%s on %s, seed %d, %s. %s, %s ok.", subject, info.Environment, info.Seed,
+	return fmt.Sprintf("%s on %s, seed %d, %s. %s, %s ok.", info.Subject(), info.Environment, info.Seed,
 		format.Time(info.Timeline.End), format.Of(stats.Invoked, "operation"), format.Count(stats.OK))
 }
 

@@ -151,6 +151,18 @@ func VersionKey(system string) string {
 	return system
 }
 
+// Subject describes the run and its system, as in "verify of raftnode".
+func (i Info) Subject() string {
+	subject := i.Name
+	if i.Window != nil {
+		subject = fmt.Sprintf("window %d of a soak", i.Window.Number)
+	}
+	if system := i.System(); system != "" {
+		subject += " of " + system
+	}
+	return subject
+}
+
 // System returns the name of the system under test, or "" if the run did not record it.
 func (i Info) System() string {
 	for _, name := range slices.Sorted(maps.Keys(i.Versions)) {

@@ -155,3 +155,19 @@ func TestRevisions(t *testing.T) {
 		})
 	}
 }
+
+// Catches a verdict that suspects a fault at one of the replicas that agree.
+func TestADivergenceConcernsOnlyTheOddNode(t *testing.T) {
+	var observations []record.Observation
+	for i, node := range []string{"n2", "n1", "n3"} {
+		o := following(node, 1, 1)
+		o.Applied, o.State = 4, uint64(7+min(i, 1))
+		observations = append(observations, o)
+	}
+	finding := States(observations)
+	require.Len(t, finding.Broken, 2)
+	for i, text := range finding.Broken {
+		require.Equal(t, []string{"n2"}, finding.Anomalies[i].Nodes)
+		require.Contains(t, text, "differ only from n2")
+	}
+}

@@ -2,6 +2,7 @@ package raftstate
 
 import (
 	"fmt"
+	"slices"
 
 	"coup/checker/internal/hist"
 	"coup/checker/record"
@@ -22,6 +23,7 @@ func States(observations []record.Observation) record.Finding {
 	first := map[uint64]*state{} // by position
 	compared := 0
 	reported := map[string]bool{}
+	var differing [][2]record.Observation
 	for _, o := range observations {
 		position := o.HashPosition()
 		if position == 0 {
@@ -38,13 +40,37 @@ func States(observations []record.Observation) record.Finding {
 		}
 		if pair := was.Node + " " + o.Node; o.State != was.State && !reported[pair] {
 			reported[pair] = true
-			finding.Add(contradiction(record.AnomalyDivergentState, was.Time, o.Time, was.Node, o.Node),
-				"After applying entry %d, %s had state hash %016x at %s, but %s had %016x at %s.", position, was.Node,
-				was.State, hist.Time(was.Time), o.Node, o.State, hist.Time(o.Time))
+			differing = append(differing, [2]record.Observation{was.Observation, o})
 		}
+	}
+	odd := oddNode(differing)
+	for _, pair := range differing {
+		a, b := pair[0], pair[1]
+		nodes, remark := []string{a.Node, b.Node}, ""
+		if odd != "" {
+			nodes, remark = []string{odd}, " The other nodes differ only from "+odd+"."
+		}
+		finding.Add(contradiction(record.AnomalyDivergentState, a.Time, b.Time, nodes...),
+			"After applying entry %d, %s had state hash %016x at %s, but %s had %016x at %s.%s", a.HashPosition(), a.Node,
+			a.State, hist.Time(a.Time), b.Node, b.State, hist.Time(b.Time), remark)
 	}
 	finding.Skipped = compared == 0
 	finding.Summary = fmt.Sprintf("compared state hashes of two nodes %s; %d differed.", format.Of(compared, "time"),
 		len(finding.Broken))
 	return finding
+}
+
+// oddNode returns the node that is in every pair, or "" unless there is exactly one.
+func oddNode(pairs [][2]record.Observation) string {
+	if len(pairs) == 0 {
+		return ""
+	}
+	common := slices.Compact([]string{pairs[0][0].Node, pairs[0][1].Node})
+	for _, pair := range pairs {
+		common = slices.DeleteFunc(common, func(node string) bool { return node != pair[0].Node && node != pair[1].Node })
+	}
+	if len(common) != 1 || len(pairs) == 1 {
+		return ""
+	}
+	return common[0]
 }

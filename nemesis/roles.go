@@ -129,6 +129,7 @@ func (r *reconfiguration) controlEpisode(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, learnerTime)
 	defer cancel()
 	r.learnersKeepUp = r.scene.expect(ctx, r.scene.caughtUp(ctx, r.config.Voters, r.config.Learners)) == nil
+	r.learnersLagged = !r.learnersKeepUp
 	return nil
 }
 

@@ -35,6 +35,7 @@ const (
 	slowLeaderHangs     = "a node that takes over with unapplied changes refuses writes"
 	repeatBlocksChanges = "a leader that has promoted a voter accepts no more changes"
 	oldTermCannotVote   = "a node that has missed three elections does not vote"
+	learnersGetNothing  = "learners are sent no entries"
 	campaignerLags      = "a demoted node that has campaigned for long never catches up"
 )
 
@@ -115,7 +116,8 @@ func (s *roleStore) reaches(id string) bool {
 func (s *roleStore) campaign(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.defect == campaignerLags && !s.members[id] && !s.reaches(id) && s.hasQuorum(s.leader) {
+	votes, member := s.members[id]
+	if s.defect == campaignerLags && member && !votes && !s.reaches(id) && s.hasQuorum(s.leader) {
 		s.affected[id] = true
 	}
 }
@@ -206,6 +208,7 @@ func (s *roleStore) Ask(_ context.Context, id string) (nemesis.Standing, error) 
 	_, member := s.members[id]
 	stopped := s.affected[id] &&
 		slices.Contains([]string{learnersLag, returnedNodeLags, oldAddressKept, campaignerLags}, s.defect)
+	stopped = stopped || s.defect == learnersGetNothing && !s.members[id]
 	if member && s.reaches(id) && !stopped {
 		standing.Applied += uint64(1 + time.Since(s.began).Milliseconds())
 	}
@@ -327,7 +330,7 @@ func TestChangeRolesFindsBugsThatHealingCures(t *testing.T) {
 		campaignerLags: liveness.CatchUp} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newRoleStore(t, 3, "joint", defect, 1)
-			s.inject(nemesis.ChangeRoles, 1, 100)
+			s.inject(nemesis.ChangeRoles, 1, 200)
 			require.Equal(t, []liveness.Goal{goal}, s.missed, defect)
 		})
 	}
@@ -414,5 +417,15 @@ func TestAListingDoesNotWaitForRemovedNodes(t *testing.T) {
 		_, healed := s.inject(nemesis.ChangeRoles, 1, 3)
 		require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 		require.Zero(t, timeouts.Load())
+	})
+}
+
+func TestAPassSaysThatLearnersDidNotHaveToCatchUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRoleStore(t, 3, "joint", learnersGetNothing, 1)
+		_, healed := s.inject(nemesis.ChangeRoles, 1, 3)
+		require.Empty(t, s.missed)
+		require.Len(t, healed.Notes, 1)
+		require.Contains(t, healed.Notes[0], "Learners were not required to catch up")
 	})
 }

@@ -169,6 +169,10 @@ func divergence(round []checker.Observation) shortfall {
 	}
 	first := round[0]
 	for _, o := range round {
+		if o.Node == first.Node && o.Commit != o.Applied {
+			return shortfall{fmt.Sprintf("%s has applied %d entries, and its commit index is %d", o.Node, o.Applied,
+				o.Commit), []string{o.Node}}
+		}
 		if o.Applied != first.Applied || o.Commit != o.Applied {
 			return shortfall{fmt.Sprintf("%s has applied %d of %d, %s %d of %d",
 				first.Node, first.Applied, first.Commit, o.Node, o.Applied, o.Commit),

@@ -53,7 +53,7 @@ func pastStrategies(spec Spec) (all []strategy.Strategy) {
 	}
 	if spec.Floods {
 		all = append(all, strategy.Strategy{
-			Name: "divergent log", Share: 24, Length: 8 * time.Second, MinNodes: 3,
+			Name: "divergent log", Share: 36, Length: 8 * time.Second, MinNodes: 3,
 			First: []move{{Fault: nemesis.FloodLeader}},
 		})
 	}

@@ -135,14 +135,14 @@ var builtIn = []strategy.Strategy{
 	},
 	{
 		// A short run gets its episode of role changes from concurrent-reconfig, which has already started a spare node.
-		Name: "roles", Share: 120, Length: 15 * time.Second, Opening: -1, MinNodes: 3,
+		Name: "roles", Share: 240, Length: 15 * time.Second, Opening: -1, MinNodes: 3,
 		First: []move{{Fault: nemesis.ChangeRoles, Load: strategy.Burst}, {Fault: nemesis.ChangeRoles}},
 		Episode: func(d dice, first move) []move {
 			first.Hold.AtLeast = min(d.Elapsed/4, 20*time.Second)
 			return []move{first}
 		},
 	},
-	{Name: "bare majority", Share: 8, Length: 3 * time.Second, First: []move{{Fault: nemesis.IsolateMinority}}},
+	{Name: "bare majority", Share: 14, Length: 3 * time.Second, First: []move{{Fault: nemesis.IsolateMinority}}},
 	{
 		// A system whose leader's disk hangs may wait for that disk, so this hold does not wait for clients.
 		Name: "slow disk", Share: 1, Length: 2 * time.Second, Opening: -1, First: []move{{Fault: "slow-fsync"}},

@@ -57,6 +57,9 @@ func (a *availability) lastPhase(before, since *Work, whole time.Duration) lastP
 				lack.Node + " served beside another node only around a fault, so it may have been a second primary."}
 		}
 		s := a.obligationOf(lack, whole)
+		if t.Interrupted && t.End-whole < a.options.MaxGap { // a run that goes on waits that long for a recovery
+			m = misgiving{doubt.Interrupted, "The run was interrupted."}
+		}
 		p.failed = append(p.failed, s)
 		p.doubts[s] = m
 	}

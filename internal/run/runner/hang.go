@@ -8,6 +8,7 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/internal/judge"
+	"coup/nemesis"
 	"coup/workload"
 )
 
@@ -74,5 +75,20 @@ func (r *running) provesOutage(ctx context.Context, l *loop, world *realtime) bo
 	report, err := judge.IfStopped(ctx, r.Run.Dir(), l.world.Now(), stalls)
 	return err == nil && slices.ContainsFunc(report.DistinctFailures, func(f checker.Failure) bool {
 		return f.Verdict == checker.Unavailable && f.Known == ""
+	})
+}
+
+// hungAttempts is how many attempts to heal a fault may fail on a cluster that hangs. More would only delay the verdict.
+const hungAttempts = 2
+
+// hungDuring reports whether all nodes respond, but acknowledged none of the workload's writes during an action that
+// lasted as long as an outage may. Nodes that outlive the run never count as hung, since they must be restored.
+func (s *injector) hungDuring(action Injected) bool {
+	nodes := s.watch.Watch().Nodes
+	if !s.running || s.run.Traits.Attached != nil || action.excuse() != "" || action.End-action.Start < checker.MaxGap {
+		return false
+	}
+	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n nemesis.WatchedNode) bool {
+		return !n.Responded || n.Wrote > action.Start
 	})
 }

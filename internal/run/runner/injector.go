@@ -91,6 +91,7 @@ type cure struct {
 	began     time.Duration // time of the first heal attempt, which may have ended the fault; 0 before that
 	retryAt   time.Duration // time of the next heal attempt after a failed one
 	counted   int           // failed heal attempts that count toward healAttempts
+	hung      int           // the latest failed attempts in a row during which the cluster hung
 	uncounted int           // failed heal attempts during other faults, a stall or a planned exit
 	breach    string        // the first breach that a heal attempt reported; retries must not erase it
 	failed    bool          // the latest heal attempt failed, and no node was restarted since
@@ -394,7 +395,10 @@ func (s *injector) heal(l *lane) {
 			} else {
 				cure.uncounted++
 			}
-			if cure.counted < healAttempts && !s.noRetries && !s.discarded.Raised() {
+			if cure.hung++; !alone || !s.hungDuring(i) {
+				cure.hung = 0
+			}
+			if cure.counted < healAttempts && cure.hung < hungAttempts && !s.noRetries && !s.discarded.Raised() {
 				cure.retryAt = i.End + healPause
 				return
 			}

@@ -672,6 +672,22 @@ func TestHealing(t *testing.T) {
 			require.Equal(t, attached != nil, len(l.problems) > 0, l.problems)
 		}
 	})
+	t.Run("is given up sooner if the cluster hangs", func(t *testing.T) {
+		for hangs, want := range map[bool]int{true: hungAttempts, false: healAttempts} {
+			w := newFakeWorld()
+			fault := &fakeFault{name: "stop", heal: func(int) nemesis.Outcome {
+				w.broken = hangs
+				return nemesis.Outcome{Result: nemesis.ResultNotHealed}
+			}, install: func(int) nemesis.Outcome {
+				w.slow = checker.MaxGap
+				return nemesis.Outcome{Result: nemesis.ResultInstalled}
+			}}
+			o := testOptions()
+			o.Duration = 3 * time.Minute
+			play(t, w, o, fault)
+			require.Equal(t, want, fault.heals)
+		}
+	})
 	t.Run("that fails voids the run", func(t *testing.T) {
 		fault := &fakeFault{name: "stop", heal: func(int) nemesis.Outcome {
 			return nemesis.Outcome{Result: nemesis.ResultNotHealed, Reason: "n1>n2 still drops"}

@@ -20,6 +20,8 @@ const (
 	controlTime = 8 * time.Second
 	// probeAfter is how long a test relies on the clients for a write. They may all be waiting for nodes that are down.
 	probeAfter = time.Second
+	// silenceTime is how long a test may keep nodes down although the others have already made progress.
+	silenceTime = 2500 * time.Millisecond
 	// progressPause is the time between two looks at a goal.
 	progressPause = 40 * time.Millisecond
 )
@@ -165,6 +167,15 @@ func (t livenessTest) requireProgress(ctx context.Context, members []string) err
 	}
 	members = slices.DeleteFunc(slices.Clone(members), func(id string) bool { return !slices.Contains(t.connected, id) })
 	return t.require(ctx, liveness.CatchUp, t.scene.caughtUp(ctx, t.connected, members))
+}
+
+// requireLastingService requires another write once the nodes that are down have been silent for silenceTime. Some
+// systems stop serving only when their failure detector gives up on a member.
+func (t livenessTest) requireLastingService(ctx context.Context, downSince time.Time) error {
+	if rest := silenceTime - time.Since(downSince); rest <= 0 || !Pause(ctx, rest) {
+		return nil
+	}
+	return t.require(ctx, liveness.Write, t.scene.written(t.connected))
 }
 
 // expectProgress is the control of a test. It returns an error unless the members make the same progress without a

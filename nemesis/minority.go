@@ -58,7 +58,12 @@ func installMinority(ctx context.Context, s *Scene) (Installed, Outcome) {
 	}
 	test := livenessTest{scene: s, connected: connected, grace: time.Since(begun),
 		situation: situation(down, leaderPartitioned, connected)}
-	if err := test.requireProgress(ctx, nodes); err != nil && !errors.Is(err, errMissed) {
+	downSince := time.Now()
+	err := test.requireProgress(ctx, nodes)
+	if err == nil {
+		err = test.requireLastingService(ctx, downSince)
+	}
+	if err != nil && !errors.Is(err, errMissed) {
 		outcome.Notes = []string{fmt.Sprintf("A test of %s did not complete: %s.", IsolateMinority, describe(err))}
 	}
 	return partition, outcome

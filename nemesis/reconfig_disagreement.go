@@ -47,7 +47,7 @@ func (d *disagreements) take() []membership.Disagreement {
 }
 
 // differingVoters returns two listings that differ, of nodes that are certainly voters. A node that is joining or has
-// been removed may list anything, so each must be a voter in every listing, and no listed voter may have failed to
+// been removed may list anything, so each must be a voter in every listing, and no such voter may have failed to
 // respond: that one might know of a removal.
 func differingVoters(listings []membership.Request) (a, b membership.Request, found bool) {
 	var certain []membership.Request
@@ -59,7 +59,7 @@ func differingVoters(listings []membership.Request) (a, b membership.Request, fo
 				named, omitted = named || votes, omitted || !votes
 			}
 		}
-		if named && listing.Listed == nil {
+		if named && !omitted && listing.Listed == nil {
 			return a, b, false
 		}
 		if named && !omitted {

@@ -46,6 +46,8 @@ const (
 	campaignsFrom, campaignTime = 30 * time.Second, 15 * time.Second
 	// A member moves before one episode in movesEvery, and the victim is slow in one of slowsEvery.
 	movesEvery, slowsEvery = 4, 6
+	// One episode in waitsEvery keeps the minority down for silenceTime.
+	waitsEvery = 4
 	// slowSync is how long each fsync of a slow node takes.
 	slowSync = 150 * time.Millisecond
 )
@@ -124,9 +126,15 @@ func (e *episode) play(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	test := e.test(down, kind)
+	test, downSince := e.test(down, kind), time.Now()
 	if err := test.requireProgress(ctx, e.replicas(e.roles)); err != nil {
 		return err
+	}
+	// The only episode of a short run always waits.
+	if waits := e.rng.IntN(waitsEvery) == 0 || e.name != ChangeRoles; waits && len(down) > 0 {
+		if err := test.requireLastingService(ctx, downSince); err != nil {
+			return err
+		}
 	}
 	return e.requireRemoval(ctx, test, down)
 }

@@ -35,6 +35,7 @@ const (
 	slowLeaderHangs     = "a node that takes over with unapplied changes refuses writes"
 	repeatBlocksChanges = "a leader that has promoted a voter accepts no more changes"
 	oldTermCannotVote   = "a node that has missed three elections does not vote"
+	needsAllToRespond   = "the leader refuses writes once a voter has been silent for two seconds"
 	learnersGetNothing  = "learners are sent no entries"
 	campaignerLags      = "a demoted node that has campaigned for long never catches up"
 )
@@ -51,6 +52,7 @@ type roleStore struct {
 	slow        string         // the node whose disk is slow
 	divergent   string         // the node that was flooded while it was cut off
 	elections   map[string]int // how many transfers in a row each node has missed
+	cutAt       time.Time      // when the latest partition began
 	uncommitted int            // how often a leader without a quorum got large writes
 }
 
@@ -197,6 +199,7 @@ func (s *roleStore) Service(time.Time) (nemesis.Service, bool) {
 		}
 	}
 	hangs := (s.defect == failedTransferHangs || s.defect == slowLeaderHangs) && s.affected[s.leader]
+	hangs = hangs || s.defect == needsAllToRespond && balance < len(s.members) && time.Since(s.cutAt) > 2*time.Second
 	return nemesis.Service{Tried: true, Changed: elected && balance > 0 && !hangs}, true
 }
 
@@ -220,6 +223,7 @@ func (s *roleStore) Cut(ctx context.Context, links []cluster.Link) error {
 	err := s.memberStore.Cut(ctx, links)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.cutAt = time.Now()
 	for id := range s.members {
 		if s.defect == returnedNodeLags && s.hasQuorum(s.leader) && !s.reaches(id) {
 			s.affected[id] = true
@@ -427,5 +431,14 @@ func TestAPassSaysThatLearnersDidNotHaveToCatchUp(t *testing.T) {
 		require.Empty(t, s.missed)
 		require.Len(t, healed.Notes, 1)
 		require.Contains(t, healed.Notes[0], "Learners were not required to catch up")
+	})
+}
+
+// Catches a test that ends at the first write, before any failure detector has fired.
+func TestIsolateMinorityOutlastsAFailureDetector(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRoleStore(t, 3, "joint", needsAllToRespond, 1)
+		s.inject(nemesis.IsolateMinority, 1, 0)
+		require.Equal(t, []liveness.Goal{liveness.Write}, s.missed)
 	})
 }

@@ -1,6 +1,7 @@
 package incidental
 
 import (
+	"cmp"
 	"encoding/json"
 	"regexp"
 	"strings"
@@ -32,6 +33,11 @@ var bugs = []bug{
 		link:       "https://github.com/hashicorp/raft/issues/697",
 		signatures: []string{"node does not recover", "outage"},
 		active:     snapshotLoops,
+	},
+	{
+		link:       "docs/findings/README.md#membership-bugs-without-a-script",
+		signatures: []string{"outage"},
+		active:     refusedVoters,
 	},
 }
 
@@ -140,5 +146,40 @@ func snapshotLoops(logs []line) (found []checker.Span) {
 			}
 		}
 	}
+	return found
+}
+
+var (
+	configuration = regexp.MustCompile(`raft: updating configuration: .* servers="(.*)"`)
+	refusedVote   = regexp.MustCompile(`vote request since node is not (?:in configuration|a voter): from=(\S+)`)
+	voterAddress  = regexp.MustCompile(`Suffrage:Voter ID:\S+ Address:([^}]+)`)
+)
+
+// refusedVoters finds the periods without an elected leader in which a node of hashicorp/raft kept refusing its vote to
+// a voter, because it had missed the change that made the candidate one.
+func refusedVoters(logs []line) (found []checker.Span) {
+	var voters map[string]bool // by address, in the latest configuration of a leader
+	var refusals checker.Span
+	end := func() {
+		if refusals.Length() >= stuckAfter {
+			found = append(found, refusals)
+		}
+		refusals = checker.Span{}
+	}
+	for _, l := range logs {
+		if change := configuration.FindStringSubmatch(l.text); change != nil {
+			voters = map[string]bool{}
+			for _, voter := range voterAddress.FindAllStringSubmatch(change[1], -1) {
+				voters[voter[1]] = true
+			}
+		}
+		if refusal := refusedVote.FindStringSubmatch(l.text); refusal != nil && voters[refusal[1]] {
+			refusals = checker.Span{From: cmp.Or(refusals.From, l.at), To: l.at}
+		}
+		if strings.Contains(l.text, "raft: entering leader state") {
+			end()
+		}
+	}
+	end()
 	return found
 }

@@ -25,6 +25,10 @@ n3 [ERROR] raft: failed to append to logs: error="input/output error"
 	reinstall = `n3 [INFO]  raft: Installed remote snapshot
 n3 [WARN]  raft: previous log term mis-match: ours=2 remote=3
 `
+	addition = `n1 [INFO]  raft: updating configuration: command=AddVoter servers="[{Suffrage:Voter ID:n4 Address:a:7}]"
+`
+	refusal = `n3 [WARN]  raft: rejecting pre-vote request since node is not in configuration: from=a:7
+`
 	abort = ` [INFO]  raft: aborting pipeline replication: peer="{Voter n3 10.77.0.13:7000}"` + "\n"
 )
 
@@ -69,6 +73,9 @@ func TestAFailureNeedsTheSignatureAndTheMechanism(t *testing.T) {
 		"snapshot loop":      {strings.Repeat(reinstall, minLoops), outage, true},
 		"a few snapshots":    {strings.Repeat(reinstall, minLoops-1), outage, false},
 		"repaired logs":      {strings.Repeat(reinstall+"n3 raft: clearing log suffix\n", minLoops), outage, false},
+		"refused voter":      {addition + strings.Repeat(refusal, 6), outage, true},
+		"refused learner":    {strings.Replace(addition, ":Voter", ":Nonvoter", 1) + strings.Repeat(refusal, 6), outage, false},
+		"elected anyway":     {addition + strings.Repeat(refusal+"n2 raft: entering leader state\n", 6), outage, false},
 		"built-in entry":     {"", checker.Failure{Known: "link"}, true},
 	} {
 		results := t.TempDir()

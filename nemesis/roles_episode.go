@@ -41,9 +41,10 @@ const (
 	// The victim stays away for a time between these two. A long absence makes it campaign, or miss a snapshot.
 	shortestAbsence = 200 * time.Millisecond
 	longestAbsence  = 3 * time.Second
-	// After campaignsFrom in a run, one demoted victim in campaignsEvery stays away for campaignTime instead.
-	campaignsEvery              = 2
-	campaignsFrom, campaignTime = 30 * time.Second, 15 * time.Second
+	// One demoted victim in campaignsEvery stays away for campaignTime instead.
+	campaignsEvery, campaignTime = 2, 15 * time.Second
+	// slowFrom is the age of the run from which episodes have their slow variations.
+	slowFrom = 30 * time.Second
 	// A member moves before one episode in movesEvery, and the victim is slow in one of slowsEvery.
 	movesEvery, slowsEvery = 4, 6
 	// One episode in waitsEvery keeps the minority down for silenceTime.
@@ -55,6 +56,9 @@ const (
 // episodeStream returns a source of its own, so that the timing of one episode does not affect the choices of the next.
 func episodeStream(seed int) Rand { return rand.New(rand.NewPCG(uint64(seed), 0)) }
 
+// hasTime reports whether an episode may take long. A short run gets its only one from concurrent-reconfig.
+func (r *reconfiguration) hasTime() bool { return r.name == ChangeRoles && r.now() > slowFrom }
+
 // playEpisode plays one episode. If it returns an error, a part of it may still be active in r.failure.
 func (r *reconfiguration) playEpisode(ctx context.Context) (err error) {
 	defer func() { r.stuck = errors.Is(err, errMissed) }()
@@ -65,8 +69,7 @@ func (r *reconfiguration) playEpisode(ctx context.Context) (err error) {
 	if err := r.controlEpisode(ctx); err != nil {
 		return err
 	}
-	// A short run gets its only episode from concurrent-reconfig, and has no time for a restart.
-	if r.name == ChangeRoles && rng.IntN(movesEvery) == 0 {
+	if rng.IntN(movesEvery) == 0 && r.hasTime() {
 		if err := r.moveMember(ctx, rng); err != nil || r.violation != nil {
 			return err
 		}
@@ -143,7 +146,7 @@ func (e *episode) play(ctx context.Context) error {
 // Its term may then be far ahead when it returns.
 func (e *episode) letsVictimCampaign() bool {
 	chosen := e.rng.IntN(campaignsEvery) == 0
-	return chosen && e.name == ChangeRoles && e.now() > campaignsFrom && e.paused.Now == nil && e.roles.Demoted(e.victim)
+	return chosen && e.hasTime() && e.paused.Now == nil && e.roles.Demoted(e.victim)
 }
 
 // test returns the test of all nodes but those that are down. TCP may wait as long as a link was cut to retransmit.

@@ -38,7 +38,7 @@ func (m Model) Prepare(rng Rand, leader string, wantsLearner bool) (Step, bool) 
 	return Step{Op: membership.Remove, Node: id}, ok && len(voters) > minVoters
 }
 
-// Victim returns the node that will not hear of the episode's steps, or sometimes "". It prefers learners.
+// Victim returns the node that will not hear of the episode's steps, or sometimes "". It prefers members.
 func (m Model) Victim(rng Rand, leader string) string {
 	if rng.IntN(8) == 0 {
 		return ""
@@ -47,6 +47,9 @@ func (m Model) Victim(rng Rand, leader string) string {
 		return id
 	}
 	candidates := slices.DeleteFunc(without(m.ids, leader), func(id string) bool { return !m.Tolerates(id) })
+	if voters := without(candidates, without(candidates, m.having(voter)...)...); len(voters) > 0 && rng.IntN(3) > 0 {
+		candidates = voters
+	}
 	id, _ := pick(rng, candidates)
 	return id
 }
@@ -75,6 +78,12 @@ func (m Model) Next(rng Rand, leader, victim string, busy ...string) (Step, bool
 	for _, s := range valid {
 		if !slices.Contains(ops, s.Op) {
 			ops = append(ops, s.Op)
+		}
+	}
+	// A promotion or a demotion leaves a member that is wrong about its own role, so those come up more often.
+	for _, op := range []membership.Op{membership.Promote, membership.Demote} {
+		if slices.Contains(ops, op) {
+			ops = append(ops, op, op)
 		}
 	}
 	op, _ := pick(rng, ops)

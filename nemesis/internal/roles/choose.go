@@ -28,14 +28,20 @@ func (m Model) Prepare(rng Rand, leader string, wantsLearner bool) (Step, bool) 
 		id, ok := pick(rng, spares)
 		return Step{Op: membership.AddLearner, Node: id}, ok && wantsLearner && m.can.Learners && len(learners) == 0
 	}
+	leaving, canLeave := pick(rng, without(without(voters, m.fixed...), leader))
+	shrink := Step{Op: membership.Remove, Node: leaving}
+	canShrink := canLeave && len(voters) > minVoters
+	// Another voter would use up the only node that can be the learner.
+	if canShrink && wantsLearner && m.can.Learners && m.can.Rejoins && len(learners)+len(spares) == 1 {
+		return shrink, true
+	}
 	if id, ok := pick(rng, learners); ok && m.can.Learners {
 		return Step{Op: membership.Promote, Node: id}, true
 	}
 	if id, ok := pick(rng, spares); ok {
 		return Step{Op: membership.Add, Node: id}, true
 	}
-	id, ok := pick(rng, without(without(voters, m.fixed...), leader))
-	return Step{Op: membership.Remove, Node: id}, ok && len(voters) > minVoters
+	return shrink, canShrink
 }
 
 // Victim returns the node that will not hear of the episode's steps, or sometimes "". It prefers members.

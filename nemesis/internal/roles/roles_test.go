@@ -162,3 +162,11 @@ func TestARaceKeepsAQuorumAndPrefersReplacements(t *testing.T) {
 	}
 	require.Greater(t, 2*replacements, races)
 }
+
+func TestPreparationLeavesRoomForALearner(t *testing.T) {
+	m := New(ids[:5], nil, membership.Config{Voters: ids[:4]}, everything)
+	for wantsLearner, want := range map[bool]membership.Op{true: membership.Remove, false: membership.Add} {
+		step, _ := m.Prepare(rand.New(rand.NewPCG(1, 1)), "n1", wantsLearner)
+		require.Equal(t, want, step.Op)
+	}
+}

@@ -16,7 +16,7 @@ func unfinishedChange(e Evidence, f Fault, options Options) (Reason, bool) {
 	if f.Healing != NotHealed || f.Abandoned || f.Membership == nil {
 		return Reason{}, false
 	}
-	failed := lastFailures(f.Membership.Requests)
+	failed := lastFailures(f.Membership.Requests, workingRequests(e.Faults))
 	if len(failed) == 0 {
 		return Reason{}, false
 	}
@@ -42,10 +42,23 @@ func unfinishedChange(e Evidence, f Fault, options Options) (Reason, bool) {
 	return reason, true
 }
 
+// workingRequests returns the kinds of request that the system has acknowledged in any fault.
+func workingRequests(faults []Fault) map[membership.Op]bool {
+	worked := map[membership.Op]bool{membership.List: true} // a fault begins with a listing
+	for _, f := range faults {
+		if f.Membership == nil {
+			continue
+		}
+		for _, r := range f.Membership.Requests {
+			worked[r.Op] = worked[r.Op] || r.Result == membership.OK
+		}
+	}
+	return worked
+}
+
 // lastFailures returns the failed requests of coup itself since a change was last acknowledged or seen. It returns none
 // if one of them is of a kind that has never worked, since the client may be broken.
-func lastFailures(requests []membership.Request) (failed []membership.Request) {
-	worked := map[membership.Op]bool{membership.List: true} // a fault begins with a listing
+func lastFailures(requests []membership.Request, worked map[membership.Op]bool) (failed []membership.Request) {
 	var listed membership.Config
 	for _, r := range requests {
 		switch {
@@ -55,7 +68,6 @@ func lastFailures(requests []membership.Request) (failed []membership.Request) {
 				failed = append(failed, r)
 			}
 		case r.Listed == nil:
-			worked[r.Op] = true
 			failed = nil
 		case !r.Listed.Equal(listed):
 			listed = *r.Listed

@@ -21,6 +21,13 @@ func TestAChangeThatAHealthyQuorumNeverFinishesIsUnavailable(t *testing.T) {
 		"a change never worked":    {func(_ *Evidence, r *membership.Request) { r.Op = membership.Add }, Harness},
 		"the wait was short":       {func(_ *Evidence, r *membership.Request) { r.Return = 10 * s }, Harness},
 		"no write succeeded":       {func(e *Evidence, _ *membership.Request) { e.Ops = nil }, Harness},
+		"a change worked in an earlier fault": {func(e *Evidence, r *membership.Request) {
+			r.Op = membership.Add
+			earlier := fault("change-roles", 100, 500)
+			earlier.Membership = &membership.History{Version: 1, Requests: []membership.Request{
+				{Op: membership.Add, Member: "n4", Invoke: at(200), Return: at(300), Result: membership.OK}}}
+			e.Faults = append(e.Faults, earlier)
+		}, Unavailable},
 		"the machine stalled": {func(e *Evidence, _ *membership.Request) {
 			e.Stalls = []Span{{From: 6 * s, To: 39 * s}}
 		}, Inconclusive},

@@ -163,6 +163,10 @@ func (a *availability) doubtKind(s *requests.Streak) misgiving {
 	if !slices.ContainsFunc(s.Tries, ofUsualSize) && !a.everSucceeded(largeValues) {
 		return sizeLimit
 	}
+	if unlucky(s, a.evidence.Ops) {
+		return misgiving{doubt.RefusedKind, "However, it then succeeded, and other keys failed so often that chance " +
+			"may explain it."}
+	}
 	if !s.Custom() && (s.Worked || s.Key != "" && s.Node == "") && requests.RateLimit(s.Error) == "" {
 		return misgiving{}
 	}

@@ -34,6 +34,7 @@ type episode struct {
 	network *Partition      // the links that are cut at the moment
 	faults  *CompositeFault // everything that has to be healed
 	racing  sync.WaitGroup  // the step that races with the failure of the minority
+	deposed string          // a leader that was deposed during a transfer
 	suspect string          // a leader that has left a step unanswered without a reason
 }
 
@@ -79,7 +80,11 @@ func (r *reconfiguration) playEpisode(ctx context.Context) (err error) {
 	e.faults = Compose(r.Cluster, e.network)
 	r.failure.Now = e.faults
 	r.clients = 0
-	err = e.play(ctx)
+	if rng.IntN(interruptsEvery) == 0 && r.hasTime() && r.features.Transfers && !r.stopsWhenRemoved() {
+		err = e.interruptTransfer(ctx)
+	} else {
+		err = e.play(ctx)
+	}
 	if errors.Is(err, errMissed) {
 		e.racing.Wait()
 		return err
@@ -171,7 +176,11 @@ func (e *episode) leader(ctx context.Context) (string, error) {
 
 // cutOff changes the partition, so that exactly the given nodes are cut off.
 func (e *episode) cutOff(ctx context.Context, side []string) error {
-	links := Between(side, Without(e.network.Nodes, side...))
+	return e.cutOnly(ctx, Between(side, Without(e.network.Nodes, side...)))
+}
+
+// cutOnly changes the partition, so that exactly the given links are cut.
+func (e *episode) cutOnly(ctx context.Context, links []cluster.Link) error {
 	e.network.Links = append(e.network.Links, minus(links, e.network.Links)...)
 	_, err := e.network.Become(ctx, links)
 	return err
@@ -247,7 +256,8 @@ func (e *episode) failMinority(ctx context.Context, leader string) (down []strin
 		down = e.roles.Minority(e.rng, leader, e.victim)
 	}
 	begun := e.now()
-	var side []string
+	// The kernel of a halted node would still deliver what that node has sent to the victim.
+	links := Between(down, strings.Fields(e.victim))
 	switch {
 	case len(down) == 0:
 	case kind == leaderKilled:
@@ -255,10 +265,10 @@ func (e *episode) failMinority(ctx context.Context, leader string) (down []strin
 	case kind == leaderPaused:
 		_, err = e.halt(ctx, Freezing, down)
 	default:
-		side = down
+		links = Between(down, Without(e.network.Nodes, down...))
 	}
 	if err == nil {
-		err = e.cutOff(ctx, side)
+		err = e.cutOnly(ctx, links)
 	}
 	if err == nil {
 		err = e.paused.End(ctx)
@@ -329,5 +339,8 @@ func (e *episode) testAfterHealing(ctx context.Context) error {
 	members := Without(e.replicas(e.model()), Without(e.members(), e.replicas(e.roles)...)...)
 	test := livenessTest{scene: e.scene, connected: e.members(), situation: "every node had returned",
 		grace: disturbed + traits.Start + traits.Restart(len(members))}
-	return test.requireProgress(ctx, members)
+	if err := test.requireProgress(ctx, members); err != nil {
+		return err
+	}
+	return e.reinstate(ctx, test)
 }

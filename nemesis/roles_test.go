@@ -25,19 +25,20 @@ import (
 
 // The bugs of a roleStore. Healing cures each of them.
 const (
-	learnerIgnoresVotes = "a learner that was promoted behind its back does not vote"
-	failedTransferHangs = "a leader refuses writes after a failed transfer"
-	learnersLag         = "a demoted voter stops applying entries"
-	needsEveryVoter     = "changes need every voter"
-	returnedNodeLags    = "a node that was partitioned stops applying entries"
-	divergentLogStays   = "a node whose log diverges past a snapshot accepts no more entries"
-	oldAddressKept      = "the leader keeps the old address of a member"
-	slowLeaderHangs     = "a node that takes over with unapplied changes refuses writes"
-	repeatBlocksChanges = "a leader that has promoted a voter accepts no more changes"
-	oldTermCannotVote   = "a node that has missed three elections does not vote"
-	needsAllToRespond   = "the leader refuses writes once a voter has been silent for two seconds"
-	learnersGetNothing  = "learners are sent no entries"
-	campaignerLags      = "a demoted node that has campaigned for long never catches up"
+	learnerIgnoresVotes    = "a learner that was promoted behind its back does not vote"
+	failedTransferHangs    = "a leader refuses writes after a failed transfer"
+	learnersLag            = "a demoted voter stops applying entries"
+	needsEveryVoter        = "changes need every voter"
+	returnedNodeLags       = "a node that was partitioned stops applying entries"
+	divergentLogStays      = "a node whose log diverges past a snapshot accepts no more entries"
+	oldAddressKept         = "the leader keeps the old address of a member"
+	slowLeaderHangs        = "a node that takes over with unapplied changes refuses writes"
+	repeatBlocksChanges    = "a leader that has promoted a voter accepts no more changes"
+	oldTermCannotVote      = "a node that has missed three elections does not vote"
+	transferOutlivesLeader = "a leader that was deposed during a transfer to a dead node refuses writes"
+	needsAllToRespond      = "the leader refuses writes once a voter has been silent for two seconds"
+	learnersGetNothing     = "learners are sent no entries"
+	campaignerLags         = "a demoted node that has campaigned for long never catches up"
 )
 
 // A roleStore is a memberStore with demotions, transfers and an applied index. It also referees the liveness tests.
@@ -124,9 +125,13 @@ func (s *roleStore) campaign(id string) {
 	}
 }
 
-func (s *roleStore) transfer(_ context.Context, _, to cluster.Node) error {
+func (s *roleStore) transfer(ctx context.Context, at, to cluster.Node) error {
+	time.Sleep(time.Millisecond)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if state, _ := s.Process(ctx, to.ID); state.State == "dead" && !s.hasQuorum(at.ID) {
+		s.affected[at.ID] = s.affected[at.ID] || s.defect == transferOutlivesLeader
+	}
 	if !s.hasQuorum(to.ID) {
 		s.affected[s.leader] = s.affected[s.leader] || s.defect == failedTransferHangs
 		return errors.New("the transfer timed out")
@@ -198,7 +203,8 @@ func (s *roleStore) Service(time.Time) (nemesis.Service, bool) {
 			balance--
 		}
 	}
-	hangs := (s.defect == failedTransferHangs || s.defect == slowLeaderHangs) && s.affected[s.leader]
+	hangs := s.affected[s.leader] &&
+		slices.Contains([]string{failedTransferHangs, slowLeaderHangs, transferOutlivesLeader}, s.defect)
 	hangs = hangs || s.defect == needsAllToRespond && balance < len(s.members) && time.Since(s.cutAt) > 2*time.Second
 	return nemesis.Service{Tried: true, Changed: elected && balance > 0 && !hangs}, true
 }
@@ -210,8 +216,11 @@ func (s *roleStore) Ask(_ context.Context, id string) (nemesis.Standing, error) 
 	standing := nemesis.Standing{Leader: s.leader, Term: 1, Applied: 1}
 	_, member := s.members[id]
 	stopped := s.affected[id] &&
-		slices.Contains([]string{learnersLag, returnedNodeLags, oldAddressKept, campaignerLags}, s.defect)
-	stopped = stopped || s.defect == learnersGetNothing && !s.members[id]
+		slices.Contains([]string{returnedNodeLags, oldAddressKept}, s.defect)
+	if !s.members[id] {
+		stopped = stopped || s.defect == learnersGetNothing ||
+			s.affected[id] && (s.defect == learnersLag || s.defect == campaignerLags)
+	}
 	if member && s.reaches(id) && !stopped {
 		standing.Applied += uint64(1 + time.Since(s.began).Milliseconds())
 	}
@@ -331,7 +340,7 @@ func TestChangeRolesFindsBugsThatHealingCures(t *testing.T) {
 	for defect, goal := range map[string]liveness.Goal{learnerIgnoresVotes: liveness.Write,
 		failedTransferHangs: liveness.Write, learnersLag: liveness.CatchUp, needsEveryVoter: liveness.Change,
 		oldAddressKept: liveness.CatchUp, slowLeaderHangs: liveness.Write, oldTermCannotVote: liveness.Write,
-		campaignerLags: liveness.CatchUp} {
+		campaignerLags: liveness.CatchUp, transferOutlivesLeader: liveness.Write} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newRoleStore(t, 3, "joint", defect, 1)
 			s.inject(nemesis.ChangeRoles, 1, 200)

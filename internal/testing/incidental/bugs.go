@@ -35,6 +35,11 @@ var bugs = []bug{
 		active:     snapshotLoops,
 	},
 	{
+		link:       "https://github.com/hashicorp/raft/issues/696",
+		signatures: []string{"outage", "some operations never succeed"},
+		active:     endlessTransfers,
+	},
+	{
 		link:       "docs/findings/README.md#membership-bugs-without-a-script",
 		signatures: []string{"outage"},
 		active:     refusedVoters,
@@ -181,5 +186,28 @@ func refusedVoters(logs []line) (found []checker.Span) {
 		}
 	}
 	end()
+	return found
+}
+
+// endlessTransfers finds the periods in which a leader of hashicorp/raft refused requests because of a transfer that
+// had ended with an earlier leadership of that node.
+func endlessTransfers(logs []line) (found []checker.Span) {
+	deposed := map[string]bool{} // the node's latest transfer ended with the loss of its leadership
+	leads := map[string]time.Duration{}
+	for _, l := range logs {
+		switch {
+		case strings.Contains(l.text, "raft: starting leadership transfer"):
+			deposed[l.node] = false
+		case strings.Contains(l.text, "raft: lost leadership during transfer"):
+			deposed[l.node] = true
+			delete(leads, l.node)
+		case strings.Contains(l.text, "raft: entering leader state"):
+			leads[l.node] = l.at
+		case strings.Contains(l.text, "raft: leadership transfer in progress") && deposed[l.node]:
+			if since, again := leads[l.node]; again && l.at-since >= stuckAfter {
+				found = append(found, checker.Span{From: since, To: l.at})
+			}
+		}
+	}
 	return found
 }

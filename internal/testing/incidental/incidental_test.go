@@ -29,7 +29,11 @@ n3 [WARN]  raft: previous log term mis-match: ours=2 remote=3
 `
 	refusal = `n3 [WARN]  raft: rejecting pre-vote request since node is not in configuration: from=a:7
 `
-	abort = ` [INFO]  raft: aborting pipeline replication: peer="{Voter n3 10.77.0.13:7000}"` + "\n"
+	reelection = `n1 [DEBUG] raft: lost leadership during transfer (expected)
+n1 [INFO]  raft: entering leader state
+`
+	inTransfer = "n1 [DEBUG] raft: leadership transfer in progress\n"
+	abort      = ` [INFO]  raft: aborting pipeline replication: peer="{Voter n3 10.77.0.13:7000}"` + "\n"
 )
 
 // store writes a run whose nodes log one line per second, beginning after a minute.
@@ -76,7 +80,10 @@ func TestAFailureNeedsTheSignatureAndTheMechanism(t *testing.T) {
 		"refused voter":      {addition + strings.Repeat(refusal, 6), outage, true},
 		"refused learner":    {strings.Replace(addition, ":Voter", ":Nonvoter", 1) + strings.Repeat(refusal, 6), outage, false},
 		"elected anyway":     {addition + strings.Repeat(refusal+"n2 raft: entering leader state\n", 6), outage, false},
-		"built-in entry":     {"", checker.Failure{Known: "link"}, true},
+		"endless transfer":   {reelection + strings.Repeat(inTransfer, 6), outage, true},
+		"new transfer": {reelection + "n1 raft: starting leadership transfer\n" + strings.Repeat(inTransfer, 6), outage,
+			false},
+		"built-in entry": {"", checker.Failure{Known: "link"}, true},
 	} {
 		results := t.TempDir()
 		store(t, results, c.logs, c.failure)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/history/membership"
 	"coup/internal/nemesis/turns"
 )
 
@@ -132,12 +133,14 @@ type membershipFault struct {
 	scene   *Scene
 	by      cluster.Administered
 	nodes   cluster.Grower
-	before  []string  // the original nodes, all of which were members
-	added   []string  // the nodes that this fault started
-	members []string  // the latest membership confirmed by a majority
-	lister  string    // the node that reported it
-	pending time.Time // until then, a command that got no response may still take effect
-	absent  bool      // with Again: the nodes are currently removed
+	before  []string // the original nodes, all of which were members
+	added   []string // the nodes that this fault started
+	members []string // the latest membership confirmed by a majority
+	lister  string   // the node that reported it
+	// unfinished holds the failed commands since the last acknowledged one. Their times are since the run began.
+	unfinished []membership.Request
+	pending    time.Time // until then, a command that got no response may still take effect
+	absent     bool      // with Again: the nodes are currently removed
 
 	partition Successive // of proveEffect
 	turns     turns.Queue
@@ -250,7 +253,9 @@ func (r *membershipFault) order(ctx context.Context, id string, member bool) err
 		if slices.Contains(r.members, id) == member {
 			return nil
 		}
+		request := membership.Request{Op: membership.Remove, Member: id, Node: node, Invoke: r.scene.elapsed()}
 		if member {
+			request.Op = membership.Add
 			nodes := r.Cluster.Nodes()
 			err = orders.Add(ctx, node, nodes[slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == id })])
 			err = cluster.NameRequest("add "+id, node, err)
@@ -258,6 +263,10 @@ func (r *membershipFault) order(ctx context.Context, id string, member bool) err
 			err = cluster.NameRequest("remove "+id, node, orders.Remove(ctx, node, id))
 		}
 		r.turns.Record(node, err)
+		request.Return, request.Result, request.Error = r.scene.elapsed(), resultOf(err), describe(err)
+		if r.unfinished = append(r.unfinished, request); err == nil {
+			r.unfinished = nil
+		}
 		if err != nil && !errors.As(err, new(*cluster.RefusedError)) {
 			r.pending = time.Now().Add(PendingTime)
 		}
@@ -352,6 +361,9 @@ func (r *membershipFault) back(ctx context.Context) error {
 	}
 	if err := r.scene.RestartExitedLeaders(ctx, slices.Concat(r.added, r.Remove)...); err != nil {
 		return err
+	}
+	if n := len(r.unfinished); n > 0 && time.Now().Before(r.pending) {
+		return fmt.Errorf("the last request was %s (%s)", r.unfinished[n-1].Title(), r.unfinished[n-1].Outcome())
 	}
 	if time.Now().Before(r.pending) {
 		return errors.New("an admin command is still pending")

@@ -1,6 +1,8 @@
 package nemesis_test
 
 import (
+	"context"
+	"errors"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -92,6 +94,22 @@ func TestACombinationFindsMembersThatARestartBringsBack(t *testing.T) {
 		events, violation := s.combine("restarted+reconfigured", 1)
 		require.ErrorAs(t, violation, new(*membership.Violation))
 		require.ErrorAs(t, events[1].Membership.Check(), new(*membership.Violation))
+	})
+}
+
+// Catches a harness error for a system that never finishes the addition.
+func TestACombinationRecordsTheAdditionsThatNeverFinish(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "stale", "", 1)
+		s.listingLag = 0
+		s.server.Membership.Add = func(context.Context, cluster.Node, cluster.Node) error { return errors.New("timeout") }
+		events, _ := s.combine("restarted+reconfigured", 1)
+		require.Equal(t, nemesis.ResultNotHealed, events[1].Result)
+		require.Greater(t, len(events[1].Membership.Requests), 1)
+		for _, r := range events[1].Membership.Requests {
+			require.Equal(t, membership.Add, r.Op)
+			require.Equal(t, membership.Unknown, r.Result)
+		}
 	})
 }
 

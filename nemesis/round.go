@@ -248,6 +248,9 @@ func (r *round) Heal(ctx context.Context) Outcome {
 		record.Unrestored, record.Voters = o.Result != ResultHealed, r.removal.voters
 	}
 	o.Maintenance, o.Membership = r.endMaintenance(ctx, o.Result == ResultHealed), r.removal.listings()
+	if record.Unrestored && len(r.removal.unfinished) > 0 {
+		o.Membership = r.removal.unrestored()
+	}
 	if r.steering != nil {
 		record = r.steering.result(record.Unrestored)
 		o.Untested = record.untested(r.options.isNamed())

@@ -214,6 +214,16 @@ func (r *round) healMembers(ctx context.Context) Outcome {
 	return o
 }
 
+// unrestored returns the history of a removal that could not be undone, which ends with the failed attempts.
+func (r *removal) unrestored() *membership.History {
+	h := membership.History{Version: membership.Version, Initial: membership.Config{Voters: r.before}}
+	if r.history != nil {
+		h = *r.history
+	}
+	h.Requests = slices.Concat(h.Requests, r.unfinished)
+	return &h
+}
+
 // listings returns the history if a listing is in it, and else nil. r may be nil.
 func (r *removal) listings() *membership.History {
 	if r == nil || r.history == nil || r.history.Stats().Listings == 0 {

@@ -395,7 +395,7 @@ func (s *injector) heal(l *lane) {
 			} else {
 				cure.uncounted++
 			}
-			if cure.hung++; !alone || !s.hungDuring(i) {
+			if cure.hung++; !alone || !s.hungDuring(i, outcome) {
 				cure.hung = 0
 			}
 			if cure.counted < healAttempts && cure.hung < hungAttempts && !s.noRetries && !s.discarded.Raised() {

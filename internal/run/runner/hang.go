@@ -81,9 +81,8 @@ func (r *running) provesOutage(ctx context.Context, l *loop, world *realtime) bo
 // hungAttempts is how many attempts to heal a fault may fail on a cluster that hangs. More would only delay the verdict.
 const hungAttempts = 2
 
-// hungDuring reports whether all nodes respond, but acknowledged none of the workload's writes or no membership change
-// during an action that lasted as long as an outage may. Nodes that outlive the run never count as hung, since they
-// must be restored.
+// hungDuring reports whether all nodes respond, but acknowledged no write or no membership change during an action that
+// lasted as long as an outage may. Nodes that outlive the run never count as hung, since they must be restored.
 func (s *injector) hungDuring(action Injected, outcome nemesis.Outcome) bool {
 	changesFail := outcome.Combination != nil && outcome.Combination.Unrestored && outcome.Membership != nil
 	nodes := s.watch.Watch().Nodes

@@ -78,7 +78,7 @@ func (r *running) provesOutage(ctx context.Context, l *loop, world *realtime) bo
 	})
 }
 
-// hungAttempts is how many attempts to heal a fault may fail on a cluster that hangs. More would only delay the verdict.
+// hungAttempts is how many attempts to heal a fault may fail on a cluster that hangs. More only delay the verdict.
 const hungAttempts = 2
 
 // hungDuring reports whether all nodes respond, but acknowledged no write or no membership change during an action that

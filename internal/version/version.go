@@ -10,7 +10,7 @@ import (
 )
 
 // Number is the version of this source. docs/guides/upgrade.md has a section for each one.
-const Number = "0.9.0"
+const Number = "0.10.0"
 
 // stamp overrides the whole version. Set it with:
 //

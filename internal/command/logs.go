@@ -31,7 +31,8 @@ func (a *app) newLogs() *cobra.Command {
 		Short: "Show node logs merged with faults and operations",
 		Long: `Show the logs of all nodes in time order, together with the faults. With --at, show only the period
 around that time, and include client operations. Times count from the start of the run, as in the
-report. Lines from the named nodes are marked, and --only hides the other nodes.`,
+report. Lines from the named nodes are marked, and --only hides the other nodes. A terminal shows
+a JSON record as its time, level, message and fields. For the raw text, pipe the output.`,
 		Example: `  coup logs latest n2 --at 9.79s`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -125,6 +126,9 @@ func printLogs(t *terminal.Terminal, logged, events []rundir.Line, marked []stri
 			mark = ">"
 		case only && len(marked) > 0:
 			continue
+		}
+		if t.Live {
+			l.Text = report.ReadableLog(l.Text)
 		}
 		if l.File != "" {
 			l.Text = "[" + l.File + "] " + l.Text

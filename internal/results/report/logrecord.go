@@ -23,15 +23,31 @@ func ReadableLog(line string) string {
 	if !strings.HasPrefix(line, "{") || !json.Valid([]byte(line)) {
 		return line
 	}
+	return readableRecord(line)
+}
+
+// readableQuote is like ReadableLog for a line that a suspect quotes. That begins with its node, and may be truncated.
+func readableQuote(quote string) string {
+	node, line, _ := strings.Cut(quote, ": ")
+	if !strings.HasPrefix(line, "{") {
+		return quote
+	}
+	return node + ": " + readableRecord(line)
+}
+
+// readableRecord formats the complete fields at the start of a JSON object, and marks a rest with an ellipsis.
+func readableRecord(line string) string {
 	var head [len(recordKeys)]string
 	var fields []string
 	decoder := json.NewDecoder(strings.NewReader(line)) // unlike a map, it keeps the order of the fields
-	_, _ = decoder.Token()                              // valid JSON causes no errors
+	_, _ = decoder.Token()                              // the opening brace
 	for decoder.More() {
 		token, _ := decoder.Token()
 		name, _ := token.(string)
 		var raw json.RawMessage
-		_ = decoder.Decode(&raw)
+		if err := decoder.Decode(&raw); err != nil {
+			break
+		}
 		value, isText := logValue(raw)
 		place := slices.IndexFunc(recordKeys[:],
 			func(keys []string) bool { return slices.Contains(keys, strings.ToLower(name)) })
@@ -46,6 +62,9 @@ func ReadableLog(line string) string {
 	}
 	if head[2] == "" { // without a message, it may be data
 		return line
+	}
+	if !json.Valid([]byte(line)) {
+		fields = append(fields, "…")
 	}
 	if at, err := time.Parse(time.RFC3339Nano, head[0]); err == nil {
 		head[0] = at.Format("15:04:05.000")

@@ -11,7 +11,9 @@ import (
 	"coup/checker"
 	"coup/internal/command/terminal"
 	"coup/internal/format"
+	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
+	"coup/internal/results/answers"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/raftlab/sweep"
@@ -69,7 +71,7 @@ func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict checker.Verdict, r
 		t.Printf("%s", t.Headline(verdict, fmt.Sprintf("no violation was found in %s", format.Of(r.Runs, "run"))))
 		return
 	}
-	t.Printf("%s\n", t.Paint(terminal.VerdictColor(string(verdict)), strings.ToUpper(string(verdict))))
+	t.Answers("", opening(r, verdict))
 	for _, reason := range reasons {
 		t.Printf("  - %s\n", t.Hanging(reason, 4))
 	}
@@ -84,6 +86,25 @@ func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict checker.Verdict, r
 		t.Printf("\nTo minimize seed %d to a short scenario:\n  %s\n", first.Seed,
 			t.Program.Command(shrink(first.Seed)))
 	}
+}
+
+// opening returns the headline of a sweep, which names the first failure with its verdict.
+func opening(r sweep.Result, verdict checker.Verdict) answers.Answers {
+	a := answers.Answers{Verdict: verdict, Headline: verdict.Meaning()}
+	i := slices.IndexFunc(r.Failures, func(f sweep.Failure) bool { return f.Verdict == verdict })
+	if i < 0 {
+		return a
+	}
+	f := r.Failures[i]
+	title := failure.RuleHeadline(f.Check, f.Text)
+	if f.Check == checker.NameLinearizability && verdict == checker.Violation {
+		title = "A history is not linearizable"
+	}
+	if title != "" {
+		a.Headline = title
+		a.Failure = &answers.Failure{Failure: checker.Failure{Title: title, Verdict: verdict}}
+	}
+	return a
 }
 
 // reached returns the table of event counts.
@@ -117,21 +138,22 @@ func SweepPage(r sweep.Result, verdict checker.Verdict, reasons []string, about 
 	again, shrink func(uint64) string) report.Series {
 	page := report.Series{
 		Info: about, Verdict: verdict, Ops: r.Ops, OK: r.OK, Notes: reasons[len(r.Failures):], Repeat: about.Repeat(),
+		Answers: opening(r, verdict),
 		Line: fmt.Sprintf(
 			"%s in the simulator from seed %d; %s failed. %s operations in %s of simulated time, with %s proven active.",
 			format.Of(r.Runs, "run"), r.First, format.Count(r.Failed), format.Count(r.Ops), format.Time(r.Simulated),
 			format.Of(r.Faults, "fault")),
 	}
-	for _, failure := range r.Failures {
+	for _, f := range r.Failures {
 		found := report.Finding{
-			Name: fmt.Sprintf("seed %d, %s", failure.Seed, failure.Check), Verdict: failure.Verdict,
-			Reasons: []string{failure.Text},
-			Ways: []report.Way{{To: "To reproduce", Command: again(failure.Seed)},
-				{To: "To reproduce with a full report", Command: failure.Run}},
+			Name: fmt.Sprintf("seed %d, %s", f.Seed, f.Check), Verdict: f.Verdict,
+			Reasons: []string{f.Text},
+			Ways: []report.Way{{To: "To reproduce", Command: again(f.Seed)},
+				{To: "To reproduce with a full report", Command: f.Run}},
 		}
-		if !onlyClientsSaw(failure) {
+		if !onlyClientsSaw(f) {
 			found.Ways = append(found.Ways, report.Way{To: "To minimize",
-				Command: shrink(failure.Seed)})
+				Command: shrink(f.Seed)})
 		}
 		page.Findings = append(page.Findings, found)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/command/terminal"
+	"coup/internal/results/rundir"
 	"coup/raftlab/sweep"
 )
 
@@ -50,6 +51,10 @@ func TestAFindingEndsWithWhatToDo(t *testing.T) {
 	PrintSweep(shown, result, verdict, reasons, f.RepeatCommand, f.ShrinkCommand)
 	require.True(t, strings.HasSuffix(said.String(), "scenario:\n  "+"coup shrink --seed 5"+"\n"), said.String())
 	require.Less(t, strings.Count(said.String(), "\n"), 15, said.String())
+	const headline = "A node that lacked committed entries took part in an election (I4)"
+	require.Contains(t, said.String(), "VIOLATION  "+headline)
+	page := SweepPage(result, verdict, reasons, rundir.Info{}, f.RepeatCommand, f.ShrinkCommand)
+	require.Equal(t, headline, page.Answers.Headline)
 }
 
 // Catches a sweep that requires events of runs in which they are rarer than assumed.

@@ -1,6 +1,7 @@
 package failure
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 
@@ -61,12 +62,18 @@ const (
 
 // invariantHeadline returns a sentence on the violation of a rule, followed by the rule's name.
 func invariantHeadline(r checker.Reason) string {
-	for _, b := range breaches[r.Rule] {
-		if strings.Contains(r.Text, b.phrase) {
-			return b.headline + " (" + r.Rule + ")"
+	return cmp.Or(RuleHeadline(r.Rule, r.Text), "The invariant "+r.Rule+" does not hold")
+}
+
+// RuleHeadline returns the headline for a checker's text on a broken rule, or "" if the rule is no invariant of Raft or
+// of the simulator.
+func RuleHeadline(rule, text string) string {
+	for _, b := range breaches[rule] {
+		if strings.Contains(text, b.phrase) {
+			return b.headline + " (" + rule + ")"
 		}
 	}
-	return "The invariant " + r.Rule + " does not hold"
+	return ""
 }
 
 // qualifiedPoint matches the name of a crash point that counts the calls on a file, between backquotes.

@@ -28,7 +28,8 @@ func (r *Report) quoteErrors(evidence Evidence) {
 // mostFrequentError considers the operations that an outage affected. If its time is unknown, those are the ones after
 // the last success of their type.
 func mostFrequentError(ops []history.Op, outage *record.Anomaly) startup.Error {
-	if outage.Kind == record.AnomalyLateNotification || outage.Kind == record.AnomalyUnexpiredLease {
+	switch outage.Kind {
+	case record.AnomalyLateNotification, record.AnomalyUnexpiredLease, record.AnomalyUnfinishedChange:
 		return startup.Error{} // operations were served
 	}
 	var errors startup.Tally

@@ -244,6 +244,8 @@ func (f *fault) action(s *symptom) string {
 	when := "at " + format.Time(f.begun)
 	if f.InFirstStart() {
 		when = "in the first start"
+	} else if hang := s.changesHangSince(); f.class == nemesis.ClassMembership && f.begun < hang && hang < f.cleared {
+		when = fmt.Sprintf("from %s until changes began to hang at %s", format.Time(f.begun), format.Time(hang))
 	} else if f.cleared != checker.Never && len(f.killed) == 0 {
 		when = fmt.Sprintf("from %s to %s", format.Time(f.begun), format.Time(f.cleared))
 	} else if f.killsAfterWaiting() {
@@ -339,10 +341,15 @@ func (f *fault) observed(s *symptom) string {
 func (f *fault) lastSteps(s *symptom) string {
 	const mostSteps = 3
 	var steps []string
+	until := s.at
+	if hang := s.changesHangSince(); hang > 0 { // the later steps are retries
+		until = hang
+	}
 	for _, step := range slices.Backward(f.source.Steps()) {
-		active := !step.Request && !step.EndUnknown && step.Cleared >= s.at // requests must not crowd it out
-		if step.Begun <= s.at && (len(steps) < mostSteps || active) {
-			steps = append(steps, format.Shorten(step.String(), 50)+" at "+format.Time(step.Begun))
+		active := !step.Request && !step.EndUnknown && step.Cleared >= until // requests must not crowd it out
+		if step.Begun <= until && (len(steps) < mostSteps || active) {
+			step.Detail = format.Shorten(step.Detail, 36)
+			steps = append(steps, step.String()+" at "+format.Time(step.Begun))
 		}
 	}
 	if len(steps) == 0 {

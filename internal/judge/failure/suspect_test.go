@@ -7,7 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
+	"coup/history/membership"
 )
 
 func TestASuspectNamesEmptiedFilesFirst(t *testing.T) {
@@ -30,4 +32,19 @@ func TestAKillThatOnlyTriggersACrashPointIsASuspect(t *testing.T) {
 		Run{Members: members, Events: events(injected(1, "kill-all", 10, 11, "n1"), search)})
 	require.Equal(t, 2, found[0].Suspects[0].ID)
 	require.Equal(t, PowerLoss, found[0].Cause)
+}
+
+// Catches a suspect that spans the whole hang, and that lists the retries instead of the steps which led to it.
+func TestTheSuspectOfAMembershipHangEndsWhereTheHangBegan(t *testing.T) {
+	changes := injected(1, "change-roles", 1, 60, "n1")
+	changes[1].Membership = &membership.History{Version: 1, Requests: []membership.Request{
+		{Op: membership.Add, Member: "n4", Invoke: seconds(5), Return: seconds(6), Result: membership.OK},
+		{Op: membership.Remove, Member: "n2", Invoke: seconds(10), Return: seconds(11), Result: membership.Unknown},
+		{Op: membership.Remove, Member: "n3", Invoke: seconds(50), Return: seconds(51), Result: membership.Unknown}}}
+	hang := checker.Anomaly{Kind: record.AnomalyUnfinishedChange, Since: seconds(10)}
+	failures := Group([]checker.Reason{hang.Reason(checker.Unavailable, "No change finished.")}, Run{Events: changes})
+	text := failures[0].Suspects[0].Text
+	require.Contains(t, text, "from 1.0s until changes began to hang at 10.0s")
+	require.Contains(t, text, "add n4")
+	require.NotContains(t, text, "remove n3")
 }

@@ -174,6 +174,14 @@ var isolationAnomalies = []string{"G0", "G1b", "G1c", "lost-update", "G-single",
 // strength returns the position of the symptom's rule in isolationAnomalies from 1, or 0 if it has none.
 func (s *symptom) strength() int { return slices.Index(isolationAnomalies, s.Rule) + 1 }
 
+// changesHangSince returns the time from which no membership change finished, or 0 for any other symptom.
+func (s *symptom) changesHangSince() time.Duration {
+	if s.Anomaly == nil || s.Anomaly.Kind != record.AnomalyUnfinishedChange {
+		return 0
+	}
+	return s.Anomaly.Since
+}
+
 // isWriteSkew reports whether the symptom is a cycle of transactions that each read a valid snapshot. Damaged files do
 // not explain that.
 func (s *symptom) isWriteSkew() bool { return s.Rule == "G2-item" || s.Rule == "G2" }

@@ -209,7 +209,7 @@ func (f *batchFlags) divide(cmd *cobra.Command, p *batch.Profile) (*shard.Record
 
 // printBatch prints the verdict of a batch, and the cells that failed or did not run.
 func printBatch(t *terminal.Terminal, r batch.Report, dir string) {
-	a := r.Answers()
+	a := r.Answers(dir)
 	if a.Failure == nil {
 		a.Headline = r.Outcome().Meaning()
 	}

@@ -2,15 +2,16 @@ package batch
 
 import (
 	"fmt"
+	"path"
 
 	"coup/checker"
 	"coup/internal/format"
 	"coup/internal/results/answers"
 )
 
-// Answers returns the opening of the batch's reports. It adds up the cells that have a scope and no harness error.
-func (r Report) Answers() answers.Answers {
-	t := answers.Test{Report: checker.Report{Verdict: r.Verdict}, Failure: r.leadingFailure()}
+// Answers returns the opening of the reports in dir. It adds up the cells that have a scope and no harness error.
+func (r Report) Answers(dir string) answers.Answers {
+	t := answers.Test{Report: checker.Report{Verdict: r.Verdict}, Failure: r.leadingFailure(dir)}
 	withRegisters := 0
 	for _, c := range r.Cells {
 		if c.Scope == nil || c.Verdict == checker.Harness {
@@ -38,18 +39,32 @@ func (r Report) Answers() answers.Answers {
 	return t.Answers()
 }
 
-// leadingFailure returns the failure that explains the verdict, or nil. The record of failures knows most about it.
-func (r Report) leadingFailure() *answers.Failure {
-	if f := r.Overview.Leading(r.Verdict); f != nil {
+// leadingFailure returns the failure that explains the verdict, or nil. The record of failures knows most about it,
+// but only the cell's run has Porcupine's page.
+func (r Report) leadingFailure(dir string) *answers.Failure {
+	if f, system := r.Overview.Leading(r.Verdict); f != nil {
+		for _, c := range r.Broken() {
+			if c.Test != nil && c.Test.System == system && c.link(dir, f) {
+				break
+			}
+		}
 		return f
 	}
 	for _, c := range r.Broken() {
 		unlisted := c.Test.Unlisted()
 		if i := answers.Leading(r.Verdict, unlisted); i >= 0 {
-			return &answers.Failure{Failure: unlisted[i], Command: c.Again()}
+			f := &answers.Failure{Failure: unlisted[i], Command: c.Again()}
+			c.link(dir, f)
+			return f
 		}
 	}
 	return nil
+}
+
+// link points the links of a failure at the cell's run, and reports whether that shows the failure.
+func (c Result) link(dir string, f *answers.Failure) bool {
+	page := c.page(dir)
+	return page != "" && f.LinkTo(dir, path.Dir(page))
 }
 
 // withoutTexts returns a scope without the parts that only the report of its cell shows. s may be nil.

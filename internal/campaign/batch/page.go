@@ -126,7 +126,7 @@ func (r Report) Write(dir string) error {
 	page := report.Series{
 		Info: rundir.Info{Name: "batch " + r.Profile, Started: r.Began, Timeline: checker.Timeline{End: r.Took},
 			Options: options, Versions: map[string]string{"coup": version.Self()}},
-		Verdict: r.Verdict, Line: r.Line() + ".", Answers: r.Answers(),
+		Verdict: r.Verdict, Line: r.Line() + ".", Answers: r.Answers(dir),
 		Tables: append(r.news(), report.Table{Name: "All cells", Rows: r.Rows(), Pages: pages}),
 		Files:  []string{FileReport},
 	}

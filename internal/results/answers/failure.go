@@ -123,6 +123,29 @@ func leadingFailure(dir string, r checker.Report) *Failure {
 	return f
 }
 
+// LinkTo points the links of a failure at the run or search that showed it, whose path from the report in dir is link.
+// It returns false, and changes nothing, if that has no such failure.
+func (f *Failure) LinkTo(dir, link string) bool {
+	run := filepath.Join(dir, filepath.FromSlash(link))
+	r, _ := rundir.LoadVerdict(run) // a missing verdict has no failures
+	i := slices.IndexFunc(r.DistinctFailures, func(other checker.Failure) bool {
+		return other.Signature == f.Signature && other.Cause == f.Cause && other.Known == f.Known
+	})
+	if i < 0 {
+		return false
+	}
+	shown := r.DistinctFailures[i]
+	if shown.In != "" {
+		link = path.Join(link, shown.In)
+		run = filepath.Join(dir, filepath.FromSlash(link))
+		r, _ = rundir.LoadVerdict(run)
+	}
+	f.Failure = shown
+	f.Page = path.Join(link, "report.html")
+	f.Porcupine = VisualizationOf(run, link, r, f.Signature)
+	return true
+}
+
 // command returns the command that reproduces one of the failures of the run in dir.
 func command(dir string, info rundir.Info, all []checker.Failure, signature string) string {
 	if _, err := os.Stat(filepath.Join(dir, rundir.FileWindows)); err == nil || info.Recipe != nil {

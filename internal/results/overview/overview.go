@@ -47,6 +47,7 @@ type Failure struct {
 	Listing string     `json:"-" text:"whole"` // the TOML that lists it as known
 	Page    string     `json:"-" text:"whole"`
 
+	system   failurerecord.System
 	sample   checker.Failure
 	evidence string // the directory of its reproducer; may be empty
 }
@@ -101,7 +102,7 @@ func describe(r *failurerecord.Record, e *failurerecord.Entry, v View) Failure {
 	sample, p := e.Failure(), e.Reproducer
 	f := Failure{ID: e.ID, State: r.State(e, v.Round), System: nameOf(r, e.System), Title: sample.Title,
 		Signature: sample.Signature, Known: sample.Known, Steps: p.Steps, sample: sample, evidence: r.Evidence(e),
-		Showed: !e.Imported() && !e.Last.At.Before(cmp.Or(v.Round, r.History(e.System).Latest))}
+		system: e.System, Showed: !e.Imported() && !e.Last.At.Before(cmp.Or(v.Round, r.History(e.System).Latest))}
 	fact := func(label, text string) {
 		if text != "" {
 			f.Facts = append(f.Facts, []string{label, text})
@@ -214,16 +215,17 @@ func (o *Overview) Counts() string {
 	return cmp.Or(strings.Join(parts, ", "), "none")
 }
 
-// Leading returns the most urgent failure that showed in the round and has a verdict, or nil. o may be nil.
-func (o *Overview) Leading(verdict checker.Verdict) *answers.Failure {
+// Leading returns the most urgent failure that showed in the round and has a verdict, and its system. The failure is
+// nil if there is none. o may be nil.
+func (o *Overview) Leading(verdict checker.Verdict) (*answers.Failure, failurerecord.System) {
 	if o == nil {
-		return nil
+		return nil, failurerecord.System{}
 	}
 	i := slices.IndexFunc(o.Failures, func(f Failure) bool {
 		return f.Urgent() && f.Showed && f.sample.Verdict == verdict
 	})
 	if i < 0 {
-		return nil
+		return nil, failurerecord.System{}
 	}
 	f := o.Failures[i]
 	leading := &answers.Failure{Failure: f.sample, Commits: f.Commits, Command: f.Command, Page: f.Page,
@@ -234,7 +236,7 @@ func (o *Overview) Leading(verdict checker.Verdict) *answers.Failure {
 	if checked, err := rundir.LoadVerdict(f.evidence); err == nil && f.evidence != "" {
 		leading.Porcupine = answers.VisualizationOf(f.evidence, path.Dir(f.Page), checked, f.Signature)
 	}
-	return leading
+	return leading, f.system
 }
 
 var statusOf = map[failurerecord.State]string{

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"coup/checker"
+	facts "coup/checker/record"
 	"coup/internal/format"
 	"coup/systems"
 )
@@ -24,7 +25,8 @@ func (k *soaking) noteLimits(window int, r checker.Report) {
 	if slices.ContainsFunc(r.Checkers, func(c checker.Result) bool {
 		return !c.Skipped && slices.Contains(windowOnly, c.Name)
 	}) {
-		r.Scope.Note("Leaders, terms, indexes and revisions were compared only within each window.")
+		facts.AddNotes(r.Scope, facts.NoteDetail,
+			"Leaders, terms, indexes and revisions were compared only within each window.")
 	}
 	if k.redelivers() {
 		r.Scope.Note("Delivery is at least once, so any element was accepted from the queues of earlier windows.")

@@ -15,11 +15,12 @@ import (
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
 	"coup/internal/results/report"
+	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 
 // windowsDir is the subdirectory of a soak that holds the kept windows.
-const windowsDir = "windows"
+const windowsDir = rundir.DirWindows
 
 // maxListedWindows is how many windows a report lists at most.
 const maxListedWindows = 1000

@@ -67,7 +67,7 @@ func answerPassage(text, label string, failed bool) passage {
 		return prose(text, 0, useful)
 	}
 	if failed {
-		return prose(text, 1, optional)
+		return prose(text, 0, optional)
 	}
 	return prose(text, 1, useful)
 }

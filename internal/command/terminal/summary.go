@@ -35,9 +35,6 @@ func (t *Terminal) summary(dir string, r checker.Report, a answers.Answers) stri
 	if r.Stats.OK == 0 && r.Verdict != checker.Pass { // what such a run has covered is beside the point
 		a = a.Without(answers.History, answers.Faults, answers.Failover, answers.NotTested, "note")
 	}
-	if a.Failure != nil && r.Verdict != checker.Pass { // the proof needs the space, and the report has these
-		a = a.Without(answers.Failover, answers.NotTested)
-	}
 	return fit(t.verdictPassages(dir, r, a), limit)
 }
 

@@ -46,10 +46,10 @@ func TestTheHistoryIsCalledLinearizableOnlyIfItWasFoundSo(t *testing.T) {
 			{Checker: checker.NameLinearizability, Verdict: checker.Violation, Known: "link"}}},
 		"linearizability is undecided: 1 of 9 keys did not pass; Porcupine checked 900 operations on 8 keys": {
 			Scope: scope(8, 900, 1)},
-		"failed the check of durability; the check of linearizability found nothing in 900 operations on 9 keys, all " +
-			"checked by Porcupine": {Scope: scope(9, 900, 0), Checkers: result(checker.NameDurability, checker.Violation)},
+		"loses data or repeats IDs between windows; the check of linearizability found nothing in 900 operations on 9 " +
+			"keys, all checked by Porcupine": {Scope: scope(9, 900, 0), Checkers: result(checker.NameDurability, checker.Violation)},
 		"showed no anomaly, which proves nothing after a harness error": {Verdict: checker.Harness, Scope: scope(9, 900, 0)},
-		"passed the check of objects: 2 of 2 sets are consistent": {Scope: new(checker.Scope),
+		"satisfies the workload's model: 2 of 2 sets are consistent": {Scope: new(checker.Scope),
 			Checkers: result(checker.NameObjects, checker.Pass)},
 		"no register was checked for linearizability": {Scope: &checker.Scope{Keys: 9},
 			Checkers: []checker.Result{{Name: checker.NameLinearizability, Verdict: checker.Pass, Skipped: true}}},
@@ -151,4 +151,21 @@ func TestEndsLeader(t *testing.T) {
 		"isolate-leader": false, "unknown": false} {
 		require.Equal(t, want, EndsLeader(fault), fault)
 	}
+}
+
+// Catches a longest failover that hides the longer outage after a leader failed together with other nodes.
+func TestALongerOutageIsNamedBesideTheFailovers(t *testing.T) {
+	r := checker.Report{Verdict: checker.Pass,
+		Scope: &checker.Scope{Disruptions: &record.Disruptions{LeaderKills: 4, Failovers: map[int64]int{700: 1}}}}
+	r.Stats.Gap = checker.Span{From: time.Second, To: 1710 * time.Millisecond}
+	require.Equal(t, "700ms (1 measured)", textOf(Of("", r), Failover))
+	r.Stats.Gap.To = 3300 * time.Millisecond
+	require.Equal(t, "700ms (1 measured); longest outage of any kind 2.3s", textOf(Of("", r), Failover))
+}
+
+// Catches a report that counts partitions, and says that the network was not tested.
+func TestPartsOfOtherFaultsAreNotCalledUntested(t *testing.T) {
+	a := Of("", checker.Report{Verdict: checker.Pass, Scope: &checker.Scope{
+		UntestedClasses: []string{"network", "process", "clock"}, Disruptions: &record.Disruptions{Partitions: 3}}})
+	require.Equal(t, "process, clock faults; network faults on their own", textOf(a, NotTested))
 }

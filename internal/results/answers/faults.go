@@ -3,6 +3,7 @@ package answers
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"coup/checker"
 	"coup/checker/record"
@@ -81,20 +82,25 @@ func disruptions(r checker.Report) *record.Disruptions {
 	return d
 }
 
-// failover says how long clients waited for a new leader.
+// failover says how long clients waited for a new leader. It adds a longer outage, since a leader that fails together
+// with other faults is not timed.
 func failover(r checker.Report) string {
 	if r.Scope.Disruptions == nil {
 		return failoverOfOldVerdict(r.Recovery)
 	}
-	switch count, median, longest := r.Scope.Disruptions.FailoverTimes(); count {
-	case 0:
-		return "none was measured"
-	case 1:
-		return format.Latency(longest) + " (1 measured)"
-	default:
-		return fmt.Sprintf("median %s, longest %s (%s measured)", format.Latency(median), format.Latency(longest),
+	count, median, longest := r.Scope.Disruptions.FailoverTimes()
+	text := "none was measured"
+	if count == 1 {
+		text = format.Latency(longest) + " (1 measured)"
+	} else if count > 1 {
+		text = fmt.Sprintf("median %s, longest %s (%s measured)", format.Latency(median), format.Latency(longest),
 			format.Count(count))
 	}
+	const margin = 100 * time.Millisecond // the two are measured differently
+	if outage := r.Stats.Gap.Length(); outage > longest+margin && r.Scope.Disruptions.LeaderKills+count > 0 {
+		text += "; longest outage of any kind " + format.Latency(outage)
+	}
+	return text
 }
 
 // failoverOfOldVerdict has a median for each fault type, because medians cannot be merged.

@@ -10,23 +10,27 @@ import (
 	"coup/internal/format"
 )
 
-// otherHistoryCheckers are the checkers besides that of linearizability which judge what clients saw.
-var otherHistoryCheckers = []string{checker.NameObjects, checker.NameConsistency, checker.NameDurability,
-	checker.NameRevisions, checker.NameResponses, checker.NameLeaseReads}
+// otherHistoryCheckers are the other checkers of what clients saw, with what their failures say about a history. Those
+// that can replace the check of linearizability also name their standard.
+var otherHistoryCheckers = []struct{ name, failure, standard string }{
+	{checker.NameObjects, "violates the workload's model", "the workload's model"},
+	{checker.NameConsistency, "violates the declared guarantee", "the declared guarantee"},
+	{checker.NameDurability, "loses data or repeats IDs between windows", ""},
+	{checker.NameRevisions, "has revisions that repeat or go backward", ""},
+	{checker.NameResponses, "has impossible responses", ""},
+	{checker.NameLeaseReads, "has stale lease reads", ""},
+}
 
 // history says what is known about the clients' history. It calls that linearizable only if the checker found so for
 // every key, and no other checker of the history disagrees.
 func (t Test) history() string {
 	r := t.Report
 	s := cmp.Or(r.Scope, scopeOfOldVerdict(r))
-	var failed, parts []string
-	for _, name := range otherHistoryCheckers {
-		if violates(r, name) {
-			failed = append(failed, name)
+	var parts []string
+	for _, c := range otherHistoryCheckers {
+		if violates(r, c.name) {
+			parts = append(parts, c.failure)
 		}
-	}
-	if len(failed) > 0 {
-		parts = append(parts, "failed the check of "+format.List(failed))
 	}
 	switch result := resultOf(r, checker.NameLinearizability); {
 	case violates(r, checker.NameLinearizability):
@@ -36,19 +40,19 @@ func (t Test) history() string {
 	case s.Keys == 0 || result.Skipped || s.LinearizableOps == 0 && result.Verdict == "":
 	case r.Verdict == checker.Harness && t.Part == "":
 		parts = append(parts, "showed no anomaly, which proves nothing after a harness error")
-	case len(failed) > 0:
+	case len(parts) > 0:
 		parts = append(parts, "the check of linearizability found nothing in "+t.checked(s))
 	default:
 		parts = append(parts, "linearizable: "+t.checked(s))
 	}
-	for _, name := range []string{checker.NameObjects, checker.NameConsistency} {
-		switch result := resultOf(r, name); {
-		case result.Verdict == "" || result.Skipped || slices.Contains(failed, name):
+	for _, c := range otherHistoryCheckers {
+		switch result := resultOf(r, c.name); {
+		case c.standard == "" || result.Verdict == "" || result.Skipped || violates(r, c.name):
 		case result.Verdict == checker.Pass:
 			summary := strings.TrimSuffix(format.FirstSentence(result.Summary), ".")
-			parts = append(parts, fmt.Sprintf("passed the check of %s: %s", name, summary))
+			parts = append(parts, fmt.Sprintf("satisfies %s: %s", c.standard, summary))
 		default:
-			parts = append(parts, fmt.Sprintf("the check of %s is undecided", name))
+			parts = append(parts, fmt.Sprintf("the check of %s is undecided", c.standard))
 		}
 	}
 	if len(parts) == 0 && r.Stats.Invoked > 0 && r.Scope != nil {

@@ -25,8 +25,12 @@ func (t Test) notTested() string {
 	if onlyListed {
 		classes = nemesis.Without(classes, nemesis.ClassMembership)
 	}
-	if len(classes) > 0 {
-		gaps = append(gaps, strings.Join(classes, ", ")+" faults")
+	partial := classesWithinOtherFaults(classes, disruptions(t.Report))
+	if absent := nemesis.Without(classes, partial...); len(absent) > 0 {
+		gaps = append(gaps, strings.Join(absent, ", ")+" faults")
+	}
+	if len(partial) > 0 {
+		gaps = append(gaps, strings.Join(partial, ", ")+" faults on their own")
 	}
 	if onlyListed {
 		gaps = append(gaps, "the effect of membership changes on the quorum")
@@ -46,6 +50,16 @@ func (t Test) notTested() string {
 		gaps = append(gaps, text)
 	}
 	return cmp.Or(strings.Join(gaps, "; "), "no class of faults, and none of the selected types")
+}
+
+// classesWithinOtherFaults returns the untested classes whose partitions or kills were parts of other faults.
+func classesWithinOtherFaults(untested []string, d *record.Disruptions) (classes []string) {
+	for _, class := range untested {
+		if class == nemesis.ClassNetwork && d.Partitions > 0 || class == nemesis.ClassProcess && d.Kills > 0 {
+			classes = append(classes, class)
+		}
+	}
+	return classes
 }
 
 // attemptedClasses returns the classes of the faults that were begun without proof, or that a failure suspects.
@@ -89,6 +103,7 @@ func NextStep(r checker.Report) string {
 	// The steps that let every fault find more come before those that add faults.
 	registers := s.Keys > 0 || s.Consistency != nil
 	replicated := slices.Contains(s.Injected, nemesis.IsolateLeader.Name)
+	simulated := len(s.Background) > 0
 	switch {
 	case registers && slices.Contains(s.Operations, history.Write) && !slices.Contains(s.Operations, history.CAS):
 		return "Add `cas` to the client, to expose repeated writes."
@@ -98,7 +113,7 @@ func NextStep(r checker.Report) string {
 		return "Take snapshots more often, or run longer."
 	case slices.Contains(s.SkippedChecks, checker.NameStates) && replicated:
 		return "Add `applied` and `state_hash` to `role`, to compare replicas."
-	case slices.Contains(s.UntestedClasses, nemesis.ClassMembership) && replicated:
+	case slices.Contains(s.UntestedClasses, nemesis.ClassMembership) && replicated && !simulated:
 		return "Test membership changes: see docs/guides/membership.md."
 	}
 	for _, note := range s.Notes {

@@ -27,6 +27,8 @@ func TestAPassNamesTheStepThatStrengthensItMost(t *testing.T) {
 	require.Contains(t, step(), "`state_hash`")
 	s.SkippedChecks = nil
 	require.Contains(t, step(), "membership")
+	s.Background = []string{"crashes"}
+	require.Contains(t, step(), "--duration", "a simulator cannot test that")
 	s.UntestedClasses = nil
 	require.Contains(t, step(), "--duration")
 	record.AddNotes(s, record.NoteAdvice, "Add `demote-member`.")

@@ -105,3 +105,18 @@ func TestAJSONLogRecordIsOneReadableLine(t *testing.T) {
 		require.Equal(t, line, ReadableLog(line))
 	}
 }
+
+func TestAQuotedRecordIsReadableAlthoughItIsTruncated(t *testing.T) {
+	lines := FailureLines(checker.Failure{Suspects: []checker.Suspect{{Log: []string{
+		`n1, 0.8s after the symptom: {"level":"WARN","msg":"request failed","status":504,"story":"received; aft`,
+		`n2: {"msg":"whole"}`, `n3: {"key":"k1","val`, "n4: plain: text"}}}})
+	require.Equal(t, []string{"n1, 0.8s after the symptom: WARN request failed  status=504 …", "n2: whole",
+		`n3: {"key":"k1","val`, "n4: plain: text"}, lines[1].Quotes)
+}
+
+func TestTheFailureOfASoakNamesItsTwoClocks(t *testing.T) {
+	f := checker.Failure{Symptoms: 1, At: 90 * time.Second, In: "../20270101T000000Z"}
+	require.NotContains(t, FailureSummary(f), "soak")
+	f.In = "windows/20270101T000000Z"
+	require.Contains(t, FailureSummary(f), "into the soak; other times count within its window")
+}

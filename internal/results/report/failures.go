@@ -14,6 +14,7 @@ import (
 	"coup/internal/judge/failure"
 	"coup/internal/nemesis/faultname"
 	"coup/internal/results/answers"
+	"coup/internal/results/rundir"
 )
 
 // A FailureLine is one labeled fact about a failure, for people.
@@ -43,7 +44,7 @@ func FailureLines(f checker.Failure) (lines []FailureLine) {
 		lines = append(lines, line)
 		if len(s.Log) > 0 {
 			lines = append(lines, FailureLine{"logged", "Only after that fault, and by no healthy node:",
-				format.Texts(s.Log, func(line string) string { return format.Visible(ReadableLog(line)) })})
+				format.Texts(s.Log, func(line string) string { return format.Visible(readableQuote(line)) })})
 		}
 		if i == 0 && len(s.Repeat) > 0 {
 			line := FailureLine{Label: "try", Text: "To hit only that point:"}
@@ -102,6 +103,9 @@ func FailureSummary(f checker.Failure) string {
 	text := format.Of(f.Symptoms, "symptom")
 	if f.At > 0 {
 		text += ", from " + format.Time(f.At)
+	}
+	if f.At > 0 && path.Dir(f.In) == rundir.DirWindows {
+		text += " into the soak; other times count within its window"
 	}
 	return text
 }

@@ -20,12 +20,16 @@ func GrowthLines(log growth.Log) (lines []ScopeLine) {
 		}
 		lines = append(lines, ScopeLine{Label: "growth", Text: text})
 	}
+	var remarks []string
 	if len(lines) == 0 && len(log.Series) > 0 {
-		lines = append(lines, ScopeLine{Label: "growth", Text: "no trend in what was measured"})
+		remarks = append(remarks, "no trend in what was measured")
 	}
 	if log.HasOnlyYoungProcesses() {
-		lines = append(lines, ScopeLine{Label: "growth", Text: "no process ran for more than " + format.Time(log.Oldest) +
-			", which is too short to show a slow leak"})
+		remarks = append(remarks,
+			"no process ran for more than "+format.Time(log.Oldest)+", which is too short to show a slow leak")
+	}
+	if len(remarks) > 0 {
+		lines = append(lines, ScopeLine{Label: "growth", Text: strings.Join(remarks, ", but ")})
 	}
 	var missing []string
 	for _, metric := range []growth.Metric{growth.Memory, growth.Files, growth.Threads, growth.Data} {

@@ -14,6 +14,7 @@ import (
 	"coup/history"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
+	"coup/internal/judge/failure"
 )
 
 // The layout of a timeline, in pixels.
@@ -70,7 +71,7 @@ func (d *timeline) x(at time.Duration) float64 {
 // bar draws a period as a bar whose top is at y. A minimum width keeps it visible.
 func (d *timeline) bar(class string, from, to time.Duration, y, height float64, title string) {
 	if title != "" {
-		title = "<title>" + template.HTMLEscapeString(title) + "</title>"
+		title = "<title>" + template.HTMLEscapeString(failure.SpellOutPoints(title)) + "</title>"
 	}
 	d.put(`<rect class="%s" x="%.1f" y="%.1f" width="%.1f" height="%.1f">%s</rect>`, class, d.x(from), y,
 		max(d.x(to)-d.x(from), 1.5), height, title)

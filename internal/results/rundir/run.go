@@ -31,6 +31,7 @@ const (
 	FileLooks        = "earlier.jsonl" // a soak window's reads of earlier windows' data
 	FileVerdict      = "verdict.json"
 	DirPages         = "linearizability"
+	DirWindows       = "windows"
 )
 
 // FileLive holds the progress of a run. It exists only while the run is in progress.

@@ -169,7 +169,7 @@ func (r *running) finishLogs() (n int) {
 		r.info.Scope.Note(c.Unseen()...)
 	}
 	if r.unwatchedAlone() {
-		r.info.Scope.Note(writewatch.Alone)
+		record.AddNotes(&r.info.Scope, record.NoteDetail, writewatch.Alone)
 	}
 	var now time.Duration
 	if !r.clock.IsZero() {

@@ -258,7 +258,9 @@ func (r *CoverageRow) Add(o CoverageRow) {
 	if r.Windows+r.OKAfter == 0 { // r is still empty
 		r.Under, r.After = make(Tries), make(Tries)
 	}
-	r.Under, r.After = r.Under.plus(o.Under), r.After.plus(o.After)
+	if o.Windows+o.OKAfter > 0 { // the counts of an empty row are not stored, which does not make the sum unknown
+		r.Under, r.After = r.Under.plus(o.Under), r.After.plus(o.After)
+	}
 	r.Windows += o.Windows
 	r.Held += o.Held
 	r.Owed += o.Owed

@@ -57,6 +57,8 @@ func TestSummedRowsCountEachOperationType(t *testing.T) {
 	old.Under, old.After = nil, nil
 	require.Empty(t, sum(row(0), old))
 	require.Empty(t, sum(old, row(0)))
+	idle := CoverageRow{Fault: "kill-all"} // as it is read back for a window without that fault
+	require.Equal(t, sum(row(1), row(0)), sum(row(1), idle, row(0)))
 }
 
 // Catches a node that notifies watchers long after a change was acknowledged, and a false alarm when the cause is a

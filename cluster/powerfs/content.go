@@ -286,7 +286,7 @@ func (d *Disk) saveData(n *inode, into pageMap, first, end int64) error {
 }
 
 // zeroPartOf prepares for zeroing a part of a page. If the page has a block, ext4 writes the whole page before it
-// commits the change, so the old content goes into replaced. XFS only changes the page cache.
+// commits a truncation, so the old content goes into replaced. Otherwise only the page cache changes.
 func (d *Disk) zeroPartOf(n *inode, page int64, replaced pageMap, truncates bool) error {
 	c := n.content
 	_, wasDirty := c.dirty[page]
@@ -304,7 +304,7 @@ func (d *Disk) zeroPartOf(n *inode, page int64, replaced pageMap, truncates bool
 			return err
 		}
 		replaced[page] = savedPage{slot: slots[0], block: written}
-	case d.rules.XFS && (saved.block == written || wasDirty):
+	case (d.rules.XFS || !truncates) && (saved.block == written || wasDirty):
 	case saved.block >= inFlight || !wasDirty:
 		replaced[page] = saved
 		delete(c.dirty, page)

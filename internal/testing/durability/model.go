@@ -469,7 +469,7 @@ func (m *Model) truncate(f *inode, size int) {
 		return
 	}
 	if next.size = size; size%PageSize != 0 {
-		m.zeroPartOf(f, size/PageSize)
+		m.zeroPartOf(f, size/PageSize, true)
 		if f.blocks[size/PageSize] == written {
 			f.rewritten[size/PageSize] = len(f.images) - 1
 		}
@@ -499,10 +499,10 @@ func (n *inode) carry(page int) {
 }
 
 // zeroPartOf notes that the latest record zeroes a part of a page. If the page has a block, ext4 writes the whole page
-// before it commits that record. XFS only changes the page cache.
-func (m *Model) zeroPartOf(f *inode, page int) {
+// before it commits a truncation. Recent kernels do not do so for a punched hole, and XFS never does.
+func (m *Model) zeroPartOf(f *inode, page int, truncates bool) {
 	switch {
-	case m.rules == XFS:
+	case m.rules == XFS || !truncates:
 		f.dirty[page] = f.dirty[page] || f.blocks[page] == written
 	case f.blocks[page] >= inFlight:
 		f.carry(page)
@@ -528,7 +528,7 @@ func (m *Model) punchHole(f *inode, from, to int) {
 	next := m.newMapping(f, data)
 	for page := from / PageSize; page < pagesIn(to); page++ {
 		if page*PageSize < from || (page+1)*PageSize > to {
-			m.zeroPartOf(f, page)
+			m.zeroPartOf(f, page, false)
 			continue
 		}
 		next.oldest[page], next.frees[page] = next.base, true

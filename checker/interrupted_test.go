@@ -8,10 +8,15 @@ import (
 	"coup/history"
 )
 
-// Catches a run that is stopped while its nodes restart slowly, and then accuses them before the outage limit.
+// Catches a run that is stopped while its nodes restart slowly, and then accuses them before the outage limit. That
+// counts from the end of the time that the system declares for a restart.
 func TestAnInterruptedRecoveryIsAnOutageOnlyAfterTheLimit(t *testing.T) {
 	const healed = 40_000
-	for end, want := range map[int]bool{healed + 15_000: false, healed + 25_000: true} {
+	for _, c := range []struct {
+		restart, waited int
+		want            bool
+	}{{0, 15_000, false}, {0, 25_000, true}, {36_000, 25_000, false}, {36_000, 61_000, true}} {
+		end := healed + c.waited
 		e := passingRun()
 		e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke >= at(healed) })
 		for ms := healed; ms < end-2000; ms += 500 {
@@ -19,7 +24,7 @@ func TestAnInterruptedRecoveryIsAnOutageOnlyAfterTheLimit(t *testing.T) {
 		}
 		e.Observations = e.Observations[:2]
 		e.Timeline = Timeline{Load: e.Timeline.Load, End: at(end), Interrupted: true}
-		found := Availability(e, Options{})
-		require.Equal(t, want, len(found.Broken) > 0, "%v", found)
+		found := Availability(e, Options{Restart: at(c.restart)})
+		require.Equal(t, c.want, len(found.Broken) > 0, "%v: %v", c, found)
 	}
 }

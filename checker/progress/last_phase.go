@@ -34,6 +34,7 @@ func (a *availability) lastPhase(before, since *Work, whole time.Duration) lastP
 	a.apply(demotions...)
 	a.excuseSlowNodes(since, whole)
 	p := lastPhase{lacks: lacks, doubts: map[*requests.Streak]misgiving{}}
+	due := max(whole, a.excuses.UpAt()) + a.options.MaxGap // a run that goes on waits that long for a recovery
 	for _, lack := range lacks {
 		var m misgiving
 		switch {
@@ -57,7 +58,7 @@ func (a *availability) lastPhase(before, since *Work, whole time.Duration) lastP
 				lack.Node + " served beside another node only around a fault, so it may have been a second primary."}
 		}
 		s := a.obligationOf(lack, whole)
-		if t.Interrupted && t.End-whole < a.options.MaxGap { // a run that goes on waits that long for a recovery
+		if t.Interrupted && t.End < due {
 			m = misgiving{doubt.Interrupted, "The run was interrupted."}
 		}
 		p.failed = append(p.failed, s)

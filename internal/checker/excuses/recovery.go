@@ -21,7 +21,10 @@ const (
 
 // A recovery holds the times by which the cluster must have reached each of the [Stages] after a fault. All are Never
 // if the fault was not healed.
-type recovery struct{ reconnected, restarted, recovered time.Duration }
+type recovery struct {
+	reconnected, restarted, recovered time.Duration
+	up                                time.Duration // the nodes have started, and the cluster has restarted
+}
 
 // Stages returns the name and the definition of each stage of a recovery, for the reference.
 func Stages() [][2]string {
@@ -37,7 +40,7 @@ func Stages() [][2]string {
 }
 
 func (t *Timeline) recoveryFrom(f record.Fault) recovery {
-	r := recovery{f.Cleared, f.Cleared, f.Cleared}
+	r := recovery{f.Cleared, f.Cleared, f.Cleared, f.Cleared}
 	if f.Cleared == record.Never {
 		return r
 	}
@@ -47,21 +50,33 @@ func (t *Timeline) recoveryFrom(f record.Fault) recovery {
 	if !t.KeepsQuorum(f) {
 		r.restarted = max(f.Cleared+t.Limits.Restart, r.reconnected-t.Limits.MaxOutage)
 	}
-	up := r.restarted
+	r.up = r.restarted
 	for _, starting := range t.Starts() {
 		if starting.FaultID == f.ID && starting.From == f.Cleared {
-			up = max(up, starting.To)
+			r.up = max(r.up, starting.To)
 		}
 	}
-	r.recovered = max(r.reconnected, up+ResumeTime+t.Limits.Failover)
+	r.recovered = max(r.reconnected, r.up+ResumeTime+t.Limits.Failover)
 	for _, action := range f.Actions {
-		r.recovered = max(r.recovered, t.RecoveredAt(action))
+		part := t.recoveryFrom(action)
+		r.recovered = max(r.recovered, part.recovered)
+		r.up = max(r.up, part.up)
 	}
 	return r
 }
 
 // RecoveredAt returns the time by which the cluster must have recovered from a fault, or Never if that was not healed.
 func (t *Timeline) RecoveredAt(f record.Fault) time.Duration { return t.recoveryFrom(f).recovered }
+
+// UpAt returns the time by which the nodes must have started, and the cluster restarted, after all healed faults.
+func (t *Timeline) UpAt() (latest time.Duration) {
+	for _, f := range t.attempted() {
+		if up := t.recoveryFrom(f).up; up != record.Never {
+			latest = max(latest, up)
+		}
+	}
+	return latest
+}
 
 // Starts returns the periods in which a node was starting after a fault.
 func (t *Timeline) Starts() []record.Excuse { return t.grantsOf(ruleStarting) }

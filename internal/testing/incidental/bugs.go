@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -139,7 +140,7 @@ func snapshotLoops(logs []line) (found []checker.Span) {
 		case current == nil:
 		case strings.Contains(l.text, "raft: clearing log suffix"): // the stale entries are gone
 			delete(loops, l.node)
-		case strings.Contains(l.text, "raft: previous log term mis-match") && current.installed:
+		case current.installed && rejectsForStaleLog(l.text):
 			current.installed = false
 			current.rejections++
 			if current.rejections == minLoops {
@@ -152,6 +153,19 @@ func snapshotLoops(logs []line) (found []checker.Span) {
 		}
 	}
 	return found
+}
+
+var missingEntry = regexp.MustCompile(`raft: failed to get previous log: previous-index=(\d+) last-index=(\d+)`)
+
+// rejectsForStaleLog reports whether a follower rejected entries although its log reaches past them. It has a stale
+// entry at their place, or has compacted that.
+func rejectsForStaleLog(text string) bool {
+	if indexes := missingEntry.FindStringSubmatch(text); indexes != nil {
+		previous, _ := strconv.Atoi(indexes[1]) // they are digits
+		last, _ := strconv.Atoi(indexes[2])
+		return previous < last
+	}
+	return strings.Contains(text, "raft: previous log term mis-match")
 }
 
 var (

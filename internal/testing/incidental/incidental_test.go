@@ -25,6 +25,9 @@ n3 [ERROR] raft: failed to append to logs: error="input/output error"
 	reinstall = `n3 [INFO]  raft: Installed remote snapshot
 n3 [WARN]  raft: previous log term mis-match: ours=2 remote=3
 `
+	compacted = `n3 [INFO]  raft: Installed remote snapshot
+n3 [WARN]  raft: failed to get previous log: previous-index=2216 last-index=2521 error="log not found"
+`
 	addition = `n1 [INFO]  raft: updating configuration: command=AddVoter servers="[{Suffrage:Voter ID:n4 Address:a:7}]"
 `
 	refusal = `n3 [WARN]  raft: rejecting pre-vote request since node is not in configuration: from=a:7
@@ -64,23 +67,25 @@ func TestAFailureNeedsTheSignatureAndTheMechanism(t *testing.T) {
 		failure checker.Failure
 		known   bool
 	}{
-		"lost snapshot":      {lostSnapshot, lost, true},
-		"kept snapshot":      {strings.Replace(lostSnapshot, ":59", ":227", 1), lost, false},
-		"older index":        {strings.Replace(lostSnapshot, ":245,", ":68,", 1), lost, false},
-		"other signature":    {lostSnapshot, outage, false},
-		"other variant":      {lostSnapshot, mixed, false},
-		"earlier failure":    {lostSnapshot, checker.Failure{Signature: lost.Signature, At: time.Second}, false},
-		"stuck pipeline":     {stuckPipeline, outage, true},
-		"aborted pipeline":   {stuckPipeline + "n1" + abort, outage, false},
-		"another's pipeline": {stuckPipeline + "n2" + abort, outage, true},
-		"new leader":         {stuckPipeline + "n2 raft: entering leader state\n", outage, false},
-		"snapshot loop":      {strings.Repeat(reinstall, minLoops), outage, true},
-		"a few snapshots":    {strings.Repeat(reinstall, minLoops-1), outage, false},
-		"repaired logs":      {strings.Repeat(reinstall+"n3 raft: clearing log suffix\n", minLoops), outage, false},
-		"refused voter":      {addition + strings.Repeat(refusal, 6), outage, true},
-		"refused learner":    {strings.Replace(addition, ":Voter", ":Nonvoter", 1) + strings.Repeat(refusal, 6), outage, false},
-		"elected anyway":     {addition + strings.Repeat(refusal+"n2 raft: entering leader state\n", 6), outage, false},
-		"endless transfer":   {reelection + strings.Repeat(inTransfer, 6), outage, true},
+		"lost snapshot":       {lostSnapshot, lost, true},
+		"kept snapshot":       {strings.Replace(lostSnapshot, ":59", ":227", 1), lost, false},
+		"older index":         {strings.Replace(lostSnapshot, ":245,", ":68,", 1), lost, false},
+		"other signature":     {lostSnapshot, outage, false},
+		"other variant":       {lostSnapshot, mixed, false},
+		"earlier failure":     {lostSnapshot, checker.Failure{Signature: lost.Signature, At: time.Second}, false},
+		"stuck pipeline":      {stuckPipeline, outage, true},
+		"aborted pipeline":    {stuckPipeline + "n1" + abort, outage, false},
+		"another's pipeline":  {stuckPipeline + "n2" + abort, outage, true},
+		"new leader":          {stuckPipeline + "n2 raft: entering leader state\n", outage, false},
+		"snapshot loop":       {strings.Repeat(reinstall, minLoops), outage, true},
+		"compacted stale log": {strings.Repeat(compacted, minLoops), outage, true},
+		"short log":           {strings.Repeat(strings.Replace(compacted, "2521", "2100", 1), minLoops), outage, false},
+		"a few snapshots":     {strings.Repeat(reinstall, minLoops-1), outage, false},
+		"repaired logs":       {strings.Repeat(reinstall+"n3 raft: clearing log suffix\n", minLoops), outage, false},
+		"refused voter":       {addition + strings.Repeat(refusal, 6), outage, true},
+		"refused learner":     {strings.Replace(addition, ":Voter", ":Nonvoter", 1) + strings.Repeat(refusal, 6), outage, false},
+		"elected anyway":      {addition + strings.Repeat(refusal+"n2 raft: entering leader state\n", 6), outage, false},
+		"endless transfer":    {reelection + strings.Repeat(inTransfer, 6), outage, true},
 		"new transfer": {reelection + "n1 raft: starting leadership transfer\n" + strings.Repeat(inTransfer, 6), outage,
 			false},
 		"built-in entry": {"", checker.Failure{Known: "link"}, true},

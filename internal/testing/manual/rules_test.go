@@ -110,6 +110,7 @@ var rules = []rule{
 	{match: `coup mutants --env (netns|sim --proofs)`, replace: []string{"changes-voters-at-once", "log-not-synced"}},
 	{match: `coup mutants --env sim --seed`, add: "--budget 6s --benign-seeds 5"},
 	{match: `make mutants`, add: "MUTANTS=log-not-synced ENV=netns"},
+	{match: `make track-record BUG=raft `, add: "BUG=raft-early-read FOR=1m", partly: "the whole set takes hours"},
 	{match: `make sweep-whole`, add: "SEEDS=2"},
 	{match: `make module`, replace: []string{"../coup-module", `"$TMPDIR/coup-module"`}},
 	{match: `make benchmark`, replace: []string{`-bugs none -seeds 50`, `-bugs none -seeds 1`,

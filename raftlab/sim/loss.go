@@ -54,7 +54,17 @@ func (w *World) dispensable(n *node) bool {
 // bears reports whether the voters keep a quorum without the lost nodes and the node more, assuming that every removal
 // and demotion in changes and in the pending requests takes effect. One of the initial nodes must also remain, because
 // clients know only those.
+//
+// If now comes from a node that has missed committed changes, the latest known configuration is checked too.
 func (w *World) bears(now raft.Configuration, more raft.NodeID, changes []confchange.Change) bool {
+	if w.outdated() && !w.bearsIn(w.members.latest, more, changes) {
+		return false
+	}
+	return w.bearsIn(now, more, changes)
+}
+
+// bearsIn is bears for one configuration.
+func (w *World) bearsIn(now raft.Configuration, more raft.NodeID, changes []confchange.Change) bool {
 	leaves := func(id raft.NodeID) bool {
 		takes := func(c confchange.Change) bool {
 			return c.Node == id && (c.Op == confchange.Remove || c.Op == confchange.Demote)

@@ -25,6 +25,10 @@ type membership struct {
 	// until.
 	again *node
 	until time.Duration
+	// latest is the configuration of the node that had the highest commit index, latestCommit, when it settled requests.
+	// It reflects every resolved request that took effect.
+	latest       raft.Configuration
+	latestCommit uint64
 
 	addressed bool // added nodes have addresses, and members change address
 	addresses int  // number of addresses assigned; none is reused
@@ -66,10 +70,18 @@ func (w *World) beginMembership() {
 	}
 }
 
-// configured returns the configuration used by a live node in the highest term, preferring the leader. It also reports
-// whether that node is a leader that has committed both the configuration and an entry of its own term.
+// configured returns the configuration of the informant. It also reports whether that node is a leader that has
+// committed both the configuration and an entry of its own term.
 func (w *World) configured() (c raft.Configuration, committed bool) {
-	var best *raft.Raft
+	best := w.informant()
+	if best == nil {
+		return raft.Configuration{Voters: w.voters}, false
+	}
+	return best.Configuration(), best.Leads() && best.ConfigurationIndex() <= best.Commit() && settled(best)
+}
+
+// informant returns a live node with a configuration in the highest term, preferring the leader, or nil.
+func (w *World) informant() (best *raft.Raft) {
 	for _, n := range w.nodes {
 		if !n.alive() {
 			continue
@@ -82,10 +94,16 @@ func (w *World) configured() (c raft.Configuration, committed bool) {
 			best = k
 		}
 	}
-	if best == nil {
-		return raft.Configuration{Voters: w.voters}, false
+	return best
+}
+
+// outdated reports whether the informant may have missed the changes of resolved requests.
+func (w *World) outdated() bool {
+	var commit uint64
+	if informant := w.informant(); informant != nil {
+		commit = informant.Commit()
 	}
-	return best.Configuration(), best.Leads() && best.ConfigurationIndex() <= best.Commit() && settled(best)
+	return commit < w.members.latestCommit
 }
 
 // settled reports whether a leader has committed an entry of its own term. From then on, no log with an earlier entry
@@ -385,6 +403,7 @@ func (w *World) change(n *node, a *pendingChange) {
 	n.replica.Change(a.changes, func(r replica.Result, err error) {
 		if err == nil {
 			w.judgeChange(n, a.changes, r.Index)
+			w.members.learnFrom(n.replica.Core())
 			w.reached.Changed++
 		}
 		if errors.Is(err, replica.ErrFateUnknown) {
@@ -408,6 +427,7 @@ func (w *World) noteOutcomes() {
 		highest = max(highest, c.Term())
 		if c.Leads() && settled(c) {
 			decided = max(decided, c.Term())
+			w.members.learnFrom(c)
 		}
 	}
 	for _, a := range slices.Clone(w.members.asks) {
@@ -417,6 +437,14 @@ func (w *World) noteOutcomes() {
 		if a.until > 0 && decided >= a.until {
 			w.resolve(a)
 		}
+	}
+}
+
+// learnFrom records the configuration of a node that settles requests, unless a later one is known.
+func (m *membership) learnFrom(node *raft.Raft) {
+	if node.Commit() >= m.latestCommit {
+		m.latest = node.Configuration()
+		m.latestCommit = node.Commit()
 	}
 }
 

@@ -352,14 +352,23 @@ func (p *Tree) Pause(ctx context.Context) error {
 	}
 }
 
+// awaitPaused waits until two scans in a row find as many processes, all stopped, and returns the last state. One scan
+// can miss the child of a process that forked just before it stopped.
 func (p *Tree) awaitPaused(ctx context.Context) (now cluster.ProcessState, err error) {
 	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)
 	defer cancel()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if now, err = p.State(ctx); err != nil || now.State == Paused {
+		before := now
+		if now, err = p.State(ctx); err != nil {
 			return now, err
+		}
+		if now.State == Paused {
+			if now == before {
+				return now, nil
+			}
+			continue
 		}
 		select {
 		case <-tick.C:

@@ -3,6 +3,7 @@ package docker
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -15,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
+	"coup/internal/docker/compose"
 )
 
 func needCompose(t *testing.T) {
@@ -24,16 +26,66 @@ func needCompose(t *testing.T) {
 }
 
 // startCompose starts a cluster of one node from the text of a Compose file.
-func (y containerFixture) startCompose(ctx context.Context, text string, o cluster.Options) (cluster.Cluster, error) {
+func (y containerFixture) startCompose(ctx context.Context, text string, o cluster.Options,
+	shared ...string) (cluster.Cluster, error) {
 	path := filepath.Join(y.t.TempDir(), "compose.yaml")
 	require.NoError(y.t, os.WriteFile(path, []byte(strings.ReplaceAll(text, "IMAGE", y.image)), 0o644))
 	o.Nodes = 1
-	o.Software = attachedSoftware{to: cluster.Attachment{Compose: path, Services: []string{"store"}}}
+	o.Software = attachedSoftware{to: cluster.Attachment{Compose: path, Services: []string{"store"}, Shared: shared}}
 	c, err := Environment{Library: viaDockertest, Agent: built.agent}.Start(ctx, o)
 	if err == nil {
 		y.t.Cleanup(func() { require.NoError(y.t, c.Close(context.Background())) })
 	}
 	return c, err
+}
+
+// Catches a copy that reaches the user's running project at an address that its settings do not show.
+func TestACopyCannotReachTheUsersProjectInDocker(t *testing.T) {
+	y := newContainerFixture(t)
+	needCompose(t)
+	// The gateway of an empty network stands for the machine's address, so that no port is open to the outside.
+	machine, err := y.engine.NetworkInspect(t.Context(), y.network("machine"), client.NetworkInspectOptions{})
+	require.NoError(t, err)
+	gateway := machine.Network.IPAM.Config[0].Gateway
+	text := fmt.Sprintf(`services: {store: {image: %s, volumes: [/data], ports: ["%s::8080"]}}`, y.image, gateway)
+	own := func(words ...string) string {
+		words = append([]string{"compose", "-p", y.name("shop"), "-f", "-"}, words...)
+		c := exec.Command("docker", words...)
+		if exec.Command("docker", "compose", "version").Run() != nil {
+			c = exec.Command("docker-compose", words[1:]...)
+		}
+		c.Stdin = strings.NewReader(text)
+		var warnings strings.Builder
+		c.Stderr = &warnings
+		printed, err := c.Output()
+		require.NoError(t, err, warnings.String())
+		return strings.TrimSpace(string(printed))
+	}
+	t.Cleanup(func() { own("down", "--volumes", "--timeout", "0") })
+	own("up", "--detach")
+	published := own("port", "store", "8080")
+	reaches := func(run string, shared ...string) bool {
+		c, err := y.startCompose(t.Context(), text, cluster.Options{Run: y.name(run), Dir: t.TempDir()}, shared...)
+		require.NoError(t, err)
+		ask(t, c.Nodes()[0])
+		response, err := http.Get(c.Nodes()[0].ClientURL + "/fetch?url=http://" + published)
+		require.NoError(t, err)
+		defer response.Body.Close()
+		return response.StatusCode == http.StatusOK
+	}
+	require.True(t, reaches("open", "outside"))
+	require.False(t, reaches("isolated"))
+}
+
+// Catches a mount of the copy that a copied link turns into a mount of the user's files.
+func TestACopyIsNotMountedThroughALink(t *testing.T) {
+	project, elsewhere := t.TempDir(), t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(elsewhere, "data"), 0o755))
+	require.NoError(t, os.Symlink(elsewhere, filepath.Join(project, "link")))
+	_, err := listCopies(t.Context(), []compose.Copy{{Path: project}, {Path: filepath.Join(project, "link", "data")}})
+	require.ErrorContains(t, err, "symbolic link link")
+	_, err = listCopies(t.Context(), []compose.Copy{{Path: project}, {Path: filepath.Join(project, "link")}})
+	require.NoError(t, err)
 }
 
 // Catches a service that is removed with the only explanation of why the project did not start.

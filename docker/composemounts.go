@@ -11,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
@@ -102,6 +103,10 @@ func listCopies(ctx context.Context, copies []compose.Copy) (entries []copiedEnt
 			if header == nil {
 				return ignoreMissing(err) // the user's own server may be running
 			}
+			if header.Typeflag == tar.TypeSymlink && leadsToCopy(original, copies) {
+				// The daemon would follow the copy of the link, and mount the user's own files.
+				return fmt.Errorf("another mount goes through its symbolic link %s", relative)
+			}
 			header.Name = path.Clean(compose.Place(original))[1:]
 			separate := slices.ContainsFunc(copies, func(other compose.Copy) bool { return other.Path == original })
 			if source == root || !separate {
@@ -124,6 +129,13 @@ func listCopies(ctx context.Context, copies []compose.Copy) (entries []copiedEnt
 		}
 	}
 	return entries, nil
+}
+
+// leadsToCopy reports whether one of the copies lies below a path.
+func leadsToCopy(dir string, copies []compose.Copy) bool {
+	return slices.ContainsFunc(copies, func(c compose.Copy) bool {
+		return strings.HasPrefix(c.Path, dir+string(filepath.Separator))
+	})
 }
 
 func ignoreMissing(err error) error {

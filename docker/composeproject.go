@@ -80,10 +80,18 @@ func (a *attached) composeUp(ctx context.Context, to cluster.Attachment) (cluste
 		return to, err
 	}
 	if latest.String() != "" {
-		err = fmt.Errorf("%w:\n%s%s\nThe whole output is in %s, and the services' logs are in %s beside it", err,
-			buildlog.Excerpt(latest.String()), a.describeFailedServices(ctx), log.Name(), serviceLogs)
+		err = fmt.Errorf("%w:\n%s%s\nThe whole output is in %s, and the services' logs are in %s beside it.%s", err,
+			buildlog.Excerpt(latest.String()), a.describeFailedServices(ctx), log.Name(), serviceLogs, isolationAdvice(to))
 	}
 	return to, fmt.Errorf("docker: %s: %w", to.Compose, err)
+}
+
+// isolationAdvice returns a sentence with a leading space for a service that has failed, or "" if it does not apply.
+func isolationAdvice(to cluster.Attachment) string {
+	if to.Compose == "" || !composeOptions(to).Isolated() {
+		return ""
+	}
+	return " " + compose.IsolationAdvice
 }
 
 // startCopy creates and starts the cluster's copy of p.

@@ -131,7 +131,7 @@ func explainExit(ctx context.Context, c *client.Client, a cluster.Attachment, no
 			serviceLogs)
 	}
 	if a.Project != "" || a.Compose != "" {
-		text += " " + nodesAdvice
+		text += " " + nodesAdvice + isolationAdvice(a)
 	}
 	output := strings.Join(lastLines(ctx, c, node.ID), "\n")
 	return fmt.Errorf("docker: %s It exited with %s. Last log lines: %s", text, exitText(node.State.ExitCode),

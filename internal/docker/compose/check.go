@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,7 +14,7 @@ import (
 
 // Options are the settings of a system file that apply to its project.
 type Options struct {
-	// Shared lists what a cluster may use as it is: volumes, networks, paths, services, images, or "ports".
+	// Shared lists what a cluster may use as it is: volumes, networks, paths, services, images, "ports" or "outside".
 	Shared []string
 	// Data is the nodes' data directory. A bind mount there starts empty, and a node without a mount gets a volume.
 	Data string
@@ -23,8 +22,11 @@ type Options struct {
 	Patterns buildcontext.Compiler
 }
 
-// sharedPorts is the entry of Options.Shared that keeps the published ports.
-const sharedPorts = "ports"
+// The entries of Options.Shared that name no part of a project.
+const (
+	sharedPorts   = "ports"   // keeps the published ports
+	sharedOutside = "outside" // lets the services connect to this machine and beyond
+)
 
 // isShared reports whether the user allows a volume or network as it is, by its key or by its name.
 func isShared(shared []string, key string, definition object) bool {
@@ -91,7 +93,7 @@ func (p *Project) checkNetworks(service string, shared []string) error {
 // networksOf returns the keys of the networks that a service joins.
 func (f File) networksOf(service string) []string {
 	networks, _ := f.Services[service]["networks"].(object)
-	if len(networks) == 0 && !f.Has(service, "network_mode") {
+	if len(networks) == 0 && (!f.Has(service, "network_mode") || f.usesDefaultBridge(service)) {
 		return []string{"default"}
 	}
 	return slices.Sorted(maps.Keys(networks))
@@ -105,9 +107,13 @@ func (f File) outsideSetting(service string) string {
 			return key
 		}
 	}
-	for _, key := range []string{"network_mode", "pid", "ipc", "volumes_from"} {
+	mode := text(s, "network_mode")
+	if mode != "" && mode != "none" && !strings.HasPrefix(mode, "service:") && !f.usesDefaultBridge(service) {
+		return "network_mode " + mode
+	}
+	for _, key := range []string{"pid", "ipc", "volumes_from"} {
 		for _, value := range stringsOf(s[key]) {
-			if strings.HasPrefix(value, "container:") || key == "network_mode" && value == "host" {
+			if strings.HasPrefix(value, "container:") {
 				return key + " " + value
 			}
 		}
@@ -124,23 +130,6 @@ func (f File) outsideSetting(service string) string {
 
 // argumentKeys are the settings of a service in which it is told about other hosts.
 var argumentKeys = []string{"command", "entrypoint", "environment", "healthcheck"}
-
-// dockerHost matches the usual names under which a container reaches the machine.
-var dockerHost = regexp.MustCompile(`(?:host|gateway)\.docker\.internal|host\.containers\.internal|host-gateway|` +
-	`\b172\.17\.0\.1\b`)
-
-// hostWithPorts returns the name under which a service may use a port that the project publishes, or "". A cluster
-// publishes no ports, so the service would reach the user's own project there.
-func (f File) hostWithPorts(service string) string {
-	var uses string
-	for _, key := range append([]string{"extra_hosts"}, argumentKeys...) {
-		uses += fmt.Sprintln(f.Services[service][key])
-	}
-	if slices.ContainsFunc(f.names(), func(other string) bool { return f.Has(other, "ports") }) {
-		return dockerHost.FindString(uses)
-	}
-	return ""
-}
 
 // Subnets returns the fixed subnets of the networks that a cluster creates. Only one project can have each at a time.
 func (f File) Subnets(o Options) (all []string) {

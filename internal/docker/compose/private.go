@@ -44,6 +44,9 @@ func (p *Project) Private(b *Built, o Options, to Target) (*Private, error) {
 		if !slices.Contains(o.Shared, sharedPorts) {
 			delete(s, "ports")
 		}
+		if p.usesDefaultBridge(name) {
+			delete(s, "network_mode") // the user's containers are on that bridge, too
+		}
 		addLabels(s, to.Labels)
 		p.keepHostNames(f, name, to.Name)
 		p.mountCopies(f, name, o, to)
@@ -63,6 +66,7 @@ func (p *Project) Private(b *Built, o Options, to Target) (*Private, error) {
 			addLabels(definition, to.Labels)
 		}
 	}
+	f.isolate(o)
 	f.Name = to.Name
 	return &Private{f, p.tool}, nil
 }

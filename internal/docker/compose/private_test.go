@@ -30,7 +30,7 @@ services:
     ports: ["8001:80"]
     networks: {raft: {aliases: [first]}}
     volumes: ["data:/data:rw", "DIR/conf:/conf:ro", "DIR/n1:/n1:rw", "DIR/n1/log:/log:ro", "bound:/b:rw", "kept:/k:rw"]
-  b: {image: tool, scale: 2, command: ["--join=shop-b-1:7000,workshop-b-1"]}
+  b: {image: tool, network_mode: bridge, scale: 2, command: ["--join=shop-b-1:7000,workshop-b-1"]}
 networks: {raft: {name: raft, internal: true}, unused: {external: true}}
 volumes: {data: {name: precious}, bound: {driver_opts: {o: bind, device: DIR/b}}, kept: {}}`)
 	put(t, p.tool.dir, map[string]string{"conf/a": "", "n1/log/a": ""})
@@ -51,7 +51,7 @@ services:
     volumes: ["data:/data:rw", "DIR/conf:/conf:ro", "/copiesDIR/n1:/n1:rw", "/copiesDIR/n1/log:/log:ro",
       "run-b:/b:nocopy", "kept:/k:rw"]
   b: {image: tool, labels: {l: v}, scale: 2, command: ["--join=run-b-1:7000,workshop-b-1"], volumes: [/n1]}
-networks: {raft: {internal: true, labels: {l: v}}, default: {labels: {l: v}}}
+networks: {raft: {internal: true, labels: {l: v}}, default: {internal: true, labels: {l: v}}}
 volumes: {data: {labels: {l: v}}, kept: {external: true, name: shop_kept},
   run-b: {external: true, name: run-b}}`, "DIR", p.tool.dir)), &want))
 	wanted, err := json.Marshal(want)
@@ -81,6 +81,10 @@ networks: {lan: {driver: macvlan}, outer: {external: true}}`
 		"{volumes: ['" + socket + ":/s:ro']}":                  socket,
 		"{networks: {outer: null}}":                            "outer",
 		"{networks: {lan: null}}":                              "lan",
+		"{network_mode: shop_default}":                         "a",
+		"{ports: ['81:80'], command: ['10.1.2.3:81']}":         "ports",
+		"{ports: [{published: 81}], command: ['10.1.2.3:81']}": "ports",
+		"{ports: ['81:81'], command: ['0.0.0.0:81', 'a:81']}":  "",
 		"{network_mode: host}":                                 "a",
 		"{volumes_from: ['container:db:rw']}":                  "a",
 		"{ports: [1], command: [host.docker.internal]}":        "ports",

@@ -39,6 +39,7 @@ import (
 	"coup/internal/results/report"
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
+	"coup/internal/secret"
 	"coup/internal/seeds"
 	"coup/internal/spec"
 	"coup/internal/version"
@@ -136,7 +137,7 @@ type outcome struct {
 func (o outcome) assertPass(t *testing.T) {
 	t.Helper()
 	if o.Error != "" {
-		t.Fatalf("%s (seed %d)", o.Error, o.Seed)
+		t.Fatalf("%s (seed %d)", secret.Redact(o.Error), o.Seed)
 	}
 	if o.Verdict == checker.Pass {
 		t.Logf("pass after %d operations; report: %s%s", o.Operations, o.Report, describeScope(o.Scope))
@@ -152,7 +153,7 @@ func (o outcome) assertPass(t *testing.T) {
 	for _, reason := range o.Reasons {
 		text += fmt.Sprintf("  %s: %s: %s\n", reason.Verdict, reason.Checker, reason.Text)
 	}
-	t.Errorf("%s  report: %s\n  to repeat the run, set Seed: %d in the plan", text, o.Report, o.Seed)
+	t.Errorf("%s  report: %s\n  to repeat the run, set Seed: %d in the plan", secret.Redact(text), o.Report, o.Seed)
 }
 
 // describeFailures returns the title and the suspects of each failure, as complete lines.

@@ -6,6 +6,8 @@ import (
 	"io"
 	"regexp"
 	"strings"
+
+	"coup/internal/secret"
 )
 
 // output collects the child's output, without the status lines of package testing.
@@ -36,6 +38,7 @@ func (o *output) addLine(line string) {
 	if framework.MatchString(line) {
 		return
 	}
+	line = secret.Redact(line)
 	if o.live != nil {
 		fmt.Fprintln(o.live, line)
 	}

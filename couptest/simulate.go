@@ -26,6 +26,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/process"
 	"coup/internal/results/report"
+	"coup/internal/secret"
 	"coup/internal/seeds"
 	"coup/internal/spec"
 )
@@ -67,7 +68,7 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 	for ; runs == 0 || time.Now().Before(deadline); p.Seed++ {
 		done, leaked := p.simulateAndKeep(t, start, call, deadline)
 		if done.Error != "" || done.Failed() {
-			t.Error(describeFailure(t, done))
+			t.Error(secret.Redact(describeFailure(t, done)))
 			return
 		}
 		runs, operations, scope = runs+1, operations+done.Operations, scope.Merge(done.Scope)

@@ -25,6 +25,7 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/internal/cluster/nodelog"
+	"coup/internal/secret"
 )
 
 // containers is a cluster that coup creates, with a container and a network helper for each node.
@@ -285,6 +286,7 @@ func (n *node) process(ctx context.Context, l cluster.Launch) (p cluster.Process
 	if p, err = l.Software.Process(l); err == nil && p.Image == "" {
 		p.Image, err = n.cluster.imageOf(ctx, cmp.Or(p.Program, l.Binary))
 	}
+	secret.AddEnvironment(p.Environment)
 	return p, err
 }
 

@@ -75,4 +75,7 @@ jobs:
         if: always()
         with:
           name: run
-          path: results/runs
+          path: |
+            results/runs
+            !results/**/nodes/*/data*/**
+            !results/**/nodes/*/image-*/**

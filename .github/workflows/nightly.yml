@@ -52,7 +52,10 @@ jobs:
         if: always()
         with:
           name: nightly
-          path: ${{ env.FAILED }}
+          path: |
+            ${{ env.FAILED }}
+            !results/**/nodes/*/data*/**
+            !results/**/nodes/*/image-*/**
 
   batch:
     runs-on: ubuntu-24.04
@@ -90,7 +93,10 @@ jobs:
         if: always()
         with:
           name: batch
-          path: results
+          path: |
+            results
+            !results/**/nodes/*/data*/**
+            !results/**/nodes/*/image-*/**
 
   # Tests of coup's own verdicts. Together they exceed the time limit of one job.
   verdicts:
@@ -120,7 +126,10 @@ jobs:
         if: failure()
         with:
           name: ${{ matrix.steps }}
-          path: results
+          path: |
+            results
+            !results/**/nodes/*/data*/**
+            !results/**/nodes/*/image-*/**
 
   gallery:
     strategy:

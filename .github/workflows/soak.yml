@@ -31,4 +31,7 @@ jobs:
         if: always()
         with:
           name: soak
-          path: results/runs
+          path: |
+            results/runs
+            !results/**/nodes/*/data*/**
+            !results/**/nodes/*/image-*/**

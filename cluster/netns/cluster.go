@@ -23,6 +23,7 @@ import (
 	"coup/internal/cluster/disktrace"
 	"coup/internal/cluster/outside"
 	"coup/internal/cluster/pinned"
+	"coup/internal/secret"
 )
 
 // local is a cluster of processes in network namespaces.
@@ -187,6 +188,7 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	if err != nil {
 		return err
 	}
+	secret.AddEnvironment(p.Environment)
 	if p.Program, err = filepath.Abs(cmp.Or(p.Program, l.Binary)); err != nil {
 		return err
 	}

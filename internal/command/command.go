@@ -35,6 +35,7 @@ import (
 func Main(mine systems.System) {
 	netns.Init()
 	endpoints.HidePasswords()
+	secret.AddDotEnv(".")
 	os.Exit(guardExitCode(func() int {
 		return newApp(terminal.ProgramOf(os.Args), mine).execute(os.Args[1:])
 	}))
@@ -99,7 +100,7 @@ func (a *app) execute(args []string) int {
 	if verdict, ok := errors.AsType[cli.ExitCode](err); ok {
 		return int(verdict)
 	}
-	message := secret.Scrub(a.program.InText(err.Error()))
+	message := secret.Scrub(secret.Redact(a.program.InText(err.Error())))
 	cli.Warnf("%s", message)
 	a.recordFailedStart(cmd, began, message)
 	var refused *runner.NodeFlagError
@@ -141,6 +142,8 @@ Exit codes: 0 pass, 1 violation, 2 inconclusive, 3 unavailable, 254 usage error,
 			if err := errors.Join(a.canonicalizeChoices(cmd), checkOutputPaths(cmd)); err != nil {
 				return err
 			}
+			nodeFlags, _ := cmd.Flags().GetStringArray("node-flag") // most commands have none
+			secret.Export(nodeFlags)
 			a.warnOfIgnoredFlags(cmd)
 			*started = true
 			return nil

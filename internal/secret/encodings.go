@@ -3,7 +3,9 @@ package secret
 import (
 	"encoding/base64"
 	"fmt"
+	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -27,11 +29,40 @@ func patterns(secret string) []string {
 		return all
 	}
 	alphabets := strings.NewReplacer("+", "[-+]", "/", "[_/]")
-	for offset := range 3 { // it may follow other bytes, as in HTTP's basic authentication
-		text := base64.RawStdEncoding.EncodeToString(append(make([]byte, offset), secret...))
-		all = append(all, alphabets.Replace(text[(offset*8+5)/6:(offset+len(secret))*8/6]))
+	for _, text := range inBase64(secret) {
+		all = append(all, alphabets.Replace(text))
 	}
 	return append(all, fmt.Sprintf("(?i:%x)", secret))
+}
+
+// inBase64 returns a secret in base64 at each alignment. It may follow other bytes, as in HTTP's basic authentication.
+func inBase64(secret string) (all []string) {
+	for offset := range 3 {
+		text := base64.RawStdEncoding.EncodeToString(append(make([]byte, offset), secret...))
+		all = append(all, text[(offset*8+5)/6:(offset+len(secret))*8/6])
+	}
+	return all
+}
+
+// hints returns, for each encoding of a secret, the parts that a text with that encoding contains. Looking for those is
+// much faster than applying the patterns.
+func hints(secret string) (all [][]string) {
+	for _, form := range append(inBase64(secret), secret, fmt.Sprintf("%x", secret), fmt.Sprintf("%X", secret)) {
+		parts := strings.FieldsFunc(form, func(r rune) bool { return !isAlphanumeric(r) }) // encoders escape the rest
+		slices.SortStableFunc(parts, func(a, b string) int { return len(b) - len(a) })
+		all = append(all, parts)
+	}
+	return all
+}
+
+func isAlphanumeric(r rune) bool {
+	return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9'
+}
+
+// percentDecoded returns the password for which a part of a URL stands, or "" if that is malformed.
+func percentDecoded(text string) string {
+	decoded, _ := url.PathUnescape(text)
+	return decoded
 }
 
 // namedEscapes holds the forms that are not derived from a character's number.
@@ -40,7 +71,7 @@ var namedEscapes = map[rune]string{'&': `&(?:amp;)+`, '<': `&lt;`, '>': `&gt;`, 
 
 // characterPattern matches a character, whose bytes are raw, in URLs, JSON, XML, SQL, shells and string literals.
 func characterPattern(r rune, raw string) string {
-	if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' {
+	if isAlphanumeric(r) {
 		return fmt.Sprintf("(?:%c|(?i:%%%02x))", r, r)
 	}
 	var bytes, units string

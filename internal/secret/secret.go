@@ -1,4 +1,8 @@
 // Package secret removes passwords and tokens from text that coup stores or prints.
+//
+// The process has one set of secrets, which starts with those of its environment. [Redact], [JSON] and [Stream] mask
+// them where text is written. A value that could be an ordinary word, such as "postgres", is masked only where it is
+// labeled as a secret, because masking it everywhere would corrupt names, paths and messages.
 package secret
 
 import (
@@ -17,7 +21,8 @@ var spelledOut = []*regexp.Regexp{
 	regexp.MustCompile(`(?i)((?:password|passwd|pwd)=)(?:'[^']*'|[^\s&"'$\\][^\s&"']*)()`),
 }
 
-// Scrub masks the passwords that URLs and connection strings in text spell out.
+// Scrub masks the passwords in URLs and connection strings that a user has typed, even in malformed ones. It may mask
+// too much for a log, which needs [Redact].
 func Scrub(text string) string {
 	for _, pattern := range spelledOut {
 		text = pattern.ReplaceAllString(text, "${1}"+Mask+"${2}")
@@ -25,14 +30,17 @@ func Scrub(text string) string {
 	return text
 }
 
-// A Redactor masks known secrets.
+// A Redactor masks the passwords with which coup itself logs in, however short they are. It is meant for the errors of
+// those logins.
 type Redactor struct{ known *regexp.Regexp }
 
-// NewRedactor returns a Redactor for the given secrets, in plain text and in their common encodings.
+// NewRedactor returns a Redactor for the given secrets, in plain text and in their common encodings. It also adds them
+// to the secrets of the process.
 func NewRedactor(secrets ...string) Redactor {
 	forms := []string{regexp.QuoteMeta(Mask)}
 	for _, s := range slices.Compact(slices.Sorted(slices.Values(secrets))) {
 		if s != "" {
+			Add("", s)
 			forms = append(forms, "("+strings.Join(patterns(s), "|")+")")
 		}
 	}
@@ -41,8 +49,10 @@ func NewRedactor(secrets ...string) Redactor {
 	return Redactor{known}
 }
 
-// Text returns text without the known secrets, and without those that [Scrub] finds.
-func (r Redactor) Text(text string) string { return Scrub(r.known.ReplaceAllLiteralString(text, Mask)) }
+// Text returns text without the Redactor's secrets, and without those that [Redact] and [Scrub] find.
+func (r Redactor) Text(text string) string {
+	return Scrub(Redact(r.known.ReplaceAllLiteralString(text, Mask)))
+}
 
 // Error returns err with a redacted message. The result wraps err.
 func (r Redactor) Error(err error) error {
@@ -59,20 +69,3 @@ type redacted struct {
 
 func (r redacted) Error() string { return r.text }
 func (r redacted) Unwrap() error { return r.cause }
-
-// secretName matches the names of environment variables that commonly hold a secret.
-var secretName = regexp.MustCompile(`(?i)(PASSWORD|PASSWD|_PWD|SECRET|TOKEN|_KEY|_AUTH)$`)
-
-// minGuessed is the length from which a variable's value is taken for a secret. Shorter ones are probably switches.
-const minGuessed = 8
-
-// InEnvironment returns the values in an environment that are probably secrets. The commands that coup runs inherit
-// them, and may print them.
-func InEnvironment(environment []string) (secrets []string) {
-	for _, variable := range environment {
-		if name, value, _ := strings.Cut(variable, "="); len(value) >= minGuessed && secretName.MatchString(name) {
-			secrets = append(secrets, value)
-		}
-	}
-	return secrets
-}

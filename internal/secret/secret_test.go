@@ -35,11 +35,6 @@ func TestRedactor(t *testing.T) {
 	require.NoError(t, r.Error(nil))
 }
 
-func TestInEnvironment(t *testing.T) {
-	require.Equal(t, []string{"0123456789", "abcdefgh"}, InEnvironment([]string{"AWS_SECRET_ACCESS_KEY=0123456789",
-		"PWD=/home/somebody", "USE_TOKEN=true", "PGPASSWORD=abcdefgh", "HOME=/home/somebody"}))
-}
-
 // Catches a password that a client program or a command prints in an encoding.
 func TestEncodings(t *testing.T) {
 	const password = `Tr0ub&<'é "/\😀x`

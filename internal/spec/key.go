@@ -27,7 +27,7 @@ func (s Spec) Key() (k Key) {
 		if kind := settings[a.name].kind; kind == list || kind == repeated {
 			value = "[" + joinList(a.values) + "]"
 		}
-		k = append(k, "--"+a.name+"="+secret.Scrub(value))
+		k = append(k, "--"+a.name+"="+secret.Scrub(secret.Replace(value, secret.Mask)))
 	}
 	return k
 }

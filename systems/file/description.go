@@ -190,6 +190,7 @@ func (s *System) complete(path string) (err error) {
 	if s.dir, err = filepath.Abs(filepath.Dir(path)); err != nil {
 		return err
 	}
+	s.addSecrets()
 	if s.description.Workloads == nil && s.SQL != nil && len(s.Client) == 0 {
 		s.description.Workloads = []string{sqlspec.Workload}
 	} else if s.description.Workloads == nil {

@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"coup/internal/secret"
 )
 
 // The limits of a fileSet.
@@ -125,7 +127,7 @@ func mayBeSecret(file string, info fs.FileInfo) bool {
 	}
 	defer content.Close()
 	text, err := io.ReadAll(io.LimitReader(content, maxText))
-	return err != nil || privateKey.Match(text)
+	return err != nil || privateKey.Match(text) || secret.Occurs(string(text))
 }
 
 var privateKey = regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*PRIVATE KEY`)

@@ -12,21 +12,31 @@ import (
 	"coup/internal/cluster/nodelog"
 	"coup/internal/results/rundir"
 	"coup/internal/run/crashimage"
+	"coup/internal/secret"
 )
 
 // copyLogs copies the logs of all nodes to logs/NODE in dir. It reports whether there were any.
 func (r *Report) copyLogs(run fs.FS, dir string) (found bool, err error) {
 	for node, image := range r.images() {
-		if copyFile(run, image+crashimage.LogSuffix, filepath.Join(dir, "logs", node, "after-crash.log")) == nil {
+		if copyLog(run, image+crashimage.LogSuffix, filepath.Join(dir, "logs", node, "after-crash.log")) == nil {
 			found = true
 		}
 	}
 	logs := nodelog.Written(run)
 	for _, log := range logs {
 		node, _ := nodelog.Owner(log)
-		err = errors.Join(err, copyFile(run, log, filepath.Join(dir, "logs", node, path.Base(log))))
+		err = errors.Join(err, copyLog(run, log, filepath.Join(dir, "logs", node, path.Base(log))))
 	}
 	return found || len(logs) > 0, err
+}
+
+// copyLog copies a log without its secrets, which the run of an earlier release may have.
+func copyLog(run fs.FS, name, to string) error {
+	if err := copyFile(run, name, to); err != nil {
+		return err
+	}
+	_, err := secret.RedactFile(to)
+	return err
 }
 
 func copyFile(files fs.FS, name, to string) error {

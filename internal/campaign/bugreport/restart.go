@@ -17,6 +17,7 @@ import (
 	"coup/internal/campaign/replay"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
+	"coup/internal/secret"
 )
 
 // scriptFile starts the node that crashed on a copy of its data.
@@ -170,7 +171,10 @@ func script(p cluster.Process, server string, files *fileSet) string {
 		if p.Image == "" {
 			text = files.relocate(text, workDir+"/files")
 		}
-		return shellWord(text)
+		// The script takes a secret from its variable, or makes one up.
+		return secret.ReplaceNamed(shellWord(secret.Named(text)), func(name, _ string) string {
+			return `'"${` + name + `:-redacted}"'`
+		})
 	}
 	word := func(text string) string {
 		var parts []string

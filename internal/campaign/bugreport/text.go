@@ -16,6 +16,7 @@ import (
 	"coup/internal/judge/failure"
 	"coup/internal/judge/rules"
 	"coup/internal/results/report"
+	"coup/internal/secret"
 	"coup/workload"
 )
 
@@ -25,7 +26,7 @@ type page struct{ strings.Builder }
 func (p *page) printf(layout string, args ...any) {
 	for i, arg := range args {
 		if text, ok := arg.(string); ok {
-			args[i] = report.InMarkdown(text)
+			args[i] = report.InMarkdown(secret.Named(text))
 		}
 	}
 	fmt.Fprintf(p, layout, args...)
@@ -36,7 +37,7 @@ func (p *page) heading(text string) { p.printf("\n## %s\n\n", text) }
 func (p *page) code(lines ...string) {
 	lines = slices.Clone(lines)
 	for i, line := range lines {
-		lines[i] = format.Readable(line)
+		lines[i] = format.Readable(secret.Named(line))
 	}
 	p.WriteString(report.CodeBlock(strings.Join(lines, "\n")) + "\n")
 }
@@ -84,7 +85,8 @@ func (r *Report) text(run fs.FS, logs bool, restart *restart) string {
 	}
 	if restart != nil {
 		p.heading("Data directory")
-		p.printf("The directory `data` holds the files on which %s failed.", restart.node)
+		p.printf("The directory `data` holds the files on which %s failed. Any secrets in them are not redacted.",
+			restart.node)
 		if files := restart.files; files != nil {
 			p.printf(" This command starts the node on a copy of them, without any other node:\n\n")
 			p.code("sh "+scriptFile, "PROGRAM=/path/to/your/build sh "+scriptFile)
@@ -137,7 +139,7 @@ func (r *Report) configuration(p *page) {
 	words := slices.Concat(process.Environment, []string{cmp.Or(process.Image, filepath.Base(process.Program))},
 		process.Arguments)
 	for i, word := range words {
-		words[i] = format.Quote(strings.ReplaceAll(word, workDir, "."))
+		words[i] = format.Quote(secret.Named(strings.ReplaceAll(word, workDir, ".")))
 	}
 	p.code(strings.Join(words, " "))
 	for _, name := range slices.Sorted(maps.Keys(process.Files)) {

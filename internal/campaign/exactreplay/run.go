@@ -17,6 +17,7 @@ import (
 	"coup/internal/process"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
+	"coup/internal/secret"
 	"coup/nemesis"
 )
 
@@ -158,7 +159,7 @@ func salvage(ctx context.Context, o Order, why checker.Reason, output []byte) (O
 	if err != nil {
 		return Outcome{}, err
 	}
-	if err := os.WriteFile(filepath.Join(dir, outputFile), output, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, outputFile), []byte(secret.Redact(string(output))), 0o644); err != nil {
 		return Outcome{}, err
 	}
 	checked, err := report.Check(ctx, dir)

@@ -86,7 +86,7 @@ func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup, m Member) (
 		a.Skipped = append(a.Skipped, checker.SkippedFault{Fault: l.Fault.Name,
 			Reason: strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")})
 	}
-	if err := rundir.WriteJSON(filepath.Join(dir, fileAssignment), a); err != nil {
+	if err := rundir.WriteState(filepath.Join(dir, fileAssignment), a); err != nil {
 		return runner.Conclusion{}, err
 	}
 	stopCtx, stop := context.WithCancel(killCtx)

@@ -129,7 +129,7 @@ func (k *soaking) savePast() error {
 		return nil
 	}
 	k.past.Schema = 1
-	return rundir.WriteJSON(filepath.Join(k.report.Dir, filePast), k.past)
+	return rundir.WriteState(filepath.Join(k.report.Dir, filePast), k.past)
 }
 
 // loadPast reads the file that savePast wrote. If a soak from an older version has no such file, it starts empty.

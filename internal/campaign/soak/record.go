@@ -17,6 +17,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/plaintext"
 	"coup/internal/results/rundir"
+	"coup/internal/secret"
 )
 
 // A soak appends a line to rundir.FileWindows when it starts, after each window, when it ends, and when it is resumed.
@@ -80,7 +81,7 @@ func (k *soaking) appendRecord(line record) error {
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(append(text, '\n'))
+	_, err = file.Write(append(secret.JSON(text), '\n'))
 	return errors.Join(err, file.Sync(), file.Close())
 }
 

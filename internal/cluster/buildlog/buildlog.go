@@ -18,6 +18,7 @@ import (
 
 	"coup/internal/format"
 	"coup/internal/process"
+	"coup/internal/secret"
 )
 
 // Name is the name of the log in a run's directory.
@@ -50,7 +51,7 @@ func (l *Log) Bytes() []byte {
 	if l == nil {
 		return nil
 	}
-	return []byte(l.all.String())
+	return []byte(secret.Redact(l.all.String()))
 }
 
 // Record calls build with a writer for its output, of which report gets the latest line. If build fails, the error
@@ -109,7 +110,7 @@ func printable(text string) string {
 // because build tools print a lot after the error that stopped them.
 func Excerpt(output string) string {
 	const lastLines, diagnostics = 10, 5
-	lines := strings.Split(printable(output), "\n")
+	lines := strings.Split(secret.Redact(printable(output)), "\n")
 	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "" })
 	split := max(0, len(lines)-lastLines)
 	var quoted []string

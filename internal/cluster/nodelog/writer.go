@@ -13,16 +13,19 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/disk"
+	"coup/internal/secret"
 )
 
 // shortening keeps writers out while a log is rewritten.
 var shortening sync.RWMutex
 
-// A Writer appends one source of a node to its plain log and to the node's stream. It is safe for concurrent use.
+// A Writer appends one source of a node to its plain log and to the node's stream, without secrets. It is safe for
+// concurrent use.
 type Writer struct {
 	mu          sync.Mutex
 	log, stream *os.File
 	line        Entry // the latest record
+	secrets     secret.Stream
 	dir         string
 	failed      bool
 }
@@ -55,6 +58,10 @@ func (w *Writer) Write(text []byte) (int, error) { return len(text), w.Add(time.
 func (w *Writer) Add(at time.Time, text []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	return w.add(at, w.secrets.Next(text))
+}
+
+func (w *Writer) add(at time.Time, text []byte) error {
 	var entries []byte
 	for line := range bytes.Lines(text) {
 		rest, complete := bytes.CutSuffix(line, []byte("\n"))
@@ -89,6 +96,9 @@ func (w *Writer) write(text, entries []byte) error {
 func (w *Writer) EndLine() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if held := w.secrets.Flush(); len(held) > 0 {
+		_ = w.add(time.Now(), held) // it records a failure
+	}
 	if w.line.Unfinished {
 		w.line.Text = ""
 		w.line.Unfinished = false

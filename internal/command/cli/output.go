@@ -8,6 +8,7 @@ import (
 	"coup/checker"
 	"coup/internal/format"
 	"coup/internal/results/rundir"
+	"coup/internal/secret"
 )
 
 // JSONUsage is the help text of --json for commands that run or check something.
@@ -46,7 +47,7 @@ const maxMessage = 64 << 10
 
 // Warnf prints a "coup: ..." line to standard error. Control characters in it are escaped.
 func Warnf(layout string, args ...any) {
-	text := fmt.Sprintf(layout, args...)
+	text := secret.Redact(fmt.Sprintf(layout, args...))
 	if len(text) > maxMessage {
 		text = text[:maxMessage/2] + " [...] " + text[len(text)-maxMessage/2:]
 	}

@@ -16,6 +16,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/internal/secret"
 )
 
 // plainInterval is how often a progress line is printed if the output cannot be redrawn.
@@ -96,8 +97,14 @@ const (
 
 var painted = strings.NewReplacer(paintBegins, "\x1b[", paintStyled, "m", paintEnds, "\x1b[0m")
 
-// onScreen escapes control characters in text, and turns Paint's marks into escape sequences.
-func (t *Terminal) onScreen(text string) string { return painted.Replace(format.Visible(text)) }
+// onScreen masks secrets and escapes control characters in text, and turns Paint's marks into escape sequences.
+func (t *Terminal) onScreen(text string) string {
+	var redacted []string
+	for part := range strings.SplitSeq(text, paintEnds) { // a mask must not swallow the mark
+		redacted = append(redacted, secret.Redact(part))
+	}
+	return painted.Replace(format.Visible(strings.Join(redacted, paintEnds)))
+}
 
 // Printf prints permanent text above the status line. It does not add a newline.
 func (t *Terminal) Printf(format string, args ...any) {
@@ -132,7 +139,7 @@ func (t *Terminal) Erase() {
 // draw replaces the status line with text, truncated to the terminal's width so that it never wraps.
 func (t *Terminal) draw(text string) {
 	t.Erase()
-	_, _ = io.WriteString(t.Out, t.onScreen(t.Paint(Dim, Shorten(text, t.Width()-1))))
+	_, _ = io.WriteString(t.Out, t.onScreen(t.Paint(Dim, Shorten(secret.Redact(text), t.Width()-1))))
 	t.shown = true
 }
 

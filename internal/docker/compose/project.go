@@ -20,6 +20,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"coup/internal/plaintext"
+	"coup/internal/secret"
 )
 
 // An object is a mapping in a Compose file. A dollar sign in its strings is doubled.
@@ -79,6 +80,7 @@ func Open(ctx context.Context, path string) (*Project, error) {
 
 func resolve(ctx context.Context, path string) (p *Project, err error) {
 	dir := filepath.Dir(path)
+	secret.AddDotEnv(dir)
 	overrides := existing(dir, "compose.override", "docker-compose.override")
 	for _, file := range append(overrides, path) {
 		if _, err := plaintext.ReadConfig(file); err != nil { // Compose must never get a file that is too large
@@ -119,6 +121,7 @@ func resolve(ctx context.Context, path string) (p *Project, err error) {
 	if err != nil {
 		return nil, err
 	}
+	p.addSecrets()
 	asking.Wait()
 	for _, name := range p.names() {
 		delete(p.Services[name], "profiles")

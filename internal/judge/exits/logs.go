@@ -66,8 +66,8 @@ func (m *match) absorb(other match) {
 }
 
 const (
-	// fileCursors stores the cursors, so that the search can be completed after coup was killed.
-	fileCursors = "nodes/searched.json"
+	// FileCursors stores the cursors, so that the search can be completed after coup was killed.
+	FileCursors = "nodes/searched.json"
 	anchorBytes = 1 << 10
 	// reportBytes is how far the rest of a crash report is looked for.
 	reportBytes = 8 << 20
@@ -81,7 +81,7 @@ const (
 // OpenLogs prepares a search of the logs below dir, from where an earlier one was saved.
 func OpenLogs(dir string, patterns Patterns) *Logs {
 	l := &Logs{dir: dir, patterns: patterns, reports: map[string]int{}, dated: map[string]string{}}
-	if text, err := plaintext.ReadBytes(filepath.Join(dir, fileCursors)); err != nil ||
+	if text, err := plaintext.ReadBytes(filepath.Join(dir, FileCursors)); err != nil ||
 		json.Unmarshal(text, &l.cursors) != nil || l.cursors == nil {
 		l.cursors = map[string]cursor{} // searching everything again misses nothing
 	}
@@ -115,7 +115,7 @@ func (l *Logs) Save() error {
 		return errors.Is(err, os.ErrNotExist)
 	})
 	text, err := json.Marshal(l.cursors)
-	file := filepath.Join(l.dir, fileCursors)
+	file := filepath.Join(l.dir, FileCursors)
 	if err = errors.Join(err, os.WriteFile(file+".new", text, 0o644)); err != nil {
 		return err
 	}

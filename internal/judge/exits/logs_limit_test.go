@@ -12,7 +12,7 @@ import (
 func TestAnOversizedFileOfCursorsIsNotRead(t *testing.T) {
 	const size = 512 << 20
 	dir := t.TempDir()
-	path := filepath.Join(dir, fileCursors)
+	path := filepath.Join(dir, FileCursors)
 	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
 	require.NoError(t, os.WriteFile(path, nil, 0o644))
 	require.NoError(t, os.Truncate(path, size))

@@ -14,6 +14,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/judge/crashlog"
 	"coup/internal/plaintext"
+	"coup/internal/secret"
 )
 
 // Table is the name of the TOML table that holds one known failure.
@@ -116,7 +117,8 @@ func coversFormer(k checker.KnownFailure, v checker.Variant) bool {
 
 // covers reports whether a signature or cause of an entry equals a text, or ends in "..." and is a prefix of it.
 func covers(listed, text string) bool {
-	listed, text = retyped(listed), retyped(text)
+	listed = secret.Replace(listed, "*") // an entry may be older than the redaction of the logs
+	listed, text = retyped(listed), retyped(secret.Replace(text, "*"))
 	prefix, open := strings.CutSuffix(listed, "...")
 	return listed == text || open && strings.HasPrefix(text, prefix)
 }

@@ -105,7 +105,8 @@ func (r *Record) keep(p *Reproducer, id, dir string, f checker.Failure) error {
 }
 
 // copyEvidence copies a run to a new directory, so that the old evidence stays valid until the record is written. It
-// omits logs, data and the program as far as they exceed maxRunBytes.
+// omits logs and the program as far as they exceed maxRunBytes. It always omits the files that may have secrets, since
+// the record is meant to be cached and shared.
 func (r *Record) copyEvidence(p *Reproducer, id, dir string) error {
 	type file struct {
 		path           string
@@ -116,7 +117,7 @@ func (r *Record) copyEvidence(p *Reproducer, id, dir string) error {
 		if err != nil { // a node's data may belong to another user
 			return nil
 		}
-		if info, err := entry.Info(); err == nil && info.Mode().IsRegular() {
+		if info, err := entry.Info(); err == nil && info.Mode().IsRegular() && !rundir.MayHaveSecrets(path) {
 			f := file{path, 1, info.Size()}
 			if strings.Count(path, "/") <= 1 && strings.Contains(path, ".json") {
 				f.optional = 0

@@ -14,6 +14,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
+	"coup/internal/secret"
 )
 
 // Check checks the run in dir, and rewrites verdict.json, report.html, summary.md, junit.xml and the visualizations of
@@ -78,8 +79,9 @@ type series struct {
 func write(dir string, info rundir.Info, seen checker.Evidence, report checker.Report,
 	draw func(checker.Report) template.HTML,
 	a answers.Answers, s series) error {
-	a = format.Texts(a, format.Readable)
-	readable := format.Texts(report, format.Readable)
+	info = info.Redacted()
+	a = format.Texts(a, displayed)
+	readable := format.Texts(report, displayed)
 	return errors.Join(
 		rundir.WriteWhole(Page(dir), func(w io.Writer) error {
 			return writeReport(w, dir, info, seen, readable, draw(readable), s.parts, a)
@@ -90,3 +92,6 @@ func write(dir string, info rundir.Info, seen checker.Evidence, report checker.R
 			func(w io.Writer) error { return writeJUnit(w, info, readable, GrowthLines(s.growth)...) }),
 	)
 }
+
+// displayed returns text as a page shows it.
+func displayed(text string) string { return format.Readable(secret.Named(text)) }

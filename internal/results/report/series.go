@@ -138,7 +138,7 @@ func (s Series) Write(dir string) error {
 	if s.Answers.Failure == nil {
 		s.Answers.Verdict, s.Answers.Headline = s.Verdict, s.Meaning()
 	}
-	read := format.Texts(s, format.Readable)
+	read := format.Texts(s, displayed)
 	read.Findings = slices.DeleteFunc(read.Findings, func(f Finding) bool { return f.InTop })
 	return errors.Join(
 		rundir.WriteJSON(filepath.Join(dir, rundir.FileVerdict),
@@ -147,10 +147,9 @@ func (s Series) Write(dir string) error {
 		rundir.WriteWhole(Page(dir), func(w io.Writer) error { return seriesPage.Execute(w, read) }),
 		rundir.WriteWhole(filepath.Join(dir, fileJUnit), func(w io.Writer) error {
 			if s.Cases != nil {
-				return writeCases(w, read.Info, read.Cases)
+				return writeCases(w, read.Info.Redacted(), read.Cases)
 			}
-			return writeJUnit(w, info,
-				format.Texts(checked, format.Readable))
+			return writeJUnit(w, info.Redacted(), format.Texts(checked, displayed))
 		}),
 		os.WriteFile(filepath.Join(dir, fileSummary), []byte(read.summary()), 0o644),
 	)

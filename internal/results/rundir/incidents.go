@@ -1,7 +1,6 @@
 package rundir
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -22,7 +21,7 @@ func (r *Run) Incident(incident record.Incident) error {
 		return err
 	}
 	r.lines[FileIncidents]++
-	return errors.Join(json.NewEncoder(file).Encode(incident), file.Close())
+	return errors.Join(newEncoder(file).Encode(incident), file.Close())
 }
 
 // searchRest adds the matching log lines that a killed run had not recorded yet. They get the time of its last event.

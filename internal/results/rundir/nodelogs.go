@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"coup/internal/cluster/nodelog"
+	"coup/internal/secret"
 	"coup/nemesis"
 )
 
@@ -69,7 +70,9 @@ func EachLine(dir string, info Info, visit func(Line)) (untimed []string, err er
 }
 
 // shown returns the text of a line as people read and search it.
-func shown(text string) string { return strings.ToValidUTF8(nodelog.WithoutColors(text), "�") }
+func shown(text string) string {
+	return strings.ToValidUTF8(secret.Redact(nodelog.WithoutColors(text)), "�")
+}
 
 // logFile returns Line.File for a source.
 func logFile(source string) string {

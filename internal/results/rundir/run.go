@@ -91,7 +91,7 @@ func CreateAside(root string, info Info) (*Run, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("results cannot be written to %s: %w", dir, err), r.Close())
 	}
-	r.history, r.faults, r.observations = history.NewWriter(events), json.NewEncoder(faults), json.NewEncoder(observations)
+	r.history, r.faults, r.observations = history.NewWriter(events), newEncoder(faults), newEncoder(observations)
 	return r, nil
 }
 
@@ -144,11 +144,12 @@ func (r *Run) Dir() string { return r.dir }
 // Update replaces run.json.
 func (r *Run) Update(info Info) error {
 	info.Schema, info.RecordVersion, info.Lines, info.LogSizes = Schema, RecordVersion, r.lines, r.logSizes
-	return WriteJSON(filepath.Join(r.dir, FileInfo), info)
+	return WriteState(filepath.Join(r.dir, FileInfo), info.Redacted())
 }
 
-// History appends an event to the history and assigns its index.
+// History appends an event to the history and assigns its index. It removes the secrets from the event's messages.
 func (r *Run) History(e *history.Event) error {
+	RedactEvent(e)
 	r.lines[FileHistory]++
 	return r.history.Append(e)
 }
@@ -188,6 +189,7 @@ func (r *Run) Look(look checker.Look) error {
 		r.looks = json.NewEncoder(file)
 	}
 	r.lines[FileLooks]++
+	RedactEvent(&look.Again)
 	return r.looks.Encode(look)
 }
 
@@ -210,14 +212,22 @@ func (r *Run) Close() error {
 	return err
 }
 
-// WriteJSON atomically replaces a file with v encoded as JSON.
+// WriteJSON atomically replaces a file with v encoded as JSON, without secrets.
 func WriteJSON(path string, v any) error {
 	return WriteWhole(path, func(w io.Writer) error { return EncodeJSON(w, v) })
 }
 
-// EncodeJSON writes v as indented JSON. It escapes characters that could control a terminal, because people also view
-// the output.
-func EncodeJSON(w io.Writer, v any) error {
+// WriteState is like [WriteJSON], but redacts nothing. It is for data that must be read back exactly, and that has no
+// secrets or is temporary.
+func WriteState(path string, v any) error {
+	return WriteWhole(path, func(w io.Writer) error { return encodeIndented(w, v) })
+}
+
+// EncodeJSON writes v as indented JSON, without secrets.
+func EncodeJSON(w io.Writer, v any) error { return encodeIndented(redactingWriter{w}, v) }
+
+// encodeIndented escapes characters that could control a terminal, because people also view the output.
+func encodeIndented(w io.Writer, v any) error {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
 	encoder.SetIndent("", "  ")

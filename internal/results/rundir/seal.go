@@ -103,7 +103,8 @@ func Amend(dir string, change func(*Info)) (Info, error) {
 	if err != nil {
 		return info, err
 	}
-	if change(&info); info.Seals != nil {
+	change(&info)
+	if info = info.Redacted(); info.Seals != nil {
 		text, err := json.Marshal(info)
 		if err == nil {
 			info.Seals[FileInfo], err = sealInfo(text)
@@ -112,7 +113,7 @@ func Amend(dir string, change func(*Info)) (Info, error) {
 			return info, err
 		}
 	}
-	return info, WriteJSON(path, info)
+	return info, WriteState(path, info)
 }
 
 // changed returns a message for each file that has changed since the run ended. An action log may have grown, because
@@ -149,6 +150,7 @@ func changed(dir string, info Info) (all []string) {
 // Seal completes run.json, and returns the run's record. That is valid even if run.json cannot be written.
 func (r *Run) Seal(info Info) (Record, error) {
 	info.RecordVersion, info.LogSizes = RecordVersion, r.logSizes
+	info = info.Redacted()
 	err := r.seal(info)
 	return read(r.dir, info), err
 }
@@ -161,5 +163,5 @@ func (r *Run) seal(info Info) error {
 	if failure == nil {
 		seals[FileInfo], failure = sealInfo(text)
 	}
-	return errors.Join(err, failure, WriteJSON(filepath.Join(r.dir, FileInfo), info))
+	return errors.Join(err, failure, WriteState(filepath.Join(r.dir, FileInfo), info))
 }

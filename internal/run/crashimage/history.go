@@ -27,6 +27,7 @@ func (e *explorer) keepHistory(p *problem) *imagetrial.DataCheck {
 		err = rundir.WriteWhole(filepath.Join(e.Dir, check.File), func(w io.Writer) error {
 			lines := json.NewEncoder(w)
 			for _, event := range events {
+				rundir.RedactEvent(&event)
 				if err := lines.Encode(event); err != nil {
 					return err
 				}

@@ -99,8 +99,20 @@ func (r *running) collect(killCtx context.Context, data bool) {
 	}
 }
 
+// redactLogs removes the secrets that are left in the logs, once.
+func (r *running) redactLogs() {
+	if r.dir == "" || r.logsRedacted {
+		return
+	}
+	r.logsRedacted = true
+	if err := rundir.RedactLogs(r.dir); err != nil {
+		r.problem("The logs may contain secrets, because they could not be redacted: %v.", err)
+	}
+}
+
 // close removes the cluster. It is idempotent.
 func (r *running) close() {
+	defer r.redactLogs()
 	if r.world != nil {
 		r.world.Close()
 	}

@@ -35,6 +35,9 @@ func (s Setup) Info(now time.Time) (rundir.Info, error) {
 	if s.Options.LoseUnsynced && s.Options.Environment != simulatedEnvironment {
 		s.Options.DiskRules = CurrentDiskRules
 	}
+	if _, err := s.Options.nodeArguments(); err != nil {
+		return rundir.Info{}, fmt.Errorf("the node flag %w", err)
+	}
 	options, err := json.Marshal(s.Options)
 	if err != nil {
 		return rundir.Info{}, fmt.Errorf("encode the options: %w", err)

@@ -1,12 +1,14 @@
 package runner
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/secret"
 	"coup/systems"
 )
 
@@ -55,4 +57,13 @@ func (r *running) refused(death record.Incident, found checker.Reason) error {
 		}
 	}
 	return nil
+}
+
+// nodeArguments returns NodeFlags with the secrets that a stored run has omitted.
+func (o Options) nodeArguments() (arguments []string, err error) {
+	for _, flag := range o.NodeFlags {
+		restored, missing := secret.Restore(flag)
+		arguments, err = append(arguments, restored), errors.Join(err, missing)
+	}
+	return arguments, err
 }

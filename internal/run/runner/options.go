@@ -183,6 +183,7 @@ func (o Options) Spec(faults []nemesis.Fault) schedule.Spec {
 
 // Settings returns the subset of the options that the system under test needs.
 func (o Options) Settings() systems.Settings {
+	arguments, _ := o.nodeArguments() // Setup.Info reports a missing secret
 	return systems.Settings{
 		Workload: o.Workload, API: o.API, Reads: o.Reads, Sessions: o.Sessions, Timeout: o.OpTimeout, Clients: o.Concurrency,
 		Readers:   o.readers(),
@@ -190,7 +191,7 @@ func (o Options) Settings() systems.Settings {
 		Cluster: cluster.Options{
 			Nodes: o.Nodes, Binary: o.Binary, LoseUnsynced: o.LoseUnsynced, PosixNames: o.PosixNames,
 			FileSystem: o.FileSystem, ActionLog: o.ActionLog, Seed: o.Seed, MaxReign: o.MaxReign,
-			Leases: o.leaseReads() > 0, NodeArguments: o.NodeFlags,
+			Leases: o.leaseReads() > 0, NodeArguments: arguments,
 			KeyPrefix: o.KeyPrefix,
 		},
 		Isolation: o.Isolation, Results: o.Results,

@@ -205,6 +205,8 @@ type running struct {
 	announcer *announcer // nil unless the observer is a FailureObserver
 	unwritten error      // see Conclusion
 
+	logsRedacted bool
+
 	selfExits int // leaders that exited after Options.MaxReign
 }
 

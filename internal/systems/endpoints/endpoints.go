@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -118,7 +117,7 @@ func (e *Environment) System(path string) (_ *System, err error) {
 	if resolve == nil {
 		resolve = net.DefaultResolver.LookupHost
 	}
-	secrets := secret.InEnvironment(os.Environ())
+	var secrets []string
 	for i, p := range e.parsed {
 		s.targets = append(s.targets, &target{endpoint: p, node: fmt.Sprint("n", i+1), resolve: resolve,
 			budget: budget{reclaim: s.idle.closeOldest}})

@@ -37,7 +37,7 @@ jobs:
       # coup needs root to discard the unsynced data of a killed container, and to read its log files.
       # If the client needs a password, pass it from a secret in the key env of the next step.
       - run: COUP ARGUMENTS
-      # The upload must be able to read the copies of the nodes' data, whoever wrote them.
+      # The uploads must be able to read the results, whoever wrote them.
       - if: always()
         run: mkdir -p results && sudo chown -hR "$(id -u):$(id -g)" results && chmod -R u+rwX results
       - if: always()
@@ -57,9 +57,13 @@ jobs:
       - if: always()
         uses: actions/upload-artifact@v6
         with: { name: coup-reports, path: "${{ runner.temp }}/coup-reports", retention-days: 14, overwrite: true }
-      # An archive preserves the links, modes and names of the nodes' files. Unpack it, and use `coup replay`.
+      # Unpack this archive, and use `coup replay`. It omits the nodes' data and configuration files, and a soak's copies
+      # of your files, because coup cannot remove secrets from those. If they have none, you can archive all of results.
       - if: failure() || cancelled()
-        run: tar --sparse -czf "$RUNNER_TEMP/coup-evidence.tar.gz" results
+        run: |
+          find results -regextype posix-extended \( -type d -name program -o -regex '.*/nodes/[^/]+/.+' \
+            ! -regex '.*/nodes/[^/]+/(logs|(logs/)?[^/]+\.log|stream\.[0-9]+\.tsv|actions\.ndjson|image-[0-9]+\.txt)' \) \
+            -prune -o -print0 | tar --null --no-recursion -T - -czf "$RUNNER_TEMP/coup-evidence.tar.gz"
       - if: failure() || cancelled()
         uses: actions/upload-artifact@v6
         with: { name: coup-evidence, path: "${{ runner.temp }}/coup-evidence.tar.gz", retention-days: 14, overwrite: true }

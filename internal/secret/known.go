@@ -1,0 +1,180 @@
+package secret
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+)
+
+// A set holds the secrets of the process. It is immutable, so that redacting takes no lock.
+type set struct {
+	values []*value
+	kept   []string // see Keep
+}
+
+// A value is one secret.
+type value struct {
+	name, text string // name is that of its variable, or empty
+	// distinctive means that the text is unlikely to occur by chance, so it is masked wherever it occurs.
+	distinctive bool
+	hints       [][]string // see hints; nil unless it is distinctive
+	pattern     func() *regexp.Regexp
+}
+
+var (
+	changing sync.Mutex
+	latest   atomic.Pointer[set]
+)
+
+// current returns the secrets of the process.
+func current() *set {
+	if latest.Load() == nil {
+		change(func(*set) {})
+	}
+	return latest.Load()
+}
+
+func change(edit func(*set)) {
+	changing.Lock()
+	defer changing.Unlock()
+	var next set
+	if s := latest.Load(); s != nil {
+		next = set{slices.Clone(s.values), slices.Clone(s.kept)}
+	} else {
+		next.addEnvironment(os.Environ())
+	}
+	edit(&next)
+	latest.Store(&next)
+}
+
+// Add adds the value of a variable to the secrets, whatever its name, which may be empty.
+func Add(name, text string) { change(func(s *set) { s.add(name, text) }) }
+
+// AddEnvironment adds the secrets among variables of the form NAME=VALUE: the values of those that are named like a
+// secret, and the passwords in the URLs and connection strings of all.
+func AddEnvironment(variables []string) { change(func(s *set) { s.addEnvironment(variables) }) }
+
+// AddVariables is like [AddEnvironment] for values by name.
+func AddVariables(variables map[string]string) {
+	var all []string
+	for name, text := range variables {
+		all = append(all, name+"="+text)
+	}
+	slices.Sort(all)
+	AddEnvironment(all)
+}
+
+// assignment matches a line of a .env file. The groups are the name, and the value in each kind of quoting.
+var assignment = regexp.MustCompile(
+	`(?m)^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:][ \t]*(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|(.*?)(?:[ \t]+#.*)?[ \t\r]*$)`)
+
+var unescaped = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\n`, "\n", `\$`, "$")
+
+// AddDotEnv adds the secrets of the file .env in dir, if it can be read.
+func AddDotEnv(dir string) {
+	path := filepath.Join(dir, ".env")
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // reading a pipe could block
+		return
+	}
+	text, _ := os.ReadFile(path) // the nodes cannot read it either
+	var variables []string
+	for _, m := range assignment.FindAllStringSubmatch(strings.TrimPrefix(string(text), "\ufeff"), -1) {
+		variables = append(variables, m[1]+"="+unescaped.Replace(m[2])+m[3]+m[4])
+	}
+	AddEnvironment(variables)
+}
+
+// Export puts each password that arguments spell out into a variable of the environment, unless it has one. The
+// processes that coup starts can then [Restore] the arguments.
+func Export(arguments []string) {
+	for _, argument := range arguments {
+		for _, at := range labeledPasswords(argument) {
+			if text := argument[at.from:at.to]; current().nameOf(text) == "" {
+				// One byte of the hash tells passwords apart, and is too little to confirm a guess.
+				name := fmt.Sprintf("COUP_%02X_PASSWORD", sha256.Sum256([]byte(text))[0])
+				Add(name, text)
+				_ = os.Setenv(name, text) // an argument has no NUL
+			}
+		}
+	}
+}
+
+// Keep exempts phrases from masking, because a verdict depends on finding them.
+func Keep(phrases ...string) {
+	change(func(s *set) {
+		for _, phrase := range phrases {
+			if phrase != "" && !slices.Contains(s.kept, phrase) {
+				s.kept = append(s.kept, phrase)
+			}
+		}
+	})
+}
+
+var (
+	// secretName matches the names of variables that commonly hold a secret.
+	secretName = regexp.MustCompile(`(?i)(PASSWORD|PASSWD|PASSPHRASE|(^|_)PASS|_PWD?|SECRET|TOKEN|(_|API|ACCESS)KEY|` +
+		`_KEY_BASE|_AUTH|CREDENTIALS?|_COOKIE)(_?\d+)?$`)
+	// notSecret matches switches, paths, placeholders and references to other variables.
+	notSecret = regexp.MustCompile(`^(?:(?i:true|false|yes|no|on|off|none|null)|\d{1,5}|[.~]*(/[a-z0-9_.-]+)+|` +
+		`\$\{?[A-Z_]+\}?|.*\{[a-z_]+\}.*)$`)
+	// ordinary matches what may also be a word, a name or a number in unrelated text.
+	ordinary = regexp.MustCompile(`^(?s:.{0,7}|[A-Z]?[a-z_. -]{1,11}|[A-Z_]{1,11}|\d{1,11})$`)
+)
+
+func (s *set) addEnvironment(variables []string) {
+	for _, variable := range variables {
+		name, text, _ := strings.Cut(variable, "=")
+		if secretName.MatchString(name) && !notSecret.MatchString(text) && !isFile(text) {
+			s.add(name, text)
+		}
+		for _, at := range labeledPasswords(text) {
+			s.add("", text[at.from:at.to])
+			s.add("", percentDecoded(text[at.from:at.to]))
+		}
+	}
+}
+
+func (s *set) add(name, text string) {
+	text = strings.TrimSpace(text)
+	if text == "" || slices.ContainsFunc(s.values, func(v *value) bool {
+		return v.text == text && (name == "" || v.name == name)
+	}) {
+		return
+	}
+	v := &value{name: name, text: text, distinctive: !ordinary.MatchString(text)}
+	if v.distinctive {
+		v.hints = hints(text)
+		v.pattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(strings.Join(patterns(text), "|")) })
+	}
+	s.values = append(s.values, v)
+	if strings.Contains(text, "\n") { // a log may have a prefix before each line of a private key
+		for line := range strings.Lines(text) {
+			if len(line) > 16 && !strings.HasPrefix(line, "-----") {
+				s.add("", line)
+			}
+		}
+	}
+}
+
+// nameOf returns the variable that has a value, or "".
+func (s *set) nameOf(text string) string {
+	for _, v := range s.values {
+		if v.text == text && variableName.MatchString(v.name) {
+			return v.name
+		}
+	}
+	return ""
+}
+
+var variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+
+func isFile(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}

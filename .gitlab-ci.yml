@@ -30,6 +30,7 @@ variables:
   artifacts:
     when: always
     paths: [results/runs]
+    exclude: ["results/**/nodes/*/data*/**/*", "results/**/nodes/*/image-*/**/*"]
 
 tests:
   extends: .go

@@ -46,7 +46,9 @@ func TestTheNightlyWorkflowPacksItsResults(t *testing.T) {
 	}
 	dir := t.TempDir()
 	require.NoError(t, Write(dir, []File{{Path: "results/failed-before.json"}, {Path: "results/runs/1/report.html"},
-		{Path: "results/runs/1/nodes/n1/data/a:b.html"}}))
+		{Path: "results/runs/1/nodes/n1/data/a:b.html"}, {Path: "results/runs/1/nodes/n1/store.conf"},
+		{Path: "results/runs/1/nodes/n1/data/wal.log"}, {Path: "results/runs/1/program/key"},
+		{Path: "results/runs/1/nodes/n1/logs/file-a.log"}, {Path: "results/runs/1/nodes/status.jsonl"}}))
 	for _, command := range commandsOf(t, ciFiles(dir, []File{{}})[1]) {
 		if strings.Contains(command, "RUNNER_TEMP/coup-") {
 			step := exec.Command("bash", "-ec", command)
@@ -60,6 +62,11 @@ func TestTheNightlyWorkflowPacksItsResults(t *testing.T) {
 		require.FileExists(t, filepath.Join(dir, name))
 	}
 	require.NoDirExists(t, filepath.Join(dir, "coup-reports/results/runs/1/nodes"))
+	listing, err := exec.Command("tar", "-tf", filepath.Join(dir, "coup-evidence.tar.gz")).Output()
+	require.NoError(t, err)
+	require.NotRegexp(t, `data|store.conf|program`, string(listing), "these may have secrets")
+	require.Contains(t, string(listing), "file-a.log")
+	require.Contains(t, string(listing), "status.jsonl")
 }
 
 func TestWorkflowsUseTheGoOfTheProject(t *testing.T) {

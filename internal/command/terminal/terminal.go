@@ -101,7 +101,7 @@ var painted = strings.NewReplacer(paintBegins, "\x1b[", paintStyled, "m", paintE
 func (t *Terminal) onScreen(text string) string {
 	var redacted []string
 	for part := range strings.SplitSeq(text, paintEnds) { // a mask must not swallow the mark
-		redacted = append(redacted, secret.Redact(part))
+		redacted = append(redacted, secret.Named(part))
 	}
 	return painted.Replace(format.Visible(strings.Join(redacted, paintEnds)))
 }

@@ -3,9 +3,13 @@ package docker
 import (
 	"context"
 	"fmt"
+	"os"
+	"path"
 	"slices"
+	"strings"
 	"sync"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
@@ -13,35 +17,60 @@ import (
 	"coup/internal/cluster/footprint"
 )
 
-// Footprint implements footprint.Cluster.
+// Footprint implements footprint.Cluster. A node's data is in its data directory, and in the volumes of its image.
 func (c *containers) Footprint(ctx context.Context, id string, data bool) (found footprint.Node, err error) {
+	var dirs []string
 	err = c.On(id, "measure", func(n *nodes.Node[*node]) error {
-		dir, _ := n.Host.Folders()
-		found = n.Host.footprint(ctx, dir, data)
+		found.PID = n.Host.runningPID()
+		if data {
+			dir, _ := n.Host.Folders()
+			dirs = n.Host.dataOnMachine(ctx, dir, mount.TypeVolume)
+		}
 		found.Helpers = c.diskHelperProcesses(ctx)
 		if h := n.Host.helper.Load(); h != nil {
 			found.Helpers = append(found.Helpers, h.pid)
 		}
 		return nil
 	})
+	found.Data = footprint.DataSize(dirs...) // outside On, so that no fault waits for it
 	return found, err
 }
 
-// Footprint implements footprint.Cluster. A node's data is in the volumes of its containers.
+// Footprint implements footprint.Cluster.
 func (a *attached) Footprint(ctx context.Context, id string, data bool) (found footprint.Node, err error) {
+	var dirs [][]string // by container
 	err = a.On(id, "measure", func(n *nodes.Node[*guest]) error {
-		found = n.Host.parts[0].footprint(ctx, "", data)
+		found.PID = n.Host.parts[0].runningPID()
 		for _, p := range n.Host.parts[1:] {
-			more := p.footprint(ctx, "", data)
-			found.Others = append(found.Others, more.PID)
-			if more.Data != footprint.Unknown {
-				found.Data = max(found.Data, 0) + more.Data
+			found.Others = append(found.Others, p.runningPID())
+		}
+		if data {
+			for _, p := range n.Host.parts {
+				dirs = append(dirs, a.dataOf(ctx, p))
 			}
 		}
 		found.Helpers = append(a.diskHelperProcesses(ctx), n.Host.helperPID.of(ctx, a.client, n.Host.helper))
 		return nil
 	})
+	found.Data = footprint.Unknown
+	for _, own := range dirs {
+		if size := footprint.DataSize(own...); size != footprint.Unknown { // a sidecar may have no data
+			found.Data = max(found.Data, 0) + size
+		}
+	}
 	return found, err
+}
+
+// dataOf returns where a container's data is on this machine. That is the directory that the system file names, or
+// else its volumes, and in a project of coup's own also its writable bind mounts.
+func (a *attached) dataOf(ctx context.Context, p *part) []string {
+	if dir := a.Options.Software.Traits().Attached.Data; dir != "" {
+		return p.dataOnMachine(ctx, dir)
+	}
+	if a.project != "" {
+		return p.dataOnMachine(ctx, "", mount.TypeVolume, mount.TypeBind)
+	}
+	return p.dataOnMachine(ctx, "", mount.TypeVolume)
 }
 
 // diskHelperProcesses returns the process of the disk server, if that is in a container.
@@ -73,43 +102,73 @@ func (p *cachedPID) of(ctx context.Context, c *client.Client, container string) 
 	return p.pid
 }
 
-// footprint locates the container. Its data is in its volumes and in dir, which may be empty. It reads the volumes
-// behind coup's file system, so no disk fault applies.
-func (b *instance) footprint(ctx context.Context, dir string, data bool) footprint.Node {
-	found := footprint.Node{Data: footprint.Unknown}
-	if b.id == "" || b.life == nil || b.life.pid == 0 {
-		return found
+// runningPID returns the container's first process, or 0 if it is dead or on another machine.
+func (b *instance) runningPID() int {
+	if b.id == "" || b.life == nil || b.over() {
+		return 0
 	}
-	if !b.over() {
-		found.PID = b.life.pid
-	}
-	if !data {
-		return found
-	}
-	if b.stores.of != b.id {
-		container, err := inspect(ctx, b.engine, b.id)
-		if err != nil {
-			return found
-		}
-		b.stores = stores{of: b.id}
-		for _, m := range container.Mounts {
-			if m.RW && (m.Type == mount.TypeVolume || m.Destination == dir) {
-				b.stores.dirs = append(b.stores.dirs, m.Source)
-				b.stores.haveData = b.stores.haveData || m.Destination == dir
-			}
-		}
-	}
-	dirs := b.stores.dirs
-	if dir != "" && !b.stores.haveData {
-		dirs = append(slices.Clip(dirs), fmt.Sprintf("/proc/%d/root%s", found.PID, dir))
-	}
-	found.Data = footprint.DataSize(dirs...)
-	return found
+	return b.life.pid
 }
 
-// stores lists the directories of this machine in which a container stores data.
+// dataOnMachine is locateData for this container. It returns nil if the container is on another machine.
+func (b *instance) dataOnMachine(ctx context.Context, dir string, also ...mount.Type) []string {
+	if b.id == "" || b.life == nil || b.life.pid == 0 {
+		return nil
+	}
+	if b.stores.of != b.id {
+		found, err := inspect(ctx, b.engine, b.id)
+		if err != nil {
+			return nil
+		}
+		b.stores = stores{of: b.id, mounts: found.Mounts}
+	}
+	return locateData(b.stores.mounts, fmt.Sprintf("/proc/%d/root", b.runningPID()), dir, also...)
+}
+
+// stores remembers the mounts of a container.
 type stores struct {
-	of       string // the container's ID
-	dirs     []string
-	haveData bool // one of them is mounted as its data directory
+	of     string // the container's ID
+	mounts []container.MountPoint
+}
+
+// locateData returns the directories of this machine that hold a container's directory dir, which may be empty, and
+// its writable mounts of some types. root leads to the container's own files. Mounts are read at their source, behind
+// coup's file system, so that no disk fault applies.
+func locateData(mounts []container.MountPoint, root, dir string, also ...mount.Type) (dirs []string) {
+	holder := container.MountPoint{Destination: "/"} // the innermost mount that contains dir
+	for _, m := range mounts {
+		if _, contains := pathBelow(m.Destination, dir); contains && len(m.Destination) > len(holder.Destination) {
+			holder = m
+		}
+	}
+	for _, m := range mounts {
+		wanted := slices.Contains(also, m.Type)
+		if _, nested := pathBelow(dir, m.Destination); nested {
+			wanted = holder.Source != "" // the way through root leads into it anyway
+		}
+		if wanted && m.RW && m.Source != "" && m.Destination != holder.Destination && !isFile(m.Source) {
+			dirs = append(dirs, m.Source)
+		}
+	}
+	rest, named := pathBelow(holder.Destination, dir)
+	switch {
+	case !named:
+		return dirs
+	case holder.Source == "":
+		return append(dirs, path.Join(root, dir))
+	}
+	return append(dirs, path.Join(holder.Source, rest))
+}
+
+// pathBelow returns a path relative to a directory. ok is false if it is outside, or if either is empty.
+func pathBelow(dir, file string) (rest string, ok bool) {
+	if dir == "" || file == "" {
+		return "", false
+	}
+	return strings.CutPrefix(path.Clean(file)+"/", strings.TrimSuffix(path.Clean(dir), "/")+"/")
+}
+
+func isFile(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && !info.IsDir()
 }

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/mount"
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
@@ -35,4 +37,26 @@ func TestFootprintInDocker(t *testing.T) {
 	dead, err := c.Footprint(t.Context(), "n1", false)
 	require.NoError(t, err)
 	require.Zero(t, dead.PID)
+}
+
+// Catches a limit on the data that is checked against another volume.
+func TestTheNamedDataDirectoryIsMeasured(t *testing.T) {
+	mounts := []container.MountPoint{
+		{Type: mount.TypeVolume, Source: "/v/logs", Destination: "/logs", RW: true},
+		{Type: mount.TypeBind, Source: "/b/db", Destination: "/srv/db", RW: true},
+		{Type: mount.TypeVolume, Source: "/v/wal", Destination: "/srv/db/wal", RW: true},
+		{Type: mount.TypeBind, Source: "/b/conf", Destination: "/srv/db/conf"},
+		{Type: mount.TypeTmpfs, Destination: "/run", RW: true},
+	}
+	for dir, want := range map[string][]string{
+		"/srv/db/":     {"/v/wal", "/b/db"},
+		"/srv/db/base": {"/b/db/base"},
+		"/srv/db2":     {"/root/srv/db2"},
+		"/srv":         {"/root/srv"},
+		"/run/db":      {"/root/run/db"},
+	} {
+		require.Equal(t, want, locateData(mounts, "/root", dir), dir)
+	}
+	require.Equal(t, []string{"/v/logs", "/v/wal"}, locateData(mounts, "/root", "", mount.TypeVolume))
+	require.Equal(t, []string{"/v/wal", "/v/logs"}, locateData(mounts, "/root", "/logs", mount.TypeVolume))
 }

@@ -68,7 +68,7 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 	if len(a.found.Broken) > 0 || a.found.Summary == "" {
 		a.summarizeOutages()
 	}
-	if a.findings() == 0 && oftenStalled(evidence) {
+	if a.findings() == 0 && OftenStalled(evidence) {
 		if delay := excusedDelay(evidence, options); delay != "" {
 			record.AddDoubt(&a.found, doubt.OftenStalled, undecided(evidence, delay))
 		}

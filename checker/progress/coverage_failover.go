@@ -53,7 +53,7 @@ func UnprovenRecoveries(e record.Evidence, options Options) (gaps []string) {
 	healthy, end := healthySpans(excuses), record.LoadPhase(e).To
 	stopped := map[int]string{} // by index in e.Faults
 	var recovered []record.Fault
-	throttled := oftenStalled(e)
+	throttled := OftenStalled(e)
 	for i, f := range e.Faults {
 		w := record.Span{From: f.From, To: min(f.To, end)}
 		if f.Attempt != record.Installed || !excuses.KeepsQuorum(f) || w.Length() <= 0 {

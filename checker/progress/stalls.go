@@ -14,9 +14,9 @@ import (
 // minStall is the shortest stall that a run reports.
 const minStall = 2 * time.Second
 
-// oftenStalled reports whether coup lost so much of a run that subtracting its stalls from a delay could hide a real
+// OftenStalled reports whether coup lost so much of a run that subtracting its stalls from a delay could hide a real
 // outage. Such a run passes only if it also meets every limit on the wall clock. Its successes count as usual.
-func oftenStalled(e record.Evidence) bool {
+func OftenStalled(e record.Evidence) bool {
 	whole := record.Span{To: e.Timeline.End}
 	return e.Stalled(whole) >= minStall && record.StallExcuse(e, whole) != ""
 }
@@ -66,7 +66,7 @@ func extendedPhase(e record.Evidence, options Options) string {
 
 // ExcusedSteps returns a sentence for each step of a recipe that met its bound only because coup was often stalled.
 func ExcusedSteps(e record.Evidence, r Recipe) (unknown []string) {
-	if !oftenStalled(e) {
+	if !OftenStalled(e) {
 		return nil
 	}
 	for _, s := range r.Steps {

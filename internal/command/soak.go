@@ -200,6 +200,10 @@ func windowLine(since time.Duration, w soak.Window) string {
 		return fmt.Sprintf("  %8s  window %-5d was interrupted after %v; it was checked and will be repeated\n", "", w.Number,
 			w.Took.Round(time.Second))
 	}
+	if w.Stalled {
+		return fmt.Sprintf("  %8s  window %-5d will be repeated, because the machine was stalled\n",
+			since.Round(time.Second), w.Number)
+	}
 	return fmt.Sprintf("  %8s  window %-5d %-13s %9s ok  leader exits %-3d  coup %s  node %s\n",
 		since.Round(time.Second), w.Number, w.Verdict, format.Count(w.OK), w.SelfExits, soak.Size(w.Memory.Suite),
 		soak.Size(w.Memory.Node))

@@ -36,7 +36,7 @@ func leak(path string) {
 	journal, _ := os.Create(path + ".journal")
 	for range time.Tick(time.Second / 8) {
 		file, _ := os.Open(os.DevNull)
-		if os.Getenv("BUG") == "leak" && len(leaked) < 1000 {
+		if os.Getenv("BUG") == "leak" && len(leaked) < 2000 {
 			leaked = append(leaked, bytes.Repeat([]byte{1}, 1<<20), file)
 			journal.Write(make([]byte, 32<<10))
 		} else {
@@ -78,7 +78,7 @@ func TestASoakShowsWhatAgeDoesInNamespaces(t *testing.T) {
 			dir := t.TempDir()
 			describe(dir, bug)
 			_, verdict := coupIn(t, dir, command+" --duration 14s")
-			require.Equal(t, checker.Pass, verdict)
+			require.Equal(t, map[string]checker.Verdict{"leak": checker.Inconclusive, "none": checker.Pass}[bug], verdict)
 			text, err := os.ReadFile(filepath.Join(dir, "results", "runs", "latest", "soak.json"))
 			require.NoError(t, err)
 			var report soak.Report

@@ -24,6 +24,9 @@ const peerPort = 2380
 // System is etcd.
 type System struct{ *systems.Server }
 
+// KeepsEveryVersion implements systems.VersionKeeper. etcd indexes each revision in memory until it is compacted.
+func (System) KeepsEveryVersion() {}
+
 var _ systems.System = System{}
 
 // New returns the system for the name etcd or etcd@VERSION.

@@ -20,8 +20,8 @@ func (s *System) validateGrowth() error {
 	for _, key := range slices.Sorted(maps.Keys(s.MaxGrowth)) {
 		metric := growth.Metric(key)
 		if !slices.Contains(growth.Metrics, metric) || metric == growth.Coup {
-			return fmt.Errorf("max_growth: there is no measurement %q: use memory, files, threads, data, failover, "+
-				"start or latency", key)
+			return fmt.Errorf("max_growth: there is no measurement %q: use memory, files, threads, processes, data, "+
+				"failover, start or latency", key)
 		}
 		limit, example := parseGrowth(metric, s.MaxGrowth[key])
 		if !(limit > 0) || math.IsInf(limit, 0) {

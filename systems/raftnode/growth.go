@@ -5,3 +5,6 @@ package raftnode
 func (System) GrowthLimits() map[string]float64 {
 	return map[string]float64{"memory": 256 << 20, "data": 1 << 30, "files": 300, "threads": 200, "failover": 5}
 }
+
+// GrowthLimitsAreOptional implements systems.OptionalGrowthLimits.
+func (System) GrowthLimitsAreOptional() {}

@@ -56,10 +56,17 @@ func (t *rotation) of(window int) (faults []nemesis.Fault) {
 const minAgingWindows = 10
 
 // faultsWhileAging returns the faults that end no process, if the soak is in its third quarter, and otherwise nil. A
-// leak shows only in a process that lives for long. It returns nil if the user has asked for restarts in every window.
-func (s Soak) faultsWhileAging(tested time.Duration) (gentle []nemesis.Fault) {
-	o := s.Options
-	if !o.Adaptive || o.MaxReign > 0 || o.Duration < minAgingWindows*s.Window || 4*tested/o.Duration != 2 {
+// leak shows only in a process that lives for long.
+func (s Soak) faultsWhileAging(tested time.Duration) []nemesis.Fault {
+	if whole := s.Options.Duration; whole < minAgingWindows*s.Window || 4*tested/whole != 2 {
+		return nil
+	}
+	return s.gentleFaults()
+}
+
+// gentleFaults returns the faults that end no process, or nil if the user has asked for restarts in every window.
+func (s Soak) gentleFaults() (gentle []nemesis.Fault) {
+	if !s.Options.Adaptive || s.Options.MaxReign > 0 {
 		return nil
 	}
 	for _, f := range s.Faults {

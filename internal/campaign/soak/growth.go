@@ -39,7 +39,7 @@ func (m *meter) addWindow(run runner.SessionRun, e checker.Evidence, o runner.Op
 	for second, median := range latencies(e) {
 		m.monitor.Add(growth.Latency, since+second, median.Seconds())
 	}
-	m.monitor.Workload(liveData(e.Ops, o.ValueSize, run.Info.Scope.MaxValueSize), e.Timeline.End)
+	m.monitor.Workload(liveData(e.Ops, o.ValueSize, run.Info.Scope.MaxValueSize, m.versions), e.Timeline.End)
 	return m.monitor.Log(), m.latest
 }
 
@@ -88,14 +88,18 @@ func latencies(e checker.Evidence) map[time.Duration]time.Duration {
 const entryOverhead = 40
 
 // liveData estimates how many bytes a correct store must keep because of some operations: the last value of each
-// register, and every other change. Values are padded to size, or to various sizes up to largest; both may be 0.
-func liveData(ops []history.Op, size, largest int) (bytes float64) {
+// register, or with versions all of them, and every other change. Values are padded to size, or to various sizes up to
+// largest; both may be 0.
+func liveData(ops []history.Op, size, largest int, versions bool) (bytes float64) {
 	registers := map[string]int{}
 	for i := range ops {
 		op := &ops[i]
 		switch {
 		case op.Outcome == history.Fail || !facts.IsChange(op):
 		case op.F.OfRegister():
+			if replaced, ok := registers[op.Key]; ok && versions {
+				bytes += float64(entryOverhead + replaced)
+			}
 			registers[op.Key] = max(size, min(largest, workload.ValueSize(writtenNumber(op))))
 		default:
 			bytes += entryOverhead

@@ -127,8 +127,9 @@ func TestOnlyTheLastValueOfARegisterIsLiveData(t *testing.T) {
 	write := history.Op{F: history.Write, Key: "k", In: history.Int(1), Outcome: history.OK}
 	add := history.Op{F: history.Add, Key: "s", In: history.Int(1), Outcome: history.Info}
 	read := history.Op{F: history.Read, Key: "other", Outcome: history.OK}
-	require.EqualValues(t, entryOverhead+1000, liveData([]history.Op{write, write, write, read}, 1000, 0))
-	require.EqualValues(t, 2*entryOverhead, liveData([]history.Op{add, add}, 0, 0))
+	require.EqualValues(t, entryOverhead+1000, liveData([]history.Op{write, write, write, read}, 1000, 0, false))
+	require.EqualValues(t, 2*(entryOverhead+1000), liveData([]history.Op{write, write, read}, 1000, 0, true))
+	require.EqualValues(t, 2*entryOverhead, liveData([]history.Op{add, add}, 0, 0, false))
 }
 
 // Catches an interruption that leaves the nodes' data behind, and a failure that does not.

@@ -11,6 +11,7 @@ import (
 	"coup/internal/checker/growth"
 	"coup/internal/cluster/footprint"
 	"coup/internal/process"
+	"coup/systems"
 )
 
 // Memory is the memory at the end of a window in bytes, as in footprint.Use. It is 0 if it could not be measured.
@@ -21,9 +22,10 @@ type Memory struct {
 
 // A meter measures a cluster and coup itself, beside the windows.
 type meter struct {
-	cluster cluster.Cluster
-	begun   time.Time     // the zero of the soak's times
-	booted  time.Duration // when the machine started, as such a time
+	cluster  cluster.Cluster
+	begun    time.Time     // the zero of the soak's times
+	booted   time.Duration // when the machine started, as such a time
+	versions bool          // the system keeps replaced values
 
 	mu      sync.Mutex
 	monitor *growth.Monitor
@@ -31,19 +33,27 @@ type meter struct {
 	started []growth.Process // since the last window ended
 }
 
-// dataEvery is in which rounds a meter measures the nodes' files, which costs more than the rest.
-const dataEvery = 4
+// A meter measures the nodes' files in every dataEvery-th round, since that costs more than the rest. If they are many,
+// it also waits dataPause times as long as that took.
+const dataEvery, dataPause = 4, 10
 
-func newMeter(c cluster.Cluster, begun time.Time, earlier growth.Log) *meter {
-	return &meter{cluster: c, begun: begun, booted: time.Since(begun) - footprint.Uptime(),
+func newMeter(c cluster.Cluster, system systems.System, begun time.Time, earlier growth.Log) *meter {
+	_, versions := system.(systems.VersionKeeper)
+	return &meter{cluster: c, begun: begun, booted: time.Since(begun) - footprint.Uptime(), versions: versions,
 		monitor: growth.NewMonitor(earlier)}
 }
 
 // run measures until ctx is done.
 func (m *meter) run(ctx context.Context, window time.Duration) {
 	interval := min(max(window/10, 200*time.Millisecond), time.Second)
+	var dataDue time.Time
 	for round := 0; process.Sleep(ctx, interval) == nil; round++ {
-		m.measure(ctx, round%dataEvery == 0)
+		begun := time.Now()
+		data := round%dataEvery == 0 && begun.After(dataDue)
+		m.measure(ctx, data)
+		if data {
+			dataDue = begun.Add(min(dataPause*time.Since(begun), window))
+		}
 	}
 }
 
@@ -110,7 +120,8 @@ func (m *meter) measure(ctx context.Context, data bool) {
 }
 
 func metricsOf(u footprint.Use) map[growth.Metric]float64 {
-	all := map[growth.Metric]float64{growth.Memory: float64(u.Memory), growth.Threads: float64(u.Threads)}
+	all := map[growth.Metric]float64{growth.Memory: float64(u.Memory), growth.Threads: float64(u.Threads),
+		growth.Processes: float64(u.Processes)}
 	if u.Files != footprint.Unknown {
 		all[growth.Files] = float64(u.Files)
 	}

@@ -62,9 +62,10 @@ type Window struct {
 	Report    checker.Report  `json:"-"`
 	Verdict   checker.Verdict `json:"verdict"` // excludes coverage, which is checked for the whole soak
 	OK        int             `json:"ok"`
-	SelfExits int             `json:"suicides"`      // leaders that exited after Options.MaxReign
-	Cut       bool            `json:"cut,omitempty"` // it ended early, and the soak was resumed; see addInterrupted
-	Dir       string          `json:"dir,omitempty"` // its directory, if it was kept
+	SelfExits int             `json:"suicides"`          // leaders that exited after Options.MaxReign
+	Cut       bool            `json:"cut,omitempty"`     // it ended early, and the soak was resumed; see addInterrupted
+	Stalled   bool            `json:"stalled,omitempty"` // its time does not count, and is repeated; see mayRepeat
+	Dir       string          `json:"dir,omitempty"`     // its directory, if it was kept
 	Memory    Memory          `json:"memory"`
 	// Before is the time until the window's first successful operation, and After is the time since its last one. Both
 	// exclude machine stalls.
@@ -133,6 +134,10 @@ func (s Soak) Run(ctx, killCtx context.Context) (Report, error) {
 	k.report.Took = time.Since(k.begun)
 	ended := endRecord{Took: k.report.Took, Interrupted: ctx.Err() != nil, Windows: k.recorded}
 	k.checkWhole(ended.Interrupted)
+	var doubts []checker.Reason
+	if !ended.Interrupted && !k.over && len(k.problems) == 0 && k.total.windows > 0 { // otherwise it was cut short
+		doubts = k.growthDoubts()
+	}
 	if k.session != nil {
 		if len(k.session.Finish(killCtx).Reasons()) > 0 || k.needsData() {
 			k.session.KeepData(killCtx)
@@ -140,7 +145,7 @@ func (s Soak) Run(ctx, killCtx context.Context) (Report, error) {
 		ended.Remainder = k.session.Close()
 		k.unwritten = errors.Join(k.unwritten, k.program.Unlink())
 	}
-	ended.Findings = append(ended.Findings, k.problems...)
+	ended.Findings = slices.Concat(ended.Findings, k.problems, doubts)
 	k.addOutsideWindows(ended.Reasons())
 	ended.Verdict = k.report.Verdict
 	k.unwritten = errors.Join(k.unwritten, k.appendRecord(record{Ended: &ended}))
@@ -156,7 +161,7 @@ func (k *soaking) measured(ctx context.Context, run func() error) error {
 	if k.session.Started() {
 		measuring, stop := context.WithCancel(ctx)
 		defer stop()
-		k.meter = newMeter(k.session.Cluster(), k.begun, k.earlierGrowth())
+		k.meter = newMeter(k.session.Cluster(), k.System, k.begun, k.earlierGrowth())
 		go k.meter.run(measuring, k.Window)
 	}
 	return run()
@@ -175,6 +180,9 @@ func (k *soaking) runWindows(ctx, killCtx context.Context) error {
 		}
 		if err := k.runWindow(ctx, killCtx, k.nextSetup(length), last); err != nil {
 			return err
+		}
+		if k.goesOn(ctx) {
+			k.extendForLeaks()
 		}
 	}
 	return nil
@@ -239,7 +247,7 @@ func (k *soaking) left() time.Duration {
 	if k.report.Verdict != checker.Pass {
 		return k.Options.Duration - time.Since(k.begun)
 	}
-	return k.Options.Duration - k.report.Tested
+	return k.Options.Duration + k.extension - k.report.Tested
 }
 
 // testedTime returns how much of the time that a window took counts toward the soak's duration. Stalls do not count.
@@ -333,6 +341,9 @@ type soaking struct {
 	replays  bool // it is or was a Replay
 	keepsAll bool // the directories of further windows are kept even if they pass
 
+	extension time.Duration // added to the duration; see extendForLeaks
+	repeats   int           // the windows in a row that were stalled, and are repeated
+
 	problems  []checker.Reason // findings outside the windows, which end the soak
 	unwritten error            // errors from writing the windows' reports
 }
@@ -364,7 +375,11 @@ func (k *soaking) nextSetup(length time.Duration) runner.Setup {
 	}
 	o.KeyPrefix = k.keyPrefix(n)
 	setup.Faults, o.Faults = k.rotation.of(n), []string{}
-	if gentle := k.faultsWhileAging(k.report.Tested); gentle != nil {
+	gentle := k.faultsWhileAging(k.report.Tested)
+	if k.watchesProcesses() {
+		gentle = k.gentleFaults()
+	}
+	if gentle != nil {
 		setup.Faults = gentle
 		omitted := nemesis.Without(o.Required, nemesis.Names(gentle)...)
 		o.Required = nemesis.Without(o.Required, omitted...)
@@ -418,8 +433,11 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, setup runner.Setup
 		Memory: memory, Before: before, After: after, since: since,
 		Again: len(again), Age: k.report.Age.After(evidence, checker.Never),
 	}
-	w.Tested = testedTime(w.Took, evidence)
-	w.Verdict = outcome.OfReasons("", judge.Window{Report: checked, Plan: info.Plan}.Reasons()).Verdict
+	reasons := judge.Window{Report: checked, Plan: info.Plan}.Reasons()
+	if w.Stalled = ctx.Err() == nil && k.mayRepeat(evidence, reasons); !w.Stalled {
+		w.Tested = testedTime(w.Took, evidence)
+	}
+	w.Verdict = outcome.OfReasons("", reasons).Verdict
 	k.unwritten = errors.Join(k.unwritten,
 		k.appendRecord(record{Window: &windowRecord{w, checked, info.Plan, since, ctx.Err() != nil}}))
 	kept := k.kept

@@ -180,6 +180,8 @@ func (s Report) table() [][]string {
 		verdict := string(w.Verdict)
 		if w.Cut && w.Verdict == checker.Inconclusive {
 			verdict = "interrupted"
+		} else if w.Stalled {
+			verdict = "stalled, repeated"
 		}
 		rows = append(rows, []string{
 			fmt.Sprint(w.Number), verdict, format.Seconds(w.Took), format.Count(w.OK), format.Count(w.Again),

@@ -36,6 +36,13 @@ func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
 		Before: w.Before, After: w.After}
 	across := k.judge.Add(judged)
 	reasons := append(judged.Reasons(), across...)
+	w.Stalled = w.Stalled && len(across) == 0 && followFromStalls(reasons) // a later check may find more
+	if w.Stalled {
+		reasons = nil
+		k.repeats++
+	} else {
+		k.repeats = 0
+	}
 	w.Report = withReasons(w.Report, across)
 	w.Verdict = outcome.OfReasons("", reasons).Verdict
 	stays := k.keeps(w.Dir, w.Verdict)

@@ -46,7 +46,7 @@ const (
 // neither noise, a step, a cache that fills nor the sawtooth of a compaction is a trend. For growth that begins late,
 // Detect applies the same test to the second half.
 func Detect(s Series, r Rule) (Rise, bool) {
-	if rise, ok := r.detect(s.Buckets, len(s.Buckets)/5); ok {
+	if rise, ok := r.detect(s.Buckets, s.warmUp()); ok {
 		return rise, true
 	}
 	return r.detect(s.Buckets, len(s.Buckets)/2)
@@ -54,8 +54,8 @@ func Detect(s Series, r Rule) (Rise, bool) {
 
 // detect looks for a trend after the first skip buckets.
 func (r Rule) detect(buckets []Bucket, skip int) (Rise, bool) {
-	size := (len(buckets) - skip) / periods
-	if size < minPerPeriod || r.Noisy && size < minNoisy {
+	size := r.periodSize(len(buckets) - skip)
+	if size == 0 {
 		return Rise{}, false
 	}
 	first := len(buckets) - periods*size
@@ -72,6 +72,18 @@ func (r Rule) detect(buckets []Bucket, skip int) (Rise, bool) {
 		keepsRising = risesInRank(buckets[first:])
 	}
 	return rise, large && keepsRising && rise.To > quantile(buckets[:first+size], peakAt)
+}
+
+// warmUp returns how many buckets at the beginning of a series belong to no trend.
+func (s Series) warmUp() int { return len(s.Buckets) / 5 }
+
+// periodSize returns how many of some buckets each period gets, or 0 if those are too few to show a trend.
+func (r Rule) periodSize(buckets int) int {
+	size := buckets / periods
+	if size < minPerPeriod || r.Noisy && size < minNoisy {
+		return 0
+	}
+	return size
 }
 
 // quantiles returns which of its values count as the level of a period, and as its peak.

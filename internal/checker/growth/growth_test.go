@@ -181,3 +181,25 @@ func TestANewClusterKeepsTheLogButNotTheSeries(t *testing.T) {
 	require.LessOrEqual(t, len(log.Series[Data].Buckets), maxBuckets)
 	require.Zero(t, log.Series[Data].Buckets[0].At)
 }
+
+func TestAHeldResourceWithoutALimitLeaks(t *testing.T) {
+	trend := func(m Metric, excess float64) Trend { return Trend{Metric: m, Rise: Rise{Excess: excess}} }
+	log := Log{Trends: []Trend{trend(Memory, 20*mib), trend(Memory, 50*mib), trend(Files, 99), trend(Processes, 20),
+		trend(Data, mib), trend(Latency, 1), trend(Coup, 99*mib)}}
+	var lines []string
+	for _, leak := range log.Leaks(Limits{"files": 100}) {
+		lines = append(lines, leak.Allowance())
+	}
+	require.Equal(t, []string{`memory = "100MiB"`, "processes = 40"}, lines)
+}
+
+func TestALimitNeedsMeasurements(t *testing.T) {
+	m := watch(6000, func(_, _, _ int) float64 { return 1 })
+	for now := range 100 {
+		m.Add(Data, time.Duration(now)*time.Second, mib) // then it became unreadable
+		m.Add(Start, time.Duration(now)*time.Second, 1)
+	}
+	m.Add(Failover, 599*time.Second, 1)
+	limits := Limits{"memory": 1, "files": 1, "data": 1, "failover": 1, "start": 1}
+	require.Equal(t, []Metric{Files, Data, Failover}, m.Log().Unchecked(limits))
+}

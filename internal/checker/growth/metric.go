@@ -17,18 +17,19 @@ type Metric string
 
 // The metrics. Sizes are in bytes, and times in seconds.
 const (
-	Memory   Metric = "memory"   // the anonymous and shared memory of a node's processes, resident or swapped
-	Files    Metric = "files"    // their open file descriptors
-	Threads  Metric = "threads"  // their threads
-	Data     Metric = "data"     // the size of a node's files
-	Failover Metric = "failover" // from the exit or kill of a leader until clients are served
-	Start    Metric = "start"    // from the start of a node's process until it responds
-	Latency  Metric = "latency"  // the median of the successful operations
-	Coup     Metric = "coup"     // like Memory, for coup, its helpers and the clients
+	Memory    Metric = "memory"    // the anonymous and shared memory of a node's processes, resident or swapped
+	Files     Metric = "files"     // their open file descriptors
+	Threads   Metric = "threads"   // their threads
+	Processes Metric = "processes" // their number, including zombies
+	Data      Metric = "data"      // the size of a node's files
+	Failover  Metric = "failover"  // from the exit or kill of a leader until clients are served
+	Start     Metric = "start"     // from the start of a node's process until it responds
+	Latency   Metric = "latency"   // the median of the successful operations
+	Coup      Metric = "coup"      // like Memory, for coup, its helpers and the clients
 )
 
 // Metrics lists all metrics, in the order of reports.
-var Metrics = []Metric{Memory, Files, Threads, Data, Failover, Start, Latency, Coup}
+var Metrics = []Metric{Memory, Files, Threads, Processes, Data, Failover, Start, Latency, Coup}
 
 const mib = 1 << 20
 
@@ -36,18 +37,22 @@ var metrics = map[Metric]struct {
 	name string
 	rule Rule
 }{
-	Memory:   {"node memory", Rule{Least: 16 * mib, Share: 0.1}},
-	Files:    {"open file count", Rule{Least: 16, Share: 0.1}},
-	Threads:  {"thread count", Rule{Least: 16, Share: 0.1}},
-	Data:     {"data size", Rule{Least: mib / 2, Share: 0.1}},
-	Failover: {"failover time", Rule{Least: 0.5, Share: 0.5, Noisy: true}},
-	Start:    {"start time", Rule{Least: 0.3, Share: 0.5, Noisy: true, Delayed: true}},
-	Latency:  {"latency", Rule{Least: 0.01, Share: 1, Noisy: true}},
-	Coup:     {"coup memory", Rule{Least: 32 * mib, Share: 0.1}},
+	Memory:    {"node memory", Rule{Least: 16 * mib, Share: 0.1}},
+	Files:     {"open file count", Rule{Least: 16, Share: 0.1}},
+	Threads:   {"thread count", Rule{Least: 16, Share: 0.1}},
+	Processes: {"process count", Rule{Least: 16, Share: 0.1}},
+	Data:      {"data size", Rule{Least: mib / 2, Share: 0.1}},
+	Failover:  {"failover time", Rule{Least: 0.5, Share: 0.5, Noisy: true}},
+	Start:     {"start time", Rule{Least: 0.3, Share: 0.5, Noisy: true, Delayed: true}},
+	Latency:   {"latency", Rule{Least: 0.01, Share: 1, Noisy: true}},
+	Coup:      {"coup memory", Rule{Least: 32 * mib, Share: 0.1}},
 }
 
 // Name returns the metric's name in reports.
 func (m Metric) Name() string { return metrics[m].name }
+
+// IsHeld reports whether the metric is a resource that a node's processes hold, so that a restart resets it.
+func (m Metric) IsHeld() bool { return m == Memory || m == Files || m == Threads || m == Processes }
 
 // IsSize reports whether the metric is in bytes.
 func (m Metric) IsSize() bool { return m == Memory || m == Data || m == Coup }
@@ -89,7 +94,7 @@ func (t Trend) String() string {
 	switch {
 	case t.Node != "":
 		where = " within one process of " + t.Node
-	case m == Memory, m == Files, m == Threads:
+	case m.IsHeld():
 		where = " across restarts"
 	}
 	rate := m.Format(t.Rate()*60) + " a minute"

@@ -44,7 +44,7 @@ type life struct {
 // A Monitor finds the trends of one cluster. All times are those of its soak.
 type Monitor struct {
 	log Log // its trends are those of earlier clusters
-	// cluster has this cluster's part of each series. For processMetrics, it has one value from each start instead,
+	// cluster has this cluster's part of each series. For a held resource, it has one value from each start instead,
 	// so that the age of a process plays no part.
 	cluster map[Metric]Series
 	living  map[string]*life
@@ -53,9 +53,6 @@ type Monitor struct {
 	added  float64 // see Workload
 	loaded time.Duration
 }
-
-// processMetrics are the metrics that a restart resets.
-var processMetrics = []Metric{Memory, Files, Threads}
 
 const (
 	// settled is the age at which processes are compared across restarts.
@@ -151,7 +148,7 @@ func (m *Monitor) Log() Log {
 	}
 	for _, metric := range Metrics {
 		rule := m.rule(metric)
-		if slices.Contains(processMetrics, metric) {
+		if metric.IsHeld() {
 			if t, ok := m.withinProcess(metric, rule); ok {
 				keep(t)
 			}

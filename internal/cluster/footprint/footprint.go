@@ -1,4 +1,4 @@
-// Package footprint measures the memory, open files, threads and data of nodes that run on this machine.
+// Package footprint measures the memory, open files, threads, processes and data of nodes that run on this machine.
 package footprint
 
 import (
@@ -33,9 +33,10 @@ const Unknown = -1
 type Use struct {
 	// Memory is their anonymous memory in bytes, resident or swapped, plus the shared memory of the one that has most. It
 	// omits mapped files, whose pages the kernel can drop.
-	Memory  int64
-	Files   int // open descriptors; Unknown if the processes belong to another user
-	Threads int
+	Memory    int64
+	Files     int // open descriptors; Unknown before Linux 6.2 if the processes belong to another user
+	Threads   int
+	Processes int // including zombies
 }
 
 // A Table is a list of this machine's processes.
@@ -62,18 +63,11 @@ func (t Table) Below(pid int, except map[int]bool) (pids []int) {
 // Began returns when a process started, as a time since the machine did. It has a resolution of 10 ms.
 func (t Table) Began(pid int) time.Duration { return t.began[pid] }
 
-// maxEntries bounds the cost of DataSize.
-const maxEntries = 20_000
-
 // DataSize returns the size in bytes of the files below some directories, without their holes. It returns Unknown if
-// there is no directory, one is unreadable, or they have too many files.
+// there is no directory, or one is unreadable.
 func DataSize(dirs ...string) (size int64) {
-	entries := 0
 	for _, dir := range dirs {
 		err := filepath.WalkDir(dir+string(filepath.Separator), func(_ string, entry fs.DirEntry, err error) error {
-			if entries++; entries > maxEntries {
-				return errors.ErrUnsupported
-			}
 			if err == nil && entry.Type().IsRegular() {
 				var info fs.FileInfo
 				if info, err = entry.Info(); err == nil {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -77,6 +78,27 @@ func TestMeasureCoversAllProcesses(t *testing.T) {
 	require.NoError(t, shell.Wait())
 	_, ok = Measure(pids)
 	require.False(t, ok)
+}
+
+func TestAZombieCountsAsAProcess(t *testing.T) {
+	child := exec.Command("true")
+	require.NoError(t, child.Start())
+	defer func() { require.NoError(t, child.Wait()) }()
+	require.NoError(t, unix.Waitid(unix.P_PID, child.Process.Pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil))
+	use, ok := Measure(ReadTable().Below(os.Getpid(), nil))
+	require.True(t, ok)
+	require.Equal(t, 2, use.Processes)
+}
+
+func TestDataSizeOfManyFiles(t *testing.T) {
+	const files = 20_500
+	dir := t.TempDir()
+	first := filepath.Join(dir, "0")
+	require.NoError(t, os.WriteFile(first, []byte{1}, 0o644))
+	for i := 1; i < files; i++ {
+		require.NoError(t, os.Link(first, filepath.Join(dir, fmt.Sprint(i))))
+	}
+	require.EqualValues(t, files, DataSize(dir))
 }
 
 func TestDataSize(t *testing.T) {

@@ -52,8 +52,11 @@ func Measure(pids []int) (u Use, ok bool) {
 	var buffer [4096]byte
 	for _, pid := range pids {
 		dir := "/proc/" + strconv.Itoa(pid)
-		descriptors, err := list(dir + "/fd") // first, since an exiting process loses its memory before its files
+		descriptors, err := countFiles(dir) // first, since an exiting process loses its memory before its files
 		status := read(dir+"/status", buffer[:])
+		if len(status) > 0 {
+			u.Processes++
+		}
 		anonymous, alive := field(status, "RssAnon")
 		if !alive {
 			continue
@@ -67,11 +70,21 @@ func Measure(pids []int) (u Use, ok bool) {
 		if err != nil || u.Files == Unknown {
 			u.Files = Unknown
 		} else {
-			u.Files += len(descriptors)
+			u.Files += descriptors
 		}
 	}
 	u.Memory += shared
 	return u, ok
+}
+
+// countFiles returns how many descriptors the process with a directory has open. Since Linux 6.2, that is the size of
+// their directory, which every user may ask for.
+func countFiles(dir string) (int, error) {
+	if info, err := os.Stat(dir + "/fd"); err == nil && info.Size() > 0 {
+		return int(info.Size()), nil
+	}
+	names, err := list(dir + "/fd")
+	return len(names), err
 }
 
 // field returns a number in the text of /proc/PID/status.

@@ -39,7 +39,7 @@ var glossary = []term{
 		"their own."},
 	{"fault", "A disturbance that coup injects, such as a kill or a partition. Each use of it is an injection."},
 	{"final reads", "The reads of every key after all faults are healed."},
-	{"growth", "A measurement of a soak that keeps rising. It is a violation only above a limit in `max_growth`."},
+	{"growth", "A measurement of a soak that keeps rising. A leak is inconclusive, and a violation above `max_growth`."},
 	{"guarantee", "The consistency that a system declares, with the staleness and loss that it allows."},
 	{"heal", "To undo a fault. A restart heals a kill."},
 	{"health probe", "The requests with which coup checks that the cluster works, between faults and at the end."},

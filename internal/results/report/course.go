@@ -55,8 +55,8 @@ const fileCourse = "course.json"
 // Store writes the Course to the soak's directory.
 func (c *Course) Store(dir string) error { return rundir.WriteJSON(filepath.Join(dir, fileCourse), c) }
 
-// LoadCourse reads the Course that Store wrote. If that fails it returns an empty one, since the Course does not affect
-// the verdict.
+// LoadCourse reads the Course that Store wrote. If that fails it returns an empty one, since the verdict of a finished
+// soak does not depend on it.
 func LoadCourse(dir string) (c Course) {
 	text, err := plaintext.ReadFile(filepath.Join(dir, fileCourse))
 	if err != nil || json.Unmarshal(text, &c) != nil || c.Width < shortest || len(c.Stretches) > mostStretches {

@@ -1,0 +1,78 @@
+package soak
+
+import (
+	"fmt"
+	"slices"
+
+	"coup/checker"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/growth"
+	"coup/internal/format"
+	"coup/systems"
+)
+
+// leaks returns the trends that keep the soak from passing if it ends now. A replay looks only for its own failure.
+func (k *soaking) leaks() []growth.Trend {
+	if k.replays {
+		return nil
+	}
+	return k.course.Growth.Leaks(k.growthLimits())
+}
+
+// extendForLeaks gives a soak that has used up its duration more time, if only a leak keeps it from passing. A cache
+// may then fill up. All of that time is used, since asking after each window would let noise hide a leak.
+func (k *soaking) extendForLeaks() {
+	leaks := k.leaks()
+	if k.extension > 0 || k.left() > 0 || k.report.Verdict != checker.Pass || len(leaks) == 0 {
+		return
+	}
+	more := min(k.Options.Duration, warmUpTime)
+	k.extension = more - k.left()
+	k.Observer.Note(0, fmt.Sprintf("%s keeps growing: testing for %s more, to tell a leak from a warm-up",
+		leaks[0].Metric.Name(), format.Short(more)))
+}
+
+// watchesProcesses reports whether the soak was extended, and still has to see whether a process stops growing.
+func (k *soaking) watchesProcesses() bool {
+	return k.extension > 0 && slices.ContainsFunc(k.course.Growth.Trends, func(t growth.Trend) bool {
+		_, limited := k.growthLimits()[string(t.Metric)]
+		return t.Node != "" && !limited
+	})
+}
+
+// growthDoubts returns why the measurements of a soak that has run to its end do not allow a pass.
+func (k *soaking) growthDoubts() (reasons []checker.Reason) {
+	add := func(rule, text string, arguments ...any) {
+		reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: growth.Name, Doubt: rule,
+			Text: fmt.Sprintf(text, arguments...)})
+	}
+	for _, t := range k.leaks() {
+		add(doubt.Leak, "This looks like a leak: the %v, and live data does not explain that. If it should level "+
+			"off, use a longer --duration. To allow it, add `%s` under [max_growth] in the system file.", t, t.Allowance())
+	}
+	if _, optional := k.System.(systems.OptionalGrowthLimits); optional {
+		return reasons
+	}
+	for _, metric := range k.course.Growth.Unchecked(k.growthLimits()) {
+		add(doubt.UncheckedLimit, "The limit on the %s was not checked: %s. To do without it, remove `%s` from "+
+			"[max_growth] in the system file.", metric.Name(), k.whyUnchecked(metric), metric)
+	}
+	return reasons
+}
+
+// whyUnchecked returns what a metric lacks to show a trend.
+func (k *soaking) whyUnchecked(metric growth.Metric) string {
+	values := 0
+	for _, b := range k.course.Growth.Series[metric].Buckets {
+		values += b.Count
+	}
+	switch {
+	case metric == growth.Failover || metric == growth.Start:
+		return fmt.Sprintf("the soak measured it %s, and a trend needs a longer --duration with faults such as "+
+			"kill-leader", format.Of(values, "time"))
+	case values > 0 || metric.IsTime():
+		return fmt.Sprintf("the soak measured it %s, which is too few or ended too early to show a trend",
+			format.Of(values, "time"))
+	}
+	return "measuring it needs namespaces, or Docker on this machine and access to the nodes' processes and volumes"
+}

@@ -23,6 +23,8 @@ type connection struct {
 	http     *http.Client
 	nodes    func() []cluster.Node
 	workload string
+	// keyPrefix begins every key of a run on nodes that were already running.
+	keyPrefix string
 
 	mu       sync.Mutex
 	members  map[string]string  // node by member ID, as each node reported
@@ -36,7 +38,7 @@ func (System) Connect(s systems.Settings, nodes func() []cluster.Node) (systems.
 	return &connection{
 		http:  &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 256}},
 		nodes: nodes, workload: s.Workload, members: map[string]string{}, ballots: map[string]ballot{},
-		replicas: map[string]replica{},
+		replicas: map[string]replica{}, keyPrefix: s.Cluster.KeyPrefix,
 	}, nil
 }
 

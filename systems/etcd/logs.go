@@ -15,8 +15,10 @@ const (
 	guardsAtOnce = 100  // number created per transaction; etcd's limit is 128
 )
 
-// The key range of the guards.
-var firstGuard, afterGuards = []byte("guard/"), []byte("guard0")
+// guardRange returns the key range of the guards. Like all keys that coup writes, they have the prefix of the run.
+func (c *connection) guardRange() (first, end []byte) {
+	return []byte(c.keyPrefix + "guard/"), []byte(c.keyPrefix + "guard0")
+}
 
 // logs implements logs as lists in which each append is a transaction that first compares many other keys, the guards.
 // etcd applies such a transaction slowly enough for a crash to interrupt it.
@@ -29,6 +31,7 @@ func (c *connection) logs(ctx context.Context, url string, op workload.Op, done 
 		return systems.Failed(err)
 	}
 	var reply txnAnswer
+	firstGuard, afterGuards := c.guardRange()
 	err := c.post(ctx, url, "/v3/kv/txn", object{
 		"compare": []object{{"key": firstGuard, "range_end": afterGuards, "target": "VERSION",
 			"result": "GREATER", "version": "0"}},
@@ -45,6 +48,7 @@ func (c *connection) logs(ctx context.Context, url string, op workload.Op, done 
 func (c *connection) guard(ctx context.Context, url string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	firstGuard, _ := c.guardRange()
 	for first := 0; !c.guarded && first < guards; first += guardsAtOnce {
 		var puts []object
 		for n := range guardsAtOnce {

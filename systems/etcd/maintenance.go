@@ -53,7 +53,7 @@ func operator(do func(context.Context, administrator, cluster.Node) error) func(
 // compactAll discards all revisions but the current one.
 func compactAll(ctx context.Context, a administrator, at cluster.Node) error {
 	var reply rangeReply
-	if err := a.post(ctx, at.ClientURL, "/v3/kv/range", object{"key": firstGuard}, &reply); err != nil {
+	if err := a.post(ctx, at.ClientURL, "/v3/kv/range", object{"key": []byte("any")}, &reply); err != nil {
 		return systems.Failed(err)
 	}
 	return a.compact(ctx, at.ClientURL, reply.Header.Revision)

@@ -37,6 +37,8 @@ type request struct {
 	// Add and Remove are the voters that replace-voters changes.
 	Add    []memberField `json:"add,omitzero"`
 	Remove []memberField `json:"remove,omitzero"`
+	// Namespace is set if the nodes may have other data than the run's.
+	Namespace string `json:"namespace,omitempty"`
 	// Endpoint is set if the node is an endpoint.
 	Endpoint *Endpoint `json:"endpoint,omitempty"`
 	// Reconnect asks the program to close the connections that it has kept, before it sends the request.
@@ -152,7 +154,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 	a, err := p.roundTrip(ctx, request{
 		Op: history.F(op.F.String()), Workload: op.F.Workload(), Key: op.Key, Value: value, Node: op.Node,
 		URL: node.ClientURL, URLs: node.Further.ByPort(), Timeout: timeout.Seconds(),
-		Endpoint: c.connection.endpoint(op.Node), Reconnect: p.generation != former,
+		Endpoint: c.connection.endpoint(op.Node), Namespace: c.connection.namespace, Reconnect: p.generation != former,
 	})
 	if err == nil {
 		err = a.fill(&done)

@@ -8,6 +8,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/cluster/buildlog"
+	"coup/internal/namespace"
 	"coup/systems"
 )
 
@@ -62,7 +63,10 @@ const maxClients = 100
 
 // Connect implements systems.System.
 func (s *System) Connect(o systems.Settings, nodes func() []cluster.Node) (systems.Connection, error) {
+	name := namespace.Of(o.Cluster.KeyPrefix)
+	s.admins.namespace.Store(name)
 	if s.usesSQL(o) {
+		s.database.UseNamespace(name)
 		return s.database.Connect(o, nodes), nil
 	}
 	command, err := s.clientCommand()
@@ -74,7 +78,7 @@ func (s *System) Connect(o systems.Settings, nodes func() []cluster.Node) (syste
 	if err != nil {
 		return nil, err
 	}
-	c.transport, c.endpoint = s.transport, s.describe
+	c.transport, c.endpoint, c.namespace = s.transport, s.describe, name
 	return c, nil
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/namespace"
 	"coup/internal/plaintext"
 	"coup/nemesis"
 )
@@ -192,6 +193,6 @@ func (s *System) CleanUp(ctx context.Context, at cluster.Node, nodes []cluster.N
 	if prefix == "" {
 		return errors.New("an empty prefix would remove all keys")
 	}
-	_, err := s.adminRequest(ctx, nodes, at, request{Op: requestCleanUp, Key: prefix})
+	_, err := s.adminRequest(ctx, nodes, at, request{Op: requestCleanUp, Key: prefix, Namespace: namespace.Of(prefix)})
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"coup/cluster"
@@ -229,6 +230,9 @@ func (s *System) adminRequest(ctx context.Context, nodes []cluster.Node, at clus
 	}
 	r.Node, r.URL, r.URLs, r.Nodes = at.ID, at.ClientURL, at.Further.ByPort(), map[string]string{}
 	r.Endpoint = s.describe(at.ID)
+	if r.Op != requestCleanUp { // it may be about the namespace of another run
+		r.Namespace = s.currentNamespace()
+	}
 	r.Timeout = max(timeout-responseMargin, timeout/2).Seconds()
 	for _, n := range nodes {
 		if n.ClientURL != "" {
@@ -267,6 +271,8 @@ const adminIdle = 30 * time.Second
 // adminPrograms holds the client programs that send admin requests. They are separate from the workload's, which
 // may all be busy, and they outlive an administrator, which lasts for one request.
 type adminPrograms struct {
+	namespace atomic.Value // a string; see System.currentNamespace
+
 	mu   sync.Mutex
 	idle map[*program]*time.Timer // the timer ends the program
 }

@@ -72,7 +72,7 @@ func (c *connection) askClient(ctx context.Context, node cluster.Node) checker.O
 			continue
 		}
 		question := request{Op: about, Node: node.ID, URL: node.ClientURL, URLs: node.Further.ByPort(),
-			Endpoint: c.endpoint(node.ID)}
+			Endpoint: c.endpoint(node.ID), Namespace: c.namespace}
 		if about == requestReady {
 			question.Nodes = map[string]string{}
 			for _, n := range c.nodes() {

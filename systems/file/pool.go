@@ -119,6 +119,7 @@ type connection struct {
 	values    history.Unquoter
 	transport *transport
 	endpoint  func(node string) *Endpoint
+	namespace string
 
 	generation atomic.Int64 // counts the calls of Reconnect
 }

@@ -64,7 +64,7 @@ func (s *System) validateSQL() (err error) {
 		c.Database = cmp.Or(c.Database, os.Getenv("PGDATABASE"), "postgres")
 	} else {
 		c.User, c.Password = cmp.Or(c.User, os.Getenv("MYSQL_USER"), "coup"), os.Getenv(cmp.Or(t.PasswordEnv, "MYSQL_PWD"))
-		c.Schema = cmp.Or(c.Schema, c.Database, os.Getenv("MYSQL_DATABASE"))
+		c.Schema, c.DefaultSchema = cmp.Or(c.Schema, c.Database), os.Getenv("MYSQL_DATABASE")
 	}
 	if s.database, err = sqlclient.New(c); err != nil {
 		return fmt.Errorf("sql.%w", err)

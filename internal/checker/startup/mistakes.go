@@ -14,6 +14,10 @@ type mistake struct {
 var mistakes = []mistake{
 	{sign: regexp.MustCompile(`^the client program (exited|has exited|returned)|^the response to role`), final: true,
 		remedy: "Fix the client program."},
+	{sign: regexp.MustCompile(`has a table that coup has not marked`), final: true,
+		remedy: "coup has changed nothing. Set sql.schema in the system file to a schema that is empty or missing."},
+	{sign: regexp.MustCompile(`may not create the schema coup_[0-9a-f]{12}`),
+		remedy: "Let the user create the schemas coup_*, or set sql.schema in the system file to an empty one."},
 	{sign: regexp.MustCompile(`(?i)protected mode|pg_hba\.conf|not allowed to connect`),
 		remedy: "Let the server accept clients from addresses other than localhost."},
 	{sign: regexp.MustCompile(`(?i)(database|role) \S+ does not exist|unknown database`), damage: true,

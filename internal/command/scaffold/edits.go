@@ -40,18 +40,15 @@ var clientEdits = map[string][]edit{
 		{"APPEND = ", `LOGIN = {"user": os.environ.get("MYSQL_USER") or "coup",
          "password": (os.environ.get("MYSQL_PWD") or os.environ.get("MYSQL_PASSWORD", "")).encode()}
 ` + "DATABASE = \"`%s`\" % (os.environ.get(\"MYSQL_DATABASE\") or \"coup\").replace(\"`\", \"``\")\nAPPEND = "},
-		{`user="coup", database="coup"`, "**LOGIN"},
+		{`user="coup"`, "**LOGIN"},
 		// The catalogue's start script creates the table, and a user's start command should not have to.
+		{`self.connection.select_db("coup")`, "self.create(DATABASE)"},
 		{"The first node creates the table before it listens, and the others copy it before they serve.",
 			"Each connection has created or seen the table, and nothing drops it."},
 		{"require_table(error)\n            raise\n", `if "Access denied" in str(error):
                 raise ConnectionError(f"{error} (check MYSQL_USER and MYSQL_PWD)") from error
             raise
         cursor = self.connection.cursor()
-        cursor.execute(f"create database if not exists {DATABASE}")
-        cursor.execute(f"use {DATABASE}")
-        cursor.execute("""create table if not exists objects (
-            name varchar(100) character set ascii collate ascii_bin primary key, elements mediumtext, total bigint)""")
         for setting in SETTINGS:
             try:
                 cursor.execute(f"set session {setting}")

@@ -49,6 +49,7 @@ func (r *running) check(killCtx context.Context, render Renderer) (Conclusion, e
 		}
 	}
 	late := r.finishLogs() // the nodes have kept running during the check
+	r.removeNamespace(killCtx)
 	r.close()
 	if late += r.recordLastExits(); late > 0 || len(r.info.Problems)+len(r.info.Findings) > found {
 		report = r.verdict(killCtx, render)

@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"crypto/rand"
 	"fmt"
 	"slices"
 	"time"
@@ -12,13 +11,6 @@ import (
 	"coup/history"
 	"coup/workload"
 )
-
-// freshPrefix returns a key prefix for endpoints. It is random, because other machines may test the same server.
-func freshPrefix() string {
-	random := make([]byte, 6)
-	_, _ = rand.Read(random) // it never fails
-	return fmt.Sprintf("coup_%x-", random)
-}
 
 // endpointsOf returns the nodes of a system that are endpoints.
 func endpointsOf(t cluster.Traits) (all []record.Endpoint) {

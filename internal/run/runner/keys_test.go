@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
+	"coup/internal/namespace"
 	"coup/systems"
 	"coup/systems/raftnode"
 )
@@ -20,6 +21,6 @@ func TestRunsOnTheSameContainersHaveKeysOfTheirOwn(t *testing.T) {
 	}
 	running := systems.Attach(raftnode.System{}, cluster.Attachment{Containers: []string{"a"}})
 	require.NotEqual(t, prefix(running, 1), prefix(running, 2))
-	require.NotEmpty(t, prefix(running, 1))
+	require.NotEmpty(t, namespace.Of(prefix(running, 1)))
 	require.Empty(t, prefix(raftnode.System{}, 1))
 }

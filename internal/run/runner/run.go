@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"time"
 
 	"coup/checker"
@@ -168,16 +167,6 @@ func runCluster(ctx, killCtx context.Context, s Setup, render Renderer) (Conclus
 // that runs that start in the same second get different names.
 func ResourceName(name string, at time.Time) string {
 	return fmt.Sprintf("%s-%s-%d", name, at.UTC().Format("20060102t150405"), os.Getpid())
-}
-
-// IsolateKeys gives the run a unique key prefix if it attaches to existing nodes. Otherwise values from earlier runs
-// would look like values that no client wrote.
-func (s *Setup) IsolateKeys(now time.Time) {
-	if t := traits(s.System); t.Endpoints() != nil {
-		s.Options.KeyPrefix = freshPrefix()
-	} else if t.Attached != nil {
-		s.Options.KeyPrefix = "k" + strconv.FormatInt(now.UnixMilli(), 36) + "-"
-	}
 }
 
 // running is the state of a run until its verdict.

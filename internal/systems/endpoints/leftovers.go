@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"coup/cluster"
+	"coup/internal/namespace"
 	"coup/internal/plaintext"
 	"coup/systems"
 )
@@ -65,7 +66,7 @@ func (s *System) leftovers(force bool) (names []string, err error) {
 		var c claim
 		name := strings.TrimSuffix(f.Name(), ".json")
 		text, err := plaintext.ReadConfig(filepath.Join(dir, f.Name()))
-		if err != nil || json.Unmarshal(text, &c) != nil || c.Schema != 1 || !namespaceName.MatchString(name) {
+		if err != nil || json.Unmarshal(text, &c) != nil || c.Schema != 1 || !namespace.Valid(name) {
 			continue // it is being written or removed, or is not from this release
 		}
 		owner, err := cluster.ParseOwner(c.Owner)

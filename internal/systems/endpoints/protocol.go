@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
 	"coup/history"
+	"coup/internal/namespace"
 	"coup/internal/systems/sqlclient"
 	"coup/workload"
 )
@@ -73,13 +73,10 @@ var (
 	errReader   = errors.New("read_only: the endpoint is a reader")
 )
 
-// namespaceName matches the names of namespaces. coup creates and removes no others, and they need no quoting.
-var namespaceName = regexp.MustCompile(`^coup_[0-9a-f]{12}$`)
-
 // namespaceOf returns the namespace of a run's key prefix.
 func namespaceOf(keyPrefix string) (string, error) {
 	name, _, _ := strings.Cut(keyPrefix, "-")
-	if !namespaceName.MatchString(name) {
+	if !namespace.Valid(name) {
 		return "", fmt.Errorf("%q is not a name that coup has chosen, such as coup_0123456789ab", name)
 	}
 	return name, nil

@@ -54,6 +54,7 @@ type Config struct {
 	User, Password string
 	Database       string            // the PostgreSQL database to connect to
 	Schema         string            // holds all that the client creates; a database in MySQL
+	DefaultSchema  string            // used if Schema is empty and the run has no namespace; by default "coup"
 	Parameters     map[string]string // of the driver's URL, such as sslmode
 
 	Isolation string // the level of checker/txn that transactions must satisfy; empty for the strictest
@@ -73,6 +74,9 @@ type Config struct {
 	Open func(ctx context.Context, node string) (Link, error)
 	// Identify is a query that must return true on each of those links, or else it leads to the wrong server.
 	Identify string
+
+	named     bool   // Schema was given
+	namespace string // see Database.UseNamespace
 }
 
 var schemaName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,62}$`)
@@ -82,7 +86,8 @@ func (c *Config) complete() (err error) {
 	if c.Protocol, err = ParseProtocol(string(c.Protocol)); err != nil {
 		return err
 	}
-	if c.Schema = cmp.Or(c.Schema, "coup"); !schemaName.MatchString(c.Schema) {
+	c.named = c.Schema != ""
+	if c.Schema = cmp.Or(c.Schema, c.DefaultSchema, "coup"); !schemaName.MatchString(c.Schema) {
 		return fmt.Errorf("schema: %q is not a valid name: use up to 63 lowercase letters, digits and underscores", c.Schema)
 	}
 	c.Isolation = cmp.Or(c.Isolation, txn.Strictest)

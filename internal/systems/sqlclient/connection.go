@@ -167,6 +167,9 @@ func (c *Connection) setUp(node cluster.Node) (*features, error) {
 	if (meta == nil || f == nil) && s.isReadOnly() {
 		return nil, errReadOnly
 	}
+	if meta == nil || s.config.sharesServer() { // a soak that is resumed without a namespace has no marker
+		s.requireOwnership()
+	}
 	if meta == nil {
 		if s.config.Ready != "" && !s.send(s.config.Ready).isTrue() && s.err == nil {
 			return nil, errors.New("the query of the key ready has not returned true")
@@ -179,7 +182,7 @@ func (c *Connection) setUp(node cluster.Node) (*features, error) {
 			return nil, errors.New("they were gone at once")
 		}
 	}
-	if f == nil {
+	if f == nil && s.err == nil {
 		f = s.probe(meta)
 	}
 	if s.err != nil {

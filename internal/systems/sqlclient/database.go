@@ -149,14 +149,6 @@ func (s *script) close() {
 	}
 }
 
-// Drop removes the schema with all that the client has created.
-func (d *Database) Drop(ctx context.Context, node cluster.Node) error {
-	s := d.open(ctx, node)
-	defer s.close()
-	s.do("DROP SCHEMA IF EXISTS %s%s", d.config.Schema, s.either(" CASCADE", ""))
-	return s.err
-}
-
 // nextGeneration returns a number above all earlier ones, also those of an earlier process.
 func (d *Database) nextGeneration() int64 {
 	d.mu.Lock()

@@ -127,6 +127,7 @@ func TestMariaDBOnRealServers(t *testing.T) {
 	// No setting that changes the results of correct statements may cause a finding.
 	s.connect(Config{Schema: "settings"}).sql("SET GLOBAL sql_mode = 'EMPTY_STRING_IS_NULL'",
 		"SET GLOBAL sql_select_limit = 5", "SET GLOBAL sql_safe_updates = 1")
+	checkOwnership(t, s)
 	checkCorrect(t, s, "serializable")
 	checkDamage(t, s, [][]string{
 		{"that a check constraint is not enforced", "ALTER TABLE @items DROP CONSTRAINT items_check"},
@@ -138,6 +139,7 @@ func TestPostgreSQLOnRealServers(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, PostgreSQL)
 	s.start("--gin_fuzzy_search_limit=1")
+	checkOwnership(t, s)
 	checkCorrect(t, s, "snapshot-isolation") // some versions are not serializable
 	checkDamage(t, s, [][]string{
 		{"that a unique constraint is not enforced", "ALTER TABLE @items DISABLE TRIGGER ALL"},

@@ -82,14 +82,10 @@ func (s *script) createSpare(name string, generation int64) {
 	s.do("INSERT INTO @%s (id) SELECT id FROM @parents", name)
 }
 
-// createSchema creates the tables, and replaces those that an interrupted call has left.
+// createSchema creates the tables, and replaces those that an interrupted call has left. The caller must have
+// called requireOwnership.
 func (s *script) createSchema() {
-	s.do("CREATE SCHEMA IF NOT EXISTS %s", s.config.Schema)
-	if err := s.err; s.tolerate(unsupported) { // the user may own the schema without being allowed to create one
-		if s.do("DROP TABLE IF EXISTS @meta"); s.err != nil {
-			s.err = err
-		}
-	}
+	s.claimSchema()
 	s.do("DROP TABLE IF EXISTS @meta, @lists, @items, @removed, @spare, @%s", ledger)
 	s.do("DROP TABLE IF EXISTS @parents")
 	s.do("CREATE TABLE @meta (name varchar(100) PRIMARY KEY, value bigint NOT NULL DEFAULT 0)")
@@ -125,7 +121,7 @@ func (s *script) createSchema() {
 			optional(c.name, c.create+map[string]string{foreignKey: s.either(" DEFERRABLE", "")}[c.name])
 		}
 	}
-	if s.postgresql() && s.config.Open == nil { // an extension belongs to the whole database
+	if s.postgresql() && !s.config.sharesServer() { // an extension belongs to the whole database
 		optional("amcheck", "CREATE EXTENSION IF NOT EXISTS amcheck SCHEMA "+s.config.Schema)
 	}
 	s.do("INSERT INTO @meta (name) VALUES ('%s')", strings.Join(created, "'), ('"))
@@ -136,7 +132,7 @@ func (s *script) readMeta() (names []string) {
 	for _, row := range s.do("SELECT name FROM @meta").rows {
 		names = append(names, row[0])
 	}
-	if s.tolerate(missing); !slices.Contains(names, metaComplete) {
+	if s.tolerate(missing); !slices.Contains(names, metaComplete) || !slices.Contains(names, metaBarrier) {
 		return nil
 	}
 	return names

@@ -114,6 +114,14 @@ func (s *server) database(c Config) *Database {
 	return db
 }
 
+// Drop removes the schema with all that the client has created.
+func (d *Database) Drop(ctx context.Context, node cluster.Node) error {
+	s := d.open(ctx, node)
+	defer s.close()
+	s.dropSchema()
+	return s.err
+}
+
 // A bench is a connection to a server, with the history of its operations.
 type bench struct {
 	*Connection

@@ -6,6 +6,8 @@ from pymysql.constants import ER
 
 import coup
 
+TABLE = """create table if not exists objects (
+name varchar(100) character set ascii collate ascii_bin primary key, elements mediumtext, total bigint)"""
 APPEND = """insert into objects (name, elements) values (%s, %s)
 on duplicate key update elements = concat_ws(',', elements, values(elements))"""
 ADD = """insert into objects (name, total) values (%s, %s)
@@ -29,12 +31,26 @@ class Server:
 
     def __init__(self, host, port):
         try:
-            self.connection = pymysql.connect(host=host, port=port, user="coup", database="coup", connect_timeout=2,
+            self.connection = pymysql.connect(host=host, port=port, user="coup", connect_timeout=2,
                                               read_timeout=coup.left(),
                                               init_command=f"set session transaction isolation level {sys.argv[1]}")
+            if "namespace" in coup.request:  # the server was already running, so the run has a database of its own
+                self.create(coup.request["namespace"])
+            else:
+                self.connection.select_db("coup")
         except pymysql.Error as error:
             require_table(error)
             raise
+
+    def create(self, database: str) -> None:
+        cursor = self.connection.cursor()
+        cursor.execute(f"create database if not exists {database}")
+        cursor.execute(f"use {database}")
+        cursor.execute(TABLE)
+
+    def clean_up(self, prefix: str) -> None:
+        if "namespace" in coup.request:
+            self.maintain(f"drop database if exists {coup.request['namespace']}")
 
     def close(self):
         self.connection.close()

@@ -11,13 +11,13 @@ from psycopg2 import errors, extensions
 import coup
 
 # A read writes a message into the log, so that its commit waits for a replica, too. A server that is primary no more cannot answer then.
-READ = "select pg_logical_emit_message(true, '', ''), (select value from registers where key = %s)"
-WRITE = "insert into registers values (%s, %s) on conflict (key) do update set value = excluded.value"
-CAS = "update registers set value = %s where key = %s and value = %s"
-TABLE = "create table if not exists registers (key text primary key, value bigint)"
+READ = "select pg_logical_emit_message(true, '', ''), (select value from $schema.registers where key = %s)"
+WRITE = "insert into $schema.registers values (%s, %s) on conflict (key) do update set value = excluded.value"
+CAS = "update $schema.registers set value = %s where key = %s and value = %s"
+TABLE = "create table if not exists $schema.registers (key text primary key, value bigint)"
 # A new synchronous cluster accepts commits before it can fail over. Patroni first names a standby in the settings, and
 # only two seconds later allows its promotion.
-FORMED = """select to_regclass('registers') is not null
+FORMED = """select to_regclass('$schema.registers') is not null
     or current_setting('synchronous_standby_names') <> '*' and now() > pg_conf_load_time() + interval '4s'"""
 REPLICA = (errors.ReadOnlySqlTransaction, errors.ObjectNotInPrerequisiteState)
 
@@ -40,7 +40,8 @@ class Server:
         self.connection.close()
 
     def ask(self, command, *values):
-        self.cursor.execute(command, values)
+        # On a server that was already running, the table is in a schema of the run's own.
+        self.cursor.execute(command.replace("$schema", coup.request.get("namespace", "public")), values)
         return self.cursor.fetchone() if self.cursor.description else None
 
     def role(self):
@@ -60,10 +61,16 @@ class Server:
             if not self.ask(FORMED)[0]:
                 raise coup.Refused("no standby can be promoted yet")
             try:
+                if "namespace" in coup.request:
+                    self.ask("create schema if not exists $schema")
                 self.ask(TABLE)
             except errors.UniqueViolation as error:
                 raise coup.Refused("another client makes the table") from error
             self.table = True
+
+    def clean_up(self, prefix: str) -> None:
+        if "namespace" in coup.request:
+            self.ask("drop schema if exists $schema cascade")
 
     def change(self, command, *values):
         """Has the primary carry out a command."""

@@ -7,13 +7,18 @@ from psycopg2.errors import DeadlockDetected, SerializationFailure, UndefinedTab
 import coup
 
 TABLES = """
-create table if not exists lists (key text primary key, elements bigint[] not null);
-create table if not exists sums (key text primary key, total bigint not null)
+create table if not exists $schema.lists (key text primary key, elements bigint[] not null);
+create table if not exists $schema.sums (key text primary key, total bigint not null)
 """
-APPEND = "insert into lists values (%s, array[%s::bigint]) on conflict (key) do update set elements = lists.elements || excluded.elements"
-ADD = "insert into sums values (%s, %s) on conflict (key) do update set total = sums.total + excluded.total"
-READ = "select elements, null from lists where key = %s union all select null, total from sums where key = %s"
-SCAN = "select key, elements from lists where key like %s"
+APPEND = "insert into $schema.lists values (%s, array[%s::bigint]) on conflict (key) do update set elements = lists.elements || excluded.elements"
+ADD = "insert into $schema.sums values (%s, %s) on conflict (key) do update set total = sums.total + excluded.total"
+READ = "select elements, null from $schema.lists where key = %s union all select null, total from $schema.sums where key = %s"
+SCAN = "select key, elements from $schema.lists where key like %s"
+
+
+def qualify(statement: str) -> str:
+    """On a server that was already running, the tables are in a schema of the run's own."""
+    return statement.replace("$schema", coup.request.get("namespace", "public"))
 
 
 class Server:
@@ -24,7 +29,9 @@ class Server:
         self.connection = psycopg2.connect(host=host, port=port, user="postgres", dbname="postgres", connect_timeout=2,
                                            options=f"-c statement_timeout={int(coup.left() * 1000)}")
         try:
-            self.connection.cursor().execute(TABLES)
+            if "namespace" in coup.request:
+                self.connection.cursor().execute(qualify("create schema if not exists $schema"))
+            self.connection.cursor().execute(qualify(TABLES))
             self.connection.commit()
         except UniqueViolation:
             self.connection.rollback()  # another client creates them
@@ -36,20 +43,24 @@ class Server:
     def maintain(self, statement: str) -> None:
         """Runs a statement outside of a transaction. The kit opens a new connection for it."""
         self.connection.autocommit = True
-        self.connection.cursor().execute(statement)
+        self.connection.cursor().execute(qualify(statement))
+
+    def clean_up(self, prefix: str) -> None:
+        if "namespace" in coup.request:
+            self.maintain("drop schema if exists $schema cascade")
 
     def transact(self, operations):
         found, cursor = [], self.connection.cursor()
         for f, key, value in operations:
             if f == "r":
-                cursor.execute(READ, (key, key))
+                cursor.execute(qualify(READ), (key, key))
                 row = cursor.fetchone()
                 value = row and (row[0] if row[1] is None else row[1])
             elif f == "scan":
-                cursor.execute(SCAN, (key + "%",))
+                cursor.execute(qualify(SCAN), (key + "%",))
                 value = cursor.fetchall()
             else:
-                cursor.execute(APPEND if f == "append" else ADD, (key, value))
+                cursor.execute(qualify(APPEND if f == "append" else ADD), (key, value))
             found.append([f, key, value])
         return found
 

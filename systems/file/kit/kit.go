@@ -45,6 +45,9 @@ type Request struct {
 	// Add and Remove are the voters that "replace-voters" changes.
 	Add    []Member `json:"add"`
 	Remove []Member `json:"remove"`
+	// Namespace is set if the nodes may have other data than the run's. It begins all keys, and is the only schema to
+	// write to.
+	Namespace string `json:"namespace"`
 	// Endpoint is nil unless the node was named with --endpoints or --readers.
 	Endpoint *Endpoint `json:"endpoint"`
 	// Client tells the clients of [ServeConcurrently] apart. Each has one request at a time, so a connection that is kept

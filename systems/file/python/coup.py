@@ -39,7 +39,8 @@ A maintenance operation of the system file calls the method that its key request
 Return when the work is done.
 
 With --endpoints, request["endpoint"] has the login and the TLS settings, and Connection applies the latter. Python's sockets
-then refuse any server that is not an endpoint. Define clean_up(prefix) to remove the keys of a run.
+then refuse any server that is not an endpoint. On any server that was already running, request["namespace"] is the only schema
+to write to. Define clean_up(prefix) to remove it, or the keys of the run.
 
 coup.serve(Store, concurrent=True) lets one process serve many clients, each on a thread with its own connections and its
 own coup.request. The methods must then share no lock or connection, and must not use signals for their timeouts.

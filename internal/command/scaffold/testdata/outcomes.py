@@ -18,7 +18,7 @@ classes = {code: type("Error" + code, (Error,), {}) for code in codes}
 driver = Mock(Error=Error)
 driver.errors.lookup = classes.get
 sys.modules.update({"pymysql": driver, "psycopg2": driver, "psycopg2.errors": driver.errors})
-vars(coup).update(serve=Mock(), left=lambda: 1)
+vars(coup).update(serve=Mock(), left=lambda: 1, request={})
 client = runpy.run_path("coup_client.py")
 
 

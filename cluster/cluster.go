@@ -73,6 +73,7 @@ type Options struct {
 	Seed          uint64        // seeds the environment's random choices
 	Dir           string        // the run directory; a node's logs go to Dir/nodes/<id>/
 	KeyPrefix     string        // begins every key of the run; empty unless the nodes are attached
+	RealNetwork   bool          // other machines can reach the nodes; the environment sets it
 	Progress      func(string)
 }
 

@@ -7,7 +7,13 @@ x-node: &node
 services:
   n1:
     <<: *node
-    environment: &settings {RAFTNODE_ID: n1, RAFTNODE_PEERS: "n1=n1,n2=n2,n3=n3", RAFTNODE_DATA: /data, RAFTNODE_BOOTSTRAP: "true"}
+    environment: &settings
+      RAFTNODE_ID: n1
+      RAFTNODE_PEERS: n1=n1,n2=n2,n3=n3
+      RAFTNODE_DATA: /data
+      RAFTNODE_BOOTSTRAP: "true"
+      RAFTNODE_INSECURE: "true" # only this machine and the project's containers reach the nodes
+      RAFTNODE_LISTEN_HTTP: 0.0.0.0:4100 # so that commands in the container find the node at localhost
     volumes: ["n1:/data"]
     ports: ["127.0.0.1:4101:4100"]
   n2:

@@ -12,6 +12,7 @@ x-node: &node
   build:
     context: ../bin
     dockerfile: ../docker/Dockerfile
+  environment: {RAFTNODE_INSECURE: "true"} # only this machine and the nodes reach their network
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges"]

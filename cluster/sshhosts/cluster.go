@@ -142,6 +142,7 @@ func (n *node) Start(ctx context.Context, of cluster.Launch) error {
 	}
 	// if coup's file system drops unsynced data, the program need not
 	of.LoseUnsynced = of.LoseUnsynced && offers(n.about.Abilities, power) != nil
+	of.RealNetwork = true
 	runs, p := of.Software.Traits().Attached, cluster.Process{}
 	if runs == nil {
 		var err error

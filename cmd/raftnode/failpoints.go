@@ -43,7 +43,7 @@ func failpointsOf(s settings) (vfs.FS, breakage) {
 	none := breakage{ticks: func() (server.Ticks, func()) { return server.Every(s.tick) }}
 	switch {
 	case s.failpoints:
-		s.log.Warn("UNSAFE: anyone who can reach the HTTP API can inject disk, clock and message faults and block the node; unsynced writes are lost when this process is killed")
+		s.log.Warn("UNSAFE: clients of the route /faults can inject disk, clock and message faults and block the node; unsynced writes are lost when this process is killed")
 		fs, disk := faultfs.NewBreakable(vfs.Default, func(torn string) {
 			s.log.Error("node exits as if killed by SIGKILL", "error", torn)
 			if self, err := os.FindProcess(os.Getpid()); err == nil {
@@ -53,7 +53,11 @@ func failpointsOf(s settings) (vfs.FS, breakage) {
 		})
 		clock, points, messages := failpoint.NewClock(s.tick), failpoint.NewPoints(), &bus.Unreliable{}
 		disk.Before(points.BeforeSync)
-		return fs, breakage{failpoint.Handler(disk, clock, messages, points), points.Tell, clock.Ticks, messages}
+		routes := failpoint.Handler(disk, clock, messages, points)
+		if !s.remoteFaults {
+			routes = forThisMachine(routes)
+		}
+		return fs, breakage{routes, points.Tell, clock.Ticks, messages}
 	case s.loseUnsynced:
 		s.log.Warn("UNSAFE: unsynced writes are kept in memory and are lost when this process is killed")
 		return faultfs.New(vfs.Default), none

@@ -35,7 +35,8 @@ type given struct {
 	tick, requestTimeout, slowRequest   time.Duration
 	raft                                raft.Config
 	loseUnsynced, failpoints            bool
-	bootstrap, join, secure             bool
+	remoteFaults                        bool
+	bootstrap, join, secure, insecure   bool
 	maxSessions, diskReserve            uint64
 	actionLog                           string   // file; empty for none
 	pprof                               string   // address; empty for none
@@ -90,9 +91,12 @@ func (f *flags) register(s *pflag.FlagSet) {
 	s.StringVar(&f.upstreams, "upstreams", "", "with --read-only: nodes to try first as upstreams, as ID,... (default: all of --peers)")
 	s.StringVar(&f.data, "data", "", "directory for the log and the hard state; created if missing")
 	s.StringVar(&f.advertise, "advertise", "", "host at which peers reach this node (default: its host in --peers)")
-	s.StringVar(&f.listenHTTP, "listen-http", ":4100", "listen address for the client API (HTTP with JSON, and gRPC)")
-	s.StringVar(&f.listenBus, "listen-bus", ":4200", "listen address for the message bus between peers")
-	s.StringVar(&f.listenGossip, "listen-gossip", ":4300", "listen address for gossip between peers (TCP and UDP)")
+	s.StringVar(&f.listenHTTP, "listen-http", ":4100",
+		"listen address for the client API (HTTP with JSON, and gRPC); without a host, the advertised one")
+	s.StringVar(&f.listenBus, "listen-bus", ":4200",
+		"listen address for the message bus between peers; without a host, the advertised one")
+	s.StringVar(&f.listenGossip, "listen-gossip", ":4300",
+		"listen address for gossip between peers (TCP and UDP); without a host, the advertised one")
 	s.DurationVar(&f.tick, "tick", server.DefaultTick, "duration of one tick of the replica's clock")
 	s.IntVar(&f.raft.ElectionTicks, "election-ticks", raft.DefaultElectionTicks,
 		"election timeout: a follower starts an election after N to 2N-1 ticks without hearing from a leader")
@@ -137,17 +141,21 @@ func (f *flags) register(s *pflag.FlagSet) {
 		"host names that clients may use without TLS, in addition to this node's address, localhost and the hosts in --peers; requests for other names are treated as coming from untrusted web pages")
 	s.BoolVar(&f.secure, "secure", false,
 		"allow no unprotected connections; requires --gossip-key-file and --tls-*, which also apply to clients unless --client-tls-* are set")
+	s.BoolVar(&f.insecure, "insecure", false,
+		"without --secure: listen beyond loopback, although anyone who reaches the node then has full access")
 	s.StringVar(&f.seed, "seed", "", "random seed for elections (default: chosen by the system)")
 	s.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	s.StringVar(&f.logFormat, "log-format", "text", "text or json")
 	s.StringVar(&f.actionLog, "action-log", "",
 		"file to which the node appends all its actions, one JSON object per line (default: none)")
 	s.StringVar(&f.pprof, "pprof", "",
-		"listen address for Go's profiler, such as 127.0.0.1:6060; do not expose it to untrusted networks (default: none)")
+		"listen address for Go's profiler, such as :6060; without a host, loopback (default: none)")
 	s.BoolVar(&f.loseUnsynced, "unsafe-lose-unsynced", false,
 		"for tests: keep unsynced writes in memory, so that they are lost when the process dies")
 	s.BoolVar(&f.failpoints, "unsafe-fault-seams", false,
-		"for tests: implies --unsafe-lose-unsynced, and lets any HTTP client inject disk, clock and message faults at /faults")
+		"for tests: implies --unsafe-lose-unsynced, and lets HTTP clients on this machine inject disk, clock and message faults at /faults")
+	s.BoolVar(&f.remoteFaults, "unsafe-remote-faults", false,
+		"for tests in an isolated network, such as that of containers: serve /faults to clients at other addresses too")
 }
 
 // settings validates the flags. Each error is one line, and names the flag.
@@ -181,6 +189,7 @@ func (f *flags) settings() (settings, error) {
 	if err := f.place(&s, own); err != nil {
 		return s, err
 	}
+	s.bind()
 	switch {
 	case f.data == "":
 		return s, errors.New("--data is required: give the node's data directory")
@@ -206,6 +215,9 @@ func (f *flags) settings() (settings, error) {
 		return s, err
 	}
 	if err := f.protect(&s); err != nil {
+		return s, err
+	}
+	if err := s.checkExposure(); err != nil {
 		return s, err
 	}
 	if s.seed, err = parseSeed(f.seed); err != nil {
@@ -375,7 +387,7 @@ func (f *flags) protect(s *settings) (err error) {
 		return errors.New("--secure: requires --tls-cert, --tls-key and --tls-ca")
 	case s.gossipKey == nil:
 		return errors.New("--secure: it needs --gossip-key-file")
-	case f.pprof != "" && !isLoopback(f.pprof):
+	case s.pprof != "" && !isLoopback(s.pprof):
 		return errors.New("--secure: --pprof must listen on a loopback address")
 	case f.failpoints:
 		return errors.New("--secure: cannot be combined with --unsafe-fault-seams, which has no access control")

@@ -16,8 +16,11 @@ import (
 	"coup/raftnode/replica"
 )
 
-// parse parses a command line as the daemon does.
-func parse(line string) (settings, error) {
+// parse is like parseExactly, but allows any address.
+func parse(line string) (settings, error) { return parseExactly("--insecure " + line) }
+
+// parseExactly parses a command line as the daemon does.
+func parseExactly(line string) (settings, error) {
 	var f flags
 	s := pflag.NewFlagSet("raftnode", pflag.ContinueOnError)
 	s.SetOutput(io.Discard)

@@ -1,11 +1,56 @@
 package main
 
 import (
+	"fmt"
 	"net"
+	"net/http"
+	"net/netip"
 	"strings"
 
 	"coup/raftnode/raft"
 )
+
+// bind gives each listen address without a host the host that the node advertises. The profiler gets loopback.
+func (s *settings) bind() {
+	for _, address := range []*string{&s.listenHTTP, &s.listenBus, &s.listenGossip} {
+		*address = withHost(*address, s.self.host)
+	}
+	s.pprof = withHost(s.pprof, "127.0.0.1")
+}
+
+func withHost(address, host string) string {
+	if port, hostless := strings.CutPrefix(address, ":"); hostless {
+		return net.JoinHostPort(host, port)
+	}
+	return address
+}
+
+// checkExposure refuses a listener that other machines can reach, unless the node is secure or may be insecure.
+func (s settings) checkExposure() error {
+	if s.secure || s.insecure {
+		return nil
+	}
+	for _, address := range []string{s.listenHTTP, s.listenBus, s.listenGossip, s.pprof} {
+		if address != "" && !isLoopback(address) {
+			return fmt.Errorf("--secure or --insecure is required, because other machines may reach %s; "+
+				"with --insecure, anyone who can may read, write and run admin commands", address)
+		}
+	}
+	return nil
+}
+
+// forThisMachine hides a handler from the clients on other machines.
+func forThisMachine(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		remote, _ := netip.ParseAddrPort(r.RemoteAddr) // an invalid address matches nothing
+		local, known := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+		if remote.Addr().IsLoopback() || known && remote.Addr().Unmap() == local.AddrPort().Addr().Unmap() {
+			h.ServeHTTP(w, r)
+			return
+		}
+		http.Error(w, "only clients on the node's machine may inject faults", http.StatusForbidden)
+	})
+}
 
 // warnOfOpenDoors logs a warning about unauthenticated listeners on addresses other than loopback.
 func (s settings) warnOfOpenDoors() {

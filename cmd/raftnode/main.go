@@ -88,11 +88,14 @@ func newRoot() *cobra.Command {
 To create a cluster, start every initial member with --bootstrap and the same --peers, which lists
 all of them. The cluster forms once all of them are running:
 
-  raftnode --id n1 --peers n1=10.0.0.11,n2=10.0.0.12,n3=10.0.0.13 --data /var/lib/raftnode --bootstrap
+  raftnode --insecure --id n1 --peers n1=10.0.0.11,n2=10.0.0.12,n3=10.0.0.13 --data /var/lib/raftnode --bootstrap
+
+A node listens only at its own host in --peers, or at --advertise. Unless that is a loopback
+address, it needs --secure, or --insecure on a network where everyone may have full access.
 
 To add a node, start it with --join, then send the add command to any member:
 
-  raftnode --id n4 --peers n1=10.0.0.11,n2=10.0.0.12 --advertise 10.0.0.14 --data /var/lib/raftnode --join
+  raftnode --insecure --id n4 --peers n1=10.0.0.11,n2=10.0.0.12 --advertise 10.0.0.14 --data /var/lib/raftnode --join
   raftnode add n4=10.0.0.14 --at 10.0.0.11:4100
 
 Both flags are ignored once --data contains data. The stored state overrides the command line, and

@@ -32,7 +32,7 @@ func TestManualIsUpToDate(t *testing.T) {
 		commands++
 		fields := strings.Fields(line)
 		if strings.HasPrefix(fields[0], "--") {
-			_, err := parse(inPlace.Replace(line))
+			_, err := parseExactly(inPlace.Replace(line))
 			require.NoError(t, err, line)
 			continue
 		}

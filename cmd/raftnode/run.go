@@ -40,6 +40,9 @@ func run(ctx context.Context, s settings) (err error) {
 		logAction = actions.Tell
 		defer func() { stopLog(actions, s, err) }()
 	}
+	if err := awaitOwnName(ctx, s); err != nil {
+		return nil // ctx was canceled
+	}
 	clients, err := net.Listen("tcp", s.listenHTTP)
 	if err != nil {
 		return fmt.Errorf("API: %w", err)
@@ -53,9 +56,6 @@ func run(ctx context.Context, s settings) (err error) {
 		server := profiles()
 		go server.Serve(profiling)
 		defer server.Close()
-	}
-	if err := awaitOwnName(ctx, s); err != nil {
-		return nil // ctx was canceled
 	}
 	where := &places{started: s.peers, log: s.log}
 	g, err := gossip.Start(gossipOptions(s, where.seeds))

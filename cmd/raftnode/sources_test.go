@@ -16,7 +16,7 @@ func from(t *testing.T, file string, line ...string) (settings, error) {
 	var f flags
 	s := pflag.NewFlagSet("raftnode", pflag.ContinueOnError)
 	f.register(s)
-	require.NoError(t, s.Parse(append(line, "--config", name)))
+	require.NoError(t, s.Parse(append(line, "--insecure", "--config", name)))
 	if err := fillIn(s); err != nil {
 		return settings{}, err
 	}

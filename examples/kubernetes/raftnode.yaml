@@ -32,6 +32,10 @@ spec:
             - --peers=raftnode-0=raftnode-0.raftnode,raftnode-1=raftnode-1.raftnode,raftnode-2=raftnode-2.raftnode
             - --data=/data
             - --bootstrap
+            - --insecure # any pod that reaches the nodes has full access
+            - --listen-http=0.0.0.0:4100 # for a while, a new pod's name may still resolve to the old one
+            - --listen-bus=0.0.0.0:4200
+            - --listen-gossip=0.0.0.0:4300
           env:
             - name: POD
               valueFrom:

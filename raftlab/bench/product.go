@@ -92,7 +92,7 @@ func (o options) raftnodeOver(label, scheme string, k *keys) product {
 		scheme, settings.TLS, settings.Token = scheme+"s", k.client, k.token
 	}
 	if o.profiles != "" {
-		p.arguments = append(p.arguments, "--pprof", fmt.Sprintf(":%d", profilerPort))
+		p.arguments = append(p.arguments, "--pprof", fmt.Sprintf("0.0.0.0:%d", profilerPort))
 	}
 	p.connect = func(n cluster.Node) (connection, error) {
 		c, err := client.New(map[string]string{n.ID: at(n, scheme)}, settings)

@@ -74,7 +74,8 @@ func arguments(l cluster.Launch) []string {
 			peers = append(peers, p.ID+"="+peerAddress(p.Address))
 		}
 	}
-	return []string{"-id", l.ID, "-address", peerAddress(l.Address), "-listen", fmt.Sprintf(":%d", cluster.ClientPort),
+	return []string{"-id", l.ID, "-address", peerAddress(l.Address),
+		"-listen", fmt.Sprintf("%s:%d", l.ListenHost(), cluster.ClientPort),
 		"-data", l.Data, "-peers", strings.Join(peers, ",")}
 }
 

@@ -22,7 +22,7 @@ const peerPort = 6222
 // configuration is the template of a server's configuration file. Clients use a separate account, because the system
 // account has no streams.
 const configuration = `server_name: %q
-listen: "0.0.0.0:%d"
+listen: %q
 %s
 jetstream { store_dir: %q%s }
 accounts {
@@ -97,7 +97,8 @@ func (s System) Process(l cluster.Launch) (cluster.Process, error) {
 	if strings.HasPrefix(s.Name(), Default) {
 		sync = ""
 	}
-	text := fmt.Sprintf(configuration, serverName(l), cluster.ClientPort, clustering(l), l.Data, sync, observer, client)
+	listen := fmt.Sprintf("%s:%d", l.ListenHost(), cluster.ClientPort)
+	text := fmt.Sprintf(configuration, serverName(l), listen, clustering(l), l.Data, sync, observer, client)
 	return cluster.Process{
 		Arguments: append([]string{"-c", filepath.Join(l.Kept, file)}, l.NodeArguments...),
 		Files:     map[string][]byte{file: []byte(text)},
@@ -116,7 +117,8 @@ func clustering(l cluster.Launch) string {
 			routes = append(routes, fmt.Sprintf(`"nats-route://%s:%d"`, p.Address, peerPort))
 		}
 	}
-	return fmt.Sprintf(`cluster { name: coup, listen: "0.0.0.0:%d", routes: [%s] }`, peerPort, strings.Join(routes, ", "))
+	return fmt.Sprintf(`cluster { name: coup, listen: "%s:%d", routes: [%s] }`, l.ListenHost(), peerPort,
+		strings.Join(routes, ", "))
 }
 
 // Check implements systems.System.

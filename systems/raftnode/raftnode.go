@@ -81,9 +81,9 @@ const actionFile = "actions.ndjson"
 func (System) Process(l cluster.Launch) (cluster.Process, error) {
 	arguments := []string{
 		"--id", l.ID,
-		"--listen-http", fmt.Sprintf(":%d", cluster.ClientPort),
-		"--listen-bus", fmt.Sprintf(":%d", busPort),
-		"--listen-gossip", fmt.Sprintf(":%d", gossipPort),
+		"--listen-http", fmt.Sprintf("%s:%d", l.ListenHost(), cluster.ClientPort),
+		"--listen-bus", fmt.Sprintf("%s:%d", l.ListenHost(), busPort),
+		"--listen-gossip", fmt.Sprintf("%s:%d", l.ListenHost(), gossipPort),
 		"--advertise", l.Address,
 		"--data", l.Data,
 		"--log-format", "json",
@@ -107,7 +107,12 @@ func (System) Process(l cluster.Launch) (cluster.Process, error) {
 	if l.ActionLog {
 		arguments = append(arguments, "--action-log", filepath.Join(l.Kept, actionFile))
 	}
-	return cluster.Process{Arguments: append(arguments, nodeArguments(l.Options)...)}, nil
+	// These settings are variables, because a raftnode from before them would reject the flags.
+	environment := []string{"RAFTNODE_INSECURE=true"}
+	if l.Failpoints && !l.RealNetwork { // on a real machine, coup's agent sends the requests from there
+		environment = append(environment, "RAFTNODE_UNSAFE_REMOTE_FAULTS=true")
+	}
+	return cluster.Process{Arguments: append(arguments, nodeArguments(l.Options)...), Environment: environment}, nil
 }
 
 // leaseDrift is the percentage by which clock rates may differ when leaders hold leases. Options.NodeArguments can

@@ -15,9 +15,8 @@ declare -A nodes
 trap 'kill -9 ${nodes[*]} 2>/dev/null; wait' EXIT
 
 on() { # HOST COMMAND
-  local a=10.0.0.1${1#n}; [ $1 = r1 ] && a=10.0.0.31
   mkdir -p disks/$1
-  RAFTNODE_LISTEN_HTTP=$a:4100 RAFTNODE_LISTEN_BUS=$a:4200 RAFTNODE_LISTEN_GOSSIP=$a:4300 HOST=$1 COMMAND=$2 exec unshare -m bash -c '
+  HOST=$1 COMMAND=$2 exec unshare -m bash -c '
     mount --bind disks/$HOST /var/lib/raftnode; eval "$COMMAND"'
 }
 stop() { [ -z "${nodes[$1]:-}" ] || { kill -9 ${nodes[$1]}; wait ${nodes[$1]}; unset "nodes[$1]"; } 2>/dev/null; }

@@ -151,6 +151,8 @@ type Process struct {
 	Environment []string          // entries of the form NAME=value
 	Files       map[string][]byte // contents by file name; written to Launch.Kept before the start
 	Stop        Stop              // how to shut the process down gracefully
+	// Project is a directory of the user that the process must not change, besides the working directory of coup.
+	Project string
 	// Port is the port on which the node serves clients. The environment sets it, and uses it to detect that the server
 	// has exited even if a wrapper script restarts the server.
 	Port int

@@ -17,6 +17,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/disk"
 	"coup/cluster/faultnode"
+	"coup/cluster/netns/pid1"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/cluster/tree"
@@ -61,7 +62,8 @@ type node struct {
 	work    string // its working directory; empty for coup's
 	lives   int    // number of starts so far
 	server  atomic.Pointer[string]
-	trace   *disktrace.Trace // nil unless its disk is recorded
+	project atomic.Pointer[pid1.Overlay] // nil before its first start
+	trace   *disktrace.Trace             // nil unless its disk is recorded
 }
 
 // Start creates the bridge, the namespaces and the processes. The nodes may not respond yet when it returns. It must be
@@ -201,17 +203,24 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 		return fmt.Errorf("create the working directory: %w", err)
 	}
 	n.cluster.published.Watch(n.work)
+	project := n.cluster.protectProject(p, string(n.Folder)+tree.CopiesSuffix, n.kept)
+	n.project.Store(&project)
 	if n.trace != nil {
 		n.trace.Started(&l)
 	}
 	err = n.Node.Start(ctx, tree.Life{Process: p, Node: l.ID, Kept: n.kept, Before: n.lives, Server: &n.server,
 		In:  func(start func() error) error { return n.Do(func() error { return confined(start) }) },
-		Dir: n.work, Watch: n.writeWatch(p),
+		Dir: n.work, Project: project, Watch: n.writeWatch(p, project),
 		Processes: func(int) ([]tree.Process, error) { return tree.InNetwork(n.Link) }, Died: n.cluster.Died})
 	if err == nil {
 		n.lives++
 	}
 	return err
+}
+
+// protectProject returns the overlay for a node that keeps its versions of the project's files in store.
+func (c *local) protectProject(p cluster.Process, store, kept string) pid1.Overlay {
+	return tree.ProtectProject(p, store, append(sharedCaches(), c.temp, kept)...)
 }
 
 // Command implements nodes.Host. The command runs with the node's network, files and environment variables.

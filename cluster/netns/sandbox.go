@@ -112,9 +112,11 @@ func (s *sandbox) Start(ctx context.Context, l cluster.Launch, starts int, image
 		}
 	}
 	work, err := s.prepareWorkDir(original, l.ID, image)
-	if err = errors.Join(err, os.MkdirAll(l.Kept, 0o755)); err != nil {
+	copies := filepath.Join(s.dir, l.ID+tree.CopiesSuffix) // those of the run may be from a later time than the image
+	if err = errors.Join(err, os.MkdirAll(l.Kept, 0o755), os.RemoveAll(copies)); err != nil {
 		return err
 	}
+	project := s.cluster.protectProject(p, copies, l.Kept)
 	processes := func() ([]tree.Process, error) { return s.cluster.census.InNetwork(g.port.Link) }
 	g.Node, err = faultnode.New(faultnode.Options{Data: image, MountedAt: l.Data, Posix: l.PosixNames,
 		FileSystem: l.FileSystem}, processes, nil)
@@ -135,7 +137,8 @@ func (s *sandbox) Start(ctx context.Context, l cluster.Launch, starts int, image
 	}
 	g.life = tree.Life{Process: p, Node: l.ID, Kept: l.Kept, Dir: work, Before: starts, Server: s.servers[l.ID],
 		In:        func(start func() error) error { return g.port.Do(func() error { return s.apart(start) }) },
-		Watch:     s.watch(p, l.Data, work, original.work),
+		Project:   project,
+		Watch:     s.watch(p, project, l.Data, work, original.work),
 		Processes: func(int) ([]tree.Process, error) { return processes() },
 		Died:      func(d cluster.Death) { s.died(g, d) }}
 	s.mu.Lock()

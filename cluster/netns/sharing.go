@@ -54,7 +54,7 @@ func (l *writeLog) add(path string, shared bool) {
 
 // watch returns the watch for a node. It is nil if the run has neither other clusters nor crash images, or if the node
 // might notice it and its behavior counts. own is a directory that is discarded with the node, or data again.
-func (c *local) watch(p cluster.Process, data, own string) *pid1.Watch {
+func (c *local) watch(p cluster.Process, project pid1.Overlay, data, own string) *pid1.Watch {
 	if !hasCompany && !c.writes.wanted && c.recording == nil {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (c *local) watch(p cluster.Process, data, own string) *pid1.Watch {
 		return nil
 	}
 	data, own = resolve(data), resolve(own)
-	w := &pid1.Watch{Data: data, Writes: func(path string) { c.noteWrite(path, data, own) }, Active: func() {
+	w := &pid1.Watch{Data: data, Writes: func(path string) { c.noteWrite(path, project, data, own) }, Active: func() {
 		c.writes.mu.Lock()
 		defer c.writes.mu.Unlock()
 		c.writes.watched = true
@@ -75,7 +75,8 @@ func (c *local) watch(p cluster.Process, data, own string) *pid1.Watch {
 }
 
 // noteWrite logs a path unless it leads into one of the expected directories, or cannot hold a system's state.
-func (c *local) noteWrite(given string, expected ...string) {
+// project is the overlay of the writer.
+func (c *local) noteWrite(given string, project pid1.Overlay, expected ...string) {
 	if isVirtual(given) { // /dev/stderr would lead to the output of this process
 		return
 	}
@@ -83,8 +84,22 @@ func (c *local) noteWrite(given string, expected ...string) {
 	in := func(dir string) bool { return within(path, dir) }
 	if !isVirtual(path) && !isRuntimeCache(path) && !slices.ContainsFunc(expected, in) &&
 		!slices.ContainsFunc(c.unwatched, in) {
-		c.writes.add(path, !in(resolve(c.temp)) && !private.owns(path))
+		c.writes.add(path, !in(resolve(c.temp)) && !private.owns(path) && project.CopyOf(path) == "")
 	}
+}
+
+// latestVersion returns where this process finds the most recent version that a node of the run has of a path.
+func (c *local) latestVersion(path string) string {
+	found, latest := path, time.Time{}
+	c.hosts.Range(func(_, host any) bool {
+		if project := host.(*node).project.Load(); project != nil {
+			if info, err := os.Lstat(project.CopyOf(path)); err == nil && info.ModTime().After(latest) {
+				found, latest = project.CopyOf(path), info.ModTime()
+			}
+		}
+		return true
+	})
+	return found
 }
 
 // resolve returns an absolute path without symbolic links. Its last element need not exist.
@@ -117,7 +132,7 @@ func (c *local) OutsideWrites() (writes []outside.Write, watched bool) {
 	watched = c.writes.watched && !c.writes.refused.Load()
 	c.writes.mu.Unlock()
 	for i, w := range writes {
-		info, err := os.Lstat(w.Path)
+		info, err := os.Lstat(c.latestVersion(w.Path))
 		if err == nil {
 			writes[i].Type = info.Mode().Type()
 		}
@@ -155,7 +170,7 @@ func (c *local) Unseen() []string {
 // noteOpenFiles logs the files that the run's processes have open for writing now.
 func (c *local) noteOpenFiles() {
 	for _, path := range openForWriting("/proc") {
-		c.noteWrite(path, resolve(c.temp))
+		c.noteWrite(path, pid1.Overlay{}, resolve(c.temp))
 	}
 }
 

@@ -17,13 +17,13 @@ import (
 func (c *local) TraceUses(on bool) { c.writes.tracing.Store(on) }
 
 // watch returns the watch for a node whose working directory stands for the one that it had in the run.
-func (s *sandbox) watch(p cluster.Process, data, work, original string) *pid1.Watch {
-	return s.cluster.trace(s.cluster.watch(p, data, s.dir), work, original)
+func (s *sandbox) watch(p cluster.Process, project pid1.Overlay, data, work, original string) *pid1.Watch {
+	return s.cluster.trace(s.cluster.watch(p, project, data, s.dir), work, original)
 }
 
 // writeWatch returns the watch for a node of the run itself.
-func (n *node) writeWatch(p cluster.Process) *pid1.Watch {
-	return n.cluster.trace(n.cluster.watch(p, string(n.Folder), string(n.Folder)), "", "")
+func (n *node) writeWatch(p cluster.Process, project pid1.Overlay) *pid1.Watch {
+	return n.cluster.trace(n.cluster.watch(p, project, string(n.Folder), string(n.Folder)), "", "")
 }
 
 // adopt applies the result of outside.WantsWatch, before any node starts.
@@ -64,7 +64,7 @@ func (c *local) trace(w *pid1.Watch, work, original string) *pid1.Watch {
 // modified between the start of the cluster and that of the trace. Its first change is then assumed to be early.
 func (c *local) inferWrite(path string, traced time.Time, write func(string)) {
 	l := &c.writes
-	info, err := os.Lstat(path)
+	info, err := os.Lstat(c.latestVersion(path))
 	if err != nil || info.IsDir() || info.ModTime().Before(l.begun) || info.ModTime().After(traced) {
 		return
 	}

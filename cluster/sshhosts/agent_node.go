@@ -77,7 +77,7 @@ func (a *agent) Vacate(ctx context.Context) error {
 	a.work = ""
 	data := filepath.Join(a.directory, dataDir)
 	return errors.Join(disk.Folder(data).Wipe(ctx), os.RemoveAll(data+tree.WorkSuffix),
-		disk.Folder(filepath.Join(a.directory, keptDir)).Wipe(ctx))
+		os.RemoveAll(data+tree.CopiesSuffix), disk.Folder(filepath.Join(a.directory, keptDir)).Wipe(ctx))
 }
 
 // Death waits for the next exit that coup did not cause.
@@ -117,9 +117,11 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 	if err := tree.PrepareWorkDir(a.work, life == 0); err != nil {
 		return fmt.Errorf("create the working directory: %w", err)
 	}
+	project := tree.ProtectProject(p, filepath.Join(a.directory, dataDir)+tree.CopiesSuffix, a.directory)
+	project.Durable = true // this machine may be rebooted
 	// SIGKILL ensures that the node dies with this process, even if it is paused.
 	err := a.ours.Load().Start(ctx, tree.Life{Process: p, Node: id, Kept: kept, Before: life, Server: &a.server,
-		Dir: a.work, In: a.onMainThread, AtItsEnd: syscall.SIGKILL, Processes: tree.Below,
+		Dir: a.work, Project: project, In: a.onMainThread, AtItsEnd: syscall.SIGKILL, Processes: tree.Below,
 		Died: func(d cluster.Death) { a.deaths <- d }})
 	if err == nil {
 		a.node = a.ours.Load()

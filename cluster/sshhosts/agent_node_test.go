@@ -14,7 +14,7 @@ import (
 	"coup/cluster/tree"
 )
 
-// Catches a node that leaves files in the login directory, or for the next node on its machine.
+// Catches a node that changes the login directory, or leaves files for the next node on its machine.
 func TestANodeWorksInItsOwnDirectory(t *testing.T) {
 	if err := pid1.Try(); err != nil {
 		t.Skip("no PID namespaces: ", err)
@@ -25,7 +25,7 @@ func TestANodeWorksInItsOwnDirectory(t *testing.T) {
 	defer close(a.thread)
 	go a.serveThread()
 	data := filepath.Join(a.directory, dataDir)
-	p := cluster.Process{Program: "/bin/sh", Arguments: []string{"-c", "cat input && : >output", data}}
+	p := cluster.Process{Program: "/bin/sh", Arguments: []string{"-c", "cat input && : >output; echo more >>input", data}}
 	require.NoError(t, a.Start(t.Context(), "n1", 0, nil, p, disks{Plain: true}))
 	defer a.ours.Load().Close()
 	_, err := a.Death(t.Context())
@@ -39,5 +39,8 @@ func TestANodeWorksInItsOwnDirectory(t *testing.T) {
 
 	require.NoError(t, a.Vacate(t.Context()))
 	require.NoDirExists(t, data+tree.WorkSuffix)
-	require.FileExists(t, "input")
+	require.NoDirExists(t, data+tree.CopiesSuffix)
+	input, err := os.ReadFile("input")
+	require.NoError(t, err)
+	require.Empty(t, input)
 }

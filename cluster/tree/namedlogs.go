@@ -5,7 +5,6 @@ package tree
 import (
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 
 	"coup/cluster"
@@ -17,11 +16,7 @@ var absolutePath = regexp.MustCompile(`(?:^|[\s=:>"'])(/[\w./+@-]+)`)
 // announceLogs passes on the paths in a process's arguments, environment and files. Without a watch, nothing else shows
 // a log outside its directories that it opens anew for each line.
 func announceLogs(p cluster.Process, logs *nodelog.Recorder) {
-	texts := slices.Concat(p.Arguments, p.Environment)
-	for _, content := range p.Files {
-		texts = append(texts, string(content))
-	}
-	for _, match := range absolutePath.FindAllStringSubmatch(strings.Join(texts, "\n"), -1) {
+	for _, match := range absolutePath.FindAllStringSubmatch(strings.Join(settingsOf(p), "\n"), -1) {
 		var size int64
 		if info, err := os.Stat(match[1]); err == nil {
 			size = info.Size()

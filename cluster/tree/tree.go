@@ -57,6 +57,8 @@ type Life struct {
 	Server *atomic.Pointer[string]
 	Mount  *pid1.Mount // mounted over the node's data; may be nil
 	Watch  *pid1.Watch // may be nil
+	// Project is the result of ProtectProject.
+	Project pid1.Overlay
 	// In runs a function on the OS thread that is to be the node's parent.
 	In func(func() error) error
 	// AtItsEnd is the signal that the node receives when that thread exits, or 0 for none.
@@ -130,10 +132,12 @@ func Start(l Life) (*Tree, error) {
 	}
 	command.Env, command.Stdout, command.Stderr = append(command.Env, l.Environment...), output.stdout, output.stderr
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: l.AtItsEnd}
+	l.Project.Apply(command)
 	p := &Tree{life: l, output: output, done: make(chan struct{})}
 	began, kills := time.Now(), memoryKills()
 	p.logs = nodelog.NewRecorder(l.Kept, l.Before+1, began, l.ownDirs()...)
 	p.logs.SetOptional(l.OptionalLogs)
+	p.logs.SetCopies(l.Project.CopyOf)
 	if l.Port != 0 {
 		p.logs.Starting()
 	}

@@ -25,10 +25,7 @@ const WorkSuffix = ".work"
 // directory, where disk faults reach it. A path that begins with ".." would not be valid in either, so a node with such
 // a setting keeps the working directory of this process, and WorkDir returns "".
 func WorkDir(p cluster.Process, data string) string {
-	settings := slices.Concat(p.Arguments, p.Environment)
-	for _, content := range p.Files {
-		settings = append(settings, string(content))
-	}
+	settings := settingsOf(p)
 	mentions := func(text string) bool {
 		return slices.ContainsFunc(settings, func(setting string) bool { return strings.Contains(setting, text) })
 	}
@@ -41,12 +38,22 @@ func WorkDir(p cluster.Process, data string) string {
 	return data
 }
 
+// settingsOf returns the arguments, the environment and the contents of the files of a process.
+func settingsOf(p cluster.Process) []string {
+	settings := slices.Concat(p.Arguments, p.Environment)
+	for _, content := range p.Files {
+		settings = append(settings, string(content))
+	}
+	return settings
+}
+
 // maxMirrored limits the total number of entries in the subdirectories that PrepareWorkDir recreates.
 const maxMirrored = 1000
 
 // PrepareWorkDir makes relative paths valid in dir, a result of WorkDir. It recreates the subdirectories of this
 // process's working directory there, so that new files in them belong to the node, and adds a symbolic link for every
-// other entry. It proceeds level by level, and also links each subdirectory that would exceed maxMirrored.
+// other entry. It proceeds level by level, and also links each subdirectory that would exceed maxMirrored. In the
+// node, the links lead to its own version of the project; see ProtectProject.
 //
 // first means that the node has never started. Otherwise, dir is filled only if it has been wiped.
 func PrepareWorkDir(dir string, first bool) error {

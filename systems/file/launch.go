@@ -63,7 +63,7 @@ func (s *System) Process(l cluster.Launch) (cluster.Process, error) {
 func (s *System) process(l cluster.Launch) (cluster.Process, error) {
 	fill := s.expander(l)
 	p := cluster.Process{Stop: s.stop, LineBuffered: s.Terminal, WatchWrites: s.WatchWrites,
-		FindLogs: len(s.Broken) > 0, OptionalLogs: s.OptionalLogs}
+		FindLogs: len(s.Broken) > 0, OptionalLogs: s.OptionalLogs, Project: s.dir}
 	if s.containers() {
 		p.Image, p.User = cmp.Or(s.built, s.Image), s.User
 	}

@@ -49,6 +49,10 @@ func run(after string) int {
 	_ = syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_SLAVE, "")
 	ownProc := syscall.Mount("proc", "/proc", "proc", syscall.MS_NOSUID|syscall.MS_NODEV|syscall.MS_NOEXEC, "") == nil
 	_ = os.WriteFile("/proc/sys/kernel/ns_last_pid", []byte(after), 0)
+	if err := mountOverlay(); err != nil {
+		sendMessage("%cprotect the project's files: %v", failed, err)
+		return 127
+	}
 	writes := newWriteWatch(ownProc)
 	dir := "" // the program's working directory
 	if directory := os.Getenv(mountVariable); directory != "" {

@@ -68,6 +68,13 @@ type Mount struct {
 	SyncAttribute string
 }
 
+// Apply makes the node that Start creates from a command see the overlay.
+func (o Overlay) Apply(command *exec.Cmd) {
+	if len(o.Protected) > 0 {
+		command.Env = append(command.Environ(), overlayVariable+"="+o.encode())
+	}
+}
+
 // Start runs a command as a node in the calling thread's network namespace. It ignores the command's SysProcAttr except
 // for Pdeathsig. life is the number of earlier starts of the node. mount may be nil.
 func Start(command *exec.Cmd, life int, mount *Mount) (*Node, error) {

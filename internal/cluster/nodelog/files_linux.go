@@ -2,7 +2,9 @@ package nodelog
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"io"
 	"io/fs"
 	"maps"
 	"math"
@@ -28,7 +30,8 @@ const (
 type follower struct {
 	kept     string
 	roots    []string
-	optional []string // as in cluster.Traits.OptionalLogs
+	optional []string                 // as in cluster.Traits.OptionalLogs
+	copyOf   func(path string) string // see Recorder.SetCopies; may be nil
 	since    time.Time
 	searched bool // the files that existed at first are known
 	open     map[fileID]*source
@@ -89,10 +92,38 @@ func (f *follower) discover(processes []string, entries int) {
 			}
 			if i := slices.IndexFunc(f.roots, func(root string) bool { return strings.HasPrefix(path, root+"/") }); i >= 0 {
 				f.add(path, strings.TrimPrefix(path, f.roots[i]), false)
+			} else if own := f.ownVersion(path); own != path {
+				f.addCopy(own, path)
 			} else if !onFUSE(process, fd.Name()) {
 				f.add(link, path, false)
 			}
 		}
+	}
+}
+
+// ownVersion returns where this process finds the file that the node writes at a path.
+func (f *follower) ownVersion(path string) string {
+	if f.copyOf == nil {
+		return path
+	}
+	return cmp.Or(f.copyOf(path), path)
+}
+
+// addCopy follows the node's own version of a file. It skips the text that was copied from the original.
+func (f *follower) addCopy(own, original string) {
+	s := f.add(own, original, false)
+	if s == nil || s.offset > 0 {
+		return
+	}
+	file, err := os.Open(original)
+	if err != nil {
+		return
+	}
+	defer file.Close()
+	size, _ := file.Seek(0, io.SeekEnd)
+	inherited := source{file: file, offset: size}
+	if s.seek(size); !bytes.Equal(s.anchor, inherited.before()) { // the node has replaced that text
+		s.seek(0)
 	}
 }
 
@@ -132,11 +163,12 @@ func (f *follower) announce(path string, size int64) {
 // addAnnounced follows the announced logs that exist by now.
 func (f *follower) addAnnounced() {
 	for path, size := range f.announced {
-		if _, err := os.Stat(path); err != nil {
+		own := f.ownVersion(path)
+		if _, err := os.Stat(own); err != nil {
 			continue
 		}
 		delete(f.announced, path)
-		if s := f.add(path, path, false); s != nil {
+		if s := f.add(own, path, false); s != nil {
 			s.seek(size)
 		}
 	}

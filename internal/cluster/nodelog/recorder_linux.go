@@ -50,6 +50,10 @@ func NewRecorder(kept string, start int, since time.Time, roots ...string) *Reco
 // Watch.
 func (r *Recorder) SetOptional(patterns []string) { r.files.optional = patterns }
 
+// SetCopies sets a function that returns the location of the node's own version of a path, or "" if the node changes
+// that path in place. Call it before Watch.
+func (r *Recorder) SetCopies(copyOf func(path string) string) { r.files.copyOf = copyOf }
+
 // Watch records until Close. children must report to Died, and may be nil. processes returns the /proc directories of
 // the node's processes.
 func (r *Recorder) Watch(children *procwatch.Tree, processes func() []string) {

@@ -1,0 +1,117 @@
+//go:build linux
+
+package tree
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"coup/cluster"
+	"coup/cluster/netns/pid1"
+	"coup/internal/cluster/nodelog"
+	"coup/internal/testing/project"
+)
+
+// runScript runs one life of a node, whose files are in dir, and returns how it ended.
+func runScript(t *testing.T, dir string, life int, p cluster.Process) cluster.Death {
+	t.Helper()
+	if err := pid1.Try(); err != nil {
+		t.Skip("no PID namespaces: ", err)
+	}
+	data, kept := filepath.Join(dir, "data"), filepath.Join(dir, "kept")
+	require.NoError(t, os.MkdirAll(kept, 0o755))
+	p.Program = "/bin/sh"
+	work := WorkDir(p, data)
+	require.NoError(t, PrepareWorkDir(work, life == 0))
+	died := make(chan cluster.Death, 1)
+	_, err := Start(Life{Process: p, Kept: kept, Dir: work, Before: life, Server: new(atomic.Pointer[string]),
+		Project: ProtectProject(p, data+CopiesSuffix, dir), In: func(start func() error) error { return start() },
+		Processes: Below, Died: func(d cluster.Death) { died <- d }})
+	require.NoError(t, err)
+	return <-died
+}
+
+func script(text string) cluster.Process { return cluster.Process{Arguments: []string{"-ec", text}} }
+
+// needCopies skips a test if nodes can get only a read-only view of a temporary directory.
+func needCopies(t *testing.T) {
+	var info unix.Statfs_t
+	require.NoError(t, unix.Statfs(t.TempDir(), &info))
+	if info.Type == unix.OVERLAYFS_SUPER_MAGIC {
+		t.Skip("the temporary directory cannot hold the changes to an overlay")
+	}
+}
+
+// Catches a path by which a node reaches the user's file, a write that fails, a version that a restart loses, and one
+// that another node sees.
+func TestANodeChangesOnlyItsOwnVersionOfTheProject(t *testing.T) {
+	needCopies(t)
+	root := filepath.Join(t.TempDir(), `a, b:"c"`) // mount options give these characters a meaning
+	files := []string{"repo/.git/HEAD", "repo/top", "repo/app/store.log", "repo/app/conf/deep/ini", "elsewhere/linked",
+		"systems/start.sh", "beside"}
+	for i := range maxMirrored + 1 {
+		files = append(files, fmt.Sprint("repo/app/big/", i))
+	}
+	project.Write(t, root, files...)
+	t.Chdir(filepath.Join(root, "repo/app"))
+	require.NoError(t, os.Symlink("../../elsewhere", "link"))
+	t.Setenv("ROOT", root)
+	before := project.Snapshot(t, root)
+	for _, path := range []string{"store.log", "conf/deep/ini", "big/7", "link/linked", "../top", "../../beside",
+		"$ROOT/repo/app/store.log", "$ROOT/repo/top", "$ROOT/systems/start.sh"} {
+		p := script(fmt.Sprintf(`echo more >> "%[1]s"; exit $(grep -c . "%[1]s")`, path))
+		p.Project = filepath.Join(root, "systems")
+		n1, n2 := t.TempDir(), t.TempDir()
+		require.Equal(t, "exit status 2", runScript(t, n1, 0, p).Exit, path)
+		require.Equal(t, "exit status 3", runScript(t, n1, 1, p).Exit, path)
+		require.Equal(t, "exit status 2", runScript(t, n2, 0, p).Exit, path)
+	}
+	d := runScript(t, t.TempDir(), 0, script(`cd "$ROOT/repo"; chmod 0 top; mv top new; rm -r app/conf; mkdir app/conf`))
+	require.Equal(t, "exit status 0", d.Exit, d.Log)
+	require.Equal(t, before, project.Snapshot(t, root))
+}
+
+// The results are usually inside the project, and over SSH so are the node's data and its changes.
+func TestTheRunsDirectoriesInsideTheProjectStayWritable(t *testing.T) {
+	root := t.TempDir()
+	project.Write(t, root, "go.mod", "package/file")
+	t.Chdir(filepath.Join(root, "package"))
+	dir := filepath.Join(root, "run")
+	d := runScript(t, dir, 0, script(": > "+dir+"/kept/written; : > relative"))
+	require.Equal(t, "exit status 0", d.Exit, d.Log)
+	require.FileExists(t, dir+"/kept/written")
+	require.FileExists(t, dir+"/data/relative")
+}
+
+// Catches a node that gets the user's files if the kernel refuses the overlay.
+func TestAProjectThatCannotBeCopiedIsReadOnly(t *testing.T) {
+	t.Chdir(t.TempDir())
+	project.Write(t, ".", "store.log")
+	before, dir := project.Snapshot(t, "."), t.TempDir()
+	project.Write(t, dir, "data"+CopiesSuffix) // a file is in the way
+	d := runScript(t, dir, 0, script("grep -q . store.log; echo more >> store.log"))
+	require.Contains(t, fmt.Sprint(d.Log), "Read-only file system")
+	require.Equal(t, before, project.Snapshot(t, "."))
+}
+
+// Catches a log in the project that is not recorded, and old lines of the user that are taken for the node's.
+func TestALogInTheProjectIsRecordedWithoutItsOldLines(t *testing.T) {
+	needCopies(t)
+	root, dir := t.TempDir(), t.TempDir()
+	t.Chdir(root)
+	project.Write(t, root, "server.log")
+	begun := time.Now()
+	p := script("echo the node is ready >> " + root + "/server.log")
+	p.FindLogs = true
+	runScript(t, dir, 0, p)
+	_, files := nodelog.Recent(filepath.Join(dir, "kept"), LogFile, begun.Add(-time.Minute))
+	require.Contains(t, fmt.Sprint(files), "the node is ready")
+	require.NotContains(t, fmt.Sprint(files), project.Content)
+}

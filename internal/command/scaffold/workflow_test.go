@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -77,7 +78,42 @@ func TestWorkflowsUseTheGoOfTheProject(t *testing.T) {
 		dir := t.TempDir()
 		require.NoError(t, Write(dir, modules))
 		for _, workflow := range ciFiles(dir, []File{{}})[1:] {
-			require.Regexp(t, `(?s)make -C coup install.*go-version-file: `+want+`,.* coup (run|batch) `, workflow.Text)
+			require.Regexp(t, `(?s)make -C coup install.*GOTOOLCHAIN: auto.*go-version-file: `+want+`,.* coup (run|batch) `,
+				workflow.Text)
 		}
 	}
+}
+
+// Catches a canceled job that does not interrupt coup, or that looks for the summary before coup has written it.
+func TestACanceledJobWaitsForTheSummary(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the workflow needs GNU tools")
+	}
+	dir := t.TempDir()
+	for name, script := range map[string]string{
+		"sudo": `[ "$1" != -E ] || shift; exec "$@"`,
+		"kill": `kill "$@"`,
+		"coup": `trap 'kill $!; echo interrupted >summary.md; exit 2' TERM; sleep 60 & echo running; wait`,
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script), 0o755))
+	}
+	var steps []*exec.Cmd
+	for _, command := range commandsOf(t, ciFiles(dir, []File{{}})[1]) {
+		if strings.Contains(command, "coup.pid") {
+			step := exec.Command("bash", "-ec", strings.Replace(command, "; wait", "; echo recorded; wait", 1))
+			step.Dir = dir
+			step.Env = append(os.Environ(), "RUNNER_TEMP="+dir, "PATH="+dir+":"+os.Getenv("PATH"))
+			steps = append(steps, step)
+		}
+	}
+	require.Len(t, steps, 2)
+	output, err := steps[0].StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, steps[0].Start())
+	_, err = io.ReadFull(output, make([]byte, len("running\nrecorded\n")))
+	require.NoError(t, err)
+
+	require.NoError(t, steps[1].Run())
+	require.FileExists(t, filepath.Join(dir, "summary.md"))
+	require.EqualError(t, steps[0].Wait(), "exit status 2")
 }

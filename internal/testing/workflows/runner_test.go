@@ -115,6 +115,9 @@ var hashFiles = regexp.MustCompile(`^hashFiles\('(.*)'\) ([!=])= ''$`)
 
 // holds evaluates the condition of a step. It fails the test for an expression that it does not know.
 func (r *runner) holds(condition string) bool {
+	if condition == "cancelled()" {
+		return false
+	}
 	if condition == "failure() || cancelled()" {
 		return r.failed
 	}

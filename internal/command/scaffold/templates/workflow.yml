@@ -20,6 +20,7 @@ jobs:
       # From here on, go is the version of your own module.
       - if: hashFiles('GO_MODULE') != ''
         uses: actions/setup-go@v6
+        env: { GOTOOLCHAIN: auto } # the first setup has set it to local, with which your toolchain line is ignored
         with: { go-version-file: GO_MODULE, cache: false }
       # The cache has the record of failures, and of the faults that have been tested.
       - uses: actions/cache/restore@v5
@@ -36,7 +37,13 @@ jobs:
       # CONTAINERS
       # coup needs root to discard the unsynced data of a killed container, and to read its log files.
       # If the client needs a password, pass it from a secret in the key env of the next step.
-      - run: COUP ARGUMENTS
+      - run: COUP ARGUMENTS & echo $! >"$RUNNER_TEMP/coup.pid"; wait $!
+      # GitHub cancels only the shell of that step. When interrupted, coup checks the run so far and writes its reports.
+      - if: cancelled()
+        run: |
+          if pid=$(cat "$RUNNER_TEMP/coup.pid") && sudo kill -TERM "$pid"; then
+            timeout 180 tail --pid="$pid" -f /dev/null
+          fi
       # The uploads must be able to read the results, whoever wrote them.
       - if: always()
         run: mkdir -p results && sudo chown -hR "$(id -u):$(id -g)" results && chmod -R u+rwX results

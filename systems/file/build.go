@@ -54,12 +54,25 @@ func (s *System) buildProject(ctx context.Context, output io.Writer) error {
 	return nil
 }
 
+func (s *System) buildDir() string {
+	if filepath.IsAbs(s.Build) {
+		return s.Build
+	}
+	return filepath.Join(s.dir, s.Build)
+}
+
+// Dockerfile returns the path of the file from which the nodes' image is built, or "" if there is none. A relative path
+// refers to the directory of the system file.
+func (s *System) Dockerfile() string {
+	if s.Build == "" {
+		return ""
+	}
+	return filepath.Join(s.Build, filepath.Base(dockerfileIn(s.buildDir())))
+}
+
 // buildImage builds the image of a file that sets build, unless it exists.
 func (s *System) buildImage(ctx context.Context, output io.Writer) error {
-	dir := s.Build
-	if !filepath.IsAbs(dir) {
-		dir = filepath.Join(s.dir, dir)
-	}
+	dir := s.buildDir()
 	input, err := buildcontext.Read(ctx, dockerignore.Compile, dir, dockerfileIn(dir), "")
 	if err != nil {
 		return fmt.Errorf("build: %w", err)

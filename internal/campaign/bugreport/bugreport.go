@@ -28,6 +28,9 @@ type Report struct {
 	Software cluster.Software
 	// Project is the directory to which the nodes' relative paths refer. Empty means the working directory.
 	Project string
+	// Dockerfile is the file from which the nodes' image is built, with its directory as the context. It is empty unless
+	// coup builds the image.
+	Dockerfile string
 
 	run       *replay.Recording // the run whose logs and data are shown; the minimized one, if it is still there
 	failure   checker.Failure   // of that run

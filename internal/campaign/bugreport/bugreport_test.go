@@ -17,6 +17,7 @@ import (
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
+	"coup/internal/secret"
 )
 
 const hostile = "it's `$(touch x)` <b> \"a\""
@@ -196,4 +197,38 @@ func TestAnotherBuildReplacesTheProgramAndNotItsWrapper(t *testing.T) {
 		require.NoError(t, err, "%s", printed)
 		require.Equal(t, want+"settings", string(printed))
 	}
+}
+
+// Catches a report from which a maintainer cannot build the image or start a node.
+func TestTheReportOfABuiltImageHasItsSetup(t *testing.T) {
+	r, out := crashed(t), t.TempDir()
+	r.run.Info = rundir.Info{Commit: "0123456789ab+ffff"}
+	r.Software, r.Dockerfile = storeWithFiles{paths: []string{"--ticks", "17"}}, "server/Dockerfile"
+	require.NoError(t, r.Write(out))
+	text, err := os.ReadFile(filepath.Join(out, TextFile))
+	require.NoError(t, err)
+	for _, part := range []string{"Commit 0123456789ab, with uncommitted changes", "system-under-test --ticks 17",
+		"docker build --tag system-under-test --file server/Dockerfile server"} {
+		require.Contains(t, string(text), part)
+	}
+}
+
+func TestOnlyTheDataKeepsASecret(t *testing.T) {
+	const token = "planted-in-a-report"
+	t.Setenv("REPORT_TOKEN", token)
+	secret.Add("REPORT_TOKEN", token)
+	r, out := crashed(t), t.TempDir()
+	r.Software = storeWithFiles{paths: []string{"-c", `echo "$0"; cat id`, "it's " + token}}
+	for _, name := range []string{"node.log", "data-before-start/id"} {
+		require.NoError(t, os.WriteFile(filepath.Join(r.run.Dir, "nodes", "n2", name), []byte(token), 0o644))
+	}
+	require.NoError(t, r.Write(out))
+	for _, name := range []string{TextFile, scriptFile, "logs/n2/node.log"} {
+		text, err := os.ReadFile(filepath.Join(out, name))
+		require.NoError(t, err)
+		require.NotContains(t, string(text), token, name)
+	}
+	printed, err := exec.Command("sh", filepath.Join(out, scriptFile)).CombinedOutput()
+	require.NoError(t, err, "%s", printed)
+	require.Equal(t, "it's "+token+"\n"+token, string(printed))
 }

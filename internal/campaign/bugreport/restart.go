@@ -26,6 +26,9 @@ const scriptFile = "start-node.sh"
 // workDir stands for the script's temporary directory in a node's command.
 const workDir = "/coup-work-directory"
 
+// builtImage is the name that a report gives the image from its Dockerfile.
+const builtImage = "system-under-test"
+
 // A restart describes the files with which a node that crashed can be started again.
 type restart struct {
 	node  string
@@ -160,6 +163,9 @@ func (r *Report) process(node string) (p cluster.Process, ok bool) {
 	}
 	p, err := r.Software.Process(l)
 	p.Program = cmp.Or(p.Program, l.Binary)
+	if r.Dockerfile != "" {
+		p.Image = builtImage
+	}
 	slices.Sort(p.Environment)
 	return p, err == nil && (p.Program != "" || p.Image != "")
 }

@@ -117,6 +117,11 @@ func (r *Report) version(p *page) {
 			p.printf("* %s: %s\n", name, info.Versions[name])
 		}
 	}
+	if commit, _, changed := strings.Cut(info.Commit, "+"); changed {
+		p.printf("* Commit %s, with uncommitted changes\n", commit)
+	} else if commit != "" {
+		p.printf("* Commit %s\n", commit)
+	}
 	if program := cmp.Or(info.Server, info.Program); program != nil {
 		p.printf("* %s has the SHA-256 hash %s\n", filepath.Base(program.Path), program.SHA256)
 	}
@@ -135,7 +140,15 @@ func (r *Report) configuration(p *page) {
 		p.printf("\n")
 		return
 	}
-	p.printf(" Node n1 starts as follows, with example addresses and paths:\n\n")
+	if r.Dockerfile != "" {
+		p.printf(" This command builds the nodes' image in the project, whose files are not included:\n\n")
+		p.code(fmt.Sprintf("docker build --tag %s --file %s %s", builtImage, format.Quote(r.Dockerfile),
+			format.Quote(filepath.Dir(r.Dockerfile))))
+		p.printf("\n")
+	} else {
+		p.printf(" ")
+	}
+	p.printf("Node n1 starts as follows, with example addresses and paths:\n\n")
 	words := slices.Concat(process.Environment, []string{cmp.Or(process.Image, filepath.Base(process.Program))},
 		process.Arguments)
 	for i, word := range words {

@@ -39,6 +39,9 @@ func BugReport(ctx context.Context, on *testbed.Testbed, dir, systemFile string,
 		return bug, err
 	}
 	bug.Software = system
+	if described, is := system.(*file.System); is && recording.Info.Program == nil {
+		bug.Dockerfile = described.Dockerfile()
+	}
 	if described, is := system.(*file.System); is && recording.Info.Program != nil {
 		if bug.Project = recording.Project(systemFile); len(described.Programs) > 0 {
 			// The run has a copy of only the first program in the command.

@@ -205,7 +205,13 @@ func (a *attached) startOnDisks(ctx context.Context, p *compose.Project, o compo
 		served := a.volumesOf(nameOf(c))
 		served.except = p.CommonVolumes(c.Labels[composeService], o)
 		inner := start
-		start = func() error { return served.mountDuring(ctx, &instance{engine: a.client, id: c.ID}, inner) }
+		start = func() error {
+			err := served.mountDuring(ctx, &instance{engine: a.client, id: c.ID}, inner)
+			if err != nil || !p.IsPrepared(c.Labels[composeService]) {
+				return err
+			}
+			return served.agent.Order(ctx, "Persist", served.name) // a kill must lose only what the node wrote
+		}
 	}
 	return start()
 }

@@ -199,6 +199,17 @@ func (k *diskServer) Started(_ context.Context, container string) error {
 	return s.leave()
 }
 
+// Persist makes everything durable that has been written to the volumes of a container.
+func (k *diskServer) Persist(_ context.Context, container string) error {
+	s := k.of(container)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.disks {
+		d.SyncAll()
+	}
+	return nil
+}
+
 // Release unblocks all calls that are waiting for the disks of a container that has been sent SIGKILL.
 func (k *diskServer) Release(_ context.Context, container string) error {
 	k.of(container).Off()

@@ -94,14 +94,7 @@ func (b *building) build(ctx context.Context) error {
 	if err := b.checkBases(); err != nil {
 		return err
 	}
-	for _, name := range b.names() { // a service may run the image that another one builds
-		for _, builder := range b.names() {
-			if !b.Has(name, "build") && b.Has(builder, "build") && b.imageOf(builder) == b.imageOf(name) {
-				b.images[name] = b.images[builder]
-				b.digests[name] = b.digests[builder]
-			}
-		}
-	}
+	b.shareBuilds()
 	if len(distinct) == 0 {
 		return nil
 	}
@@ -116,9 +109,35 @@ func (b *building) build(ctx context.Context) error {
 	return nil
 }
 
-// imageOf returns the name of a service's image in the user's project.
-func (f File) imageOf(service string) string {
-	return strings.TrimSuffix(cmp.Or(text(f.Services[service], "image"), f.Name+"-"+service), ":latest")
+// shareBuilds gives the new image to each service that runs the image of another one.
+func (b *building) shareBuilds() {
+	for _, name := range b.names() {
+		for _, builder := range b.names() {
+			if !b.Has(name, "build") && b.Has(builder, "build") && slices.Contains(b.imagesOf(builder), b.imagesOf(name)[0]) {
+				b.images[name] = b.images[builder]
+				b.digests[name] = b.digests[builder]
+			}
+		}
+	}
+}
+
+// imagesOf returns the names that a service's image may have in the user's project. The default name depends on the
+// version of Compose that built it.
+func (f File) imagesOf(service string) []string {
+	if image := text(f.Services[service], "image"); image != "" {
+		return []string{strings.TrimSuffix(image, ":latest")}
+	}
+	return []string{f.Name + "-" + service, f.Name + "_" + service}
+}
+
+// sharedImage returns the name under which the user allows a service's image to be replaced, or "".
+func (b *building) sharedImage(service string) string {
+	for _, image := range b.imagesOf(service) {
+		if slices.Contains(b.options.Shared, image) {
+			return image
+		}
+	}
+	return ""
 }
 
 // prepare identifies the build of a service, and gives its image a name of its own. needed is false if that image
@@ -146,8 +165,8 @@ func (b *building) prepare(ctx context.Context, name string) (needed bool, err e
 	b.digests[name] = in.digest
 	b.images[name] = cmp.Or(in.kept, buildcontext.Tag(in.digest))
 	needed = !seen && in.kept == ""
-	if slices.Contains(b.options.Shared, b.imageOf(name)) {
-		b.images[name] = b.imageOf(name)
+	if image := b.sharedImage(name); image != "" {
+		b.images[name] = image
 		needed = true
 	} else {
 		addLabels(build, map[string]string{buildcontext.Label: "compose/" + name})
@@ -202,7 +221,7 @@ func (b *building) readInput(ctx context.Context, settings string, build object)
 // that is about to be built.
 func (b *building) readsMore(build object) bool {
 	isSet := func(key string) bool { return build[key] != nil }
-	sharesImage := func(service string) bool { return slices.Contains(b.options.Shared, b.imageOf(service)) }
+	sharesImage := func(service string) bool { return b.sharedImage(service) != "" }
 	return slices.ContainsFunc([]string{"additional_contexts", "no_cache", "pull", "secrets", "ssh"}, isSet) ||
 		slices.ContainsFunc(b.names(), sharesImage)
 }
@@ -242,19 +261,26 @@ func dockerfileOf(build object) string {
 // name, so the build would use whatever the user had built last.
 func (b *building) checkBases() error {
 	for _, name := range b.names() {
-		image := b.imageOf(name)
-		if !b.Has(name, "build") || slices.Contains(b.options.Shared, image) {
-			continue
-		}
-		use := regexp.MustCompile(`(?im)^\s*FROM\s+(?:--\S+\s+)*` + regexp.QuoteMeta(image) + `(?::latest)?(?:\s|$)`)
-		stage := regexp.MustCompile(`(?im)\sAS\s+` + regexp.QuoteMeta(image) + `\s*$`)
-		for _, in := range b.inputs {
-			if c := in.context; c != nil && use.MatchString(c.Recipe) && !stage.MatchString(c.Recipe) {
+		for _, image := range b.imagesOf(name) {
+			if b.Has(name, "build") && image != b.sharedImage(name) && b.isBase(image) {
 				return refusal(image, "a Dockerfile refers to the image %s of the service %s by its name", image, name)
 			}
 		}
 	}
 	return nil
+}
+
+// isBase reports whether a Dockerfile of the project starts from an image, or copies from it.
+func (b *building) isBase(image string) bool {
+	use := regexp.MustCompile(`(?im)(?:^\s*FROM\s+(?:--\S+\s+)*|\bfrom=)` + regexp.QuoteMeta(image) +
+		`(?::latest)?(?:[\s,]|$)`)
+	stage := regexp.MustCompile(`(?im)\sAS\s+` + regexp.QuoteMeta(image) + `\s*$`)
+	for _, in := range b.inputs {
+		if c := in.context; c != nil && use.MatchString(c.Recipe) && !stage.MatchString(c.Recipe) {
+			return true
+		}
+	}
+	return false
 }
 
 // pull pulls the missing images of the services that build none, and identifies them all.

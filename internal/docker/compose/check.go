@@ -41,6 +41,11 @@ func refusal(entry, format string, args ...any) error {
 
 // Check returns an error if a cluster would touch something that it has not made, and that o does not allow.
 func (p *Project) Check(o Options) error {
+	for _, key := range slices.Sorted(maps.Keys(p.Others)) {
+		if !strings.HasPrefix(key, "x-") && !slices.Contains(o.Shared, key) {
+			return refusal(key, "coup does not know what the top-level key %s uses", key)
+		}
+	}
 	for _, name := range p.names() {
 		if err := cmp.Or(p.checkMounts(name, o.Shared), p.checkNetworks(name, o.Shared)); err != nil {
 			return err

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -59,7 +58,7 @@ func (t tool) answer(c *exec.Cmd) (text, warnings string, err error) {
 // commandOn returns a command for a project that has no file. None is written, because a resolved project contains the
 // secrets of its environment, and CI publishes a run's directory.
 func (t tool) commandOn(ctx context.Context, f File, output io.Writer, arguments ...string) (*exec.Cmd, error) {
-	text, err := json.Marshal(f)
+	text, err := f.encode()
 	if err != nil {
 		return nil, err
 	}

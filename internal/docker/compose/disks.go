@@ -45,6 +45,28 @@ func (p *Project) CommonVolumes(service string, o Options) (targets []string) {
 	return targets
 }
 
+// IsPrepared reports whether Compose or a job may write to the volumes of a service before it starts. Compose copies
+// the configs and secrets that are not files into the container.
+func (f File) IsPrepared(service string) bool {
+	for key, definitions := range map[string]object{"configs": f.Configs, "secrets": f.Secrets} {
+		uses, _ := f.Services[service][key].([]any)
+		for _, use := range uses {
+			if text(definitions, text(use)+text(use, "source"), "file") == "" {
+				return true
+			}
+		}
+	}
+	for _, job := range slices.DeleteFunc(f.names(), func(other string) bool { return !f.isJob(other) }) {
+		for _, m := range f.mountsOf(job) {
+			isSame := func(own mount) bool { return own.kind == "volume" && own.source != "" && own.source == m.source }
+			if slices.ContainsFunc(f.mountsOf(service), isSame) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // lacksDataMount reports whether a service would keep its data in the container itself. As a node, it gets a volume.
 func (p *Project) lacksDataMount(service string, o Options) bool {
 	targets := p.InMemory(service)
@@ -78,9 +100,12 @@ func (p *Project) isPlainVolume(m mount, o Options) bool {
 }
 
 // users returns how many mounts of all containers reach the files of m. One of the whole project is for its code, and
-// does not count for the directories below.
+// does not count for the directories below. Nor does a job count for a volume, since it has exited when the test begins.
 func (p *Project) users(m mount) (count int) {
 	for service := range p.Services {
+		if m.kind == "volume" && p.isJob(service) {
+			continue
+		}
 		for _, other := range p.mountsOf(service) {
 			above := within(other.source, m.source) && !within(other.source, p.tool.dir)
 			if other.kind == m.kind && (within(m.source, other.source) || above) {

@@ -48,6 +48,23 @@ func TestTheDataDirectoryDecidesWhichVolumeMatters(t *testing.T) {
 	}
 }
 
+func TestWhichVolumesArePreparedByOthers(t *testing.T) {
+	p := parse(t, `
+services:
+  inline: {configs: [{source: text, target: /data/a}]}
+  secret: {secrets: [key]}
+  mounted: {configs: [{source: file, target: /data/a}], volumes: ['y:/data']}
+  formatted: {volumes: ['x:/data'], depends_on: {format: {condition: service_completed_successfully}}}
+  format: {volumes: ['x:/data']}
+configs: {text: {content: a}, file: {file: /a}}
+secrets: {key: {environment: KEY}}
+volumes: {x: {}, y: {}}`)
+	for service, want := range map[string]bool{"inline": true, "secret": true, "mounted": false, "formatted": true} {
+		require.Equal(t, want, p.IsPrepared(service), service)
+	}
+	require.True(t, p.OwnsVolumes([]string{"formatted"}, Options{}))
+}
+
 func TestAVolumeOfSeveralContainersLosesNoData(t *testing.T) {
 	p := parse(t, "services: {a: {volumes: ['x:/data', 'y:/certs']}, b: {volumes: ['y:/certs']}}\nvolumes: {x: {}, y: {}}")
 	require.Equal(t, []string{"/certs"}, p.CommonVolumes("a", Options{}))

@@ -7,7 +7,6 @@ package compose
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
@@ -25,21 +24,6 @@ import (
 
 // An object is a mapping in a Compose file. A dollar sign in its strings is doubled.
 type object = map[string]any
-
-// A File is a resolved project, as `docker compose config` prints it.
-type File struct {
-	Name     string            `yaml:"name" json:"-"`
-	Version  string            `yaml:"version" json:"version,omitempty"`
-	Services map[string]object `yaml:"services" json:"services"`
-	Networks map[string]object `yaml:"networks" json:"networks,omitempty"`
-	Volumes  map[string]object `yaml:"volumes" json:"volumes,omitempty"`
-	Secrets  object            `yaml:"secrets" json:"secrets,omitempty"`
-	Configs  object            `yaml:"configs" json:"configs,omitempty"`
-	Models   object            `yaml:"models" json:"models,omitempty"`
-
-	// Added lists the services that are not in the main file, but in an override file.
-	Added []string `yaml:"-" json:"-"`
-}
 
 // A Project is the project of a user.
 type Project struct {
@@ -201,14 +185,9 @@ func (f File) names() []string { return slices.Sorted(maps.Keys(f.Services)) }
 
 // clone returns a deep copy of f, in which no network or volume is nil.
 func (f File) clone() (File, error) {
-	text, err := json.Marshal(f)
-	if err != nil {
-		return File{}, err
-	}
-	copied := File{Name: f.Name, Added: f.Added, Networks: map[string]object{}, Volumes: map[string]object{}}
-	decoder := json.NewDecoder(strings.NewReader(string(text)))
-	decoder.UseNumber()
-	err = decoder.Decode(&copied)
+	copied := File{Name: f.Name, Added: f.Added, Others: f.Others, Networks: map[string]object{},
+		Volumes: map[string]object{}}
+	err := convert(f, &copied)
 	for _, section := range []map[string]object{copied.Services, copied.Networks, copied.Volumes} {
 		for name, definition := range section {
 			if definition == nil {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"coup/internal/faultspec"
@@ -65,6 +66,9 @@ type MachineBreaker interface {
 	// why the program's failpoints are needed.
 	ByMachine(Part) error
 }
+
+// ErrDataOutOfReach means that the machine could simulate a power loss, but not where the nodes keep their data.
+var ErrDataOutOfReach = errors.New("the nodes do not keep their data in volumes of their own")
 
 // PowerLossPossible returns nil if the cluster supports Options.LoseUnsynced, that is, if a killed node can lose its
 // unsynced data as in a power loss. Otherwise the error explains why the node keeps that data.

@@ -65,7 +65,6 @@ type (
 		cluster.Disks
 		cluster.DiskLimiter
 		DiskReport(ctx context.Context, node string) (cluster.DiskReport, error)
-		DisksByDefault() bool
 		crashpoint.Cluster
 	}
 	fleeting struct {

@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,6 +112,9 @@ func (n *node) Report(ctx context.Context) (r cluster.Failpoints, err error) {
 
 // ByMachine implements cluster.MachineBreaker.
 func (a *attached) ByMachine(part cluster.Part) error {
+	if part == cluster.Disk && errors.Is(a.mixed, cluster.ErrDataOutOfReach) {
+		return cmp.Or(a.checkBreakable(part, a.Options), a.mixed) // a volume would not help on every machine
+	}
 	if part == cluster.Disk && a.mixed != nil {
 		return a.mixed
 	}

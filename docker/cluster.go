@@ -35,6 +35,7 @@ type containers struct {
 	run
 	network string // name of the Docker network
 	subnet  netip.Prefix
+	layout  dataLayout // of the nodes, but not of the services; see findData
 
 	spare       atomic.Pointer[spare] // nil unless nodes are going to be added
 	supervisors sync.Map              // has a PID for each container on this machine; see supervisorOf
@@ -129,6 +130,9 @@ func (c *containers) start(ctx context.Context, agent image) (err error) {
 	c.Network = packet.NewNetwork(c.Place(hosts))
 	c.Links, c.Free = c.Network, c.freeNode
 	if err := c.Settle(ctx, nodes.SettleBound); err != nil {
+		return err
+	}
+	if err := c.findData(ctx); err != nil {
 		return err
 	}
 	c.Progress("starting %d nodes", c.Options.Nodes)
@@ -304,6 +308,15 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 	if !n.cluster.foreign() {
 		config.Volumes[actionDir] = struct{}{} // a separate volume, which no fault touches
 	}
+	var layout dataLayout
+	if l.Begins != cluster.Auxiliary {
+		layout = n.cluster.layout
+	}
+	layout.configure(config)
+	if p.LineBuffered {
+		config.Tty = true
+		config.Env = slices.Concat(nodelog.PlainTerminal, config.Env)
+	}
 	helper := n.helper.Load().container
 	host := &container.HostConfig{NetworkMode: container.NetworkMode("container:" + helper)}
 	name := containerName(l.Run, n.node)
@@ -331,6 +344,11 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 	n.logName = "node.log"
 	if n.made > 1 {
 		n.logName = fmt.Sprintf("node-%d.log", n.made)
+	}
+	if before == "" {
+		if err := layout.prepare(ctx, n); err != nil {
+			return err
+		}
 	}
 	return n.writeFiles(ctx, p.Files)
 }

@@ -75,6 +75,56 @@ func TestACopyCannotReachTheUsersProjectInDocker(t *testing.T) {
 	}
 	require.True(t, reaches("open", "outside"))
 	require.False(t, reaches("isolated"))
+
+	_, port, _ := strings.Cut(published, ":")
+	_, err = y.startCompose(t.Context(), strings.ReplaceAll(
+		`services: {store: {image: IMAGE, ports: ["PORT:8080"], command: [--advertise, "localhost:PORT"]}}`, "PORT", port),
+		cluster.Options{Run: y.name("advertised"), Dir: t.TempDir()})
+	require.ErrorContains(t, err, "may send clients to localhost:"+port)
+}
+
+// Catches a kill that empties the files of a job, and a shared data directory that keeps a node from losing power.
+func TestAKillInACopyLosesWhatTheNodeWroteInDocker(t *testing.T) {
+	y := newContainerFixture(t)
+	needCompose(t)
+	if err := checkLocalDisks(y.engine); err != nil {
+		t.Skip(err)
+	}
+	dir := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "data"), 0o700))
+	require.NoError(t, os.Chown(filepath.Join(dir, "data"), 1000, 1000))
+	// The job exits after it has written a file. Compose copies an inline config at the same point of the start.
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(strings.ReplaceAll(`
+services:
+  job:
+    image: IMAGE
+    entrypoint: [/shop, write, /prepared/settings]
+    volumes: ["prepared:/prepared"]
+  a:
+    image: IMAGE
+    user: "1000"
+    volumes: ["./data:/data", "prepared:/prepared"]
+    depends_on: {job: {condition: service_completed_successfully}}
+  b: {image: IMAGE, user: "1000", volumes: ["./data:/data"]}
+volumes: {prepared: {}}`, "IMAGE", y.image)), 0o644))
+	to := cluster.Attachment{Compose: filepath.Join(dir, "compose.yaml"), Data: "/data"}
+	c, err := Environment{Library: viaDockertest, Agent: built.agent}.Start(t.Context(), cluster.Options{
+		Run: y.name("kill"), Nodes: 2, LoseUnsynced: true, Software: attachedSoftware{to: to}, Dir: t.TempDir()})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, c.Close(context.Background())) })
+	a := c.(killable).lasting.(*attached)
+	if a.disks == nil {
+		t.Skip("this machine cannot cut the power of containers")
+	}
+	require.Empty(t, write(t, c.Nodes()[0], "file=unsynced"))
+	first := a.All()[0].Host.parts[0]
+	require.NoError(t, first.cutPower(t.Context(), nil))
+	data, err := contents(t.Context(), y.engine, first.id, "/data")
+	require.NoError(t, err)
+	require.Empty(t, data["unsynced"])
+	prepared, err := contents(t.Context(), y.engine, first.id, "/prepared")
+	require.NoError(t, err)
+	require.Equal(t, "begins\n", string(prepared["settings"]))
 }
 
 // Catches a mount of the copy that a copied link turns into a mount of the user's files.

@@ -77,6 +77,29 @@ func (a *attached) copyBindMounts(ctx context.Context, copies []compose.Copy, to
 	return nil
 }
 
+// copyOwner gives the volume at target in a container the owner and mode of the user's directory that it replaces, if
+// that exists.
+func (a *attached) copyOwner(ctx context.Context, dir, id, target string) error {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	header, err := tar.FileInfoHeader(info, "")
+	if err != nil {
+		return err
+	}
+	header.Name = path.Clean(target)[1:]
+	holder, err := a.create(client.ContainerCreateOptions{ // the root of the container itself may be read-only
+		Config:     &container.Config{Image: a.agentImage, Labels: a.labels},
+		HostConfig: &container.HostConfig{NetworkMode: "none", VolumesFrom: []string{id}}})
+	if err != nil {
+		return err
+	}
+	err = uploadEntries(ctx, a.client, holder, []*tar.Header{header})
+	_, removal := a.client.ContainerRemove(ctx, holder, client.ContainerRemoveOptions{})
+	return errors.Join(err, removal)
+}
+
 // A copiedEntry is an entry of the archive of bind mounts.
 type copiedEntry struct {
 	header *tar.Header

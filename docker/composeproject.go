@@ -3,7 +3,6 @@ package docker
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -37,8 +36,14 @@ func openCompose(ctx context.Context, to cluster.Attachment) (p *compose.Project
 	return p, owners, nil
 }
 
-var errNoOwnVolume = errors.New("each node needs a volume or a bind mount of its own for that; if it has no mount, " +
-	"set `data` in the system file")
+// sharedDataError explains why the nodes of a project cannot lose power on a machine that could cut it.
+func sharedDataError(to cluster.Attachment) error {
+	if to.Data == "" {
+		return fmt.Errorf("%w: set `data` in the system file to their data directory", cluster.ErrDataOutOfReach)
+	}
+	return fmt.Errorf("%w: give each node a plain volume at %s that no other service uses and that `shared` does not list",
+		cluster.ErrDataOutOfReach, to.Data)
+}
 
 func composeOptions(to cluster.Attachment) compose.Options {
 	return compose.Options{Shared: to.Shared, Data: to.Data}
@@ -101,12 +106,19 @@ func (a *attached) startCopy(ctx context.Context, p *compose.Project, to cluster
 	if err != nil {
 		return err
 	}
+	if err := a.checkAdvertisedPorts(ctx, p.File); err != nil {
+		return err
+	}
 	release, err := a.awaitSubnets(ctx, p.Subnets(options))
 	if err != nil {
 		return err
 	}
 	defer release()
 	target := compose.Target{Name: a.project, Labels: a.labels, Nodes: a.nodeParts}
+	onDisks := a.loses == "" && p.OwnsVolumes(to.Services, options) && a.servesDisks(ctx)
+	if onDisks && a.Options.LoseUnsynced {
+		target.Separate = to.Services
+	}
 	if err := a.copyBindMounts(ctx, p.Copies(options), &target); err != nil {
 		return err
 	}
@@ -115,13 +127,30 @@ func (a *attached) startCopy(ctx context.Context, p *compose.Project, to cluster
 		return err
 	}
 	start := func() error { return private.Start(ctx, output) }
-	if a.loses != "" || !p.OwnsVolumes(to.Services, options) || !a.servesDisks(ctx) {
+	if !onDisks {
 		return start()
 	}
 	if err := private.Create(ctx, output); err != nil {
 		return err
 	}
-	return a.startOnDisks(ctx, p, options, start)
+	return a.startOnDisks(ctx, p, target.Separate, options, start)
+}
+
+// checkAdvertisedPorts returns an error if the nodes may redirect clients to a running container of the user's.
+func (a *attached) checkAdvertisedPorts(ctx context.Context, f compose.File) error {
+	running, err := a.client.ContainerList(ctx, client.ContainerListOptions{})
+	if err != nil {
+		return fmt.Errorf("list the containers: %w", err)
+	}
+	for _, c := range running.Items {
+		for _, port := range c.Ports {
+			if f.Advertises(port.PublicPort) {
+				return fmt.Errorf("the services may send clients to localhost:%d, where %s would get their requests. Stop that "+
+					"container, or let the services advertise their host names", port.PublicPort, nameOf(c))
+			}
+		}
+	}
+	return nil
 }
 
 // subnetLock is held from the check that fixed subnets are free until they have been created.
@@ -189,8 +218,10 @@ func (a *attached) projectContainers(ctx context.Context) ([]container.Summary, 
 	return list.Items, nil
 }
 
-// startOnDisks calls start while coup's file system is mounted over the volumes of the nodes' containers.
-func (a *attached) startOnDisks(ctx context.Context, p *compose.Project, o compose.Options, start func() error) error {
+// startOnDisks calls start while coup's file system is mounted over the volumes of the nodes' containers. separate is
+// as in compose.Target.
+func (a *attached) startOnDisks(ctx context.Context, p *compose.Project, separate []string, o compose.Options,
+	start func() error) error {
 	all, err := a.projectContainers(ctx)
 	if err != nil {
 		return err
@@ -202,8 +233,11 @@ func (a *attached) startOnDisks(ctx context.Context, p *compose.Project, o compo
 		if !slices.Contains(a.nodeParts, c.Labels[composeService]) {
 			continue
 		}
+		if err := a.copyOwner(ctx, p.SeparatedData(c.Labels[composeService], separate, o), c.ID, o.Data); err != nil {
+			return fmt.Errorf("prepare %s in %s: %w", o.Data, nameOf(c), err)
+		}
 		served := a.volumesOf(nameOf(c))
-		served.except = p.CommonVolumes(c.Labels[composeService], o)
+		served.except = p.CommonVolumes(c.Labels[composeService], separate, o)
 		inner := start
 		start = func() error {
 			err := served.mountDuring(ctx, &instance{engine: a.client, id: c.ID}, inner)

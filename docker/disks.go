@@ -121,9 +121,6 @@ func (r *run) fsync() string {
 	return cluster.SimulatedFsync
 }
 
-// DisksByDefault reports whether the nodes are on coup's file system although the user has not asked for it.
-func (r *run) DisksByDefault() bool { return r.disks.isLocal() }
-
 // watchTornWrites calls cut whenever the disk server requests a power loss for a torn write. It returns when the run or
 // the helper ends.
 func (r *run) watchTornWrites(cut func(container string, seed *uint64) error) {

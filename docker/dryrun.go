@@ -44,7 +44,7 @@ func (e Environment) dryRunAttached(ctx context.Context, count int, runs cluster
 		if p.OwnsVolumes(owners, composeOptions(to)) {
 			a.mixed = nil
 		} else if !e.DiskHelper {
-			a.mixed = errNoOwnVolume
+			a.mixed = sharedDataError(to)
 		}
 	} else if engine, err := dial(ctx); err == nil {
 		found, _ := find(ctx, engine, to)

@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"archive/tar"
 	"bytes"
 	"context"
 	"errors"
@@ -77,5 +78,21 @@ func upload(ctx context.Context, c *client.Client, container, target string, fil
 		_, err = c.CopyToContainer(ctx, container, client.CopyToContainerOptions{DestinationPath: target,
 			Content: bytes.NewReader(archive)})
 	}
+	return err
+}
+
+// uploadEntries creates directories and links in a container. Their names are relative to its root.
+func uploadEntries(ctx context.Context, c *client.Client, container string, entries []*tar.Header) error {
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	for _, header := range entries {
+		if err := w.WriteHeader(header); err != nil {
+			return err
+		}
+	}
+	if err := w.Close(); err != nil {
+		return err
+	}
+	_, err := c.CopyToContainer(ctx, container, client.CopyToContainerOptions{DestinationPath: "/", Content: &archive})
 	return err
 }

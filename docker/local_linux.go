@@ -55,6 +55,9 @@ func supervisorOf(first int) int {
 	return parent
 }
 
+// processDirs returns the directories in /proc of a container's processes, given the first.
+func processDirs(first int) []string { return tree.Dirs(tree.Below(first)) }
+
 // killLocally sends SIGKILL to the processes of a container on this machine, and reports whether the first one got it.
 // The daemon would have to start a program for that, so the nodes of one power loss would die at different times.
 func killLocally(first int, container string) bool {
@@ -62,7 +65,7 @@ func killLocally(first int, container string) bool {
 		return false
 	}
 	// The kernel kills the others only once the first has exited, for which that may have to wait for its disk.
-	for _, dir := range tree.Dirs(tree.Below(first)) {
+	for _, dir := range processDirs(first) {
 		pid, _ := strconv.Atoi(filepath.Base(dir))
 		killProcess(pid, container)
 	}

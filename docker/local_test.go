@@ -26,8 +26,8 @@ func startOnLocalDisks(t *testing.T) *containers {
 	}
 	c := startCluster(t, cluster.Options{Nodes: 1, LoseUnsynced: true})
 	if !c.All()[0].Host.helper.Load().tunnelled {
-		require.True(t, c.DisksByDefault(), c.environment.require(t.Context(), disks))
-	} else if !c.DisksByDefault() {
+		require.True(t, c.disks.isLocal(), c.environment.require(t.Context(), disks))
+	} else if !c.disks.isLocal() {
 		t.Skip("the test runs in a container")
 	}
 	return c
@@ -57,7 +57,7 @@ func (plainProgram) Traits() cluster.Traits { return cluster.Traits{} }
 func TestSyncMakesDataDurableInDocker(t *testing.T) {
 	c := startSoftware(t, plainProgram{}, cluster.Options{Nodes: 1, LoseUnsynced: true})
 	symbols, _ := os.ReadFile("/proc/kallsyms")
-	if !c.DisksByDefault() || !strings.Contains(string(symbols), "perf_syscall_exit") {
+	if !c.disks.isLocal() || !strings.Contains(string(symbols), "perf_syscall_exit") {
 		t.Skip("this needs root on the Docker host, and a kernel with tracepoints for system calls")
 	}
 	require.Empty(t, c.DiskLimits(t.Context()))

@@ -69,6 +69,7 @@ const firstStartRounds = 4
 // Apply returns the options of a recorded run, changed so that the run follows the script.
 func (s Script) Apply(o runner.Options) runner.Options {
 	o.StopAtViolation, o.LoseUnsynced = true, o.LoseUnsynced && s.PowerLoss
+	o.DataOutOfReach = false // the recorded faults needed no power loss
 	o.Omit = slices.Concat(o.Omit, s.Omit)
 	o.PosixNames = o.PosixNames && o.LoseUnsynced
 	o.Duration = o.WarmUp + max(s.For, time.Second)

@@ -74,3 +74,6 @@ func NoChildFailed(run fs.FS, node string) bool {
 
 // Unbuffered is an environment variable that keeps Python from holding back output, which a kill would discard.
 const Unbuffered = "PYTHONUNBUFFERED=1"
+
+// PlainTerminal holds the environment variables that ask programs not to decorate their output for a terminal.
+var PlainTerminal = []string{"TERM=dumb", "NO_COLOR=1", "PAGER=cat"}

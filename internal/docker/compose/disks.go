@@ -3,8 +3,10 @@ package compose
 import (
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // logDirectory matches the paths that are more likely to hold messages than data.
@@ -18,7 +20,7 @@ func (p *Project) OwnsVolumes(owners []string, o Options) bool {
 	}
 	hasVolume := map[string]bool{}
 	for _, service := range p.PartsOf(owners) {
-		if p.lacksDataMount(service, o) {
+		if _, shares := p.sharedDataMount(service, owners, o); shares || p.lacksDataMount(service, o) {
 			hasVolume[p.networkOwner(service)] = true
 		}
 		for _, m := range p.mountsOf(service) {
@@ -34,11 +36,58 @@ func (p *Project) OwnsVolumes(owners []string, o Options) bool {
 	return len(owners) > 0 && len(hasVolume) == len(owners)
 }
 
+// sharedDataMount returns the mount that has the data directory of a service, if it has that of other nodes too. A power
+// loss is impossible there, so each of them can get a volume of its own instead. That is not safe if anything else uses
+// the mount, such as a sidecar or a job that prepares it.
+func (p *Project) sharedDataMount(service string, owners []string, o Options) (found mount, ok bool) {
+	for _, m := range p.mountsOf(service) {
+		if within(m.target, o.Data) && len(m.target) > len(found.target) {
+			found = m
+		}
+	}
+	isPrivate := found.kind == "bind" && !p.sharesPath(o.Shared, found.source) ||
+		found.kind == "volume" && p.isPlainVolume(found, o) && within(o.Data, found.target)
+	if !isPrivate || found.readOnly || p.isOwn(found, o) {
+		return found, false
+	}
+	for user := range p.Services {
+		uses := slices.ContainsFunc(p.mountsOf(user), func(other mount) bool { return p.reaches(other, found) })
+		if uses && !slices.Contains(owners, user) {
+			return found, false
+		}
+	}
+	return found, true
+}
+
+// SeparatedData returns the user's directory in place of which a node gets a volume with [Target.Separate], or "".
+func (p *Project) SeparatedData(service string, owners []string, o Options) string {
+	m, shares := p.sharedDataMount(service, owners, o)
+	if !shares || m.kind != "bind" {
+		return ""
+	}
+	return filepath.Join(m.source, strings.TrimPrefix(path.Clean(o.Data), path.Clean(m.target)))
+}
+
+// separateData gives a node of the copy f a volume of its own for a data directory that it would share.
+func (p *Project) separateData(f File, service string, o Options, to Target) {
+	shared, shares := p.sharedDataMount(service, to.Separate, o)
+	if !shares {
+		return
+	}
+	volumes, _ := f.Services[service]["volumes"].([]any)
+	if within(o.Data, shared.target) {
+		i := slices.Index(p.mountsOf(service), shared)
+		volumes = slices.Delete(volumes, i, i+1)
+	}
+	f.Services[service]["volumes"] = append(volumes, escape(o.Data))
+}
+
 // CommonVolumes returns the paths at which a service has volumes that are not its own, such as one with certificates.
 // They lose no data when it is killed.
-func (p *Project) CommonVolumes(service string, o Options) (targets []string) {
+func (p *Project) CommonVolumes(service string, owners []string, o Options) (targets []string) {
+	separated, shares := p.sharedDataMount(service, owners, o)
 	for _, m := range p.mountsOf(service) {
-		if m.kind == "volume" && !p.isOwn(m, o) {
+		if m.kind == "volume" && !p.isOwn(m, o) && !(shares && m == separated) {
 			targets = append(targets, path.Clean(m.target))
 		}
 	}
@@ -99,21 +148,27 @@ func (p *Project) isPlainVolume(m mount, o Options) bool {
 		!isShared(o.Shared, m.source, volume)
 }
 
-// users returns how many mounts of all containers reach the files of m. One of the whole project is for its code, and
-// does not count for the directories below. Nor does a job count for a volume, since it has exited when the test begins.
+// users returns how many mounts of all containers reach the files of m. A job does not count for a volume, since it has
+// exited when the test begins.
 func (p *Project) users(m mount) (count int) {
 	for service := range p.Services {
 		if m.kind == "volume" && p.isJob(service) {
 			continue
 		}
 		for _, other := range p.mountsOf(service) {
-			above := within(other.source, m.source) && !within(other.source, p.tool.dir)
-			if other.kind == m.kind && (within(m.source, other.source) || above) {
+			if p.reaches(other, m) {
 				count += p.Replicas(service)
 			}
 		}
 	}
 	return count
+}
+
+// reaches reports whether other has files of m. A mount of the whole project is for its code, and does not count for the
+// directories below.
+func (p *Project) reaches(other, m mount) bool {
+	above := within(other.source, m.source) && !within(other.source, p.tool.dir)
+	return other.kind == m.kind && (within(m.source, other.source) || above)
 }
 
 // overlap reports whether one of two absolute paths contains the other. It is false if either is empty.

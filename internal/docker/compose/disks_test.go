@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -48,6 +49,34 @@ func TestTheDataDirectoryDecidesWhichVolumeMatters(t *testing.T) {
 	}
 }
 
+// Catches nodes that cannot lose power only because they keep their data side by side.
+func TestNodesGetTheirOwnDataDirectories(t *testing.T) {
+	nodes := []string{"a", "b"}
+	o := Options{Data: "/app/data"}
+	for _, c := range []struct {
+		mount string
+		want  []string
+	}{
+		{"DIR/data:/app/data", []string{"/app/data"}},
+		{"x:/app/data", []string{"/app/data"}},
+		{"DIR:/app", []string{"DIR:/app:rw", "/app/data"}},
+	} {
+		p := parse(t, "services: {a: &a {volumes: ['"+c.mount+"']}, b: *a}\nvolumes: {x: {}}")
+		require.True(t, p.OwnsVolumes(nodes, o), c.mount)
+		require.Empty(t, p.CommonVolumes("a", nodes, o))
+		require.False(t, p.OwnsVolumes(nodes[:1], o), "b is no node, and may need the files")
+		private, err := p.Private(&Built{}, o, Target{Nodes: nodes, Separate: nodes})
+		require.NoError(t, err)
+		c.want[0] = strings.ReplaceAll(c.want[0], "DIR", p.tool.dir)
+		for _, node := range nodes {
+			require.Equal(t, c.want, stringsOf(private.Services[node]["volumes"]))
+		}
+		if strings.HasPrefix(c.mount, "DIR") {
+			require.Equal(t, p.tool.dir+"/data", p.SeparatedData("a", nodes, o))
+		}
+	}
+}
+
 func TestWhichVolumesArePreparedByOthers(t *testing.T) {
 	p := parse(t, `
 services:
@@ -67,5 +96,5 @@ volumes: {x: {}, y: {}}`)
 
 func TestAVolumeOfSeveralContainersLosesNoData(t *testing.T) {
 	p := parse(t, "services: {a: {volumes: ['x:/data', 'y:/certs']}, b: {volumes: ['y:/certs']}}\nvolumes: {x: {}, y: {}}")
-	require.Equal(t, []string{"/certs"}, p.CommonVolumes("a", Options{}))
+	require.Equal(t, []string{"/certs"}, p.CommonVolumes("a", []string{"a"}, Options{}))
 }

@@ -60,6 +60,16 @@ func (f File) hostWithPorts(service string) string {
 	return ""
 }
 
+// Advertises reports whether a service is told that it has a published port on the machine's loopback interface. It may
+// send clients there, which run outside the copy's networks.
+func (f File) Advertises(port uint16) bool {
+	loopback := regexp.MustCompile(fmt.Sprintf(`(?:\blocalhost|\b127\.0\.0\.1|\[::1\]):%d\b`, port))
+	return f.publishes(port) && slices.ContainsFunc(f.names(), func(name string) bool {
+		s := f.Services[name]
+		return loopback.MatchString(fmt.Sprintln(s["command"], s["entrypoint"], s["environment"]))
+	})
+}
+
 func (f File) inFixedSubnet(address netip.Addr) bool {
 	return slices.ContainsFunc(f.Subnets(Options{}), func(subnet string) bool {
 		prefix, _ := netip.ParsePrefix(subnet) // an invalid one contains nothing

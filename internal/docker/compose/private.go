@@ -25,6 +25,8 @@ type Target struct {
 	// Volumes holds the names of the existing volumes that have the copies with [Copy.Own] instead, by [Copy.Path].
 	Volumes map[string]string
 	Nodes   []string // the services that belong to nodes
+	// Separate lists the services that own nodes, if those get a volume each for a data directory that they would share.
+	Separate []string
 }
 
 // Private returns a copy of the project that runs the images of b. The project must have passed [Project.Check].
@@ -50,6 +52,7 @@ func (p *Project) Private(b *Built, o Options, to Target) (*Private, error) {
 		addLabels(s, to.Labels)
 		p.keepHostNames(f, name, to.Name)
 		p.mountCopies(f, name, o, to)
+		p.separateData(f, name, o, to)
 	}
 	f.dropUnused()
 	for _, section := range []map[string]object{f.Networks, f.Volumes} {

@@ -96,3 +96,11 @@ networks: {lan: {driver: macvlan}, outer: {external: true}}`
 		require.NoError(t, p.Check(Options{Shared: strings.Fields(entry)}), service)
 	}
 }
+
+func TestWhichPortsAreAdvertisedToClients(t *testing.T) {
+	p := parse(t, `services: {a: {ports: ['81:80', '82:82', '8:8'], command: ['--advertise=localhost:81', 'localhost:83'],
+  healthcheck: {test: [curl, 'localhost:82']}}}`)
+	for port, want := range map[uint16]bool{81: true, 82: false, 83: false, 8: false} {
+		require.Equal(t, want, p.Advertises(port), port)
+	}
+}

@@ -4,6 +4,7 @@ package plan
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -96,7 +97,11 @@ func (p *Plan) fitPowerLoss(r Request) error {
 		return &runner.OptionError{Option: "lose-unsynced", Problem: cmp.Or(p.Options.FileSystem, "posix") +
 			" is not supported by these disks: use true, --env netns, or --disk-helper with containers"}
 	}
-	p.Options.LoseUnsynced = p.Options.LoseUnsynced && impossible == nil
+	if p.Options.LoseUnsynced && impossible != nil {
+		p.Options.LoseUnsynced = false
+		p.Options.PowerLossObstacle = impossible.Error()
+		p.Options.DataOutOfReach = errors.Is(impossible, cluster.ErrDataOutOfReach)
+	}
 	return nil
 }
 

@@ -93,6 +93,9 @@ type Options struct {
 	LoseUnsynced bool `json:"lose_unsynced"`         // killing a node discards its unsynced data
 	PosixNames   bool `json:"posix_names,omitempty"` // and new file names, unless their directory was synced
 	ActionLog    bool `json:"action_log,omitempty"`  // each node logs its actions in the run's directory
+	// PowerLossObstacle says why planning has turned LoseUnsynced off. It is empty if the user has.
+	PowerLossObstacle string `json:"power_loss_obstacle,omitempty"`
+	DataOutOfReach    bool   `json:"data_out_of_reach,omitempty"` // the obstacle is cluster.ErrDataOutOfReach
 	// FileSystem is as in cluster.Options. Planning replaces an empty one with that which the system declares.
 	FileSystem string `json:"file_system,omitempty"`
 	// DiskRules is the value of CurrentDiskRules in the release that made the run. It is 0 if kills lose no data, and in

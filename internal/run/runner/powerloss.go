@@ -12,24 +12,20 @@ import (
 	"coup/nemesis"
 )
 
-// warningContainersKeepData takes the place of NoteUnsyncedKept where a flag would help.
-const warningContainersKeepData = "Killed containers kept their unsynced writes, so a missing fsync would pass. " +
-	"To test power loss, use --disk-helper, and leave --lose-unsynced on."
+// warningContainersKeepData takes the place of NoteUnsyncedKept for containers.
+const warningContainersKeepData = "Killed containers kept their unsynced writes, so a missing fsync would pass."
 
-// warningProjectKeepsData is the same for a Compose project, for which the flag may not suffice.
-const warningProjectKeepsData = "Killed containers kept their unsynced writes, so a missing fsync would pass. " +
-	"To test power loss, give each node a volume of its own, or set `data` in the system file. Run coup as root or " +
-	"with --disk-helper, and leave --lose-unsynced on."
-
-// noteUnsyncedKept adds to the scope that the run's kills are not power losses.
+// noteUnsyncedKept adds to the scope that the run's kills are not power losses. Unless the user has chosen that, a
+// warning says why.
 func (s Setup) noteUnsyncedKept(scope *checker.Scope) {
-	switch to := traits(s.System).Attached; {
-	case to != nil && to.Compose != "":
-		record.Warn(scope, warningProjectKeepsData)
-	case s.Options.Environment == "docker":
-		record.Warn(scope, warningContainersKeepData)
-	default:
+	o := s.Options
+	if o.Environment != "docker" {
 		scope.Note(NoteUnsyncedKept)
+	}
+	if o.PowerLossObstacle != "" {
+		record.Warn(scope, "Power loss was not tested, so a missing fsync would pass: "+o.PowerLossObstacle+".")
+	} else if o.Environment == "docker" {
+		record.Warn(scope, warningContainersKeepData)
 	}
 }
 
@@ -40,8 +36,9 @@ type diskUse struct {
 	before, after map[string]uint64 // mutating calls on each node's data directory at these two times, if they were read
 	watched       bool              // the workload has begun, on a cluster whose disks count calls
 	faulted       bool              // the first fault was injected
-	unrequested   bool              // containers lose power by default, and an image may keep its data outside any volume
-	mostOff       int               // the most nodes that lost power at once
+	mostOff       int               // the most nodes that lost power at once, or would have without the obstacle
+	obstacle      string            // why kills are no power losses, if only the place of the data prevents it
+	place         string            // where the nodes should keep their data, if not only in {data}
 }
 
 // A diskReporter is a cluster that can count the calls on its nodes' disks. A simulated cluster is none, because its
@@ -71,8 +68,13 @@ func (r *running) watchDiskUse(t checker.Timeline) {
 		return
 	}
 	r.disks = diskUse{before: r.diskChanges(), watched: true}
-	if c, ok := r.cluster.(interface{ DisksByDefault() bool }); ok {
-		r.disks.unrequested = c.DisksByDefault()
+	if r.Options.DataOutOfReach {
+		r.disks.obstacle = r.Options.PowerLossObstacle
+	}
+	if t := r.System.Traits(); t.Attached != nil && r.Options.Environment == "docker" {
+		r.disks.place = "a volume"
+	} else if t.Containers {
+		r.disks.place = "{data} or a VOLUME of the image"
 	}
 }
 
@@ -98,7 +100,7 @@ func (r *running) Fault(e nemesis.Event) error {
 		}
 		off := 0
 		for _, process := range e.Processes {
-			if process.Lost != nil {
+			if process.Lost != nil || r.disks.obstacle != "" && process.State == "dead" {
 				off++
 			}
 		}
@@ -115,6 +117,7 @@ func (r *running) Fault(e nemesis.Event) error {
 // majority lost power at once, since the data then survived only because it was out of reach. Otherwise they only limit
 // the scope, because the other nodes or an auxiliary service may hold the data by design.
 func (d diskUse) report(info *rundir.Info, nodes int, services bool) {
+	const plainKills = "plain kills with --lose-unsynced=false."
 	if d.mostOff == 0 {
 		return
 	}
@@ -126,15 +129,21 @@ func (d diskUse) report(info *rundir.Info, nodes int, services bool) {
 		}
 		if known {
 			why = "no node wrote to its data directory, {data}, while the cluster served before the first fault."
-			remedy = "Make the nodes keep their data there, or test plain kills with --lose-unsynced=false."
+			remedy = "Make the nodes keep their data there, or test " + plainKills
+		}
+		if known && d.place != "" {
+			why = "no node wrote to " + d.place + " while the cluster served before the first fault."
 		}
 	}
-	untested := "Power loss was not tested: " + why
-	if d.unrequested {
-		untested += " A missing fsync would pass. Keep the data in {data} or in a volume."
+	if d.obstacle != "" {
+		why = d.obstacle + "."
+		remedy = "Or test " + plainKills
 	}
-	if 2*d.mostOff <= nodes || services || d.unrequested {
-		record.Warn(&info.Scope, untested)
+	untested := "Power loss was not tested: " + why
+	if 2*d.mostOff <= nodes || services {
+		if d.obstacle == "" { // otherwise noteUnsyncedKept has warned
+			record.Warn(&info.Scope, untested)
+		}
 		return
 	}
 	info.Findings = append(info.Findings, checker.Reason{Verdict: checker.Inconclusive, Checker: NameRun,

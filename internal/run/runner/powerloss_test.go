@@ -14,6 +14,10 @@ func TestContainersThatKeepUnsyncedDataGetAWarning(t *testing.T) {
 	kill, _ := nemesis.Find("kill-all")
 	s := Setup{Options: Options{Environment: "docker"}, Faults: []nemesis.Fault{kill}}
 	require.Contains(t, record.Warnings(new(s.scope())), warningContainersKeepData)
+	s.Options.PowerLossObstacle = "coup is not root"
+	require.Contains(t, record.Warnings(new(s.scope())),
+		"Power loss was not tested, so a missing fsync would pass: coup is not root.")
+	s.Options.PowerLossObstacle = ""
 	s.Options.LoseUnsynced = true
 	require.NotContains(t, s.scope().Notes, warningContainersKeepData)
 }
@@ -36,9 +40,10 @@ func TestAPowerLossThatCouldTouchNoDataIsNotProven(t *testing.T) {
 		"only a new node wrote": {use: diskUse{before: before, after: calls{"n1": 4, "n3": 7}, mostOff: 3}, nodes: 3,
 			findings: 1},
 		"writes were not counted": {use: diskUse{before: before, mostOff: 3}, nodes: 3, findings: 1},
-		"containers lose power by default": {use: diskUse{before: before, after: before, mostOff: 3, unrequested: true},
-			nodes: 3, notes: 1},
-		"no node lost power": {use: diskUse{before: before, after: before}, nodes: 3},
+		"containers write outside their volumes": {use: diskUse{before: before, after: before, mostOff: 3, place: "a volume"},
+			nodes: 3, findings: 1},
+		"containers share their data": {use: diskUse{obstacle: "shared", mostOff: 3}, nodes: 3, findings: 1},
+		"no node lost power":          {use: diskUse{before: before, after: before}, nodes: 3},
 	} {
 		var info rundir.Info
 		c.use.report(&info, c.nodes, c.services)

@@ -42,6 +42,12 @@ func main() {
 	if len(os.Args) > 2 && os.Args[1] == "say" {
 		command(os.Args[2:])
 	}
+	if len(os.Args) > 2 && os.Args[1] == "write" { // a job that prepares a file
+		if err := logLife(os.Args[2]); err != nil {
+			panic(err)
+		}
+		return
+	}
 	id := flag.String("id", "", "")
 	listen := flag.String("listen-http", "", "")
 	flag.String("listen-bus", "", "")

@@ -160,7 +160,7 @@ type Process struct {
 	// sets it. Zero means [ParentRestartTime].
 	ParentRestartTime time.Duration
 	// LineBuffered asks for a terminal as the standard output, so that a kill discards no line that the process has
-	// printed. Containers ignore it. Some programs change their format on a terminal.
+	// printed. Some programs change their format on a terminal.
 	LineBuffered bool
 	// WatchWrites sets whether coup may intercept the calls with which the process changes files. A signal whose handler
 	// lacks SA_RESTART then fails such a call with EINTR. If it is nil, only a Go program is watched.

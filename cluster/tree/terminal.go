@@ -10,10 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// plainTerminal holds the environment variables that ask programs not to decorate their output for a terminal.
-var plainTerminal = []string{"TERM=dumb", "NO_COLOR=1", "PAGER=cat"}
-
-// colors matches the escape sequences of the programs that do so anyway.
+// colors matches the escape sequences of the programs that ignore nodelog.PlainTerminal.
 var colors = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
 // openTerminal is like os.Pipe for a pseudoterminal that passes bytes unchanged.

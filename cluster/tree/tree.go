@@ -128,7 +128,7 @@ func Start(l Life) (*Tree, error) {
 	command := exec.Command(l.Program, l.Arguments...)
 	command.Dir = l.Dir
 	if command.Env = append(command.Environ(), nodelog.Unbuffered); l.LineBuffered {
-		command.Env = append(command.Env, plainTerminal...)
+		command.Env = append(command.Env, nodelog.PlainTerminal...)
 	}
 	command.Env, command.Stdout, command.Stderr = append(command.Env, l.Environment...), output.stdout, output.stderr
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: l.AtItsEnd}

@@ -67,9 +67,9 @@ func arguments(l cluster.Launch) []string {
 	}
 	return []string{
 		"--name", l.ID, "--data-dir", l.Data,
-		"--listen-client-urls", fmt.Sprintf("http://0.0.0.0:%d", cluster.ClientPort),
+		"--listen-client-urls", fmt.Sprintf("http://%s:%d", l.ListenHost(), cluster.ClientPort),
 		"--advertise-client-urls", fmt.Sprintf("http://%s:%d", l.Address, cluster.ClientPort),
-		"--listen-peer-urls", fmt.Sprintf("http://0.0.0.0:%d", peerPort),
+		"--listen-peer-urls", fmt.Sprintf("http://%s:%d", l.ListenHost(), peerPort),
 		"--initial-advertise-peer-urls", peerURL(l.Address),
 		"--initial-cluster", strings.Join(peers, ","), "--initial-cluster-state", state,
 		"--strict-reconfig-check=false", // otherwise a membership change waits until all members have been connected for 5 s

@@ -23,4 +23,8 @@ func TestRunsOnTheSameContainersHaveKeysOfTheirOwn(t *testing.T) {
 	require.NotEqual(t, prefix(running, 1), prefix(running, 2))
 	require.NotEmpty(t, namespace.Of(prefix(running, 1)))
 	require.Empty(t, prefix(raftnode.System{}, 1))
+
+	replay := Setup{System: raftnode.System{}, Options: Options{KeyPrefix: prefix(running, 1)}}
+	replay.IsolateKeys(time.UnixMilli(1))
+	require.Empty(t, replay.Options.KeyPrefix, "new nodes need no schema of the run's own")
 }

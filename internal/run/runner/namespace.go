@@ -18,6 +18,8 @@ func (s *Setup) IsolateKeys(now time.Time) {
 		s.Options.KeyPrefix = namespace.NewPrefix()
 	} else if t.Attached != nil {
 		s.Options.KeyPrefix = "k" + strconv.FormatInt(now.UnixMilli(), 36) + "-"
+	} else if namespace.Of(s.Options.KeyPrefix) != "" { // a replay, on nodes that coup starts
+		s.Options.KeyPrefix = ""
 	}
 }
 

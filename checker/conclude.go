@@ -114,10 +114,9 @@ func (r *Report) addLostWrites(evidence Evidence) {
 
 // conclude adds one checker's result to the report.
 func (r *Report) conclude(name, summary string, reasons []Reason) {
-	result := Result{Name: name, Verdict: Pass, Summary: summary}
+	result := Result{Name: name, Verdict: record.Decide(reasons), Summary: summary}
 	for _, reason := range reasons {
 		reason.Checker = name
-		result.Verdict = Worst(result.Verdict, reason.Verdict)
 		r.Reasons = append(r.Reasons, reason)
 	}
 	r.Checkers = append(r.Checkers, result)
@@ -126,10 +125,7 @@ func (r *Report) conclude(name, summary string, reasons []Reason) {
 // decide sorts the reasons by severity, and sets the verdict from the most severe.
 func (r *Report) decide() {
 	slices.SortStableFunc(r.Reasons, func(a, b Reason) int { return Compare(a.Verdict, b.Verdict) })
-	r.Verdict = Pass
-	if len(r.Reasons) > 0 {
-		r.Verdict = r.Reasons[0].Verdict
-	}
+	r.Verdict = record.Decide(r.Reasons)
 }
 
 // endedEarly reports whether a run has not reached its final reads, for a reason that itself prevents a pass. Such a

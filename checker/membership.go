@@ -9,6 +9,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history/membership"
+	"coup/internal/checker/doubt"
 	"coup/internal/format"
 )
 
@@ -27,7 +28,7 @@ func Membership(faults []Fault) (finding Finding) {
 			finding.Add(record.Anomaly{Kind: record.AnomalyMembership, Nodes: []string{violation.Listing.Node},
 				At: violation.Listing.Return}, "%s.", "M"+strings.TrimPrefix(violation.Error(), "m"))
 		} else if err != nil {
-			finding.Unknown = append(finding.Unknown,
+			record.AddDoubt(&finding, doubt.Undecided,
 				fmt.Sprintf("The requests of %s at %s were not checked: %v.", f.Name, hist.Time(f.Begun), err))
 		}
 		s := f.Membership.Stats()

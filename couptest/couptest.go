@@ -36,6 +36,7 @@ import (
 	"coup/cluster/netns"
 	"coup/internal/campaign/exactreplay"
 	"coup/internal/format"
+	"coup/internal/judge"
 	"coup/internal/results/report"
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
@@ -149,11 +150,20 @@ func (o outcome) assertPass(t *testing.T) {
 		}
 		return
 	}
-	text := fmt.Sprintf("%s after %d operations\n", o.Verdict, o.Operations) + describeFailures(o.Failures)
-	for _, reason := range o.Reasons {
+	text := fmt.Sprintf("%s after %d operations\n", o.Verdict, o.Operations) + describeFailures(o.Failures) +
+		describeReasons(o.Reasons)
+	t.Errorf("%s  report: %s\n  to repeat the run, set Seed: %d in the plan", secret.Redact(text), o.Report, o.Seed)
+}
+
+// describeReasons returns the reasons and their waivers, as complete lines.
+func describeReasons(reasons []checker.Reason) (text string) {
+	for _, reason := range reasons {
 		text += fmt.Sprintf("  %s: %s: %s\n", reason.Verdict, reason.Checker, reason.Text)
 	}
-	t.Errorf("%s  report: %s\n  to repeat the run, set Seed: %d in the plan", secret.Redact(text), o.Report, o.Seed)
+	for _, waiver := range judge.Waivers(reasons) {
+		text += "  To waive it, " + waiver + ".\n"
+	}
+	return text
 }
 
 // describeFailures returns the title and the suspects of each failure, as complete lines.

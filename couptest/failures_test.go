@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -48,6 +49,29 @@ func TestANodeThatCannotRestartIsAViolation(t *testing.T) {
 	require.Contains(t, text, "the snapshot is empty")
 	require.Contains(t, text, "coup replay")
 	require.True(t, exactreplay.IsSimulated(filepath.Dir(done.Report)))
+}
+
+func TestASeedWithADoubtFailsTheTestUnlessItIsAccepted(t *testing.T) {
+	for _, accepted := range [][]string{nil, {"internal-error"}} {
+		var requests atomic.Int64
+		p := singleNode(t, "none")
+		p.System = &Server{SystemName: "store", AcceptedDoubts: accepted,
+			Ask: func(ctx context.Context, url string, op workload.Op) (history.Value, error) {
+				if requests.Add(1) == 100 {
+					return nil, Failed(errors.New("panic: index out of range"))
+				}
+				return queryStore(ctx, url, op)
+			}}
+		done, _ := simulateOnce(t, p, store{}.start)
+		if accepted != nil {
+			require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+			continue
+		}
+		require.Equal(t, checker.Inconclusive, done.Verdict)
+		require.True(t, done.Failed())
+		require.FileExists(t, done.Report)
+		require.Contains(t, describeFailure(t, done), `AcceptedDoubts: []string{"internal-error"}`)
+	}
 }
 
 func TestAClientThatBypassesTheSimulatedNetworkGetsAHint(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -18,12 +19,15 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/memory"
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
 	"coup/internal/cluster/simproc"
 	"coup/internal/format"
+	"coup/internal/judge"
+	judged "coup/internal/judge/outcome"
 	"coup/internal/process"
 	"coup/internal/results/report"
 	"coup/internal/secret"
@@ -40,7 +44,8 @@ const (
 
 // Simulate runs a cluster inside the test process, in virtual time. It calls start to start each node, and again after
 // each crash. It does one run after another with consecutive seeds until the plan's Budget is used up. The first run
-// that fails also fails the test, and its run directory is kept. The test also fails if most runs are inconclusive.
+// in which something goes wrong fails the test, also if that run is only inconclusive, and its directory is kept. Runs
+// that merely tested too little fail the test only if they are the majority.
 //
 // A node must take its network and its disk from the [host.Host] that it is given. Clients must connect through
 // http.DefaultClient or systems.Dial, with the context that they are given.
@@ -65,12 +70,14 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 	var runs, operations, inconclusive, leaking int
 	var example string // of an inconclusive run
 	var scope *checker.Scope
+	var all judged.Seeds
 	for ; runs == 0 || time.Now().Before(deadline); p.Seed++ {
 		done, leaked := p.simulateAndKeep(t, start, call, deadline)
 		if done.Error != "" || done.Failed() {
 			t.Error(secret.Redact(describeFailure(t, done)))
 			return
 		}
+		all.Add(done.Part())
 		runs, operations, scope = runs+1, operations+done.Operations, scope.Merge(done.Scope)
 		if done.Verdict == checker.Inconclusive {
 			inconclusive++
@@ -87,7 +94,7 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 			format.Of(leaking, "run"), strings.Join(simulated(func(string) bool { return true }), ", "))
 	}
 	summary += describeScope(scope)
-	if 2*inconclusive > runs {
+	if all.Outcome(true).Verdict != checker.Pass {
 		t.Errorf("most runs are inconclusive: %s", summary)
 	} else {
 		t.Log(summary)
@@ -127,10 +134,7 @@ func describeFailure(t *testing.T, done exactreplay.Outcome) string {
 		return fmt.Sprintf("%s (seed %d)", done.Error, done.Seed)
 	}
 	text := fmt.Sprintf("seed %d: %s after %d operations\n", done.Seed, done.Verdict, done.Operations) +
-		describeFailures(done.Failures)
-	for _, reason := range done.Reasons {
-		text += fmt.Sprintf("  %s: %s: %s\n", reason.Verdict, reason.Checker, reason.Text)
-	}
+		describeFailures(done.Failures) + describeReasons(done.Reasons)
 	if done.Hint != "" {
 		text += "  " + done.Hint + "\n"
 	}
@@ -229,8 +233,11 @@ func (p Plan) simulate(t *testing.T, start host.Start, order exactreplay.Order,
 		}
 	})
 	if why := dog.interruption(); why != "" && done.Verdict != checker.Violation {
-		done.Error, done.Verdict = "", checker.Inconclusive
-		done.Reasons = []checker.Reason{{Verdict: checker.Inconclusive, Checker: "run", Text: why}}
+		// An interruption explains a harness error, but nothing that the nodes did before it.
+		seen := slices.DeleteFunc(done.Reasons, func(r checker.Reason) bool { return r.Verdict == checker.Harness })
+		interrupted := checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameRun, Text: why}
+		done.Error, done.Reasons = "", append([]checker.Reason{interrupted}, judge.Lasting(seen)...)
+		done.Verdict = record.Decide(done.Reasons)
 	}
 	if done.Report == "" {
 		return done, leaked

@@ -43,7 +43,7 @@ func TestSweepOutside(t *testing.T) {
 		return command(t, code, environment, coup, verb, "--results", results)
 	}
 	require.NotContains(t, sweep(0, "TestRestart"), "only the first call")
-	require.Contains(t, sweep(0, "TestTwoCalls"), "only the first call is swept")
+	require.Contains(t, sweep(2, "TestTwoCalls"), "only the first call is swept")
 
 	sweep(1, "TestRestart", "VOLATILE=1")
 	require.Contains(t, again(1, "replay", "VOLATILE=1"), "the history is identical")

@@ -71,7 +71,7 @@ func changing(draw DrawChange, keepsData bool, f Fault) Fault {
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		installed, outcome := s.reform(ctx, draw)
 		if r, active := installed.(*membershipFault); active && outcome.Result == ResultInstalled {
-			outcome = outcome.WithQuorum(r.proveEffect(ctx))
+			outcome = r.withDropped(outcome.WithQuorum(r.proveEffect(ctx)))
 		}
 		return installed, outcome
 	}
@@ -142,6 +142,9 @@ type membershipFault struct {
 	pending    time.Time // until then, a command that got no response may still take effect
 	absent     bool      // with Again: the nodes are currently removed
 
+	acknowledged *acknowledgment // the latest change, until a listing shows it
+	dropped      []string        // see Outcome.DroppedChanges; those that no outcome has reported yet
+
 	partition Successive // of proveEffect
 	turns     turns.Queue
 }
@@ -190,11 +193,15 @@ func changeMembers(ctx context.Context, s *Scene, draw DrawChange) (Installed, O
 	outcome := Outcome{Result: ResultInstalled, Targets: slices.Concat(r.added, r.Remove),
 		Members: &cluster.Members{Voters: r.members}}
 	if err != nil && r.pending.IsZero() { // every command was refused, or none was sent
-		if undone := r.Heal(ctx); undone.Result == ResultHealed {
-			return nil, Skipped(err)
+		undone := r.Heal(ctx)
+		if undone.Result == ResultHealed {
+			skipped := Skipped(err)
+			skipped.DroppedChanges = undone.DroppedChanges
+			return nil, skipped
 		}
+		r.dropped = undone.DroppedChanges
 	}
-	return r, outcome.Unless(err)
+	return r, r.withDropped(outcome.Unless(err))
 }
 
 // install starts and adds the new nodes, and then removes the nodes in r.Remove.
@@ -249,9 +256,15 @@ func (r *membershipFault) setMember(ctx context.Context, id string, member bool)
 // order lists the members, and returns nil if the node's membership is as wanted. Otherwise it sends the admin command
 // and returns an error, so that the caller checks again.
 func (r *membershipFault) order(ctx context.Context, id string, member bool) error {
+	listed := time.Now()
 	return r.withMembers(ctx, func(ctx context.Context, orders cluster.Administrator, node string) (err error) {
+		awaited := r.awaitsListing(id, member, listed)
 		if slices.Contains(r.members, id) == member {
 			return nil
+		}
+		if awaited {
+			return fmt.Errorf("%s has acknowledged the change of %s, but the members are still %v",
+				r.acknowledged.request.Node, id, r.members)
 		}
 		request := membership.Request{Op: membership.Remove, Member: id, Node: node, Invoke: r.scene.elapsed()}
 		if member {
@@ -266,6 +279,7 @@ func (r *membershipFault) order(ctx context.Context, id string, member bool) err
 		request.Return, request.Result, request.Error = r.scene.elapsed(), resultOf(err), describe(err)
 		if r.unfinished = append(r.unfinished, request); err == nil {
 			r.unfinished = nil
+			r.expectListing(request)
 		}
 		if err != nil && !errors.As(err, new(*cluster.RefusedError)) {
 			r.pending = time.Now().Add(PendingTime)
@@ -351,7 +365,7 @@ func (r *membershipFault) Heal(ctx context.Context) Outcome {
 		outcome.Members = &cluster.Members{Voters: r.members}
 		outcome.Processes, err = r.InState(ctx, r.Remove, "running")
 	}
-	return outcome.Unless(err)
+	return r.withDropped(outcome.Unless(err))
 }
 
 // back takes all remaining steps to restore the original members.

@@ -133,6 +133,10 @@ type Outcome struct {
 	Lapses       []Lapse            `json:"lapses,omitempty"` // set on healing
 	// Breach describes forbidden behavior by a node. It makes the run's verdict a violation.
 	Breach string `json:"breach,omitempty"`
+	// DroppedChanges describes, in clauses, the acknowledged membership changes that no listing showed in time.
+	DroppedChanges []string `json:"dropped_changes,omitempty"`
+	// LaggingLearners describes, in a clause, the learners that did not catch up although all nodes were connected.
+	LaggingLearners string `json:"lagging_learners,omitempty"`
 	// Notes are complete sentences that the verdict lists in its scope, such as a step that could not be tested.
 	Notes []string `json:"notes,omitempty"`
 }

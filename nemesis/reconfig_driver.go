@@ -73,10 +73,10 @@ type reconfiguration struct {
 	reportedFailures int
 	roundError       error // of the first round that failed after the fault was proven
 
-	learnersKeepUp bool   // a learner has been seen to catch up
-	learnersLagged bool   // a learner has failed to catch up without a fault
-	unannounced    string // a member whose new address the cluster has not acknowledged yet
-	stuck          bool   // the cluster has missed a goal of an episode
+	learnersKeepUp  bool   // a learner has been seen to catch up
+	laggingLearners string // see Outcome
+	unannounced     string // a member whose new address the cluster has not acknowledged yet
+	stuck           bool   // the cluster has missed a goal of an episode
 }
 
 func newReconfiguration(s *Scene, name string) *reconfiguration {
@@ -398,10 +398,7 @@ func (r *reconfiguration) Heal(ctx context.Context) Outcome {
 	if r.roundError != nil && !errors.Is(r.roundError, errMissed) {
 		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", r.name, describe(r.roundError))}
 	}
-	if r.learnersLagged {
-		outcome.Notes = append(outcome.Notes, "Learners were not required to catch up, because they did not even "+
-			"without a fault. If your system should send them its log, that is a bug.")
-	}
+	outcome.LaggingLearners = r.laggingLearners
 	if err == nil {
 		outcome.Processes, err = r.InState(ctx, r.original, "running")
 	}

@@ -109,9 +109,6 @@ func (r *reconfiguration) members() []string {
 	return slices.Concat(r.config.Voters, r.config.Learners)
 }
 
-// learnerTime is how long a learner gets to show that the system sends it the log. Some send learners nothing.
-const learnerTime = 3 * time.Second
-
 // controlEpisode returns an error unless the undisturbed cluster makes the progress that an episode will require.
 // Once one learner has caught up, all later ones must.
 func (r *reconfiguration) controlEpisode(ctx context.Context) error {
@@ -121,16 +118,40 @@ func (r *reconfiguration) controlEpisode(ctx context.Context) error {
 	if len(r.config.Learners) == 0 {
 		return nil
 	}
-	if r.learnersKeepUp {
-		test := livenessTest{scene: r.scene, connected: r.members(), situation: "all nodes were connected",
-			grace: controlTime + cluster.TraitsOf(r.Cluster).Start}
-		return test.require(ctx, liveness.CatchUp, r.scene.caughtUp(ctx, r.config.Voters, r.config.Learners))
+	test := livenessTest{scene: r.scene, connected: r.members(), situation: "all nodes were connected",
+		grace: controlTime + cluster.TraitsOf(r.Cluster).Start}
+	caughtUp := r.scene.caughtUp(ctx, r.config.Voters, r.config.Learners)
+	switch {
+	case r.learnersKeepUp:
+		return test.require(ctx, liveness.CatchUp, caughtUp)
+	case r.laggingLearners != "":
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, learnerTime)
-	defer cancel()
-	r.learnersKeepUp = r.scene.expect(ctx, r.scene.caughtUp(ctx, r.config.Voters, r.config.Learners)) == nil
-	r.learnersLagged = !r.learnersKeepUp
-	return nil
+	return r.awaitFirstLearner(ctx, test, caughtUp)
+}
+
+// awaitFirstLearner waits as long as for any member. A miss is no outage, since some systems send learners nothing.
+func (r *reconfiguration) awaitFirstLearner(ctx context.Context, test livenessTest, caughtUp func() error) error {
+	deadline := r.scene.View.(liveness.Referee).LivenessDeadline(liveness.CatchUp, test.grace)
+	if deadline == nil {
+		r.learnersKeepUp = r.scene.expect(ctx, caughtUp) == nil
+		return nil
+	}
+	for {
+		over := deadline.Over() // before the last attempt, so that a stall cannot come between the two
+		err := caughtUp()
+		if r.learnersKeepUp = err == nil; err == nil || ctx.Err() != nil {
+			return err
+		}
+		if exited := test.checkRunning(ctx); exited != nil {
+			return exited
+		}
+		if over {
+			r.laggingLearners = describe(err)
+			return nil
+		}
+		Pause(ctx, progressPause)
+	}
 }
 
 // replicas returns the nodes that must catch up.

@@ -438,8 +438,7 @@ func TestAPassSaysThatLearnersDidNotHaveToCatchUp(t *testing.T) {
 		s := newRoleStore(t, 3, "joint", learnersGetNothing, 1)
 		_, healed := s.inject(nemesis.ChangeRoles, 1, 3)
 		require.Empty(t, s.missed)
-		require.Len(t, healed.Notes, 1)
-		require.Contains(t, healed.Notes[0], "Learners were not required to catch up")
+		require.Contains(t, healed.LaggingLearners, "has applied")
 	})
 }
 

@@ -202,6 +202,8 @@ func (s Selection) Faults() []Fault { return slices.Clone(s.faults) }
 type LeftOut struct {
 	Fault  Fault
 	Reason error
+	// Waiver is set if the command requires the fault, so that its run cannot pass; see checker.Reason.
+	Waiver string
 }
 
 // On splits the selected faults into those that the cluster supports and those that are omitted. It returns an error if
@@ -236,7 +238,7 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 		case f.maintenance != nil && s.adaptive && (f.scenario != UnderLoad || cluster.IsSequential(c)):
 			// The fault that the scenario builds on is listed with the same reason.
 		default:
-			left = append(left, LeftOut{f, err})
+			left = append(left, LeftOut{Fault: f, Reason: err})
 		}
 	}
 	if simulated := cluster.IsSequential(c) && len(s.ambient) > 0; len(faults) == 0 && len(left) > 0 && !simulated {

@@ -13,6 +13,7 @@ import (
 	"coup/checker"
 	"coup/cluster"
 	"coup/history"
+	"coup/internal/checker/doubt"
 	"coup/internal/checker/guarantee"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
@@ -77,6 +78,8 @@ type Server struct {
 	SurvivesDiskStall bool
 	// ExpectedErrors holds parts of the internal errors that the system may return without a fault.
 	ExpectedErrors []string
+	// AcceptedDoubts names the doubts, such as "lagging-learner", that do not keep a run from passing.
+	AcceptedDoubts []string
 	Witnesses      []string // see [cluster.Traits]
 	QuorumLossExit string   // see [cluster.Traits]
 	OptionalLogs   []string // see [cluster.Traits]
@@ -178,6 +181,9 @@ func (s *Server) Check(o Settings) error {
 	}
 	if _, err := guarantee.Parse(s.Consistency); err != nil {
 		return fmt.Errorf("the Consistency of %s: %w", s.Name(), err)
+	}
+	if err := doubt.ValidateAccepted(s.AcceptedDoubts); err != nil {
+		return fmt.Errorf("the AcceptedDoubts of %s: %w", s.Name(), err)
 	}
 	if err := cmp.Or(s.Membership.validate(), s.Queue.Validate()); err != nil {
 		return err
@@ -291,3 +297,6 @@ func Upgrade(ctx context.Context, s System, to string) (cluster.Program, error) 
 	binary, err := s.Program(ctx, to)
 	return cluster.Program{Software: s, Binary: binary}, err
 }
+
+// Accepted returns AcceptedDoubts, and that they are declared in Go.
+func (s *Server) Accepted() (doubts []string, inGo bool) { return s.AcceptedDoubts, true }

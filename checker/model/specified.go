@@ -13,6 +13,7 @@ import (
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
+	"coup/internal/checker/doubt"
 	"coup/internal/checker/specification"
 	"coup/internal/format"
 )
@@ -70,7 +71,7 @@ func checkSpecified(ctx context.Context, spec *specification.Specification, ops 
 		case c != nil:
 			found = append(found, *c)
 		case undecided != "":
-			finding.Unknown = append(finding.Unknown, g.describeUnsure(key.Key, undecided))
+			record.AddDoubt(&finding, doubt.Undecided, g.describeUnsure(key.Key, undecided))
 		default:
 			consistent++
 			results += len(slices.DeleteFunc(relevantTo(key.Ops), func(op history.Op) bool { return op.Outcome != history.OK }))

@@ -11,6 +11,7 @@ import (
 	"coup/checker/record"
 	"coup/checker/txn"
 	"coup/history"
+	"coup/internal/checker/doubt"
 	"coup/internal/format"
 )
 
@@ -52,14 +53,14 @@ func ConcludeTransactions(result txn.Result, level string) (finding record.Findi
 		}
 	}
 	for _, text := range result.Unjudged {
-		finding.Unknown = append(finding.Unknown, "Not checked: "+text)
+		record.AddDoubt(&finding, doubt.Undecided, "Not checked: "+text)
 	}
 	if result.Written > 0 && result.Observed == 0 {
 		finding.Unknown = append(finding.Unknown, "No transaction read another transaction's write, so nothing was proven.")
 	}
 	if slices.Contains(result.Undecided, level) {
-		finding.Unknown = append(finding.Unknown, fmt.Sprintf("There are too many processes to decide whether %s holds.",
-			level))
+		record.AddDoubt(&finding, doubt.Undecided,
+			fmt.Sprintf("There are too many processes to decide whether %s holds.", level))
 	}
 	found := "no anomaly was found that violates"
 	proven := guaranteed.Proves(result.Lists) || result.Lists && len(result.Anomalies) == 0

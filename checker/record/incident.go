@@ -16,6 +16,8 @@ const (
 	// IncidentRuntimeError is like IncidentLogged for a runtime error, such as a null dereference, that the process may
 	// have survived. Log has only that line.
 	IncidentRuntimeError IncidentKind = "runtime-error"
+	// IncidentDeadThread is like IncidentLogged for a thread that died of an uncaught error while its process went on.
+	IncidentDeadThread IncidentKind = "dead-thread"
 	// IncidentUnreadableLog is a log that cannot be searched.
 	IncidentUnreadableLog IncidentKind = "unreadable-log"
 	// IncidentServed is a node's first response in the run, after an exit, or after a fault that targeted it was healed.

@@ -19,6 +19,9 @@ type Reason struct {
 	Details []string      `json:"details,omitempty"` // additional lines of explanation
 	// Doubt is the ID of the rule that made a failure inconclusive, as listed in docs/reference/rules.md.
 	Doubt string `json:"doubt,omitempty"`
+	// Waiver says, as an imperative clause, how to accept an inconclusive reason. Its parts between backquotes are code.
+	// It is empty if only another run can settle the matter.
+	Waiver string `json:"waiver,omitempty"`
 	// Gap is set if the reason says only that too little was tested: it is "coverage" or "unfinished".
 	Gap string `json:"gap,omitempty"`
 	// Hint says what to rule out in the test's setup before blaming the system. It is empty if nothing points there.
@@ -104,4 +107,13 @@ func Worst(first Verdict, rest ...Verdict) Verdict {
 		}
 	}
 	return worst
+}
+
+// Decide returns the verdict that some reasons give: the most severe of theirs, or Pass if there are none.
+func Decide(reasons []Reason) Verdict {
+	verdict := Pass
+	for _, r := range reasons {
+		verdict = Worst(verdict, r.Verdict)
+	}
+	return verdict
 }

@@ -221,6 +221,9 @@ func printBatch(t *terminal.Terminal, r batch.Report, dir string) {
 		t.Printf("  - %s\n",
 			t.Hanging(fmt.Sprintf("%s: %s", c.Name, firstSentence(strings.Join(c.Reasons[:min(1, len(c.Reasons))], ""))), 4))
 	}
+	for _, reason := range r.Unresolved {
+		t.Printf("  - %s\n", t.Hanging(format.Readable(reason.Text), 4))
+	}
 	for _, c := range r.Undone {
 		t.Printf("  - %s\n", t.Hanging(c.Name+": not run", 4))
 	}

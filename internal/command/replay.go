@@ -63,6 +63,8 @@ Exit codes are the same as for coup run, except with --git-bisect.`,
 		"how long to keep trying; all faults up to the failure are injected in any case (default: at most 1m)")
 	flags.BoolVar(&f.gitBisect, "git-bisect", false,
 		"test the current build for git bisect run: exit with 0 for a pass, 1 for the same failure, and otherwise 125")
+	flags.BoolVar(&f.Changed, "changed", false,
+		"allow a pass on the build that failed, after a fix that coup cannot see, such as one in a library")
 	flags.StringVar(&f.script, "script", "", "")
 	_ = flags.MarkHidden("script")
 	flags.StringVar(&f.knownFile, "known", "", knownUsage)
@@ -205,7 +207,8 @@ func replayResultOf(r replay.Result) any {
 		Match      string   `json:"match"`           // same, similar, different or none
 		Unmet      []string `json:"unmet,omitempty"` // the conditions of the failure that the replay lacked
 		Gone       bool     `json:"gone"`            // it recreated those conditions, and passed
+		Missed     bool     `json:"missed"`          // it would have passed, but tested the build that failed
 		Conclusion string   `json:"conclusion"`      // a sentence for people
 	}{resultOf(r.Dir, r.Report), r.Match == recurrence.Same, r.Match.String(), r.Unmet,
-		r.Answer() == recurrence.Absent, r.String()}
+		r.Answer() == recurrence.Absent, r.Unchanged, r.String()}
 }

@@ -15,6 +15,7 @@ import (
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
 	"coup/internal/format"
+	"coup/internal/judge"
 )
 
 // testSweepFlags lists the flags that apply to a sweep of a Go test. The test's Plan provides all other settings.
@@ -62,8 +63,8 @@ func (f *sweepFlags) sweepTest(cmd *cobra.Command, name string) (err error) {
 	sweep := exactreplay.Sweep{Test: test, Results: results, Seeds: o.Selection(), KeepGoing: o.KeepGoing}
 	total, err := sweep.Run(ctx, func(done exactreplay.Outcome, total exactreplay.Total) {
 		if total.Runs == 1 && done.OtherCalls > 0 {
-			t.Wrapf("warning: the test calls Simulate %d times, and only the first call is swept. Give each call "+
-				"its own subtest, and select one with --run.", done.OtherCalls+1)
+			t.Wrapf("The test calls Simulate %d times, and only the first call is swept, so the sweep cannot pass. "+
+				"Give each call its own subtest, and select one with --run.", done.OtherCalls+1)
 		}
 		if done.Failed() || done.Verdict == checker.Inconclusive && total.Verdicts[done.Verdict] == 1 {
 			t.Printf("%s", seedSummary(t, done))
@@ -75,10 +76,7 @@ func (f *sweepFlags) sweepTest(cmd *cobra.Command, name string) (err error) {
 	}
 	t.Printf("\n%s in %.0f s: %s; %s; trace %016x\n", t.Paint(terminal.Bold, string(total.Verdict)),
 		time.Since(begun).Seconds(), total.Verdicts, exactreplay.Speed(total.Runs, total.CPUTime), total.Trace)
-	if total.Verdict == checker.Pass {
-		return nil
-	}
-	return cli.ExitCode(total.Verdict.ExitCode())
+	return cli.Finish(total.Verdict, nil, false, nil)
 }
 
 const firstBuildNote = "The first build with each Go version recompiles all packages and takes minutes."
@@ -104,13 +102,18 @@ func seedSummary(t *terminal.Terminal, done exactreplay.Outcome) string {
 			}
 		}
 	}
+	for _, waiver := range judge.Waivers(done.Reasons) {
+		text += "  To waive it, " + waiver + ".\n"
+	}
 	if done.Hint != "" {
 		text += "  " + done.Hint + "\n"
 	}
 	if done.Report != "" {
 		dir := format.Quote(terminal.RelativePath(filepath.Dir(done.Report)))
-		text += fmt.Sprintf("  report  %s\n  repeat  %s replay %s\n  reduce  %s bisect %s\n",
-			terminal.RelativePath(done.Report), t.Program, dir, t.Program, dir)
+		text += fmt.Sprintf("  report  %s\n  repeat  %s replay %s\n", terminal.RelativePath(done.Report), t.Program, dir)
+		if done.Verdict != checker.Inconclusive {
+			text += fmt.Sprintf("  reduce  %s bisect %s\n", t.Program, dir)
+		}
 	}
 	return text
 }

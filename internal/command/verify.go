@@ -2,6 +2,8 @@ package command
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +17,7 @@ import (
 func (a *app) newVerify() *cobra.Command {
 	f := a.newRunFlags()
 	f.faults.List = nemesis.Default + "," + verifyFaults
-	// If the system or the environment cannot change members, the run goes ahead and reports the fault as untested.
+	// If the system or the chosen environment cannot change members, the run reports the fault as untested.
 	reconfig, _ := nemesis.Find(nemesis.ConcurrentReconfig)
 	f.IfPossible = []nemesis.Fault{reconfig}
 	f.Options.Name = "verify"
@@ -61,8 +63,21 @@ func (f *runFlags) verify(cmd *cobra.Command) error {
 	} else if err != nil {
 		return err
 	}
+	if e.Name == testbed.Simulator && f.environment != testbed.Simulator {
+		f.requireSkipped(e)
+	}
 	f.Options.EarlyFaults = e.Name != testbed.Simulator && !f.System.Traits().Preexisting()
 	return f.runIn(cmd, e)
+}
+
+// requireSkipped keeps the run from passing without the faults that it lacks only because no real nodes can run here.
+func (f *runFlags) requireSkipped(e testbed.Environment) {
+	for i, l := range f.Skipped {
+		if slices.Contains(nemesis.Names(f.IfPossible), l.Fault.Name) {
+			f.Skipped[i].Reason = fmt.Errorf("needs real nodes, but %s", e.Why)
+			f.Skipped[i].Waiver = "add `--env sim`, or `ENV=sim` for make, to test only in the simulator"
+		}
+	}
 }
 
 // strengthenVerify turns on the checks that only raftnode processes allow: their action logs, and retries in sessions.

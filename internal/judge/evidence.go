@@ -62,6 +62,7 @@ func evidenceOf(r rundir.Record, actions ActionLogCheck) checker.Evidence {
 	e.Problems = append(e.Problems, derive(e.Faults, events, info)...)
 	e.Findings = append(e.Findings, refusedFaults(e, events, info.Check)...)
 	e.Findings = append(e.Findings, hungShutdowns(e, events, info.Check)...)
+	e.Findings = append(e.Findings, membershipDoubts(e, events)...)
 	checkActionLogs(&e, r, events, actions)
 	info.Check.Processes.Apply(&e)
 	return e

@@ -46,6 +46,7 @@ func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 	report := check(ctx, evidence, options)
 	DoubtInherited(r.Info.Inherited, &report)
 	doubtCopiedProgram(r.Info.CopiedProgram, evidence.Incidents, &report)
+	applyWaivers(r.Info.Check.Waivers, evidence, &report)
 	report.DistinctFailures = Failures(r, report.Reasons)
 	noteStrictDisks(r, &report)
 	noteUnusableControl(r.Dir, &report)

@@ -117,9 +117,7 @@ func withAdded(first, added *checker.Scope) *checker.Scope {
 // Supplemented returns a report with what other clusters have tested, and with the doubts that they raise.
 func Supplemented(r checker.Report, added *checker.Scope, doubts []checker.Reason) checker.Report {
 	r.Scope, r.Reasons = withAdded(r.Scope, added), append(slices.Clip(r.Reasons), doubts...)
-	for _, doubt := range doubts {
-		r.Verdict = checker.Worst(r.Verdict, doubt.Verdict)
-	}
+	r.Verdict = checker.Worst(r.Verdict, record.Decide(doubts))
 	return r
 }
 

@@ -82,6 +82,7 @@ type description struct {
 	SurvivesDiskStall bool `toml:"survives_disk_stall"` // see cluster.Traits
 
 	ExpectedErrors []string `toml:"expected_errors"`  // see cluster.Traits
+	AcceptedDoubts []string `toml:"accepted_doubts"`  // see systems.Server
 	Witnesses      []string `toml:"witnesses"`        // see cluster.Traits
 	QuorumLossExit string   `toml:"quorum_loss_exit"` // see cluster.Traits
 	OptionalLogs   []string `toml:"optional_logs"`    // see cluster.Traits

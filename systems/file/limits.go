@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/checker/doubt"
 	"coup/systems"
 )
 
@@ -24,6 +25,9 @@ func (s *System) validateLimits() (err error) {
 		if strings.TrimSpace(text) == "" {
 			return fmt.Errorf("expected_errors: %q would match every error: give a part of the error's text", text)
 		}
+	}
+	if err := doubt.ValidateAccepted(s.AcceptedDoubts); err != nil {
+		return fmt.Errorf("accepted_doubts: %w", err)
 	}
 	if text := s.QuorumLossExit; text != "" && strings.TrimSpace(text) == "" {
 		return fmt.Errorf("quorum_loss_exit: %q would match every exit: give a part of the node's last message", text)

@@ -24,7 +24,7 @@ func TestDeclaredLimits(t *testing.T) {
 	require.Equal(t, "xfs", s.Traits().FileSystem)
 	require.NoError(t, systems.CheckLimits(s, systems.Settings{ValueSize: 8192}))
 	require.ErrorContains(t, s.Check(systems.Settings{ValueSize: 8193}), "up to 8192 bytes")
-	for _, wrong := range []string{`expected_errors = [" "]`,
+	for _, wrong := range []string{`expected_errors = [" "]`, `accepted_doubts = ["undecided"]`,
 		"max_value_size = -1", "max_value_size = 3", `max_clock_offset = "soon"`,
 		`file_system = "btrfs"`, `optional_logs = ["logs/a.log"]`, `optional_logs = ["["]`} {
 		_, err := declare(wrong)

@@ -12,7 +12,7 @@ import (
 // keysOfTheRun apply to a whole run, so an upgrade cannot change them.
 var keysOfTheRun = []string{"nodes", "ready", "start_timeout", "fault", "client", "workloads", "isolation",
 	"consistency", "delivery", "ordering", "failover", "max_value_size", "max_clock_offset", "survives_disk_stall",
-	"expected_errors", "file_system", "maintenance", "sql", "known_failures", "max_growth"}
+	"expected_errors", "accepted_doubts", "file_system", "maintenance", "sql", "known_failures", "max_growth"}
 
 // UpgradeRules returns what the system file that the nodes are upgraded to adds to broken, and the warnings about that
 // file. It returns nothing for another target, or for a file that Upgrade refuses to read.

@@ -33,6 +33,9 @@ func (r Report) Answers(dir string) answers.Answers {
 			t.Report.DistinctFailures = append(t.Report.DistinctFailures, s.Failure)
 		}
 	}
+	if r.Verdict == checker.Inconclusive {
+		t.Report.Reasons = append(t.Report.Reasons, r.Unresolved...)
+	}
 	if len(r.Undone) > 0 {
 		t.Omitted = []string{format.Of(len(r.Undone), "cell") + " that did not run"}
 	}

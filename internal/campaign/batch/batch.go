@@ -65,6 +65,8 @@ type Report struct {
 	// CrashPoints is the coverage that this batch and earlier runs have reached, for each system that has any.
 	CrashPoints []CrashPoints `json:"crash_points,omitempty"`
 	Replays     []Replay      `json:"replays,omitempty"`
+	// Unresolved has a reason for each open failure that did not show, although nothing suggests that it is fixed.
+	Unresolved []checker.Reason `json:"unresolved,omitempty"`
 	// Overview is the record of failures after the batch, for the systems that it tested.
 	Overview *overview.Overview `json:"overview,omitempty"`
 	Warnings []string           `json:"warnings,omitempty"` // problems with that record or the known failures
@@ -169,6 +171,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	if stopCtx.Err() == nil && r.Warnings == nil { // otherwise the record may lack a sighting
 		b.update(&r, func(record *failurerecord.Record) { record.CloseFixed(r.Began, b.unsearched(r, record)...) })
 	}
+	r.Unresolved = b.unresolved(r.Began)
 	if r.Complete() { // a batch that is resumed must have no warnings but those about the record
 		r.Warnings = append(r.Warnings, r.looseMatches()...)
 	}
@@ -194,6 +197,11 @@ func Merge(parts []Report) Report {
 		all.Cells, all.Undone = append(all.Cells, p.Cells...), append(all.Undone, p.Undone...)
 		all.Replays, all.Warnings = append(all.Replays, p.Replays...), append(all.Warnings, p.Warnings...)
 		all.addInputWarnings(p.InputWarnings)
+		for _, reason := range p.Unresolved {
+			if !slices.ContainsFunc(all.Unresolved, func(other checker.Reason) bool { return other.Text == reason.Text }) {
+				all.Unresolved = append(all.Unresolved, reason)
+			}
+		}
 	}
 	all.decideVerdict()
 	return all

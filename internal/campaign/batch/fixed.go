@@ -1,6 +1,8 @@
 package batch
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -46,7 +48,20 @@ func relaxedSince(recorded, replayed string, f checker.Failure) string {
 	if recorded == "" || unrecorded != nil || err != nil {
 		return ""
 	}
-	return relaxed(before.Check, now.Check, f)
+	return cmp.Or(relaxed(before.Check, now.Check, f), redefined(before, now))
+}
+
+// redefined names a table of the system file that defined a fault of the recorded run, and has changed. It returns "" if
+// there is none.
+func redefined(before, now rundir.Info) string {
+	for _, key := range slices.Sorted(maps.Keys(before.Check.Definitions)) {
+		_, name, _ := strings.Cut(key, ".") // empty for stop, which many faults use
+		used := slices.ContainsFunc(before.Plan, func(p checker.Plan) bool { return strings.Contains(p.Fault, name) })
+		if used && before.Check.Definitions[key] != now.Check.Definitions[key] {
+			return "table " + key
+		}
+	}
+	return ""
 }
 
 // relaxed names a requirement on which a failure may depend, and that no longer holds. It returns "" if there is none.
@@ -60,6 +75,8 @@ func relaxed(before, now rundir.CheckOptions, f checker.Failure) string {
 		return "value of broken"
 	case quotedOnlyIn(now.ExpectedErrors, before.ExpectedErrors):
 		return "value of expected_errors"
+	case acceptsMore(before.Waivers, now.Waivers):
+		return "value of accepted_doubts"
 	case slices.ContainsFunc(before.Operations, func(op history.F) bool { return !slices.Contains(now.Operations, op) }):
 		return "operations in its client"
 	case failure.IsCrash(f):
@@ -72,4 +89,10 @@ func relaxed(before, now rundir.CheckOptions, f checker.Failure) string {
 		return "guarantees"
 	}
 	return ""
+}
+
+// acceptsMore reports whether a doubt has become accepted. A bug that was a failure once may be a doubt the next time.
+func acceptsMore(before, now *rundir.Waivers) bool {
+	earlier := cmp.Or(before, new(rundir.Waivers)).Doubts
+	return now != nil && slices.ContainsFunc(now.Doubts, func(id string) bool { return !slices.Contains(earlier, id) })
 }

@@ -39,3 +39,18 @@ func TestAFixNeedsTheResultsOfTheCells(t *testing.T) {
 	require.NotEmpty(t, Batch{}.unsearched(Report{Cells: []Result{passed}, Undone: []Cell{{}}}, record))
 	require.NotEmpty(t, Batch{}.unsearched(Report{Cells: []Result{passed, {Verdict: checker.Harness}}}, record))
 }
+
+func TestAChangedFaultIsNoFix(t *testing.T) {
+	run := func(stop, wipe, unused string) rundir.Info {
+		return rundir.Info{Plan: []checker.Plan{{Fault: "wipe"}}, Check: rundir.CheckOptions{
+			Definitions: map[string]string{"stop": stop, "fault.wipe": wipe, "fault.unused": unused}}}
+	}
+	require.Equal(t, "table stop", redefined(run("a", "a", "a"), run("b", "a", "a")))
+	require.Equal(t, "table fault.wipe", redefined(run("a", "a", "a"), run("a", "b", "a")))
+	require.Empty(t, redefined(run("a", "a", "a"), run("a", "a", "b")))
+	require.Empty(t, redefined(rundir.Info{}, run("a", "a", "a")), "an older run has no digests")
+
+	accepting := rundir.CheckOptions{Waivers: &rundir.Waivers{Doubts: []string{"served-again"}}}
+	require.NotEmpty(t, relaxed(rundir.CheckOptions{}, accepting, gap))
+	require.Empty(t, relaxed(accepting, accepting, gap))
+}

@@ -5,14 +5,18 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/internal/format"
 	"coup/internal/judge/outcome"
 	"coup/internal/results/report"
 )
 
-const classReplay = "replay"
+const (
+	classReplay     = "replay"
+	longestCaseName = 100
+)
 
-// Outcome returns the outcome of the batch. It has a part for each cell, and one for each unlisted failure that only a
-// replay showed.
+// Outcome returns the outcome of the batch. It has a part for each cell, one for each unlisted failure that only a
+// replay showed, and one for each that is unresolved.
 func (r Report) Outcome() outcome.Outcome {
 	class := func(c Cell) string { return strings.TrimSuffix("cell."+c.Subject.System.Name, ".") }
 	var parts []outcome.Outcome
@@ -46,6 +50,11 @@ func (r Report) Outcome() outcome.Outcome {
 				parts = append(parts, part)
 			}
 		}
+	}
+	for _, reason := range r.Unresolved {
+		part := outcome.OfReasons(format.Shorten(reason.Text, longestCaseName), []checker.Reason{reason})
+		part.Class = classReplay
+		parts = append(parts, part)
 	}
 	whole := outcome.Combine(len(r.Undone) == 0, parts...)
 	for _, c := range r.Cells {

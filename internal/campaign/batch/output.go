@@ -98,6 +98,7 @@ type replayOutput struct {
 
 	Reproduced bool   `json:"reproduced"`
 	Gone       bool   `json:"gone"`
+	Missed     bool   `json:"missed"`
 	Conclusion string `json:"conclusion"`
 }
 

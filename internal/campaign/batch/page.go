@@ -96,6 +96,8 @@ func (r Report) Line() string {
 	}
 	if len(r.Broken()) == 0 && slices.ContainsFunc(r.Replays, func(r Replay) bool { return r.Test.Unlisted() != nil }) {
 		line += ", but a replay showed an unlisted failure"
+	} else if len(r.Unresolved) > 0 {
+		line += ", with " + format.Of(len(r.Unresolved), "open failure") + " unresolved"
 	}
 	return line
 }
@@ -166,7 +168,7 @@ func (r Report) Write(dir string) error {
 	for _, c := range page.Cases {
 		if c.Class == classReplay && c.Verdict != checker.Pass {
 			page.Findings = append(page.Findings, report.Finding{Name: "replay", Verdict: c.Verdict, Reasons: c.Reasons,
-				InTop: r.Overview != nil && r.Warnings == nil})
+				InTop: r.Overview != nil && r.Warnings == nil && c.Verdict != checker.Inconclusive})
 		}
 	}
 	return errors.Join(err, rundir.WriteJSON(filepath.Join(dir, FileReport), r), page.Write(dir))

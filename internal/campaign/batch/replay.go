@@ -205,7 +205,7 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 		r.Problem, r.cutShort = fmt.Sprintf("it was interrupted after %v", child.Took.Round(time.Second)), true
 	case child.Problem != nil:
 		r.Problem = child.Problem.Text
-	case answer == recurrence.Absent:
+	case answer == recurrence.Absent, t.Missed: // the record knows best which builds have the bug
 		if relaxed := relaxedSince(run, t.Dir, e.Failure()); relaxed != "" {
 			r.Problem = "it passed, but the system file no longer has the same " + relaxed
 		} else {

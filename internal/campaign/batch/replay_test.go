@@ -77,7 +77,7 @@ func (p *project) night(verdict checker.Verdict, states ...failurerecord.State) 
 	}
 	junit := read(b.Dir, "junit.xml")
 	require.Equal(p.t, 2, strings.Count(junit, `classname="coup.batch .cell.store"`))
-	require.Equal(p.t, verdict != checker.Pass, strings.Contains(junit, "<failure"))
+	require.Equal(p.t, verdict != checker.Pass, strings.Contains(junit, "<failure") || strings.Contains(junit, "<error"))
 	for _, page := range []string{read(b.Dir, "summary.md"), read(b.Dir, "report.html")} {
 		require.Contains(p.t, page, "&lt;b&gt;crashed")
 		require.NotContains(p.t, page, "<b>crashed")
@@ -111,7 +111,7 @@ func TestAReplayFailsABatchOnlyWithAnUnlistedFailure(t *testing.T) {
 	p := newProject(t)
 	p.respond("run", "new", false)
 	require.NoError(t, os.Remove(filepath.Join(p.dir, "replay.json")))
-	p.night(checker.Pass, failurerecord.Open)
+	p.night(checker.Inconclusive, failurerecord.Open)
 
 	other := gap
 	other.Signature = "crash: the log has a gap"
@@ -120,7 +120,37 @@ func TestAReplayFailsABatchOnlyWithAnUnlistedFailure(t *testing.T) {
 	p.night(checker.Violation, failurerecord.New, failurerecord.Known)
 
 	p.cell.Subject.Settings = []string{"--isolation=read-committed"}
-	require.NotContains(t, p.night(checker.Pass, failurerecord.Open, failurerecord.Known), "replay ")
+	require.NotContains(t, p.night(checker.Inconclusive, failurerecord.Open, failurerecord.Known), "replay ")
+}
+
+func TestAnOpenFailureKeepsABatchFromPassingUntilItsReplayPassesOnANewBuild(t *testing.T) {
+	p := newProject(t)
+	p.respond("run", "old", false)
+	p.respond("replay", "old", true)
+	p.night(checker.Inconclusive, failurerecord.Open)
+	p.respond("run", "new", false)
+	p.respond("replay", "new", false) // it lacked a condition
+	p.night(checker.Inconclusive, failurerecord.Open)
+	p.respond("replay", "new", true)
+	p.night(checker.Pass, failurerecord.Fixed)
+}
+
+func TestTheWaiversOfAnUnresolvedFailureWork(t *testing.T) {
+	p := newProject(t)
+	p.respond("run", "old", false)
+	p.respond("replay", "old", false)
+	p.cell.Entries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
+	p.night(checker.Pass, failurerecord.Known)
+	p.cell.Entries = nil
+	p.night(checker.Inconclusive, failurerecord.Open)
+
+	b := Batch{Profile: Profile{Cells: []Cell{p.cell}}, Results: filepath.Join(p.dir, "results")}
+	reasons := b.unresolved(time.Now())
+	require.Len(t, reasons, 1)
+	_, dir, found := strings.Cut(strings.TrimSuffix(reasons[0].Waiver, "`"), "rm -r ")
+	require.True(t, found, reasons[0].Waiver)
+	require.NoError(t, os.RemoveAll(dir))
+	p.night(checker.Pass, failurerecord.Open)
 }
 
 func TestReplaysRotateWithinAQuarterOfTheBudget(t *testing.T) {
@@ -139,7 +169,7 @@ func TestReplaysRotateWithinAQuarterOfTheBudget(t *testing.T) {
 	p.respond("run", "old", false)
 	p.respond("replay", "old", true)
 	for _, turn := range []string{"--failure=1", "--failure=2", "--failure=1"} {
-		calls := p.night(checker.Pass, failurerecord.Open, failurerecord.Open)
+		calls := p.night(checker.Inconclusive, failurerecord.Open, failurerecord.Open)
 		require.Equal(t, 1, strings.Count(calls, "--failure"))
 		require.Contains(t, calls, turn)
 	}

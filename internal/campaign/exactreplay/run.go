@@ -14,6 +14,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge"
+	"coup/internal/judge/outcome"
 	"coup/internal/process"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
@@ -57,9 +58,14 @@ type Outcome struct {
 	Used       time.Duration     `json:"-"`          // CPU time of the whole process
 }
 
-// Failed reports whether the run has a verdict that fails a test.
+// Part returns the run as a part of its test.
+func (o Outcome) Part() outcome.Outcome {
+	return outcome.Outcome{Seed: o.Seed, Report: checker.Report{Verdict: o.Verdict, Reasons: o.Reasons}}
+}
+
+// Failed reports whether the run keeps its test from passing, whatever the other runs show.
 func (o Outcome) Failed() bool {
-	return o.Verdict != "" && o.Verdict != checker.Pass && o.Verdict != checker.Inconclusive
+	return o.Verdict != "" && o.Verdict != checker.Pass && !o.Part().TestedTooLittle()
 }
 
 // Speed formats the rate of runs that have used the given CPU time.

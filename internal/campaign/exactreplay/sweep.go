@@ -2,11 +2,11 @@ package exactreplay
 
 import (
 	"context"
-	"maps"
 	"time"
 
 	"coup/checker"
 	"coup/internal/campaign"
+	"coup/internal/judge/outcome"
 )
 
 // A Sweep runs a test with consecutive seeds, each in its own process.
@@ -19,8 +19,7 @@ type Sweep struct {
 
 // A Total sums up the runs of a Sweep.
 type Total struct {
-	// Verdict is the worst failure. It is inconclusive if no run passed, or if the sweep was interrupted.
-	Verdict  checker.Verdict
+	Verdict  checker.Verdict // set once the sweep has ended
 	Verdicts campaign.Tally
 	Runs     int
 	CPUTime  time.Duration
@@ -40,6 +39,8 @@ func (s Sweep) Run(ctx context.Context, each func(Outcome, Total)) (total Total,
 		err error
 	}
 	total.Verdicts = campaign.Tally{}
+	var seeds outcome.Seeds
+	partial := false // the test has calls of Simulate that were not swept
 	campaign.Sweep(running, s.Seeds, func(seed uint64) result {
 		done, err := s.Test.Do(running, Order{Seed: seed, Results: s.Results})
 		return result{done, err}
@@ -49,6 +50,8 @@ func (s Sweep) Run(ctx context.Context, each func(Outcome, Total)) (total Total,
 		}
 		if failure = done.err; failure == nil {
 			total.Verdicts[done.Verdict]++
+			seeds.Add(done.Part())
+			partial = partial || done.OtherCalls > 0
 			total.Runs, total.CPUTime, total.Trace = total.Runs+1, total.CPUTime+done.Used, total.Trace^done.Trace
 			each(done.Outcome, total)
 		}
@@ -57,8 +60,6 @@ func (s Sweep) Run(ctx context.Context, each func(Outcome, Total)) (total Total,
 		}
 		return true
 	})
-	decided := maps.Clone(total.Verdicts)
-	delete(decided, checker.Inconclusive) // the runs are short, so some always test too little
-	total.Verdict = decided.Verdict(ctx.Err() == nil)
+	total.Verdict = seeds.Outcome(ctx.Err() == nil && !partial).Verdict
 	return total, failure
 }

@@ -30,6 +30,8 @@ type Result struct {
 	Match   recurrence.Match
 	Failure checker.Failure // the closest one
 	Unmet   []string        // a phrase for each condition of the recorded failure that it lacked
+	// Unchanged means that it passed, with all those conditions, on the build that had failed. It has missed the bug.
+	Unchanged bool
 
 	change recurrence.Change
 }
@@ -52,12 +54,16 @@ func (r *Recording) Try(t Trial, play Player) (Result, error) {
 	return result, nil
 }
 
-// Qualify makes a run inconclusive, also in its directory, if it has passed without the conditions of the failure.
+// Qualify makes a run inconclusive, also in its directory, if it has passed without the conditions of the failure, or
+// is Unchanged.
 func (r *Result) Qualify(ctx context.Context) error {
-	if r.Report.Verdict != checker.Pass || len(r.Unmet) == 0 {
+	if r.Report.Verdict != checker.Pass || len(r.Unmet) == 0 && !r.Unchanged {
 		return nil
 	}
 	reason := checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: r.String()}
+	if r.Unchanged {
+		reason.Text, reason.Waiver = missedText, changedWaiver
+	}
 	err := rundir.AddFinding(r.Dir, reason)
 	if err == nil {
 		r.Report, err = report.Check(ctx, r.Dir)
@@ -110,6 +116,9 @@ func (r Result) String() string {
 		return "A failure with a different signature appeared, which the same bug may cause: " + r.Failure.Signature
 	case r.Match == recurrence.Different:
 		return "Not reproduced, but a different failure appeared: " + r.Failure.Signature
+	case r.Unchanged:
+		return missedText + " To try harder, raise --budget. To test a fix, pass its program with --binary, or add " +
+			"--changed if coup cannot see the fix."
 	case len(r.Unmet) > maxNamedConditions:
 		return cannotTell(fmt.Sprintf("%s; and %d more", strings.Join(r.Unmet[:maxNamedConditions], "; "),
 			len(r.Unmet)-maxNamedConditions))

@@ -1,5 +1,6 @@
 // Package doubt lists the rules that make a failure inconclusive, because the system may not be to blame. Unlike an
-// excuse of package excuses, a doubt never allows a pass. A reason names its rule in the field Doubt.
+// excuse of package excuses, a doubt allows no pass unless the user accepts it. A reason names its rule in the field
+// Doubt.
 package doubt
 
 import (

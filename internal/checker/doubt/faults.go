@@ -18,6 +18,10 @@ var (
 		"It was not repeated for as long as an outage may last, or another fault was active.")
 	LostEffect = define("lost-effect", "a maintenance operation in `--faults` that no longer has a visible effect",
 		"Its calls succeed, and it may have had nothing to do.")
+	DroppedChange = define("dropped-change", "an acknowledged membership change that no listing showed",
+		"The system may acknowledge a change before it is committed, or the client may ignore an error.")
+	LaggingLearner = define("lagging-learner", "a learner that did not catch up within the outage limit, without a fault",
+		"No learner had caught up before, and some systems send them nothing.")
 	Resumed = define("resumed", "a harness error before a soak was resumed",
 		"Whatever stopped the soak may have caused it.")
 )

@@ -10,6 +10,8 @@ var (
 	PermittedExit   = define("permitted-exit", "a crash", "A fault, such as a downgrade, allowed an exit with an error.")
 	ErrorBeforeExit = define("error-before-exit", "a runtime error in the last 100 lines of a log",
 		"An orderly exit with an excuse followed it.")
+	DeadThread = define("dead-thread", "a thread that died of an uncaught error",
+		"Its process went on, and may not need it.")
 	ParentRestarts = define("parent-restarts", "a third restart of a server since the latest fault",
 		"Its parent may have requested each one.")
 	MachineResources = define("machine-resources", "an exit or a logged crash",

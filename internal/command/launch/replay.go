@@ -29,6 +29,7 @@ type Replay struct {
 	GivenSystem  string    // the value of --system
 	Given        spec.Spec // the settings with which another command replays in the same way
 	CurrentBuild bool      // test the system's program as it is now, and not the one that the run tested
+	Changed      bool      // the system differs from the recorded one, although its build seems to be the same
 
 	Recording    *replay.Recording // set by Load
 	TemporaryDir string            // holds a copy of the run's program; empty if there is none

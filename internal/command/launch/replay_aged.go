@@ -53,8 +53,13 @@ func (r *Replay) agingSoak(ctx context.Context, e testbed.Environment, budget ti
 // reproduceAged runs the result of agingSoak.
 func (r *Replay) reproduceAged(stopCtx, killCtx context.Context, s soak.Soak) (replay.Result, error) {
 	var unmet []string
+	unchanged := false
 	s.Replay.Doubt = func(dir string) (doubt string) {
 		unmet, doubt = r.Recording.Doubts(dir)
+		verdict, _ := rundir.LoadVerdict(dir) // without one, the soak does not pass
+		if unchanged = doubt == "" && len(verdict.DistinctFailures) == 0 && r.unchanged(dir); unchanged {
+			return replay.Result{Unchanged: true}.String()
+		}
 		return doubt
 	}
 	soaked, err := s.Run(stopCtx, killCtx)
@@ -74,5 +79,6 @@ func (r *Replay) reproduceAged(stopCtx, killCtx context.Context, s soak.Soak) (r
 		unmet = []string{replay.TooYoung + lacks}
 	}
 	result.Unmet = unmet
+	result.Unchanged = unchanged && result.Match == recurrence.NoFailure
 	return result, err
 }

@@ -78,7 +78,13 @@ func (r *Replay) Reproduce(stopCtx, killCtx context.Context, e testbed.Environme
 
 // qualify calls result.Qualify, and updates the index of the results.
 func (r *Replay) qualify(ctx context.Context, result *replay.Result) error {
+	result.Unchanged = result.Answer() == recurrence.Absent && r.unchanged(result.Dir)
 	err := result.Qualify(ctx)
 	_ = web.WriteIndex(r.run.Options.Results) // the verdict may have changed
 	return err
+}
+
+// unchanged reports whether the run in dir has tested the build that failed, so that its pass shows no fix.
+func (r *Replay) unchanged(dir string) bool {
+	return !r.Changed && r.Recording.SameBuild(dir, r.CurrentBuild)
 }

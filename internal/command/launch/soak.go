@@ -87,6 +87,9 @@ func (r *Run) rulesOf(name string, faults []string) string {
 	if len(t.Witnesses) > 0 || t.QuorumLossExit != "" { // other files keep the digests of earlier releases
 		rules = fmt.Appendf(rules, " %q %q", t.Witnesses, t.QuorumLossExit)
 	}
+	if len(described.AcceptedDoubts) > 0 {
+		rules = fmt.Appendf(rules, " accepted %q", described.AcceptedDoubts)
+	}
 	if len(t.OptionalLogs) > 0 {
 		rules = fmt.Appendf(rules, " %q", t.OptionalLogs)
 	}

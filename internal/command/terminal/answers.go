@@ -29,6 +29,8 @@ func (t *Terminal) answerPassages(dir string, a answers.Answers) []passage {
 		case line.Label == answers.Porcupine:
 			path := RelativePath(filepath.Join(dir, filepath.FromSlash(line.Page)))
 			all = append(all, whole(t.unwrapped("Porcupine", path)))
+		case line.Label == answers.Waive: // its code must survive being copied
+			all = append(all, whole(t.unwrapped(line.Label, line.Text)))
 		case line.Label == answers.Commits: // its command gets a line of its own, so that it can be copied
 			all = append(all, whole(t.labeled(line.Label, strings.Replace(line.Text, ": `", ":\n`", 1))))
 		default:

@@ -33,6 +33,8 @@ type Rules struct {
 	NoClockGuard bool          `json:"no_clock_guard,omitempty"`
 	Start        time.Duration `json:"start_ns,omitempty"` // how long a node may take to start; 0 if undeclared
 	Past         Past          `json:"past,omitzero"`
+	// ExpectedErrors holds parts of the errors of which a thread may die.
+	ExpectedErrors []string `json:"expected_errors,omitempty"`
 	// QuorumLossExit is cluster.Traits.QuorumLossExit. Members are the nodes that make up a quorum.
 	QuorumLossExit string   `json:"quorum_loss_exit,omitempty"`
 	Members        []string `json:"members,omitempty"`
@@ -80,12 +82,14 @@ func (r Rules) Judge(e record.Evidence) Judgment {
 		}
 	}
 	rulings = append(rulings, j.logLines(exits)...)
+	threads, excused := j.deadThreads()
+	result.Excuses = append(result.Excuses, excused...)
 	for _, found := range rulings {
 		if found.excused() {
 			result.Excuses = append(result.Excuses, found.excuse)
 		}
 	}
-	result.Reasons = append(result.Reasons, distinct(rulings)...)
+	result.Reasons = slices.Concat(result.Reasons, distinct(rulings), threads)
 	return result
 }
 
@@ -186,7 +190,7 @@ func distinct(rulings []ruling) []checker.Reason {
 	index := map[[2]string]int{}
 	for _, r := range rulings {
 		if r.reason.Verdict != checker.Violation {
-			r.key = r.excuse.Rule
+			r.key = r.excuse.Rule + r.reason.Doubt // an accepted doubt must not stand for another
 		}
 		switch i, repeated := index[[2]string{r.node, r.key}]; {
 		case r.reason.Verdict != worst[r.node] && r.reason.Verdict != checker.Violation:

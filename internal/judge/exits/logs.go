@@ -170,6 +170,12 @@ func (l *Logs) Take(now time.Duration) (found []record.Incident) {
 			l.addReport(&m, file)
 			_ = file.Close()
 		}
+		if m.Kind == record.IncidentDeadThread {
+			if m.Log = l.threadReport(m); m.Log != nil {
+				found = append(found, m.Incident)
+			}
+			continue
+		}
 		if l.reports[m.plainLog()]++; l.reports[m.plainLog()] > maxReports {
 			m.Log = slices.Clone(m.Log[:min(len(m.Log), shortReport)])
 		}
@@ -228,6 +234,7 @@ func (l *Logs) search(name string, c *cursor, further bool, template record.Inci
 		}
 		if !line.Unfinished {
 			l.examineRuntimeError(m, line.Text)
+			l.examineDeadThread(m, line.Text, file)
 		} else {
 			line.Text = strings.Clone(line.Text[max(0, len(line.Text)-nodelog.MaxLine):])
 			c.Open = append(c.Open, line)

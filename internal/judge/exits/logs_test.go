@@ -174,7 +174,7 @@ func TestALogThatIsInNoStreamIsSearched(t *testing.T) {
 }
 
 func TestTheRuntimeErrorsOfOneSearchAreOneIncident(t *testing.T) {
-	const trace = "Exception in thread Thread-7:\nTraceback (most recent call last):\n  File \"s.py\", line 3, in handle\n" +
+	const trace = "Exception while serving a request\nTraceback (most recent call last):\n  File \"s.py\", line 3, in handle\n" +
 		"    except IndexError: pass\n"
 	const message = "AttributeError: 'NoneType' object has no attribute 'lookup'"
 	found := matchesIn(t, OpenLogs(t.TempDir(), Patterns{}),

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 )
 
@@ -37,6 +38,8 @@ type Outcome struct {
 	Seed     uint64
 	Took     time.Duration
 	Parts    []Outcome
+	// Votes is the number of short runs that a part stands for, if others can make up for them; see [Seeds].
+	Votes int
 
 	// These facts decide whether it has tested enough besides its known failures.
 	Lasted      time.Duration
@@ -56,11 +59,8 @@ func Of(name string, verdict checker.Verdict, reasons ...string) Outcome {
 
 // OfReasons returns an outcome whose verdict is that of its worst reason. It passes if it has none.
 func OfReasons(name string, reasons []checker.Reason) Outcome {
-	o := Of(name, checker.Pass)
+	o := Of(name, record.Decide(reasons))
 	o.Reasons = reasons
-	for _, reason := range reasons {
-		o.Verdict = checker.Worst(o.Verdict, reason.Verdict)
-	}
 	return o
 }
 
@@ -70,15 +70,24 @@ func OfFailure(f checker.Failure) Outcome { return Of(f.Signature, f.Verdict, f.
 // OfRun returns the outcome of the run in dir.
 func OfRun(dir string, r checker.Report) Outcome { return Outcome{Kind: Run, Dir: dir, Report: r} }
 
-// Combine returns the outcome of a test, which has the worst verdict among its parts. It cannot pass if it has no
-// parts, or is not complete.
+// Combine decides whether a test has passed. The test has the worst verdict among its parts, and cannot pass if it has
+// none, or is not complete. There is one exception: parts with Votes that merely tested too little are outvoted by as
+// many that passed.
 func Combine(complete bool, parts ...Outcome) Outcome {
 	whole := Outcome{Report: checker.Report{Verdict: checker.Pass}, Parts: parts}
-	if !complete || len(parts) == 0 {
-		whole.Verdict = checker.Inconclusive
-	}
+	lead := 0 // of the votes for a pass
 	for _, part := range parts {
+		if part.Votes > 0 && part.TestedTooLittle() {
+			lead -= part.Votes
+			continue
+		}
+		if part.Counted() == checker.Pass {
+			lead += part.Votes
+		}
 		whole.Verdict = checker.Worst(whole.Verdict, part.Counted())
+	}
+	if !complete || len(parts) == 0 || lead < 0 {
+		whole.Verdict = checker.Worst(whole.Verdict, checker.Inconclusive)
 	}
 	return whole
 }

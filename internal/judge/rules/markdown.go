@@ -63,9 +63,13 @@ func writeExcuses(b *strings.Builder) {
 }
 
 func writeDoubts(b *strings.Builder) {
-	b.WriteString("| rule | failure | why it is only inconclusive |\n|---|---|---|\n")
+	b.WriteString("| rule | failure | why it is only inconclusive | can be accepted |\n|---|---|---|---|\n")
 	for _, r := range doubt.Rules() {
-		fmt.Fprintf(b, "| `%s` | %s | %s |\n", r.ID, r.Failure, r.When)
+		accepted := "no"
+		if doubt.Acceptable(r.ID) {
+			accepted = "yes"
+		}
+		fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", r.ID, r.Failure, r.When, accepted)
 	}
 }
 

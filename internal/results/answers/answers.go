@@ -6,8 +6,10 @@ package answers
 
 import (
 	"slices"
+	"strings"
 
 	"coup/checker"
+	"coup/internal/judge"
 )
 
 // Answers are the opening of a report.
@@ -38,6 +40,7 @@ const (
 	Reproduce   = "reproduce"
 	Evidence    = "evidence"
 	Others      = "also failed"
+	Waive       = "to waive"
 	History     = "history"
 	Porcupine   = "visualized"
 	Survived    = "survived"
@@ -47,6 +50,9 @@ const (
 	Warning     = "warning"
 	TestMore    = "test more"
 )
+
+// maxWaivers is how many waivers the answers name.
+const maxWaivers = 3
 
 // A Test is a run, a soak, or a series of them.
 type Test struct {
@@ -73,6 +79,9 @@ func (t Test) Answers() Answers {
 		a.Headline = f.headline()
 		a.Lines = f.lines()
 		a.Add(Others, otherTitles(r.DistinctFailures, f.Failure))
+	}
+	if waivers := judge.Waivers(r.Reasons); r.Verdict == checker.Inconclusive {
+		a.Add(Waive, strings.Join(waivers[:min(len(waivers), maxWaivers)], "; and "))
 	}
 	a.Add(History, t.history())
 	if f := t.Failure; f != nil && f.Porcupine.Path != "" {

@@ -2,7 +2,7 @@
 // reproducer, and the fault types that each system has had.
 //
 // [Load] reads the record, and [Update] changes it. [Record.Observe] adds the result of a test, [Record.Replayed] that
-// of a reproducer, and [Record.CloseFixed] decides which failures are fixed. The record never decides a verdict.
+// of a reproducer, and [Record.CloseFixed] decides which failures are fixed. The record never excuses a failure.
 package failurerecord
 
 import (

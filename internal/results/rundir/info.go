@@ -92,6 +92,12 @@ type Recipe struct {
 	ElectionTimeout time.Duration `json:"election_timeout_ns"`
 }
 
+// Waivers are the doubts that a system accepts.
+type Waivers struct {
+	Doubts []string `json:"doubts,omitempty"`
+	InGo   bool     `json:"in_go,omitempty"` // a systems.Server declares them, and no system file
+}
+
 // CheckOptions are the requirements that a run is checked against. They are stored so that a later check applies the
 // same ones. Zero values select the defaults of checker.Options.
 type CheckOptions struct {
@@ -121,6 +127,10 @@ type CheckOptions struct {
 	AutoCompacts bool `json:"auto_compacts,omitempty"`
 	// ExpectedErrors holds parts of the internal errors that the system declares.
 	ExpectedErrors []string `json:"expected_errors,omitempty"`
+	// Waivers is nil if the user cannot declare any for the system.
+	Waivers *Waivers `json:"waivers,omitempty"`
+	// Definitions has a digest of each part of the system file that defines a fault, by its key.
+	Definitions map[string]string `json:"definitions,omitempty"`
 	// Operations are the operation types that the workload generated; empty in older records.
 	Operations []history.F `json:"operations,omitempty"`
 	// Lease is the clock assumption that the system's leases rely on. It is nil if there are no leases.

@@ -10,6 +10,7 @@ import (
 	"coup/cluster"
 	"coup/internal/format"
 	"coup/internal/judge"
+	"coup/internal/judge/outcome"
 	"coup/internal/results/rundir"
 )
 
@@ -76,7 +77,8 @@ func (r *running) verdict(ctx context.Context, render Renderer) checker.Report {
 
 // publish writes the verdict and the reports of the run.
 func (r *running) publish(result judge.Result, render Renderer) error {
-	if v := result.Report.Verdict; r.ReportOnlyFailures && (v == checker.Pass || v == checker.Inconclusive) {
+	run := outcome.OfRun(result.Dir, result.Report)
+	if r.ReportOnlyFailures && (run.Verdict == checker.Pass || run.TestedTooLittle()) {
 		return nil
 	}
 	err := rundir.WriteVerdict(result.Dir, result.Report)

@@ -26,6 +26,7 @@ func (s Setup) exitRules() exits.Rules {
 	rules := exits.Rules{Leadership: s.Options.MaxReign, MaxClockOffset: t.MaxClockOffset, NoClockGuard: t.AdminAPI(),
 		Start: t.Start, ParentRestartTime: t.ParentRestartTime()}
 	rules.QuorumLossExit = t.QuorumLossExit
+	rules.ExpectedErrors = t.ExpectedErrors
 	rules.Members = members(s.Options)
 	if s.System != nil {
 		rules.Patterns = exits.Patterns(systems.ExitPatternsOf(s.System))

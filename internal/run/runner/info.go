@@ -79,6 +79,7 @@ func (s Setup) Info(now time.Time) (rundir.Info, error) {
 		Options: options, Plan: s.Options.Spec(s.Faults).Requirements(), Started: now.UTC(),
 		Recipe: s.recipe(), Scope: scope, UTCOffset: &offset, Known: s.KnownFailures(),
 		Extension: rundir.ExtensionFor(s.Options.Workload), Endpoints: endpointsOf(traits(s.System)),
+		Findings: s.untestedFaults(),
 		Check: rundir.CheckOptions{
 			AllowNoFaults: len(s.Faults) == 0, Troubled: len(s.Options.Trouble) > 0, Members: members(s.Options),
 			SelfContained: len(traits(s.System).Services) == 0 && traits(s.System).Attached == nil,
@@ -89,6 +90,8 @@ func (s Setup) Info(now time.Time) (rundir.Info, error) {
 			Consistency:    consistency(s.Options, s.System),
 			Queue:          systems.QueueGuarantee(s.System),
 			ExpectedErrors: traits(s.System).ExpectedErrors,
+			Waivers:        waiversOf(s.System),
+			Definitions:    definitionsOf(s.System),
 			AutoCompacts:   s.capabilities().AutoCompacts,
 			Operations:     s.Options.operations(s.capabilities()),
 			LeaseReads:     s.Options.leaseReads() > 0, ActionLogs: s.Options.ActionLog && s.Simulate == nil,

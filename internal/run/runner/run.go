@@ -66,7 +66,7 @@ type Setup struct {
 	// Proven, if set, gets a violation as soon as its reports are written, before coup saves the data of the cluster and
 	// removes it. The conclusion of the run can still differ, if the nodes fail meanwhile.
 	Proven func(Conclusion)
-	// ReportOnlyFailures omits the reports of a run that passes or is inconclusive, for a caller that deletes such runs.
+	// ReportOnlyFailures omits the reports of a run that passes or tests too little, for a caller that deletes such runs.
 	ReportOnlyFailures bool
 	// Team divides the opening among several clusters. An additional one leaves the first start and crash images to the
 	// first.

@@ -86,6 +86,9 @@ func TestThirtyNights(t *testing.T) {
 			}
 		}
 		require.Equal(t, want, got, "night %d", night)
+		if wantCode == 0 && len(r.Unresolved) > 0 {
+			wantCode = checker.Inconclusive.ExitCode()
+		}
 		if night == killOn {
 			require.NotEqual(t, checker.Pass, r.Verdict)
 			continue

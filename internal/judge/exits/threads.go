@@ -1,0 +1,164 @@
+package exits
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/internal/checker/doubt"
+	"coup/internal/checker/excuses"
+	"coup/internal/checker/requests"
+	"coup/internal/judge/crashlog"
+)
+
+var (
+	// javaThread, rustThread, rubyThread and pythonThread match the first line of the report with which a runtime ends a
+	// thread or a task. A submatch holds the error, if that is on the same line.
+	javaThread   = regexp.MustCompile(`^Exception in thread "[^"]*" (.+)`)
+	rustThread   = regexp.MustCompile(`^thread '[^']*' (?:\(\d+\) )?panicked at (?:.*:$|(.+))`)
+	rubyThread   = regexp.MustCompile(`^#<Thread:.*> terminated with exception`)
+	pythonThread = regexp.MustCompile(`^Exception in thread [^"].*:$|Task exception was never retrieved$`)
+	// pythonError matches the line that follows the frames of a traceback.
+	pythonError = regexp.MustCompile(`^[A-Za-z_][\w.]*(:|$)`)
+	// endedByPeer matches the errors with which many servers let a thread end when its peer or its process goes away.
+	endedByPeer = regexp.MustCompile(`(?i)connect(ion|ed|Exception)|broken ?pipe|socket|timed? ?out|` +
+		`unreachable$|(host|network) ?(is )?unreachable|no route|ECONN|EPIPE|EOF(Error|Exception)|UnexpectedEof|` +
+		`URLError|IncompleteRead|JSONDecodeError|Interrupted|Cancell?ed|ClosedChannel|closed file|` +
+		`bad file descriptor|shut ?down`)
+)
+
+// threadError returns the error of which a thread has died, and its index in a log that begins with the report. The
+// error is empty if the log begins with something else, or ends before it.
+func threadError(log []string) (message string, at int) {
+	first := strings.TrimRight(log[0], "\r")
+	for _, pattern := range []*regexp.Regexp{javaThread, rustThread} {
+		if found := pattern.FindStringSubmatch(first); found != nil && found[1] != "" {
+			return found[1], 0
+		}
+	}
+	switch {
+	case len(log) == 1:
+	case rustThread.MatchString(first), rubyThread.MatchString(first):
+		return strings.TrimSpace(log[1]), 1
+	case pythonThread.MatchString(first):
+		for i := 1; i < len(log); i++ {
+			chained := i+2 < len(log) && strings.Contains(log[i+2], " the above exception") ||
+				i+2 < len(log) && strings.HasPrefix(log[i+2], "The above exception")
+			if line := strings.TrimSpace(log[i]); isIndented(log[i-1]) && !isIndented(log[i]) &&
+				pythonError.MatchString(line) && !chained {
+				return line, i
+			}
+		}
+	}
+	return "", 0
+}
+
+func beginsThreadReport(line string) bool {
+	if !strings.Contains(line, "hread") && !strings.Contains(line, "Task exception") { // this test is faster
+		return false
+	}
+	line = strings.TrimRight(line, "\r")
+	return javaThread.MatchString(line) || rustThread.MatchString(line) || rubyThread.MatchString(line) ||
+		pythonThread.MatchString(line)
+}
+
+// isOrdinaryEnd reports whether an error is one of which the threads of a correct server may die.
+func isOrdinaryEnd(message string) bool {
+	return endedByPeer.MatchString(message) && !runtimeErrors.MatchString(message) &&
+		!requests.ReportsRuntimeError(message)
+}
+
+// examineDeadThread holds m if a line reports that a thread has died. One search of a log yields one incident for each
+// error, up to maxMatches.
+func (l *Logs) examineDeadThread(m match, line string, file *os.File) {
+	if !beginsThreadReport(line) {
+		return
+	}
+	m.Kind = record.IncidentDeadThread
+	m.Log = []string{clip(line, l.patterns)}
+	l.addReport(&m, file)
+	message, _ := threadError(m.Log)
+	if isOrdinaryEnd(message) {
+		return
+	}
+	distinct := 0
+	for i, held := range l.held {
+		if held.Kind != m.Kind || held.plainLog() != m.plainLog() || held.At != m.At {
+			continue
+		}
+		other, _ := threadError(held.Log)
+		if other != "" {
+			distinct++
+		}
+		if other == message && other != "" || distinct == maxMatches {
+			l.held[i].absorb(m)
+			return
+		}
+	}
+	l.held = append(l.held, m)
+}
+
+// threadReport returns the lines to record for a dead thread whose report is complete, or nil if it is no incident.
+func (l *Logs) threadReport(m match) []string {
+	message, at := threadError(m.Log)
+	if message == "" || isOrdinaryEnd(message) {
+		return nil
+	}
+	end := at + 1
+	for end < len(m.Log) && (isIndented(m.Log[end]) || strings.HasPrefix(m.Log[end], "Caused by:")) {
+		end++
+	}
+	counter := "threads of " + m.plainLog()
+	if l.reports[counter]++; l.reports[counter] <= maxReports {
+		return slices.Clone(m.Log[:end])
+	}
+	return slices.Concat(m.Log[:min(1, max(0, at-1))], m.Log[max(0, at-1):at+1])
+}
+
+// deadThreads returns a doubt for each distinct error of which a thread has died, and the excuses that covered others.
+func (j judge) deadThreads() (reasons []checker.Reason, excused []record.Excuse) {
+	seen := map[string]bool{}
+	for _, i := range j.run.Incidents {
+		if i.Kind != record.IncidentDeadThread || len(i.Log) == 0 {
+			continue
+		}
+		message, _ := threadError(i.Log)
+		if requests.IsExpected(message, j.ExpectedErrors) || mentions(message, j.Patterns.Broken) || j.exitedAround(i) {
+			continue // the last two have rulings of their own
+		}
+		if excuse, ok := j.run.Excuse(excuses.Symptom{Incident: i}); ok {
+			excused = append(excused, excuse)
+			continue
+		}
+		signature := crashlog.Identify(crashlog.Crash{Message: message}).Signature
+		if seen[signature] {
+			continue
+		}
+		seen[signature] = true
+		reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameProcesses,
+			Doubt: doubt.DeadThread, Details: i.Log,
+			Text:   sentence(fmt.Sprintf("A thread of %s died of an uncaught error: %s", i.Node, Brief(message))),
+			Waiver: fmt.Sprintf("add `expected_errors = [%q]` to the system file", constantPart(message))})
+	}
+	return record.Limit(reasons), excused
+}
+
+// constantPart returns the longest part of an error that has no number, and so is likely to match its repetitions.
+func constantPart(message string) string {
+	longest := ""
+	for _, part := range strings.FieldsFunc(message, func(r rune) bool {
+		return r < ' ' || r > '~' || r == '`' || '0' <= r && r <= '9'
+	}) {
+		if part = strings.TrimSpace(part); len(part) > len(longest) {
+			longest = part
+		}
+	}
+	return longest[:min(len(longest), maxExpectedError)]
+}
+
+// maxExpectedError is the length of the text that a waiver suggests for expected_errors, at most.
+const maxExpectedError = 80

@@ -1,0 +1,64 @@
+package exits
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/record"
+	"coup/internal/checker/doubt"
+)
+
+const (
+	pythonFrames = "Traceback (most recent call last):\n  File \"s.py\", line 3, in run\n    work()\n"
+	pythonDeath  = "Exception in thread compaction:\n" + pythonFrames
+)
+
+func deadThreadsIn(t *testing.T, log string) []record.Incident {
+	return slices.DeleteFunc(matchesIn(t, OpenLogs(t.TempDir(), Patterns{}), log), func(i record.Incident) bool {
+		return i.Kind != record.IncidentDeadThread
+	})
+}
+
+func TestAThreadThatDiesIsADoubt(t *testing.T) {
+	const reset = pythonDeath + "ConnectionResetError: [Errno 104] Connection reset by peer\n"
+	for log, want := range map[string]string{
+		pythonDeath + "AssertionError: index 7 is behind\nserving\n":               "AssertionError: index 7 is behind",
+		strings.Repeat(reset, 2*maxSignatures) + pythonDeath + "Gap: in the log\n": "Gap: in the log",
+		reset + "\nDuring handling of the above exception, another exception occurred:\n\n" + pythonFrames +
+			"KeyError: 'connection'\n": "KeyError: 'connection'",
+		"Exception in thread \"apply-1\" java.lang.IllegalStateException: gap\n\tat A.run(A.java:1)\n": "IllegalStateException",
+		"thread 'tokio-runtime-worker' (9) panicked at src/log.rs:5:9:\nassertion failed: a < b\n":     "assertion failed",
+		reset: "",
+		"Exception in thread \"io-3\" java.net.SocketException: Broken pipe\n":                      "",
+		"thread '<unnamed>' panicked at src/net.rs:1:1:\nErr value: Os { kind: ConnectionReset }\n": "",
+		pythonFrames + "ValueError: handled\n":                                                      "",
+	} {
+		found := deadThreadsIn(t, log)
+		reasons := Rules{}.Judge(record.Evidence{Incidents: found}).Reasons
+		if want == "" {
+			require.Empty(t, found, log)
+			continue
+		}
+		require.Len(t, reasons, 1, log)
+		require.Equal(t, doubt.DeadThread, reasons[0].Doubt)
+		require.Contains(t, reasons[0].Text, want)
+
+		_, quoted, _ := strings.Cut(reasons[0].Waiver, `["`)
+		part, _, _ := strings.Cut(quoted, `"]`)
+		require.Empty(t, Rules{ExpectedErrors: []string{part}}.Judge(record.Evidence{Incidents: found}).Reasons, log)
+	}
+}
+
+func TestTheErrorOfADeadThreadSurvivesShortening(t *testing.T) {
+	l := OpenLogs(t.TempDir(), Patterns{})
+	var last []string
+	for range maxReports + 1 {
+		last = l.threadReport(match{Incident: record.Incident{Log: strings.Split(pythonDeath+"ValueError: x", "\n")}})
+	}
+	require.Len(t, last, shortReport)
+	message, _ := threadError(last)
+	require.Equal(t, "ValueError: x", message)
+}

@@ -1,0 +1,49 @@
+package judge
+
+import (
+	"fmt"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/internal/checker/doubt"
+	"coup/internal/format"
+	"coup/internal/nemesis/faultname"
+	"coup/nemesis"
+)
+
+// membershipDoubts reports the acknowledged changes that were dropped, and the first learners that never caught up. A
+// learner is excused by another active fault. Nothing excuses a dropped change, since its listing had a majority.
+func membershipDoubts(e checker.Evidence, events []nemesis.Event) (reasons []checker.Reason) {
+	add := func(rule, format string, arguments ...any) {
+		reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameRun, Doubt: rule,
+			Text: fmt.Sprintf(format, arguments...)})
+	}
+	var dropped []string
+	lagged := false
+	for _, event := range events {
+		name := faultname.Printed(event.Fault)
+		for _, change := range event.DroppedChanges {
+			dropped = append(dropped, fmt.Sprintf("During %s, %s", name, change))
+		}
+		if event.LaggingLearners != "" && !lagged && actedAlone(e.Faults, event.ID) {
+			lagged = true
+			add(doubt.LaggingLearner, "Learners never caught up during %s, although all nodes were connected: %s.", name,
+				event.LaggingLearners)
+		}
+	}
+	if len(dropped) > 0 {
+		add(doubt.DroppedChange, "The system dropped %s. %s.", format.Of(len(dropped), "acknowledged membership change"),
+			dropped[0])
+	}
+	return reasons
+}
+
+// actedAlone reports whether no other fault was active during the one with an ID.
+func actedAlone(faults []checker.Fault, id int) bool {
+	for _, f := range faults {
+		if f.ID == id {
+			return len(record.ActiveDuring(faults, checker.Span{From: f.Begun, To: f.To})) <= 1
+		}
+	}
+	return true
+}

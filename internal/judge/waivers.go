@@ -1,0 +1,80 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/internal/checker/doubt"
+	"coup/internal/format"
+	"coup/internal/results/rundir"
+)
+
+// applyWaivers turns the doubts that the system accepts into warnings, and says how to accept the others. A run that
+// has not finished keeps all its doubts, because they stand in for the checks that it did not reach.
+func applyWaivers(w *rundir.Waivers, e checker.Evidence, report *checker.Report) {
+	if w == nil || !finished(e) {
+		return
+	}
+	wanted := slices.Clone(w.Doubts)
+	var kept []checker.Reason
+	for _, r := range report.Reasons {
+		switch {
+		case !waivable(r):
+		case slices.Contains(w.Doubts, r.Doubt):
+			record.Warn(report.Scope, fmt.Sprintf("The doubt %s is accepted: %s", r.Doubt, format.FirstSentence(r.Text)))
+			continue
+		case r.Waiver == "" && !slices.Contains(wanted, r.Doubt):
+			wanted = append(wanted, r.Doubt)
+		}
+		kept = append(kept, r)
+	}
+	for i, r := range kept {
+		if waivable(r) && r.Waiver == "" {
+			kept[i].Waiver = acceptance(wanted, w.InGo)
+		}
+	}
+	if len(kept) < len(report.Reasons) {
+		report.Verdict = record.Decide(kept)
+		for i, result := range report.Checkers {
+			others := func(r checker.Reason) bool { return r.Checker != result.Name }
+			report.Checkers[i].Verdict = record.Decide(slices.DeleteFunc(slices.Clone(kept), others))
+		}
+	}
+	report.Reasons = append([]checker.Reason{}, kept...)
+}
+
+func waivable(r checker.Reason) bool {
+	return r.Verdict == checker.Inconclusive && doubt.Acceptable(r.Doubt)
+}
+
+// finished reports whether a run has healed all its faults, and done its final reads.
+func finished(e checker.Evidence) bool {
+	unhealed := func(f checker.Fault) bool { return f.Healing == checker.NotHealed }
+	return e.Complete() && e.Timeline.Final > 0 && !slices.ContainsFunc(e.Faults, unhealed)
+}
+
+// acceptance returns the waiver that accepts some doubts.
+func acceptance(doubts []string, inGo bool) string {
+	var quoted []string
+	for _, id := range doubts {
+		quoted = append(quoted, strconv.Quote(id))
+	}
+	if inGo {
+		return fmt.Sprintf("set `AcceptedDoubts: []string{%s}` in the Server", strings.Join(quoted, ", "))
+	}
+	return fmt.Sprintf("set `accepted_doubts = [%s]` in the system file", strings.Join(quoted, ", "))
+}
+
+// Waivers returns the distinct waivers of some reasons.
+func Waivers(reasons []checker.Reason) (waivers []string) {
+	for _, r := range reasons {
+		if r.Waiver != "" && !slices.Contains(waivers, r.Waiver) {
+			waivers = append(waivers, r.Waiver)
+		}
+	}
+	return waivers
+}

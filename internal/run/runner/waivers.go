@@ -1,0 +1,42 @@
+package runner
+
+import (
+	"fmt"
+	"strings"
+
+	"coup/checker"
+	"coup/internal/results/rundir"
+	"coup/systems"
+)
+
+// waiversOf returns the doubts that a system accepts, or nil if it is not the user's.
+func waiversOf(system systems.System) *rundir.Waivers {
+	accepting, ok := system.(interface {
+		Accepted() (doubts []string, inGo bool)
+	})
+	if !ok {
+		return nil
+	}
+	doubts, inGo := accepting.Accepted()
+	return &rundir.Waivers{Doubts: doubts, InGo: inGo}
+}
+
+// definitionsOf returns rundir.CheckOptions.Definitions.
+func definitionsOf(system systems.System) map[string]string {
+	if defining, ok := system.(interface{ Definitions() map[string]string }); ok {
+		return defining.Definitions()
+	}
+	return nil
+}
+
+// untestedFaults returns a finding for each fault that the command requires, and that the run must skip.
+func (s Setup) untestedFaults() (findings []checker.Reason) {
+	for _, l := range s.Skipped {
+		if l.Waiver != "" {
+			reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")
+			findings = append(findings, checker.Reason{Verdict: checker.Inconclusive, Checker: NameRun, Waiver: l.Waiver,
+				Text: fmt.Sprintf("The required fault %s was not tested. It %s.", l.Fault.Label(), reason)})
+		}
+	}
+	return findings
+}

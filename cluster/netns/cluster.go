@@ -100,6 +100,9 @@ func (c *local) start(ctx context.Context) (err error) {
 	if err := os.Chmod(c.temp, 0o711); err != nil {
 		return err
 	}
+	if err := c.makeCopiesDir(); err != nil {
+		return err
+	}
 	c.Progress("creating a network of %d nodes", c.Options.Nodes)
 	if c.network, err = newNetwork(0); err != nil {
 		return err
@@ -157,7 +160,7 @@ func (c *local) freeNode(_ context.Context, id string, n *node) error {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(c.temp, name)))
 		}
 	}
-	return errors.Join(err, c.network.drop(n.port))
+	return errors.Join(err, os.RemoveAll(c.copiesOf(string(n.Folder))), c.network.drop(n.port))
 }
 
 func (n *node) Reached() cluster.Node {
@@ -203,24 +206,19 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 		return fmt.Errorf("create the working directory: %w", err)
 	}
 	n.cluster.published.Watch(n.work)
-	project := n.cluster.protectProject(p, string(n.Folder)+tree.CopiesSuffix, n.kept)
+	project := n.cluster.protectProject(p, string(n.Folder), n.kept)
 	n.project.Store(&project)
 	if n.trace != nil {
 		n.trace.Started(&l)
 	}
 	err = n.Node.Start(ctx, tree.Life{Process: p, Node: l.ID, Kept: n.kept, Before: n.lives, Server: &n.server,
-		In:  func(start func() error) error { return n.Do(func() error { return confined(start) }) },
+		In:  func(start func() error) error { return n.Do(func() error { return n.cluster.confined(start) }) },
 		Dir: n.work, Project: project, Watch: n.writeWatch(p, project),
 		Processes: func(int) ([]tree.Process, error) { return tree.InNetwork(n.Link) }, Died: n.cluster.Died})
 	if err == nil {
 		n.lives++
 	}
 	return err
-}
-
-// protectProject returns the overlay for a node that keeps its versions of the project's files in store.
-func (c *local) protectProject(p cluster.Process, store, kept string) pid1.Overlay {
-	return tree.ProtectProject(p, store, append(sharedCaches(), c.temp, kept)...)
 }
 
 // Command implements nodes.Host. The command runs with the node's network, files and environment variables.
@@ -284,6 +282,7 @@ func (c *local) Close(ctx context.Context) (err error) {
 		if c.network != nil {
 			err = errors.Join(err, c.network.close())
 		}
+		c.unmountCopiesDir()
 		_ = c.tempLock.Close() // nil after a failed start
 		err = errors.Join(err, os.RemoveAll(c.temp))
 	})

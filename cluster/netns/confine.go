@@ -53,7 +53,7 @@ func Confine(writable ...string) error {
 }
 
 // confined starts a node within the limits of Confine. The calling thread must be discarded afterward.
-func confined(start func() error) error {
+func (c *local) confined(start func() error) error {
 	if writableMounts == nil {
 		return start()
 	}
@@ -64,8 +64,8 @@ func confined(start func() error) error {
 	if err != nil {
 		return fmt.Errorf("make the machine's files read-only: %w", err)
 	}
-	for _, dir := range writableMounts {
-		// This fails for a directory that is read-only outside as well.
+	for _, dir := range slices.Concat(writableMounts, []string{c.copiesDir()}) {
+		// This fails for a directory that is read-only outside as well, or is no mount point.
 		_ = unix.MountSetattr(unix.AT_FDCWD, dir, 0, &unix.MountAttr{Attr_clr: unix.MOUNT_ATTR_RDONLY})
 	}
 	return start()

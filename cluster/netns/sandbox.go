@@ -112,11 +112,11 @@ func (s *sandbox) Start(ctx context.Context, l cluster.Launch, starts int, image
 		}
 	}
 	work, err := s.prepareWorkDir(original, l.ID, image)
-	copies := filepath.Join(s.dir, l.ID+tree.CopiesSuffix) // those of the run may be from a later time than the image
-	if err = errors.Join(err, os.MkdirAll(l.Kept, 0o755), os.RemoveAll(copies)); err != nil {
+	own := filepath.Join(s.dir, l.ID) // the run's versions of the project's files may be more recent than the image
+	if err = errors.Join(err, os.MkdirAll(l.Kept, 0o755), os.RemoveAll(s.cluster.copiesOf(own))); err != nil {
 		return err
 	}
-	project := s.cluster.protectProject(p, copies, l.Kept)
+	project := s.cluster.protectProject(p, own, l.Kept)
 	processes := func() ([]tree.Process, error) { return s.cluster.census.InNetwork(g.port.Link) }
 	g.Node, err = faultnode.New(faultnode.Options{Data: image, MountedAt: l.Data, Posix: l.PosixNames,
 		FileSystem: l.FileSystem}, processes, nil)

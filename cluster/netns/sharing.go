@@ -167,6 +167,19 @@ func (c *local) Unseen() []string {
 	return nil
 }
 
+// ProjectFiles returns the first few of the user's files of which a node has changed its own version.
+func (c *local) ProjectFiles() (paths []string) {
+	const limit = 8
+	for _, n := range c.All() {
+		if project := n.Host.project.Load(); project != nil {
+			paths = append(paths, slices.DeleteFunc(project.Changed(), isRuntimeCache)...)
+		}
+	}
+	slices.Sort(paths)
+	paths = slices.Compact(paths)
+	return paths[:min(len(paths), limit)]
+}
+
 // noteOpenFiles logs the files that the run's processes have open for writing now.
 func (c *local) noteOpenFiles() {
 	for _, path := range openForWriting("/proc") {

@@ -40,6 +40,25 @@ func (o Overlay) CopyOf(path string) string {
 	return filepath.Join(o.Store, "upper", path)
 }
 
+// Changed returns the files that had content before the node changed them.
+func (o Overlay) Changed() (paths []string) {
+	for _, dir := range o.Protected {
+		upper := o.CopyOf(dir)
+		_ = filepath.WalkDir(upper, func(own string, entry os.DirEntry, err error) error { // the node may be running
+			if err != nil {
+				return nil
+			}
+			path := dir + strings.TrimPrefix(own, upper)
+			original, err := os.Lstat(path)
+			if err == nil && entry.Type().IsRegular() && original.Mode().IsRegular() && original.Size() > 0 {
+				paths = append(paths, path)
+			}
+			return nil
+		})
+	}
+	return paths
+}
+
 func isBelow(path, dir string) bool { return strings.HasPrefix(path, dir+"/") }
 
 // encode avoids JSON, because each import delays the init function of this package.

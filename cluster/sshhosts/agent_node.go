@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -109,6 +110,9 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 		return err
 	}
 	if a.ours.Load() == nil {
+		if err := requireFreePort(p.Port); err != nil {
+			return err
+		}
 		if err := a.createNode(id, disk); err != nil {
 			return err
 		}
@@ -127,6 +131,19 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 		a.node = a.ours.Load()
 	}
 	return err
+}
+
+// requireFreePort fails if another server listens on loopback at a node's port. A node that binds only its own address
+// would start nevertheless, and the relay would send the run's writes to that server.
+func requireFreePort(port int) error {
+	listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("another program listens on port %d: stop it, or use another machine", port)
+	}
+	if err != nil { // the node may have privileges that the agent lacks
+		return nil
+	}
+	return listener.Close()
 }
 
 // createNode creates the faultnode.Node for a node that coup starts. Its fsyncs reach the real disk, because this

@@ -145,6 +145,7 @@ func (r *Report) process(node string) (p cluster.Process, ok bool) {
 	}
 	l := cluster.Launch{Options: r.run.Options.Settings().Cluster, Data: workDir + "/data", Kept: workDir + "/config"}
 	l.Software, l.LoseUnsynced, l.ActionLog = r.Software, false, false
+	l.RealNetwork = true // the script runs on the reader's machine
 	member := func(id string, number int) cluster.Member {
 		return cluster.Member{ID: id, Address: fmt.Sprint("127.0.0.", number)}
 	}

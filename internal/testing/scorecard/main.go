@@ -195,7 +195,7 @@ func (c card) replay(s sighting) (result string, unrelated []checker.Failure) {
 		return "not run", nil
 	} else if err != nil {
 		report, err = runCoup("replay", s.dir, "--failure", fmt.Sprint(s.number), "--system", c.Control, "--git-bisect",
-			"--budget", controlBudget.String(), "--results", dir)
+			"--changed", "--budget", controlBudget.String(), "--results", dir)
 		if text, _ := json.Marshal(report); err == nil {
 			err = os.WriteFile(filepath.Join(dir, controlFile), text, 0o644)
 		}

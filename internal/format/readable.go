@@ -25,28 +25,33 @@ func Truncate(text string, size int) string {
 
 // Texts returns a deep copy of v in which change has been applied to every string in its fields, slices and maps.
 // Unexported fields and fields with the tag `text:"whole"` are unchanged.
-func Texts[T any](v T, change func(string) string) T {
+func Texts[T any](v T, change func(string) string) T { return copyWithTexts(v, change, false) }
+
+// AllTexts is like [Texts], but also changes the fields with that tag.
+func AllTexts[T any](v T, change func(string) string) T { return copyWithTexts(v, change, true) }
+
+func copyWithTexts[T any](v T, change func(string) string, all bool) T {
 	copied := reflect.New(reflect.TypeFor[T]()).Elem()
 	copied.Set(reflect.ValueOf(&v).Elem())
-	changeTexts(copied, change)
+	changeTexts(copied, change, all)
 	return copied.Interface().(T)
 }
 
-func changeTexts(v reflect.Value, change func(string) string) {
+func changeTexts(v reflect.Value, change func(string) string, all bool) {
 	switch v.Kind() {
 	case reflect.String:
 		v.SetString(change(v.String()))
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if f := v.Type().Field(i); f.IsExported() && f.Tag.Get("text") != "whole" {
-				changeTexts(v.Field(i), change)
+			if f := v.Type().Field(i); f.IsExported() && (all || f.Tag.Get("text") != "whole") {
+				changeTexts(v.Field(i), change, all)
 			}
 		}
 	case reflect.Pointer:
 		if !v.IsNil() {
 			fresh := reflect.New(v.Type().Elem())
 			fresh.Elem().Set(v.Elem())
-			changeTexts(fresh.Elem(), change)
+			changeTexts(fresh.Elem(), change, all)
 			v.Set(fresh)
 		}
 	case reflect.Slice:
@@ -56,7 +61,7 @@ func changeTexts(v reflect.Value, change func(string) string) {
 		fresh := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		reflect.Copy(fresh, v)
 		for i := range fresh.Len() {
-			changeTexts(fresh.Index(i), change)
+			changeTexts(fresh.Index(i), change, all)
 		}
 		v.Set(fresh)
 	case reflect.Map:
@@ -68,8 +73,8 @@ func changeTexts(v reflect.Value, change func(string) string) {
 			key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 			key.Set(entries.Key())
 			value.Set(entries.Value())
-			changeTexts(key, change)
-			changeTexts(value, change)
+			changeTexts(key, change, all)
+			changeTexts(value, change, all)
 			fresh.SetMapIndex(key, value)
 		}
 		v.Set(fresh)

@@ -15,6 +15,7 @@ import (
 
 	"coup/internal/format"
 	"coup/internal/plaintext"
+	"coup/internal/secret"
 )
 
 // A Spec is a command with the settings that were given to it. Its methods return changed copies.
@@ -178,7 +179,7 @@ func (s Spec) Line(command string) string {
 			separator = "="
 		}
 		for _, value := range a.flagValues() {
-			words = append(words, "--"+a.name+separator+format.Quote(value))
+			words = append(words, "--"+a.name+separator+format.Quote(secret.Named(value)))
 		}
 	}
 	return strings.Join(words, " ")

@@ -12,6 +12,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/report"
+	"coup/internal/secret"
 )
 
 //go:embed overview.html
@@ -22,6 +23,7 @@ var section = template.Must(template.New("").Funcs(
 
 // HTML returns the overview as a part of a page that defines coup's colors.
 func (o *Overview) HTML() (template.HTML, error) {
+	o = format.AllTexts(o, secret.Named)
 	var page strings.Builder
 	err := section.Execute(&page, format.Texts(o, format.Readable))
 	return template.HTML(page.String()), err
@@ -29,6 +31,7 @@ func (o *Overview) HTML() (template.HTML, error) {
 
 // Markdown returns the overview as sections of a summary.
 func (o *Overview) Markdown() string {
+	o = format.AllTexts(o, secret.Named)
 	var b strings.Builder
 	text := report.InMarkdown
 	fmt.Fprintf(&b, "## Failures: %s\n", o.Counts())

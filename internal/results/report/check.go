@@ -80,8 +80,8 @@ func write(dir string, info rundir.Info, seen checker.Evidence, report checker.R
 	draw func(checker.Report) template.HTML,
 	a answers.Answers, s series) error {
 	info = info.Redacted()
-	a = format.Texts(a, displayed)
-	readable := format.Texts(report, displayed)
+	a = format.Texts(format.AllTexts(a, secret.Named), format.Readable)
+	readable := format.Texts(format.Texts(report, secret.Named), format.Readable)
 	return errors.Join(
 		rundir.WriteWhole(Page(dir), func(w io.Writer) error {
 			return writeReport(w, dir, info, seen, readable, draw(readable), s.parts, a)
@@ -92,6 +92,3 @@ func write(dir string, info rundir.Info, seen checker.Evidence, report checker.R
 			func(w io.Writer) error { return writeJUnit(w, info, readable, GrowthLines(s.growth)...) }),
 	)
 }
-
-// displayed returns text as a page shows it.
-func displayed(text string) string { return format.Readable(secret.Named(text)) }

@@ -15,6 +15,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
+	"coup/internal/secret"
 )
 
 // FileSeries describes a series of runs, such as a sweep, in the format of run.json.
@@ -129,6 +130,8 @@ func (s Series) Meaning() string {
 // Write writes the series' reports to dir: report.html and summary.md for people, and verdict.json, junit.xml and
 // series.json for programs.
 func (s Series) Write(dir string) error {
+	s.Info = s.Info.Redacted()
+	s = format.AllTexts(s, secret.Named)
 	checked := s.verdict()
 	if s.Scope != nil {
 		s.Tables = append(slices.Clip(s.Tables), ScopeTable(s.Scope, "runs"))
@@ -138,7 +141,7 @@ func (s Series) Write(dir string) error {
 	if s.Answers.Failure == nil {
 		s.Answers.Verdict, s.Answers.Headline = s.Verdict, s.Meaning()
 	}
-	read := format.Texts(s, displayed)
+	read := format.Texts(s, format.Readable)
 	read.Findings = slices.DeleteFunc(read.Findings, func(f Finding) bool { return f.InTop })
 	return errors.Join(
 		rundir.WriteJSON(filepath.Join(dir, rundir.FileVerdict),
@@ -147,9 +150,9 @@ func (s Series) Write(dir string) error {
 		rundir.WriteWhole(Page(dir), func(w io.Writer) error { return seriesPage.Execute(w, read) }),
 		rundir.WriteWhole(filepath.Join(dir, fileJUnit), func(w io.Writer) error {
 			if s.Cases != nil {
-				return writeCases(w, read.Info.Redacted(), read.Cases)
+				return writeCases(w, read.Info, read.Cases)
 			}
-			return writeJUnit(w, info.Redacted(), format.Texts(checked, displayed))
+			return writeJUnit(w, info, format.Texts(checked, format.Readable))
 		}),
 		os.WriteFile(filepath.Join(dir, fileSummary), []byte(read.summary()), 0o644),
 	)

@@ -83,6 +83,7 @@ func TestNoArtifactHasASecretInNamespaces(t *testing.T) {
 	require.NotNil(t, variable)
 	t.Setenv(variable[1], "planted-in-a-flag")
 	coup(1, "replay")
+	coup(1, "sweep --system coup.toml --seeds 1 --duration 3s --warm-up 1s"+flags)
 	coup(1, "soak --duration 10s --window 5s"+flags)
 
 	masked := map[string]bool{}

@@ -79,8 +79,8 @@ func canaries() []canary {
 	renumbered.Ops[2].Revision = 5
 	forgetful := observing(Observation{Node: "n1", Role: "follower"})
 	forgetful.Observations[0].Vote = "n1"
-	astray := observing(Observation{Node: "n2", Role: "follower", Applied: 6, State: 2})
-	astray.Observations[0].Applied, astray.Observations[0].State = 6, 1
+	astray := observing(Observation{Node: "n2", Role: "follower", Applied: 6, State: "2"})
+	astray.Observations[0].Applied, astray.Observations[0].State = 6, "1"
 	slow := []Fault{{
 		Name: "clock-rate", Attempt: Installed, Healing: Healed, Begun: 30 * time.Millisecond, From: 35 * time.Millisecond,
 		To: 70 * time.Millisecond, Cleared: 75 * time.Millisecond, Clocks: []Clock{{Node: "n1", Rate: 0.1}},

@@ -95,7 +95,7 @@ func missingReports(findings *Findings, evidence Evidence, options Options) {
 		if o.Error == "" {
 			answered[o.Node] = true
 			votes = votes || o.Vote != ""
-			applied[o.Node] = applied[o.Node] || o.Applied > 0 && o.State != 0
+			applied[o.Node] = applied[o.Node] || o.Applied > 0 && o.State != ""
 		}
 	}
 	if len(answered) > 0 && (!votes || record.LacksTerms(evidence.Observations)) {

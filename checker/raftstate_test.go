@@ -50,7 +50,7 @@ func TestNodeStatusIsConsistent(t *testing.T) {
 		"a node is not heard of": {func(e *Evidence) {
 			e.Observations = append(e.Observations[:2:2], e.Observations[3:5]...)
 		}, "No status of n3 was recorded"},
-		"a state is gone": {func(e *Evidence) { e.Observations[2].State, e.Observations[5].State = 0, 0 },
+		"a state is gone": {func(e *Evidence) { e.Observations[2].State, e.Observations[5].State = "", "" },
 			"n3 never reported its state"},
 	} {
 		t.Run(name, func(t *testing.T) {

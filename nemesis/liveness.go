@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/catchup"
 	"coup/internal/nemesis/liveness"
 )
 
@@ -116,7 +117,7 @@ func (s *Scene) written(nodes []string) func() error {
 // when it was first seen to lead. Members that report no index only have to respond.
 func (s *Scene) caughtUp(ctx context.Context, leaders, members []string) func() error {
 	var leader string
-	var target uint64
+	var target catchup.Target
 	behind := Without(members, cluster.TraitsOf(s.Cluster).Witnesses...)
 	return func() error {
 		if leader == "" {
@@ -129,14 +130,14 @@ func (s *Scene) caughtUp(ctx context.Context, leaders, members []string) func() 
 			if err != nil {
 				return err
 			}
-			leader, target = claiming[len(claiming)-1], status.Applied
+			leader, target = claiming[len(claiming)-1], catchup.Target(status.Applied)
 		}
 		lagging := new(laggingError)
 		for _, id := range behind {
 			switch status, err := s.Status(ctx, id); {
 			case err != nil:
 				lagging.details = append(lagging.details, id+" does not respond")
-			case status.Applied < target:
+			case !target.Reached(status.Applied):
 				lagging.details = append(lagging.details,
 					fmt.Sprintf("%s has applied %d of the %d entries of %s", id, status.Applied, target, leader))
 			default:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/catchup"
 )
 
 // An Observer is a View that can also query individual nodes.
@@ -70,10 +71,10 @@ func (s *Scene) AwaitCaughtUp(ctx context.Context, node string) error {
 	t := cluster.TraitsOf(s.Cluster)
 	ctx, cancel := context.WithTimeout(ctx, max(StartTime, t.Start)+t.Failover+t.Restart(len(s.Cluster.Nodes())))
 	defer cancel()
-	committed := s.committed(ctx)
+	committed := catchup.Target(s.committed(ctx))
 	return Eventually(ctx, ProofPause, func() error {
 		now, err := s.statusWithLeader(ctx, node)
-		if err == nil && (now.Applied < committed || now.Leader == "" && t.Leader) {
+		if err == nil && (!committed.Reached(now.Applied) || now.Leader == "" && t.Leader) {
 			err = fmt.Errorf("%s has applied %d of %d, and its leader is %q", node, now.Applied, committed, now.Leader)
 		}
 		return err

@@ -1,6 +1,10 @@
 package nemesis
 
-import "time"
+import (
+	"time"
+
+	"coup/internal/catchup"
+)
 
 // A Watcher is a View that passes on what the run itself observes. It never waits or sends a request, so a fault that
 // relies on it also works in a sequential cluster.
@@ -63,5 +67,6 @@ func (w Watch) caughtUp(node string, earlier Watch) bool {
 	if n.Applied == 0 { // an index says more, because a node may pass requests on to the leader
 		return n.Served > earlier.Now
 	}
-	return n.Asked > earlier.Now && (n.Leader != "" || n.Served > earlier.Now) && n.Applied >= earlier.applied()
+	target := catchup.Target(earlier.applied())
+	return n.Asked > earlier.Now && (n.Leader != "" || n.Served > earlier.Now) && target.Reached(n.Applied)
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 )
@@ -20,12 +21,12 @@ type Status struct {
 	// TermDurable is true if Term has been synced to disk. coup then also checks that it never decreases, even after a
 	// crash. Most Raft libraries report a new term before they sync it, so leave this false unless you are sure.
 	TermDurable bool
-	// Applied is the index of the last log entry that the node has applied. After the last fault, coup waits until all
-	// nodes report the same index.
+	// Applied is the index of the last log entry that the node has applied. After the last fault, every node must
+	// reach an index that the leader has reported.
 	Applied uint64
-	// StateHash is a hash of the state machine after entry Applied, and must be read atomically with Applied. coup checks
-	// that nodes at the same index have the same hash.
-	StateHash uint64
+	// StateHash is a hash of the keys and values after entry Applied, as text, and must be read atomically with Applied.
+	// coup checks that nodes at the same index have the same hash.
+	StateHash string
 }
 
 // statusObserver turns the results of Server.Status into observations.
@@ -59,6 +60,6 @@ func (s *statusObserver) observe(ctx context.Context, node cluster.Node) checker
 		o.Role, o.Leader = "leader", node.ID
 	}
 	o.Term, o.Unsaved = status.Term, !status.TermDurable
-	o.Commit, o.Applied, o.State = status.Applied, status.Applied, status.StateHash
+	o.Commit, o.Applied, o.State = status.Applied, status.Applied, record.StateHash(status.StateHash)
 	return o
 }

@@ -27,13 +27,13 @@ func TestServerReportsItsStatus(t *testing.T) {
 		return connection.Observe(t.Context(), cluster.Node{ID: id, ClientURL: "fake://" + id})
 	}
 
-	statuses["n1"] = systems.Status{Leader: true, Term: 2, Applied: 7, StateHash: 11}
+	statuses["n1"] = systems.Status{Leader: true, Term: 2, Applied: 7, StateHash: "11"}
 	statuses["n2"] = systems.Status{Leader: true, Term: 1}
-	statuses["n3"] = systems.Status{Term: 2, TermDurable: true, Applied: 7, StateHash: 12}
+	statuses["n3"] = systems.Status{Term: 2, TermDurable: true, Applied: 7, StateHash: "12"}
 	first, deposed, follower := observe("n1"), observe("n2"), observe("n3")
 	require.Equal(t, "leader", deposed.Role)
 	require.Equal(t, checker.Observation{Node: "n3", Role: "follower", Leader: "n1", Term: 2, Commit: 7, Applied: 7,
-		State: 12}, follower, "a leader of an older term does not replace the current one")
+		State: "12"}, follower, "a leader of an older term does not replace the current one")
 	require.NotEmpty(t, checker.States([]checker.Observation{first, follower}).Broken)
 
 	statuses["n2"] = systems.Status{Leader: true, Term: 2}

@@ -80,7 +80,7 @@ func (n *node) routes() http.Handler {
 	route("GET /status", func(r *request, _, _, _ string) {
 		status := n.raft.BasicStatus()
 		own := Status{Leads: n.leads(), Term: status.GetTerm(), Leader: n.addresses[status.Lead], Applied: n.applied,
-			Hash: n.state.Hash}
+			Hash: n.state.hash()}
 		r.reply(string(encode(own)), nil)
 	})
 	return mux

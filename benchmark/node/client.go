@@ -26,7 +26,7 @@ type Status struct {
 	Leader string `json:"leader"` // its address; empty if unknown
 
 	Applied uint64 `json:"applied"`
-	Hash    uint32 `json:"hash"` // of the commands up to Applied
+	Hash    uint32 `json:"hash"` // of the keys, values and commands up to Applied
 }
 
 // A Client sends requests to the node at URL. It never repeats one, unless the nodes have declared that safe.

@@ -38,6 +38,15 @@ type state struct {
 // chain adds an encoded command to the hash.
 func (s *state) chain(command []byte) { s.Hash = crc32.Update(s.Hash, crc32.IEEETable, command) }
 
+// hash returns a hash of the keys, their values and all commands so far.
+func (s *state) hash() uint32 {
+	sum := s.Hash
+	for key, value := range s.Values {
+		sum += crc32.ChecksumIEEE([]byte(key + "=" + value))
+	}
+	return sum
+}
+
 type result struct {
 	Index    uint64 `json:"i"`
 	Mismatch bool   `json:"m,omitempty"`

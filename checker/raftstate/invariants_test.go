@@ -35,7 +35,9 @@ func answered(op history.Op, node string, term uint64) history.Op {
 // Catches nodes whose states differ after applying the same entry, and a false alarm for states at different entries.
 func TestStates(t *testing.T) {
 	at := func(o record.Observation, applied, state uint64) record.Observation {
-		o.Applied, o.State = applied, state
+		if o.Applied = applied; state != 0 {
+			o.State = record.NumericHash(state)
+		}
 		return o
 	}
 	for name, c := range map[string]struct {
@@ -51,7 +53,7 @@ func TestStates(t *testing.T) {
 		"nothing yet": {[]record.Observation{at(leading("n1", 1, 1), 0, 7), at(following("n2", 1, 2), 0, 8)}, "", "0 times"},
 		"not told":    {[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n2", 1, 2), 4, 0)}, "", "0 times"},
 		"no response": {[]record.Observation{at(leading("n1", 1, 1), 4, 7), {Node: "n2", Error: "refused", Applied: 4,
-			State: 8}},
+			State: "8"}},
 			"", "0 times"},
 		"two nodes apart": {
 			[]record.Observation{at(leading("n1", 1, 1), 4, 7), at(following("n2", 1, 9), 4, 8), at(following("n2", 1, 12), 4,
@@ -161,7 +163,7 @@ func TestADivergenceConcernsOnlyTheOddNode(t *testing.T) {
 	var observations []record.Observation
 	for i, node := range []string{"n2", "n1", "n3"} {
 		o := following(node, 1, 1)
-		o.Applied, o.State = 4, uint64(7+min(i, 1))
+		o.Applied, o.State = 4, record.NumericHash(uint64(7+min(i, 1)))
 		observations = append(observations, o)
 	}
 	finding := States(observations)

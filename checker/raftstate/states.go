@@ -16,8 +16,7 @@ type state struct {
 }
 
 // States checks that nodes that have applied the log up to the same entry have the same state (Raft paper, figure 3:
-// State Machine Safety). It compares the hash that each node reports with its applied index, which covers the applied
-// entries and their results.
+// State Machine Safety). It compares the hash that each node reports with its applied index.
 func States(observations []record.Observation) record.Finding {
 	finding := record.Finding{}
 	first := map[uint64]*state{} // by position
@@ -51,7 +50,7 @@ func States(observations []record.Observation) record.Finding {
 			nodes, remark = []string{odd}, " The other nodes differ only from "+odd+"."
 		}
 		finding.Add(contradiction(record.AnomalyDivergentState, a.Time, b.Time, nodes...),
-			"After applying entry %d, %s had state hash %016x at %s, but %s had %016x at %s.%s", a.HashPosition(), a.Node,
+			"After applying entry %d, %s had state hash %.200s at %s, but %s had %.200s at %s.%s", a.HashPosition(), a.Node,
 			a.State, hist.Time(a.Time), b.Node, b.State, hist.Time(b.Time), remark)
 	}
 	finding.Skipped = compared == 0

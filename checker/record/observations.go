@@ -26,7 +26,7 @@ type Observation struct {
 	Unsaved bool         `json:"unsaved,omitempty"`
 	Commit  uint64       `json:"commit,omitempty"`
 	Applied uint64       `json:"applied,omitempty"`
-	State   uint64       `json:"state,omitempty"` // hash of the entries applied up to Applied, and of their results
+	State   StateHash    `json:"state,omitempty"` // of the state machine after entry Applied
 	Reigns  []Leadership `json:"reigns,omitempty"`
 	// StateAt is the position that State belongs to, if that is not Applied: an earlier index, or a revision.
 	StateAt uint64 `json:"state_at,omitempty"`
@@ -49,7 +49,7 @@ func (o Observation) Incarnation() string {
 // HashPosition returns the position in the replicated history at which the node hashed its state, or 0 if it reported
 // no hash. Hashes at the same position must be equal.
 func (o Observation) HashPosition() uint64 {
-	if o.Error != "" || o.State == 0 {
+	if o.Error != "" || o.State == "" {
 		return 0
 	}
 	return cmp.Or(o.StateAt, o.Applied)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/run/runner"
 	"coup/raftnode/replica"
 )
@@ -102,7 +103,7 @@ func (w *World) reportRound(r *round) {
 func observation(n *node, s replica.Status) checker.Observation {
 	o := checker.Observation{
 		Node: string(n.id), Role: s.Role.String(), Term: s.Term, Leader: string(s.Leader), Vote: string(s.Vote),
-		Commit: s.Commit, Applied: s.Applied, State: s.StateHash, Wiped: n.wiped,
+		Commit: s.Commit, Applied: s.Applied, State: record.NumericHash(s.StateHash), Wiped: n.wiped,
 	}
 	for _, led := range s.Leaderships {
 		o.Reigns = append(o.Reigns, checker.Leadership(led))

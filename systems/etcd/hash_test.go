@@ -14,10 +14,12 @@ import (
 	"coup/systems"
 )
 
-// A hashedMember has one key, and records the revisions at which it is read.
+// A hashedMember has at least one key, and records the revisions at which it is read.
 type hashedMember struct {
 	revision, compacted, version uint64
 	read                         []uint64
+	extra                        int    // keys before the last one
+	value                        string // of the last key
 }
 
 func (m *hashedMember) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -28,15 +30,24 @@ func (m *hashedMember) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `{"header":{"revision":"%d"},"raftIndex":"900","raftAppliedIndex":"900"}`, m.revision)
 	default:
 		var request struct {
-			Revision     number
-			Serializable bool
+			Key             []byte
+			Revision, Limit number
+			Serializable    bool
 		}
 		_ = json.NewDecoder(r.Body).Decode(&request)
 		m.read = append(m.read, uint64(request.Revision))
 		if !request.Serializable || uint64(request.Revision) < m.compacted {
 			w.WriteHeader(http.StatusBadRequest)
 		}
-		fmt.Fprintf(w, `{"count":"1","kvs":[{"key":"aw==","mod_revision":"9","version":"%d"}]}`, m.version)
+		var page []object
+		for i := range m.extra + 1 {
+			if key := fmt.Sprintf("k%05d", i); key >= string(request.Key) {
+				page = append(page, object{"key": []byte(key), "version": number(m.version)})
+			}
+		}
+		page[len(page)-1]["value"] = []byte(m.value)
+		limit := min(len(page), int(request.Limit))
+		_ = json.NewEncoder(w).Encode(object{"kvs": page[:limit], "more": limit < len(page)})
 	}
 }
 
@@ -75,4 +86,19 @@ func TestMembersThatDifferUnderLoadAreReported(t *testing.T) {
 	different := (&hashedMember{version: 2}).observer(t, "n3")(320)
 	require.Empty(t, checker.States([]checker.Observation{first, equal}).Broken)
 	require.Len(t, checker.States([]checker.Observation{first, different}).Broken, 1)
+}
+
+func TestTheHashCoversEveryValue(t *testing.T) {
+	scanned := func(name, value string, revisions ...uint64) (o checker.Observation) {
+		observe := (&hashedMember{extra: 2 * maxPage, value: value}).observer(t, name)
+		for _, revision := range revisions {
+			require.Zero(t, o.HashPosition(), "a part of the keys is no hash")
+			o = observe(revision)
+		}
+		require.EqualValues(t, 256, o.HashPosition())
+		return o
+	}
+	underLoad := scanned("n1", "right", 256, 400, 600)
+	require.Equal(t, underLoad.State, scanned("n2", "right", 256, 256).State)
+	require.NotEqual(t, underLoad.State, scanned("n3", "wrong", 256, 256).State)
 }

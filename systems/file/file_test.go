@@ -423,7 +423,7 @@ client = ["sh", "asks.sh"]`)
 	require.Contains(t, seen("n9").Error, `has term = "seven": it must be a whole number`)
 	require.Contains(t, seen("n0").Error, "has both of and term")
 	require.Equal(t, checker.Observation{Node: "hashed", Role: "leader", Leader: "hashed", Commit: 9, Applied: 9,
-		State: 12}, seen("hashed"))
+		State: "12"}, seen("hashed"))
 	require.Equal(t, "leader", seen("capital").Role)
 	require.Equal(t, "leader", seen("boolean").Role)
 	nodes = []cluster.Node{{ID: "n2"}}

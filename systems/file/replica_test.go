@@ -5,40 +5,35 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"coup/checker/record"
 )
 
-func decodeReplica(t *testing.T, fields string) (applied, hash uint64, err error) {
+func decodeReplica(t *testing.T, fields string) (applied uint64, hash record.StateHash, err error) {
 	t.Helper()
 	var a response
 	require.NoError(t, json.Unmarshal([]byte("{"+fields+"}"), &a))
 	return replicaOf(a)
 }
 
+// Catches a hash that is taken for a missing one, rounded or truncated, so that different states compare as equal.
 func TestRoleMayReportAnIndexAndAHash(t *testing.T) {
-	for fields, want := range map[string][2]uint64{
-		``:                                 {0, 0},
-		`"applied":null,"state_hash":null`: {0, 0},
-		`"applied":7`:                      {7, 0},
-		`"applied":7,"state_hash":""`:      {7, 0},
-		`"applied":"7","state_hash":"12"`:  {7, 12},
-		`"applied":0,"state_hash":12`:      {0, 12},
-		`"applied":7,"state_hash":18446744073709551615`: {7, 1<<64 - 1},
+	for fields, want := range map[string]record.Observation{
+		``:                                                  {},
+		`"applied":null,"state_hash":null`:                  {},
+		`"applied":7`:                                       {Applied: 7},
+		`"applied":7,"state_hash":""`:                       {Applied: 7},
+		`"applied":"7","state_hash":"12"`:                   {Applied: 7, State: "12"},
+		`"applied":0,"state_hash":12`:                       {State: "12"},
+		`"applied":7,"state_hash":0`:                        {Applied: 7, State: "0"},
+		`"applied":7,"state_hash":-1`:                       {Applied: 7, State: "-1"},
+		`"applied":7,"state_hash":"00000000"`:               {Applied: 7, State: "00000000"},
+		`"applied":7,"state_hash":"e3b0c44298fc1c149afbf4"`: {Applied: 7, State: "e3b0c44298fc1c149afbf4"},
+		`"applied":7,"state_hash":100000000000000000000001`: {Applied: 7, State: "100000000000000000000001"},
 	} {
 		applied, hash, err := decodeReplica(t, fields)
 		require.NoError(t, err, fields)
-		require.Equal(t, want, [2]uint64{applied, hash}, fields)
-	}
-}
-
-// Catches a long hash that is rounded or truncated, so that different states compare as equal.
-func TestDifferentHashesStayDifferent(t *testing.T) {
-	seen := map[uint64]bool{0: true}
-	for _, text := range []string{`"e3b0c44298fc1c149afbf4c8996fb924"`, `"e3b0c44298fc1c149afbf4c8996fb925"`, `-1`, `-2`,
-		`100000000000000000000001`, `100000000000000000000002`} {
-		_, hash, err := decodeReplica(t, `"applied":7,"state_hash":`+text)
-		require.NoError(t, err)
-		require.False(t, seen[hash], text)
-		seen[hash] = true
+		require.Equal(t, want, record.Observation{Applied: applied, State: hash}, fields)
 	}
 }
 

@@ -9,7 +9,7 @@
 //	GET  /...?after=N      reads from this node's own state, once that has reached revision N
 //	POST /kv/KEY?old=OLD   writes the body if the value is OLD; otherwise returns 409 and the current value
 //	PUT  /lists/KEY        appends the body to a list; GET returns the list as JSON
-//	GET  /status           returns the node's Raft state, and a hash of the commands that it has applied
+//	GET  /status           returns the node's Raft state, and a hash of its keys, values and applied commands
 //	GET  /members          returns the voters and learners that it knows; with ?agreed=true, as confirmed by a majority
 //	PUT  /members/ID?address=HOST:PORT&role=ROLE   makes a node a voter, a learner, demoted or the leader
 //	DELETE /members/ID     removes a member
@@ -62,6 +62,8 @@ type result struct {
 type state struct {
 	mu sync.Mutex
 	content
+	// sum adds up the hashes of all cells and list elements. Snapshots omit it, so that it shows a wrong restore.
+	sum uint64
 }
 
 // content is the data in a snapshot.
@@ -81,6 +83,21 @@ func (c *content) chain(l *raft.Log) {
 	c.Index, c.Hash = l.Index, digest.Sum64()
 }
 
+// hashOf returns the hash of a key's cell or, with its position as the revision, of an element of its list.
+func hashOf(key string, c cell) uint64 {
+	digest := fnv.New64a()
+	fmt.Fprintf(digest, "%q %d %s", key, c.Revision, c.Value)
+	return digest.Sum64()
+}
+
+// remove deletes a key's cell, if it has one.
+func (s *state) remove(key string) {
+	if held, found := s.Cells[key]; found {
+		s.sum -= hashOf(key, held)
+		delete(s.Cells, key)
+	}
+}
+
 func (s *state) Apply(l *raft.Log) any {
 	var c command
 	if err := json.Unmarshal(l.Data, &c); err != nil {
@@ -90,11 +107,12 @@ func (s *state) Apply(l *raft.Log) any {
 	defer s.mu.Unlock()
 	s.chain(l)
 	if c.Appends {
+		s.sum += hashOf(c.Key, cell{c.Value, uint64(len(s.Lists[c.Key]))})
 		s.Lists[c.Key], s.Last = append(s.Lists[c.Key], c.Value), l.Index
 		return result{&cell{c.Value, l.Index}, true}
 	}
 	if c.Deletes {
-		delete(s.Cells, c.Key)
+		s.remove(c.Key)
 		s.Last = l.Index
 		return result{&cell{Revision: l.Index}, true}
 	}
@@ -106,6 +124,8 @@ func (s *state) Apply(l *raft.Log) any {
 		return result{held: &held}
 	}
 	now := cell{c.Value, l.Index}
+	s.remove(c.Key)
+	s.sum += hashOf(c.Key, now)
 	s.Cells[c.Key], s.Last = now, l.Index
 	return result{&now, true}
 }
@@ -124,11 +144,11 @@ func (s *state) get(key string, list bool) (held any, last uint64) {
 	return nil, s.Last
 }
 
-// hash returns the hash of all commands so far, and the index of the last one.
-func (s *state) hash() (hash, index uint64) {
+// hash returns a hash of the keys, their values and all commands so far, and the index of the last command.
+func (s *state) hash() (hash string, index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.Hash, s.Index
+	return fmt.Sprintf("%016x", s.Hash+s.sum), s.Index
 }
 
 // await waits until the state has reached a revision.
@@ -166,7 +186,15 @@ func (s *state) Restore(r io.ReadCloser) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.content = all
+	s.content, s.sum = all, 0
+	for key, held := range s.Cells {
+		s.sum += hashOf(key, held)
+	}
+	for key, list := range s.Lists {
+		for i, element := range list {
+			s.sum += hashOf(key, cell{element, uint64(i)})
+		}
+	}
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/raftnode/client"
 	"coup/raftnode/raft"
@@ -72,7 +73,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	id := c.translator(node, string(s.ID))
 	o := checker.Observation{
 		Node: node.ID, Role: s.Role, Term: s.Term, Leader: id(s.Leader), Vote: id(s.Vote), Commit: s.Commit,
-		Applied: s.Applied, State: s.StateHash,
+		Applied: s.Applied, State: record.NumericHash(s.StateHash),
 	}
 	for _, led := range s.Reigns {
 		o.Reigns = append(o.Reigns, checker.Leadership(led))

@@ -75,9 +75,9 @@ func ReportingRun() record.Evidence {
 		for _, node := range []string{"n1", "n2", "n3"} {
 			o := record.Observation{Asked: at(s), Time: at(s) + 1, Node: node, Role: "follower", Term: 1, Leader: "n1",
 				Vote:   "n1",
-				Commit: 3, Applied: 3, State: 7}
+				Commit: 3, Applied: 3, State: "7"}
 			if s == 20 {
-				o.Commit, o.Applied, o.State = 9, 9, 8
+				o.Commit, o.Applied, o.State = 9, 9, "8"
 			}
 			if node == "n1" {
 				o.Role = "leader"

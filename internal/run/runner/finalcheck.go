@@ -80,7 +80,7 @@ func (l *loop) catchUp(load workload.Load) bool {
 	return true
 }
 
-// awaitCatchUp records the status of the nodes until they have converged.
+// awaitCatchUp records the status of the nodes until they have caught up.
 //
 // Some systems update the index that they report only with the next write, as etcd does after it installs a snapshot.
 // So the load continues now and then, except for raftnode, which must catch up without it.
@@ -88,7 +88,7 @@ func (l *loop) awaitCatchUp(load workload.Load) obligation {
 	begun := l.world.Now()
 	nudged := begun
 	lag := l.agreement(true)
-	return l.await(func() obligation {
+	left := l.await(func() obligation {
 		owed := obligation{health.Obligation{Duty: health.CatchUp}, unresponsive(nil)}
 		if round := l.round.Nodes; len(round) > 0 && round[0].Asked >= begun {
 			owed.shortfall = lag()
@@ -103,6 +103,10 @@ func (l *loop) awaitCatchUp(load workload.Load) obligation {
 		l.monitor.forget() // record what each node has applied now
 		l.step(min(limit.end(), l.injector.act(l.world.Now())))
 	})
+	if left.none() {
+		l.awaitComparison()
+	}
+	return left
 }
 
 // checkResumption runs the workload until every operation type has succeeded again, and every node that served before

@@ -160,24 +160,3 @@ func disagreement(round []checker.Observation) shortfall {
 	}
 	return shortfall{}
 }
-
-// divergence returns why the nodes have not converged yet. They must agree on a leader, and must
-// have applied everything that any node reports as committed.
-func divergence(round []checker.Observation) shortfall {
-	if why := disagreement(round); !why.none() {
-		return why
-	}
-	first := round[0]
-	for _, o := range round {
-		if o.Node == first.Node && o.Commit != o.Applied {
-			return shortfall{fmt.Sprintf("%s has applied %d entries, and its commit index is %d", o.Node, o.Applied,
-				o.Commit), []string{o.Node}}
-		}
-		if o.Applied != first.Applied || o.Commit != o.Applied {
-			return shortfall{fmt.Sprintf("%s has applied %d of %d, %s %d of %d",
-				first.Node, first.Applied, first.Commit, o.Node, o.Applied, o.Commit),
-				[]string{first.Node, o.Node}}
-		}
-	}
-	return shortfall{}
-}

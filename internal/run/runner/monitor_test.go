@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 )
 
@@ -28,11 +29,11 @@ func leadingShard(node string, shards ...string) checker.Observation {
 }
 
 // Catches a cluster that is considered settled too early. Each of these states can invalidate a run.
-func TestDisagreementAndDivergence(t *testing.T) {
+func TestDisagreement(t *testing.T) {
 	for _, test := range []struct {
-		name                     string
-		round                    []checker.Observation
-		disagreement, divergence string
+		name              string
+		round             []checker.Observation
+		disagreement, lag string
 	}{
 		{"quiet", []checker.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 9)}, "", ""},
 		{"nobody asked", nil, "no node has been queried yet", "no node has been queried yet"},
@@ -45,7 +46,7 @@ func TestDisagreementAndDivergence(t *testing.T) {
 		{"a leader that does not know", []checker.Observation{follower("n1", "n1", 3, 9), follower("n2", "n1", 3, 9)},
 			"all nodes follow n1, which is not the leader", "all nodes follow n1, which is not the leader"},
 		{"one is behind", []checker.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 8)},
-			"", "n1 has applied 9 of 9, n2 8 of 8"},
+			"", "n2 has applied 8 of 9 entries"},
 		{"a leader for each part", []checker.Observation{leadingShard("n1", "a", "b"), leadingShard("n2", "c"),
 			follower("n3", "n2", 0, 0)}, "", ""},
 		{"two leaders of a part", []checker.Observation{leadingShard("n1", "a", "b"), leadingShard("n2", "b")},
@@ -55,7 +56,8 @@ func TestDisagreementAndDivergence(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			require.Equal(t, test.disagreement, disagreement(test.round).text)
-			require.Equal(t, test.divergence, divergence(test.round).text)
+			c := rollCall{roles: true, catchUp: true, together: true, present: map[string]bool{}}
+			require.Equal(t, test.lag, c.take(test.round).text)
 		})
 	}
 }
@@ -152,16 +154,16 @@ func TestARemovedNodeIsNotALeader(t *testing.T) {
 // Catches replicas that differ only for a while, between two changes of role, and are never recorded.
 func TestMonitorRecordsDivergentReplicasOnce(t *testing.T) {
 	m := newMonitor()
-	see := func(index1, hash1, index2, hash2 uint64) []checker.Observation {
+	see := func(index1 uint64, hash1 record.StateHash, index2 uint64, hash2 record.StateHash) []checker.Observation {
 		first, second := leading("n1", 1, index1), follower("n2", "n1", 1, index2)
 		first.State, second.State = hash1, hash2
 		news, _ := m.saw([]checker.Observation{first, second})
 		return news
 	}
-	require.Len(t, see(1, 10, 1, 10), 2)
-	require.Empty(t, see(2, 20, 2, 20))
-	require.Empty(t, see(4, 40, 3, 30), "a follower may lag")
-	require.Empty(t, see(5, 50, 5, 0), "a node may omit its hash")
-	require.Len(t, checker.States(see(6, 60, 6, 61)).Broken, 1)
-	require.Empty(t, see(7, 70, 7, 71))
+	require.Len(t, see(1, "10", 1, "10"), 2)
+	require.Empty(t, see(2, "20", 2, "20"))
+	require.Empty(t, see(4, "40", 3, "30"), "a follower may lag")
+	require.Empty(t, see(5, "50", 5, ""), "a node may omit its hash")
+	require.Len(t, checker.States(see(6, "60", 6, "61")).Broken, 1)
+	require.Empty(t, see(7, "70", 7, "71"))
 }

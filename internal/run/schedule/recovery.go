@@ -7,6 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/history"
+	"coup/internal/catchup"
 	"coup/nemesis/strategy"
 )
 
@@ -31,10 +32,10 @@ type progress struct {
 	served  map[string]bool // the nodes at which a request has succeeded
 	ignores map[string]bool // the nodes at which the latest change has timed out
 	healthy time.Duration   // when the probe first passed; 0 until then
-	// applied is the highest applied index in the first round of observations, which all nodes must reach.
-	applied  uint64
+	// target comes from the first round of observations.
+	target   catchup.Target
 	observed bool // there was such a round
-	caughtUp bool // in the latest round all nodes answered, agreed on a leader and had reached applied
+	caughtUp bool // in the latest round all nodes answered, agreed on a leader and had reached target
 }
 
 func newProgress(since time.Duration) progress {
@@ -66,11 +67,12 @@ func (p *progress) observe(round []checker.Observation, agreed bool) {
 	}
 	if !p.observed {
 		for _, o := range round {
-			p.applied = max(p.applied, o.Applied)
+			p.target.Raise(o.Commit, o.Applied)
 		}
 	}
 	p.observed = true
-	p.caughtUp = agreed && !slices.ContainsFunc(round, func(o checker.Observation) bool { return o.Applied < p.applied })
+	lags := func(o checker.Observation) bool { return !p.target.Reached(o.Applied) }
+	p.caughtUp = agreed && !slices.ContainsFunc(round, lags)
 }
 
 // recovered reports whether the cluster is ready for the next episode. If clients make no progress, it waits until the

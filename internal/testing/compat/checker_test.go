@@ -179,7 +179,6 @@ var (
 	_ string                                                                                 = checker.Observation{}.Vote
 	_ uint64                                                                                 = checker.Observation{}.Commit
 	_ uint64                                                                                 = checker.Observation{}.Applied
-	_ uint64                                                                                 = checker.Observation{}.State
 	_ []checker.Reign                                                                        = checker.Observation{}.Reigns
 	_ int                                                                                    = checker.Observation{}.Wiped
 	_ history.F                                                                              = checker.OpStats{}.F

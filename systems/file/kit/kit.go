@@ -97,7 +97,7 @@ type Answer struct {
 	// Applied, in the response to "role", is the index of the last log entry that the node has applied. coup then checks
 	// that every member catches up.
 	Applied uint64 `json:"applied,omitempty"`
-	// StateHash is a hash of the node's state after entry Applied, as text, and must be read atomically with
+	// StateHash is a hash of the node's keys and values after entry Applied, as text, and must be read atomically with
 	// Applied. coup then checks that nodes at the same index have the same hash.
 	StateHash string `json:"state_hash,omitempty"`
 	// Server, in the response to "role", identifies the server behind an address that a failover may move. It must not

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/catchup"
 	"coup/internal/nemesis/turns"
 	"coup/nemesis"
 	"coup/raftnode/api"
@@ -268,7 +269,7 @@ func (m raftnodes) ready(ctx context.Context, ids []string) error {
 // when it was called.
 func (m raftnodes) caughtUp(ctx context.Context, ids []string) error {
 	return m.await(ctx, ids, func(s api.Status, committed uint64) error {
-		if s.Leader == "" || s.Applied < committed {
+		if s.Leader == "" || !catchup.Target(committed).Reached(s.Applied) {
 			return fmt.Errorf("%s has applied %d of %d, and its leader is %q", s.ID, s.Applied, committed, s.Leader)
 		}
 		return nil

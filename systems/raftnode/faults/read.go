@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/internal/catchup"
 	"coup/internal/faultspec"
 	"coup/nemesis"
 	"coup/raftnode/api"
@@ -85,10 +86,7 @@ func (r unreadDisk) read(ctx context.Context, rng nemesis.Rand, outcome *nemesis
 	last, err := r.write(ctx, value)
 	if err == nil {
 		err = r.nodes.await(ctx, outcome.Targets, func(s api.Status, _ uint64) error {
-			if s.Applied < last {
-				return fmt.Errorf("%s has applied %d of %d", s.ID, s.Applied, last)
-			}
-			return nil
+			return catchup.Target(last).Lag(string(s.ID), s.Applied)
 		})
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"coup/cluster"
+	"coup/internal/catchup"
 	"coup/nemesis"
 	"coup/raftnode/api"
 	"coup/raftnode/raft/confchange"
@@ -103,7 +104,7 @@ func (r *upstreamFault) move(ctx context.Context) error {
 	}
 	committed := highestCommit(r.statuses(ctx, nodes))
 	after, err := awaitStatus(ctx, nodes, r.peer, func(s api.Status) error {
-		if s.Upstream == "" || string(s.Upstream) == was || s.Applied < committed {
+		if s.Upstream == "" || string(s.Upstream) == was || !catchup.Target(committed).Reached(s.Applied) {
 			return fmt.Errorf("%s lost its upstream %s; now its upstream is %q, and it has applied %d of %d", r.peer, was,
 				s.Upstream, s.Applied, committed)
 		}

@@ -199,6 +199,7 @@ func (d *Disk) logMapping(n *inode, diskSize int64, replaced pageMap) *record {
 	c := n.content
 	r := &record{keys: []*inode{n}, inodes: []*inode{n}, pages: replaced, sizeBefore: c.diskSize, size: diskSize,
 		undo: undoMapping}
+	n.content.forgetEarlierEnds()
 	d.log(r)
 	c.diskSize, c.mapped = diskSize, d.clock
 	return r
@@ -217,6 +218,10 @@ func undoMapping(d *Disk, r *record, lost *cluster.LostData) error {
 		return err
 	})
 }
+
+// forgetEarlierEnds notes that a record carries the file's inode. A new size can survive only in a later record, so it
+// cannot be one that the file had before.
+func (c *content) forgetEarlierEnds() { c.ends = c.ends[max(0, len(c.ends)-1):] }
 
 // logSize records a file's size ahead of its data. If only the record survives, the file ends in zeros.
 func (d *Disk) logSize(n *inode, size int64) { d.logMapping(n, size, nil).sizeOnly = true }

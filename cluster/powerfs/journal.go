@@ -64,6 +64,9 @@ func (d *Disk) logNames(keys, inodes []*inode, from, to entry, undo func(d *Disk
 
 // logAttributes records a change of the mode, the owner, the times or the extended attributes of an inode.
 func (d *Disk) logAttributes(n *inode, undo func(path string) error) {
+	if n.content != nil {
+		n.content.forgetEarlierEnds()
+	}
 	d.log(&record{keys: []*inode{n}, inodes: []*inode{n}, undo: func(d *Disk, r *record, lost *cluster.LostData) error {
 		lost.Attributes++
 		return undo(d.path(r.inodes[0]))

@@ -85,7 +85,7 @@ func testModel(t *testing.T, rules durability.Rules) {
 		return
 	}
 	dir := memoryDir(t)
-	stats, err := durability.Run(durability.Config{Rules: rules, Sequences: 400, Exact: true, Want: rules.Outcomes(),
+	config := durability.Config{Rules: rules, Sequences: 400, Exact: true, Want: rules.Outcomes(),
 		Skip: []durability.Kind{durability.WriteInFsync}, // FUSE makes the write wait
 		New: func() (durability.FileSystem, error) {
 			m, err := mountNew(dir, modeledRules(rules))
@@ -93,9 +93,15 @@ func testModel(t *testing.T, rules durability.Rules) {
 				return nil, err
 			}
 			return &modeled{m, durability.Dir{Path: m.point}}, nil
-		}})
+		}}
+	stats, err := durability.Run(config)
 	require.NoError(t, err)
 	t.Logf("%+v", stats)
+
+	// This sequence changes an inode after two appends, and loses only the second.
+	config.Seed, config.Sequences, config.Want = 1615, 1, 0
+	_, err = durability.Run(config)
+	require.NoError(t, err)
 }
 
 func TestPowerLossFollowsTheExt4Model(t *testing.T) { testModel(t, durability.Ext4) }

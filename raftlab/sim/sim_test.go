@@ -434,8 +434,13 @@ func TestAMajorityIsNeverLost(t *testing.T) {
 				w.ambientFault.rot = time.Second
 				w.spoil(n)
 			}
-			members, _ := w.configured()
-			for _, voters := range [][]raft.NodeID{members.Voters, members.Outgoing} {
+			committed, index := w.check.CommittedConfiguration()
+			quorums := [][]raft.NodeID{committed.Voters, committed.Outgoing}
+			// Any other configuration of a running node is outdated.
+			if node := w.informant(); node != nil && node.ConfigurationIndex() >= index {
+				quorums = append(quorums, node.Configuration().Voters, node.Configuration().Outgoing)
+			}
+			for _, voters := range quorums {
 				gone := len(w.absent(voters))
 				require.True(t, len(voters) == 0 || 2*gone < len(voters), "seed %d: %d of %v", seed, gone, voters)
 				lost += gone

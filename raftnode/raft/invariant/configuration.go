@@ -14,6 +14,16 @@ type settlement struct {
 	Configuration
 }
 
+// CommittedConfiguration returns the latest configuration that any node has committed, and the index of its entry. Both
+// are zero before the first.
+func (c *Checker) CommittedConfiguration() (Configuration, uint64) {
+	if len(c.settled) == 0 {
+		return Configuration{}, 0
+	}
+	latest := c.settled[len(c.settled)-1]
+	return latest.Configuration, latest.index
+}
+
 // gathered is a configuration as reported by Node.Configurations.
 type gathered struct {
 	index uint64

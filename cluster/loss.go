@@ -20,6 +20,9 @@ type LostData struct {
 	// that did not fit.
 	Files     LostFiles `json:"files,omitzero"`
 	MoreFiles int       `json:"more_files,omitempty"`
+	// UnseenSyncs means that the node may have synced this data: it never called fsync, and coup could not see its calls
+	// of sync and syncfs.
+	UnseenSyncs bool `json:"unseen_syncs,omitempty"`
 }
 
 // Add adds the counts and the files of m to l.
@@ -27,6 +30,7 @@ func (l *LostData) Add(m LostData) {
 	l.Appended, l.Pages, l.Names = l.Appended+m.Appended, l.Pages+m.Pages, l.Names+m.Names
 	l.Attributes, l.MoreFiles = l.Attributes+m.Attributes, l.MoreFiles+m.MoreFiles
 	l.TornPages += m.TornPages
+	l.UnseenSyncs = l.UnseenSyncs || m.UnseenSyncs
 	for _, f := range m.Files.All() {
 		l.AddFile(f)
 	}

@@ -87,6 +87,10 @@ const ErrorHeld = "held"
 // reported that change to other clients.
 const ErrorLate = "told_late"
 
+// ErrorDelayedReplica is the prefix of the Error of a comparison of replicas, one of which is configured to apply
+// changes later than the operation may wait.
+const ErrorDelayedReplica = "delayed_replica"
+
 // ErrorImpossible is the prefix of the Error of an operation whose response no correct system could give, such as
 // "no such table" after the table was created. It makes the history invalid, whatever the operation's outcome.
 const ErrorImpossible = "impossible_response"

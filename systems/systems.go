@@ -86,6 +86,8 @@ type Settings struct {
 	Omit      string          // the words of the client's declaration that the run does without, separated by spaces
 	Cluster   cluster.Options // how nodes are started
 	Results   string          // the results directory, for the log of a client that fails to build; may be empty
+	// FailoverLoss is true if the declared guarantee allows a failover to lose writes.
+	FailoverLoss bool
 }
 
 // An OptionError reports an invalid value for a command-line option.

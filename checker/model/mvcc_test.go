@@ -142,6 +142,18 @@ func TestAReadMaySeeAPurgeHalfDone(t *testing.T) {
 	requireKind(t, "", checkRetention(ops), "an entry is published before the purge has chosen its last one")
 }
 
+// Catches a gradual purge that is accused because it timed out, and a loss that it hides.
+func TestAGradualPurgeOfUnknownOutcomeIsInDoubt(t *testing.T) {
+	const halfway = "publish 1 @10; purge ?; publish 2 @20; publish 3 @30; read =[[20,2],[30,3]];"
+	finding := checkRetention(sequential(t, halfway+"read =[[30,3]]"))
+	require.Empty(t, finding.Broken)
+	require.Len(t, finding.Unknown, 1)
+	require.Contains(t, finding.Unknown[0], gradualRemoval)
+
+	requireKind(t, record.AnomalyRetainedLost, checkRetention(sequential(t, halfway+"publish 4 @40; read =[]")),
+		"the purge had chosen its last entry before this one was published")
+}
+
 // Catches one divergence that is reported as several bugs.
 func TestDivergenceExplainsLaterAnomaliesOfOtherKeys(t *testing.T) {
 	ops := sequential(t, "write 1 !busy; read =1 @5; write 1 @10; read-at 10")

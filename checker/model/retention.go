@@ -228,11 +228,29 @@ func (l trimmedLog) checkExplained(reads, removals []headRange) {
 		if read.low > matched {
 			matched, explained = read.high, match(read, map[int]bool{})
 		}
-		if !explained {
+		if !explained && l.continuesRemoval(read, used, removals, explains) {
+			l.undecided = fmt.Sprintf("the read at %s %s", hist.Time(read.op.Return), gradualRemoval)
+		} else if !explained {
 			l.reportHead(read, slices.Concat(removals, reads), obstacles)
 			return
 		}
 	}
+}
+
+const gradualRemoval = "found more entries gone than an earlier one, so either they are lost, or a removal that had " +
+	"timed out was still in progress. Raise --op-timeout until removals succeed"
+
+// continuesRemoval reports whether a read may have seen a later stage of a removal of unknown outcome, which another
+// read has seen halfway. That removal had chosen its last entry by the end of the other read.
+func (l trimmedLog) continuesRemoval(read headRange, used map[int]headRange, removals []headRange,
+	explains func(int, headRange) bool) bool {
+	for i, r := range removals {
+		if halfway, taken := used[i]; taken && r.op.Outcome == history.Info && read.low <= l.endDuring(halfway.op).high &&
+			explains(i, read) {
+			return true
+		}
+	}
+	return false
 }
 
 func byInvocation(a, b headRange) int { return cmp.Compare(a.op.Invoke, b.op.Invoke) }

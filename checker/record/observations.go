@@ -36,6 +36,8 @@ type Observation struct {
 	// Address is what an endpoint resolved to, and Server identifies the server that responded there, if it can tell.
 	Address string `json:"address,omitempty"`
 	Server  string `json:"server,omitempty"`
+	// Rival identifies another primary that new connections to the endpoint reach, while open ones still reach Server.
+	Rival string `json:"rival,omitempty"`
 }
 
 // Incarnation returns a name for the node's current incarnation, within which it must not forget durable state.

@@ -102,10 +102,16 @@ func (n *Node) DiskLimits(context.Context) []string {
 		return nil
 	}
 	limits := n.disk.Limits()
-	if life := n.crash.current.Load(); n.options.Loses && life != nil && !life.InterceptsSyncs {
+	if n.missesSyncs() {
 		limits = append(limits, cluster.SyncfsLimit)
 	}
 	return limits
+}
+
+// missesSyncs reports whether a power loss may discard what sync or syncfs has made durable.
+func (n *Node) missesSyncs() bool {
+	life := n.crash.current.Load()
+	return n.options.Loses && life != nil && !life.InterceptsSyncs
 }
 
 // Start starts the node, with no faults on its disk or clock.
@@ -175,6 +181,7 @@ func (n *Node) Cut(ctx context.Context, chance *rand.Rand) error {
 		return errors.Join(err, n.disk.Keep(ctx))
 	}
 	lost, failed := n.disk.LoseAt(ctx, n.crash.watcher.TakeLoss(), chance)
+	lost.UnseenSyncs = lost != (cluster.LostData{}) && n.missesSyncs() && !n.disk.SawSync()
 	n.lost = &lost
 	return errors.Join(err, cluster.LossError(failed))
 }

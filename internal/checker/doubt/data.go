@@ -9,4 +9,6 @@ var (
 	Unsettled = define("unsettled", "a final index below a committed one",
 		"The node reported it before the healed cluster had acknowledged a write.")
 	StillConverging = define("still-converging", "final reads that differ", "A failover or power loss was still going on.")
+	UnseenSyncs     = define("unseen-syncs", "any failure after a power loss",
+		"The program never called `fsync`, and coup could not intercept `sync` and `syncfs` on its machine.")
 )

@@ -20,6 +20,8 @@ var (
 	EndedEarly  = define("no-time-to-restart", "an exit without a crash", "The run ended before the node could serve again.")
 	WrongClock  = define("wrong-clock", "an exit, or an abort of a child process",
 		"The node's clock was wrong, but it gave another reason, or no `max_clock_offset` is declared.")
+	UnseenSender = define("unseen-sender", "an abort of a child process that logged no reason",
+		"Its parent may have sent the signal, which coup cannot see in containers or on nodes that it did not start.")
 	FailedProbe = define("failed-probe", "a restart by the kubelet without a recent fault",
 		"A busy machine can fail a probe too.")
 	StartProbe = define("start-probe", "a crash of a child process before the server listens, also in its first start",

@@ -90,6 +90,17 @@ func (j judge) probeSignal(notice record.Incident) string {
 	return ""
 }
 
+// mayBeParentsAbort reports whether a line is the notice of a death by SIGABRT from an unknown sender, and no other
+// line shows that a process has failed by itself.
+func (j judge) mayBeParentsAbort(notice record.Incident) bool {
+	onlyNotice := func(i record.Incident) bool {
+		return noticedSignal(i.Log[0]).Name == "SIGABRT" && onlyClaimsDeath(i.Log[0], j.Patterns)
+	}
+	return j.UnseenSenders && onlyNotice(notice) && !slices.ContainsFunc(j.run.Incidents, func(i record.Incident) bool {
+		return i.Kind == record.IncidentLogged && len(i.Log) > 0 && coincide(i, notice) && !onlyNotice(i)
+	})
+}
+
 // nameProcess returns a sentence with the kernel's name for the process in a notice of a death, or "".
 func (j judge) nameProcess(notice record.Incident) string {
 	for _, i := range slices.Concat([]record.Incident{notice}, j.run.Incidents) {

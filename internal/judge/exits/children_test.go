@@ -42,6 +42,7 @@ func TestCrashOfAChildProcess(t *testing.T) {
 		sent, noted = nodelog.ParentSent + "SIGABRT", "worker 7 was terminated by signal 6"
 		raised      = nodelog.Raised + "SIGABRT"
 	)
+	contained := func() *story { return serving().with(func(s *story) { s.rules.UnseenSenders = true }) }
 	aborted := record.Exit{Status: "signal: aborted", RestartedBy: cluster.RestartedByParent}
 	for name, c := range map[string]struct {
 		*story
@@ -67,6 +68,9 @@ func TestCrashOfAChildProcess(t *testing.T) {
 		"on a full disk":         {serving().files(10, faultspec.FilesRefused).logs(11, abort), "disk-error-log"},
 		"which is no segfault":   {serving().files(10, faultspec.FilesRefused).logs(11, segv), "inconclusive"},
 		"beyond the clock limit": {skewed(1).logs(11, abort), "inconclusive"},
+		"by an unseen sender":    {contained().logs(11, abort).logs(11, noted), "inconclusive"},
+		"but with a reason":      {contained().logs(11, "a: a.c:1: f: Assertion `n' failed.").logs(11, abort), "logged-crash"},
+		"or another signal":      {contained().logs(11, segv), "logged-crash"},
 	} {
 		require.Equal(t, c.want, c.outcome(), name)
 	}

@@ -41,6 +41,8 @@ type Rules struct {
 	// ParentRestartTime is how long the run waited for a parent to restart its server. It is 0 in older records, whose
 	// runs waited for cluster.ParentRestartTime whatever their Start.
 	ParentRestartTime time.Duration `json:"parent_restart_ns,omitempty"`
+	// UnseenSenders means that coup cannot see which process has sent a signal, as in containers.
+	UnseenSenders bool `json:"unseen_senders,omitempty"`
 }
 
 // Patterns is the stored form of systems.ExitPatterns.

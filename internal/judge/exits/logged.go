@@ -130,6 +130,9 @@ func (j judge) logLine(i record.Incident) ruling {
 		assessed = doubted(doubt.MachineResources, " It leaks that resource, or the machine lacks it.")
 	case isAbort(d.said.Status) && !j.NoClockGuard && j.beyondClockLimit(i):
 		assessed = doubted(doubt.WrongClock, " Its clock was beyond the declared limit, so it may have stopped on purpose.")
+	case served && !d.broken && j.mayBeParentsAbort(i):
+		assessed = doubted(doubt.UnseenSender, " It gave no reason, and its parent may have sent that signal. Run with "+
+			"--env netns, where coup sees the sender, or make the parent stop its children with SIGKILL.")
 	case damage.undeclared():
 		assessed = doubted(doubt.DamagedFiles, damage.advice())
 	case damage.exposed:

@@ -28,6 +28,7 @@ func (s Setup) exitRules() exits.Rules {
 	rules.QuorumLossExit = t.QuorumLossExit
 	rules.ExpectedErrors = t.ExpectedErrors
 	rules.Members = members(s.Options)
+	rules.UnseenSenders = s.Options.Environment == "docker" || t.Attached != nil
 	if s.System != nil {
 		rules.Patterns = exits.Patterns(systems.ExitPatternsOf(s.System))
 		added, _ := s.upgradeRules()

@@ -86,7 +86,7 @@ func same(a, b checker.Observation) bool {
 	}
 	return a.Role == b.Role && a.Term == b.Term && a.Leader == b.Leader && a.Vote == b.Vote && a.Unsaved == b.Unsaved &&
 		a.Wiped == b.Wiped && slices.Equal(a.Reigns, b.Reigns) && slices.Equal(a.Of, b.Of) && a.Address == b.Address &&
-		a.Server == b.Server
+		a.Server == b.Server && a.Rival == b.Rival
 }
 
 // claimed returns the terms in which a node reports that it is or was the leader.

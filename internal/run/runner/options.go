@@ -197,7 +197,7 @@ func (o Options) Settings() systems.Settings {
 			Leases: o.leaseReads() > 0, NodeArguments: arguments,
 			KeyPrefix: o.KeyPrefix,
 		},
-		Isolation: o.Isolation, Results: o.Results,
+		Isolation: o.Isolation, Results: o.Results, FailoverLoss: o.guarantee().FailoverLoss.Allowed,
 	}
 }
 

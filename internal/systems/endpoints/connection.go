@@ -33,6 +33,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	t.observed(o)
 	if o.Error = c.system.redact(o.Error); o.Error == "" {
 		o.Address, o.Server = strings.TrimPrefix(node.ClientURL, "http://"), c.system.secrets.Text(o.Server)
+		o.Rival = c.system.secrets.Text(o.Rival)
 	}
 	if t.Reader && o.Role != "" { // it may lead to the primary, but is not a second one
 		o.Role = "follower"

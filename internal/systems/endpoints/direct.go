@@ -28,6 +28,7 @@ type direct struct {
 	load      load
 	observers map[string]chan *link // by node; each holds its link unless that is in use
 	emptied   sync.Map              // has the nodes at which a status request found a primary without the namespace
+	sightings sync.Map              // by node: the latest sighting
 	ended     context.Context
 	end       context.CancelFunc
 	requests  sync.WaitGroup
@@ -55,8 +56,9 @@ type link struct {
 	session  session // nil if there is none
 	address  string  // of session
 	opened   time.Time
-	lost     bool // the latest status request got no response on an open session
-	verified bool // session has seen the namespace
+	lost     bool     // the latest status request got no response on an open session
+	verified bool     // session has seen the namespace
+	primary  sighting // the first status request that found the current primary
 }
 
 func (d *direct) link(t *target, within *budget) *link {
@@ -138,6 +140,7 @@ func (d *direct) Observe(ctx context.Context, node cluster.Node) checker.Observa
 	d.requests.Go(func() {
 		defer func() { d.observers[node.ID] <- l }()
 		o := checker.Observation{Node: node.ID}
+		fresh := d.sighting(node.ID)
 		switch st, err := l.status(d.ended); {
 		case err != nil:
 			if o.Error = err.Error(); st.primary && errors.Is(err, errNoData) {
@@ -146,6 +149,7 @@ func (d *direct) Observe(ctx context.Context, node cluster.Node) checker.Observa
 		case st.primary:
 			d.system.noteHazards(l.target, st.hazards)
 			o.Role, o.Server = "leader", l.target.identify(st, time.Now())
+			o.Rival = l.rival(fresh, st)
 		default:
 			o.Role = "follower"
 		}

@@ -173,7 +173,10 @@ func (s *System) Connect(o systems.Settings, nodes func() []cluster.Node) (syste
 	case s.sqlState().chosen:
 		inner, err = s.connectSQL(o, namespace)
 	case s.builtIn():
-		inner = newDirect(s, namespace, load{cmp.Or(o.Workload, workload.Default), cmp.Or(o.Isolation, s.Isolation())})
+		d := newDirect(s, namespace, load{cmp.Or(o.Workload, workload.Default), cmp.Or(o.Isolation, s.Isolation())})
+		if inner = d; o.FailoverLoss {
+			d.watchRivals()
+		}
 	default:
 		inner, err = s.System.Connect(o, nodes)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/history"
 	"coup/internal/workload/sqlspec"
 )
 
@@ -125,15 +126,39 @@ func (a *audit) commitBarrier() int64 {
 	return barrier
 }
 
+// delayQueries return the milliseconds for which a replica is configured to hold back changes.
+var delayQueries = map[Protocol]string{
+	PostgreSQL: "SELECT setting FROM pg_settings WHERE name = 'recovery_min_apply_delay'",
+	MySQL:      "SELECT 1000 * max(DESIRED_DELAY) FROM performance_schema.replication_applier_configuration",
+}
+
+// refuseDelay fails the audit if its node is configured not to apply a barrier in time, and reports whether it is.
+func (a *audit) refuseDelay() bool {
+	milliseconds, _ := strconv.Atoi(a.do("%s", delayQueries[a.config.Protocol]).value())
+	if errors.As(a.err, new(*serverError)) { // the server or the user lacks that table
+		a.err = nil
+	}
+	delay := time.Duration(milliseconds) * time.Millisecond
+	end, limited := a.ctx.Deadline()
+	if !limited || delay == 0 || delay < time.Until(end) {
+		return false
+	}
+	a.err = fmt.Errorf("%s: a replica is configured to apply changes after %v", history.ErrorDelayedReplica, delay)
+	return true
+}
+
 // contentAfter returns the rows of each sample, once the node has the barrier. It returns nil after an error.
 func (a *audit) contentAfter(barrier int64, samples []sample, changes []acknowledgment,
 	hasTables bool) (content [][][]string) {
-	for a.err == nil {
+	for first := true; a.err == nil; first = false {
 		reached, _ := strconv.ParseInt(a.do("SELECT value FROM @meta WHERE name = '%s'", metaBarrier).value(), 10, 64)
 		if !hasTables { // a replica that is behind is not damaged
 			a.tolerate(missing)
 		}
 		if reached >= barrier || a.err != nil {
+			break
+		}
+		if first && a.refuseDelay() {
 			break
 		}
 		select {

@@ -326,7 +326,7 @@ func checkStaleIndex(t *testing.T, s *server) {
 // checkDivergentReplica compares two independent servers, of which the second has every barrier.
 func checkDivergentReplica(t *testing.T, primary *server) {
 	replica := newServer(t, PostgreSQL)
-	replica.start()
+	replica.start("--recovery_min_apply_delay=1h") // only a standby obeys it
 	other := replica.node()
 	other.ID = "n2"
 	b, own := primary.connect(Config{Schema: "divergent"}, other), replica.connect(Config{Schema: "divergent"})
@@ -335,7 +335,9 @@ func checkDivergentReplica(t *testing.T, primary *server) {
 		on.sql(row{key: "k1"}.newList("1"))
 	}
 	require.Equal(t, history.OK, b.do(sqlspec.Comparison).Type)
-	own.sql("UPDATE @lists SET n = n + 100")
+	own.sql("UPDATE @meta SET value = 0 WHERE name = '" + metaBarrier + "'")
+	require.Regexp(t, "^"+history.ErrorDelayedReplica+": .* after 1h0m0s. The node is n2", b.do(sqlspec.Comparison).Error)
+	own.sql("UPDATE @meta SET value = 1e18", "UPDATE @lists SET n = n + 100")
 	require.Contains(t, b.do(sqlspec.Comparison).Error, history.ErrorImpossible+": replicas at rest differ")
 	own.sql("UPDATE @lists SET n = n - 100", "DROP INDEX @lists_gin")
 

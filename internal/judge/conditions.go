@@ -1,0 +1,75 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/history"
+	"coup/internal/checker/doubt"
+	"coup/internal/judge/failure"
+	"coup/nemesis"
+)
+
+// This file has the doubts about conditions under which a correct system looks broken.
+
+// rivalNotice is how long new connections may have reached another primary before coup noticed it.
+const rivalNotice = 5 * time.Second
+
+// mayFollow reports whether a reason is a failure that did not show before a time.
+func mayFollow(r checker.Reason, since time.Duration) bool {
+	return failure.IsSymptom(r) && (r.Anomaly == nil || r.Anomaly.At == 0 || r.Anomaly.At >= since)
+}
+
+// doubtUnseenSyncs makes failures inconclusive if they follow a power loss that may have discarded synced data.
+func doubtUnseenSyncs(events []nemesis.Event, report *checker.Report) {
+	for _, e := range events {
+		for _, process := range e.Processes {
+			if process.Lost != nil && process.Lost.UnseenSyncs {
+				castDoubt(report, func(r checker.Reason) bool { return mayFollow(r, e.Start) }, doubt.UnseenSyncs,
+					"The program never called fsync, and coup cannot see sync(2) or syncfs(2) on this machine. If the "+
+						"program relies on those, run with --lose-unsynced=false.")
+				return
+			}
+		}
+	}
+}
+
+// doubtRivalPrimaries makes a violation of a declared guarantee inconclusive if it concerns a period in which an
+// endpoint led to two primaries. The failover that would allow a loss then has no known time.
+func doubtRivalPrimaries(observations []checker.Observation, report *checker.Report) {
+	for i, o := range observations {
+		if o.Rival == "" {
+			continue
+		}
+		until := record.Never
+		ends := func(later checker.Observation) bool { return later.Node == o.Node && later.Rival == "" }
+		if n := slices.IndexFunc(observations[i:], ends); n >= 0 {
+			until = observations[i+n].Time
+		}
+		concerns := func(r checker.Reason) bool {
+			return r.Checker == checker.NameConsistency && mayFollow(r, o.Asked-rivalNotice) &&
+				(r.Anomaly == nil || r.Anomaly.Since <= until)
+		}
+		castDoubt(report, concerns, doubt.RivalPrimary, fmt.Sprintf("At %s, new connections to %s reached another primary "+
+			"(%s) than the open ones (%s). Make the proxy close its connections at a failover, or list each server in "+
+			"--endpoints.", inSeconds(o.Time), o.Node, o.Rival, o.Server))
+	}
+}
+
+// doubtDelayedReplica makes the failure of the final reads inconclusive if a replica may not have the last changes yet.
+func doubtDelayedReplica(ops []history.Op, report *checker.Report) {
+	for _, op := range ops {
+		if why, delayed := strings.CutPrefix(op.Error, history.ErrorDelayedReplica+": "); delayed {
+			unread := func(r checker.Reason) bool {
+				return r.Verdict == checker.Unavailable && r.Anomaly != nil && r.Anomaly.Kind == record.AnomalyOperationOutage
+			}
+			castDoubt(report, unread, doubt.DelayedReplica, "The replicas could not be compared, because "+why+
+				". Remove the delay, or set --op-timeout above it.")
+			return
+		}
+	}
+}

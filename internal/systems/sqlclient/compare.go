@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -126,19 +127,25 @@ func (a *audit) commitBarrier() int64 {
 	return barrier
 }
 
-// delayQueries return the milliseconds for which a replica is configured to hold back changes.
-var delayQueries = map[Protocol]string{
-	PostgreSQL: "SELECT setting FROM pg_settings WHERE name = 'recovery_min_apply_delay'",
-	MySQL:      "SELECT 1000 * max(DESIRED_DELAY) FROM performance_schema.replication_applier_configuration",
+// configuredDelay returns for how long a replica holds back changes on purpose, or 0 if it does not tell.
+func (s *script) configuredDelay() (delay time.Duration) {
+	if s.config.Protocol == PostgreSQL {
+		setting := s.do("SELECT setting FROM pg_settings WHERE name = 'recovery_min_apply_delay'").value()
+		delay, _ = time.ParseDuration(setting + "ms")
+	} else if status := s.do("SHOW REPLICA STATUS"); len(status.rows) > 0 {
+		if i := slices.Index(status.columns, "SQL_Delay"); i >= 0 {
+			delay, _ = time.ParseDuration(status.rows[0][i] + "s")
+		}
+	}
+	if errors.As(s.err, new(*serverError)) { // the server lacks that statement, or the user the privilege
+		s.err = nil
+	}
+	return delay
 }
 
 // refuseDelay fails the audit if its node is configured not to apply a barrier in time, and reports whether it is.
 func (a *audit) refuseDelay() bool {
-	milliseconds, _ := strconv.Atoi(a.do("%s", delayQueries[a.config.Protocol]).value())
-	if errors.As(a.err, new(*serverError)) { // the server or the user lacks that table
-		a.err = nil
-	}
-	delay := time.Duration(milliseconds) * time.Millisecond
+	delay := a.configuredDelay()
 	end, limited := a.ctx.Deadline()
 	if !limited || delay == 0 || delay < time.Until(end) {
 		return false

@@ -133,6 +133,17 @@ func TestMariaDBOnRealServers(t *testing.T) {
 		{"that a check constraint is not enforced", "ALTER TABLE @items DROP CONSTRAINT items_check"},
 		{"a half-applied schema change", "ALTER TABLE @lists ALTER gen SET DEFAULT 7"},
 	})
+	checkConfiguredDelay(t, s)
+}
+
+// checkConfiguredDelay makes a MariaDB server a delayed replica, which never connects.
+func checkConfiguredDelay(t *testing.T, s *server) {
+	session := s.database(Config{}).open(t.Context(), s.node())
+	defer session.close()
+	require.Zero(t, session.configuredDelay())
+	session.do("CHANGE MASTER TO master_host = '127.0.0.1', master_delay = 3600")
+	require.Equal(t, time.Hour, session.configuredDelay())
+	require.NoError(t, session.err)
 }
 
 func TestPostgreSQLOnRealServers(t *testing.T) {

@@ -92,7 +92,8 @@ func mysqlRows(rows driver.Rows, err error) (found result, _ error) {
 	if err != nil {
 		return found, mysqlError(err)
 	}
-	values := make([]driver.Value, len(rows.Columns()))
+	found.columns = rows.Columns()
+	values := make([]driver.Value, len(found.columns))
 	for err = rows.Next(values); err == nil; err = rows.Next(values) {
 		row := make([]string, len(values))
 		for i, value := range values {

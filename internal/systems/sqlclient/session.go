@@ -44,6 +44,8 @@ func makeRoom[T any](prepared map[string]T, release func(T) error) error {
 type result struct {
 	rows  [][]string // NULL is an empty string
 	count int64      // the rows that it returned or, if it is not a query, matched
+	// columns has the names of the columns, only in MySQL.
+	columns []string
 }
 
 // value returns the first column of the first row, or "".

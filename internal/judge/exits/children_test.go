@@ -69,8 +69,9 @@ func TestCrashOfAChildProcess(t *testing.T) {
 		"which is no segfault":   {serving().files(10, faultspec.FilesRefused).logs(11, segv), "inconclusive"},
 		"beyond the clock limit": {skewed(1).logs(11, abort), "inconclusive"},
 		"by an unseen sender":    {contained().logs(11, abort).logs(11, noted), "inconclusive"},
-		"but with a reason":      {contained().logs(11, "a: a.c:1: f: Assertion `n' failed.").logs(11, abort), "logged-crash"},
-		"or another signal":      {contained().logs(11, segv), "logged-crash"},
+		"but with a reason": {contained().logs(11, "a: a.c:1: f: Assertion `n' failed.").logs(11, abort),
+			"logged-crash"},
+		"or another signal": {contained().logs(11, segv), "logged-crash"},
 	} {
 		require.Equal(t, c.want, c.outcome(), name)
 	}

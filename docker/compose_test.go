@@ -117,6 +117,11 @@ volumes: {prepared: {}}`, "IMAGE", y.image)), 0o644))
 		t.Skip("this machine cannot cut the power of containers")
 	}
 	require.Empty(t, write(t, c.Nodes()[0], "file=unsynced"))
+	ask(t, c.Nodes()[1])
+	response, err := http.Get(c.Nodes()[0].ClientURL + "/fetch?url=http://b:8080")
+	require.NoError(t, err)
+	defer response.Body.Close()
+	require.Equal(t, http.StatusOK, response.StatusCode, "the nodes of a copy reach each other")
 	first := a.All()[0].Host.parts[0]
 	require.NoError(t, first.cutPower(t.Context(), nil))
 	data, err := contents(t.Context(), y.engine, first.id, "/data")

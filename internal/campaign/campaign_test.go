@@ -43,10 +43,3 @@ func TestRunsInProgressAreRecorded(t *testing.T) {
 		func(seed uint64) bool { seeds = append(seeds, seed); return len(seeds) > 1 })
 	require.ElementsMatch(t, []uint64{5, 6, 7}, seeds)
 }
-
-func TestOnlyACompleteTallyPasses(t *testing.T) {
-	require.Equal(t, checker.Pass, Tally{checker.Pass: 2}.Verdict(true))
-	require.Equal(t, checker.Inconclusive, Tally{checker.Pass: 2}.Verdict(false))
-	require.Equal(t, checker.Inconclusive, Tally{}.Verdict(true))
-	require.Equal(t, checker.Violation, Tally{checker.Pass: 2, checker.Violation: 1, checker.Harness: 1}.Verdict(false))
-}

@@ -7,7 +7,6 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
-	"coup/internal/judge/outcome"
 )
 
 // A Tally counts the parts of a test, such as runs, cells or shards, by their verdicts.
@@ -20,15 +19,6 @@ func Count[P any](parts []P, verdict func(P) checker.Verdict) Tally {
 		t[verdict(p)]++
 	}
 	return t
-}
-
-// Verdict is the verdict of [outcome.Combine], for a test with too many parts to keep.
-func (t Tally) Verdict(complete bool) checker.Verdict {
-	var parts []outcome.Outcome
-	for verdict := range t {
-		parts = append(parts, outcome.Of("", verdict))
-	}
-	return outcome.Combine(complete, parts...).Verdict
 }
 
 // String returns text such as "3 runs, 2 pass, 1 violation".

@@ -29,8 +29,8 @@ func TestAThreadThatDiesIsADoubt(t *testing.T) {
 		strings.Repeat(reset, 2*maxSignatures) + pythonDeath + "Gap: in the log\n": "Gap: in the log",
 		reset + "\nDuring handling of the above exception, another exception occurred:\n\n" + pythonFrames +
 			"KeyError: 'connection'\n": "KeyError: 'connection'",
-		"Exception in thread \"apply-1\" java.lang.IllegalStateException: gap\n\tat A.run(A.java:1)\n": "IllegalStateException",
-		"thread 'tokio-runtime-worker' (9) panicked at src/log.rs:5:9:\nassertion failed: a < b\n":     "assertion failed",
+		"Exception in thread \"apply-1\" java.lang.IllegalStateException: gap\n":                   "gap",
+		"thread 'tokio-runtime-worker' (9) panicked at src/log.rs:5:9:\nassertion failed: a < b\n": "assertion failed",
 		reset: "",
 		"Exception in thread \"io-3\" java.net.SocketException: Broken pipe\n":                      "",
 		"thread '<unnamed>' panicked at src/net.rs:1:1:\nErr value: Os { kind: ConnectionReset }\n": "",

@@ -36,6 +36,7 @@ func TestOnlyRunsThatTestedTooLittleAreOutvoted(t *testing.T) {
 			seeds.Add(run)
 		}
 		require.Equal(t, c.want, seeds.Outcome(true).Verdict, name)
+		require.Equal(t, checker.Worst(c.want, checker.Inconclusive), seeds.Outcome(false).Verdict, name)
 	}
 	require.Equal(t, checker.Inconclusive, Combine(true, pass, pass, short).Verdict, "other parts have no votes")
 }

@@ -12,7 +12,7 @@ var acceptable = []string{
 	RateLimit, ValueSize, NeverServed, SecondPrimary, RolledBack, SilentNode, StuckObject, OrphanedLock,
 	StartingStatus, SlowFailover, Unproven, RefusedFault, HealedEarly, RefusedMaintenance, LostEffect, DroppedChange,
 	LaggingLearner, DamagedFiles, RefusedWrites, PermittedExit, ErrorBeforeExit, DeadThread, ParentRestarts,
-	MachineResources, ServedAgain, WrongClock, FailedProbe, StartProbe, InternalError, RefusedKind,
+	MachineResources, ServedAgain, WrongClock, FailedProbe, StartProbe, UnseenSender, InternalError, RefusedKind,
 }
 
 // Acceptable reports whether a system may list a doubt as accepted.

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/history"
+	"coup/internal/checker/doubt"
 )
 
 // stopped makes the first fault stop a node, and moves the operations during that fault to another node.
@@ -128,6 +129,15 @@ func TestVerdicts(t *testing.T) {
 		}, Options{MaxGap: 5 * time.Second}, Inconclusive,
 			"No operation succeeded from 20.100 s to 26.010 s, although a quorum was " +
 				"healthy; 2 were attempted. However, coup was stalled for 5.7 of these 5.9 s: its process or the whole machine stood still. Repeat the run on a less busy machine."},
+		"a long gap that is within its limit without the starvation": {starvedGap(20_200, 22_000),
+			Options{MaxGap: 5 * time.Second}, Inconclusive,
+			"No operation succeeded from 20.100 s to 26.010 s, although a quorum was healthy; 2 were attempted. However, " +
+				"nodes waited for a CPU for 1.8 of these 5.9 s, so the failure is not confirmed. Repeat the run on a less " +
+				"busy machine."},
+		"a long gap that outlasts the starvation": {starvedGap(20_200, 22_000), Options{MaxGap: 3 * time.Second},
+			Unavailable, ""},
+		"a long gap in which the nodes hardly ran": {starvedGap(20_200, 24_700), Options{MaxGap: time.Second},
+			Inconclusive, ""},
 		"a short standstill excuses no long gap": {func(e *Evidence) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
 			e.Ops = append(e.Ops, failed(read(90, 20_100, 26_000, 0)))
@@ -375,5 +385,24 @@ func TestCheckersThatDisagree(t *testing.T) {
 func throttle(e *Evidence) {
 	for from := time.Duration(0); from < e.Timeline.End; from += at(100) {
 		e.Stalls = append(e.Stalls, Span{From: from, To: from + at(90)})
+	}
+}
+
+// starvedGap makes nothing succeed for 5.9 s, and starves the nodes between two times in milliseconds.
+func starvedGap(from, to int) func(*Evidence) {
+	return func(e *Evidence) {
+		e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
+		e.Ops = append(e.Ops, failed(read(90, 20_100, 26_000, 0)))
+		e.Starved = []Span{{From: at(from), To: at(to)}}
+	}
+}
+
+// A soak repeats a window only with the doubt OftenStalled.
+func TestAStallExplainsAnOutageOnlyIfTheRestIsWithinTheLimit(t *testing.T) {
+	for limit, want := range map[time.Duration]string{5 * time.Second: doubt.OftenStalled, 2 * time.Second: doubt.Stalled} {
+		e := passingRun()
+		starvedGap(20_200, 23_200)(&e)
+		e.Stalls, e.Starved = e.Starved, nil
+		require.Equal(t, want, Judge(t.Context(), e, Options{MaxGap: limit}).Reasons[0].Doubt)
 	}
 }

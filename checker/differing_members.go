@@ -45,7 +45,7 @@ func differingMembers(e Evidence, f Fault, options Options) (Reason, bool) {
 		if excuse := record.StallExcuse(e, healthy); excuse != "" {
 			return Reason{Verdict: Inconclusive, Doubt: doubt.Stalled, Text: reason.Text + " However, " + excuse}, true
 		}
-		return reason, true
+		return unlessStarved(reason, e, healthy, membership.MaxDisagreement+options.Failover), true
 	}
 	return Reason{}, false
 }

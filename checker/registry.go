@@ -178,7 +178,7 @@ func concludeRecipe(j checkState) (string, []Reason) {
 	recipe := *j.options.Recipe
 	recipe.Steps = Steps(j.evidence)
 	j.report.Recipe = &recipe
-	return recipe.Bound(), append(record.Limit(progress.SlowSteps(recipe)),
+	return recipe.Bound(), append(record.Limit(confirmedSteps(j.evidence, recipe)),
 		record.Doubted(doubt.OftenStalled, progress.ExcusedSteps(j.evidence, recipe))...)
 }
 

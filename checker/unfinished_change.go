@@ -39,7 +39,7 @@ func unfinishedChange(e Evidence, f Fault, options Options) (Reason, bool) {
 	if excuse := record.StallExcuse(e, Span{From: anomaly.Since, To: last.Return}); excuse != "" {
 		return Reason{Verdict: Inconclusive, Doubt: doubt.Stalled, Text: reason.Text + " However, " + excuse}, true
 	}
-	return reason, true
+	return unlessStarved(reason, e, Span{From: anomaly.Since, To: last.Return}, limit), true
 }
 
 // workingRequests returns the kinds of request that the system has acknowledged in any fault.

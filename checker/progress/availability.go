@@ -40,8 +40,9 @@ func Availability(evidence record.Evidence, options Options) record.Finding {
 			record.AddDoubt(&a.found, doubt.Interrupted, "The run was interrupted before its final reads had finished.")
 		} else if len(missing) > 0 {
 			holder, held := silentHolder(evidence, missing[0])
+			final := record.Span{From: evidence.Timeline.Final, To: evidence.Timeline.End}
 			a.report(record.Anomaly{Kind: record.AnomalyOperationOutage, Key: missing[0], Since: held},
-				record.Span{From: evidence.Timeline.Final, To: evidence.Timeline.End},
+				final, final.Length(),
 				"%d of %d final reads never succeeded: %s.%s",
 				len(missing), written, hist.List(missing, 5), holder)
 		}
@@ -175,9 +176,10 @@ func (a *availability) summarizeOutages() {
 	}
 }
 
-// report records a failure within a span. It records an unknown result instead if the machine was stalled during the
-// span, or if an interrupt ended the span before it was long enough to be an outage.
-func (a *availability) report(anomaly record.Anomaly, within record.Span, format string, arguments ...any) {
+// report records a failure within a span that has exceeded a limit. It records an unknown result instead if the machine
+// was stalled or starved during the span, or if an interrupt ended the span before it was long enough to be an outage.
+func (a *availability) report(anomaly record.Anomaly, within record.Span, limit time.Duration, format string,
+	arguments ...any) {
 	text := fmt.Sprintf(format, arguments...)
 	if size := a.evidence.Scope.MinValueSize; size > 0 && a.onlyReadsSucceeded() {
 		record.AddDoubt(&a.found, doubt.ValueSize, fmt.Sprintf("%s However, no write ever succeeded, and every value had "+
@@ -191,7 +193,11 @@ func (a *availability) report(anomaly record.Anomaly, within record.Span, format
 		return
 	}
 	if excuse := record.StallExcuse(a.evidence, within); excuse != "" {
-		record.AddDoubt(&a.found, doubt.Stalled, text+" However, "+excuse)
+		id := doubt.Stalled
+		if limit < within.Length() && within.Length()-a.evidence.Stalled(within) < limit {
+			id = doubt.OftenStalled
+		}
+		record.AddDoubt(&a.found, id, text+" However, "+excuse)
 		return
 	}
 	if why := outsideFault(a.evidence, a.options); why != "" {
@@ -205,7 +211,16 @@ func (a *availability) report(anomaly record.Anomaly, within record.Span, format
 	if within.To < record.LoadPhase(a.evidence).To { // a failure that outlasts the workload has no particular time
 		anomaly.At = within.To // no later fault can have caused it
 	}
-	a.found.Add(anomaly, "%s", text)
+	a.accuse(anomaly, record.StarvationExcuse(a.evidence, within, limit), "%s", text)
+}
+
+// accuse records a failure, or a doubt if there is an excuse from record.StarvationExcuse.
+func (a *availability) accuse(anomaly record.Anomaly, excuse, format string, arguments ...any) {
+	if excuse != "" {
+		record.AddDoubt(&a.found, doubt.Starved, fmt.Sprintf(format, arguments...)+" However, "+excuse)
+		return
+	}
+	a.found.Add(anomaly, format, arguments...)
 }
 
 func (a *availability) summary(format string, arguments ...any) {

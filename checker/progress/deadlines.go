@@ -99,7 +99,10 @@ func doubtAbout(missed record.Incident, e record.Evidence, options Options) (id,
 	if quorum < waited.Length()/2 {
 		return doubt.PlannedExits, "planned exits left no quorum for most of that time. Use a longer --max-leadership."
 	}
-	return doubt.Stalled, record.BlameStall(missed.Stalled, waited.Length())
+	if why := record.BlameStall(missed.Stalled, waited.Length()); why != "" {
+		return doubt.Stalled, why
+	}
+	return doubt.Starved, record.BlameStarvation(record.Overlap(e.Starved, waited), waited.Length(), missed.Limit)
 }
 
 // setupMistake returns why the test's own settings or client may have made a goal unreachable, or "".

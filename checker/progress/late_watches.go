@@ -22,8 +22,12 @@ func (a *availability) lateNotifications() {
 	var since time.Duration // when the change that first missed was acknowledged, or else when first returned
 	var first *history.Op
 	var how string
+	var excuse string // empty if any delay is confirmed
 	count := 0
-	late := func(op *history.Op, from time.Duration, format string, arguments ...any) {
+	late := func(op *history.Op, from time.Duration, waited record.Span, format string, arguments ...any) {
+		if count == 0 || excuse != "" {
+			excuse = record.StarvationExcuse(a.evidence, waited, a.options.maxWait())
+		}
 		if count++; first == nil || op.Return < first.Return {
 			first, since, how = op, from, fmt.Sprintf(format, arguments...)
 		}
@@ -40,7 +44,7 @@ func (a *availability) lateNotifications() {
 				} else if record.StallExcuse(a.evidence, waited) != "" {
 					a.apply(excuses.Stall(waited))
 				} else {
-					late(op, op.Return, "%s", strings.TrimPrefix(op.Error, history.ErrorLate+": "))
+					late(op, op.Return, waited, "%s", strings.TrimPrefix(op.Error, history.ErrorLate+": "))
 				}
 			}
 			through, waited, open := received(op)
@@ -56,7 +60,7 @@ func (a *availability) lateNotifications() {
 				continue
 			}
 			if waited.From = max(waited.From, changes[at].by); a.waitedTooLong(op, waited) {
-				late(op, changes[at].by,
+				late(op, changes[at].by, waited,
 					"process %d received the changes of %s only up to revision %d, although later ones had been acknowledged by %s",
 					op.Process, key.Key, through, hist.Time(changes[at].by))
 			}
@@ -70,7 +74,7 @@ func (a *availability) lateNotifications() {
 	if first.F == history.WatchStream {
 		anomaly.At = min(first.Return, since+a.options.maxWait()) // a later fault may have ended the stream
 	}
-	a.found.Add(anomaly,
+	a.accuse(anomaly, excuse,
 		"%d clients that waited for a change were notified too late although the cluster was healthy, the first by %s at %s: %s.",
 		count, first.Node, hist.Time(first.Return), how)
 }

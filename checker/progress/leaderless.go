@@ -59,7 +59,7 @@ func lastGap(e record.Evidence, options Options) record.Span {
 func (a *availability) blockedHealing() {
 	for _, f := range a.evidence.Faults {
 		if last := lastGap(a.evidence, a.options); BlockedByOutage(a.evidence, f, a.options) {
-			a.report(record.Anomaly{Kind: record.AnomalyOutage, Since: last.From}, last,
+			a.report(record.Anomaly{Kind: record.AnomalyOutage, Since: last.From}, last, last.Length(),
 				"No working leader was seen from %s to %s although a quorum responded, so %s could not be healed.",
 				hist.Time(last.From), hist.Time(last.To), faultname.Printed(f.Name))
 		}

@@ -40,7 +40,8 @@ func (a *availability) failedMaintenance() {
 		switch {
 		case len(retries) > 1 && len(record.ActiveDuring(a.evidence.Faults, span)) <= 1 &&
 			a.exceeds(span, a.options.MaxGap):
-			a.found.Add(record.Anomaly{Kind: record.AnomalyMaintenance, Operation: last.Operation, Nodes: nodes, At: f.Begun},
+			a.accuse(record.Anomaly{Kind: record.AnomalyMaintenance, Operation: last.Operation, Nodes: nodes, At: f.Begun},
+				record.StarvationExcuse(a.evidence, span, a.options.MaxGap),
 				"The maintenance operation %s stopped working: %s on %s failed from %s to %s, while the cluster served. "+
 					"The last error: %s", last.Operation, format.Of(len(retries), "call"), hist.List(nodes, 5),
 				hist.Time(span.From), hist.Time(span.To), last.Error)

@@ -66,7 +66,7 @@ func (a *availability) reportGroup(group []overdue, l limit) {
 	}
 	failures := len(a.found.Broken)
 	if first.id == "" {
-		a.report(anomalyOf(first.Streak, l), shownSpan(first.Streak), "%s", text)
+		a.report(anomalyOf(first.Streak, l), shownSpan(first.Streak), l.time, "%s", text)
 	} else {
 		record.AddDoubt(&a.found, first.id, text+" "+first.why)
 	}

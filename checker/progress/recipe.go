@@ -77,12 +77,12 @@ func p99(ops []history.Op, within record.Span) (latency time.Duration, ok, invok
 	return time.Duration(latencies.ValueAtQuantile(99)) * time.Microsecond, ok, invoked
 }
 
-// maxOutage returns the longest outage that a step may cause: two election timeouts.
-func (r Recipe) maxOutage() time.Duration { return 2 * r.ElectionTimeout }
+// MaxOutage returns the longest outage that a step may cause: two election timeouts.
+func (r Recipe) MaxOutage() time.Duration { return 2 * r.ElectionTimeout }
 
 // late reports whether a step's outage exceeded the bound, excluding the time in which coup itself was stalled.
 func (r Recipe) late(s Step) bool {
-	return r.ElectionTimeout > 0 && s.Unavailable.Length()-s.Stalled > r.maxOutage()
+	return r.ElectionTimeout > 0 && s.Unavailable.Length()-s.Stalled > r.MaxOutage()
 }
 
 // LateSteps returns a sentence for each step that exceeded the bound.
@@ -106,7 +106,7 @@ func SlowSteps(r Recipe) (reasons []record.Reason) {
 
 func (r Recipe) describeLate(s Step) string {
 	return fmt.Sprintf("During %s, no operation succeeded for %s, starting at %s. The limit is two election timeouts, %v.",
-		s.Name, millis(s.Unavailable.Length()), hist.Time(s.Unavailable.From), r.maxOutage())
+		s.Name, millis(s.Unavailable.Length()), hist.Time(s.Unavailable.From), r.MaxOutage())
 }
 
 // Bound returns a sentence that states the bound and whether the steps met it.
@@ -118,7 +118,7 @@ func (r Recipe) Bound() string {
 	if late := len(LateSteps(r)); late > 0 {
 		word = fmt.Sprintf("%d of %d steps", late, len(r.Steps))
 	}
-	return fmt.Sprintf("%s caused an outage longer than two election timeouts, %v.", word, r.maxOutage())
+	return fmt.Sprintf("%s caused an outage longer than two election timeouts, %v.", word, r.MaxOutage())
 }
 
 // Table returns a header row followed by one row per step.

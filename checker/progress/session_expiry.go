@@ -1,6 +1,7 @@
 package progress
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -22,6 +23,9 @@ func (a *availability) unexpiredLease() {
 	if !model.PropertiesOf(options.Model).Leases {
 		return
 	}
+	var anomaly record.Anomaly
+	var text, excuse string
+keys:
 	for _, key := range record.Keys(evidence) {
 		var lastSign time.Duration // latest activity of any client that may hold the key
 		leased := false
@@ -38,14 +42,20 @@ func (a *availability) unexpiredLease() {
 				continue
 			}
 			bound := longestLease + 2*options.Failover
-			if !leased || !a.overdue(excuses.Expire, record.Span{From: lastSign, To: op.Invoke}, bound) {
+			silent := record.Span{From: lastSign, To: op.Invoke}
+			if !leased || !a.overdue(excuses.Expire, silent, bound) {
 				continue
 			}
-			a.found.Add(record.Anomaly{Kind: record.AnomalyUnexpiredLease, Key: key.Key, Since: lastSign},
-				"%s was still held at %s, although its holder had been silent since %s: without a fault, a session or lease "+
-					"must expire within %v.", key.Key, hist.Time(op.Invoke), hist.Time(lastSign), bound)
-			return
+			anomaly = record.Anomaly{Kind: record.AnomalyUnexpiredLease, Key: key.Key, Since: lastSign}
+			text = fmt.Sprintf("%s was still held at %s, although its holder had been silent since %s: without a fault, "+
+				"a session or lease must expire within %v.", key.Key, hist.Time(op.Invoke), hist.Time(lastSign), bound)
+			if excuse = record.StarvationExcuse(a.evidence, silent, bound); excuse == "" {
+				break keys
+			}
 		}
+	}
+	if text != "" {
+		a.accuse(anomaly, excuse, "%s", text)
 	}
 }
 

@@ -28,7 +28,10 @@ type Evidence struct {
 	// Stalls are the periods in which coup's own process got no CPU time, as on an overloaded machine. What clients
 	// observed then says little about the nodes.
 	Stalls []Span
-	Jumps  []Jump // jumps of the machine's clock
+	// Starved are the periods that a node on this machine lost by waiting for a CPU. Unlike stalls, they are subtracted
+	// from no delay, and so cannot lead to a pass; see [StarvationExcuse].
+	Starved []Span
+	Jumps   []Jump // jumps of the machine's clock
 	// Findings are problems that the runner detected and that no other record shows, such as a node crash or an
 	// interrupt.
 	Findings []Reason
@@ -90,8 +93,11 @@ func (e Evidence) HealedAt() time.Duration {
 }
 
 // Stalled returns how long coup itself was stalled within a span.
-func (e Evidence) Stalled(within Span) (sum time.Duration) {
-	for _, s := range e.Stalls {
+func (e Evidence) Stalled(within Span) time.Duration { return Overlap(e.Stalls, within) }
+
+// Overlap returns how much of some spans is within another.
+func Overlap(spans []Span, within Span) (sum time.Duration) {
+	for _, s := range spans {
 		sum += max(0, min(s.To, within.To)-max(s.From, within.From))
 	}
 	return sum

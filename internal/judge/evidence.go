@@ -39,7 +39,7 @@ func evidenceOf(r rundir.Record, actions ActionLogCheck) checker.Evidence {
 		Plan: info.Plan, Timeline: info.Timeline, Stalls: info.Stalls, Jumps: info.Jumps, Endpoints: info.Endpoints,
 		Ops: r.Ops, Observations: r.Observations, Looks: r.Looks, Incidents: slices.Clone(r.Incidents),
 		Problems: slices.Clone(info.Problems), Findings: slices.Clone(info.Findings), Damage: slices.Clone(r.Damage),
-		Changed: r.Changed, UnderWay: r.UnderWay, Scope: recordedScope(info, r.Faults),
+		Changed: r.Changed, UnderWay: r.UnderWay, Scope: recordedScope(info, r.Faults), Starved: info.Starved,
 	}
 	if info.SetupError != nil {
 		e.Findings = append(e.Findings,
@@ -65,6 +65,7 @@ func evidenceOf(r rundir.Record, actions ActionLogCheck) checker.Evidence {
 	e.Findings = append(e.Findings, membershipDoubts(e, events)...)
 	checkActionLogs(&e, r, events, actions)
 	info.Check.Processes.Apply(&e)
+	doubtStarvedStarts(&e)
 	return e
 }
 

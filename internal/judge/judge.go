@@ -68,8 +68,9 @@ func Diagnose(ctx context.Context, dir string) (checker.Report, error) {
 }
 
 // IfStopped returns the quick verdict that the run in dir would get if it were stopped now, without its action logs.
-// now is the time on its clock, and stalls are those of the machine so far.
-func IfStopped(ctx context.Context, dir string, now time.Duration, stalls []checker.Span) (checker.Report, error) {
+// now is the time on its clock, and stalls and starved are the lost times so far, as in checker.Evidence.
+func IfStopped(ctx context.Context, dir string, now time.Duration,
+	stalls, starved []checker.Span) (checker.Report, error) {
 	r, err := rundir.Read(dir)
 	if err != nil {
 		return checker.Report{}, err
@@ -77,6 +78,7 @@ func IfStopped(ctx context.Context, dir string, now time.Duration, stalls []chec
 	r.UnderWay = false
 	r.Info.Ended = new(time.Now())
 	r.Info.Stalls = stalls
+	r.Info.Starved = starved
 	r.Info.Timeline.End = now
 	r.Info.Timeline.Interrupted = true
 	r.Info.Check.ActionLogs = false

@@ -18,8 +18,9 @@ import (
 type Soak struct {
 	MaxOutage time.Duration // 0 selects checker.MaxGap
 
-	faults []*soakFault
-	idle   time.Duration // since the last successful operation
+	faults  []*soakFault
+	idle    time.Duration // since the last successful operation
+	starved time.Duration // the part of idle that nodes lost by waiting for a CPU
 }
 
 // A Window is one judged run of a soak.
@@ -30,6 +31,8 @@ type Window struct {
 	Served bool // an operation succeeded
 	// Before is the time until its first successful operation, and After is the time since its last one.
 	Before, After time.Duration
+	// StarvedBefore and StarvedAfter are the parts of those that nodes lost by waiting for a CPU.
+	StarvedBefore, StarvedAfter time.Duration
 }
 
 // A soakFault sums up one fault type over all windows.
@@ -63,7 +66,26 @@ func (s *Soak) Add(w Window) []checker.Reason {
 			f.why = count.Reasons[n-1]
 		}
 	}
-	return s.outageAtBoundary(w)
+	excuse := s.starvationAtBoundary(w)
+	reasons := s.outageAtBoundary(w)
+	if len(reasons) > 0 && excuse != "" {
+		return []checker.Reason{{Verdict: checker.Inconclusive, Checker: checker.NameAvailability, Doubt: doubt.Starved,
+			Text: reasons[0].Text + " However, " + excuse}}
+	}
+	return reasons
+}
+
+// starvationAtBoundary returns why a lack of CPU time may explain an outage that spans the start of a window, or "".
+func (s *Soak) starvationAtBoundary(w Window) string {
+	if w.First {
+		s.starved = 0
+	}
+	s.starved += w.StarvedBefore
+	excuse := record.BlameStarvation(s.starved, s.idle+w.Before, cmp.Or(s.MaxOutage, checker.MaxGap))
+	if w.Served {
+		s.starved = w.StarvedAfter
+	}
+	return excuse
 }
 
 func (s *Soak) fault(p checker.Plan) *soakFault {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,12 +24,11 @@ import (
 // swelling is a cluster whose data has grown by 100 MiB whenever it is measured.
 type swelling struct {
 	inprocess.Cluster
-	size int64
+	size atomic.Int64
 }
 
 func (c *swelling) Footprint(context.Context, string, bool) (footprint.Node, error) {
-	c.size += 100 << 20
-	return footprint.Node{Data: c.size}, nil
+	return footprint.Node{Data: c.size.Add(100 << 20)}, nil
 }
 
 // limited is a system that declares how much its data may grow.

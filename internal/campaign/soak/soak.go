@@ -71,6 +71,9 @@ type Window struct {
 	// exclude machine stalls.
 	Before time.Duration `json:"before_ns"`
 	After  time.Duration `json:"after_ns"`
+	// StarvedBefore and StarvedAfter are the parts of those that nodes lost by waiting for a CPU.
+	StarvedBefore time.Duration `json:"starved_before_ns,omitempty"`
+	StarvedAfter  time.Duration `json:"starved_after_ns,omitempty"`
 	// Again is the number of keys from earlier windows that were read again at the end of this one.
 	Again int `json:"read_again,omitempty"`
 	// Age is that of the cluster at the end of the window.
@@ -433,6 +436,8 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, setup runner.Setup
 		Memory: memory, Before: before, After: after, since: since,
 		Again: len(again), Age: k.report.Age.After(evidence, checker.Never),
 	}
+	w.StarvedBefore = facts.Overlap(evidence.Starved, checker.Span{To: before})
+	w.StarvedAfter = facts.Overlap(evidence.Starved, checker.Span{From: evidence.Timeline.End - after, To: checker.Never})
 	reasons := judge.Window{Report: checked, Plan: info.Plan}.Reasons()
 	if w.Stalled = ctx.Err() == nil && k.mayRepeat(evidence, reasons); !w.Stalled {
 		w.Tested = testedTime(w.Took, evidence)

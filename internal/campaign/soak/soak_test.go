@@ -136,6 +136,14 @@ func TestAnOutageCountsAcrossWindows(t *testing.T) {
 	}
 }
 
+func TestStarvationPutsAnOutageAcrossWindowsInDoubt(t *testing.T) {
+	const idle, starved = 12 * time.Second, 3 * time.Second
+	k := &soaking{Soak: Soak{WindowEnded: func(Window) {}}, report: newReport(t.TempDir())}
+	require.NoError(t, k.addWindow(Window{Number: 1, OK: 5, After: idle, StarvedAfter: starved}, nil))
+	require.NoError(t, k.addWindow(Window{Number: 2, OK: 5, Before: idle, StarvedBefore: starved}, nil))
+	require.Equal(t, checker.Inconclusive, k.report.Verdict)
+}
+
 // Catches a killed soak that keeps no record of its finished windows, and one that passes although it was cut short or
 // a window is missing.
 func TestAKilledSoakLeavesItsWindows(t *testing.T) {

@@ -13,15 +13,17 @@ import (
 // even on a machine that never recovers.
 const maxRepeats = 3
 
-// mayRepeat reports whether a window with these reasons has missed a pass only because the machine was stalled for much
-// of it, and is to be repeated. The last window of a replay has the recorded faults, so no other can replace it.
+// mayRepeat reports whether a window with these reasons has missed a pass only because the machine was stalled,
+// and is to be repeated. The last window of a replay has the recorded faults, so no other can replace it.
 func (k *soaking) mayRepeat(e checker.Evidence, reasons []checker.Reason) bool {
-	return progress.OftenStalled(e) && k.repeats < maxRepeats && !k.keepsAll && followFromStalls(reasons)
+	stalled := progress.OftenStalled(e) || slices.ContainsFunc(reasons, isStalledDelay)
+	return stalled && k.repeats < maxRepeats && !k.keepsAll && followFromStalls(reasons)
 }
 
 // followFromStalls reports whether there are reasons, and stalls fully explain each: too little was tested, or a delay
 // is within its limit without them. A delay that exceeds its limit even so is not explained.
 func followFromStalls(reasons []checker.Reason) bool {
-	unexplained := func(r checker.Reason) bool { return r.Doubt != doubt.OftenStalled }
-	return len(reasons) > 0 && !slices.ContainsFunc(judge.Lasting(reasons), unexplained)
+	return len(reasons) > 0 && len(slices.DeleteFunc(judge.Lasting(reasons), isStalledDelay)) == 0
 }
+
+func isStalledDelay(r checker.Reason) bool { return r.Doubt == doubt.OftenStalled }

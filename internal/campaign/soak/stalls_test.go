@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	facts "coup/checker/record"
 	"coup/internal/checker/doubt"
 )
 
@@ -22,7 +23,9 @@ func TestOnlyWhatAStallExplainsIsRepeated(t *testing.T) {
 	var k soaking
 	require.True(t, k.mayRepeat(frozen, []checker.Reason{excusedDelay}))
 	require.False(t, k.mayRepeat(frozen, nil))
-	require.False(t, k.mayRepeat(checker.Evidence{Timeline: frozen.Timeline}, []checker.Reason{excusedDelay}))
+	few := []checker.Reason{{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Gap: facts.GapCoverage}}
+	require.True(t, k.mayRepeat(frozen, few))
+	require.False(t, k.mayRepeat(checker.Evidence{Timeline: frozen.Timeline}, few))
 	for _, other := range []checker.Reason{
 		{Verdict: checker.Violation, Checker: checker.NameLinearizability},
 		{Verdict: checker.Unavailable, Checker: checker.NameAvailability},

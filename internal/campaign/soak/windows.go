@@ -33,7 +33,7 @@ const maxKeptWindows = 20
 func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
 	k.recorded = w.Number
 	judged := judge.Window{Report: w.Report, Plan: plan, First: w.Number <= max(1, k.first), Served: w.OK > 0,
-		Before: w.Before, After: w.After}
+		Before: w.Before, After: w.After, StarvedBefore: w.StarvedBefore, StarvedAfter: w.StarvedAfter}
 	across := k.judge.Add(judged)
 	reasons := append(judged.Reasons(), across...)
 	w.Stalled = w.Stalled && len(across) == 0 && followFromStalls(reasons) // a later check may find more

@@ -5,7 +5,9 @@ var (
 	Stalled = define("stalled", "an outage, a missed deadline or a harness error",
 		"coup got no CPU time for a fifth of that period.")
 	OftenStalled = define("often-stalled", "a delay beyond its limit",
-		"It is within the limit without the stalls, but those took a fifth of the run.")
+		"It is within the limit without the stalls, but those took a fifth of it, or of the run.")
+	Starved = define("starved", "an outage, a missed deadline or a late notification",
+		"Nodes waited for a CPU for two thirds of that period, or for a tenth and the rest is within the limit.")
 	Interrupted = define("interrupted", "an outage at the end of a run",
 		"The run was interrupted before the outage had reached its limit.")
 	IncompleteRecord = define("incomplete-record", "an outage, a late watch or lease, or a missed deadline",

@@ -90,6 +90,13 @@ func TestAZombieCountsAsAProcess(t *testing.T) {
 	require.Equal(t, 2, use.Processes)
 }
 
+func TestThreadTimes(t *testing.T) {
+	if _, err := os.Stat("/proc/self/schedstat"); err != nil {
+		t.Skip("the kernel keeps no statistics of its scheduler")
+	}
+	require.Contains(t, threadTimes([]int{os.Getpid()}), os.Getpid())
+}
+
 func TestDataSizeOfManyFiles(t *testing.T) {
 	const files = 20_500
 	dir := t.TempDir()

@@ -2,6 +2,7 @@ package footprint
 
 import (
 	"bytes"
+	"fmt"
 	"io/fs"
 	"os"
 	"strconv"
@@ -75,6 +76,24 @@ func Measure(pids []int) (u Use, ok bool) {
 	}
 	u.Memory += shared
 	return u, ok
+}
+
+// threadTimes returns the times of all threads of some processes, by ID.
+func threadTimes(pids []int) map[int]threadTime {
+	times := map[int]threadTime{}
+	var buffer [128]byte
+	for _, pid := range pids {
+		dir := "/proc/" + strconv.Itoa(pid) + "/task/"
+		names, _ := list(dir) // it may have exited
+		for _, name := range names {
+			var t threadTime
+			id, _ := strconv.Atoi(name)
+			if _, err := fmt.Sscan(string(read(dir+name+"/schedstat", buffer[:])), &t.ran, &t.waited); err == nil {
+				times[id] = t
+			}
+		}
+	}
+	return times
 }
 
 // countFiles returns how many descriptors the process with a directory has open. Since Linux 6.2, that is the size of

@@ -6,6 +6,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/checker/doubt"
 	"coup/internal/cluster/outside"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
@@ -85,9 +86,13 @@ func (r Run) doubt(c Cluster) string {
 		return "it had only " + format.Of(c.Nodes, "node")
 	case c.Starved && !violated && slow:
 		return "the machine was overloaded"
+	case c.Report.Verdict == checker.Inconclusive && slices.ContainsFunc(adverse, followsStarvation):
+		return "its nodes were starved of CPU"
 	}
 	return ""
 }
+
+func followsStarvation(r checker.Reason) bool { return r.Doubt == doubt.Starved }
 
 func (c Cluster) neverServed() bool { return c.Report.Stats.OK == 0 }
 

@@ -34,6 +34,7 @@ type Info struct {
 	Plan    []checker.Plan  `json:"plan"`              // one per fault type
 	Recipe  *Recipe         `json:"recipe,omitempty"`
 	Stalls  []checker.Span  `json:"stalls,omitempty"` // see checker.Evidence
+	Starved []checker.Span  `json:"starved,omitempty"`
 	Jumps   []checker.Jump  `json:"clock_jumps,omitempty"`
 	Check   CheckOptions    `json:"check"`
 	Scope   checker.Scope   `json:"scope,omitzero"` // see checker.Evidence

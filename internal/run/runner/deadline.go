@@ -14,10 +14,27 @@ type deadline struct {
 	loop           *loop
 	begun, lasts   time.Duration
 	stalledAtBegin time.Duration
+	confirms       bool // see confirmingDeadline
 }
 
 func (l *loop) deadline(lasts time.Duration) deadline {
-	return deadline{l, l.world.Now(), lasts, l.stalled()}
+	return deadline{loop: l, begun: l.world.Now(), lasts: lasts, stalledAtBegin: l.stalled()}
+}
+
+// confirmingDeadline returns a deadline that accuses the system if it is missed. It waits on for as long as the nodes
+// were starved of CPU, up to a bound. A run in which such a wait ends during that extension is inconclusive.
+func (l *loop) confirmingDeadline(lasts time.Duration) deadline {
+	d := l.deadline(lasts)
+	d.confirms = !l.hasBackgroundFaults()
+	return d
+}
+
+// extension returns how much longer the deadline lasts because the nodes were starved.
+func (d deadline) extension() time.Duration {
+	if !d.confirms {
+		return 0
+	}
+	return min(d.loop.starvation.since(d.begun), record.MaxExtension*d.lasts)
 }
 
 // stalled returns the World's total stall time. Simulated worlds never stall.
@@ -29,12 +46,25 @@ func (l *loop) stalled() time.Duration {
 }
 
 func (d deadline) end() time.Duration {
-	return d.begun + d.lasts + d.loop.stalled() - d.stalledAtBegin
+	return d.begun + d.lasts + d.loop.stalled() - d.stalledAtBegin + d.extension()
 }
 
 // over reports whether the budget is used up. It reads the clock first, so that any stall up to that reading extends
 // the budget.
-func (d deadline) over() bool { return d.loop.world.Now() >= d.end() }
+func (d deadline) over() bool {
+	l := d.loop
+	now := l.world.Now()
+	left := d.end() - now
+	if extension := d.extension(); left > 0 && left <= extension {
+		if l.overruns == nil {
+			l.overruns = map[time.Duration]overrun{}
+		}
+		l.overruns[d.begun] = overrun{limit: d.lasts, starved: extension}
+	} else if d.confirms {
+		delete(l.overruns, d.begun)
+	}
+	return left <= 0
+}
 
 // drive runs a generator until the budget is used up.
 func (d deadline) drive(g workload.Generator) {

@@ -49,7 +49,7 @@ func (l *loop) await(owed func() obligation, ask func(obligation, deadline)) obl
 		}
 		limit, known := limits[o.Obligation]
 		if !known {
-			limit = l.deadline(l.bound(o.Duty))
+			limit = l.confirmingDeadline(l.bound(o.Duty))
 			limits[o.Obligation] = limit
 		}
 		if l.overdue(o, limit) {

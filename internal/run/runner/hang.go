@@ -72,7 +72,8 @@ func (r *running) provesOutage(ctx context.Context, l *loop, world *realtime) bo
 		return false
 	}
 	stalls, _ := world.stalls.seen()
-	report, err := judge.IfStopped(ctx, r.Run.Dir(), l.world.Now(), stalls)
+	now := l.world.Now()
+	report, err := judge.IfStopped(ctx, r.Run.Dir(), now, stalls, l.starvation.expected(now))
 	return err == nil && slices.ContainsFunc(report.DistinctFailures, func(f checker.Failure) bool {
 		return f.Verdict == checker.Unavailable && f.Known == ""
 	})

@@ -198,7 +198,7 @@ func (l *loop) healthy(now time.Duration, state schedule.Recovery) bool {
 	p.SetLagging(!lag.none() && !p.afterRound)
 	if owed := p.owed(now); owed.Duty != health.None || !lag.none() {
 		if p.wait.limit == nil {
-			p.wait.limit = new(l.deadline(l.healthBound()))
+			p.wait.limit = new(l.confirmingDeadline(l.healthBound()))
 		}
 		if !l.overdue(owed, *p.wait.limit) {
 			return false
@@ -241,7 +241,7 @@ func (l *loop) overdue(owed obligation, limit deadline) bool {
 	if owed.Duty == health.BeReliable && l.probe.Undecided() {
 		limit.lasts *= undecidedLimits
 	}
-	return limit.over() && (owed.Duty != health.Resume || l.excusedFor(owed.nodes, l.successes.first) <= 0)
+	return (owed.Duty != health.Resume || l.excusedFor(owed.nodes, l.successes.first) <= 0) && limit.over()
 }
 
 // giveUpOn stops waiting for an overdue obligation, and records the missed goal unless the checkers find it in the

@@ -23,7 +23,8 @@ func (w *workloadControl) LivenessDeadline(goal liveness.Goal, grace time.Durati
 		if l.broken() || len(l.missed) > 0 || goal == liveness.Write && checker.PropertiesOf(l.options.Model()).Leases {
 			return
 		}
-		started = livenessDeadline{w, livenessGoals[goal], l.deadline(checker.MaxGap + 2*l.traits.Failover + grace)}
+		limit := l.confirmingDeadline(checker.MaxGap + 2*l.traits.Failover + grace)
+		started = livenessDeadline{w, livenessGoals[goal], limit}
 	})
 	if !running {
 		return nil

@@ -105,6 +105,8 @@ type loop struct {
 	missed       []string      // the goals whose deadlines have passed
 	unhealed     bool          // a membership change could not be undone
 	inconclusive []string      // failures during a machine stall, which prove nothing
+	starvation   starvationWatch
+	overruns     map[time.Duration]overrun // by the start of the wait
 	interrupted  bool
 	successes    successes
 	maintenance  *nemesis.MaintenanceState // nil in a Simulation
@@ -181,6 +183,7 @@ func (l *loop) found() (found []checker.Reason) {
 	for _, text := range l.inconclusive {
 		found = append(found, stalledFailure(text))
 	}
+	found = append(found, l.overrunFindings()...)
 	add(checker.Inconclusive, l.summary().Gaps...)
 	if s, ok := l.world.(Simulation); ok && s.Failure() != nil {
 		return append(found, s.Failure().reason())

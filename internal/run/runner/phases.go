@@ -60,7 +60,7 @@ func (l *loop) endFirstStart() {
 // awaitLeader waits until all nodes follow one leader.
 func (l *loop) awaitLeader() bool {
 	begun := l.begin("wait for a leader")
-	limit, missing := l.deadline(max(leaderBound, l.traits.Start)), l.agreement(false)
+	limit, missing := l.confirmingDeadline(max(leaderBound, l.traits.Start)), l.agreement(false)
 	if l.options.MaxReign > 0 {
 		// A leader that exited near the end of the last window is still down.
 		l.injector.repair(nil)

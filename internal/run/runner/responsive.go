@@ -57,7 +57,7 @@ func (w *workloadControl) ProbeResponse(node string, since time.Time, lift func(
 	if lift() != nil {
 		return
 	}
-	running = w.onLoop(func(l *loop) { limit = l.deadline(max(l.healthBound(), l.traits.Start)) })
+	running = w.onLoop(func(l *loop) { limit = l.confirmingDeadline(max(l.healthBound(), l.traits.Start)) })
 	if !running || w.awaitResponse(node, from, limit) {
 		return
 	}

@@ -140,6 +140,9 @@ func (r *running) newRealtimeLoop(ctx, killCtx context.Context, nodes systems.Co
 		schedule.Continue(l.injector.schedule, r.previous.injector.planned)
 		r.previous = nil // the runs must not keep each other alive
 	}
+	sampling, stopSampling := context.WithCancel(killCtx)
+	r.stopLater(stopSampling)
+	go l.starvation.run(sampling, r.cluster, world.Now)
 	starting, stop := r.watchStart(ctx, world, l)
 	r.stopLater(stop)
 	r.stopLater(r.watchClient(world, l))
@@ -165,6 +168,7 @@ func (r *running) closeLoop(l *loop) {
 	r.info.SetupError = l.setupError
 	r.noteSupervised()
 	r.info.Stalls, r.info.Jumps = world.stalls.seen()
+	r.info.Starved = l.starvation.seen()
 }
 
 // stopLater makes stopAll call stop.

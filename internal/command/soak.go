@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/internal/campaign/soak"
+	"coup/internal/checker/growth"
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
 	"coup/internal/command/testbed"
@@ -241,6 +242,10 @@ func watchSoak(t *terminal.Terminal, s *soak.Soak) {
 	s.Observer = observer
 	s.Begun = func(at time.Time) { observer.begun = at }
 	s.WindowEnded = func(w soak.Window) { t.Printf("%s", windowLine(time.Since(observer.begun), w)) }
+	s.Extended = func(leak growth.Trend, more time.Duration) {
+		t.Wrapf("The %s keeps growing, so the soak goes on for %s to tell a leak from a warm-up.", leak.Metric.Name(),
+			format.Short(more))
+	}
 }
 
 // soaker is a soak's observer. It shows a status line, and prints only the steps that fail.

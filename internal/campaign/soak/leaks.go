@@ -28,8 +28,9 @@ func (k *soaking) extendForLeaks() {
 	}
 	more := min(k.Options.Duration, warmUpTime)
 	k.extension = more - k.left()
-	k.Observer.Note(0, fmt.Sprintf("%s keeps growing: testing for %s more, to tell a leak from a warm-up",
-		leaks[0].Metric.Name(), format.Short(more)))
+	if k.Extended != nil {
+		k.Extended(leaks[0], more)
+	}
 }
 
 // watchesProcesses reports whether the soak was extended, and still has to see whether a process stops growing.
@@ -42,20 +43,21 @@ func (k *soaking) watchesProcesses() bool {
 
 // growthDoubts returns why the measurements of a soak that has run to its end do not allow a pass.
 func (k *soaking) growthDoubts() (reasons []checker.Reason) {
-	add := func(rule, text string, arguments ...any) {
+	add := func(rule, waiver, text string, arguments ...any) {
 		reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: growth.Name, Doubt: rule,
-			Text: fmt.Sprintf(text, arguments...)})
+			Waiver: waiver, Text: fmt.Sprintf(text, arguments...)})
 	}
 	for _, t := range k.leaks() {
-		add(doubt.Leak, "This looks like a leak: the %v, and live data does not explain that. If it should level "+
-			"off, use a longer --duration. To allow it, add `%s` under [max_growth] in the system file.", t, t.Allowance())
+		add(doubt.Leak, fmt.Sprintf("add `%s` under `[max_growth]` in the system file", t.Allowance()),
+			"The %v. Live data does not explain that, so it looks like a leak. If it should level off, use a longer "+
+				"--duration.", t)
 	}
 	if _, optional := k.System.(systems.OptionalGrowthLimits); optional {
 		return reasons
 	}
 	for _, metric := range k.course.Growth.Unchecked(k.growthLimits()) {
-		add(doubt.UncheckedLimit, "The limit on the %s was not checked: %s. To do without it, remove `%s` from "+
-			"[max_growth] in the system file.", metric.Name(), k.whyUnchecked(metric), metric)
+		add(doubt.UncheckedLimit, fmt.Sprintf("remove `%s` from `[max_growth]` in the system file", metric),
+			"The limit on the %s was not checked: %s.", metric.Name(), k.whyUnchecked(metric))
 	}
 	return reasons
 }

@@ -10,7 +10,6 @@ import (
 	"coup/internal/checker/doubt"
 	"coup/internal/checker/growth"
 	"coup/internal/results/report"
-	"coup/internal/run/runner"
 )
 
 var descriptorLeak = growth.Trend{Metric: growth.Files, Node: "n1",
@@ -33,7 +32,7 @@ func TestALeakDoesNotPass(t *testing.T) {
 	for _, r := range []Report{ended, checked} {
 		require.Equal(t, checker.Inconclusive, r.Verdict)
 		require.Len(t, r.Reasons, 1)
-		require.Contains(t, r.Reasons[0].Text, "`files = 200` under [max_growth]")
+		require.Contains(t, r.Reasons[0].Waiver, "`files = 200` under `[max_growth]`")
 	}
 }
 
@@ -41,7 +40,7 @@ func TestALeakDoesNotPass(t *testing.T) {
 func TestALeakExtendsTheSoakOnce(t *testing.T) {
 	for duration, more := range map[time.Duration]time.Duration{time.Minute: time.Minute, time.Hour: warmUpTime} {
 		k := &soaking{report: newReport("")}
-		k.Observer, k.Options.Duration, k.report.Tested = runner.Silent{}, duration, duration+time.Second
+		k.Options.Duration, k.report.Tested = duration, duration+time.Second
 		k.extendForLeaks()
 		require.Negative(t, k.left())
 		k.course.Growth.Trends = []growth.Trend{descriptorLeak}
@@ -65,7 +64,7 @@ func TestADeclaredLimitMustBeChecked(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, checker.Inconclusive, ended.Verdict)
 	require.Equal(t, doubt.UncheckedLimit, ended.Reasons[0].Doubt)
-	require.Contains(t, ended.Reasons[0].Text, "remove `data` from [max_growth]")
+	require.Contains(t, ended.Reasons[0].Waiver, "remove `data` from `[max_growth]`")
 
 	s.System = optional{declared}
 	require.Empty(t, (&soaking{Soak: s}).growthDoubts())

@@ -39,6 +39,8 @@ type Soak struct {
 	Resume       string          // directory of an unfinished soak to resume; empty for a new soak
 	Begun        func(time.Time) // called with the soak's effective start time; may be nil
 	WindowEnded  func(Window)
+	// Extended, if not nil, is called when the soak goes on for more time, to tell a leak from a warm-up.
+	Extended func(leak growth.Trend, more time.Duration)
 	// Alive, if not nil, is called with a status line every few seconds while the soak makes progress.
 	Alive  func(status string)
 	Origin Origin

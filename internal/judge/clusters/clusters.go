@@ -73,7 +73,7 @@ type Run struct {
 
 // isAboutPlan reports whether a reason is about how far a cluster got through its plan.
 func isAboutPlan(r checker.Reason) bool {
-	return r.Verdict == checker.Inconclusive && r.Anomaly == nil &&
+	return r.Verdict == checker.Inconclusive && r.Anomaly == nil && !followsStarvation(r) &&
 		(r.Checker == checker.NameCoverage || r.Checker == checker.NameRun)
 }
 

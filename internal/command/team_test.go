@@ -87,8 +87,10 @@ client = ["%[1]s", "client"]`, program, outside, script))
 		require.NoFileExists(t, mark)
 	})
 	t.Run("only coup writes to the working directory of an additional cluster", func(t *testing.T) {
-		result, _, _ := run(t, `work=$(dirname $(readlink coup.toml)); [ -w $out ] || { [ ! -w $work ] || exit 1; `+
-			`touch token; timeout 25 sh -c "until [ -L $work/token ]; do sleep 0.1; done"; }`)
+		// The script lists the directory, because its overlay would remember that a name was missing.
+		result, latest, _ := run(t, `work=$(dirname $(readlink coup.toml)); [ -w $out ] || { touch $work/own token; `+
+			`timeout 25 sh -c "until ls $work | grep -qx token; do sleep 0.1; done"; }`)
+		require.NoFileExists(t, filepath.Join(latest, "../../../own"))
 		require.Len(t, result.Clusters, 3)
 		require.Equal(t, checker.Pass, result.Report.Verdict)
 	})

@@ -2,6 +2,7 @@ package judge
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"coup/checker"
@@ -18,6 +19,23 @@ func DoubtInherited(dirs []string, report *checker.Report) {
 		castDoubt(report, failure.IsSymptom, doubt.InheritedState, "This cluster began with the state of an earlier one, "+
 			"because "+outside.Describe(dirs)+". Move those files into {data}, or remove them and use --faults crash-point=live.")
 	}
+}
+
+// doubtProjectData makes the violations of a checker inconclusive if it has found a value that nobody wrote, and the
+// nodes have changed files that the user's project already had. Such a file may hold data from an earlier use.
+func doubtProjectData(files []string, report *checker.Report) {
+	if len(files) == 0 {
+		return
+	}
+	affected := map[string]bool{}
+	for _, r := range report.Reasons {
+		if r.Anomaly != nil && r.Anomaly.Kind == record.AnomalyUnwrittenValue {
+			affected[r.Checker] = true
+		}
+	}
+	selected := func(r checker.Reason) bool { return r.Verdict == checker.Violation && affected[r.Checker] }
+	castDoubt(report, selected, doubt.ProjectData, "The nodes worked on copies of "+strings.Join(files, " and ")+
+		", which may hold data from before the run. Make them keep their data in {data}, or move the old data away.")
 }
 
 // doubtCopiedProgram makes later exits and outages inconclusive if a node exited without ever having served from

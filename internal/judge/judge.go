@@ -44,6 +44,7 @@ func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 		options.Pages = filepath.Join(r.Dir, rundir.DirPages)
 	}
 	report := check(ctx, evidence, options)
+	doubtProjectData(r.Info.ProjectFiles, &report)
 	DoubtInherited(r.Info.Inherited, &report)
 	doubtCopiedProgram(r.Info.CopiedProgram, evidence.Incidents, &report)
 	doubtUnseenSyncs(r.Faults, &report)

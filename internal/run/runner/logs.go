@@ -168,6 +168,9 @@ func (r *running) finishLogs() (n int) {
 	if c, ok := r.cluster.(interface{ Unseen() []string }); ok {
 		r.info.Scope.Note(c.Unseen()...)
 	}
+	if c, ok := r.cluster.(interface{ ProjectFiles() []string }); ok {
+		r.info.ProjectFiles = c.ProjectFiles()
+	}
 	if r.unwatchedAlone() {
 		record.AddNotes(&r.info.Scope, record.NoteDetail, writewatch.Alone)
 	}
